@@ -7,6 +7,6 @@
 cd "$(dirname "$0")/../.." || exit 1
 trap - EXIT
 
-check "200 agents outlive a removal and their leader" \
-    env PARTS="join remove leader" AGENTS=200 TASKS=4000 PATIENCE=120 test/bench/bench_agents.sh
+check "200 agents outlive a removal, restarts and their leader" \
+    env PARTS="join remove churn leader" AGENTS=200 TASKS=4000 PATIENCE=120 test/bench/agents/run.sh
 finish

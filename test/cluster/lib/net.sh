@@ -30,9 +30,18 @@ table bridge lab {
     set cuts {
         type ifname . ifname
     }
+    set stalled {
+        type ifname
+        flags timeout
+    }
+    chain loss {
+    }
     chain forward {
         type filter hook forward priority 0
         iifname . oifname @cuts drop
+        iifname @stalled drop
+        oifname @stalled drop
+        jump loss
     }
 }
 NFT
@@ -72,9 +81,21 @@ net_partition() {
     in_switch nft add element bridge lab cuts "{ $cuts }"
 }
 
+# The kernel ends the stall, so that it is no longer on a busy machine.
+net_stall() {
+    need_host "${1:-}"
+    [[ ${2:-} =~ ^[0-9]+$ ]] || die "stall takes a host and milliseconds"
+    in_switch nft add element bridge lab stalled "{ \"v-$1\" timeout $2ms }"
+}
+
+net_lose() {
+    [[ ${1:-} =~ ^[0-9]{1,2}$ ]] || die "lose takes a percentage below 100"
+    in_switch nft "flush chain bridge lab loss; add rule bridge lab loss numgen random mod 100 < $1 drop"
+}
+
 net_heal() {
     rm -f "$LAB/ctl-host"
-    in_switch nft flush set bridge lab cuts
+    in_switch nft "flush set bridge lab cuts; flush chain bridge lab loss"
 }
 
 # net_cuts: one line "a -> b" per cut direction.
