@@ -1,7 +1,7 @@
-/* Containers that people run in attachable networks (worker/attached.h). The engine says which run,
- * the managers which addresses they have, and each passes its entrypoint gate when its interfaces
- * are there. All of it is looked at again whenever something may have changed, so a restart of the
- * agent, the engine, the host or the managers needs nothing special. */
+/* Connects users' standalone containers to attachable networks (worker/attached.h). The engine
+ * reports which containers run, the managers assign their addresses, and each passes its entrypoint
+ * gate once its interfaces exist. Everything is checked again whenever something may have changed,
+ * so a restart of the agent, the engine, the host or the managers needs no special handling. */
 #include "agentd/attached/attached_create.h"
 
 #include <dirent.h>
@@ -24,31 +24,31 @@
 #include "common/message.h"
 
 enum {
-    WAIT_MS_FIRST = 5, /* for addresses, or until the program has reached the gate; doubles */
+    WAIT_MS_FIRST = 5, /* first wait for addresses, or for the program to reach the gate; doubles */
     WAIT_MS_MAX = 1000,
     CALL_MS_MAX = 10 * 1000,
-    ID_PREFIX_MIN = 12,            /* of a container, as engines shorten them */
-    FRESH_MS_MAX = 10 * 60 * 1000, /* a container is created by then, or never */
+    ID_PREFIX_MIN = 12,            /* length of Docker's short container id */
+    FRESH_MS_MAX = 10 * 60 * 1000, /* how long an expected container may take to be created */
 };
 
 struct attached_container {
     struct attached_container *prev, *next;
     struct agent *ag;
-    char id[ID_CHARS + 1]; /* for the managers */
+    char id[ID_CHARS + 1]; /* the task id under which managers know the container */
     char container_id[CONTAINER_ID_CHARS + 1];
     char *name;
-    char *label; /* as the container has it, or as it was changed since */
+    char *label; /* LABEL_ATTACHED_TO, with later connects and disconnects applied */
     struct arena arena;
     struct attached_to to;
-    bool foreign; /* it only has the labels, from an image that was made of such a container */
+    bool foreign; /* not ours: the labels came from an image committed from an attached container */
     bool running, listed;
-    bool look;                /* its process is not known, or not any more */
-    struct engine_call *call; /* about it */
-    int32_t pid, run;         /* of this start */
+    bool look;                /* needs an inspect: the pid is unknown or stale */
+    struct engine_call *call; /* the inspect in flight */
+    int32_t pid, run;         /* process id, and a number that identifies this start */
     struct container_place place;
-    Skep__AttachedStatus *given; /* by the managers; NULL: nothing yet */
-    bool leaves;                 /* a network: it gets its interfaces anew */
-    bool done;                   /* it has its networks, or never will */
+    Skep__AttachedStatus *given; /* the managers' answer; NULL: none yet */
+    bool leaves;                 /* a network was disconnected: recreate the interfaces */
+    bool done;                   /* the container has its networks, or never will */
     struct loop_timer timer;
     uint32_t wait_ms;
 };
@@ -107,8 +107,8 @@ static void container_free(struct attached_container *c)
     free(c);
 }
 
-/* Returns the file that keeps what `docker network connect` has changed: a container's labels
- * cannot be changed. */
+/* Returns the path of the file that records changes by `docker network connect`: a container's
+ * labels are immutable. */
 static char *changes_path(const struct attached_container *c)
 {
     return xasprintf("%s/%s/networks", c->ag->attached.dir, c->id);
@@ -248,7 +248,7 @@ static void retry(struct attached_container *c)
     loop_timer_set(c->ag->loop, &c->timer, loop_now_ms(c->ag->loop) + c->wait_ms, retry_fired, c);
 }
 
-/* Ends the program that waits; it says why. */
+/* Tells the program that waits at the gate to exit with the reason why. */
 static void refuse(struct attached_container *c, int gate_fd, const char *why)
 {
     char text[1 + GATE_TEXT_BYTES_MAX];
@@ -264,7 +264,7 @@ static void refuse(struct attached_container *c, int gate_fd, const char *why)
         retry(c);
 }
 
-/* Refuses a container whose published port another one has, as the engine does. */
+/* Refuses a container whose published port is already in use, as the engine does. */
 static int check_ports(const struct attached_container *c, struct err *e)
 {
     Skep__EndpointSpec ports = SKEP__ENDPOINT_SPEC__INIT;
@@ -327,8 +327,8 @@ static int open_gate(struct attached_container *c, int gate_fd, struct err *e)
     return write(gate_fd, &go, 1) == 1 ? 0 : -ERR_UNAVAILABLE;
 }
 
-/* A gate that was opened for this start has nobody behind it. Before the program has reached it,
- * nobody is there either. */
+/* Connects a running container to its networks and opens its gate. The gate's pipe has no reader
+ * both before the program arrives and after it has passed; the mark on disk tells which. */
 static void step(struct attached_container *c)
 {
     CLEANUP_CLOSE int fd = -1;
@@ -388,10 +388,10 @@ static void inspected(void *ctx, const struct engine_response *r)
     c->call = NULL;
     if (r->rc < 0 || (r->status != 200 && r->status != 404) ||
         container_parse_inspect(r, c->container_id, &facts, &identity, &e) < 0)
-        return; /* the next list looks again */
+        return; /* the next container list inspects it again */
     free(facts.ports);
     if (facts.phase != CONTAINER_RUNNING || facts.pid <= 0)
-        return; /* its end is an event */
+        return; /* an engine event reports the exit */
     c->look = false;
     c->foreign = !container_parse_gate(r, dir, &run);
     if (c->foreign || (c->pid == facts.pid && c->run == run))
@@ -521,7 +521,8 @@ static void tell_later(struct agent *ag)
     loop_timer_set(ag->loop, &a->timer, loop_now_ms(ag->loop) + a->wait_ms, tell_fired, ag);
 }
 
-/* True when it has to be asked for again. */
+/* Applies the managers' status of one container. Returns true when it has no networks yet, so that
+ * the managers must be asked again. */
 static bool take_status(struct agent *ag, const Skep__AttachedStatus *status)
 {
     struct attached_container *c;
@@ -550,12 +551,12 @@ static void told(void *ctx, int rc, const Skep__Response *response, const struct
 
     a->telling = false;
     if (rc == -ERR_CANCELED)
-        return; /* the next session tells */
+        return; /* the next session sends the list */
     if (rc == 0)
         rc = rpc_decode(&response->body, &skep__attach_response__descriptor, &m, NULL);
     if (rc < 0) {
         log_debug("attached.tell", "error=\"%s\"", err_message(e, rc));
-        if (rc != -ERR_UNSUPPORTED) /* by managers of an older version, which know of none */
+        if (rc != -ERR_UNSUPPORTED) /* older managers do not know attached containers */
             tell_later(ag);
         return;
     }
@@ -615,7 +616,7 @@ static void tell(struct agent *ag)
     a->epoch = ag->link.connection.epoch;
     a->telling = link_call(ag, &r, told, ag, NULL) == 0;
     if (!a->telling)
-        a->epoch = 0; /* no session: the next one tells */
+        a->epoch = 0; /* no session: the next one sends the list */
 }
 
 void attached_session(struct agent *ag)

@@ -1,6 +1,6 @@
-/* POST /containers/create as it comes from operators: one that names an attachable network of the
- * cluster becomes a container that waits at the entrypoint gate (worker/attached.h). All others go
- * to the engine as they came. */
+/* Handles operators' POST /containers/create. A request that names an attachable network of the
+ * cluster is rewritten so that the container waits at the entrypoint gate (worker/attached.h). All
+ * others go to the engine unchanged. */
 #include "agentd/attached/attached_create.h"
 
 #include <stdlib.h>
@@ -20,19 +20,19 @@ enum { ASK_MS_MAX = 10 * 1000 };
 struct attached_create {
     struct agent *ag;
     struct attached_reply to;
-    char *network;        /* of a container that is there already: it joins this one … */
-    const char *connects; /* … and is this; borrowed from body; else NULL */
-    bool leaves;          /* that network instead */
-    bool answered;        /* the engine need not hear of it */
+    char *network;        /* the network to connect an existing container to */
+    const char *connects; /* that container; borrowed from body; NULL for a create */
+    bool leaves;          /* disconnect instead of connect */
+    bool answered;        /* handled here: the engine gets no request */
     struct buf text;
     json_t *body;
     const char *names[ATTACHED_NETWORKS_MAX]; /* borrowed from body */
     size_t name_count, looked;
     struct engine_call *call;
-    bool asking, dropped; /* the managers, whose answer comes in any case */
+    bool asking, dropped; /* a call to the managers is in flight; free this when it ends */
     Skep__AttachableResponse *networks;
     struct loop_timer timer;
-    struct err why, refusal; /* of what is not attached; code 0: it may be done */
+    struct err why, refusal; /* refusal: for containers that are not attached; code 0: none */
 };
 
 static void destroy(struct attached_create *c)
@@ -56,7 +56,7 @@ void attached_create_free(struct attached_create *c)
 
 /* ---- the end ---- */
 
-/* Never from inside a call of the owner's. */
+/* Calls done() from a timer, so that it never runs inside one of the owner's own calls. */
 static void end_fired(void *ctx, uint64_t now_ms)
 {
     struct attached_create *c = ctx;
@@ -120,7 +120,8 @@ static int make_body(struct attached_create *c, const struct image_config *image
                : err_set(e, ERR_TOO_BIG, "the container's description is too long");
 }
 
-/* An image that is not here is the engine's to tell: clients pull it then, and ask again. */
+/* Rewrites the body once the image is inspected. If the image is missing, the engine gets the
+ * original request and reports that: clients then pull the image and try again. */
 static void image_looked(void *ctx, const struct engine_response *r)
 {
     struct attached_create *c = ctx;
@@ -149,7 +150,7 @@ static void look_at_image(struct attached_create *c)
     struct err e = { 0 };
 
     if (image_ref_parse(image, &ref, &e) < 0) {
-        end(c); /* the engine has better words */
+        end(c); /* the engine gives a better error message */
         return;
     }
     image_ref_full(image, &ref, full, sizeof(full));
@@ -193,10 +194,10 @@ static void answered(void *ctx, int rc, const Skep__Response *response, const st
     if (rc == -ERR_UNSUPPORTED)
         rc = err_set(&why, ERR_UNAVAILABLE,
                      "the managers are too old for attachable networks; upgrade them");
-    if (rc == -ERR_NOT_FOUND) /* which clients take for the image */
+    if (rc == -ERR_NOT_FOUND) /* clients would take a 404 for a missing image */
         why.code = ERR_INVALID;
     if (rc == -ERR_NOT_FOUND && c->refusal.code == 0)
-        end(c); /* nobody's: the engine says so */
+        end(c); /* no such network anywhere: the engine reports that */
     else if (rc < 0)
         fail(c, rc, &why);
     else if (c->connects != NULL)
@@ -227,8 +228,8 @@ static void ask_managers(struct attached_create *c)
 
 static void look_at_next(struct attached_create *c);
 
-/* Tells a network of a Docker Swarm on the same hosts, which stacks move over from: the cluster has
- * one of the same name, and that is meant here. Without one the engine takes its own. */
+/* Returns whether a network belongs to a Docker Swarm on the same hosts, from which stacks migrate.
+ * The cluster's network of the same name takes precedence; without one, the engine uses its own. */
 static bool is_of_docker_swarm(const struct engine_response *r)
 {
     json_t *o = docker_json_parse(r->body, r->size, NULL);
@@ -248,7 +249,7 @@ static void network_looked(void *ctx, const struct engine_response *r)
     else if (r->status == 404 || is_of_docker_swarm(r))
         look_at_next(c);
     else
-        end(c); /* the engine's own */
+        end(c); /* one of the engine's own networks */
 }
 
 static void look_at_next(struct attached_create *c)
@@ -280,7 +281,7 @@ static struct attached_create *start(struct agent *ag, const struct buf *body,
     c->ag = ag;
     c->to = *to;
     buf_init(&c->text, 2 * ATTACHED_BODY_BYTES_MAX);
-    ASSERT(buf_append(&c->text, body->data, body->size) == 0); /* it is half as long at most */
+    ASSERT(buf_append(&c->text, body->data, body->size) == 0); /* body is at most half the limit */
     c->body = docker_json_parse((const char *)body->data, body->size, NULL);
     return c;
 }
@@ -320,7 +321,7 @@ static void container_looked(void *ctx, const struct engine_response *r)
     if (r->rc < 0) {
         fail(c, r->rc, &r->err);
     } else if (r->status != 200 || !container_parse_attached(r, &found)) {
-        end(c); /* the engine's affair */
+        end(c); /* not an attached container: the engine handles the request */
     } else {
         attached_learn(c->ag, found);
         container_entries_free(found, 1);

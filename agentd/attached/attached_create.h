@@ -1,5 +1,5 @@
-/* Turns an operator's POST /containers/create that names attachable networks of the cluster into
- * what the engine can do. Loop thread. */
+/* Rewrites an operator's POST /containers/create that names attachable networks of the cluster into
+ * a request that the engine can carry out. Loop thread. */
 #ifndef SKEP_AGENTD_ATTACHED_ATTACHED_CREATE_H
 #define SKEP_AGENTD_ATTACHED_ATTACHED_CREATE_H
 
@@ -9,8 +9,8 @@
 #include "common/buf.h"
 
 struct attached_create;
-/* text: the body for the engine, valid until the create is freed; NULL: it need not hear of this;
- * why: NULL, or what is wrong. */
+/* Receives the result. text: the body for the engine, valid until the create is freed; NULL: send
+ * the engine nothing. why: the error, or NULL. */
 typedef void attached_created_fn(void *ctx, const char *text, size_t size, const struct err *why);
 
 struct attached_reply {
@@ -18,7 +18,8 @@ struct attached_reply {
     void *ctx;
 };
 
-/* done comes later, never from inside. body: ATTACHED_BODY_BYTES_MAX at most. */
+/* Starts handling a create request; body has at most ATTACHED_BODY_BYTES_MAX. done is called later,
+ * never from inside this function. */
 struct attached_create *attached_create_start(struct agent *ag, const struct buf *body,
                                               const struct attached_reply *to);
 /* Connects a container in attachable networks to one more, or disconnects it (leave), as `docker

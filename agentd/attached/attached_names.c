@@ -1,5 +1,5 @@
-/* Name servers of a container that joined or left networks since it was created: its engine wrote
- * those of its first networks into its resolv.conf, and writes them again whenever it starts. */
+/* Updates the name servers of a container that joined or left networks since it was created. The
+ * engine writes those of the original networks into resolv.conf at every start. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -43,7 +43,7 @@ int attached_set_nameservers(const char *hosts_path, const struct ip *servers, s
         return err_set(e, ERR_TOO_BIG, "%s is too long", path);
     if (strcmp(buf_str(&old), buf_str(&text)) == 0)
         return 0;
-    /* Writes the file in place: the container has this very file mounted. */
+    /* Writes the file in place: the container has this inode bind-mounted. */
     if (pwrite(fd, text.data, text.size, 0) != (ssize_t)text.size ||
         ftruncate(fd, (off_t)text.size) < 0)
         return err_errno(e, errno, "write %s", path);

@@ -9,14 +9,14 @@
 #include "agentd/executor/files.h"
 #include "agentd/worker/gate.h"
 
-enum { START_MS_MAX = 20 * 1000 }; /* as docker waits for a network; it may still start later */
+enum { START_MS_MAX = 20 * 1000 }; /* Docker's wait for a network; a later start is possible */
 
 struct attached_start {
     struct agent *ag;
     const struct attached_start_ops *ops;
     void *ctx;
     struct engine_call *call;
-    int result_fd; /* of its gate; -1: it has none */
+    int result_fd; /* the gate's result pipe; -1: none */
     char text[GATE_TEXT_BYTES_MAX + 1];
     size_t size;
     struct loop_timer timer;
@@ -51,7 +51,8 @@ static void waited(void *ctx, uint64_t now_ms)
     s->ops->on_end(s->ctx, NULL);
 }
 
-/* The gate's text says what went wrong; its end alone, that the program has taken over. */
+/* Reads the gate's result pipe. Text is an error message; EOF without text means that the
+ * container's own program runs. */
 static void result_ready(void *ctx, int fd, uint32_t events)
 {
     struct attached_start *s = ctx;
@@ -70,7 +71,8 @@ static void result_ready(void *ctx, int fd, uint32_t events)
     s->ops->on_end(s->ctx, s->size > 0 ? &why : NULL);
 }
 
-/* Opens the gate's pipe before the engine starts the container: nothing is missed. */
+/* Opens the gate's result pipe before the engine starts the container, so that no result is
+ * missed. */
 static void looked(void *ctx, const struct engine_response *r)
 {
     struct attached_start *s = ctx;
@@ -80,10 +82,10 @@ static void looked(void *ctx, const struct engine_response *r)
     if (r->rc == 0 && r->status == 200 && container_parse_attached(r, &found)) {
         int rc = files_gate_result(s->ag->attached.dir, found->attached, &s->result_fd, NULL);
 
-        (void)rc; /* without the pipe nobody waits for the program */
+        (void)rc; /* without the pipe, the start does not wait for the program */
         container_entries_free(found, 1);
     }
-    s->ops->on_ready(s->ctx); /* the engine has better words for what is wrong */
+    s->ops->on_ready(s->ctx); /* also after an error: the engine gives a better message */
 }
 
 void attached_start_wait(struct attached_start *s)
