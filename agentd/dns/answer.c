@@ -68,7 +68,7 @@ static size_t common_divisor(size_t a, size_t b)
 }
 
 /* Visits all endpoints from a random start, with a random stride that is coprime to their number.
- * So a few random ones of many are found without looking at the others. */
+ * This picks a few of many at random without touching the others. */
 static void add_endpoints(struct collector *c, const Skep__NetworkEndpoint *const *list,
                           size_t count)
 {
@@ -84,7 +84,7 @@ static void add_endpoints(struct collector *c, const Skep__NetworkEndpoint *cons
     }
 }
 
-/* Shuffles the collected address records, which have one size. */
+/* Shuffles the collected address records, which all have the same size. */
 static void shuffle(struct collector *c, size_t start)
 {
     uint8_t swap[12 + 16], *records = c->builder->data + start;
@@ -144,7 +144,7 @@ static bool add_name(struct collector *c, const struct tables *t, const char *na
     return count > 0;
 }
 
-/* Removes ".<network>" from the end of name. Returns false when the name has another end. */
+/* Removes ".<network>" from the end of name. Returns false when the name lacks that suffix. */
 static bool cut_network(const char *name, const char *network,
                         char ret_name[DNS_NAME_CHARS_MAX + 1])
 {
@@ -284,7 +284,7 @@ static enum answer answer_reverse(const struct asker *a, struct dns_builder *b, 
             continue;
         (void)snprintf(text, sizeof(text), "%s.%s", name, head->name);
         if (r->query->type == DNS_TYPE_PTR || r->query->type == DNS_TYPE_ANY)
-            /* without a record if the name is invalid in DNS */
+            /* adds no record if the name is invalid in DNS */
             (void)dns_build_ptr(b, ANSWER_TASK_TTL_S, text);
         return reply(r, b, DNS_NOERROR, ret_size);
     }
@@ -310,7 +310,7 @@ static enum answer answer_name(const struct asker *a, struct dns_builder *b, siz
     if (find_name(a, &c)) {
         if (c.family != 0)
             shuffle(&c, start);
-        /* Over TCP there is no larger message to ask for. */
+        /* Sets TC for UDP only: over TCP the client cannot ask for a larger message. */
         *ret_size = dns_build_end(b, DNS_NOERROR, true, c.truncated && !r->tcp);
         return ANSWER_REPLY;
     }

@@ -32,7 +32,7 @@
 enum {
     ANSWER_VIP_TTL_S = 5,
     ANSWER_TASK_TTL_S = 1,
-    ANSWER_UDP_ADDRESSES_MAX = 20, /* beyond it the answer is truncated; TCP has all */
+    ANSWER_UDP_ADDRESSES_MAX = 20, /* a longer UDP answer is truncated; TCP returns all */
 };
 
 struct answer_request {

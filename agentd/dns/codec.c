@@ -74,7 +74,8 @@ int dns_decode_name(const uint8_t *message, size_t size, size_t *at, char *ret_n
 
             if (end == 0)
                 end = p + 2;
-            /* Pointers must lead further back each time, and not be more than a name has labels. */
+            /* Rejects loops: each pointer must lead further back, and a name has no more pointers
+             * than it can have labels. */
             if (target < DNS_HEADER_BYTES || target >= first || ++jumps > DNS_NAME_BYTES_MAX / 2)
                 return -ERR_PROTO;
             first = p = target;
@@ -250,7 +251,7 @@ static bool same_question(const uint8_t *a, const uint8_t *b, size_t size)
     for (size_t i = 0; i < size; i++) {
         uint8_t x = a[i], y = b[i];
 
-        if (i < size - 4) { /* type and class are numbers */
+        if (i < size - 4) { /* the last 4 bytes are type and class: no case folding */
             x = x >= 'A' && x <= 'Z' ? (uint8_t)(x + 32) : x;
             y = y >= 'A' && y <= 'Z' ? (uint8_t)(y + 32) : y;
         }
@@ -266,7 +267,7 @@ static bool is_failure(unsigned rcode)
            rcode == DNS_REFUSED;
 }
 
-/* Walks through the records behind the question, and ends the message after the last complete
+/* Walks through the records after the question, and ends the message after the last complete
  * one. */
 static int cut_records(uint8_t *message, size_t *size, size_t at, bool truncated)
 {
@@ -311,8 +312,8 @@ int dns_check_answer(uint8_t *message, size_t *size, const struct dns_query *ask
         !same_question(message + DNS_HEADER_BYTES, asked->question, asked->question_bytes))
         return -ERR_PROTO;
     ret->truncated = (flags & FLAG_TC) != 0;
-    /* Like libc, treats a server as failed that has no answer, does not ask others, and refers to
-     * no other. */
+    /* Treats the server as failed, like libc, when its response has no answer and no additional
+     * records, and is neither authoritative nor offers recursion. */
     if (rcode == DNS_NOERROR && !ret->truncated && (flags & (FLAG_AA | FLAG_RA)) == 0 &&
         get16(message + 6) == 0 && get16(message + 10) == 0)
         ret->failed = true;

@@ -16,8 +16,8 @@ enum {
     DNS_NAME_CHARS_MAX = 253,
     DNS_LABEL_BYTES_MAX = 63,
     DNS_QUESTION_BYTES_MAX = DNS_NAME_BYTES_MAX + 4,
-    DNS_UDP_BYTES_MIN = 512,       /* what every client accepts */
-    DNS_UDP_BYTES_MAX = 1232,      /* what passes every network without fragmentation */
+    DNS_UDP_BYTES_MIN = 512,       /* the size that every client accepts */
+    DNS_UDP_BYTES_MAX = 1232,      /* the size that passes every network unfragmented */
     DNS_MESSAGE_BYTES_MAX = 65535, /* over TCP */
     DNS_OPT_BYTES = 11,
 };
@@ -39,7 +39,7 @@ enum dns_rcode {
     DNS_NXDOMAIN = 3,
     DNS_NOTIMP = 4,
     DNS_REFUSED = 5,
-    DNS_BADVERS = 16, /* needs OPT, which has its upper bits */
+    DNS_BADVERS = 16, /* needs an OPT record, which holds the upper bits */
 };
 
 struct dns_query {
@@ -55,19 +55,20 @@ struct dns_query {
     uint16_t question_bytes;
 };
 
-/* Decodes a query. DNS_DROP: it is none (too short, or an answer), and must not be answered. Any
- * other value but DNS_NOERROR is the refusal to send; *ret then has what could be decoded. */
+/* Decodes a query. Returns DNS_DROP for a message that is no query (too short, or a response) and
+ * must not be answered. Any other value but DNS_NOERROR is the rcode to reply with; *ret then has
+ * what could be decoded. */
 enum { DNS_DROP = -1 };
 int dns_decode_query(const uint8_t *message, size_t size, struct dns_query *ret);
 
-/* Decodes the name at *at inside message and moves *at behind it, or returns -ERR_PROTO. ret_name
- * has at least DNS_NAME_CHARS_MAX + 1 bytes. Unprintable bytes and dots inside labels become '?'
- * and clear *ret_plain. */
+/* Decodes the name at *at inside message and moves *at past it, or returns -ERR_PROTO. ret_name has
+ * at least DNS_NAME_CHARS_MAX + 1 bytes. Unprintable bytes and dots inside labels become '?' and
+ * clear *ret_plain. */
 int dns_decode_name(const uint8_t *message, size_t size, size_t *at, char *ret_name,
                     bool *ret_plain) MUST_CHECK;
 
 /* Checks an upstream server's answer; returns -ERR_PROTO when it does not belong to this question
- * and id. Walks through every record. Cuts off what libc ignores too: bytes behind the last record,
+ * and id. Walks through every record. Cuts off what libc ignores too: bytes after the last record,
  * damaged records outside the answer section, and, in a truncated answer, whatever is incomplete
  * (RFC 2181 §9). The message is well-formed afterwards. */
 struct dns_answer_info {

@@ -18,15 +18,15 @@ struct dns;
 
 enum {
     DNS_SERVERS_MAX = 3, /* as in libc */
-    DNS_SERVERS_NONE,    /* instead of a number: other names must not be resolved */
+    DNS_SERVERS_NONE,    /* in place of a server count: do not resolve external names */
     DNS_OPTIONS_MAX = 16,
 };
 
 struct dns_options {
     const char *resolv_conf; /* "/etc/resolv.conf"; read again after changes */
-    /* Returns the name servers of the task with this address in the network, which resolve other
-     * names. 0, or a NULL callback: the host's resolvers do. DNS_SERVERS_NONE: nobody does, the
-     * query fails. */
+    /* Returns the name servers that resolve external names for the task with this address in the
+     * network. 0, or a NULL callback: use the host's resolvers. DNS_SERVERS_NONE: the query
+     * fails. */
     size_t (*servers)(void *ctx, const char *network_id, const struct ip *asker,
                       struct ip ret[DNS_SERVERS_MAX]);
     void *ctx;

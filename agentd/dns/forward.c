@@ -89,7 +89,7 @@ static void reply_truncated(struct forward *f)
 
 /* ---- servers that do not answer ---- */
 
-/* NULL: it may well answer. */
+/* Returns the record of a server that recently failed to answer, or NULL. */
 static struct silent_server *find_silent(struct dns *d, const union address *server)
 {
     struct ip address = address_ip(server);
@@ -193,7 +193,7 @@ static int send_stream(struct forward *f)
 
     message[0] = (uint8_t)(size >> 8);
     message[1] = (uint8_t)size;
-    /* A new connection takes this much at once. */
+    /* A new connection's send buffer always has room for one query. */
     if (send(f->fd, message, size + 2, MSG_DONTWAIT | MSG_NOSIGNAL) != (ssize_t)(size + 2))
         return -ERR_IO;
     f->sent = true;

@@ -1,5 +1,6 @@
-/* Shared by the parts of the DNS server: a network's listeners (server.c), TCP connections (tcp.c),
- * and queries that are forwarded to resolvers (forward.c, resolvers.c). Runs on the loop thread. */
+/* Declares what the parts of the DNS server share: a network's listeners (server.c), TCP
+ * connections (tcp.c), and queries that are forwarded to resolvers (forward.c, resolvers.c). Runs
+ * on the loop thread. */
 #ifndef SKEP_AGENTD_DNS_INTERNAL_H
 #define SKEP_AGENTD_DNS_INTERNAL_H
 
@@ -21,17 +22,17 @@ enum {
     FORWARDS_MAX = 1024,    /* each has its own socket, hence a random port */
     FORWARDS_NETWORK_MAX = 512,
     FORWARDS_SOURCE_MAX = 128,
-    FORWARD_MS_MAX = 4000, /* clients wait 5 s, and take us for dead then: they hear before */
+    FORWARD_MS_MAX = 4000, /* clients give a server up after 5 s, so answer before that */
     FORWARD_ATTEMPTS = 3,
     FORWARD_ATTEMPT_MS = FORWARD_MS_MAX / FORWARD_ATTEMPTS,
-    FORWARD_BRIEF_MS = 1000, /* of a server that has just been silent: clients ask again at once */
+    FORWARD_BRIEF_MS = 1000, /* timeout for a silent server: clients ask again at once */
     SILENT_MS = 10000,
-    SILENT_MAX = 16,           /* servers that are remembered for that */
+    SILENT_MAX = 16,           /* silent servers that are remembered */
     CLIENTS_NETWORK_MAX = 256, /* TCP connections */
     CLIENTS_SOURCE_MAX = 16,
     CLIENT_IDLE_MS = 10000,
     ACCEPT_PAUSE_MS = 1000, /* after running out of descriptors */
-    AWAIT_MS = 2500,        /* then queries are answered without the managers' tables */
+    AWAIT_MS = 2500,        /* wait for the managers' tables, then answer without them */
 };
 
 union address {
@@ -58,7 +59,7 @@ struct dns_network {
     dev_t ns_device; /* of the namespace that the listeners are in */
     ino_t ns_inode;
     struct listener *listeners;
-    size_t wanted; /* how many listeners it should have */
+    size_t wanted; /* number of listeners that the network should have */
     struct client *clients;
     uint32_t client_count, forward_count;
     struct loop_timer await_timer;
@@ -69,10 +70,10 @@ struct client { /* a TCP connection; one question at a time */
     struct listener *listener;
     int fd;
     struct ip source;
-    struct forward *forward; /* its query at a resolver; NULL: none */
+    struct forward *forward; /* the client's query at a resolver; NULL: none */
     uint8_t in[2 + QUERY_BYTES_MAX];
     size_t in_bytes;
-    uint8_t *out; /* what the socket has not taken yet; NULL: nothing */
+    uint8_t *out; /* bytes that the socket has not taken yet; NULL: none */
     size_t out_bytes, out_sent;
     bool closing; /* the peer has closed: close after the answer */
     struct loop_timer idle;
@@ -92,7 +93,7 @@ struct forward {
     uint16_t id;  /* id of this attempt's query */
     unsigned attempt, server, first;
     unsigned timeouts; /* attempts without any answer */
-    bool brief;        /* its servers are known to be silent: each is asked once */
+    bool brief;        /* the servers were silent recently: each is asked once */
     bool plain;        /* without EDNS, which this server does not know */
     int fd;
     uint8_t *stream; /* TCP: the answer so far, with its two bytes of length */
@@ -102,7 +103,7 @@ struct forward {
 };
 
 enum { OPTION_BYTES = 64 };
-struct resolver_options { /* of resolv.conf */
+struct resolver_options { /* the "options" of resolv.conf */
     char list[DNS_OPTIONS_MAX][OPTION_BYTES];
     size_t count;
 };
@@ -115,7 +116,7 @@ struct resolvers {
     struct stat seen;
     bool read;
     uint64_t checked_ms;
-    unsigned preferred; /* index of the last one that answered after others had failed, … */
+    unsigned preferred; /* index of the last server that answered after others had failed */
     uint64_t preferred_until_ms;
 };
 
@@ -129,7 +130,7 @@ struct udp_batch {
 
 struct silent_server {
     struct ip address;
-    uint64_t until_ms; /* 0: free */
+    uint64_t until_ms; /* 0: unused slot */
 };
 
 struct dns {
@@ -148,7 +149,7 @@ struct dns {
     uint8_t message[DNS_MESSAGE_BYTES_MAX];
 };
 
-/* Says what to do with a query. */
+/* What to do with a query. */
 enum verdict { VERDICT_REPLY, VERDICT_FORWARD, VERDICT_DROP };
 struct incoming {
     struct listener *listener;

@@ -1,4 +1,4 @@
-/* Chooses the servers that resolve other names: the task's own, else those of the host's
+/* Chooses the servers that resolve external names: the task's own, else those of the host's
  * resolv.conf. */
 #include "agentd/dns/internal.h"
 
@@ -118,8 +118,8 @@ static void refresh(struct dns *d)
     if (buf_read_file(&text, r->path, &e) < 0)
         log_warn("dns.resolvers", "path=%s error=\"%s\" next=ask_the_local_host", r->path,
                  e.message);
-    /* Keeps servers with the address of an overlay's gateway: in the host's namespace it belongs to
-     * another host. */
+    /* Keeps even servers that have the address of an overlay's gateway: in the host's namespace
+     * that address belongs to another host. */
     r->count = resolvers_parse(buf_str(&text), r->list);
     resolvers_parse_options(buf_str(&text), &r->options);
     log_debug("dns.resolvers", "path=%s found=%zu", r->path, r->count);

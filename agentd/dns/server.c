@@ -197,7 +197,7 @@ static int open_socket(const struct ip *ip, int type, struct err *e)
         (ip->family == IP_V6 && setsockopt(fd, SOL_IPV6, IPV6_V6ONLY, &on, sizeof(on)) < 0) ||
         (type == SOCK_STREAM && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0))
         return err_errno(e, errno, "options of DNS on %s", ip_format(ip, text));
-    if (type == SOCK_DGRAM) /* a smaller buffer will do */
+    if (type == SOCK_DGRAM) /* on failure, the default buffer will do */
         (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof(bytes));
     if (bind(fd, &a.any, address_bytes(&a)) < 0)
         return err_errno(e, errno, "bind DNS to %s", ip_format(ip, text));
@@ -288,7 +288,7 @@ static int listener_open(struct dns_network *n, int netns_fd, const struct ip *i
     l->tcp = fds[1];
     l->next = n->listeners;
     n->listeners = l;
-    n->dns->resolvers.read = false; /* a server of the file may be this listener now */
+    n->dns->resolvers.read = false; /* resolv.conf may name this new listener */
     return 0;
 }
 
@@ -326,7 +326,7 @@ static int open_listeners(struct dns *d, const char *network_id, int netns_fd,
     if (fstat(netns_fd, &st) < 0)
         return err_errno(e, errno, "network %s: its namespace", network_id);
     if (st.st_dev != n->ns_device || st.st_ino != n->ns_inode)
-        close_listeners(n, NULL, 0); /* they are in a former namespace */
+        close_listeners(n, NULL, 0); /* the listeners are in a former namespace */
     n->ns_device = st.st_dev;
     n->ns_inode = st.st_ino;
     close_listeners(n, addresses, count);

@@ -58,7 +58,7 @@ static void client_progress(struct client *c)
     loop_timer_set(l, &c->idle, loop_now_ms(l) + CLIENT_IDLE_MS, on_idle, c);
 }
 
-/* Watches the connection for what it waits for, or closes it. */
+/* Sets the epoll events that the connection waits for; closes it if that fails. */
 static void client_wait(struct client *c)
 {
     struct loop *l = c->listener->network->dns->loop;
@@ -164,7 +164,7 @@ static int read_input(struct client *c)
     return 0;
 }
 
-/* Goes on after any progress: handles input, waits, or closes. */
+/* Continues with a connection after any progress: handles its input, then waits or closes it. */
 static void client_go_on(struct client *c, int rc)
 {
     if (rc == 0)
