@@ -215,7 +215,7 @@ static enum container_health health_of(const json_t *state, const json_t *config
                : HEALTH_STARTING;
 }
 
-/* Says why the last health check failed: in the last line of its output. */
+/* Copies the last line of the last health check's output, which says why the check failed. */
 static void copy_complaint(const json_t *state, char ret[CONTAINER_ERROR_BYTES_MAX])
 {
     const json_t *log = docker_json_get(docker_json_get(state, "Health"), "Log");

@@ -53,8 +53,8 @@ struct engine_call *container_wait(struct engine *en, const char *id, struct doc
 /* With its anonymous volumes, running or not. */
 struct engine_call *container_remove(struct engine *en, const char *ref, struct docker_reply to,
                                      struct err *e) MUST_CHECK;
-/* Lists all containers of cluster_id on this host, whatever their state: also those that it made as
- * another node, before it lost that identity. */
+/* Lists all containers of cluster_id on this host, in any state, including those that the host
+ * created under an earlier node identity. */
 struct engine_call *container_list(struct engine *en, const char *cluster_id,
                                    struct docker_reply to, struct err *e) MUST_CHECK;
 /* body: {"Name": …}; idempotent. */
@@ -82,14 +82,14 @@ int container_parse_inspect(const struct engine_response *r, const char *ref,
 struct container_place { /* where its names are */
     char *hosts_path;    /* its /etc/hosts, on the host; malloc'ed; "" when the engine has none */
     char hostname[256];
-    char label[256]; /* SELinux's for its files; "" = none */
+    char label[256]; /* SELinux label of the container's files; "" = none */
 };
 /* Of the same 200. */
 int container_parse_place(const struct engine_response *r, struct container_place *ret,
                           struct err *e) MUST_CHECK;
 
-/* Of the same 200: whether its gate is in this directory, and a number that another start of it has
- * not. */
+/* Returns whether a container mounts gate_dir, given a 200 of container_inspect(). *ret_run
+ * identifies this start of the container: it is a hash of StartedAt. */
 bool container_parse_gate(const struct engine_response *r, const char *gate_dir, int32_t *ret_run);
 
 struct container_entry { /* of a list */
@@ -97,25 +97,25 @@ struct container_entry { /* of a list */
     char task_id[ID_CHARS + 1]; /* "" when its label is missing or no id */
     enum container_phase phase;
     enum container_health health; /* HEALTH_NONE also when the list does not say */
-    char *resources;              /* that it was given (worker/resources.h); owned; NULL: none */
+    char *resources;              /* named resources (worker/resources.h); owned; NULL: none */
     char *name;                   /* owned */
-    char attached[ID_CHARS + 1]; /* of no task, but in attachable networks (worker/attached.h) … */
-    char *attached_to;           /* … and then this is owned; else NULL */
+    char attached[ID_CHARS + 1];  /* LABEL_ATTACHED (worker/attached.h); "" = not attached */
+    char *attached_to;            /* LABEL_ATTACHED_TO; owned; NULL when not attached */
 };
-/* What a list would say of a container in attachable networks, from a 200 of container_inspect();
- * false: it is none. For container_entries_free(). */
+/* Parses a 200 of container_inspect() into a list entry; free *ret with container_entries_free().
+ * Returns false unless the container is in attachable networks. */
 bool container_parse_attached(const struct engine_response *r, struct container_entry **ret);
 void container_entries_free(struct container_entry *list, size_t count);
-/* A 200 of container_list(); *ret is for container_entries_free(). */
+/* Parses a 200 of container_list(); free *ret with container_entries_free(). */
 int container_parse_list(const struct engine_response *r, struct container_entry **ret,
                          size_t *ret_count, struct err *e) MUST_CHECK;
 
-struct volume_entry {              /* "" = not given; borrowed from json, which is the caller's */
-    const char *type, *device, *o; /* options */
+struct volume_entry { /* strings are borrowed from json, which the caller frees; "" = not given */
+    const char *type, *device, *o; /* the driver's options */
     const char *mountpoint;
     json_t *json;
 };
-/* A 200 of volume_inspect(). */
+/* Parses a 200 of volume_inspect(). */
 int volume_parse_inspect(const struct engine_response *r, struct volume_entry *ret,
                          struct err *e) MUST_CHECK;
 

@@ -136,7 +136,7 @@ static void call_free(struct engine_call *c)
         (void)curl_multi_remove_handle(c->en->multi, c->easy);
     curl_easy_cleanup(c->easy);
     for (struct curl_slist *h = c->headers; h != NULL; h = h->next)
-        explicit_bzero(h->data, strlen(h->data)); /* a registry's password */
+        explicit_bzero(h->data, strlen(h->data)); /* may hold a registry's password */
     curl_slist_free_all(c->headers);
     call_unlink(c);
     buf_deinit(&c->body);

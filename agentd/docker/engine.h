@@ -66,8 +66,8 @@ struct engine *engine_new(struct loop *l, const char *socket_path, struct err *e
 /* Calls in flight are dropped without callback. */
 void engine_free(struct engine *en);
 
-/* NULL with e set: ERR_BUSY, ERR_INVALID for what would not be one request, or ERR_UNAVAILABLE
- * before a version was negotiated. */
+/* Starts a call. Returns NULL with e set: ERR_BUSY, ERR_INVALID for input that would not form
+ * exactly one HTTP request, or ERR_UNAVAILABLE before a version was negotiated. */
 struct engine_call *engine_call_start(struct engine *en, const struct engine_request *q,
                                       struct err *e) MUST_CHECK;
 /* No callback follows. NULL is allowed. */

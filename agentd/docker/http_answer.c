@@ -5,7 +5,7 @@
 
 #include "common/text.h"
 
-enum { LINE_BYTES_MAX = 4096 }; /* of a chunk's size with its extensions, or of a trailer */
+enum { LINE_BYTES_MAX = 4096 }; /* limit of a chunk-size line with extensions, or a trailer */
 
 void http_answer_init(struct http_answer *a, bool no_body, const struct http_answer_ops *ops,
                       void *ctx)
@@ -46,7 +46,7 @@ static int take_header(struct http_answer *a, const struct http_header *h, bool 
     return 0;
 }
 
-/* Where the body ends. */
+/* Chooses how the end of the body is found, from the status and the headers. */
 static void choose_state(struct http_answer *a, unsigned status, bool has_length)
 {
     a->upgraded = status == 101;
@@ -135,7 +135,7 @@ static int take_line(struct http_answer *a, struct err *e)
     return 0;
 }
 
-/* True when `line` is whole: the head ends with an empty line. */
+/* Returns whether `line` is complete: a head ends with an empty line, all else with a newline. */
 static bool is_whole(const struct http_answer *a)
 {
     const char *s = buf_str(&a->line);

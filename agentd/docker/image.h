@@ -16,7 +16,7 @@ enum {
 struct engine_call *image_inspect(struct engine *en, const char *full, struct docker_reply to,
                                   struct err *e) MUST_CHECK;
 
-struct image_config { /* what a container of it runs, and its ports; all may be empty */
+struct image_config { /* an image's entrypoint, command and ports; all may be empty */
     char **entrypoint, **cmd, **exposed; /* "80/tcp" */
     size_t entrypoint_count, cmd_count, exposed_count;
 };
@@ -33,7 +33,7 @@ typedef void image_pull_fn(void *ctx, int rc, const struct err *why);
 struct image_pull *image_pull_start(struct engine *en, const struct image_ref *ref,
                                     const char *registry_auth, image_pull_fn *done, void *ctx,
                                     struct err *e);
-/* The registry has answered: what goes on is the download. */
+/* Returns whether the registry has answered, so that the pull is downloading. */
 bool image_pull_answered(const struct image_pull *p);
 void image_pull_cancel(struct image_pull *p);
 

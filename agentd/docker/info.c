@@ -137,7 +137,8 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* NULL when there are too many. */
+/* Finds or adds the generic resource of this kind. Returns NULL for an empty kind, or when there
+ * are too many. */
 static Skep__NamedCount *find_kind(struct arena *a, Skep__Resources *r, const char *kind)
 {
     for (size_t i = 0; i < r->n_generic; i++) {
@@ -163,7 +164,7 @@ static void add_count(struct arena *a, Skep__Resources *r, const char *kind, int
 
 static void add_name(struct arena *a, Skep__Resources *r, const char *kind, const char *name)
 {
-    bool usable = name[0] != '\0' && strpbrk(name, ",=") == NULL; /* as dockerd takes them */
+    bool usable = name[0] != '\0' && strpbrk(name, ",=") == NULL; /* dockerd's rule for names */
     Skep__NamedCount *n = usable ? find_kind(a, r, kind) : NULL;
 
     if (n == NULL || n->n_names == INFO_NAMES_MAX)
@@ -259,8 +260,8 @@ int info_parse_files(const char *body, size_t size, struct info_files *ret, stru
         remapped |= text != NULL && strcmp(text, "name=userns") == 0;
         f.labels |= text != NULL && strcmp(text, "name=selinux") == 0;
     }
-    /* Such an engine keeps its data in a folder that is called by both: /var/lib/docker/1000.1000
-     */
+    /* With userns-remap the engine's data directory is named after uid and gid:
+     * /var/lib/docker/1000.1000 */
     if (remapped &&
         (last == NULL || sscanf(last, "/%" SCNu32 ".%" SCNu32 "%n", &f.uid, &f.gid, &end) != 2 ||
          last[end] != '\0'))

@@ -11,7 +11,7 @@ enum {
     INFO_LABELS_MAX = 256,
     INFO_PLUGINS_MAX = 256,
     INFO_KINDS_MAX = 64,  /* generic resources */
-    INFO_NAMES_MAX = 256, /* of each kind */
+    INFO_NAMES_MAX = 256, /* names per kind */
 };
 
 struct engine_call *info_get(struct engine *en, struct docker_reply to, struct err *e) MUST_CHECK;
@@ -29,10 +29,10 @@ int info_parse(const char *body, size_t size, struct arena *a, Skep__NodeDescrip
 
 /* What files need so that containers of this engine can read them. */
 struct info_files {
-    uint32_t uid, gid; /* on the host, of a container's 0: not 0 with userns-remap */
+    uint32_t uid, gid; /* host ids of a container's root: not 0 with userns-remap */
     bool labels;       /* SELinux: a file needs the label of its container */
 };
-/* Of the same body. */
+/* Parses the body of /info into *ret. */
 int info_parse_files(const char *body, size_t size, struct info_files *ret,
                      struct err *e) MUST_CHECK;
 

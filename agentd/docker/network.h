@@ -34,10 +34,10 @@ struct network_entry {
     char network_id[ID_CHARS + 1];   /* ours; "" when the label is missing or no id */
     char cluster_id[ID_CHARS + 1];   /* likewise */
 };
-/* A 200 of engine_network_inspect(). */
+/* Parses a 200 of engine_network_inspect(). */
 int network_parse_inspect(const struct engine_response *r, struct network_entry *ret,
                           struct err *e) MUST_CHECK;
-/* A 200 of engine_network_list(); *ret is malloc'ed. */
+/* Parses a 200 of engine_network_list(); *ret is malloc'ed. */
 int network_parse_list(const struct engine_response *r, struct network_entry **ret,
                        size_t *ret_count, struct err *e) MUST_CHECK;
 /* True for the answer to a connection that stands already. */
