@@ -1,6 +1,6 @@
-/* Attends at the managers that carry calls to this host's engine. The leader names them in its
- * answers to the question for logs; a connection stays while there are calls, and a while longer.
- */
+/* Connects to the managers that carry calls to this host's engine, and polls them for calls. The
+ * leader names these managers in its answers to the logs query. A connection stays open while there
+ * are calls, and a while longer. */
 #include "agentd/exchange/exchange.h"
 
 #include <string.h>
@@ -16,7 +16,7 @@ struct exchange_link {
     char address[REMOTES_ADDRESS_BYTES_MAX];
     struct rpc_client *client;
     struct link_item *calls;
-    uint64_t busy_ms; /* when there was a call last */
+    uint64_t busy_ms; /* when the link last had a call */
 };
 
 struct link_item {
@@ -39,7 +39,7 @@ static void link_free(struct exchange_link *l)
         l->ag->exchange.call_count--;
         free(i);
     }
-    rpc_client_free(l->client); /* what is in flight ends now */
+    rpc_client_free(l->client); /* cancels the RPCs in flight */
     free(l);
 }
 
@@ -63,10 +63,10 @@ static void take_offer(struct exchange_link *l, const Skep__ExchangeOffer *o)
     DL_FOREACH(l->calls, i)
     {
         if (strcmp(i->id, o->exchange_id) == 0)
-            return; /* offered again */
+            return; /* a repeated offer */
     }
     if (!id_valid(o->exchange_id) || o->request == NULL)
-        return; /* the manager gives it up in the end */
+        return; /* the manager gives the exchange up eventually */
     i = xcalloc(1, sizeof(*i));
     i->link = l;
     memcpy(i->id, o->exchange_id, sizeof(i->id));
@@ -116,7 +116,7 @@ static void attend(struct exchange_link *l)
 
     m.wait_ms = EXCHANGE_ATTEND_MS;
     if (rpc_call_start(l->client, &r, on_attended, l, NULL) < 0)
-        link_free(l); /* invited again */
+        link_free(l); /* the leader will name this manager again */
 }
 
 static void link_open(struct agent *ag, const char *address)
@@ -139,7 +139,7 @@ static void link_open(struct agent *ag, const char *address)
     plain_format(url, sizeof(url), "tls+tcp://%s", address);
     struct rpc_client *client = rpc_client_new(ag->rpc, &o, NULL);
     if (client == NULL)
-        return; /* invited again */
+        return; /* the leader will name this manager again */
     l = xcalloc(1, sizeof(*l));
     l->ag = ag;
     l->client = client;

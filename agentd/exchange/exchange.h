@@ -11,35 +11,35 @@
 
 enum {
     EXCHANGE_LINKS_MAX = 16,  /* managers that carry exchanges */
-    EXCHANGE_CALLS_MAX = 512, /* to the engine at once */
+    EXCHANGE_CALLS_MAX = 512, /* concurrent calls to the engine */
     EXCHANGE_ATTEND_MS = 3000,
-    EXCHANGE_IDLE_MS = 60 * 1000,    /* a link without exchanges is closed */
-    EXCHANGE_ENGINE_BYTES = 1 << 20, /* that wait for the engine: one call, and a head */
+    EXCHANGE_IDLE_MS = 60 * 1000,    /* until a link without exchanges is closed */
+    EXCHANGE_ENGINE_BYTES = 1 << 20, /* buffer towards the engine: one RPC's data and a head */
     EXCHANGE_ENGINE_READ = 64 << 10,
 };
 
 struct exchange_call_options {
     struct agent *ag;
-    struct rpc_client *client;        /* to the manager; or … */
-    int socket;                       /* … to a program of this host; owned; 0: none */
+    struct rpc_client *client;        /* connection to the manager, unless socket is set */
+    int socket;                       /* connection to a local program; owned; 0: none */
     const Skep__ExchangeOffer *offer; /* borrowed */
-    bool full;                        /* there are too many: the operator is told */
-    void (*done)(void *ctx);          /* it is over, and freed after this */
+    bool full;                        /* too many calls are open: refuse this one */
+    void (*done)(void *ctx);          /* called when the call has ended and is freed */
     void *ctx;
 };
 struct exchange_call;
-/* done() may come before this returns. */
+/* Starts the offered call to the engine. done() may run before this returns. */
 struct exchange_call *exchange_call_start(const struct exchange_call_options *o);
 /* Ends a call without done(). */
 void exchange_call_free(struct exchange_call *c);
 
-/* exchange_stats.c: an answer with a container's figures, on its way to end. NULL: the call is
- * about something else. */
+/* Creates a filter that completes a container's stats response and writes it to end
+ * (exchange_stats.c). Returns NULL when the call is not for stats. */
 struct exchange_stats *exchange_stats_new(struct agent *ag, const char *method, const char *path,
                                           struct exchange_end *end);
 void exchange_stats_free(struct exchange_stats *s);
 void exchange_stats_feed(struct exchange_stats *s, const char *data, size_t size);
-/* Nothing more comes. s may be NULL. */
+/* Flushes the filter at the end of the response. s may be NULL. */
 void exchange_stats_finish(struct exchange_stats *s);
 
 #endif

@@ -1,6 +1,6 @@
-/* Lets programs of this host call its engine as operators do through a manager: `ctl api` on a
- * worker, for which the host's policy and its attachable networks count as well. The socket is
- * root's alone. */
+/* Lets local programs call this host's engine as operators do through a manager. `ctl api` on a
+ * worker uses this, so that the host's policy and attachable networks apply there too. Only root
+ * can use the socket. */
 #include <errno.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -19,9 +19,9 @@ enum { BACKLOG = 128, REQUEST_MS_MAX = 5000 };
 struct door_call {
     struct door_call *prev, *next;
     struct agent *ag;
-    int fd;         /* until the request is there */
-    struct buf in;  /* its frame, and no byte more */
-    size_t missing; /* of it */
+    int fd;         /* owned here until the request has arrived */
+    struct buf in;  /* the request's frame, and nothing after it */
+    size_t missing; /* bytes of the frame still to read */
     struct loop_timer timer;
     struct exchange_call *call;
 };
@@ -50,7 +50,7 @@ static void on_call_done(void *ctx)
 {
     struct door_call *d = ctx;
 
-    d->call = NULL; /* frees itself */
+    d->call = NULL; /* the call frees itself */
     call_free(d);
 }
 
@@ -71,7 +71,7 @@ static void begin(struct door_call *d, Skep__ExchangeRequest *request)
     d->call = exchange_call_start(&o);
 }
 
-/* False: it is none. */
+/* Decodes the first frame and starts its call. Returns false when the frame holds no request. */
 static bool take_request(struct door_call *d)
 {
     ProtobufCBinaryData body = { d->in.size - EXCHANGE_FRAME_HEAD_BYTES,
@@ -89,7 +89,7 @@ static bool take_request(struct door_call *d)
     return ok;
 }
 
-/* Reads the first frame: what follows is for the call itself. */
+/* Reads exactly the first frame: later bytes belong to the call itself. */
 static void on_readable(void *ctx, int fd, uint32_t events)
 {
     struct door_call *d = ctx;

@@ -1,6 +1,6 @@
-/* Makes one call to the engine's socket: sends it as HTTP/1.1 what comes from the manager, and
- * returns the answer. Either side that is slow stops the other: bytes wait in two small buffers
- * here, and then in the sockets. */
+/* Makes one call to the engine's socket: sends the request from the manager as HTTP/1.1 and returns
+ * the response. A slow side stalls the other: bytes wait in two small buffers here, and then in the
+ * sockets. */
 #include "agentd/exchange/exchange.h"
 
 #include <errno.h>
@@ -18,27 +18,27 @@
 #include "common/assert.h"
 
 struct exchange_call {
-    struct exchange_call_options o; /* without the offer */
+    struct exchange_call_options o; /* o.offer is NULL */
     struct exchange_end *end;
     struct http_answer answer;
-    struct buf out; /* for the engine */
-    size_t sent;    /* of it */
-    int fd;         /* -1: none */
+    struct buf out; /* bytes to send to the engine */
+    size_t sent;    /* bytes of `out` already sent */
+    int fd;         /* the engine's socket; -1: none */
     uint32_t events;
     bool chunked; /* the request's body has no length */
     bool upgrade;
-    bool finished, shut; /* the operator has said all; the engine knows */
+    bool finished, shut; /* the operator's input has ended; shutdown(SHUT_WR) is done */
     struct loop_timer start_timer;
     struct err refused;
-    bool only_attached; /* else `refused` says why not */
-    char *network;      /* that a container is to join, or leave; else NULL */
+    bool only_attached; /* only attached containers are allowed; others get `refused` */
+    char *network; /* the network to connect a container to, or disconnect it from; else NULL */
     bool leaves;
-    bool creating;   /* a container: the body is looked at before the engine has it */
-    struct buf body; /* of such a call */
-    struct attached_create *create; /* with all of it */
-    struct attached_start *start;   /* of a container */
-    struct exchange_stats *stats;   /* the answer passes through it; NULL: it stays as it is */
-    bool held;                      /* its answer waits for the program */
+    bool creating;   /* create, connect or disconnect: the body is checked before it is sent */
+    struct buf body; /* the body so far, while `creating` */
+    struct attached_create *create; /* set once the body is complete */
+    struct attached_start *start;   /* set for a container's start */
+    struct exchange_stats *stats;   /* filters the response; NULL: it passes unchanged */
+    bool held;                      /* the start's response waits until the program runs */
 };
 
 static void on_socket(void *ctx, int fd, uint32_t events);
@@ -71,7 +71,7 @@ void exchange_call_free(struct exchange_call *c)
     free(c);
 }
 
-/* rc 0: all is said. */
+/* Ends and frees the call, then runs done(). rc is 0 when the exchange is complete. */
 static void finish(struct exchange_call *c, int rc, const struct err *why)
 {
     void (*done)(void *) = c->o.done;
@@ -116,14 +116,14 @@ static void flush(struct exchange_call *c)
     c->sent = 0;
     if (c->finished && c->upgrade && !c->shut) {
         c->shut = true;
-        (void)shutdown(c->fd, SHUT_WR); /* the engine may be gone: its end is read */
+        (void)shutdown(c->fd, SHUT_WR); /* a dead engine is noticed when reading */
     }
     exchange_end_pause(c->end, false);
 }
 
 static void put(struct exchange_call *c, const void *data, size_t size)
 {
-    ASSERT(buf_append(&c->out, data, size) == 0); /* reading pauses long before */
+    ASSERT(buf_append(&c->out, data, size) == 0); /* reading pauses long before `out` is full */
 }
 
 static void put_body(struct exchange_call *c, const void *data, size_t size)
@@ -151,7 +151,7 @@ static void on_read(void *ctx, const Skep__ExchangeReadResponse *r)
         return;
     }
     if (c->fd < 0)
-        return; /* the engine has said all */
+        return; /* the engine's response is complete */
     put_body(c, r->data.data, r->data.len);
     if (r->end && !c->finished && c->chunked)
         put(c, "0\r\n\r\n", 5);
@@ -175,9 +175,9 @@ static void on_head(void *ctx, unsigned status, const struct http_header *header
         return;
     for (size_t i = 0; i < count; i++) {
         if (c->stats != NULL && strcasecmp(headers[i].name, "content-length") == 0)
-            continue; /* it changes */
+            continue; /* the stats filter changes the length */
         skep__exchange_header__init(&items[kept]);
-        items[kept].name = (char *)headers[i].name; /* copied, like the value */
+        items[kept].name = (char *)headers[i].name; /* name and value are copied later */
         items[kept].value = (char *)headers[i].value;
         pointers[kept] = &items[kept];
         kept++;
@@ -201,7 +201,8 @@ static void on_body(void *ctx, const char *data, size_t size)
 
 static const struct http_answer_ops answer_ops = { .on_head = on_head, .on_body = on_body };
 
-/* False: nothing more comes, and c may be gone. */
+/* Reads from the engine and feeds the parser. Returns false when the response has ended or failed;
+ * c may be freed then. */
 static bool receive(struct exchange_call *c)
 {
     char data[EXCHANGE_ENGINE_READ];
@@ -284,8 +285,8 @@ static int connect_engine(struct exchange_call *c, struct err *e)
     return 0;
 }
 
-/* Returns whether a caller's header goes to the engine. Headers of the connection are set here, and
- * a line's end in a value would add a header. */
+/* Returns whether a caller's header goes to the engine. Hop-by-hop headers are set here, and a line
+ * break in a value would inject a header. */
 static bool is_passed_on(const Skep__ExchangeHeader *h)
 {
     static const char *const ours[] = {
@@ -332,7 +333,7 @@ static void on_planned(void *ctx, const char *text, size_t size, const struct er
 static void collect_body(struct exchange_call *c, const Skep__ExchangeReadResponse *r)
 {
     if (c->create != NULL)
-        return; /* all is here */
+        return; /* the body is complete already */
     if (buf_append(&c->body, r->data.data, r->data.len) < 0) {
         (void)err_set(&c->refused, ERR_TOO_BIG, "a container's description has at most %d bytes",
                       ATTACHED_BODY_BYTES_MAX);
@@ -380,7 +381,8 @@ static const struct attached_start_ops start_ops = { on_start_ready, on_start_en
 
 /* ---- starting ---- */
 
-/* BuildKit speaks HTTP/2 over what it takes over, and the engine wants to hear that. */
+/* Returns the protocol for the Upgrade header: "h2c" if the caller asks for it, else "tcp".
+ * BuildKit speaks HTTP/2 over the hijacked connection, and the engine must be told. */
 static const char *new_protocol(const Skep__ExchangeRequest *r)
 {
     for (size_t i = 0; i < r->n_headers; i++) {
@@ -402,7 +404,7 @@ static int put_request(struct exchange_call *c, const Skep__ExchangeRequest *r)
         if (!is_passed_on(h))
             continue;
         if (strcasecmp(h->name, "content-length") == 0 && c->creating)
-            continue; /* it may change */
+            continue; /* the body may be rewritten */
         has_length = has_length || strcasecmp(h->name, "content-length") == 0;
         rc = buf_printf(&c->out, "%s: %s\r\n", h->name, h->value);
     }
@@ -431,8 +433,9 @@ static void refuse_later(struct exchange_call *c)
     loop_timer_set(c->o.ag->loop, &c->start_timer, 0, refused_fired, c);
 }
 
-/* Containers in attachable networks are the operators' own. A body tells whether it makes one, so
- * the refusal waits for it. */
+/* Checks the call against the host's policy. From ENGINE_CALLS_CONTAINERS on, operators may create
+ * and remove containers in attachable networks. Only the body tells whether a create is for such a
+ * container, so its refusal is deferred. */
 static int check_policy(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
     enum engine_calls allowed = c->o.ag->o.engine_calls;
@@ -505,7 +508,7 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
         exchange_end_pause(c->end, false);
         return c;
     }
-    flush(c); /* and reads on */
+    flush(c); /* also resumes reading from the operator */
     watch(c);
     return c;
 }

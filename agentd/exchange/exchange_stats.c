@@ -1,5 +1,5 @@
-/* Completes the engine's answers to `docker stats`, one line of JSON a second, with what the
- * interfaces that agentd made have carried. */
+/* Adds the traffic counters of the interfaces that agentd made to the engine's responses to `docker
+ * stats`, which are one line of JSON a second. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -37,7 +37,7 @@ void exchange_stats_free(struct exchange_stats *s)
     free(s);
 }
 
-/* 0: it is not agentd's. */
+/* Returns the pid of a task's or an attached container; 0 when agentd does not manage it. */
 static int32_t process_of(const struct agent *ag, const char *container_id)
 {
     for (size_t i = 0; i < ag->roster.count; i++) {
@@ -76,7 +76,7 @@ void exchange_stats_feed(struct exchange_stats *s, const char *data, size_t size
         const char *newline = memchr(data, '\n', size);
         size_t part = newline != NULL ? (size_t)(newline - data) + 1 : size;
 
-        if (buf_append(&s->line, data, part) < 0) { /* no figures are that long */
+        if (buf_append(&s->line, data, part) < 0) { /* too long for a stats line: pass it on */
             exchange_end_write(s->end, s->line.data, s->line.size);
             exchange_end_write(s->end, data, part);
             buf_clear(&s->line);
