@@ -2,8 +2,8 @@
  * opens the gate: the real process runs, or the gate says why it cannot.
  *
  * Every step may be repeated, also by an agent that was restarted in between. A mark on disk, made
- * before the gate is told to go on, says that it was opened; that no program waits there any more
- * says that it has heard. */
+ * before the gate is told to go on, records the opening. Once the pipe has no reader any more, the
+ * gate has received the word. */
 #include "agentd/executor/executor.h"
 
 #include <errno.h>
@@ -73,8 +73,8 @@ static void finish(struct job *j)
     job_end_looking(j, TASK_RESULT_FATAL, text);
 }
 
-/* Reads what the gate says until the pipe ends: the gate's program was replaced by the real one, or
- * has ended. */
+/* Reads the gate's result pipe until EOF, which comes when the gate's program has exec'ed the real
+ * one or exited. */
 static void result_ready(void *ctx, int fd, uint32_t events)
 {
     struct job *j = ctx;
@@ -215,8 +215,8 @@ static void nobody_there(struct job *j)
     at->wait_ms = MIN(2 * at->wait_ms, (uint32_t)WAIT_MS_MAX);
 }
 
-/* Connects the container and opens its gate, if the program waits there. That it does also proves
- * that the process id is still the container's. */
+/* Connects the container and opens its gate, if the program waits there. A waiting program also
+ * proves that the pid is still the container's. */
 static void try_gate(struct job *j)
 {
     struct attach *at = j->attach;

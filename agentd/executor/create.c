@@ -88,8 +88,8 @@ void job_create_volumes(struct job *j)
 
 /* ---- the container ---- */
 
-/* Looks whose container has this task's name. It is the task's own if the answer to an earlier
- * create was lost. */
+/* Checks whose container has this task's name. The container is the task's own if the answer to an
+ * earlier create was lost. */
 static void name_looked(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
@@ -206,7 +206,7 @@ static void image_looked(void *ctx, const struct engine_response *r)
         job_end(j, TASK_RESULT_RETRY, r->status == 200 ? e.message : r->err.message);
 }
 
-/* Plans the container, for a task with overlay networks after a look at the image: the gate
+/* Plans the container. For a task with overlay networks, inspects the image first: the gate
  * replaces its entrypoint. */
 void job_create(struct job *j)
 {

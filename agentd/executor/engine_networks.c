@@ -1,6 +1,6 @@
-/* Keeps those networks of the cluster that the engine makes on this host: creates each before the
- * first container that needs it, connects containers before they start, and removes it after the
- * last. Only networks with Skep's labels are ever used or removed. */
+/* Manages the cluster's networks that the engine itself provides on this host: creates each before
+ * the first container that needs it, connects containers before they start, and removes it after
+ * the last. Only networks with Skep's labels are ever used or removed. */
 #include "agentd/executor/executor.h"
 
 #include <stdlib.h>

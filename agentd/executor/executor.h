@@ -19,9 +19,9 @@ struct job {
     struct pull *pull;
     char name[CONTAINER_NAME_BYTES_MAX]; /* "" for a container without a task */
     struct container_plan plan;          /* CREATE */
-    void (*checked)(struct job *j);      /* CREATE, START: after the look at mounts */
+    void (*checked)(struct job *j);      /* CREATE, START: runs after the check of mounts */
     size_t volumes_looked;
-    struct bind_check *check; /* its thread's */
+    struct bind_check *check; /* the check of host paths that runs on a thread */
     struct loop_timer check_timer;
     size_t volumes_done;       /* CREATE */
     size_t networks_done;      /* CREATE, START */
@@ -55,18 +55,18 @@ void job_create(struct job *j);
 void job_create_volumes(struct job *j); /* goes on after job_make_networks() */
 
 /* mounts.c */
-/* Looks at the user's mounts of the plan, then goes on with then; or ends the job. */
+/* Checks the user's mounts in the plan, then calls then(); ends the job if the check fails. */
 void job_check_mounts(struct job *j, void (*then)(struct job *j));
 /* Waits for a look at its host paths, if one is under way. False: it has not ended by then. */
 bool job_check_end(struct job *j, uint64_t until_ms) MUST_CHECK;
-/* True when the container, which runs, has something mounted that it may not have. */
+/* Returns whether the running container has a forbidden mount; ret_why then says which. */
 bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX]);
 
 /* attach.c */
 void job_attach(struct job *j);
 void attach_free(struct job *j);
-/* Writes a container's own name and its addresses in its first network into its /etc/hosts; failing
- * is no reason to keep it from running. */
+/* Writes a container's name and its addresses in its first network into its /etc/hosts. A failure
+ * does not keep the container from running. */
 void attach_add_hosts(const struct container_place *place, const Skep__NetworkAttachment *first,
                       const char *task_id);
 

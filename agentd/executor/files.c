@@ -46,11 +46,11 @@ static bool is_empty(const char *path)
         count++;
     if (d != NULL)
         (void)closedir(d);
-    return d != NULL && count == 2; /* itself and its parent */
+    return d != NULL && count == 2; /* "." and ".." */
 }
 
-/* Returns whether the engine sees what is mounted here: the process that listens at its socket has
- * the same mounts as this one. */
+/* Returns whether the engine sees what is mounted here: the process that listens on its socket is
+ * in this process's mount namespace. */
 static bool engine_sees_mounts(const char *engine_socket)
 {
     CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -69,15 +69,15 @@ static bool engine_sees_mounts(const char *engine_socket)
            own.st_ino == other.st_ino && own.st_dev == other.st_dev;
 }
 
-/* /run is in memory on most hosts, but may be swapped out. What is there already belongs to tasks,
- * and must not be hidden. */
+/* Mounts a tmpfs with noswap on dir: /run is in memory on most hosts, but may be swapped out.
+ * Leaves a directory that is not empty alone: its files belong to tasks and must not be hidden. */
 static void mount_without_swap(const char *dir, const char *parent, const char *engine_socket)
 {
     struct stat own, above;
 
     if (stat(dir, &own) == 0 && stat(parent, &above) == 0 && own.st_dev == above.st_dev &&
         is_empty(dir) && engine_sees_mounts(engine_socket))
-        (void)mount_tmpfs(dir, ",noswap"); /* since Linux 6.4 */
+        (void)mount_tmpfs(dir, ",noswap"); /* noswap needs Linux 6.4 */
 }
 
 int files_open(const char *run_dir, const char *engine_socket, char **ret_dir, struct err *e)
@@ -95,7 +95,7 @@ int files_open(const char *run_dir, const char *engine_socket, char **ret_dir, s
     if ((unsigned long)fs.f_type == TMPFS_MAGIC) {
         mount_without_swap(dir, run_dir, engine_socket);
     } else {
-        rc = mount_tmpfs(dir, ",noswap"); /* since Linux 6.4 */
+        rc = mount_tmpfs(dir, ",noswap"); /* noswap needs Linux 6.4 */
         if (rc < 0 && errno == EINVAL)
             rc = mount_tmpfs(dir, "");
         if (rc < 0)
@@ -144,7 +144,7 @@ static int write_file(int dir_fd, const struct container_file *f, const struct p
 }
 
 /* Makes the gate's directory and pipes, which any user of the container can open for reading and
- * writing; only the container sees the directory, and it read-only. */
+ * writing; only the container sees the directory, mounted read-only. */
 static int make_gate(int dir_fd, const char *task_id, struct err *e)
 {
     static const char *const names[] = { GATE_FIFO, GATE_RESULT_FIFO };
@@ -193,7 +193,8 @@ static int label_one(const char *path, const char *label, struct err *e)
     return 0;
 }
 
-/* The directory comes last, as with the engine's own: whoever sees its label finds all done. */
+/* Labels a directory's files, then the directory itself, as the engine does: a labelled directory
+ * implies that its files are done. */
 static int label_in(const char *path, const char *label, struct err *e)
 {
     DIR *d = opendir(path);

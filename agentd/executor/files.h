@@ -1,6 +1,6 @@
 /* Keeps the secret and config files of tasks: a directory per task below one tmpfs of this node,
- * root only, each file mounted read-only into the container by the engine. Nothing of them ever
- * reaches a disk. Loop thread: the writes are small and go to memory. */
+ * root only, each file mounted read-only into the container by the engine. Their data never reaches
+ * a disk. Loop thread: the writes are small and go to memory. */
 #ifndef SKEP_AGENTD_EXECUTOR_FILES_H
 #define SKEP_AGENTD_EXECUTOR_FILES_H
 
@@ -12,9 +12,9 @@
 #include "common/err.h"
 #include "common/mem.h"
 
-/* Makes <run_dir>/tasks; mounts a tmpfs there unless run_dir is on one already, and then, too, if
- * the kernel can keep it out of swap and the engine sees what is mounted here. Keeps what is in it:
- * running containers have it mounted. *ret_dir is malloc'ed. */
+/* Makes <run_dir>/tasks and mounts a tmpfs there. If run_dir is on a tmpfs already, mounts one only
+ * if the kernel can keep it out of swap and the engine sees this process's mounts. Keeps existing
+ * files: running containers have them mounted. *ret_dir is malloc'ed. */
 int files_open(const char *run_dir, const char *engine_socket, char **ret_dir,
                struct err *e) MUST_CHECK;
 

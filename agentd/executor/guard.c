@@ -19,7 +19,7 @@ enum { TABLE_BYTES_MAX = 64 << 20, DEVICE_BYTES = 24, GUARD_ALLOWED_MAX = 4 };
 struct mount { /* a line of proc(5)'s mountinfo; unescaped */
     uint64_t id, parent;
     const char *device; /* "8:1" */
-    const char *root;   /* what of the file system is mounted */
+    const char *root;   /* the mounted path within the file system */
     const char *point;
     const char *type, *source, *options;
 };
@@ -30,12 +30,12 @@ struct table {
     size_t count;
 };
 
-struct place {               /* what a path leads to */
-    char *device;            /* of the file system, as above */
-    char *path;              /* in that file system */
+struct place {               /* the file system location that a path resolves to */
+    char *device;            /* the file system's device number: "8:1" */
+    char *path;              /* the path within that file system */
     char *name;              /* on this host */
-    bool is_disk;            /* a block device: its own number is in disk */
-    char disk[DEVICE_BYTES]; /* else the one that holds the file system; "" = none */
+    bool is_disk;            /* the path is a block device */
+    char disk[DEVICE_BYTES]; /* its number, else that of the file system's disk; "" = none */
 };
 
 struct guard {
@@ -61,7 +61,8 @@ static void unescape(char *text)
     *to = '\0';
 }
 
-/* id parent device root point options [tags ...] - type source options */
+/* Parses a line of mountinfo: id parent device root point options [tags ...] - type source
+ * options */
 static bool parse_line(char *line, struct mount *ret)
 {
     const char *fields[6], *rest[3] = { "", "", "" };
@@ -148,7 +149,7 @@ static const struct mount *mount_of(const struct table *t, int fd)
     return NULL;
 }
 
-/* "/a" and "/b/c" give "/a/b/c", with "/" for nothing. */
+/* Joins "/a" and "/b/c" to "/a/b/c"; "/" counts as empty. The result is malloc'ed. */
 static char *join(const char *root, const char *rest)
 {
     root = strcmp(root, "/") == 0 ? "" : root;
@@ -156,7 +157,8 @@ static char *join(const char *root, const char *rest)
     return root[0] == '\0' && rest[0] == '\0' ? xstrdup("/") : xasprintf("%s%s", root, rest);
 }
 
-/* False: it leads nowhere, or to another process's mounts, which the engine cannot mount either. */
+/* Resolves a path to its place. Returns false when the path does not exist or leads into another
+ * process's mounts, which the engine cannot mount either. */
 static bool locate(const struct table *t, const char *path, struct place *ret)
 {
     CLEANUP_CLOSE int fd = open(path, O_PATH | O_CLOEXEC);
@@ -182,8 +184,8 @@ static bool locate(const struct table *t, const char *path, struct place *ret)
     return true;
 }
 
-/* Whoever has a part of a file system mounted has what lies below, and what lies above is of no use
- * without it. */
+/* Returns whether a path in a file system lies above or below a guarded place. A mount above
+ * exposes the whole place, and one below exposes a part of it. */
 static bool is_guarded(const struct guard *g, const char *device, const char *path)
 {
     for (size_t i = 0; i < g->count; i++)
@@ -233,7 +235,7 @@ bool guard_covers(const struct guard *g, const char *path)
     if (!locate(&g->host, path, &p))
         return false;
     covers = p.is_disk ? is_guarded_disk(g, p.disk) : is_guarded(g, p.device, p.path);
-    /* A mount brings along those below it. */
+    /* A bind mount includes the mounts below it. */
     for (size_t i = 0; i < g->host.count && !covers && !p.is_disk; i++) {
         const struct mount *m = &g->host.mounts[i];
 
@@ -245,7 +247,7 @@ bool guard_covers(const struct guard *g, const char *path)
 
 /* ---- what a process has ---- */
 
-/* Returns the mount on which mount i stands; NULL: it is the root. */
+/* Returns the parent mount of m, or NULL for the root. */
 static const struct mount *parent_of(const struct table *t, const struct mount *m)
 {
     for (size_t i = 0; i < t->count; i++)
@@ -254,9 +256,9 @@ static const struct mount *parent_of(const struct table *t, const struct mount *
     return NULL;
 }
 
-/* Returns whether another mount hides a path within mount i: on that, or on those below, where it
- * stands. Neither the order nor the names of the table tell: what is mounted on the host later
- * comes into a container's copy of / below what covers that place. */
+/* Returns whether another mount hides a path within mount i, by being mounted on i or over the
+ * mount point of i or of an ancestor. The table's order and names do not tell: a later mount on the
+ * host propagates into a container's copy of / underneath whatever covers that place. */
 static bool is_covered(const struct table *t, size_t i, const char *path)
 {
     const struct mount *from = NULL, *m = &t->mounts[i];
@@ -298,7 +300,7 @@ static bool is_exposed(const struct guard *g, const struct table *t, size_t i)
 struct layers {
     const struct guard *guard;
     const struct table *table;
-    size_t mount; /* the overlay, in the table */
+    size_t mount; /* index of the overlayfs mount in table */
     bool exposed;
 };
 
@@ -323,8 +325,9 @@ static void look_at_layer(void *ctx, const char *path)
     l->exposed |= !below;
 }
 
-/* An overlay has a number of its own; only its options tell what it is made of. Those of a
- * container's root are the engine's. */
+/* Returns whether mount i is an overlayfs whose layers expose a guarded place. An overlayfs has its
+ * own device number, so only its options name the layers. Skips the container's root, whose layers
+ * are the engine's. */
 static bool has_guarded_layers(const struct guard *g, const struct table *t, size_t i)
 {
     const struct mount *m = &t->mounts[i];

@@ -1,9 +1,9 @@
-/* Keeps the engine's socket and the agent's own directories out of containers: whoever has the
- * first has the host, whoever has the others has the node's key. Places are compared, not names: a
- * file system and a path in it. So a link, a bind mount, "//", /proc/1/root or the disk below are
- * seen for what they are, and so is what a container has in the end, however it came there.
+/* Keeps the engine's socket and the agent's own directories out of containers: the socket gives
+ * control of the host, and the directories hold the node's key. Compares places (a file system and
+ * a path in it), not names. So it recognises a symlink, a bind mount, "//", /proc/1/root or the
+ * underlying disk, and also what a container has mounted in the end, however it came there.
  *
- * A look may block on a dead file system, but for guard_find(). Any thread. */
+ * All functions except guard_find() may block on a dead file system. Any thread. */
 #ifndef SKEP_AGENTD_EXECUTOR_GUARD_H
 #define SKEP_AGENTD_EXECUTOR_GUARD_H
 
@@ -20,12 +20,12 @@ struct guard;
 struct guard *guard_new(const char *const *paths, size_t count);
 void guard_free(struct guard *g);
 
-/* Returns whether mounting what path leads to gives access to a guarded place. Paths that do not
- * exist do not. */
+/* Returns whether mounting path would give access to a guarded place; false if path does not
+ * exist. */
 bool guard_covers(const struct guard *g, const char *path);
-/* Looks at what a process has mounted. Returns where in its file system it has access, malloc'ed;
- * NULL = nowhere, or the process is gone. What another mount covers does not count. allowed: paths
- * that it may see, guarded or not; ends with NULL. */
+/* Searches a process's mounts for a guarded place. Returns the mount point, malloc'ed; NULL when
+ * there is none or the process is gone. Ignores what another mount covers. allowed: NULL-terminated
+ * paths that the process may see, guarded or not. */
 char *guard_find(const struct guard *g, int32_t pid, const char *const *allowed);
 
 #endif

@@ -1,9 +1,8 @@
-/* Looks at the mounts that a user asked for, before the engine makes them and when it has: paths
- * must exist, and none may give a task the engine or the agent's own files (guard.h). Before a
- * container is created the engine may copy into its volumes already; before it is started, what a
- * link leads to or a volume is made of may have become another; what is mounted in the end is the
- * truth. The looks are on a thread of their own: a dead network file system must not stop
- * heartbeats. */
+/* Checks the mounts that a user asked for: paths must exist, and none may give a task the engine or
+ * the agent's own files (guard.h). Checks before the create, when the engine may already copy into
+ * volumes; before the start, since a symlink or a volume may have changed; and afterwards, since
+ * only the actual mounts are conclusive. Checks run on their own threads: a dead network file
+ * system must not stop heartbeats. */
 #include "agentd/executor/executor.h"
 
 #include <errno.h>
@@ -37,8 +36,8 @@ struct bind_check {
 
 size_t mounts_guarded(const struct agent_options *o, const char *ret[MOUNTS_GUARDED_MAX])
 {
-    /* Guards only those of the engine's folders that belong to it alone: logs in `containers` are
-     * read by many, and `volumes` are the tasks' own. */
+    /* Guards only the engine's private directories: many tools read the logs in `containers`, and
+     * `volumes` belong to the tasks. */
     const char *const paths[] = {
         o->engine_socket,
         o->state_dir,
@@ -193,7 +192,7 @@ bool job_check_end(struct job *j, uint64_t until_ms)
     return true;
 }
 
-/* Starts a check on a thread of its own, so that one that hangs holds up no other. */
+/* Starts a check on its own thread, so that a check that hangs holds up no other. */
 static int check_start(struct agent *ag, struct bind_check *c, struct err *e)
 {
     struct executor *ex = &ag->executor;
@@ -264,8 +263,8 @@ static void add_path(void *ctx, const char *path)
     container_plan_bind(ctx, &(struct container_bind){ .source = (char *)path, .of_volume = true });
 }
 
-/* Adds what an existing volume mounts by its own options; the service's options do not count for
- * it. */
+/* Adds the host paths that an existing volume mounts by its own options; the service's options do
+ * not apply to an existing volume. */
 static void volume_looked(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;

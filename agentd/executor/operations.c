@@ -1,6 +1,5 @@
-/* Starts, inspects, stops, kills and removes containers. Each operation answers with the
- * container's facts, asked for after the deed, so that a machine never acts on what it merely
- * assumes. */
+/* Starts, inspects, stops, kills and removes containers. Each operation ends with the container's
+ * facts, inspected afterwards, so that a task machine never acts on an assumption. */
 #include "agentd/executor/executor.h"
 
 #include <stdlib.h>
@@ -41,7 +40,7 @@ static void refused(void *ctx, const struct engine_response *r)
     struct job *j = ctx;
     char why[sizeof(j->error)];
 
-    (void)r; /* the facts tell whether it was killed */
+    (void)r; /* the inspect that follows shows whether the kill worked */
     j->call = NULL;
     plain_format(why, sizeof(why), "%s", j->error);
     job_end_looking(j, TASK_RESULT_FATAL, why);
@@ -109,8 +108,8 @@ static void started(void *ctx, const struct engine_response *r)
     char text[TASK_ERROR_BYTES_MAX];
 
     if (r->rc == -ERR_TIMEOUT) {
-        /* The engine may start the container yet: this task is given up, and stopped should it come
-         * to life. */
+        /* The engine may still start the container: fails the task, and the container is stopped if
+         * it does start. */
         j->call = NULL;
         watch_set_fault(j->ag, FAULT_OPERATION, "engine unresponsive");
         job_end(j, TASK_RESULT_FATAL, "starting container failed: engine did not answer in time");
@@ -186,8 +185,8 @@ static uint32_t grace_s(const struct job *j)
     return (uint32_t)MIN(ns / 1000000000, (int64_t)CONTAINER_GRACE_S_MAX);
 }
 
-/* Counts as success what leaves the container stopped: 304 (it was already), 404 (it is gone), 409
- * (it does not run). */
+/* Returns whether a status means that the container is stopped: success, 304 (already stopped), 404
+ * (gone) or 409 (not running). */
 static bool stop_succeeded(unsigned status)
 {
     return status < 400 || status == 404 || status == 409;

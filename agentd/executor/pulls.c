@@ -1,6 +1,6 @@
-/* Pulls each image once at a time, whatever the number of tasks that want it; the result also
- * serves tasks that come a little later. As in Swarm an image named by tag is pulled for every
- * task, and a failed pull is forgiven when the image is here already.
+/* Runs one pull per image at a time, however many tasks want it; the result also serves tasks that
+ * come a little later. As in Swarm an image named by tag is pulled for every task, and a failed
+ * pull is forgiven when the image is here already.
  *
  * DEVIATION: a registry that does not answer is forgiven likewise. It may have gone down with the
  * host whose tasks start here now. */
@@ -22,7 +22,7 @@ struct pull {
     struct image_pull *call; /* NULL: ended */
     struct job *waiting;
     struct loop_timer silence;
-    bool silent; /* rc and why say so */
+    bool silent; /* the registry has not answered; rc and why hold the timeout */
     uint64_t ended_ms;
     int rc;
     struct err why;
@@ -46,8 +46,8 @@ static void pull_free(struct pull *p)
     free(p);
 }
 
-/* Returns how much of an image's name an error shows: a name with a tag loses its digest, since an
- * error has room for one sentence and its end says why. */
+/* Returns how many bytes of an image's name an error shows. A name with a tag loses its digest: the
+ * error has limited room, and the reason comes at its end. */
 static int shown_size(const char *image)
 {
     const char *at = strchr(image, '@');
@@ -70,7 +70,7 @@ static bool is_present(const struct job *j)
     return j->error[0] == '\0';
 }
 
-/* Says what helps when a registry wants a login that the service did not bring along. */
+/* Returns a hint for the error when a registry wants a login and the service has no credentials. */
 static const char *login_hint(const struct pull *p)
 {
     bool wanted = strstr(p->why.message, "no basic auth credentials") != NULL ||
@@ -153,7 +153,7 @@ static void on_silence(void *ctx, uint64_t now_ms)
         }
         stop_waiting(j);
         job_end_pulled(j, p);
-        j = p->waiting; /* it may have begun others */
+        j = p->waiting; /* ending a job may have changed the list */
     }
 }
 
@@ -221,8 +221,8 @@ static void job_join_pull(struct job *j, const struct image_ref *ref, const char
     p->waiting = j;
 }
 
-/* Decides whether the image has to be pulled. Leaves in j->error what to say if it cannot be had;
- * "" when it is here. */
+/* Decides whether the image has to be pulled. Sets j->error to the message for a failed pull; ""
+ * when the image is present. */
 static void image_looked(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;

@@ -1,5 +1,5 @@
-/* Gives a task the named resources that it reserves (worker/resources.h): those that no container
- * of this node has, whoever made it. */
+/* Gives a task the named resources that it reserves (worker/resources.h), choosing those that no
+ * container of this node holds, whoever made it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,7 +46,7 @@ int agent_choose_resources(struct agent *ag, struct roster_entry *en, struct err
         spec != NULL && spec->resources != NULL ? spec->resources->reservations : NULL;
 
     if (en->resources != NULL || wanted == NULL || wanted->n_generic == 0)
-        return 0; /* a container that was made before has these */
+        return 0; /* nothing to choose, or chosen already */
     if (!ag->watch.listed || ag->watch.description->engine == NULL)
         return err_set(e, ERR_UNAVAILABLE, "the engine has not told its generic resources yet");
     for (size_t i = 0; i < ag->watch.found_count; i++) {
