@@ -17,8 +17,8 @@ int genl_open(struct genl *g, const char *family, uint8_t version, int netns_fd,
               struct err *e) MUST_CHECK;
 void genl_close(struct genl *g);
 
-/* Do what nl_message() and nl_request() do, for the family. Objects that exist already, or are
- * missing, count as errors. */
+/* Work like nl_message() and nl_request(), for the family, except that objects that exist already,
+ * or are missing, count as errors. */
 struct nlmsghdr *genl_message(struct genl *g, uint8_t command, uint32_t tag);
 struct nlmsghdr *genl_request(const struct genl *g, struct nl_request *r, uint8_t command,
                               uint16_t flags);

@@ -103,7 +103,7 @@ static void add_missing(struct ipvs *v, struct pairs p)
     }
 }
 
-/* Removes what is not wanted. A service takes its destinations along. */
+/* Removes the entries that are not wanted. Removing a service also removes its destinations. */
 static void remove_rest(struct ipvs *v, struct pairs p)
 {
     uint32_t removed = 0;

@@ -34,7 +34,7 @@ static void read_vxlan(const struct nlattr *data, struct link *l)
     if (nl_copy(nl_inner(data, IFLA_VXLAN_PORT_RANGE), &range, sizeof(range))) {
         uint16_t low = __builtin_bswap16(range.low), high = __builtin_bswap16(range.high);
 
-        l->source_port = high == low + 1 ? low : 0; /* the kernel never takes the last one */
+        l->source_port = high == low + 1 ? low : 0; /* the kernel excludes the upper bound */
     }
 }
 

@@ -52,7 +52,7 @@ void link_put_veth(struct nl *n, const struct link_veth *v, uint32_t tag);
 
 struct link_vxlan {
     const char *name;
-    int ns; /* namespace of the device; its packets use the socket's one */
+    int ns; /* the device's namespace; its packets use the socket's namespace */
     uint32_t vni, mtu;
     uint16_t port;
     bool same_port;  /* also sends from that port */

@@ -81,7 +81,7 @@ int netns_dir_open(const char *dir, struct err *e)
 void netns_dir_close(const char *dir)
 {
     if (is_mount(dir))
-        (void)umount2(dir, MNT_DETACH); /* takes the pins below along */
+        (void)umount2(dir, MNT_DETACH); /* also unmounts the pins below */
     (void)rmdir(dir);
 }
 

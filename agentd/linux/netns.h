@@ -19,7 +19,7 @@
 int netns_open_own(int *ret_fd, struct err *e) MUST_CHECK;
 /* Opens a process' namespace. Returns -ERR_NOT_FOUND when the process is gone. */
 int netns_open_process(pid_t pid, int *ret_fd, struct err *e) MUST_CHECK;
-/* Tells whether both are the same namespace; false when that is unknown. */
+/* Tells whether two descriptors refer to the same namespace; false when that is unknown. */
 bool netns_same(int a, int b);
 uint64_t netns_inode(int fd); /* 0 when it cannot be read */
 

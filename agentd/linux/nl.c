@@ -14,7 +14,7 @@
 enum {
     RECEIVE_BYTES = 64 * 1024,
     SOCKET_BYTES = 4 << 20,
-    ANSWER_SECONDS = 2, /* the kernel answers at once; a limit all the same */
+    ANSWER_SECONDS = 2, /* a safety limit: the kernel answers at once */
     MONITOR_READS_MAX = 256,
 };
 
@@ -299,7 +299,7 @@ static void ask_take(const struct nl *n, struct answer *a, uint8_t *mem, size_t 
 
 static int ask_once(const struct nl *n, const struct nlmsghdr *h, struct answer *a)
 {
-    static uint8_t mem[RECEIVE_BYTES]; /* loop thread only; callbacks do not ask */
+    static uint8_t mem[RECEIVE_BYTES]; /* loop thread only; callbacks send no requests */
 
     a->fn(a->ctx, NULL);
     if (send(n->fd, h, h->nlmsg_len, 0) != (ssize_t)h->nlmsg_len)

@@ -64,8 +64,8 @@ struct nlmsghdr *nl_message(struct nl *n, uint16_t type, uint16_t flags, const v
                             size_t header_size, uint32_t tag);
 /* Sends the rest of the batch. The result is valid until the next message. */
 const struct nl_result *nl_commit(struct nl *n);
-/* Does the same for a few messages with one purpose. Returns 0, or -ERR_* with e set, whose message
- * begins with the text. */
+/* Commits like nl_commit(), for a few messages with one purpose. Returns 0, or -ERR_* with e set,
+ * whose message begins with the formatted text. */
 int nl_commit_all(struct nl *n, struct err *e, const char *format, ...) PRINTF(3, 4) MUST_CHECK;
 
 /* Receives one message. NULL means that the dump begins, perhaps again: drop what came before. */
@@ -84,7 +84,7 @@ int nl_ask(struct nl *n, struct nl_request *r, nl_message_fn *fn, void *ctx,
 
 /* ---- attributes ---- */
 
-/* Finds a message's attribute by its type, behind a fixed part of this size; NULL = none. */
+/* Finds a message's attribute by its type, after a fixed part of this size; NULL = none. */
 const struct nlattr *nl_attribute(const struct nlmsghdr *nlh, size_t header, uint16_t type);
 /* Finds an attribute inside another one, which may be NULL; NULL = none. */
 const struct nlattr *nl_inner(const struct nlattr *outer, uint16_t type);

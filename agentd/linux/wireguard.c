@@ -64,7 +64,7 @@ static void read_endpoint(const struct nlattr *a, struct wg_peer *p)
     }
 }
 
-/* Reads the address behind a peer. Accepts one full-length address, as Skep sets it; anything else
+/* Reads a peer's allowed IPs. Accepts one full-length address, as Skep sets it; anything else
  * counts as none. */
 static void read_allowed(const struct nlattr *list, struct wg_peer *p)
 {
@@ -104,7 +104,7 @@ static void read_peer(const struct nlattr *peer, struct wg_state *s)
             read_allowed(a, &p);
     }
     if (s->peer_count > 0 && compare_peers(&s->peers[s->peer_count - 1], &p) == 0)
-        /* the peer goes on in another message: it has more than Skep gave it */
+        /* The peer continues from an earlier message: it has more allowed IPs than Skep gave it. */
         s->peers[s->peer_count - 1].allowed = (struct ip){ 0 };
     else
         *wg_add_peer(s) = p;

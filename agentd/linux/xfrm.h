@@ -8,7 +8,7 @@
 #include "agentd/linux/nl.h"
 #include "common/ip.h"
 
-/* Keeps an association for so long after it is no longer wanted, until its keys are certainly not
+/* Keeps an association for this long after it is no longer wanted, until its keys are certainly not
  * used any more. If it were made again with these keys, its sequence numbers would start again
  * (encrypt_esp.c). */
 enum { XFRM_KEEP_SECONDS = 48 * 3600 };
