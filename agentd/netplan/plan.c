@@ -237,8 +237,8 @@ static const char *published_by(const struct maker *m, const Skep__NetworkEndpoi
 }
 
 struct publishing {
-    const char *id;                   /* of the service, or of a task without one … */
-    const Skep__NetworkEndpoint *own; /* … which is this; else NULL */
+    const char *id;                   /* id of the service, or of a task without one */
+    const Skep__NetworkEndpoint *own; /* that task's endpoint; NULL for a service */
     Skep__PortConfig *const *ports;
     size_t count;
 };

@@ -1,6 +1,6 @@
-/* What one network should look like in this node's kernel: made from the tables alone, so that the
- * same tables always give the same plan. Consumers (agentd/network) compare it with the kernel and
- * change what differs; nobody passes increments. Pure.
+/* Computes what one network should look like in this node's kernel. The plan depends on the tables
+ * alone, so the same tables always give the same plan. Consumers (agentd/network) compare it with
+ * the kernel and change what differs; there are no incremental updates. Pure.
  *
  * The model is the routed overlay: per network and node a router namespace R with a VXLAN device, a
  * veth per local task, a /32 route per remote task via its node's VXLAN address ("label"), one

@@ -35,7 +35,8 @@ void tables_free(struct tables *t);
 bool tables_apply(struct tables *t, const Skep__NetworksResponse *resp);
 /* The session was lost: a complete set will come; meanwhile all stays as it is. */
 void tables_expect_complete(struct tables *t);
-/* Of all records (common/record_digest.h); 0 before the first complete set. O(records). */
+/* Returns the digest of all records (common/record_digest.h); 0 before the first complete set.
+ * O(records). */
 uint64_t tables_digest(const struct tables *t);
 /* At least one complete set has come. */
 bool tables_complete(const struct tables *t);
