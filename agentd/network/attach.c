@@ -153,8 +153,8 @@ static int make_interface(struct work *w, struct leg *leg, struct err *e)
     int rc;
 
     w->changed = true;
-    /* Removes what an agent that died in here has left, before a name is chosen: without its tag
-     * the task's end looks foreign, and the new one would be eth1. */
+    /* Removes the link that an agent which died in here has left, before a name is chosen: without
+     * its tag the task's end looks foreign, and the new interface would be eth1. */
     overlay_remove_task(n->overlay, w->a->task_id);
     rc = load(w, e);
     l = rc == 0 ? links_by_tag(&w->links, n->plan->id) : NULL;

@@ -1,5 +1,5 @@
-/* Shared by both balancers (balancer_nft.c, balancer_ipvs.c): their nftables table, routes and
- * rules in one namespace. */
+/* Declares what both balancers (balancer_nft.c, balancer_ipvs.c) share: their nftables table,
+ * routes and rules in one namespace. */
 #ifndef SKEP_AGENTD_NETWORK_BALANCER_INTERNAL_H
 #define SKEP_AGENTD_NETWORK_BALANCER_INTERNAL_H
 

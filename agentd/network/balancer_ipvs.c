@@ -83,13 +83,13 @@ static void close_balancer(struct balancer *b, bool keep)
     b->state = NULL;
     if (b->balancer.ns >= 0)
         close(b->balancer.ns);
-    balancer_side_close(&b->balancer, true); /* the namespace takes everything along */
+    balancer_side_close(&b->balancer, true); /* removing the namespace removes its contents */
     if (keep)
         return;
     if (link_find(&b->links, NAMES_TO_BALANCER, &link, NULL) == 0) {
         link_put_delete(&b->links, link.index, 0);
         if (nl_commit(&b->links)->failed > 0)
-            return; /* the router's namespace takes it along */
+            return; /* it is removed with the router's namespace */
     }
     netns_unpin(b->pin);
 }
@@ -366,7 +366,7 @@ static int check(struct balancer *b, const struct net_plan *p, struct difference
         if (!d->repair)
             return 0;
         close_balancer(b, true);
-        b->router.state.known = false; /* the link took its routes along */
+        b->router.state.known = false; /* the link's routes were removed with it */
         rc = apply(b, p, e);
         if (rc < 0)
             return rc;

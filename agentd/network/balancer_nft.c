@@ -73,7 +73,7 @@ static int forget_stale(struct balancer *b, struct err *e)
 {
     if (!b->purge || b->flows == NULL)
         return 0;
-    struct flows flows = *b->flows; /* the predicate takes what is not const */
+    struct flows flows = *b->flows; /* a copy: the predicate's ctx is not const */
     size_t count;
     int rc;
 

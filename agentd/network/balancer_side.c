@@ -145,7 +145,7 @@ int balancer_side_open(struct balancer_side *s, int ns, enum nft_role role, stru
 void balancer_side_close(struct balancer_side *s, bool keep)
 {
     if (!keep && s->route.fd >= 0 && reconcile_apply(&s->state, NULL) < 0)
-        s->state.known = false; /* the device or namespace takes them along */
+        s->state.known = false; /* removed with the device or namespace */
     reconcile_deinit(&s->state);
     nft_table_close(s->table, keep);
     nl_close(&s->route);

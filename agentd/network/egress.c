@@ -91,7 +91,7 @@ int egress_apply(struct egress *x, const struct egress_link *links, size_t count
     int rc = compare_links(x, &d, e);
     if (rc == 0)
         rc = netns_settings(x->ns, settings, ARRAY_LEN(settings), true, &settings_changed, e);
-    /* Docker enables it too, and drops in FORWARD by default */
+    /* Docker enables forwarding too, and drops in FORWARD by default. */
     if (rc == 0 && settings_changed > 0)
         log_warn("net.forwarding", "setting=net.ipv4.ip_forward value=1 was=0");
     if (rc == 0)

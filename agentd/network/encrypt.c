@@ -186,7 +186,8 @@ static int add_rules(const struct encrypt *x, const struct encrypted_network *s,
     return rc == 0 ? buf_append_str(&chains[1], arrive) : rc;
 }
 
-/* Has the host drop what an encrypted network would send or take outside its tunnel. */
+/* Makes the host drop packets that an encrypted network would send or receive outside its
+ * tunnel. */
 static int drop_clear(struct encrypt *x, struct err *e)
 {
     struct buf chains[2] = { BUF_INIT(ENCRYPT_TEXT_MAX), BUF_INIT(ENCRYPT_TEXT_MAX) };

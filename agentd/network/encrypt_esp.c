@@ -160,8 +160,8 @@ static int check_esp(struct encrypt *x, struct encrypted_network *s, struct diff
 
     if (rc == 0 && d->repair && is_lost(s, &have)) {
         rc = instance(x, INSTANCE_RENEW, e);
-        /* the new instance changes every network's digest, so the next encrypt_apply() makes all of
-         * them anew */
+        /* The new instance changes every network's digest, so the next encrypt_apply() programs all
+         * networks again. */
         rc = rc < 0 ? rc : 1;
     } else if (rc == 0) {
         rc = xfrm_program(&x->xfrm, scope.tag, &have, &s->esp, d->repair, e);

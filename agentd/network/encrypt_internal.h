@@ -1,5 +1,5 @@
-/* Shared by encrypt.c (the set of encrypted networks, the nftables table) and the two kinds of
- * tunnel: encrypt_wg.c and encrypt_esp.c. */
+/* Declares what encrypt.c (the set of encrypted networks, the nftables table) shares with the two
+ * kinds of tunnel: encrypt_wg.c and encrypt_esp.c. */
 #ifndef SKEP_AGENTD_NETWORK_ENCRYPT_INTERNAL_H
 #define SKEP_AGENTD_NETWORK_ENCRYPT_INTERNAL_H
 

@@ -272,7 +272,8 @@ static int check_wireguard(struct encrypt *x, struct encrypted_network *s, struc
 
     for (unsigned slot = 0; rc == 0 && slot < ENCRYPT_SLOTS; slot++)
         rc = check_device(x, s, slot, d, e);
-    /* Programmed even when a device failed: the rules keep packets from leaving in clear. */
+    /* Programs the routing even when a device failed: the rules keep packets from leaving in
+     * clear. */
     routed = check_routing(x, s, d, rc == 0 ? e : NULL);
     rc = rc == 0 ? routed : rc;
     return rc == 0 && d->repair ? remove_unused(x, s, e) : rc;

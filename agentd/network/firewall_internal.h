@@ -1,5 +1,5 @@
-/* Shared by firewall.c and firewall_legacy.c: the question about iptables-legacy, asked inside the
- * host's namespace. */
+/* Declares the check of iptables-legacy, which runs inside the host's namespace. Shared by
+ * firewall.c and firewall_legacy.c. */
 #ifndef SKEP_AGENTD_NETWORK_FIREWALL_INTERNAL_H
 #define SKEP_AGENTD_NETWORK_FIREWALL_INTERNAL_H
 

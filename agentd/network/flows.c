@@ -152,8 +152,8 @@ bool flows_changed(const struct flows *was, const struct flows *now, const struc
         !pairs_have_all(
             (struct pairs)PAIRS(now->live, now->live_count, was->live, was->live_count, compare)))
         return true;
-    /* An address that gets its first backend: earlier connections were refused, and stay so while
-     * the kernel tracks them. */
+    /* Also counts an address that gets its first backend: earlier connections to it were refused,
+     * and stay so while the kernel tracks them. */
     return !all_in(&want->sets[NFT_VIP], &old->sets[NFT_VIP]) ||
            !all_in(&want->sets[NFT_PORT], &old->sets[NFT_PORT]);
 }

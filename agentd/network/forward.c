@@ -80,8 +80,8 @@ static const char *target(const json_t *rule)
     return nft_json_text(jump != NULL ? jump : statement(rule, "goto"), "target");
 }
 
-/* Tells whether a rule is `iifname "sk*" [counter] accept` with nothing else but so many extensions
- * of iptables. */
+/* Tells whether a rule is `iifname "sk*" [counter] accept` with nothing else but the given number
+ * of iptables extensions. */
 static bool accepts(const json_t *rule, const char *key, size_t extensions)
 {
     const json_t *match = statement(rule, "match");
@@ -163,7 +163,7 @@ static const json_t *closing_rule(const struct rules *r)
     return i > 0 && refuses_all(r->items[i - 1]) ? r->items[i - 1] : NULL;
 }
 
-/* Tells whether our rule is behind all others but the closing rule. */
+/* Tells whether Skep's rule comes after all others except the closing rule. */
 static bool is_last(const struct rules *r, size_t ours)
 {
     size_t behind = 0;

@@ -89,7 +89,7 @@ static void answer(struct client *c)
                  "HTTP/1.1 %s\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n"
                  "Cache-Control: no-store\r\nConnection: close\r\n\r\n%s",
                  status, strlen(body), head ? "" : body);
-    /* The answer fits into the socket's buffer; nothing is to do for a client that has gone. */
+    /* The response fits into the socket's buffer; a client that has gone needs no handling. */
     if (send(c->fd, text, (size_t)n, MSG_NOSIGNAL | MSG_DONTWAIT) == n)
         (void)shutdown(c->fd, SHUT_WR);
 }
@@ -106,7 +106,7 @@ static void on_client(void *ctx, int fd, uint32_t events)
         c->size += (size_t)n;
         c->request[c->size] = '\0';
         if (strstr(c->request, "\r\n\r\n") == NULL && c->size < HEALTH_REQUEST_BYTES_MAX)
-            return; /* the rest is to come */
+            return; /* the request is incomplete */
         answer(c);
     }
     client_close(c);

@@ -84,7 +84,8 @@ static void problem_add(struct ingress *in, const char *format, ...)
         at += 2;
     }
     va_start(args, format);
-    (void)vsnprintf(in->problem + at, sizeof(in->problem) - at, format, args); /* cut: for people */
+    /* May be truncated. */
+    (void)vsnprintf(in->problem + at, sizeof(in->problem) - at, format, args);
     va_end(args);
 }
 

@@ -1,4 +1,4 @@
-/* Names, addresses, marks and numbers of what Skep makes in the kernel.
+/* Defines the names, addresses, marks and numbers of what Skep makes in the kernel.
  *
  * Router namespace R, one per network and node, pinned at <run_dir>/netns/<network id>:
  *   vxlan0           to the other nodes; its MAC follows from this node's VXLAN address (names_mac)

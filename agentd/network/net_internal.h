@@ -1,5 +1,5 @@
-/* The parts of net.c: networks (net_networks.c), tasks (net_tasks.c), the watch over the kernel
- * (net_watch.c), descriptions (net_describe.c). */
+/* Declares what the parts of net.c share: networks (net_networks.c), tasks (net_tasks.c), the watch
+ * over the kernel (net_watch.c), descriptions (net_describe.c). */
 #ifndef SKEP_AGENTD_NETWORK_NET_INTERNAL_H
 #define SKEP_AGENTD_NETWORK_NET_INTERNAL_H
 

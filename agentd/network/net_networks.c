@@ -141,7 +141,7 @@ void networks_learn_owners(struct net *n)
         if (strncmp(l.items[i].name, NAMES_HOST_LINK, skip) != 0 ||
             text_parse_u64(l.items[i].name + skip, &index, NULL) < 0 || index > NAMES_INDEX_MAX)
             continue;
-        /* also when the device is another program's */
+        /* Marks the index as used even when the device is another program's. */
         n->used[index / 8] |= (uint8_t)(1u << (index % 8));
         if (tag == NULL)
             continue;

@@ -1,5 +1,6 @@
-/* Shared by nft_model.c (makes models), nft_text.c (writes transactions), nft_rules.c and
- * nft_compare.c (reads listings): names and notation of the objects in Skep's nftables tables. */
+/* Declares the names and notation of the objects in Skep's nftables tables. Shared by nft_model.c
+ * (makes models), nft_text.c (writes transactions), nft_rules.c and nft_compare.c (reads
+ * listings). */
 #ifndef SKEP_AGENTD_NETWORK_NFT_INTERNAL_H
 #define SKEP_AGENTD_NETWORK_NFT_INTERNAL_H
 

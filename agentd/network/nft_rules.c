@@ -19,7 +19,7 @@ static void PRINTF(3, 4) rule(struct rules *r, const char *chain, const char *fo
 
     (void)snprintf(next->chain, sizeof(next->chain), "%s", chain);
     va_start(args, format);
-    /* the arguments bound its length */
+    /* The arguments bound the rule's length. */
     (void)vsnprintf(next->text, sizeof(next->text), format, args);
     va_end(args);
 }

@@ -46,7 +46,7 @@ const struct nft_base_chain nft_base_chains[NFT_BASE_CHAINS] = {
     { "unveil", HOOK("filter", "prerouting", "raw"), STEER },
     { "veil", HOOK("filter", "postrouting", "mangle"), STEER },
     { "marks", HOOK("filter", "prerouting", "mangle"), MARKS },
-    /* These run before Docker's chains, which are at dstnat and srcnat. */
+    /* These chains run before Docker's, which are at dstnat and srcnat. */
     { "spoofed", HOOK("filter", "prerouting", "raw"), HOST },
     { "arriving", HOOK("nat", "prerouting", "dstnat - 1"), HOST },
     { "sent", HOOK("nat", "output", "-101"), HOST },
@@ -239,7 +239,7 @@ static bool same_rule(const struct nft_service *a, const struct nft_service *b)
     return a->slot == b->slot && a->count == b->count && a->snat == b->snat && a->mesh == b->mesh;
 }
 
-/* Writes the chains that are new or differ, or removes those that are no more. */
+/* Writes the chains that are new or differ, or removes those that are no longer wanted. */
 static void write_chains(struct writing *w, const struct nft_model *was,
                          const struct nft_model *want)
 {

@@ -75,7 +75,7 @@ static void remove_devices(struct nl *n, struct links *l)
     for (size_t i = 0; i < l->count; i++)
         if (strcmp(l->items[i].kind, "vxlan") == 0 || strcmp(l->items[i].kind, "veth") == 0)
             link_put_delete(n, l->items[i].index, 0);
-    (void)nl_commit(n); /* the namespace takes the rest along */
+    (void)nl_commit(n); /* the rest is removed with the namespace */
 }
 
 void overlay_close(struct overlay *o, bool keep)

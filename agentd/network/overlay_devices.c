@@ -334,7 +334,7 @@ int overlay_add_task(struct overlay *o, const struct net_plan *p, const struct o
         rc = err_set(e, ERR_IO, "link to task %s vanished", task->task_id);
     if (rc < 0)
         return rc;
-    /* Tags the link last: an agent that finds the tag takes all before it for done. */
+    /* Tags the link last: an agent that finds the tag assumes that all earlier steps are done. */
     struct link_change c = { .index = l->index, .up = true, .tag = task->task_id };
     rc = task_settings_apply(o, name, e);
     if (rc < 0)
@@ -354,7 +354,7 @@ void overlay_remove_task(struct overlay *o, const char *task_id)
         return;
     link_put_delete(&o->nl, l->index, 0);
     (void)nl_commit(&o->nl); /* the next check tries again */
-    overlay_doubt(o);        /* the device took its routes and neighbours along */
+    overlay_doubt(o);        /* the device's routes and neighbours were removed with it */
     if (overlay_links_load(o, NULL) < 0)
         o->links.count = 0; /* the next overlay_links_load() reads them */
 }

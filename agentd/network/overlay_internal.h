@@ -1,4 +1,5 @@
-/* The parts of overlay.c: devices (overlay_devices.c) and wanted entries (overlay_entries.c). */
+/* Declares what the parts of overlay.c share: devices (overlay_devices.c) and wanted entries
+ * (overlay_entries.c). */
 #ifndef SKEP_AGENTD_NETWORK_OVERLAY_INTERNAL_H
 #define SKEP_AGENTD_NETWORK_OVERLAY_INTERNAL_H
 

@@ -41,7 +41,7 @@ struct peers {
     uint32_t generation; /* nftables' generation at the last successful comparison; 0 = unknown */
     uint64_t rule;       /* the rule's handle, which changes with the rule */
     uint64_t dropped, told;
-    /* why the table could not be programmed; the same, as reported last */
+    /* why the table could not be programmed, and the reason that was reported last */
     char problem[ERR_MESSAGE_BYTES_MAX], said[ERR_MESSAGE_BYTES_MAX];
 };
 
