@@ -12,7 +12,7 @@ void differences_add(struct differences *d, const char *what, const char *proble
     if (d->count++ >= DIFFERENCES_MAX || d->arena == NULL)
         return;
     va_start(args, object_format);
-    /* may be cut: operators read it */
+    /* The text may be truncated: it is only for operators to read. */
     (void)vsnprintf(object, sizeof(object), object_format, args);
     va_end(args);
     item = ARENA_NEW(d->arena, Skep__NetworkDifference);

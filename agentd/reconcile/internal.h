@@ -1,5 +1,5 @@
-/* Shared by the parts of reconcile.h: values (objects.c), rtnetlink (rtnetlink.c), and the
- * comparison (reconcile.c). */
+/* Declares what the parts of reconcile.h share: values (objects.c), rtnetlink (rtnetlink.c), and
+ * the comparison (reconcile.c). */
 #ifndef SKEP_AGENTD_RECONCILE_INTERNAL_H
 #define SKEP_AGENTD_RECONCILE_INTERNAL_H
 
