@@ -7,7 +7,7 @@
 #include "agentd/worker/plain.h"
 #include "common/ip.h"
 
-enum { PORT_OPEN_FIRST = 32768, PORT_OPEN_COUNT = 28232 }; /* as engines choose them */
+enum { PORT_OPEN_FIRST = 32768, PORT_OPEN_COUNT = 28232 }; /* Docker's ephemeral port range */
 
 /* ---- what a body asks for ---- */
 
@@ -50,7 +50,8 @@ size_t attached_networks(const json_t *body, const char *ret[ATTACHED_NETWORKS_M
     return count;
 }
 
-/* Clients send most members whether or not they mean anything by them. */
+/* Returns whether a JSON member has a value other than a default: clients send most members even
+ * when the user has not set them. */
 static bool is_set(const json_t *o)
 {
     static const char *const own[] = { "", "private", "shareable", "none" };
@@ -132,7 +133,7 @@ static void append_texts(json_t *list, char *const *texts, size_t count)
         (void)json_array_append_new(list, json_string(texts[i]));
 }
 
-/* Engines take a single text for a list. */
+/* Returns a member as a new array: the Docker API accepts a single string in place of a list. */
 static json_t *list_of(const json_t *body, const char *key)
 {
     json_t *o = json_object_get(body, key);
@@ -142,8 +143,8 @@ static json_t *list_of(const json_t *body, const char *key)
     return json_is_array(o) ? json_copy(o) : json_array();
 }
 
-/* As the engine puts them together. An entrypoint of one empty text is none, and takes the image's
- * command away as any other does. */
+/* Combines Entrypoint and Cmd with the image's as the engine does, and puts the gate in front. An
+ * entrypoint of one empty string means none, and discards the image's command like any other. */
 static int plan_argv(json_t *body, const struct container_overlay *o, struct err *e)
 {
     const json_t *given = json_object_get(body, "Entrypoint");
@@ -172,7 +173,7 @@ static void add_mount(json_t *host, const char *source, const char *target)
         json_pack("{sssssssb}", "Type", "bind", "Source", source, "Target", target, "ReadOnly", 1));
 }
 
-/* By what the user called it: its name, its id, or the begin of that. */
+/* Finds a network's endpoint settings under the key that the user gave: name, id or id prefix. */
 static const json_t *endpoint_for(const json_t *endpoints, const Skep__NetworkHead *h)
 {
     const char *name;
@@ -194,7 +195,7 @@ static void add_address(json_t *list, const json_t *endpoint, const char *key)
         (void)json_array_append_new(list, json_string(address));
 }
 
-/* What the networks are to know of it. Its host name is a name there, too. */
+/* Describes the container's attachment to one network. The host name becomes an alias there. */
 static json_t *describe_network(const json_t *endpoint, const char *hostname,
                                 const Skep__NetworkHead *h)
 {
@@ -215,7 +216,7 @@ static json_t *describe_network(const json_t *endpoint, const char *hostname,
                      addresses);
 }
 
-/* Where its name server listens: agentd/network/net.h says the same of tasks. */
+/* Adds the network's gateway as a name server, as agentd/network/net.h does for tasks. */
 static void add_nameserver(json_t *list, const Skep__NetworkHead *h)
 {
     char text[IP_CHARS + 1];
@@ -252,8 +253,8 @@ static void plan_dns(json_t *host, const Skep__AttachableResponse *networks,
         (void)json_array_append_new(options, json_string("ndots:0"));
 }
 
-/* key: "80/tcp"; binding: {"HostIp": "", "HostPort": "8080"}, or NULL. A port that the user leaves
- * open is one by chance, which moves on. */
+/* Appends one published port. key: "80/tcp"; binding: {"HostIp": "", "HostPort": "8080"}, or NULL.
+ * Without a host port, takes an ephemeral one from *chance and increments that. */
 static void add_port(json_t *all, const char *key, const json_t *binding, uint16_t *chance)
 {
     const char *slash = strchr(key, '/');
@@ -267,8 +268,8 @@ static void add_port(json_t *all, const char *key, const json_t *binding, uint16
                        "host_ip", text_of(binding, "HostIp")));
 }
 
-/* "PortBindings": {"80/tcp": [{…}]} and, with `docker run -P`, whatever else the image or the user
- * exposes. */
+/* Lists the ports to publish: "PortBindings": {"80/tcp": [{…}]} and, with `docker run -P`, all
+ * others that the image or the user exposes. */
 static json_t *describe_ports(const json_t *body, const struct attached_node *n)
 {
     const json_t *host = json_object_get(body, "HostConfig");

@@ -41,7 +41,8 @@ static void add_labels(struct build *b, json_t *body)
         build_str_if(b, o, LABEL_RESOURCES, b->node->resources);
 }
 
-/* The service's, and after them what the task got of each resource that it reserves. */
+/* Adds the service's environment, then a variable for each generic resource that the task
+ * reserves. */
 static void add_env(struct build *b, json_t *body)
 {
     const Skep__ContainerSpec *c = b->spec;
@@ -202,8 +203,8 @@ static const char *protocol_str(Skep__Protocol p)
     }
 }
 
-/* Host-mode ports; ingress ports are the routing mesh's, and all ports of tasks with overlay
- * networks are agentd/network's. Published 0: the engine chooses. */
+/* Adds the host-mode ports. The routing mesh handles ingress ports, and agentd/network all ports of
+ * tasks with overlay networks. For published port 0 the engine chooses one. */
 static void add_ports(struct build *b, json_t *body, json_t *host)
 {
     const Skep__EndpointSpec *ep = b->assignment->spec->endpoint;

@@ -32,23 +32,23 @@ struct container_overlay {    /* what a task with overlay networks needs besides
     size_t entrypoint_count, cmd_count;
     const char *const *nameservers;
     size_t nameserver_count;
-    const char *const *dns_options; /* of the host: for services that name none */
+    const char *const *dns_options; /* the host's; used when the service sets none */
     size_t dns_option_count;
 };
 
 struct container_node { /* what the agent knows about itself; borrowed strings */
     const char *cluster_id, *node_id, *hostname, *architecture, *os;
     const char *files_dir; /* holds this task's secret and config files; absolute */
-    const char *resources; /* the task's (resources.h); NULL: none with names */
+    const char *resources; /* the task's named resources (resources.h); NULL: none */
     const struct container_overlay *overlay; /* NULL: this node has no overlays */
     struct stand_in stand_in;
 };
 
-struct container_bind { /* a path of the host that is looked at before it is mounted */
-    char *source;       /* as the engine gives it to the kernel */
+struct container_bind { /* a host path that is checked before it is mounted */
+    char *source;       /* the path as the engine passes it to the kernel */
     bool create;        /* make the directory when it is missing */
-    bool of_volume;     /* it need not exist, or be a path at all (volume.h) */
-    bool covered;       /* what a task may not have in it is covered by other mounts */
+    bool of_volume;     /* from a volume's options: need not exist, or be a path (volume.h) */
+    bool covered;       /* other mounts cover the guarded paths below source */
 };
 
 struct container_file { /* <files_dir>/<name>, from a secret or a config */
@@ -70,7 +70,7 @@ struct container_plan { /* owns all: assignments change while it is carried out 
     char *body;     /* JSON */
     char **volumes; /* JSON bodies of POST /volumes/create */
     size_t volume_count;
-    char **volume_names; /* of the user, whether or not there is a body for them */
+    char **volume_names; /* the user's volumes, with or without an entry in `volumes` */
     size_t volume_name_count;
     struct container_bind *binds; /* of the user; not the files below */
     size_t bind_count;
@@ -85,10 +85,10 @@ struct container_plan { /* owns all: assignments change while it is carried out 
 /* -ERR_INVALID naming what cannot be honoured (template, user of a file, image reference). */
 int container_plan_make(const Skep__TaskAssignment *a, const struct container_node *n,
                         struct container_plan *ret, struct err *e) MUST_CHECK;
-/* Only what a start needs again: networks, binds and names of volumes. */
+/* Makes a partial plan with what a start needs: networks, binds and names of volumes. */
 int container_plan_start(const Skep__TaskAssignment *a, const struct container_node *n,
                          struct container_plan *ret, struct err *e) MUST_CHECK;
-/* Copies one into the plan. */
+/* Appends a copy of b to the plan's binds. */
 void container_plan_bind(struct container_plan *p, const struct container_bind *b);
 void container_plan_deinit(struct container_plan *p);
 

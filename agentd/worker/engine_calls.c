@@ -5,7 +5,7 @@
 
 const char *const engine_calls_names[] = { "none", "read", "exec", "containers", "all", NULL };
 
-/* The path's parts without version and query: "containers", ID, "exec". */
+/* The segments of a path, without API version and query: "containers", ID, "exec". */
 struct parts {
     const char *at[3];
     size_t size[3];
@@ -33,7 +33,7 @@ static void split(const char *path, struct parts *ret)
     while (left > 0) {
         size_t size;
 
-        path++; /* the slash */
+        path++; /* skips the slash */
         left--;
         for (size = 0; size < left && path[size] != '/'; size++)
             ;
@@ -46,7 +46,7 @@ static void split(const char *path, struct parts *ret)
         left -= size;
         if (ret->count == 1 && size > 1 && ret->at[0][0] == 'v' &&
             strspn(ret->at[0] + 1, "0123456789.") == size - 1)
-            ret->count = 0; /* the API's version */
+            ret->count = 0; /* drops the API version */
     }
 }
 
@@ -105,7 +105,7 @@ const char *engine_calls_started(const char *method, const char *path, size_t *r
     return p.at[1];
 }
 
-/* From a registry, not from an archive of the caller's. */
+/* Returns whether an /images/create pulls from a registry rather than importing an archive. */
 static bool pulls(const char *path)
 {
     const char *query = strchr(path, '?');
@@ -126,7 +126,7 @@ enum engine_calls engine_calls_needed(const char *method, const char *path)
     if (part_is(&p, 0, "exec"))
         return get ? ENGINE_CALLS_READ : ENGINE_CALLS_EXEC;
     if (part_is(&p, 0, "containers") && p.count == 3) {
-        /* Reading a container's files is as good as a command in it, and so is its whole export. */
+        /* Reading or exporting a container's files gives as much access as an exec. */
         if (part_is_any(&p, 2, exec) || part_is(&p, 2, "export"))
             return ENGINE_CALLS_EXEC;
         if (!get && part_is_any(&p, 2, change))
@@ -137,15 +137,16 @@ enum engine_calls engine_calls_needed(const char *method, const char *path)
     if (part_is(&p, 0, "containers") && part_is(&p, 2, "wait"))
         return ENGINE_CALLS_READ;
     if (part_is(&p, 0, "images") && part_is(&p, 1, "create") && pulls(path))
-        return ENGINE_CALLS_CONTAINERS; /* as every service does */
-    if (part_is(&p, 0, "swarm"))        /* of a Docker swarm on the same host: tokens and keys */
+        return ENGINE_CALLS_CONTAINERS; /* any service can pull images too */
+    if (part_is(&p, 0, "swarm"))        /* a Docker swarm on this host: its tokens and keys */
         return ENGINE_CALLS_ALL;
     if (part_is(&p, 0, "images") && part_is(&p, p.count > 2 ? 2 : 1, "get"))
-        return ENGINE_CALLS_ALL; /* whole images */
+        return ENGINE_CALLS_ALL; /* exports whole images */
     return get ? ENGINE_CALLS_READ : ENGINE_CALLS_ALL;
 }
 
-/* What goes into one line of a request, and nowhere else in the engine's API than it seems to. */
+/* Returns whether method and path are safe for an HTTP request line, and the path cannot reach
+ * another endpoint than it appears to (by "/..", "//" or "%2x"). */
 static bool is_plain(const char *method, const char *path)
 {
     if (method[0] == '\0' || strspn(method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != strlen(method) ||

@@ -1,5 +1,5 @@
-/* What others may ask this host's engine through the managers: the host's policy, a ladder on which
- * every step allows what the ones below do. Pure. */
+/* Decides which calls others may make to this host's engine through the managers. The host's policy
+ * is a level, and each level includes those below it. Pure. */
 #ifndef SKEP_AGENTD_WORKER_ENGINE_CALLS_H
 #define SKEP_AGENTD_WORKER_ENGINE_CALLS_H
 
@@ -9,32 +9,36 @@
 
 enum engine_calls {
     ENGINE_CALLS_NONE,
-    ENGINE_CALLS_READ,       /* lists, inspect, logs, stats, top */
-    ENGINE_CALLS_EXEC,       /* commands in containers, attach, files in and out */
-    ENGINE_CALLS_CONTAINERS, /* start, stop, kill, restart, … those that are there; and run others
-                                in attachable networks, as far as they ask nothing of the host */
+    ENGINE_CALLS_READ, /* lists, inspect, logs, stats, top */
+    ENGINE_CALLS_EXEC, /* commands in containers, attach, files in and out */
+    /* Start, stop, kill, restart, … existing containers; run new ones in attachable networks, if
+     * they ask nothing of the host. */
+    ENGINE_CALLS_CONTAINERS,
     ENGINE_CALLS_ALL,
 };
 #define ENGINE_CALLS_CHOICES "none|read|exec|containers|all"
 
-/* "read"; NULL-terminated list in the order of the enum. */
+/* The levels' names, such as "read", in the order of the enum; NULL-terminated. */
 extern const char *const engine_calls_names[];
 
-/* The call makes a container. */
+/* Returns whether the call creates a container. */
 bool engine_calls_creates(const char *method, const char *path);
-/* The network that the call connects a container to, or (*ret_leave) disconnects it from; NULL: it
- * is no such call. */
+/* Returns the network that the call connects a container to, or (*ret_leave) disconnects it from,
+ * as *ret_size bytes within path; NULL for other calls. */
 const char *engine_calls_connected(const char *method, const char *path, size_t *ret_size,
                                    bool *ret_leave);
-/* It asks for a container's figures. */
+/* Returns whether the call asks for a container's stats. */
 bool engine_calls_stats(const char *method, const char *path);
-/* The container that it removes, as it is named there; NULL: none. */
+/* Returns the name or id of the container that the call removes, as *ret_size bytes within path;
+ * NULL for other calls. */
 const char *engine_calls_removed(const char *method, const char *path, size_t *ret_size);
-/* The container that it starts. */
+/* Returns the name or id of the container that the call starts, as *ret_size bytes within path;
+ * NULL for other calls. */
 const char *engine_calls_started(const char *method, const char *path, size_t *ret_size);
-/* The step that a call needs. path: with or without the API's version and a query. */
+/* Returns the level that a call needs. path may include the API version and a query. */
 enum engine_calls engine_calls_needed(const char *method, const char *path);
-/* -ERR_PERMISSION with what to change, -ERR_INVALID for a request that is none. */
+/* Checks a call against the allowed level. Returns -ERR_PERMISSION with the setting to change, or
+ * -ERR_INVALID for a malformed request. */
 int engine_calls_check(enum engine_calls allowed, const char *method, const char *path,
                        struct err *e) MUST_CHECK;
 

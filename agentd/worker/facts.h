@@ -33,7 +33,7 @@ struct container_facts {
     int32_t exit_code;
     bool oom_killed;
     bool tty;
-    char error[CONTAINER_ERROR_BYTES_MAX]; /* State.Error, or what an unhealthy one's check said */
+    char error[CONTAINER_ERROR_BYTES_MAX]; /* State.Error, or a failed health check's output */
     struct container_port *ports;
     uint32_t port_count;
 };

@@ -16,8 +16,8 @@ static const char *propagation_str(Skep__Mount__Propagation p)
     return (size_t)p < ARRAY_LEN(names) ? names[p] : names[0];
 }
 
-/* Resolves "." and ".." in the text, as the engine does: the kernel would follow links first, and
- * come out elsewhere. */
+/* Resolves "." and ".." lexically, as the engine does: the kernel would follow symlinks first and
+ * reach another path. */
 static char *clean_path(const char *path)
 {
     char *clean = xcalloc(1, strlen(path) + 2);
@@ -52,7 +52,8 @@ static bool is_target(const struct build *b, const char *path)
     return false;
 }
 
-/* Over `below`, a part of what is mounted at target: source, or an empty directory (NULL). */
+/* Mounts source, or an empty directory if it is NULL, over the path `below` within the mount at
+ * target. Returns false when `below` is empty: there is nothing to cover. */
 static bool cover(struct build *b, json_t *list, const char *target, const char *below,
                   const char *source)
 {
@@ -61,7 +62,7 @@ static bool cover(struct build *b, json_t *list, const char *target, const char 
     CLEANUP_FREE char *path = xasprintf("%s%s", strcmp(target, "/") == 0 ? "" : target, below);
 
     if (is_target(b, path))
-        return true; /* by another mount of the user, which is looked at by itself */
+        return true; /* the user mounts something else there, which is checked separately */
     json_t *o = build_append_object(b, list);
 
     build_str(b, o, "Type", source != NULL ? "bind" : "tmpfs");
@@ -72,8 +73,9 @@ static bool cover(struct build *b, json_t *list, const char *target, const char 
     return true;
 }
 
-/* Only what is mounted to look at: in what can be written to, the engine copies and changes owners
- * before anything covers it, and shared mounts would cover the host's own. */
+/* Covers the guarded paths within a bind mount, if it is read-only and not shared. In a writable
+ * mount the engine copies files and changes owners before anything covers them, and in a shared one
+ * the covers would propagate to the host. */
 static bool cover_hidden(struct build *b, const Skep__Mount *m, json_t *list, const char *source)
 {
     const struct stand_in *s = &b->node->stand_in;
@@ -139,7 +141,7 @@ static void add_path(void *ctx, const char *path)
     container_plan_bind(ctx, &(struct container_bind){ .source = (char *)path, .of_volume = true });
 }
 
-/* The engine's own driver can mount folders of the host as well. */
+/* Adds the host paths in a volume's options to the plan: the local driver can mount them too. */
 static void plan_paths(struct build *b, const Skep__Driver *d)
 {
     char *values[3] = { NULL };

@@ -252,7 +252,8 @@ void build_gate(struct build *b, json_t *body, json_t *host)
     free(dir);
 }
 
-/* The engine answers names itself in networks that it makes. */
+/* Returns whether the task is in a network that the engine creates, where the engine's own DNS
+ * server answers. */
 static bool has_engine_names(const struct container_plan *p)
 {
     for (size_t i = 0; i < p->network_count; i++)
@@ -261,9 +262,9 @@ static bool has_engine_names(const struct container_plan *p)
     return false;
 }
 
-/* Our name server on the networks' gateways is the only one: it forwards what it does not know
- * to those of the service (net.h) or the host's. Without another ndots it is 0, as in Docker, so
- * that a service's name is asked for as it is first. */
+/* Makes agentd's DNS server on the networks' gateways the container's only name server; it forwards
+ * unknown names to the service's servers (net.h) or the host's. ndots defaults to 0, as in Docker,
+ * so that a service's name is first looked up without search domains. */
 void build_overlay_dns(struct build *b, json_t *host)
 {
     const Skep__ContainerSpec *c = b->spec;
@@ -281,7 +282,7 @@ void build_overlay_dns(struct build *b, json_t *host)
         const char *option = own ? c->dns_options[i] : o->dns_options[i];
         bool is_ndots = strncmp(option, "ndots:", 6) == 0;
 
-        /* An engine that is told of one does not pass names without a dot on to us. */
+        /* With ndots set, the engine does not forward names without a dot to agentd. */
         if (is_ndots && engine && !own)
             continue;
         ndots = ndots || is_ndots;
@@ -289,7 +290,6 @@ void build_overlay_dns(struct build *b, json_t *host)
     }
     if (!engine && !ndots)
         build_append_str(b, list, "ndots:0");
-    else if (json_array_size(list) ==
-             0) /* libc's default: without any the engine takes the host's */
+    else if (json_array_size(list) == 0) /* without options, the engine would use the host's */
         build_append_str(b, list, "timeout:5");
 }

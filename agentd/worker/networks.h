@@ -1,7 +1,7 @@
-/* Which networks a task has and who makes them: overlays are agentd/network's, everything else
- * (host, bridge, none, macvlan, ipvlan, plugins) the engine's. The engine's own three exist; others
- * are made under the network's name when the first task needs them, with labels that say whose they
- * are. Pure. */
+/* Tells which networks a task has and what creates them: agentd/network creates overlays, the
+ * engine everything else (host, bridge, none, macvlan, ipvlan, plugins). The engine's three
+ * predefined networks always exist; others are created under the network's name when the first task
+ * needs them, with labels that mark them as the cluster's. Pure. */
 #ifndef SKEP_AGENTD_WORKER_NETWORKS_H
 #define SKEP_AGENTD_WORKER_NETWORKS_H
 

@@ -1,7 +1,7 @@
-/* What a task's secret and config files hold: the object's data, or what the task makes of it when
- * the object is a template (common/template/task_template.h). Such a template may ask for the
- * task's environment, and for its other secrets and configs by their targets; those are taken as
- * they are stored, so none can include itself. Pure. */
+/* Produces the contents of a task's secret and config files: the object's data, expanded for the
+ * task when the object is a template (common/template/task_template.h). Such a template may ask for
+ * the task's environment, and for its other secrets and configs by their targets; those are taken
+ * as they are stored, so none can include itself. Pure. */
 #ifndef SKEP_AGENTD_WORKER_PAYLOAD_H
 #define SKEP_AGENTD_WORKER_PAYLOAD_H
 

@@ -1,6 +1,6 @@
-/* The managers that this node may ask, and how much each is worth asking: swarmkit's remotes. Those
- * that the managers no longer name stay in the list with the least weight. When the named ones are
- * gone, a former one still knows the way, or is a manager again. Pure. */
+/* Keeps the managers that this node may ask, each with a weight, like swarmkit's remotes. Managers
+ * that the cluster no longer names stay in the list with the least weight: when the named ones are
+ * gone, a former one may still know the leader, or be a manager again. Pure. */
 #ifndef SKEP_AGENTD_WORKER_REMOTES_H
 #define SKEP_AGENTD_WORKER_REMOTES_H
 
@@ -19,7 +19,7 @@ enum {
 
 struct remote {
     char address[REMOTES_ADDRESS_BYTES_MAX]; /* host:port */
-    int32_t weight;                          /* 1 for former ones */
+    int32_t weight;                          /* 1 for former managers */
 };
 
 struct remotes {
@@ -27,13 +27,16 @@ struct remotes {
     size_t count;
 };
 
-/* The named managers, then former ones. Whoever stays keeps its weight, whoever is in neither list
- * becomes a former one; the last in the list make room. Nothing changes when none is named. */
+/* Sets the list to the named managers, then the former ones. A manager that stays keeps its weight,
+ * and one in neither list becomes a former manager; a full list drops its last entries. Changes
+ * nothing when named_count is 0. */
 void remotes_set(struct remotes *r, const char *const *named, size_t named_count,
                  const char *const *former, size_t former_count);
-/* After a success (REMOTES_WEIGHT_STEP) or a failure (minus that). */
+/* Changes a manager's weight: by REMOTES_WEIGHT_STEP after a success, by minus that after a
+ * failure. */
 void remotes_observe(struct remotes *r, const char *address, int32_t change);
-/* One by weight, for which skip() is false; NULL when there is none. */
+/* Picks a manager at random by weight, among those for which skip() is false. Returns its address,
+ * or NULL when there is none. */
 const char *remotes_pick(const struct remotes *r, struct prng *prng,
                          bool (*skip)(const void *ctx, const char *address), const void *ctx);
 

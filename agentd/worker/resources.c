@@ -9,7 +9,8 @@
 
 enum { LIST_BYTES_MAX = 64 << 10 };
 
-/* The value of the next pair of that kind in a list, and its size; NULL at the end. */
+/* Returns the value of the next "kind=value" pair of this kind at *at, and its size; NULL at the
+ * end of the list. */
 static const char *next_of(const char **at, const char *kind, size_t *ret_size)
 {
     size_t size = strlen(kind);
@@ -99,7 +100,7 @@ char *resources_variable(const Skep__NamedCount *wanted, const char *list)
         rc = buf_printf(&value, "%s%.*s", value.size > 0 ? "," : "", (int)size, name);
     if (value.size == 0)
         rc = buf_printf(&value, "%" PRId64, wanted->value);
-    ASSERT(rc == 0); /* it is shorter than the list */
+    ASSERT(rc == 0); /* the value is shorter than the list */
     char *whole = xasprintf("%s%s", text, buf_str(&value));
     free(text);
     return whole;

@@ -66,13 +66,13 @@ struct roster_entry *roster_add_orphan(struct roster *r, const char *task_id, co
     return en;
 }
 
-/* Index in roster.places of the list with every entry of a's place. */
+/* Returns the index in roster.places of the list that has all entries with a's service and slot. */
 static size_t place_list(const Skep__TaskAssignment *a)
 {
     return hash_str(a->service_name, a->task->slot) % ROSTER_PLACE_LISTS;
 }
 
-/* Gives en this assignment, which it owns from now on; NULL: none. */
+/* Replaces en's assignment with a, which en owns from now on and which may be NULL. */
 static void entry_assign(struct roster *r, struct roster_entry *en, Skep__TaskAssignment *a)
 {
     if (en->assignment != NULL) {
@@ -129,8 +129,9 @@ static bool same_place(const Skep__TaskAssignment *a, const Skep__TaskAssignment
     return a->task->slot == b->task->slot && strcmp(a->service_name, b->service_name) == 0;
 }
 
-/* Tells by its name, "web.1.ID", whether a container without a task had the place of a. Without a
- * slot a place is the host, which may have been another node. */
+/* Returns whether a container without a task had the place of assignment a, judging by its name,
+ * "web.1.ID". For a task without a slot the place is the host, which may have had another node
+ * id. */
 static bool was_at(const char *name, const Skep__TaskAssignment *a)
 {
     char own[TASK_NAME_CHARS + 1];
@@ -331,7 +332,8 @@ static void apply_task(struct roster *r, const Skep__TaskAssignment *a, struct c
     note(c, added ? ROSTER_ADDED : ROSTER_CHANGED, en);
 }
 
-/* Managers say of a service once what all its tasks have. */
+/* Applies the answer's tasks. Managers send what a service's tasks share only once: a task marked
+ * as_before takes it from the previous one. */
 static void apply_tasks(struct roster *r, const Skep__AssignmentsResponse *resp, struct changes *c)
 {
     Skep__TaskAssignment whole = SKEP__TASK_ASSIGNMENT__INIT;

@@ -24,7 +24,7 @@ enum {
 struct roster_entry {
     char id[ID_CHARS + 1];
     Skep__TaskAssignment *assignment; /* owned block; NULL: a container without a task */
-    char *container_name;             /* … and what that is called; owned */
+    char *container_name;             /* name of a container without a task; owned */
     struct task task;
     int64_t status_at_ns; /* wall clock of the last change of status */
     uint64_t generation;  /* of the complete set that last named it */
@@ -32,9 +32,9 @@ struct roster_entry {
     uint64_t sent_seq;    /* in the call in flight; 0 = none */
     uint64_t acked_seq;   /* what the managers are known to know */
     void *shell;          /* the executor's part */
-    char *resources;      /* chosen for its container (resources.h); owned; NULL: not yet */
-    bool held;            /* agentd/network looks after its interfaces; the shell's part */
-    struct roster_entry *next_place; /* in its list of roster.places */
+    char *resources;      /* named resources (resources.h); owned; NULL: not chosen yet */
+    bool held;            /* agentd/network manages the interfaces; set by the shell */
+    struct roster_entry *next_place; /* next entry in the same list of roster.places */
 };
 
 struct roster_object { /* a secret or a config */
@@ -46,7 +46,7 @@ struct roster_object { /* a secret or a config */
 struct roster {
     struct roster_entry **entries;
     size_t count, capacity;
-    size_t orphan_count;                             /* of entries that have a container_name */
+    size_t orphan_count;                             /* entries that have a container_name */
     struct roster_entry *places[ROSTER_PLACE_LISTS]; /* by hash of service and slot */
     struct roster_object *secrets, *configs;
     size_t secret_count, config_count;
@@ -61,17 +61,17 @@ struct roster_entry *roster_find(const struct roster *r, const char *task_id);
 /* A new entry; task_id must be valid and not in use. NULL at ROSTER_TASKS_MAX. The machine is not
  * initialised yet. */
 struct roster_entry *roster_add(struct roster *r, const char *task_id);
-/* The same for a container that is found without a task, with its name. */
+/* Adds an entry, like roster_add(), for a container of this name that was found without a task. */
 struct roster_entry *roster_add_orphan(struct roster *r, const char *task_id, const char *name);
 void roster_remove(struct roster *r, struct roster_entry *en); /* and frees it */
 
-/* Returns whether the container of another task of its place, the same slot of a service of that
- * name, is told to stop and may still run. Both would use the same volumes and ports. The managers
- * wait for that as well, but not when this node was given up meanwhile. Also true while it is not
- * known yet which tasks are still wanted. Looked at only when the next step of en's machine could
- * be a start. */
+/* Returns whether another task in en's place (the same service name and slot) has a container that
+ * is told to stop and may still run. Both would use the same volumes and ports. The managers wait
+ * for that stop as well, but not when they gave this node up meanwhile. Also true while the set of
+ * wanted tasks is not known yet. Checks only when the next step of en's machine could be a
+ * start. */
 bool roster_place_taken(const struct roster *r, const struct roster_entry *en);
-/* The container of en may run although nobody wants it any more. */
+/* Returns whether en's container may still run although its task is no longer wanted. */
 bool roster_is_leaving(const struct roster_entry *en);
 
 const Skep__Secret *roster_secret(const struct roster *r, const char *id);

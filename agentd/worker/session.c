@@ -39,16 +39,16 @@ static bool is_tried(const struct session *s, const char *address)
     return false;
 }
 
-/* When the answer to the heartbeat that is under way is late. The longer beats are, the more agents
- * there are: if all of them turned to others because their leader is busy, their handshakes would
- * keep every manager from work. */
+/* Returns the time at which the heartbeat in flight becomes overdue. The wait grows with the
+ * heartbeat period, which grows with the number of agents: if all of them turned to other managers
+ * because their leader is busy, their handshakes would overload every manager. */
 static uint64_t late_at_ms(const struct session *s)
 {
     return s->beat_ms +
            MAX((uint32_t)SESSION_LATE_MS, MIN(s->heartbeat_ms, (uint32_t)SESSION_CALL_MS));
 }
 
-/* It is late by so much; 0 = it is not. */
+/* Returns how long the heartbeat in flight has been overdue; 0 if it is not. */
 static uint64_t overdue_ms(const struct session *s, uint64_t now_ms)
 {
     return s->phase == SESSION_LIVE && s->in_flight[SESSION_CALL_BEAT] && now_ms >= late_at_ms(s)
@@ -56,8 +56,9 @@ static uint64_t overdue_ms(const struct session *s, uint64_t now_ms)
                : 0;
 }
 
-/* Has just failed to answer: whoever names it as the leader does not know yet. When the session's
- * own manager is still named after a while, only the connection to it may be broken. */
+/* Returns whether a manager has just failed to answer, so that redirects to it are out of date.
+ * When the session's own manager is still named after a while, perhaps only the connection to it is
+ * broken. */
 static bool is_silent(const struct session *s, const char *address, uint64_t now_ms)
 {
     if (s->phase == SESSION_LIVE && strcmp(s->address, address) == 0)
@@ -117,7 +118,7 @@ static bool skip_tried(const void *ctx, const char *address)
            (c->s->phase == SESSION_LIVE && is_silent(c->s, address, c->now_ms));
 }
 
-/* By weight, and not the one that just failed when there is another. */
+/* Picks a manager by weight, avoiding the one that just failed when there is another. */
 static const char *choose(const struct session *s, const struct session_event *ev)
 {
     const struct choice c = { s, ev->now_ms };
@@ -126,7 +127,7 @@ static const char *choose(const struct session *s, const struct session_event *e
     return address != NULL ? address : remotes_pick(&s->remotes, ev->prng, skip_tried, &c);
 }
 
-/* Asks those again who know no leader yet, and from time to time somebody else. */
+/* Asks the managers that knew no leader again, and from time to time tries another manager. */
 static void ask_around(struct session *s, const struct session_event *ev,
                        struct session_effects *fx)
 {
@@ -162,7 +163,7 @@ static void clear_calls(struct session *s)
     }
 }
 
-/* Leaves LIVE. */
+/* Drops the live session: forgets its id, its tokens and its calls. */
 static void lose(struct session *s, struct session_effects *fx)
 {
     fx->drop = true;
@@ -195,7 +196,8 @@ static void end_try(struct session *s, size_t i, const struct session_event *ev,
         back_off(s, ev);
 }
 
-/* The leader's address, or "" when the answer has none that is worth a call. */
+/* Returns the leader's address from a redirect; "" when it is missing, too long or just went
+ * silent. */
 static const char *named_leader(const struct session *s, const struct session_event *ev)
 {
     const char *to = ev->leader_address == NULL ? "" : ev->leader_address;
@@ -203,8 +205,9 @@ static const char *named_leader(const struct session *s, const struct session_ev
     return strlen(to) >= sizeof(s->redirect) || is_silent(s, to, ev->now_ms) ? "" : to;
 }
 
-/* After a leader's death the others need a moment to find a new one. Only the first round waits for
- * it: former managers that are still up know no leader for ever, and must not be asked first. */
+/* Plans to ask a manager that knows no leader again, since an election takes a moment. Does so only
+ * in the first round: former managers that are still up never learn of a leader, and must not be
+ * asked first. */
 static void ask_again_later(struct session *s, size_t i, const struct session_event *ev,
                             struct session_effects *fx)
 {
@@ -234,7 +237,7 @@ static void try_redirected(struct session *s, size_t i, const struct session_eve
         begin_try(s, i, to, fx);
 }
 
-/* The session's manager does not lead any more. */
+/* Drops the session because its manager no longer leads, and turns to the leader that it named. */
 static void redirect(struct session *s, const struct session_event *ev, struct session_effects *fx)
 {
     const char *to = named_leader(s, ev);
@@ -254,7 +257,7 @@ static void fail_session(struct session *s, const struct session_event *ev,
                          struct session_effects *fx)
 {
     lose(s, fx);
-    if (ev->rc == -ERR_STALE) { /* it is there, and wants us to register again */
+    if (ev->rc == -ERR_STALE) { /* the manager is alive and wants a new registration */
         plain_format(s->redirect, sizeof(s->redirect), "%s", s->address);
         close_tries(s, fx);
     } else {
@@ -278,11 +281,11 @@ static void set_heartbeat(struct session *s, const struct session_event *ev)
     s->due_ms[SESSION_CALL_BEAT] = MIN(s->due_ms[SESSION_CALL_BEAT], ev->now_ms + s->heartbeat_ms);
 }
 
-/* The try's connection is the session's now. */
+/* Makes the successful try's connection the session's, and schedules the first calls. */
 static void opened(struct session *s, const struct session_event *ev, struct session_effects *fx)
 {
     if (s->phase == SESSION_LIVE)
-        lose(s, fx); /* its manager was the leader before */
+        lose(s, fx); /* the old session's manager no longer leads */
     plain_format(s->address, sizeof(s->address), "%s", s->tries[ev->try].address);
     close_tries(s, fx);
     fx->tries[ev->try] = SESSION_ADOPT;
@@ -308,7 +311,7 @@ static void call_succeeded(struct session *s, const struct session_event *ev,
 {
     switch (ev->call) {
     case SESSION_CALL_BEAT:
-        close_tries(s, fx); /* it was only slow */
+        close_tries(s, fx); /* the manager was only slow */
         set_heartbeat(s, ev);
         break;
     case SESSION_CALL_ASSIGNMENTS:
@@ -332,7 +335,7 @@ static void call_succeeded(struct session *s, const struct session_event *ev,
         if (ev->more && s->due_ms[ev->call] == NEVER)
             s->due_ms[ev->call] = ev->now_ms + SESSION_COALESCE_MS;
         break;
-    case SESSION_CALL_OPEN: /* open_done() */
+    case SESSION_CALL_OPEN: /* handled by open_done() */
     case SESSION_CALL_COUNT:
     default:
         UNREACHABLE();
@@ -352,11 +355,12 @@ static bool ends_session(enum session_call call, int rc)
         /* a beat that got through says more than a log query that did not */
         return call != SESSION_CALL_LOGS;
     default:
-        return call == SESSION_CALL_BEAT && rc != -ERR_CANCELED; /* with a replaced connection */
+        return call == SESSION_CALL_BEAT && rc != -ERR_CANCELED; /* the connection was replaced */
     }
 }
 
-/* An opened session has a name, and is not of managers that were left behind. */
+/* Returns whether a new session has an id and does not come from managers of an older
+ * generation. */
 static bool acceptable(const struct session *s, const struct session_event *ev)
 {
     return ev->session_id[0] != '\0' && ev->generation >= s->generation;
@@ -368,7 +372,7 @@ static void open_done(struct session *s, const struct session_event *ev, struct 
 
     ASSERT(ev->try < SESSION_TRIES_MAX);
     if (!t->asking)
-        return; /* of a try that was given up */
+        return; /* the answer to a try that was given up */
     t->asking = false;
     if (ev->rc == 0 && acceptable(s, ev)) {
         opened(s, ev, fx);
@@ -458,7 +462,7 @@ static void start_call(struct session *s, enum session_call call, uint64_t now_m
     }
 }
 
-/* When ask_around() has something to do. */
+/* Returns the time at which ask_around() next has work. */
 static uint64_t next_try(const struct session *s)
 {
     uint64_t at_ms = NEVER;

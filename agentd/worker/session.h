@@ -1,21 +1,22 @@
-/* The agent's side of its session with the managers: which manager to talk to, when to register,
- * beat, ask and report, and how long to wait after a failure. The shell makes the calls and tells
- * how they ended. Pure: time and randomness come in with the event.
+/* Runs the agent's side of its session with the managers: decides which manager to talk to, when to
+ * register, beat, ask and report, and how long to wait after a failure. The shell makes the calls
+ * and tells how they ended. Pure: time and randomness come in with the event.
  *
  *   IDLE --managers known--> WAIT --back-off over--> OPENING --SESSION ok--> LIVE
  *   OPENING --every try failed--> WAIT (another manager, back-off doubles)
  *   LIVE --failure--> WAIT, or OPENING when others are being asked already
  *
- * A host that has lost its power does not refuse anything: it is silent, and looks like one that is
- * slow. So nobody is waited for alone. Whoever has not answered after SESSION_LATE_MS goes on being
- * waited for while another manager is asked for a session (a try, on a connection of its own), and
- * the first one that opens counts. A session whose heartbeat is overdue stays as it is until then:
- * only the leader opens sessions, so a new one says that the old leader is over.
+ * A host that has lost power refuses no connection: it is silent, and looks like a slow one. So the
+ * agent never waits for one manager alone. After SESSION_LATE_MS without an answer it keeps
+ * waiting, but also asks another manager for a session (a try, on a connection of its own); the
+ * first session to open wins. A session whose heartbeat is overdue stays as it is until then: only
+ * the leader opens sessions, so a new one proves that the old leader no longer leads.
  *
  * While LIVE at most one call of each kind is in flight. Losing every manager stops nothing.
  *
- * Generations: `swarm init --force-new-cluster` raises the cluster's. Who has served a newer one
- * does not go back to managers of an older one, which may still be alive behind a partition. */
+ * Generations: `swarm init --force-new-cluster` raises the cluster's. An agent that has seen a
+ * newer generation does not go back to managers of an older one, which may still be alive behind a
+ * partition. */
 #ifndef SKEP_AGENTD_WORKER_SESSION_H
 #define SKEP_AGENTD_WORKER_SESSION_H
 
@@ -30,14 +31,14 @@ enum {
     SESSION_ID_BYTES_MAX = 64,
     SESSION_TRIES_MAX = 3,    /* managers that are asked for a session at a time */
     SESSION_LATE_MS = 1500,   /* until an answer is overdue */
-    SESSION_CALL_MS = 5000,   /* deadline of SESSION; HEARTBEAT and reports have twice the time */
+    SESSION_CALL_MS = 5000,   /* deadline of SESSION; doubled for HEARTBEAT and reports */
     SESSION_WAIT_MS = 300000, /* what blocking queries ask the manager to wait */
     SESSION_BACKOFF_MS_FIRST = 100,
     SESSION_BACKOFF_MS_MAX = 4000,
-    SESSION_AGAIN_MS_FIRST = 100, /* to one that knows no new leader yet; doubles, … */
-    SESSION_AGAIN_MAX = 6,        /* … and so often; an election takes less */
+    SESSION_AGAIN_MS_FIRST = 100, /* until a manager without a leader is asked again; doubles */
+    SESSION_AGAIN_MAX = 6,        /* limit of those repeats; an election takes less */
     SESSION_REDIRECTS_MAX = 4,    /* in a row, then back off */
-    SESSION_REPORT_MS = 2,        /* the first report waits for others that happen at once, … */
+    SESSION_REPORT_MS = 2,        /* the first report waits this long for simultaneous ones */
     SESSION_COALESCE_MS = 50,     /* reports gather this long */
     SESSION_RETRY_MS = 1000,      /* a call that was refused without losing the session */
 };
@@ -55,7 +56,7 @@ enum session_call {
 };
 
 enum session_event_type {
-    SESSION_EV_MANAGERS, /* the list changed: addresses, former */
+    SESSION_EV_MANAGERS, /* the list of managers changed; see addresses and former */
     SESSION_EV_STOP,     /* no identity any more: back to IDLE */
     SESSION_EV_TIMER,
     SESSION_EV_DONE,     /* call ended with rc; see the fields below */
@@ -67,9 +68,9 @@ struct session_event {
     enum session_event_type type;
     uint64_t now_ms;
     struct prng *prng;
-    const char *const *addresses; /* MANAGERS: as they name each other … */
+    const char *const *addresses; /* MANAGERS: the current managers */
     size_t address_count;
-    const char *const *former; /* … and as they did */
+    const char *const *former; /* MANAGERS: the former managers */
     size_t former_count;
     enum session_call call;     /* DONE */
     size_t try;                 /* DONE of OPEN */
@@ -81,29 +82,29 @@ struct session_event {
     uint64_t token;             /* DONE of ASSIGNMENTS, LOGS and NETWORKS */
     bool more;                  /* DONE of REPORT: more waits */
     bool beat;                  /* DONE of ASSIGNMENTS: the manager wants a heartbeat now */
-    uint32_t gather_ms;         /* DONE of ASSIGNMENTS: the next question may wait for a report */
+    uint32_t gather_ms; /* DONE of ASSIGNMENTS: how long the next query may wait for a report */
 };
 
-/* What becomes of a try. */
+/* What the shell does with a try. */
 enum session_act {
     SESSION_KEEP,
-    SESSION_CONNECT, /* to its address, over a new connection, and ask for a session */
-    SESSION_ASK,     /* again, over the connection that it has */
-    SESSION_ADOPT,   /* its connection is the session's from now on */
+    SESSION_CONNECT, /* open a new connection to the try's address and ask for a session */
+    SESSION_ASK,     /* ask again over the try's connection */
+    SESSION_ADOPT,   /* make the try's connection the session's */
     SESSION_CLOSE,
 };
 
 struct session_effects { /* in this order */
     bool drop;           /* cancel the session's calls and close its connection */
     enum session_act tries[SESSION_TRIES_MAX];
-    bool start[SESSION_CALL_COUNT]; /* not OPEN */
+    bool start[SESSION_CALL_COUNT]; /* calls to start; never OPEN */
     uint64_t timer_at_ms;           /* 0 = none */
 };
 
 struct session_try {
-    char address[REMOTES_ADDRESS_BYTES_MAX]; /* "": none */
-    bool asking;                             /* its call is in flight */
-    uint64_t again_ms;                       /* else: asked again then */
+    char address[REMOTES_ADDRESS_BYTES_MAX]; /* "": unused slot */
+    bool asking;                             /* the try's call is in flight */
+    uint64_t again_ms;                       /* when to ask again, unless `asking` */
     uint32_t again_count;
 };
 
@@ -111,10 +112,10 @@ struct session {
     enum session_phase phase;
     struct remotes remotes;
     char address[REMOTES_ADDRESS_BYTES_MAX];  /* of the manager in use or tried last */
-    char redirect[REMOTES_ADDRESS_BYTES_MAX]; /* to be tried next; "": any */
+    char redirect[REMOTES_ADDRESS_BYTES_MAX]; /* the manager to try next; "": any */
     uint32_t redirects;
-    char silent[REMOTES_ADDRESS_BYTES_MAX]; /* did not answer, … */
-    uint64_t silent_ms;                     /* … then */
+    char silent[REMOTES_ADDRESS_BYTES_MAX]; /* the last manager that did not answer */
+    uint64_t silent_ms;                     /* when that was noticed */
     struct session_try tries[SESSION_TRIES_MAX];
     uint64_t next_try_ms;
     char id[SESSION_ID_BYTES_MAX];
@@ -122,8 +123,8 @@ struct session {
     uint64_t wait_until_ms;
     bool in_flight[SESSION_CALL_COUNT];
     uint64_t due_ms[SESSION_CALL_COUNT]; /* while LIVE: when to start; UINT64_MAX = not wanted */
-    uint64_t beat_ms;                    /* when the one in flight was sent */
-    uint64_t report_ms;                  /* when the last one was */
+    uint64_t beat_ms;                    /* when the heartbeat in flight was sent */
+    uint64_t report_ms;                  /* when the last report was sent */
     uint32_t heartbeat_ms;
     uint64_t assignments_token, logs_token, networks_token;
     bool networks;       /* this node asks for NETWORKS; set by the owner while not LIVE */

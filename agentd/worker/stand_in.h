@@ -1,7 +1,7 @@
-/* What a task finds in place of what it may not have: where it mounts the engine's socket, alone or
- * within a directory, there is Docker's API for the cluster (ctl api), and the directories with
- * keys or the engine's own data are empty. So what Swarm's users run beside their services works as
- * its stack files are. Pure. */
+/* Describes what a task gets in place of guarded host paths. Where it mounts the engine's socket,
+ * alone or within a directory, it finds Docker's API for the cluster (ctl api); directories with
+ * keys or the engine's own data are empty. So tools that Swarm's users run beside their services
+ * work with unchanged stack files. Pure. */
 #ifndef SKEP_AGENTD_WORKER_STAND_IN_H
 #define SKEP_AGENTD_WORKER_STAND_IN_H
 
@@ -16,16 +16,16 @@ struct stand_in_hidden {
 };
 
 struct stand_in {              /* borrowed strings */
-    const char *engine_socket; /* NULL: nothing stands in, and such mounts are refused */
-    const char *api_socket;    /* "": this host serves none */
-    struct stand_in_hidden hidden[STAND_IN_HIDDEN_MAX]; /* that there are; ends with a NULL path */
+    const char *engine_socket; /* NULL: no stand-ins, so such mounts are refused */
+    const char *api_socket;    /* "": this host does not serve the API */
+    struct stand_in_hidden hidden[STAND_IN_HIDDEN_MAX]; /* existing paths; a NULL path ends them */
 };
 
-/* As most hosts have it, /var/run is /run. */
+/* Returns path with a leading /var/run shortened to /run: most hosts link the one to the other. */
 const char *stand_in_path(const char *path);
-/* Whether path is the engine's socket. */
+/* Returns whether path is the engine's socket. */
 bool stand_in_is_socket(const struct stand_in *s, const char *path);
-/* What of hidden lies below directory: "" when it does not, else the path from there: "/skep". */
+/* Returns the path of hidden relative to directory, such as "/skep"; "" when it is not below it. */
 const char *stand_in_below(const char *directory, const char *hidden);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "common/mem.h"
 
-/* Those of a line in /proc/net/dev, in its order; NULL: docker does not show it. */
+/* Docker's names for the columns of /proc/net/dev, in order; NULL: Docker does not show it. */
 static const char *const columns[] = {
     "rx_bytes", "rx_packets", "rx_errors", "rx_dropped", NULL,        NULL,
     NULL,       NULL,         "tx_bytes",  "tx_packets", "tx_errors", "tx_dropped",
@@ -26,7 +26,7 @@ bool stats_lacks_networks(const char *line, char ret_container_id[CONTAINER_ID_C
     return true;
 }
 
-/* One line of net_dev: "  eth0: 1 2 3 …". */
+/* Appends one line of /proc/net/dev, "eth0: 1 2 3 …", as a JSON member. */
 static int append_interface(struct buf *out, const char *at, const char *separator)
 {
     const char *colon = strchr(at, ':');
@@ -49,7 +49,8 @@ static int append_interface(struct buf *out, const char *at, const char *separat
     return rc == 0 ? buf_append_str(out, "}") : rc;
 }
 
-/* Containers may give their interfaces names that are not plain: those are left out. */
+/* Returns whether an interface is reported: not lo, and none that a container gave a name with
+ * unusual characters. */
 static bool is_shown(const char *name)
 {
     size_t size =

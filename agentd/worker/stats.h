@@ -1,6 +1,6 @@
-/* Adds to a container's figures, which the engine gives as lines of JSON, what its interfaces have
- * carried: agentd makes those, and the engine knows nothing of them. Text stays as it is otherwise.
- * Pure. */
+/* Adds the traffic counters of a container's interfaces to the engine's stats, which are lines of
+ * JSON: agentd makes those interfaces, and the engine knows nothing of them. Leaves all other text
+ * unchanged. Pure. */
 #ifndef SKEP_AGENTD_WORKER_STATS_H
 #define SKEP_AGENTD_WORKER_STATS_H
 
@@ -10,9 +10,9 @@
 #include "agentd/worker/facts.h"
 #include "common/buf.h"
 
-/* Returns whether a line lacks its networks, and whose it is. */
+/* Returns whether a stats line lacks its networks; ret_container_id then has the container's id. */
 bool stats_lacks_networks(const char *line, char ret_container_id[CONTAINER_ID_CHARS + 1]);
-/* Appends line with the interfaces in net_dev, the text of /proc/PID/net/dev. */
+/* Appends a stats line to out, adding the interfaces in net_dev, the text of /proc/PID/net/dev. */
 int stats_append(struct buf *out, const char *line, const char *net_dev) MUST_CHECK;
 
 #endif

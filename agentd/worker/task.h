@@ -1,5 +1,5 @@
-/* The machine of one task (swarmkit agent/exec/controller.go Do, design/task_model.md): one
- * operation at a time, states that only move forward, everything it needs comes with the event.
+/* Runs the state machine of one task (swarmkit agent/exec/controller.go Do, design/task_model.md):
+ * one operation at a time, states only move forward, and all input comes with the event.
  *
  *   ASSIGNED -> ACCEPTED -> PREPARING --pull, create--> READY --desired RUNNING--> STARTING
  *   STARTING --start, attach, healthy--> RUNNING --exit--> COMPLETE | FAILED

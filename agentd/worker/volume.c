@@ -20,7 +20,8 @@ static void tell(const struct telling *t, const char *path, size_t size)
         t->tell(t->ctx, absolute);
 }
 
-/* lowerdir=/a:/b; of other file systems' options only what begins with a slash is a path. */
+/* Reports the paths in one mount option, such as lowerdir=/a:/b. Except for overlayfs, only values
+ * that begin with a slash are paths. */
 static void tell_option(const struct telling *t, const char *option, size_t size, bool overlay)
 {
     const char *end = option + size, *at = memchr(option, '=', size);
@@ -44,7 +45,7 @@ static bool is_one_of(const char *const *words, const char *text, size_t size)
 
 void volume_paths(const struct volume_options *v, volume_path_fn *to, void *ctx)
 {
-    /* Their device is a name, or on another host; a bind mount takes no notice of the type. */
+    /* For these types the device is a name or a remote location; a bind mount ignores the type. */
     static const char *const elsewhere[] = { "tmpfs", "nfs", "nfs4", "cifs", "smb3", NULL };
     static const char *const binds[] = { "bind", "rbind", NULL };
     const struct telling t = { to, ctx };
