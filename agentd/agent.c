@@ -32,8 +32,8 @@ static void retry_fired(void *ctx, uint64_t now_ms)
     agent_feed_all(ag, TASK_EV_TIMER);
 }
 
-/* Sets the timer that all task machines share to the earliest retry; when it fires, each machine
- * looks at its own time. */
+/* Moves the timer that all task machines share to the earliest retry. When the timer fires, each
+ * machine checks its own retry time. */
 static void retry_plan(struct agent *ag, const struct roster_entry *en)
 {
     uint64_t at_ms = en->task.retry_at_ms;
@@ -73,7 +73,7 @@ void agent_feed(struct agent *ag, struct roster_entry *en, const struct task_eve
     en->task.place_taken = roster_place_taken(&ag->roster, en);
     task_step(&en->task, ev, &fx);
     if (was_leaving && !roster_is_leaving(en))
-        retry_soon(ag); /* its successor may start */
+        retry_soon(ag); /* the task's successor may start now */
     if (fx.report) {
         roster_touch(en, clock_wall_ns());
         log_info("task.state", "task=%s from=%s to=%s container=%.12s error=\"%s\"", en->id,
@@ -104,8 +104,8 @@ void agent_feed_type(struct agent *ag, struct roster_entry *en, enum task_event_
 
 void agent_feed_all(struct agent *ag, enum task_event_type type)
 {
-    /* Goes from the end, since removing an entry moves only those already seen. One event can
-     * remove several entries, hence the second look at the count. */
+    /* Iterates backwards, since removing an entry moves only those already seen. One event can
+     * remove several entries, hence the second check of the count. */
     for (size_t i = ag->roster.count; i-- > 0;) {
         if (i >= ag->roster.count)
             continue;
@@ -162,8 +162,8 @@ static void task_added(struct agent *ag, struct roster_entry *en)
 {
     const struct container_entry *c = found_container(ag, en->id);
     const Skep__TaskStatus *known = en->assignment->task->status;
-    /* A renamed container is missing in the list, which goes by names, but the engine still knows
-     * its id. */
+    /* The list is filtered by name and misses a renamed container, but the engine still knows its
+     * id. */
     bool reported =
         known != NULL && known->container != NULL && known->container->container_id[0] != '\0';
     enum container_phase phase =
@@ -210,7 +210,7 @@ void agent_apply(struct agent *ag, const Skep__AssignmentsResponse *resp)
     }
     arena_deinit(&a);
     if (was_completing && !ag->roster.completing)
-        retry_soon(ag); /* starts waited for the whole set */
+        retry_soon(ag); /* starts were held back until the set was complete */
     if (!was_complete && ag->roster.complete)
         agent_reconcile_found(ag);
 }
@@ -247,7 +247,7 @@ void agent_reconcile_found(struct agent *ag)
         const struct container_entry *c = &w->found[i];
 
         if (c->attached[0] != '\0')
-            continue; /* of no task, in an attachable network (attached/) */
+            continue; /* not a task's: runs in an attachable network (attached/) */
         if (c->task_id[0] == '\0')
             log_warn("task.orphan", "container=%.12s error=\"no task id\" next=leave_alone", c->id);
         else if (roster_find(&ag->roster, c->task_id) == NULL)

@@ -20,8 +20,8 @@ struct agent;
 
 enum agent_pull { AGENT_PULL_ALWAYS, AGENT_PULL_MISSING };
 
-/* Chooses what a task gets that mounts the engine's socket: Docker's API for the cluster (ctl api),
- * or nothing. */
+/* What a task gets when it mounts the engine's socket: Docker's API for the cluster (ctl api), or
+ * nothing. */
 enum agent_task_api { AGENT_API_NONE, AGENT_API_READ, AGENT_API_ALL };
 
 struct agent_options {         /* strings are borrowed for the life of the agent */
@@ -38,15 +38,15 @@ struct agent_options {         /* strings are borrowed for the life of the agent
     enum net_balancer balancer;
     const char *gate; /* path of skep-gate; NULL or "": beside this program, or where installed */
     bool no_overlays; /* leaves this host's network alone; tasks with networks go elsewhere */
-    enum engine_calls engine_calls; /* that operators may make through the managers */
+    enum engine_calls engine_calls; /* the calls that operators may make through managers */
     enum agent_task_api task_api;
     bool allow_engine_access; /* tasks may mount the engine's socket and the agent's directories */
 };
 
 /* Starts everything; NULL with e set when a directory cannot be used. */
 struct agent *agent_new(struct loop *l, const struct agent_options *o, struct err *e);
-/* Stops the loop: at once, or when the containers of a swarm that this host has left are gone.
- * Nobody would know of them later. */
+/* Stops the loop. If this host has left its swarm, first waits until that swarm's containers are
+ * removed: a later agent would not know of them. */
 void agent_stop(struct agent *ag);
 /* Leaves every container as it is. */
 void agent_free(struct agent *ag);

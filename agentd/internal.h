@@ -31,7 +31,7 @@ enum {
     EXECUTOR_REMOVE_MAX = 4,
     EXECUTOR_PULL_KEEP_MS = 10 * 1000, /* a pull's result serves tasks that come this late … */
     EXECUTOR_PULL_FAILED_MS = 1000,    /* … but none that take the place of those that failed */
-    EXECUTOR_PULL_SILENT_MS = 2000,    /* tasks whose image is here wait no longer for a word */
+    EXECUTOR_PULL_SILENT_MS = 2000,    /* wait for a silent registry if the image is present */
     EXECUTOR_CHECKS_MAX = 64,          /* host paths of mounts that are looked at, a thread each */
     EXECUTOR_CHECK_MS_MAX = 30 * 1000, /* until one is given up: a dead network file system */
     EXECUTOR_CHECK_MS_SLOW = 1000,     /* until it no longer counts as a create */
@@ -47,7 +47,7 @@ enum {
     RELAY_BATCH_BYTES_MAX = 128 << 10,
     RELAY_BATCH_ENTRIES_MAX = 1000,
     MEMBERSHIP_POLL_MS = 1000,
-    MEMBERSHIP_LEAVE_MS_MAX = 25 * 1000, /* to wait for at the end; the unit allows 30 s */
+    MEMBERSHIP_LEAVE_MS_MAX = 25 * 1000, /* wait for removals at exit; systemd allows 30 s */
 };
 
 enum executor_lane {
@@ -76,8 +76,7 @@ struct executor {
     struct inbox *inbox;
 };
 
-/* Names the duties of the engine that can fail; watch.fault holds the reason for each, "" while it
- * works. */
+/* The engine's duties that can fail; watch.fault holds the reason for each, "" while it works. */
 enum watch_fault {
     FAULT_PING,
     FAULT_LIST,
@@ -92,7 +91,7 @@ struct watch {
     struct engine_call *list_call, *info_call;
     char *plugins; /* the engine's own, as it listed them last; NULL = it has not */
     struct info_files files;
-    bool files_known; /* since the engine was up */
+    bool files_known; /* `files` was read since the engine last came up */
     bool ping_busy, list_again, events_up;
     bool up;          /* the last ping was answered */
     uint64_t gone_ms; /* since when nobody listens there; 0 = somebody does, or hangs */
@@ -107,16 +106,16 @@ struct watch {
 
 struct connection {
     struct rpc_client *client; /* NULL: none */
-    uint64_t epoch;            /* its number: answers of others are ignored */
-    uint64_t described_seq;    /* of the description that this manager has; 0 = none */
+    uint64_t epoch;            /* the connection's number: answers with another are ignored */
+    uint64_t described_seq;    /* description_seq that this manager has; 0 = none */
 };
 struct link {
     struct session session;
     struct prng prng;
     struct loop_timer timer;
-    struct connection connection; /* the session's */
+    struct connection connection; /* the session's connection */
     struct connection tries[SESSION_TRIES_MAX];
-    uint64_t epoch; /* of the newest connection */
+    uint64_t epoch; /* number of the newest connection */
     char boot_id[40];
     bool booted; /* the host, since an agent ran here last */
     bool renewing;
@@ -144,23 +143,23 @@ struct relay {
 };
 
 struct attached_container;
-struct attached { /* containers that people run in attachable networks */
-    char *dir;    /* of their gates; on disk, since engines start some before we run */
+struct attached { /* users' standalone containers in attachable networks */
+    char *dir;    /* holds their gates; on disk, since the engine may start some before the agent */
     struct attached_container *containers;
-    struct attached_fresh *fresh; /* being created */
+    struct attached_fresh *fresh; /* containers that are being created */
     struct loop_timer timer;
-    uint32_t wait_ms;    /* until the managers are asked again; 0 = no need to */
-    bool telling, again; /* a call is under way; and has to be repeated */
-    bool owing;          /* managers may know of some that are gone */
-    uint64_t epoch;      /* of the connection that was told last */
+    uint32_t wait_ms;    /* back-off before the managers are asked again; 0 = none */
+    bool telling, again; /* a call to the managers is in flight; another must follow */
+    bool owing;          /* the managers may still list containers that are gone */
+    uint64_t epoch;      /* the connection over which the list was last sent */
 };
 
 struct exchange_link;
 struct door_call;
-struct exchange_links { /* to managers that carry calls to this host's engine */
+struct exchange_links { /* connections to managers that carry calls to this host's engine */
     struct exchange_link *links;
     uint32_t call_count;
-    int door_fd; /* programs of this host come here; 0: it is closed */
+    int door_fd; /* listening socket for local programs; 0: closed */
     char *door_path;
     struct door_call *door_calls;
 };
@@ -173,8 +172,8 @@ struct membership {
     struct enrol *enrol;
     uint32_t enrol_backoff_ms;
     uint64_t enrol_at_ms;
-    bool leaving; /* the identity went: containers are being removed … */
-    bool stops;   /* … and the agent ends then */
+    bool leaving; /* the identity is gone: containers are being removed */
+    bool stops;   /* the agent exits when they are removed */
 };
 
 struct agent {
@@ -184,7 +183,7 @@ struct agent {
     struct engine *engine;
     int lock_fd; /* of run_dir */
     char *files_dir;
-    char *api_socket; /* of ctl api, for tasks; it may not be there */
+    char *api_socket; /* path of ctl api's socket for tasks; may not exist */
     struct roster roster;
     struct loop_timer retry_timer;
     uint64_t retry_at_ms;
@@ -204,7 +203,7 @@ struct agent {
  * afterwards. */
 void agent_feed(struct agent *ag, struct roster_entry *en, const struct task_event *ev);
 void agent_feed_type(struct agent *ag, struct roster_entry *en, enum task_event_type type);
-/* Feeds an event to every entry; entries may go meanwhile. */
+/* Feeds an event to every entry; entries may be removed meanwhile. */
 void agent_feed_all(struct agent *ag, enum task_event_type type);
 void agent_apply(struct agent *ag, const Skep__AssignmentsResponse *resp);
 /* Compares the engine's containers with the assignments, once both are known completely: removes
@@ -219,13 +218,13 @@ void executor_start(struct agent *ag, struct roster_entry *en, enum task_op op);
 void executor_cancel(struct agent *ag, struct roster_entry *en);
 void executor_free(struct agent *ag);
 
-/* executor/mounts.c: what tasks may not have; the engine's socket is the first. Returns how many.
- */
+/* Lists the paths that tasks may not mount, the engine's socket first, and returns their number
+ * (executor/mounts.c). */
 enum { MOUNTS_GUARDED_MAX = 12 };
 size_t mounts_guarded(const struct agent_options *o, const char *ret[MOUNTS_GUARDED_MAX]);
 
-/* executor/resources.c: sets en->resources. -ERR_UNAVAILABLE: too few are free, or it is not known
- * yet. */
+/* Chooses the task's named resources and sets en->resources (executor/resources.c).
+ * -ERR_UNAVAILABLE: too few are free, or the engine has not reported them yet. */
 int agent_choose_resources(struct agent *ag, struct roster_entry *en, struct err *e) MUST_CHECK;
 
 /* watch.c */
@@ -238,7 +237,7 @@ void watch_list(struct agent *ag);
  * call. */
 void watch_set_network(struct agent *ag, Skep__NodeNetwork *network);
 void watch_set_fault(struct agent *ag, enum watch_fault which, const char *why);
-/* Returns why this node cannot do all its work; "" = it can. */
+/* Returns why this node cannot do all its work; "" when it can. */
 const char *watch_degraded(const struct agent *ag);
 
 /* link.c */
@@ -253,7 +252,7 @@ void link_set_managers(struct agent *ag, const struct identity *id);
 int link_call(struct agent *ag, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
               struct err *e) MUST_CHECK;
 
-/* answers.c: acts on an answer and puts into ev what the session's machine has to know of it. */
+/* Acts on a manager's answer and fills in ev for the session's machine (answers.c). */
 void answers_take(struct agent *ag, const ProtobufCMessage *m, struct session_event *ev);
 
 /* renewal.c */
@@ -268,7 +267,7 @@ void networks_stop(struct agent *ag);
  * can be. */
 void networks_apply(struct agent *ag, const Skep__NetworksResponse *resp);
 uint64_t networks_expect_complete(struct agent *ag);
-/* Starts with the networks of a new identity; networks_leave() removes them all. */
+/* Starts managing the networks of a new identity; networks_leave() removes them all. */
 void networks_take_up(struct agent *ag);
 void networks_leave(struct agent *ag);
 /* Removes the networks of tasks without a container, once these are known. Only the first call
@@ -282,12 +281,13 @@ void networks_detach(struct agent *ag, struct roster_entry *en);
 /* Tells agentd/network of a container that was found running, its gate long open. Call it right
  * after the engine has said that the container runs. */
 void networks_hold(struct agent *ag, struct roster_entry *en);
-/* Returns the name servers of a task with overlay networks. -ERR_UNAVAILABLE as above. */
+/* Returns the name servers of a task with overlay networks. -ERR_UNAVAILABLE: the networks have not
+ * arrived yet. */
 int networks_of_task(struct agent *ag, const struct roster_entry *en,
                      char ret_nameservers[NET_NAMESERVERS_MAX][IP_CHARS + 1], size_t *ret_count,
                      struct err *e) MUST_CHECK;
 
-/* executor/engine_networks.c: removes those that no task needs any more. */
+/* Removes the engine's networks that no task needs any more (executor/engine_networks.c). */
 void engine_networks_sweep(struct agent *ag);
 
 /* relay.c */
@@ -306,8 +306,8 @@ void exchange_drop(struct agent *ag);
 int exchange_door_open(struct agent *ag, struct err *e) MUST_CHECK;
 void exchange_door_close(struct agent *ag);
 
-/* attached/attached.c: containers that people run in attachable networks, as with `docker run
- * --network`. They are kept like tasks, without being any: whoever started them stops them. */
+/* Starts tracking users' containers in attachable networks, as from `docker run --network`
+ * (attached/attached.c). They are connected like tasks, but the user starts and stops them. */
 int attached_start(struct agent *ag, struct err *e) MUST_CHECK;
 void attached_stop(struct agent *ag);
 /* Takes the networks away when the identity has gone; the containers stay. */
@@ -316,8 +316,8 @@ void attached_drop(struct agent *ag);
 void attached_turn_away(struct agent *ag);
 /* Compares the attached containers with the engine's new list. */
 void attached_listed(struct agent *ag);
-/* Looks again at a container that is no task's after an event of the engine; NULL: at all of
- * them. */
+/* Inspects a container without a task again after an engine event; container_id NULL: all such
+ * containers. */
 void attached_hint(struct agent *ag, const char *container_id);
 void attached_networks_changed(struct agent *ag);
 /* Tells the managers of the attached containers when a session opens. */
@@ -327,7 +327,7 @@ void attached_session(struct agent *ag);
 bool attached_has(const struct agent *ag, const char *task_id);
 /* Returns whether the container of this name or id is an attached one. */
 bool attached_is(const struct agent *ag, const char *ref, size_t size);
-/* The process of such a container, by its full id; 0: none. */
+/* Returns the pid of the attached container with this full id; 0 if none runs. */
 int32_t attached_process(const struct agent *ag, const char *container_id);
 /* Keeps the gate files of a container that is about to be created. */
 void attached_expect(struct agent *ag, const char *task_id);

@@ -1,5 +1,5 @@
-/* Makes the calls that the session machine (worker/session.h) asks for and tells it how they ended.
- * The session has one connection, and so has each manager that is being tried; a call's context
+/* Makes the calls that the session machine (worker/session.h) asks for and reports their results to
+ * it. The session has one connection, and so has each manager that is being tried. A call's context
  * carries the connection's number, so that an answer which comes after a drop changes nothing. */
 #include "agentd/internal.h"
 
@@ -18,10 +18,10 @@
 
 struct link_call {
     struct agent *ag;
-    uint64_t epoch; /* of its connection */
+    uint64_t epoch; /* number of the call's connection */
     enum session_call kind;
-    size_t try;             /* of OPEN */
-    uint64_t described_seq; /* of the description that it carries; 0 = none */
+    size_t try;             /* OPEN: index into link.tries */
+    uint64_t described_seq; /* sequence number of the description sent; 0 = none */
 };
 
 static struct connection *connection_of(struct agent *ag, const struct link_call *call)
@@ -60,7 +60,7 @@ static void tell_failure(struct agent *ag, const struct link_call *call, int rc,
     }
     bool expected = kind == SESSION_CALL_LOGS || rc == -ERR_CANCELED ||
                     (kind == SESSION_CALL_NETWORKS && rc == -ERR_UNSUPPORTED) ||
-                    (rc == -ERR_NOT_LEADER && s->backoff_ms == 0); /* on the way to the leader */
+                    (rc == -ERR_NOT_LEADER && s->backoff_ms == 0); /* a normal redirect */
 
     if (expected)
         log_debug("session.call", "call=%s error=\"%s\"", names[kind], err_message(e, rc));
@@ -246,12 +246,12 @@ static void connection_close(struct connection *c)
 {
     struct rpc_client *client = c->client;
 
-    *c = (struct connection){ .client = NULL }; /* its calls end now, and nobody is told */
+    *c = (struct connection){ .client = NULL }; /* first, so that the cancelled calls are ignored */
     if (client != NULL)
         rpc_client_free(client);
 }
 
-/* The session is over. */
+/* Ends the session: fails the report in flight, drops the log streams and closes the connection. */
 static void disconnect(struct agent *ag)
 {
     roster_report_done(&ag->roster, false);
@@ -313,8 +313,8 @@ static void act_on_try(struct agent *ag, size_t i, enum session_act act)
     }
 }
 
-/* A call that cannot be made steps the machine again, which may close connections: what was due on
- * these is not any more. */
+/* Starts the calls that the machine asked for. A call that fails at once steps the machine again,
+ * which may close connections; calls that were due on those are skipped. */
 static void start_calls(struct agent *ag, const struct session_effects *fx)
 {
     struct link *l = &ag->link;

@@ -207,7 +207,7 @@ void agent_stop(struct agent *ag)
     struct membership *m = &ag->membership;
     uint64_t now_ms = loop_now_ms(ag->loop);
 
-    poll_fired(ag, now_ms); /* it may have left this very second */
+    poll_fired(ag, now_ms); /* the host may have just left the swarm */
     if (!m->leaving || m->stops) {
         loop_stop(ag->loop);
         return;

@@ -1,6 +1,6 @@
-/* The agent's side of this host's networks: hands what the managers say to agentd/network, tells
- * the managers what this host can do, wakes tasks that wait. Without agentd/network (not permitted,
- * no kernel support, switched off) the agent runs on and says why. */
+/* Links the agent to agentd/network: passes on what the managers say, reports this host's
+ * capabilities to them, and wakes tasks that wait for networks. Without agentd/network (not
+ * permitted, no kernel support, switched off) the agent keeps running and reports why. */
 #include "agentd/internal.h"
 
 #include <stdlib.h>
@@ -41,7 +41,7 @@ static void describe(struct agent *ag)
     }
     if (now.error[0] != '\0')
         plain_format(text, sizeof(text), "networks: %s", now.error);
-    else /* tasks run, and reach each other */
+    else /* at most a firewall problem: tasks still run and reach each other */
         plain_format(text, sizeof(text), "%s", n->net != NULL ? net_firewall(n->net) : "");
     watch_set_fault(ag, FAULT_NETWORK, text);
 }
@@ -194,8 +194,8 @@ static struct net_task task_of(const struct roster_entry *en, struct arena *a)
     return t;
 }
 
-/* Returns whether a process is in the host's own network, which the agent must not change: its
- * container has the network mode "host", or the pid is another process's by now. */
+/* Returns whether a process is in the host's network namespace, which the agent must not change.
+ * Either its container has the network mode "host", or the pid was reused. */
 static bool is_host_namespace(int32_t pid)
 {
     CLEANUP_FREE char *path = xasprintf("/proc/%d/ns/net", (int)pid);
@@ -266,7 +266,7 @@ int networks_of_task(struct agent *ag, const struct roster_entry *en,
 
 /* ---- life ---- */
 
-/* Finds the program skep-gate: where the operator said, else beside this program, else where it is
+/* Finds the program skep-gate: at the configured path, else beside this program, else where it is
  * installed. */
 static char *find_gate(const struct agent_options *o)
 {

@@ -50,7 +50,7 @@ void link_check_renewal(struct agent *ag, uint64_t now_ms)
         l->connection.client == NULL || l->session.phase != SESSION_LIVE || id == NULL)
         return;
     if (identity_stamp(ag->o.state_dir) == 0)
-        return; /* the host has left; membership.c is about to see it */
+        return; /* the host has left the swarm; membership.c will notice */
     l->renewing = true;
     rc = renew_start(l->connection.client, ag->o.state_dir, id, renewed, ag, &e);
     if (rc < 0)

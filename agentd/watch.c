@@ -148,7 +148,7 @@ static void info_done(void *ctx, const struct engine_response *r)
     if (ag->watch.files_known)
         return;
     ag->watch.files_known = true;
-    agent_feed_all(ag, TASK_EV_ENGINE_BACK); /* who waited for it (create.c) */
+    agent_feed_all(ag, TASK_EV_ENGINE_BACK); /* creates wait for watch.files (create.c) */
 }
 
 static void plugins_done(void *ctx, const struct engine_response *r)
@@ -190,7 +190,8 @@ static const struct container_entry *found_of(const struct watch *w, const char 
     return bsearch(&key, w->found, w->found_count, sizeof(key), compare_found);
 }
 
-/* Returns whether a container is not as its task machine believes, as after a missed event. */
+/* Returns whether a container's listed state differs from what its task machine knows, as after a
+ * missed event. */
 static bool differs(const struct container_facts *known, const struct container_entry *seen)
 {
     if (seen == NULL)
