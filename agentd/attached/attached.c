@@ -142,6 +142,15 @@ static int take_label(struct attached_container *c, char *label, struct err *e)
     return attached_parse(label, &c->arena, &c->to, e);
 }
 
+/* Stores the label, and makes it the container's. Takes label, also when that fails. */
+static int change_label(struct attached_container *c, char *label, struct err *e)
+{
+    if (write_changes(c, label, e) == 0)
+        return take_label(c, label, e);
+    free(label);
+    return -e->code;
+}
+
 static struct attached_container *container_new(struct agent *ag,
                                                 const struct container_entry *from)
 {
@@ -467,7 +476,7 @@ int attached_connect(struct agent *ag, const char *ref, const Skep__NetworkHead 
 
     if (label == NULL)
         return err_set(e, ERR_NOT_FOUND, "No such container: %.80s", ref);
-    if (write_changes(c, label, e) < 0 || take_label(c, label, e) < 0)
+    if (change_label(c, label, e) < 0)
         return -e->code;
     tell(ag);
     return 0;
@@ -487,7 +496,7 @@ int attached_disconnect(struct agent *ag, const char *ref, const char *network, 
                        "network %.80s is the only one of container %.80s: remove the container",
                        network, ref);
     }
-    if (write_changes(c, label, e) < 0 || take_label(c, label, e) < 0)
+    if (change_label(c, label, e) < 0)
         return -e->code;
     c->leaves = true;
     tell(ag);

@@ -1,11 +1,12 @@
 #include "agentd/worker/engine_calls.h"
 
-#include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 
 const char *const engine_calls_names[] = { "none", "read", "exec", "containers", "all", NULL };
 
-/* The segments of a path, without API version and query: "containers", ID, "exec". */
+/* The segments of a path, without API version and query: "containers", ID, "exec". Names may have
+ * slashes ("images", "library", "nginx", "get"), so the third place holds the last segment. */
 struct parts {
     const char *at[3];
     size_t size[3];
@@ -37,10 +38,10 @@ static void split(const char *path, struct parts *ret)
         left--;
         for (size = 0; size < left && path[size] != '/'; size++)
             ;
-        if (ret->count < 3) {
-            ret->at[ret->count] = path;
-            ret->size[ret->count] = size;
-        }
+        size_t place = ret->count < 2 ? ret->count : 2;
+
+        ret->at[place] = path;
+        ret->size[place] = size;
         ret->count++;
         path += size;
         left -= size;
@@ -105,18 +106,27 @@ const char *engine_calls_started(const char *method, const char *path, size_t *r
     return p.at[1];
 }
 
-/* Returns whether an /images/create pulls from a registry rather than importing an archive. */
+/* Returns whether an /images/create pulls from a registry rather than importing an archive. The
+ * engine pulls when the first parameter called fromImage has a value. */
 static bool pulls(const char *path)
 {
-    const char *query = strchr(path, '?');
+    static const char name[] = "fromImage=";
 
-    return query != NULL && strstr(query, "fromImage=") != NULL &&
-           strstr(query, "fromSrc=") == NULL;
+    for (const char *at = strchr(path, '?'); at != NULL; at = strchr(at + 1, '&')) {
+        if (strncmp(at + 1, name, strlen(name)) == 0)
+            return strcspn(at + 1, "&;") > strlen(name);
+        if (memchr(at, '%', strcspn(at, "=")) != NULL)
+            return false; /* may spell the same name */
+    }
+    return false;
 }
 
 enum engine_calls engine_calls_needed(const char *method, const char *path)
 {
-    static const char *const exec[] = { "exec", "attach", "archive", "resize", NULL };
+    /* Reading or exporting a container's files gives as much access as an exec. */
+    static const char *const exec[] = {
+        "exec", "attach", "ws", "archive", "export", "resize", NULL
+    };
     static const char *const change[] = { "start", "stop",    "restart", "kill",
                                           "pause", "unpause", "rename",  NULL };
     bool get = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
@@ -125,18 +135,16 @@ enum engine_calls engine_calls_needed(const char *method, const char *path)
     split(path, &p);
     if (part_is(&p, 0, "exec"))
         return get ? ENGINE_CALLS_READ : ENGINE_CALLS_EXEC;
-    if (part_is(&p, 0, "containers") && p.count == 3) {
-        /* Reading or exporting a container's files gives as much access as an exec. */
-        if (part_is_any(&p, 2, exec) || part_is(&p, 2, "export"))
+    if (part_is(&p, 0, "containers") && strcmp(method, "DELETE") != 0) {
+        if (part_is_any(&p, 2, exec))
             return ENGINE_CALLS_EXEC;
         if (!get && part_is_any(&p, 2, change))
             return ENGINE_CALLS_CONTAINERS;
+        if (part_is(&p, 2, "wait"))
+            return ENGINE_CALLS_READ;
     }
-    if (part_is(&p, 0, "containers") && p.count > 3) /* attach/ws */
-        return ENGINE_CALLS_EXEC;
-    if (part_is(&p, 0, "containers") && part_is(&p, 2, "wait"))
-        return ENGINE_CALLS_READ;
-    if (part_is(&p, 0, "images") && part_is(&p, 1, "create") && pulls(path))
+    if (part_is(&p, 0, "images") && part_is(&p, 1, "create") && p.count == 2 &&
+        strcmp(method, "POST") == 0 && pulls(path))
         return ENGINE_CALLS_CONTAINERS; /* any service can pull images too */
     if (part_is(&p, 0, "swarm"))        /* a Docker swarm on this host: its tokens and keys */
         return ENGINE_CALLS_ALL;
@@ -145,8 +153,18 @@ enum engine_calls engine_calls_needed(const char *method, const char *path)
     return get ? ENGINE_CALLS_READ : ENGINE_CALLS_ALL;
 }
 
+/* Returns whether the escape at text ("%41") stands for a character that the engine's routes are
+ * made of. The engine routes by the decoded path; clients escape only such as ':' and '@'. */
+static bool hides_route(const char *text)
+{
+    char digits[3] = { text[1], text[1] != '\0' ? text[2] : '\0', '\0' };
+    long c = strtol(digits, NULL, 16);
+
+    return c <= '9' || (c >= 'A' && c <= 'Z') || c == '_' || (c >= 'a' && c <= 'z');
+}
+
 /* Returns whether method and path are safe for an HTTP request line, and the path cannot reach
- * another endpoint than it appears to (by "/..", "//" or "%2x"). */
+ * another endpoint than it appears to (by "/..", "//" or escapes). */
 static bool is_plain(const char *method, const char *path)
 {
     if (method[0] == '\0' || strspn(method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != strlen(method) ||
@@ -159,10 +177,12 @@ static bool is_plain(const char *method, const char *path)
     size_t size = strcspn(path, "?");
     const char *dots = strstr(path, "/..");
     const char *twice = strstr(path, "//");
-    const char *escape = strstr(path, "%2");
 
-    return (dots == NULL || dots >= path + size) && (twice == NULL || twice >= path + size) &&
-           (escape == NULL || escape >= path + size);
+    for (size_t i = 0; i < size; i++) {
+        if (path[i] == '%' && hides_route(path + i))
+            return false;
+    }
+    return (dots == NULL || dots >= path + size) && (twice == NULL || twice >= path + size);
 }
 
 int engine_calls_check(enum engine_calls allowed, const char *method, const char *path,

@@ -290,9 +290,6 @@ START_TEST(calls_that_concern_them)
     ck_assert_ptr_null(engine_calls_connected("POST", "/networks/create", &size, &leave));
     ck_assert(engine_calls_creates("POST", "/v1.41/containers/create?name=a"));
     ck_assert(!engine_calls_creates("POST", "/containers/create/start"));
-    ck_assert_int_eq(engine_calls_needed("POST", "/images/create?fromImage=a&tag=b"),
-                     ENGINE_CALLS_CONTAINERS);
-    ck_assert_int_eq(engine_calls_needed("POST", "/images/create?fromSrc=-"), ENGINE_CALLS_ALL);
 }
 END_TEST
 

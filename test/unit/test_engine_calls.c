@@ -1,0 +1,86 @@
+/* Checks which level of a host's policy each call to its engine needs, however it is spelled. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "agentd/worker/engine_calls.h"
+#include "common/mem.h"
+
+static const struct {
+    const char *method, *path;
+    enum engine_calls needs;
+} calls[] = {
+    { "GET", "/v1.41/containers/json?all=1", ENGINE_CALLS_READ },
+    { "GET", "/containers/a/logs?follow=1", ENGINE_CALLS_READ },
+    { "POST", "/containers/a/wait", ENGINE_CALLS_READ },
+    { "GET", "/images/library/nginx%40sha256%3A00/json", ENGINE_CALLS_READ },
+    { "GET", "/images/team/get/json", ENGINE_CALLS_READ },
+    { "POST", "/containers/a/exec", ENGINE_CALLS_EXEC },
+    { "POST", "/exec/1/start", ENGINE_CALLS_EXEC },
+    { "GET", "/containers/a/attach/ws", ENGINE_CALLS_EXEC },
+    { "HEAD", "/containers/a/archive?path=%2Fetc", ENGINE_CALLS_EXEC },
+    { "GET", "/containers/a/export", ENGINE_CALLS_EXEC },
+    { "GET", "/containers/a/link/export", ENGINE_CALLS_EXEC },
+    { "POST", "/containers/a/kill", ENGINE_CALLS_CONTAINERS },
+    { "POST", "/containers/a/link/kill", ENGINE_CALLS_CONTAINERS },
+    { "POST", "/images/create?fromImage=a&tag=b", ENGINE_CALLS_CONTAINERS },
+    { "POST", "/images/create?tag=b%3A&fromImage=a", ENGINE_CALLS_CONTAINERS },
+    { "POST", "/images/create?fromSrc=-", ENGINE_CALLS_ALL },
+    { "POST", "/images/create?fromImage=&from%53rc=-", ENGINE_CALLS_ALL },
+    { "POST", "/images/create?from%49mage=&fromImage=a&from%53rc=-", ENGINE_CALLS_ALL },
+    { "POST", "/images/create/push?fromImage=a", ENGINE_CALLS_ALL },
+    { "DELETE", "/images/create?fromImage=a", ENGINE_CALLS_ALL },
+    { "POST", "/containers/a/link/update", ENGINE_CALLS_ALL },
+    { "DELETE", "/containers/a/wait", ENGINE_CALLS_ALL },
+    { "GET", "/images/get?names=a", ENGINE_CALLS_ALL },
+    { "GET", "/images/nginx/get", ENGINE_CALLS_ALL },
+    { "GET", "/images/library/nginx/get", ENGINE_CALLS_ALL },
+    { "GET", "/swarm/unlockkey", ENGINE_CALLS_ALL },
+};
+
+START_TEST(a_call_needs_its_level)
+{
+    struct err e = { 0 };
+
+    ck_assert_int_eq(engine_calls_check(calls[_i].needs, calls[_i].method, calls[_i].path, &e), 0);
+    ck_assert_int_eq(engine_calls_check(calls[_i].needs - 1, calls[_i].method, calls[_i].path, &e),
+                     -ERR_PERMISSION);
+}
+END_TEST
+
+static const char *const disguised[] = {
+    "/containers/a/%61rchive",
+    "/containers/a/%65xport",
+    "/%73warm",
+    "/v%31.41/swarm",
+    "/containers/a%2Fexport",
+    "/images/../swarm",
+    "//swarm",
+    "/swarm%",
+    "/a b",
+    "/a\r\nHost: b",
+    "swarm",
+};
+
+START_TEST(a_path_in_disguise_is_refused)
+{
+    struct err e = { 0 };
+
+    ck_assert_int_eq(engine_calls_check(ENGINE_CALLS_ALL, "GET", disguised[_i], &e), -ERR_INVALID);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("engine_calls");
+    TCase *tc = tcase_create("engine_calls");
+
+    tcase_add_loop_test(tc, a_call_needs_its_level, 0, ARRAY_LEN(calls));
+    tcase_add_loop_test(tc, a_path_in_disguise_is_refused, 0, ARRAY_LEN(disguised));
+    suite_add_tcase(s, tc);
+    SRunner *runner = srunner_create(s);
+
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
