@@ -11,29 +11,29 @@
 enum {
     READ_WAIT_MS = 30 * 1000,
     CALL_MS = 10 * 1000,
-    WRITE_MS = RPC_DEADLINE_MS_MAX, /* its reader may take its time */
+    WRITE_MS = RPC_DEADLINE_MS_MAX, /* the reader at the other end may be slow */
     BUSY_RETRY_MS = 20,
 };
 
 struct exchange_end {
-    struct exchange_local *local; /* does it all; else NULL */
+    struct exchange_local *local; /* handles everything for a socket; else NULL */
     struct exchange_end_options o;
     char id[ID_CHARS + 1];
     struct buf out;
-    size_t sending;               /* of out, in the call in flight */
+    size_t sending;               /* bytes of out in the call in flight */
     Skep__ExchangeAnswer *answer; /* owned block; to be sent */
     bool answer_sending;
-    bool finished, finish_sent; /* nothing more is written; and the manager knows */
+    bool finished, finish_sent; /* the owner writes no more; the manager knows that */
     bool reading, writing;      /* a call is in flight */
-    bool read_end;              /* nothing more comes */
-    uint64_t read_bytes;        /* so far */
+    bool read_end;              /* the other end writes no more */
+    uint64_t read_bytes;        /* total so far */
     bool paused, failed;
-    bool closed; /* goes when its calls have ended */
+    bool closed; /* freed when its calls have ended */
     int code;
     char reason[ERR_MESSAGE_BYTES_MAX];
-    unsigned held;           /* callbacks that still look at it */
-    struct err why;          /* to be told */
-    struct loop_timer timer; /* a write is tried again, or a failure told */
+    unsigned held;           /* running callbacks that still use this end */
+    struct err why;          /* the failure to report to the owner */
+    struct loop_timer timer; /* retries a write, or reports a failure */
 };
 
 static void start_write(struct exchange_end *x);
@@ -55,7 +55,7 @@ static void failure_fired(void *ctx, uint64_t now_ms)
     x->o.ops->on_failed(x->o.ctx, -x->why.code, &x->why);
 }
 
-/* A call could not even be made. The owner may be on the stack, so it is told later. */
+/* Reports from a timer that a call could not be started: the owner may be on the stack now. */
 static void fail_soon(struct exchange_end *x, int rc, const struct err *why)
 {
     if (x->failed)
@@ -71,7 +71,7 @@ static void fail_soon(struct exchange_end *x, int rc, const struct err *why)
 
 static void on_closed(void *ctx, int rc, const Skep__Response *response, const struct err *e)
 {
-    (void)ctx, (void)rc, (void)response, (void)e; /* the manager finds out by itself otherwise */
+    (void)ctx, (void)rc, (void)response, (void)e; /* if this fails, the manager notices by itself */
 }
 
 static void send_close(const struct exchange_end *x)
@@ -81,12 +81,12 @@ static void send_close(const struct exchange_end *x)
                              .body = &m.base,
                              .deadline_ms = CALL_MS };
 
-    m.exchange_id = (char *)x->id; /* only packed, like the reason */
+    m.exchange_id = (char *)x->id; /* only read for packing, like the reason */
     m.agent = x->o.agent;
     m.code = (uint32_t)x->code;
     m.reason = (char *)x->reason;
     int rc = rpc_call_start(x->o.client, &r, on_closed, NULL, NULL);
-    (void)rc; /* as above */
+    (void)rc; /* if this fails, the manager notices by itself */
 }
 
 static bool has_output(const struct exchange_end *x)
@@ -94,7 +94,7 @@ static bool has_output(const struct exchange_end *x)
     return x->out.size > 0 || x->answer != NULL || (x->finished && !x->finish_sent);
 }
 
-/* A closed end goes when its calls have ended. */
+/* Frees a closed end once its calls have ended. */
 static void settle(struct exchange_end *x)
 {
     if (!x->closed || x->held > 0 || x->writing || x->reading)
@@ -145,8 +145,8 @@ static void retry_fired(void *ctx, uint64_t now_ms)
     release(x);
 }
 
-/* The manager has too many bytes of this node on their way. Nothing is lost: what it did not take
- * is still here, and what it could not send is still there. */
+/* Retries after the manager refused because too many bytes of this node are in transit. No data is
+ * lost: what the manager did not take is still here, and what it could not send is still there. */
 static void retry_later(struct exchange_end *x)
 {
     if (!x->closed)

@@ -10,7 +10,7 @@
 #include "common/message.h"
 
 enum {
-    OUT_BYTES_MAX = 4 * EXCHANGE_END_BYTES, /* the owner stops above one */
+    OUT_BYTES_MAX = 4 * EXCHANGE_END_BYTES, /* the owner stops writing at a quarter of this */
     IN_BYTES_MAX = 16 << 20, /* a frame, and what the socket held when its other end closed */
     PIECE_BYTES = 64 << 10,
 };
@@ -18,14 +18,14 @@ enum {
 struct exchange_local {
     struct exchange_end_options o;
     struct buf in, out;
-    size_t sent; /* of out */
+    size_t sent; /* bytes of out already sent */
     uint32_t events;
     bool paused, closed;
-    bool read_end;  /* nothing more comes */
-    bool hung_up;   /* nobody is at the other end; `in` may hold more of what it said */
-    struct err why; /* code 0: all is well */
-    bool told;      /* the owner knows */
-    unsigned held;  /* callbacks that still look at it */
+    bool read_end;  /* the other end writes no more */
+    bool hung_up;   /* the other end has closed; `in` may still hold its frames */
+    struct err why; /* the failure; code 0: none */
+    bool told;      /* the owner was told of the failure */
+    unsigned held;  /* running callbacks that still use this end */
     struct loop_timer timer;
 };
 
@@ -93,7 +93,7 @@ static void later_fired(void *ctx, uint64_t now_ms)
     release(x);
 }
 
-/* The owner may be on the stack, so nothing is told at once. */
+/* Defers callbacks to a timer, because the owner may be on the stack. */
 static void later(struct exchange_local *x)
 {
     if (!x->closed)
@@ -120,7 +120,7 @@ static void take_frame(struct exchange_local *x, const Skep__ExchangeFrame *f)
     }
 }
 
-/* Hands over the frame that begins at `at`. 0: there is no whole one. */
+/* Hands the frame at `at` to the owner. Returns its size, or 0 if it is incomplete or bad. */
 static size_t hand_over(struct exchange_local *x, size_t at)
 {
     size_t left = x->in.size - at, size;
@@ -146,7 +146,7 @@ static size_t hand_over(struct exchange_local *x, size_t at)
     return EXCHANGE_FRAME_HEAD_BYTES + size;
 }
 
-/* False: nothing more will come. */
+/* Reads from the socket. Returns false when no more data will come. */
 static bool receive(struct exchange_local *x)
 {
     uint8_t *at = buf_reserve(&x->in, PIECE_BYTES);
@@ -159,7 +159,8 @@ static bool receive(struct exchange_local *x)
 
 /* ---- what goes ---- */
 
-/* True when some has gone. Who hears nothing any more may still have something to say. */
+/* Sends buffered bytes; true if any left the buffer. A send error only drops them: a peer that no
+ * longer reads may still have data for us. */
 static bool flush(struct exchange_local *x)
 {
     ssize_t n = 0;
@@ -192,15 +193,16 @@ static void watch(struct exchange_local *x)
 
     if (x->closed || events == x->events)
         return;
-    if (x->hung_up) /* which is reported as long as the socket is watched */
+    if (x->hung_up) /* epoll reports a hangup as long as the socket is watched */
         loop_unwatch_fd(x->o.loop, x->o.socket);
     else if (loop_watch_fd(x->o.loop, x->o.socket, events, on_event, x) < 0)
         fail(x, ERR_IO, "its socket cannot be watched");
     x->events = events;
 }
 
-/* Hands over what has come until the owner pauses. When the caller is gone, nobody waits for the
- * engine's answer any more; when the agent is, the rest of it still counts. Wants x held. */
+/* Hands received frames to the owner until it pauses. If the caller has hung up, the engine's
+ * answer is no longer needed; if the agent has, the rest of the answer is still delivered. x must
+ * be held. */
 static void go_on(struct exchange_local *x)
 {
     size_t at = 0, size = 1;
@@ -247,7 +249,7 @@ struct exchange_local *exchange_local_new(const struct exchange_end_options *o)
 
     x->o = *o;
     x->paused = o->paused;
-    x->events = UINT32_MAX; /* none were asked for */
+    x->events = UINT32_MAX; /* no events were requested yet */
     buf_init(&x->in, IN_BYTES_MAX);
     buf_init(&x->out, OUT_BYTES_MAX);
     watch(x);
@@ -287,16 +289,17 @@ void exchange_local_send(struct exchange_local *x, const Skep__ExchangeAnswer *a
     const uint8_t *at = data;
 
     if (x->hung_up)
-        return; /* the owner is told */
+        return; /* the owner learns of the hangup by a callback */
     f.read = &m;
-    m.answer = (Skep__ExchangeAnswer *)(uintptr_t)answer; /* only packed, like the data */
+    m.answer = (Skep__ExchangeAnswer *)(uintptr_t)answer; /* only read for packing, like the data */
     do {
         m.data.data = (uint8_t *)(uintptr_t)at;
         m.data.len = MIN(size, (size_t)EXCHANGE_END_CALL_BYTES);
         size -= m.data.len;
         at += m.data.len;
         m.end = end && size == 0;
-        ASSERT(exchange_frame_put(&x->out, &f, NULL) == 0); /* the owner stops long before */
+        /* Cannot overflow: the owner stops writing well below the limit. */
+        ASSERT(exchange_frame_put(&x->out, &f, NULL) == 0);
         m.answer = NULL;
     } while (size > 0);
     watch(x);

@@ -1,4 +1,4 @@
-/* Unary calls over nng's byte streams: `tls+tcp://` with mutual TLS between hosts
+/* Makes and serves unary calls over nng's byte streams: `tls+tcp://` with mutual TLS between hosts
  * (common/tls/tls.h), `ipc://` for the local socket. One envelope (proto/rpc.proto), many calls at
  * once on one connection, a deadline on every call, size limits before any parsing, the verified
  * peer handed over with every request. A call is executed at most once: nothing is ever sent again
@@ -33,8 +33,8 @@ enum {
     RPC_CONNECTIONS_MAX = 24576, /* of one listener */
     RPC_HANDSHAKES_MAX = 512,    /* of these, not yet through the handshake */
     RPC_LINKS_PER_NODE = 64,     /* of these, with the certificate of one worker */
-    /* Whole messages that the connections of one worker's certificate hold in memory together: what
-     * has arrived of them, waits for an answer, or was not read. */
+    /* Memory for all connections with one worker's certificate, in messages of maximum size. Counts
+     * partly received requests, unanswered requests and unread answers. */
     RPC_MESSAGES_PER_NODE = 4,
     RPC_STRANGERS_MAX = 512, /* of a listener for those without a certificate (enrolment) … */
     RPC_STRANGERS_PER_SOURCE = 64, /* … from one address … */
@@ -108,7 +108,7 @@ void rpc_reply_error(struct rpc_call *call, int code, const char *message);
 void rpc_reply_not_leader(struct rpc_call *call, const char *leader_address);
 /* Answers with a response that another manager gave (forwarding). */
 void rpc_reply_raw(struct rpc_call *call, const Skep__Response *response);
-/* False: the caller is gone or gave up. The handler still owes the answer, which nobody reads. */
+/* Returns false when the caller is gone or gave up. The handler must still answer the call. */
 bool rpc_call_awaited(const struct rpc_call *call);
 /* Loop time by which the caller wants the answer. */
 uint64_t rpc_call_deadline_ms(const struct rpc_call *call);

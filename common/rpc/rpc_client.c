@@ -199,7 +199,7 @@ static void connection_failed(struct rpc_client *c, const struct err *why)
     fail_calls(c, false, &e);
 }
 
-/* Whoever accepted there is no server of ours: the name may have another address. */
+/* Tries the name's next address after a failed handshake: this one is not a Skep server. */
 static void handshake_failed(struct rpc_client *c, const struct err *why)
 {
     connection_close(c);

@@ -120,7 +120,8 @@ static int check_scalar(struct reader *r, const ProtobufCFieldDescriptor *f,
         if (!read_varint(r, &value))
             return refuse(e, type, f->name, "not a number");
         if (f->type == PROTOBUF_C_TYPE_ENUM &&
-            /* Of a later version: whoever serves it answers that, and keeps the connection. */
+            /* Passes methods of later versions: the server refuses the call and keeps the
+             * connection. */
             !(f->descriptor == &skep__method__descriptor && value <= METHOD_MAX) &&
             (value > INT32_MAX ||
              protobuf_c_enum_descriptor_get_value(f->descriptor, (int)value) == NULL))

@@ -19,11 +19,11 @@ struct rpc_conn {
     struct loop_timer delayed;
     struct loop_timer more; /* armed while whole frames in `in` wait for their turn */
     uint32_t delayed_count; /* frames in out that have time */
-    uint32_t large;         /* size of the large message whose rest is on its way; 0: none */
-    size_t skip;            /* bytes of an unwanted one that are still to come */
+    uint32_t large;         /* size of the large message being received; 0: none */
+    size_t skip;            /* bytes of a refused message still to be discarded */
 };
 
-enum { AWAITED_BYTES_MAX = 128 << 10 }; /* then a slow peer is seen to be alive */
+enum { AWAITED_BYTES_MAX = 128 << 10 }; /* limited, so that a slow peer shows progress */
 
 static const uint8_t preface[RPC_PREFACE_BYTES] = { 'S', 'K', 'E', 'P', 0, 0, 0, 1 };
 
@@ -146,7 +146,7 @@ void rpc_conn_notify(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call
 
 /* ---- receiving ---- */
 
-/* A manager's, or the local socket's. */
+/* Tells whether the connection has priority: its peer is a manager or on the local socket. */
 static bool goes_first(const struct rpc_conn *c)
 {
     struct tls_peer peer;
@@ -185,7 +185,7 @@ static int check_header(const struct rpc_conn *c, const uint8_t *header, struct 
     return 0;
 }
 
-/* Not all of the message at *at is here. The owner is asked once whether it wants a large one. */
+/* Handles the incomplete message at *at. Asks the owner once whether it accepts a large message. */
 static void expect_rest(struct rpc_conn *c, size_t *at)
 {
     uint32_t size = get_u32(c->in.data + *at), call = get_u32(c->in.data + *at + 4);
@@ -242,9 +242,9 @@ static int parse(struct rpc_conn *c, struct err *e)
     return rc;
 }
 
-/* Receives on. Of a message that has begun, much is awaited at once, because each turn of the loop
- * costs as much as the copying of some ten thousand bytes. A large one that the owner has agreed to
- * gets its memory at once. */
+/* Starts the next receive. Waits for much of a partial message at once, because each turn of the
+ * loop costs as much as copying some ten thousand bytes. Reserves all memory for a large message
+ * that the owner has accepted. */
 static void receive(struct rpc_conn *c)
 {
     size_t size = c->ready && c->skip == 0 && c->in.size >= RPC_HEADER_BYTES

@@ -36,7 +36,7 @@ enum {
     RPC_DELAY_MS = 10,               /* how long a frame may wait for company … */
     RPC_DELAYED_FRAMES_MAX = 16,     /* … and how many may */
     RPC_FRAMES_PER_TURN = 64,        /* of one connection, before the loop sees to others */
-    RPC_LARGE_BYTES = 64 << 10,      /* of a message that is counted by itself */
+    RPC_LARGE_BYTES = 64 << 10,      /* larger messages are accounted for one by one */
     RPC_UNSENT_MESSAGES_MAX = 4,     /* of the greatest size, held for one connection */
     RPC_PING_MS = 5000,              /* silence on a busy connection before a ping */
     RPC_SILENCE_MS_MAX = 10000,      /* … before it counts as dead */
@@ -54,7 +54,7 @@ struct rpc {
     struct loop *loop;
     struct inbox *inbox;
     struct inbox
-        *managers; /* what comes from managers and from this host does not wait behind it */
+        *managers; /* for managers and this host, so that they do not wait behind `inbox` */
     struct rpc_fds fds;
     struct buf scratch; /* a body while its envelope is packed */
     struct rpc_grave *graves;
@@ -79,8 +79,8 @@ struct rpc_conn_ops {
     /* A negative return closes. body is borrowed. */
     int (*on_frame)(void *ctx, enum rpc_frame_kind kind, uint32_t call, const uint8_t *body,
                     size_t size, struct err *e);
-    /* Optional: the rest of a message of size bytes, more than RPC_LARGE_BYTES, is on its way.
-     * False: it is skipped as it arrives. */
+    /* Optional: announces a partly received message of size bytes, more than RPC_LARGE_BYTES. If it
+     * returns false, the message is discarded as it arrives. */
     bool (*on_large)(void *ctx, uint32_t call, size_t size);
     /* The connection ended by itself; the owner must free it. */
     void (*on_closed)(void *ctx, const struct err *why);
@@ -115,7 +115,8 @@ void rpc_conn_notify(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call
 /* Loop time of the last bytes from the other end. */
 uint64_t rpc_conn_received_ms(const struct rpc_conn *c);
 bool rpc_conn_ready(const struct rpc_conn *c);
-/* Bytes of a large message that is on its way here, and of what the other end has yet to read. */
+/* Returns the size of a large message being received, plus the bytes that the peer has yet to
+ * read. */
 size_t rpc_conn_held(const struct rpc_conn *c);
 /* Of a connection that is ready: would its peer still be accepted now, and do we still show what it
  * has seen of us? As tls_conn_check() and tls_conn_outdated(). */

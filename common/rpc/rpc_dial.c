@@ -11,11 +11,11 @@
 #include "common/ip.h"
 #include "common/rpc/rpc_conn.h"
 
-/* A question to the host's resolver, which cannot be called off. The thread that asks frees the
- * question when nobody waits any more; else its answer goes to the loop thread, which does. */
+/* A name lookup, which cannot be cancelled. The lookup thread frees it if the dial no longer waits;
+ * otherwise the loop thread gets the answer and frees it. */
 struct question {
     pthread_mutex_t lock;
-    struct rpc_dial *dial; /* under the lock; NULL: nobody waits */
+    struct rpc_dial *dial; /* under the lock; NULL: the dial no longer waits */
     bool answered;         /* under the lock */
     struct inbox *inbox;
     char host[NI_MAXHOST], port[NI_MAXSERV];
@@ -25,15 +25,15 @@ struct question {
 
 struct rpc_dial {
     struct rpc *rpc;
-    char *url;                               /* as nng takes it */
+    char *url;                               /* in nng's form */
     char host[NI_MAXHOST], port[NI_MAXSERV]; /* "": nothing to look up */
     rpc_dialed_fn *done;
     void *ctx;
     nng_stream_dialer *dialer;
     nng_aio *aio;
-    bool dialing;              /* until its end was taken from the inbox */
-    struct question *question; /* the last one … */
-    size_t at;                 /* … of whose addresses so many were tried */
+    bool dialing;              /* until the result is taken from the inbox */
+    struct question *question; /* the last lookup */
+    size_t at;                 /* how many of its addresses were tried */
 };
 
 /* ---- names ---- */
@@ -112,7 +112,7 @@ static void look_up(struct rpc_dial *d)
     ASSERT(pthread_attr_init(&detached) == 0);
     ASSERT(pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED) == 0);
     if (pthread_create(&thread, &detached, ask, q) != 0)
-        (void)ask(q); /* no more threads for this process: better late than never */
+        (void)ask(q); /* no thread is available: resolves here, blocking the loop */
     (void)pthread_attr_destroy(&detached);
 }
 
@@ -123,7 +123,7 @@ static int aim(struct rpc_dial *d, const char *url)
     if (d->dialer != NULL)
         nng_stream_dialer_free(TAKE_PTR(d->dialer));
     int rv = nng_stream_dialer_alloc(&d->dialer, url);
-    if (rv == 0 && strncmp(url, "tcp", 3) == 0) /* a handshake is small writes, each waited for */
+    if (rv == 0 && strncmp(url, "tcp", 3) == 0) /* a handshake waits for each small write */
         rv = nng_stream_dialer_set_bool(d->dialer, NNG_OPT_TCP_NODELAY, true);
     return rv;
 }
@@ -228,7 +228,7 @@ struct rpc_dial *rpc_dial_new(struct rpc *rpc, const char *url, rpc_dialed_fn *d
     d->url = xstrdup(rpc_nng_url(url));
     d->done = done;
     d->ctx = ctx;
-    int rv = aim(d, d->url); /* also of a name: says whether the url is one */
+    int rv = aim(d, d->url); /* validates the url, also one with a name */
     if (rv != 0) {
         (void)rpc_nng_err(e, rv);
         rpc_dial_free(d);

@@ -9,9 +9,9 @@
 #include "common/assert.h"
 #include "common/mem.h"
 
-/* The kernel gives a new descriptor the lowest free number, so the one that is looked for is hardly
- * ever behind so many that are nobody's. It may be while thousands of connections begin and end at
- * once in one process: then looking at all of them would cost more than nng's threads do. */
+/* Limits the search to FOREIGN_MAX unknown descriptors. The kernel hands out the lowest free
+ * number, so the wanted one is rarely behind more, except while thousands of connections open and
+ * close in one process: then a full search would cost more than nng's threads do. */
 enum { BITS = 64, FOREIGN_MAX = 64 };
 
 void rpc_fds_deinit(struct rpc_fds *f)

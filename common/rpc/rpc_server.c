@@ -11,7 +11,7 @@
 
 enum {
     SWEEPS_PER_HANDSHAKE = 10,
-    SWEEPS_PER_LOOK = 10, /* at those who are through it: mostly many, and never in a hurry */
+    SWEEPS_PER_LOOK = 10, /* for established links, which are many and not urgent */
     TRIM_AFTER_CLOSED = 128,
     ACCEPT_RETRY_MS = 100,
     PINGS_PER_LOOK_MAX = 32,
@@ -55,7 +55,7 @@ struct rpc_server {
     struct loop_timer accept_timer, sweep_timer;
     struct link *links;      /* established */
     struct link *handshakes; /* newest first */
-    /* Of nodes, by bucket: no node has more, so links need not be searched for each that comes. */
+    /* Link counts by hash of the node: an upper bound that mostly saves searching all links. */
     uint32_t links_of[OWNER_BUCKETS];
     struct rpc_call *calls;
     struct rpc_server_stats stats;
@@ -108,8 +108,8 @@ static bool same_owner(const struct link *a, const struct link *b)
     return size == other_size && memcmp(owner, other, size) == 0;
 }
 
-/* Whether so many more bytes may be held for the node that l belongs to. A manager has operators'
- * calls beside its own. */
+/* Checks that `more` further bytes may be held for l's node. Managers are exempt: they forward
+ * operators' calls besides their own. */
 static int check_share(const struct link *l, size_t more, struct err *e)
 {
     struct rpc_server *s = l->server;

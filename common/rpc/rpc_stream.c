@@ -22,20 +22,20 @@ struct rpc_stream {
     nng_aio *recv_aio, *send_aio;
     nng_aio *now_aio; /* for what the kernel takes at once: has no callback */
     struct rpc_stream_options o;
-    struct inbox *inbox; /* of rpc; changes only while nobody has the turn to receive */
+    struct inbox *inbox; /* one of rpc's; changes only while no receive is under way */
 
     /* Whoever has the turn to receive: the loop thread, or nng's from rpc_stream_receive() until
      * on_received() is posted. */
     struct buf *in;
-    size_t enough; /* its size when on_received() is due */
+    size_t enough; /* size of `in` at which on_received() is due */
     size_t step;   /* bytes asked for at once: doubles while reads come back full */
     int received_rc;
     struct err received_why;
 
-    /* The loop thread. */
-    int fd;       /* -1: not known */
-    bool watched; /* the loop waits for it, which it does while nothing or little is to come */
-    bool first;   /* rpc_stream_go_first() */
+    /* Only the loop thread uses these. */
+    int fd;       /* the socket; -1: unknown */
+    bool watched; /* the loop polls fd, as it does while little or nothing is expected */
+    bool first;   /* set by rpc_stream_go_first() */
 
     pthread_mutex_t lock;
     /* Under the lock. */
@@ -193,14 +193,14 @@ static int read_tls(struct rpc_stream *s)
         if (rc > 0)
             buf_commit(s->in, (size_t)rc);
         if (!tls_conn_pending(s->tls))
-            break; /* mostly: a small message needs no room for a record */
+            break; /* the usual case: a small message needs no room for a whole record */
         want = RECORD_BYTES_MAX;
     }
     return s->in->size > before ? (int)(s->in->size - before) : rc;
 }
 
-/* Makes room for what is to be read, in the buffer of whoever comes first: TLS, or the owner.
- * Memory grows with what has arrived, unless the owner has made room. */
+/* Reserves room for the next read in the TLS input buffer or, without TLS, in the owner's. Memory
+ * grows with the data received, unless the owner has reserved room. */
 static void set_room(struct rpc_stream *s, nng_aio *aio)
 {
     struct buf *to = s->tls != NULL ? &s->tls->in : s->in;
@@ -216,14 +216,15 @@ static void set_room(struct rpc_stream *s, nng_aio *aio)
     (void)nng_aio_set_iov(aio, 1, &iov); /* fails only beyond 8 vectors */
 }
 
-/* Has nng wait and read. */
+/* Starts an asynchronous read on nng's threads. */
 static void read_wire(struct rpc_stream *s)
 {
     set_room(s, s->recv_aio);
     nng_stream_recv(s->nng, s->recv_aio);
 }
 
-/* Under the lock. What TLS has not taken is behind its end: there is nothing to wait for. */
+/* Tells whether the owner waits for more bytes. Input that TLS has left unread lies past the end of
+ * the TLS stream, so no more can come. Call it under the lock. */
 static bool wants_more(const struct rpc_stream *s)
 {
     return s->in->size < s->enough && (s->tls == NULL || s->tls->in.size == 0);
@@ -244,7 +245,7 @@ static void end(struct rpc_stream *s, int nng_rc)
     s->received_rc = -s->received_why.code;
 }
 
-/* Under the lock. Takes what a read has brought. Returns 0 when more has to arrive. */
+/* Processes the result of a read, under the lock. Returns 0 when more has to arrive. */
 static int take_read(struct rpc_stream *s, nng_aio *aio)
 {
     int rv = nng_aio_result(aio), got;
@@ -290,34 +291,34 @@ static void unwatch(struct rpc_stream *s)
     s->watched = false;
 }
 
-/* Reads a small message where it is needed. nng would pass it through two more threads, which costs
- * as much as all the rest. */
+/* Reads a small message on the loop thread. nng would pass it through two more threads, which costs
+ * as much as all other work on it. */
 static void on_readable(void *ctx, int fd, uint32_t events)
 {
     struct rpc_stream *s = ctx;
     int got = 0;
 
     (void)fd, (void)events;
-    if (s->in == NULL) { /* the owner has enough to do */
+    if (s->in == NULL) { /* the owner is not receiving now */
         unwatch(s);
         return;
     }
     (void)pthread_mutex_lock(&s->lock);
     set_room(s, s->now_aio);
     nng_stream_recv(s->nng, s->now_aio);
-    nng_aio_cancel(s->now_aio); /* nothing was read if that is in time */
+    nng_aio_cancel(s->now_aio); /* if this cancels the read, nothing was read */
     nng_aio_wait(s->now_aio);
     if (nng_aio_result(s->now_aio) != NNG_ECANCELED)
         got = take_read(s, s->now_aio);
     if (s->tls != NULL && s->tls->in.size == 0)
-        buf_deinit(&s->tls->in); /* for the next connection's message: it is still in the cache */
+        buf_deinit(&s->tls->in); /* the next connection reuses this cache-hot memory */
     (void)pthread_mutex_unlock(&s->lock);
     if (got != 0)
         on_received(s, NULL);
 }
 
-/* Under the lock. Has the loop wait, or returns false: handshakes, long messages and many at a time
- * keep nng's threads busy instead of the loop's. */
+/* Makes the loop poll the socket; call it under the lock. Returns false for handshakes, long
+ * messages and bursts, which are left to nng's threads. */
 static bool watch(struct rpc_stream *s)
 {
     if (s->fd < 0 || MAX(s->step, s->enough - s->in->size) > RECORD_BYTES_MAX ||

@@ -1,7 +1,7 @@
-/* The bytes of a connection: an nng byte stream, with our TLS on top or, on the local socket,
- * without. All that happens on nng's threads is here: handshakes, long messages, and whatever has
- * to wait for the other side to read. The owner is on the loop thread and has two turns to give: it
- * hands over a buffer to be filled, and one to be sent.
+/* Carries the bytes of a connection over an nng byte stream, with our TLS on top except on the
+ * local socket. All work on nng's threads is here: handshakes, long messages, and writes that wait
+ * for the peer to read. The owner runs on the loop thread and hands over two buffers: one to be
+ * filled and one to be sent.
  *
  * Why not nng's own TLS streams: they pass every message through one more thread each way, which
  * costs more than encrypting it (a commit took 730 us of processor time, and takes 400). */
@@ -15,7 +15,7 @@
 #include "common/rpc/rpc.h"
 #include "common/tls/tls_conn.h"
 
-/* What a buffer has room for beside a message, so that it does not grow in its last piece. */
+/* Spare room in a buffer beyond the message, so that the last read does not make it grow. */
 enum { RPC_STREAM_ROOM_BYTES = 16 << 10 };
 
 struct rpc_stream;
@@ -42,16 +42,16 @@ struct rpc_stream *rpc_stream_new(struct rpc *rpc, nng_stream *nng,
                                   const struct rpc_stream_options *o);
 /* Closes; no callback follows. */
 void rpc_stream_free(struct rpc_stream *s);
-/* Appends what arrives to `in`, which belongs to the stream until on_received(): when there are at
- * least so many new bytes, or 1 for any. Less is told at the end of the connection only. */
+/* Appends received bytes to `in`, which belongs to the stream until on_received(). That is called
+ * after at_least new bytes (1 for any), or with fewer at the end of the connection. */
 void rpc_stream_receive(struct rpc_stream *s, struct buf *in, size_t at_least);
 /* Takes the content of `out`; false while it still has much of what it took before: then on_room()
  * follows. Errors end the connection through on_received(). */
 bool rpc_stream_send(struct rpc_stream *s, struct buf *out);
-/* Bytes that the other end has yet to read. */
+/* Returns how many bytes the peer has yet to read. */
 size_t rpc_stream_unsent(struct rpc_stream *s);
-/* What arrives from now on is heard before what comes from the many: Raft's messages, above all,
- * when thousands of agents have something to say. From within on_received() only. */
+/* Gives this stream's input priority over ordinary streams, so that Raft messages do not wait
+ * behind thousands of agents. Call it only from within on_received(). */
 void rpc_stream_go_first(struct rpc_stream *s);
 /* tls_conn_check() and tls_conn_outdated(); 0 and false without TLS. */
 int rpc_stream_check(struct rpc_stream *s, struct err *e) MUST_CHECK;
