@@ -34,7 +34,7 @@ void manager_note_contact(struct manager *m, const struct incoming *in,
             break;
         }
         if (m->contacts[i].ms < m->contacts[at].ms)
-            at = i; /* the one heard longest ago */
+            at = i; /* the contact heard longest ago */
     }
     struct manager_contact *c = &m->contacts[at];
     c->raft_id = message->from;

@@ -21,7 +21,7 @@ void manager_note_contact(struct manager *m, const struct incoming *in,
                           const struct raft_message *message);
 /* Returns what a manager said last; all 0 when it was never heard. */
 const struct manager_contact *manager_last_contact(const struct manager *m, uint64_t raft_id);
-/* Tells whether a manager was heard within two election timeouts. True for this one itself. */
+/* Tells whether a manager was heard within two election timeouts. True for this manager itself. */
 bool manager_hears(const struct manager *m, uint64_t raft_id);
 
 #endif

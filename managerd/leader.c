@@ -26,7 +26,7 @@
 
 enum {
     CORE_RETRY_MS = 500,
-    BIG_ACTIONS = 1024, /* of a transaction that others are likely to follow */
+    BIG_ACTIONS = 1024, /* a transaction this big is likely to be followed by more */
 };
 
 /* ---- state machine ---- */
@@ -164,7 +164,7 @@ struct proposal {
     struct manager *manager;
     manager_done_fn *done;
     void *ctx;
-    struct err unfit; /* why it does not fit the cluster's feature level; code 0: it was proposed */
+    struct err unfit; /* why the transaction exceeds the feature level; code 0: it was proposed */
 };
 
 static void on_proposed(void *ctx, int rc, uint64_t index)
@@ -244,8 +244,8 @@ void leader_init(struct manager *m)
     m->dispatcher = dispatcher_new();
     m->leader->rotation = ca_rotation_new();
     scheduler_listen(m->scheduler);
-    /* Cores see a commit in this order: which tasks, with which addresses, on which node, and who
-     * is told. */
+    /* Cores see a commit in this order: orchestrator (tasks), allocator (addresses), scheduler
+     * (nodes), dispatcher (agents). */
     add_core(m, &orchestrator_ops, m->leader->orchestrator);
     add_core(m, &allocator_ops, m->leader->allocator);
     add_core(m, &scheduler_ops, m->scheduler);
@@ -315,7 +315,7 @@ void leader_stop(struct manager *m)
         return;
     log_info("leader.stop", "term=%lu", (unsigned long)m->term);
     (void)FAILPOINT("leader.stop");
-    (void)refusal_take(m, UINT64_MAX, &(struct err){ 0 }); /* their proposers are gone */
+    (void)refusal_take(m, UINT64_MAX, &(struct err){ 0 }); /* the refusals' proposers are gone */
     m->leading = false;
     agent_calls_drop(m);
     log_calls_drop(m);
@@ -337,8 +337,8 @@ static void leader_on_event(struct manager *m, const struct store_event *ev)
     }
 }
 
-/* The result of a core's transaction. Ignored when it is of another term: the core has started anew
- * since. */
+/* Context for the result of a core's transaction. A result from another term is ignored: the core
+ * has restarted since. */
 struct core_result {
     struct core_slot *slot;
     uint64_t term;
@@ -377,7 +377,7 @@ static struct core_slot *slot_of(struct manager *m, const void *core)
     return &m->leader->cores[i];
 }
 
-/* Has the scheduler place the tasks that the orchestrator creates, in the same transaction. */
+/* Lets the scheduler place the tasks that the orchestrator creates, in the same transaction. */
 static void place_early(struct manager *m, struct core_slot *slot, const struct core_env *env)
 {
     struct core_slot *scheduler = slot_of(m, m->scheduler);

@@ -18,28 +18,28 @@ struct core_slot {
     void *core;
     struct store_tx *tx;
     bool in_flight;
-    bool full;               /* its last transaction was a big one: there may be more to come */
-    bool wave;               /* one was full, and the last of that work is not committed yet */
-    struct core_slot *holds; /* has decided along with it, and waits for the result */
+    bool full;               /* the last transaction was big: more may follow */
+    bool wave;               /* a series of big transactions is not fully committed yet */
+    struct core_slot *holds; /* a core that contributed to tx and waits for the result */
     uint64_t wake_ms;
     struct manager *manager;
 };
 
-/* State of the three files: manager->leader. */
+/* State that leader.c, members.c and levels.c share: manager->leader. */
 struct leader_state {
     struct core_slot cores[LEADER_CORES_MAX];
     size_t core_count;
     struct orchestrator *orchestrator;
     struct allocator *allocator;
     struct ca_rotation *rotation;
-    struct silence *silence;                   /* of other hosts' kernels */
+    struct silence *silence;                   /* measures the silence of other hosts' kernels */
     struct refusal *refusals, **refusals_last; /* of applied transactions, for their proposers */
     struct store_loader *loader;               /* while a snapshot is being installed */
     uint64_t check_number;   /* of the last digest that was sent to the other managers */
     uint64_t differs_logged; /* store_differs() as logged last */
     struct loop_timer members_timer;
     bool member_change_in_flight, member_tx_in_flight, raise_in_flight;
-    uint64_t roles_version, roles_index; /* of the store and Raft's configuration that agreed */
+    uint64_t roles_version, roles_index; /* store and Raft configuration when they last agreed */
 };
 
 /* Tells operators what to do when store_differs(). */

@@ -1,4 +1,4 @@
-/* Starts managerd: options, signals, systemd's notifications. manager.c does the rest. */
+/* Starts managerd: reads options, handles signals and notifies systemd. manager.c does the rest. */
 #include <errno.h>
 #include <malloc.h>
 #include <signal.h>
@@ -252,7 +252,7 @@ int main(int argc, char **argv)
     }
     flags_free(f);
     if (rc < 0 && (e.code == ERR_CORRUPT || e.code == ERR_UNSUPPORTED))
-        /* a restart does not help: systemd's unit does not restart after this status */
+        /* A restart would not help, so the systemd unit does not restart after this status. */
         return EX_DATAERR;
     return rc < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
 }

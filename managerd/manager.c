@@ -23,7 +23,8 @@ enum {
     INBOX_RECORDS = 1024,
     JOBS_MAX = 256,
     REFUSAL_LINE_MS = 1000,
-    /* after SIGTERM; then the process ends, and the others see its connections close */
+    /* Longest leadership transfer after SIGTERM; then the process exits, and the other managers see
+     * its connections close. */
     HAND_OVER_MS_MAX = 3000,
     LOCAL_CALLS_MAX = 4096, /* two or three for each exchange (managerd/exchange) */
 };
@@ -48,7 +49,8 @@ bool manager_may_log(struct manager *m, enum manager_refusal what)
     return true;
 }
 
-/* Does what the loop iteration left to do. Later steps see the results of earlier ones. */
+/* Runs the work that the loop iteration has deferred. Later steps see the results of earlier
+ * ones. */
 static void before_sleep(void *ctx, uint64_t now_ms)
 {
     struct manager *m = ctx;
@@ -105,7 +107,7 @@ static int listen_local(struct manager *m, struct err *e)
         .url = url, .slot_count = LOCAL_CALLS_MAX, .handler = calls_on_request, .ctx = m
     };
 
-    (void)unlink(path); /* a killed process left it: this one has the folder's lock */
+    (void)unlink(path); /* left by a killed process: this process holds the folder's lock */
     m->local = rpc_listen(m->rpc, &o, e);
     if (m->local == NULL)
         return -ERR_UNAVAILABLE;

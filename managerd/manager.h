@@ -47,10 +47,9 @@ struct manager {
     struct worker *worker; /* signs certificates, packs backups */
     struct rpc *rpc;
     struct prng prng;
-    int lock_fd;      /* of run_dir */
-    struct err fatal; /* set when the process has to end */
-    uint64_t
-        stop_by_ms; /* after SIGTERM: when to stop although leadership is not handed over yet */
+    int lock_fd;                          /* of run_dir */
+    struct err fatal;                     /* set when the process has to end */
+    uint64_t stop_by_ms;                  /* after SIGTERM: deadline for the leadership transfer */
     uint64_t refusal_logged_ms[REFUSALS]; /* when each kind was logged last */
 
     struct membership membership;
@@ -66,7 +65,7 @@ struct manager {
     struct manager_contact *contacts; /* with the other managers */
     bool leading;
     uint64_t term;       /* of this leadership */
-    uint64_t leadership; /* its random number */
+    uint64_t leadership; /* a random id of this leadership */
     struct leader_state *leader;
     bool cores_due; /* a call gave a core something to do */
     struct scheduler *scheduler;

@@ -83,7 +83,8 @@ static void change_membership(struct manager *m, const struct roles_view *view)
     }
 }
 
-/* Every node is looked at, but only when something may have changed: there may be thousands. */
+/* Updates the nodes' roles. Scans all nodes, which may be thousands, only when the store or Raft's
+ * configuration has changed. */
 static void follow_roles(struct manager *m, const struct roles_view *view)
 {
     uint64_t version = store_version(m->store);

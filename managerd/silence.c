@@ -18,8 +18,8 @@
 #include "common/mem.h"
 
 enum {
-    LOOK_MS = 150,     /* between two reads of the connections, … */
-    LOOK_SHARE = 20,   /* … and so many times as long as one takes: thousands take some time */
+    LOOK_MS = 150,     /* least time between two reads of the connections */
+    LOOK_SHARE = 20,   /* the pause is also at least this many times a read's duration */
     OWED_TIMEOUTS = 3, /* retransmissions in a row: well over a second without an acknowledgement */
     DUMP_BYTES = 64 << 10,
     /* values of linux/tcp_states.h, which user space does not have */
@@ -29,7 +29,7 @@ enum {
 
 struct host {
     struct in6_addr address; /* IPv4 as ::ffff:a.b.c.d */
-    uint32_t heard_ms;       /* ago, on the connection that heard last */
+    uint32_t heard_ms;       /* time since the last packet on any connection */
     bool owes;
     UT_hash_handle hh;
 };
