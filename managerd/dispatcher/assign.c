@@ -10,8 +10,8 @@
 #include "common/assert.h"
 #include "managerd/store/spec.h"
 
-/* Tasks are an agent's business once a node is chosen for good; of those that are attached it knows
- * itself. */
+/* Tells whether the node's agent has to run t: the task is at least ASSIGNED to that node. Leaves
+ * out attached containers, which the agent knows by itself. */
 static bool task_is_assigned(const Skep__Task *t, const char *node_id)
 {
     return strcmp(t->node_id, node_id) == 0 && t->status != NULL && !task_is_attached(t) &&

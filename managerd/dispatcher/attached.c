@@ -1,6 +1,6 @@
-/* Containers that people run on a node in attachable networks, as with `docker run --network`.
- * Their agent says which there are; each is a task without a service, by which it has addresses and
- * names like any other. swarmkit manager/resourceapi. */
+/* Keeps tasks for the containers that users run on a node in attachable networks, as with `docker
+ * run --network`. The node's agent lists them; each becomes a task without a service, which gives
+ * it addresses and names like any other task. swarmkit manager/resourceapi. */
 #include <ctype.h>
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
-enum { NAME_CHARS_MAX = 253, NETWORKS_MAX = 64, ALIASES_MAX = 64 }; /* of one container */
+enum { NAME_CHARS_MAX = 253, NETWORKS_MAX = 64, ALIASES_MAX = 64 }; /* per container */
 
 /* ---- may they? ---- */
 
@@ -21,7 +21,7 @@ static const Skep__Network *find_network(const struct store *s, const char *ref)
         return NULL;
     const Skep__Network *n = (const Skep__Network *)o;
 
-    return network_is_overlay(n->spec) ? n : NULL; /* others are the engines' */
+    return network_is_overlay(n->spec) ? n : NULL; /* other networks are local to an engine */
 }
 
 static int check_network(const struct store *s, const char *ref, const Skep__Network **ret,
@@ -133,13 +133,14 @@ static int check_container(const Skep__AttachedContainer *a, struct err *e)
     return rc;
 }
 
-/* Ended for others, as when its node was down for a day: it begins anew. */
+/* Tells whether the task has ended in the store, e.g. because its node was down for a day. A
+ * container that still runs then starts over. */
 static bool is_over(const Skep__Task *t)
 {
     return t->status->state > SKEP__TASK_STATE__TASK_RUNNING;
 }
 
-/* In the arena; NULL: it may be in its networks. */
+/* Returns why the container may not be in its networks, allocated in the arena; NULL if it may. */
 static const char *attachable_error(const struct store *s, const Skep__AttachedContainer *a,
                                     struct arena *arena)
 {
@@ -239,7 +240,7 @@ int dispatcher_attach(struct dispatcher *d, const struct dispatcher_call *c,
         if (rc < 0)
             return rc;
         if (t != NULL && (!task_is_attached(t) || strcmp(t->node_id, c->node_id) != 0))
-            continue; /* none of the caller's */
+            continue; /* not an attached container of the calling node */
         bool changed = t != NULL && !is_over(t) && !in_same_networks(t, a);
         if ((t != NULL && !is_over(t) && !changed) || attachable_error(s, a, c->arena) != NULL)
             continue;

@@ -1,6 +1,6 @@
-/* What a node says of itself, on its way into the store. A worker is not believed everything: names
- * are words, every manager writes down only so much for it, and it does not choose whom the others
- * send their VXLAN packets. */
+/* Filters a node's description of itself before it is stored. Workers are not fully trusted: names
+ * are sanitized, the bytes that managers store per node are rate-limited, and a worker cannot
+ * choose to which host other nodes send their VXLAN packets. */
 #include "managerd/dispatcher/internal.h"
 
 #include <string.h>
@@ -34,7 +34,8 @@ static const char *claimed(const Skep__NodeDescription *d)
     return d != NULL && d->network != NULL ? d->network->data_path_address : "";
 }
 
-/* The default route leads everywhere, and so do halves of the address space. */
+/* Tells whether the node has a route to ip. Ignores very short prefixes: the default route and
+ * halves of the address space match any address. */
 static bool leads_to(const Skep__Node *node, const struct ip *ip)
 {
     const Skep__NodeNetwork *n = node->description != NULL ? node->description->network : NULL;
@@ -50,9 +51,10 @@ static bool leads_to(const Skep__Node *node, const struct ip *ip)
     return false;
 }
 
-/* Why a node may not call this address its own; NULL: it may. What it said when it joined is its
- * operator's word (--data-path-addr), and the address that managers see is proved. A change has to
- * lead into a network that others know as well, and nobody takes another node's address. */
+/* Returns why the node may not claim this data path address, or NULL if it may. The address given
+ * at join is trusted as the operator's (--data-path-addr), and the address that managers see is
+ * proven. A changed address must be in a network that other nodes know too, and no node may take
+ * another node's address. */
 static char *address_problem(const struct core_env *env, const Skep__Node *old,
                              const struct node_change *c, struct arena *a)
 {
@@ -89,10 +91,10 @@ static char *address_problem(const struct core_env *env, const Skep__Node *old,
 
 /* ---- the whole ---- */
 
-/* An agent that has just begun tells of its host only: what is known of the engine stays until that
- * answers, or running tasks would seem not to fit any more.
- * A name that was stored before names had a rule stays while the host keeps it: services may be
- * bound to it (node.hostname==…). Every other one is cleaned. */
+/* Merges a new node description with the stored one. An agent that has just started describes only
+ * its host: the engine's data stays until the engine answers, or running tasks would seem not to
+ * fit any more. A hostname that was stored before names were restricted stays while the host keeps
+ * it, because constraints may use it (node.hostname==…). All other hostnames are cleaned. */
 static Skep__NodeDescription *described(const Skep__NodeDescription *old,
                                         const Skep__NodeDescription *new, struct arena *a)
 {
@@ -109,7 +111,8 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
     return d;
 }
 
-/* The newest is all that counts. Borrowed parts of it stay valid for this transaction. */
+/* Keeps the description in the session for a later try, replacing an older one. Pointers borrowed
+ * from it stay valid for this transaction. */
 static void hold(struct session *s, struct node_change *c, uint64_t now_ms)
 {
     free(s->held);

@@ -39,7 +39,7 @@ static void dispatcher_stop(void *core)
     check_clear(d);
     drain_stop(d);
     index_clear(&d->index);
-    d->digest.clock = 0; /* the index's begins anew */
+    d->digest.clock = 0; /* the index's clock restarts too */
     free(d->returned);
     d->returned = NULL;
     d->returned_count = 0;

@@ -1,6 +1,6 @@
-/* The dispatcher: sessions of agents, their heartbeats, what each node has to run, and what they
- * report. A leader core (managerd/store/core.h) with, beside it, one function per agent call. Pure:
- * calls that must wait are handed in as opaque pointers and handed out again when they are due.
+/* Manages agents' sessions and heartbeats, tells each node what to run, and takes its reports. A
+ * leader core (managerd/store/core.h) with, beside it, one function per agent call. Pure: calls
+ * that must wait are handed in as opaque pointers and handed out again when they are due.
  *
  * swarmkit manager/dispatcher, whose figures these are.
  * DEVIATION: a leader change does not move nodes to UNKNOWN. Every READY node gets one heartbeat
@@ -21,13 +21,13 @@
 #include "proto/dispatcher.pb-c.h"
 
 enum {
-    DISPATCHER_TTL_BEATS = 3,  /* heartbeat periods of silence until a node is DOWN, … */
-    DISPATCHER_MISS_BEATS = 2, /* … and until it is DISCONNECTED */
-    DISPATCHER_LATE_MS = 500,  /* a node that is overdue by so much is asked for a heartbeat */
-    /* Agents beat five times in a period, as long as all of them together do not exceed this. */
+    DISPATCHER_TTL_BEATS = 3,  /* heartbeat periods of silence until a node is DOWN */
+    DISPATCHER_MISS_BEATS = 2, /* the same until it is DISCONNECTED */
+    DISPATCHER_LATE_MS = 500,  /* a node overdue by this much is asked for a heartbeat */
+    /* Agents send five heartbeats per period, as long as their total rate stays below this. */
     DISPATCHER_BEATS_PER_S = 200,
     DISPATCHER_BEAT_MS_MIN = 1000,
-    DISPATCHER_BEAT_SLOT_MS = 100, /* beats are asked for at multiples of this */
+    DISPATCHER_BEAT_SLOT_MS = 100, /* heartbeats are scheduled at multiples of this */
     DISPATCHER_REGISTER_MAX = 3,   /* registrations per node and window */
     DISPATCHER_REGISTER_WINDOW_MS = 8000,
     DISPATCHER_RIVAL_MS =
@@ -39,22 +39,21 @@ enum {
     DISPATCHER_STATUS_PORTS_MAX = 1024,        /* as many as a service may have */
     DISPATCHER_ASSIGNMENT_BYTES_MAX = 2 << 20, /* estimated size of one answer */
     DISPATCHER_NETWORKS_BYTES_MAX = 1 << 19,   /* the same */
-    /* What one node may have every manager write down: of itself, … */
+    /* Per-node allowance for descriptions, which every manager has to store. */
     DISPATCHER_DESCRIPTIONS_BYTES = 512 << 10,
     DISPATCHER_DESCRIPTIONS_BYTES_PER_S = 1 << 10,
-    /* … and of its tasks, beside their progress. */
+    /* Per-node allowance for task status updates that do not change the state. */
     DISPATCHER_TEXTS_BYTES = 1 << 20,
     DISPATCHER_TEXTS_BYTES_PER_S = 4 << 10,
-    DISPATCHER_WAVE_MS = 500,       /* dispatcher_gather() holds answers back for so long */
-    DISPATCHER_GATHER_NODES = 500,  /* with more of them, agents say several things at once, … */
-    DISPATCHER_GATHER_MS = 50,      /* … and wait for that as long as their reports do */
+    DISPATCHER_WAVE_MS = 500,       /* longest that dispatcher_gather() holds answers back */
+    DISPATCHER_GATHER_NODES = 500,  /* with more nodes than this, agents batch their messages … */
+    DISPATCHER_GATHER_MS = 50,      /* … and wait this long for a batch, as reports do */
     DISPATCHER_DRAIN_MS = 2000,     /* a node is told to stop a task so late at the latest */
-    DISPATCHER_ATTACHED_MAX = 1000, /* containers of one node in attachable networks */
-    DISPATCHER_NEWS_PER_SCAN =
-        500, /* agents that are asked for a heartbeat at once, to hear news */
+    DISPATCHER_ATTACHED_MAX = 1000, /* attached containers per node */
+    DISPATCHER_NEWS_PER_SCAN = 500, /* agents asked for a heartbeat per scan, to get news */
 };
 
-/* How often a node's words were not stored at once. */
+/* Counts how often a node's descriptions and status texts exceeded its allowance. */
 struct dispatcher_limits {
     uint64_t descriptions, texts;
 };
@@ -77,9 +76,9 @@ struct dispatcher_call {
 
 /* Opens a session for a node of the store. Closes the node's older session. Errors: NOT_FOUND (no
  * such node: removed), PERMISSION (the node has left, or served a newer generation of the cluster),
- * RATE,
- * BUSY (the session is of another boot or another machine, which is being asked for a sign of
- * life), CONFLICT (it has given one: this is a clone). Sets the session's part of *ret. */
+ * RATE, BUSY (the existing session belongs to another boot or machine, which is being asked for a
+ * heartbeat), CONFLICT (that machine has answered: the caller is a clone). Sets the session's part
+ * of *ret. */
 int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
                     const Skep__SessionRequest *req, Skep__SessionResponse *ret,
                     struct err *e) MUST_CHECK;
@@ -89,14 +88,14 @@ int dispatcher_beat(struct dispatcher *d, const struct dispatcher_call *c,
                     const Skep__HeartbeatRequest *req, uint32_t *ret_beat_ms,
                     struct err *e) MUST_CHECK;
 
-/* The node has left the swarm on purpose: DOWN at once, and never connected again. Its entry goes
- * when a host of the same name joins. */
+/* Records that the node has left the swarm on purpose: it is DOWN at once and can never connect
+ * again. Its node object is removed when a host of the same name joins. */
 void dispatcher_left(struct dispatcher *d, const char *node_id);
 
-/* There are other managers, or they are elsewhere: every answer of dispatcher_open() and
- * dispatcher_beat() goes out with their addresses, so all agents are asked to beat. */
+/* Asks all agents for a heartbeat after the managers or their addresses have changed: every answer
+ * of dispatcher_open() and dispatcher_beat() goes out with those addresses. */
 void dispatcher_managers_changed(struct dispatcher *d);
-/* Every node that is connected has been answered since. */
+/* Tells whether every connected node has been answered since dispatcher_managers_changed(). */
 bool dispatcher_managers_told(const struct dispatcher *d);
 
 /* Assignments. 0: *ret is the answer. DISPATCHER_PARKED: nothing is new; the call waits until
@@ -130,11 +129,11 @@ int dispatcher_check_report(struct dispatcher *d, const struct dispatcher_call *
 
 /* ---- containers that people run in attachable networks (attached.c) ---- */
 
-/* Whether containers may be in these networks, and what creating them takes. */
+/* Checks that containers may attach to these networks; *ret has what is needed to create them. */
 int dispatcher_attachable(const struct dispatcher_call *c, const Skep__AttachableRequest *req,
                           Skep__AttachableResponse *ret, struct err *e) MUST_CHECK;
-/* Adds to tx what makes the store have all that run on the caller's node, and no others. Once that
- * is applied, dispatcher_attached() says which addresses they have. */
+/* Adds actions to tx so that the store has exactly the attached containers that run on the caller's
+ * node. Once tx is applied, dispatcher_attached() returns their addresses. */
 int dispatcher_attach(struct dispatcher *d, const struct dispatcher_call *c,
                       const Skep__AttachRequest *req, struct store_tx *tx,
                       struct err *e) MUST_CHECK;
@@ -160,8 +159,8 @@ struct dispatcher_due {
 };
 bool dispatcher_next_call(struct dispatcher *d, const struct core_env *env, struct arena *a,
                           struct dispatcher_due *ret);
-/* While more tasks are on their way, an agent is not told of each by itself: it gets one answer
- * with all, which costs both sides as much as one with one. */
+/* Holds assignments back while more tasks are to come, so that an agent gets them in one answer:
+ * many tasks in an answer cost both sides about as much as one. */
 void dispatcher_gather(struct dispatcher *d, bool more_to_come);
 /* Any call that still waits, for whatever; NULL when none does. Before stop: they all need answers.
  */

@@ -85,8 +85,9 @@ static bool is_assigned(const Skep__Task *t)
            t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
 }
 
-/* Jobs want COMPLETE of a task that runs: that is no reason to drain it. A node that is missed may
- * be dead or only slow: nobody is sent there, and what is established goes on. */
+/* Derives an endpoint's state from its task. A job's running task has the desired state COMPLETE,
+ * which is no reason to drain it. A DISCONNECTED node may be dead or only slow: it gets no new
+ * connections, and established ones continue. */
 static enum endpoint_state state_of(const struct endpoint *ep, const Skep__Task *t)
 {
     if (!is_assigned(t) || !ep->place->up)

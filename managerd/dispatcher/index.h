@@ -53,8 +53,8 @@ struct net {
     char id[ID_CHARS + 1];
     struct record *head; /* NULL: the store has no such network */
     bool ready;          /* an overlay network with a VNI: what agents are told of */
-    bool ingress;        /* present on every node, once it is … */
-    bool used;           /* … by a service or a task; stays so: taking back is as much work */
+    bool ingress;        /* an ingress network: present on every node once used */
+    bool used;           /* by a service or task; never reset, as undoing costs as much */
     bool ending;         /* the store has it no longer, but there are tasks in it that still run */
     struct entry *log;   /* the oldest first; log->prev is the newest */
     size_t live_count, gone_count;
@@ -78,7 +78,7 @@ struct presence {
 struct place {
     struct record record; /* first; found in records[RECORD_PEER] */
     bool up;              /* in the store and not DOWN */
-    bool missed;          /* DISCONNECTED */
+    bool missed;          /* the node is DISCONNECTED */
     struct presence *nets;
     size_t net_count, net_capacity;
     struct endpoint *endpoints;
@@ -106,7 +106,7 @@ struct index {
     uint64_t stamp;
     struct net *nets;
     struct record *records[INDEX_KINDS];
-    struct net **ingress; /* those that are present everywhere once they are used */
+    struct net **ingress; /* ingress networks: present on every node once they are used */
     size_t ingress_count;
     struct net *woken; /* networks that changed since their sessions were last woken */
     uint32_t data_path_port;

@@ -24,22 +24,22 @@ struct told {
     uint64_t left;   /* those up to this version went */
 };
 
-/* Bytes that a node may have written for what it says: as long as any are left, a text of whatever
- * size goes, and is paid for later. */
+/* A token bucket of the bytes that a node may have stored. While any are left, a text of any size
+ * passes, and the balance may go negative. */
 struct allowance {
     int64_t left;
-    uint64_t since_ms; /* 0: never used, full */
+    uint64_t since_ms; /* time of the last refill; 0: never used, so full */
 };
 
 struct session {
     char node_id[ID_CHARS + 1];
     struct id id;
     char boot_id[64];
-    uint64_t heard_ms;  /* the last sign of life */
-    uint64_t period_ms; /* of heartbeats, as it was then */
-    uint32_t beat_ms;   /* until the next one was due then */
-    bool late;          /* asked for a heartbeat, because none came */
-    bool missed;        /* DISCONNECTED, unless it was heard since */
+    uint64_t heard_ms;  /* when the agent was last heard */
+    uint64_t period_ms; /* heartbeat period at heard_ms */
+    uint32_t beat_ms;   /* from heard_ms until the next heartbeat is due */
+    bool late;          /* a heartbeat is overdue and was asked for */
+    bool missed;        /* the node is DISCONNECTED, unless it was heard since */
     bool closed;        /* lost to a newer one or timed out; kept for its register counter */
     /* Another boot id came in the node's name, so whoever holds the session was asked to beat. */
     char rival[64];
@@ -47,7 +47,7 @@ struct session {
     bool heard;        /* since it was asked */
 
     uint64_t token;                  /* of the last answer */
-    bool knows_as_before;            /* it takes answers that say of a service only once */
+    bool knows_as_before;            /* the agent accepts a service's data once per answer */
     struct known_id *known;          /* the set that token describes */
     struct known_id *dirty;          /* to look at for the next answer */
     bool incomplete;                 /* the next answer is of a complete set */
@@ -57,7 +57,7 @@ struct session {
     struct known_id *configs;
     bool files_stale;       /* a task has ended: the agent may have some that it needs no more */
     bool beat_due;          /* its next heartbeat shall come now */
-    uint64_t managers_told; /* dispatcher.managers_version of the last answer to one */
+    uint64_t managers_told; /* dispatcher.managers_version in the last heartbeat answer */
 
     void *parked; /* assignments call that waits */
     uint64_t parked_until_ms;
@@ -68,7 +68,7 @@ struct session {
     bool net_asked;      /* in this session */
     bool net_incomplete; /* the next answer begins a complete set */
     bool net_more;       /* the last answer was cut */
-    uint64_t net_digest; /* of what the agent has from another session; 0: nothing */
+    uint64_t net_digest; /* digest of the agent's records from another session; 0: none */
     uint64_t net_token;
     uint64_t net_answered; /* version that the last answer completed */
     uint64_t net_check;    /* check that the agent was told of */
@@ -83,10 +83,10 @@ struct session {
     size_t owed_first, owed_count, owed_capacity;
     uint64_t hold_stamp;
 
-    /* What the node says of itself, and may not be stored yet; only the newest. */
+    /* The node's newest description, if it may not be stored yet. */
     Skep__NodeDescription *held;
     char held_address[64];
-    uint64_t held_ms; /* tried again then */
+    uint64_t held_ms; /* when to try storing `held` again */
     struct allowance descriptions, texts;
 
     uint64_t register_window_ms; /* start of the current window */
@@ -113,11 +113,11 @@ struct report_queue {
 struct node_change {
     char node_id[ID_CHARS + 1];
     Skep__NodeState state;
-    bool left;                          /* the swarm, on purpose */
-    int64_t since_ns;                   /* when it was entered; 0 = now */
+    bool left;                          /* the node left the swarm on purpose */
+    int64_t since_ns;                   /* when the state was entered; 0 = now */
     Skep__NodeDescription *description; /* owned; NULL = unchanged */
     char address[64];                   /* "" = unchanged */
-    char *problem; /* what describe_node() refused of it; NULL: nothing. In its arena */
+    char *problem; /* why describe_node() refused a part, in its arena; NULL: nothing refused */
     UT_hash_handle hh;
 };
 
@@ -126,28 +126,28 @@ struct dispatcher {
     struct session *sessions; /* by node id, in order of first registration */
     struct node_change *changes;
     struct node_change *changes_flying;
-    struct known_id *left; /* nodes that said that they leave, and are still in the store */
+    struct known_id *left; /* nodes that have left the swarm and are still in the store */
     struct report_queue waiting, flying, done;
     size_t report_count;
     uint64_t next_scan_ms, next_orphan_ms;
     uint64_t awake_ms;             /* when it last had its turn */
-    size_t open_count, late_count; /* sessions, at the last scan */
+    size_t open_count, late_count; /* open and late sessions at the last scan */
     uint64_t started_ms;
-    uint64_t returned_ms; /* when a node last came back to this leader, for the first time */
+    uint64_t returned_ms; /* the last time that a node made its first contact with this leader */
     uint64_t managers_version;
-    bool managers_told;    /* all that are connected know this version */
-    bool absent_judged;    /* nobody is missing of whom anything is left to decide */
+    bool managers_told;    /* all connected agents know managers_version */
+    bool absent_judged;    /* no node without a session awaits a decision */
     struct session *queue; /* sessions whose parked call may be answered */
-    bool gathering;        /* more tasks are on their way */
-    uint64_t gather_ms;    /* answers wait for them since then; 0: none does */
-    struct session *taken; /* whose calls were the last to be taken; NULL: nobody's */
+    bool gathering;        /* more tasks are to come: dispatcher_gather() */
+    uint64_t gather_ms;    /* since when answers are held back; 0: they are not */
+    struct session *taken; /* where dispatcher_take_call() resumes; NULL: at the start */
     struct index index;
     bool wake_all;                         /* what is present everywhere changed */
     struct session *net_queue, *net_paced; /* to answer; to answer when their pace allows it */
     size_t net_burst;                      /* answered in a row */
     struct {
         uint64_t clock, nets, sum;
-    } digest; /* of the records in these networks, as they were then */
+    } digest; /* cached digest of the records in `nets`, at the index's `clock` */
     uint64_t net_tokens;
     struct hold *holds; /* in order of version */
     size_t owed_count;  /* for all of them */
@@ -174,7 +174,8 @@ void session_dismiss(struct dispatcher *d, struct session *s);
 /* Gives back what waits in this session's name. */
 void session_return_calls(struct dispatcher *d, struct session *s);
 void session_return_call(struct dispatcher *d, void **parked);
-/* NULL with e set when the caller has no such live session; else that was a sign of life. */
+/* Returns the caller's live session and notes that the agent was heard. Returns NULL and sets e if
+ * there is no such session. */
 struct session *session_check(struct dispatcher *d, const struct dispatcher_call *c,
                               const char *session_id, struct err *e);
 uint64_t heartbeat_period_ms(const struct core_env *env);
@@ -200,7 +201,7 @@ struct assignments {
     const struct core_env *env;
     Skep__AssignmentsResponse *out;
     size_t bytes;                 /* estimated */
-    const Skep__Revision *before; /* of the last task that was added */
+    const Skep__Revision *before; /* revision of the last task added */
 };
 /* Adds to one of out's repeated fields. */
 void assign_append(struct assignments *an, void ***array, size_t *count, void *item);
@@ -220,7 +221,7 @@ void events_apply(struct dispatcher *d, const struct store_event *ev);
 /* It is no endpoint any more. */
 void endpoint_end(struct dispatcher *d, struct endpoint *ep);
 const char *peer_instance(const Skep__Node *node);
-/* names.c: an endpoint's name and hostname ("" = as its engine calls it), and its revision. */
+/* names.c: sets an endpoint's name, hostname ("" = the engine's default) and revision. */
 void endpoint_names(const struct store *s, struct endpoint *ep, const Skep__Task *t);
 bool service_is_dnsrr(const Skep__Service *s);
 
@@ -270,14 +271,16 @@ void *check_take_call(struct dispatcher *d);
 void check_clear(struct dispatcher *d);
 
 /* describe.c */
-/* False when nothing is left. Refilled by so much a second, up to full. */
+/* Takes bytes from the allowance; false when none are left. The allowance is refilled at
+ * per_second, up to full. */
 bool allowance_take(struct allowance *a, size_t bytes, int64_t full, int64_t per_second,
                     uint64_t now_ms);
-/* What to store of c->description: borrowed from old, c and a. What has to wait is taken from c and
- * kept in the node's session. c->problem tells what its operator has to know. */
+/* Returns the part of c->description to store now, borrowed from old, c and a. A description that
+ * has to wait is moved from c to the node's session. Sets c->problem to what the operator has to
+ * know. */
 Skep__NodeDescription *describe_node(struct dispatcher *d, const struct core_env *env,
                                      const Skep__Node *old, struct node_change *c, struct arena *a);
-/* Tries what waits once more. */
+/* Tries again to store the session's held description. */
 void describe_again(struct dispatcher *d, struct session *s, uint64_t now_ms);
 
 /* report.c */
@@ -292,13 +295,13 @@ void node_change_add(struct dispatcher *d, struct node_change *c);
 void node_changes_clear(struct node_change **set);
 void node_fill(struct dispatcher *d, const struct core_env *env, struct store_tx *tx);
 void node_scan(struct dispatcher *d, const struct core_env *env);
-/* Asks some of those to beat who have not heard of the managers as they are now. */
+/* Asks for heartbeats from a batch of the agents that do not know the current managers. */
 void news_spread(struct dispatcher *d);
-/* The node is connected, as far as the dispatcher knows. */
-/* Keeps the set of those that have left. */
+/* Updates the set of nodes that have left the swarm. */
 void node_note_left(struct dispatcher *d, const Skep__Node *before, const Skep__Node *after);
+/* Records that the node is connected. */
 void node_connected(struct dispatcher *d, const char *node_id);
-/* By dispatcher_left(), though perhaps not committed yet. */
+/* Tells whether the node has left (dispatcher_left()), even if that is not committed yet. */
 bool node_has_left(const struct dispatcher *d, const Skep__Node *node);
 /* Whoever stood still himself (a paused machine, a swapped out process) has heartbeats to read
  * before he may call others silent. Called whenever it has its turn. */

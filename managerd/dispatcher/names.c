@@ -1,4 +1,4 @@
-/* What a task is called on its networks. */
+/* Computes a task's names on its networks. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -7,9 +7,9 @@
 #include "managerd/dispatcher/internal.h"
 #include "managerd/store/spec.h"
 
-enum { HOSTNAME_CHARS_MAX = 63 }; /* of a task: HOST_NAME_MAX of Linux is one more */
+enum { HOSTNAME_CHARS_MAX = 63 }; /* for a task; Linux's HOST_NAME_MAX is one more */
 
-/* Agents refuse a whole record for a name that they cannot keep. */
+/* Tells whether agents accept name as a hostname: they refuse the whole record otherwise. */
 static bool is_hostname(const char *name)
 {
     size_t size = 0;
@@ -20,7 +20,8 @@ static bool is_hostname(const char *name)
     return size > 0;
 }
 
-/* As its node fills it in (agentd/worker/build.c); NULL when that cannot be. */
+/* Expands the hostname template as the task's node does (agentd/worker/build.c); NULL on
+ * failure. */
 static char *expand(const struct store *s, const Skep__Task *t, const Skep__ServiceSpec *spec,
                     const char *name)
 {

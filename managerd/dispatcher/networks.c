@@ -294,7 +294,7 @@ static const ProtobufCMessage *content_of(const Skep__NetworkRecord *r)
     return &r->network->base; /* a union of pointers to messages */
 }
 
-/* Of all that the session would be sent. */
+/* Returns the digest of all records that the session would be sent. */
 static uint64_t digest_all(struct dispatcher *d, const struct session *s, uint64_t stamp)
 {
     uint64_t sum = 0;
@@ -312,8 +312,9 @@ static uint64_t digest_all(struct dispatcher *d, const struct session *s, uint64
     return sum;
 }
 
-/* After a change of leaders thousands of agents have what they need already. Most of them have the
- * same networks, ingress alone: what these come to is computed once. */
+/* Tells whether the agent already has the right records from an earlier session, as thousands do
+ * after a leader change. Most agents have the same networks (only ingress), so the digest is
+ * cached. */
 static bool told_by_another(struct dispatcher *d, struct session *s)
 {
     uint64_t nets = 0;

@@ -1,5 +1,5 @@
-/* Node status: READY at registration, DISCONNECTED and then DOWN when nothing is heard any more,
- * and the ORPHANED tasks of nodes that stay DOWN for a day. */
+/* Maintains node status: READY at registration, DISCONNECTED and then DOWN when the node falls
+ * silent. Marks tasks ORPHANED when their node stays DOWN for a day. */
 #include "managerd/dispatcher/internal.h"
 
 #include <string.h>
@@ -10,9 +10,8 @@
 #include "managerd/store/spec.h"
 
 enum { PAUSE_MS_MIN = 2000 };
-#define LEFT_TEXT                                                                                  \
-    "left the swarm" /* stored: how a node that left is told from one that is lost                 \
-                      */
+/* Stored as the status message, where it tells a node that left from a lost node. */
+#define LEFT_TEXT "left the swarm"
 #define ORPHAN_AFTER_NS ((int64_t)24 * 3600 * 1000000000)
 
 void node_change_add(struct dispatcher *d, struct node_change *c)
@@ -44,7 +43,8 @@ void node_changes_clear(struct node_change **set)
     }
 }
 
-/* Takes the containers that people run there out of the networks: nobody else could. */
+/* Removes the node's attached containers from their networks: only its agent would do so
+ * otherwise. */
 static void remove_attached(const struct core_env *env, const char *node_id, struct store_tx *tx)
 {
     struct store_iter it;
@@ -116,8 +116,8 @@ void node_note_left(struct dispatcher *d, const Skep__Node *before, const Skep__
         (void)known_remove(&d->left, before->id);
 }
 
-/* The host left and has joined again, as another node: nobody needs the old entry, and every
- * command would have to ask which of them is meant. */
+/* Removes the old node of a host that left and joined again: the entry is useless, and would make
+ * the hostname ambiguous in every command. */
 static void remove_former(const struct dispatcher *d, const char *host_name,
                           const struct core_env *env, struct store_tx *tx)
 {
@@ -200,7 +200,7 @@ static bool change_waits(const struct dispatcher *d, const char *node_id)
     return waiting != NULL || flying != NULL;
 }
 
-/* Its kernel, not only its agent. */
+/* Returns how long the kernel of the node's host has been silent, not only its agent. */
 static uint64_t host_silent_ms(const struct core_env *env, const Skep__Node *node)
 {
     if (env->host_silent_ms == NULL || node == NULL || node->status == NULL)
@@ -208,9 +208,9 @@ static uint64_t host_silent_ms(const struct core_env *env, const Skep__Node *nod
     return env->host_silent_ms(env->host_ctx, node->status->address, env->now_ms);
 }
 
-/* What a node is that never came to this leader. Thousands of agents take their time for that: as
- * long as they keep coming, only those are given up whose hosts are silent, like the former
- * leader's that has lost its power. DEVIATION: SwarmKit gives all of them twice the time. */
+/* Returns the state for a node that has not connected to this leader. Thousands of agents take time
+ * to reconnect: while they keep coming, only nodes whose hosts are silent are given up, such as a
+ * former leader that lost power. DEVIATION: SwarmKit gives all nodes twice the time. */
 static Skep__NodeState absent_state(const struct dispatcher *d, const struct core_env *env,
                                     const Skep__Node *node)
 {
@@ -270,8 +270,8 @@ void node_forgive_pause(struct dispatcher *d, uint64_t now_ms)
     }
 }
 
-/* For how long both have been silent: the agent, and its host's kernel, which had to acknowledge at
- * least that the agent was asked for a heartbeat. */
+/* Returns how long both the agent and its host's kernel have been silent. The kernel had to
+ * acknowledge at least the request for a heartbeat. */
 static uint64_t lost_ms(const struct dispatcher *d, const struct core_env *env,
                         const struct session *s, uint64_t silent_ms)
 {

@@ -135,8 +135,8 @@ static Skep__NetworkService *build_service(const struct builder *b, const struct
     return out;
 }
 
-/* What the engine calls a host that its user did not name; programs tell others that name. Where
- * the user did it is an alias, as in the engine's own networks. */
+/* Returns the short container id, the engine's default hostname, which programs pass on to their
+ * peers. If the user set a hostname, the short id is an alias, as in the engine's own networks. */
 static char *short_id(const struct builder *b, const Skep__Task *t)
 {
     const Skep__ContainerStatus *c = t->status != NULL ? t->status->container : NULL;

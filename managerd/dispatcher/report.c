@@ -52,7 +52,8 @@ static void batch_unknown(struct report_batch *b, const char *id)
     b->unknown[b->unknown_count++] = xstrdup(id);
 }
 
-/* Control characters (C0, DEL, and C1 as UTF-8) would speak to the terminal of whoever reads it. */
+/* Replaces control characters (C0, DEL, and C1 as UTF-8) with blanks: the reader's terminal would
+ * interpret them. */
 static void blank_controls(char *text)
 {
     for (unsigned char *at = (unsigned char *)text; *at != '\0'; at++) {
@@ -140,7 +141,8 @@ static struct report_batch *batch_new(const struct dispatcher_call *c,
     return b;
 }
 
-/* A task makes its way once; what is said of it beside that could go on for ever. */
+/* Returns the size of the updates that leave their task's state as it is. A task passes each state
+ * once, but such updates could go on for ever. */
 static size_t repeated_bytes(const struct dispatcher_call *c, const Skep__TaskStatusRequest *req)
 {
     size_t bytes = 0;

@@ -125,17 +125,18 @@ uint64_t heartbeat_period_ms(const struct core_env *env)
     return MAX((uint64_t)ns / 1000000u, (uint64_t)HEARTBEAT_MIN_MS);
 }
 
-/* A beat is also how an agent finds out that its leader is gone, so in small clusters there are
- * more of them than the period asks for, and where there are thousands a little fewer. Plus or
- * minus a tenth, so that not all come at once; but those that come about the same time come
- * together, because waking a manager up costs more than a beat. */
+/* Chooses the time until an agent's next heartbeat. Heartbeats also tell an agent that its leader
+ * is gone, so small clusters send more of them than the period asks for, and clusters of thousands
+ * slightly fewer. A jitter of a tenth spreads them out; those due at about the same time share a
+ * slot, because waking a manager costs more than a heartbeat. */
 static uint32_t next_beat_ms(const struct dispatcher *d, const struct core_env *env)
 {
     uint64_t period = heartbeat_period_ms(env);
     uint64_t often = MAX(period / 5, (uint64_t)DISPATCHER_BEAT_MS_MIN);
     uint64_t affordable = HASH_COUNT(d->sessions) * UINT64_C(1000) / DISPATCHER_BEATS_PER_S;
     uint64_t beat = MIN(period, MAX(often, affordable));
-    uint64_t low = affordable < period ? beat - beat / 10 : beat + beat / 10; /* thousands */
+    /* Shifts the range above the period when there are thousands of nodes. */
+    uint64_t low = affordable < period ? beat - beat / 10 : beat + beat / 10;
 
     uint64_t ms = prng_range(env->prng, low, low + beat / 5);
 
