@@ -1,4 +1,4 @@
-/* The constraint enforcer, and the end of a node: what a changed node means for its tasks.
+/* Enforces constraints on the tasks of a changed node, and handles those of a removed node.
  * swarmkit manager/orchestrator/constraintenforcer.
  *
  * DEVIATION: a task may stay while its own spec's constraints hold, or the service's newest, which

@@ -73,8 +73,8 @@ static void walk(struct pass *p)
     }
 }
 
-/* The slots that a rolling update may touch, and those of nodes that went out of use, where it may
- * have begun. */
+/* Collects the slots that a rolling update may touch, and those of nodes that went out of use,
+ * where the update may have begun. */
 static size_t collect(struct pass *p, struct slot **update)
 {
     size_t count = 0;

@@ -19,13 +19,13 @@ struct watched {
     struct tree_node by_id;
     struct tree_node by_due; /* in orchestrator.due while due */
     struct timer timer;
-    uint64_t next_ms; /* what became of its tasks is looked at then */
+    uint64_t next_ms; /* earliest time to look at changes of its tasks */
     bool due;
     bool global;
     bool updating; /* an update waits for its tasks to run */
     bool gone;     /* no such service any more: tasks are cleaned up */
-    bool sweep;    /* all of them have to be looked at … */
-    bool sweeping; /* … and are, from this slot on: */
+    bool sweep;    /* all tasks have to be looked at */
+    bool sweeping; /* a sweep is under way and continues at `slot` */
     uint64_t slot;
     char id[ID_CHARS + 1];
 };
@@ -52,7 +52,7 @@ struct node_seen {
 
 /* A node as the last event left it. */
 struct known_node {
-    bool usable; /* and connected */
+    bool usable; /* node_usable() and connected */
     char id[ID_CHARS + 1];
 };
 
@@ -68,7 +68,7 @@ struct orchestrator {
     uint64_t start_ms;       /* when this leadership began */
     struct arena scratch;    /* one pass */
     char turn[ID_CHARS + 1]; /* the service that was looked at last */
-    uint64_t nodes_next_ms;  /* changed nodes are looked at then */
+    uint64_t nodes_next_ms;  /* earliest time to look at changed nodes */
     uint64_t ran_ms;
     bool all_due, globals_due;
 };
@@ -79,7 +79,7 @@ struct slot {
     const char *node_id;      /* global services, else NULL */
     const Skep__Task **tasks; /* oldest first */
     size_t task_count;
-    uint64_t attempts_before; /* jobs: by older iterations, whose tasks are not among these */
+    uint64_t attempts_before; /* jobs: attempts of older iterations, which are not in `tasks` */
     const Skep__Task *clean;  /* wanted, alive, of the current spec: the one to keep */
     const Skep__Task *parked; /* wanted and dead, but its own delayed start is not over yet */
     size_t wanted_count;      /* desired < SHUTDOWN, dead or alive */
@@ -110,7 +110,7 @@ struct pass {
     uint64_t wake_ms;
     bool changed, full;
     bool update_paused;          /* by update_judge() */
-    const struct update *update; /* by update_slots(), for update_end() */
+    const struct update *update; /* set by update_slots() for update_end() */
 };
 
 /* ---- pass.c: room, time, changes ---- */
@@ -166,9 +166,9 @@ static inline bool task_over(const Skep__Task *t)
     return task_dead(t) || (task_unassigned(t) && !task_wanted(t));
 }
 bool node_usable(const Skep__Node *node);
-/* Given to a node that is DISCONNECTED and cannot have got it. */
+/* Tells whether t is assigned to a DISCONNECTED node that cannot have received it. */
 bool task_undelivered(const struct pass *p, const Skep__Task *t);
-/* Its node is gone, DOWN or drained, or never heard of it. */
+/* Tells whether t's node is removed, DOWN or drained, or never received t. */
 bool task_lost(const struct pass *p, const Skep__Task *t);
 /* Fills p->slots with the service's tasks, by slot number or by node. */
 void slots_gather(struct pass *p, bool by_node);
@@ -194,22 +194,22 @@ void restart_slot(struct pass *p, struct slot *s);
 
 /* ---- progress.c ---- */
 
-/* A rolling update, before its slots are looked at. */
+/* The state of a rolling update as a whole, before its slots are looked at. */
 struct rollout {
     const Skep__UpdateConfig *config;
     bool active; /* neither paused nor over */
-    bool whole;  /* it began with the current version: every slot has to stand the test */
+    bool whole;  /* began with the current version: every slot must pass monitoring */
 };
 
-/* Where one slot is in it. */
+/* The progress of one slot in a rolling update. */
 struct progress {
     bool stale;                /* has to be replaced, can be now */
     bool busy;                 /* keeps a place */
-    bool watched;              /* has not shown all yet */
+    bool watched;              /* the slot's outcome is still open */
     bool stood;                /* a task stayed up for the monitor period */
-    bool concerned;            /* the update made a task in it */
-    const Skep__Task *failure; /* that ended early, or was given no node for too long */
-    const Skep__Task *missing; /* the same, but by no fault of the spec */
+    bool concerned;            /* the update made a task in this slot */
+    const Skep__Task *failure; /* a task that ended early, or got no node for too long */
+    const Skep__Task *missing; /* like `failure`, but not the spec's fault */
 };
 struct progress slot_progress(struct pass *p, const struct rollout *r, const struct slot *s);
 
@@ -221,11 +221,11 @@ bool update_starts_first(const Skep__Service *service);
 /* Counts the failures of a running update, before anything is restarted: pauses it, or rolls back
  * and returns true. The spec is another one then, and the rest is for the next pass. */
 bool update_judge(struct pass *p, struct slot **slots, size_t count);
-/* Rolling update and rollback over the slots that stay. Comes before restarts: what is outdated and
- * dead is the update's, if it has a place free. */
+/* Runs the rolling update or rollback over the slots that stay. Call it before restarts: the update
+ * replaces a task that is outdated and dead, if its parallelism allows. */
 void update_slots(struct pass *p, struct slot **slots, size_t count);
-/* Ends an update that has nothing left to do or to see. Comes last: a slot that this pass began, or
- * restarted, has yet to stand the test. */
+/* Ends an update that has nothing left to replace or monitor. Call it last: a slot that this pass
+ * started or restarted has yet to be monitored. */
 void update_end(struct pass *p);
 
 /* ---- reaper.c ---- */
@@ -233,8 +233,8 @@ void update_end(struct pass *p);
 /* Dead tasks to keep per slot; SIZE_MAX: all. */
 size_t reaper_limit(const struct pass *p);
 void reaper_slots(struct pass *p);
-/* Tasks without a service, ORCHESTRATOR_SWEEP_TASKS at a time, from a slot on. False after the
- * last; else *slot is where to go on. */
+/* Discards the tasks of a removed service, ORCHESTRATOR_SWEEP_TASKS at a time, starting at *slot.
+ * Returns false after the last task; else *slot is where to continue. */
 bool reaper_orphans(struct pass *p, uint64_t *slot);
 
 /* ---- per mode ---- */

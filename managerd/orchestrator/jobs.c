@@ -1,5 +1,5 @@
-/* Jobs: tasks that are to complete, once per iteration. Every change of the service begins a new
- * iteration; what still runs of older ones is removed, what has ended is history.
+/* Orchestrates jobs, whose tasks run to completion once per iteration. Every change of the service
+ * begins a new iteration; running tasks of older iterations are removed, ended ones become history.
  * swarmkit manager/orchestrator/jobs.
  *
  * DEVIATION: the history of a slot, or of a node, is as long as that of other services; SwarmKit
@@ -20,8 +20,8 @@ static bool is_current(const struct pass *p, const Skep__Task *t)
            t->desired_state < SKEP__TASK_STATE__TASK_REMOVE;
 }
 
-/* Hides what older iterations left in s. The last `limit` tasks that have ended stay, with their
- * logs. */
+/* Takes the tasks of older iterations out of s. The last `limit` that have ended stay in the store,
+ * with their logs. */
 static void hide_old(struct pass *p, struct slot *s, size_t limit)
 {
     size_t old = 0, current = 0;

@@ -10,10 +10,10 @@
 #include "managerd/store/spec.h"
 
 enum {
-    /* What nodes' changes mean for services is looked at once in as many milliseconds as there were
-     * tasks to look at, divided by this: thousands of nodes may come back one by one. */
+    /* Rate-limits passes for node changes to this many tasks per millisecond: thousands of nodes
+     * may come back one by one. */
     NODES_TASKS_PER_MS = 50,
-    /* Likewise what becomes of a service's tasks: thousands may end one by one. */
+    /* Rate-limits passes for a service's task changes likewise: thousands may end one by one. */
     SERVICE_TASKS_PER_MS = 200,
 };
 
@@ -184,9 +184,9 @@ static void on_service(struct orchestrator *o, const struct store_event *ev)
     (void)orchestrator_watch(o, ev->after != NULL ? object_id(ev->after) : before->id);
 }
 
-/* Progress on the way to RUNNING decides nothing, except while an update waits for it, and for
- * tasks that took another's place: an older one may be waiting to be stopped, also after the
- * update's end. */
+/* Tells whether a task event needs a pass over its service. Progress towards RUNNING does not,
+ * except while an update waits for it, or when the task replaces another: the older task may be
+ * waiting to be stopped, even after the update has ended. */
 static bool task_matters(const struct watched *w, const struct store_event *ev)
 {
     const Skep__Task *from = (const Skep__Task *)ev->before, *to = (const Skep__Task *)ev->after;
@@ -204,8 +204,8 @@ static bool task_matters(const struct watched *w, const struct store_event *ev)
            from->status->state != SKEP__TASK_STATE__TASK_RUNNING;
 }
 
-/* Of a task without a service: it can be deleted now, or has to be stopped first. That one was
- * deleted only matters when it was the last. */
+/* Requests a sweep when a task of a removed service can be deleted now, or has to be stopped first.
+ * A task's deletion matters only when it was the last. */
 static void note_orphan(struct watched *w, const struct store_event *ev)
 {
     const Skep__Task *to = (const Skep__Task *)ev->after;
@@ -219,7 +219,7 @@ static void on_task(struct orchestrator *o, const struct store_event *ev)
     struct watched *w = find(o, t->service_id);
 
     if (task_is_attached(t))
-        return; /* its node's agent looks after it */
+        return; /* the agent of its node manages the task */
     check_assignment(o, ev);
     if (w == NULL) { /* created while its service was removed */
         if (ev->after != NULL)
@@ -364,14 +364,15 @@ static struct watched *next_due(const struct orchestrator *o)
     return n != NULL ? CONTAINER_OF(n, struct watched, by_due) : NULL;
 }
 
-/* What becomes of its tasks is looked at again, but not for each of them. */
+/* Marks the service as done and delays its next pass, so that task changes are handled in
+ * batches. */
 static void rest(struct orchestrator *o, const struct core_env *env, struct watched *w)
 {
     set_done(o, w);
     w->next_ms = env->now_ms + store_service_task_count(env->store, w->id) / SERVICE_TASKS_PER_MS;
 }
 
-/* The tasks that a removed service has left. False when tx is full. */
+/* Cleans up the tasks of a removed service. Returns false when tx is full. */
 static bool run_gone(struct orchestrator *o, struct pass *p, struct watched *w)
 {
     if (store_service_task_count(p->env->store, w->id) == 0) {
@@ -415,8 +416,8 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
         return run_gone(o, &p, w);
     if (p.service->spec->task != NULL)
         run_mode(&p);
-    /* A small one that was changed is looked at again after the result, a big one later: now its
-     * new tasks are on their way to their nodes. */
+    /* Revisits a small changed service right after the result, and a big one later: its new tasks
+     * are still on their way to their nodes. */
     bool big = store_service_task_count(env->store, w->id) >= SERVICE_TASKS_PER_MS;
     if (!p.full && (big || !p.changed))
         rest(o, env, w);
@@ -490,8 +491,8 @@ static void core_start(void *core, const struct core_env *env)
     taskinit_watch_all(o, env->store);
 }
 
-/* What changed is still due, whatever became of it; apart from a removed service's tasks, which are
- * all looked at again when nothing became of it. */
+/* Sweeps the tasks of removed services again after a failed transaction. Other changed services are
+ * still due, whatever the result. */
 static void core_on_result(void *core, int rc)
 {
     struct orchestrator *o = core;

@@ -1,7 +1,7 @@
-/* What one slot shows of the spec that a rolling update brings: it has to be replaced, it is on its
- * way, it stood the test, or it failed. A slot stood the test when a task of the spec stayed up for
- * the monitor period, whatever made that task: one that took the place of a task that was drained,
- * or lost with its node, is watched like the one before it.
+/* Judges one slot in a rolling update: it has to be replaced, is on its way, stood the test, or
+ * failed. A slot stood the test when a task of the new spec stayed up for the monitor period,
+ * whatever created that task: the replacement of a task that was drained, or lost with its node, is
+ * monitored like its predecessor.
  *
  * Waiting for a node says something of the spec only where the update took a task away for it. What
  * else finds none (a replica more than there is room for, a node that was drained) is not waited
@@ -25,15 +25,16 @@ static bool ended_early(const struct rollout *r, const Skep__Task *t)
     return ended(t) && (t->running_at == 0 || (ran_ns >= 0 && ran_ns <= r->config->monitor));
 }
 
-/* Of what was stopped nobody knows when it stopped, as when its node was cut off. */
+/* Tells whether t ended by itself after the monitor period. Stopped tasks do not count: the time at
+ * which they stopped is unknown, e.g. when their node was cut off. */
 static bool ended_late(const struct rollout *r, const Skep__Task *t)
 {
     return ended(t) && t->running_at != 0 &&
            t->status->applied_at - t->running_at > r->config->monitor;
 }
 
-/* Waits for a node for too long. It may have to wait for what the old one holds; one of the update
- * before this one gets its time anew. */
+/* Tells whether t has waited too long for a node. Allows time for the old task to release its
+ * resources; a task left by the previous update gets the full time again. */
 static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *t)
 {
     int64_t wait =
@@ -52,7 +53,7 @@ static bool of_version(const struct pass *p, const Skep__Task *t)
     return t->spec_version == p->service->meta->spec_version;
 }
 
-/* The last task of the current version that the update made. */
+/* Returns the newest task of the current version that the update made. */
 static const Skep__Task *updated_task(const struct pass *p, const struct slot *s)
 {
     for (size_t i = s->task_count; i-- > 0;) {
@@ -88,8 +89,9 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
     return unplaced(p, r, s->clean) ? s->clean : NULL;
 }
 
-/* The task that is up has been so for the monitor period, or one of the version was before it
- * ended. What the restart policy left finished before the update has done its work. */
+/* Tells whether the slot's running task, or an ended task of this version, stayed up for the
+ * monitor period. A completed task that is not stale, and that the restart policy leaves finished,
+ * also counts: it has done its work. */
 static bool stood_test(struct pass *p, const struct rollout *r, const struct slot *s)
 {
     const Skep__Task *up = s->clean;
@@ -104,8 +106,8 @@ static bool stood_test(struct pass *p, const struct rollout *r, const struct slo
            !service_task_stale(p, slot_newest(s));
 }
 
-/* Has nothing of the current spec, nor gets it by a restart, but something of an older one, alive,
- * dead or finished. */
+/* Tells whether the slot has a task of an older spec (alive, dead or finished), and neither has a
+ * task of the current spec nor gets one by a restart. */
 static bool slot_stale(struct pass *p, const struct slot *s, const Skep__Task *updated)
 {
     if (s->touched || s->clean != NULL)
@@ -123,7 +125,7 @@ static bool slot_stale(struct pass *p, const struct slot *s, const Skep__Task *u
     return stale;
 }
 
-/* When a task came up, or what ended it; 0: not yet. */
+/* Returns when the task started running, or else when it ended; 0: neither yet. */
 static int64_t settled_at(const Skep__Task *t)
 {
     if (t->running_at != 0)
@@ -131,9 +133,9 @@ static int64_t settled_at(const Skep__Task *t)
     return task_dead(t) ? t->status->applied_at : 0;
 }
 
-/* The slot failed or stood the test: it keeps its place for the rest of the delay. made: by the
- * update. Times of that one count: those of its successors would go on for ever where each of them
- * ends after a while. */
+/* Keeps a slot that failed or stood the test busy for the rest of the update delay. Times count
+ * from `made`, the task that the update made: counting from its successors would never end if each
+ * of them exits after a while. */
 static void wait_out(struct pass *p, const struct rollout *r, const Skep__Task *made,
                      struct progress *g)
 {
@@ -143,7 +145,7 @@ static void wait_out(struct pass *p, const struct rollout *r, const Skep__Task *
     g->watched = g->busy || (at != 0 && !pass_elapsed(p, at, r->config->monitor));
 }
 
-/* Nothing has failed, and nothing stayed up for long enough yet. */
+/* Judges a slot in which no task has failed and none has stayed up long enough yet. */
 static void look_on(struct pass *p, const struct rollout *r, const struct slot *s, bool made,
                     struct progress *g)
 {
@@ -172,7 +174,7 @@ struct progress slot_progress(struct pass *p, const struct rollout *r, const str
         return g;
     }
     if (s->away && (!r->whole || !has_version(p, s)))
-        return (struct progress){ 0 }; /* nothing was begun there */
+        return (struct progress){ 0 }; /* the update has not touched this slot */
     g.failure = early_failure(p, r, s, updated);
     g.stood = g.failure == NULL && stood_test(p, r, s);
     if (g.failure != NULL || g.stood) {

@@ -79,8 +79,8 @@ void reaper_slots(struct pass *p)
     }
 }
 
-/* In pieces: of a hundred thousand each ends by itself, and a look at all of them for every few
- * that have ended would keep the leader from everything else. */
+/* Works in batches: a hundred thousand tasks end one by one, and scanning all of them each time
+ * would keep the leader from all other work. */
 bool reaper_orphans(struct pass *p, uint64_t *slot)
 {
     struct store_iter it;

@@ -68,7 +68,7 @@ bool restart_finished(struct pass *p, const struct slot *s, const Skep__Task *t)
 
 /* ---- held-back starts ---- */
 
-/* Whoever waits for t to end would wait for its host. */
+/* Tells whether t's host is lost, so that waiting for t to end would mean waiting for the host. */
 static bool host_lost(const struct pass *p, const Skep__Task *t)
 {
     const Skep__Node *node = pass_node(p, t->node_id);
@@ -93,15 +93,15 @@ static const Skep__Task *predecessor(const struct slot *s, const Skep__Task *t)
     return NULL;
 }
 
-/* Ended because its host did, not by itself. */
+/* Tells whether t ended because its host was lost, not by itself. */
 static bool ended_with_host(const struct pass *p, const Skep__Task *t)
 {
     return task_dead(t) ? t->status->state == SKEP__TASK_STATE__TASK_ORPHANED : host_lost(p, t);
 }
 
-/* The delay keeps a task that fails from being started all the time. A node that is drained on
- * purpose gives no reason to wait, and neither does one that is lost. DEVIATION: SwarmKit waits for
- * the latter as well. */
+/* Returns the restart delay, which keeps a failing task from restarting in a tight loop. There is
+ * no delay when the old task's node was drained or lost. DEVIATION: SwarmKit also waits after a
+ * lost node. */
 static int64_t start_delay(const struct pass *p, const struct slot *s, const Skep__Task *t)
 {
     const Skep__Task *old = predecessor(s, t);

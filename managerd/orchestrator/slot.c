@@ -19,7 +19,7 @@ bool node_usable(const Skep__Node *node)
            node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
 }
 
-/* The node was last heard of before it was given the task. */
+/* Relies on the node having been last heard before the task was assigned. */
 bool task_undelivered(const struct pass *p, const Skep__Task *t)
 {
     const Skep__Node *node = t->node_id[0] != '\0' ? pass_node(p, t->node_id) : NULL;

@@ -1,7 +1,7 @@
-/* Rolling updates and rollbacks, read off the tasks at every pass: a slot is stale until it has a
- * task of the current spec; a task made for the update keeps one of `parallelism` places until it
- * ran for `delay`; the update is over when nothing is stale and every slot stood the test
- * (progress.c). swarmkit manager/orchestrator/update.
+/* Runs rolling updates and rollbacks, deriving their state from the tasks at every pass: a slot is
+ * stale until it has a task of the current spec; a task made for the update keeps one of
+ * `parallelism` places until it ran for `delay`; the update is over when nothing is stale and every
+ * slot stood the test (progress.c). swarmkit manager/orchestrator/update.
  *
  * DEVIATION: an update has completed when every slot had a task of the new spec that stayed up for
  * `monitor`; SwarmKit watches only the tasks that the updater made itself, so that a broken spec
@@ -24,12 +24,12 @@ typedef Skep__UpdateStatus__State state_t;
 struct update {
     struct rollout rollout;
     state_t state;
-    struct progress *progress; /* of each slot */
+    struct progress *progress; /* one per slot */
     size_t stale_count, busy_count, watched_count;
     size_t concerned_count, failed_count;
     size_t stood_count;
     const Skep__Task *failure; /* the latest */
-    const Skep__Task *missing; /* one that found no node */
+    const Skep__Task *missing; /* a task that found no node */
 };
 
 static state_t state_of(const Skep__Service *service)
@@ -321,7 +321,8 @@ void update_end(struct pass *p)
     if (u == NULL || !u->rollout.active || u->stale_count > 0 || u->watched_count > 0 ||
         p->changed || !pass_room(p))
         return;
-    /* Nothing shows that the spec works when no task of it ever had a node. */
+    /* Treats the update as failed if no task of the new spec ever got a node: nothing shows that
+     * the spec works. */
     if (u->stood_count == 0 && u->missing != NULL && react(p, u, u->missing) != REACT_NONE)
         return;
     if (rolling_back(u->state))
