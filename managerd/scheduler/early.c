@@ -1,12 +1,12 @@
 /* Places tasks that a transaction is about to create, so that they need no second one: every
- * manager then stores them once, and their agents hear of them a commit earlier. What is booked
- * for them is taken back at once; the events of the commit book it again. So the caller does not
- * run the scheduler before it knows what became of that transaction. */
+ * manager then stores them once, and their agents hear of them a commit earlier. Their reservations
+ * are released at once and made again by the commit's events, so the caller must not run the
+ * scheduler before it knows the result of that transaction. */
 #include <string.h>
 
 #include "managerd/scheduler/internal.h"
 
-/* One service version's tasks, which follow each other in tx. */
+/* The tasks of one service version, which are consecutive in tx. */
 struct batch {
     struct scheduler *s;
     const struct core_env *env;
@@ -21,7 +21,8 @@ static bool is_placeable(const Skep__Task *t)
            t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE;
 }
 
-/* Whatever else tx does may matter for where its tasks should go: then they wait for it. */
+/* Tells whether tx only creates placeable tasks. Any other action may affect placement, so the
+ * tasks then wait for the commit. */
 static bool only_creates(const struct store_tx *tx)
 {
     for (size_t i = 0; i < store_tx_action_count(tx); i++) {
@@ -47,7 +48,8 @@ static size_t count_alike(const struct store_tx *tx, size_t first)
     return end - first;
 }
 
-/* Returns how many of them got a node; the others are for scheduler_run(), which says why. */
+/* Places the batch's tasks and returns how many got a node. scheduler_run() takes the rest and
+ * explains why they wait. */
 static size_t place(const struct batch *b, struct group *g, struct snode **ret_nodes)
 {
     Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
@@ -78,7 +80,7 @@ bool scheduler_place(struct scheduler *s, const struct core_env *env, struct sto
 {
     size_t placed = 0, count = store_tx_action_count(tx);
 
-    /* Others wait already: they are first. */
+    /* Tasks that are already waiting go first. */
     if (s->store == NULL || s->stale_count > 0 || !list_empty(&s->fresh) || !only_creates(tx) ||
         !heard_enough(s, env->now_ms))
         return false;

@@ -1,4 +1,4 @@
-/* Which nodes a new leader has heard of. */
+/* Tracks which nodes a new leader has heard from. */
 #include "managerd/scheduler/internal.h"
 
 void scheduler_listen(struct scheduler *s)
@@ -14,7 +14,7 @@ void scheduler_hear(struct scheduler *s, const char *node_id)
         return;
     n->heard = true;
     if (!snode_available(n))
-        return; /* the store will tell */
+        return; /* a store event follows when the node becomes available */
     n->ready = true;
     s->node_epoch++;
     forget_verdicts(s, n);

@@ -1,8 +1,9 @@
-/* Inside the scheduler: the mirror of the cluster that decisions are made from. nodeset.c keeps
- * nodes and what is used on them, group.c the groups and their waiting tasks, filter.c judges one
- * node for one group, spread.c chooses among the nodes that pass, few.c does so for a few tasks,
- * predecessor.c finds room where an update's old task is, explain.c puts refusals into words,
- * early.c places tasks while they are created, scheduler.c is the core that drives them. */
+/* Declares the scheduler's internals: the mirror of the cluster that decisions are made from.
+ * nodeset.c keeps nodes and what is used on them, group.c the groups and their waiting tasks,
+ * filter.c judges one node for one group, spread.c chooses among the nodes that pass, few.c does so
+ * for a few tasks, predecessor.c finds room where an update's old task is, explain.c puts refusals
+ * into words, early.c places tasks while they are created, scheduler.c is the core that drives
+ * them. */
 #ifndef SKEP_MANAGERD_SCHEDULER_INTERNAL_H
 #define SKEP_MANAGERD_SCHEDULER_INTERNAL_H
 
@@ -46,7 +47,7 @@ struct snode {
     bool stale;                      /* usage is counted anew by the next run */
     int64_t nano_cpus, memory_bytes; /* reserved */
     uint32_t task_count;             /* active ones */
-    uint32_t leaving;                /* see predecessors_leave() */
+    uint32_t leaving;                /* tasks about to be replaced: predecessors_leave() */
     struct generic_use *generic;
     size_t generic_count;
     struct used_port *ports;
@@ -70,7 +71,7 @@ struct nodeset {
     struct snode **nodes; /* by index; NULL: free */
     size_t count, capacity;
     struct map ids;
-    bool listens; /* whoever was not heard gets nothing */
+    bool listens; /* nodes that were not heard get no tasks */
     /* A heap of all nodes by (degraded, task_count, id); out of order until it is needed. */
     struct snode **by_load;
     size_t by_load_capacity;
@@ -81,7 +82,7 @@ struct snode *nodeset_find(const struct nodeset *set, const char *id);
 struct snode *nodeset_add(struct nodeset *set, const Skep__Node *object);
 void nodeset_remove(struct nodeset *set, struct snode *n);
 void nodeset_clear(struct nodeset *set);
-/* Of what the store says. */
+/* Tells whether the store has the node as READY and ACTIVE. */
 bool snode_available(const struct snode *n);
 /* Takes a new description, spec and state; what is used stays. */
 void snode_describe(struct snode *n, const Skep__Node *object);
@@ -168,7 +169,7 @@ struct scheduler {
     size_t stopped_count, stopped_capacity, stopped_sent;
     char *log_driver; /* the cluster's default */
     uint64_t node_epoch, use_epoch;
-    uint64_t start_ms;   /* of this leadership */
+    uint64_t start_ms;   /* when this leadership began */
     uint64_t retried_ms; /* when blocked groups were last tried */
     size_t stale_count;  /* nodes */
     size_t asked_count;  /* how often this run has asked a node */
@@ -195,10 +196,10 @@ void item_wait(struct item *item);
 void item_unwait(struct item *item);
 void groups_clear(struct scheduler *s);
 
-/* heard.c: false while nodes that may come back are worth waiting for. */
+/* heard.c: returns false while placement should wait for nodes that may come back. */
 bool heard_enough(const struct scheduler *s, uint64_t now_ms);
 
-/* scheduler.c: what was found out about n, or about all for NULL, holds no longer. */
+/* scheduler.c: drops the cached filter results for n, or for all nodes if n is NULL. */
 void forget_verdicts(struct scheduler *s, const struct snode *n);
 
 /* Books or frees what one task of g uses on n. active: counts towards spreading. */
@@ -226,22 +227,22 @@ enum scheduler_filter {
 };
 /* What the node is: Ready, Plugin, Constraint, Platform, Network; cached until the node changes. */
 enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const struct snode *n);
-/* What is left on the node: Full, Resource, HostPort, MaxReplicas. allowance: tasks of the service
- * that do not count. */
+/* Runs the filters that depend on the node's usage: Full, Resource, HostPort, MaxReplicas.
+ * allowance: how many of the service's tasks do not count. */
 enum scheduler_filter filter_use(const struct group *g, const struct snode *n, uint32_t allowance);
 /* All of them, in order. */
 enum scheduler_filter filter_all(const struct scheduler *s, const struct group *g,
                                  const struct snode *n, uint32_t allowance);
 struct plugin {
-    const char *type, *name; /* "Volume", "nfs"; "": needs none */
+    const char *type, *name; /* e.g. "Volume", "nfs"; "": no plugin is needed */
 };
-/* The plugins that a node's engine must have for a task, one after the other; false at their end.
- */
+/* Sets *ret to the i-th plugin that a node's engine needs for a task; false past the last one. */
 bool plugin_needed(const struct scheduler *s, const struct needs *needs, size_t i,
                    struct plugin *ret);
 /* A node that reports no plugins is trusted to have them. */
 bool node_has_plugin(const Skep__Node *node, const struct plugin *p);
-/* Generic resources of a kind on a node, without the reserved ones if free is set. */
+/* Returns how many generic resources of a kind the node has; only unreserved ones if free is
+ * set. */
 int64_t generic_left(const struct snode *n, const char *kind, bool free);
 void filter_count(const struct scheduler *s, const struct group *g,
                   size_t ret_nodes[SCHEDULER_FILTER_COUNT]);
@@ -256,8 +257,9 @@ void spread_begin(struct spread *sp, struct scheduler *s, struct group *g, int64
 /* The best node for one more task, already booked; NULL when all are full. */
 struct snode *spread_take(struct spread *sp);
 
-/* For a group with few tasks to place: looks at the least loaded nodes first, without asking all of
- * them. Returns what spread_take() would, booked, or NULL when that is not clear soon. */
+/* Places a group with few tasks by trying the least loaded nodes first, without filtering all
+ * nodes. few_take() books and returns the node that spread_take() would, or NULL if it cannot tell
+ * quickly. */
 bool few_suits(const struct scheduler *s, const struct group *g, size_t count);
 struct snode *few_take(struct scheduler *s, struct group *g, int64_t now_ns);
 
@@ -280,20 +282,20 @@ static inline bool task_is_active(const Skep__Task *t)
  */
 void predecessors_leave(const struct scheduler *s, const struct group *g, uint64_t slot);
 void predecessors_stay(struct scheduler *s);
-/* Tasks of the service on n that will remain there. */
+/* Returns how many tasks of the service will remain on n. */
 static inline uint32_t remaining_count(const struct service *service, const struct snode *n)
 {
     return service_count(service, n) - n->leaving;
 }
 
 bool group_is_updating(const struct scheduler *s, const struct group *g);
-/* Tasks of g may have an older one in their slot that an update is about to replace. */
+/* Tells whether tasks of g may share their slot with an older task that an update will replace. */
 bool group_replaces(const struct scheduler *s, const struct group *g);
-/* The node of that older task, where item may stand beside it for a while although the service is
- * at its max_replicas there; else NULL. */
+/* Returns the node of item's predecessor if item may run beside it for a while, although the
+ * service is at its max_replicas there; else NULL. */
 struct snode *predecessor_beside(const struct scheduler *s, const struct item *item);
-/* The older task, if item would fit on its node once it is gone; else NULL. node_id: of tasks that
- * are bound to a node, else "". */
+/* Returns item's predecessor if item would fit on that task's node once it is gone; else NULL.
+ * node_id: the node that item is bound to, or "". */
 const Skep__Task *predecessor_in_the_way(const struct scheduler *s, const struct item *item,
                                          const char *node_id);
 
@@ -305,11 +307,11 @@ const Skep__Task *predecessor_in_the_way(const struct scheduler *s, const struct
 const char *network_error(const struct needs *needs, const Skep__Node *node);
 /* The first such reason of a node that only its networks keep out; "" when there is none. */
 const char *filter_network_error(const struct scheduler *s, const struct group *g);
-/* unmet.c: what g needs and no node has, malloc'ed; NULL: each thing is somewhere. nodes: from
- * filter_count(). */
+/* unmet.c: returns a malloc'ed text that names what g needs and no node has; NULL if each need is
+ * met by some node. nodes: from filter_count(). */
 char *unmet_find(const struct scheduler *s, const struct group *g,
                  const size_t nodes[SCHEDULER_FILTER_COUNT]);
-/* malloc'ed: "no suitable node (…)". unmet may be NULL. */
+/* Returns the malloc'ed text "no suitable node (…)". unmet may be NULL. */
 char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const char *network_error,
                    const char *unmet);
 /* Without the frame, for a task whose node is given. */

@@ -1,6 +1,6 @@
-/* An update that starts first puts a task beside the one that it replaces. Where the cluster has
- * room for one of them only, the new one may be one too many for a while, when it is a limit of the
- * service; what a node really has but once (a port, a reserved resource) the old one gives up
+/* Finds room for a start-first update's new task on the node of the task that it replaces. If the
+ * cluster has room for only one of them, the new task may exceed a limit of the service for a
+ * while; for what a node really has only once (a port, a reserved resource), the old task stops
  * first. DEVIATION: SwarmKit waits for other room, for ever. */
 #include <string.h>
 
@@ -69,7 +69,7 @@ struct snode *predecessor_beside(const struct scheduler *s, const struct item *i
     return NULL;
 }
 
-/* Tries without what t uses. */
+/* Tells whether a task of g would fit on t's node without t. */
 static bool fits_without(const struct scheduler *s, const struct group *g, const Skep__Task *t)
 {
     struct group *old = group_find(s, t->service_id, t->spec_version);
@@ -83,8 +83,8 @@ static bool fits_without(const struct scheduler *s, const struct group *g, const
     return fits;
 }
 
-/* A task of the service that is stopping will leave room, as the one that the update replaced
- * before this one: nothing else has to stop. */
+/* Tells whether a stopping task of the service, such as the one that the update replaced last, will
+ * leave room. Then no other task has to stop. */
 static bool room_is_coming(const struct scheduler *s, const struct group *g)
 {
     struct store_iter it;

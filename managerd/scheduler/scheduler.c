@@ -182,7 +182,7 @@ static void on_task(struct scheduler *s, const Skep__Task *before, const Skep__T
     bool keep = item != NULL && is_waiting(after) && same_group(before, after), booked = false;
 
     if (task_is_attached(after != NULL ? after : before))
-        return; /* it runs where somebody started it */
+        return; /* an attached container runs where its user started it */
     if (keep)
         item->text_hash = after->status->error[0] != '\0' ? hash_str(after->status->error, 0) : 0;
     else if (item != NULL)
@@ -364,8 +364,8 @@ static void explain(const struct round *r, const struct item *item, char *why)
     write_status(r, item->id, "", &status);
 }
 
-/* The only place left is that of the task which item replaces: that one stops first, then item is
- * tried again. */
+/* Stops the task that item replaces when its place is the only one left; item is tried again
+ * afterwards. */
 static bool make_room(const struct round *r, const struct item *item, const char *node_id)
 {
     const Skep__Task *old = predecessor_in_the_way(r->s, item, node_id);
@@ -494,7 +494,7 @@ static struct snode *choose(const struct round *r, struct item *item, enum choos
     return n;
 }
 
-/* Gives nodes to all that fit. False: the transaction is full. */
+/* Assigns nodes to all waiting tasks of g that fit. Returns false when the transaction is full. */
 static bool place_waiting(const struct round *r, struct group *g)
 {
     enum choosing how = few_suits(r->s, g, g->waiting_count) ? CHOOSE_FEW : CHOOSE_BEGIN;
@@ -516,7 +516,7 @@ static bool place_waiting(const struct round *r, struct group *g)
         if (n != NULL)
             assign(r, item, n);
         else if (g->needs.max_replicas == 0 && !replaces)
-            break; /* nor do the others fit */
+            break; /* the group's other tasks do not fit either */
     }
     return true;
 }

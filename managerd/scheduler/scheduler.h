@@ -1,4 +1,4 @@
-/* The scheduler: gives PENDING tasks a node. A leader-only core (managerd/store/core.h).
+/* Assigns PENDING tasks to nodes. A leader-only core (managerd/store/core.h).
  *
  * Tasks of one service version form a group and are decided together: every filter runs once per
  * node and group, the nodes that pass go into one heap per placement preference branch, and each
@@ -20,7 +20,7 @@
 #include "managerd/store/core.h"
 
 enum {
-    SCHEDULER_NODE_TASKS_MAX = 10000,    /* active ones; agents know twice as many (roster.h) */
+    SCHEDULER_NODE_TASKS_MAX = 10000,    /* active tasks; agents keep twice as many (roster.h) */
     SCHEDULER_FAILURES_MIN = 5,          /* of one service version on one node … */
     SCHEDULER_FAILURE_WINDOW_S = 5 * 60, /* … within this time make the node unattractive */
     SCHEDULER_RETRY_MS = 50,             /* waiting groups are tried at most this often */
@@ -28,7 +28,7 @@ enum {
                                             of thousands of tasks less often */
     SCHEDULER_EXPLAIN_TASKS = 1024,
     SCHEDULER_RUN_NODES = 500000, /* asked in one run: what is left comes in the next turn */
-    SCHEDULER_SETTLE_MS = 2000,   /* a new leader waits so long for nodes to come back */
+    SCHEDULER_SETTLE_MS = 2000,   /* how long a new leader waits for nodes to come back */
 };
 
 struct scheduler;
@@ -38,16 +38,16 @@ void scheduler_free(struct scheduler *s);
 
 extern const struct core_ops scheduler_ops;
 
-/* From the next start() on, only nodes that this leadership has heard of get tasks: another one may
- * have lost its power together with the former leader, and would keep them until it is DOWN. For
- * SCHEDULER_SETTLE_MS nothing is placed while nodes are missing, or the first to come would get it
- * all. Without this call every node counts as heard. */
+/* Restricts placement, from the next start() on, to nodes that this leadership has heard from: any
+ * other node may have lost power together with the former leader, and would hold its tasks until it
+ * is DOWN. For SCHEDULER_SETTLE_MS nothing is placed while nodes are missing, or the first node to
+ * return would get all tasks. Without this call every node counts as heard. */
 void scheduler_listen(struct scheduler *s);
-/* The node has opened a session. */
+/* Records that the node has opened a session. */
 void scheduler_hear(struct scheduler *s, const char *node_id);
 
-/* Gives nodes to the tasks that another core is about to create with tx, if it does nothing else.
- * When it returns true, the scheduler may run again only after the fate of tx is known. */
+/* Gives nodes to the tasks that another core is about to create with tx, if tx does nothing else.
+ * When it returns true, the scheduler may run again only after the result of tx is known. */
 bool scheduler_place(struct scheduler *s, const struct core_env *env, struct store_tx *tx);
 
 #endif

@@ -1,5 +1,6 @@
-/* What no node has, although a service asks for it: a typing error, a plugin that was never
- * installed, more memory than there is. Waiting does not help, so the task says what it is. */
+/* Finds requirements of a service that no node meets: a typo, a plugin that was never installed,
+ * more memory than any node has. Waiting does not help then, so the task's status names the
+ * cause. */
 #include <string.h>
 
 #include "common/text.h"
@@ -43,9 +44,9 @@ static char *unmet_plugin(const struct scheduler *s, const struct group *g)
 
 /* ---- resources ---- */
 
-enum resource { CPUS, MEMORY, GENERIC }; /* and the other generic ones */
+enum resource { CPUS, MEMORY, GENERIC }; /* GENERIC + i is generic resource i */
 
-/* The most that any node has, without what is reserved there if free is set. */
+/* Returns the largest amount of a resource on any node; only the unreserved part if free is set. */
 static int64_t most(const struct scheduler *s, const struct needs *needs, size_t which, bool free)
 {
     int64_t max = 0;
