@@ -72,21 +72,21 @@ static void undo(struct store *s)
     index_sweep(s);
 }
 
-/* Adds what the object's meta comes to, as a field of it. */
+/* Returns the size of an object with meta as a field, given its size without. */
 static struct message_size with_meta(const struct message_size *bare, const Skep__Meta *meta)
 {
     enum { TAG_AND_LENGTH_BYTES = 2, SHORT_BYTES = 128 };
     struct message_size sum = message_measure(&meta->base);
 
-    ASSERT(sum.packed < SHORT_BYTES); /* four numbers */
+    ASSERT(sum.packed < SHORT_BYTES); /* meta holds only four numbers */
     sum.structs += bare->structs;
     sum.bytes += bare->bytes;
     sum.packed += TAG_AND_LENGTH_BYTES + bare->packed;
     return sum;
 }
 
-/* Stores object (borrowed, shallow parts allowed) with the given meta. bare: its size, if it has
- * been measured; else NULL. */
+/* Stores object (borrowed, shallow parts allowed) with the given meta. bare: the object's size
+ * without meta if already measured, else NULL. */
 static void put(const struct apply *a, struct entry *e, const ProtobufCMessage *object,
                 Skep__Meta *meta, const struct message_size *bare)
 {
@@ -299,7 +299,7 @@ static int apply_update(struct apply *a, const Skep__StoreAction *action)
         meta.spec_version = a->index;
     Skep__Service service;
     Skep__Cluster cluster;
-    if (kind == SKEP__KIND__KIND_CLUSTER) { /* its level: apply_level() */
+    if (kind == SKEP__KIND__KIND_CLUSTER) { /* only apply_level() changes the feature level */
         cluster = *(const Skep__Cluster *)object;
         cluster.feature_level = ((const Skep__Cluster *)e->object)->feature_level;
         object = &cluster.base;
@@ -383,7 +383,8 @@ static int apply_task(struct apply *a, const Skep__StoreAction *action,
     return 0;
 }
 
-/* Comes last, so that the transaction may create the cluster. */
+/* Raises the cluster's feature level. Runs last, so that the same transaction may create the
+ * cluster. */
 static int apply_level(const struct apply *a)
 {
     const Skep__Cluster *old = store_cluster(a->s);

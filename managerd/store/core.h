@@ -25,8 +25,8 @@ struct core_env {
     /* Unpredictable bytes, for keys. NULL in tests: prng's, which anybody could compute from the
      * ids that it made. */
     void (*random)(void *mem, size_t size);
-    /* How long the kernel of the host at this address has owed an answer; 0: it answers, or nobody
-     * can tell. NULL: always 0. */
+    /* Returns how long the kernel of the host at this address has owed an acknowledgement; 0: it
+     * answers, or that is unknown. A NULL function counts as always 0. */
     uint64_t (*host_silent_ms)(void *ctx, const char *address, uint64_t now_ms);
     void *host_ctx;
 };

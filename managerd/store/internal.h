@@ -136,7 +136,7 @@ enum { TASK_STATE_SLOTS = 28 };
 
 struct store {
     uint64_t version;
-    uint64_t changed[STORE_KIND_COUNT]; /* store_changed() */
+    uint64_t changed[STORE_KIND_COUNT]; /* per kind, for store_changed() */
     uint32_t known_level;               /* LEVEL_NEWEST, except in the simulator */
     struct tree tables[STORE_KIND_COUNT];
     struct map ids;      /* entries by (kind, id) */
@@ -195,9 +195,8 @@ struct entry *index_find_name(const struct store *s, Skep__Kind kind, const char
 /* Frees touched versions and groups that nothing is left of; revisions first by the caller. */
 void index_sweep(struct store *s);
 
-/* known.c: -ERR_PROTO when a transaction holds what this program does not know. See Transaction in
- * proto/objects.proto: a manager that went on without it would have another state than the others
- * from here on, and nobody would know. */
+/* known.c: refuses transactions with unknown contents (-ERR_PROTO): skipping them would make this
+ * replica diverge silently. See Transaction in proto/objects.proto. */
 int check_known(const struct store *s, const Skep__Transaction *t, struct err *e) MUST_CHECK;
 bool state_known(Skep__TaskState state);
 

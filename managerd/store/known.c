@@ -1,4 +1,4 @@
-/* What a newer leader may have written. */
+/* Detects what a newer leader has written into a transaction and this program does not know. */
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
 

@@ -12,27 +12,27 @@
 #define FIELD(MESSAGE, NAME) .message = &skep__##MESSAGE##__descriptor, .name = (NAME)
 #define VALUE(ENUM, NAME) .values = &skep__##ENUM##__descriptor, .name = (NAME)
 static const struct level_rule rules[] = {
-    /* store_apply() sets it from the transaction's, whatever an update says. */
+    /* store_apply() takes the cluster's level from the transaction, never from an update. */
     { FIELD(cluster, "feature_level"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(transaction, "feature_level"), .level = LEVEL_2, .below = LEVEL_REFUSE, .text = "raising the feature level" },
     { FIELD(snapshot_record, "feature_level"), .level = LEVEL_2, .below = LEVEL_REFUSE, .text = "a snapshot with a feature level" },
-    /* An old leader raises nothing. */
+    /* Old leaders can ignore these fields: they never raise the level. */
     { FIELD(cluster_spec, "feature_level_max"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(cluster_spec, "old_snapshots"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(node_description, "feature_level"), .level = LEVEL_2, .below = LEVEL_KEEP },
-    /* Managers show them; agents choose among them. */
+    /* Managers only show the names; agents choose among them. */
     { FIELD(named_count, "names"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(container_spec, "oom_score_adj"), .level = LEVEL_2, .below = LEVEL_REFUSE, .text = "--oom-score-adj" },
-    /* control_user_remove() asks for the level. */
+    /* control_user_remove() checks the level itself. */
     { FIELD(cluster, "users"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "name"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "read_only"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "created_at"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "expires_at"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "refused_until"), .level = LEVEL_2, .below = LEVEL_OMIT },
-    /* Says only how a constraint is shown. */
+    /* This field only affects how a constraint is shown. */
     { FIELD(constraint, "spaced"), .level = LEVEL_2, .below = LEVEL_OMIT },
-    /* Never stored: filled in on reads. */
+    /* These fields are never stored: reads fill them in. */
     { FIELD(manager_status, "version"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(manager_status, "feature_level"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(task, "container_name"), .level = LEVEL_3, .below = LEVEL_REFUSE, .text = "a container in an attachable network" },
@@ -65,13 +65,14 @@ uint32_t level_of_node(const Skep__Node *node)
 
 /* ---- messages against the table ---- */
 
-/* Either fits a message to a level, or (level 0) only finds out which one it needs. */
+/* State of a walk that fits a message to a level or, at level 0, only finds the level it needs. */
 struct fitting {
     uint32_t level, needed;
     struct err *e;
 };
 
-/* type: a message's or an enum's descriptor. name NULL: any rule of the type. */
+/* Finds the rule for a field or an enum value. type: a message's or an enum's descriptor. name
+ * NULL: any rule of the type. */
 static const struct level_rule *find_rule(const void *type, const char *name)
 {
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
@@ -84,7 +85,7 @@ static const struct level_rule *find_rule(const void *type, const char *name)
     return NULL;
 }
 
-/* Refuses what the rule does not let through; *ret_omit: it has to go. */
+/* Applies one rule: refuses the value, or sets *ret_omit if it has to be cleared. */
 static int judge(struct fitting *f, const struct level_rule *r, bool *ret_omit)
 {
     *ret_omit = false;
@@ -132,7 +133,7 @@ static int fit_messages(struct fitting *f, ProtobufCMessage *m,
     return rc;
 }
 
-/* Messages nest as deep as proto/ says, no deeper. */
+/* Fits m and its submessages. The recursion is bounded by the nesting in proto/. */
 static int fit_message(struct fitting *f, ProtobufCMessage *m)
 {
     const ProtobufCMessageDescriptor *d = m->descriptor;
@@ -179,7 +180,7 @@ bool level_raise(const struct store *s, const struct level_member *members, size
                  struct store_tx *tx)
 {
     const Skep__Cluster *cluster = store_cluster(s);
-    uint32_t level = store_known_level(s); /* this leader may be on its way out of members */
+    uint32_t level = store_known_level(s); /* members may no longer include this leader */
 
     if (cluster == NULL)
         return false;
@@ -193,7 +194,7 @@ bool level_raise(const struct store *s, const struct level_member *members, size
     return true;
 }
 
-/* The first one in the way of this level: one that is too old, else one that is silent. */
+/* Returns the member that blocks this level: the first that is too old, else a silent one. */
 static const struct level_member *in_the_way(const struct level_member *members, size_t count,
                                              uint32_t level)
 {

@@ -1,6 +1,6 @@
-/* Feature levels: what managers and agents of different versions may tell each other. The cluster
- * has one level, in its store; it rises by itself once all voters know the next one, and never
- * falls. Below a level nothing is stored, sent or written in a format that needs it.
+/* Defines feature levels, which limit what managers and agents of different versions may tell each
+ * other. The cluster has one level, in its store; it rises by itself once all voters know the next
+ * one, and never falls. Below a level nothing is stored, sent or written in a format that needs it.
  *
  * To add a stored field, an enum's value, an action or a kind of object (test_levels tells when
  * something is missing):
@@ -19,29 +19,30 @@
 #include "common/level.h"
 #include "managerd/store/store.h"
 
-/* The cluster's level: what all managers know. LEVEL_1 while there is no cluster. */
+/* Returns the cluster's level, which all managers know; LEVEL_1 while there is no cluster. */
 uint32_t level_of_cluster(const struct store *s);
-/* What the agent of a node knows. */
+/* Returns the highest level that the node's agent knows. */
 uint32_t level_of_node(const Skep__Node *node);
 
-/* Makes a message fit for a cluster of this level: clears what the table lets go, and refuses the
- * rest with -ERR_PRECONDITION and a text that names it. Costs nothing at LEVEL_NEWEST. */
+/* Fits a message to a cluster of this level: clears LEVEL_OMIT fields, and refuses LEVEL_REFUSE
+ * ones with -ERR_PRECONDITION and a text that names the feature. Costs nothing at LEVEL_NEWEST. */
 int level_fit(ProtobufCMessage *m, uint32_t level, struct err *e) MUST_CHECK;
-/* The lowest level at which level_fit() would leave m as it is. */
+/* Returns the lowest level at which level_fit() would leave m unchanged. */
 uint32_t level_needed(const ProtobufCMessage *m);
 
 /* ---- raising ---- */
 
-struct level_member { /* of Raft, as it says of itself */
+struct level_member { /* a Raft member, as it describes itself */
     const char *name, *version;
     uint32_t level; /* 0: never heard from */
     bool silent;    /* not heard from lately */
 };
-/* Raises the cluster to what all members know and the operator lets it be. False: nothing to do. */
+/* Adds to tx a raise to the highest level that all members know and the operator allows. Returns
+ * false when there is nothing to raise. */
 bool level_raise(const struct store *s, const struct level_member *members, size_t count,
                  struct store_tx *tx);
-/* Why the cluster does not rise to the next level, and what to do; for people. "" at LEVEL_NEWEST.
- */
+/* Explains to operators why the cluster does not rise to the next level, and what to do. Writes ""
+ * at LEVEL_NEWEST. */
 void level_explain(const struct store *s, const struct level_member *members, size_t count,
                    char *ret_text, size_t size);
 
@@ -49,14 +50,14 @@ void level_explain(const struct store *s, const struct level_member *members, si
 
 enum level_below { LEVEL_OMIT, LEVEL_REFUSE, LEVEL_KEEP };
 struct level_rule {
-    const ProtobufCMessageDescriptor *message; /* one of these two */
+    const ProtobufCMessageDescriptor *message; /* either this or `values` is set */
     const ProtobufCEnumDescriptor *values;
     const char *name; /* of the field, or of the enum's value as in proto/ */
     uint32_t level;
     enum level_below below;
-    const char *text; /* what people call it: "<text> needs feature level 2"; LEVEL_REFUSE only */
+    const char *text; /* name for users: "<text> needs feature level 2"; LEVEL_REFUSE only */
 };
-/* All rules, for tests. */
+/* Returns all rules, for tests. */
 const struct level_rule *level_rules(size_t *ret_count);
 
 #endif

@@ -99,7 +99,8 @@ void object_unref(const void *object)
     ASSERT(h->refs > 0);
     if (--h->refs > 0)
         return;
-    /* Specs may have secrets, keys and passwords; tasks come and go by the thousand. */
+    /* Wipes all objects but tasks: specs may hold secrets, keys and passwords, while tasks come and
+     * go by the thousand. */
     if (((const ProtobufCMessage *)object)->descriptor != &skep__task__descriptor)
         explicit_bzero(h, h->size);
     free(h);

@@ -1,8 +1,8 @@
-/* A snapshot's bytes are records: a length (4 bytes, little endian) and a packed SnapshotRecord.
- * Objects come in the order in which the store holds them, which the same transactions make the
- * same on all managers, also on those that began with a snapshot: equal stores give equal bytes.
- * Then come results of requests, oldest first. Above feature level 1 the level comes before all, so
- * that a manager that is too old for it refuses the snapshot. */
+/* Writes and loads snapshots of the store. A snapshot is a series of records: a length (4 bytes,
+ * little endian) and a packed SnapshotRecord. Objects come in the store's order, which is the same
+ * on all managers that applied the same transactions, even if they began with a snapshot: equal
+ * stores give equal bytes. Results of requests follow, oldest first. Above feature level 1 the
+ * level comes first, so that a manager that is too old refuses the snapshot. */
 #include <string.h>
 
 #include "common/assert.h"
@@ -25,7 +25,7 @@ struct store_snapshot {
     size_t requests_size, requests_capacity;
     /* packing */
     size_t object_next, requests_next;
-    uint8_t *record; /* the first one, or one that did not fit as a whole */
+    uint8_t *record; /* the first record, or one that did not fit as a whole */
     size_t record_size, record_next;
 };
 

@@ -23,20 +23,20 @@ const char *network_option(const Skep__NetworkSpec *spec, const char *key);
 /* As Docker: the option alone will do. */
 bool network_encrypted(const Skep__NetworkSpec *spec);
 
-/* Where VXLAN packets for a node go; "" = nobody knows yet. */
+/* Returns the address to which VXLAN packets for the node go; "" = not known yet. */
 const char *node_data_path(const Skep__Node *node);
 
 /* Some port is published through the ingress network; NULL has none. */
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint);
 bool service_spec_is_job(const Skep__ServiceSpec *spec);
 
-/* Not of a service: a container that somebody runs on its node, in attachable networks. */
+/* Tells whether t stands for a user's own container in attachable networks, without a service. */
 bool task_is_attached(const Skep__Task *t);
 
-/* An update or a rollback is under way: neither paused nor over. */
+/* Tells whether an update or a rollback is under way: neither paused nor over. */
 bool service_is_updating(const Skep__Service *service);
-/* The update or rollback that the service's status tells of began with its current spec. Else the
- * orchestrator found something outdated later, as on a node that came back. */
+/* Tells whether the update or rollback in the service's status began with its current spec. If not,
+ * the orchestrator found an outdated task later, e.g. on a node that came back. */
 bool service_update_brought_spec(const struct store *s, const Skep__Service *service);
 
 #endif

@@ -35,8 +35,8 @@ void store_free(struct store *s);
 
 /* Raft index of the last applied transaction. */
 uint64_t store_version(const struct store *s);
-/* That of the last change of an object of this kind, or a later one: what a snapshot brought has
- * that of the snapshot. */
+/* Returns the version of the last change to an object of this kind, or a later version: objects
+ * loaded from a snapshot count with the snapshot's. */
 uint64_t store_changed(const struct store *s, Skep__Kind kind);
 
 /* ---- objects ---- */
@@ -122,12 +122,12 @@ void store_tx_update(struct store_tx *tx, const ProtobufCMessage *object, uint64
 void store_tx_remove(struct store_tx *tx, Skep__Kind kind, const char *id, uint64_t expect_version);
 /* Merged at apply as TaskDelta in proto/objects.proto says; never refuses the transaction. */
 void store_tx_task(struct store_tx *tx, const Skep__TaskDelta *delta);
-/* The task that this action creates; NULL: it does something else. */
+/* Returns the task that this action creates; NULL for any other action. */
 const Skep__Task *store_tx_created_task(const struct store_tx *tx, size_t action);
-/* Gives that task a node and a status. */
+/* Sets the node and status of the task that this action creates. */
 void store_tx_assign(struct store_tx *tx, size_t action, const char *node_id,
                      const Skep__TaskStatus *status);
-/* Raises the cluster's feature level along with the actions; a lower one changes nothing. Refused
+/* Raises the cluster's feature level along with the actions; a lower level changes nothing. Refused
  * with -ERR_PRECONDITION when the operator has set a limit below it. */
 void store_tx_raise(struct store_tx *tx, uint32_t level);
 size_t store_tx_action_count(const struct store_tx *tx);
@@ -135,7 +135,7 @@ size_t store_tx_action_count(const struct store_tx *tx);
 bool store_tx_full(const struct store_tx *tx);
 /* True when it takes objects away, or tells a task to go: its service was removed. */
 bool store_tx_removes(const struct store_tx *tx);
-/* Makes it one that managers of this feature level know (managerd/store/levels.h). */
+/* Fits tx to what managers of this feature level know; errors as level_fit() (levels.h). */
 int store_tx_fit(struct store_tx *tx, uint32_t level, struct err *e) MUST_CHECK;
 /* The packed transaction, malloc'ed, for a Raft entry. wall_ns: the leader's clock. */
 void store_tx_pack(const struct store_tx *tx, int64_t wall_ns, const uint8_t *request_id,
@@ -202,8 +202,8 @@ bool store_find_result(const struct store *s, const uint8_t *request_id,
 enum { STORE_HISTORY_EVENTS = 16384, STORE_HISTORY_BYTES = 2 << 20 };
 int store_history(const struct store *s, uint64_t since, struct store_event *ret_events,
                   size_t max);
-/* Tells of every kept change after version `since`, the oldest first. Returns the version up to
- * which changes are no longer kept. */
+/* Calls the listener for every kept change after version `since`, oldest first. Returns the version
+ * up to which changes are no longer kept. */
 uint64_t store_history_each(const struct store *s, uint64_t since, const struct store_listener *to);
 
 /* ---- snapshots ---- */
@@ -227,8 +227,7 @@ int store_loader_finish(struct store_loader *l, uint64_t version, struct store *
                         struct err *e) MUST_CHECK;
 void store_loader_free(struct store_loader *l);
 
-/* For simulated managers of older versions: s knows no more than this feature level, and refuses
- * what is above it. */
+/* Makes s refuse everything above this feature level, to simulate a manager of an older version. */
 void store_set_known_level(struct store *s, uint32_t level);
 uint32_t store_known_level(const struct store *s);
 
