@@ -7,7 +7,8 @@
 
 enum { SIZE_MAX_ALIKE = 40, LONG_WORD = 5 };
 
-/* How many letters are missing, too many, wrong, or swapped with their neighbour. */
+/* Returns the edit distance: letters that are missing, extra, wrong, or swapped with a
+ * neighbour. */
 static size_t distance(const char *a, size_t a_size, const char *b, size_t b_size)
 {
     size_t rows[3][SIZE_MAX_ALIKE + 1];
@@ -28,7 +29,7 @@ static size_t distance(const char *a, size_t a_size, const char *b, size_t b_siz
     return rows[a_size % 3][b_size];
 }
 
-/* True when each part of a, between '-', is one of b, and both are equally long. */
+/* Tells whether a and b are equally long and each '-'-separated part of a is a part of b. */
 static bool same_parts(const char *a, size_t a_size, const char *b, size_t b_size)
 {
     for (size_t at = 0, end; at < a_size && a_size == b_size; at = end + 1) {
@@ -55,7 +56,7 @@ void alike_try(struct alike *a, const char *word)
     if (cost > limit && same_parts(a->typed, a->size, word, size))
         cost = limit;
     else if (cost > limit && a->size > 2 && strncmp(word, a->typed, a->size) == 0)
-        cost = SIZE_MAX_ALIKE + size; /* the shortest that begins so */
+        cost = SIZE_MAX_ALIKE + size; /* prefers the shortest word with this prefix */
     else if (cost > limit)
         return;
     if (a->best == NULL || cost < a->cost) {

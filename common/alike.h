@@ -7,12 +7,12 @@
 
 struct alike {
     const char *typed; /* set by the caller */
-    size_t size;       /* of typed */
-    const char *best;  /* NULL: nothing is like it */
-    size_t cost;       /* of best */
+    size_t size;       /* length of typed */
+    const char *best;  /* NULL: no similar word yet */
+    size_t cost;       /* how far best is from typed */
 };
 
-/* Remembers word if it is more like typed than all before. */
+/* Remembers word if it is closer to typed than all earlier words. */
 void alike_try(struct alike *a, const char *word);
 
 #endif

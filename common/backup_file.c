@@ -194,7 +194,8 @@ static int read_at(int fd, const char *path, uint8_t *mem, size_t size, struct e
     return 0;
 }
 
-/* After the digest, which closes a backup of every format: a newer one is no damage. */
+/* Checks the header. Call it after verifying the digest, which ends a backup of every format, so
+ * that a newer format is not mistaken for damage. */
 static int check_header(const char *path, const uint8_t head[BACKUP_HEADER_BYTES], struct err *e)
 {
     if (get(head + 8, 4) > FORMAT)

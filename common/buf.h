@@ -1,4 +1,5 @@
-/* A growing byte buffer born with a maximum (curl's dynbuf idea): appending beyond it fails with
+/* Provides a growing byte buffer with a fixed maximum (like curl's dynbuf): appending beyond that
+ * fails with
  * -ERR_TOO_BIG and leaves the content as it was. Always NUL-terminated after the content, so `data`
  * is a C string when no NUL was appended. Memory is wiped before it is given back: secrets travel
  * in buffers. */

@@ -12,7 +12,7 @@ uint64_t clock_now_ms(void);
 uint64_t clock_now_ns(void);
 /* Processor time of the calling thread: what a measurement on a busy machine can be based on. */
 uint64_t clock_thread_ns(void);
-/* The moment ms from now, for pthread_cond_clockwait() with CLOCK_MONOTONIC. */
+/* Returns the time ms from now, for pthread_cond_clockwait() with CLOCK_MONOTONIC. */
 struct timespec clock_after(uint32_t ms);
 /* Wall clock, nanoseconds since 1970. Only for display, certificates and stored timestamps. */
 int64_t clock_wall_ns(void);

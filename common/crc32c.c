@@ -52,7 +52,7 @@ static uint32_t by_table(uint32_t crc, const uint8_t *at, size_t size)
 }
 
 #if defined(__x86_64__)
-/* The processor's own instruction, which all have that were made since 2009. */
+/* Uses the SSE4.2 CRC instruction, which all x86 processors made since 2009 have. */
 __attribute__((target("sse4.2"))) static uint32_t by_processor(uint32_t crc, const uint8_t *at,
                                                                size_t size)
 {

@@ -8,7 +8,7 @@
 
 /* Continues crc (0 to begin) over mem. About 8 GB/s. */
 uint32_t crc32c(uint32_t crc, const void *mem, size_t size);
-/* The same where the processor has no instruction for it. About 2 GB/s. */
+/* Computes crc32c() without the processor's CRC instruction. About 2 GB/s. */
 uint32_t crc32c_portable(uint32_t crc, const void *mem, size_t size);
 
 #endif

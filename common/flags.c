@@ -148,7 +148,7 @@ static const struct flag *find_long(struct flags *f, const char *name, size_t si
     return NULL;
 }
 
-/* Says which flag was meant, if any is like it. */
+/* Reports an unknown flag, and suggests a similar one if there is any. */
 static int unknown_flag(const struct flags *f, const char *name, size_t size, struct err *e)
 {
     struct alike a = { .typed = name, .size = size };

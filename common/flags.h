@@ -79,7 +79,7 @@ int flags_parse_env(struct flags *f, const char *prefix, flags_env_fn *get,
                     struct err *e) MUST_CHECK;
 
 /* Overwrites the value of --name in a process's own arguments, which every user of the host can
- * read as long as it runs. After they were copied or parsed. */
+ * read while the process runs. Call it after the arguments were copied or parsed. */
 void flags_hide(int count, char *args[], const char *name);
 
 /* Values. A name that neither the table nor a parent has, or of another kind, asserts. */

@@ -11,7 +11,7 @@ void host_name_clean(const char *name, char ret[HOST_NAME_CHARS + 1])
 
     for (const char *p = name; *p != '\0' && used < HOST_NAME_CHARS; p++) {
         if (((unsigned char)*p & 0xc0) == 0x80)
-            continue; /* the rest of a character of UTF-8 */
+            continue; /* a UTF-8 continuation byte */
         ret[used] = strchr(used == 0 ? ALNUM : ALNUM "-_.", *p) != NULL ? *p : '_';
         used++;
     }

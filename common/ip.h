@@ -44,7 +44,7 @@ bool ip_equal(const struct ip *a, const struct ip *b);
 /* From four bytes in network order, as the kernel has them. */
 struct ip ip_from_v4(const void *bytes);
 struct ip ip_from_v6(const void *bytes);
-/* An IPv4 address as a number, in host order. */
+/* Returns an IPv4 address as a number, in host byte order. */
 uint32_t ip_number(const struct ip *ip);
 /* 127/8, ::1; 224/4, ff00::/8; 0.0.0.0, ::; 169.254/16, fe80::/10. */
 bool ip_is_loopback(const struct ip *ip);

@@ -1,5 +1,5 @@
-/* The feature levels that versions of Skep have had; managerd/store/levels.h says what they are
- * for. Managers and agents tell each other the newest one that they know; who says nothing knows
+/* Lists the feature levels of Skep's versions; managerd/store/levels.h says what they are for.
+ * Managers and agents tell each other the newest level that they know; a peer that sends none has
  * LEVEL_1. */
 #ifndef SKEP_COMMON_LEVEL_H
 #define SKEP_COMMON_LEVEL_H
@@ -9,11 +9,11 @@ enum {
     LEVEL_2 = 2,
     LEVEL_3 = 3, /* the next version */
 
-    LEVEL_NEXT = LEVEL_3,   /* of the version that is being built */
-    LEVEL_NEWEST = LEVEL_3, /* that this program knows */
+    LEVEL_NEXT = LEVEL_3,   /* the level of the version under development */
+    LEVEL_NEWEST = LEVEL_3, /* the newest level that this program knows */
 };
 
-/* The version of a program that does not say it. */
+/* The version assumed for a peer that does not report one. */
 #define LEVEL_1_VERSION "0.1.0"
 
 #endif

@@ -43,7 +43,7 @@ int log_level_parse(const char *text, enum log_level *ret_level)
 
 struct line {
     char *text;
-    size_t size, size_max; /* without the end of the text */
+    size_t size, size_max; /* without the terminating NUL */
     bool quoted;           /* between two '"' of the format */
 };
 
@@ -63,7 +63,8 @@ static void put_escaped(struct line *l, const char *value)
     }
 }
 
-/* A text behind '=' that would end its field gets quotes; one between quotes does not end them. */
+/* Appends a string value. Quotes it after '=' if it would end its field, and escapes it between
+ * quotes. */
 static void put_text(struct line *l, const char *value)
 {
     bool is_field = l->size > 0 && l->text[l->size - 1] == '=';
@@ -80,7 +81,7 @@ static void put_text(struct line *l, const char *value)
     }
 }
 
-/* Takes the argument of a conversion such as "%.3s", "%" PRIu64 or "%zu". */
+/* Skips the argument of a conversion such as "%.3s", "%" PRIu64 or "%zu". */
 static void skip_argument(const char *conversion, va_list *args)
 {
     char kind = conversion[strlen(conversion) - 1];
@@ -99,7 +100,7 @@ static void skip_argument(const char *conversion, va_list *args)
 static_assert(sizeof(long) == sizeof(long long) && sizeof(size_t) == sizeof(long long),
               "one type for all long numbers");
 
-/* Returns behind the conversion that format begins with. */
+/* Formats the conversion at the start of format, and returns a pointer past it. */
 static const char *put_value(struct line *l, const char *format, va_list *args)
 {
     char conversion[16] = "", value[LOG_LINE_BYTES_MAX];

@@ -23,7 +23,7 @@ struct watch {
 
 struct loop {
     int epoll_fd;
-    int crowd_fd; /* another epoll descriptor, watched by the first */
+    int crowd_fd; /* epoll set of the LOOP_CROWD descriptors, nested in epoll_fd */
     bool stopping;
     uint64_t now_ms;
     struct watch *watches; /* indexed by fd */
@@ -188,7 +188,8 @@ static void run_fds(struct loop *l, const struct epoll_event *events, int count)
     }
 }
 
-/* Has its turn like any other descriptor; epoll takes those of the crowd in turns, too. */
+/* Runs a batch of ready LOOP_CROWD descriptors. Their epoll set gets a turn like any other
+ * descriptor, and epoll serves its members round-robin. */
 static void on_crowd(void *ctx, int fd, uint32_t events)
 {
     struct epoll_event of_crowd[EVENTS_PER_WAIT_MAX];

@@ -21,8 +21,8 @@ typedef void loop_timer_fn(void *ctx, uint64_t now_ms);
 
 enum {
     LOOP_STALL_WARN_MS = 50,
-    /* Added to events: this descriptor is one of a crowd, of which a limited number has its turn in
-     * an iteration, after all others. */
+    /* Flag for events: marks a descriptor as one of many with low priority. Each iteration serves a
+     * limited number of these, after all other descriptors. */
     LOOP_CROWD = 1 << 20,
 };
 

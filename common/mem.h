@@ -27,7 +27,7 @@ char *xasprintf(const char *format, ...) PRINTF(1, 2);
 void *xmemdup(const void *mem, size_t size);
 /* Overwrites secrets so that the compiler keeps the writes, then frees. NULL is allowed. */
 void xfree_secret(void *mem, size_t size);
-/* The same for who does not know the size. */
+/* Wipes and frees like xfree_secret(), for callers that do not know the size. */
 void xfree_wiped(void *mem);
 
 void mem_cleanup_free(void *pointer_to_pointer);

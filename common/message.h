@@ -29,19 +29,19 @@ ProtobufCMessage *message_clone_at(void *mem, const ProtobufCMessage *m,
 ProtobufCMessage *message_clone(const ProtobufCMessage *m);
 ProtobufCMessage *message_clone_arena(struct arena *a, const ProtobufCMessage *m);
 
-/* Frees what protobuf-c has unpacked with malloc, or NULL. It may have held secrets: nothing of it
- * stays in memory. */
+/* Wipes and frees a message that protobuf-c has unpacked with malloc, as it may hold secrets. NULL
+ * is allowed. */
 void message_free(ProtobufCMessage *m);
 
 /* True when both are NULL, or both have the same type and would pack to the same bytes. */
 bool message_equal(const ProtobufCMessage *a, const ProtobufCMessage *b);
 
-/* Values that a field has: those of a repeated one, else 1 when it would be packed and 0 when not.
- */
+/* Returns how many values a field has. A singular field has 1 if it would be packed, else 0. */
 size_t message_field_count(const ProtobufCMessage *m, const ProtobufCFieldDescriptor *f);
-/* Where value i is, i < message_field_count(): an int32_t, a char *, a pointer to a message … */
+/* Returns the address of value i < message_field_count(): of an int32_t, a char *, a message
+ * pointer … */
 void *message_field_at(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f, size_t i);
-/* Unsets a field; what it pointed to stays its owner's. */
+/* Unsets a field without freeing what it pointed to. */
 void message_field_clear(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f);
 
 /* memory for protobuf-c's unpack functions; what they return lives as long as the arena and is not

@@ -13,10 +13,10 @@
 struct pairs {
     const void *have, *want; /* elements with the same key; NULL: that array has none */
 
-    /* What is left of the arrays. */
+    /* The remaining parts of the arrays. */
     const void *have_next, *want_next;
     size_t have_count, want_count, size;
-    int (*compare)(const void *a, const void *b); /* as both arrays were sorted by */
+    int (*compare)(const void *a, const void *b); /* the order of both arrays */
 };
 
 #define PAIRS(HAVE, HAVE_COUNT, WANT, WANT_COUNT, COMPARE)                                         \
@@ -25,9 +25,9 @@ struct pairs {
         .want_count = (WANT_COUNT), .size = sizeof(*(WANT)), .compare = (COMPARE)                  \
     }
 
-/* Goes on to the next key; false at the end of both arrays. */
+/* Advances to the next key; false at the end of both arrays. */
 bool pairs_next(struct pairs *p);
-/* Whether the one array has every key of the other. */
+/* Tells whether the `have` array has every key of the `want` array. */
 bool pairs_have_all(struct pairs have_and_want);
 
 #endif

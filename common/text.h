@@ -26,8 +26,8 @@ enum {
 
 /* Decimal digits only. */
 int text_parse_u64(const char *text, uint64_t *ret_value, struct err *e) MUST_CHECK;
-/* As text_parse_u64, also in other bases as Go and YAML write them: 0x190, 0o620 or 0620, 0b1100.
- */
+/* Parses like text_parse_u64, also in the other bases of Go and YAML: 0x190, 0o620 or 0620,
+ * 0b1100. */
 int text_parse_based(const char *text, uint64_t *ret_value, struct err *e) MUST_CHECK;
 /* As text_parse_u64, with an optional sign. */
 int text_parse_i64(const char *text, int64_t *ret_value, struct err *e) MUST_CHECK;
@@ -66,14 +66,14 @@ const char *text_format_time_utc(char mem[TEXT_TIME_MAX], int64_t ns);
 /* Natural order: runs of digits compare as numbers, so that web2 comes before web10. Total: equal
  * only for equal strings. */
 int text_compare_natural(const char *a, const char *b);
-/* Bytes of the UTF-8 character that text begins with, 0 when it is malformed (overlong, surrogate,
- * cut). */
+/* Returns the size in bytes of the UTF-8 character at the start of text; 0 if it is malformed
+ * (overlong, surrogate, truncated). */
 size_t text_character(const char *text);
 /* Characters of valid UTF-8, one per bad byte otherwise. */
 size_t text_width(const char *s);
 /* Bytes of the first width characters of s (at most strlen(s)). */
 size_t text_prefix(const char *s, size_t width);
-/* True when s has only digits of base64 (RFC 4648 §4 and §5) and its padding. */
+/* Tells whether s has only base64 digits (RFC 4648 §4 and §5) and padding. */
 bool text_is_base64(const char *s);
 /* True when s consists of valid UTF-8 without control characters other than tab. */
 bool text_printable(const char *s);

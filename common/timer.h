@@ -1,7 +1,7 @@
-/* A binary min-heap of one-shot timers ordered by time, and by arming order at equal times, so that
- * a run reproduces. Pure: the caller says what time it is. Entries live in their owners' structs;
- * the heap holds pointers to them and, so that comparing does not have to look there, when they are
- * due. Each entry knows its place so that it can be cancelled.
+/* Keeps one-shot timers in a binary min-heap, ordered by time, and by arming order at equal times,
+ * so that a run reproduces. Pure: the caller says what time it is. Entries live in their owners'
+ * structs; the heap holds pointers to them and copies of their due times, so that comparing follows
+ * no pointer. Each entry knows its place so that it can be cancelled.
  *
  * Invariant: a[(i-1)/2] is due no later than a[i], and a[i].timer->heap_index == i + 1. */
 #ifndef SKEP_COMMON_TIMER_H
@@ -17,7 +17,7 @@ struct timer {
 };
 
 struct timer_place {
-    uint64_t at_ms, sequence; /* as the timer's */
+    uint64_t at_ms, sequence; /* copied from the timer */
     struct timer *timer;
 };
 

@@ -1,7 +1,7 @@
-/* Most of an idle daemon's resident set is not its own: shared libraries (libcurl brings some
- * forty) whose symbol tables the dynamic linker reads once, and code that only a start needs.
- * Read-only file mappings can be dropped without risk; what is still needed comes back from the
- * page cache, a few pages at a time. */
+/* Shrinks an idle daemon's resident set. Most of that is not the daemon's own: shared libraries
+ * (libcurl brings some forty) whose symbol tables the dynamic linker reads once, and code that only
+ * a start needs. Read-only file mappings can be dropped without risk; what is still needed comes
+ * back from the page cache, a few pages at a time. */
 #include "common/trim.h"
 
 #include <inttypes.h>
