@@ -15,7 +15,7 @@ enum {
     DEFAULT_PORT = 2377,
     PUT_OFF_MAX = 10, /* times that a manager may say that it cannot just now … */
     PUT_OFF_MS = 1000,
-    CROWDED_MAX = 60, /* the same while it says that too many others join */
+    CROWDED_MAX = 60, /* replaces PUT_OFF_MAX while too many other hosts are joining */
 };
 
 struct enrol {
@@ -125,7 +125,7 @@ static void ask_again(struct enrol *en)
     begin_remote(en);
 }
 
-/* True when it will be asked again. */
+/* Schedules another attempt if the manager asked to try later. Returns true if it did. */
 static bool put_off(struct enrol *en, int rc, const Skep__Response *response)
 {
     unsigned max = rc == -ERR_BUSY || rc == -ERR_RATE ? CROWDED_MAX : PUT_OFF_MAX;
@@ -159,8 +159,8 @@ static void remember_managers(struct enrol *en, const Skep__EnrolResponse *a)
 
     for (size_t i = 0; i < a->n_managers && count < IDENTITY_MANAGERS_MAX; i++)
         addresses[count++] = a->managers[i]->address;
-    /* Those that were typed may be names, which go on being right when addresses change: they stay
-     * known as former ones. */
+    /* Saves the typed addresses first, so that they stay known as former ones: they may be host
+     * names, which remain valid when IP addresses change. */
     if (identity_save_managers(en->state_dir, en->addresses, en->remote_count, NULL) < 0 ||
         count == 0)
         return; /* heartbeats bring the list again */

@@ -237,7 +237,7 @@ static bool is_among(const char *address, char *const *addresses, size_t count)
     return false;
 }
 
-/* Before the named ones take the place of those that are on disk. */
+/* Saves the addresses that `named` is about to replace on disk as former managers. */
 static int save_former(const char *state_dir, char *const *named, size_t count, struct err *e)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(MANAGERS_FILE_BYTES_MAX);
@@ -248,7 +248,7 @@ static int save_former(const char *state_dir, char *const *named, size_t count, 
     for (size_t i = 0, kept = 0; i < all_count && kept < IDENTITY_MANAGERS_MAX; i++) {
         if (is_among(all[i], named, count) || is_among(all[i], all, i))
             continue;
-        ASSERT(buf_printf(&b, "%s\n", all[i]) == 0); /* each is short enough */
+        ASSERT(buf_printf(&b, "%s\n", all[i]) == 0); /* each address is short enough */
         kept++;
     }
     int rc = b.size == 0 ? 0 : replace_file(state_dir, "managers.former", buf_str(&b), e);
@@ -331,7 +331,7 @@ int identity_remove(const char *state_dir, struct err *e)
     if (rc < 0)
         return rc;
     if (rmdir(directory) == 0)
-        return sync_folder(state_dir, e); /* who left does not come back after a power cut */
+        return sync_folder(state_dir, e); /* so a power cut cannot undo the leave */
     return errno == ENOENT ? 0 : err_errno(e, errno, "remove %s", directory);
 }
 

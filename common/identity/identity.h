@@ -1,4 +1,4 @@
-/* The host's one identity, shared by managerd and agentd: <state-dir>/identity/ with
+/* Stores the host's identity, which managerd and agentd share, in <state-dir>/identity/:
  *
  *   node.pem   certificate chain (leaf first) and private key, 0600, replaced atomically
  *   ca.pem     the cluster's root certificate(s)
@@ -44,13 +44,15 @@ int identity_check(const char *node_pem, const char *root_ca_pem, struct err *e)
 /* Writes node.pem and ca.pem durably, ca.pem first. */
 int identity_save(const char *state_dir, const char *node_pem, const char *root_ca_pem,
                   struct err *e) MUST_CHECK;
-/* Address n of all, the present managers' first, round and round; NULL: none is known. */
+/* Returns manager address n, wrapping around: current managers first, then former ones. NULL if
+ * none is known. */
 const char *identity_manager(const struct identity *id, size_t n);
-/* Save the first list before the identity: whoever waits for node.pem then finds it there.
- * Addresses that are in the list no longer become former ones. */
+/* Saves the managers' addresses; those that drop out of the list become former ones. Save the first
+ * list before the identity, so that a process waiting for node.pem finds it. */
 int identity_save_managers(const char *state_dir, char *const *addresses, size_t count,
                            struct err *e) MUST_CHECK;
-/* As swarm init or join were told, before the identity is saved; "" removes it. */
+/* Saves the data path address given to swarm init or join; "" removes it. Call it before the
+ * identity is saved. */
 int identity_save_data_path(const char *state_dir, const char *address, struct err *e) MUST_CHECK;
 int identity_save_generation(const char *state_dir, uint64_t generation, struct err *e) MUST_CHECK;
 /* The host leaves: the whole directory goes. Missing is success. */

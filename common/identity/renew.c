@@ -49,9 +49,10 @@ static int store_answer(struct renewal *r, const Skep__CertificateRenewResponse 
         rc = buf_append(&root, a->root_ca_pem.data, a->root_ca_pem.len);
     if (rc < 0)
         return err_set(e, ERR_TOO_BIG, "certificates of more than %d bytes", X509_PEM_BYTES_MAX);
-    /* managerd and agentd may both renew. What was asked for first may be older than what is there:
-     * of a root that is no longer trusted, or for a role that is over. A host that has left its
-     * swarm (0) must not be in it again. */
+    /* Refuses the answer if the identity has changed since the request. managerd and agentd may
+     * both renew, and the earlier request may yield the older certificate: of a root that is no
+     * longer trusted, or for a former role. A host that has left its swarm (stamp 0) must not get
+     * back in. */
     if (r->stamp == 0 || identity_stamp(r->state_dir) != r->stamp)
         return err_set(e, ERR_CONFLICT, "another certificate came first, or the host has left");
     rc = check_answer(r, buf_str(&pem), e);
