@@ -1,5 +1,5 @@
-/* {{…}} in environment, hostname and mounts of tasks, and in secrets and configs that are
- * templates: common/template/template.h over
+/* Expands {{…}} in environment, hostname and mounts of tasks, and in secrets and configs that are
+ * templates. Uses common/template/template.h with
  *
  *   fields      .Service.{ID,Name,Labels}  .Task.{ID,Name,Slot}
  *               .Node.{ID,Hostname,Platform.Architecture,Platform.OS}

@@ -1,4 +1,4 @@
-/* Go's text/template over JSON values, as far as operators of docker write it:
+/* Implements Go's text/template over JSON values, as far as docker's users need it:
  *
  *   values     . .A.B $ $x.A "text" `text` 12 1.5 true false nil (a | b).A
  *   commands   a value, or a function with its arguments; a | b; $x := a; $x = a
@@ -26,7 +26,7 @@
 
 enum {
     TEMPLATE_ACTIONS_MAX = 4096,
-    TEMPLATE_DEPTH_MAX = 32, /* of blocks, parentheses and calls of templates in each other */
+    TEMPLATE_DEPTH_MAX = 32, /* nesting of blocks, parentheses and template calls */
     TEMPLATE_ARGS_MAX = 16,  /* of a function */
     TEMPLATE_VARS_MAX = 32,  /* that one place can see */
 };
@@ -68,14 +68,14 @@ int template_parse(struct arena *a, const char *text, size_t size,
 /* Fields that data like shape cannot have: -ERR_INVALID. An empty object in it may have any. */
 int template_check_fields(struct template *t, json_t *shape, struct err *e) MUST_CHECK;
 
-/* {{of.name arg}} */
+/* Evaluates a method call {{of.name arg}}. */
 typedef int template_method_fn(struct template_run *r, json_t *of, const char *name,
                                const json_t *arg, json_t **ret);
 
 struct template_options {
     json_t *data;
-    bool strict; /* a member that a map does not have is an error; else it is "no value" */
-    template_method_fn *method; /* NULL: there are none */
+    bool strict;                /* a missing map key is an error instead of "no value" */
+    template_method_fn *method; /* NULL: values have no methods */
     size_t bytes_max; /* that all functions may make together, and actions, at 64 bytes each */
     void *ctx;        /* for the caller's functions: template_ctx() */
 };

@@ -75,7 +75,7 @@ int template_check_fields(struct template *t, json_t *shape, struct err *e)
     struct checker c = { t, shape, e };
     int rc = check_nodes(&c, t->first, shape);
 
-    c.root = NULL; /* who knows what it is called with */
+    c.root = NULL; /* a definition's argument is unknown here */
     for (const struct template_definition *d = t->definitions; d != NULL && rc == 0; d = d->next)
         rc = check_nodes(&c, d->body, NULL);
     return rc;

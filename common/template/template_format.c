@@ -1,5 +1,5 @@
-/* How values look: Go's fmt over JSON, for printf and for what a template prints by itself (%v).
- * What Go writes between %! and ) when a verb does not fit is an error here. */
+/* Formats JSON values as Go's fmt does, for printf and for a template's own output (%v). A verb
+ * that does not fit its value is an error here, where Go prints %!…). */
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -38,7 +38,7 @@ static int put_padded(struct buf *out, const struct directive *d, const char *te
     return rc;
 }
 
-/* Zeros go between a number's sign and its digits. */
+/* Appends a signed, padded number; zero padding goes between the sign and the digits. */
 static int put_number(struct buf *out, const struct directive *d, bool negative, const char *digits)
 {
     const char *sign = negative ? "-" : d->plus && d->verb != 'v' ? "+" : d->space ? " " : "";
@@ -79,7 +79,8 @@ static int put_integer(struct buf *out, const struct directive *d, json_int_t n)
     return put_number(out, &pad, n < 0, p);
 }
 
-/* The fewest digits that mean the same number; 1e+06 from a million on. */
+/* Formats n with the fewest digits that parse back to it; with an exponent (1e+06) from a million
+ * on. */
 static void shortest(char text[REAL_BYTES], double n)
 {
     int digits = 0, exponent;
@@ -111,7 +112,7 @@ static int put_real(struct buf *out, const struct directive *d, double n)
     return put_number(out, d, n < 0, text);
 }
 
-/* "a\"b\n" */
+/* Appends text in double quotes with Go's escapes: "a\"b\n". */
 static int quote(struct buf *b, const char *text, size_t size)
 {
     static const char from[] = "\a\b\f\n\r\t\v\\\"", to[] = "abfnrtv\\\"";
@@ -178,7 +179,7 @@ static int put_list(struct buf *out, const struct directive *d, const json_t *v)
     return rc < 0 ? rc : buf_append_str(out, "]");
 }
 
-/* map[a:1 b:2]; a structure is {1 2}, with %+v {A:1 B:2}. */
+/* Appends a map as map[a:1 b:2], and a structure as {1 2} or, with %+v, {A:1 B:2}. */
 static int put_object(struct buf *out, const struct directive *d, json_t *v)
 {
     bool is_struct = template_is_struct(v), named = !is_struct || (d->plus && d->verb == 'v');
@@ -200,7 +201,7 @@ static int put_object(struct buf *out, const struct directive *d, json_t *v)
     return rc < 0 ? rc : buf_append_str(out, is_struct ? "}" : "]");
 }
 
-/* -ERR_INVALID when the verb does not fit. */
+/* Appends v as the directive says; -ERR_INVALID when the verb does not fit. */
 static int put_value(struct buf *out, const struct directive *d, json_t *v)
 {
     json_t *text = verb_is_one_of(d, "vsqxX") ? template_text_of(v, d->verb == 'v') : NULL;
@@ -238,7 +239,7 @@ int template_print(struct buf *b, const json_t *v)
 
 /* ---- printf ---- */
 
-/* Up to FIELD_MAX; -1 without digits. */
+/* Reads a width or precision, capped at FIELD_MAX; -1 if there are no digits. */
 static int read_number(const char **p)
 {
     int number = isdigit((unsigned char)**p) ? 0 : -1;

@@ -133,7 +133,7 @@ static int call_slice(struct template_run *r, json_t *const *args, size_t count,
     return 0;
 }
 
-/* A blank goes between two values that are no texts. */
+/* Implements print, which puts a blank between two values if neither is a string. */
 static int call_print(struct template_run *r, json_t *const *args, size_t count, json_t **ret)
 {
     struct buf b = template_text_begin(r);
@@ -170,7 +170,7 @@ static int call_printf(struct template_run *r, json_t *const *args, size_t count
 
 /* ---- escaping ---- */
 
-/* Appends c as it has to be written. */
+/* Appends c, escaped if necessary. */
 typedef int escape_fn(struct buf *b, unsigned char c);
 
 static int escape_html(struct buf *b, unsigned char c)
@@ -198,7 +198,7 @@ static int escape_url(struct buf *b, unsigned char c)
                                                                  : buf_printf(b, "%%%02X", c);
 }
 
-/* What print makes of the arguments, escaped. */
+/* Formats the arguments as print does and escapes the result. */
 static int escape(struct template_run *r, json_t *const *args, size_t count, escape_fn *one,
                   json_t **ret)
 {

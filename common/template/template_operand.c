@@ -1,4 +1,4 @@
-/* What stands inside an action: words, operands, commands and pipelines. */
+/* Parses the inside of an action: words, operands, commands and pipelines. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -113,7 +113,7 @@ int template_read_text(struct template_parser *p, struct operand *o)
     return rc;
 }
 
-/* Becomes JSON, which has no other bases (0x10), no 1_000 and no +1. */
+/* Parses a number and rewrites it for JSON, which has no other bases (0x10), no 1_000 and no +1. */
 static int read_number(struct template_parser *p, struct operand *o)
 {
     const char *start = p->at;

@@ -1,5 +1,5 @@
-/* Text into a tree: actions and the blocks that they make. An action is read from at to end, its
- * braces and trim markers left out. */
+/* Parses a template's text into a tree of actions and blocks. An action is read from p->at to
+ * p->end, without its braces and trim markers. */
 #include <string.h>
 
 #include "common/assert.h"
@@ -148,7 +148,7 @@ static int read_block(struct template_parser *p, struct template_node *n)
 
 /* ---- templates in the template ---- */
 
-/* The definition that a quoted name stands for. */
+/* Reads a quoted template name and finds or creates its definition. */
 static int read_definition(struct template_parser *p, struct template_definition **ret)
 {
     struct operand name = { .size = 0 };
@@ -169,8 +169,8 @@ static int read_definition(struct template_parser *p, struct template_definition
     return rc;
 }
 
-/* Up to {{end}}. A definition sees no variable from outside but $, which is what it is called with.
- */
+/* Reads a definition's body up to {{end}}. The body sees no outer variable but $, which is its
+ * argument. */
 static int read_body(struct template_parser *p, const struct template_node *n,
                      struct template_definition *d)
 {
@@ -195,14 +195,14 @@ static int read_body(struct template_parser *p, const struct template_node *n,
     return rc == 0 && stop == STOP_ELSE ? template_parse_fail(p, "unexpected {{else}}") : rc;
 }
 
-/* define, template and block: a definition, a call, and both. p is behind the word. */
+/* Parses define (a definition), template (a call) or block (both). p is past the keyword. */
 static int read_named(struct template_parser *p, struct template_node *n, bool calls, bool defines)
 {
     struct template_definition *d = NULL;
     int rc = !calls && p->depth > 0 ? template_parse_fail(p, "{{define}} inside of a block")
                                     : read_definition(p, &d);
 
-    n->type = calls ? NODE_TEMPLATE : NODE_TEXT; /* an empty one */
+    n->type = calls ? NODE_TEMPLATE : NODE_TEXT; /* a define leaves an empty text node */
     n->called = d;
     if (!calls)
         n->place.size = 0;

@@ -1,4 +1,4 @@
-/* What template_parse.c (blocks) and template_operand.c (what stands inside an action) share. */
+/* Declares what template_parse.c (blocks) and template_operand.c (the inside of actions) share. */
 #ifndef SKEP_COMMON_TEMPLATE_TEMPLATE_PARSER_H
 #define SKEP_COMMON_TEMPLATE_TEMPLATE_PARSER_H
 
@@ -13,7 +13,7 @@ struct template_parser {
     const char *vars[TEMPLATE_VARS_MAX];
     size_t var_count;
     unsigned depth, actions;
-    unsigned ranges; /* around the action */
+    unsigned ranges; /* {{range}} blocks around the action */
     struct template_definition *definitions;
     struct template_place *place; /* of the action; its line goes on from there */
     struct err *e;
@@ -22,12 +22,12 @@ struct template_parser {
 int template_parse_fail(struct template_parser *p, const char *format, ...) PRINTF(2, 3);
 bool template_is_space(char c);
 void template_skip_space(struct template_parser *p);
-/* Takes text, or a whole word, if it comes next. */
+/* Consumes text, or a whole word, if it comes next. */
 bool template_take(struct template_parser *p, const char *text);
 bool template_take_keyword(struct template_parser *p, const char *word);
-/* A text in quotes that comes next. */
+/* Reads the quoted string that comes next. */
 int template_read_text(struct template_parser *p, struct operand *ret);
-/* Up to the end of the action or a ')'. */
+/* Reads a pipeline up to the end of the action or a ')'. */
 int template_read_pipeline(struct template_parser *p, struct pipeline **ret);
 
 #endif

@@ -12,12 +12,11 @@ struct template_run {
     struct buf *out;
     struct err *e;
     size_t bytes_left;
-    unsigned depth; /* calls of templates in each other */
+    unsigned depth; /* nesting of template calls */
     json_t *vars[TEMPLATE_VARS_MAX];
 };
 
-/* What run_nodes() returns besides 0 and errors: a range was left, or goes on with its next item.
- */
+/* Results of run_nodes() besides 0 and errors, for {{break}} and {{continue}}. */
 enum { RUN_BREAK = 1, RUN_CONTINUE };
 
 /* ---- for functions ---- */
@@ -135,7 +134,7 @@ static bool is_decided(const struct template_function *f, const struct args *a)
            template_truth(a->at[a->count - 1]) == (f->evaluates == TEMPLATE_ARGS_WHILE_FALSE);
 }
 
-/* {{.Label "a"}}; *ret is the argument. */
+/* Evaluates a method call such as {{.Label "a"}}; *ret holds the argument on entry. */
 static int eval_method(struct template_run *r, const struct operand *o, json_t *dot, json_t **ret)
 {
     struct operand of = *o;
@@ -225,7 +224,7 @@ static int run_item(struct template_run *r, const struct template_node *n, json_
     return rc == RUN_CONTINUE ? 0 : rc;
 }
 
-/* Its variables are its own; dot may be NULL. */
+/* Runs a called template with variables of its own; dot may be NULL. */
 static int run_called(struct template_run *r, const struct template_definition *d, json_t *dot)
 {
     json_t *outer[TEMPLATE_VARS_MAX];

@@ -48,7 +48,7 @@ enum node_type {
     NODE_TEMPLATE,
 };
 
-/* {{define}} and {{block}}, or a name that was only called yet. */
+/* A template from {{define}} or {{block}}, or a name that so far was only called. */
 struct template_definition {
     const char *name;
     bool is_defined;
@@ -71,14 +71,14 @@ extern const struct template_function template_functions[];
 
 /* template_value.c */
 bool template_truth(const json_t *value);
-/* What a value is as JSON, and how it is printed (NULL: as its JSON); borrowed. */
+/* Return a value's JSON form, and its printed form (NULL: same as its JSON); both are borrowed. */
 json_t *template_json_of(json_t *value);
 json_t *template_text_of(json_t *value, bool printed);
 bool template_is_struct(const json_t *value);
-/* Of a map, sorted, or of a structure in its order; without those that begin with '_', which are
- * for us. The caller's. */
+/* Returns the keys of a map, sorted, or of a structure, in its order. Leaves out the internal keys
+ * that begin with '_'. The caller frees the array. */
 const char **template_keys(json_t *object, size_t *ret_count);
-/* template_format.c: printf of args, the first of which is the format. */
+/* template_format.c: implements printf; args[0] is the format. */
 int template_format(struct template_run *r, struct buf *out, json_t *const *args, size_t count);
 /* -ERR_INVALID, with the fields that there are. */
 int template_no_field(json_t *value, const char *name, struct err *e);
