@@ -1,5 +1,5 @@
-/* Defines two functions of libmbedcrypto anew, as p256.c does. Small records, other ciphers and
- * other lengths of nonces and tags go on to the library's. */
+/* Overrides two functions of libmbedcrypto, as p256.c does. Small records, other ciphers and other
+ * lengths of nonces and tags are passed on to the library's own functions. */
 #include "common/tls/aes_gcm.h"
 
 #include <dlfcn.h>
@@ -54,7 +54,8 @@ struct record {
     unsigned char *out;
 };
 
-/* The key schedule begins with the key. NULL: not ours. */
+/* Makes a libcrypto context with the key from the start of mbedTLS's key schedule. Returns NULL if
+ * the record is left to mbedTLS. */
 static EVP_CIPHER_CTX *begin(const mbedtls_gcm_context *g, const struct record *r, bool encrypt)
 {
     const mbedtls_cipher_info_t *info = g->cipher_ctx.cipher_info;
@@ -123,6 +124,6 @@ int mbedtls_gcm_auth_decrypt(mbedtls_gcm_context *ctx, size_t length, const unsi
               work(c, &r) && EVP_CipherFinal_ex(c, output + length, &none);
     EVP_CIPHER_CTX_free(c);
     if (!ok)
-        explicit_bzero(output, length); /* nobody vouches for it */
+        explicit_bzero(output, length); /* the plaintext is not authenticated */
     return ok ? 0 : MBEDTLS_ERR_GCM_AUTH_FAILED;
 }

@@ -6,11 +6,11 @@
 
 #include <stdint.h>
 
-enum { AES_GCM_BYTES_MIN = 256 }; /* for less, the library is as fast */
+enum { AES_GCM_BYTES_MIN = 256 }; /* below this, mbedTLS is as fast */
 
-/* Has to be called once by whoever wants it: else the linker leaves aes_gcm.c out. */
+/* Enables the override. A program must call it once, or the linker leaves aes_gcm.c out. */
 void aes_gcm_init(void);
-/* Records until now that mbedTLS left to libcrypto. */
+/* Returns how many records libcrypto has processed for mbedTLS. */
 uint64_t aes_gcm_records(void);
 
 #endif

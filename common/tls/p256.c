@@ -1,5 +1,6 @@
-/* Defines two functions of libmbedcrypto anew. The loader takes a program's own definition before a
- * library's, also where the library calls itself. Other curves go on to the library's. */
+/* Overrides two functions of libmbedcrypto. The loader prefers a program's own definition to a
+ * library's, even where the library calls itself. Other curves are passed on to the library's own
+ * functions. */
 #include "common/tls/p256.h"
 
 #include <dlfcn.h>
@@ -46,7 +47,7 @@ uint64_t p256_multiplications(void)
     return multiplications;
 }
 
-/* What one multiplication needs. */
+/* Temporaries of one multiplication. */
 struct work {
     BN_CTX *ctx;
     BIGNUM *scalar[2], *x, *y;
@@ -89,7 +90,7 @@ static int read_number(const mbedtls_mpi *from, BIGNUM *ret)
     return rc;
 }
 
-/* Refuses what is not on the curve. */
+/* Converts a point for libcrypto; refuses one that is not on the curve. */
 static int read_point(struct work *w, const mbedtls_ecp_point *from)
 {
     int rc = read_number(&from->X, w->x);
@@ -126,7 +127,7 @@ static bool is_base(const mbedtls_ecp_group *grp, const mbedtls_ecp_point *p)
     return p == &grp->G || mbedtls_ecp_point_cmp(&grp->G, p) == 0;
 }
 
-/* ret = base_times * G + times * p; either may be absent. */
+/* Computes ret = base_times * G + times * p; either term may be absent. */
 static int multiply(mbedtls_ecp_point *ret, const mbedtls_mpi *base_times, const mbedtls_mpi *times,
                     const mbedtls_ecp_point *p)
 {

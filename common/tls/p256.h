@@ -6,9 +6,9 @@
 
 #include <stdint.h>
 
-/* Has to be called once by whoever wants it: else the linker leaves p256.c out. */
+/* Enables the override. A program must call it once, or the linker leaves p256.c out. */
 void p256_init(void);
-/* Multiplications until now that mbedTLS left to libcrypto. */
+/* Returns how many multiplications libcrypto has done for mbedTLS. */
 uint64_t p256_multiplications(void);
 
 #endif

@@ -235,8 +235,8 @@ struct tls_context *tls_context_new(const struct tls_context_options *o, struct 
     return t;
 }
 
-/* Under other roots the same secret makes other keys: a resumed session shows no chain, so those of
- * a root that is trusted no more must not open. */
+/* Derives the ticket secret from the shared secret and the roots. A resumed session shows no chain,
+ * so tickets issued under a root that is no longer trusted must not open. */
 static void share_tickets(const struct tls_context *t, const struct tls_credentials *c)
 {
     uint8_t secret[TLS_TICKET_SECRET_BYTES];
@@ -484,8 +484,9 @@ static struct session *find_session(struct tls_context *t, const char *address, 
     return oldest;
 }
 
-/* Used last. Managers open each other's tickets. For workers, who have business with whichever
- * manager leads: the session shows the certificate of the one that it began with. */
+/* Returns the most recently used session, of any address: managers open each other's tickets. Meant
+ * for workers, which talk to whichever manager leads: the session shows the certificate of the
+ * manager that it began with. */
 static struct session *any_session(struct tls_context *t)
 {
     struct session *newest = NULL;

@@ -1,4 +1,4 @@
-/* TLS by mbedTLS: credentials, and the identity that they prove. Connections: tls_conn.h.
+/* Manages TLS credentials (mbedTLS) and the identity that they prove. Connections: tls_conn.h.
  *
  * TLS 1.2 only, ECDHE-ECDSA-AES-GCM, P-256, session resumption (tls_tickets.h),
  * certificates verified always: chain to the cluster's root, validity with an hour of clock skew,
@@ -55,9 +55,9 @@ struct tls_context *tls_context_new(const struct tls_context_options *o, struct 
  * handshake shows the new one. On failure nothing changes. */
 int tls_context_update(struct tls_context *t, const struct tls_context_options *o,
                        struct err *e) MUST_CHECK;
-/* Servers that are given the same key, whatever its size, open each other's session tickets as long
- * as they have the same roots: a client resumes with any of them. Who has the key can read what was
- * said in resumed sessions, so it is one that proves more than that. */
+/* Derives the session ticket keys from key, which may have any size. Servers with the same key and
+ * the same roots open each other's tickets, so a client can resume with any of them. The key lets
+ * its holder decrypt resumed sessions, so pass one that already grants more than that. */
 void tls_context_share_tickets(struct tls_context *t, const void *key, size_t size);
 /* Connections and listeners may outlive this call: they hold what they need. */
 void tls_context_free(struct tls_context *t);

@@ -148,7 +148,7 @@ static int linger(struct tls_conn *c)
     return 0;
 }
 
-/* Whole pages of a buffer from here on; they are zeros when they are next used. */
+/* Returns the whole pages between from and end to the kernel; they read as zeros on next use. */
 static void give_back(unsigned char *from, const unsigned char *end)
 {
     uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
@@ -158,9 +158,9 @@ static void give_back(unsigned char *from, const unsigned char *end)
         (void)madvise(from + lead, ((size_t)(end - from) - lead) & ~(page - 1), MADV_DONTNEED);
 }
 
-/* mbedTLS has two buffers of 16 KB for each connection, and heartbeats need some hundred bytes of
- * them: half of a manager's memory with thousands of agents. What lies behind a buffer's message is
- * of no use to it; its first bytes are a counter. */
+/* Releases the unused parts of a connection's buffers. mbedTLS has two of 16 KB per connection, of
+ * which heartbeats need a few hundred bytes: that is half of a manager's memory with thousands of
+ * agents. Only the counter at the start of a buffer and the current message must stay. */
 static void shrink(mbedtls_ssl_context *ssl)
 {
     size_t head = (size_t)(ssl->in_msg - ssl->in_buf);

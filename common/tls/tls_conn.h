@@ -89,9 +89,8 @@ int tls_check_peer(const struct tls_credentials *c, const mbedtls_x509_crt *leaf
                    struct tls_identity *ret, struct err *e) MUST_CHECK;
 /* 0, or the MBEDTLS_X509_BADCERT_* flag that says how now is outside of a validity. */
 uint32_t tls_check_time(const struct tls_context *t, const mbedtls_x509_crt *crt);
-/* Copies a session into ssl, if there is one to resume: of this address, else a worker's
- * with another manager.
- * ret_of: of which; "": none. */
+/* Copies a session to resume into ssl, if there is one: that of this address or, for a worker, one
+ * with another manager. ret_of: the session's address; "": none. */
 void tls_session_load(const struct tls_credentials *c, const char *address,
                       mbedtls_ssl_context *ssl, char ret_of[TLS_ADDRESS_CHARS_MAX]);
 void tls_session_save(const struct tls_credentials *c, const char *address,

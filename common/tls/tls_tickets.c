@@ -12,7 +12,7 @@
 #include "common/random.h"
 #include "common/tls/tls.h"
 
-/* u32 epoch, 12 bytes nonce, 16 bytes tag, and the sealed session. */
+/* A ticket holds a u32 epoch, a 12-byte nonce, a 16-byte tag and the sealed session. */
 enum { EPOCH_BYTES = 4, NONCE_BYTES = 12, TAG_BYTES = 16, KEY_BYTES = 32 };
 enum { HEAD_BYTES = EPOCH_BYTES + NONCE_BYTES + TAG_BYTES };
 
@@ -77,7 +77,7 @@ static void begin(struct tls_tickets *t, const uint8_t epoch[EPOCH_BYTES], mbedt
     memcpy(secret, t->secret, sizeof(secret));
     (void)pthread_mutex_unlock(&t->lock);
     mbedtls_gcm_init(gcm);
-    /* Fail only without memory, SHA-256 or AES, which the build has. */
+    /* These calls fail only without memory, or without SHA-256 or AES, which the build has. */
     ASSERT(mbedtls_md_hmac(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), secret, sizeof(secret),
                            epoch, EPOCH_BYTES, key) == 0);
     ASSERT(mbedtls_gcm_setkey(gcm, MBEDTLS_CIPHER_ID_AES, key, 8 * KEY_BYTES) == 0);
@@ -115,7 +115,7 @@ int tls_tickets_open(struct tls_tickets *t, int64_t now_ns, mbedtls_ssl_session 
     uint32_t now = epoch_of(now_ns);
     mbedtls_gcm_context gcm;
 
-    /* Clocks differ: one of the next epoch is as good. */
+    /* Accepts tickets of the next epoch too, because clocks differ. */
     if (size < HEAD_BYTES || get_epoch(mem) > now + 1 ||
         now - MIN(now, get_epoch(mem)) > TLS_TICKET_LIFE_S / TLS_TICKET_EPOCH_S)
         return MBEDTLS_ERR_SSL_SESSION_TICKET_EXPIRED;
@@ -127,7 +127,7 @@ int tls_tickets_open(struct tls_tickets *t, int64_t now_ns, mbedtls_ssl_session 
                                       TAG_BYTES, body, plain);
     mbedtls_gcm_free(&gcm);
     if (rc != 0)
-        rc = MBEDTLS_ERR_SSL_INVALID_MAC; /* another cluster's, or of a secret before */
+        rc = MBEDTLS_ERR_SSL_INVALID_MAC; /* sealed by another cluster, or with an older secret */
     else
         rc = mbedtls_ssl_session_load(session, plain, size);
     xfree_secret(plain, size + 1);

@@ -19,13 +19,13 @@ struct tls_ticket_out { /* where mbedTLS wants the ticket */
     size_t size; /* set by tls_tickets_seal() */
 };
 
-/* With a secret of its own until it is given another. */
+/* Creates a ticket sealer, which has a secret of its own until it is given another. */
 struct tls_tickets *tls_tickets_new(void);
 struct tls_tickets *tls_tickets_ref(struct tls_tickets *t);
 void tls_tickets_unref(struct tls_tickets *t);
 void tls_tickets_share(struct tls_tickets *t, const uint8_t secret[TLS_TICKET_SECRET_BYTES]);
 
-/* As mbedtls_ssl_ticket_write_t and _parse_t; now_ns: the wall clock. */
+/* Implement mbedtls_ssl_ticket_write_t and _parse_t; now_ns is the wall clock. */
 int tls_tickets_seal(struct tls_tickets *t, int64_t now_ns, const mbedtls_ssl_session *session,
                      struct tls_ticket_out *out) MUST_CHECK;
 int tls_tickets_open(struct tls_tickets *t, int64_t now_ns, mbedtls_ssl_session *session,

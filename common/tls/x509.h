@@ -57,9 +57,8 @@ enum { X509_GUEST_NAMES_MAX = 16, X509_GUEST_NAME_CHARS = 253 };
 #define X509_GUEST_USER "skep-user" /* the OU of a guest */
 #define X509_GUEST_READER "skep-reader"
 #define X509_GUEST_SERVER "skep-api"
-/* Who is no node, and taken for none: x509_identity() refuses such an OU. Texts have letters,
- * digits, '.', '-', '_' and
- * ':' only. */
+/* The subject of a certificate that is not a node's: x509_identity() refuses its OU. Texts have
+ * only letters, digits, '.', '-', '_' and ':'. */
 struct x509_guest {
     const char *name, *unit; /* CN, OU */
     char *const *names;      /* DNS names and IP addresses of a server */
@@ -71,7 +70,7 @@ struct x509_issue {
     size_t csr_size;
     struct tls_identity identity;   /* not_after_ns too: cut to the authority's own end */
     int64_t now_ns;                 /* notBefore is an hour earlier */
-    const struct x509_guest *guest; /* NULL: a node; else identity says the cluster and the end */
+    const struct x509_guest *guest; /* NULL: a node; else identity gives only cluster and expiry */
 };
 /* Leaf first, then the authority's intermediates. */
 int x509_ca_issue(const struct x509_ca *ca, const struct x509_issue *issue, struct buf *ret_pem,
@@ -84,7 +83,7 @@ int x509_ca_cross_sign(const struct x509_ca *ca, const char *other_root_pem, int
 /* What the first certificate of pem says about its node. -ERR_INVALID unless it has exactly one
  * CN (an id), OU (a role) and O (an id). */
 int x509_identity(const char *pem, struct tls_identity *ret, struct err *e) MUST_CHECK;
-/* The first certificate's subject and public key in DER. */
+/* Extracts the first certificate's subject and public key, in DER. */
 int x509_subject(const char *pem, struct buf *ret_name, struct buf *ret_key,
                  struct err *e) MUST_CHECK;
 /* The first certificate's validity, wall clock. */

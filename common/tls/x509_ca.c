@@ -179,7 +179,7 @@ static int set_extended_key_usage(mbedtls_x509write_cert *w)
                                                p, (size_t)size);
 }
 
-/* dNSName and iPAddress entries (RFC 5280 §4.2.1.6). */
+/* Sets the subjectAltName extension: dNSName and iPAddress entries (RFC 5280 §4.2.1.6). */
 static int set_alternative_names(mbedtls_x509write_cert *w, const char *const *names, size_t count)
 {
     unsigned char der[EXTENSION_BYTES_MAX], *p = der + sizeof(der);
@@ -205,7 +205,7 @@ static int set_alternative_names(mbedtls_x509write_cert *w, const char *const *n
                                                (size_t)size);
 }
 
-/* What nodes and guests have in common. names is empty for a client. */
+/* Sets the fields that certificates of nodes and guests share. names is empty for a client. */
 static int fill(mbedtls_x509write_cert *w, const char *subject, const char *const *names,
                 size_t count)
 {
@@ -223,7 +223,7 @@ static int fill(mbedtls_x509write_cert *w, const char *subject, const char *cons
     return rc == 0 ? mbedtls_x509write_crt_set_authority_key_identifier(w) : rc;
 }
 
-/* Ids are short and need no quoting. */
+/* Sets the subject and names of a node's certificate. Ids are short and need no quoting. */
 static int fill_node(mbedtls_x509write_cert *w, const struct tls_identity *id)
 {
     const char *names[] = { tls_role_str(id->role), id->node.s, "swarm-ca" };
