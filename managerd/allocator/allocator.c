@@ -32,8 +32,8 @@ static void core_on_event(void *core, const struct store_event *ev)
 
 /* ---- running ---- */
 
-/* Looks at all nodes, after any of them has changed, once in as many milliseconds as there are
- * nodes, divided by this: thousands may join one by one. */
+/* Rate-limits the scan of all nodes after a node change to this many nodes per millisecond:
+ * thousands may join one by one. */
 enum { NODES_PER_MS = 50 };
 
 static void gather_nodes(struct allocator *a, const struct core_env *env)

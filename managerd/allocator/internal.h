@@ -1,8 +1,8 @@
-/* Inside the allocator: the index of what the store says is taken, and what waits. numbers.c keeps
- * one set of numbers, ipam.c subnets and their addresses, network.c networks (with vni.c and
- * keys.c, room.c), port.c published ports, service.c endpoints, task.c waiting tasks, node.c the
- * nodes' addresses; allocator.c is the core that drives them and audit.c compares it with the
- * store. */
+/* Declares the allocator's internals: the index of what the store says is taken, and what waits.
+ * numbers.c keeps one set of numbers, ipam.c subnets and their addresses, network.c networks (with
+ * vni.c and keys.c, room.c), port.c published ports, service.c endpoints, task.c waiting tasks,
+ * node.c the nodes' addresses; allocator.c is the core that drives them and audit.c compares it
+ * with the store. */
 #ifndef SKEP_MANAGERD_ALLOCATOR_INTERNAL_H
 #define SKEP_MANAGERD_ALLOCATOR_INTERNAL_H
 
@@ -69,7 +69,7 @@ bool pool_number(const struct pool *p, const struct ip *ip, uint64_t *ret);
 uint64_t pool_used(const struct pool *p);
 /* The next free address as "10.0.1.5/24", in the arena; NULL when there is none. */
 char *pool_claim(struct allocator *a, struct pool *p);
-/* Claims the address ip; NULL when somebody has it or the pool lacks it. */
+/* Claims the address ip; NULL if it is taken or not in the pool. */
 char *pool_claim_this(struct allocator *a, struct pool *p, const struct ip *ip);
 /* A subnet from the cluster's pools that meets none of the networks and none of the nodes, nor, if
  * there is such a one, any of their routes; false: there is none. */
@@ -110,14 +110,15 @@ void nets_settle(struct allocator *a);
 void net_take(struct allocator *a, const char *network_id, const char *address);
 void net_give(struct allocator *a, const char *network_id, const char *address);
 
-/* A subnet with all that goes with it, in the arena; like may be NULL. */
+/* Builds the IPAM configuration of a subnet, in the arena; like may be NULL. */
 Skep__IpamConfig *ipam_config(struct allocator *a, const Skep__IpamConfig *like,
                               const struct ip_net *subnet);
-/* Nobody named its IPv4 subnet, and none but nodes have addresses in it. */
+/* Tells whether n may get another IPv4 subnet: no user chose the current one, and only nodes have
+ * addresses in it. */
 bool net_may_move(const struct allocator *a, const struct net *n);
-/* room.c: true when a network was moved out of the way of one that waits. */
+/* room.c: moves a network out of the way of a waiting one; returns true if it did. */
 bool nets_make_room(struct allocator *a, struct store_tx *tx);
-/* Headers around a packet on its way to this node. */
+/* Returns the size of the VXLAN encapsulation of packets to this node. */
 uint32_t node_vxlan_bytes(const Skep__Node *node);
 
 /* ---- vni.c ---- */
@@ -221,13 +222,13 @@ struct allocator {
     struct item *fresh, *flying, *blocked; /* tasks */
     size_t blocked_count;
     bool nets_due, nodes_due, predefined_due;
-    bool nodes_changed;     /* networks and nodes are due … */
-    uint64_t nodes_next_ms; /* … then */
+    bool nodes_changed;     /* networks and nodes become due at nodes_next_ms */
+    uint64_t nodes_next_ms; /* earliest time of the next scan of all nodes */
     bool services_due;      /* all of them: a network is gone */
     bool nodes_blocked;     /* there was no address left for one */
     /* of all nodes, as nets_run() last saw them */
-    uint32_t nodes_mtu;   /* of the one that leaves the least room for packets in VXLAN … */
-    uint32_t nodes_vxlan; /* … and the headers around them there */
+    uint32_t nodes_mtu;   /* MTU of the node with the least room for a VXLAN payload */
+    uint32_t nodes_vxlan; /* encapsulation bytes on that node */
     size_t node_addresses;
     bool freed; /* something is free again: blocked services and tasks are tried again … */
     bool woken; /* … at once, because what they waited for is there */

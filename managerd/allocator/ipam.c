@@ -230,7 +230,7 @@ static void merge(struct spans *s)
     s->count = kept;
 }
 
-/* What its user named, while it waits for it. */
+/* Adds the subnets that a waiting network's spec asks for. */
 static void add_wanted(const struct allocator *a, struct spans *s, const struct net *n)
 {
     const ProtobufCMessage *o = store_get(a->store, SKEP__KIND__KIND_NETWORK, n->id);
@@ -272,9 +272,8 @@ static uint64_t sweep(const struct spans *s, uint64_t from, uint64_t end, uint64
     return at + size <= end ? at : end;
 }
 
-/* People number their networks from the beginning of 10.0.0.0/8, the pool of every cluster that was
- * told of no other, and so do the examples of Docker's manual. Choices begin where they do not;
- * what is before comes last. */
+/* Returns where in the pool the search for a free subnet begins. Users and Docker's manual number
+ * their networks from the start of 10.0.0.0/8, the default pool, so that part is tried last. */
 static uint64_t quiet_part(const struct ip_net *pool)
 {
     uint64_t first = number_of(&pool->address);

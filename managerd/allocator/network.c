@@ -60,7 +60,8 @@ static bool make_pools(struct net *n, Skep__IpamConfig *const *ipam, size_t coun
     return true;
 }
 
-/* It made room for another (room.c): only nodes had addresses in it. */
+/* Tells whether the network got another subnet to make room (room.c); only nodes had addresses in
+ * the old one. */
 static bool has_moved(const struct net *n, const Skep__Network *object)
 {
     struct ip_net subnet;
@@ -78,7 +79,7 @@ static void adopt(struct allocator *a, struct net *n, const Skep__Network *objec
         n->allocated = false;
     }
     if (n->allocated || !n->overlay || object->n_ipam == 0 || object->vni == 0)
-        return; /* what is allocated never changes but by that */
+        return; /* an allocation changes only by such a move */
     drop_pools(a, n);
     if (!make_pools(n, object->ipam, object->n_ipam)) {
         drop_pools(a, n);
@@ -295,7 +296,7 @@ uint32_t node_vxlan_bytes(const Skep__Node *node)
                                                      : ALLOCATOR_VXLAN_BYTES;
 }
 
-/* What there is to know of all nodes: the least room, and how many have addresses. */
+/* Scans all nodes for the least room for packets, and counts the nodes that have addresses. */
 static void look_at_nodes(struct allocator *a)
 {
     int64_t least = INT64_MAX;
@@ -446,7 +447,7 @@ void nets_run(struct allocator *a, const struct core_env *env, struct store_tx *
     a->keys_due_ms = CORE_NEVER;
     look_at_nodes(a);
     if (nets_make_room(a, tx))
-        return; /* the event of it makes the rest due */
+        return; /* the move's event makes the other networks due */
     DL_FOREACH(a->nets, n)
     {
         const ProtobufCMessage *object = store_get(a->store, SKEP__KIND__KIND_NETWORK, n->id);

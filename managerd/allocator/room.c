@@ -1,10 +1,10 @@
-/* Subnets that people name have precedence over those that were chosen here: a network whose subnet
- * nobody named and nobody uses gets another one when it is in the way. */
+/* Gives subnets that users specify precedence over automatically chosen ones: an unused network
+ * with an automatic subnet gets another one when it is in the way. */
 #include <utlist.h>
 
 #include "managerd/allocator/internal.h"
 
-/* Another subnet for n, as an update of what the store has; false: there is none. */
+/* Adds to tx an update that gives n another subnet; false if none is free. */
 static bool move(struct allocator *a, const struct net *n, struct store_tx *tx)
 {
     Skep__Network next =
@@ -16,13 +16,13 @@ static bool move(struct allocator *a, const struct net *n, struct store_tx *tx)
         return false;
     for (size_t i = 0; i < next.n_ipam; i++)
         ipam[i] = next.ipam[i];
-    ipam[0] = ipam_config(a, NULL, &subnet); /* IPv4's is the first */
+    ipam[0] = ipam_config(a, NULL, &subnet); /* the IPv4 subnet comes first */
     next.ipam = ipam;
     store_tx_update(tx, &next.base, next.meta->version, 0);
     return true;
 }
 
-/* For one that waits with a subnet of its own. */
+/* Moves a network that clashes with a subnet in the spec of the waiting network n. */
 static bool clear_way(struct allocator *a, const struct net *n, struct store_tx *tx)
 {
     const Skep__Network *object =

@@ -126,7 +126,7 @@ struct plan {
     struct net **nets; /* NULL where the node's engine has the network */
     Skep__NetworkAttachment *attachments;
     Skep__NetworkAttachment **list;
-    Skep__NetworkAttachment *const *wanted; /* with addresses that were asked for; NULL: none */
+    Skep__NetworkAttachment *const *wanted; /* attachments with requested addresses; NULL: none */
     bool waits;                             /* nothing can be allocated now … */
     char reason[TEXT_BYTES_MAX];            /* … and why; "": a matter of time */
 };
@@ -205,7 +205,7 @@ static void plan_make(struct allocator *a, struct plan *p, const Skep__Task *t)
     plan_networks(a, p, r->spec);
 }
 
-/* A container in attachable networks says itself what it wants. */
+/* Plans the attachments of an attached container, whose task itself lists the networks. */
 static void plan_attached(struct allocator *a, struct plan *p, const Skep__Task *t)
 {
     *p = (struct plan){ .wanted = t->networks };
@@ -221,7 +221,8 @@ static void plan_attached(struct allocator *a, struct plan *p, const Skep__Task 
 
 /* ---- allocating ---- */
 
-/* The one that was asked for in this pool, or any; NULL: reason says why there is none. */
+/* Claims the requested address in this pool, or any if none was requested. Returns NULL and sets
+ * reason on failure. */
 static char *claim_address(struct allocator *a, const struct plan *p, size_t i, size_t pool,
                            char *reason)
 {
@@ -265,7 +266,8 @@ static bool fill_addresses(struct allocator *a, struct plan *p, char *reason)
     return true;
 }
 
-/* Only one that is attached has a container by then. */
+/* Keeps the task's container and host ports in the new status; only an attached task has them this
+ * early. */
 static void keep_container(const Skep__Task *t, Skep__TaskStatus *status)
 {
     status->container = t->status->container;
@@ -301,7 +303,7 @@ static void allocate(const struct core_env *env, const Skep__Task *t, const stru
     status.timestamp = env->wall_ns;
     status.state = SKEP__TASK_STATE__TASK_PENDING;
     status.message = text("pending task scheduling");
-    if (task_is_attached(t)) { /* it runs already, and waits for its addresses */
+    if (task_is_attached(t)) { /* the container already runs and waits for its addresses */
         status.state = SKEP__TASK_STATE__TASK_RUNNING;
         status.message = text("attached");
         keep_container(t, &status);
