@@ -25,8 +25,7 @@ struct ca_policy {
     struct bucket total, rotation;
     struct source *sources; /* oldest first */
     struct ca_counters counters;
-    unsigned
-        silent; /* nodes, at most: as many as were counted then, and one for each that came since */
+    unsigned silent; /* upper bound of silent nodes: the last count, plus joins since */
     uint64_t counted_ms;
 };
 
@@ -156,13 +155,15 @@ int ca_check_enrol(struct ca_policy *p, const struct core_env *env, const char *
 
 /* ---- places ---- */
 
-/* It has a certificate, and neither its agent nor its managerd has said a word since. */
+/* Tells whether the node got a certificate but neither its agent nor its managerd was heard
+ * since. */
 static bool is_silent(const Skep__Node *n)
 {
     return n->manager == NULL && (n->description == NULL || n->description->resources == NULL);
 }
 
-/* Nobody misses it: it has been silent for long, and no operator has given it anything. */
+/* Tells whether a silent node may be removed: it joined long ago, and no operator has given it a
+ * role or labels. */
 static bool may_go(const Skep__Node *n, int64_t wall_ns)
 {
     return n->spec->desired_role == SKEP__NODE_ROLE__ROLE_WORKER &&
@@ -170,8 +171,8 @@ static bool may_go(const Skep__Node *n, int64_t wall_ns)
            wall_ns - n->meta->created_at >= CA_SILENT_MINUTES * INT64_C(60000000000);
 }
 
-/* No address can have too many silent nodes yet, so they need not be counted for each of the
- * thousands that join. Other leaders let nodes in, too: what was counted is good for a second. */
+/* Tells whether no address can have too many silent nodes yet, which saves counting them for each
+ * of thousands of joins. A count is valid for a second, because other leaders admit nodes too. */
 static bool few_silent(struct ca_policy *p, const struct core_env *env)
 {
     return p->counted_ms != 0 && env->now_ms < p->counted_ms + SILENT_COUNT_MS &&
@@ -188,7 +189,7 @@ int ca_check_places(struct ca_policy *p, const struct core_env *env, const char 
     *ret_gone = NULL;
     if (!full && few_silent(p, env))
         return 0;
-    p->silent = 1; /* the one that asks */
+    p->silent = 1; /* the node that is joining now */
     p->counted_ms = MAX(env->now_ms, (uint64_t)1);
 
     for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;

@@ -1,5 +1,5 @@
-/* Certificate policy: who may get which certificate. Pure; signing is common/tls/x509.h's.
- * swarmkit ca/server.go. */
+/* Decides who may get which certificate. Pure; common/tls/x509.h does the signing. swarmkit
+ * ca/server.go. */
 #ifndef SKEP_MANAGERD_CA_CA_H
 #define SKEP_MANAGERD_CA_CA_H
 
@@ -7,19 +7,19 @@
 #include "proto/ca.pb-c.h"
 
 enum {
-    /* Attempts to join: a burst per source address, and then per second. Thousands of hosts behind
-     * one address join within minutes. */
+    /* Limits of join attempts per source address: a burst, then a rate per second. Thousands of
+     * hosts behind one address join within minutes. */
     CA_ENROL_PER_SOURCE = 100,
     CA_ENROL_PER_SOURCE_PER_SECOND = 50,
     CA_ENROL_TOTAL = 500, /* the same over all sources */
     CA_ENROL_TOTAL_PER_SECOND = 200,
-    CA_PER_NODE = 20, /* what a node has signed or written: a burst, and then one per second */
+    CA_PER_NODE = 20, /* signatures and writes per node: a burst, then one per second */
     CA_SOURCES_MAX = 4096,
-    /* Nodes that joined from one address and whose agents were never heard: one that joins properly
-     * is among them for seconds. */
+    /* Limit of nodes that joined from one address and whose agents were never heard. A node that
+     * joins normally counts as such for a few seconds. */
     CA_SILENT_PER_SOURCE = 1000,
-    CA_SILENT_MINUTES = 10, /* after which one gives way to the next */
-    CA_NODES_MAX = 20000,   /* of the cluster: as many as may have sessions */
+    CA_SILENT_MINUTES = 10, /* after this, a new node may replace a silent one */
+    CA_NODES_MAX = 20000,   /* per cluster: as many as may have sessions */
     /* Nodes that are told to renew because the root rotates: at once, and then per second. */
     CA_ROTATE_BURST = 30,
     CA_ROTATE_PER_SECOND = 10,
@@ -37,8 +37,8 @@ bool ca_may_ask(struct ca_policy *p, const struct core_env *env, const char *nod
 int ca_check_enrol(struct ca_policy *p, const struct core_env *env, const char *source,
                    const Skep__EnrolRequest *req, Skep__NodeRole *ret_role,
                    struct err *e) MUST_CHECK;
-/* Whether the cluster has a place for one more node from host, an address without port. *ret_gone:
- * the node that has to make room for it, or NULL. -ERR_RATE, -ERR_TOO_BIG. */
+/* Checks that the cluster has room for one more node from host, an address without port. *ret_gone:
+ * the node to remove to make room, or NULL. Errors: -ERR_RATE, -ERR_TOO_BIG. */
 int ca_check_places(struct ca_policy *p, const struct core_env *env, const char *host,
                     const Skep__Node **ret_gone, struct err *e) MUST_CHECK;
 /* A node renews its own certificate: *ret_role is its role in the store. -ERR_PERMISSION when the
@@ -50,7 +50,8 @@ int ca_check_renew(struct ca_policy *p, const struct core_env *env, const char *
  * ones: this orders them. Corrects for a clock that was set back, unless by more than
  * X509_BACKDATE_NS. node: NULL for a new one. */
 int64_t ca_issue_time(const Skep__Node *node, int64_t now_ns);
-/* An operator wants a certificate for who is no node. *ret_unit is what that may. */
+/* Validates an operator's request for a certificate that is not a node's. *ret_unit is its OU,
+ * which says what the holder may do. */
 int ca_check_guest(const Skep__GuestCertificateRequest *req, const char **ret_unit,
                    struct err *e) MUST_CHECK;
 /* A node says what its certificate stands on. True when it shall renew now: the cluster wants
@@ -59,7 +60,7 @@ bool ca_renewal_due(struct ca_policy *p, const struct core_env *env,
                     const Skep__CertificateRoots *held);
 /* Wall time of the next renewal: drawn between 50 % and 80 % of the life. */
 int64_t ca_renew_at(int64_t not_before_ns, int64_t not_after_ns, struct prng *prng);
-/* Refused so far, by reason; and silent nodes that made room for others. */
+/* Counts of refused requests by reason, and of silent nodes that were replaced. */
 struct ca_counters {
     uint64_t rate, token, places, replaced;
 };

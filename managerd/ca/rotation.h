@@ -1,5 +1,5 @@
-/* Replacing the cluster's root CA without a moment at which two nodes do not trust each other.
- * Pure. swarmkit ca/reconciler.go, manager/controlapi/ca_rotation.go.
+/* Replaces the cluster's root CA without a moment at which two nodes do not trust each other. Pure.
+ * swarmkit ca/reconciler.go, manager/controlapi/ca_rotation.go.
  *
  *                            before   during           after
  *   certificates are by      old      new              new
