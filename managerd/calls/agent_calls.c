@@ -276,7 +276,7 @@ void agent_calls_run(struct manager *m)
     for (int i = 0;; i++) {
         CLEANUP_ARENA struct arena arena = { 0 };
 
-        if (i == ANSWERS_PER_TURN) { /* other managers want to hear of this one */
+        if (i == ANSWERS_PER_TURN) { /* yield: other managers wait for Raft messages */
             loop_timer_set(m->loop, &m->calls->answers_timer, env.now_ms, on_answers_left, m);
             return;
         }

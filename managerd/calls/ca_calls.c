@@ -161,7 +161,7 @@ static void on_stored(void *ctx, int rc, const struct err *e)
     struct issue_job *j = ctx;
     struct err busy = { 0 };
 
-    /* The silent node that was to be removed for this one has been heard. */
+    /* A conflict can mean that the silent node to be replaced was heard meanwhile. */
     if (rc == -ERR_CONFLICT && (j->enrol || j->guest.unit != NULL)) {
         rc = err_set(&busy, ERR_BUSY, "%s are changing; try again", j->enrol ? "nodes" : "users");
         e = &busy;
@@ -235,7 +235,8 @@ static void create_node(struct store_tx *tx, const struct issue_job *j,
     spec.annotations = &annotations;
     spec.desired_role = j->role;
     spec.availability = req->availability;
-    /* Stays until an agent describes the host; on a dedicated manager there is none. */
+    /* Sets a hostname, which stays until an agent describes the host; a dedicated manager has no
+     * agent. */
     host_name_clean(req->hostname, host_name);
     description.hostname = host_name;
     if (host_name[0] != '\0')

@@ -269,8 +269,9 @@ void control_changes_drop(struct manager *m)
         work_fail(CONTAINER_OF(turn, struct control_work, turn), -ERR_UNAVAILABLE, &e);
 }
 
-/* The caller knows from a confirmed read that nothing newer was acknowledged when it began: whoever
- * has that much may answer. How managers are is known to the leader alone. */
+/* Tells whether this store is new enough to answer a read. The caller knows from a confirmed read
+ * that nothing after at_least was acknowledged when it began. Only the leader answers about nodes,
+ * because only it knows the managers' status. */
 static bool has_enough(const struct manager *m, uint64_t at_least, Skep__Kind kind)
 {
     return at_least != 0 && store_version(m->store) >= at_least &&

@@ -152,7 +152,7 @@ static void on_invited(void *ctx, int rc, const Skep__Response *response, const 
                       "the leader is too old for calls to engines; upgrade all managers");
         exchanges_refuse(i->manager->exchanges, i->node_id.s, &why);
     }
-    /* other errors may be temporary: the agent is invited again until the exchange times out */
+    /* Other errors may be temporary: the agent is invited again until the exchange times out. */
     (void)e;
     free(i);
 }

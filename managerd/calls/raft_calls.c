@@ -20,8 +20,8 @@ static bool is_member(const struct manager *m, uint64_t raft_id)
            raft_config_find(raft_node_config(m->raft), raft_id) != NULL;
 }
 
-/* Detects that this leader is a former one, which has been frozen perhaps: the sender has an entry
- * of a later term. Who is a member now is not for it to say. */
+/* Detects that this leader has been superseded, perhaps while frozen: the sender has an entry of a
+ * later term. It then cannot tell who is a member. */
 static bool is_former_leader(const struct manager *m, const struct raft_message *message)
 {
     struct raft_status status;
@@ -155,9 +155,9 @@ static int join_check(const struct incoming *in, const Skep__RaftJoinRequest *re
     return 0;
 }
 
-/* Adds nobody whose part may be over before it begins: a host that was demoted and promoted again
- * may still get the certificate of a worker that it asked for in between. It then erases its log,
- * and the others would count on that. */
+/* Refuses to add a host that may be about to lose its role: a host that was demoted and promoted
+ * again may still get the worker's certificate that it asked for in between. It would then erase a
+ * log that the other members count on. */
 static int check_promoted(const struct incoming *in, const Skep__RaftJoinRequest *req,
                           struct err *e)
 {
