@@ -1,5 +1,5 @@
-/* The operators' calls, pure: validate a request against the store, add its changes to a
- * transaction, and build the answer once that is applied. No call sees the network;
+/* Implements operators' calls: validates a request against the store, adds its changes to a
+ * transaction, and builds the answer once that is applied. Pure. No call sees the network;
  * managerd/calls/control_calls.c decodes, proposes and replies.
  *
  * An error names the field and what would be right; it changes nothing. Answers never carry secret
@@ -16,13 +16,12 @@ enum {
     CONTROL_LIST_OBJECTS_MAX = 2000,  /* per page */
     CONTROL_LIST_BYTES_MAX = 2 << 20, /* per page, packed */
     CONTROL_WATCH_EVENTS_MAX = 512,   /* per answer */
-    CONTROL_EVENTS_MAX = 1000,        /* per answer, but for those of one change */
+    CONTROL_EVENTS_MAX = 1000,        /* per answer; one change's events are never split */
     CONTROL_WATCH_WAIT_MS_MAX = 60 * 1000,
     CONTROL_WARNINGS_MAX = 16,
-    /* Removed nodes whose certificates are still valid: about a third of what an object may have.
-     */
+    /* Limit of removed nodes with valid certificates: about a third of an object's maximum size. */
     CONTROL_REMOVED_NODES_MAX = 8192,
-    CONTROL_USERS_MAX = 1000, /* with valid certificates, or those that were taken back */
+    CONTROL_USERS_MAX = 1000, /* users with valid or revoked certificates */
 };
 
 /* What only the leader's Raft knows of a manager. */
@@ -30,8 +29,8 @@ struct control_member {
     uint64_t raft_id;
     bool leader;
     Skep__Reachability reachability;
-    const char *version;    /* "" until it has said something */
-    uint32_t feature_level; /* highest that it knows; 0: as above */
+    const char *version;    /* "" until the member was heard */
+    uint32_t feature_level; /* the highest that the member knows; 0 until it was heard */
 };
 
 struct control_env {
@@ -39,12 +38,12 @@ struct control_env {
     struct arena *arena; /* lives until the answer is packed */
     const struct control_member *members;
     size_t member_count;
-    uint64_t leadership;        /* a random number of this one */
+    uint64_t leadership;        /* a random id of this leadership */
     Skep__RootCa *next_root_ca; /* made by the shell if the request asks for one */
 };
 
-/* What a change is about, kept until it is applied. The id alone: a repeated request finds it in
- * the store's results, where nothing else is kept. */
+/* The object that a change concerns, kept until the change is applied. Holds only its id: a
+ * repeated request finds that in the store's results, which keep nothing else. */
 struct control_subject {
     struct id id;
     size_t warning_count;
@@ -73,7 +72,7 @@ const struct control_method *control_method_find(Skep__Method method);
 int control_watch(const struct control_env *env, const Skep__WatchRequest *request, bool *ret_ready,
                   Skep__WatchResponse *ret, struct err *e) MUST_CHECK;
 
-/* EVENTS on a store: as above. events.c */
+/* Answers EVENTS from a store; *ret_ready as for control_watch(). In events.c. */
 void control_events(const struct control_env *env, const Skep__EventsRequest *request,
                     bool *ret_ready, Skep__EventsResponse *ret);
 
@@ -89,9 +88,9 @@ control_change_fn control_node_update, control_node_remove;
 control_answer_fn control_node_updated;
 /* user.c */
 control_change_fn control_user_remove;
-/* NULL when no certificate of that name is on record. */
+/* Finds a user by name; NULL if no certificate of that name is on record. */
 const Skep__User *control_user_find(const struct store *s, const char *name);
-/* Keeps record of a certificate that is about to be issued. -ERR_TOO_BIG with CONTROL_USERS_MAX. */
+/* Records a certificate that is about to be issued. -ERR_TOO_BIG at CONTROL_USERS_MAX users. */
 int control_user_certified(const struct control_env *env, const Skep__User *new,
                            struct store_tx *tx, struct err *e) MUST_CHECK;
 /* network.c */

@@ -1,5 +1,6 @@
-/* What `docker events` tells of a swarm, from the store's history: moby daemon/events.go. Docker
- * takes every change of an object for an event, and names the old and new value of some fields. */
+/* Derives the swarm events of `docker events` from the store's history, as moby daemon/events.go
+ * does. Docker makes an event of every change to an object, and names the old and new value of some
+ * fields. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
@@ -36,7 +37,7 @@ static void add_change(struct maker *m, const char *what, const char *before, co
     add(m, arena_printf(m->arena, "%s.new", what), after);
 }
 
-/* NODE_READY → "ready". */
+/* Returns an enum value's name as Docker writes it: NODE_READY → "ready". */
 static const char *word(struct maker *m, const ProtobufCEnumDescriptor *type, int value)
 {
     const ProtobufCEnumValue *known = protobuf_c_enum_descriptor_get_value(type, value);
@@ -136,7 +137,7 @@ static const char *attribute(const Skep__Event *event, const char *key, size_t s
     return NULL;
 }
 
-/* "key" or "key=value". */
+/* Tells whether the event matches a label filter: "key" or "key=value". */
 static bool has_label(const Skep__Event *event, const char *label)
 {
     size_t size = strcspn(label, "=");
@@ -172,7 +173,8 @@ static bool one_matches(const Skep__Event *event, const Skep__KeyValue *filter)
     return true;
 }
 
-/* Labels must all be there; of another key one value is enough. */
+/* Applies the request's filters to an event. All labels must match; for any other key one value is
+ * enough. */
 static bool matches(const Skep__EventsRequest *req, const Skep__Event *event)
 {
     for (size_t i = 0; i < req->n_filters; i++) {
@@ -195,7 +197,7 @@ struct collect {
     const Skep__EventsRequest *req;
     Skep__EventsResponse *ret;
     size_t capacity;
-    bool full; /* what comes after ret->version has to wait */
+    bool full; /* events after ret->version are left for the next answer */
 };
 
 static void push(struct collect *c, Skep__Event *event)

@@ -155,7 +155,7 @@ bool control_filter_matches(const Skep__ObjectFilter *f, const ProtobufCMessage 
 {
     if (object_kind(o) == SKEP__KIND__KIND_TASK && task_is_attached((const Skep__Task *)o) &&
         (f == NULL || !f->attached))
-        return false; /* nobody's service */
+        return false; /* attached containers belong to no service */
     if (f == NULL)
         return true;
     return any_prefix(f->ids, f->n_ids, object_id(o)) && kind_matches(f, o, s) &&

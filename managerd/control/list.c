@@ -6,7 +6,7 @@
 #include "common/hash.h"
 #include "managerd/control/filter.h"
 
-/* Tells apart what reads show beside the store: node_completed() in redact.c. */
+/* Hashes the data that reads add from outside the store (node_completed() in redact.c). */
 static uint64_t view_of(const struct control_env *env)
 {
     uint64_t view = env->leadership;

@@ -92,8 +92,8 @@ static bool names_ipv4(const Skep__NetworkSpec *spec)
     return false;
 }
 
-/* Nobody named its subnet and nobody uses it: the allocator gives it another one
- * (managerd/allocator/room.c). */
+/* Tells whether the allocator would move n to another subnet (managerd/allocator/room.c): no user
+ * chose its subnet, and nothing uses it. */
 static bool makes_room(const struct store *s, const Skep__Network *n)
 {
     const ProtobufCMessage *o;

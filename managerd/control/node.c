@@ -111,8 +111,8 @@ static int check_removal(const Skep__Node *node, bool force, struct err *e)
     return 0;
 }
 
-/* The one that expires next goes: what is left of its life is the shortest. Calls with its
- * certificate are still refused, one by one, for no such node is in the store. */
+/* Drops the removed node whose certificate expires first. Calls with that certificate are still
+ * refused, one by one, because the store has no such node. */
 static size_t forget_first(Skep__RemovedNode **list, size_t count)
 {
     size_t first = 0;

@@ -78,7 +78,7 @@ static Skep__UpdateStatus__State update_state(const Skep__Service *service)
                                           : SKEP__UPDATE_STATUS__STATE__NONE;
 }
 
-/* Its spec has not shown that it works: an update to it is under way, or has failed. */
+/* Tells whether the service's spec is unproven: an update to it is under way or has failed. */
 static bool is_on_trial(const struct control_env *env, const Skep__Service *service)
 {
     Skep__UpdateStatus__State state = update_state(service);
@@ -101,7 +101,7 @@ static int rollback(const struct control_env *env, const Skep__Service *old, Ske
     if (rc < 0)
         return err_wrap(e, rc, "the previous spec");
     service->spec = old->previous_spec;
-    service->previous_spec = old->spec; /* whoever rolls back twice wants that again */
+    service->previous_spec = old->spec; /* a second rollback returns to this spec */
     service->previous_spec_version = old->meta->spec_version;
     return 0;
 }
@@ -116,8 +116,8 @@ static bool differs_in_scale_only(const Skep__ServiceSpec *old, const Skep__Serv
     return message_equal(&old->base, &as_old.base);
 }
 
-/* What an updated service goes back to: the last spec that worked. DEVIATION: in SwarmKit it is the
- * last one that was there, and a rollback brings back what failed. */
+/* Sets the spec that a rollback returns to: the last one that worked. DEVIATION: SwarmKit takes the
+ * last spec in any case, so a rollback can bring back one that failed. */
 static void keep_previous(const struct control_env *env, const Skep__Service *old,
                           Skep__Service *service)
 {
@@ -160,9 +160,9 @@ static bool is_in_place(const Skep__Service *old, const Skep__ServiceSpec *spec)
            message_equal(&old->spec->base, &spec->base);
 }
 
-/* True when the orchestrator will find tasks to replace, or may: also those that an update before
- * this one has left. It counts as an update before that, too: should it fail, the previous spec
- * comes back by itself, so what that names has to stay. */
+/* Tells whether the orchestrator may find tasks to replace, including those left by an earlier
+ * update. The service counts as updating even before it finds them: a failure would roll back
+ * automatically, so the objects that the previous spec names have to stay. */
 static bool begins_update(const Skep__Service *old, const Skep__ServiceSpec *to)
 {
     const Skep__ServiceSpec *from = old->spec;

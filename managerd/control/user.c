@@ -1,5 +1,5 @@
-/* Users of Docker's API over TCP: who has certificates, and whose are taken back. A certificate
- * cannot be changed once it is out, so endpoints compare the time at which it was issued. */
+/* Records the users of Docker's API over TCP: who has certificates, and whose are revoked. An
+ * issued certificate cannot be changed, so endpoints compare its time of issue. */
 #include <string.h>
 
 #include "managerd/control/control.h"
@@ -19,7 +19,7 @@ const Skep__User *control_user_find(const struct store *s, const char *name)
     return NULL;
 }
 
-/* In place of the one of that name; those whose last certificate has ended are forgotten. */
+/* Stores user, replacing any of the same name. Drops users whose last certificate has expired. */
 static int put(const struct control_env *env, Skep__User *user, struct store_tx *tx, struct err *e)
 {
     const Skep__Cluster *old = store_cluster(env->core->store);
@@ -79,7 +79,7 @@ int control_user_remove(const struct control_env *env, const ProtobufCMessage *r
     if (old == NULL || old->created_at <= old->refused_until)
         return err_set(e, ERR_NOT_FOUND, "no such user: %.64s", req->name);
     *user = *old;
-    /* A leader whose clock is behind the one that signed takes back all the same. */
+    /* Revokes the certificate even if this leader's clock is behind that of the signer. */
     user->refused_until = MAX(env->core->wall_ns, old->created_at);
     subject->id = id_from_str(cluster->id);
     return put(env, user, tx, e);

@@ -21,7 +21,7 @@ static bool kind_is_new(const Skep__Resources *r, size_t at)
     return true;
 }
 
-/* As engines take them: "nvidia.com/gpu" is one. */
+/* Accepts the generic resource kinds that engines accept, such as "nvidia.com/gpu". */
 static bool kind_is_valid(const char *kind)
 {
     size_t size = strcspn(kind, " =,");

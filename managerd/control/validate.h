@@ -23,7 +23,8 @@ int control_validate_node(const Skep__NodeSpec *in, struct arena *a, Skep__NodeS
 /* Zeros become defaults, except in task_history_limit. */
 int control_validate_cluster(const Skep__ClusterSpec *in, struct arena *a,
                              Skep__ClusterSpec **ret_spec, struct err *e) MUST_CHECK;
-/* 1 to 500 KiB of data for secrets, 1000 KiB for configs. */
+/* Validate the specs of secrets and configs; data has 1 byte to 500 KiB, for configs to 1000
+ * KiB. */
 int control_validate_secret(const Skep__SecretSpec *in, struct arena *a,
                             Skep__SecretSpec **ret_spec, struct err *e) MUST_CHECK;
 int control_validate_config(const Skep__ConfigSpec *in, struct arena *a,
@@ -32,7 +33,7 @@ int control_validate_config(const Skep__ConfigSpec *in, struct arena *a,
  * control_network_create()'s. */
 int control_validate_network(const Skep__NetworkSpec *in, struct arena *a,
                              Skep__NetworkSpec **ret_spec, struct err *e) MUST_CHECK;
-/* Description reported by a worker: sizes and characters. */
+/* Validates sizes and characters in the description that a worker reports. */
 int control_validate_description(const Skep__NodeDescription *d, struct err *e) MUST_CHECK;
 
 #endif

@@ -109,8 +109,9 @@ static int check_health(const Skep__HealthConfig *h, struct err *e)
 
 /* ---- mounts ---- */
 
-/* Names are the driver's affair: a volume of glusterfs may be "VOLUME/FOLDER". One that names no
- * driver, labels or options is somebody else's, and may be of any driver. */
+/* Validates a volume name, which depends on the driver: glusterfs allows "VOLUME/FOLDER". A mount
+ * without driver, labels or options refers to a volume made elsewhere, which may have any
+ * driver. */
 static bool volume_name_valid(const Skep__Mount *m)
 {
     const Skep__Driver *driver = m->volume_driver;
@@ -203,7 +204,7 @@ static int check_mounts(const Skep__ContainerSpec *c, struct err *e)
 
 /* ---- secrets and configs ---- */
 
-/* A target inside the container; ".." could leave the place it is meant for. */
+/* Validates a target path inside the container; ".." could escape the intended directory. */
 static int check_file(const char *what, const char *name, const Skep__FileTarget *file,
                       struct err *e)
 {
@@ -417,8 +418,8 @@ static int check_image(const char *image, struct err *e)
     return 0;
 }
 
-/* It becomes a header of what agents ask their engines. The message leaves it out: it is a secret.
- */
+/* Checks that registry_auth is base64: agents send it to their engines as an HTTP header. The error
+ * omits the value, which is a secret. */
 static int check_registry_auth(const Skep__ContainerSpec *c, struct err *e)
 {
     if (text_is_base64(c->registry_auth))

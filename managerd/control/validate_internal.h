@@ -32,7 +32,7 @@ int validate_labels(const char *at, Skep__KeyValue *const *map, size_t count,
                     struct err *e) MUST_CHECK;
 int validate_count(const char *at, size_t count, size_t max, struct err *e) MUST_CHECK;
 int validate_duration(const char *at, int64_t ns, struct err *e) MUST_CHECK;
-/* Every enum in m and below has a number that its .proto file names. */
+/* Checks that every enum in m and its submessages has a value that its .proto file defines. */
 int validate_enums(const ProtobufCMessage *m, struct err *e) MUST_CHECK;
 /* Without control characters, at most bytes_max long. */
 int validate_line(const char *at, const char *text, size_t bytes_max, struct err *e) MUST_CHECK;

@@ -57,8 +57,8 @@ static int check_mtu(const Skep__NetworkSpec *spec, const char *value, struct er
     return 0;
 }
 
-/* Docker's overlay driver passes over options that it does not know, and asks of `encrypted` only
- * whether it is there. */
+/* Validates an overlay network's option. Like Docker's overlay driver, ignores unknown options and
+ * the value of `encrypted`. */
 static int check_overlay_option(const Skep__NetworkSpec *spec, const Skep__KeyValue *o,
                                 struct err *e)
 {
