@@ -93,7 +93,7 @@ static void party_free(struct exchanges *x, struct party *p)
     free(p);
 }
 
-/* It is silent, or its connection is cut: nobody is at that end of its exchanges any more. */
+/* Ends the exchanges of a party that has fallen silent or whose connection was cut. */
 static void party_lost(struct exchanges *x, struct party *p)
 {
     struct exchange *ex, *next;
@@ -139,7 +139,7 @@ int exchanges_attend(struct exchanges *x, const struct exchange_call *c,
     struct party *p = party_get(x, agent ? 'a' : 'c', id, c->env->now_ms);
 
     if (p->parked != NULL && x->gone(p->parked))
-        cut(x, p); /* somebody new, after a restart */
+        cut(x, p); /* the party has restarted: this caller is a new process */
     (void)err_set(&why, ERR_STALE, "replaced by a newer call");
     exchanges_return(x, p->parked, &why);
     p->parked = c->call;
@@ -208,14 +208,14 @@ static size_t head_size(const Skep__ExchangeRequest *r)
     return protobuf_c_message_get_packed_size(&r->base);
 }
 
-/* With the container's id in its place. */
+/* Replaces "{container}" in path with the container's id. */
 static char *fill_path(struct arena *a, const char *path, const char *container_id)
 {
     static const char mark[] = "{container}";
     const char *at = strstr(path, mark);
 
     if (at == NULL || container_id[0] == '\0')
-        return (char *)(uintptr_t)path; /* only copied */
+        return (char *)(uintptr_t)path; /* the caller only copies it */
     return arena_printf(a, "%.*s%s%s", (int)(at - path), path, container_id, at + sizeof(mark) - 1);
 }
 
@@ -306,7 +306,8 @@ void exchanges_close(struct exchanges *x, const struct exchange_call *c,
         exchange_free(x, ex, &why);
         return;
     }
-    /* BUSY would tell the operator's end to read again (common/rpc/exchange_end.c). */
+    /* Maps BUSY to UNAVAILABLE: BUSY would make the operator's end read again
+     * (common/rpc/exchange_end.c). */
     if (req->code != 0)
         (void)err_set(&why, req->code == ERR_BUSY ? ERR_UNAVAILABLE : (enum err_code)req->code,
                       "node %s: %s", ex->node_name, req->reason);
@@ -367,8 +368,8 @@ bool exchanges_next_call(struct exchanges *x, const struct core_env *env, struct
         struct exchange *ex = x->due;
 
         if (exchange_answer(x, ex, a, ret)) {
-            /* Does not wait for the client to close it: that may end at once, and if it does not
-             * attend at that moment, it counts as alive for a minute. */
+            /* Frees the exchange without waiting for the client to close it: the client may exit at
+             * once, and if it has no ATTEND call then, it counts as alive for a minute. */
             if (ex->why_told)
                 exchange_free(x, ex, &ret->why);
             return true;
@@ -433,7 +434,7 @@ void exchanges_free(struct exchanges *x)
     if (x == NULL)
         return;
     while (exchanges_take_call(x) != NULL)
-        ; /* the calls are their owner's */
+        ; /* the calls belong to the caller */
     free(x->returned);
     free(x);
 }

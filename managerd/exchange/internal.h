@@ -1,5 +1,5 @@
-/* What the files of this folder share: exchanges.c opens and closes them and knows who is alive,
- * ways.c takes reads and writes and finds their answers. */
+/* Declares what the files of this folder share: exchanges.c opens and closes exchanges and tracks
+ * which ends are alive; ways.c takes reads and writes and finds their answers. */
 #ifndef SKEP_MANAGERD_EXCHANGE_INTERNAL_H
 #define SKEP_MANAGERD_EXCHANGE_INTERNAL_H
 
@@ -10,16 +10,16 @@
 
 enum exchange_way { TO_AGENT, TO_CLIENT, WAYS };
 
-/* One direction. */
+/* One direction of an exchange. */
 struct way {
-    struct buf bytes; /* from `start` on they wait for the reader */
+    struct buf bytes; /* unread from `start` on */
     size_t start;
     uint64_t offset; /* of `start` in the whole stream */
-    size_t told;     /* from there on: in the last answer, which may be lost */
-    bool ended;      /* its writer has said so */
+    size_t told;     /* bytes from `start` in the last answer, which may be lost */
+    bool ended;      /* the writer has finished */
     void *reader, *writer;
-    uint64_t until_ms; /* the reader's */
-    size_t bytes_max;  /* that it takes */
+    uint64_t until_ms; /* deadline of the waiting read */
+    size_t bytes_max;  /* most bytes that the waiting read takes */
 };
 
 struct exchange {
@@ -27,23 +27,23 @@ struct exchange {
     struct party *client, *agent;
     char node_name[64];
     Skep__ExchangeRequest *request; /* owned block */
-    Skep__ExchangeAnswer *answer;   /* owned block; NULL: not yet */
-    bool answer_told;               /* to the client */
-    bool taken;                     /* by the agent */
-    bool over;                      /* the agent's end is closed … */
-    struct err why;                 /* … with this error, or code 0 */
-    bool why_told;                  /* to the client */
+    Skep__ExchangeAnswer *answer;   /* owned block; NULL until the engine answers */
+    bool answer_told;               /* the client got the answer */
+    bool taken;                     /* the agent has accepted the exchange */
+    bool over;                      /* the agent's end is closed */
+    struct err why;                 /* the error that it closed with, or code 0 */
+    bool why_told;                  /* the client got `why` */
     uint64_t opened_ms, offered_ms; /* 0 = not offered */
     struct way ways[WAYS];
-    struct exchange *prev, *next; /* of those that may have an answer due */
+    struct exchange *prev, *next; /* in the list of exchanges that may have an answer due */
     bool due;
     UT_hash_handle hh;
 };
 
 /* An end: an operator's process, or the agent of a node. */
 struct party {
-    char key[1 + ID_CHARS + 1]; /* 'c' or 'a', and its id */
-    void *parked;               /* its ATTEND */
+    char key[1 + ID_CHARS + 1]; /* 'c' (client) or 'a' (agent), and its id */
+    void *parked;               /* the party's waiting ATTEND call */
     uint64_t until_ms;
     uint64_t heard_ms, invited_ms;
     uint32_t exchange_count;
@@ -70,14 +70,14 @@ struct exchanges {
 /* exchanges.c */
 void exchange_mark(struct exchanges *x, struct exchange *ex);
 void exchange_free(struct exchanges *x, struct exchange *ex, const struct err *why);
-/* Ends what the agent has to say; err NULL: all is well. */
+/* Closes the agent's end of ex; why is NULL on success. */
 void exchange_finish(struct exchanges *x, struct exchange *ex, const struct err *why);
 void exchanges_return(struct exchanges *x, void *call, const struct err *why);
-/* That the caller may use, at this end; NULL with e set. */
+/* Finds an exchange whose given end the caller may use; NULL with e set otherwise. */
 struct exchange *exchange_get(struct exchanges *x, const struct exchange_call *c, const char *id,
                               bool agent, struct err *e);
 
-/* ways.c: the next answer that is due in ex. */
+/* ways.c: sets *ret to the next answer that is due in ex; false if there is none. */
 bool exchange_answer(struct exchanges *x, struct exchange *ex, struct arena *a,
                      struct exchange_due *ret);
 

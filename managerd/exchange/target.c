@@ -14,7 +14,7 @@ static const char *container_of(const Skep__Task *t)
                                                              : "";
 }
 
-/* Which of a slot's tasks is meant: one that runs, else one with a container, else the newest. */
+/* Ranks a slot's tasks: a running one first, then one with a container, then the newest. */
 static bool is_better(const Skep__Task *t, const Skep__Task *than)
 {
     if (than == NULL)
@@ -28,7 +28,8 @@ static bool is_better(const Skep__Task *t, const Skep__Task *than)
     return has != other_has ? has : t->attempt > than->attempt;
 }
 
-/* "web.1" is a slot, "web.NODE" a global service's place; "web.1.ID" is the name of a container. */
+/* Finds a task by name: "web.1" is a slot, "web.NODE" a global service's task on a node, "web.1.ID"
+ * a container. */
 static const Skep__Task *find_by_name(const struct store *s, struct arena *a, const char *ref)
 {
     const char *dot = strrchr(ref, '.');
@@ -75,7 +76,7 @@ static int find_by_container(const struct store *s, const char *ref, const Skep_
     return 0;
 }
 
-/* Containers in attachable networks are called as whoever ran them wants, on each host anew. */
+/* Finds an attached container by name. Users choose these names, which are unique only per host. */
 static int find_attached(const struct store *s, const char *ref, const Skep__Task **ret,
                          struct err *e)
 {
@@ -148,7 +149,7 @@ int exchange_find(const struct store *s, const Skep__ExchangeOpenRequest *req, s
     if (req->node[0] != '\0') {
         rc = store_resolve(s, SKEP__KIND__KIND_NODE, req->node, &node, e);
         ret->node = (const Skep__Node *)node;
-        ret->container_id = req->container; /* of this node's engine, which knows best */
+        ret->container_id = req->container; /* the node's engine resolves the name */
     } else if (req->container[0] != '\0') {
         rc = find_container(s, req->container, a, ret, e);
     } else {

@@ -1,11 +1,11 @@
-/* Reads and writes at both ends of an exchange, and when they are answered. */
+/* Handles reads and writes at both ends of an exchange, and decides when they are answered. */
 #include "managerd/exchange/internal.h"
 
 #include <string.h>
 
 #include "common/message.h"
 
-/* How many bytes may wait in one direction: fewer, the more exchanges are open. */
+/* Returns how many bytes may wait in one direction: fewer, the more exchanges are open. */
 static size_t window(const struct exchanges *x)
 {
     size_t share = EXCHANGE_BYTES_MAX / (WAYS * (size_t)MAX(x->stats.count, 1));
@@ -18,7 +18,7 @@ static size_t waiting(const struct way *w)
     return w->bytes.size - w->start;
 }
 
-/* The reader has everything up to offset. */
+/* Drops the bytes up to offset, which the reader has received. */
 static int way_acknowledge(struct exchanges *x, struct way *w, uint64_t offset, struct err *e)
 {
     size_t size = (size_t)(offset - w->offset);
@@ -88,7 +88,7 @@ int exchanges_write(struct exchanges *x, const struct exchange_call *c,
                            EXCHANGE_HEAD_BYTES_MAX);
         ex->answer = (Skep__ExchangeAnswer *)message_clone(&req->answer->base);
     }
-    /* To an engine that has answered already: its answer says what is to be said. */
+    /* Discards data for an engine that has already answered: its answer tells the client why. */
     if (!w->ended && !ex->over) {
         int rc = way_append(x, w, &req->data, e);
 
