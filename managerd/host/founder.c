@@ -110,7 +110,8 @@ void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability avai
     Skep__NodeDescription description = SKEP__NODE_DESCRIPTION__INIT;
     char hostname[HOST_NAME_MAX + 1] = "", host_name[HOST_NAME_CHARS + 1];
 
-    /* Stays until an agent describes the host; on a dedicated manager there is none. */
+    /* Sets a hostname, which stays until an agent describes the host; a dedicated manager has no
+     * agent. */
     if (gethostname(hostname, sizeof(hostname) - 1) == 0) {
         host_name_clean(hostname, host_name);
         description.hostname = host_name;

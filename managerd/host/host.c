@@ -260,7 +260,7 @@ static void follow_cluster(struct manager *m)
     tls_context_set_removed(m->tls, ids, (uint32_t)cluster->n_removed_nodes);
     free(ids);
     /* Lets agents resume their TLS sessions with a new leader: thousands of full handshakes would
-     * take it long. */
+     * take too long. */
     if (cluster->root_ca->key_pem.len > 0)
         tls_context_share_tickets(m->tls, cluster->root_ca->key_pem.data,
                                   cluster->root_ca->key_pem.len);

@@ -49,8 +49,8 @@ static void on_leave_answer(void *ctx, int rc, const Skep__Response *response, c
     if (!swarm_is_at(m, SWARM_LEAVE_REMOVED))
         return;
     if (rc == 0) {
-        /* Raft removes a member, and swarm_on_removed() is called. It will not add any other host.
-         */
+        /* For a member, swarm_on_removed() follows when Raft has removed it. A joining host can
+         * finish now, because Raft will not add it any more. */
         if (m->membership.phase == MEMBERSHIP_JOINING)
             swarm_finish_leave(m);
         return;
