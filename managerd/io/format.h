@@ -1,7 +1,7 @@
-/* The number of a file's format, which stands behind the magic of every file in this folder. A
- * reader knows every format that was ever released, tells a newer one from damage, and says so.
- * Whoever makes a new one raises the newest number of that file, keeps what reads the old ones, and
- * writes the new one only in clusters of a feature level whose managers all know it (member.level;
+/* Checks the format number that follows the magic in every file that this folder writes. A reader
+ * knows every format that was ever released, tells a newer one from damage, and says so. To add a
+ * format, raise that file's newest number, keep the code that reads the old ones, and write the new
+ * one only in clusters of a feature level whose managers all know it (member.level;
  * managerd/store/levels.h). test/data/v<N> holds what each release has written. */
 #ifndef SKEP_MANAGERD_IO_FORMAT_H
 #define SKEP_MANAGERD_IO_FORMAT_H
@@ -10,9 +10,10 @@
 
 #include "managerd/io/disk.h"
 
-/* 0: known. -ERR_CORRUPT: there never was such a format. -ERR_UNSUPPORTED: a newer one. */
+/* Returns 0 for a known format, -ERR_UNSUPPORTED for a newer one, -ERR_CORRUPT for an invalid
+ * one. */
 int format_check(uint32_t format, uint32_t newest) MUST_CHECK;
-/* Says which file is newer than this program, and what to do. Returns -ERR_UNSUPPORTED. */
+/* Sets e to say which file is newer than this program, and what to do. Returns -ERR_UNSUPPORTED. */
 int format_newer(const struct disk *d, const char *name, struct err *e);
 
 #endif

@@ -55,8 +55,8 @@ static struct seal_box box_of(const uint8_t *file, size_t body)
     };
 }
 
-/* Pages that hold keys stay out of core dumps and swap; where the kernel or a limit does not allow
- * that, it costs only that. */
+/* Allocates the keyring in pages that stay out of core dumps and swap. Works without that
+ * protection where the kernel or a limit refuses it. */
 static struct keyring *keyring_alloc(struct disk *d, const struct keyring_options *o)
 {
     struct keyring *k =

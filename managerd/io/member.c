@@ -10,8 +10,8 @@
 #include "managerd/io/bytes.h"
 #include "managerd/io/format.h"
 
-/* File: magic 8, feature level 4, key id 4, salt 32, sealed {raft id, generation, place of the file
- * and of the directory} 32, tag 16, CRC-32C 4. */
+/* The file holds, in bytes: magic 8, feature level 4, key id 4, salt 32, sealed {raft id,
+ * generation, place of the file and of the directory} 32, tag 16, CRC-32C 4. */
 enum {
     HEADER_BYTES = 48,
     BODY_BYTES = 32,

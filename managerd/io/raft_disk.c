@@ -523,7 +523,8 @@ static bool snapshot_verifies(const struct raft_disk *d, struct snap_name name)
     return rc == 0;
 }
 
-/* Frees nothing when no segment can go, or when the newest snapshot is damaged. */
+/* Frees disk space by dropping older snapshots and the log up to the newest snapshot. Frees nothing
+ * when no segment can go, or when the newest snapshot is damaged. */
 static int drop_log(struct raft_disk *d, struct err *e)
 {
     struct wal_segment_info oldest, next;
@@ -562,7 +563,8 @@ int raft_disk_compact(struct raft_disk *d, uint64_t index, struct err *e)
     return rc == 0 ? retire_keys(d, e) : rc;
 }
 
-/* Room for the next snapshot must stay: without one the log could never become shorter. */
+/* Checks that the disk has room for these segments and the next snapshot, without which the log
+ * could never shrink. */
 static int check_room(const struct raft_disk *d, uint64_t segments, struct err *e)
 {
     uint64_t snapshot = snap_newest_bytes(&d->store);
@@ -573,7 +575,7 @@ static int check_room(const struct raft_disk *d, uint64_t segments, struct err *
 
 int raft_disk_maintain(struct raft_disk *d, struct err *e)
 {
-    /* A log that cannot take even votes comes first. */
+    /* Skips the check for room when the log cannot even take votes: that has priority. */
     int rc = wal_writable(d->wal) ? check_room(d, 1, e) : 0;
 
     if (rc == 0)

@@ -17,9 +17,9 @@ struct raft_disk {
     struct wal *wal;
     struct snap_store store;
     struct member member;
-    _Atomic size_t keep;     /* snapshots; SNAP_KEEP to SNAP_KEEP_MAX. The loop thread sets it */
+    _Atomic size_t keep; /* snapshots to keep, SNAP_KEEP to SNAP_KEEP_MAX; set by the loop thread */
     uint64_t older_snapshot; /* index of the second newest, 0 = none: the log keeps what it lacks */
-    bool tight; /* hardly any room is left: only the newest snapshot and the log behind it stay */
+    bool tight; /* the disk is nearly full: only the newest snapshot and the later log stay */
 };
 
 struct raft_disk_options {
@@ -80,9 +80,8 @@ void raft_disk_close(struct raft_disk *d);
  * verifies), then keys that no file names. Disk thread. */
 int raft_disk_compact(struct raft_disk *d, uint64_t index, struct err *e) MUST_CHECK;
 
-/* Makes the log's next segment (wal_maintain()) and brings tight up to date. On a full disk the log
- * up to the newest snapshot gives its place, if that one verifies, and the older snapshot too. Disk
- * thread. */
+/* Makes the log's next segment (wal_maintain()) and brings tight up to date. On a full disk, drops
+ * the older snapshot and the log up to the newest snapshot, if that one verifies. Disk thread. */
 int raft_disk_maintain(struct raft_disk *d, struct err *e) MUST_CHECK;
 
 /* Whose data it is: the log says so in clear. -ERR_NOT_FOUND without one. */

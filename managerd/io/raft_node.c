@@ -498,7 +498,7 @@ uint64_t raft_node_generation(const struct raft_node *n)
 
 void raft_node_set_level(struct raft_node *n, uint32_t level)
 {
-    if (level <= n->level || n->failed) /* a log that is still being replayed may say less */
+    if (level <= n->level || n->failed) /* a log being replayed may yield a lower level */
         return;
     n->level = level;
     raft_write_member(n);

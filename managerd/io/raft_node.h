@@ -175,8 +175,8 @@ uint64_t raft_node_unlock_version(const struct raft_node *n);
 
 /* Entries between snapshots; 0 = 10000. Takes effect with the next entry. */
 void raft_node_set_snapshot_entries(struct raft_node *n, uint64_t entries);
-/* How many snapshots stay beside the newest: one at least, SNAP_KEEP_MAX - 1 at most. A disk that
- * runs full keeps the newest only. */
+/* Sets how many snapshots stay beside the newest: at least 1, at most SNAP_KEEP_MAX - 1. A nearly
+ * full disk keeps only the newest. */
 void raft_node_set_old_snapshots(struct raft_node *n, uint32_t count);
 
 void raft_node_status(const struct raft_node *n, struct raft_status *ret);
@@ -196,7 +196,7 @@ void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret);
 uint64_t raft_node_id(const struct raft_node *n);
 uint64_t raft_node_incarnation(const struct raft_node *n);
 uint64_t raft_node_generation(const struct raft_node *n);
-/* The cluster has this feature level: the directory says so, and older versions refuse it. */
+/* Records the cluster's feature level in the data directory, so that older versions refuse it. */
 void raft_node_set_level(struct raft_node *n, uint32_t level);
 
 #endif

@@ -24,7 +24,7 @@ enum {
     SENDERS_MAX = RAFT_MEMBERS_MAX,
     SPACE_RETRY_MS = 1000,          /* a full disk is asked again */
     HAND_OVER_AGAIN_MS = 60 * 1000, /* until a leader with a bad disk hands over once more */
-    IDLE_MS = 1000,                 /* without writes: the log is idle */
+    IDLE_MS = 1000,                 /* after this time without writes, the log is idle */
     SLOW_MS = 3000,                 /* a write that takes longer: the disk hangs */
     BUSY_RETRY_MS = 10,             /* the core took no proposals */
     TAKE_RETRY_MS = 10 * 1000,      /* a snapshot could not be written */
@@ -263,7 +263,7 @@ struct raft_node {
     uint32_t seen_next;
     struct key_job *key_job;
     uint64_t unlock_version;
-    uint32_t level;               /* of the member file */
+    uint32_t level;               /* the feature level in the member file */
     struct raft_node_stats stats; /* without what is now; the log's as of the last write */
     uint64_t elected_term;        /* last counted in stats.elections */
 };

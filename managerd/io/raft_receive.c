@@ -204,7 +204,7 @@ static const char *parse(struct raft_node *n, const Skep__RaftSnapshotChunk *m,
     if (!same_generation(n, m->generation))
         return "other generation";
     if (m->meta == NULL || m->size > SNAP_BODY_BYTES_MAX || m->data.len > SNAP_CHUNK_BYTES)
-        return "too big"; /* before anything is allocated for it */
+        return "too big"; /* checked before anything is allocated */
     if (m->offset > m->size || m->data.len > m->size - m->offset ||
         (m->data.len == 0 && m->size > m->offset))
         return "pieces do not fit the size";

@@ -347,7 +347,7 @@ static void on_done(void *ctx, void *arg)
         put_back(n, job);
         watch_space(n, job);
         if (job->tight &&
-            n->entries_since_snapshot > 0) /* the log can go up to the next snapshot */
+            n->entries_since_snapshot > 0) /* a new snapshot lets the log be dropped */
             n->entries_since_snapshot = MAX(n->entries_since_snapshot, n->o.snapshot_entries);
         report(n, &job->writes);
     }

@@ -55,11 +55,11 @@ void seal_free(struct seal *s)
 {
     if (s == NULL)
         return;
-    EVP_CIPHER_CTX_free(s->aead); /* wipes it */
+    EVP_CIPHER_CTX_free(s->aead); /* also wipes the key */
     xfree_secret(s, sizeof(*s));
 }
 
-/* Sets the nonce, and encrypts or decrypts what is in the box. */
+/* Sets the nonce, and encrypts or decrypts the box's data. */
 static void work(struct seal *s, const struct seal_box *b, uint8_t *out, bool encrypt)
 {
     uint8_t nonce[NONCE_BYTES] = { 0 };
@@ -77,7 +77,7 @@ static void work(struct seal *s, const struct seal_box *b, uint8_t *out, bool en
 
 void seal_close(struct seal *s, const struct seal_box *b, uint8_t *out, uint8_t tag[SEAL_TAG_BYTES])
 {
-    uint8_t rest[SEAL_TAG_BYTES]; /* nothing: it is a stream cipher */
+    uint8_t rest[SEAL_TAG_BYTES]; /* stays empty with a stream cipher */
     int none = 0;
 
     work(s, b, out, true);
@@ -91,13 +91,13 @@ int seal_open(struct seal *s, const struct seal_box *b, uint8_t *out,
     uint8_t rest[SEAL_TAG_BYTES], expected[SEAL_TAG_BYTES];
     int none = 0;
 
-    memcpy(expected, tag, sizeof(expected)); /* it may lie where out is written */
+    memcpy(expected, tag, sizeof(expected)); /* the tag may overlap out */
     work(s, b, out, false);
     ASSERT(EVP_CIPHER_CTX_ctrl(s->aead, EVP_CTRL_AEAD_SET_TAG, SEAL_TAG_BYTES, expected) == 1);
     if (EVP_CipherFinal_ex(s->aead, rest, &none) == 1)
         return 0;
     if (b->size > 0)
-        explicit_bzero(out, b->size); /* nobody vouches for it */
+        explicit_bzero(out, b->size); /* the plaintext is not authenticated */
     return -ERR_CORRUPT;
 }
 

@@ -1,8 +1,8 @@
-/* Sealing: ChaCha20-Poly1305 (RFC 8439) under a key of its own for every file, derived with
+/* Seals files with ChaCha20-Poly1305 (RFC 8439) under a key of its own for every file, derived with
  * HKDF-SHA256 (RFC 5869) from the data key, the file's random salt and its scope (purpose, cluster,
  * node, number). Bytes taken from another cluster, node or file therefore never open. Nonces are
- * counters, unique within the file; no file is written by two processes.
- * libcrypto does it several times as fast as mbedTLS. */
+ * counters, unique within the file; no file is written by two processes. Uses libcrypto, which is
+ * several times as fast as mbedTLS here. */
 #ifndef SKEP_MANAGERD_IO_SEAL_H
 #define SKEP_MANAGERD_IO_SEAL_H
 

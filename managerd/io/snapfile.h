@@ -22,7 +22,7 @@
 
 enum {
     SNAP_CHUNK_BYTES = 256 << 10,
-    SNAP_KEEP = 2, /* newest files kept, unless more are asked for: */
+    SNAP_KEEP = 2, /* newest files kept by default */
     SNAP_KEEP_MAX = 101,
     SNAP_SYNC_BYTES = 1 << 20, /* synced in pieces, so that no sync takes long */
     SNAP_META_BYTES_MAX = 64 << 10,
@@ -94,7 +94,7 @@ int snap_list(const struct snap_store *s, struct snap_name *ret_names, size_t ma
               size_t *ret_count, struct err *e) MUST_CHECK;
 /* Of the newest one; 0 when there is none. */
 uint64_t snap_newest_bytes(const struct snap_store *s);
-/* Removes all but the newest keep. */
+/* Removes all but the `keep` newest snapshots. */
 int snap_prune(const struct snap_store *s, size_t keep, struct err *e) MUST_CHECK;
 /* Removes what interrupted writers of an earlier run left. */
 int snap_remove_temporaries(const struct snap_store *s, struct err *e) MUST_CHECK;

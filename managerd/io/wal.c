@@ -335,8 +335,8 @@ static void fill_header(struct wal *w, uint64_t file_bytes, struct wal_header *h
     memcpy(h->node_id, w->node_id, sizeof(h->node_id));
 }
 
-/* Returns the unused bytes of the segment that ends at previous_end; mark says why the file ends
- * there. Without a successor the mark has to be durable before the size changes. */
+/* Truncates the segment that ends at previous_end, to free its unused bytes; mark says why the file
+ * ends there. Without a successor the mark has to be durable before the size changes. */
 static int trim(struct wal *w, struct wal_segment *s, const char *mark, struct err *e)
 {
     uint64_t bytes = w->previous_end + WAL_END_BYTES;
@@ -422,7 +422,7 @@ int wal_roll(struct wal *w, struct err *e)
     if (rc < 0)
         w->failed = true; /* the new name may be lost: nothing may be written under it */
     else if (w->segment_count >
-             1) /* failing costs space, and that the loss of the next is noticed */
+             1) /* a failure wastes space, and a loss of the new segment would go unnoticed */
         (void)trim(w, &w->segments[w->segment_count - 2], WAL_FOLLOWED, NULL);
     return rc;
 }

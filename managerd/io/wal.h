@@ -101,9 +101,9 @@ struct wal_batch {
  * exceeds what a segment can hold, nothing is written; -ERR_IO is fatal. */
 int wal_append(struct wal *w, const struct wal_batch *b, struct err *e) MUST_CHECK;
 int wal_sync(struct wal *w, struct err *e) MUST_CHECK;
-/* For a log that goes idle: repeats the durable mark in the next sector, so that one bad sector
- * cannot take the last entry together with what tells that it was promised. Does nothing when that
- * is done. */
+/* Repeats the durable mark in the next sector when the log goes idle, so that one bad sector cannot
+ * destroy both the last entry and the proof that it was synced. Does nothing if the mark is already
+ * repeated. */
 int wal_vouch(struct wal *w, struct err *e) MUST_CHECK;
 uint32_t wal_segment_bytes(const struct wal *w);
 /* Largest entry that wal_append() takes. */
@@ -115,8 +115,8 @@ enum wal_space {
     WAL_SPACE_FULL, /* take no proposals at all: what is under way still finds room */
 };
 enum wal_space wal_space(const struct wal *w);
-/* False after an opening on a full disk, or when a failed write left bytes behind: only
- * wal_maintain() makes room for anything, votes included. */
+/* Tells whether the log can take any record, even a vote. False after opening on a full disk, or
+ * when a failed write left bytes behind, until wal_maintain() makes room. */
 bool wal_writable(const struct wal *w);
 /* Bytes of records (wal_record_bytes()) that entries may take before a new segment is needed;
  * UINT64_MAX while there is a reserve for it. */

@@ -1,4 +1,4 @@
-/* The bytes of a WAL segment, as pure functions over memory (so that a fuzzer can have them).
+/* Encodes and decodes WAL segments, as pure functions over memory so that they can be fuzzed.
  *
  *   segment := header (256 bytes, clear) record* (zeros | WAL_FOLLOWED | WAL_TRIMMED)
  *   record  := CRC-32C, size, type, durable, nonce, index, term (40 bytes, clear)
@@ -50,7 +50,7 @@ struct wal_header {
     uint8_t salt[SEAL_SALT_BYTES];
     char cluster_id[WAL_SCOPE_ID_BYTES_MAX + 1];
     char node_id[WAL_SCOPE_ID_BYTES_MAX + 1];
-    uint32_t file_bytes; /* size of the file as it was made; 0: not said (version 0.1.0) */
+    uint32_t file_bytes; /* file size at creation; 0: not recorded (version 0.1.0) */
 };
 
 enum wal_type {

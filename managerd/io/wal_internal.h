@@ -4,7 +4,7 @@
 
 #include "managerd/io/wal.h"
 
-enum { DISK_SECTOR_BYTES = 512 }; /* what a disk writes, or loses, as a whole */
+enum { DISK_SECTOR_BYTES = 512 }; /* the unit that a disk writes, or loses, atomically */
 
 struct wal_segment {
     uint64_t sequence;
@@ -32,7 +32,7 @@ struct wal {
     uint64_t synced;          /* everything before is durable */
     uint64_t promised;        /* the same without the mark that follows it */
     uint64_t marked;          /* behind that mark: when this is the end, there is nothing to sync */
-    uint64_t vouched;         /* behind a mark in a sector of its own */
+    uint64_t vouched;         /* offset after a mark that has a sector of its own */
     uint64_t nonce;           /* next one; never goes back within a segment */
     bool begun;               /* may be written */
     bool tail_unknown;        /* a failed write left bytes behind end: go on in a new segment */

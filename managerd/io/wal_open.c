@@ -154,9 +154,9 @@ static int check_header(struct wal *w, uint64_t sequence, const struct wal_heade
     return 0;
 }
 
-/* Tells the newest segment as it was written from one whose end is missing: everything acknowledged
- * behind the cut would be gone without a trace. Version 0.1.0 did not note the size: it made 16 MiB
- * or a power-of-two part, and trimmed to the last record on a full disk. */
+/* Refuses a newest segment that was truncated: acknowledged entries past the cut would be lost
+ * without a trace. Version 0.1.0 did not note the size: it made 16 MiB or a power-of-two part, and
+ * trimmed to the last record on a full disk. */
 static int check_size(struct wal *w, const struct wal_header *h, uint64_t size,
                       const struct wal_scan_result *r, struct err *e)
 {
