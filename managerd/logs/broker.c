@@ -48,11 +48,11 @@ struct listener {
 
 struct log_broker {
     struct subscription *subscriptions;
-    struct listener *listeners, *next; /* to look at; NULL: the first */
-    struct listener *taken;            /* whose call was the last to be taken; NULL: nobody's */
+    struct listener *listeners, *next; /* next: where the scan resumes; NULL: at the start */
+    struct listener *taken;            /* the listener whose call was taken last, or NULL */
     uint64_t token;                    /* rises whenever some agent's list may differ */
-    uint64_t looked_token;             /* as it was when listeners were last looked at; … */
-    uint64_t look_ms;                  /* … until then, nobody else has an answer */
+    uint64_t looked_token;             /* token at the last scan of listeners */
+    uint64_t look_ms;                  /* with that token, no answer is due before this time */
     void **returned;
     size_t returned_count;
     struct log_broker_limits limits;
@@ -167,7 +167,8 @@ static void warn(struct subscription *s, const char *what, const char *id, const
         s->warnings[s->warning_count++] = TAKE_PTR(text);
 }
 
-/* The reason is the node's own, and the reader's next answer has to hold it. */
+/* Adds a node's warning to a subscription. Truncates the reason, which the node supplies, so that
+ * it fits into the reader's next answer. */
 static void warn_of_node(struct log_broker *b, struct subscription *s, const char *node_id,
                          const char *reason)
 {
@@ -570,7 +571,7 @@ static bool next_read(struct log_broker *b, const struct core_env *env, struct a
     return false;
 }
 
-/* Thousands listen, and mostly there is nothing for any of them: then nobody is looked at. */
+/* Tells whether the listeners need a scan: there may be thousands, and mostly none has news. */
 static bool listeners_due(struct log_broker *b, const struct core_env *env)
 {
     if (b->next != NULL)
@@ -590,7 +591,7 @@ bool log_broker_next_call(struct log_broker *b, const struct core_env *env, stru
         return true;
     if (!listeners_due(b, env))
         return false;
-    /* Goes on where the last answer was. */
+    /* Resumes the scan after the listener that was answered last. */
     for (struct listener *l = b->next != NULL ? b->next : b->listeners; l != NULL; l = l->hh.next) {
         if (l->parked == NULL)
             continue;

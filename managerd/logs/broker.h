@@ -18,14 +18,14 @@ enum {
     LOGS_QUEUE_BYTES_HARD_MAX = 4 << 20, /* above: dropped and counted */
     LOGS_ANSWER_BYTES_MAX = 1 << 20,
     LOGS_ENTRY_BYTES_MAX =
-        1 << 20,              /* of one line: it has to fit into an answer, else it is dropped */
+        1 << 20, /* per line; a longer one would not fit into an answer and is dropped */
     LOGS_IDLE_MS_MAX = 30000, /* without a read: closed */
     LOGS_PAUSE_MS = 100,
     LOGS_SELECTORS_MAX = 1000,
     LOGS_LISTENERS_MAX = 20000,
-    LOGS_TIMEOUTS_MS = 2000,     /* how much later a question without news may be answered */
+    LOGS_TIMEOUTS_MS = 2000,     /* how late a call without news may be answered */
     LOGS_REASON_BYTES_MAX = 512, /* of a node's reason for an incomplete log; the rest is cut */
-    LOGS_INVITES_MAX = 16,       /* managers that wait for one agent: as many as there may be */
+    LOGS_INVITES_MAX = 16,       /* managers waiting for one agent: all that may exist */
     LOGS_ADDRESS_BYTES_MAX = 280,
 };
 
@@ -57,8 +57,8 @@ int log_broker_read(struct log_broker *b, const struct log_call *c, const char *
 /* As log_broker_read, for the subscriptions that concern a node. */
 int log_broker_listen(struct log_broker *b, const struct log_call *c, uint64_t since,
                       Skep__LogSubscriptionsResponse *ret, struct err *e) MUST_CHECK;
-/* The agent's next answer names a manager at which exchanges wait for its node
- * (managerd/exchange). -ERR_NOT_FOUND: it has never asked this leader. */
+/* Makes the agent's next answer name a manager at which exchanges wait for its node
+ * (managerd/exchange). -ERR_NOT_FOUND if the agent has never called this leader. */
 int log_broker_invite(struct log_broker *b, const char *node_id, const char *address,
                       struct err *e) MUST_CHECK;
 void log_broker_publish(struct log_broker *b, const struct log_call *c,
@@ -69,7 +69,7 @@ void log_broker_publish(struct log_broker *b, const struct log_call *c,
 /* Tasks that appear, move or go change what agents have to listen for; nodes that fail, for whom
  * readers wait. */
 void log_broker_on_event(struct log_broker *b, const struct store_event *ev);
-/* How often a limit was reached since the start. */
+/* Counts how often each limit was reached since the start. */
 struct log_broker_limits {
     uint64_t lines; /* dropped: too long, or their reader was too slow */
     uint64_t reasons;
