@@ -25,7 +25,7 @@ enum {
     MEMBERSHIP_RETRY_MS = 10 * 1000,         /* after a failed start: port taken, disk full */
     MEMBERSHIP_RENEW_RETRY_MS = 1000,        /* between attempts to renew a manager's certificate */
     MEMBERSHIP_ROLE_INTERVAL_MS = 10 * 1000, /* between renewals of a worker's: was it promoted? */
-    MEMBERSHIP_YOUNG_MS = 30 * 1000,         /* so young, it may have missed a new cluster */
+    MEMBERSHIP_YOUNG_MS = 30 * 1000,         /* a host this young may have missed a new cluster */
     MEMBERSHIP_LEADERLESS_MS = 5000,         /* longer than any election */
     MEMBERSHIP_EXPELLED_MS = 3000,           /* how long a leader's "not a member" counts */
     MEMBERSHIP_DEMOTER_TRIES = 5,            /* then it asks any manager for the certificate */
