@@ -228,8 +228,8 @@ static bool last_resort(struct raft *r)
     return r->lonely_timeouts > LONELY_TIMEOUTS_MAX;
 }
 
-/* A busy host kept this member from its work: what the leader said meanwhile may still have to be
- * read. Puts the timeout off once. */
+/* Postpones the election timeout once after a busy host has paused this member: the leader's
+ * messages may still be unread. */
 static bool wait_after_pause(struct raft *r)
 {
     if (r->options.pause_ms == 0 || r->state != RAFT_FOLLOWER || r->leader == RAFT_NONE ||

@@ -149,7 +149,7 @@ static const char *progress_invariants(const struct raft *r, const struct raft_p
     for (uint32_t i = 0; i < p->inflight_count; i++)
         bytes += p->inflight[(p->inflight_head + i) % p->inflight_capacity].bytes;
     HOLDS(bytes == p->inflight_bytes);
-    /* A limit may be passed by the message that reaches it, not by another one. */
+    /* Only the message that reaches a limit may exceed it. */
     HOLDS(bytes <=
           r->options.inflight_bytes_max + r->options.message_bytes_max + RAFT_ENTRY_BYTES_MAX);
     for (uint64_t i = MAX(p->match_index, r->log.base_index) + 1; deep && i < p->next_index; i++)

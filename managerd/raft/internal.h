@@ -158,7 +158,7 @@ struct raft {
     /* follower */
     uint64_t leader_contact_ms;
     bool leader_closed;   /* its connection, and was not heard since */
-    bool woke_late;       /* the election timeout was put off, and it was not heard since */
+    bool woke_late;       /* the election timeout was postponed; no leader was heard since */
     uint64_t match_index; /* our log equals this term's leader's up to here */
     uint64_t round_seen;
     uint64_t ack_sent;
@@ -179,7 +179,7 @@ struct raft {
     struct raft_progress progress[RAFT_MEMBERS_MAX]; /* same positions as config.members */
     uint32_t progress_count;
     uint64_t round;
-    uint64_t resumed_ms;       /* when it last beat after a pause of its own */
+    uint64_t resumed_ms;       /* time of the leader's first heartbeat after its last pause */
     uint64_t term_first_index; /* our no-op */
     uint64_t uncommitted_bytes;
     uint64_t transfer_target;
@@ -274,7 +274,7 @@ bool raft_heard_lately(const struct raft *r, const struct raft_progress *p);
 bool raft_active(const struct raft *r, uint32_t position);
 /* When a quorum of the voters was last heard from: the leader's view. */
 uint64_t raft_quorum_contact_ms(const struct raft *r);
-/* When the leader has to give up, if it hears nothing from a quorum until then. */
+/* Returns the time at which the leader must step down unless it hears from a quorum. */
 uint64_t raft_quorum_deadline_ms(const struct raft *r);
 /* A quorum answers, and none has taken an entry for so many election timeouts: nothing can commit.
  * Disks are full, or hang. */

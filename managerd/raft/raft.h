@@ -394,8 +394,8 @@ struct raft_options {
     uint64_t seed;       /* different on every start */
     uint32_t heartbeat_ms;
     uint32_t election_ms; /* >= 2 * heartbeat_ms; timeouts are drawn from [1, 2) of it */
-    /* A timeout that is so much late was a pause of this member, kept from its work by a busy host.
-     * Others get some time more then before they count as silent. 0: it never pauses. */
+    /* A timeout this late means that a busy host has paused this member. Peers then get more time
+     * before they count as silent. 0: pauses are not detected. */
     uint32_t pause_ms;
     uint32_t message_bytes_max;     /* entries of one APPEND; one entry always fits */
     uint32_t inflight_messages_max; /* unacknowledged APPENDs per follower */

@@ -8,7 +8,8 @@ enum {
     /* Until a leader that never committed steps down: the others may have to wait for a large
      * entry, which a new leader would send anew. */
     STUCK_STEP_DOWN = 16,
-    /* Since a quorum was heard, within which a leader's own pauses are forgiven. */
+    /* Election timeouts since the last quorum contact within which a leader's pauses are
+     * forgiven. */
     PAUSED_TIMEOUTS = 3,
 };
 
@@ -211,8 +212,9 @@ static void broadcast_commit(struct raft *r)
     }
 }
 
-/* A leader that a busy host kept from its heartbeats has asked nobody, so nobody could answer. The
- * followers' time begins with its next heartbeat, but not for ever: it may be cut off as well. */
+/* Restarts the followers' time to answer after a busy host has paused this leader: without
+ * heartbeats they had nothing to answer. This is bounded, because the leader may be cut off as
+ * well. */
 static void forgive_pause(struct raft *r)
 {
     bool paused = r->options.pause_ms != 0 && r->now_ms >= r->heartbeat_at_ms + r->options.pause_ms;
