@@ -55,7 +55,8 @@ static bool member_unwanted(const struct roles_view *v, const struct raft_member
     return node == NULL || node->spec->desired_role != SKEP__NODE_ROLE__ROLE_MANAGER;
 }
 
-/* Raft refuses one that lags, and with it whatever else is to change. */
+/* Tells whether a learner can become a voter. Raft refuses a lagging learner, and with it the whole
+ * configuration change. */
 static bool learner_ready(const struct roles_view *v, const struct raft_member *member)
 {
     const struct raft_peer_status *p = peer_find(v, member->raft_id);
@@ -214,8 +215,8 @@ bool roles_still_manager(const struct roles_claim *claim, const struct raft_conf
 
 bool roles_certificate_outdated(const struct roles_claim *claim)
 {
-    /* A certificate tells its time in whole seconds, and the next one is at least a second younger.
-     */
+    /* Certificates have times in whole seconds, and each is at least a second newer than the
+     * last. */
     return claim->issued_ns != 0 &&
            claim->node->certificate_issued_at - claim->issued_ns >= SECOND_NS;
 }

@@ -1,4 +1,4 @@
-/* Who is a manager: brings Raft's membership and the nodes' observed roles to what operators want.
+/* Reconciles Raft's membership and the nodes' observed roles with the roles that operators want.
  * Pure; the shell (managerd/members.c) asks every MEMBERS_INTERVAL_MS on the leader and carries out
  * one change at a time; when several voters come or go, that is one change. swarmkit
  * manager/role_manager.go.
@@ -26,7 +26,7 @@ struct roles_view {
     uint64_t now_ms, election_ms;
     int64_t wall_ns;
     uint64_t generation; /* Raft's */
-    bool agents_told;    /* where all members are; or it takes too long */
+    bool agents_told;    /* agents know all members' addresses, or the wait timed out */
 };
 
 enum roles_action {
@@ -46,14 +46,14 @@ enum roles_action roles_next(const struct roles_view *view, struct roles_change 
 void roles_new_generation(const struct store *s, uint64_t generation, const char *own_id,
                           struct store_tx *tx);
 
-/* For months a certificate says of a demoted manager what it no longer is. leading: our store knows
- * best. A follower may be behind, and is led and asked by managers that it has yet to hear of: it
- * takes the word of a certificate that is younger than the last one that it knows of, and that of
- * Raft's configuration: after a start the store is as old as the last snapshot until somebody
- * leads, and nobody ever does if members refuse each other. */
+/* A certificate's claim that its node is a manager, which stays valid for months after a demotion.
+ * leading: the local store decides. A follower may be behind, and is led and called by managers
+ * that it does not know yet. So it believes a certificate newer than the last one that it knows of,
+ * and also Raft's configuration: after a start the store is as old as the last snapshot until there
+ * is a leader, and there never is one if members refuse each other. */
 struct roles_claim {
-    const Skep__Node *node; /* as our store has it */
-    int64_t issued_ns;      /* its certificate */
+    const Skep__Node *node; /* from the local store */
+    int64_t issued_ns;      /* when the certificate was issued */
 };
 bool roles_still_manager(const struct roles_claim *claim, const struct raft_config *config,
                          bool leading);
@@ -62,9 +62,9 @@ bool roles_still_manager(const struct roles_claim *claim, const struct raft_conf
  * was lost, and may be a worker's. */
 bool roles_certificate_outdated(const struct roles_claim *claim);
 
-/* Tells whether a host can leave Raft without asking anybody: it is the last manager. Also a
- * learner has to ask, and a host that is joining. The only voter may be making it the second one,
- * and could then decide nothing without it. */
+/* Tells whether a host can leave Raft without asking anybody: it is the last manager. A learner or
+ * a joining host has to ask too: the only voter may be making it the second voter, and would then
+ * have no quorum without it. */
 bool roles_leaves_alone(const struct raft_config *config, const char *node_id);
 
 /* Adds to tx what node objects have to say about role and Raft membership. */
