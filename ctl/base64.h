@@ -9,8 +9,8 @@
 enum base64_alphabet { BASE64_STANDARD, BASE64_URL };
 
 char *base64_encode(struct arena *a, const void *data, size_t size, enum base64_alphabet alphabet);
-/* Of either alphabet; NULL when it is malformed. With a NUL behind the end, which ret_size (may be
- * NULL) tells. */
+/* Decodes text in either alphabet; returns NULL when it is malformed. The result is NUL-terminated,
+ * and its size goes to ret_size (may be NULL). */
 char *base64_decode(struct arena *a, const char *text, size_t *ret_size);
 
 #endif

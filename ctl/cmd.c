@@ -153,7 +153,7 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
     return c->cmd->run(c);
 }
 
-/* Tells a command of docker's that concerns containers, images or volumes of hosts. */
+/* Tells whether word is a docker command for a single host's containers, images or volumes. */
 static bool is_dockers(const char *word)
 {
     static const char words[] =
@@ -167,7 +167,7 @@ static bool is_dockers(const char *word)
            strstr(words, padded) != NULL;
 }
 
-/* The second word of "service ls"; NULL: it has one only. */
+/* Returns the second word of a name like "service ls"; NULL for a name of one word. */
 static const char *second_word(const char *name)
 {
     const char *space = name != NULL ? strchr(name, ' ') : NULL;
@@ -175,8 +175,8 @@ static const char *second_word(const char *name)
     return space != NULL ? space + 1 : NULL;
 }
 
-/* What `ctl word` was meant to be: one command of some group has that word, or a first word is like
- * it. */
+/* Guesses the command meant by `ctl word`: the only subcommand of that name, or a similar first
+ * word. */
 static const char *meant_first(const char *word)
 {
     struct alike a = { .typed = word, .size = strlen(word) };
@@ -200,7 +200,7 @@ static const char *meant_first(const char *word)
     return count == 1 && (a.best == NULL || a.cost > 1) ? found->name : a.best;
 }
 
-/* What `ctl group word` was meant to be. */
+/* Guesses the command meant by `ctl group word`. */
 static const char *meant_second(const char *group, const char *word)
 {
     struct alike a = { .typed = word, .size = strlen(word) };
@@ -216,7 +216,7 @@ static const char *meant_second(const char *group, const char *word)
     return a.best != NULL ? a.best - size - 1 : NULL;
 }
 
-/* A paragraph to put behind an error; meant may be NULL. */
+/* Returns a suggestion to append to an error; "" when meant is NULL. */
 static const char *did_you_mean(struct ctl *c, const char *meant)
 {
     return meant != NULL ? arena_printf(&c->arena, "\n\nDid you mean 'ctl %s'?", meant) : "";

@@ -20,8 +20,8 @@ struct cmd;
 struct ctl {
     FILE *out;
     FILE *err;
-    /* What out and err are shown on, NULL for files and pipes. It obeys what is written to it: for
-     * ctl's own control sequences, after a flush of out. */
+    /* The raw terminals behind out and err; NULL for files and pipes. Writes to them are not
+     * escaped: use them for ctl's own control sequences, after flushing out. */
     FILE *out_terminal, *err_terminal;
     size_t columns; /* of the terminal; 0 = unknown, never wrap */
     size_t rows;
@@ -32,8 +32,8 @@ struct ctl {
     const char *bad_flag;  /* the error is about this option's value, */
     const char *bad_value; /* which does not parse; NULL otherwise */
     struct client *client; /* see ctl_client() */
-    uint64_t at_least;     /* reads are content with this version of the store; 0: the newest */
-    uint32_t kinds_read;   /* set of 1 << Skep__Kind; KIND_NONE: something beside the store */
+    uint64_t at_least;     /* oldest store version that reads accept; 0: the newest */
+    uint32_t kinds_read;   /* set of 1 << Skep__Kind; KIND_NONE: data outside the store */
     struct arena arena;
 };
 
@@ -62,7 +62,7 @@ const struct cmd *cmd_table(void);
 const struct flag *cmd_global_flags(void);
 /* What the first word is about ("Manage Swarm services"), or NULL when it is a command itself. */
 const char *cmd_group_summary(const char *word);
-/* The words that have one, in order; NULL behind the last. */
+/* Returns the name of the command group at index; NULL past the last group. */
 const char *cmd_group(size_t index);
 
 /* Parses args (without the program name), runs the command, returns the exit status. */

@@ -1,5 +1,5 @@
-/* The only list of commands and of their options (CONTRIBUTING.md). Options stand in the order of
- * their names, as docker prints them; a unit test checks that. */
+/* Lists all commands and their options in one table (CONTRIBUTING.md). Options are sorted by name,
+ * as docker prints them; a unit test checks that. */
 #include "ctl/cmd.h"
 
 #include <string.h>

@@ -6,8 +6,8 @@
 
 /* ---- pieces for every shell ---- */
 
-/* Leaves out names that a command line would not take as one plain word, or would take as an
- * option: workers choose what their hosts are called. Such a node is named by its id. */
+/* Filters out names that a shell would not take as one plain word, or that look like an option:
+ * workers choose their own host names. Such a node is named by its id. */
 #define PLAIN " 2>/dev/null | grep -x '[[:alnum:]][[:alnum:]_.-]*'"
 
 /* The command that prints the candidates for an argument or an option's value; "" when none. */
@@ -149,8 +149,8 @@ static void bash_groups(struct ctl *c)
     }
 }
 
-/* compgen -W expands the text that it is given as the shell does a command line, once: it is given
- * the name of a variable. */
+/* Prints the bash completion script. compgen -W expands its argument once, like a command line, so
+ * the script passes a variable reference instead of the words. */
 static void bash_print(struct ctl *c)
 {
     const char *word;

@@ -1,4 +1,4 @@
-/* Options of the commands for containers, in the order and with the texts of docker's. */
+/* Defines the options of the container commands, with docker's order and help texts. */
 #include "ctl/flag_tables.h"
 
 /* clang-format off */

@@ -1,6 +1,6 @@
-/* cp: files between a task's container and this host, as a tar archive that the engine makes or
- * takes. Here GNU tar does the same: it refuses to write outside of its directory, whatever an
- * archive says. */
+/* Implements `ctl cp`: copies files between a task's container and this host as a tar archive that
+ * the engine creates or extracts. GNU tar handles the local side: it refuses to write outside its
+ * directory, whatever the archive says. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -23,17 +23,17 @@ enum { PIECE_BYTES = 1 << 20, GO_MODE_DIR = 1u << 31, GO_MODE_SYMLINK = 1u << 27
 struct copy {
     struct ctl *c;
     const char *task, *path; /* in the container */
-    uint64_t bytes;          /* of the archive */
+    uint64_t bytes;          /* size of the archive */
 };
 
 /* ---- tar ---- */
 
 struct tar {
     pid_t pid;
-    int fd; /* the archive */
+    int fd; /* pipe that carries the archive */
 };
 
-/* writes: it makes an archive, else it extracts one. */
+/* Starts tar on a pipe. writes: tar creates an archive; otherwise it extracts one. */
 static int tar_start(const char *const argv[], bool writes, struct tar *ret, struct err *e)
 {
     posix_spawn_file_actions_t files;
@@ -41,7 +41,7 @@ static int tar_start(const char *const argv[], bool writes, struct tar *ret, str
 
     if (pipe2(fds, O_CLOEXEC) < 0)
         return err_errno(e, errno, "pipe");
-    (void)fcntl(fds[0], F_SETPIPE_SZ, PIECE_BYTES); /* faster; works without */
+    (void)fcntl(fds[0], F_SETPIPE_SZ, PIECE_BYTES); /* only an optimization */
     (void)posix_spawn_file_actions_init(&files);
     (void)posix_spawn_file_actions_adddup2(&files, fds[writes],
                                            writes ? STDOUT_FILENO : STDIN_FILENO);
@@ -57,7 +57,7 @@ static int tar_start(const char *const argv[], bool writes, struct tar *ret, str
     return err_errno(e, error, "tar");
 }
 
-/* It has said itself what was wrong. */
+/* Waits for tar to exit. On failure tar has already printed the reason. */
 static int tar_end(struct tar *t, struct err *e)
 {
     int status = 0;
@@ -93,7 +93,7 @@ static char *archive_path(struct arena *a, const char *path, const char *more)
                         more);
 }
 
-/* What the engine says of a path. */
+/* Decodes the engine's X-Docker-Container-Path-Stat header. */
 static int read_stat(struct arena *a, const struct exchange_answer *answer, json_t **ret)
 {
     for (size_t i = 0; i < answer->header_count; i++) {
@@ -132,7 +132,7 @@ static int stat_once(struct copy *p, const char *path, json_t **ret, struct err 
     return rc;
 }
 
-/* follow: a symbolic link stands for what it points to. */
+/* Stats a path in the container. follow: resolves symbolic links. */
 static int stat_container(struct copy *p, bool follow, struct copy_end *ret, struct err *e)
 {
     struct arena *a = &p->c->arena;
@@ -313,7 +313,7 @@ static int copy_in(struct copy *p, const char *from, struct err *e)
     int rc = stat_container(p, true, &destination, e);
 
     if (rc == -ERR_NOT_FOUND && strstr(e->message, "Could not find the file") != NULL)
-        rc = 0; /* it will be made */
+        rc = 0; /* the copy creates the destination */
     if (rc == 0 && stream && !destination.is_dir)
         rc = err_set(e, ERR_INVALID, "destination \"%.60s:%.100s\" must be a directory", p->task,
                      p->path);
@@ -351,7 +351,7 @@ int task_copy(struct ctl *c)
     }
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    (void)signal(SIGPIPE, SIG_IGN); /* tar may end early, and has its reasons */
+    (void)signal(SIGPIPE, SIG_IGN); /* tar may exit early, and prints its own error */
     int rc = out ? copy_out(&p, to, &e) : copy_in(&p, from, &e);
 
     if (rc < 0)

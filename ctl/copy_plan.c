@@ -61,7 +61,7 @@ const char *copy_transform(struct arena *a, const struct copy_plan *p)
 {
     if (p->to == NULL || strcmp(p->from, p->to) == 0)
         return NULL;
-    /* S: where a symbolic link points to is not a name in the archive. */
+    /* The flag S leaves the targets of symbolic links unchanged: they are not archive names. */
     return arena_printf(a, "--transform=flags=rhS;s,^%s\\(/\\|$\\),%s\\1,",
                         escape(a, p->from, "\\.*[]^$,"), escape(a, p->to, "\\&,"));
 }

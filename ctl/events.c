@@ -1,4 +1,5 @@
-/* events: what changes in the cluster, read by blocking queries, told as docker does. */
+/* Implements `ctl events`: reads the cluster's changes with blocking queries, and prints them as
+ * docker does. */
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -12,22 +13,22 @@
 
 enum {
     EVENTS_WAIT_MS = 30 * 1000,
-    OUTAGE_MS = 30 * 1000, /* no manager answers: give up after this */
+    OUTAGE_MS = 30 * 1000, /* how long to retry when no manager answers */
     RETRY_MS = 500,
 };
 
 struct events {
     struct ctl *c;
     Skep__EventsRequest body;
-    bool begun;             /* body.since is a version */
-    int64_t until_ns;       /* 0: for ever */
-    uint64_t start_ms;      /* of the client's clock, at c->now_ns */
-    uint64_t last_heard_ms; /* … */
+    bool begun;             /* body.since holds a store version */
+    int64_t until_ns;       /* 0: no end */
+    uint64_t start_ms;      /* the client's clock at c->now_ns */
+    uint64_t last_heard_ms; /* the client's clock at the manager's last answer */
 };
 
 /* ---- printing ---- */
 
-/* "2026-01-02T15:04:05.000000001+01:00", in the user's zone. */
+/* Prints a time like "2026-01-02T15:04:05.000000001+01:00", in the user's time zone. */
 static void print_time(FILE *out, int64_t ns)
 {
     time_t seconds = (time_t)(ns / TEXT_NS_PER_S);
@@ -67,7 +68,8 @@ json_t *event_json(const Skep__Event *event)
                      "timeNano", (json_int_t)event->time_ns);
 }
 
-/* Returns the exit status. Memory is that of one event, however long this goes on. */
+/* Prints an event, using a temporary arena so that memory does not grow. Returns the exit
+ * status. */
 static int print_event(struct ctl *c, const Skep__Event *event)
 {
     struct arena kept = c->arena;
@@ -129,11 +131,11 @@ static int parse(struct events *v, struct err *e)
         rc = err_set(e, ERR_INVALID, "--since (%s) cannot be after --until (%s)",
                      flags_string(v->c->flags, "since"), flags_string(v->c->flags, "until"));
     if (rc == 0 && v->until_ns != 0 && v->body.since_ns == 0)
-        v->body.since_ns = 1; /* as docker: all that is known */
+        v->body.since_ns = 1; /* starts at the oldest known event, as Docker does */
     return rc;
 }
 
-/* Until the end that was asked for: 0 when that has come. */
+/* Returns how long the next query may block; 0 once --until has passed. */
 static uint32_t wait_ms(const struct events *v)
 {
     uint64_t now_ms = client_now_ms(v->c->client) - v->start_ms;
@@ -176,7 +178,7 @@ static int read_some(struct events *v, bool *ret_done, int *ret_status, struct e
                : err_set(e, ERR_IO, "cannot write the output");
 }
 
-/* A manager that starts again, or a cut: goes on where it was. */
+/* Tells whether to resume after an error, as when a manager restarts or the connection breaks. */
 static bool is_outage(const struct events *v, int rc)
 {
     return v->begun && (rc == -ERR_UNAVAILABLE || rc == -ERR_TIMEOUT) &&

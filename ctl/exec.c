@@ -1,4 +1,4 @@
-/* exec: a command in a task's container, on whichever host that runs. */
+/* Implements `ctl exec`: runs a command in a task's container, on whichever host has the task. */
 #include <string.h>
 #include <unistd.h>
 

@@ -1,5 +1,4 @@
-/* How the tables of commands' options are written, and those that stand in files of their own
- * beside commands.c. */
+/* Defines the macros for option tables, and declares the tables that are outside commands.c. */
 #ifndef SKEP_CTL_FLAG_TABLES_H
 #define SKEP_CTL_FLAG_TABLES_H
 

@@ -1,5 +1,5 @@
-/* Certificates for who uses the cluster from outside (common/tls/x509.h). The key is made here, and
- * never leaves. */
+/* Obtains certificates for users and endpoints outside the cluster (common/tls/x509.h). The private
+ * key is generated here and never sent. */
 #ifndef SKEP_CTL_GUEST_H
 #define SKEP_CTL_GUEST_H
 
@@ -14,12 +14,12 @@ void guest_certificate_init(struct guest_certificate *g);
 void guest_certificate_deinit(struct guest_certificate *g);
 
 struct guest_options {
-    const char *name; /* of a user */
+    const char *name; /* the user's name */
     bool read_only;
-    char **server_names; /* of an endpoint, which has no name then */
+    char **server_names; /* for a server certificate, which has no `name` */
     size_t server_name_count;
 };
-/* A new key, and what the cluster's CA says of it. The client must have been opened. */
+/* Generates a key and has the cluster's CA issue its certificate. c's client must be open. */
 int guest_certificate_get(struct ctl *c, const struct guest_options *o,
                           struct guest_certificate *ret, struct err *e) MUST_CHECK;
 

@@ -1,5 +1,6 @@
-/* import: makes here what `docker … inspect` shows of another swarm. Networks and configs come
- * first, services refer to them by name: ids are of the swarm that they are from. */
+/* Implements `ctl import`: recreates the objects that `docker … inspect` printed for another swarm.
+ * Networks and configs come first; services are linked to them by name, because ids are valid only
+ * in the source swarm. */
 #include <errno.h>
 #include <string.h>
 
@@ -14,7 +15,7 @@ static const char *const words[KINDS] = { "network", "secret", "config", "servic
 
 struct import {
     struct ctl *c;
-    json_t *objects; /* all that was read, in one array */
+    json_t *objects; /* all input objects, in one array */
     bool dry;
 };
 
@@ -59,7 +60,7 @@ static bool at_end(FILE *f)
     return next == EOF;
 }
 
-/* One inspect command prints one array; several may stand behind each other. */
+/* Reads all JSON values of the input, which may hold the arrays of several inspect commands. */
 static int read_all(struct import *im, FILE *f, struct err *e)
 {
     json_error_t why;
@@ -92,7 +93,7 @@ static int read_input(struct import *im, const char *path, struct err *e)
     return rc;
 }
 
-/* The name of a network of the other swarm, or NULL. */
+/* Returns the name of the source swarm's network with this id, or NULL. */
 static const char *network_name(const struct import *im, const char *id)
 {
     const json_t *o;
@@ -121,7 +122,8 @@ static bool comes_too(const struct import *im, enum kind kind, const char *name)
 
 /* ---- what services refer to ---- */
 
-/* *ret is "" for a network that a dry run has not made. */
+/* Maps a network of the source swarm to its id here. *ret is "" for a network that a dry run has
+ * not created. */
 static int find_network(struct import *im, const char *target, const char **ret, struct err *e)
 {
     const char *name = network_name(im, target);
@@ -130,7 +132,7 @@ static int find_network(struct import *im, const char *target, const char **ret,
 
     *ret = "";
     if (name == NULL)
-        name = target; /* very old services have names here */
+        name = target; /* very old services store names instead of ids */
     rc = network_get(im->c, name, &n, e);
     if (rc == 0)
         *ret = n->id;
@@ -192,7 +194,7 @@ static int make_network(struct import *im, json_t *o, struct err *e)
     const Skep__Network *n;
     Skep__NetworkSpec spec;
 
-    /* The number that the other swarm's VXLAN has: both may run on the same hosts. */
+    /* Drops the source swarm's VXLAN id: both swarms may run on the same hosts. */
     (void)json_object_del(json_object_get(o, "Options"),
                           "com.docker.network.driver.overlay.vxlanid_list");
     skep__network_spec__init(&spec);
@@ -248,14 +250,15 @@ static int look_up(struct import *im, enum kind kind, const char *name, struct e
         im->c, kind == SECRET ? SKEP__KIND__KIND_SECRET : SKEP__KIND__KIND_CONFIG, name, &f, e);
 }
 
-/* Every swarm has these of its own, and each host the others. */
+/* Tells whether to skip a network: every swarm has its own ingress network, and every host its own
+ * local networks. */
 static bool is_given(enum kind kind, const json_t *o)
 {
     return kind == NETWORK && (json_is_true(json_object_get(o, "Ingress")) ||
                                strcmp(text_of(o, "Scope"), "swarm") != 0);
 }
 
-/* Returns the exit status. */
+/* Creates an object unless it exists. Returns the exit status. */
 static int import_one(struct import *im, enum kind kind, json_t *o)
 {
     static int (*const make[KINDS])(struct import *, json_t *, struct err *) = {
@@ -288,7 +291,7 @@ static int import_one(struct import *im, enum kind kind, json_t *o)
     return 0;
 }
 
-/* Hosts are known by their names. Returns the exit status. */
+/* Copies a node's labels to the node with the same host name. Returns the exit status. */
 static int import_labels(struct import *im, const json_t *o)
 {
     const char *name = text_of(json_object_get(o, "Description"), "Hostname");

@@ -29,7 +29,7 @@ static const char *node_address(struct arena *a, const Skep__InfoResponse *info)
     return arena_printf(a, "%.*s", (int)(colon - text) - 2 * brackets, text + brackets);
 }
 
-/* Old managers do not say it. */
+/* Returns the cluster's feature level; old managers report none, which means level 1. */
 static uint32_t cluster_level(const Skep__InfoResponse *info)
 {
     return MAX(info->feature_level, (uint32_t)LEVEL_1);
@@ -56,7 +56,7 @@ static json_t *member_json(const Skep__ManagerInfo *m)
 
 static void set_host(json_t *o, const Skep__HostDescription *host)
 {
-    if (host == NULL) /* an older manager */
+    if (host == NULL) /* older managers do not send it */
         return;
     json_set_integer(o, "NCPU", host->cpus);
     json_set_integer(o, "MemTotal", host->memory_bytes);
@@ -224,7 +224,7 @@ static void print_host(FILE *out, const Skep__InfoResponse *info)
     const Skep__HostDescription *host = info->host;
     char memory[TEXT_SHORT_MAX];
 
-    if (host == NULL) /* an older manager */
+    if (host == NULL) /* older managers do not send it */
         return;
     (void)fprintf(out,
                   " Kernel Version: %s\n Operating System: %s\n OSType: %s\n Architecture: %s\n"
@@ -256,7 +256,7 @@ int system_info(struct ctl *c)
     return 0;
 }
 
-/* host may be NULL. */
+/* Builds a component's version JSON; host may be NULL. */
 static json_t *version_json(const char *version, const Skep__HostDescription *host)
 {
     json_t *o = json_pack("{ss}", "Version", version);

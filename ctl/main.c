@@ -21,7 +21,8 @@ static size_t terminal_columns(const struct winsize *w)
 
 int main(int argc, char **argv)
 {
-    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* keys, tokens and secrets pass through */
+    /* Disables core dumps: ctl handles keys, tokens and secrets. */
+    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
     struct winsize w = { 0 };
     struct ctl c = {
         .out = stdout,

@@ -115,7 +115,8 @@ static int add_pairs(struct ctl *c, const char *flag, size_t *count, Skep__KeyVa
     return rc;
 }
 
-/* DEVIATION: docker refuses services on such a network; on one host they find each other. */
+/* Warns that a bridge network does not span hosts. DEVIATION: docker refuses services on such a
+ * network; here services on the same host find each other. */
 static void tell_one_host(struct ctl *c, const Skep__NetworkSpec *s)
 {
     if (strcmp(s->driver->name, "bridge") == 0 && !s->config_only)
@@ -126,7 +127,8 @@ static void tell_one_host(struct ctl *c, const Skep__NetworkSpec *s)
             s->annotations->name);
 }
 
-/* Docker takes any option for an overlay; a misspelt `encrypted` should not pass without a word. */
+/* Warns of unknown overlay options. Docker accepts any, but a misspelt `encrypted` should not go
+ * unnoticed. */
 static void tell_unknown_options(struct ctl *c, const Skep__NetworkSpec *s)
 {
     for (size_t i = 0; i < s->driver->n_options && strcmp(s->driver->name, "overlay") == 0; i++) {
@@ -330,7 +332,7 @@ int network_prune(struct ctl *c)
     struct strings deleted = { 0 };
     struct err e = { 0 };
     int64_t until;
-    int status = 0, rc = prune_filter(c, &f, &until, &e); /* before anything is asked */
+    int status = 0, rc = prune_filter(c, &f, &until, &e); /* validates before connecting */
 
     if (rc < 0)
         return ctl_error(c, rc, &e);

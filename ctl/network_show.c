@@ -355,7 +355,7 @@ int attached_list(struct ctl *c, struct objects *ret, struct err *e)
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
 
     f.attached = true;
-    f.service_ids = none; /* theirs */
+    f.service_ids = none; /* attached containers have no service */
     f.n_service_ids = 1;
     return object_list(c, SKEP__KIND__KIND_TASK, &f, ret, e);
 }

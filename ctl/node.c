@@ -85,7 +85,8 @@ static const char *manager_status(struct ctl *c, const Skep__Node *n)
                               : text_title(&c->arena, text_reachability(n->manager->reachability));
 }
 
-/* What all programs of a node know. One that is not there, or has yet to say it, does not count. */
+/* Returns the lowest feature level of a node's daemons. Ignores a daemon that is absent or has not
+ * reported yet. */
 static json_int_t node_level(const Skep__Node *n)
 {
     uint32_t agent = n->description != NULL && n->description->agent_version[0] != '\0'
@@ -200,7 +201,8 @@ int node_ps(struct ctl *c)
 
 /* ---- inspect ---- */
 
-/* The root that signed its certificate: another than the cluster's while that is being replaced. */
+/* Returns the root CA that signed a node's certificate; during a rotation this may be the next
+ * root. */
 static const Skep__RootCa *root_of(const Skep__Node *n, const Skep__Cluster *cluster)
 {
     const char *signer = n->certificate_roots != NULL ? n->certificate_roots->signer : "";
@@ -331,7 +333,7 @@ int node_update(struct ctl *c)
     return 0;
 }
 
-/* Adds those labels of the JSON object ctx that the node has not. */
+/* Adds the labels of the JSON object ctx that the node lacks. */
 static int change_by_labels(struct ctl *c, Skep__NodeSpec *spec, const void *ctx, struct err *e)
 {
     Skep__Annotations *a = spec->annotations;

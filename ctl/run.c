@@ -1,6 +1,6 @@
-/* run: a container beside the services, on one node's engine, whose agent gives it the networks of
- * the cluster. Does what docker's client does for `docker run --rm`. DEVIATION: the container
- * always goes with the command, as ctl has no other that would remove it. */
+/* Implements `ctl run`: runs a standalone container on one node's engine, whose agent connects it
+ * to the cluster's networks. Makes the same calls as `docker run --rm`. DEVIATION: the container is
+ * always removed when the command ends, because ctl has no other command to remove it. */
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
@@ -15,14 +15,14 @@
 #include "ctl/client/session.h"
 #include "ctl/spec/spec.h"
 
-enum { EXIT_NOT_RUN = 125, EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127 }; /* as docker's */
+enum { EXIT_NOT_RUN = 125, EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127 }; /* as in docker */
 
 struct run {
     struct session s;
     const char *image, *id;
 };
 
-/* Signals go to the container; whichever thread they come to. */
+/* Pass signals on to the container, from whichever thread receives them. */
 static sem_t signalled;
 static volatile sig_atomic_t signal_number;
 
@@ -76,7 +76,7 @@ static int make_body(struct run *r, json_t **ret, struct err *e)
 
 /* ---- on its engine ---- */
 
-/* The progress tells how it ended. */
+/* Pulls the image. The engine reports a failure inside the progress stream. */
 static int pull(struct run *r, struct err *e)
 {
     struct arena *a = &r->s.c->arena;
@@ -164,7 +164,7 @@ static int ask_only(struct run *r, const char *method, const char *what, struct 
 static void on_signal(int number)
 {
     signal_number = number;
-    (void)sem_post(&signalled); /* only too many make it fail */
+    (void)sem_post(&signalled); /* fails only on overflow */
 }
 
 static void *pass_signals(void *ctx)
@@ -186,7 +186,7 @@ static int converse(struct run *r, struct err *e)
     static const int numbers[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
     pthread_t thread;
 
-    (void)sem_init(&signalled, 0, 0); /* cannot fail, and a handler is a handler */
+    (void)sem_init(&signalled, 0, 0); /* neither this call nor signal() can fail here */
     bool passes = pthread_create(&thread, NULL, pass_signals, r) == 0;
     for (size_t i = 0; passes && i < ARRAY_LEN(numbers); i++)
         (void)signal(numbers[i], on_signal);
@@ -197,7 +197,8 @@ static int converse(struct run *r, struct err *e)
     return rc;
 }
 
-/* The wait is asked for first: it may be over in no time, and be gone then. */
+/* Starts the container and relays its streams. Requests /wait first: the container may exit at once
+ * and be removed. */
 static int start(struct run *r, int *ret_status, struct err *e)
 {
     struct exchange *wait = NULL;
@@ -233,8 +234,8 @@ static int choose_node(struct run *r, struct err *e)
     return rc;
 }
 
-/* What went wrong with the program is told by the engine's words only: docker looks for the same.
- */
+/* Derives the exit status from the engine's error message, the only sign of why the program did not
+ * start. docker matches the same strings. */
 static int exit_status(const struct err *e)
 {
     static const struct {
@@ -279,7 +280,7 @@ int container_run(struct ctl *c)
     if (rc == 0)
         return status;
     (void)ctl_error(c, rc, &e);
-    /* Engines remove only containers that have run. */
+    /* Removes the container: engines auto-remove only containers that have run. */
     (void)ask_only(&r, "DELETE", "?force=1", NULL);
     return exit_status(&e);
 }

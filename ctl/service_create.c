@@ -172,7 +172,7 @@ static const struct image *new_image(struct ctl *c)
     if (!flags_given(c->flags, "image") || flags_bool(c->flags, "no-resolve-image") ||
         parse_image(&c->arena, flags_string(c->flags, "image"), &image, &e) < 0 ||
         service_get(c, flags_arg(c->flags, 0), &service, &e) < 0)
-        return NULL; /* change_service() says what is wrong */
+        return NULL; /* change_service() reports the error */
     k.image = arena_strdup(&c->arena, image);
     return image_resolve(&images, c, &k);
 }

@@ -1,4 +1,4 @@
-/* The options of `service create` and `service update`, in the order of their names. */
+/* Defines the options of `service create` and `service update`, sorted by name. */
 #include "ctl/flag_tables.h"
 
 /* clang-format off */

@@ -126,7 +126,7 @@ static void print_message(struct logs *l, const Skep__LogMessage *m)
                       m->timestamp % TEXT_NS_PER_S);
     if (!l->raw)
         (void)fprintf(out, "%s%*s    | ", s->label, (int)(l->width - text_width(s->label)), "");
-    if (l->raw && flags_bool(c->flags, "details")) /* else the label says it */
+    if (l->raw && flags_bool(c->flags, "details")) /* otherwise the label identifies the task */
         (void)fprintf(out,
                       "com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,"
                       "com.docker.swarm.task.id=%s ",

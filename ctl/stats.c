@@ -1,5 +1,5 @@
-/* stats: what tasks use, of all hosts in one table. Every engine is asked at the same time; each
- * answers after it has looked twice. */
+/* Implements `ctl stats`: shows the resource usage of tasks on all hosts in one table. Engines are
+ * asked in parallel; each answers after it has taken two samples. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -10,7 +10,7 @@
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 
-enum { TOGETHER_MAX = 128 }; /* engines' answers that are waited for at a time */
+enum { TOGETHER_MAX = 128 }; /* concurrent requests to engines */
 
 static const struct column stats_columns[] = {
     { "Container", "CONTAINER" }, { "ID", "CONTAINER ID" }, { "Name", "NAME" },
@@ -35,7 +35,7 @@ static double number(const json_t *o, const char *a, const char *b)
     return json_number_value(b != NULL ? json_object_get(v, b) : v);
 }
 
-/* As docker's units: `base` 1000 or 1024. */
+/* Formats a size in docker's units: powers of 1024 if binary, else of 1000. */
 static const char *size_text(struct arena *a, double size, bool binary)
 {
     static const char *const units[][7] = { { "B", "kB", "MB", "GB", "TB", "PB", "EB" },
@@ -66,7 +66,7 @@ static double cpu_percent(const json_t *s)
     return used > 0 && passed > 0 ? used / passed * cpus * 100 : 0;
 }
 
-/* Without what the kernel would give back: cgroup v1, then v2. */
+/* Returns memory usage without the inactive page cache, from cgroup v1 or else v2 statistics. */
 static double memory_used(const json_t *s)
 {
     const json_t *m = json_object_get(s, "memory_stats");
@@ -114,11 +114,11 @@ static const char *block_text(struct arena *a, const json_t *s)
 /* ---- rows ---- */
 
 struct wanted {
-    const char *ref, *id, *name, *node; /* as the command or the managers name it */
+    const char *ref, *id, *name, *node; /* from the command line or from the managers */
     struct exchange *x;
 };
 
-/* A task whose engine does not tell shows dashes, as docker's do. */
+/* Builds a task's row. Shows dashes when the engine gave no statistics, as docker does. */
 static json_t *make_row(struct arena *a, const struct wanted *w, const json_t *s, bool trunc)
 {
     double used = memory_used(s), limit = number(s, "memory_stats", "limit");
@@ -172,7 +172,8 @@ static int take(struct arena *a, struct wanted *w, json_t *rows, bool trunc, str
     return rc;
 }
 
-/* strict: the first error ends it; else its task shows dashes. */
+/* Fetches the tasks' statistics into rows. strict: stops at the first error; otherwise the failed
+ * task shows dashes. */
 static int look(struct ctl *c, struct wanted *list, size_t count, bool strict, json_t *rows,
                 struct err *e)
 {
@@ -203,7 +204,7 @@ static int by_name(const void *a, const void *b)
     return text_compare_natural(((const struct wanted *)a)->name, ((const struct wanted *)b)->name);
 }
 
-/* Every task that runs. */
+/* Lists all running tasks, sorted by name. */
 static int find_all(struct ctl *c, struct wanted **ret, size_t *ret_count, struct err *e)
 {
     struct objects tasks = { 0 }, services = { 0 };
@@ -238,7 +239,7 @@ static int find_named(struct ctl *c, struct wanted **ret, size_t *ret_count)
     return 0;
 }
 
-/* One table; with memory of its own, for there may be one every other second for days. */
+/* Prints one table, using a temporary arena: tables may follow every two seconds for days. */
 static int show(const struct ctl *parent, struct err *e)
 {
     struct ctl c = *parent;
@@ -276,6 +277,6 @@ int task_stats(struct ctl *c)
         rc = show(c, &e);
     } while (rc == 0 && stream);
     if (rc == -ERR_INVALID && e.code == 0)
-        return CMD_EXIT_FAILED; /* the format, which output_rows() has explained */
+        return CMD_EXIT_FAILED; /* a bad --format, which output_rows() has reported */
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }

@@ -161,7 +161,7 @@ int swarm_init(struct ctl *c)
     return flags_bool(c->flags, "autolock") ? swarm_print_unlock_key(c) : 0;
 }
 
-/* From --token, or from the file or standard input that --token-file names. */
+/* Reads the join token from --token, or from the file or standard input that --token-file names. */
 static int take_token(struct ctl *c, char **ret, struct err *e)
 {
     const char *path = flags_string(c->flags, "token-file");

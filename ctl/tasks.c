@@ -117,7 +117,8 @@ int task_compare_age(const Skep__Task *a, const Skep__Task *b)
     int64_t made_a = a->meta != NULL ? a->meta->created_at : 0;
     int64_t made_b = b->meta != NULL ? b->meta->created_at : 0;
 
-    /* Leaders' clocks differ: times alone may put a task before its successor. */
+    /* Compares attempts first: leaders' clocks differ, so times alone may misorder a task and its
+     * successor. */
     if (a->attempt != b->attempt && strcmp(a->service_id, b->service_id) == 0)
         return a->attempt > b->attempt ? -1 : 1;
     if (made_a != made_b)
@@ -244,8 +245,8 @@ static json_t *row_json(struct ctl *c, const struct row *r, const char *name, co
     return o;
 }
 
-/* Says in full, below a table on a terminal, what the table cuts: the newest error of each name,
- * the same words once. Scripts get docker's table alone. */
+/* Prints the errors that the table truncated in full below it: the newest error of each task name,
+ * and each message once. Does so only on a terminal, so scripts get docker's table alone. */
 static void print_reasons(struct ctl *c, const struct row rows[], size_t count)
 {
     const char *said[REASONS_MAX], *name = "";

@@ -1,11 +1,11 @@
-/* top: the processes of a task's container, as the ps of its host sees them. */
+/* Implements `ctl top`: lists the processes of a task's container, as ps on its host sees them. */
 #include <string.h>
 
 #include "common/text.h"
 #include "ctl/cmd.h"
 #include "ctl/client/engine.h"
 
-enum { CELL_MIN = 20, CELL_PADDING = 3 }; /* docker's tabwriter here */
+enum { CELL_MIN = 20, CELL_PADDING = 3 }; /* docker's tabwriter settings for top */
 
 static void print_rows(struct ctl *c, json_t *rows)
 {

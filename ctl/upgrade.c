@@ -1,6 +1,6 @@
-/* cluster upgrade --plan: in which order the hosts of this cluster get a new package, and what
- * stands in the way. Managers come first, one by one, the leader last; then the others in batches
- * of a tenth. The playbook (deploy/ansible) follows it. */
+/* Implements `cluster upgrade --plan`: prints the order in which the hosts get a new package, and
+ * what blocks the upgrade. Managers come first, one by one, the leader last; then the other hosts
+ * in batches of a tenth. The playbook (deploy/ansible) follows this plan. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,8 +9,8 @@
 #include "ctl/show/output.h"
 
 enum {
-    BATCHES = 10,      /* of hosts that only run tasks */
-    BEHIND_MAX = 1000, /* entries of the log: a manager that lacks more is catching up */
+    BATCHES = 10,      /* batches of workers */
+    BEHIND_MAX = 1000, /* Raft entries: a manager that lacks more is catching up */
     BACKUP_AGE_S_MAX = 24 * 3600,
 };
 
@@ -41,7 +41,8 @@ static int compare(const void *a, const void *b)
                               : text_compare_natural(node_name(x), node_name(y));
 }
 
-/* A host runs both daemons from one package; what differs was not restarted after an upgrade. */
+/* Returns a host's version, or both daemons' versions if they differ. Both come from one package,
+ * so a difference means that a daemon was not restarted after an upgrade. */
 static const char *versions(struct arena *a, const Skep__Node *n)
 {
     const char *agent = n->description != NULL ? n->description->agent_version : "";
@@ -89,7 +90,8 @@ static bool in_the_way(struct ctl *c, const char *what)
     return true;
 }
 
-/* By the leader, which reads come from: followers do not hear one another. */
+/* Tells whether the leader, which serves the reads, reaches a manager. Followers do not hear one
+ * another. */
 static bool is_reachable(const struct objects *nodes, const char *id)
 {
     for (size_t i = 0; i < nodes->count; i++) {
@@ -102,7 +104,7 @@ static bool is_reachable(const struct objects *nodes, const char *id)
     return false;
 }
 
-/* While one manager restarts, the others must be a majority. */
+/* Reports when the other managers would lack a majority while one manager restarts. */
 static bool majority_at_risk(struct ctl *c, const Skep__InfoResponse *info,
                              const struct objects *nodes)
 {
@@ -119,7 +121,7 @@ static bool majority_at_risk(struct ctl *c, const Skep__InfoResponse *info,
             missing = m->hostname[0] != '\0' ? m->hostname : m->address;
     }
     if (voters < 3 || reached > voters / 2 + 1 || reached == voters)
-        return false; /* with one or two there is no other way */
+        return false; /* no risk, or unavoidable with one or two managers */
     return in_the_way(
         c, arena_printf(&c->arena,
                         "manager %s is missing or behind: while another one restarts there is "
@@ -127,7 +129,7 @@ static bool majority_at_risk(struct ctl *c, const Skep__InfoResponse *info,
                         missing));
 }
 
-/* The figure's value; -1 when the manager does not have it. */
+/* Returns a metric's value; -1 when the manager does not report it. */
 static double figure(const char *text, const char *name)
 {
     size_t size = strlen(name);
@@ -140,7 +142,7 @@ static double figure(const char *text, const char *name)
     return -1;
 }
 
-/* Asks a manager itself, for nobody else knows its disk. */
+/* Fetches metrics directly from a manager: no other host knows the state of its disk. */
 static int ask_figures(struct ctl *c, const char *address, const char **ret, struct err *e)
 {
     struct client_options o = { .host = address,

@@ -1,5 +1,5 @@
-/* user create, ls, rm: certificates for Docker's API over TCP. `create` writes a folder that
- * DOCKER_CERT_PATH takes as it is. */
+/* Implements `user create`, `ls` and `rm`: manages certificates for Docker's API over TCP. `create`
+ * writes a directory that can be used as DOCKER_CERT_PATH. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
