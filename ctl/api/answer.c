@@ -1,16 +1,16 @@
-/* Answers and errors with dockerd's statuses and words: scripts search for them. */
+/* Builds answers and errors with dockerd's statuses and messages, which scripts search for. */
 #include "ctl/api/api.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-/* What ctl/client/client.h puts before what a manager said. */
+/* The prefix that ctl/client/client.h puts before a manager's error message. */
 #define MANAGER_SAID "Error response from daemon: "
 
 static const struct {
     int code, status;
-    const char *grpc; /* before what a manager said; NULL: nothing */
+    const char *grpc; /* gRPC code to put before a manager's message; NULL: none */
 } errors[] = {
     { ERR_INVALID, 400, "InvalidArgument" },
     { ERR_NOT_FOUND, 404, NULL },
@@ -47,13 +47,13 @@ void api_answer_error(struct api_answer *a, struct arena *arena, int rc, const s
         a->status = 503;
         grpc = NULL;
     }
-    if (rc == -ERR_CONFLICT) /* the whole of it: clients compare */
+    if (rc == -ERR_CONFLICT) /* clients compare the whole message */
         message = "update out of sequence";
     if (grpc != NULL && (said || rc == -ERR_CONFLICT))
         message = arena_printf(arena, "rpc error: code = %s desc = %s", grpc, message);
     json_decref(a->json);
     a->json = json_pack("{ss}", "message", message);
-    if (a->json == NULL) /* the text was cut within a character */
+    if (a->json == NULL) /* the message was cut inside a UTF-8 character */
         a->json = json_pack("{ss}", "message", err_str(rc));
 }
 
@@ -90,7 +90,7 @@ void api_list_add(struct api_answer *a, json_t *item)
     a->list.size_max = API_LIST_BYTES_MAX;
     if (add_text(before == 0 ? "[" : ",", 1, &a->list) < 0 ||
         json_dump_callback(item, add_text, &a->list, JSON_COMPACT) < 0)
-        a->list.size = before; /* text that is none, or more than anybody reads */
+        a->list.size = before; /* drops the item: invalid UTF-8, or the list is too long */
     json_decref(item);
 }
 

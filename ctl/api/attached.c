@@ -7,8 +7,8 @@
 
 #define GATE_FOLDER "/.skep/"
 #define LABEL_TASK "com.docker.swarm.task.id"
-#define LABEL_ATTACHED "io.skep.attached" /* the task's id, of one that is no service's, … */
-#define LABEL_ATTACHED_TO "io.skep.attached.to" /* … and the networks that it asked for */
+#define LABEL_ATTACHED "io.skep.attached"       /* task id of a container without a service */
+#define LABEL_ATTACHED_TO "io.skep.attached.to" /* the networks that the container asked for */
 
 enum { SHORT_ID_CHARS = 12 };
 
@@ -21,7 +21,7 @@ static const char *text_of(const json_t *o, const char *key)
 
 /* ---- networks ---- */
 
-/* As the allocator left it: "10.0.1.5/24". */
+/* Adds an address in the allocator's form ("10.0.1.5/24") to an endpoint. */
 static void add_address(json_t *endpoint, const char *address)
 {
     char text[IP_CHARS + 1];
@@ -69,7 +69,7 @@ static const char *name_of(struct ctl *c, const json_t *asked, const char *netwo
 
 static void add_network(json_t *all, const char *name, json_t *endpoint, const char *container_id)
 {
-    /* A container's short id is an alias, too, as in docker. */
+    /* Adds the container's short id as an alias, as Docker does. */
     (void)json_array_append_new(json_object_get(endpoint, "Aliases"),
                                 json_stringn(container_id, strnlen(container_id, SHORT_ID_CHARS)));
     (void)json_object_set_new(all, name, endpoint);
@@ -129,7 +129,7 @@ static const char *host_ip(const json_t *port)
     return text_of(port, "host_ip")[0] != '\0' ? text_of(port, "host_ip") : "0.0.0.0";
 }
 
-/* "Ports" of a list. */
+/* Sets "Ports" in an entry of the container list. */
 static void list_ports(json_t *container, const char *label)
 {
     json_t *to = json_loads(label, 0, NULL), *list = json_array(), *port;
@@ -146,7 +146,7 @@ static void list_ports(json_t *container, const char *label)
     json_decref(to);
 }
 
-/* "NetworkSettings.Ports": {"80/tcp": [{"HostIp": …, "HostPort": …}]} */
+/* Sets "NetworkSettings.Ports": {"80/tcp": [{"HostIp": …, "HostPort": …}]}. */
 static void inspect_ports(struct ctl *c, json_t *container, const char *label)
 {
     json_t *to = json_loads(label, 0, NULL), *all = json_object(), *port;

@@ -1,4 +1,5 @@
-/* POST /secrets/create, /secrets/{id}/update; DELETE /secrets/{id}; the same of configs. */
+/* Handles POST /secrets/create, POST /secrets/{id}/update and DELETE /secrets/{id}, and the same
+ * routes for configs. */
 #include <string.h>
 
 #include "ctl/api/change.h"
@@ -25,7 +26,7 @@ static int read_data(struct arena *a, const json_t *body, struct file_object *f,
         return 0;
     if (json_is_string(data))
         f->data.data = (uint8_t *)base64_decode(a, json_string_value(data), &f->data.len);
-    /* Swarmpit looks at how this begins. */
+    /* Swarmpit matches the start of this message. */
     return f->data.data != NULL ? 0
                                 : err_set(e, ERR_INVALID, "illegal base64 data at input byte 0");
 }
@@ -89,7 +90,7 @@ int api_file_remove(struct api_request *r, struct api_answer *a, struct err *e)
     int rc = file_object_remove(r->c, api_file_kind(r), r->names.items[0], e);
 
     a->status = 204;
-    if (rc == -ERR_PRECONDITION) { /* dockerd's word for one in use */
+    if (rc == -ERR_PRECONDITION) { /* dockerd reports an object in use as invalid */
         e->code = ERR_INVALID;
         rc = -ERR_INVALID;
     }

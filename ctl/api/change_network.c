@@ -1,4 +1,4 @@
-/* POST /networks/create and prune; DELETE /networks/{id}. */
+/* Handles the requests that create, remove, prune, connect and disconnect networks. */
 #include <string.h>
 #include <unistd.h>
 
@@ -12,7 +12,8 @@
 
 enum { NETWORK_WAIT_MS = 3000, NETWORK_RETRY_MS = 50 };
 
-/* Refuses a second network of that name, as Docker does: people and stacks go by names. */
+/* Tells whether the cluster has a network of exactly this name. A second one is refused, as in
+ * Docker: users and stacks refer to networks by name. */
 static bool of_cluster(struct api_request *r, const char *name)
 {
     Skep__Network *n = NULL;
@@ -50,8 +51,8 @@ int api_network_create(struct api_request *r, struct api_answer *a, struct err *
                         a, 201, json_pack("{ssss}", "Id", n != NULL ? n->id : "", "Warning", ""));
 }
 
-/* Waits for containers that have just been removed, as by compose: their agents tell managers a
- * moment later than their engines tell the client. */
+/* Removes a network, and retries while it is in use by containers that may just have been removed,
+ * as by compose: their agents tell the managers a moment after their engines tell the client. */
 static int remove_network(struct api_request *r, struct err *e)
 {
     int64_t until_ns = clock_wall_ns() + NETWORK_WAIT_MS * TEXT_NS_PER_MS;
@@ -77,7 +78,8 @@ int api_network_remove(struct api_request *r, struct api_answer *a, struct err *
     return rc;
 }
 
-/* `docker system prune` calls it, too. As with docker, what is in use stays without a word. */
+/* Handles POST /networks/prune, which `docker system prune` also calls. Skips networks in use
+ * silently, as Docker does. */
 int api_networks_prune(struct api_request *r, struct api_answer *a, struct err *e)
 {
     struct strings filters = { 0 }, deleted = { 0 };
@@ -99,11 +101,11 @@ int api_networks_prune(struct api_request *r, struct api_answer *a, struct err *
     return rc;
 }
 
-/* POST /networks/{id}/connect and disconnect: the agent of the container's host sees to it, or its
- * engine if the network is that's. */
+/* Handles POST /networks/{id}/connect and disconnect. The agent on the container's host does the
+ * work, or the engine for a network of its own. */
 int api_network_connect(struct api_request *r, struct api_answer *a, struct err *e)
 {
-    static const char engines[] = "Error response from daemon: "; /* docker says that itself */
+    static const char engines[] = "Error response from daemon: "; /* docker adds this itself */
     json_t *body = NULL;
     int rc = api_body(r, &body, e);
 
@@ -116,7 +118,7 @@ int api_network_connect(struct api_request *r, struct api_answer *a, struct err 
                                 .body = json_incref(body) };
 
     rc = r->node == NULL ? engine_json(r->c->client, &q, NULL, e) : -ERR_NOT_FOUND;
-    if (rc == -ERR_NOT_FOUND) { /* one that does not run, or is the engine's alone */
+    if (rc == -ERR_NOT_FOUND) { /* the container is stopped, or only its engine knows it */
         q = (struct engine_request){ .method = "POST", .path = r->tail, .body = json_incref(body) };
         rc = engine_node(r, &q.node, e);
         if (rc == 0)

@@ -1,4 +1,4 @@
-/* POST /nodes/{id}/update; DELETE /nodes/{id}. */
+/* Handles POST /nodes/{id}/update and DELETE /nodes/{id}. */
 #include <string.h>
 
 #include "ctl/api/change.h"

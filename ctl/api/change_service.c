@@ -1,10 +1,10 @@
-/* POST /services/create, /services/{id}/update; DELETE /services/{id}. */
+/* Handles POST /services/create, POST /services/{id}/update and DELETE /services/{id}. */
 #include <string.h>
 
 #include "ctl/api/change.h"
 #include "ctl/json/json.h"
 
-/* The body as a specification, with the credentials that came in a header. */
+/* Parses the body as a service spec, and adds the registry credentials from the header. */
 static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
 {
     json_t *body = NULL, *task, *networks;
@@ -12,7 +12,7 @@ static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
 
     if (rc < 0)
         return rc;
-    /* Where clients before API 1.25, and docker-py, put them. */
+    /* docker-py and clients before API 1.25 put the networks at the top level. */
     task = json_member(body, "TaskTemplate");
     networks = json_member(body, "Networks");
     if (json_is_object(task) && json_is_array(networks) && json_member(task, "Networks") == NULL)
@@ -58,7 +58,7 @@ int api_service_update(struct api_request *r, struct api_answer *a, struct err *
     if (rc == 0 && from[0] != '\0' && strcmp(from, "spec") != 0 &&
         strcmp(from, "previous-spec") != 0)
         rc = err_set(e, ERR_INVALID, "unsupported registryAuthFrom value");
-    if (strcmp(rollback, "none") == 0) /* what clients from 29 on say */
+    if (strcmp(rollback, "none") == 0) /* docker 29 and later send "none" */
         rollback = "";
     if (rc == 0 && rollback[0] != '\0' && strcmp(rollback, "previous") != 0)
         rc = err_set(e, ERR_INTERNAL, "unrecognized rollback option %.40s", rollback);

@@ -33,7 +33,7 @@ void clients_free(struct clients *p)
     free(p);
 }
 
-/* With the lock held. False when none was given back in time. */
+/* Waits for a free connection, with the lock held. Returns false on timeout. */
 static bool wait_for_one(struct clients *p)
 {
     struct timespec until = clock_after(CLIENTS_WAIT_MS);

@@ -1,24 +1,25 @@
-/* Connections to the manager, lent to one request at a time. A progress loop asks fifteen times a
- * second, so they are kept for the next one. Any thread. */
+/* Pools connections to the manager, and lends each to one request at a time. Connections are reused
+ * because a progress loop polls fifteen times a second. Thread safe. */
 #ifndef SKEP_CTL_API_CLIENTS_H
 #define SKEP_CTL_API_CLIENTS_H
 
 #include "ctl/client/client.h"
 
 enum {
-    CLIENTS_MAX = 256, /* at work: log followers keep one each */
+    CLIENTS_MAX = 256, /* lent at once; each log follower holds a connection */
     CLIENTS_IDLE_MAX = 32,
-    CLIENTS_WAIT_MS = 5000, /* for one that is given back, when all are lent */
+    CLIENTS_WAIT_MS = 5000, /* wait for a free connection when all are lent */
 };
 
 struct clients;
 
-/* o is copied; its texts must outlive the result. */
+/* Creates a pool. Copies o, whose strings must outlive the pool. */
 struct clients *clients_new(const struct client_options *o);
 void clients_free(struct clients *p);
-/* NULL with e set: -ERR_BUSY when all are lent, or what client_open() says. */
+/* Borrows a connection. Returns NULL with e set: -ERR_BUSY when all are lent, or the error of
+ * client_open(). */
 struct client *clients_take(struct clients *p, struct err *e);
-/* c may be NULL. broken: a call of it was given up, so nobody else shall have it. */
+/* Returns c (may be NULL) to the pool. broken: a call on c was abandoned, so c is not reused. */
 void clients_give(struct clients *p, struct client *c, bool broken);
 
 #endif

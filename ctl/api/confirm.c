@@ -9,17 +9,17 @@
 
 struct asker {
     const void *id; /* NULL: free */
-    uint64_t at_ms; /* when it asked last */
+    uint64_t at_ms; /* time of the connection's last request */
 };
 
 struct confirm {
     pthread_mutex_t lock;
     pthread_cond_t came, answered;
     struct asker askers[CONFIRM_ASKERS];
-    size_t waiting;       /* for the next question */
-    bool asking;          /* somebody gathers or asks */
-    uint64_t begun, done; /* questions */
-    /* The answer to the last one. */
+    size_t waiting;       /* requests that wait for the next query */
+    bool asking;          /* a thread is gathering requests or querying */
+    uint64_t begun, done; /* counts of queries */
+    /* The result of the last query. */
     struct changes changes;
     int rc;
     struct err e;
@@ -44,7 +44,7 @@ void confirm_free(struct confirm *f)
     free(f);
 }
 
-/* Takes the place of whoever asked longest ago, if there is no other. */
+/* Records that a connection asked. A new connection replaces the least recently used entry. */
 static void note_asker(struct confirm *f, const void *id)
 {
     struct asker *mine = &f->askers[0];
@@ -83,7 +83,7 @@ size_t confirm_waiting(struct confirm *f)
     return count;
 }
 
-/* False while more are likely to come. */
+/* Returns false while more requests are likely to join the next query. */
 static bool all_here(const struct confirm *f)
 {
     uint64_t now_ms = clock_now_ms();
@@ -148,7 +148,7 @@ int confirm_changes(struct confirm *f, struct ctl *c, const void *asker, struct 
         return err_set(e, ERR_UNSUPPORTED, "the managers are too old");
     }
     note_asker(f, asker);
-    mine = f->begun + 1; /* what is under way may be answered from before now */
+    mine = f->begun + 1; /* the query in flight may return an older state */
     f->waiting++;
     (void)pthread_cond_signal(&f->came);
     while (f->done < mine) {

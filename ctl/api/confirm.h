@@ -1,9 +1,10 @@
-/* What the managers have now: one question for all requests that wait. A progress loop asks fifteen
- * times a second, and every question costs the leader a round with the other managers.
+/* Asks the managers for the store's current versions, with one query for all waiting requests. A
+ * progress loop polls fifteen times a second, and every query costs the leader a round trip to the
+ * other managers.
  *
- * A request takes the answer to a question that was sent after it came, so it never sees less than
- * what anybody was told before. While CONFIRM_CROWD connections ask, the question waits for more of
- * them, at most CONFIRM_GATHER_MS; with fewer nobody waits for anybody. Thread safe. */
+ * A request uses the result of a query that was sent after it arrived, so it never sees an older
+ * state than any client saw before. While at least CONFIRM_CROWD connections poll, the query waits
+ * up to CONFIRM_GATHER_MS for more of them; with fewer it is sent at once. Thread safe. */
 #ifndef SKEP_CTL_API_CONFIRM_H
 #define SKEP_CTL_API_CONFIRM_H
 
@@ -14,14 +15,14 @@
 enum {
     CONFIRM_GATHER_MS = 20,
     CONFIRM_CROWD = 4,
-    CONFIRM_LATELY_MS = 250, /* one of the crowd asked within that time, as a progress loop does */
-    CONFIRM_ASKERS = 64,     /* that are remembered */
+    CONFIRM_LATELY_MS = 250, /* a connection counts as polling this long after a request */
+    CONFIRM_ASKERS = 64,     /* connections that are remembered */
     CONFIRM_KINDS_MAX = 16,
-    CONFIRM_OLD_MS =
-        60000, /* a manager that does not know the question is asked again after that */
+    /* Time until a manager that does not support the query is asked again. */
+    CONFIRM_OLD_MS = 60000,
 };
 
-/* Skep__Changes, for keeps. */
+/* A copy of Skep__Changes that needs no arena. */
 struct changes {
     uint64_t version, view;
     size_t kind_count;
@@ -32,12 +33,13 @@ struct confirm;
 
 struct confirm *confirm_new(void);
 void confirm_free(struct confirm *f);
-/* asker: the connection that a request came by. -ERR_UNSUPPORTED when the managers are too old. */
+/* Gets the store's versions from a query sent after this call began. asker identifies the request's
+ * connection. Returns -ERR_UNSUPPORTED when the managers are too old. */
 int confirm_changes(struct confirm *f, struct ctl *c, const void *asker, struct changes *ret,
                     struct err *e) MUST_CHECK;
-/* Requests for the next question. */
+/* Returns the number of requests that wait for the next query. */
 size_t confirm_waiting(struct confirm *f);
-/* Nobody needs to wait for it any more. */
+/* Forgets a connection, so that queries no longer wait for it. */
 void confirm_forget(struct confirm *f, const void *asker);
 
 #endif

@@ -1,5 +1,5 @@
-/* Shows the program of a container with networks of the cluster: to its engine, that is a gate
- * which waits for the networks (agentd/worker/gate.h). */
+/* Shows the real command of a container in cluster networks. Its engine knows only the gate, which
+ * waits for the networks (agentd/worker/gate.h). */
 #include <string.h>
 
 #include "ctl/api/attached.h"
@@ -59,7 +59,7 @@ int api_container_inspected(struct api_request *r, struct api_answer *a, struct 
     return api_answer_json(a, 200, container);
 }
 
-/* After a worker's engine has answered GET /containers/json. */
+/* Rewrites the answer of a worker's engine to GET /containers/json. */
 int api_containers_listed(struct api_request *r, struct api_answer *a, struct err *e)
 {
     const struct exchange_answer *head = NULL;

@@ -1,11 +1,11 @@
-/* GET /containers/json: those of all hosts in one list. */
+/* Handles GET /containers/json: merges the containers of all hosts into one list. */
 #include <string.h>
 
 #include "common/log.h"
 #include "ctl/api/attached.h"
 #include "ctl/api/engine.h"
 
-/* A host's part of the answer, on its way. */
+/* A pending request to one host's engine. */
 struct part {
     const Skep__Node *node;
     struct exchange *x;
@@ -49,7 +49,7 @@ static int compare_created(const void *a, const void *b)
     return x > y ? -1 : x < y;
 }
 
-/* The newest first, as docker; takes all. */
+/* Sorts containers newest first, as Docker does. Takes ownership of `all`. */
 static json_t *sorted(struct arena *a, json_t *all)
 {
     size_t count = json_array_size(all);
@@ -71,8 +71,8 @@ bool engine_is_up(const Skep__Node *n)
            n->description != NULL && n->description->engine != NULL;
 }
 
-/* All hosts are asked before the first answer is read. One that fails leaves a gap, not an error:
- * the list is what people look at when something is wrong. */
+/* Sends the request to all hosts before it reads the first answer. A host that fails is left out
+ * without an error: users need the list most when something is wrong. */
 int api_containers(struct api_request *r, struct api_answer *a, struct err *e)
 {
     struct objects nodes = { 0 }, attached = { 0 };
@@ -81,7 +81,7 @@ int api_containers(struct api_request *r, struct api_answer *a, struct err *e)
     json_t *all;
     int rc = object_list(r->c, SKEP__KIND__KIND_NODE, NULL, &nodes, e);
     int worst = 0;
-    /* Sizes are read from the disk. */
+    /* Sets no time limit when sizes are requested: engines read them from the disk. */
     uint32_t limit_ms = api_param_true(r, "size") ? 0 : ENGINE_LIMIT_MS;
 
     if (rc == 0)

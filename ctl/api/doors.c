@@ -18,7 +18,7 @@ enum { BACKLOG = 128, SOCKET_MODE = 0660 };
 
 /* ---- by name ---- */
 
-/* A socket that a process left behind is in the way; one that somebody listens on is not ours. */
+/* Removes a socket file that a dead process left behind. Fails if another process listens on it. */
 static int remove_stale(const struct sockaddr_un *address, struct err *e)
 {
     CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -104,7 +104,8 @@ static int open_named(struct door *d, const char *name, bool read_only, struct e
 
 /* ---- from systemd ---- */
 
-/* The units name their sockets (FileDescriptorName=): what ends with "-read-only" is. */
+/* Takes the sockets that systemd passes. A socket is read-only when its name (FileDescriptorName=)
+ * ends with "-read-only". */
 static int take_given(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e)
 {
     char **names = NULL;

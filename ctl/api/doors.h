@@ -1,5 +1,5 @@
-/* Where `ctl api` is reached: sockets that systemd hands over, or that --listen names. One thread,
- * at the start. */
+/* Opens the listening sockets ("doors") of `ctl api`: passed by systemd, or named by --listen. Used
+ * by one thread, at startup. */
 #ifndef SKEP_CTL_API_DOORS_H
 #define SKEP_CTL_API_DOORS_H
 
@@ -11,13 +11,14 @@
 enum { DOORS_MAX = 16 };
 
 struct door {
-    int fd; /* listens */
+    int fd; /* listening socket */
     bool tls;
     bool read_only;
     const char *name; /* "unix:///run/skep/docker.sock" */
 };
 
-/* Opens what the options name, or else takes what systemd gives. ret has room for DOORS_MAX. */
+/* Opens the sockets that the options name, or else takes systemd's. ret must have room for
+ * DOORS_MAX entries. */
 int doors_open(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e) MUST_CHECK;
 /* Removes the sockets that doors_open() made. */
 void doors_close(struct door *doors, size_t count);

@@ -67,7 +67,7 @@ static void free_body(struct api_stream *s)
 
 int engine_answer(struct api_request *r, struct api_answer *a, struct err *e)
 {
-    /* Ours say the same, or are about the connection. */
+    /* Drops the headers that this server sets itself, and the hop-by-hop headers. */
     static const char *const own[] = { "Api-Version", "Ostype",        "Server",
                                        "Date",        "Connection",    "Transfer-Encoding",
                                        "Upgrade",     "Content-Length" };
@@ -128,7 +128,7 @@ int api_engine(struct api_request *r, struct api_answer *a, struct err *e)
     const char *node = NULL;
     int rc = engine_node(r, &node, e);
 
-    (void)a; /* comes later */
+    (void)a; /* filled after the engine has answered */
     return rc < 0 ? rc : engine_open_for(r, node, NULL, r->tail, e);
 }
 
@@ -143,7 +143,7 @@ int engine_pass(struct api_request *r, struct api_answer *a, struct err *e)
     return rc < 0 ? rc : engine_answer(r, a, e);
 }
 
-/* The path with "{container}" in place of the name, which is `size` long. */
+/* Returns the path with "{container}" in place of the name, which is `size` bytes long. */
 static const char *path_of_container(struct api_request *r, const char *name, size_t size)
 {
     return arena_printf(&r->c->arena, "%.*s{container}%s", (int)(name - r->tail), r->tail,
@@ -155,9 +155,9 @@ static void cancel_question(void *ctx)
     exchange_cancel(ctx);
 }
 
-/* Asks a node's engine whether it knows the container, before anything is done to that: a host's
- * policy may refuse a change, while clients that clean up (Terraform) want to hear that there is
- * nothing left. -ERR_NOT_FOUND when it knows none. */
+/* Asks a node's engine whether it knows the container, before the real request is sent: a host's
+ * policy may refuse a change, while clients that clean up (Terraform) need to hear that the
+ * container is gone. Returns -ERR_NOT_FOUND for an unknown container. */
 static int look_for(struct api_request *r, const char *node, const char *name, struct err *e)
 {
     struct exchange_request ask = {
@@ -171,7 +171,7 @@ static int look_for(struct api_request *r, const char *node, const char *name, s
 
     if (rc < 0)
         return rc;
-    /* The engine may hang, and its caller give up. */
+    /* Cancels the request if the client disconnects: the engine may hang. */
     struct hangup *h = r->fd > 0 ? hangup_watch(r->fd, cancel_question, x) : NULL;
 
     rc = exchange_answer(x, &head, e);
@@ -182,8 +182,8 @@ static int look_for(struct api_request *r, const char *node, const char *name, s
     return rc;
 }
 
-/* Anything that only a task or its container is called. Of other names this host's engine knows its
- * own best: the begin of some task's id may look the same. */
+/* Tells whether ref has the form of a task's name or id, or of a container id. Other names go to
+ * the local engine first, because they may also match the prefix of some task's id. */
 static bool names_task(const char *ref)
 {
     size_t size = strlen(ref);
@@ -202,7 +202,7 @@ static int open_here(struct api_request *r, const char *name, struct err *e)
     return rc == 0 ? engine_open_for(r, node, NULL, r->tail, e) : rc;
 }
 
-/* Opens r->exchange with the engine that has the container. path: with "{container}". */
+/* Opens r->exchange with the engine that has the container. path contains "{container}". */
 static int open_container(struct api_request *r, const char *name, const char *path, struct err *e)
 {
     bool task = names_task(name);
@@ -216,7 +216,7 @@ static int open_container(struct api_request *r, const char *name, const char *p
         return there;
     if (task)
         rc = open_here(r, name, &here);
-    if (rc == -ERR_NOT_FOUND || rc == -ERR_INVALID) /* no container's name is like that */
+    if (rc == -ERR_NOT_FOUND || rc == -ERR_INVALID) /* invalid: not a possible container name */
         return err_set(e, ERR_NOT_FOUND, "No such container: %.120s", name);
     *e = here;
     return rc;
@@ -231,7 +231,7 @@ int api_container(struct api_request *r, struct api_answer *a, struct err *e)
     return open_container(r, r->names.items[0], path_of_container(r, name, strcspn(name, "/?")), e);
 }
 
-/* POST /commit?container=NAME: the image is made where the container is. */
+/* Handles POST /commit?container=NAME: the image is created on the container's host. */
 int api_commit(struct api_request *r, struct api_answer *a, struct err *e)
 {
     static const char key[] = "container=";
@@ -261,7 +261,7 @@ int api_exec(struct api_request *r, struct api_answer *a, struct err *e)
                            e);
 }
 
-/* After the engine's answer to POST /containers/X/exec. */
+/* Appends the node's id to the exec id in the engine's answer to POST /containers/X/exec. */
 int api_exec_created(struct api_request *r, struct api_answer *a, struct err *e)
 {
     const struct exchange_answer *head = NULL;

@@ -1,4 +1,4 @@
-/* GET /events: what managers tell, as ctl events does, and what engines do. */
+/* Handles GET /events: merges the managers' events (as in `ctl events`) with the engines'. */
 #include <errno.h>
 #include <pthread.h>
 #include <string.h>
@@ -12,13 +12,13 @@
 #include "ctl/json/json.h"
 
 enum {
-    EVENTS_WAIT_MS = 2000, /* then somebody looks whether the reader is still there */
+    EVENTS_WAIT_MS = 2000, /* interval of checks that the client is still connected */
     RETRY_MS = 500,
     PENDING_BYTES_MAX = 16 << 20,
 };
 
-/* Wakes the reader's thread. Engines' threads ring while they hold a lock of theirs, so nothing
- * else is done under this one. */
+/* Wakes the thread that serves the client. Engine threads ring while they hold their own lock, so
+ * nothing else may be done under the bell's lock. */
 struct bell {
     pthread_mutex_t lock;
     pthread_cond_t rung;
@@ -30,17 +30,17 @@ struct events {
     struct ctl *c;
     struct host_events *hosts;
     Skep__EventsRequest body;
-    bool begun;        /* body.since is a version */
-    bool none;         /* asked for what only engines have */
-    int64_t until_ns;  /* 0: for ever */
-    int64_t latest_ns; /* when engines must have told all up to then */
-    bool past;         /* all that is asked for has happened: it comes in its order */
+    bool begun;        /* body.since holds a store version */
+    bool none;         /* the filters match engine events only */
+    int64_t until_ns;  /* 0: no end */
+    int64_t latest_ns; /* deadline for the engines' events up to until_ns */
+    bool past;         /* until_ns is in the past: events are collected and sorted */
     pthread_t asker;
-    bool asks; /* the thread runs */
+    bool asks; /* the asker thread is running */
     struct bell bell;
     pthread_mutex_t lock;
     pthread_cond_t drained;
-    /* Under the lock: */
+    /* Protected by the lock: */
     struct buf pending;
     size_t sent;
     bool ends;
@@ -58,7 +58,7 @@ static void ring(void *ctx)
     (void)pthread_mutex_unlock(&b->lock);
 }
 
-/* False when it did not ring in time. */
+/* Waits for the bell. Returns false on timeout. */
 static bool wait_for(struct bell *b, uint32_t ms)
 {
     int64_t until_ns = clock_wall_ns() + ms * TEXT_NS_PER_MS;
@@ -117,7 +117,7 @@ static int ask(struct events *v, struct err *e)
     return rc;
 }
 
-/* Waits until the reader has taken what there is. False: the stream ends. */
+/* Waits until the client has taken all pending bytes. Returns false when the stream ends. */
 static bool drained(struct events *v)
 {
     (void)pthread_mutex_lock(&v->lock);
@@ -128,14 +128,14 @@ static bool drained(struct events *v)
     return goes_on;
 }
 
-/* Has the connection to the manager to itself. */
+/* Polls the manager for events in a thread that has sole use of the manager connection. */
 static void *ask_on(void *ctx)
 {
     struct events *v = ctx;
     struct err e = { 0 };
 
     while (drained(v)) {
-        /* A manager that starts again: goes on where it was. */
+        /* Retries after errors, so that the stream resumes when a manager restarts. */
         if ((v->none || ask(v, &e) < 0) && client_sleep(v->c->client, RETRY_MS, &e) < 0)
             break;
         host_events_follow(v->hosts);
@@ -157,7 +157,7 @@ static int compare_lines(const void *a, const void *b)
     return x->time_ns != y->time_ns ? (x->time_ns > y->time_ns ? 1 : -1) : (x->at > y->at ? 1 : -1);
 }
 
-/* Puts lines from several hosts in the order of their times. */
+/* Sorts the event lines of several hosts by time. */
 static void sort(struct buf *b)
 {
     CLEANUP_FREE char *text = xstrdup(buf_str(b));
@@ -177,7 +177,8 @@ static void sort(struct buf *b)
         memcpy(b->data + at, text + lines[i].at, lines[i].size);
 }
 
-/* Under the lock: what there is, 0 for nothing yet, -1 at the end. */
+/* Copies pending bytes to data, with the lock held. Returns their number, 0 for none yet, -1 at the
+ * end. */
 static ssize_t take(struct events *v, void *data, size_t size)
 {
     int64_t now_ns = clock_wall_ns();
@@ -238,7 +239,7 @@ static void free_stream(struct api_stream *s)
 
 /* ---- what is asked for ---- */
 
-/* Filters by what only engines have let none of ours pass. */
+/* Adds a filter for the managers' events. A key that only engines know matches none of these. */
 static void add_filter(struct events *v, char *text)
 {
     static const char *const keys[] = { "config", "event",  "label",   "network", "node",
@@ -277,7 +278,7 @@ static int read_options(struct api_request *r, struct events *v, struct err *e)
     v->past = v->until_ns != 0 && v->until_ns <= clock_wall_ns();
     v->latest_ns = MAX(v->until_ns, clock_wall_ns()) + ENGINE_LIMIT_MS * TEXT_NS_PER_MS;
     if (v->until_ns != 0 && v->body.since_ns == 0)
-        v->body.since_ns = 1; /* as docker: all that is known */
+        v->body.since_ns = 1; /* starts at the oldest known event, as Docker does */
     return rc;
 }
 
@@ -289,7 +290,7 @@ int api_events(struct api_request *r, struct api_answer *a, struct err *e)
     *v = (struct events){ .stream = { .read = read_stream, .free = free_stream }, .c = r->c };
     skep__events_request__init(&v->body);
     buf_init(&v->pending, PENDING_BYTES_MAX);
-    (void)pthread_mutex_init(&v->lock, NULL); /* none of these can fail */
+    (void)pthread_mutex_init(&v->lock, NULL); /* these four calls cannot fail */
     (void)pthread_cond_init(&v->drained, NULL);
     (void)pthread_mutex_init(&v->bell.lock, NULL);
     (void)pthread_cond_init(&v->bell.rung, NULL);

@@ -1,4 +1,4 @@
-/* The parameter `filters`, in the words of ctl's --filter. */
+/* Translates the query parameter `filters` into ctl's --filter flags. */
 #include "ctl/api/api.h"
 
 #include <string.h>
@@ -17,7 +17,7 @@ static bool is_own(const char *const own[], const char *key)
     return false;
 }
 
-/* One key's values: an object whose keys they are, or an array. */
+/* Adds the values of one filter key, given as an object's keys or as an array. */
 static int add_values(const struct api_request *r, const char *key, json_t *values,
                       struct strings *to)
 {

@@ -27,10 +27,10 @@ struct front {
     void (*take)(void *ctx, int fd, bool read_only);
     void *ctx;
     struct users *users;
-    pthread_mutex_t lock; /* of links */
+    pthread_mutex_t lock; /* protects links */
     struct link *links;
-    atomic_uint count; /* of connections */
-    /* Replaced whole; connections go on with what they began with, so the old one stays. */
+    atomic_uint count; /* open connections */
+    /* Replaced as a whole. Old credentials are never freed: open connections still use them. */
     _Atomic(gnutls_certificate_credentials_t) credentials;
     char root_digest[TOKEN_DIGEST_CHARS + 1];
     int64_t renew_at_ns;
@@ -113,7 +113,8 @@ static int certify(struct front *f, struct ctl *c, struct err *e)
     return rc;
 }
 
-/* While the root is being replaced both are trusted; what counts is the one that stays. */
+/* Tells whether the cluster has a new root CA. Returns false during a rotation, when both roots are
+ * trusted: only the final root counts. */
 static bool other_root(const struct front *f, struct ctl *c)
 {
     Skep__Cluster *cluster = NULL;
@@ -139,7 +140,7 @@ void front_renew(struct front *f, struct ctl *c)
 
 /* ---- a connection ---- */
 
-/* Names the client of a connection, by its certificate. */
+/* A client's identity, from its certificate. */
 struct peer {
     char unit[64], name[X509_GUEST_NAME_CHARS + 1];
     int64_t issued_ns;
@@ -148,8 +149,8 @@ struct peer {
 struct link {
     struct front *front;
     gnutls_session_t tls;
-    int outer, inner; /* to the client; to the HTTP server */
-    struct peer peer; /* after the handshake */
+    int outer, inner; /* sockets to the client and to the HTTP server */
+    struct peer peer; /* valid after the handshake */
     struct link *prev, *next;
 };
 
@@ -173,7 +174,7 @@ static bool read_peer(const gnutls_datum_t *der, struct peer *ret)
     return ok;
 }
 
-/* In the handshake: only who has a guest's certificate of this cluster gets through. */
+/* Accepts only this cluster's guest certificates during the TLS handshake. */
 static int check_peer(gnutls_session_t tls)
 {
     struct link *l = gnutls_session_get_ptr(tls);
@@ -188,7 +189,7 @@ static int check_peer(gnutls_session_t tls)
     return 0;
 }
 
-/* Ends both ways of a connection whose certificate was taken back; its threads do the rest. */
+/* Shuts down the connections whose certificates were revoked; their threads clean up. */
 static void cut_refused(void *ctx)
 {
     struct front *f = ctx;
@@ -206,7 +207,8 @@ static void cut_refused(void *ctx)
     (void)pthread_mutex_unlock(&f->lock);
 }
 
-/* Notes l first: what is taken back from now on is cut, and what was is found here. */
+/* Registers a connection, then checks its certificate. In this order no revocation is missed: a
+ * later revocation cuts the connection, and an earlier one is found here. */
 static bool enter(struct link *l)
 {
     struct front *f = l->front;
@@ -266,7 +268,7 @@ static void *carry_in(void *ctx)
     do
         n = gnutls_record_recv(l->tls, data, sizeof(data));
     while ((n > 0 && put(l->inner, data, (size_t)n)) || (n < 0 && !gnutls_error_is_fatal((int)n)));
-    if (n == 0) { /* it may still want to hear, as long as the connection stands */
+    if (n == 0) { /* half-closed: the client may still read the answer */
         struct pollfd p = { .fd = l->outer, .events = POLLRDHUP };
 
         (void)shutdown(l->inner, SHUT_WR);
@@ -300,13 +302,13 @@ static void carry(struct link *l)
     while ((n = read(l->inner, data, sizeof(data))) > 0 && put_out(l, data, (size_t)n))
         ;
     (void)gnutls_bye(l->tls, GNUTLS_SHUT_WR);
-    (void)shutdown(l->outer, SHUT_RDWR); /* the server has closed: nothing more is heard */
+    (void)shutdown(l->outer, SHUT_RDWR); /* the server has closed: stops reading too */
     (void)shutdown(l->inner, SHUT_RDWR);
     (void)pthread_join(in, NULL);
 }
 
-/* Says "certificate revoked". With TLS 1.3 the client has sent its request by now, and closing on
- * that would take the alert back. */
+/* Sends the alert "certificate revoked", then reads once. With TLS 1.3 the client has already sent
+ * its request, and closing with unread data would discard the alert. */
 static void dismiss(const struct link *l)
 {
     struct timeval patience = { .tv_sec = 1 };
@@ -353,7 +355,7 @@ static void *listen_on(void *ctx)
         pthread_t thread;
 
         if (fd < 0) {
-            (void)usleep(ACCEPT_PAUSE_US); /* out of descriptors, most likely */
+            (void)usleep(ACCEPT_PAUSE_US); /* most likely out of file descriptors */
             continue;
         }
         if (atomic_fetch_add(&f->count, 1) >= FRONT_CONNECTIONS_MAX) {

@@ -1,7 +1,7 @@
-/* The door for clients on other hosts: TLS in front of the HTTP server, which gets plain sockets.
- * (Its own TLS does not pass on that a client has sent all it will, and `docker exec -i` would wait
- * for ever.) Certificates are the cluster's (ctl/guest.h); GnuTLS, because libmicrohttpd brings it.
- * Two threads per connection. */
+/* Terminates TLS for remote clients and hands plain sockets to the HTTP server. libmicrohttpd's own
+ * TLS does not pass on a client's half-close, so `docker exec -i` would wait for ever. Certificates
+ * come from the cluster (ctl/guest.h). Uses GnuTLS, which libmicrohttpd already links, and two
+ * threads per connection. */
 #ifndef SKEP_CTL_API_FRONT_H
 #define SKEP_CTL_API_FRONT_H
 
@@ -18,20 +18,19 @@ enum {
 struct front;
 
 struct front_options {
-    int fd; /* listens */
-    /* Gets a plain socket, which it owns, and what its client may. */
+    int fd; /* listening socket */
+    /* Receives a plain socket, which it then owns, and whether the client may only read. */
     void (*take)(void *ctx, int fd, bool read_only);
     void *ctx;
-    const struct client_options *managers; /* to follow whose certificates are taken back */
+    const struct client_options *managers; /* used to follow certificate revocations */
 };
 
-/* Serves until the process ends. It needs a certificate for this host's names: its own, the
- * manager's address, and those of --tls-name. c's client is used here and in front_renew() only.
- * NULL with e.
- */
+/* Starts the TLS front, which serves until the process ends. Gets a certificate for the host's
+ * name, the manager's address and the names of --tls-name. c's client is used only here and in
+ * front_renew(). Returns NULL with e set on failure. */
 struct front *front_new(struct ctl *c, const struct front_options *o, struct err *e);
-/* From time to time: a new certificate when half of the old one's life is over, or the cluster has
- * another root. */
+/* Renews the certificate when half of its lifetime is over or the cluster has a new root CA. Call
+ * this periodically. */
 void front_renew(struct front *f, struct ctl *c);
 
 #endif

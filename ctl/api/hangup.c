@@ -9,8 +9,8 @@
 
 struct hangup {
     struct hangup *next;
-    uint64_t number; /* never used twice, as its address may be */
-    int fd;          /* a copy: the connection may close its own first */
+    uint64_t number; /* unique, whereas the struct's address may be reused */
+    int fd;          /* a dup(): the connection may close its descriptor first */
     void (*gone)(void *ctx);
     void *ctx;
 };
@@ -18,8 +18,8 @@ struct hangup {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static int epoll_fd = -1;
-static struct hangup *watched; /* under the lock, … */
-static uint64_t last_number;   /* … also this */
+static struct hangup *watched; /* protected by the lock */
+static uint64_t last_number;   /* protected by the lock */
 
 static void *watch(void *ctx)
 {
@@ -31,7 +31,7 @@ static void *watch(void *ctx)
             continue;
         (void)pthread_mutex_lock(&lock);
         for (struct hangup *h = watched; h != NULL; h = h->next) {
-            if (h->number == event.data.u64) /* else it has ended meanwhile */
+            if (h->number == event.data.u64) /* no match: the watch has ended meanwhile */
                 h->gone(h->ctx);
         }
         (void)pthread_mutex_unlock(&lock);
@@ -51,7 +51,7 @@ static void start(void)
 struct hangup *hangup_watch(int fd, void (*gone)(void *ctx), void *ctx)
 {
     struct hangup *h = xcalloc(1, sizeof(*h));
-    struct epoll_event event = { .events = EPOLLONESHOT /* and HUP */ };
+    struct epoll_event event = { .events = EPOLLONESHOT /* EPOLLHUP is implied */ };
 
     (void)pthread_once(&once, start);
     *h = (struct hangup){ .fd = dup(fd), .gone = gone, .ctx = ctx };
@@ -78,8 +78,9 @@ void hangup_end(struct hangup *h)
         }
     }
     (void)pthread_mutex_unlock(&lock);
-    if (h->fd >=
-        0) { /* closing alone keeps its number taken for the next watch of this connection */
+    /* Unregisters the descriptor: after close() alone, epoll would keep its number taken for the
+     * next watch of this connection. */
+    if (h->fd >= 0) {
         (void)epoll_ctl(epoll_fd, EPOLL_CTL_DEL, h->fd, NULL);
         (void)close(h->fd);
     }

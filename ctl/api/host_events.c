@@ -19,9 +19,9 @@ struct host {
     struct host *next;
     char *id, *name;
     bool own;
-    struct exchange *x; /* NULL: its stream has ended */
-    bool refused;       /* by its policy, or its engine: not asked again */
-    int64_t seen_ns;    /* the last event, or when the host was first missing */
+    struct exchange *x; /* NULL: the host's event stream has ended */
+    bool refused;       /* by the host's policy or engine; no retry */
+    int64_t seen_ns;    /* time of the last event, or when the host was first missing */
     struct buf line;
 };
 
@@ -29,17 +29,17 @@ struct host_events {
     struct ctl *c;
     void (*heard)(void *ctx);
     void *ctx;
-    char *since, *until, *filters, *container_filters; /* NULL: nobody asks for containers */
+    char *since, *until, *filters, *container_filters; /* NULL: no container events wanted */
     int64_t looked_ns;
-    pthread_mutex_t lock; /* of the hosts */
+    pthread_mutex_t lock; /* protects hosts */
     struct host *hosts;
 };
 
-static atomic_uint others; /* streams from other hosts */
+static atomic_uint others; /* open streams from other hosts */
 
 /* ---- what is asked ---- */
 
-/* The same for containers alone; NULL when the reader wants none. */
+/* Restricts the filters to container events. Returns NULL when the filters exclude containers. */
 static char *only_containers(const char *filters)
 {
     json_t *all = filters[0] != '\0' ? json_loads(filters, 0, NULL) : json_object();
@@ -65,7 +65,7 @@ static int open_stream(struct host_events *h, struct host *host, struct ctl *c,
     const char *since = h->since;
     struct exchange_request q = { .node = host->id, .method = "GET" };
 
-    if (host->seen_ns > 0) /* goes on behind what was seen */
+    if (host->seen_ns > 0) /* resumes after the last event seen */
         since = arena_printf(a, "%" PRId64 ".%09d", (host->seen_ns + 1) / TEXT_NS_PER_S,
                              (int)((host->seen_ns + 1) % TEXT_NS_PER_S));
     q.path = arena_printf(a, "/events?since=%s&until=%s&filters=%s", engine_quote(a, since),
@@ -78,7 +78,7 @@ static int open_stream(struct host_events *h, struct host *host, struct ctl *c,
 
 static struct host *find(struct host_events *h, const char *id)
 {
-    struct host *host = h->hosts; /* only this thread adds some */
+    struct host *host = h->hosts; /* no lock: only this thread adds hosts */
 
     while (host != NULL && strcmp(host->id, id) != 0)
         host = host->next;
@@ -106,7 +106,7 @@ static void close_stream(struct host *host)
     host->x = NULL;
 }
 
-/* One that cannot be reached is tried again by the next look. */
+/* Opens a host's event stream. host_events_follow() retries a host that is unreachable. */
 static int start(struct host_events *h, struct host *host, struct ctl *c, struct err *e)
 {
     const struct exchange_answer *head = NULL;
@@ -118,7 +118,7 @@ static int start(struct host_events *h, struct host *host, struct ctl *c, struct
         return err_set(e, ERR_BUSY, "more than %d streams of events", HOST_EVENTS_MAX);
     }
     int rc = open_stream(h, host, c, &x, e);
-    if (rc == 0 && host->own) { /* what the reader does next is heard */
+    if (rc == 0 && host->own) { /* waits, so as not to miss the client's next action */
         exchange_limit(x, ENGINE_LIMIT_MS);
         rc = exchange_answer(x, &head, e);
         exchange_limit(x, 0);
@@ -134,7 +134,7 @@ static int start(struct host_events *h, struct host *host, struct ctl *c, struct
     host->x = x;
     (void)pthread_mutex_unlock(&h->lock);
     exchange_listen(x, h->heard, h->ctx);
-    h->heard(h->ctx); /* for what came before */
+    h->heard(h->ctx); /* reports data that arrived before exchange_listen() */
     return 0;
 }
 
@@ -142,7 +142,7 @@ static void start_again(struct host_events *h, struct host *host, struct ctl *c)
 {
     struct err e = { 0 };
 
-    /* An engine that has reached `until` has said all. */
+    /* Does not reopen the stream of an engine that has reached `until`: it has sent everything. */
     (void)pthread_mutex_lock(&h->lock);
     bool wanted = host->x == NULL && !host->refused && (h->until[0] == '\0' || host->seen_ns == 0);
     (void)pthread_mutex_unlock(&h->lock);
@@ -154,7 +154,7 @@ static void start_again(struct host_events *h, struct host *host, struct ctl *c)
 void host_events_follow(struct host_events *h)
 {
     int64_t now_ns = clock_wall_ns();
-    struct ctl c = *h->c; /* with an arena of its own: a reader may stay for days */
+    struct ctl c = *h->c; /* uses a temporary arena: a client may stay for days */
     struct objects nodes = { 0 };
 
     if (now_ns - h->looked_ns < HOST_EVENTS_LOOK_S * TEXT_NS_PER_S)
@@ -176,7 +176,7 @@ void host_events_follow(struct host_events *h)
 
 /* ---- what they say ---- */
 
-/* An engine tells of its Docker Swarm, too, if it is in one. */
+/* Appends an engine's event, unless it is about a Docker Swarm that the engine belongs to. */
 static int add_line(struct host *host, const char *text, size_t size, struct buf *to)
 {
     json_t *event = json_loadb(text, size, 0, NULL);

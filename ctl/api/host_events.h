@@ -1,27 +1,29 @@
-/* What engines tell, for GET /events: those of all hosts of their containers, which are in its
- * lists, too, and the manager's own host's also of its images, volumes and networks. `docker
- * compose up` waits for these words. One thread opens and follows, another one collects. */
+/* Collects engine events for GET /events: container events from all hosts, as container lists cover
+ * all hosts, and image, volume and network events from the manager's own host. `docker compose up`
+ * waits for these events. One thread opens and follows the streams, another collects. */
 #ifndef SKEP_CTL_API_HOST_EVENTS_H
 #define SKEP_CTL_API_HOST_EVENTS_H
 
 #include "ctl/api/api.h"
 
 enum {
-    HOST_EVENTS_MAX = 256, /* streams from other hosts, of all readers together */
+    HOST_EVENTS_MAX = 256, /* streams from other hosts, over all clients */
     HOST_EVENTS_LOOK_S = 10,
 };
 
 struct host_events;
 
-/* heard() is called in another thread, as exchange_listen() says. -ERR_* when this host's engine
- * refuses; without an engine there are none. */
+/* Starts to collect events. heard() is called in another thread, as for exchange_listen(). Returns
+ * -ERR_* when this host's engine refuses; a missing engine only yields no events. */
 int host_events_new(struct api_request *r, void (*heard)(void *ctx), void *ctx,
                     struct host_events **ret, struct err *e) MUST_CHECK;
-/* From time to time: hosts that came, or are back. Uses the request's client. */
+/* Opens streams to hosts that are new or have come back. Call this periodically. Uses the request's
+ * client. */
 void host_events_follow(struct host_events *h);
-/* Appends what has come, a line each. -ERR_TOO_BIG. */
+/* Appends the events received so far, one per line. May return -ERR_TOO_BIG. */
 int host_events_collect(struct host_events *h, struct buf *to) MUST_CHECK;
-/* Nothing more will come: all have reached the parameter `until`. */
+/* Tells whether all streams have reached the parameter `until`, so that no more events will
+ * come. */
 bool host_events_ended(struct host_events *h);
 void host_events_free(struct host_events *h);
 

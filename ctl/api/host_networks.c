@@ -13,7 +13,7 @@ static const char *text_of(const json_t *o, const char *key)
     return text != NULL ? text : "";
 }
 
-/* An engine lists the networks of its Docker Swarm, too, if it is in one. */
+/* Tells whether a network is host-local: an engine in a Docker Swarm lists that swarm's too. */
 static bool is_local(const json_t *network)
 {
     return strcmp(text_of(network, "Scope"), "local") == 0;
@@ -28,7 +28,7 @@ static int ask(struct api_request *r, const char *method, const char *path, json
     return rc == 0 ? engine_json(r->c->client, &q, ret, e) : rc;
 }
 
-/* -ERR_NOT_FOUND also when there is no engine that may be asked. */
+/* Asks the engine for a local network. Returns -ERR_NOT_FOUND also when no engine can be asked. */
 static int ask_for(struct api_request *r, const char *name, json_t **ret)
 {
     const char *path =
@@ -57,7 +57,8 @@ int network_find(struct api_request *r, const char *name, struct network_found *
     *ret = (struct network_found){ .of_cluster = n };
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
-    /* The engines' own, "host" and "bridge", are in the cluster for services to name them. */
+    /* Prefers the engine's "host" and "bridge": the cluster has these only so that services can
+     * name them. */
     if (strcmp(scope, "swarm") != 0 &&
         (n == NULL || network_is_predefined(n) || !is_called(n, name)) &&
         ask_for(r, name, &ret->of_host) == 0)

@@ -9,8 +9,8 @@
 
 struct page {
     char *key;
-    uint64_t version, view; /* of the store when it was read; struct changes */
-    uint32_t kinds;         /* set of 1 << Skep__Kind */
+    uint64_t version, view; /* from struct changes, when the answer was read */
+    uint32_t kinds;         /* kinds that the answer depends on: set of 1 << Skep__Kind */
     void *text;
     size_t size;
 };
@@ -95,7 +95,7 @@ static size_t page_bytes(const struct page *p)
     return sizeof(*p) + strlen(p->key) + p->size;
 }
 
-/* Takes new. */
+/* Stores a page in the cache, and takes ownership of it. */
 static void put(struct kept *k, struct page *new)
 {
     uint64_t hash = hash_str(new->key, 0);
@@ -128,7 +128,7 @@ static void keep(struct api_request *r, const struct api_answer *a, const char *
     put(r->kept, xmemdup(&p, sizeof(p)));
 }
 
-/* As a list is: text. */
+/* Serializes a->json into a->list, so that it can be cached as lists are. */
 static int write_json(struct api_answer *a)
 {
     CLEANUP_FREE char *text = a->json != NULL ? json_dumps(a->json, JSON_COMPACT) : NULL;

@@ -1,5 +1,5 @@
-/* Answers that are still right: most of what is asked again has not changed. An answer is kept with
- * the kinds of objects that it was made from, and taken while none of them changed since. Thread
+/* Caches answers, because most repeated requests find nothing changed. An answer is stored with the
+ * kinds of objects that it was made from, and reused while none of these kinds has changed. Thread
  * safe. */
 #ifndef SKEP_CTL_API_KEPT_H
 #define SKEP_CTL_API_KEPT_H
@@ -7,17 +7,17 @@
 #include "ctl/api/api.h"
 #include "ctl/api/confirm.h"
 
-enum { KEPT_BYTES_MAX = 32 << 20 }; /* then all are forgotten */
+enum { KEPT_BYTES_MAX = 32 << 20 }; /* the cache is emptied at this size */
 
 struct kept;
 
 struct kept *kept_new(void);
 void kept_free(struct kept *k);
-/* Answers r by what is kept, or by handler, whose answer is kept if it may be: one that was made
- * from the store alone. */
+/* Answers r from the cache, or else calls handler. Caches the handler's answer if it was made from
+ * the store alone. */
 int kept_answer(struct api_request *r, struct api_answer *a, api_handler *handler,
                 struct err *e) MUST_CHECK;
-/* That connection is closed. */
+/* Forgets a connection that has closed. */
 void kept_forget_asker(struct kept *k, const void *asker);
 
 #endif

@@ -1,10 +1,10 @@
-/* Counts how often the endpoint has turned somebody away: GET /metrics tells, in Prometheus' form.
- * Managers count their own limits (managerd/calls/metrics.c). Any thread. */
+/* Counts how often the API endpoint has reached a limit; GET /metrics reports the counts in
+ * Prometheus' format. Managers count their own limits (managerd/calls/metrics.c). Thread safe. */
 #ifndef SKEP_CTL_API_LIMITS_H
 #define SKEP_CTL_API_LIMITS_H
 
 enum limit {
-    LIMIT_CONNECTIONS,     /* SERVER_CONNECTIONS_MAX: an idle one has to make room */
+    LIMIT_CONNECTIONS,     /* SERVER_CONNECTIONS_MAX: an idle connection is closed */
     LIMIT_TLS_CONNECTIONS, /* FRONT_CONNECTIONS_MAX */
     LIMIT_REQUESTS,        /* CLIENTS_MAX */
     LIMIT_BODY,            /* API_BODY_BYTES_MAX */

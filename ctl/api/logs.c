@@ -1,5 +1,5 @@
-/* GET /services/{id}/logs and /tasks/{id}/logs: frames of one line each, with the ids that docker's
- * client labels them by. */
+/* Handles GET /services/{id}/logs and /tasks/{id}/logs: sends one frame per line, with the ids that
+ * docker's client labels lines by. */
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <string.h>
@@ -9,25 +9,25 @@
 #include "ctl/api/api.h"
 
 enum {
-    READ_WAIT_MS = 2000, /* then somebody looks whether the reader is still there */
+    READ_WAIT_MS = 2000, /* interval of checks that the client is still connected */
     RETRY_MS = 500,
     OUTAGE_MS = 30 * 1000, /* no manager answers: give up following after this */
     FRAME_HEAD_BYTES = 8,
-    PENDING_BYTES_MAX = 16 << 20, /* frames of one answer of a manager */
+    PENDING_BYTES_MAX = 16 << 20, /* the frames made from one answer of a manager */
 };
 
 struct logs {
     struct api_stream stream;
     struct ctl *c;
     Skep__LogsOpenRequest open; /* as asked for */
-    char *id[1];                /* of the service or task */
+    char *id[1];                /* the service's or task's id */
     const char *subscription;
     bool timestamps, details, framed;
     bool done;
     int64_t last_ns;      /* time of the newest line */
-    uint64_t answered_ms; /* when a manager last did */
+    uint64_t answered_ms; /* when a manager last answered */
     struct buf pending;
-    size_t sent; /* of pending */
+    size_t sent; /* bytes of pending already sent */
 };
 
 static int open_logs(struct logs *l, struct err *e)
@@ -81,8 +81,8 @@ static int add_message(struct logs *l, const Skep__LogMessage *m)
     return rc < 0 ? rc : add_frame(l, m->is_stderr ? 2 : 1, &line);
 }
 
-/* Docker's client prints a frame of the kind 3 as an error and ends, so what is missing is not said
- * there. */
+/* Reads the next log messages from the manager. Missing logs are not reported in the stream:
+ * docker's client prints a frame of type 3 as an error and exits. */
 static int read_some(struct logs *l, struct err *e)
 {
     CLEANUP_ARENA struct arena scratch = { 0 };
@@ -121,7 +121,7 @@ static int resume(struct logs *l, int rc, struct err *e)
     l->open.since = MAX(l->open.since, MAX(l->last_ns + 1, l->c->now_ns));
     rc = client_sleep(l->c->client, RETRY_MS, e);
     if (rc == 0)
-        (void)open_logs(l, NULL); /* tried again when reading fails */
+        (void)open_logs(l, NULL); /* retried when the next read fails */
     return rc;
 }
 

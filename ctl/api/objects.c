@@ -1,5 +1,5 @@
-/* Lists of the cluster's objects and single ones: GET /services, /tasks, /nodes, /networks,
- * /secrets, /configs. The JSON is that of ctl's inspect commands. */
+/* Lists and inspects the cluster's objects: GET /services, /tasks, /nodes, /networks, /secrets,
+ * /configs. The JSON is that of ctl's inspect commands. */
 #include "ctl/api/api.h"
 
 #include <inttypes.h>
@@ -23,7 +23,7 @@ static int read_filters(struct api_request *r, const char *const own[], struct s
     return rc < 0 ? rc : api_filters_as_flags(r, &filters, e);
 }
 
-/* dockerd's words: "service X not found". */
+/* Rewords -ERR_NOT_FOUND as dockerd does: "service X not found". */
 static int not_found(int rc, const char *what, const char *name, struct err *e)
 {
     return rc == -ERR_NOT_FOUND ? err_set(e, ERR_NOT_FOUND, "%s %.120s not found", what, name) : rc;
@@ -31,7 +31,7 @@ static int not_found(int rc, const char *what, const char *name, struct err *e)
 
 /* ---- services ---- */
 
-/* The text of the last list, when that had this version. */
+/* Appends a service's JSON, from the cache when that holds this version. */
 static int add_service_text(const struct api_request *r, struct buf *to, const Skep__Service *s)
 {
     uint64_t version = s->meta != NULL ? s->meta->version : 0;
@@ -43,7 +43,7 @@ static int add_service_text(const struct api_request *r, struct buf *to, const S
     o = json_service(s);
     text = json_dumps(o, JSON_COMPACT);
     json_decref(o);
-    if (text == NULL) /* it has text that is none */
+    if (text == NULL) /* the service contains invalid UTF-8 */
         text = xstrdup("{}");
     if (r->texts != NULL && version != 0)
         texts_put(r->texts, s->id, version, text, strlen(text));
@@ -53,7 +53,8 @@ static int add_service_text(const struct api_request *r, struct buf *to, const S
     return rc;
 }
 
-/* Changes with every task, so it is no part of that text: it goes in before its last brace. */
+/* Inserts ServiceStatus before the last brace of a service's JSON. The status changes with every
+ * task, so it is not cached. */
 static int add_status(struct buf *to, const Skep__ServiceStatus *s)
 {
     char text[160];
@@ -85,7 +86,7 @@ int api_services(struct api_request *r, struct api_answer *a, struct err *e)
     for (size_t i = 0; i < list.count; i++) {
         const Skep__Service *s = list.items[i]->service;
 
-        /* Both are in the order of ids. */
+        /* Services and statuses are both sorted by id. */
         while (status < list.status_count && strcmp(list.statuses[status]->service_id, s->id) < 0)
             status++;
         rc = api_list_next(a);
@@ -114,7 +115,7 @@ int api_service(struct api_request *r, struct api_answer *a, struct err *e)
 
 /* ---- tasks ---- */
 
-/* What a list of tasks is made with. */
+/* The data needed to build a task list. */
 struct task_list {
     struct objects tasks, services, networks;
     struct revisions revisions;
@@ -134,7 +135,7 @@ static int add_service(struct api_request *r, Skep__ObjectFilter *f, struct task
     return 0;
 }
 
-/* Filters that `service ps` has no need of. */
+/* Applies the task filters that `service ps` does not have. */
 static int own_filters(struct api_request *r, const struct strings *own, Skep__ObjectFilter *f,
                        struct task_list *l, struct err *e)
 {
@@ -153,7 +154,7 @@ static int own_filters(struct api_request *r, const struct strings *own, Skep__O
     return rc;
 }
 
-/* A task names its networks by their ids; clients show names. */
+/* Adds the networks' details to a task's attachments, which have only ids: clients show names. */
 static void name_networks(json_t *task, const struct objects *networks)
 {
     json_t *attachment;
@@ -279,7 +280,8 @@ int api_networks(struct api_request *r, struct api_answer *a, struct err *e)
     return api_list_end(a);
 }
 
-/* Docker names the options that were given; compose takes any other for a change. */
+/* Hides the MTU option unless the user set it: Docker lists only given options, and compose takes
+ * any other option for a change. */
 static void drop_chosen_mtu(const Skep__Network *n, json_t *o)
 {
     static const char mtu[] = "com.docker.network.driver.mtu";

@@ -1,4 +1,4 @@
-/* A request's target taken apart: version, path, parameters. Pure. */
+/* Parses a request target into version, path and query parameters. Pure. */
 #include "ctl/api/api.h"
 
 #include <ctype.h>
@@ -15,7 +15,7 @@ static int hex_digit(char c)
                                   : -1;
 }
 
-/* Percent-encoded text; plus: '+' is a blank, as in parameters. */
+/* Decodes percent-encoded text. plus: '+' means a space, as in query parameters. */
 static int decode(struct arena *a, const char *text, size_t size, bool plus, char **ret,
                   struct err *e)
 {
@@ -43,7 +43,7 @@ static int decode(struct arena *a, const char *text, size_t size, bool plus, cha
     return 0;
 }
 
-/* "v1.41" -> 41; false when text is no version. */
+/* Parses "v1.41" as 41. Returns false when text is not a version. */
 static bool parse_version(const char *text, size_t size, uint64_t *ret)
 {
     char number[8];
@@ -117,7 +117,7 @@ static int parse_params(struct api_request *r, const char *text, struct err *e)
     return 0;
 }
 
-/* "/node/w3/…": the rest is for that node's engine. */
+/* Strips a prefix like "/node/w3" into r->node; the rest of the path is for that node's engine. */
 static int take_node(struct api_request *r, const char **uri, struct err *e)
 {
     const char *name = *uri + strlen("/node/");
@@ -136,7 +136,7 @@ static int take_node(struct api_request *r, const char **uri, struct err *e)
     return rc;
 }
 
-/* Clients that believe in a proxy send "http://host/path". */
+/* Skips the "http://host" that clients send when they take this server for a proxy. */
 static const char *skip_host(const char *uri)
 {
     static const char scheme[] = "http://";

@@ -1,4 +1,4 @@
-/* Which request goes to which handler. */
+/* Routes requests to their handlers. */
 #include "ctl/api/api.h"
 
 #include <string.h>
@@ -8,20 +8,20 @@
 #include "ctl/api/kept.h"
 
 enum route_flags {
-    READS = 1 << 0,  /* changes nothing and shows no secret: also through a read-only door */
-    ENGINE = 1 << 1, /* the handler opens r->exchange, and the body goes there as it comes */
-    HOST = 1 << 2,   /* as all ENGINE: on a worker its own engine answers */
-    STORE = 1 << 3,  /* shows objects alone: an answer that is kept may do */
-    ALONE = 1 << 4,  /* asks nobody */
+    READS = 1 << 0,  /* changes nothing, shows no secret: allowed on read-only sockets */
+    ENGINE = 1 << 1, /* the handler opens r->exchange, and the body is streamed there */
+    HOST = 1 << 2,   /* on a worker the local engine answers, as for ENGINE routes */
+    STORE = 1 << 3,  /* reads only the store, so the answer may be cached */
+    ALONE = 1 << 4,  /* needs neither a manager nor an engine */
 };
 
 /* clang-format off */
 static const struct route {
-    const char *method; /* NULL: any */
-    const char *path;   /* a star stands for one part; two for some */
+    const char *method; /* NULL: any method */
+    const char *path;   /* * matches one segment, ** one or more */
     api_handler *handler;
     unsigned flags;
-    api_handler *finish; /* of an engine's: makes the answer; NULL: passed on as it is */
+    api_handler *finish; /* builds the answer from the engine's; NULL: passed on unchanged */
 } routes[] = {
     { "GET", "_ping", api_ping, READS, NULL },
     { "HEAD", "_ping", api_ping, READS, NULL },
@@ -82,7 +82,7 @@ static const struct route {
     { NULL, "exec/*/**", api_exec, ENGINE, NULL },
 };
 
-/* What concerns one engine, and the whole path when it is behind /node/NAME. */
+/* Routes for a single engine; also used for every path under /node/NAME. */
 static const struct route engine_routes[] = {
     { "GET", "containers/json", api_engine, ENGINE | READS, NULL },
     { "GET", "containers/*/json", api_engine, ENGINE | READS, NULL },
@@ -103,7 +103,7 @@ static const char *const engine_parts[] = { "images", "volumes", "build",   "com
 static const struct route engine_other = { NULL, "**", api_engine, ENGINE, NULL };
 /* clang-format on */
 
-/* Compares the path with a route's; fills in r->names. */
+/* Matches the request's path against a route's pattern, and fills in r->names. */
 static bool matches(struct api_request *r, const char *route)
 {
     size_t at = 0;
@@ -113,7 +113,7 @@ static bool matches(struct api_request *r, const char *route)
         size_t size = strcspn(route, "/");
         const char *rest = route + size + (route[size] == '/');
         bool some = size == 2 && strncmp(route, "**", 2) == 0;
-        size_t left = 0; /* parts that the rest of the route takes */
+        size_t left = 0; /* segments that the rest of the route needs */
 
         for (const char *p = rest; p[0] != '\0'; p += strcspn(p, "/") + (strchr(p, '/') != NULL))
             left++;
@@ -161,7 +161,7 @@ static const struct route *find(struct api_request *r)
     return found != NULL || !of_engine ? found : &engine_other;
 }
 
-/* The route, or NULL when a has the answer. */
+/* Returns the request's route, or NULL after filling a with 403 or 404. */
 static const struct route *allowed(struct api_request *r, struct api_answer *a)
 {
     const struct route *route = find(r);
@@ -184,8 +184,8 @@ bool api_asks_first(struct api_request *r)
     return route != NULL && (route->flags & (ENGINE | HOST)) != 0;
 }
 
-/* POST containers/X/attach and exec/X/start: then a stream follows, whether the client has asked
- * for an upgrade or not. */
+/* Tells whether r is POST containers/X/attach or exec/X/start. A raw stream follows these, whether
+ * or not the client asked for an upgrade. */
 static bool is_stream(const struct api_request *r)
 {
     const struct strings *p = &r->path;
@@ -201,7 +201,8 @@ static int open_engine(struct api_request *r, struct api_answer *a, const struct
     return r->of_host ? host_engine_open(r, e) : route->handler(r, a, e);
 }
 
-/* Sends the body with its length: where it ends, the stream begins. */
+/* Opens a raw stream to the engine. Sends the body with a Content-Length, which marks where the
+ * stream begins. */
 static int open_stream(struct api_request *r, struct api_answer *a, const struct route *route,
                        struct err *e)
 {
@@ -266,7 +267,7 @@ void api_answer_request(struct api_request *r, struct api_answer *a)
             rc = open_stream(r, a, route, &e);
         else if (r->has_body && !r->upgrade)
             rc = exchange_end(r->exchange, &e);
-        /* Whatever went wrong with the body, the engine's answer says it better. */
+        /* Prefers the engine's answer to any error from sending the body: it explains more. */
         if (r->exchange != NULL) {
             e = (struct err){ 0 };
             rc = route->finish != NULL ? route->finish(r, a, &e) : engine_answer(r, a, &e);

@@ -33,7 +33,7 @@ struct server {
     struct clients *clients;
 };
 
-/* An HTTP server, for a door or for what a TLS front lets in. */
+/* An HTTP server for a listening socket, or for the connections that a TLS front accepts. */
 struct listener {
     struct server *server;
     bool read_only;
@@ -41,26 +41,26 @@ struct listener {
 };
 
 struct place {
-    struct listener listeners[2]; /* the second for readers behind a front */
+    struct listener listeners[2]; /* the second serves read-only clients of a TLS front */
     struct front *front;          /* NULL without TLS */
 };
 
-/* One request from its first line to its last byte sent. */
+/* The state of a request, from its request line to the last byte of the response. */
 struct work {
     struct listener *listener;
     struct MHD_Connection *connection;
     char *uri;
     bool begun;
-    bool streamed; /* the body goes on as it comes, or nowhere: the answer is known */
+    bool streamed; /* the body is streamed to an engine, or dropped if already answered */
     bool too_big;
-    size_t unwanted; /* bytes of a body that nobody takes */
-    bool failed;     /* its client may be in the middle of a call */
+    size_t unwanted; /* body bytes that were discarded */
+    bool failed;     /* the manager connection may be in the middle of a call */
     struct buf body;
     struct ctl c;
     struct api_request request;
     struct api_answer answer;
     struct exchange_header headers[SERVER_HEADERS_MAX];
-    struct hangup *hangup; /* while an answer is streamed */
+    struct hangup *hangup; /* set while an answer is streamed */
 };
 
 static struct visit *visit_of(struct MHD_Connection *connection)
@@ -82,7 +82,8 @@ static void *work_new(void *cls, const char *uri, struct MHD_Connection *connect
     return w;
 }
 
-/* What no longer matters when the answer is known: its way to a slow reader may be long. */
+/* Releases the manager connection and the request's memory once the answer is known: sending it to
+ * a slow client may take long. */
 static void work_release(struct work *w)
 {
     if (w->c.client != NULL)
@@ -133,7 +134,7 @@ static int connection_fd(const struct work *w)
     return fd_of(w->connection);
 }
 
-/* One that has only said all it will still reads. */
+/* Tells whether the client has disconnected. A half-closed client still reads. */
 static bool reader_gone(const struct work *w)
 {
     struct pollfd p = { .fd = connection_fd(w), .events = 0 };
@@ -162,7 +163,7 @@ static void on_gone(void *ctx)
     w->answer.stream->cancel(w->answer.stream);
 }
 
-/* The connection's thread stays here until the session is over. */
+/* Relays an upgraded connection; blocks the connection's thread until the session ends. */
 static void on_upgrade(void *ctx, struct MHD_Connection *connection, void *context,
                        const char *early, size_t size, MHD_socket fd,
                        struct MHD_UpgradeResponseHandle *handle)
@@ -207,9 +208,9 @@ static struct MHD_Response *make_response(struct work *w, const char **ret_type)
         *ret_type = a->text != NULL ? "text/plain; charset=utf-8" : NULL;
         text = xstrdup(a->text != NULL ? a->text : "");
     } else {
-        *ret_type = "application/json"; /* exactly so: Go's client compares */
+        *ret_type = "application/json"; /* no charset: Go's client compares exactly */
         CLEANUP_FREE char *json = json_dumps(a->json, JSON_COMPACT | JSON_ENCODE_ANY);
-        text = json != NULL ? xasprintf("%s\n", json) : NULL; /* scripts read lines */
+        text = json != NULL ? xasprintf("%s\n", json) : NULL; /* scripts read whole lines */
         json_decref(a->json);
         a->json = NULL;
     }
@@ -224,8 +225,8 @@ static const char *header(const struct work *w, const char *name)
     return value != NULL ? value : "";
 }
 
-/* Who has not asked for an upgrade gets the stream behind a plain answer, as from dockerd, and ends
- * the connection with it. The library knows only upgrades. */
+/* Sends a raw stream after a plain 200 response to a client that did not ask for an upgrade, as
+ * dockerd does, then closes the connection. libmicrohttpd supports raw streams only as upgrades. */
 static enum MHD_Result stream_plainly(struct work *w)
 {
     const struct api_answer *a = &w->answer;
@@ -270,7 +271,7 @@ static enum MHD_Result send_answer(struct work *w)
     result = MHD_queue_response(w->connection, (unsigned)w->answer.status, response);
     MHD_destroy_response(response);
     if (w->answer.stream == NULL || w->answer.stream->cancel != NULL)
-        work_release(w); /* engines' answers need no manager's ear */
+        work_release(w); /* an engine's answer needs no manager connection */
     return result;
 }
 
@@ -325,8 +326,8 @@ static int take_client(struct work *w, struct err *e)
     return w->c.client != NULL ? 0 : -e->code;
 }
 
-/* The head is there. A body that a manager answers may take its time to come: others need the
- * connection to the manager meanwhile. */
+/* Starts a request once its headers have arrived. A request that a manager answers borrows no
+ * manager connection yet: its body may be slow, and other requests need the connections. */
 static void begin(struct work *w, const char *method)
 {
     struct visit *v = visit_of(w->connection);
@@ -349,7 +350,7 @@ static void begin(struct work *w, const char *method)
     w->streamed = rc < 0 || api_begin_request(&w->request, &w->answer);
     if (w->request.exchange != NULL && v != NULL)
         visit_served(v);
-    /* An engine may take for ever. */
+    /* Returns the manager connection to the pool early: an engine may take for ever. */
     if (w->request.needs_no_manager && w->c.client != NULL)
         clients_give(w->listener->server->clients, TAKE_PTR(w->c.client), false);
 }
@@ -359,7 +360,7 @@ static void on_gone_early(void *ctx)
     exchange_cancel(ctx);
 }
 
-/* So is the body, or as much of it as anybody reads. */
+/* Builds the answer once the body has arrived, or as much of it as will be read. */
 static void make_answer(struct work *w)
 {
     struct err e = { 0 };
@@ -393,8 +394,8 @@ static enum MHD_Result answer(struct work *w)
     return send_answer(w);
 }
 
-/* Says what is wrong in the middle of a body that does not end, which the library cannot; the
- * connection ends with it. */
+/* Sends the error response in the middle of an endless body, which libmicrohttpd cannot do, and
+ * closes the connection. */
 static enum MHD_Result interrupt(struct work *w)
 {
     make_answer(w);
@@ -409,7 +410,7 @@ static enum MHD_Result interrupt(struct work *w)
     return MHD_NO;
 }
 
-/* False: nobody wants it. */
+/* Forwards or buffers a piece of the body. Returns false when the piece is discarded. */
 static bool take_body(struct work *w, const char *data, size_t size)
 {
     if (w->streamed)
@@ -444,7 +445,8 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection, 
 
 enum { LOOK_S = 10, LOOKS_PER_RENEWAL = 6 };
 
-/* The library closes what comes beyond its limit, and tells nobody. */
+/* Tracks connections, and closes an idle one near the limit: libmicrohttpd silently closes new
+ * connections beyond its limit. */
 static void on_connection(void *ctx, struct MHD_Connection *connection, void **visit,
                           enum MHD_ConnectionNotificationCode what)
 {
@@ -466,7 +468,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **v
     *visit = visit_new(l, fd_of(connection), clock_wall_ns());
 }
 
-/* fd: listens, or -1 when connections are handed over. */
+/* Starts an HTTP server. fd is a listening socket, or -1 when connections are handed over. */
 static int start(struct listener *l, int fd, struct err *e)
 {
     struct MHD_OptionItem listen_at[] = { { MHD_OPTION_LISTEN_SOCKET, fd, NULL },
@@ -490,7 +492,7 @@ static void take_connection(void *ctx, int fd, bool read_only)
     struct place *p = ctx;
     const struct sockaddr from = { .sa_family = AF_UNIX };
 
-    /* Closes fd if it fails. */
+    /* libmicrohttpd closes fd on failure. */
     (void)MHD_add_connection(p->listeners[read_only].daemon, fd, &from, sizeof(from));
 }
 
@@ -520,7 +522,7 @@ static int open_place(struct place *p, struct server *s, const struct door *d, s
     return 0;
 }
 
-/* False when it is time to end. */
+/* Waits up to LOOK_S for SIGTERM or SIGINT. Returns false when a signal arrived. */
 static bool wait_for_end(void)
 {
     struct timespec look = { .tv_sec = LOOK_S };
@@ -532,7 +534,7 @@ static bool wait_for_end(void)
     return sigtimedwait(&set, NULL, &look) < 0;
 }
 
-/* Before any thread, which all inherit it. */
+/* Blocks the signals before any thread starts, so that all threads inherit the mask. */
 static void block_signals(void)
 {
     sigset_t set;
@@ -544,14 +546,15 @@ static void block_signals(void)
     (void)sigprocmask(SIG_BLOCK, &set, NULL);
 }
 
-/* A thread's own heap grows by a page at a time, which takes longer than all the rest of a large
- * answer. */
+/* Makes all threads share one malloc arena. A per-thread arena grows a page at a time, which takes
+ * most of the time of a large answer. */
 static void share_heap(void)
 {
     (void)mallopt(M_ARENA_MAX, 1);
     (void)mallopt(M_TOP_PAD, SERVER_HEAP_STEP_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, 4 * SERVER_HEAP_STEP_BYTES);
-    (void)mallopt(M_MMAP_THRESHOLD, SERVER_HEAP_STEP_BYTES); /* no longer grows by itself */
+    /* Sets the mmap threshold, which glibc no longer adapts after the calls above. */
+    (void)mallopt(M_MMAP_THRESHOLD, SERVER_HEAP_STEP_BYTES);
 }
 
 int api_serve(struct ctl *c)
@@ -587,12 +590,13 @@ int api_serve(struct ctl *c)
         for (size_t late = visits_end_late(clock_wall_ns()); late > 0; late--)
             limit_reached(LIMIT_REQUEST_TIME);
         for (size_t i = 0; i < count && looks % LOOKS_PER_RENEWAL == 0; i++) {
-            arena_reset(&c->arena); /* of the last look */
+            arena_reset(&c->arena); /* frees the previous round's data */
             if (places[i].front != NULL)
                 front_renew(places[i].front, c);
         }
     }
-    /* Sessions may last for days, and nothing here has to be put in order. */
+    /* Exits without waiting for connections: sessions may last for days, and no state needs
+     * saving. */
     doors_close(doors, count);
     (void)fflush(NULL);
     _exit(0);

@@ -16,7 +16,8 @@ struct splice {
     struct exchange *x;
 };
 
-/* A half-closed client still reads; one that is gone ends the exchange. */
+/* Copies the client's input to the engine. A half-closed client still reads; a client that
+ * disconnects cancels the exchange. */
 static void *send_input(void *ctx)
 {
     const struct splice *s = ctx;
@@ -64,7 +65,7 @@ void splice_both(int fd, const void *early, size_t size, struct exchange *x)
         while ((n = exchange_read(x, data, sizeof(data), NULL)) > 0 && put(fd, data, (size_t)n))
             ;
         exchange_cancel(x);
-        (void)shutdown(fd, SHUT_RDWR); /* wakes the other thread */
+        (void)shutdown(fd, SHUT_RDWR); /* wakes the input thread */
         (void)pthread_join(input, NULL);
     }
     exchange_free(x);

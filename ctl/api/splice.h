@@ -1,4 +1,4 @@
-/* After an upgrade: bytes both ways between a client's socket and an engine. */
+/* Relays bytes both ways between a client's socket and an engine after an HTTP upgrade. */
 #ifndef SKEP_CTL_API_SPLICE_H
 #define SKEP_CTL_API_SPLICE_H
 
@@ -6,8 +6,8 @@
 
 #include "ctl/client/exchange.h"
 
-/* Until both have ended, or one has failed. early: what the client sent already. Takes x. The
- * caller closes fd. */
+/* Relays until both directions have ended or either has failed. early: bytes that the client has
+ * already sent. Frees x; the caller closes fd. */
 void splice_both(int fd, const void *early, size_t size, struct exchange *x);
 
 #endif

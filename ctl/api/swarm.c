@@ -1,4 +1,4 @@
-/* The swarm itself and this host's part in it: /swarm and what is below. */
+/* Handles /swarm and the paths below it: the swarm's settings and this host's membership. */
 #include <string.h>
 
 #include "common/text.h"
@@ -8,7 +8,7 @@
 
 enum { WAIT_JOIN_MS = 20000 };
 
-#define LISTEN_DEFAULT "0.0.0.0:2377" /* what docker sends when it was told nothing */
+#define LISTEN_DEFAULT "0.0.0.0:2377" /* what docker sends by default */
 
 int api_swarm(struct api_request *r, struct api_answer *a, struct err *e)
 {
@@ -39,7 +39,7 @@ int api_swarm_key(struct api_request *r, struct api_answer *a, struct err *e)
 
 /* ---- settings ---- */
 
-/* A positive number below keys[0].keys[1]; else what there is stays. */
+/* Reads spec[part][key] into *ret if it is a positive integer; otherwise leaves *ret unchanged. */
 static void read_number(const json_t *spec, const char *part, const char *key, int64_t *ret)
 {
     const json_t *value = json_member(json_member(spec, part), key);
@@ -48,7 +48,8 @@ static void read_number(const json_t *spec, const char *part, const char *key, i
         *ret = json_integer_value(value);
 }
 
-/* As dockerd: what is 0 or not there becomes the default, not what it was. */
+/* Parses a swarm spec. As in dockerd, a zero or missing setting gets its default, not its old
+ * value. */
 static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpec **ret,
                      struct err *e)
 {
@@ -85,7 +86,7 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
     return rc;
 }
 
-/* Docker asks for a new root by raising a counter, or by bringing one. */
+/* Reads a request to rotate the root CA: Docker raises ForceRotate, or supplies a certificate. */
 static int read_rotation(struct api_request *r, const json_t *spec, Skep__ClusterUpdateRequest *u,
                          struct err *e)
 {
@@ -129,7 +130,7 @@ int api_swarm_update(struct api_request *r, struct api_answer *a, struct err *e)
         rc = change_version(c->meta, read, &body.spec_version, e);
     if (rc < 0)
         return rc;
-    /* What Docker's clients do not know of, or cannot change. */
+    /* Keeps the settings that Docker's clients do not know or cannot change. */
     body.spec->n_address_pools = c->spec->n_address_pools;
     body.spec->address_pools = c->spec->address_pools;
     body.spec->subnet_size = c->spec->subnet_size;
@@ -151,7 +152,7 @@ static char *text_of(struct api_request *r, const json_t *o, const char *key)
     return arena_strdup(&r->c->arena, text != NULL ? text : "");
 }
 
-/* What init and join have in common. */
+/* The options that init and join share. */
 struct host {
     char *advertise, *listen, *data_path;
     Skep__NodeAvailability availability;
@@ -214,7 +215,7 @@ int api_swarm_init(struct api_request *r, struct api_answer *a, struct err *e)
         json_array_foreach(json_member(o, "DefaultAddrPool"), i, pool) LIST_ADD(
             &r->c->arena, body.spec->n_address_pools, body.spec->address_pools,
             arena_strdup(&r->c->arena, json_is_string(pool) ? json_string_value(pool) : ""));
-        if (i > 0) /* docker sends 24 without being asked */
+        if (i > 0) /* docker sends SubnetSize 24 even without pools */
             body.spec->subnet_size = (uint32_t)json_integer_value(json_member(o, "SubnetSize"));
     }
     json_decref(o);

@@ -1,4 +1,4 @@
-/* What clients ask of the daemon itself: GET /_ping, /version, /info. */
+/* Handles the requests about the daemon itself: GET /_ping, /version, /info. */
 #include "ctl/api/api.h"
 
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "ctl/api/host_engine.h"
 #include "ctl/json/json.h"
 
-/* What /_ping tells of this host's part in the swarm. */
+/* Returns the Swarm header of /_ping: this host's state and role. */
 static const char *swarm_header(const Skep__InfoResponse *info)
 {
     switch (info->state) {
@@ -38,7 +38,7 @@ int api_ping(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__InfoResponse *info = NULL;
 
-    /* A client that cannot say so much goes on without. */
+    /* The ping succeeds even when managerd does not answer; the header then says "error". */
     api_answer_header(a, "Swarm", manager_info(r->c, &info, e) == 0 ? swarm_header(info) : "error");
     api_answer_header(a, "Builder-Version", "1");
     api_answer_header(a, "Cache-Control", "no-cache, no-store, must-revalidate");
@@ -75,7 +75,7 @@ int api_version(struct api_request *r, struct api_answer *a, struct err *e)
                   "Os", os, "Arch", architecture, "KernelVersion", kernel, "BuildTime", ""));
 }
 
-/* What the engine of this host says of itself; NULL when there is none that answers. */
+/* Returns the GET /info of this host's engine; NULL when no engine answers. */
 static json_t *engine_info(struct api_request *r, const Skep__InfoResponse *info)
 {
     struct exchange_request ask = { .node = info->node_id, .method = "GET", .path = "/info" };
@@ -94,7 +94,7 @@ static json_t *engine_info(struct api_request *r, const Skep__InfoResponse *info
     return all;
 }
 
-/* Members that programs read without asking whether they are there. */
+/* Returns defaults for the engine's /info members that clients read without checking for them. */
 static json_t *without_engine(void)
 {
     return json_pack("{s{s[]s[s]s[]s[]}s[]s[]s[]sisisisisiss}", "Plugins", "Volume", "Network",
@@ -103,7 +103,7 @@ static json_t *without_engine(void)
                      "ContainersStopped", 0, "Images", 0, "Driver", "");
 }
 
-/* The engine's words, and in them Skep's of the swarm. */
+/* Handles GET /info: overlays the engine's answer with Skep's swarm information. */
 int api_info(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__InfoResponse *info = NULL;

@@ -10,7 +10,7 @@
 
 struct refused {
     char *name;
-    int64_t until_ns; /* certificates that were issued later are good */
+    int64_t until_ns; /* certificates issued after this time are valid */
 };
 
 struct users {
@@ -54,7 +54,8 @@ bool users_allowed(struct users *u, const char *name, int64_t issued_ns)
     return allowed;
 }
 
-/* Waits for the next change of the cluster's object; *since 0: only asks from when on. */
+/* Waits for the next change of the cluster object. With *since 0, only fetches the current
+ * version. */
 static int watch(struct ctl *c, uint64_t *since, struct err *e)
 {
     Skep__Kind kind = SKEP__KIND__KIND_CLUSTER;

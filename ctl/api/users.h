@@ -1,5 +1,5 @@
-/* Knows which users' certificates were taken back (`ctl user rm`). A thread follows the managers: a
- * new connection is checked without asking them, and an open one is cut. */
+/* Tracks which users' certificates were revoked (`ctl user rm`). A thread watches the managers, so
+ * a new connection is checked without a call to them, and an open connection is cut. */
 #ifndef SKEP_CTL_API_USERS_H
 #define SKEP_CTL_API_USERS_H
 
@@ -10,17 +10,17 @@
 #include "ctl/cmd.h"
 
 enum {
-    USERS_WAIT_MS = 30000, /* for a change */
-    USERS_RETRY_MS = 500,  /* without a manager; what was known counts meanwhile */
+    USERS_WAIT_MS = 30000, /* longest wait for a change in one call */
+    USERS_RETRY_MS = 500,  /* retry delay without a manager; the last list stays in force */
 };
 
 struct users;
 
-/* Reads them by c's client, then follows with one of its own until the process ends. changed() is
- * called from that thread. NULL with e. */
+/* Reads the revocations with c's client, then follows them in a thread with its own client until
+ * the process ends. That thread calls changed(). Returns NULL with e set on failure. */
 struct users *users_new(struct ctl *c, const struct client_options *o, void (*changed)(void *ctx),
                         void *ctx, struct err *e);
-/* For a certificate of that name that was issued then. From any thread. */
+/* Tells whether the certificate with this name and issue time is not revoked. Thread safe. */
 bool users_allowed(struct users *u, const char *name, int64_t issued_ns);
 
 #endif

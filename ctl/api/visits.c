@@ -11,11 +11,11 @@ struct visit {
     struct visit *prev, *next;
     const void *door;
     int fd;
-    int64_t since_ns; /* that it waits for a request; 0: it has one */
+    int64_t since_ns; /* when the wait for a request began; 0: a request is being served */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct visit *visits; /* under the lock, with all that they hold */
+static struct visit *visits; /* the lock protects the list and its entries */
 
 struct visit *visit_new(const void *door, int fd, int64_t now_ns)
 {
@@ -51,7 +51,7 @@ void visit_waits(struct visit *v, int64_t now_ns)
 /* Under the lock. */
 static void end(struct visit *v)
 {
-    (void)shutdown(v->fd, SHUT_RDWR); /* its thread does the rest */
+    (void)shutdown(v->fd, SHUT_RDWR); /* the connection's thread cleans up */
     v->since_ns = 0;
 }
 

@@ -1,5 +1,6 @@
-/* Ends connections whose next request does not come to an end: each has a thread, a door has room
- * for so many, and a client that sends a byte now and then is never silent. Any thread. */
+/* Closes connections that take too long to send their next request. Each connection holds a thread
+ * and one of a listener's limited slots, and a client that sends a byte now and then never hits the
+ * idle timeout. Thread safe. */
 #ifndef SKEP_CTL_API_VISITS_H
 #define SKEP_CTL_API_VISITS_H
 
@@ -7,21 +8,24 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { VISITS_REQUEST_S_MAX = 60 }; /* for a request that a manager answers, with its body */
+enum { VISITS_REQUEST_S_MAX = 60 }; /* to receive a request for a manager, with its body */
 
 struct visit;
 
-/* A connection that door has accepted; fd stays open until visit_free(). */
+/* Registers a connection that the listener `door` accepted. fd must stay open until
+ * visit_free(). */
 struct visit *visit_new(const void *door, int fd, int64_t now_ns);
 void visit_free(struct visit *v);
-/* Its request is there, or goes to an engine, which may take its time. */
+/* Stops the connection's timer: its request is complete, or goes to an engine, which may be
+ * slow. */
 void visit_served(struct visit *v);
-/* It was answered: the next request may begin. */
+/* Restarts the connection's timer after an answer: the next request may begin. */
 void visit_waits(struct visit *v, int64_t now_ns);
-/* Cuts the one of a full door that has waited longest: clients that are slow, or idle, keep nobody
- * out. False when all have requests. */
+/* Closes the connection of a full listener that has waited longest for a request, so that slow or
+ * idle clients lock nobody out. Returns false when all connections are being served. */
 bool visits_make_room(const void *door);
-/* Cuts those that are late. Returns how many. */
+/* Closes the connections that have waited VISITS_REQUEST_S_MAX for a request. Returns their
+ * number. */
 size_t visits_end_late(int64_t now_ns);
 
 #endif
