@@ -280,8 +280,8 @@ static int attempt(struct client *c, const struct client_request *r, const uint8
                    c->t.name, w.deadline_ms);
 }
 
-/* Managers of 0.1.0 close the connection at a method that they do not know, and are believed to be
- * well when they answer INFO after that. */
+/* Detects a manager that is too old for the method. Version 0.1.0 closes the connection on an
+ * unknown method, so a manager that answers INFO afterwards is taken to be healthy but old. */
 static bool is_too_old(struct client *c, const struct client_request *r,
                        const struct client_flight *f, struct err *e)
 {
@@ -289,7 +289,7 @@ static bool is_too_old(struct client *c, const struct client_request *r,
 
     if (!r->is_new || f->answered || f->rc != -ERR_UNAVAILABLE)
         return false;
-    if (client_sleep(c, CLIENT_PATIENCE_MS, e) == 0) /* connecting again waits after failures */
+    if (client_sleep(c, CLIENT_PATIENCE_MS, e) == 0) /* reconnects back off after failures */
         info = ask_info(c);
     if (info == NULL || strcmp(info->version, SKEP_VERSION) == 0)
         return false;

@@ -1,4 +1,4 @@
-/* A connection to one manager: typed calls, answered or explained.
+/* Makes typed calls to one manager, and explains why a call got no answer.
  *
  * A call returns within seconds whatever state the cluster is in. When the answer takes longer than
  * CLIENT_PATIENCE_MS the same manager is asked INFO, which it answers without a quorum; if it has
@@ -57,7 +57,7 @@ struct client_transport {
     void (*catch_interrupt)(void *ctx, bool all);
     /* One line about why nothing answers ("connection refused"), or "". */
     const char *(*diagnose)(void *ctx);
-    /* Optional: one more connection to the same manager, on the loop of rpc. */
+    /* Opens another connection to the same manager, on rpc's loop. Optional. */
     struct rpc_client *(*connect)(void *ctx, struct rpc *rpc, struct err *e);
     void (*free)(void *ctx);
     uint64_t (*now_ms)(void *ctx);
@@ -96,9 +96,10 @@ const char *client_advice(const struct client *c);
 /* all: SIGTERM and SIGHUP too, for who has to clean up; others end by them, and their status says
  * so. */
 void client_catch_interrupt(struct client *c, bool all);
-/* The manager as --host named it; lives as long as c. */
+/* Returns the manager's address as --host gave it; the string lives as long as c. */
 const char *client_name(const struct client *c);
-/* One more connection to it, for another thread's loop. NULL with e set. */
+/* Opens another connection to c's manager, for another thread's loop. Returns NULL with e set on
+ * failure. */
 struct rpc_client *client_connect(const struct client *c, struct rpc *rpc, struct err *e);
 /* Lets time pass; -ERR_CANCELED after Ctrl-C. */
 int client_sleep(struct client *c, uint32_t ms, struct err *e) MUST_CHECK;

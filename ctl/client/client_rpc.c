@@ -1,5 +1,5 @@
-/* The real transport of ctl's calls: common/rpc/rpc.h on a loop of our own, over the local socket
- * or over mutual TLS with the identity of a node. */
+/* Carries ctl's calls over common/rpc/rpc.h on a private event loop: through the local socket, or
+ * through mutual TLS with a node's identity. */
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -103,7 +103,7 @@ static void transport_done(void *ctx, int rc, const Skep__Response *response, co
     }
 }
 
-/* Into *tls, which is made if there is none. */
+/* Loads the node's identity into *tls, and creates the context if *tls is NULL. */
 static int load_identity(struct transport *t, struct tls_context **tls, struct err *e)
 {
     CLEANUP_BUF struct buf root = BUF_INIT(PEM_BYTES_MAX);
@@ -133,7 +133,7 @@ static int read_identity(struct transport *t, struct err *e)
     return load_identity(t, &t->tls, e);
 }
 
-/* With a context of its own: ours belongs to this thread. */
+/* Opens another connection with a separate TLS context: t->tls belongs to this thread. */
 static struct rpc_client *transport_connect(void *ctx, struct rpc *rpc, struct err *e)
 {
     struct transport *t = ctx;
@@ -146,7 +146,7 @@ static struct rpc_client *transport_connect(void *ctx, struct rpc *rpc, struct e
         o.server_role = tls != NULL ? TLS_ROLE_MANAGER : TLS_ROLE_NONE;
         c = rpc_client_new(rpc, &o, e);
     }
-    tls_context_free(tls); /* the client has a reference */
+    tls_context_free(tls); /* the RPC client holds a reference */
     return c;
 }
 
@@ -300,7 +300,7 @@ static int check_socket(const char *path, struct err *e)
                        "permission denied while trying to connect to managerd at unix://%.80s: run "
                        "ctl as root (sudo -E ctl ...), or as a member of the group skep",
                        path);
-    if (rc != 0 && rc != EAGAIN) /* others are in front: the call tries again */
+    if (rc != 0 && rc != EAGAIN) /* EAGAIN: the backlog is full, and the call retries */
         return err_errno(e, rc, "Cannot connect to managerd at unix://%.120s", path);
     return 0;
 }

@@ -1,5 +1,5 @@
-/* Calls to a node's engine for ctl's own commands, over exchanges: JSON in and out, errors as
- * docker says them, and the stream of a command in a container. */
+/* Calls a node's engine over exchanges, for ctl's own commands: sends and receives JSON, words
+ * errors as docker does, and opens the stream of a command in a container. */
 #ifndef SKEP_CTL_CLIENT_ENGINE_H
 #define SKEP_CTL_CLIENT_ENGINE_H
 
@@ -13,20 +13,23 @@ struct engine_request {
     const char *node, *container; /* as in struct exchange_request */
     const char *method, *path;
     const char *registry_auth; /* X-Registry-Auth; NULL or "": none */
-    json_t *body;              /* NULL: none; taken */
-    uint32_t limit_ms;         /* 0: an engine may take for ever */
+    json_t *body;              /* NULL: none; the call takes ownership */
+    uint32_t limit_ms;         /* time limit for the engine; 0: none */
 };
-/* Opens and sends; the answer's status is below 400, else -ERR_* with the engine's words. */
+/* Opens an exchange, sends the request and waits for the response headers. A status of 400 or more
+ * gives -ERR_* with the engine's message. The caller frees *ret. */
 int engine_open(struct client *c, const struct engine_request *r, bool upgrade,
                 struct exchange **ret, struct err *e) MUST_CHECK;
-/* The whole answer; *ret is the caller's, NULL when the engine sent none. ret may be NULL. */
+/* Sends the request and parses the whole response as JSON. The caller owns *ret, which is NULL for
+ * an empty body. ret may be NULL. */
 int engine_json(struct client *c, const struct engine_request *r, json_t **ret,
                 struct err *e) MUST_CHECK;
-/* The second half: takes x. */
+/* Reads the response after engine_open(), as engine_json() does, and frees x. */
 int engine_take_json(struct exchange *x, json_t **ret, struct err *e) MUST_CHECK;
-/* When the status is 400 or more: -ERR_* with the engine's words. */
+/* Waits for the response headers. A status of 400 or more gives -ERR_* with the engine's
+ * message. */
 int engine_check(struct exchange *x, struct err *e) MUST_CHECK;
-/* Text for a path's part or a query's value; in a. */
+/* Percent-encodes text for a path or a query value. The result lives in a. */
 struct arena;
 const char *engine_quote(struct arena *a, const char *text);
 

@@ -15,25 +15,25 @@
 #include "ctl/client/client.h"
 #include "ctl/client/exchange_hub.h"
 
-enum { BUFFER_BYTES = 1 << 20 }; /* in each direction; then the writer waits */
+enum { BUFFER_BYTES = 1 << 20 }; /* per direction; a full buffer blocks the writer */
 
 struct exchange {
     struct exchange_hub *hub;
-    struct arena arena; /* what was found, the answer's head */
+    struct arena arena; /* holds `place` and the response headers */
     Skep__ExchangeOpenResponse *place;
-    int socket;               /* to this host's agent; 0: the hub's manager carries it */
-    struct exchange_end *end; /* the hub's thread only */
+    int socket;               /* to the local agent; 0: the hub's manager relays */
+    struct exchange_end *end; /* used by the hub's thread only */
     pthread_cond_t changed;
-    /* Under the hub's lock: */
+    /* Protected by the hub's lock: */
     struct buf in, out;
     size_t in_start;
-    bool in_ended, out_ended, out_told; /* … and the thread has seen it */
+    bool in_ended, out_ended, out_told; /* out_told: the hub's thread has seen the end */
     bool paused;                        /* `in` is full */
-    bool poked;                         /* a look of the thread is on its way */
+    bool poked;                         /* a wakeup is queued for the hub's thread */
     bool canceled;
     int64_t until_ns;               /* 0: no limit */
-    struct exchange_answer *answer; /* NULL: not yet */
-    struct err why;                 /* code 0: all is well */
+    struct exchange_answer *answer; /* NULL until the headers arrive */
+    struct err why;                 /* code 0: no error */
     void (*heard)(void *ctx);
     void *heard_ctx;
 };
@@ -177,7 +177,7 @@ static void free_in_thread(void *ctx, void *arg)
 
 /* ---- in the caller's ---- */
 
-/* Under the lock: the thread shall look at what has changed. */
+/* Wakes the hub's thread to process this exchange. The caller holds the lock. */
 static void poke(struct exchange *x)
 {
     if (x->poked)
@@ -196,7 +196,7 @@ static int trouble(const struct exchange *x, struct err *e)
     return -x->why.code;
 }
 
-/* Under the lock: waits for a change; x->why tells when it took too long. */
+/* Waits for a change, with the lock held. Sets x->why on timeout. */
 static void wait_change(struct exchange *x)
 {
     const struct timespec until = { .tv_sec = x->until_ns / TEXT_NS_PER_S,
@@ -212,7 +212,7 @@ static void wait_change(struct exchange *x)
 
 static void fill(Skep__ExchangeRequest *to, const struct exchange_request *r, struct arena *a)
 {
-    to->method = (char *)r->method; /* only packed, like the rest */
+    to->method = (char *)r->method; /* these strings are only packed, never changed */
     to->path = (char *)r->path;
     to->has_body = r->has_body;
     to->upgrade = r->upgrade;
@@ -289,7 +289,7 @@ static int connect_agent(const char *path, struct err *e)
     return TAKE_FD(fd);
 }
 
-/* Blocks: the agent reads this at once. */
+/* Sends the request to the local agent. Blocking is harmless: the agent reads it at once. */
 static int send_request(int fd, const struct exchange_request *r, struct err *e)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(EXCHANGE_FRAME_HEAD_BYTES + EXCHANGE_FRAME_BYTES_MAX);

@@ -8,14 +8,14 @@
 #include "proto/exchange.pb-c.h"
 
 enum {
-    INBOX_RECORDS_MAX = 1 << 16, /* a few for each exchange */
+    INBOX_RECORDS_MAX = 1 << 16, /* each exchange needs a few records */
     ATTEND_MS = 25 * 1000,
     CALL_MS = 10 * 1000,
     RETRY_MS = 200,
 };
 
 static pthread_mutex_t hubs_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct exchange_hub *hubs; /* for the life of the process */
+static struct exchange_hub *hubs; /* never freed */
 
 /* ---- attending ---- */
 
@@ -28,10 +28,12 @@ static void on_attended(void *ctx, int rc, const Skep__Response *response, const
     (void)response, (void)e;
     h->attending = false;
     if (rc == 0 && h->exchange_count > 0)
-        attend(h); /* after an error the exchanges fail too, and the next one begins again */
+        /* Renews only on success: after an error the exchanges fail too, and the next exchange
+         * starts attending again. */
+        attend(h);
 }
 
-/* Tells the manager that this process is there, as long as it has exchanges. */
+/* Tells the manager that this process is alive, as long as the process has exchanges. */
 static void attend(struct exchange_hub *h)
 {
     Skep__ExchangeAttendRequest m = SKEP__EXCHANGE_ATTEND_REQUEST__INIT;
@@ -58,7 +60,7 @@ static void *run(void *ctx)
     struct exchange_hub *h = ctx;
     int rc = loop_run(h->loop, NULL);
 
-    (void)rc; /* only without an epoll descriptor, and then every exchange times out */
+    (void)rc; /* fails only without an epoll descriptor; every exchange then times out */
     return NULL;
 }
 
@@ -86,7 +88,7 @@ static int start(struct exchange_hub *h, struct client *c, struct err *e)
     if (h->inbox == NULL || (c != NULL && h->client == NULL))
         return -e->code;
     (void)pthread_mutex_init(&h->lock, NULL); /* cannot fail */
-    (void)sigfillset(&all);                   /* signals are for the caller's threads */
+    (void)sigfillset(&all);                   /* leaves signals to the caller's threads */
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     pthread_t thread;
     int error = pthread_create(&thread, NULL, run, h);

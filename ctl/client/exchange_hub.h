@@ -1,5 +1,5 @@
-/* The connection to a manager that all exchanges with it share, and the thread that serves it.
- * Those with this host's agent have a connection each, and a thread in common. */
+/* Shares one connection and one thread among all exchanges with a manager. Exchanges with the local
+ * agent share a thread, but have a connection each. */
 #ifndef SKEP_CTL_CLIENT_EXCHANGE_HUB_H
 #define SKEP_CTL_CLIENT_EXCHANGE_HUB_H
 
@@ -13,21 +13,22 @@ struct client;
 
 struct exchange_hub {
     struct exchange_hub *next;
-    char *name;   /* of the manager; "": this host's agent */
-    struct id id; /* under which this process attends there */
+    char *name;   /* the manager's name; "": the local agent */
+    struct id id; /* identifies this process to the manager */
     struct loop *loop;
     struct rpc *rpc;
-    struct rpc_client *client; /* these three belong to its thread; for an agent the first alone */
-    struct inbox *inbox;       /* the way into it */
-    pthread_mutex_t lock;      /* of what exchanges share with their callers */
-    uint32_t exchange_count;   /* in the thread */
+    /* loop, rpc and client belong to the hub's thread. The agent's hub has only a loop. */
+    struct rpc_client *client;
+    struct inbox *inbox;     /* passes work to the hub's thread */
+    pthread_mutex_t lock;    /* protects the state that exchanges share with their callers */
+    uint32_t exchange_count; /* used by the hub's thread only */
     bool attending;
 };
 
-/* That of c's manager, or with NULL of this host's agent; the first call starts it, and it stays.
- * NULL with e set. */
+/* Returns the hub of c's manager, or of the local agent when c is NULL. The first call starts the
+ * hub, which is never freed. Returns NULL with e set on failure. */
 struct exchange_hub *exchange_hub_get(struct client *c, struct err *e);
-/* In its thread: an exchange begins or ends. */
+/* Adjusts the count when an exchange begins or ends. Runs in the hub's thread. */
 void exchange_hub_count(struct exchange_hub *h, int change);
 
 #endif

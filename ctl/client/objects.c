@@ -112,11 +112,11 @@ int object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter
     body.stale = stale_asked(c);
     body.at_least = c->at_least;
     note_read(c, kind);
-    if (kind == SKEP__KIND__KIND_SERVICE) { /* its status counts tasks, unless their node is lost */
+    if (kind == SKEP__KIND__KIND_SERVICE) { /* its status depends on tasks and their nodes */
         note_read(c, SKEP__KIND__KIND_TASK);
         note_read(c, SKEP__KIND__KIND_NODE);
     }
-    if (kind == SKEP__KIND__KIND_TASK) /* filters look at these */
+    if (kind == SKEP__KIND__KIND_TASK) /* task filters read services */
         note_read(c, SKEP__KIND__KIND_SERVICE);
     while (more) {
         int rc = list_page(c, &body, ret, &more, e);

@@ -28,39 +28,40 @@ int object_get(struct ctl *c, Skep__Kind kind, const char *ref, Skep__Object **r
 int object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
                 struct objects *ret, struct err *e) MUST_CHECK;
 int service_get(struct ctl *c, const char *ref, Skep__Service **ret, struct err *e) MUST_CHECK;
-/* When objects changed last. -ERR_UNSUPPORTED: the managers do not tell yet. */
+/* Asks when each kind of object last changed. Returns -ERR_UNSUPPORTED when the managers are too
+ * old. */
 int changes_get(struct ctl *c, const Skep__Changes **ret, struct err *e) MUST_CHECK;
 /* "self" is the node of the manager that answers. */
 int node_get(struct ctl *c, const char *ref, Skep__Node **ret, struct err *e) MUST_CHECK;
 /* A network with spec and annotations. network_show.c */
 int network_get(struct ctl *c, const char *ref, Skep__Network **ret, struct err *e) MUST_CHECK;
-/* Those that the command's --filter flags let pass, sorted by name. network_show.c */
+/* Lists the networks that match the command's --filter flags, sorted by name. network_show.c */
 int networks_list(struct ctl *c, struct objects *ret, struct err *e) MUST_CHECK;
-/* All containers that run in attachable networks, as tasks without a service. network_show.c */
+/* Lists the containers that run in attachable networks, as tasks without a service.
+ * network_show.c */
 int attached_list(struct ctl *c, struct objects *ret, struct err *e) MUST_CHECK;
-/* Adds those of this network to its JSON. */
+/* Adds the standalone containers that are attached to n to the network's JSON. */
 int network_add_containers(struct ctl *c, const Skep__Network *n, json_t *o,
                            struct err *e) MUST_CHECK;
-/* Adds to a network's JSON who is in it: Peers and Services, as `network inspect -v` does.
- * network_show.c */
+/* Adds Peers and Services to a network's JSON, as `network inspect -v` does. network_show.c */
 int network_add_users(struct ctl *c, const Skep__Network *n, json_t *o, struct err *e) MUST_CHECK;
 /* host, bridge, none: every cluster has them. */
 bool network_is_predefined(const Skep__Network *n);
 int manager_info(struct ctl *c, Skep__InfoResponse **ret, struct err *e) MUST_CHECK;
-/* As `info --format json` shows it; the caller owns it. info.c */
+/* Returns the JSON that `info --format json` shows; the caller owns it. info.c */
 json_t *system_info_json(struct ctl *c, const Skep__InfoResponse *info);
 int cluster_get(struct ctl *c, Skep__Cluster **ret, struct err *e) MUST_CHECK;
 /* *ret is the cluster afterwards. swarm.c */
 int cluster_update(struct ctl *c, Skep__ClusterUpdateRequest *body, Skep__Cluster **ret,
                    struct err *e) MUST_CHECK;
-/* As SwarmKit has them. swarm.c */
+/* Returns a cluster spec with SwarmKit's defaults. swarm.c */
 Skep__ClusterSpec *cluster_spec_default(struct ctl *c);
-/* "" without autolock. swarm_lock.c */
+/* Fetches the unlock key; *ret is "" without autolock. swarm_lock.c */
 int unlock_key_get(struct ctl *c, const char **ret, struct err *e) MUST_CHECK;
 /* "To unlock a swarm manager …" with the key. Returns the exit status. swarm_lock.c */
 int swarm_print_unlock_key(struct ctl *c);
-/* One line of standard input without its end; a person is asked by prompt and types unseen. False
- * when there is none. */
+/* Reads one line from standard input, without its newline. On a terminal, prints prompt and turns
+ * echo off. Returns false when there is no line. */
 bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size);
 
 /* Changes: one call each, warnings printed. service_create.c */
@@ -79,9 +80,8 @@ int network_send_create(struct ctl *c, Skep__NetworkSpec *spec, const Skep__Netw
                         struct err *e) MUST_CHECK;
 int network_send_remove(struct ctl *c, const char *ref, struct err *e) MUST_CHECK;
 struct strings;
-/* Removes the networks that no service is in and that the command's --filter flags let pass; their
- * names go to ret. What cannot be removed is printed and changes *ret_status, unless that is NULL.
- */
+/* Removes the networks that no service uses and that match the command's --filter flags; their
+ * names go to ret. Unless ret_status is NULL, a failed removal is printed and sets *ret_status. */
 int networks_prune(struct ctl *c, struct strings *ret, int *ret_status, struct err *e) MUST_CHECK;
 
 /* The first 12 characters of an id. */
@@ -103,12 +103,12 @@ int services_filter(struct ctl *c, Skep__ObjectFilter *f, struct err *e) MUST_CH
  * there.
  */
 int task_get(struct ctl *c, const char *ref, Skep__Task **ret, struct err *e) MUST_CHECK;
-/* node.c: as `inspect` shows it, with what its certificate stands on; the caller owns it. */
+/* node.c: returns a node's JSON as `inspect` shows it, with its root CA; the caller owns it. */
 json_t *node_json(struct ctl *c, const Skep__Node *n);
-/* cluster may be NULL: without that. */
+/* Works like node_json() with a given cluster; omits the root CA when cluster is NULL. */
 json_t *node_json_in(const Skep__Node *n, const Skep__Cluster *cluster);
-/* Gives a node the labels of a JSON object that it has not. Returns 1 when it has them all, 0, or
- * -ERR_*. */
+/* Adds the labels of a JSON object that the node lacks. Returns 1 when it already had them all, 0
+ * when labels were added, or -ERR_*. */
 int node_add_labels(struct ctl *c, const char *ref, const json_t *labels, struct err *e) MUST_CHECK;
 /* As `inspect` shows it; the caller owns it. */
 json_t *task_json(struct ctl *c, const Skep__Task *t);
@@ -121,8 +121,8 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
 int nodes_filter(struct ctl *c, Skep__ObjectFilter *f, bool *ret_none, struct err *e) MUST_CHECK;
 /* Fills f from the command's --filter flags: id, name, node, desired-state. */
 int tasks_filter(struct ctl *c, Skep__ObjectFilter *f, bool with_node, struct err *e) MUST_CHECK;
-/* The same for many tasks: revisions repeat in a history, so each is asked for once. `service` is
- * the task's, or NULL. tasks.c */
+/* Caches revisions, so that revisions_find() fetches each spec once for many tasks: revisions
+ * repeat in a task history. `service` is the task's service, or NULL. tasks.c */
 struct revision;
 struct revisions {
     size_t count;
@@ -130,7 +130,7 @@ struct revisions {
 };
 const Skep__ServiceSpec *revisions_find(struct ctl *c, struct revisions *known, const Skep__Task *t,
                                         const Skep__Service *service);
-/* Whether a task of the spec `a` may stay under the spec `b`: what differs replaces no task.
+/* Tells whether a task of spec `a` may stay under spec `b`: no difference requires its replacement.
  * progress_wait.c */
 bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 /* The spec that a task was made from: its service's current one or an older revision; NULL when it

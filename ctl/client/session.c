@@ -17,7 +17,7 @@
 
 enum { PIECE_BYTES = 32 << 10, FRAME_HEADER_BYTES = 8 };
 
-/* Whichever thread the signal comes to. */
+/* Posted on SIGWINCH, in whichever thread receives the signal. */
 static sem_t size_changed;
 
 /* ---- the terminal ---- */
@@ -25,7 +25,7 @@ static sem_t size_changed;
 static void on_size_changed(int number)
 {
     (void)number;
-    (void)sem_post(&size_changed); /* only too many make it fail */
+    (void)sem_post(&size_changed); /* fails only on overflow */
 }
 
 void session_ask(struct session *s, const char *what)
@@ -37,7 +37,7 @@ void session_ask(struct session *s, const char *what)
     (void)pthread_mutex_lock(&client);
     int rc = engine_json(s->c->client, &r, NULL, NULL);
     (void)pthread_mutex_unlock(&client);
-    (void)rc; /* the process may be over, or not begun */
+    (void)rc; /* the process may have ended, or not started yet */
 }
 
 static void resize(struct session *s)
@@ -58,7 +58,7 @@ static void *follow_size(void *ctx)
     while (!s->over) {
         resize(s);
         while (sem_wait(&size_changed) < 0)
-            ; /* interrupted */
+            ; /* retries after EINTR */
     }
     return NULL;
 }
@@ -97,7 +97,7 @@ static void *send_input(void *ctx)
         rc = exchange_write(s->x, data, (size_t)n, NULL);
     }
     if (rc < 0 || exchange_end(s->x, NULL) < 0)
-        return NULL; /* the output tells what is wrong */
+        return NULL; /* the output side reports the error */
     return NULL;
 }
 
@@ -116,7 +116,8 @@ static int put(int fd, const char *data, size_t size, struct err *e)
     return 0;
 }
 
-/* Without a terminal, both outputs share the stream in frames: kind, three zero bytes, size. */
+/* Demultiplexes stdout and stderr, which share the stream when there is no terminal. A frame's
+ * header has the stream type, three zero bytes and the size. */
 struct frames {
     unsigned char header[FRAME_HEADER_BYTES];
     size_t header_size, left;
@@ -173,7 +174,7 @@ int session_converse(struct session *s, struct err *e)
     uint64_t one = 1;
     bool raw = s->tty && s->interactive && make_raw(&before);
 
-    (void)sem_init(&size_changed, 0, 0); /* cannot fail, and a handler is a handler */
+    (void)sem_init(&size_changed, 0, 0); /* neither this call nor signal() can fail here */
     (void)signal(SIGWINCH, on_size_changed);
     s->stop_fd = eventfd(0, EFD_CLOEXEC);
     bool sends = s->interactive && pthread_create(&input, NULL, send_input, s) == 0;

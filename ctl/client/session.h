@@ -1,5 +1,5 @@
-/* A conversation with a process in a container: this command's standard streams, its terminal and
- * its size. Standard input goes there in a thread of its own, and so does the size. */
+/* Connects this command's standard streams and terminal size to a process in a container. One
+ * thread sends standard input, another the size. */
 #ifndef SKEP_CTL_CLIENT_SESSION_H
 #define SKEP_CTL_CLIENT_SESSION_H
 
@@ -13,18 +13,19 @@
 
 struct session {
     struct ctl *c;
-    struct exchange *x; /* upgraded */
+    struct exchange *x; /* an upgraded exchange */
     char node_id[ID_CHARS + 1];
-    const char *path; /* "/exec/ID", "/containers/ID": what is resized on that node */
+    const char *path; /* the object to resize: "/exec/ID" or "/containers/ID" */
     bool tty, interactive;
 
-    int stop_fd; /* session.c's: readable when input is no longer wanted */
+    int stop_fd; /* private: readable when input is no longer wanted */
     volatile sig_atomic_t over;
 };
 
-/* Until the other end closes. Meanwhile the client is for session_ask() only. */
+/* Relays the streams until the remote end closes. Meanwhile only session_ask() may use the
+ * client. */
 int session_converse(struct session *s, struct err *e) MUST_CHECK;
-/* A call whose answer does not matter: to "PATH/resize" of s. From any thread. */
+/* Sends POST s->path/what (such as "resize?…") and ignores the result. Any thread may call this. */
 void session_ask(struct session *s, const char *what);
 
 #endif
