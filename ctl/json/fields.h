@@ -1,6 +1,5 @@
-/* One table per message for both directions: how the Engine API's JSON calls the members of our
- * messages. What a table does not say comes from the message's descriptor: types, lists, maps
- * (repeated KeyValue). Pure. */
+/* Maps protobuf messages to the Engine API's JSON and back, with one table per message. Whatever a
+ * table omits comes from the message's descriptor: types, lists, maps (repeated KeyValue). Pure. */
 #ifndef SKEP_CTL_JSON_FIELDS_H
 #define SKEP_CTL_JSON_FIELDS_H
 
@@ -10,7 +9,7 @@
 #include "common/arena.h"
 #include "common/err.h"
 
-/* Texts of an enum's values; the list ends with a NULL text. */
+/* The JSON text of an enum value; a list ends with a NULL text. */
 struct word {
     int value;
     const char *text;
@@ -22,23 +21,23 @@ extern const struct word words_mount_types[], words_restart_conditions[], words_
     words_endpoint_modes[];
 
 enum field_flags {
-    FIELD_ALWAYS = 1 << 0,   /* written also when it is empty */
-    FIELD_NOT_ZERO = 1 << 1, /* an enum: its first value is not written */
+    FIELD_ALWAYS = 1 << 0,   /* written even when empty */
+    FIELD_NOT_ZERO = 1 << 1, /* for enums: the zero value is omitted */
 };
 
 struct field {
-    const char *key;            /* in JSON */
-    const char *name;           /* in the message; NULL: `fields` are members of the same message */
-    const struct field *fields; /* of a message, or of that part */
-    const struct word *words;   /* of an enum */
+    const char *key;            /* the JSON key */
+    const char *name;           /* protobuf field; NULL: `fields` belong to the same message */
+    const struct field *fields; /* the table of the nested object */
+    const struct word *words;   /* the texts of an enum field */
     unsigned flags;
-    /* For what is written otherwise than it is stored: instead of all the above. Either may be
-     * NULL: nothing. */
+    /* Convert a field whose JSON differs from its stored form, and override the members above. When
+     * only one is set, the other direction skips the field. */
     void (*write)(json_t *o, const char *key, const ProtobufCMessage *m);
     int (*read)(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e);
 };
 
-/* An entry of a table: key, name or NULL, and what else there is to say (.fields = …). */
+/* Builds a table entry from a key, a name or NULL, and further initializers (.fields = …). */
 #define FIELD(key_, name_, ...)                                                                    \
     {                                                                                              \
         .key = (key_), .name = (name_), ##__VA_ARGS__                                              \
@@ -46,12 +45,12 @@ struct field {
 
 /* Adds m's members to o, in the order of the table, which ends with a NULL key. */
 void fields_write(json_t *o, const struct field *fields, const ProtobufCMessage *m);
-/* Fills m, which is initialized, from o; what o does not have stays. Texts are copied to a. Unknown
- * members are left alone, as dockerd does. -ERR_INVALID names the member. */
+/* Fills the initialized message m from o; fields that o lacks keep their values. Strings are copied
+ * to a. Ignores unknown members, as dockerd does. -ERR_INVALID names the bad member. */
 int fields_read(struct arena *a, const json_t *o, const struct field *fields, ProtobufCMessage *m,
                 struct err *e) MUST_CHECK;
 
-/* Of a TaskSpec. json_task_spec.c */
+/* The table for TaskSpec. json_task_spec.c */
 extern const struct field json_task_fields[];
 
 #endif

@@ -15,14 +15,14 @@
 
 json_t *json_service(const Skep__Service *s);
 json_t *json_service_spec(const Skep__ServiceSpec *s);
-/* The other way round, for what clients of the Engine API send: s is initialized; texts live in a.
- * Defaults are the managers' business. -ERR_INVALID names the member. */
+/* Parses a service spec from an Engine API client into the initialized s; strings live in a. The
+ * managers apply the defaults. -ERR_INVALID names the bad member. */
 int json_read_service_spec(struct arena *a, const json_t *o, Skep__ServiceSpec *s,
                            struct err *e) MUST_CHECK;
-/* As json_read_service_spec(); driver is always set. */
+/* Parses a network spec, like json_read_service_spec(). Always sets s->driver. */
 int json_read_network_spec(struct arena *a, const json_t *o, Skep__NetworkSpec *s,
                            struct err *e) MUST_CHECK;
-/* Name and Labels. */
+/* Parses the members Name and Labels. */
 int json_read_annotations(struct arena *a, const json_t *o, Skep__Annotations **ret,
                           struct err *e) MUST_CHECK;
 /* spec: of the task's revision; NULL when it is not known. */
@@ -31,17 +31,17 @@ json_t *json_task_spec(const Skep__TaskSpec *t);
 json_t *json_node(const Skep__Node *n);
 json_t *json_node_network(const Skep__NodeNetwork *n);
 json_t *json_network(const Skep__Network *n);
-/* Completes the network that a task's attachment names by its id. */
+/* Adds n's details to `to`, the network of a task's attachment, which has only the id. */
 void json_describe_network(json_t *to, const Skep__Network *n);
 json_t *json_cluster(const Skep__Cluster *c);
-/* As dockerd sends it. events.c */
+/* Returns an event as dockerd sends it. events.c */
 json_t *event_json(const Skep__Event *event);
-/* Of a root CA: what a node's certificate, or the whole cluster, stands on. */
+/* Returns the TLSInfo of a node or of the cluster for its root CA. */
 json_t *json_tls_info(const Skep__RootCa *root);
-/* r may be NULL. */
+/* Returns resources as a JSON object, which is empty when r is NULL. */
 json_t *json_resources(const Skep__Resources *r);
 
-/* Finds a member as Go does, whatever the case of its name: docker-py writes "replicated". */
+/* Finds a member case-insensitively, as Go does: docker-py writes "replicated". */
 json_t *json_member(const json_t *o, const char *key);
 
 /* Members that are left out when they are empty, and those that never are. */

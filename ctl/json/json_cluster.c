@@ -1,12 +1,12 @@
-/* The swarm itself in the Engine API's shape: settings, and what certificates stand on. */
+/* Writes the swarm object as Engine API JSON: its settings and its root CA. */
 #include "common/text.h"
 #include "common/tls/x509.h"
 #include "ctl/base64.h"
 #include "ctl/json/json.h"
 
-/* What SwarmKit's fields have that are no settings here. */
+/* Values for the SwarmKit fields that are not settings in Skep. */
 enum {
-    OLD_SNAPSHOTS = 1, /* beside the newest, always */
+    OLD_SNAPSHOTS = 1, /* always kept beside the newest snapshot */
     LOG_ENTRIES_FOR_SLOW_FOLLOWERS = 500,
     ELECTION_TICKS = 10,
     HEARTBEAT_TICKS = 1,

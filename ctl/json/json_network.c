@@ -77,7 +77,7 @@ json_t *json_network(const Skep__Network *n)
     return o;
 }
 
-/* A swarm's objects have their IPAM and driver in another shape than networks do. */
+/* Returns IPAM options in the form that swarm objects use, which differs from a network's. */
 static json_t *ipam_options_json(const Skep__Network *n)
 {
     json_t *ipam = ipam_json(n);

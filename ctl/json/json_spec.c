@@ -1,5 +1,5 @@
-/* Services and their specs in the Engine API's shape: one table for what is shown and what is read.
- */
+/* Converts services and their specs to and from Engine API JSON, with one table for both
+ * directions. */
 #include <string.h>
 
 #include "common/mem.h"
@@ -93,7 +93,7 @@ static int read_counts(const json_t *o, const char *key, uint64_t *ret, struct e
     return 0;
 }
 
-/* Go sends all members, null but for one. */
+/* Parses the service mode. Go clients send every mode, with null for all but the chosen one. */
 static int read_mode(struct arena *a, const json_t *o, Skep__ServiceSpec *s, struct err *e)
 {
     const json_t *replicated = json_member(o, "Replicated");
@@ -170,7 +170,7 @@ static const struct field endpoint_spec_fields[] = {
     FIELD("Ports", "ports", .fields = port_fields),
     { 0 },
 };
-/* Of a service's endpoint, as allocated. */
+/* The fields of a service's allocated endpoint. */
 static const struct field endpoint_fields[] = {
     FIELD("Spec", "spec", .fields = endpoint_spec_fields, .flags = FIELD_ALWAYS),
     FIELD("Ports", "ports", .fields = port_fields),
@@ -199,7 +199,7 @@ json_t *json_service_spec(const Skep__ServiceSpec *s)
         FIELD("EndpointSpec", "endpoint", .fields = endpoint_spec_fields), { 0 }
     };
     Skep__UpdateConfig defaults = SKEP__UPDATE_CONFIG__INIT;
-    Skep__UpdateConfig *absent = is_job(s) ? &defaults : NULL; /* Docker shows jobs with them */
+    Skep__UpdateConfig *absent = is_job(s) ? &defaults : NULL; /* Docker shows defaults for jobs */
     json_t *o = json_object();
     json_t *task;
 
@@ -220,7 +220,7 @@ json_t *json_service_spec(const Skep__ServiceSpec *s)
     return o;
 }
 
-/* What a specification has beside its mode and names. */
+/* The fields of a service spec other than its mode and annotations. */
 static const struct field service_fields[] = {
     FIELD("TaskTemplate", "task", .fields = json_task_fields),
     FIELD("UpdateConfig", "update", .fields = update_fields),
@@ -257,7 +257,8 @@ int json_read_service_spec(struct arena *a, const json_t *o, Skep__ServiceSpec *
     return rc < 0 ? rc : read_mode(a, json_member(o, "Mode"), s, e);
 }
 
-/* Docker has the address in the ingress network first; no spec names that network. */
+/* Tells whether a virtual IP is in the ingress network, which no spec names. Docker lists that
+ * address first. */
 static bool is_ingress(const Skep__VirtualIp *v, const Skep__TaskSpec *t)
 {
     for (size_t i = 0; t != NULL && i < t->n_networks; i++) {
@@ -316,7 +317,7 @@ json_t *json_service(const Skep__Service *s)
 
         json_set_integer(iteration, "Index", (int64_t)s->job_iteration);
         (void)json_object_set_new(job, "JobIteration", iteration);
-        if (s->job_iteration == 0 && s->meta != NULL) /* of later ones no moment is stored */
+        if (s->job_iteration == 0 && s->meta != NULL) /* later runs have no stored time */
             json_set_string(job, "LastExecution", text_format_time(time, s->meta->created_at));
         (void)json_object_set_new(o, "JobStatus", job);
     }

@@ -1,4 +1,4 @@
-/* Task specs in the Engine API's shape: one table for what is shown and what is read. */
+/* Converts task specs to and from Engine API JSON, with one table for both directions. */
 #include <string.h>
 
 #include "common/text.h"
@@ -115,7 +115,7 @@ static int read_init(struct arena *a, const json_t *value, ProtobufCMessage *m, 
     return 0;
 }
 
-/* 0 is stored as 1 ns, because 0 stands for the default. */
+/* Writes the stop grace period. A period of 0 is stored as 1 ns, because 0 means the default. */
 static void write_grace(json_t *o, const char *key, const ProtobufCMessage *m)
 {
     int64_t ns = ((const Skep__ContainerSpec *)m)->stop_grace_period;
@@ -136,7 +136,7 @@ static int read_grace(struct arena *a, const json_t *value, ProtobufCMessage *m,
 
 static void write_isolation(json_t *o, const char *key, const ProtobufCMessage *m)
 {
-    (void)m; /* no other exists on Linux */
+    (void)m; /* Linux has only the default isolation */
     json_set_string(o, key, "default");
 }
 
@@ -218,7 +218,7 @@ static const struct field container_fields[] = {
 
 /* ---- task ---- */
 
-/* One by one where they have names, else their number. */
+/* Writes generic resources: one entry per name, or a count for resources without names. */
 static void write_generic(json_t *o, const char *key, const ProtobufCMessage *m)
 {
     const Skep__Resources *r = (const Skep__Resources *)m;
@@ -294,7 +294,7 @@ static void write_restart(json_t *o, const char *key, const ProtobufCMessage *m)
     (void)json_object_set_new(o, key, part);
 }
 
-/* Without a delay the default counts; 0 is none. */
+/* Parses a restart policy. A missing delay gets the default; 0 means no delay. */
 static int read_restart(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e)
 {
     Skep__RestartPolicy *policy = ARENA_NEW(a, Skep__RestartPolicy);
