@@ -341,7 +341,7 @@ const char *image_short(const char *image)
     for (size_t i = 0; i < ARRAY_LEN(hubs) && rest == image; i++)
         if (strncmp(image, hubs[i], strlen(hubs[i])) == 0)
             rest = image + strlen(hubs[i]);
-    if (registry_size(rest) > 0) /* what follows would be taken for a registry */
+    if (registry_size(rest) > 0) /* the rest would be mistaken for a registry */
         return image;
     return strncmp(rest, "library/", 8) == 0 && strchr(rest + 8, '/') == NULL ? rest + 8 : rest;
 }
@@ -559,7 +559,7 @@ int parse_host(struct arena *a, const char *text, const char **ret, struct err *
         return err_set(e, ERR_INVALID, "bad format for add-host: \"%.80s\"; write NAME:IP", text);
     address = between + 1;
     size = strlen(address);
-    if (address[0] == '[' && address[size - 1] == ']') /* [::1] */
+    if (address[0] == '[' && address[size - 1] == ']') /* IPv6 in brackets: [::1] */
         address = arena_printf(a, "%.*s", (int)size - 2, address + 1);
     if (!parse_is_ip(address) && strcmp(address, "host-gateway") != 0)
         return err_set(e, ERR_INVALID, "invalid IP address in add-host: \"%.80s\"", between + 1);

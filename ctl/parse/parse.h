@@ -39,7 +39,7 @@ struct strings {
 void strings_add(struct arena *a, struct strings *s, const char *text);
 bool strings_has(const struct strings *s, const char *text);
 
-/* Without the white space at both ends. */
+/* Copies text into a without leading and trailing white space. */
 char *parse_trimmed(struct arena *a, const char *start, size_t size);
 /* Comma-separated fields with "quoted, fields". */
 int parse_csv(struct arena *a, const char *text, struct strings *ret, struct err *e) MUST_CHECK;
@@ -61,22 +61,24 @@ const char *kv_text(struct arena *a, size_t count, Skep__KeyValue *const *list);
 /* A duration back from now, or a time; a date without a zone is the user's, as for docker. */
 int parse_when(const char *text, int64_t now_ns, int64_t *ret_ns, struct err *e) MUST_CHECK;
 
-/* "NAME=value", or "NAME" for the value that get (getenv) gives; a NAME without a value anywhere
- * stays as it is, and takes the image's variable away. Replaces an earlier NAME in its place. */
+/* Parses "NAME=value", or "NAME" with the value from get (getenv), into env. A NAME that has no
+ * value anywhere stays bare, which unsets the image's variable. Replaces an earlier NAME in
+ * place. */
 typedef char *parse_env_fn(const char *name);
 int parse_env(struct arena *a, const char *text, parse_env_fn *get, struct strings *env,
               struct err *e) MUST_CHECK;
-/* The text of an --env-file: one variable per line, # starts a comment. Here a NAME without a value
- * anywhere is left out, as by docker. */
+/* Parses the text of an --env-file: one variable per line, # starts a comment. Omits a NAME that
+ * has no value anywhere, as docker does. */
 int parse_env_file(struct arena *a, const char *text, parse_env_fn *get, struct strings *env,
                    struct err *e) MUST_CHECK;
 void env_remove(struct strings *env, const char *name);
 
-/* As docker stores it: with :latest when there is neither tag nor digest, and short. */
+/* Normalizes an image reference as docker stores it: in short form, and with :latest when it has
+ * neither tag nor digest. */
 int parse_image(struct arena *a, const char *text, const char **ret, struct err *e) MUST_CHECK;
-/* Without "docker.io/" and "library/", which mean the same; a part of image. */
+/* Skips the implied "docker.io/" and "library/". The result points into image. */
 const char *image_short(const char *image);
-/* The same without a digest, for people. */
+/* Returns the short form of an image without its digest, for display. */
 const char *image_familiar(struct arena *a, const char *image);
 /* "docker.io", "ghcr.io", "localhost:5000": the registry of an image. */
 const char *image_registry(struct arena *a, const char *image);
@@ -110,7 +112,7 @@ int parse_file_ref(struct arena *a, const char *text, struct file_ref *ret,
 /* NAME, or name=NAME,alias=A,driver-opt=k=v */
 int parse_network(struct arena *a, const char *text, Skep__NetworkAttachmentConfig **ret,
                   struct err *e) MUST_CHECK;
-/* "name:IP", "name=[IP]" -> "IP name" */
+/* Converts "name:IP" or "name=[IP]" to "IP name". */
 int parse_host(struct arena *a, const char *text, const char **ret, struct err *e) MUST_CHECK;
 /* "nofile=1024:2048" checked; soft alone counts for both. */
 int parse_ulimit(struct arena *a, const char *text, const char **ret, struct err *e) MUST_CHECK;

@@ -241,7 +241,7 @@ int parse_mount(struct arena *a, const char *text, const char *cwd, Skep__Mount 
 
 /* ---- secrets and configs ---- */
 
-/* As docker: 0440 is octal, 440 is decimal and means 0670. */
+/* Parses a file mode as docker does: 0440 is octal, 440 is decimal and means 0670. */
 static int file_mode(const char *value, uint32_t *ret, struct err *e)
 {
     uint64_t mode = 0;

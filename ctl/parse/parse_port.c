@@ -11,8 +11,8 @@ struct range {
     uint32_t last;
 };
 
-/* "80" or "80-90", 1 to 65535, forwards; 0 alone is any port of the host. what names it in errors.
- */
+/* Parses "80" or an ascending range "80-90" within 1 to 65535; a host port of 0 means any port.
+ * `what` names the value in errors. */
 static int parse_range(struct arena *a, const char *text, const char *what, struct range *ret,
                        struct err *e)
 {
