@@ -146,7 +146,7 @@ static int run_to_line(struct ctl *c, struct template *t, json_t *row, const cha
     return rc;
 }
 
-/* In a table, the end of a line is the end of a row, and a tab that of a cell. */
+/* Escapes newlines and tabs in all strings of value: in a table they would end a row or a cell. */
 static void make_lines(struct arena *a, json_t *value)
 {
     const char *key, *text;

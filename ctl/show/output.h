@@ -32,16 +32,17 @@ void output_table(FILE *out, const char *const lines[], size_t count);
 int output_rows(struct ctl *c, const struct listing *l, json_t *rows);
 /* Prints objects (a JSON array, taken) as an indented array, or each through --format. */
 int output_objects(struct ctl *c, json_t *objects);
-/* One object (taken) on a line of its own, as --format asks. Returns the exit status. */
+/* Prints an object on its own line as --format asks, and takes ownership of it. Returns the exit
+ * status. */
 int output_object(struct ctl *c, json_t *object);
 
-/* What docker's templates have beside common/template/template.h. Their ctx is NULL but for rows,
- * whose `json` has its keys in order. For the head of a table: as docker, these leave its words as
- * they are. */
+/* The template functions that docker adds to those of common/template/template.h. Their ctx is NULL
+ * except for list rows, where `json` sorts the keys. output_head_functions are for table headers,
+ * whose words they leave unchanged, as in docker. */
 extern const struct template_function output_functions[], output_head_functions[];
 template_method_fn output_method;
-/* What `--format` of the inspect commands sees of an object; the caller's. NULL when docker has no
- * such object. typed.c */
+/* Converts an object to what `--format` sees in the inspect commands; the caller owns the result.
+ * Returns NULL when docker has no such object type. typed.c */
 json_t *output_typed(json_t *object);
 
 /* The inspect commands: one adds the object that an argument names to the array that its ctx is,

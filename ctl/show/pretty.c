@@ -344,7 +344,7 @@ static void pretty_description(struct ctl *c, FILE *out, const Skep__NodeDescrip
         pretty_node_network(out, d->network);
 }
 
-/* Takes node, as `inspect` shows it. */
+/* Prints the TLS info from a node's inspect JSON, and takes ownership of node. */
 static void pretty_tls(FILE *out, json_t *node)
 {
     const json_t *tls = json_object_get(json_object_get(node, "Description"), "TLSInfo");

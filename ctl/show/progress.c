@@ -389,8 +389,8 @@ static void update_global_job(struct progress *p, uint64_t iteration,
     add_job_sum(p, completed, active, p->wanted - MIN(completed, p->wanted));
 }
 
-/* A task that is told to stop because it has ended gets its successor in the same transaction. What
- * earlier runs of a job left says nothing of this one. */
+/* Tells whether this run of a job has ended with no retry to come. A task that is shut down after
+ * it ended gets its successor in the same transaction. Tasks of earlier runs are ignored. */
 static bool all_ended(const struct progress_task *tasks, size_t count, uint64_t iteration)
 {
     bool ended = false;

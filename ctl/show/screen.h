@@ -8,7 +8,7 @@ enum { SCREEN_LINES_MAX = 32 };
 
 struct screen {
     FILE *out;
-    FILE *terminal; /* that out is shown on, or NULL: see struct ctl */
+    FILE *terminal; /* the raw terminal behind out, or NULL: see struct ctl */
     bool quiet;
     size_t columns;
     size_t rows; /* 0 = unknown */

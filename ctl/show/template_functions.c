@@ -13,7 +13,7 @@ static json_int_t arg_integer(json_t *const *args, size_t i)
     return json_integer_value(args[i]);
 }
 
-/* What v is as JSON: without members that begin with '_', which are for us, not for people. */
+/* Returns v as plain JSON, without the internal members that begin with '_'. */
 static json_t *plain(json_t *v)
 {
     json_t *copy, *item = template_json_of(v);
@@ -32,7 +32,7 @@ static json_t *plain(json_t *v)
     return copy;
 }
 
-/* As Go writes them for web pages, and scripts have come to expect. */
+/* Appends text with <, > and & escaped as Go's JSON encoder does, which scripts expect. */
 static int append_escaped(struct buf *b, const char *text)
 {
     int rc = 0;
@@ -48,7 +48,8 @@ static int append_escaped(struct buf *b, const char *text)
     return rc;
 }
 
-/* ctx, unless NULL: a list's row, which is a map for Go and printed in the order of its keys. */
+/* Implements the template function `json`. A non-NULL ctx marks a list row, which is a map in Go
+ * and so has its keys sorted. */
 static int call_json(struct template_run *r, json_t *const *args, size_t count, json_t **ret)
 {
     size_t flags = JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(6);
@@ -99,7 +100,8 @@ static int call_join(struct template_run *r, json_t *const *args, size_t count, 
     return template_text_end(r, &b, rc, ret);
 }
 
-/* Every letter, or only those that begin a word: behind anything but letters, digits and '_'. */
+/* Changes the case of every letter or, with `words`, of each word's first letter. Words consist of
+ * letters, digits and '_'. */
 static int change_case(struct template_run *r, const json_t *value, bool words, int (*change)(int),
                        json_t **ret)
 {

@@ -10,7 +10,7 @@
 
 /* ---- characters ---- */
 
-/* ESC [ … m, ECMA-48's SELECT GRAPHIC RENDITION, at s: its size, or 0. */
+/* Returns the length of the colour sequence at s (ESC [ … m, ECMA-48's SGR), or 0. */
 static size_t colour_size(const char *s)
 {
     size_t size = 2;
@@ -21,8 +21,8 @@ static size_t colour_size(const char *s)
     return s[size] == 'm' ? size + 1 : 0;
 }
 
-/* Characters of more than one byte that terminals obey: the controls from U+0080, ends of lines and
- * changes of the direction of writing. */
+/* Tells whether terminals interpret a multi-byte character: C1 controls, line separators and
+ * bidirectional controls. */
 static bool is_obeyed(const unsigned char *s, size_t size)
 {
     return (size == 2 && s[0] == 0xc2 && s[1] < 0xa0) ||
@@ -30,8 +30,8 @@ static bool is_obeyed(const unsigned char *s, size_t size)
            (size == 3 && s[0] == 0xe2 && s[1] == 0x81 && s[2] >= 0xa6 && s[2] <= 0xa9);
 }
 
-/* Shows the character at s, of which there are `left` bytes and a NUL behind them. Returns its
- * size. */
+/* Prints the character at s, escaped if necessary, and returns its length. s has `left` bytes,
+ * followed by a NUL. */
 static size_t put_character(FILE *to, const char *s, size_t left)
 {
     const unsigned char *u = (const unsigned char *)s;
@@ -64,7 +64,7 @@ void terminal_put_log(FILE *terminal, const void *line, size_t size)
         memcpy(text, line, size);
     text[size] = '\0';
     if (size > 0 && text[size - 1] == '\r')
-        size--; /* the end of a line as a container's own terminal has it */
+        size--; /* drops the CR that a container's terminal adds */
     for (size_t at = 0; at < size;) {
         size_t colour = colour_size(text + at);
 
@@ -74,7 +74,7 @@ void terminal_put_log(FILE *terminal, const void *line, size_t size)
         at += colour > 0 ? colour : put_character(terminal, text + at, size - at);
     }
     if (coloured)
-        (void)fputs("\x1b[0m", terminal); /* what follows has its own */
+        (void)fputs("\x1b[0m", terminal); /* resets the colours for later output */
 }
 
 /* ---- the stream ---- */
@@ -83,11 +83,11 @@ enum { HELD_BYTES_MAX = 3 };
 
 struct shown {
     FILE *terminal;
-    char held[HELD_BYTES_MAX]; /* of a character whose rest has yet to be written */
+    char held[HELD_BYTES_MAX]; /* the start of an incomplete character */
     size_t held_size;
 };
 
-/* Bytes at the end of text that may belong to a longer character, or to the end of a line. */
+/* Counts the bytes at the end of text that may begin a UTF-8 character or a CRLF. */
 static size_t unfinished(const char *text, size_t size)
 {
     if (size > 0 && text[size - 1] == '\r')
@@ -159,7 +159,7 @@ const char *terminal_line(struct arena *a, const char *s)
     return line;
 }
 
-/* Messages nest as deep as proto/ says, no deeper. */
+/* Applies terminal_line() to all strings of m. The message types in proto/ bound the recursion. */
 static void make_lines(struct arena *a, ProtobufCMessage *m)
 {
     for (unsigned i = 0; i < m->descriptor->n_fields; i++) {

@@ -1,7 +1,6 @@
-/* The operator's terminal. What workers, containers and other operators say is text there, and a
- * terminal obeys some of it: so control characters are shown, ESC as ^[, in one place for all
- * commands. Only what ctl itself has to say to a terminal goes past that (struct ctl). What goes
- * into files and pipes stays as it is. */
+/* Escapes control characters (ESC as ^[) in all output to the operator's terminal, which would
+ * otherwise interpret text from workers, containers and other operators. Only ctl's own control
+ * sequences bypass the escaping (struct ctl). Output to files and pipes is unchanged. */
 #ifndef SKEP_CTL_SHOW_TERMINAL_H
 #define SKEP_CTL_SHOW_TERMINAL_H
 
@@ -12,15 +11,16 @@
 
 #include "common/arena.h"
 
-/* A stream that shows on `terminal` what is written to it. Closing it leaves that open. */
+/* Returns a stream that escapes what is written to it and forwards it to `terminal`. Closing the
+ * stream leaves `terminal` open. */
 FILE *terminal_stream(FILE *terminal);
-/* Shows a line of a log, with the colours that it has; the end of the line is the caller's. */
+/* Prints a log line, escaped but with its colours. The caller writes the newline. */
 void terminal_put_log(FILE *terminal, const void *line, size_t size);
 
-/* Layouts in which a line or a tab means something: s with \n, \r and \t for these characters. In
- * a, or s itself. */
+/* Escapes newlines, carriage returns and tabs as \n, \r and \t, for layouts in which they have a
+ * meaning. Returns a copy in a, or s itself. */
 const char *terminal_line(struct arena *a, const char *s);
-/* A copy of m with all its strings like that. */
+/* Returns a copy of m with terminal_line() applied to all its strings. */
 ProtobufCMessage *terminal_lines(struct arena *a, const ProtobufCMessage *m);
 
 #endif

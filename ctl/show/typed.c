@@ -1,6 +1,6 @@
-/* docker runs the templates of its inspect commands over Go's structures, not over JSON: these have
- * every field, in their order, durations and times. Here the JSON of an object becomes what such a
- * template would see; common/template/template.h says how such values are written. */
+/* Converts an object's JSON into what docker's inspect templates see. Those run over Go structs,
+ * which unlike JSON have every field, a field order, durations and times.
+ * common/template/template.h says how such values are represented. */
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -10,11 +10,10 @@
 #include "ctl/base64.h"
 #include "ctl/show/output.h"
 
-/* The structures of docker's API 1.41, by name. A field is NAME[=JSON KEY][:KIND]; without a kind
- * it is a text. i: number, b: boolean, d: duration, t: time, y: bytes, else a structure; []: a
- * list,
- * {}: a map, *: nothing (nil) when it is missing, +: a structure whose fields are this one's too.
- */
+/* Describes the structs of docker's API 1.41, by name. A field is NAME[=JSON KEY][:KIND], and a
+ * string when it has no kind. Kinds are i: integer, b: boolean, d: duration, t: time, y: bytes, or
+ * a struct's name. Prefixes are []: list, {}: map, *: pointer (nil when missing), +: embedded
+ * struct. */
 static const struct structure {
     const char *name, *fields;
 } structures[] = {
@@ -154,7 +153,7 @@ static const struct structure *find(const char *name)
     return &structures[i];
 }
 
-/* Takes the next field from *fields; false at their end. */
+/* Parses the next field of *fields. Returns false at the end. */
 static bool next_field(const char **fields, struct field *ret)
 {
     size_t size = strcspn(*fields, " "), name = strcspn(*fields, "=: "), colon;
@@ -178,7 +177,7 @@ static void set(json_t *o, const char *key, json_t *value)
     (void)json_object_set_new_nocheck(o, key, value);
 }
 
-/* A value that is printed as text, and is json for everything else. */
+/* Wraps a value that prints as `text` and acts as `json` everywhere else. */
 static json_t *shown(json_t *json, const char *text)
 {
     json_t *o = json_object();
@@ -198,7 +197,8 @@ static json_t *duration(json_t *v)
     return o;
 }
 
-/* "2026-01-02 15:04:05.5 +0000 UTC"; its methods are in output_method(). */
+/* Wraps a time that prints like "2026-01-02 15:04:05.5 +0000 UTC"; output_method() has its
+ * methods. */
 static json_t *moment(json_t *v)
 {
     char text[TEXT_TIME_MAX];
@@ -216,7 +216,7 @@ static json_t *moment(json_t *v)
     return o;
 }
 
-/* [97 61], but printf "%s" gives the text. */
+/* Wraps a byte slice, which prints like [97 61], or as text with printf "%s". */
 static json_t *bytes(json_t *v)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -250,7 +250,7 @@ static json_t *typed_structure(const struct structure *s, json_t *v)
     for (fields = s->fields; next_field(&fields, &f);)
         if (f.kind[0] == '+')
             (void)json_object_update_missing(o, json_object_get(o, f.name));
-    json_object_foreach(v, key, value) /* what only Skep has, and JSON's own names */
+    json_object_foreach(v, key, value) /* adds Skep's own members and the JSON key names */
         if (json_object_get(o, key) == NULL) set(o, key, json_incref(value));
     set(o, "_fields", json_integer(count));
     set(o, "_json", v != NULL ? json_incref(v) : json_object());
@@ -271,7 +271,7 @@ static json_t *typed_members(const char *kind, json_t *v, bool is_map)
     return to;
 }
 
-/* v may be NULL. */
+/* Converts v, which may be NULL, to a value of the given kind. */
 static json_t *typed(const char *kind, json_t *v)
 {
     if (json_is_null(v))
@@ -297,7 +297,7 @@ static json_t *typed(const char *kind, json_t *v)
 json_t *output_typed(json_t *object)
 {
     static const struct {
-        const char *member, *structure; /* the first that it has says what it is */
+        const char *member, *structure; /* the first member that is present decides the type */
     } signs[] = {
         { "Swarm", "Info" },        { "Actor", "Event" },      { "IPAM", "Network" },
         { "DesiredState", "Task" }, { "Description", "Node" }, { "Endpoint", "Service" }
@@ -315,7 +315,7 @@ json_t *output_typed(json_t *object)
 
 /* ---- methods ---- */
 
-/* Go writes a time as the layout writes 2006-01-02 15:04:05. */
+/* Formats a time by a Go layout, whose reference time is 2006-01-02 15:04:05. */
 static int call_format(struct template_run *r, int64_t ns, const char *layout, json_t **ret)
 {
     time_t seconds = (time_t)(ns / TEXT_NS_PER_S);
@@ -330,7 +330,7 @@ static int call_format(struct template_run *r, int64_t ns, const char *layout, j
     (void)strftime(short_month, sizeof(short_month), "%b", &at);
     (void)strftime(short_day, sizeof(short_day), "%a", &at);
     const struct {
-        const char *word, *text; /* without a text: number, as wide as the word */
+        const char *word, *text; /* text NULL: prints number, padded to the word's width */
         int number;
     } words[] = {
         { "2006", NULL, at.tm_year + 1900 },
