@@ -139,7 +139,7 @@ static void apply_resources(struct ctl *c, Skep__ResourceRequirements *r)
         r->limits->nano_cpus = flags_cpus(c->flags, "limit-cpu");
     if (given(c, "limit-memory"))
         r->limits->memory_bytes = flags_bytes(c->flags, "limit-memory");
-    if (given(c, "limit-pids")) /* -1 is no limit, as for engines */
+    if (given(c, "limit-pids")) /* -1 means no limit, as in Docker */
         r->limits->pids = MAX(flags_i64(c->flags, "limit-pids"), 0);
     if (given(c, "reserve-cpu"))
         r->reservations->nano_cpus = flags_cpus(c->flags, "reserve-cpu");
@@ -296,7 +296,7 @@ static int apply_registry_auth(struct ctl *c, Skep__ContainerSpec *k, struct err
     return 0;
 }
 
-/* Linux has the default one only, which is what every container gets. */
+/* Accepts only the default isolation: Linux has no other. */
 static int check_isolation(struct ctl *c, struct err *e)
 {
     const char *isolation = flags_string(c->flags, "isolation");
@@ -387,7 +387,7 @@ int spec_add_mounts(struct ctl *c, const char *flag, Skep__ContainerSpec *k, str
         while (at < k->n_mounts && strcmp(k->mounts[at]->target, m->target) != 0)
             at++;
         if (at < k->n_mounts)
-            k->mounts[at] = m; /* an update replaces what was there */
+            k->mounts[at] = m; /* an update replaces the mount at this target */
         else
             LIST_ADD(&c->arena, k->n_mounts, k->mounts, m);
     }

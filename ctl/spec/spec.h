@@ -28,7 +28,7 @@ int spec_add_ports(struct ctl *c, const char *flag, Skep__EndpointSpec *ep,
                    struct err *e) MUST_CHECK;
 /* The same kind is replaced. */
 int spec_add_generic(struct ctl *c, const char *flag, Skep__Resources *r, struct err *e) MUST_CHECK;
-/* What the command's --env-file and --env say. */
+/* Adds the variables of the command's --env-file and --env options to env. */
 int spec_env(struct ctl *c, struct strings *env, struct err *e) MUST_CHECK;
 /* Notes which flag's value e is about, for ctl_error() to say. Returns -ERR_INVALID. */
 int spec_bad_value(struct ctl *c, const char *flag, const char *value);

@@ -111,7 +111,8 @@ static int parse_dns(struct arena *a, const char *text, const char **ret, struct
     return parse_is_ip(text) ? 0 : err_set(e, ERR_INVALID, "IP address is not correctly formatted");
 }
 
-/* What is both added and dropped is added, and ALL stands for every other one, as for Docker. */
+/* Normalizes capabilities as Docker does: adding wins over dropping, and an added ALL replaces all
+ * other additions. */
 static void settle_capabilities(struct ctl *c, Skep__ContainerSpec *k)
 {
     static char all[] = "ALL";

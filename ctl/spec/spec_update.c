@@ -1,5 +1,5 @@
-/* service update: changes of a spec that the manager gave. Removals come before additions, as in
- * docker. */
+/* Applies the options of `service update` to a spec from the manager. Removals come before
+ * additions, as in docker. */
 #include <string.h>
 
 #include "ctl/client/objects.h"
@@ -364,7 +364,8 @@ static int change_mounts(struct ctl *c, Skep__ContainerSpec *k, struct err *e)
     return spec_add_mounts(c, "mount-add", k, e);
 }
 
-/* By target port, protocol and publish mode, which is ingress unless typed. */
+/* Applies --publish-rm, then --publish-add. Removal matches target port, protocol and publish mode,
+ * which defaults to ingress. */
 static int change_ports(struct ctl *c, Skep__EndpointSpec *ep, struct err *e)
 {
     for (size_t r = 0; r < flags_list_count(c->flags, "publish-rm"); r++) {
