@@ -77,8 +77,8 @@ static void note(struct compose *c, struct strings *list, const char *text)
 
 /* ---- single values ---- */
 
-/* A whole number in decimal, as docker reads it: only plain texts and modes have other bases. What
- * is no such number stays, and is judged where it is used. */
+/* Converts an integer to decimal as docker reads it: only unquoted values and modes may use other
+ * bases. Any other text is returned unchanged, and validated where it is used. */
 static const char *number_text(struct arena *a, const struct value *v, enum shape shape)
 {
     bool negative = v->text[0] == '-';
@@ -86,7 +86,7 @@ static const char *number_text(struct arena *a, const struct value *v, enum shap
     char *to = digits;
     uint64_t number;
 
-    for (const char *p = digits; v->plain && *p != '\0'; p++) /* 1_000 */
+    for (const char *p = digits; v->plain && *p != '\0'; p++) /* allows 1_000 */
         if (*p != '_')
             *to++ = *p;
     if (v->plain)
@@ -168,7 +168,8 @@ static int read_texts(struct compose *c, const struct reading *r, const struct v
     return rc;
 }
 
-/* A line becomes what docker makes of it: words as a shell sees them, or a command for a shell. */
+/* Reads a command. As in docker, a string is split into shell words or, for a health check, becomes
+ * a shell command. */
 static int read_words(struct compose *c, const struct reading *r, const struct value **ret,
                       struct err *e)
 {
@@ -195,7 +196,8 @@ static int read_words(struct compose *c, const struct reading *r, const struct v
     return 0;
 }
 
-/* A variable without a value is a null, anything else without one an empty text. */
+/* Reads a mapping or a list of NAME=VALUE. A missing value becomes null for a variable, and an
+ * empty string otherwise. */
 static int read_pairs(struct compose *c, const struct reading *r, const struct value **ret,
                       struct err *e)
 {

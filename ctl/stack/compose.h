@@ -1,9 +1,9 @@
-/* Compose files (version 3) as one tree in normal form: variables replaced, short forms written
- * out, several files merged by compose's rules (mappings by key, lists joined, the later file
- * wins).
+/* Reads Compose files (version 3) into one tree in normal form: variables replaced, short forms
+ * written out, several files merged by compose's rules (mappings by key, lists joined, the later
+ * file wins).
  *
- * Pure but for what is asked through `variables.get` and `read_file`. Every error names file, line
- * and key. */
+ * Pure except for the callbacks `variables.get` and `read_file`. Every error names file, line and
+ * key. */
 #ifndef SKEP_CTL_STACK_COMPOSE_H
 #define SKEP_CTL_STACK_COMPOSE_H
 
@@ -13,16 +13,16 @@
 
 enum { COMPOSE_PORTS_MAX = 16384 }; /* of all files, ranges written out */
 
-/* The text of a file, in a. */
+/* Reads a file's text into the arena a. */
 typedef int compose_read_fn(struct arena *a, const char *path, const char **ret, struct err *e);
 
 struct compose {
     struct arena *arena;
     const char *dir;  /* absolute: where relative paths start */
     const char *home; /* what ~ means; "" when unknown */
-    bool verbatim;    /* variables stay as they are written, and an env_file unread */
+    bool verbatim;    /* skips interpolation and does not read env_file */
     struct variables variables;
-    compose_read_fn *read_file; /* for env_file; what it reads becomes part of `environment` */
+    compose_read_fn *read_file; /* reads an env_file, which is merged into `environment` */
     /* What the files say that has no effect here, once each. */
     struct strings unsupported; /* keys */
     struct strings deprecated;  /* "key: why" */
@@ -39,11 +39,13 @@ int compose_refuse(const struct member *m, const char *where, struct err *e, con
                    ...) PRINTF(4, 5);
 /* Puts the same before what e says already; returns rc. */
 int compose_blame(const struct member *m, const char *where, int rc, struct err *e);
-/* /dir/a/b for "./a/b", "a/../a/b"; ~ is home; an absolute path stays. Lexical. */
+/* Makes a path absolute, lexically: "./a/b" and "a/../a/b" become /dir/a/b, and ~ is home. An
+ * absolute path is unchanged. */
 const char *compose_path(const struct compose *c, const char *path);
-/* "true" or "false" for all words that mean it, as YAML's yes and off; else text itself. */
+/* Maps YAML's boolean words, such as yes and off, to "true" or "false". Returns other text
+ * unchanged. */
 const char *compose_bool(const char *text);
-/* environment.c: service with its variables filled in and without env_file. */
+/* environment.c: returns the service with its variables filled in and env_file removed. */
 int compose_environment(struct compose *c, const struct member *service, const struct value **ret,
                         struct err *e) MUST_CHECK;
 

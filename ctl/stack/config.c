@@ -1,11 +1,12 @@
-/* stack config: what `stack deploy` would do, as a Compose file that docker takes as well. */
+/* Implements `stack config`: prints what `stack deploy` would deploy, as a Compose file that docker
+ * also accepts. */
 #include <string.h>
 
 #include "ctl/stack/compose.h"
 #include "ctl/stack/stack.h"
 
-/* In the short form "[ADDRESS]:PUBLISHED:TARGET/PROTOCOL": docker's long form has no address. NULL
- * when that cannot say it. */
+/* Returns a port in the short form "[ADDRESS]:PUBLISHED:TARGET/PROTOCOL", because docker's long
+ * form has no address. Returns NULL when the port has no address or does not fit the short form. */
 static const struct value *short_port_text(struct arena *a, const struct value *port)
 {
     const char *address = value_get_text(port, "host_ip");
@@ -21,7 +22,8 @@ static const struct value *short_port_text(struct arena *a, const struct value *
                                       protocol[0] != '\0' ? protocol : "tcp"));
 }
 
-/* A copy whose members may be replaced; NULL when there is no such key. */
+/* Replaces a key's value with a copy that may be modified, and returns the copy; NULL when the key
+ * is missing. */
 static struct value *open_member(struct arena *a, struct value *of, const char *key)
 {
     const struct member *m = value_find(of, key);
@@ -52,7 +54,8 @@ static void shorten_ports(struct arena *a, struct value *root)
     }
 }
 
-/* Versions before 3.8 lack keys of the normal form, such as the `name` of what is external. */
+/* Raises the file's version to 3.8: older versions lack keys of the normal form, such as the `name`
+ * of external objects. */
 static void raise_version(struct arena *a, struct value *root)
 {
     const struct member *m = value_find(root, "version");

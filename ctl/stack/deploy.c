@@ -15,14 +15,14 @@ enum { CONFLICT_RETRIES = 10 };
 struct deployment {
     struct stack_plan plan;
     struct objects there;          /* the stack's services before */
-    struct objects there_networks; /* and its networks */
+    struct objects there_networks; /* the stack's networks before */
     struct images images;
 };
 
 /* ---- what must be there ---- */
 
-/* Names every external object of the section that is not there: missing is -ERR_* of one that was
- * found missing before, with e, or 0. */
+/* Reports every external object of this kind that does not exist. `missing` is the error of an
+ * object found missing earlier, described by e, or 0. */
 static int check_external(struct deployment *d, Skep__Kind kind, int missing, struct err *e)
 {
     static const char *const sections[] = { [SKEP__KIND__KIND_NETWORK] = "networks",
@@ -68,8 +68,8 @@ static const Skep__Network *network_there(const struct deployment *d, const char
     return NULL;
 }
 
-/* A network cannot be changed, and whoever adds `internal` or `encrypted` to the file believes to
- * be safe. */
+/* Warns when an existing network differs from the file. Networks cannot be changed, and a user who
+ * adds `internal` or `encrypted` would otherwise assume that it took effect. */
 static void tell_differences(struct deployment *d)
 {
     struct ctl *c = d->plan.stack.ctl;

@@ -1,10 +1,11 @@
-/* The variables of a service: what its env_file says, then `environment`; names without a value get
- * the client's. Files are resolved one by one, before they are merged: the later one wins whole. */
+/* Builds a service's variables from its env_file, then `environment`; a name without a value gets
+ * the client's value. Each Compose file is resolved before merging, so the later file wins
+ * entirely. */
 #include <string.h>
 
 #include "ctl/stack/schema.h"
 
-/* "NAME=value", or "NAME" for a variable that has no value anywhere. */
+/* Sets a variable from "NAME=value", or from "NAME" when it has no value anywhere. */
 static void set_variable(struct compose *c, struct value *to, const char *text,
                          const struct member *like)
 {

@@ -1,4 +1,4 @@
-/* The files of a command line become one tree. */
+/* Reads the Compose files named on the command line, and merges them into one tree. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

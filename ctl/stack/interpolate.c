@@ -146,7 +146,7 @@ int interpolate_tree(struct arena *a, const struct member *m, struct variables *
     copy = value_copy(a, m->value);
     *ret = copy;
     if (copy->kind == VALUE_TEXT) {
-        copy->plain = false; /* a variable's value is a text */
+        copy->plain = false; /* a variable's value is always a string */
         rc = interpolate_text(a, copy->text, v, &copy->text, e);
         return rc < 0 ? err_wrap(e, rc, "%s:%u", m->at.file, m->at.line) : 0;
     }

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* The text of a record's member, or what a missing one counts as. */
+/* Returns the text of a record's member, or the default `standard` when it is missing. */
 static const char *text_or(const struct value *record, const char *name, const char *standard)
 {
     const char *text = value_get_text(record, name);
@@ -10,8 +10,8 @@ static const char *text_or(const struct value *record, const char *name, const c
     return text[0] == '\0' && standard != NULL ? standard : text;
 }
 
-/* Two records are about the same thing when all members of same_by ("published protocol=tcp")
- * agree. */
+/* Tells whether two records describe the same thing: all members in same_by ("published
+ * protocol=tcp") must agree. */
 static bool is_same(struct arena *a, const struct key *key, const struct value *x,
                     const struct value *y)
 {
@@ -150,7 +150,7 @@ const struct value *merge_records(struct arena *a, const struct key *keys, const
 
     for (size_t i = 0; i < over->count; i++) {
         struct member m = over->members[i];
-        const struct key *key = schema_find(keys, m.key); /* NULL: an extension */
+        const struct key *key = schema_find(keys, m.key); /* NULL: an extension key */
         const struct value *there = value_get(base, m.key);
 
         if (m.value->kind == VALUE_NULL && there != NULL)

@@ -1,5 +1,5 @@
-/* A network of a compose file becomes the options of `ctl network create`, and is compared with the
- * one that is there. */
+/* Converts a Compose network into the options of `ctl network create`, and compares it with the
+ * existing network. */
 #include <string.h>
 #include <strings.h>
 

@@ -73,7 +73,7 @@ int options_put_record(struct options *o, const struct key *keys, const struct v
 
         if (m->key == NULL) /* one of a list of records */
             rc = options_put_record(o, keys, m->value, where, e);
-        else if (key == NULL) /* an extension */
+        else if (key == NULL) /* an extension key */
             continue;
         else if (key->flag != NULL)
             rc = put_member(o, key, m, here, e);

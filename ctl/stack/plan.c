@@ -1,5 +1,5 @@
-/* What the files of a stack ask for, converted whole: an error in them is found before anything is
- * made. */
+/* Converts all objects of a stack's files into specs, so that errors are found before anything is
+ * created. */
 #include "ctl/parse/parse.h"
 #include "ctl/stack/stack.h"
 

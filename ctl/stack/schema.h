@@ -10,17 +10,17 @@
 enum shape {
     SHAPE_TEXT,
     SHAPE_BOOL,    /* true or false (yes, no, on, off) */
-    SHAPE_NUMBER,  /* (0x10, 020) */
-    SHAPE_MODE,    /* a file's mode as a number; the same in quotes, which others are not */
+    SHAPE_NUMBER,  /* an integer in decimal (0x10, 020) */
+    SHAPE_MODE,    /* a file mode: like SHAPE_NUMBER, but quoted values may use other bases too */
     SHAPE_SIZE,    /* a number of bytes (64m) */
     SHAPE_PATH,    /* a text; relative paths start at the first file's folder */
     SHAPE_TEXTS,   /* a list of texts (one text alone) */
     SHAPE_PATHS,   /* a list of paths (one alone) */
     SHAPE_HOSTS,   /* a list of NAME:ADDRESS (a mapping) */
-    SHAPE_NAMES,   /* a list of names (a mapping whose keys they are); not merged but replaced */
+    SHAPE_NAMES,   /* a list of names (a mapping's keys); not merged but replaced */
     SHAPE_WORDS,   /* a list of words (a line, cut as a shell does); not merged but replaced */
     SHAPE_TEST,    /* a list of words (a line for a shell); not merged but replaced */
-    SHAPE_VARS,    /* as SHAPE_PAIRS, but a name may be without a value */
+    SHAPE_VARS,    /* like SHAPE_PAIRS, but a name may lack a value */
     SHAPE_PAIRS,   /* a mapping of texts (a list of NAME=VALUE) */
     SHAPE_RECORD,  /* a mapping with the keys of `keys` */
     SHAPE_RECORDS, /* a list of records (what `complete` understands) */
@@ -30,9 +30,9 @@ enum shape {
 
 enum fate {
     FATE_USED,
-    FATE_UNSUPPORTED, /* kept without an effect; one warning names all of these */
-    FATE_UNKNOWN,     /* the same, but left out: docker does not know it */
-    FATE_DEPRECATED,  /* kept without an effect; a warning says why */
+    FATE_UNSUPPORTED, /* kept without effect; one warning lists all such keys */
+    FATE_UNKNOWN,     /* listed in that warning too, but dropped: docker does not know the key */
+    FATE_DEPRECATED,  /* kept without effect; a warning says why */
     FATE_REFUSED,     /* an error says why */
 };
 
@@ -47,8 +47,9 @@ struct key {
     const char *flag; /* gets the value, or each of them; NULL: conversion has code for it */
     const struct key *keys;
     schema_complete_fn *complete; /* may be NULL */
-    const char *same_by; /* records of two files that agree in these members ("a b=standard") are
-                            one; others are two, of which a list keeps both and a key the later */
+    /* The members that identify a record when files are merged ("a b=default"). Of two records that
+     * differ in these, a list keeps both, and a key keeps the later. */
+    const char *same_by;
     enum fate fate;
     const char *why;
 };

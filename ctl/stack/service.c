@@ -126,7 +126,8 @@ static int put_tmpfs(struct service *s, const struct value *list, struct err *e)
     return rc;
 }
 
-/* source=NAME,target=FILE,uid=0,gid=0,mode=288; what: "secret" or "config". */
+/* Builds the option value source=NAME,target=FILE,uid=0,gid=0,mode=288. what is "secret" or
+ * "config". */
 static int file_text(const struct service *s, const struct value *file, const char *what,
                      const char **ret, struct err *e)
 {

@@ -13,7 +13,7 @@ static void set(struct compose *c, struct value *to, const struct member *like, 
     value_set(c->arena, to, &m);
 }
 
-/* A number or a boolean. */
+/* Sets key to an unquoted value: a number or a boolean. */
 static void set_plain(struct compose *c, struct value *to, const struct member *like,
                       const char *key, const char *value)
 {

@@ -35,14 +35,14 @@ bool stack_find(const struct stack *s, const char *section, const char *key, str
 /* Whether a service names it. */
 bool stack_uses(const struct stack *s, const char *section, const char *key);
 
-/* plan.c: all that the files define and that is not external. */
+/* plan.c: the objects that the files define, except external ones. */
 struct stack_plan {
-    struct stack stack; /* but for `file`, which is read */
-    bool dry;           /* a secret's or config's data may be missing: that is told, not refused */
+    struct stack stack; /* set by the caller, except `file`, which stack_plan() reads */
+    bool dry;           /* missing secret or config data gives a warning, not an error */
     struct {
         size_t count;
         Skep__NetworkSpec **items;
-    } networks; /* that services use */
+    } networks; /* only networks that services use */
     struct {
         size_t count;
         struct file_object **items;
@@ -62,8 +62,8 @@ int stack_service_spec(const struct stack *s, const struct member *from, Skep__S
                        struct err *e) MUST_CHECK;
 int stack_network_spec(const struct stack *s, const struct defined *network,
                        Skep__NetworkSpec **ret, struct err *e) MUST_CHECK;
-/* What the file asks of a network and the one that is there has not: "internal, subnet"; "" when it
- * will do. */
+/* Lists the settings in which the existing network differs from the file ("internal, subnet"); ""
+ * when the network satisfies the file. */
 const char *stack_network_differs(struct arena *a, const Skep__Network *there,
                                   const Skep__NetworkSpec *spec);
 /* secret.c: kind is KIND_SECRET or KIND_CONFIG. Reads the file with the data. */

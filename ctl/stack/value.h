@@ -1,7 +1,6 @@
-/* A YAML file as a tree of texts, lists and mappings, with anchors, aliases and `<<` resolved, that
- * knows on which line everything was written. What a plain text means (a number, a boolean, a text)
- * is decided by the code that reads it. Trees live in an arena and are not changed once made, so
- * aliases share them.
+/* Represents a YAML file as a tree of texts, lists and mappings, with anchors, aliases and `<<`
+ * resolved and line numbers kept. The code that reads an unquoted text decides whether it is a
+ * number, a boolean or a string. Trees live in an arena and are immutable, so aliases share them.
  *
  * Pure. Input is limited: the error says which limit was hit, and where. */
 #ifndef SKEP_CTL_STACK_VALUE_H
@@ -47,18 +46,18 @@ struct value {
     size_t depth;  /* lists and mappings in each other, this one included */
 };
 
-/* The tree of a file's first document; name is for places and errors. An empty file is a null.
- * *ret_more, unless NULL, becomes the line where a second document begins, 0 without one. */
+/* Parses a file's first document; name is used in places and errors. An empty file gives a null.
+ * Unless ret_more is NULL, *ret_more is the line where a second document begins, or 0. */
 int value_parse(struct arena *a, const char *name, const char *text, size_t size,
                 const struct value **ret, unsigned *ret_more, struct err *e) MUST_CHECK;
-/* Writes n as YAML that parses to the same tree, here and by readers of YAML 1.1 and 1.2: plain
- * texts as they are, all others in quotes where one of them would see a number, a boolean, a date
- * or null. */
+/* Writes n as YAML that parses to the same tree, here and in YAML 1.1 and 1.2 parsers. Plain texts
+ * stay unquoted; other texts are quoted if any parser would see a number, a boolean, a date or
+ * null. */
 int value_print(const struct value *n, FILE *out, struct err *e) MUST_CHECK;
 
 struct value *value_new(struct arena *a, enum value_kind kind);
 const struct value *value_text(struct arena *a, const char *text);
-/* A number or a boolean, as text. */
+/* Creates an unquoted text, for a number or a boolean. */
 const struct value *value_plain(struct arena *a, const char *text);
 /* Appends to a list or mapping that is still being made; m is copied. */
 void value_add(struct arena *a, struct value *to, const struct member *m);

@@ -13,7 +13,7 @@ struct open_value {
     bool has_key;
     bool merges;          /* that key is a plain `<<` */
     struct value *merged; /* what `<<` names, a list of mappings; NULL without */
-    unsigned merged_line; /* of `<<` */
+    unsigned merged_line; /* the line of `<<` */
 };
 
 struct anchor {
@@ -30,8 +30,8 @@ struct reader {
     size_t depth;
     struct anchor *anchors; /* the newest first: a name may be used again */
     const struct value *root;
-    bool ended;    /* the first document */
-    unsigned more; /* the line where the second one begins */
+    bool ended;    /* the first document has ended */
+    unsigned more; /* the line where the second document begins */
 };
 
 static int refuse(const struct reader *r, enum err_code code, const char *why, struct err *e)
@@ -65,7 +65,7 @@ static int add_key(struct reader *r, struct open_value *to, const struct value *
     return 0;
 }
 
-/* The value of `<<`: a mapping or a list of them, whose first has a key. */
+/* Records the value of `<<`: a mapping or a list of mappings, where the first with a key wins. */
 static int add_merged(struct reader *r, struct open_value *to, const struct value *value,
                       struct err *e)
 {

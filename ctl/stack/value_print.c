@@ -15,8 +15,8 @@ static yaml_char_t *chars(const char *text)
     return (yaml_char_t *)(uintptr_t)text; /* only read */
 }
 
-/* Made of what numbers and dates are made of, in YAML 1.1 (0x1F, 1_000, 12:30:45, 2001-12-14) or
- * 1.2 (0o17); some such texts are neither, and lose nothing by quotes. */
+/* Tells whether text may be a number or a date in YAML 1.1 (0x1F, 1_000, 12:30:45, 2001-12-14) or
+ * 1.2 (0o17). False positives only get harmless quotes. */
 static bool like_number(const char *text)
 {
     const char *first = text + (*text == '+' || *text == '-');
@@ -26,7 +26,7 @@ static bool like_number(const char *text)
            text[strspn(text, "0123456789abcdefABCDEF+-._:xXoOtTzZ \t")] == '\0';
 }
 
-/* A plain text that some reader of YAML takes for something else. */
+/* Tells whether some YAML parser would read the unquoted text as something other than a string. */
 static bool is_ambiguous(const char *text)
 {
     static const char *const words[] = { "",   "~",    "null",  "true",  "false", "yes",
