@@ -121,6 +121,19 @@ int engine_read_json(struct exchange *x, json_t **ret, struct err *e)
                         : err_set(e, ERR_PROTO, "the engine's answer is no JSON: %s", where.text);
 }
 
+json_t *engine_take_info(struct exchange *x)
+{
+    const struct exchange_answer *head = NULL;
+    json_t *info = NULL;
+    struct err e = { 0 };
+
+    exchange_limit(x, ENGINE_LIMIT_MS);
+    bool answered = exchange_answer(x, &head, &e) == 0 && head->status == 200 &&
+                    engine_read_json(x, &info, &e) == 0;
+    exchange_free(x);
+    return answered ? info : NULL;
+}
+
 /* ---- handlers ---- */
 
 int api_engine(struct api_request *r, struct api_answer *a, struct err *e)

@@ -32,5 +32,8 @@ int engine_answer(struct api_request *r, struct api_answer *a, struct err *e) MU
 /* Reads the whole body as JSON; the caller owns *ret. Returns -ERR_TOO_BIG beyond
  * ENGINE_LIST_BYTES_MAX. */
 int engine_read_json(struct exchange *x, json_t **ret, struct err *e) MUST_CHECK;
+/* Reads the answer to GET /info, and frees x. The caller owns the result, which is NULL when the
+ * engine refuses, or hangs for ENGINE_LIMIT_MS. */
+json_t *engine_take_info(struct exchange *x);
 
 #endif

@@ -25,16 +25,8 @@ int host_engine_open(struct api_request *r, struct err *e)
 json_t *host_engine_info(const struct api_request *r)
 {
     const struct exchange_request ask = { .method = "GET", .path = "/info" };
-    const struct exchange_answer *head = NULL;
     struct exchange *x = NULL;
-    json_t *info = NULL;
     struct err e = { 0 };
 
-    if (exchange_open_here(r->agent_socket, &ask, &x, &e) < 0)
-        return NULL;
-    if (exchange_answer(x, &head, &e) == 0 && head->status == 200 &&
-        engine_read_json(x, &info, &e) < 0)
-        info = NULL;
-    exchange_free(x);
-    return info;
+    return exchange_open_here(r->agent_socket, &ask, &x, &e) == 0 ? engine_take_info(x) : NULL;
 }

@@ -30,6 +30,7 @@ struct host_events {
     void (*heard)(void *ctx);
     void *ctx;
     char *since, *until, *filters, *container_filters; /* NULL: no container events wanted */
+    int64_t until_ns;                                  /* INT64_MAX: no end */
     int64_t looked_ns;
     pthread_mutex_t lock; /* protects hosts */
     struct host *hosts;
@@ -144,7 +145,8 @@ static void start_again(struct host_events *h, struct host *host, struct ctl *c)
 
     /* Does not reopen the stream of an engine that has reached `until`: it has sent everything. */
     (void)pthread_mutex_lock(&h->lock);
-    bool wanted = host->x == NULL && !host->refused && (h->until[0] == '\0' || host->seen_ns == 0);
+    bool wanted =
+        host->x == NULL && !host->refused && (clock_wall_ns() < h->until_ns || host->seen_ns == 0);
     (void)pthread_mutex_unlock(&h->lock);
     int rc = wanted ? start(h, host, c, &e) : 0;
     if (rc < 0)
@@ -291,6 +293,8 @@ int host_events_new(struct api_request *r, void (*heard)(void *ctx), void *ctx,
                                .until = xstrdup(api_param(r, "until")),
                                .filters = xstrdup(api_param(r, "filters")),
                                .container_filters = only_containers(api_param(r, "filters")) };
+    if (text_parse_time(h->until, &h->until_ns, NULL) < 0)
+        h->until_ns = INT64_MAX;
     (void)pthread_mutex_init(&h->lock, NULL); /* cannot fail */
     int rc = start_own(h, r, e);
     if (rc < 0) {

@@ -79,19 +79,13 @@ int api_version(struct api_request *r, struct api_answer *a, struct err *e)
 static json_t *engine_info(struct api_request *r, const Skep__InfoResponse *info)
 {
     struct exchange_request ask = { .node = info->node_id, .method = "GET", .path = "/info" };
-    const struct exchange_answer *head = NULL;
     struct exchange *x = NULL;
     Skep__Object *o = NULL;
-    json_t *all = NULL;
 
     if (object_get(r->c, SKEP__KIND__KIND_NODE, info->node_id, &o, NULL) < 0 ||
         !engine_is_up(o->node) || exchange_open(r->c->client, &ask, &x, NULL) < 0)
         return NULL;
-    if (exchange_answer(x, &head, NULL) == 0 && head->status == 200 &&
-        engine_read_json(x, &all, NULL) < 0)
-        all = NULL;
-    exchange_free(x);
-    return all;
+    return engine_take_info(x);
 }
 
 /* Returns defaults for the engine's /info members that clients read without checking for them. */

@@ -83,6 +83,17 @@ check "and the config" dk config rm page
 lab pause w1 dockerd
 check "a host whose engine hangs is missing in the list, and keeps nobody waiting" timeout 30 lab exec m1 docker -H "unix://$socket" ps
 lab resume w1 dockerd
+lab pause m1 dockerd
+says "docker info tells of the swarm while its own engine hangs" "^active$" timeout 30 lab exec m1 docker -H "unix://$socket" info -f '{{.Swarm.LocalNodeState}}'
+lab resume m1 dockerd
+heard=$(mktemp)
+lab exec m1 timeout 100 docker -H "unix://$socket" events --until $((EPOCHSECONDS + 600)) --format '{{.Actor.Attributes.name}}' >"$heard" &
+hears() { lab docker w1 run --rm --network none --name "$1" busybox true && grep -qx "$1" "$heard"; }
+eventually 20 "events of another host's containers" hears early
+lab kill w1 agentd && lab start w1 agentd
+eventually 20 "go on when its agent is back" hears late
+lab exec m1 pkill -f "^docker .* events --until"
+rm "$heard"
 says "an old client works too" "w1 +Ready" lab exec m1 /usr/bin/docker -H "unix://$socket" node ls
 check "a real Docker Swarm on the same hosts" lab docker m1 swarm init --advertise-addr 10.77.0.11 \
     --listen-addr 10.77.0.11:2477 --data-path-port 4791
