@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/buf.h"
 #include "ctl/client/client.h"
 #include "ctl/cmd.h"
 #include "ctl/client/engine.h"
@@ -74,6 +75,33 @@ static int make_body(struct run *r, json_t **ret, struct err *e)
     return rc;
 }
 
+/* Reads a pull's progress, one JSON object a line, to its end. Only such a line tells of a failure:
+ * the status has been 200 by then. */
+static int await_pull(struct exchange *x, struct err *e)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(ENGINE_JSON_BYTES_MAX);
+    char data[4096];
+    const uint8_t *end;
+    ssize_t n = 0;
+    int rc = 0;
+
+    while (rc == 0 && (n = exchange_read(x, data, sizeof(data), e)) > 0) {
+        if (buf_append(&text, data, (size_t)n) < 0)
+            return err_set(e, ERR_PROTO, "the engine's report of the pull has no end of line");
+        while (rc == 0 && (end = memchr(text.data, '\n', text.size)) != NULL) {
+            size_t size = (size_t)(end - text.data) + 1;
+            json_t *line = json_loadb((const char *)text.data, size, 0, NULL);
+            const char *error = json_string_value(json_object_get(line, "error"));
+
+            if (error != NULL)
+                rc = err_set(e, ERR_NOT_FOUND, "%.200s", error);
+            json_decref(line);
+            buf_consume(&text, size);
+        }
+    }
+    return n < 0 ? (int)n : rc;
+}
+
 /* ---- on its engine ---- */
 
 /* Pulls the image. The engine reports a failure inside the progress stream. */
@@ -88,24 +116,15 @@ static int pull(struct run *r, struct err *e)
                                     a, "/images/create?fromImage=%s",
                                     engine_quote(a, arena_printf(a, "%s%s", r->image, tag))) };
     struct exchange *x = NULL;
-    char line[4096];
-    ssize_t n;
 
     (void)fprintf(r->s.c->err, "Unable to find image '%s%s' locally\n", r->image, tag);
     int rc = registry_auth_read(r->s.c, r->image, &q.registry_auth, e);
     if (rc == 0)
         rc = engine_open(r->s.c->client, &q, false, &x, e);
-    if (rc < 0)
-        return rc;
-    while ((n = exchange_read(x, line, sizeof(line) - 1, e)) > 0) {
-        line[n] = '\0';
-        const char *error = strstr(line, "\"error\":\"");
-
-        if (error != NULL && rc == 0)
-            rc = err_set(e, ERR_NOT_FOUND, "%.200s", error + strlen("\"error\":\""));
-    }
+    if (rc == 0)
+        rc = await_pull(x, e);
     exchange_free(x);
-    return n < 0 ? (int)n : rc;
+    return rc;
 }
 
 static int create_once(struct run *r, struct err *e)

@@ -221,12 +221,13 @@ static json_t *bytes(json_t *v)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     CLEANUP_BUF struct buf list = BUF_INIT(16 << 20);
-    const char *text = json_is_string(v) ? base64_decode(&a, json_string_value(v), NULL) : "";
+    size_t size = 0;
+    const char *text = json_is_string(v) ? base64_decode(&a, json_string_value(v), &size) : "";
     json_t *o = shown(v, text);
     int rc = buf_append_str(&list, "[");
 
-    for (const char *p = text; *p != '\0' && rc == 0; p++)
-        rc = buf_printf(&list, "%s%u", p > text ? " " : "", (unsigned char)*p);
+    for (size_t i = 0; i < size && rc == 0; i++)
+        rc = buf_printf(&list, "%s%u", i > 0 ? " " : "", (unsigned char)text[i]);
     if (rc == 0 && buf_append_str(&list, "]") == 0)
         set(o, "_printed", json_string_nocheck(buf_str(&list)));
     return o;

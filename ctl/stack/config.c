@@ -60,8 +60,8 @@ static void raise_version(struct arena *a, struct value *root)
 {
     const struct member *m = value_find(root, "version");
 
-    if (m != NULL && strncmp(m->value->text, "3.", 2) == 0 && m->value->text[2] < '8' &&
-        m->value->text[3] == '\0')
+    if (m != NULL && strncmp(m->value->text, "3.", 2) == 0 && strlen(m->value->text) <= 3 &&
+        m->value->text[2] < '8')
         root->members[m - root->members].value = value_text(a, "3.8");
 }
 
