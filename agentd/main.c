@@ -1,4 +1,4 @@
-/* agentd: options, signals, systemd. Everything else is agent.c and below. */
+/* Handles agentd's options, signals and systemd. Everything else is in agent.c and below. */
 #include <errno.h>
 #include <jansson.h>
 #include <malloc.h>

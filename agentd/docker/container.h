@@ -1,6 +1,5 @@
-/* Containers and volumes: the requests and what their answers mean. Every
- * function that sends returns the call, or NULL with e set; its answer goes to done. Loop thread.
- */
+/* Sends the engine's container and volume requests and interprets the answers. Every function that
+ * sends returns the call, or NULL with e set; its answer goes to done. Loop thread. */
 #ifndef SKEP_AGENTD_DOCKER_CONTAINER_H
 #define SKEP_AGENTD_DOCKER_CONTAINER_H
 
@@ -50,7 +49,7 @@ struct engine_call *container_kill(struct engine *en, const char *id, struct doc
 /* Answers once the container does not run; the answer itself is not needed. */
 struct engine_call *container_wait(struct engine *en, const char *id, struct docker_reply to,
                                    struct err *e) MUST_CHECK;
-/* With its anonymous volumes, running or not. */
+/* Removes a container, running or not, with its anonymous volumes. */
 struct engine_call *container_remove(struct engine *en, const char *ref, struct docker_reply to,
                                      struct err *e) MUST_CHECK;
 /* Lists all containers of cluster_id on this host, in any state, including those that the host
@@ -84,7 +83,7 @@ struct container_place { /* where its names are */
     char hostname[256];
     char label[256]; /* SELinux label of the container's files; "" = none */
 };
-/* Of the same 200. */
+/* Parses the hosts path, hostname and SELinux label from a 200 of container_inspect(). */
 int container_parse_place(const struct engine_response *r, struct container_place *ret,
                           struct err *e) MUST_CHECK;
 

@@ -1,7 +1,7 @@
-/* How a call ends: libcurl reports it in engine_pump(), or its timer fires, or it is cancelled.
- * libcurl must not be entered from its own callbacks, so whatever on_data asks for (start, cancel,
- * pause, resume) is noted and carried out by the next engine_pump(), which runs after every entry
- * into libcurl. */
+/* Runs Docker Engine calls on libcurl. A call ends when libcurl reports it in engine_pump(), or its
+ * timer fires, or it is cancelled. libcurl must not be entered from its own callbacks, so whatever
+ * on_data asks for (start, cancel, pause, resume) is noted and carried out by the next
+ * engine_pump(), which runs after every entry into libcurl. */
 #include "agentd/docker/engine.h"
 
 #include <curl/curl.h>
@@ -255,7 +255,8 @@ static size_t body_received(char *data, size_t unit, size_t size, void *ctx)
     return rc < 0 || c->canceled ? 0 : size;
 }
 
-/* What libcurl's result means; refused connections and cut answers are the same to callers. */
+/* Maps libcurl's result to an error; refused connections and truncated answers look the same to
+ * callers. */
 static int call_result(const struct engine_call *c, CURLcode code, struct err *e)
 {
     if (c->abort_rc != 0)

@@ -1,7 +1,7 @@
-/* HTTP calls to the Docker Engine on its unix socket, through libcurl's multi interface driven by
- * the loop. Any number of calls run at once; every one has a deadline or
- * a longest silence, and a cap on what it may receive, so that an engine that hangs, floods or
- * talks nonsense costs one failed call.
+/* Makes HTTP calls to the Docker Engine on its unix socket, through libcurl's multi interface
+ * driven by the loop. Any number of calls run at once; every one has a deadline or a longest
+ * silence, and a cap on what it may receive, so that an engine that hangs, floods or talks nonsense
+ * costs one failed call.
  *
  * Loop thread only. Callbacks never run inside the function that started the call, and may start,
  * cancel, pause and resume any call. */
@@ -80,7 +80,7 @@ void engine_call_resume(struct engine_call *c);
  * gets rc -ERR_UNSUPPORTED for an engine older than ENGINE_VERSION_MIN. */
 int engine_ping(struct engine *en, uint32_t deadline_ms, engine_done_fn *done, void *ctx,
                 struct err *e) MUST_CHECK;
-/* As 100 * major + minor, 0 before the first successful ping. */
+/* Returns the negotiated API version as 100 * major + minor; 0 before the first successful ping. */
 unsigned engine_version(const struct engine *en);
 /* Calls in flight: for tests and metrics. */
 uint32_t engine_call_count(const struct engine *en);

@@ -1,6 +1,6 @@
-/* The engine's event stream: hints that something happened to a container. Listing is the truth:
- * `up` is called after every (re)connect, and the owner then lists. Reconnects by itself with
- * back-off; a line or a flood beyond the limits is a reason to reconnect. Loop thread. */
+/* Follows the engine's event stream, which hints that something happened to a container. Listing is
+ * the truth: `up` is called after every (re)connect, and the owner then lists. Reconnects by itself
+ * with back-off; a line or a flood beyond the limits is a reason to reconnect. Loop thread. */
 #ifndef SKEP_AGENTD_DOCKER_EVENTS_H
 #define SKEP_AGENTD_DOCKER_EVENTS_H
 
@@ -31,7 +31,7 @@ void events_free(struct events *ev);
 /* Tries at once instead of waiting for the back-off. */
 void events_kick(struct events *ev);
 
-/* One event, for tests and fuzzing. False: nothing in it that matters here. */
+/* Parses one event; exposed for tests and fuzzing. Returns false if the event is irrelevant. */
 bool events_parse(const char *line, size_t size, char ret_id[CONTAINER_ID_CHARS + 1],
                   char ret_task_id[ID_CHARS + 1]);
 

@@ -96,7 +96,7 @@ void pull_stream_deinit(struct pull_stream *s)
     buf_deinit(&s->line);
 }
 
-/* One object: only an error in it matters; the first one stays. */
+/* Parses one JSON object of a pull's progress. Only errors matter, and the first error is kept. */
 static int pull_stream_line(struct pull_stream *s)
 {
     json_t *o;

@@ -1,5 +1,5 @@
-/* Images: is it here, and the pull with its streamed progress. A pull's
- * failure arrives inside a 200 answer; nothing new for IMAGE_IDLE_MS_MAX ends it. Loop thread. */
+/* Checks whether an image is present, and pulls it with streamed progress. A pull's failure arrives
+ * inside a 200 answer; nothing new for IMAGE_IDLE_MS_MAX ends it. Loop thread. */
 #ifndef SKEP_AGENTD_DOCKER_IMAGE_H
 #define SKEP_AGENTD_DOCKER_IMAGE_H
 

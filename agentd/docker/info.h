@@ -1,4 +1,4 @@
-/* The node's description for the managers, out of the engine's /info. Loop thread. */
+/* Builds the node's description for the managers from the engine's /info. Loop thread. */
 #ifndef SKEP_AGENTD_DOCKER_INFO_H
 #define SKEP_AGENTD_DOCKER_INFO_H
 

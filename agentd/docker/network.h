@@ -1,5 +1,5 @@
-/* Networks that the engine itself makes: those of drivers other than overlay.
- * Ours carry labels (agentd/worker/networks.h); no other is ever touched. Loop thread. */
+/* Manages the networks that the engine itself makes: those of drivers other than overlay. Ours
+ * carry labels (agentd/worker/networks.h); no other is ever touched. Loop thread. */
 #ifndef SKEP_AGENTD_DOCKER_NETWORK_H
 #define SKEP_AGENTD_DOCKER_NETWORK_H
 
@@ -23,7 +23,7 @@ struct engine_call *engine_network_connect(struct engine *en, const char *name,
 /* 403 while containers use it. */
 struct engine_call *engine_network_remove(struct engine *en, const char *ref,
                                           struct docker_reply to, struct err *e) MUST_CHECK;
-/* Those with a label of cluster_id. */
+/* Lists the networks labelled with cluster_id. */
 struct engine_call *engine_network_list(struct engine *en, const char *cluster_id,
                                         struct docker_reply to, struct err *e) MUST_CHECK;
 

@@ -1,4 +1,4 @@
-/* skep-gate DIR PROGRAM [ARG...]: waits for the agent's word, then becomes PROGRAM. The first
+/* Waits for the agent's go-ahead, then execs PROGRAM (skep-gate DIR PROGRAM [ARG...]). The first
  * process of every container with overlay networks, so it is linked statically, needs nothing of
  * the image, and leaves nothing behind for PROGRAM: no descriptor, no signal setting, no variable.
  * The protocol is in agentd/worker/gate.h. Errors read like the engine's own. */
@@ -96,14 +96,14 @@ static void handle_signals(void)
 
         for (size_t i = 0; i < sizeof(quiet) / sizeof(quiet[0]); i++)
             skip = skip || quiet[i] == number;
-        /* Those that were ignored stay so for the program; libc keeps some numbers for itself. */
+        /* Ignored signals stay ignored for the program; libc reserves some signal numbers. */
         if (skip || sigaction(number, NULL, &before) < 0 || before.sa_handler == SIG_IGN)
             continue;
         (void)sigaction(number, &end_it, NULL); /* KILL and STOP cannot be */
     }
 }
 
-/* O_RDWR never waits for the other side, and never sees its end. */
+/* Opens a FIFO with O_RDWR, which never waits for the other side and never sees EOF. */
 static int open_fifo(const char *dir, const char *name)
 {
     char path[PATH_MAX];

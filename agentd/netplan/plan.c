@@ -243,9 +243,8 @@ struct publishing {
     size_t count;
 };
 
-/* Of the service, in this network; host mode: only this node's, and only those that are reached by
- * it.
- */
+/* Collects the service's backends in this network. In host mode it takes only this node's
+ * endpoints, and only those that publish through this network. */
 static size_t make_backends(const struct maker *m, const struct publishing *p,
                             const Skep__PortConfig *c, const struct plan_backend **ret)
 {
@@ -427,7 +426,7 @@ static void add_ports(struct maker *m, const struct publishing *p, Skep__Publish
             m->p->port_count++;
 }
 
-/* Of two that claim the same, the first service has it, as long as both exist. */
+/* Collects the published ports. If two services claim a port, the first has it while both exist. */
 static void make_ports(struct maker *m, const Skep__NetworkService *const *all, size_t count)
 {
     struct plan_port *to = arena_array(m->a, count_ports(m, all, count), sizeof(*to));

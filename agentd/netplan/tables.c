@@ -215,7 +215,8 @@ static bool is_over(const struct tables *t, const Skep__NetworkService *s)
     return tables_service_endpoints(t, s->id, &endpoints) == 0;
 }
 
-/* Of those that end: all that are over or, with s, s itself and those that have a port of it. */
+/* Removes ending services: all that are over or, given s, s itself and those that share a port with
+ * s. */
 static void remove_ending(struct tables *t, const Skep__NetworkService *s, struct graveyard *dead)
 {
     set_flush(&t->ending);
@@ -278,7 +279,7 @@ static void apply_removed(struct tables *t, const Skep__NetworkRecordRef *ref,
         record_remove(t, r, dead);
 }
 
-/* What the complete set did not name. */
+/* Removes the records that the complete set did not name. */
 static void sweep(struct tables *t, struct graveyard *dead)
 {
     struct record **old = xcalloc(t->records.count + 1, sizeof(struct record *));

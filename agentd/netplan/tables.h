@@ -1,6 +1,7 @@
-/* What the managers last said of the overlay networks that this node takes part in: networks,
- * peers (nodes), services, endpoints (tasks). One writer, tables_apply(); plans (plan.h) and names
- * (agentd/dns) are read from here and kept nowhere else, so nothing can go stale beside it. Pure.
+/* Stores what the managers last said of the overlay networks that this node takes part in:
+ * networks, peers (nodes), services, endpoints (tasks). One writer, tables_apply(); plans (plan.h)
+ * and names (agentd/dns) are read from here and kept nowhere else, so nothing can go stale beside
+ * it. Pure.
  *
  * Indexes, all case-insensitive where names are concerned: record by id; services and endpoints of
  * a network, in order of id; service, alias or container name within a network; endpoint by address

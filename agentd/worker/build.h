@@ -1,5 +1,5 @@
-/* Helpers of container.c, mounts.c and networks.c: adding members to JSON with one sticky error, so
- * that the code which builds a body reads like the body. Private to this folder. */
+/* Helps container.c, mounts.c and networks.c add members to JSON with one sticky error, so that the
+ * code which builds a body reads like the body. Private to this folder. */
 #ifndef SKEP_AGENTD_WORKER_BUILD_H
 #define SKEP_AGENTD_WORKER_BUILD_H
 
@@ -51,8 +51,8 @@ void build_mounts(struct build *b, json_t *host);
 
 /* NetworkMode, NetworkingConfig and the plan's networks (networks.c). */
 void build_networks(struct build *b, json_t *body, json_t *host);
-/* For tasks with overlay networks: entrypoint, command and mounts; and Dns, DnsOptions. After
- * build_networks(). */
+/* Set the entrypoint, command and mounts (build_gate) and Dns, DnsOptions (build_overlay_dns) of
+ * tasks with overlay networks. Call them after build_networks(). */
 void build_gate(struct build *b, json_t *body, json_t *host);
 void build_overlay_dns(struct build *b, json_t *host);
 

@@ -1,6 +1,6 @@
-/* From an assignment to what the engine is asked for: the body of
- * `POST /containers/create`, the container's name, volumes to create, host paths to check, and the
- * secret and config files to write first. Pure: the shell does the rest. */
+/* Turns an assignment into a container plan: the body of `POST /containers/create`, the container's
+ * name, volumes to create, host paths to check, and the secret and config files to write first.
+ * Pure: the shell does the rest. */
 #ifndef SKEP_AGENTD_WORKER_CONTAINER_H
 #define SKEP_AGENTD_WORKER_CONTAINER_H
 

@@ -1,5 +1,5 @@
-/* What the engine says about one container, reduced to what decisions need. A value; the ports are
- * owned by whoever holds it. Pure. */
+/* Reduces the engine's report on one container to the facts that decisions need. The facts are a
+ * value, whose holder owns the ports. Pure. */
 #ifndef SKEP_AGENTD_WORKER_FACTS_H
 #define SKEP_AGENTD_WORKER_FACTS_H
 

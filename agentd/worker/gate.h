@@ -1,6 +1,7 @@
-/* The entrypoint gate: a container with overlay networks starts with our own
- * small program (agentd/gate/gate.c), which waits until its interfaces are there and then becomes
- * the real process. What the program, the container's plan and the agent agree on.
+/* Defines the protocol of the entrypoint gate: a container with overlay networks starts with our
+ * own small program (agentd/gate/gate.c), which waits until its interfaces are there and then
+ * becomes the real process. The program, the container's plan and the agent share these
+ * definitions.
  *
  * A directory per task, seen by the container at GATE_TASK_DIR read-only, holds two pipes with
  * names. The program opens both for reading and writing, `result` first, and reads one byte from

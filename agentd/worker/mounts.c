@@ -1,4 +1,4 @@
-/* Mounts of a container: binds, volumes, tmpfs, and the files of secrets and configs. */
+/* Builds the mounts of a container: binds, volumes, tmpfs, and the files of secrets and configs. */
 #include "agentd/worker/build.h"
 
 #include <inttypes.h>
@@ -280,8 +280,8 @@ static bool number(const char *text, uint32_t *ret)
     return v <= UINT32_MAX;
 }
 
-/* One file under files_dir, mounted read-only at target_dir/name or at name if that is absolute.
- * file's strings go to the plan. */
+/* Adds one file under files_dir, mounted read-only at target_dir/name or at name if that is
+ * absolute. file's strings go to the plan. */
 static void add_file(struct build *b, json_t *list, const Skep__FileTarget *target,
                      const struct container_file *file, const char *target_dir)
 {

@@ -117,7 +117,7 @@ static char *create_body(struct build *b, const Skep__Network *n)
     return text;
 }
 
-/* What the engine is told of one endpoint; the default bridge takes none of it. */
+/* Adds one endpoint's settings for the engine; the default bridge accepts none of them. */
 static void add_endpoint(struct build *b, json_t *o, const char *key,
                          const Skep__NetworkAttachmentConfig *c)
 {
@@ -209,7 +209,7 @@ static void add_mount(struct build *b, json_t *list, const char *source, const c
     build_bool(b, o, "ReadOnly", true);
 }
 
-/* As the engine puts them together: a command replaces the image's entrypoint and its arguments. */
+/* Builds argv as the engine does: a command replaces the image's entrypoint and its arguments. */
 static void add_argv(struct build *b, json_t *list)
 {
     const Skep__ContainerSpec *c = b->spec;

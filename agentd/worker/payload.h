@@ -14,10 +14,9 @@ struct payload {
     void *own; /* NULL unless it was filled in */
 };
 
-/* One for each file of the plan, for payloads_free(). -ERR_UNAVAILABLE: an object has not arrived
- * yet; -ERR_INVALID, -ERR_TOO_BIG: a template that this task cannot fill in. The message names the
- * object.
- */
+/* Makes one payload for each file of the plan, for payloads_free(). -ERR_UNAVAILABLE: an object has
+ * not arrived yet; -ERR_INVALID, -ERR_TOO_BIG: a template that this task cannot fill in. The
+ * message names the object. */
 int payloads_make(const struct roster *r, const Skep__TaskAssignment *a,
                   const struct container_node *n, struct container_plan *plan, struct payload **ret,
                   struct err *e) MUST_CHECK;

@@ -287,7 +287,7 @@ void roster_deinit(struct roster *r)
 
 /* ---- assignments ---- */
 
-/* What the managers last recorded is what the machine has come to. */
+/* Tells whether the status that the managers last recorded matches the task machine's state. */
 static bool status_known(const struct roster_entry *en, const Skep__TaskStatus *s)
 {
     const struct task *t = &en->task;

@@ -1,7 +1,7 @@
-/* Everything this node has to do with: one entry per task that the managers assigned, or whose
- * container was found without an assignment; and the secrets and configs that came along. Applies
- * the answers of ASSIGNMENTS (proto/dispatcher.proto) and decides which statuses the managers have
- * yet to hear. Ordered by task id. Pure. */
+/* Tracks this node's work: one entry per task that the managers assigned, or whose container was
+ * found without an assignment; and the secrets and configs that came along. Applies the answers of
+ * ASSIGNMENTS (proto/dispatcher.proto) and decides which statuses the managers have yet to hear.
+ * Ordered by task id. Pure. */
 #ifndef SKEP_AGENTD_WORKER_ROSTER_H
 #define SKEP_AGENTD_WORKER_ROSTER_H
 

@@ -278,7 +278,8 @@ static void take_facts(struct task *t, const struct container_facts *facts)
         memcpy(copy.id, t->container.id, sizeof(copy.id));
         copy.exit_code = t->container.exit_code;
     }
-    /* Somebody restarted it: a new namespace, and at its gate again. */
+    /* The container was restarted externally: it has a new namespace and waits at its gate
+     * again. */
     if (t->networks && copy.phase == CONTAINER_RUNNING && copy.pid != 0 && t->container.pid != 0 &&
         copy.pid != t->container.pid)
         t->attached = false;
@@ -302,7 +303,7 @@ static void retry_later(struct task *t, const struct task_event *ev, enum task_o
         plain_format(t->error, sizeof(t->error), "%s", ev->error == NULL ? "" : ev->error);
 }
 
-/* What is seen to run after the host's restart may complete as any other. */
+/* Notes that the container runs: even after a host restart it may then complete normally. */
 static void note_running(struct task *t, enum task_op op)
 {
     if (op == TASK_OP_START || t->container.phase == CONTAINER_RUNNING)
