@@ -63,7 +63,7 @@ int backup_writer_add(struct backup_writer *w, const void *mem, size_t size, str
     return append(w, mem, size, e);
 }
 
-/* What a link names is replaced, not the link. */
+/* Opens the backup file. If path is a symlink, its target is replaced, not the link. */
 static int open_file(struct backup_writer *w, const char *path, struct err *e)
 {
     struct stat st;

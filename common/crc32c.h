@@ -1,5 +1,6 @@
-/* CRC-32C (Castagnoli, RFC 3720 §12.1): tells whole bytes from damaged ones in files and transfers.
- * It proves nothing about who wrote them; sealed formats carry a tag besides. Any thread. */
+/* Computes CRC-32C (Castagnoli, RFC 3720 §12.1), which detects damaged bytes in files and
+ * transfers. It proves nothing about who wrote them; sealed formats carry a tag besides. Any
+ * thread. */
 #ifndef SKEP_COMMON_CRC32C_H
 #define SKEP_COMMON_CRC32C_H
 

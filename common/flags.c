@@ -324,7 +324,8 @@ static char *file_value(const char *start, const char *end)
     return xstrndup(start, (size_t)(end - start));
 }
 
-/* One line without its end: "name value", "name = value" or "name" for a boolean. */
+/* Parses one line, given without its newline: "name value", "name = value" or "name" for a
+ * boolean. */
 static int parse_line(struct flags *f, const char *line, size_t size, struct err *e)
 {
     const char *end = line + size;

@@ -1,5 +1,6 @@
-/* Options of the three programs, from one table per command: parsing, `--help`, man pages and shell
- * completion all read it. The grammar is that of docker's CLI (pflag): --name value, --name=value,
+/* Defines the options of the three programs, from one table per command: parsing, `--help`, man
+ * pages and shell completion all read it. The grammar is that of docker's CLI (pflag): --name
+ * value, --name=value,
  * -x value, -xvalue, -abc for booleans, --flag=false, `--` ends the options, a repeated flag adds
  * to its list or replaces its value. Daemons read the same names from a file of `name value` or
  * `name = value` lines; the command line wins over the environment, which wins over the file, which
@@ -63,8 +64,8 @@ enum flags_order {
 /* Parses args[0..count); no program name in it. -ERR_INVALID with the sentence to print. */
 int flags_parse(struct flags *f, int count, char *const args[], enum flags_order order,
                 struct err *e) MUST_CHECK;
-/* As if the command line had --name=text; the error says only what is wrong with the text. name
- * asserts when no table has it. */
+/* Sets a flag as if the command line had --name=text; the error says only what is wrong with the
+ * text. Asserts that a table has name. */
 int flags_set(struct flags *f, const char *name, const char *text, struct err *e) MUST_CHECK;
 /* The text of a configuration file: one flag per line, '#' starts a comment, a list flag may occur
  * on several lines, values may be in double quotes. A flag that the command line or the environment
@@ -96,7 +97,7 @@ uint32_t flags_ratio(const struct flags *f, const char *name);
 size_t flags_list_count(const struct flags *f, const char *name);
 const char *flags_list_at(const struct flags *f, const char *name, size_t i);
 
-/* What is not an option, in order. */
+/* Return the positional arguments: their count, and each in order. */
 int flags_arg_count(const struct flags *f);
 const char *flags_arg(const struct flags *f, int i);
 

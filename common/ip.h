@@ -1,6 +1,6 @@
-/* Addresses and subnets of both families as values, in the notation people type ("10.0.1.5",
- * "10.0.0.0/20", "fd77::1/64"). Arithmetic is on the whole address, so that ranges, pools and next
- * addresses need no case per family. Pure. */
+/* Represents addresses and subnets of both families as values, in the notation people type
+ * ("10.0.1.5", "10.0.0.0/20", "fd77::1/64"). Arithmetic is on the whole address, so that ranges,
+ * pools and next addresses need no case per family. Pure. */
 #ifndef SKEP_COMMON_IP_H
 #define SKEP_COMMON_IP_H
 
@@ -29,19 +29,19 @@ struct ip_net {
 
 /* -ERR_INVALID with e naming the text; outputs are written on success only. */
 int ip_parse(const char *text, struct ip *ret, struct err *e) MUST_CHECK;
-/* With a prefix; host bits may be set. */
+/* Parses an address with a prefix length; host bits may be set. */
 int ip_net_parse(const char *text, struct ip_net *ret, struct err *e) MUST_CHECK;
-/* With or without a prefix: without, the whole address is meant. */
+/* Parses an address with an optional prefix length, which defaults to the whole address. */
 int ip_net_parse_host(const char *text, struct ip_net *ret, struct err *e) MUST_CHECK;
 const char *ip_format(const struct ip *ip, char ret[IP_CHARS + 1]);
 const char *ip_net_format(const struct ip_net *net, char ret[IP_NET_CHARS + 1]);
 
 unsigned ip_bits(const struct ip *ip);  /* 32 or 128; 0 for none */
 unsigned ip_bytes(const struct ip *ip); /* 4 or 16; 0 for none */
-/* By family, then as numbers. */
+/* Orders addresses by family, then numerically. */
 int ip_compare(const struct ip *a, const struct ip *b);
 bool ip_equal(const struct ip *a, const struct ip *b);
-/* From four bytes in network order, as the kernel has them. */
+/* Makes an address from four bytes in network order, as the kernel has them. */
 struct ip ip_from_v4(const void *bytes);
 struct ip ip_from_v6(const void *bytes);
 /* Returns an IPv4 address as a number, in host byte order. */

@@ -124,7 +124,8 @@ void loop_timer_set(struct loop *l, struct loop_timer *t, uint64_t at_ms, loop_t
     ASSERT(fn != NULL);
     t->fn = fn;
     t->ctx = ctx;
-    /* Never before now: a timer that re-arms itself for the past must not starve the others. */
+    /* Clamps the deadline to now: a timer that re-arms itself for the past must not starve the
+     * others. */
     timer_set(&l->timers, &t->entry, MAX(at_ms, l->now_ms));
 }
 

@@ -1,6 +1,7 @@
-/* An epoll loop for the one thread that owns a daemon's state (Redis ae.h is the size to aim at).
- * Callbacks run on the thread inside loop_run(). Watches are by fd; timers are by absolute time;
- * the before-sleep hook runs once per iteration after all callbacks, and flushes their effects. */
+/* Runs an epoll loop for the one thread that owns a daemon's state (Redis ae.h is the size to aim
+ * at). Callbacks run on the thread inside loop_run(). Watches are by fd; timers are by absolute
+ * time; the before-sleep hook runs once per iteration after all callbacks, and flushes their
+ * effects. */
 #ifndef SKEP_COMMON_LOOP_H
 #define SKEP_COMMON_LOOP_H
 
@@ -69,7 +70,7 @@ void loop_defer_cancel(struct loop *l, struct loop_deferred *d);
 
 /* Runs until loop_stop(). Returns 0 or -ERR_IO. */
 int loop_run(struct loop *l, struct err *e) MUST_CHECK;
-/* One iteration that waits at most wait_ms; for tests and tools. */
+/* Runs one iteration that waits at most wait_ms; for tests and tools. */
 int loop_run_once(struct loop *l, uint32_t wait_ms, struct err *e) MUST_CHECK;
 /* Makes loop_run() return after the current iteration; on the loop thread. */
 void loop_stop(struct loop *l);

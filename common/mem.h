@@ -1,7 +1,6 @@
-/* Memory and handles: allocation that cannot fail, and cleanup attributes.
- * Out of memory aborts (crash-only); every externally sized allocation is capped by its caller
- * first. A cleanup variable is released at the end of its scope; TAKE_FD and TAKE_PTR move it out.
- */
+/* Provides allocation that cannot fail, and cleanup attributes for memory and handles. Out of
+ * memory aborts (crash-only); every externally sized allocation is capped by its caller first. A
+ * cleanup variable is released at the end of its scope; TAKE_FD and TAKE_PTR move it out. */
 #ifndef SKEP_COMMON_MEM_H
 #define SKEP_COMMON_MEM_H
 

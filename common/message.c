@@ -129,7 +129,8 @@ static bool scalar_zero(const void *at, size_t size)
 
 static void measure(const ProtobufCMessage *m, struct message_size *sum);
 
-/* One element (or the single value) of a field that has a length: string, bytes, message. */
+/* Measures one element (or the single value) of a field that has a length: string, bytes,
+ * message. */
 static void measure_element(const ProtobufCFieldDescriptor *f, const void *at, bool single,
                             struct message_size *sum)
 {

@@ -1,5 +1,5 @@
-/* Generic helpers on protobuf-c messages, driven by their descriptors: copies that are one block of
- * memory, comparison, and exact sizes. Messages nest as deep as the .proto files say, no deeper, so
+/* Copies protobuf-c messages into single blocks of memory, compares them and measures them exactly,
+ * driven by their descriptors. Messages nest as deep as the .proto files say, no deeper, so
  * recursion is bounded. proto3 only: no required fields, no defaults. Any thread. */
 #ifndef SKEP_COMMON_MESSAGE_H
 #define SKEP_COMMON_MESSAGE_H
@@ -19,13 +19,13 @@ struct message_size {
     bool damaged;   /* protobuf-c has taken it, but would not take what it packs it to */
 };
 
-/* What a message and all it points to need. */
+/* Returns the memory that a message and everything it points to need. */
 struct message_size message_measure(const ProtobufCMessage *m);
 /* Copies m and all it points to into mem (aligned to 8, structs + bytes of message_measure(m)).
  * The copy must not be given to free_unpacked. Absent strings become "". */
 ProtobufCMessage *message_clone_at(void *mem, const ProtobufCMessage *m,
                                    const struct message_size *size);
-/* One malloc'ed block: free() releases everything. */
+/* Copies m into one malloc'ed block: free() releases everything. */
 ProtobufCMessage *message_clone(const ProtobufCMessage *m);
 ProtobufCMessage *message_clone_arena(struct arena *a, const ProtobufCMessage *m);
 
@@ -33,7 +33,8 @@ ProtobufCMessage *message_clone_arena(struct arena *a, const ProtobufCMessage *m
  * is allowed. */
 void message_free(ProtobufCMessage *m);
 
-/* True when both are NULL, or both have the same type and would pack to the same bytes. */
+/* Returns true when both messages are NULL, or have the same type and would pack to the same
+ * bytes. */
 bool message_equal(const ProtobufCMessage *a, const ProtobufCMessage *b);
 
 /* Returns how many values a field has. A singular field has 1 if it would be packed, else 0. */

@@ -404,7 +404,7 @@ int text_parse_time(const char *text, int64_t *ret_ns, struct err *e)
     bool fine = parse_rfc3339(text, &ns) ||
                 (read_decimal(&p, &d) && *p == '\0' && decimal_scale(&d, TEXT_NS_PER_S, &ns));
 
-    /* What is accepted can be printed in any time zone and be accepted again. */
+    /* Accepts only times that can be printed in any time zone and parsed again. */
     if (fine && ns >= 0 && ns < TIME_NS_MAX) {
         *ret_ns = ns;
         return 0;

@@ -1,6 +1,6 @@
-/* What people type and read: durations, sizes, CPU counts, ratios, ages and natural order, in the
- * notation of the docker CLI (Go's time.Duration, "512m", "0.5"). Parsing is strict, integer only
- * and never reads a clock or a locale. Any thread.
+/* Parses and formats durations, sizes, CPU counts, ratios and ages, and compares in natural order,
+ * in the notation of the docker CLI (Go's time.Duration, "512m", "0.5"). Parsing is strict, integer
+ * only and never reads a clock or a locale. Any thread.
  *
  * Every parser takes the whole string or refuses it: -ERR_INVALID with e saying what is wrong with
  * the value (the caller adds the name of the flag or field). Outputs are written on success only.
@@ -29,7 +29,7 @@ int text_parse_u64(const char *text, uint64_t *ret_value, struct err *e) MUST_CH
 /* Parses like text_parse_u64, also in the other bases of Go and YAML: 0x190, 0o620 or 0620,
  * 0b1100. */
 int text_parse_based(const char *text, uint64_t *ret_value, struct err *e) MUST_CHECK;
-/* As text_parse_u64, with an optional sign. */
+/* Works like text_parse_u64(), with an optional sign. */
 int text_parse_i64(const char *text, int64_t *ret_value, struct err *e) MUST_CHECK;
 /* 1, t, true, 0, f, false in lower, title or upper case. */
 int text_parse_bool(const char *text, bool *ret_value, struct err *e) MUST_CHECK;
@@ -46,7 +46,7 @@ int text_parse_ratio(const char *text, uint32_t *ret_ppm, struct err *e) MUST_CH
  * then UTC) or seconds since 1970 with an optional fraction. Nanoseconds since 1970. */
 int text_parse_time(const char *text, int64_t *ret_ns, struct err *e) MUST_CHECK;
 
-/* As Go prints a duration: "1m30s", "2160h0m0s", "250ms", "0s". */
+/* Formats a duration as Go does: "1m30s", "2160h0m0s", "250ms", "0s". */
 const char *text_format_duration(char mem[TEXT_SHORT_MAX], int64_t ns);
 /* "512MiB", "1.5GiB": four digits, powers of 1024. */
 const char *text_format_bytes(char mem[TEXT_SHORT_MAX], int64_t bytes);
@@ -56,7 +56,7 @@ const char *text_format_nano(char mem[TEXT_SHORT_MAX], int64_t nano);
 const char *text_format_ratio(char mem[TEXT_SHORT_MAX], uint32_t ppm);
 /* An age as docker words it: "Less than a second", "5 minutes", "About an hour", "2 weeks". */
 const char *text_format_age(char mem[TEXT_SHORT_MAX], int64_t ns);
-/* The same within a sentence: "less than a second ago". */
+/* Formats an age for use within a sentence: "less than a second ago". */
 const char *text_format_ago(char mem[TEXT_SHORT_MAX], int64_t ns);
 /* RFC 3339 UTC with the fraction's trailing zeros cut; 0 gives "0001-01-01T00:00:00Z". */
 const char *text_format_time(char mem[TEXT_TIME_MAX], int64_t ns);

@@ -297,7 +297,7 @@ static void on_root(void *ctx, int rc, const Skep__Response *response, const str
             rc = check_root(en, &err);
     }
     message_free(answer);
-    /* Nobody typed the port that it names. */
+    /* The error names the enrolment port, which the user never typed, so add a hint. */
     if (rc == -ERR_UNAVAILABLE && response == NULL)
         (void)err_set(&err, ERR_UNAVAILABLE,
                       "%.100s; is %.60s a manager, and is its enrolment port open?", e->message,

@@ -1,6 +1,6 @@
-/* How a host becomes part of a cluster: fetch the root CA from the enrolment port without trusting
- * it, compare with the token's digest before anything is sent, connect again verified, send token
- * and CSR, store the identity. Asynchronous on the loop; one remote after another until one works;
+/* Enrols a host in a cluster: fetches the root CA from the enrolment port without trusting it,
+ * compares it with the token's digest before anything is sent, connects again verified, sends token
+ * and CSR, stores the identity. Asynchronous on the loop; one remote after another until one works;
  * a manager that cannot just now, because leadership moves, is asked again for ten seconds. */
 #ifndef SKEP_COMMON_IDENTITY_ENROL_H
 #define SKEP_COMMON_IDENTITY_ENROL_H

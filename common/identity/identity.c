@@ -349,7 +349,7 @@ uint64_t identity_stamp(const char *state_dir)
 
     if (lstat(path, &st) < 0)
         return 0;
-    /* Of the last change, not of the last write: a mode that was put right counts as well. */
+    /* Uses ctime, not mtime: a corrected file mode counts as a change too. */
     uint64_t parts[] = { st.st_ino,
                          (uint64_t)st.st_ctim.tv_sec,
                          (uint64_t)st.st_ctim.tv_nsec,

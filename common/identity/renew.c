@@ -26,7 +26,8 @@ static void renewal_free(struct renewal *r)
     free(r);
 }
 
-/* A manager's answer decides our role, but never who we are. */
+/* Checks the renewed certificate: a manager may change our role, but never our node or cluster
+ * id. */
 static int check_answer(const struct renewal *r, const char *pem, struct err *e)
 {
     struct tls_identity id;

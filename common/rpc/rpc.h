@@ -78,7 +78,7 @@ struct rpc_listen_options {
     struct tls_context *tls;   /* NULL for ipc; may be updated later (certificate renewal) */
     size_t message_bytes_max;  /* 0 = RPC_MESSAGE_BYTES_MAX */
     uint32_t slot_count;       /* 0 = RPC_SERVER_SLOTS; beyond it calls are answered ERR_BUSY */
-    uint32_t connection_count; /* 0 = RPC_CONNECTIONS_MAX; beyond it who has most loses one */
+    uint32_t connection_count; /* 0 = RPC_CONNECTIONS_MAX; then the heaviest owner loses one */
     uint32_t handshake_ms_max; /* 0 = TLS_HANDSHAKE_MS_MAX */
     rpc_handler_fn *handler;
     rpc_refused_fn *refused; /* NULL = nobody wants to know */
@@ -104,7 +104,7 @@ void rpc_reply(struct rpc_call *call, const ProtobufCMessage *body);
  * travel together. */
 void rpc_acknowledge(struct rpc_call *call);
 void rpc_reply_error(struct rpc_call *call, int code, const char *message);
-/* With ERR_NOT_LEADER: where to go. */
+/* Answers with ERR_NOT_LEADER and the leader's address. */
 void rpc_reply_not_leader(struct rpc_call *call, const char *leader_address);
 /* Answers with a response that another manager gave (forwarding). */
 void rpc_reply_raw(struct rpc_call *call, const Skep__Response *response);
@@ -115,15 +115,16 @@ uint64_t rpc_call_deadline_ms(const struct rpc_call *call);
 
 /* ---- calling ---- */
 
-/* One remote address. Connects when there is a call, keeps the connection, and connects again, at
- * most every RPC_BACKOFF_MS_MIN to _MAX; calls that start in between fail at once with the last
- * reason. */
+/* A client of one remote address. Connects when there is a call, keeps the connection, and connects
+ * again, at most every RPC_BACKOFF_MS_MIN to _MAX; calls that start in between fail at once with
+ * the last reason. */
 struct rpc_client;
 
 struct rpc_client_options {
     const char *url;         /* "tls+tcp://10.77.0.11:2377" or "ipc://…" */
     struct tls_context *tls; /* NULL for ipc */
-    /* What the server's certificate must say; all optional. A mismatch fails the calls with
+    /* The role and node id that the server's certificate must have; all optional. A mismatch fails
+     * the calls with
      * -ERR_UNAUTHENTICATED. */
     enum tls_role server_role;
     const char *server_node_id; /* NULL or "" = any */

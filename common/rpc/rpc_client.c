@@ -1,4 +1,4 @@
-/* The calling side: one connection, kept up while it is wanted, and the calls on it. */
+/* Implements the RPC client: one connection, kept up while it is wanted, and the calls on it. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

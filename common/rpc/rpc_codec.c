@@ -1,7 +1,7 @@
-/* Strict decoding. protobuf-c believes what it reads: it allocates whatever a count times a size
- * says, keeps unknown fields, lets a field come a million times and takes any bytes for a string.
- * So a walk over the wire format by the message's descriptor comes first and refuses all of that;
- * what passes is unpacked with a budget on memory. */
+/* Decodes protobuf messages strictly. protobuf-c believes what it reads: it allocates whatever a
+ * count times a size says, keeps unknown fields, lets a field come a million times and takes any
+ * bytes for a string. So a walk over the wire format by the message's descriptor comes first and
+ * refuses all of that; what passes is unpacked with a budget on memory. */
 #include "common/rpc/rpc.h"
 
 #include <stdlib.h>

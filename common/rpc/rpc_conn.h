@@ -1,4 +1,5 @@
-/* One framed connection over rpc_stream.h; the part that rpc_server.c and rpc_client.c share.
+/* Implements one framed connection over rpc_stream.h; the part that rpc_server.c and rpc_client.c
+ * share.
  *
  * Wire, after the TLS handshake where there is one: each side sends the 8-byte preface once, then
  * frames of a 12-byte header (big endian: u32 size of what follows, u32 call, u8 kind, 3 zero
@@ -67,14 +68,14 @@ void rpc_bury(struct rpc *rpc, void *mem);
 int rpc_nng_err(struct err *e, int nng_rc);
 /* "10.0.0.1:2377" of "tls+tcp://10.0.0.1:2377", the path of ipc. Points into url. */
 const char *rpc_address_of(const char *url);
-/* What nng is asked for: the same without "tls+", for TLS is ours. Points into url. */
+/* Returns the URL for nng: url without "tls+", because Skep does TLS itself. Points into url. */
 const char *rpc_nng_url(const char *url);
 
 struct rpc_conn;
 
 struct rpc_conn_ops {
-    /* The other side's preface came: the handshake is done and the peer is known. A negative return
-     * closes, with e for on_closed. */
+    /* Reports that the peer's preface arrived: the handshake is done and the peer is known. A
+     * negative return closes, with e for on_closed. */
     int (*on_ready)(void *ctx, struct err *e);
     /* A negative return closes. body is borrowed. */
     int (*on_frame)(void *ctx, enum rpc_frame_kind kind, uint32_t call, const uint8_t *body,
@@ -100,26 +101,27 @@ struct rpc_conn *rpc_conn_new(struct rpc *rpc, nng_stream *stream,
                               const struct rpc_conn_options *o);
 /* Closes; no callback follows. May be called from one. */
 void rpc_conn_free(struct rpc_conn *c);
-/* Others are told from now on, with the same ctx. */
+/* Replaces the connection's callbacks, keeping ctx. */
 void rpc_conn_set_ops(struct rpc_conn *c, const struct rpc_conn_ops *ops);
 
 /* Queues a frame; body may be NULL (none). -ERR_TOO_BIG beyond the message size, -ERR_BUSY when
  * the other end does not keep up. */
 int rpc_conn_send(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call,
                   const ProtobufCMessage *body, struct err *e) MUST_CHECK;
-/* The same for a frame that nobody waits for: it goes with the next one, or soon. */
+/* Works like rpc_conn_send() for a frame that is not urgent: it goes out with the next frame, or
+ * soon. */
 int rpc_conn_send_delayed(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call,
                           const ProtobufCMessage *body, struct err *e) MUST_CHECK;
 /* Queues a frame without a body whose loss does no harm. */
 void rpc_conn_notify(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call);
-/* Loop time of the last bytes from the other end. */
+/* Returns the loop time at which bytes last arrived from the peer. */
 uint64_t rpc_conn_received_ms(const struct rpc_conn *c);
 bool rpc_conn_ready(const struct rpc_conn *c);
 /* Returns the size of a large message being received, plus the bytes that the peer has yet to
  * read. */
 size_t rpc_conn_held(const struct rpc_conn *c);
-/* Of a connection that is ready: would its peer still be accepted now, and do we still show what it
- * has seen of us? As tls_conn_check() and tls_conn_outdated(). */
+/* Check a ready connection: whether its peer would still be accepted now, and whether the
+ * credentials that we presented are outdated. See tls_conn_check() and tls_conn_outdated(). */
 int rpc_conn_check(struct rpc_conn *c, struct err *e) MUST_CHECK;
 bool rpc_conn_outdated(const struct rpc_conn *c);
 /* false for ipc. */

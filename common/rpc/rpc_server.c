@@ -1,4 +1,4 @@
-/* The answering side: listeners, connections, and calls until their answer. */
+/* Implements the RPC server: listeners, connections, and calls until they are answered. */
 #include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
@@ -163,7 +163,7 @@ static struct rpc_call *call_new(struct link *l, uint32_t number, Skep__Request 
     struct rpc_server *s = l->server;
     struct rpc_call *call = xcalloc(1, sizeof(*call));
 
-    /* Whoever passes the call on takes it from there. */
+    /* Caps the deadline in the request itself: a handler that forwards the call reads it there. */
     req->deadline_ms = MIN(req->deadline_ms, (uint32_t)RPC_DEADLINE_MS_MAX);
     *call = (struct rpc_call){ .server = s,
                                .link = l,
@@ -307,7 +307,7 @@ uint64_t rpc_call_deadline_ms(const struct rpc_call *call)
 
 /* ---- frames ---- */
 
-/* What a certificate may no longer do, although its connection stands. */
+/* Checks that the peer's certificate is still accepted on an established connection. */
 static int check_still_welcome(struct link *l, struct err *e)
 {
     if (l->server->tls == NULL || l->peer.identity.role == TLS_ROLE_NONE)
@@ -434,9 +434,9 @@ static uint32_t count_of(const struct link *list, const struct link *owner)
     return count;
 }
 
-/* With every place of the list taken, the owner that holds most of them gives way: its newest goes,
- * which is the newcomer itself when the owner is its own, or when nobody holds more than `enough`.
- * So a flood from one address or node keeps nobody else out, and a fleet behind one address does
+/* Makes room in a full list by closing the newest connection of the owner that holds the most. The
+ * newcomer itself is closed if it belongs to that owner, or if no owner holds more than `enough`.
+ * So a flood from one address or node locks no other peer out, and a fleet behind one address does
  * not restart its own handshakes. */
 static void make_room(struct rpc_server *s, struct link *list, uint32_t enough)
 {
@@ -463,7 +463,7 @@ static void make_room(struct rpc_server *s, struct link *list, uint32_t enough)
     }
 }
 
-/* Who has come, and is it welcome? */
+/* Identifies the connection's peer and checks that it is accepted. */
 static int identify(struct link *l, struct err *e)
 {
     struct tls_peer peer;
@@ -519,7 +519,7 @@ static void link_on_closed(void *ctx, const struct err *why)
 {
     struct link *l = ctx;
 
-    /* An end that is nobody's fault is not worth a word. */
+    /* Does not report an established connection that simply closed. */
     if (!rpc_conn_ready(l->conn) || why->code != ERR_UNAVAILABLE)
         report(l, why);
     link_close(l);
@@ -602,7 +602,7 @@ static void judge_peers(struct rpc_server *s)
         if (rc < 0)
             link_close(l);
         if (verified == VERIFIED_PER_SWEEP_MAX)
-            return; /* the next sweep goes on: who has passed is known by then */
+            return; /* the next sweep continues, skipping the peers that passed */
     }
     s->trust = trust;
 }

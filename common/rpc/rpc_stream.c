@@ -24,8 +24,8 @@ struct rpc_stream {
     struct rpc_stream_options o;
     struct inbox *inbox; /* one of rpc's; changes only while no receive is under way */
 
-    /* Whoever has the turn to receive: the loop thread, or nng's from rpc_stream_receive() until
-     * on_received() is posted. */
+    /* Owned by the thread whose turn it is to receive: the loop thread, or nng's from
+     * rpc_stream_receive() until on_received() is posted. */
     struct buf *in;
     size_t enough; /* size of `in` at which on_received() is due */
     size_t step;   /* bytes asked for at once: doubles while reads come back full */
@@ -79,7 +79,7 @@ static struct buf taken(struct buf *from)
     return all;
 }
 
-/* What there is to say becomes what there is to write. */
+/* Moves pending plaintext into the wire buffer, encrypted if the stream has TLS. */
 static void fill_wire(struct rpc_stream *s)
 {
     buf_deinit(&s->wire); /* a quiet connection holds no memory */
@@ -129,7 +129,7 @@ static void on_send_aio(void *arg)
     struct rpc_stream *s = arg;
 
     if (nng_aio_result(s->send_aio) != 0) {
-        nng_stream_close(s->nng); /* whoever receives hears of it, and tells */
+        nng_stream_close(s->nng); /* the pending receive fails and reports it */
         return;
     }
     (void)pthread_mutex_lock(&s->lock);

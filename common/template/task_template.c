@@ -68,7 +68,7 @@ static const struct template_function functions[] = {
 
 static void set(json_t *o, const char *key, const char *value)
 {
-    /* any bytes will do: nobody encodes it */
+    /* Skips the UTF-8 check: the value is never encoded as JSON. */
     (void)json_object_set_new_nocheck(
         o, key,
         json_stringn_nocheck(value == NULL ? "" : value, value == NULL ? 0 : strlen(value)));

@@ -1,4 +1,4 @@
-/* The functions that every template of Go has. */
+/* Implements the built-in functions of Go's templates. */
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>

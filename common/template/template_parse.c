@@ -99,12 +99,12 @@ static int read_last_pipeline(struct template_parser *p, struct template_node *n
     return rc;
 }
 
-/* What ended a list of nodes. */
+/* The token that ended a list of nodes. */
 enum stop { STOP_TEXT, STOP_END, STOP_ELSE };
 
 static int read_nodes(struct template_parser *p, struct template_node **ret, enum stop *ret_stop);
 
-/* One branch of n's block. */
+/* Parses one branch of n's block. */
 static int read_branch(struct template_parser *p, const struct template_node *n,
                        struct template_node **ret, enum stop *ret_stop)
 {

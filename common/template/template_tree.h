@@ -1,4 +1,4 @@
-/* What template_parse.c makes of a text, for template_check.c and template_run.c. */
+/* Defines the parse tree that template_parse.c builds for template_check.c and template_run.c. */
 #ifndef SKEP_COMMON_TEMPLATE_TEMPLATE_TREE_H
 #define SKEP_COMMON_TEMPLATE_TEMPLATE_TREE_H
 

@@ -1,4 +1,4 @@
-/* JSON values as Go's templates see and print them. */
+/* Interprets and prints JSON values as Go's templates do. */
 #include <stdlib.h>
 #include <string.h>
 

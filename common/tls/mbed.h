@@ -1,5 +1,4 @@
-/* The two things that every user of mbedTLS here needs: its random source and its error texts.
- * Thread safe. */
+/* Provides a random source and error texts to all users of mbedTLS. Thread safe. */
 #ifndef SKEP_COMMON_TLS_MBED_H
 #define SKEP_COMMON_TLS_MBED_H
 

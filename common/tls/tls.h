@@ -29,7 +29,7 @@ struct tls_identity {
 
 struct tls_context;
 
-/* How a context treats the other side. */
+/* How a context verifies the peer. */
 enum tls_peer_check {
     TLS_CHECK_CLUSTER, /* mutual: both sides need a certificate of this cluster */
     TLS_CHECK_SERVER,  /* server side: no client certificate (enrolment); client side: the server
@@ -68,7 +68,7 @@ void tls_context_set_removed(struct tls_context *t, const struct id *ids, uint32
  * removed nodes. */
 uint64_t tls_context_trust(const struct tls_context *t);
 
-/* Who this context's certificate says we are; false when it has none. */
+/* Returns the identity in this context's own certificate; false when it has none. */
 bool tls_context_own(struct tls_context *t, struct tls_identity *ret);
 /* 0 while a peer that was accepted once still may speak: not removed, not expired. */
 int tls_context_check(struct tls_context *t, const struct tls_identity *peer,

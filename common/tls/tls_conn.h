@@ -1,6 +1,6 @@
-/* One connection's TLS, over memory: what the other side sent goes into `in`, what it has to get
- * comes out of `out`, and the caller moves the bytes. No I/O, no threads: whoever calls holds a
- * lock of his own. Also what tls.c (credentials) shares with it. */
+/* Runs one connection's TLS over memory: what the other side sent goes into `in`, what it has to
+ * get comes out of `out`, and the caller moves the bytes. No I/O, no threads: the caller holds its
+ * own lock. Also declares what tls.c (credentials) shares with this code. */
 #ifndef SKEP_COMMON_TLS_TLS_CONN_H
 #define SKEP_COMMON_TLS_TLS_CONN_H
 
@@ -17,10 +17,11 @@ enum {
     TLS_WIRE_BYTES_MAX = 256 << 10, /* of `in` and of `out` */
 };
 
-/* What a context's options became; immutable, shared by the connections made with it. */
+/* The credentials built from a context's options; immutable, shared by the connections made with
+ * it. */
 struct tls_credentials {
     atomic_uint refs;
-    struct tls_context *context; /* outlives: whoever holds credentials holds the context */
+    struct tls_context *context; /* outlives them: their holder also holds the context */
     enum tls_peer_check check;
     bool has_own;
     struct tls_identity own;

@@ -263,7 +263,7 @@ int x509_validity(const char *pem, int64_t *ret_not_before_ns, int64_t *ret_not_
     return 0;
 }
 
-/* Of the first count certificates of the list. */
+/* Computes the digest of the first count certificates of the list. */
 static int digest_of(const mbedtls_x509_crt *crt, unsigned count,
                      char ret_digest[TOKEN_DIGEST_CHARS + 1], struct err *e)
 {
@@ -306,7 +306,7 @@ int x509_root_digest(const char *pem, char ret_digest[TOKEN_DIGEST_CHARS + 1], s
     return rc < 0 ? rc : digest_of(&crt, X509_CHAIN_CERTIFICATES_MAX, ret_digest, e);
 }
 
-/* All roots have the same name: only the signature tells which one it was. */
+/* Tells whether root signed crt. All roots have the same name, so only the signature tells. */
 static bool signed_by(const mbedtls_x509_crt *crt, mbedtls_x509_crt *root)
 {
     unsigned char hash[HASH_BYTES];

@@ -1,4 +1,5 @@
-/* The cluster's certificates: ECDSA P-256 with SHA-256 throughout (SwarmKit ca/certificates.go).
+/* Creates and checks the cluster's certificates: ECDSA P-256 with SHA-256 throughout (SwarmKit
+ * ca/certificates.go).
  *
  *   root   CN=swarm-ca, self-signed, CA, 20 years
  *   node   O=<cluster id>, OU=skep-manager | skep-worker, CN=<node id>; server and client
@@ -37,7 +38,7 @@ int x509_generate_key(struct buf *ret_key_pem, struct err *e) MUST_CHECK;
 /* Self-signed root, valid from an hour before now_ns for X509_ROOT_LIFE_NS. */
 int x509_create_root(const char *key_pem, int64_t now_ns, struct buf *ret_pem,
                      struct err *e) MUST_CHECK;
-/* A root that somebody brings: one certificate of a CA that may sign others, ECDSA P-256, valid now
+/* Adopts an operator's root: one certificate of a CA that may sign others, ECDSA P-256, valid now
  * and for another year, and its key. Both texts are then written as this file writes them. */
 int x509_adopt_root(struct buf *root_pem, struct buf *key_pem, int64_t now_ns,
                     struct err *e) MUST_CHECK;
@@ -80,8 +81,8 @@ int x509_ca_issue(const struct x509_ca *ca, const struct x509_issue *issue, stru
 int x509_ca_cross_sign(const struct x509_ca *ca, const char *other_root_pem, int64_t now_ns,
                        struct buf *ret_pem, struct err *e) MUST_CHECK;
 
-/* What the first certificate of pem says about its node. -ERR_INVALID unless it has exactly one
- * CN (an id), OU (a role) and O (an id). */
+/* Extracts the node's identity from the first certificate of pem. -ERR_INVALID unless it has
+ * exactly one CN (an id), OU (a role) and O (an id). */
 int x509_identity(const char *pem, struct tls_identity *ret, struct err *e) MUST_CHECK;
 /* Extracts the first certificate's subject and public key, in DER. */
 int x509_subject(const char *pem, struct buf *ret_name, struct buf *ret_key,
@@ -94,8 +95,8 @@ int x509_validity(const char *pem, int64_t *ret_not_before_ns, int64_t *ret_not_
 int x509_root_digest(const char *pem, char ret_digest[TOKEN_DIGEST_CHARS + 1],
                      struct err *e) MUST_CHECK;
 
-/* What a node's certificate stands on: digests of single roots, as x509_root_digest() makes them.
- */
+/* The roots that a node's certificate relies on: digests of single roots, as x509_root_digest()
+ * makes them. */
 struct x509_roots {
     char signer[TOKEN_DIGEST_CHARS + 1]; /* "": none of the trusted roots signed it directly */
     char trusted[X509_CHAIN_CERTIFICATES_MAX * (TOKEN_DIGEST_CHARS + 1)]; /* a space in between */
@@ -103,7 +104,7 @@ struct x509_roots {
 int x509_roots(const char *node_pem, const char *roots_pem, struct x509_roots *ret,
                struct err *e) MUST_CHECK;
 
-/* For tls.c and tls_conn.c. */
+/* Read parsed mbedTLS certificates, for tls.c and tls_conn.c. */
 struct mbedtls_x509_crt;
 int x509_crt_identity(const struct mbedtls_x509_crt *crt, struct tls_identity *ret,
                       struct err *e) MUST_CHECK;

@@ -1,4 +1,4 @@
-/* Makes certificates: of roots, of nodes, and of one root by another. */
+/* Issues root certificates, node certificates, and cross-signed roots. */
 #include "common/tls/x509.h"
 
 #include <mbedtls/asn1write.h>
@@ -40,7 +40,7 @@ static int format_time(int64_t wall_ns, char ret[16])
     return 0;
 }
 
-/* What every certificate here has in common. not_after_ns is included in the validity. */
+/* Sets the fields that all certificates share. not_after_ns is included in the validity. */
 static int begin(mbedtls_x509write_cert *w, int64_t not_before_ns, int64_t not_after_ns)
 {
     unsigned char serial_bytes[SERIAL_BYTES];
@@ -242,8 +242,8 @@ static int fill_guest(mbedtls_x509write_cert *w, const struct x509_guest *g, con
     return fill(w, subject, (const char *const *)g->names, g->name_count);
 }
 
-/* As mbedTLS wants them, last first. Not by way of a text: a chain holds by the very bytes of its
- * names, and others than we choose other types of string. */
+/* Copies names in mbedTLS's order, last first. Avoids a detour through text: chain validation
+ * compares the exact bytes of names, and other CAs choose other string types. */
 static mbedtls_asn1_named_data *copy_names(const mbedtls_x509_name *names)
 {
     mbedtls_asn1_named_data *list = NULL;

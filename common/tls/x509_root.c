@@ -1,4 +1,4 @@
-/* A root CA that an operator brings: is it one that a cluster can live with? */
+/* Checks that a root CA supplied by an operator is usable for a cluster. */
 #include "common/tls/x509.h"
 
 #include <mbedtls/ecp.h>
