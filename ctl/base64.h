@@ -1,4 +1,4 @@
-/* Base64 (RFC 4648 §4, §5), with padding. Pure; results live in the arena. */
+/* Encodes and decodes Base64 (RFC 4648 §4, §5), with padding. Pure; results live in the arena. */
 #ifndef SKEP_CTL_BASE64_H
 #define SKEP_CTL_BASE64_H
 

@@ -1,4 +1,4 @@
-/* cluster backup. */
+/* Implements `cluster backup`. */
 #include <string.h>
 
 #include "common/backup_file.h"
@@ -28,7 +28,8 @@ static int begin_file(struct backup *b, const char *path, const Skep__ClusterBac
     return backup_writer_new(path, &h, &b->writer, e);
 }
 
-/* One piece, in an arena of its own: a backup may be larger than what should stay in memory. */
+/* Fetches one piece of the backup, in an arena of its own: a backup may be larger than what should
+ * stay in memory. */
 static int take_piece(struct ctl *c, struct backup *b, const char *path, struct err *e)
 {
     CLEANUP_ARENA struct arena arena = { 0 };

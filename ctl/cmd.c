@@ -294,8 +294,8 @@ static int dispatch(struct ctl *c)
     return status;
 }
 
-/* The environment sets what names a manager, nothing else: SKEP_VERSION, for one, is somebody
- * else's. */
+/* Reads only the listed environment variables: others, such as SKEP_VERSION, belong to other
+ * programs. */
 static char *environment(const char *name)
 {
     static const char *const names[] = { "SKEP_HOST", "SKEP_IDENTITY", "SKEP_TIMEOUT",
@@ -329,7 +329,7 @@ int cmd_main(struct ctl *c, int count, char *const args[])
     arena_deinit(&c->arena);
     if (fflush(c->out) != 0 && status == 0)
         status = ctl_fail(c, "standard output: %s", strerror(errno));
-    else if (ferror(c->out) != 0 && status == 0) /* met before, by who could not tell */
+    else if (ferror(c->out) != 0 && status == 0) /* an earlier write failed unreported */
         status = ctl_fail(c, "standard output: not everything could be written");
     return status;
 }

@@ -1,7 +1,8 @@
-/* The commands of ctl: one table (commands.c) behind dispatch, --help, man pages and completion,
- * and the context that a running command gets. A command prints its own errors and returns the exit
- * status: 0, 1 for anything that failed, FLAGS_EXIT_USAGE for an option that does not parse. One
- * thread; everything that a command allocates lives in the arena until it returns. */
+/* Declares the commands of ctl: one table (commands.c) behind dispatch, --help, man pages and
+ * completion, and the context that a running command gets. A command prints its own errors and
+ * returns the exit status: 0, 1 for anything that failed, FLAGS_EXIT_USAGE for an option that does
+ * not parse. One thread; everything that a command allocates lives in the arena until it
+ * returns. */
 #ifndef SKEP_CTL_CMD_H
 #define SKEP_CTL_CMD_H
 
@@ -60,7 +61,8 @@ struct cmd {
 const struct cmd *cmd_table(void);
 /* Options before the command. */
 const struct flag *cmd_global_flags(void);
-/* What the first word is about ("Manage Swarm services"), or NULL when it is a command itself. */
+/* Returns a command group's summary ("Manage Swarm services"), or NULL when word is a command
+ * itself. */
 const char *cmd_group_summary(const char *word);
 /* Returns the name of the command group at index; NULL past the last group. */
 const char *cmd_group(size_t index);
@@ -76,7 +78,7 @@ int ctl_error(struct ctl *c, int rc, const struct err *e);
 /* Prints a sentence of the caller's own. Returns CMD_EXIT_FAILED. */
 int ctl_fail(struct ctl *c, const char *format, ...) PRINTF(2, 3);
 
-/* What a command does with one of its arguments. 0, or -ERR_* with e set. */
+/* Handles one argument of a command. Returns 0, or -ERR_* with e set. */
 typedef int ctl_one_fn(struct ctl *c, const char *ref, void *ctx, struct err *e);
 /* Every argument, also after one that failed. Prints the errors; returns the exit status. */
 int ctl_each(struct ctl *c, ctl_one_fn *one, void *ctx);
@@ -86,7 +88,7 @@ void cmd_print_help(struct ctl *c, FILE *out, const struct cmd *cmd);
 void cmd_print_group_help(struct ctl *c, FILE *out, const char *group);
 void cmd_print_main_help(struct ctl *c, FILE *out);
 
-/* One file per object; each returns the exit status. */
+/* Run the commands, in one file per object; each returns the exit status. */
 int api_serve(struct ctl *c); /* api/server.c */
 int service_create(struct ctl *c);
 int service_inspect(struct ctl *c);

@@ -1,5 +1,6 @@
-/* completion bash|zsh|fish: scripts generated from the command table. What names objects (services,
- * nodes, tasks, networks, secrets, configs) asks ctl itself while the user types. */
+/* Generates completion scripts for bash, zsh and fish from the command table. The scripts complete
+ * names of objects (services, nodes, tasks, networks, secrets, configs) by calling ctl while the
+ * user types. */
 #include <string.h>
 
 #include "ctl/cmd.h"
@@ -40,7 +41,8 @@ static bool is_path(const char *what)
     return what != NULL && (strcmp(what, "file") == 0 || strcmp(what, "dir") == 0);
 }
 
-/* What an option's value names: "@network" -> "network"; NULL for words and for anything. */
+/* Returns the kind of object that an option's value names: "@network" -> "network". NULL for fixed
+ * choices and free text. */
 static const char *value_kind(const struct flag *f)
 {
     return f->choices != NULL && f->choices[0] == '@' ? f->choices + 1 : NULL;
@@ -338,7 +340,7 @@ static void fish_quote(FILE *out, const char *s)
     (void)fputc('\'', out);
 }
 
-/* What a command prints. */
+/* Makes fish offer the output of the shell command `list` as completions. */
 static void fish_lister(struct ctl *c, const char *list)
 {
     (void)fprintf(c->out, " -a ");

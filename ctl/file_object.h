@@ -1,5 +1,5 @@
-/* Secrets and configs, the two kinds of object that become files in containers: one view of both,
- * and the calls that make, change and remove them. Everything lives in the command's arena. */
+/* Gives one view of secrets and configs, which both become files in containers, and declares the
+ * calls that create, change and remove them. Everything lives in the command's arena. */
 #ifndef SKEP_CTL_FILE_OBJECT_H
 #define SKEP_CTL_FILE_OBJECT_H
 
@@ -20,14 +20,14 @@ struct file_object {
 const char *file_object_word(Skep__Kind kind);
 /* False when o is something else or has no spec. */
 bool file_object_from(const Skep__Object *o, struct file_object *ret);
-/* As `inspect` shows it; the caller owns it. secret.c */
+/* Returns a secret's or config's JSON as `inspect` shows it; the caller owns it. secret.c */
 json_t *file_object_json(struct ctl *c, const struct file_object *f);
-/* By id, name or unique id prefix. */
+/* Fetches a secret or config by id, name or unique id prefix. */
 int file_object_get(struct ctl *c, Skep__Kind kind, const char *ref, struct file_object *ret,
                     struct err *e) MUST_CHECK;
 /* Fills f from the command's --filter flags: id, label, name. secret.c */
 int file_object_filter(struct ctl *c, Skep__ObjectFilter *f, struct err *e) MUST_CHECK;
-/* Those that filter (NULL: all) lets pass, sorted by name. */
+/* Lists the secrets or configs that match filter (NULL: all), sorted by name. */
 int file_object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
                      struct file_object **ret, size_t *ret_count, struct err *e) MUST_CHECK;
 

@@ -1,4 +1,4 @@
-/* info and version: what the local manager knows, also when the cluster has no leader. */
+/* Implements `info` and `version`, which show the local manager's view even without a leader. */
 #include <inttypes.h>
 #include <string.h>
 #include <sys/utsname.h>

@@ -1,4 +1,4 @@
-/* inspect: whatever an id or a name stands for, as `docker inspect` has it. */
+/* Implements `inspect` for an id or name of any kind of object, as `docker inspect` does. */
 #include <string.h>
 
 #include "ctl/file_object.h"

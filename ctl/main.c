@@ -1,4 +1,4 @@
-/* ctl: the operator's command line. See ctl/commands.c for what it can do. */
+/* Starts ctl, the operator's command line. ctl/commands.c lists the commands. */
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>

@@ -1,4 +1,4 @@
-/* metrics: a manager's figures, for people and, over HTTP, for Prometheus. */
+/* Implements `metrics`: shows a manager's metrics to people and, over HTTP, to Prometheus. */
 #include <unistd.h>
 
 #include "ctl/client/client.h"

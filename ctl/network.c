@@ -1,4 +1,4 @@
-/* network create, rm, prune, check. */
+/* Implements network create, rm, prune and check. */
 #include <string.h>
 
 #include "common/ip.h"
@@ -233,7 +233,7 @@ int network_send_remove(struct ctl *c, const char *ref, struct err *e)
     return ctl_call(c, &r, NULL, e);
 }
 
-/* What a person answers to a warning; everything but yes is no. */
+/* Asks the user to confirm a warning; every answer but yes means no. */
 static bool confirmed(struct ctl *c, const char *warning)
 {
     char answer[16];
@@ -267,7 +267,7 @@ int network_rm(struct ctl *c)
     return ctl_each(c, remove_one, NULL);
 }
 
-/* Networks that somebody made and nothing uses. */
+/* Tells whether a network is user-created and unused by services. */
 static bool is_unused(const Skep__Network *n, const struct objects *services)
 {
     if (n->spec->ingress || network_is_predefined(n))

@@ -1,5 +1,5 @@
-/* network ls and inspect: docker's columns and JSON, and what -v adds: services, virtual addresses
- * and endpoints per node. */
+/* Implements network ls and inspect: docker's columns and JSON, and what -v adds: services, virtual
+ * addresses and endpoints per node. */
 #include <regex.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* node ls, ps, inspect, update, promote, demote, rm. */
+/* Implements node ls, ps, inspect, update, promote, demote and rm. */
 #include <string.h>
 #include <strings.h>
 
@@ -60,7 +60,7 @@ int nodes_filter(struct ctl *c, Skep__ObjectFilter *f, bool *ret_none, struct er
         } else if (strcmp(key, "node.label") == 0) {
             rc = parse_label(&c->arena, value, &f->n_node_labels, &f->node_labels, e);
         } else if (strcmp(key, "membership") == 0) {
-            *ret_none |= strcasecmp(value, "accepted") != 0; /* whoever is listed was accepted */
+            *ret_none |= strcasecmp(value, "accepted") != 0; /* every listed node is accepted */
         } else if (!role_parse(value, &role)) {
             rc = err_set(e, ERR_INVALID, "invalid role filter: '%.40s'; use worker or manager",
                          value);
@@ -411,8 +411,8 @@ int node_demote(struct ctl *c)
     return ctl_each(c, demote_one, NULL);
 }
 
-/* Removals write down whose certificates are void: those at the same time get in each other's way.
- */
+/* Removes a node, retrying on conflicts: concurrent removals all write the list of revoked
+ * certificates. */
 int node_send_remove(struct ctl *c, const char *ref, bool force, struct err *e)
 {
     int rc = -ERR_CONFLICT;

@@ -1,4 +1,4 @@
-/* secret and config create, ls, inspect, rm: the same commands for two kinds of object. */
+/* Implements create, ls, inspect and rm for both secrets and configs. */
 #include <string.h>
 #include <unistd.h>
 

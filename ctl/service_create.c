@@ -1,4 +1,5 @@
-/* service create, update, rollback, scale: change, then show the progress. */
+/* Implements service create, update, rollback and scale: makes the change, then shows its
+ * progress. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -159,8 +160,8 @@ static int change_by_flags(struct ctl *c, Skep__ServiceSpec *spec, const void *a
     return rc;
 }
 
-/* What --image stands for now: a tag that was pushed again is a change. NULL when it was not given
- * or nobody knows. */
+/* Resolves --image to its current digest: a tag that was pushed again is a change. Returns NULL
+ * when the flag was not given or the image cannot be resolved. */
 static const struct image *new_image(struct ctl *c)
 {
     Skep__ContainerSpec k = SKEP__CONTAINER_SPEC__INIT;

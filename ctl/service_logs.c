@@ -1,4 +1,4 @@
-/* service logs: a subscription at the manager, read by blocking queries. */
+/* Implements `service logs`: subscribes at the manager and reads by blocking queries. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -49,7 +49,7 @@ static const char *node_label(struct logs *l, const char *node_id)
     return n != NULL ? node_name(n) : node_id;
 }
 
-/* What a label is made of. */
+/* The source of a log line, from which its label is made. */
 struct origin {
     const char *service_id;
     const char *task_id;

@@ -1,4 +1,4 @@
-/* service ls, ps, inspect, rm. */
+/* Implements service ls, ps, inspect and rm. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* swarm init, join, join-token, leave, update. */
+/* Implements swarm init, join, join-token, leave and update. */
 #include <string.h>
 
 #include "common/buf.h"
@@ -9,7 +9,7 @@
 
 enum { CONFLICT_RETRIES = 5, WAIT_JOIN_MS = 20000, TOKEN_FILE_BYTES_MAX = 4096 };
 
-/* What init and join say of the node itself. */
+/* Parses the node's --availability for init and join. */
 static int parse_node(struct ctl *c, Skep__NodeAvailability *ret, struct err *e)
 {
     const char *text = flags_string(c->flags, "availability");

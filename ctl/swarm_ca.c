@@ -1,4 +1,5 @@
-/* swarm ca: shows the root CA, or replaces it and follows that until every node has its part. */
+/* Implements `swarm ca`: shows the root CA, or rotates it and follows the rotation until every node
+ * is done. */
 #include <string.h>
 
 #include "common/buf.h"
@@ -102,7 +103,7 @@ static void show(struct ctl *c, struct screen *s, const Skep__InfoResponse *info
     screen_say(s, "desired root digest", "%s", r != NULL ? r->digest : info->root_digest);
     show_count(s, "rotated TLS certificates", r != NULL ? r->certificates : info->nodes,
                info->nodes);
-    /* As docker: nobody drops the old root before everybody has the new one. */
+    /* As in docker, no node drops the old root before all nodes have the new root. */
     show_count(s, "rotated CA certificates",
                r == NULL             ? info->nodes
                : r->old_root_trusted ? 0

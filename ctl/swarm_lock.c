@@ -1,4 +1,4 @@
-/* swarm unlock and unlock-key: the key that managers' disks are sealed under. */
+/* Implements swarm unlock and unlock-key, for the key that encrypts managers' data on disk. */
 #include <string.h>
 #include <termios.h>
 #include <unistd.h>

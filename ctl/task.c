@@ -1,4 +1,4 @@
-/* task inspect, and how tasks are found. */
+/* Implements `task inspect` and the lookup of tasks. */
 #include <string.h>
 
 #include "common/id.h"

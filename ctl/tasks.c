@@ -1,4 +1,4 @@
-/* Tasks in tables: `service ps` and `node ps`. */
+/* Prints the task tables of `service ps` and `node ps`. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -243,7 +243,8 @@ static bool is_leaderless(const struct client_flight *f)
     return f->rc == -ERR_NOT_LEADER || f->rc == -ERR_UNAVAILABLE || f->rc == -ERR_STALE;
 }
 
-/* One attempt. *ret_flight is done on success (its rc may still be an error of the manager's). */
+/* Makes one attempt at a call. *ret_flight is done on success (its rc may still be an error of the
+ * manager's). */
 static int attempt(struct client *c, const struct client_request *r, const uint8_t *request_id,
                    uint64_t patience_until_ms, struct client_flight **ret_flight, struct err *e)
 {

@@ -29,7 +29,7 @@ struct client;
 struct rpc;
 struct rpc_client;
 
-/* One call on its way. Filled in by the transport, which may free it when it was abandoned. */
+/* One call in flight. Filled in by the transport, which may free it when it was abandoned. */
 struct client_flight {
     bool done;
     bool abandoned; /* nobody reads it any more; the transport frees it when it ends */
@@ -52,10 +52,10 @@ struct client_transport {
     int (*start)(void *ctx, const struct client_wire *w, struct client_flight *f, struct err *e);
     /* Waits at most wait_ms for something to happen. Returns 0, or -ERR_CANCELED after Ctrl-C. */
     int (*wait)(void *ctx, uint32_t wait_ms, struct err *e);
-    /* From now on Ctrl-C makes wait() return -ERR_CANCELED instead of ending the process; with
+    /* Makes wait() return -ERR_CANCELED on Ctrl-C from now on, instead of ending the process; with
      * `all`, SIGTERM and SIGHUP do so too. */
     void (*catch_interrupt)(void *ctx, bool all);
-    /* One line about why nothing answers ("connection refused"), or "". */
+    /* Returns one line on why the manager does not answer ("connection refused"), or "". */
     const char *(*diagnose)(void *ctx);
     /* Opens another connection to the same manager, on rpc's loop. Optional. */
     struct rpc_client *(*connect)(void *ctx, struct rpc *rpc, struct err *e);
@@ -93,8 +93,8 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
 
 /* Sentences to print below the last error, lines with ends; "" when there are none. */
 const char *client_advice(const struct client *c);
-/* all: SIGTERM and SIGHUP too, for who has to clean up; others end by them, and their status says
- * so. */
+/* Catches Ctrl-C and, with all, SIGTERM and SIGHUP, for commands that must clean up. Other commands
+ * die of these signals, and their exit status says so. */
 void client_catch_interrupt(struct client *c, bool all);
 /* Returns the manager's address as --host gave it; the string lives as long as c. */
 const char *client_name(const struct client *c);
@@ -108,8 +108,8 @@ uint64_t client_now_ms(const struct client *c);
 /* "unix:///p" -> "ipc:///p"; "h", "h:1", "tcp://h:1" -> "tls+tcp://h:1" with the default port.
  * Pure. */
 int client_url(struct arena *a, const char *host, char **ret_url, struct err *e) MUST_CHECK;
-/* What to tell when info says that there is no leader or this is no manager; "" when all is well.
- * Pure. */
+/* Returns the message for the user when info says that there is no leader or this is no manager; ""
+ * when all is well. Pure. */
 const char *client_explain(struct arena *a, const Skep__InfoResponse *info);
 
 #endif

@@ -33,7 +33,7 @@ struct transport {
     bool interrupted;
 };
 
-/* What the signal handler may touch: a descriptor to write to. */
+/* The descriptor that the signal handler writes to; the handler may touch nothing else. */
 static volatile sig_atomic_t interrupt_fd = -1;
 
 static void on_interrupt(int number)
@@ -160,7 +160,7 @@ static int transport_start(void *ctx, const struct client_wire *w, struct client
         .deadline_ms = w->deadline_ms,
         .request_id = w->request_id,
     };
-    /* Its clock stood still while a person was asked, or an engine. */
+    /* Updates the loop's clock, which stood still while ctl waited for the user or an engine. */
     int rc = loop_run_once(t->loop, 0, e);
 
     if (rc < 0)

@@ -1,6 +1,6 @@
-/* As much HTTP/1 as it takes to answer one GET on a connection that somebody else accepted, in a
- * process of its own (deploy/systemd/skep-metrics.socket). What a stranger sends is bounded in size
- * and time, and only its first line is looked at. */
+/* Implements enough HTTP/1 to answer one GET on a connection that systemd accepted, in a process of
+ * its own (deploy/systemd/skep-metrics.socket). What a stranger sends is bounded in size and time,
+ * and only its first line is looked at. */
 #ifndef SKEP_CTL_CLIENT_HTTP_H
 #define SKEP_CTL_CLIENT_HTTP_H
 

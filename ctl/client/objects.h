@@ -1,4 +1,4 @@
-/* Reading objects from a manager: one by reference, or lists with all their pages. Everything lives
+/* Reads objects from a manager: one by reference, or lists with all their pages. Everything lives
  * in the command's arena. One thread. */
 #ifndef SKEP_CTL_CLIENT_OBJECTS_H
 #define SKEP_CTL_CLIENT_OBJECTS_H
@@ -17,11 +17,11 @@ struct objects {
     uint64_t version;
 };
 
-/* One call in the command's arena; the client must have been opened. */
+/* Makes one call in the command's arena; the client must have been opened. */
 int ctl_call(struct ctl *c, const struct client_request *r, ProtobufCMessage **ret,
              struct err *e) MUST_CHECK;
 
-/* By id, name or unique id prefix. */
+/* Fetches an object by id, name or unique id prefix. */
 int object_get(struct ctl *c, Skep__Kind kind, const char *ref, Skep__Object **ret,
                struct err *e) MUST_CHECK;
 /* filter may be NULL. */
@@ -99,9 +99,8 @@ const Skep__Node *objects_node(const struct objects *list, const char *id);
 int services_print(struct ctl *c, const struct objects *list);
 /* Fills f from the command's --filter flags: id, label, mode, name. */
 int services_filter(struct ctl *c, Skep__ObjectFilter *f, struct err *e) MUST_CHECK;
-/* By id, by the name of its container or as `service ps` calls it: "web.1" is the newest task
- * there.
- */
+/* Fetches a task by id, by the name of its container or as `service ps` calls it: "web.1" is the
+ * newest task there. */
 int task_get(struct ctl *c, const char *ref, Skep__Task **ret, struct err *e) MUST_CHECK;
 /* node.c: returns a node's JSON as `inspect` shows it, with its root CA; the caller owns it. */
 json_t *node_json(struct ctl *c, const Skep__Node *n);
@@ -110,7 +109,7 @@ json_t *node_json_in(const Skep__Node *n, const Skep__Cluster *cluster);
 /* Adds the labels of a JSON object that the node lacks. Returns 1 when it already had them all, 0
  * when labels were added, or -ERR_*. */
 int node_add_labels(struct ctl *c, const char *ref, const json_t *labels, struct err *e) MUST_CHECK;
-/* As `inspect` shows it; the caller owns it. */
+/* Returns a task's JSON as `inspect` shows it; the caller owns it. */
 json_t *task_json(struct ctl *c, const Skep__Task *t);
 /* tasks.c: orders tasks of one slot, the newest first. */
 int task_compare_age(const Skep__Task *a, const Skep__Task *b);

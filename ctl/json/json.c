@@ -1,4 +1,4 @@
-/* Nodes, tasks and the cluster in the Engine API's shape. */
+/* Represents nodes, tasks and the cluster in the Engine API's shape. */
 #include "ctl/json/json.h"
 
 #include <string.h>

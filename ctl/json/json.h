@@ -1,5 +1,5 @@
-/* Objects as the Docker Engine API writes them: field names, order, omission of empty members and
- * enum texts, for inspect and --format. Pure; the caller owns the value. */
+/* Represents objects as the Docker Engine API writes them: field names, order, omission of empty
+ * members and enum texts, for inspect and --format. Pure; the caller owns the value. */
 #ifndef SKEP_CTL_JSON_JSON_H
 #define SKEP_CTL_JSON_JSON_H
 

@@ -1,4 +1,4 @@
-/* Networks in the Engine API's shape. */
+/* Represents networks in the Engine API's shape. */
 #include "ctl/json/json.h"
 
 #include <string.h>

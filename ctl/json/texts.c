@@ -1,4 +1,4 @@
-/* One list per enum: what docker's API and CLI call its values. */
+/* Lists, for each enum, the names that docker's API and CLI give its values. */
 #include <string.h>
 #include <strings.h>
 

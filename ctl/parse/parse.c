@@ -56,7 +56,7 @@ char *parse_trimmed(struct arena *a, const char *start, size_t size)
     return copy;
 }
 
-/* One field of a csv line into *out; returns behind it, NULL when a quote stays open or stands in a
+/* Copies one CSV field into out and returns its end; NULL when a quote stays open or stands in a
  * field that does not begin with one. */
 static const char *csv_field(const char *p, char *out)
 {
@@ -93,7 +93,7 @@ int parse_csv(struct arena *a, const char *text, struct strings *ret, struct err
     }
 }
 
-/* One shell word into out; returns behind it, NULL when a quote stays open. */
+/* Copies one shell word into out and returns its end; NULL when a quote stays open. */
 static const char *shell_word(const char *p, char *out)
 {
     char quote = '\0';

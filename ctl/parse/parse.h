@@ -1,5 +1,5 @@
-/* The values of ctl's options as people write them, turned into parts of specs: docker's syntax for
- * mounts, ports, environment files, placement, secrets, limits, images and command lines.
+/* Parses the values of ctl's options into parts of specs: docker's syntax for mounts, ports,
+ * environment files, placement, secrets, limits, images and command lines.
  *
  * Pure: every function takes text and gives objects in the arena, or -ERR_INVALID with a sentence
  * that names the bad part and what would be right. Repeated protobuf fields grow with LIST_ADD. */

@@ -184,7 +184,7 @@ static int mount_field(struct mount_state *s, const struct field *f, struct err 
                    f->value);
 }
 
-/* What only the whole shows. */
+/* Runs the checks that need all fields of the mount. */
 static int mount_check(const struct mount_state *s, struct err *e)
 {
     const Skep__Mount *m = s->mount;

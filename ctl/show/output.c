@@ -125,7 +125,7 @@ static int run_format(struct template *t, json_t *data, bool is_row, struct buf 
     return err_wrap(e, rc, "template error");
 }
 
-/* One header per field, so that the table's own template also writes its head. */
+/* Builds a row with one header per field, so that the table's own template also writes its head. */
 static json_t *header_row(const struct listing *l)
 {
     json_t *row = json_object();

@@ -1,6 +1,6 @@
-/* What list and inspect commands print: docker's tables, --format, -q, JSON arrays. Rows are JSON
- * objects whose keys are the fields of --format; keys that begin with '_' are private ("_Label" is
- * behind {{.Label "k"}}). */
+/* Prints the output of list and inspect commands: docker's tables, --format, -q, JSON arrays. Rows
+ * are JSON objects whose keys are the fields of --format; keys that begin with '_' are private
+ * ("_Label" is behind {{.Label "k"}}). */
 #ifndef SKEP_CTL_SHOW_OUTPUT_H
 #define SKEP_CTL_SHOW_OUTPUT_H
 

@@ -1,4 +1,4 @@
-/* inspect --pretty: docker's layouts of services and nodes. */
+/* Prints services and nodes in docker's layouts for `inspect --pretty`. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -97,7 +97,7 @@ static void add_overall(struct progress *p)
                    p->rollback ? "rolling back update: " : "", p->running, p->wanted);
 }
 
-/* One task's line: its error, or its state with a bar. */
+/* Sets one task's line: its error, or its state with a bar. */
 static void set_task_line(struct progress_line *l, const struct progress_task *t, bool rollback,
                           uint32_t steps)
 {
@@ -135,8 +135,8 @@ static void add_seen(struct progress *p, uint64_t slot, const char *node_id)
     (void)snprintf(s->node_id, sizeof(s->node_id), "%.31s", node_id);
 }
 
-/* Of several tasks in a place the one with the lowest desired state, then the lowest state: the one
- * that is still to come. */
+/* Picks the task that is still to come, of two in a slot or on a node: the lower desired state,
+ * then the lower state. */
 static const struct progress_task *best_of(const struct progress_task *a,
                                            const struct progress_task *b)
 {

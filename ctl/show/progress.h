@@ -1,5 +1,6 @@
-/* How far a service is: which lines to show and whether it has converged, from what is known of its
- * tasks and nodes. Pure: docker's rules (cli command/service/progress), without its polling.
+/* Computes a service's progress: which lines to show and whether it has converged, from what is
+ * known of its tasks and nodes. Pure: docker's rules (cli command/service/progress), without its
+ * polling.
  *
  * progress_wait.c feeds it from the manager's WATCH query and prints the lines. */
 #ifndef SKEP_CTL_SHOW_PROGRESS_H
@@ -20,7 +21,7 @@ enum {
     PROGRESS_ERROR_CHARS = 75,
 };
 
-/* What is known of one task; current: of the service's newest spec. */
+/* The known state of one task; current: the task has the service's newest spec. */
 struct progress_task {
     const char *id;
     uint64_t slot;
@@ -67,7 +68,7 @@ void progress_update(struct progress *p, const Skep__ServiceSpec *spec, uint64_t
 /* The bar "[====>    ]" of width characters between the brackets. */
 void progress_bar(char *mem, size_t size, uint32_t step, uint32_t steps, size_t width);
 
-/* What a wait is about. */
+/* The options of a wait for a service to converge. */
 struct progress_options {
     const char *service_id;
     const char *ref; /* as the user called it, for hints */

@@ -163,8 +163,8 @@ static bool same_message(const ProtobufCMessage *a, const ProtobufCMessage *b)
     return same;
 }
 
-/* As the updater's dirty test: a change of placement, labels, replicas or update settings replaces
- * no task. */
+/* Compares specs like the updater's dirty test: a change of placement, labels, replicas or update
+ * settings replaces no task. */
 bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
     Skep__TaskSpec x;
@@ -337,7 +337,7 @@ static bool is_job(const struct wait *w)
            w->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
 }
 
-/* What the updater says. True when the wait is over with *ret_status. */
+/* Checks the service's update status. Returns true when the wait is over, with *ret_status set. */
 static bool check_update_status(struct wait *w, int *ret_status)
 {
     const Skep__UpdateStatus *u = w->service->update_status;

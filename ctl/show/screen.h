@@ -1,4 +1,4 @@
-/* Lines of progress: redrawn in place on a terminal, in a log one line per change. */
+/* Prints progress lines: redrawn in place on a terminal, one line per change in a log. */
 #ifndef SKEP_CTL_SHOW_SCREEN_H
 #define SKEP_CTL_SHOW_SCREEN_H
 
@@ -20,7 +20,7 @@ struct screen {
 struct screen screen_of(const struct ctl *c, bool quiet);
 /* Puts l on its line, which its id tells; one that has not changed is not printed again. */
 void screen_set(struct screen *s, const struct progress_line *l);
-/* The same for a line without a bar. */
+/* Works like screen_set() for a line without a bar. */
 void screen_say(struct screen *s, const char *id, const char *format, ...) PRINTF(3, 4);
 
 #endif

@@ -1,4 +1,4 @@
-/* The functions that docker adds to those of Go. */
+/* Implements the template functions that docker adds to those of Go. */
 #include <ctype.h>
 #include <string.h>
 

@@ -1,6 +1,6 @@
-/* Docker's credential helpers: docker-credential-NAME keeps what `docker login` was told in the
- * system's key store, or gets it from a cloud. A registry's name goes to its standard input, JSON
- * comes back. github.com/docker/docker-credential-helpers. */
+/* Runs Docker's credential helpers: docker-credential-NAME keeps what `docker login` was told in
+ * the system's key store, or gets it from a cloud. A registry's name goes to its standard input,
+ * JSON comes back. github.com/docker/docker-credential-helpers. */
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -37,13 +37,13 @@ static int start(const char *program, int in[2], int out[2], pid_t *ret_pid)
     return rc;
 }
 
-/* Its whole conversation; the exit status, or -ERR_*. */
+/* Sends server to the helper program and reads its answer. Returns the exit status, or -ERR_*. */
 static int talk(const char *program, const char *server, struct buf *answer, struct err *e)
 {
     int in[2], out[2], status = 0;
     pid_t pid;
 
-    /* Not a pipe: writing to a helper that has ended would end us. */
+    /* Uses a socket: writing to the pipe of a helper that has exited would raise SIGPIPE. */
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, in) < 0)
         return err_errno(e, errno, "socketpair");
     if (pipe2(out, O_CLOEXEC) < 0) {
@@ -55,7 +55,8 @@ static int talk(const char *program, const char *server, struct buf *answer, str
     (void)close(in[0]);
     (void)close(out[1]);
     if (error == 0)
-        (void)send(in[1], server, strlen(server), MSG_NOSIGNAL); /* who does not listen says why */
+        (void)send(in[1], server, strlen(server),
+                   MSG_NOSIGNAL); /* on failure the helper says why */
     (void)close(in[1]);
     int rc = error != 0 ? err_errno(e, error, "%s", program) : buf_read_all(answer, out[0], e);
     (void)close(out[0]);

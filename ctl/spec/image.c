@@ -1,4 +1,4 @@
-/* Which content an image's tag stands for now. The engine of this host asks the registry: it has
+/* Resolves an image's tag to its current digest. The engine of this host asks the registry: it has
  * the mirrors, certificates and proxies. With the digest in its spec, every node runs the same
  * content, and a tag that moved is a change. */
 #include "ctl/spec/image.h"
@@ -31,7 +31,8 @@ static const char *engine_socket(void)
                : ENGINE_SOCKET;
 }
 
-/* As docker's client has it: an image for "arm" runs on several kinds, whose names differ. */
+/* Reads an image's platforms as docker's client does: an image for "arm" runs on several
+ * architectures, whose names differ. */
 static void take_platforms(struct arena *a, const json_t *list, struct image *to)
 {
     const json_t *from;
@@ -92,7 +93,8 @@ static bool ask_engine(struct arena *a, const char *registry_auth, struct image 
     return to->name[0] != '\0';
 }
 
-/* Those that the tasks shall have, else the operator's own: only to ask, they go nowhere else. */
+/* Returns the tasks' registry credentials, else the operator's own, which serve this lookup only
+ * and go nowhere else. */
 static const char *credentials(struct ctl *c, const Skep__ContainerSpec *k)
 {
     const char *own = "";

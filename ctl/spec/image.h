@@ -1,11 +1,11 @@
-/* Images with the digest that their tag stands for in the registry, and what they run on. */
+/* Resolves images to the digest that their tag has in the registry, and to their platforms. */
 #ifndef SKEP_CTL_SPEC_IMAGE_H
 #define SKEP_CTL_SPEC_IMAGE_H
 
 #include "ctl/cmd.h"
 #include "proto/specs.pb-c.h"
 
-/* What a registry says of one. */
+/* A registry's answer about one image. */
 struct image {
     struct image *next;
     const char *asked; /* "nginx:1" */
@@ -13,7 +13,7 @@ struct image {
     size_t platform_count;
     Skep__Platform **platforms; /* any of them; none: not known */
 };
-/* What registries answered so far. */
+/* The images that were looked up so far. */
 struct images {
     struct image *first;
 };

@@ -1,5 +1,4 @@
-/* Names for services that were given none: what one sees, and what one finds there, on a walk past
- * a bee garden. */
+/* Generates names for unnamed services, from words for a walk past a bee garden. */
 #include "common/random.h"
 #include "ctl/spec/spec.h"
 

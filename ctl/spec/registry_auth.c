@@ -35,7 +35,7 @@ static const json_t *find_entry(const json_t *auths, const char *registry)
     return NULL;
 }
 
-/* What docker calls it where it keeps credentials. */
+/* Returns the key under which docker stores a registry's credentials. */
 static const char *server_of(const char *registry)
 {
     return strcmp(registry, "docker.io") == 0 ? "https://index.docker.io/v1/" : registry;

@@ -1,6 +1,6 @@
-/* Service specs out of options: what `service create` builds and `service update` changes. Both use
- * spec_apply() for the options that they share; only flags that were given change anything. In the
- * command's arena; reads env files and the docker configuration, talks to no manager. */
+/* Turns options into service specs for `service create` and `service update`. Both use spec_apply()
+ * for the options that they share; only flags that were given change anything. In the command's
+ * arena; reads env files and the docker configuration, talks to no manager. */
 #ifndef SKEP_CTL_SPEC_SPEC_H
 #define SKEP_CTL_SPEC_SPEC_H
 
@@ -26,7 +26,7 @@ int spec_add_mounts(struct ctl *c, const char *flag, Skep__ContainerSpec *k,
                     struct err *e) MUST_CHECK;
 int spec_add_ports(struct ctl *c, const char *flag, Skep__EndpointSpec *ep,
                    struct err *e) MUST_CHECK;
-/* The same kind is replaced. */
+/* Adds the generic resources of flag to r, replacing those of the same kind. */
 int spec_add_generic(struct ctl *c, const char *flag, Skep__Resources *r, struct err *e) MUST_CHECK;
 /* Adds the variables of the command's --env-file and --env options to env. */
 int spec_env(struct ctl *c, struct strings *env, struct err *e) MUST_CHECK;

@@ -1,4 +1,4 @@
-/* service create: a whole new spec. */
+/* Builds a new service spec for `service create`. */
 #include <string.h>
 
 #include "common/buf.h"

@@ -1,4 +1,4 @@
-/* The secrets and configs of a service. */
+/* Applies the options for a service's secrets and configs to its spec. */
 #include <string.h>
 
 #include "ctl/spec/spec.h"
@@ -10,7 +10,7 @@ static int reference(struct ctl *c, const char *flag, size_t i, struct file_ref 
     return parse_file_ref(&c->arena, value, ret, e) < 0 ? spec_bad_value(c, flag, value) : 0;
 }
 
-/* What was there before takes no place from what is added: the same target is replaced. */
+/* Adds the secrets of flag to k; each replaces a secret that already had the same target. */
 static int add_secrets(struct ctl *c, const char *flag, Skep__ContainerSpec *k, struct err *e)
 {
     size_t before = k->n_secrets;

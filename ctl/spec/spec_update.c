@@ -158,8 +158,9 @@ static int change_map(struct ctl *c, const char *flag, size_t *count, Skep__KeyV
 
 /* ---- capabilities ---- */
 
-/* A capability that was dropped and is now added just leaves the other list, and the reverse; one
- * that is both added and dropped is added; RESET empties the list. */
+/* Applies --cap-drop and --cap-add. A capability that was dropped and is now added just leaves the
+ * other list, and the reverse; one that is both added and dropped is added; RESET empties the
+ * list. */
 static int change_capabilities(struct ctl *c, Skep__ContainerSpec *k, struct err *e)
 {
     static const char *const flags[] = { "cap-drop", "cap-add" };
@@ -273,7 +274,7 @@ static const char *network_id(struct ctl *c, const char *typed)
     return typed;
 }
 
-/* What is removed is attached, or at least there: a typing error must not pass. */
+/* Checks that each network to remove is attached, or at least exists: a typo must not pass. */
 static int check_networks(struct ctl *c, const Skep__TaskSpec *t, struct err *e)
 {
     for (size_t r = 0; c->client != NULL && r < flags_list_count(c->flags, "network-rm"); r++) {

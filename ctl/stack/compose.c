@@ -1,4 +1,4 @@
-/* From what a file says to its normal form, along the tables of schema.c. The depth of a file is
+/* Converts a compose file to its normal form, along the tables of schema.c. The depth of a file is
  * limited by value_parse(), so recursion is. */
 #include "ctl/stack/compose.h"
 
@@ -130,7 +130,7 @@ static int expected(const struct reading *r, const char *what, struct err *e)
     return compose_refuse(r->from, r->where, e, "must be %s", what);
 }
 
-/* One text, of a list or alone. */
+/* Adds one text value, which is a list item or stands alone. */
 static int add_text(struct compose *c, const struct reading *r, const struct member *m,
                     struct value *to, struct err *e)
 {

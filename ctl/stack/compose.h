@@ -23,7 +23,7 @@ struct compose {
     bool verbatim;    /* skips interpolation and does not read env_file */
     struct variables variables;
     compose_read_fn *read_file; /* reads an env_file, which is merged into `environment` */
-    /* What the files say that has no effect here, once each. */
+    /* The settings in the files that have no effect here, each listed once. */
     struct strings unsupported; /* keys */
     struct strings deprecated;  /* "key: why" */
     struct strings warnings;
@@ -37,7 +37,7 @@ int compose_add(struct compose *c, const char *name, const char *text, size_t si
 /* "FILE:LINE: where: why", as -ERR_INVALID. */
 int compose_refuse(const struct member *m, const char *where, struct err *e, const char *format,
                    ...) PRINTF(4, 5);
-/* Puts the same before what e says already; returns rc. */
+/* Prefixes e's message with "FILE:LINE: where: "; returns rc. */
 int compose_blame(const struct member *m, const char *where, int rc, struct err *e);
 /* Makes a path absolute, lexically: "./a/b" and "a/../a/b" become /dir/a/b, and ~ is home. An
  * absolute path is unchanged. */

@@ -1,6 +1,6 @@
-/* stack deploy: everything is converted first, so that a file with an error changes nothing; then
- * networks, secrets, configs and services are made or brought to what the file says, in this order.
- * Deploying the same file again changes nothing. */
+/* Implements `stack deploy`: everything is converted first, so that a file with an error changes
+ * nothing; then networks, secrets, configs and services are made or brought to what the file says,
+ * in this order. Deploying the same file again changes nothing. */
 #include <string.h>
 #include <strings.h>
 
@@ -178,8 +178,9 @@ static int make_file(struct ctl *c, struct file_object *new, struct err *e)
     return rc < 0 ? err_wrap(e, rc, "failed to create %s %s", word, name) : 0;
 }
 
-/* As --resolve-image says. The content that a service has stays when nobody asks or nobody answers,
- * and the file names the same image. there is NULL for a new service. */
+/* Chooses the image as --resolve-image says. A service keeps its digest when the registry is not
+ * asked or does not answer, and the file names the same image. `there` is NULL for a new
+ * service. */
 static void choose_image(struct deployment *d, const Skep__Service *there, Skep__ServiceSpec *spec)
 {
     const char *when = flags_string(d->plan.stack.ctl->flags, "resolve-image");
@@ -193,7 +194,7 @@ static void choose_image(struct deployment *d, const Skep__Service *there, Skep_
     if (strcmp(when, "always") == 0 || (strcmp(when, "changed") == 0 && !same))
         image = image_resolve(&d->images, d->plan.stack.ctl, spec->task->container);
     const Skep__TaskSpec *task = there != NULL ? there->spec->task : NULL;
-    /* The same content: what it runs on is no change, or a job would run again. */
+    /* With an unchanged digest, new platforms are ignored: a change would run a job again. */
     if (image != NULL && same &&
         strcmp(image_short(image->name), image_short(task->container->image)) == 0)
         image = NULL;

@@ -53,7 +53,7 @@ static int put_variable(struct variables *v, struct arena *a, const char *name, 
     return value != NULL ? put(to, value, strlen(value), e) : 0;
 }
 
-/* What stands between braces: a name, perhaps an operator and its word. */
+/* Expands the text between braces: a name, perhaps followed by an operator and its word. */
 static int put_braced(struct arena *a, char *inside, struct variables *v, int depth, struct buf *to,
                       struct err *e)
 {
@@ -132,7 +132,7 @@ int interpolate_text(struct arena *a, const char *text, struct variables *v, con
     return rc;
 }
 
-/* As deep as value_parse() lets a tree be. */
+/* Interpolates a tree recursively; value_parse() limits the depth. */
 int interpolate_tree(struct arena *a, const struct member *m, struct variables *v,
                      const struct value **ret, struct err *e)
 {

@@ -1,4 +1,4 @@
-/* Variables in compose files: $NAME, ${NAME}, ${NAME:-default}, ${NAME:?what to do},
+/* Expands variables in compose files: $NAME, ${NAME}, ${NAME:-default}, ${NAME:?what to do},
  * ${NAME:+instead} (without the colon an empty value counts as one), $$ for a dollar sign. In a
  * default only ${...} is replaced: it may be a password's hash. Pure: where values come from is the
  * caller's. */

@@ -1,4 +1,4 @@
-/* stack ls, ps, services: what carries the label of a stack. */
+/* Implements stack ls, ps and services, which list the objects that carry a stack's label. */
 #include <string.h>
 
 #include "common/text.h"

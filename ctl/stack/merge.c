@@ -98,8 +98,8 @@ static const struct value *merge_named(struct arena *a, const struct key *key,
     return to;
 }
 
-/* A record that differs in what makes it the same (a log driver with its options) is another one.
- */
+/* Merges two records. If their identifying key differs (such as a log driver's name), over replaces
+ * base, options included. */
 static const struct value *merge_record(struct arena *a, const struct key *key,
                                         const struct value *base, const struct value *over)
 {

@@ -1,4 +1,4 @@
-/* The volumes of a service as --mount has them. */
+/* Converts a service's volumes to --mount values. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "ctl/stack/options.h"
 #include "ctl/stack/stack.h"
 
-/* What the file calls it, and what --mount does. */
+/* Maps the compose file's keys to the fields of --mount. */
 static const struct {
     const char *record, *key, *field;
 } fields[] = {

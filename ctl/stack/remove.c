@@ -1,4 +1,5 @@
-/* stack rm: what uses something goes before what it uses. Volumes stay: they hold data. */
+/* Implements `stack rm`, removing each object before those that it uses. Volumes stay: they hold
+ * data. */
 #include <string.h>
 
 #include "common/text.h"

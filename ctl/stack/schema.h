@@ -1,5 +1,5 @@
-/* What compose files may say, as tables: for every key the shape of its value, the option of `ctl
- * service create` or `ctl network create` that means the same, and what becomes of keys that a
+/* Describes the compose file format as tables: for every key the shape of its value, the option of
+ * `ctl service create` or `ctl network create` that means the same, and what becomes of keys that a
  * cluster has no use for. Reading, merging and conversion all follow them. */
 #ifndef SKEP_CTL_STACK_SCHEMA_H
 #define SKEP_CTL_STACK_SCHEMA_H
@@ -59,7 +59,7 @@ const struct key *schema_root(void);
 
 /* NULL when there is none. */
 const struct key *schema_find(const struct key *keys, const char *name);
-/* What was probably meant by a name that is no key; NULL when nothing is near. */
+/* Returns the key that an unknown name probably meant; NULL when no key is similar. */
 const char *schema_nearest(const struct key *keys, const char *name);
 
 /* short.c: short forms */

@@ -1,4 +1,4 @@
-/* The top-level secrets and configs. */
+/* Converts the top-level secrets and configs of a compose file. */
 #include <string.h>
 
 #include "common/buf.h"

@@ -1,5 +1,5 @@
-/* A service of a compose file becomes the options of `ctl service create`, and those a spec; the
- * few things that have no option are set in the spec afterwards. */
+/* Converts a compose service to the options of `ctl service create`, and those to a spec; the few
+ * things that have no option are set in the spec afterwards. */
 #include <string.h>
 
 #include "common/text.h"
@@ -72,7 +72,8 @@ static int put_volumes(struct service *s, const struct value *volumes, struct er
     return rc;
 }
 
-/* One of --mount's fields for a mount option; "" when engines do it anyway or cannot. */
+/* Returns the --mount field for a tmpfs option; "" when the option is the engine's default or
+ * unsupported. */
 static const char *tmpfs_field(struct service *s, const char *option)
 {
     static const char *const defaults[] = { "rw", "noexec", "nosuid", "nodev" };
@@ -174,7 +175,7 @@ static int put_files(struct service *s, const char *what, struct err *e)
 
 /* ---- networks ---- */
 
-/* Those of the engine take no names: nothing resolves there. */
+/* Tells whether a network takes aliases; the engine's predefined networks resolve no names. */
 static bool has_names(const char *network)
 {
     return strcmp(network, "host") != 0 && strcmp(network, "bridge") != 0 &&

@@ -1,4 +1,5 @@
-/* The short forms of compose files: "8080:80", "data:/var/lib/data:ro", a secret's name alone. */
+/* Expands the short forms of compose files: "8080:80", "data:/var/lib/data:ro", a secret's name
+ * alone. */
 #include <string.h>
 
 #include "common/text.h"

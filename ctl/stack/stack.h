@@ -1,6 +1,6 @@
-/* A stack: the services, networks, secrets and configs of one compose file under one name. Managers
- * know nothing of stacks: every object has the label STACK_LABEL and the stack's name before its
- * own.
+/* Defines a stack: the services, networks, secrets and configs of one compose file under one name.
+ * Managers know nothing of stacks: every object has the label STACK_LABEL and the stack's name
+ * before its own.
  *
  * Conversion asks no manager, so that a file's errors are found before anything is changed. */
 #ifndef SKEP_CTL_STACK_STACK_H

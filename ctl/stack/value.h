@@ -61,7 +61,7 @@ const struct value *value_text(struct arena *a, const char *text);
 const struct value *value_plain(struct arena *a, const char *text);
 /* Appends to a list or mapping that is still being made; m is copied. */
 void value_add(struct arena *a, struct value *to, const struct member *m);
-/* As value_add, in the place of a member with the same key if there is one. */
+/* Works like value_add(), but replaces a member with the same key if there is one. */
 void value_set(struct arena *a, struct value *to, const struct member *m);
 /* Copies n itself, not what is below it. */
 struct value *value_copy(struct arena *a, const struct value *n);

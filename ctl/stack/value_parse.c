@@ -1,4 +1,4 @@
-/* libyaml's events become a tree: one open list or mapping per level, no recursion. */
+/* Builds a tree from libyaml's events: one open list or mapping per level, no recursion. */
 #include <string.h>
 
 #include <yaml.h>
@@ -186,7 +186,8 @@ static int on_start(struct reader *r, enum value_kind kind, const yaml_char_t *a
     return 0;
 }
 
-/* What `<<` brings in never replaces what is there; of two mappings the first wins. */
+/* Applies `<<` merges: merged keys never replace existing keys, and of two mappings the first
+ * wins. */
 static int merge(struct reader *r, const struct open_value *o, struct err *e)
 {
     for (size_t i = 0; o->merged != NULL && i < o->merged->count; i++) {

@@ -1,4 +1,4 @@
-/* Trees as YAML, by libyaml's emitter. */
+/* Prints trees as YAML with libyaml's emitter. */
 #include <string.h>
 
 #include <yaml.h>
@@ -51,7 +51,7 @@ static bool emit_text(yaml_emitter_t *out, const char *text, bool quotes)
            yaml_emitter_emit(out, &ev);
 }
 
-/* As deep as value_parse() lets a tree be. */
+/* Emits a tree recursively; value_parse() limits the depth. */
 static bool emit(yaml_emitter_t *out, const struct value *n)
 {
     bool is_map = n->kind == VALUE_MAP;
