@@ -1,4 +1,5 @@
-/* The core: networks, then nodes, then services, then tasks; each needs what comes before it. */
+/* Runs the allocator core: networks, then nodes, then services, then tasks; each needs the kinds
+ * before it. */
 #include "managerd/allocator/allocator.h"
 
 #include "common/assert.h"
@@ -50,8 +51,9 @@ static bool wrote(const struct store_tx *tx)
     return store_tx_action_count(tx) > 0;
 }
 
-/* What tasks need, in transactions of its own: others write services and nodes, too, and a refusal
- * must not cost the tasks anything. True when there is something to propose. */
+/* Allocates for networks, nodes or services, in a transaction without tasks: other writers change
+ * services and nodes, too, and a refusal must not cost the tasks anything. True when there is
+ * something to propose. */
 static bool run_structure(struct allocator *a, const struct core_env *env, struct store_tx *tx)
 {
     nets_run(a, env, tx);
@@ -155,7 +157,7 @@ static void core_start(void *core, const struct core_env *env)
     numbers_init(&a->encryption_ports, 0,
                  (65535 - ALLOCATOR_ENCRYPTION_PORT_FIRST) / ALLOCATOR_ENCRYPTION_PORTS - 1);
     ports_init(a);
-    /* Networks first: what the others have is in them. */
+    /* Reads networks first: the addresses of the other objects lie in them. */
     read_all(a, SKEP__KIND__KIND_NETWORK);
     read_all(a, SKEP__KIND__KIND_NODE);
     read_all(a, SKEP__KIND__KIND_SERVICE);

@@ -1,7 +1,6 @@
-/* The allocator: gives networks their subnets, VNIs and MTU, services their virtual addresses and
- * published ports, tasks and nodes their addresses, and moves tasks NEW -> PENDING once they have
- * all they need. One leader core (managerd/store/core.h); swarmkit manager/allocator, libnetwork
- * cnmallocator.
+/* Gives networks their subnets, VNIs and MTU, services their virtual addresses and published ports,
+ * tasks and nodes their addresses, and moves tasks NEW -> PENDING once they have all they need. One
+ * leader core (managerd/store/core.h); swarmkit manager/allocator, libnetwork cnmallocator.
  *
  * The store is the only record of what is taken. In memory there is an index of it (sparse bitmaps
  * per network and kind of number), built at start and moved along by store events; a choice is

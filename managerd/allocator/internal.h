@@ -34,7 +34,7 @@ void numbers_deinit(struct numbers *n);
 /* An object of the store has it, or has it no longer. */
 void numbers_take(struct numbers *n, uint64_t value);
 void numbers_give(struct numbers *n, uint64_t value);
-/* The set without what is in flight is the same. */
+/* Tells whether two sets have the same used numbers, numbers in flight and clash count. */
 bool numbers_equal(const struct numbers *a, const struct numbers *b);
 
 struct allocator;
@@ -61,7 +61,8 @@ struct pool {
     uint64_t reserved; /* not handed out: base, broadcast, gateway, named addresses */
 };
 
-/* From a complete IpamConfig; false when it does not parse (nothing is made). */
+/* Initialises a pool from a complete IpamConfig; returns false, creating nothing, if the config
+ * does not parse. */
 bool pool_init(struct pool *p, const Skep__IpamConfig *c);
 void pool_deinit(struct pool *p);
 /* False when ip is not in the subnet, or before its range. */
@@ -238,7 +239,7 @@ struct allocator {
     uint64_t keys_due_ms;
 };
 
-/* For messages that only borrow it. */
+/* Casts const away from a string, for protobuf messages that only borrow it. */
 char *text(const char *constant);
 
 #endif

@@ -1,4 +1,4 @@
-/* Subnets and the addresses in them. */
+/* Allocates subnets and the addresses in them. */
 #include "managerd/allocator/internal.h"
 
 #include <string.h>
@@ -132,7 +132,7 @@ struct ip_net subnet_ula(const struct allocator *a, const struct net *self)
     }
 }
 
-/* What a new IPv4 subnet must not meet, as numbers. */
+/* A range of IPv4 addresses, as numbers, that a new subnet must not overlap. */
 struct span {
     uint64_t first, last;
 };

@@ -1,4 +1,4 @@
-/* Networks: their subnets, VNI, MTU, keys, and what is to be known about them. */
+/* Allocates the subnets, VNI, MTU and keys of networks, and records their conditions. */
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
@@ -386,7 +386,7 @@ static char *mtu_warning(struct allocator *a, const Skep__Network *n)
         n->mtu, needed, least);
 }
 
-/* Nobody but nodes has an address in it, whose devices can still change. */
+/* Tells whether only nodes have addresses in the network; their devices can still change. */
 static bool is_unused(const struct allocator *a, const struct net *n)
 {
     uint64_t used = pool_used(&n->pools[0]);
@@ -402,7 +402,7 @@ bool net_may_move(const struct allocator *a, const struct net *n)
            config_of(((const Skep__Network *)o)->spec, IP_V4) == NULL;
 }
 
-/* What the network shall be; true when that differs from what it is. */
+/* Computes the network's desired record in next; returns true if it differs from the stored one. */
 static bool advance(struct allocator *a, const struct core_env *env, struct net *n,
                     Skep__Network *next)
 {

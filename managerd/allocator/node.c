@@ -1,4 +1,4 @@
-/* Nodes' own addresses: one in the ingress network for each that takes part in overlays. */
+/* Allocates an ingress network address for each node that takes part in overlays. */
 #include <string.h>
 
 #include "managerd/allocator/internal.h"
@@ -22,7 +22,7 @@ static void move(struct allocator *a, const Skep__Node *node, bool take)
     }
 }
 
-/* What decides about subnets, MTU and addresses. */
+/* Compares two nodes in the fields that affect subnets, MTU and addresses. */
 static bool same_network(const Skep__Node *a, const Skep__Node *b)
 {
     if (takes_part(a) != takes_part(b))

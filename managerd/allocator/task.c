@@ -1,4 +1,4 @@
-/* Tasks: those that are NEW get their addresses and become PENDING. */
+/* Gives NEW tasks their addresses and moves them to PENDING. */
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
@@ -70,7 +70,8 @@ static void drop(struct allocator *a, struct item *item)
     free(item);
 }
 
-/* From holding to holding nothing changes: only this core writes addresses, and once. */
+/* Updates the index after a task changed. A task that holds addresses before and after has the same
+ * ones: only this core writes them, and only once. */
 void task_event(struct allocator *a, const Skep__Task *before, const Skep__Task *after)
 {
     bool waited = is_waiting(before), waits = is_waiting(after);
@@ -275,7 +276,8 @@ static void keep_container(const Skep__Task *t, Skep__TaskStatus *status)
     status->n_host_ports = t->status->n_host_ports;
 }
 
-/* What the last run has said is not said again, and stays while it is only a matter of time. */
+/* Writes into the task's status why its allocation is pending. An unchanged reason is not written
+ * again; an empty one (only time must pass) keeps the previous reason. */
 static void explain(const struct core_env *env, const Skep__Task *t, char *reason,
                     struct store_tx *tx)
 {

@@ -32,11 +32,12 @@ enum {
     CA_SETTLE_MS = 5000,
 };
 
-/* What certificates are made with. Owned copies: the root may rotate while one is being signed. */
+/* The CA material for issuing certificates. Owned copies: the root may rotate while one is being
+ * signed. */
 struct ca_issuer {
     char *chain_pem; /* for x509_ca_new() */
     char *key_pem;
-    char *trust_pem; /* the roots that who gets a certificate shall trust */
+    char *trust_pem; /* the roots that a certificate's recipient shall trust */
 };
 /* next: NULL unless a rotation is under way. */
 void ca_issuer_init(struct ca_issuer *i, const Skep__RootCa *root, const Skep__RootCa *next);

@@ -1,4 +1,4 @@
-/* swarm update, rotation of tokens and the unlock key, and the defaults of a new cluster. */
+/* Implements swarm update, rotation of tokens and the unlock key, and a new cluster's defaults. */
 #include "common/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"

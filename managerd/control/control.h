@@ -24,7 +24,7 @@ enum {
     CONTROL_USERS_MAX = 1000, /* users with valid or revoked certificates */
 };
 
-/* What only the leader's Raft knows of a manager. */
+/* A manager's status that only the leader's Raft state has. */
 struct control_member {
     uint64_t raft_id;
     bool leader;
@@ -103,11 +103,11 @@ control_answer_fn control_secret_created, control_config_created;
 /* cluster.c */
 control_change_fn control_cluster_update;
 control_answer_fn control_cluster_updated, control_unlock_key;
-/* What Swarm has when a spec says nothing, in a. */
+/* Returns Swarm's default cluster spec, allocated in a. */
 Skep__ClusterSpec *control_cluster_defaults(struct arena *a);
 
-/* redact.c: the object itself, or a shallow copy in the arena without what nobody may read and with
- * what is filled in on reads (a manager's reachability). */
+/* redact.c: returns the object itself, or a shallow copy in the arena without confidential fields
+ * and with the fields that are filled in on reads (a manager's reachability). */
 Skep__Object *control_redacted(const struct control_env *env, const ProtobufCMessage *object);
 
 #endif

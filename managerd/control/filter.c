@@ -1,4 +1,5 @@
-/* Filters of list calls: values of one filter are ORed, filters are ANDed (docker's rule). */
+/* Applies the filters of list calls: values of one filter are ORed, filters are ANDed (docker's
+ * rule). */
 #include "managerd/control/filter.h"
 
 #include <inttypes.h>
@@ -71,7 +72,7 @@ static bool node_matches(const Skep__ObjectFilter *f, const Skep__Node *n)
                         engine != NULL ? engine->n_labels : 0);
 }
 
-/* As its container is called, or with the slot that people see. */
+/* Matches name filters against the task's container name, or its name with the displayed slot. */
 static bool task_name_matches(const Skep__ObjectFilter *f, const Skep__Task *t,
                               const struct store *s)
 {

@@ -1,4 +1,4 @@
-/* Reads: one object, pages of objects, and what changed since a version. */
+/* Serves reads: one object, pages of objects, and the changes since a version. */
 #include "managerd/control/control.h"
 
 #include <string.h>
@@ -87,8 +87,8 @@ static bool page_add(const struct control_env *env, struct page *p, const Protob
     return true;
 }
 
-/* By the index of a service's tasks. False, and the page is empty, when they do not fit into one:
- * the next would begin behind an id, and the index has another order. */
+/* Lists a service's tasks through its index. Returns false, with an empty page, if they do not fit
+ * into one page: the next page would begin after an id, and the index has another order. */
 static bool list_tasks_of_service(const struct control_env *env, const Skep__ObjectListRequest *req,
                                   struct page *p)
 {

@@ -1,6 +1,6 @@
-/* network create and rm: what a network has to do with the rest of the cluster. Subnets, VNIs and
- * addresses are the allocator's; what it could only refuse later is refused here, with a sentence.
- */
+/* Implements network create and rm, checking the network against the rest of the cluster. The
+ * allocator assigns subnets, VNIs and addresses; a spec that it could only refuse later is refused
+ * here, with an explanation. */
 #include <string.h>
 
 #include "common/ip.h"
@@ -118,7 +118,7 @@ static bool makes_room(const struct store *s, const Skep__Network *n)
     return true;
 }
 
-/* Those that it has, else those that it asks for. */
+/* Checks spec against the allocated subnets of network n, or its requested ones if it has none. */
 static int check_against_network(const struct store *s, const Skep__NetworkSpec *spec,
                                  const Skep__Network *n, struct err *e)
 {
@@ -294,7 +294,8 @@ static int check_services(const struct control_env *env, const Skep__Network *n,
                    count == 1 ? "service" : "services", names, count > 8 ? " …" : "");
 }
 
-/* Those that are wanted. What is being stopped, or has lost its service, goes away by itself. */
+/* Tells whether a task that should run uses the network. A task that is being stopped, or has lost
+ * its service, goes away by itself. */
 static bool task_uses(const struct store *s, const Skep__Task *t, const Skep__Network *n)
 {
     const Skep__Revision *r = store_task_revision(s, t);

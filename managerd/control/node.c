@@ -1,5 +1,5 @@
-/* node update (availability, labels, promote, demote) and rm, with the guards that keep a cluster
- * governable: never the last manager, never the quorum. */
+/* Implements node update (availability, labels, promote, demote) and rm, with guards against losing
+ * the last manager or the quorum. */
 #include <string.h>
 
 #include "managerd/control/control.h"
@@ -34,8 +34,8 @@ static int check_demotion(const struct store *s, const Skep__Node *old, const Sk
     return 0;
 }
 
-/* Two demotions at once would each count the other's node: the second is refused by the version of
- * the cluster, and asked again. */
+/* Serialises demotions through the cluster's version: two at once would each count the other's node
+ * as a manager. The second is refused and retried. */
 static void demote_alone(const struct control_env *env, const Skep__Node *old,
                          const Skep__NodeSpec *spec, struct store_tx *tx)
 {
@@ -123,7 +123,7 @@ static size_t forget_first(Skep__RemovedNode **list, size_t count)
     return count - 1;
 }
 
-/* Its certificate stays valid, so the id is refused until that has expired. */
+/* Blocks a removed node's id until its certificate, which stays valid, has expired. */
 static void refuse_certificate(const struct control_env *env, const Skep__Node *node,
                                struct store_tx *tx)
 {

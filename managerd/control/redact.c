@@ -1,4 +1,4 @@
-/* What leaves a manager: objects without secret data, private keys and registry credentials. */
+/* Strips secret data, private keys and registry credentials from objects that leave a manager. */
 #include "managerd/control/control.h"
 
 static Skep__ServiceSpec *spec_without_auth(struct arena *a, const Skep__ServiceSpec *spec)

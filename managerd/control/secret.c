@@ -1,5 +1,5 @@
-/* secret and config create, update, rm: two kinds of object with the same rules. Data is for good,
- * so that all tasks of a service have the same; new data is a new object. */
+/* Implements create, update and rm for secrets and configs, which follow the same rules. Data is
+ * immutable, so that all tasks of a service see the same data; new data needs a new object. */
 #include <string.h>
 
 #include "managerd/control/control.h"

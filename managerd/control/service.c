@@ -1,4 +1,4 @@
-/* service create, update, rollback, rm. */
+/* Implements service create, update, rollback and rm. */
 #include <string.h>
 
 #include "common/message.h"
@@ -88,7 +88,8 @@ static bool is_on_trial(const struct control_env *env, const Skep__Service *serv
            service_update_brought_spec(env->core->store, service);
 }
 
-/* What the previous spec names may be gone, or taken by others, by now. */
+/* Restores the previous spec after validating it again: the objects and ports that it names may be
+ * gone, or taken by other services, by now. */
 static int rollback(const struct control_env *env, const Skep__Service *old, Skep__Service *service,
                     struct err *e)
 {
@@ -152,7 +153,7 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
     return 0;
 }
 
-/* An update that was held up is begun again by the same spec. */
+/* Tells whether spec is already in effect. Submitting the same spec restarts a paused update. */
 static bool is_in_place(const Skep__Service *old, const Skep__ServiceSpec *spec)
 {
     return update_state(old) != SKEP__UPDATE_STATUS__STATE__PAUSED &&

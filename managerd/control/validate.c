@@ -1,4 +1,4 @@
-/* Service specs: resources, updates, mode and endpoint. */
+/* Validates service specs: resources, updates, mode and endpoint. */
 #include "managerd/control/validate.h"
 
 #include <inttypes.h>

@@ -1,6 +1,7 @@
-/* Validation and completion of specs, pure. What passes is complete (every default filled in) and
- * normal (maps sorted by key), so that equal wishes are equal bytes; what does not pass is refused
- * with -ERR_INVALID and a message that names the field, its value and what would be right. */
+/* Validates and completes specs. Pure. A valid spec comes out complete (every default filled in)
+ * and normal (maps sorted by key), so that equivalent specs are equal bytes; an invalid spec is
+ * refused with -ERR_INVALID and a message that names the field, its value and what would be
+ * right. */
 #ifndef SKEP_MANAGERD_CONTROL_VALIDATE_H
 #define SKEP_MANAGERD_CONTROL_VALIDATE_H
 
@@ -11,8 +12,9 @@
 /* *ret_spec lives in a and may share memory with in. */
 int control_validate_service(const Skep__ServiceSpec *in, struct arena *a,
                              Skep__ServiceSpec **ret_spec, struct err *e) MUST_CHECK;
-/* What needs the store: published ports taken by other services, references to networks, secrets
- * and configs (names are resolved to ids in spec). service_id "" for a new service. */
+/* Runs the checks that need the store: published ports taken by other services, references to
+ * networks, secrets and configs (names are resolved to ids in spec). service_id "" for a new
+ * service. */
 int control_validate_service_in(Skep__ServiceSpec *spec, const struct store *s,
                                 const char *service_id, struct err *e) MUST_CHECK;
 /* Whether the previous spec still counts beside the present one: tasks of it run on while an update

@@ -1,4 +1,4 @@
-/* The container part of a task spec. */
+/* Validates the container part of a task spec. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
-/* Shared by the validate_*.c files: limits and small checks. `at` is the field's path in messages.
- */
+/* Declares the limits and small checks that the validate_*.c files share. `at` is the field's path
+ * in messages. */
 #ifndef SKEP_MANAGERD_CONTROL_VALIDATE_INTERNAL_H
 #define SKEP_MANAGERD_CONTROL_VALIDATE_INTERNAL_H
 
@@ -41,7 +41,7 @@ bool validate_chars(const char *text, const char *set);
 bool validate_is_ip(const char *text);
 /* A fresh one when there is none; labels sorted. */
 Skep__Annotations *validate_complete_annotations(Skep__Annotations *given, struct arena *a);
-/* Of secrets, configs and networks: names may have dots. */
+/* Validates the annotations of a secret, config or network, whose name may contain dots. */
 int validate_file_annotations(const Skep__Annotations *given, struct err *e) MUST_CHECK;
 /* Placement (validate_placement.c). */
 int validate_placement(const Skep__Placement *p, struct err *e) MUST_CHECK;

@@ -1,5 +1,5 @@
-/* Network specs for themselves: drivers and their options, subnets and what lies in them. What they
- * have to do with other objects is in network.c. */
+/* Validates network specs in isolation: drivers and their options, subnets and what lies in them.
+ * Checks against other objects are in network.c. */
 #include <string.h>
 #include <strings.h>
 
@@ -219,7 +219,7 @@ static int check_ipam(const Skep__NetworkSpec *spec, const Skep__IpamConfig *c, 
     return rc == 0 ? check_reserved(c, ret, e) : rc;
 }
 
-/* One subnet per family in an overlay; elsewhere they must only not meet. */
+/* Checks that subnets do not overlap, and that an overlay has at most one per address family. */
 static int check_subnets(const Skep__NetworkSpec *spec, struct err *e)
 {
     struct ip_net nets[SUBNETS_MAX];

@@ -1,4 +1,4 @@
-/* Specs of the cluster, secrets and configs. */
+/* Validates the specs of the cluster, secrets and configs. */
 #include <string.h>
 
 #include "common/ip.h"
@@ -149,7 +149,8 @@ static int check_data(const char *what, const Skep__Annotations *a, size_t size,
     return 0;
 }
 
-/* What depends on the task is left to its node. */
+/* Checks the template of a secret or config. Errors that depend on the task are left to its
+ * node. */
 static int check_template(const char *what, const char *name, const char *driver,
                           const ProtobufCBinaryData *data, struct err *e)
 {

@@ -1,5 +1,5 @@
-/* {{…}} in a service's spec: tried as every task's agent will do it, with the service's own labels
- * and a node and task made up. */
+/* Validates the {{…}} templates in a service's spec by expanding them as an agent will, with the
+ * service's own labels and a made-up node and task. */
 #include <string.h>
 
 #include "common/template/task_template.h"

@@ -1,4 +1,4 @@
-/* What a node has to run, as differences to what its agent knows.
+/* Sends a node its assignments, as differences from those that its agent knows.
  *
  * A session remembers the set of tasks its last answer described (known) and the ids that changed
  * since (dirty). A task is told of when it is assigned, when its desired state rises and when it

@@ -1,6 +1,6 @@
-/* `ctl net check`: the number of a check goes out with every session's NETWORKS answer; agents
- * compare their kernel with their tables and report under that number; the operator's call is
- * answered when all have, or when its time is up. Nothing of it is stored. */
+/* Implements `ctl net check`: the number of a check goes out with every session's NETWORKS answer;
+ * agents compare their kernel with their tables and report under that number; the operator's call
+ * is answered when all have, or when its time is up. Nothing of it is stored. */
 #include <string.h>
 #include <utlist.h>
 
@@ -211,7 +211,7 @@ static int check_text(const char *at, const char *text, size_t bytes_max, struct
     return 0;
 }
 
-/* It will be printed on an operator's terminal. */
+/* Validates an agent's report, which will be printed on an operator's terminal. */
 static int check_report(const Skep__NetworkCheckReport *req, struct err *e)
 {
     int rc = check_text("error", req->error, CHECK_TEXT_BYTES_MAX, e);

@@ -1,5 +1,5 @@
-/* The core's life cycle and the order of its work; the parts are in session.c (registration and
- * heartbeats), assign.c (what a node is told to run), report.c (what it reports), nodes.c (node
+/* Manages the dispatcher's life cycle and orders its work; the parts are in session.c (registration
+ * and heartbeats), assign.c (what a node is told to run), report.c (what it reports), nodes.c (node
  * status); index.c, events.c (overlay networks and who is in them), networks.c, records.c (what a
  * node is told of them), drain.c (stopping without losing a request), check.c. */
 #include "managerd/dispatcher/dispatcher.h"

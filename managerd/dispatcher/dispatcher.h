@@ -111,9 +111,9 @@ int dispatcher_assignments(struct dispatcher *d, const struct dispatcher_call *c
 int dispatcher_report(struct dispatcher *d, const struct dispatcher_call *c,
                       const Skep__TaskStatusRequest *req, struct err *e) MUST_CHECK;
 
-/* What the node has to know of overlay networks: those of its tasks, and ingress (networks.c). As
- * dispatcher_assignments. Asking with the token of the last answer acknowledges it: that is what
- * tasks that stop wait for (drain.c). */
+/* Answers with the records of the node's overlay networks: those of its tasks, and ingress
+ * (networks.c). Works like dispatcher_assignments. Asking with the token of the last answer
+ * acknowledges it: stopping tasks wait for this acknowledgement (drain.c). */
 int dispatcher_networks(struct dispatcher *d, const struct dispatcher_call *c,
                         const Skep__NetworksRequest *req, Skep__NetworksResponse *ret,
                         struct err *e) MUST_CHECK;
@@ -123,7 +123,8 @@ int dispatcher_networks(struct dispatcher *d, const struct dispatcher_call *c,
  * BUSY (too many checks at once). */
 int dispatcher_check(struct dispatcher *d, const struct dispatcher_call *c,
                      const Skep__NetworkCheckRequest *req, struct err *e) MUST_CHECK;
-/* What a node found. -ERR_INVALID naming the field that nobody may print. */
+/* Records a node's findings in a network check. -ERR_INVALID names a field that is unsafe to
+ * print. */
 int dispatcher_check_report(struct dispatcher *d, const struct dispatcher_call *c,
                             const Skep__NetworkCheckReport *req, struct err *e) MUST_CHECK;
 

@@ -1,7 +1,7 @@
-/* Two-phase stop. When a task that others send requests to shall stop, first its endpoint record
- * turns DRAINING everywhere; its own node is told of the new desired state once every live session
- * that has the endpoint has asked on, which says that the record is in its kernel, or when
- * DISPATCHER_DRAIN_MS have passed.
+/* Stops tasks in two phases. When a task that others send requests to shall stop, first its
+ * endpoint record turns DRAINING everywhere; its own node is told of the new desired state once
+ * every live session that has the endpoint has asked on, which says that the record is in its
+ * kernel, or when DISPATCHER_DRAIN_MS have passed.
  *
  * A hold is one such task. Each session keeps, in order of version, the holds that wait for it
  * (owed); a hold is over when nobody owes. Nothing is stored: after a change of leaders nothing is
@@ -46,7 +46,7 @@ static void hold_end(struct dispatcher *d, struct hold *h)
         free(h);
 }
 
-/* Its node may know. */
+/* Ends a hold and lets the task's node learn the new desired state. */
 static void hold_release(struct dispatcher *d, struct hold *h)
 {
     struct endpoint *ep = h->endpoint;

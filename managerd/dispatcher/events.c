@@ -1,5 +1,5 @@
-/* Store events into the index: which object is a record of which networks, and how a task's states
- * make its endpoint's. */
+/* Applies store events to the index: maps objects to records in networks, and derives an endpoint's
+ * state from its task's states. */
 #include <inttypes.h>
 #include <string.h>
 #include <utlist.h>
@@ -108,7 +108,7 @@ static void endpoint_sync(struct dispatcher *d, struct endpoint *ep, bool change
 
 static void network_set(struct dispatcher *d, struct net *n, const Skep__Network *after);
 
-/* Its networks count for its node. */
+/* Marks the task's networks as present on the endpoint's node. */
 static void endpoint_place(struct dispatcher *d, struct endpoint *ep, const Skep__Task *t)
 {
     struct net_list l;

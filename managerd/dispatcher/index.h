@@ -1,5 +1,5 @@
-/* Which record is in which network, kept from store events, so that a change costs no more than the
- * sessions that have its network. Loop thread only.
+/* Tracks which record is in which network, from store events, so that a change costs no more than
+ * the sessions that have its network. Loop thread only.
  *
  * Every network has a log: one entry for each record that is in it, in order of the last change. A
  * session needs no set of what it knows, only a position in the log of each of its networks: what
@@ -62,7 +62,8 @@ struct net {
     struct place **places;
     size_t place_count, place_capacity;
     size_t told_count; /* sessions that have been told of it */
-    /* Of the session that is being looked at: present there; told of. */
+    /* Stamps of the session being examined: the network is on its node; it was told of the
+     * network. */
     uint64_t stamp, told_stamp;
     bool woken;
     struct net *woken_next;
@@ -125,7 +126,7 @@ void index_record_add(struct index *x, struct record *r, Skep__NetworkRecordKind
                       const char *id);
 void index_record_put(struct index *x, struct record *r);
 void index_set_object(struct record *r, const ProtobufCMessage *object);
-/* From now on r is in these networks and in no other; changed: its content is another, too. */
+/* Puts record r into exactly these networks. changed: the record's content changed too. */
 void index_record_sync(struct index *x, struct record *r, struct net *const *nets, size_t count,
                        bool changed);
 struct place *index_place(const struct index *x, const char *node_id);

@@ -1,4 +1,4 @@
-/* What the dispatcher's files share. Loop thread only, like all of the core. */
+/* Declares what the dispatcher's files share. Loop thread only, like all of the core. */
 #ifndef SKEP_MANAGERD_DISPATCHER_INTERNAL_H
 #define SKEP_MANAGERD_DISPATCHER_INTERNAL_H
 
@@ -41,7 +41,7 @@ struct session {
     bool late;          /* a heartbeat is overdue and was asked for */
     bool missed;        /* the node is DISCONNECTED, unless it was heard since */
     bool closed;        /* lost to a newer one or timed out; kept for its register counter */
-    /* Another boot id came in the node's name, so whoever holds the session was asked to beat. */
+    /* A second boot id that claimed this node; the session's holder was asked for a heartbeat. */
     char rival[64];
     uint64_t rival_ms; /* not heard by then: it is gone; 0 = there is no rival */
     bool heard;        /* since it was asked */
@@ -188,7 +188,7 @@ void assign_tell(struct dispatcher *d, const char *node_id, const char *task_id)
 void assign_want_beat(struct dispatcher *d, struct session *s);
 /* A node changed: its agent renews its certificate with the role when it beats, so that is now. */
 void assign_note_role(struct dispatcher *d, const Skep__Node *before, const Skep__Node *after);
-/* The agent knows nothing, or nobody knows what it knows. */
+/* Forgets which assignments the agent has: it has none, or they are unknown. */
 void assign_forget(struct session *s);
 /* "No tasks": what the agent of a node that was removed is told. */
 void assign_nothing(Skep__AssignmentsResponse *ret);
@@ -218,7 +218,7 @@ void files_take_back(struct session *s, struct assignments *an);
 /* events.c */
 void events_start(struct dispatcher *d, const struct store *s);
 void events_apply(struct dispatcher *d, const struct store_event *ev);
-/* It is no endpoint any more. */
+/* Ends an endpoint whose task no longer counts as one. */
 void endpoint_end(struct dispatcher *d, struct endpoint *ep);
 const char *peer_instance(const Skep__Node *node);
 /* names.c: sets an endpoint's name, hostname ("" = the engine's default) and revision. */
@@ -226,15 +226,15 @@ void endpoint_names(const struct store *s, struct endpoint *ep, const Skep__Task
 bool service_is_dnsrr(const Skep__Service *s);
 
 /* records.c */
-/* What a session may see of r: attachments to networks with this stamp. Borrowed from r's object
- * and from a. */
+/* Builds record r as a session may see it: only attachments to networks with this stamp. The result
+ * borrows from r's object and from a. */
 Skep__NetworkRecord *record_build(struct index *x, const struct record *r, uint64_t stamp,
                                   struct arena *a);
 
 /* networks.c */
 void networks_wake_node(struct dispatcher *d, const char *node_id);
 void networks_wake_session(struct dispatcher *d, struct session *s);
-/* The agent knows nothing, or nobody knows what it knows. */
+/* Forgets which network records the agent has: it has none, or they are unknown. */
 void networks_reset(struct dispatcher *d, struct session *s);
 /* The session is over: takes it out of lists and frees its part. */
 void networks_forget(struct dispatcher *d, struct session *s);
@@ -249,13 +249,13 @@ enum { DRAIN_OWED_MAX = 1 << 20 };
 void drain_begin(struct dispatcher *d, struct endpoint *ep);
 /* There is nothing to hold back any more; tells its node. */
 void drain_cancel(struct dispatcher *d, struct endpoint *ep);
-/* Its node must not be told of this task now. */
+/* Tells whether the task is held: its node must not be told of it yet. */
 bool drain_holds(const struct dispatcher *d, const char *task_id);
 /* The session has everything up to version in its kernel. */
 void drain_acknowledge(struct dispatcher *d, struct session *s, uint64_t version);
-/* The session is dead: nobody waits for it. */
+/* Stops all holds from waiting for a dead session. */
 void drain_forgive(struct dispatcher *d, struct session *s);
-/* No sessions are left, and nobody is told. */
+/* Drops all holds without telling any node; no sessions are left. */
 void drain_stop(struct dispatcher *d);
 /* Ends holds that took too long; returns when to come again. */
 uint64_t drain_run(struct dispatcher *d, uint64_t now_ms);
@@ -303,8 +303,8 @@ void node_note_left(struct dispatcher *d, const Skep__Node *before, const Skep__
 void node_connected(struct dispatcher *d, const char *node_id);
 /* Tells whether the node has left (dispatcher_left()), even if that is not committed yet. */
 bool node_has_left(const struct dispatcher *d, const Skep__Node *node);
-/* Whoever stood still himself (a paused machine, a swapped out process) has heartbeats to read
- * before he may call others silent. Called whenever it has its turn. */
+/* Allows for a pause of this manager (a paused machine, a swapped out process): it has heartbeats
+ * to read before it may consider nodes silent. Called whenever the dispatcher has its turn. */
 void node_forgive_pause(struct dispatcher *d, uint64_t now_ms);
 void orphan_fill(struct dispatcher *d, const struct core_env *env, struct store_tx *tx);
 

@@ -1,4 +1,4 @@
-/* What a node's agent is told of overlay networks, as differences to what it was told before: the
+/* Tells a node's agent of overlay networks, as differences from earlier answers, using the
  * positions of a session in the logs of its networks (index.h). Complete sets are the same walk
  * from the beginning, so one that is cut goes on where it stopped, and what changes meanwhile comes
  * at the end of the log. */

@@ -1,4 +1,4 @@
-/* The index's records as agents get them. A node sees attachments to its own networks only: other
+/* Builds the index's records for agents. A node sees attachments to its own networks only: other
  * networks' addresses are none of its business. */
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* Status reports of agents on their way into transactions. A call's reports are answered together,
- * once all of them are committed. */
+/* Puts agents' status reports into transactions. A call's reports are answered together, once all
+ * of them are committed. */
 #include "managerd/dispatcher/internal.h"
 
 #include <string.h>

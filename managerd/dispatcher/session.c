@@ -1,4 +1,4 @@
-/* Registration and heartbeats. */
+/* Handles agents' registration and heartbeats. */
 #include "managerd/dispatcher/dispatcher.h"
 
 #include <inttypes.h>
@@ -194,7 +194,7 @@ static void queue_ready(struct dispatcher *d, const struct dispatcher_call *call
     node_change_add(d, c);
 }
 
-/* Of the cluster; one that was never forced anew is the first. */
+/* Returns the cluster's generation; 1 if a new cluster was never forced. */
 static uint64_t generation_of(const struct store *s)
 {
     const Skep__Cluster *cluster = store_cluster(s);

@@ -100,7 +100,7 @@ int member_load(const struct snap_store *s, struct member *ret_member, bool *ret
     int rc = load(s, file_name, ret_member, ret_moved, &why);
     bool mend = rc == 0 && load(s, copy_name, &copy, &copy_moved, NULL) < 0;
 
-    /* Not when it is missing: then the rest is not complete. */
+    /* Uses the copy for a damaged file only: a missing file means an incomplete directory. */
     if ((rc == -ERR_CORRUPT || rc == -ERR_IO) &&
         load(s, copy_name, ret_member, ret_moved, NULL) == 0) {
         log_warn("raft.mended", "error=\"%s\" next=\"its copy serves\"", why.message);

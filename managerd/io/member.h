@@ -1,9 +1,8 @@
-/* The file `member`: who this state directory belongs to and which cluster generation it is of.
- * Written last when a directory is made, so its presence means that the rest is complete. It also
- * remembers where it lies: a copy or a restored backup lies elsewhere, and tells us
- * that the log may have gone back (fencing, managerd/raft/raft.h). Sealed under the data key.
- * `member.copy` serves when this one is damaged, and mends it.
- * Threads: as managerd/io/disk.h. */
+/* Reads and writes the file `member`, which names the state directory's owner and cluster
+ * generation. Written last when a directory is made, so its presence means that the rest is
+ * complete. It also remembers where it lies: a copy or a restored backup lies elsewhere, and tells
+ * us that the log may have gone back (fencing, managerd/raft/raft.h). Sealed under the data key.
+ * `member.copy` serves when this one is damaged, and mends it. Threads: as managerd/io/disk.h. */
 #ifndef SKEP_MANAGERD_IO_MEMBER_H
 #define SKEP_MANAGERD_IO_MEMBER_H
 

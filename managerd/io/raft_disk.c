@@ -128,8 +128,8 @@ static int no_cover(struct raft_disk *d, uint64_t index, const struct raft_loade
                    disk_path(d->disk), index, DISK_REMEDY);
 }
 
-/* The snapshot is newer than the log, or of another history: the log starts again behind it. A
- * snapshot of the own state may be durable before the write that began its term: whoever died in
+/* Restarts the log after a snapshot that is newer than the log, or from another history. A snapshot
+ * of the own state may be durable before the write that began its term: a member that crashed in
  * between goes on in that term. No vote of it is forgotten, since a vote leaves after the term is
  * durable. */
 static int replace_log(struct raft_disk *d, const struct raft_snapshot_meta *s, struct err *e)

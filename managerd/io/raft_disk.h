@@ -1,6 +1,6 @@
-/* Everything durable of one Raft member in one directory: keyring, member file, WAL, snapshots.
- * raft_disk_open() verifies it all and hands out what the core starts from; afterwards the disk
- * thread alone uses it, through the jobs of raft_*.c.
+/* Keeps all durable state of one Raft member in one directory: keyring, member file, WAL,
+ * snapshots. raft_disk_open() verifies it all and hands out what the core starts from; afterwards
+ * the disk thread alone uses it, through the jobs of raft_*.c.
  *
  * Which snapshot counts: the newest that verifies. An older one is used only while the log still
  * covers the gap. A snapshot beyond the log, or one whose last entry differs from the log's,
@@ -34,7 +34,7 @@ struct raft_disk_options {
     void *hook_ctx;
 };
 
-/* What the core starts from. */
+/* The state loaded from disk, from which the Raft core starts. */
 struct raft_loaded {
     struct raft_hard_state hard_state;
     struct raft_snapshot_meta *snapshot; /* NULL: none */
@@ -90,7 +90,8 @@ int raft_disk_owner(const char *directory, struct id *ret_cluster, struct id *re
 
 /* Removes every file of ours from the directory. */
 int raft_disk_wipe(const char *directory, struct err *e) MUST_CHECK;
-/* What lies in a directory without a member file may go if its making or its wiping was cut short.
+/* Checks that a directory without a member file may be cleared, because its creation or wiping was
+ * interrupted.
  * -ERR_CORRUPT when only that file was lost. */
 int raft_disk_check_remnant(const char *directory, struct err *e) MUST_CHECK;
 

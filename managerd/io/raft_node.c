@@ -248,8 +248,9 @@ uint64_t raft_node_next_generation(uint64_t present)
     return MAX(present + 1, (uint64_t)(clock_wall_ns() / 1000000000));
 }
 
-/* FORCE_NEW: the new generation first. Whoever dies in between has a new generation with the old
- * members, which do not listen to it: safe, and the operator asks again. */
+/* Implements FORCE_NEW, storing the new generation first. A member that crashes in between has a
+ * new generation with the old members, which do not listen to it: safe, and the operator asks
+ * again. */
 static int force_new(struct raft_node *n, struct raft_loaded *l, struct err *e)
 {
     struct raft_disk *d = n->disk;

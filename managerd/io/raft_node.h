@@ -1,8 +1,7 @@
-/* The shell around the Raft core: owns a struct raft, its WAL and snapshots on one disk thread, and
- * drives both from the loop. Executes effects in the order that raft.h documents; everything that
- * arrives while an fsync runs shares the next one (group commit). All functions and callbacks
- * belong to the loop thread; a callback never runs inside the call that caused it, except
- * transport->send.
+/* Runs the Raft core: owns a struct raft, its WAL and snapshots on one disk thread, and drives both
+ * from the loop. Executes effects in the order that raft.h documents; everything that arrives while
+ * an fsync runs shares the next one (group commit). All functions and callbacks belong to the loop
+ * thread; a callback never runs inside the call that caused it, except transport->send.
  *
  * A failed write or fsync is fatal: on_fatal is called and nothing is acknowledged any more. A full
  * disk is not: proposals are refused with -ERR_NO_SPACE until space returns, and a leader hands
@@ -111,9 +110,10 @@ struct raft_node_seed {
 };
 int raft_node_restore(const struct raft_node_options *o, const struct raft_node_seed *s,
                       struct err *e) MUST_CHECK;
-/* For a cluster that leaves others behind: higher than present and, by the wall clock, than what
- * was chosen earlier, perhaps unknown to this data. Agents keep to the highest that they have met:
- * so the last decision counts when two survivors go on alone, or when an old backup is restored. */
+/* Chooses the generation of a cluster that leaves other managers behind: higher than present and,
+ * by the wall clock, than any generation chosen earlier, perhaps unknown to this data. Agents keep
+ * to the highest that they have met: so the last decision counts when two survivors go on alone, or
+ * when an old backup is restored. */
 uint64_t raft_node_next_generation(uint64_t present);
 /* Removes the directory's Raft files after raft_node_free(): this member was removed. */
 int raft_node_wipe(const char *directory, struct err *e) MUST_CHECK;
@@ -148,7 +148,8 @@ typedef void raft_done_fn(void *ctx, int rc, uint64_t index);
 /* Takes over data (malloc). term: the leadership it was computed under. done runs exactly once. */
 void raft_node_propose(struct raft_node *n, uint64_t term, uint8_t *data, size_t size,
                        raft_done_fn *done, void *ctx);
-/* The same for what gives space back (removals): taken also while the disk is nearly full. */
+/* Works like raft_node_propose() for removals, which free space: they are accepted even while the
+ * disk is nearly full. */
 void raft_node_propose_removal(struct raft_node *n, uint64_t term, uint8_t *data, size_t size,
                                raft_done_fn *done, void *ctx);
 /* done with rc 0: the local state is at least as new as every write acknowledged before this call.

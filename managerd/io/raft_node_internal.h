@@ -1,4 +1,4 @@
-/* The inside of the Raft shell, shared by raft_*.c of this folder; nobody else includes this.
+/* Declares the internals of the Raft shell, for raft_*.c of this folder only.
  *
  *   raft_node.c      life, stepping the core, executing effects in their order
  *   raft_write.c     the write jobs: group commit, full disks, compaction
@@ -92,7 +92,7 @@ struct todo {
     struct chunk_call *chunk;
 };
 
-/* A callback owed to somebody. */
+/* A pending completion callback. */
 struct raft_done_call {
     struct raft_done_call *next;
     struct raft_done_call *previous; /* reads only */
@@ -290,7 +290,7 @@ void raft_write_member(struct raft_node *n);
 void raft_write_start(struct raft_node *n);
 void raft_write_submit(struct raft_node *n);
 void raft_write_free_all(struct raft_node *n);
-/* What these entries take of the log, at most. */
+/* Returns an upper bound on the log bytes that these entries take. */
 uint64_t raft_write_bytes(const struct raft_entry *entries, size_t count);
 /* Whether the log takes so many bytes more. What does not fit would keep the hard state
  * behind it from the disk, and with it the member's vote. */

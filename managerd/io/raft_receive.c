@@ -1,6 +1,6 @@
-/* What comes from other members: messages, and snapshots in chunks. One transfer is received at a
- * time; it is written beside the current snapshots and becomes one of them only when the core says
- * so. Nothing here trusts the sender: ids, sizes, offsets and digests are checked first. */
+/* Receives messages and chunked snapshots from other members. One transfer is received at a time;
+ * it is written beside the current snapshots and becomes one of them only when the core says so.
+ * Nothing here trusts the sender: ids, sizes, offsets and digests are checked first. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -54,7 +54,8 @@ static bool same_generation(struct raft_node *n, uint64_t generation)
 
 static bool has_room(const struct raft_node *n, const struct raft_message *m)
 {
-    /* It has the room of votes: without it a new leader could not even read. */
+    /* A no-op entry may use the space reserved for votes: without it a new leader could not even
+     * serve reads. */
     if (m->entry_count == 1 && m->entries[0].type == RAFT_ENTRY_NOOP)
         return true;
     return raft_write_fits(n, raft_write_bytes(m->entries, m->entry_count));

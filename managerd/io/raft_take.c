@@ -1,5 +1,5 @@
-/* Taking a snapshot without a pause, and loading one. The state machine hands out references; they
- * are serialised piece by piece on the disk thread, between writes of the log. */
+/* Takes snapshots without pausing, and loads them. The state machine hands out references; they are
+ * serialised piece by piece on the disk thread, between writes of the log. */
 #include <inttypes.h>
 
 #include "common/assert.h"

@@ -1,8 +1,8 @@
-/* What the core has decided and the manager must hear of, in one queue in the order of decision:
- * entries to apply, reads to answer, changes of leadership and configuration, callbacks. The queue
- * runs from the loop, never inside the call that caused an item, and stops while a snapshot is
- * being loaded. The core takes an entry for applied as soon as it is queued; nothing can tell the
- * difference, because everything that depends on it waits in the same queue.
+/* Queues the Raft core's decisions for the manager, in the order of decision: entries to apply,
+ * reads to answer, changes of leadership and configuration, callbacks. The queue runs from the
+ * loop, never inside the call that caused an item, and stops while a snapshot is being loaded. The
+ * core takes an entry for applied as soon as it is queued; nothing can tell the difference, because
+ * everything that depends on it waits in the same queue.
  *
  * A member that has much to catch up with, after a start or a cut, applies it in turns, so that
  * heartbeats and callers are heard in between. */
@@ -212,7 +212,7 @@ void raft_todo_run(struct raft_node *n)
         raft_take_consider(n);
 }
 
-/* Only calls that nobody else holds are owed here; reads are in their own list. */
+/* Frees the queue, completing the calls that only the queue holds; reads are in their own list. */
 void raft_todo_free_all(struct raft_node *n)
 {
     for (struct todo *t; (t = n->todo_first) != NULL;) {

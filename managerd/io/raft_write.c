@@ -1,5 +1,5 @@
-/* Writes of the Raft shell. One job at a time goes to the disk thread; whatever arrives meanwhile
- * waits and goes with the next one, under one fsync (group commit). */
+/* Performs the Raft shell's disk writes. One job at a time goes to the disk thread; whatever
+ * arrives meanwhile waits and goes with the next one, under one fsync (group commit). */
 #include <inttypes.h>
 
 #include "common/assert.h"
@@ -177,8 +177,8 @@ static int run_all(struct write_job *job)
     int synced = wal_sync(job->disk->wal, &job->err);
     if (synced < 0)
         return synced;
-    /* What could not be removed is removed with the next snapshot. With each one older ones go,
-     * even while the log has to stay for a member that is being sent one. */
+    /* Files that could not be removed are removed with the next snapshot. Each snapshot prunes
+     * older ones, even while the log has to stay for a member that is being sent a snapshot. */
     if ((compact_index != 0 || snapshot) &&
         raft_disk_compact(job->disk, compact_index, &job->err) == -ERR_IO)
         return -ERR_IO;
@@ -216,8 +216,8 @@ static void on_space_timer(void *ctx, uint64_t now_ms)
     raft_write_submit(n);
 }
 
-/* Somebody else leads, whose disk may be better. All may be like this one, so that is not tried all
- * the time. */
+/* Transfers leadership to another member, whose disk may be better. Attempts are rate-limited,
+ * because all disks may have the same problem. */
 static void hand_over(struct raft_node *n, const char *why)
 {
     uint64_t now_ms = raft_node_now(n);
@@ -269,7 +269,7 @@ static void on_slow_timer(void *ctx, uint64_t now_ms)
     loop_timer_set(n->o.loop, &n->slow_timer, now_ms + SLOW_MS, on_slow_timer, n);
 }
 
-/* What could not be written goes back to the front of the queue. */
+/* Returns failed writes to the front of the queue. */
 static void put_back(struct raft_node *n, struct write_job *job)
 {
     struct write **at = &job->writes.first;

@@ -27,7 +27,7 @@ struct seal *seal_new(const uint8_t key[SEAL_KEY_BYTES], const struct seal_scope
 /* Wipes the key. NULL is allowed. */
 void seal_free(struct seal *s);
 
-/* What is sealed, and what is only vouched for beside it. */
+/* The data to encrypt or decrypt, and the associated data that is only authenticated. */
 struct seal_box {
     uint64_t nonce;
     const uint8_t *vouched;

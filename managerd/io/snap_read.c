@@ -1,4 +1,4 @@
-/* Reads a snapshot file, and believes nothing that its checksums do not say. */
+/* Reads a snapshot file, trusting only data that its checksums confirm. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* Snapshot files: the state machine's bytes at one log index, sealed in pieces.
+/* Reads and writes snapshot files: the state machine's bytes at one log index, sealed in pieces.
  *
  *   file   := header (512 bytes, clear) meta chunk* footer
  *   each   := CRC-32C, size, type, number (20 bytes) sealed data, tag (16 bytes)
@@ -29,7 +29,7 @@ enum {
 };
 #define SNAP_BODY_BYTES_MAX (UINT64_C(4) << 30)
 
-/* What every call needs. Borrowed, unchanged while in use. */
+/* The context of every snapshot file operation. Borrowed, unchanged while in use. */
 struct snap_store {
     struct disk *disk;
     struct keyring *keyring;
@@ -92,7 +92,7 @@ struct snap_name {
 /* Fills in up to max names, newest first; returns the count in *ret_count. */
 int snap_list(const struct snap_store *s, struct snap_name *ret_names, size_t max,
               size_t *ret_count, struct err *e) MUST_CHECK;
-/* Of the newest one; 0 when there is none. */
+/* Returns the size of the newest snapshot; 0 when there is none. */
 uint64_t snap_newest_bytes(const struct snap_store *s);
 /* Removes all but the `keep` newest snapshots. */
 int snap_prune(const struct snap_store *s, size_t keep, struct err *e) MUST_CHECK;

@@ -608,7 +608,8 @@ int wal_append(struct wal *w, const struct wal_batch *b, struct err *e)
         return rc;
     begin_buffer(w);
     rc = append_all(w, b, e);
-    /* What fitted goes out even when the rest does not: a hard state must not wait for entries. */
+    /* Flushes the records that fitted even when the rest did not: a hard state must not wait for
+     * entries. */
     int flushed = w->failed || w->tail_unknown ? 0 : flush(w, e);
     w->buffer_size = 0;
     return rc < 0 ? rc : flushed;

@@ -1,5 +1,5 @@
-/* The write-ahead log of one Raft member: hard state, entries and snapshot markers in segments of
- * fixed size (files `wal-<sequence>`; bytes: wal_format.h).
+/* Implements the write-ahead log of one Raft member: hard state, entries and snapshot markers in
+ * segments of fixed size (files `wal-<sequence>`; bytes: wal_format.h).
  *
  *  - A segment is created full of zeros, sealed under a key of its own, and written by one process
  *    only: every open starts a new one, whose header says where the one before ends. That makes the

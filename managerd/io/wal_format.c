@@ -132,7 +132,8 @@ size_t wal_record_bytes(size_t size)
     return (bytes + WAL_RECORD_ALIGN - 1) / WAL_RECORD_ALIGN * WAL_RECORD_ALIGN;
 }
 
-/* What the tag vouches for besides the data; head is the record's encoded header. */
+/* Builds the associated data that a record's tag authenticates; head is the record's encoded
+ * header. */
 static void fill_vouched(const struct wal_cipher *c, uint64_t offset, const uint8_t *head,
                          uint8_t vouched[VOUCHED_BYTES])
 {

@@ -73,7 +73,7 @@ struct wal_record {
     uint32_t size;
 };
 
-/* What a segment starts from; the sum of all earlier ones. */
+/* The state at the start of a segment, summarising all earlier segments. */
 struct wal_checkpoint {
     struct raft_hard_state hard_state;
     uint64_t snapshot_index; /* newest durable snapshot */

@@ -1,4 +1,4 @@
-/* What wal.c (writing) and wal_open.c (verifying, replaying) share. Nobody else includes this. */
+/* Declares what wal.c (writing) and wal_open.c (verifying, replaying) share. Private to them. */
 #ifndef SKEP_MANAGERD_IO_WAL_INTERNAL_H
 #define SKEP_MANAGERD_IO_WAL_INTERNAL_H
 

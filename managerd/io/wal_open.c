@@ -1,6 +1,6 @@
-/* Verification and replay of all segments. The order of trust: a segment's header says how the one
- * before ends, so only the newest can be torn; its first record holds the sum of everything before,
- * so old segments can go. */
+/* Verifies and replays all segments. The order of trust: a segment's header says how the one before
+ * ends, so only the newest can be torn; its first record holds the sum of everything before, so old
+ * segments can go. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -111,7 +111,7 @@ static int on_record(void *ctx, const struct wal_record *r, struct err *e)
 
 /* ---- segments ---- */
 
-/* What a disk cannot read any more is damage like any other. */
+/* Treats a read error like other damage, adding the remedy to its message. */
 static int unreadable(int rc, struct err *e)
 {
     if (rc != -ERR_IO || e == NULL)

@@ -1,5 +1,5 @@
-/* Verification of one segment: see wal_format.h for the rules. The search behind a bad record looks
- * at every aligned offset. Sealed data is random: in megabytes of it many a word is a plausible
+/* Verifies one WAL segment: see wal_format.h for the rules. The search behind a bad record looks at
+ * every aligned offset. Sealed data is random: in megabytes of it many a word is a plausible
  * length, but hardly one comes with a durable mark that lies in between, and a checksum is right by
  * chance once in 2^32. The budget bounds what made-up input can cost. */
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-/* The log broker: which agents send which tasks' logs to which reader. Lives in the leader's memory
- * only; a reader whose leader is gone opens again. Pure: calls that wait are opaque pointers.
+/* Tracks which agents send which tasks' logs to which reader. Lives in the leader's memory only; a
+ * reader whose leader is gone opens again. Pure: calls that wait are opaque pointers.
  *
  * Bounded everywhere: subscriptions, bytes waiting per subscription (agents are asked to pause, and
  * what comes anyway is dropped and counted), and a subscription that nobody reads ends by itself.
@@ -54,7 +54,7 @@ int log_broker_read(struct log_broker *b, const struct log_call *c, const char *
 
 /* ---- agents ---- */
 
-/* As log_broker_read, for the subscriptions that concern a node. */
+/* Works like log_broker_read(), for the subscriptions that concern a node. */
 int log_broker_listen(struct log_broker *b, const struct log_call *c, uint64_t since,
                       Skep__LogSubscriptionsResponse *ret, struct err *e) MUST_CHECK;
 /* Makes the agent's next answer name a manager at which exchanges wait for its node
@@ -83,7 +83,8 @@ struct log_due {
 };
 bool log_broker_next_call(struct log_broker *b, const struct core_env *env, struct arena *a,
                           struct log_due *ret);
-/* Calls displaced by newer ones of the same reader or agent: answer them with -ERR_STALE. */
+/* Takes a call that a newer call of the same reader or agent displaced: answer it with
+ * -ERR_STALE. */
 bool log_broker_take_returned(struct log_broker *b, void **ret_call);
 /* Any waiting call, NULL when none: leadership is over. */
 void *log_broker_take_call(struct log_broker *b);

@@ -55,7 +55,7 @@ static bool orphan_all(const struct core_env *env, struct store_tx *tx, const ch
 
 /* ---- a node that changed ---- */
 
-/* What is left of a node's resources. */
+/* A node's remaining resources. */
 struct left {
     bool known;
     int64_t nano_cpus, memory_bytes;
@@ -120,7 +120,8 @@ static bool concerns(const Skep__Task *t)
     return t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED && !task_dead(t) && task_wanted(t);
 }
 
-/* Running tasks are looked at first, so that the others make way. */
+/* Rejects the tasks that no longer fit the node. Running tasks are checked first, so that the
+ * others make way. */
 static bool reject_misfits(const struct core_env *env, struct store_tx *tx, const Skep__Node *node,
                            struct left *left, bool running)
 {

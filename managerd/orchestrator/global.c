@@ -1,7 +1,7 @@
-/* Global services: a task on every node that can take one.
- * swarmkit manager/orchestrator/global.
- * DEVIATION: a node that becomes eligible with an outdated task goes through the rolling update as
- * any other, so the change is paced and shows in the update status. */
+/* Reconciles global services: a task on every node that can take one. swarmkit
+ * manager/orchestrator/global. DEVIATION: a node that becomes eligible with an outdated task goes
+ * through the rolling update as any other, so the change is paced and shows in the update
+ * status. */
 #include <string.h>
 
 #include "managerd/orchestrator/internal.h"
@@ -61,7 +61,7 @@ static void walk(struct pass *p)
             slot = &fresh;
         else
             at++;
-        /* What died on a paused node is not replaced before that takes tasks again. */
+        /* A task that died on a paused node is not replaced until the node accepts tasks again. */
         bool idle = slot->clean == NULL && slot->stale_count == 0;
         if (claim == CLAIM_NONE || (claim == CLAIM_KEEP && idle))
             stop_slot(p, slot);

@@ -1,4 +1,4 @@
-/* Shared by the orchestrator's files. */
+/* Declares what the orchestrator's files share. */
 #ifndef SKEP_MANAGERD_ORCHESTRATOR_INTERNAL_H
 #define SKEP_MANAGERD_ORCHESTRATOR_INTERNAL_H
 
@@ -96,7 +96,7 @@ struct spec_diff {
     bool known, body_equal, auth_equal, placement_equal;
 };
 
-/* One look at one service. */
+/* One reconciliation pass over one service. */
 struct pass {
     struct orchestrator *o;
     const struct core_env *env;
@@ -119,10 +119,10 @@ struct pass {
 bool pass_room(struct pass *p);
 /* True once wait_ns have passed since a stored time; else the service is looked at again then. */
 bool pass_elapsed(struct pass *p, int64_t since_ns, int64_t wait_ns);
-/* The same for what others should have done meanwhile: find a node, stop a task. Without a leader
- * nobody does, so only the time of this leadership counts. */
+/* Works like pass_elapsed() for work that other components do meanwhile: finding a node, stopping a
+ * task. That work needs a leader, so only the time of this leadership counts. */
 bool pass_waited(struct pass *p, int64_t since_ns, int64_t wait_ns);
-/* As store_node(), remembered for the pass. */
+/* Works like store_node(), with the result cached for the pass. */
 const Skep__Node *pass_node(const struct pass *p, const char *node_id);
 void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired);
 void pass_remove(struct pass *p, const Skep__Task *t);
@@ -132,7 +132,7 @@ void pass_discard_slot(struct pass *p, struct slot *s);
 
 /* ---- service.c: specs and new tasks ---- */
 
-/* Not wanted: t's spec is another than the current one (swarmkit IsTaskDirty). */
+/* Tells whether t's spec differs from the service's current one (swarmkit IsTaskDirty). */
 bool service_task_stale(struct pass *p, const Skep__Task *t);
 /* Every constraint holds and a platform fits. */
 bool service_fits_node(const Skep__ServiceSpec *spec, const Skep__Node *node);

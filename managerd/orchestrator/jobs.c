@@ -122,7 +122,7 @@ static bool node_ready(const struct pass *p, const Skep__Node *node)
            service_fits_node(p->service->spec, node);
 }
 
-/* What was interrupted does not count: the node gets a new task when it is back. */
+/* Discards the slot's incomplete tasks: the node gets a new task when it is back. */
 static void give_up(struct pass *p, struct slot *s)
 {
     s->touched = true;

@@ -1,4 +1,4 @@
-/* The core: which services have to be looked at, and when. */
+/* Decides which services the orchestrator reconciles, and when. */
 #include "managerd/orchestrator/orchestrator.h"
 
 #include <string.h>
@@ -353,8 +353,7 @@ static bool is_global(const Skep__Service *service)
                                service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB);
 }
 
-/* The due service whose turn it is: they take turns, so that a big one does not starve the others.
- */
+/* Returns the next due service, round-robin, so that a big service does not starve the others. */
 static struct watched *next_due(const struct orchestrator *o)
 {
     struct tree_node *n = tree_after(&o->due, o->turn, due_key);

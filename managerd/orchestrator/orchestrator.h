@@ -1,6 +1,6 @@
-/* The orchestrators: turn services into tasks and keep them that way. One leader core
- * (managerd/store/core.h) for all of them, because they meet in the same slots: replicated and
- * global services, jobs, rolling updates, restarts, history, and the constraint enforcer.
+/* Turns services into tasks and keeps the two reconciled. One leader core (managerd/store/core.h)
+ * serves all orchestrators, because they meet in the same slots: replicated and global services,
+ * jobs, rolling updates, restarts, history, and the constraint enforcer.
  *
  * Level-triggered: a pass over one service looks at the stored service, its tasks and the nodes,
  * and derives what is missing now. What other designs keep in memory is read off the tasks

@@ -1,5 +1,4 @@
-/* The task reaper: which tasks need not be remembered any longer. swarmkit
- * manager/orchestrator/taskreaper.
+/* Deletes tasks that are no longer needed as history. swarmkit manager/orchestrator/taskreaper.
  *
  * DEVIATION: failed tasks of jobs are trimmed as well, or a job that fails for ever grows for ever;
  * completed ones stay until the next iteration, because they are counted.

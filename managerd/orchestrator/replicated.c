@@ -1,5 +1,5 @@
-/* Replicated services: as many slots as there are replicas.
- * swarmkit manager/orchestrator/replicated. */
+/* Reconciles replicated services: as many slots as there are replicas. swarmkit
+ * manager/orchestrator/replicated. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -53,8 +53,8 @@ static const char *only_node(const struct slot *s)
     return node;
 }
 
-/* The slots that stay come first: those that leave every node with as few tasks as the others, of
- * these the running ones, of these the lowest numbers. O(n log n). */
+/* Sorts slots so that those to keep come first: by even spread over the nodes, then running before
+ * idle, then by lowest number. O(n log n). */
 static void rank(struct rank *ranks, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -124,7 +124,7 @@ static void scale_up(struct pass *p, size_t missing)
     }
 }
 
-/* Slots that hold only what nobody wants any more, and that were not taken again. */
+/* Discards slots that hold only unwanted tasks and were not reused in this pass. */
 static void discard_dead(struct pass *p)
 {
     for (size_t i = 0; i < p->slot_count && pass_room(p); i++) {

@@ -1,6 +1,6 @@
-/* The restart supervisor: may a task that ended be replaced, and when may the replacement start?
- * swarmkit manager/orchestrator/restart. The history that limits are counted
- * against is in the tasks: `restarts` in each, creation times for a window. */
+/* Decides whether a task that ended may be replaced, and when the replacement may start. swarmkit
+ * manager/orchestrator/restart. The history that limits are counted against is in the tasks:
+ * `restarts` in each, creation times for a window. */
 #include "managerd/orchestrator/internal.h"
 
 #include "managerd/store/spec.h"
@@ -77,7 +77,7 @@ static bool host_lost(const struct pass *p, const Skep__Task *t)
            (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN);
 }
 
-/* What t waits for: an older task that was told to stop and may still run. */
+/* Tells whether an older task was told to stop and may still run; its replacement waits for it. */
 static bool still_stopping(const struct pass *p, const Skep__Task *old)
 {
     return !task_wanted(old) && !task_dead(old) && !task_unassigned(old) && !host_lost(p, old);

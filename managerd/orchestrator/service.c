@@ -1,5 +1,4 @@
-/* What a service asks of its tasks: the spec that a task has, the difference to the current one,
- * and new tasks. */
+/* Finds a task's spec, compares it with the service's current spec, and creates new tasks. */
 #include "managerd/orchestrator/internal.h"
 
 #include <string.h>

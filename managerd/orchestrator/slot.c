@@ -1,4 +1,4 @@
-/* From tasks to slots. */
+/* Groups a service's tasks into slots. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -110,7 +110,8 @@ bool slot_live(const struct slot *s)
     return s->wanted_count > 0 || s->finished;
 }
 
-/* Of two clean ones the further one stays; the newer one if they are equal. */
+/* Tells whether up-to-date task a is kept rather than b: the more advanced task stays, or the newer
+ * one on a tie. */
 static bool better(const Skep__Task *a, const Skep__Task *b)
 {
     return b == NULL || a->status->state >= b->status->state;

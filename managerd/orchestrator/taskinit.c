@@ -1,6 +1,6 @@
-/* The beginning of a leadership. Running updates and delayed starts need nothing special: their
- * state is in the tasks (see orchestrator.h). What has to be found are the services, tasks whose
- * service is gone, and nodes that may have changed without a leader. swarmkit
+/* Initialises the orchestrator when a leadership begins. Running updates and delayed starts need
+ * nothing special: their state is in the tasks (see orchestrator.h). What has to be found are the
+ * services, tasks whose service is gone, and nodes that may have changed without a leader. swarmkit
  * manager/orchestrator/taskinit. */
 #include <string.h>
 

@@ -1,7 +1,7 @@
-/* Membership. A configuration is in effect from the moment it is in the log, committed or not; a
- * truncation takes it out of effect again. Guard of July 2015: no change before an entry of the
- * leader's own term is committed, for otherwise two leaders could commit changes that were made of
- * different parents and share no quorum.
+/* Implements Raft membership changes. A configuration is in effect from the moment it is in the
+ * log, committed or not; a truncation takes it out of effect again. Guard of July 2015: no change
+ * before an entry of the leader's own term is committed, for otherwise two leaders could commit
+ * changes that were made of different parents and share no quorum.
  *
  * One voter at a time (thesis §4.1): the quorums of neighbouring configurations meet. Several at
  * once (thesis §4.3): a joint configuration, under which a decision takes a majority of the old
@@ -49,7 +49,7 @@ bool raft_member_votes(const struct raft_member *member)
     return member->role == RAFT_VOTER || member->old_voter;
 }
 
-/* The leader keeps what it knows of those who stay. */
+/* Rebuilds the leader's progress table, keeping the progress of members that stay. */
 static void remap_progress(struct raft *r, const struct raft_config *c)
 {
     struct raft_progress old[RAFT_MEMBERS_MAX];

@@ -1,4 +1,4 @@
-/* Elections: PreVote, votes, stickiness, stepping down, leadership transfer, fencing. */
+/* Implements elections: PreVote, votes, stickiness, stepping down, leadership transfer, fencing. */
 #include "common/assert.h"
 #include "managerd/raft/internal.h"
 
@@ -49,8 +49,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader)
     }
     if (r->state != RAFT_FOLLOWER || leader != r->leader || new_term) {
         raft_reads_fail(r);
-        /* What is committed is the same everywhere; of the rest we know nothing under this leader.
-         */
+        /* Only committed entries are known to match this leader's log. */
         r->match_index = r->log.commit_index;
         r->round_seen = 0;
         r->ack_sent = 0;
@@ -77,8 +76,9 @@ static bool was_voter(const struct raft *r)
     return self != NULL && raft_member_votes(self) && raft_is_self(r, self);
 }
 
-/* Not while our last vote is still on its way to the disk: another term would only end the campaign
- * that it is for, where disks need seconds for each. */
+/* Tells whether this member may campaign. It may not while its last vote is still being written:
+ * where disks need seconds for each vote, another term would only end the campaign that the vote is
+ * for. */
 static bool may_campaign(const struct raft *r)
 {
     return raft_config_voter_count(&r->config) > 0 && !r->hard.fenced && r->install_seq == 0 &&
@@ -219,9 +219,10 @@ void raft_self_vote(struct raft *r)
     tally(r);
 }
 
-/* A learner or a removed member keeps out of elections, but not for ever: its log may be the one
- * that others, who still count it by a configuration that was never committed, have to wait for.
- * Leading, it does not count itself, and hands over as soon as the configuration is committed. */
+/* Lets a learner or a removed member campaign after many timeouts without a leader: its log may be
+ * the one that others, who still count it by a configuration that was never committed, have to wait
+ * for. Leading, it does not count itself, and hands over as soon as the configuration is
+ * committed. */
 static bool last_resort(struct raft *r)
 {
     r->lonely_timeouts++;
@@ -245,8 +246,7 @@ void raft_election_timeout(struct raft *r)
     ASSERT(r->state != RAFT_LEADER);
     if (wait_after_pause(r))
         return;
-    /* Nobody is against it, so votes are lost or on their way: a new term would begin from nothing.
-     */
+    /* No voter refused, so votes are lost or in flight: a new term would start from nothing. */
     if (r->state == RAFT_CANDIDATE && r->self_voted && r->votes_refused == 0) {
         raft_reset_election_timer(r);
         ask_for_votes(r, RAFT_MSG_VOTE, false);
@@ -256,7 +256,7 @@ void raft_election_timeout(struct raft *r)
         raft_campaign(r, false);
         return;
     }
-    /* It cannot help itself, and only stops believing in the leader. */
+    /* This member cannot campaign, so it only forgets the leader. */
     if (r->state != RAFT_CANDIDATE)
         raft_become_follower(r, r->hard.term, RAFT_NONE);
     raft_reset_election_timer(r);
@@ -324,7 +324,7 @@ void raft_on_vote(struct raft *r, const struct raft_message *m)
 
     raft_note(r, decision, m->from);
     if (pre) {
-        /* It tells our term, which counts once it is durable. */
+        /* The reply carries our term, so it waits until the term is durable. */
         reply = raft_send_durable(r, RAFT_MSG_PRE_VOTE_REPLY, m->from);
         reply->context = m->term;
         reply->reject = !granted;
@@ -390,7 +390,7 @@ uint64_t raft_best_target(const struct raft *r)
     uint32_t next = (uint32_t)(raft_position(r, r->options.raft_id) + 1);
     uint64_t best = RAFT_NONE, best_match = 0;
 
-    /* Of equals the one after us: if it has the same trouble, leadership goes on, not back. */
+    /* Ties go to the member after us: if it has the same trouble, leadership moves on, not back. */
     for (uint32_t n = 0; n < count; n++) {
         uint32_t i = (next + n) % count;
         const struct raft_member *member = &r->config.members[i];

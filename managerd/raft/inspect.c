@@ -1,4 +1,4 @@
-/* Looking inside without touching: what the manager shows, and what tests assert. */
+/* Exposes the Raft state read-only, for the manager's status and for tests' assertions. */
 #include "common/assert.h"
 #include "managerd/raft/internal.h"
 

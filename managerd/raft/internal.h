@@ -1,7 +1,7 @@
-/* Inside of the raft core. One owner file per idea: log.c (entries), quorum.c (majorities),
- * progress.c (what a leader knows of a follower), election.c, replicate.c, snapshot.c,
- * confchange.c, read.c, step.c (dispatch, writes, effects), inspect.c. values.c (entries
- * and configurations as values), codec.c (as bytes).
+/* Declares the internals of the raft core. One owner file per idea: log.c (entries), quorum.c
+ * (majorities), progress.c (what a leader knows of a follower), election.c, replicate.c,
+ * snapshot.c, confchange.c, read.c, step.c (dispatch, writes, effects), inspect.c. values.c
+ * (entries and configurations as values), codec.c (as bytes).
  *
  * Rules of the house: handlers record consequences (r->out, r->held, r->dirty…) and step_finish
  * turns them into effects, so no pointer into the log is taken before the log stopped moving. */
@@ -61,7 +61,8 @@ uint32_t raft_quorum(uint32_t n);
 /* The largest value that a majority of the n values reaches; n > 0. Reorders values. */
 uint64_t raft_quorum_value(uint64_t *values, uint32_t n);
 enum raft_vote_result raft_quorum_vote(uint32_t granted, uint32_t refused, uint32_t n);
-/* The same for sets of members, see raft_config_voters(): won in both halves, or lost in one. */
+/* Works like raft_quorum_vote() for sets of members (see raft_config_voters()): a vote is won in
+ * both halves of a joint configuration, or lost in one. */
 enum raft_vote_result raft_config_vote(const struct raft_config *c, uint32_t granted,
                                        uint32_t refused);
 
@@ -72,7 +73,7 @@ struct raft_inflight {
     uint64_t bytes;
 };
 
-/* What a leader knows of one other member.
+/* A leader's replication state for one other member.
  *
  *              reject, unreachable                      no such entries any more
  *   REPLICATE ---------------------> PROBE -------------------------> SENDING_SNAPSHOT
@@ -133,7 +134,7 @@ struct raft_held { /* a message that waits for a write */
 
 struct raft_pending_read {
     uint64_t id;
-    uint64_t from;    /* leader: who asked, RAFT_NONE for ourselves */
+    uint64_t from;    /* leader: the requesting member, RAFT_NONE for ourselves */
     uint64_t context; /* of the READ message */
     uint64_t index;   /* 0: not known yet */
     uint64_t round;   /* leader: answered when a quorum acknowledged this round */
@@ -236,7 +237,8 @@ struct raft {
 void raft_note(struct raft *r, enum raft_note note, uint64_t peer);
 /* A message to `to` with the header filled in; the caller sets the rest before the next call. */
 struct raft_message *raft_send(struct raft *r, enum raft_message_type type, uint64_t to);
-/* The same, sent once the current hard state is durable. Dropped when too many wait. */
+/* Works like raft_send(), but holds the message until the current hard state is durable. The
+ * message is dropped when too many wait. */
 struct raft_message *raft_send_durable(struct raft *r, enum raft_message_type type, uint64_t to);
 /* No room for another write: nothing that changes durable state may happen. */
 bool raft_writes_full(const struct raft *r);
@@ -251,7 +253,7 @@ void raft_election_timeout(struct raft *r);
 void raft_reset_election_timer(struct raft *r);
 /* Our own vote became durable. */
 void raft_self_vote(struct raft *r);
-/* The leader is known to be alive: whoever wants an election has to wait (thesis §4.2.3). */
+/* Tells whether the leader is known to be alive; candidates must then wait (thesis §4.2.3). */
 bool raft_leader_alive(const struct raft *r);
 /* A leader that closed its connection has four heartbeats to be heard, not an election timeout: one
  * whose process died is replaced soon. What is granted or committed does not depend on it. */
@@ -260,7 +262,7 @@ void raft_on_vote(struct raft *r, const struct raft_message *m);
 void raft_on_vote_reply(struct raft *r, const struct raft_message *m);
 void raft_on_timeout_now(struct raft *r, const struct raft_message *m);
 int raft_transfer(struct raft *r, uint64_t target);
-/* The other active voter with the longest log, of equals the next one; or RAFT_NONE. */
+/* Returns the other active voter with the longest log, on a tie the next after us; or RAFT_NONE. */
 uint64_t raft_best_target(const struct raft *r);
 /* Tells the target to campaign once it has the whole log. */
 void raft_transfer_progress(struct raft *r);

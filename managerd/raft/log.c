@@ -1,4 +1,4 @@
-/* The entries in memory, behind the snapshot. */
+/* Keeps the log entries after the snapshot in memory. */
 #include <string.h>
 
 #include "common/assert.h"

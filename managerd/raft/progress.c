@@ -1,4 +1,4 @@
-/* What a leader knows of one follower, and how much it may send. */
+/* Tracks a follower's replication progress, and how much the leader may send to it. */
 #include "common/assert.h"
 #include "managerd/raft/internal.h"
 

@@ -1,4 +1,4 @@
-/* Majorities, of one configuration or of two at once. */
+/* Computes majorities of a single or a joint configuration. */
 #include "common/assert.h"
 #include "managerd/raft/internal.h"
 
@@ -31,7 +31,7 @@ enum raft_vote_result raft_quorum_vote(uint32_t granted, uint32_t refused, uint3
     ASSERT(granted + refused <= n);
     if (granted >= needed)
         return RAFT_VOTE_WON;
-    /* Those who have not answered could still make a majority. */
+    /* Voters that have not answered could still make a majority. */
     return n - refused >= needed ? RAFT_VOTE_PENDING : RAFT_VOTE_LOST;
 }
 

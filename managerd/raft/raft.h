@@ -1,6 +1,6 @@
-/* Raft core: a pure function of (state, event). No I/O, clock, threads or logging; time comes in
- * with each event and randomness from a seeded generator. managerd/io/raft_node.c executes the
- * effects, test/sim runs the same code under faults. Loop thread only.
+/* Implements Raft as a pure function of (state, event). No I/O, clock, threads or logging; time
+ * comes in with each event and randomness from a seeded generator. managerd/io/raft_node.c executes
+ * the effects, test/sim runs the same code under faults. Loop thread only.
  *
  * Source: Ongaro & Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended
  * version, 2014; "§"); Ongaro's thesis, 2014 ("thesis §"): PreVote §9.6, CheckQuorum and stickiness
@@ -403,7 +403,7 @@ struct raft_options {
     uint64_t uncommitted_bytes_max; /* of a leader's log; one proposal always fits */
     uint64_t promote_lag_max;       /* entries a learner may miss when promoted */
     uint32_t tail_entries;          /* kept below a snapshot for slow followers */
-    uint64_t catch_up_bytes_max;    /* of a log of which more is kept, for those who catch up */
+    uint64_t catch_up_bytes_max;    /* limit on the log kept for followers that catch up */
 };
 
 /* 100 ms, 1 s, 256 KiB, 64 messages, 8 MiB, 64 MiB, 1000, 500, 128 MiB; ids, generation and seed 0.

@@ -1,9 +1,9 @@
-/* Linearizable reads without log entries: ReadIndex, thesis §6.4. A read is answered by a state
- * that includes everything committed when it began, and a quorum has to confirm, by acknowledging a
- * round of heartbeats sent after that moment, that no later leader could have committed more. All
- * reads that arrive while a round is under way share the next one. Followers ask the leader for the
- * index (one question for all that wait) and answer from their own state: that is how watches and
- * backups are served on every manager.
+/* Serves linearizable reads without log entries: ReadIndex, thesis §6.4. A read is answered by a
+ * state that includes everything committed when it began, and a quorum has to confirm, by
+ * acknowledging a round of heartbeats sent after that moment, that no later leader could have
+ * committed more. All reads that arrive while a round is under way share the next one. Followers
+ * ask the leader for the index (one question for all that wait) and answer from their own state:
+ * that is how watches and backups are served on every manager.
  *
  * r->reads is in order of arrival on both sides, so index and round never decrease along it. */
 #include <string.h>

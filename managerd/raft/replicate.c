@@ -1,12 +1,12 @@
-/* Log replication: appends, acknowledgements, heartbeats, commit, CheckQuorum, proposals. */
+/* Replicates the log: appends, acknowledgements, heartbeats, commit, CheckQuorum, proposals. */
 #include "common/assert.h"
 #include "managerd/raft/internal.h"
 
 enum {
     /* Election timeouts without an entry taken, until a member, or a quorum, counts as stuck. */
     STUCK = 4,
-    /* Until a leader that never committed steps down: the others may have to wait for a large
-     * entry, which a new leader would send anew. */
+    /* Election timeouts until a leader that never committed steps down: the others may have to wait
+     * for a large entry, which a new leader would send anew. */
     STUCK_STEP_DOWN = 16,
     /* Election timeouts since the last quorum contact within which a leader's pauses are
      * forgiven. */
@@ -120,8 +120,8 @@ static void order_fence(struct raft_message *m, const struct raft_progress *p)
     m->context = p->fence_order ? p->incarnation : 0;
 }
 
-/* It answers, but drops what it is sent: its disk is full, or hangs. One entry at a time shows when
- * that ends, without megabytes in vain. */
+/* Tells whether a follower answers but drops the entries it is sent: its disk is full, or hangs.
+ * Sending one entry at a time shows when that ends, without wasting megabytes. */
 static bool takes_nothing(const struct raft *r, const struct raft_progress *p)
 {
     return r->now_ms >= p->took_ms + STUCK * (uint64_t)r->options.election_ms;
@@ -188,7 +188,8 @@ static void send_heartbeat(struct raft *r, struct raft_progress *p, uint64_t rou
     p->commit_sent = MAX(p->commit_sent, m->commit);
 }
 
-/* Starts a round: whoever echoes it (or a later one) held us for the leader after this moment. */
+/* Starts a heartbeat round: a member that echoes it (or a later round) accepted us as leader after
+ * this moment. */
 void raft_broadcast_heartbeat(struct raft *r)
 {
     ASSERT(r->state == RAFT_LEADER);
@@ -235,8 +236,9 @@ void raft_leader_timeout(struct raft *r)
         raft_become_follower(r, r->hard.term, RAFT_NONE);
         return;
     }
-    /* Full disks take the no-op of an election, but not what may lie before it. Who lacks that too
-     * can lead them: without a leader that commits nobody could even read. */
+    /* Followers with full disks accept an election's no-op, but not the entries before it. A member
+     * that lacks those entries too can lead them: without a leader that commits, even reads
+     * fail. */
     if (r->log.commit_index < r->term_first_index && raft_stuck(r, STUCK_STEP_DOWN)) {
         raft_note(r, RAFT_NOTE_STEP_DOWN_STUCK, RAFT_NONE);
         raft_become_follower(r, r->hard.term, RAFT_NONE);
@@ -327,7 +329,7 @@ static struct raft_progress *heard_from(struct raft *r, const struct raft_messag
     return p;
 }
 
-/* Its durable log equals ours up to m->index. */
+/* Records that the follower's durable log equals ours up to m->index. */
 static void acknowledged(struct raft *r, struct raft_progress *p, const struct raft_message *m)
 {
     bool found = !m->reject && m->index + 1 >= p->next_index; /* what a probe is looking for */
@@ -394,7 +396,7 @@ void raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m)
     raft_leader_commit(r);
     if (r->state != RAFT_LEADER)
         return;
-    /* Not all acknowledged: entries may be lost, or still on their way to its disk. */
+    /* Unacknowledged entries may be lost, or still on their way to the follower's disk. */
     raft_send_append(r, p, m->index < raft_log_last(&r->log));
     raft_transfer_progress(r);
     raft_reads_advance(r);
@@ -402,7 +404,7 @@ void raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m)
 
 /* ---- follower ---- */
 
-/* What we may acknowledge: durable here, and equal to the leader's log. */
+/* Returns the last index that we may acknowledge: durable here, and equal to the leader's log. */
 static uint64_t ackable(const struct raft *r)
 {
     uint64_t equal = MAX(r->match_index, r->log.commit_index);

@@ -1,5 +1,5 @@
-/* Snapshots: §7. The shell moves the bytes; the core decides who needs one, whether a received one
- * replaces the log, and what may be forgotten. */
+/* Handles snapshots (§7). The shell moves the bytes; the core decides which follower needs one,
+ * whether a received one replaces the log, and what may be forgotten. */
 #include "common/assert.h"
 #include "managerd/raft/internal.h"
 
@@ -28,7 +28,7 @@ void raft_snapshot_sent(struct raft *r, const struct raft_ev_peer *peer, bool ok
         raft_progress_probe(p, MAX(p->match_index, peer->snapshot_index) + 1);
     else
         raft_progress_probe(p, p->match_index + 1);
-    /* Its answer, or a heartbeat's, says how to go on: it may still be installing, or be gone. */
+    /* Waits for the follower's next reply: it may still be installing the snapshot, or be gone. */
     p->paused = true;
 }
 
@@ -82,8 +82,9 @@ void raft_install_done(struct raft *r)
 
 /* ---- both ---- */
 
-/* Up to here nobody needs the log: not those who are being sent a snapshot, nor those who speak.
- * Else, under load, a follower would get one snapshot after another and never catch up. */
+/* Lowers index to keep the entries needed by followers that are being sent a snapshot or were heard
+ * lately. Otherwise, under load, a follower would get one snapshot after another and never catch
+ * up. */
 static uint64_t needed_by_nobody(const struct raft *r, uint64_t index)
 {
     for (uint32_t i = 0; i < r->progress_count; i++) {
@@ -108,7 +109,7 @@ static uint64_t too_much(const struct raft *r, uint64_t index)
     return i;
 }
 
-/* §7, with a tail kept for whoever is a little behind. */
+/* Compacts the log (§7), keeping a tail for followers that are a little behind. */
 void raft_snapshot_taken(struct raft *r, uint64_t index)
 {
     struct raft_log *l = &r->log;

@@ -1,5 +1,5 @@
-/* The one entrance: checks an event, hands it to its handler, turns what the handler recorded into
- * effects. Also the bookkeeping of writes and of messages that wait for them. */
+/* Steps the Raft core: checks an event, hands it to its handler, turns what the handler recorded
+ * into effects. Also tracks writes and the messages that wait for them. */
 #include <string.h>
 
 #include "common/assert.h"
@@ -129,8 +129,8 @@ void raft_truncate(struct raft *r, uint64_t index)
     ASSERT(r->append_from == 0); /* one range per write */
     raft_log_truncate(&r->log, index);
     r->truncate_seq = r->write_seq + 1; /* the write that step_finish makes of this */
-    /* Writes under way are about entries that may be gone: what they make durable is less now, and
-     * an entry that later takes the same index needs its own write (no ABA). */
+    /* Writes in flight may cover truncated entries: they now make less of the log durable, and an
+     * entry that later takes the same index needs its own write (no ABA). */
     for (uint32_t i = 0; i < r->write_count; i++) {
         struct raft_write *w = &r->writes[(r->write_head + i) % RAFT_WRITES_MAX];
 
@@ -386,7 +386,7 @@ static int step_receive(struct raft *r, const struct raft_message *m)
         raft_note(r, RAFT_NOTE_OVERLOADED, m->from);
         return 0;
     }
-    /* Thesis §4.2.3, §9.6: while a leader lives, whoever wants an election is not even heard. */
+    /* Ignores vote requests while the leader is alive (thesis §4.2.3, §9.6). */
     if (asks && !m->flag && (m->term > r->hard.term || m->type == RAFT_MSG_PRE_VOTE) &&
         raft_leader_alive(r)) {
         raft_note(r, RAFT_NOTE_VOTE_STICKY, m->from);

@@ -1,4 +1,4 @@
-/* Entries, their data, and configurations, as values. */
+/* Handles entries, their data, and configurations as values. */
 #include <string.h>
 
 #include "common/assert.h"

@@ -254,7 +254,8 @@ void roles_new_generation(const struct store *s, uint64_t generation, const char
     }
 }
 
-/* Whoever forces a new cluster may die, or have no room, before the store knows of it. */
+/* Tells whether the store has caught up with the generation: a manager that forces a new cluster
+ * may crash, or lack disk space, before the store records it. */
 static bool generation_follows(const struct roles_view *v)
 {
     const Skep__Cluster *cluster = store_cluster(v->store);

@@ -41,8 +41,8 @@ struct roles_change {
 /* The one membership change that is due. */
 enum roles_action roles_next(const struct roles_view *view, struct roles_change *ret_change);
 
-/* The cluster goes on in this generation with own_id as its only manager: the others become workers
- * and may come back as that, with a new certificate. */
+/* Continues the cluster in this generation with own_id as its only manager: the others become
+ * workers and may come back as workers, with a new certificate. */
 void roles_new_generation(const struct store *s, uint64_t generation, const char *own_id,
                           struct store_tx *tx);
 

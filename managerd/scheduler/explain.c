@@ -1,4 +1,4 @@
-/* Why there is no node: the filters that refused, in SwarmKit's words. */
+/* Explains why no node fits a task: names the filters that refused, in SwarmKit's words. */
 #include <stdio.h>
 #include <string.h>
 

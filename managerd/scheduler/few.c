@@ -1,8 +1,8 @@
-/* Most groups have one task to place, and asking every node for it would cost more than all the
- * rest. The score of a node is (degraded, failures, tasks of the service, all tasks, id), so the
- * first node in the order (degraded, all tasks, id) that passes the filters, has no task of the
- * service and no failures is the best of all. It is nearly always among the first few; when it is
- * not, the caller asks all nodes.
+/* Finds the best node for a task without scoring all nodes. Most groups have one task to place, and
+ * asking every node for it would cost more than all the rest. The score of a node is (degraded,
+ * failures, tasks of the service, all tasks, id), so the first node in the order (degraded, all
+ * tasks, id) that passes the filters, has no task of the service and no failures is the best of
+ * all. It is nearly always among the first few; when it is not, the caller asks all nodes.
  *
  * The order is a heap over all nodes. Other bookings only mark it stale; it is then made anew once
  * for all groups of a run. */

@@ -1,4 +1,5 @@
-/* May this task run on that node? What the node is, then what is left on it. */
+/* Decides whether a task may run on a node: by the node's properties, then by its free
+ * resources. */
 #include <string.h>
 
 #include "managerd/scheduler/internal.h"
@@ -7,7 +8,7 @@ enum { NOT_ASKED = 0xff };
 
 /* ---- what the node is ---- */
 
-/* Those that engines install have a tag, which need not be named. */
+/* Matches a plugin name. Plugins that engines install have a tag; ":latest" may be omitted. */
 static bool is_plugin(const char *known, const char *wanted)
 {
     size_t size = strlen(wanted);

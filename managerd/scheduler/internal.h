@@ -111,7 +111,7 @@ struct item {
     char id[ID_CHARS + 1];
 };
 
-/* What tasks of one service version need. Borrows from the revision. */
+/* The requirements of one service version's tasks. Borrows from the revision. */
 struct needs {
     int64_t nano_cpus, memory_bytes;
     size_t generic_count;
@@ -225,7 +225,8 @@ enum scheduler_filter {
     SCHEDULER_MAX_REPLICAS,
     SCHEDULER_FILTER_COUNT,
 };
-/* What the node is: Ready, Plugin, Constraint, Platform, Network; cached until the node changes. */
+/* Runs the filters on the node's properties: Ready, Plugin, Constraint, Platform, Network; cached
+ * until the node changes. */
 enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const struct snode *n);
 /* Runs the filters that depend on the node's usage: Full, Resource, HostPort, MaxReplicas.
  * allowance: how many of the service's tasks do not count. */

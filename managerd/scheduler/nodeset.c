@@ -1,4 +1,4 @@
-/* The nodes: what is used on each, and how many tasks of a service it has. */
+/* Tracks each node's resource usage and its number of tasks per service. */
 #include <string.h>
 
 #include "common/assert.h"
@@ -139,7 +139,8 @@ static void grow(struct service *s)
     free(old.counts);
 }
 
-/* As in common/map: later entries of the run move back, so that no tombstones are needed. */
+/* Erases a count as common/map does: later entries of the run move back, so that no tombstones are
+ * needed. */
 static void erase(struct service *s, struct service_count *c)
 {
     uint32_t mask = s->capacity - 1, hole = (uint32_t)(c - s->counts);

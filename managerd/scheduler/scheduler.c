@@ -7,7 +7,7 @@
 #include "managerd/scheduler/internal.h"
 #include "managerd/store/spec.h"
 
-/* What one run works on. */
+/* The context of one scheduler run. */
 struct round {
     struct scheduler *s;
     const struct core_env *env;
@@ -70,7 +70,8 @@ static bool has_failed(const Skep__Task *t)
                          t->status->state == SKEP__TASK_STATE__TASK_REJECTED);
 }
 
-/* Given up before an agent heard of it: nobody else would end it. REMOVE is the reaper's. */
+/* Tells whether a task was shut down before an agent heard of it: only the scheduler would end it.
+ * The reaper handles REMOVE. */
 static bool is_stopped(const Skep__Task *t)
 {
     return t != NULL && t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED &&
@@ -139,7 +140,7 @@ static void book(struct scheduler *s, const Skep__Task *after, bool booked)
         snode_use(n, g, task_is_active(after));
 }
 
-/* Still on the same node: only what counts for spreading may differ. */
+/* Recounts a task that stays on its node: only its count for spreading may differ. */
 static void recount(struct scheduler *s, const Skep__Task *before, const Skep__Task *after)
 {
     if (task_is_active(before) == task_is_active(after))
@@ -314,7 +315,7 @@ static void scheduler_start(void *core, const struct core_env *env)
 
 /* ---- deciding ---- */
 
-/* For messages that only borrow it. */
+/* Casts const away from a string, for protobuf messages that only borrow it. */
 static char *text(const char *constant)
 {
     return (char *)(uintptr_t)constant;
@@ -584,7 +585,7 @@ static uint64_t retry(const struct round *r)
         after = l->next;
         end = l == last;
         next = MIN(next, retry_group(r, CONTAINER_OF(l, struct group, queue), &tried));
-        /* Those that were tried went to the end: the others follow. */
+        /* Groups that were tried moved to the end, so the next run starts with the others. */
         if (store_tx_full(r->tx) || s->asked_count > SCHEDULER_RUN_NODES) {
             next = r->env->now_ms;
             break;
@@ -616,7 +617,8 @@ static void rebuild_stale(struct scheduler *s)
     }
 }
 
-/* Those that were sent come first in the list until their fate is known. */
+/* Moves stopped, unassigned tasks to SHUTDOWN. Tasks that were proposed stay first in the list
+ * until the transaction's result is known. */
 static bool end_stopped(const struct round *r)
 {
     struct scheduler *s = r->s;

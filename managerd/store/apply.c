@@ -1,4 +1,4 @@
-/* The only place where the state changes: a transaction, checked and applied or undone. */
+/* Checks a transaction and applies or undoes it; the store's state changes nowhere else. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -213,7 +213,7 @@ static int check_versions(const struct apply *a, const struct entry *e, uint64_t
                    e->id);
 }
 
-/* What no order of transactions may undo. */
+/* Enforces the task invariants that no order of transactions may break. */
 static int check_task(const struct apply *a, const Skep__Task *from, const Skep__Task *to)
 {
     Skep__TaskState state = to->status != NULL ? to->status->state : SKEP__TASK_STATE__TASK_NEW;
@@ -357,7 +357,7 @@ static int apply_task(struct apply *a, const Skep__StoreAction *action,
     }
     if (binds)
         task.node_id = d->node_id;
-    /* What a leader took from an agent of another version: left out by all alike. */
+    /* Every replica skips an unknown state that a leader took from an agent of another version. */
     if (d->status != NULL && d->status->state >= task.status->state &&
         state_known(d->status->state)) {
         status = *d->status;

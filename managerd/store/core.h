@@ -1,7 +1,7 @@
-/* The shape of every leader-only core (orchestrator, allocator, scheduler, dispatcher, rotation of
- * the root CA): it reads the committed store, remembers what changed, and when run adds its
- * decisions to one transaction. The manager proposes that transaction and runs the core again only
- * after its fate is known, so a core never sees its own unfinished decision. Pure: time and
+/* Defines the interface of every leader-only core (orchestrator, allocator, scheduler, dispatcher,
+ * rotation of the root CA): it reads the committed store, remembers what changed, and when run adds
+ * its decisions to one transaction. The manager proposes that transaction and runs the core again
+ * only after its fate is known, so a core never sees its own unfinished decision. Pure: time and
  * randomness come in env.
  *
  * Order per loop iteration: on_event() for every committed change, on_result() for finished
@@ -48,7 +48,8 @@ struct core_ops {
      * time of the next wanted run: now_ms = again at once (after the result), CORE_NEVER = on the
      * next event only. */
     uint64_t (*run)(void *core, const struct core_env *env, struct store_tx *tx);
-    /* What became of the last non-empty tx: 0 applied, -ERR_CONFLICT and the like refused. */
+    /* Reports the result of the last non-empty tx: 0 applied, -ERR_CONFLICT and the like
+     * refused. */
     void (*on_result)(void *core, int rc);
 };
 

@@ -1,4 +1,4 @@
-/* The last changes, for watches, and the last requests, for those that ask again. */
+/* Keeps the latest changes, for watches, and the latest requests, for callers that retry. */
 #include <string.h>
 
 #include "common/assert.h"
@@ -66,7 +66,8 @@ void history_tell(const struct history *h, size_t count, const struct store_list
 
     ASSERT(count <= h->count);
     for (size_t i = h->count - count; i < h->count && to != NULL; i++) {
-        /* By now the objects of a large transaction have left the nearest cache. */
+        /* Prefetches objects: those of a large transaction have left the nearest CPU cache by
+         * now. */
         if (i + AHEAD < h->count) {
             fetch(event_at(h, i + AHEAD)->before);
             fetch(event_at(h, i + AHEAD)->after);

@@ -1,4 +1,4 @@
-/* Inside the store: what its files share. An entry stands for one id for as long as the object
+/* Declares what the store's files share. An entry stands for one id for as long as the object
  * lives; its object is replaced by every change. Order of files: object.c (memory), table.c
  * (entries and lookups), index.c (tasks by service and node, names, revisions), apply.c, history.c,
  * snapshot.c, resolve.c; tx.c is independent of the others. */
@@ -13,7 +13,7 @@
 
 /* ---- objects ---- */
 
-/* What every object message begins with. */
+/* The fields that every object message begins with. */
 struct any_object {
     ProtobufCMessage base;
     char *id;
@@ -34,11 +34,11 @@ bool kind_valid(int kind);
 /* A counted copy with one reference; m may point anywhere; size is its measure. */
 const ProtobufCMessage *object_new(const ProtobufCMessage *m, const struct message_size *size);
 size_t object_size(const ProtobufCMessage *object);
-/* Of its id, version and packed size; 0 for NULL. */
+/* Returns a digest of the object's id, version and packed size; 0 for NULL. */
 uint64_t object_digest(const ProtobufCMessage *object);
 /* NULL when the kind has no spec or none is set. */
 const ProtobufCMessage *object_spec(const ProtobufCMessage *object, Skep__Kind kind);
-/* What an Object message wraps; NULL when nothing. */
+/* Returns the object that an Object message wraps; NULL when it is empty. */
 const ProtobufCMessage *object_unwrap(const Skep__Object *wrapped, Skep__Kind *ret_kind);
 void object_wrap(const ProtobufCMessage *object, Skep__Kind kind, Skep__Object *ret_wrapped);
 
@@ -67,8 +67,8 @@ struct group {
     /* services */
     struct tree tasks;
     struct tree versions; /* struct spec_version */
-    /* Nodes: tasks come and go much more often than they are listed, so a new one is put at the
-     * end and the list is ordered when somebody reads it. */
+    /* A node's tasks. They come and go much more often than they are listed, so a new one is put at
+     * the end and the list is ordered when it is read. */
     struct entry **list; /* NULL: gone */
     uint32_t list_count; /* places in use, gone ones included */
     uint32_t list_capacity;

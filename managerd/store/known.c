@@ -17,7 +17,7 @@ bool state_known(Skep__TaskState state)
     return protobuf_c_enum_descriptor_get_value(&skep__task_state__descriptor, (int)state) != NULL;
 }
 
-/* What this program does not know of an action; NULL: nothing. */
+/* Names the part of an action that this program does not know; NULL if it knows all parts. */
 static const char *unknown_of(const Skep__StoreAction *action)
 {
     const Skep__TaskDelta *d = NULL;

@@ -1,4 +1,5 @@
-/* Objects: one block of memory each, counted references, and what their kind tells. */
+/* Manages objects: one block of memory each, reference counts, and the properties of their
+ * kinds. */
 #include <string.h>
 
 #include "common/assert.h"

@@ -51,7 +51,8 @@ static void grow(struct graveyard *y)
 
 void graveyard_bury(struct graveyard *y, const ProtobufCMessage *object, uint64_t version)
 {
-    /* Newer than the newest snapshot, or older than all: nobody needs it. */
+    /* Releases the object at once if no snapshot can contain it: none is open, or the object is
+     * newer than the newest. */
     if (y->snapshots == NULL || object_meta(object)->version > y->snapshots->version) {
         object_unref(object);
         return;

@@ -1,6 +1,6 @@
-/* What a valid spec means, said once for all cores: is this network an overlay, is it encrypted,
- * does this service publish through the ingress network, is it a job. Specs are as validation left
- * them (managerd/control): every network names its driver. */
+/* Interprets valid specs for all cores: whether a network is an overlay or encrypted, whether a
+ * service publishes through the ingress network or is a job. Specs are as validation left them
+ * (managerd/control): every network names its driver. */
 #ifndef SKEP_MANAGERD_STORE_SPEC_H
 #define SKEP_MANAGERD_STORE_SPEC_H
 
@@ -20,7 +20,7 @@
 bool network_is_overlay(const Skep__NetworkSpec *spec);
 /* The value of a driver's option; NULL: not given. */
 const char *network_option(const Skep__NetworkSpec *spec, const char *key);
-/* As Docker: the option alone will do. */
+/* Tells whether the network is encrypted. As in Docker, the option needs no value. */
 bool network_encrypted(const Skep__NetworkSpec *spec);
 
 /* Returns the address to which VXLAN packets for the node go; "" = not known yet. */

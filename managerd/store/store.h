@@ -1,7 +1,7 @@
-/* The replicated store: typed tables of immutable, reference-counted protobuf objects with ordered
- * iteration. Every manager holds one; it changes only by store_apply(), which is deterministic:
- * same transactions in the same order, same bytes, on every manager. Pure: no I/O, clock or
- * randomness.
+/* Implements the replicated store: typed tables of immutable, reference-counted protobuf objects
+ * with ordered iteration. Every manager holds one; it changes only by store_apply(), which is
+ * deterministic: same transactions in the same order, same bytes, on every manager. Pure: no I/O,
+ * clock or randomness.
  *
  * Reading returns borrowed pointers, valid until the next store_apply(); object_ref() keeps one
  * longer (a snapshot does). Objects are one block of memory each; nobody writes into them.
@@ -58,8 +58,9 @@ const ProtobufCMessage *store_get(const struct store *s, Skep__Kind kind, const 
 /* Names are unique per kind and compared without case; nodes (hostnames) may repeat: first by id.
  */
 const ProtobufCMessage *store_find_name(const struct store *s, Skep__Kind kind, const char *name);
-/* By id, then name, then unique id prefix (docker's order). -ERR_NOT_FOUND or -ERR_INVALID when a
- * prefix is ambiguous; the message says which and names the kind as docker does. */
+/* Finds an object by id, then name, then unique id prefix (docker's order). -ERR_NOT_FOUND or
+ * -ERR_INVALID when a prefix is ambiguous; the message says which and names the kind as docker
+ * does. */
 int store_resolve(const struct store *s, Skep__Kind kind, const char *ref,
                   const ProtobufCMessage **ret_object, struct err *e) MUST_CHECK;
 const Skep__Node *store_node(const struct store *s, const char *id);
@@ -140,7 +141,7 @@ int store_tx_fit(struct store_tx *tx, uint32_t level, struct err *e) MUST_CHECK;
 /* The packed transaction, malloc'ed, for a Raft entry. wall_ns: the leader's clock. */
 void store_tx_pack(const struct store_tx *tx, int64_t wall_ns, const uint8_t *request_id,
                    uint8_t **ret_data, size_t *ret_size);
-/* The same as a message that the tx owns, for tests, benches and the simulator. */
+/* Returns the transaction as a message that tx owns, for tests, benches and the simulator. */
 const Skep__Transaction *store_tx_message(const struct store_tx *tx);
 
 enum store_action { STORE_CREATE, STORE_UPDATE, STORE_REMOVE };
@@ -174,9 +175,9 @@ int store_apply(struct store *s, uint64_t index, const Skep__Transaction *t,
 int store_apply_packed(struct store *s, uint64_t index, ProtobufCBinaryData data,
                        const struct store_listener *to, struct err *e) MUST_CHECK;
 
-/* What became of the transaction with this request id (16 bytes), if it is one of the last ten
- * minutes, which is how long a call may take (RPC_DEADLINE_MS_MAX), and of the last STORE_REQUESTS.
- * Clocks jump: the last STORE_REQUESTS_MIN are kept whatever their age. */
+/* The store remembers a transaction's result by its request id (16 bytes) for ten minutes, which is
+ * how long a call may take (RPC_DEADLINE_MS_MAX), and for the last STORE_REQUESTS at most. Clocks
+ * jump: the last STORE_REQUESTS_MIN are kept whatever their age. */
 enum {
     STORE_REQUESTS = 32768,
     STORE_REQUESTS_MIN = 4096,
@@ -236,9 +237,9 @@ uint32_t store_known_level(const struct store *s);
 /* Equal on managers with equal content at equal version. O(objects). */
 uint64_t store_hash(const struct store *s);
 
-/* Every STORE_CHECK_VERSIONS versions a store notes what it holds, for next to nothing. A leader
- * sends the newest of these along with a transaction; whoever has noted another one has gone wrong,
- * by a bug or a broken memory, and knows it from then on. */
+/* Every STORE_CHECK_VERSIONS versions a store records a digest of its contents, at almost no cost.
+ * A leader sends its newest digest along with a transaction; a replica that recorded a different
+ * digest has diverged, by a bug or broken memory, and knows it from then on. */
 enum { STORE_CHECK_VERSIONS = 256, STORE_CHECKS = 64 };
 struct store_check {
     uint64_t number; /* 0: none yet */

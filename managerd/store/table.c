@@ -1,4 +1,4 @@
-/* Finds objects by kind and id; the life of a store. */
+/* Finds objects by kind and id; creates and frees a store. */
 #include <inttypes.h>
 #include <string.h>
 
