@@ -472,22 +472,7 @@ ProtobufCAllocator message_arena_allocator(struct arena *a)
     return (ProtobufCAllocator){ arena_alloc_raw, arena_free_nothing, a };
 }
 
-static void *wiped_alloc(void *ctx, size_t size)
-{
-    (void)ctx;
-    return malloc(size);
-}
-
-static void wiped_free(void *ctx, void *mem)
-{
-    (void)ctx;
-    xfree_wiped(mem);
-}
-
 void message_free(ProtobufCMessage *m)
 {
-    ProtobufCAllocator allocator = { wiped_alloc, wiped_free, NULL };
-
-    if (m != NULL)
-        protobuf_c_message_free_unpacked(m, &allocator);
+    xfree_wiped(m);
 }

@@ -29,8 +29,8 @@ ProtobufCMessage *message_clone_at(void *mem, const ProtobufCMessage *m,
 ProtobufCMessage *message_clone(const ProtobufCMessage *m);
 ProtobufCMessage *message_clone_arena(struct arena *a, const ProtobufCMessage *m);
 
-/* Wipes and frees a message that protobuf-c has unpacked with malloc, as it may hold secrets. NULL
- * is allowed. */
+/* Wipes and frees a message that is one block, as message_clone() and rpc_decode() make it: it may
+ * hold secrets. NULL is allowed. */
 void message_free(ProtobufCMessage *m);
 
 /* Returns true when both messages are NULL, or have the same type and would pack to the same

@@ -159,9 +159,9 @@ struct rpc_request {
 int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
                    struct err *e) MUST_CHECK;
 
-/* Decodes an answer's or a request's body into a new message (free with
- * protobuf_c_message_free_unpacked). Refuses malformed bytes, nesting, invalid UTF-8 and embedded
- * NULs with -ERR_PROTO. */
+/* Decodes an answer's or a request's body into a new message, which is one block of memory: free it
+ * with message_free() (common/message.h). Refuses malformed bytes, nesting, invalid UTF-8 and
+ * embedded NULs with -ERR_PROTO. */
 int rpc_decode(const ProtobufCBinaryData *body, const ProtobufCMessageDescriptor *type,
                ProtobufCMessage **ret_message, struct err *e) MUST_CHECK;
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "common/message.h"
 #include "managerd/host/host.h"
 
 enum {
@@ -74,7 +75,7 @@ static uint32_t tasks_left(const Skep__Response *response)
     if (rpc_decode(&response->body, &skep__heartbeat_response__descriptor, &message, NULL) < 0)
         return 0;
     tasks = ((const Skep__HeartbeatResponse *)message)->tasks;
-    protobuf_c_message_free_unpacked(message, NULL);
+    message_free(message);
     return tasks;
 }
 

@@ -1,40 +1,38 @@
 /* Runs `swarm init` or `swarm join` because of managerd's own options, for hosts without an
  * operator. --init and --join are tried until this host belongs to a cluster, and never again. */
-#include "common/assert.h"
+#include "common/message.h"
 #include "managerd/calls/calls.h"
 #include "managerd/host/host.h"
 #include "proto/control.pb-c.h"
 
 enum { RETRY_MS = 2000 };
 
-/* Calls a handler as an operator would. incoming_fail() logs a failure. Takes over req. */
-static void call(struct manager *m, handler_fn *handler, ProtobufCMessage *req)
+/* Calls a handler as an operator would. incoming_fail() logs a failure. */
+static void call(struct manager *m, handler_fn *handler, const ProtobufCMessage *req)
 {
     struct incoming *in = xcalloc(1, sizeof(*in));
 
     in->manager = m;
-    in->request = req;
+    in->request = message_clone(req);
     handler(in);
 }
 
-static Skep__SwarmInitRequest *new_init(void)
+static void call_init(struct manager *m)
 {
-    Skep__SwarmInitRequest *req = skep__swarm_init_request__unpack(NULL, 0, NULL);
+    Skep__SwarmInitRequest req = SKEP__SWARM_INIT_REQUEST__INIT;
 
-    ASSERT(req != NULL); /* all defaults */
-    return req;
+    req.force_new_cluster = m->options.force_new_cluster;
+    call(m, swarm_init_call, &req.base);
 }
 
-static Skep__SwarmJoinRequest *new_join(const struct join_flags *j)
+static void call_join(struct manager *m)
 {
-    Skep__SwarmJoinRequest *req = skep__swarm_join_request__unpack(NULL, 0, NULL);
+    Skep__SwarmJoinRequest req = SKEP__SWARM_JOIN_REQUEST__INIT;
 
-    ASSERT(req != NULL); /* all defaults */
-    req->token = xstrdup(j->token);
-    req->remotes = xmalloc(j->count * sizeof(*req->remotes));
-    for (; req->n_remotes < j->count; req->n_remotes++)
-        req->remotes[req->n_remotes] = xstrdup(j->managers[req->n_remotes]);
-    return req;
+    req.token = (char *)m->options.join.token; /* only copied */
+    req.remotes = (char **)m->options.join.managers;
+    req.n_remotes = m->options.join.count;
+    call(m, swarm_join_call, &req.base);
 }
 
 static void on_timer(void *ctx, uint64_t now_ms)
@@ -47,19 +45,15 @@ static void on_timer(void *ctx, uint64_t now_ms)
     if (m->host->swarm != NULL)
         return;
     if (m->options.init)
-        call(m, swarm_init_call, &new_init()->base);
+        call_init(m);
     else
-        call(m, swarm_join_call, &new_join(&m->options.join)->base);
+        call_join(m);
 }
 
 void unattended_start(struct manager *m)
 {
-    if (m->options.force_new_cluster) {
-        Skep__SwarmInitRequest *req = new_init();
-
-        req->force_new_cluster = true;
-        call(m, swarm_init_call, &req->base);
-    } else if (m->options.init || m->options.join.count > 0) {
+    if (m->options.force_new_cluster)
+        call_init(m);
+    else if (m->options.init || m->options.join.count > 0)
         on_timer(m, loop_now_ms(m->loop));
-    }
 }

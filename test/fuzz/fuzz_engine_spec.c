@@ -5,6 +5,7 @@
 
 #include "agentd/worker/container.h"
 #include "common/assert.h"
+#include "common/message.h"
 #include "common/rpc/rpc.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -45,6 +46,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             ASSERT(plan.binds[i].source[0] == '/');
         container_plan_deinit(&plan);
     }
-    protobuf_c_message_free_unpacked(m, NULL);
+    message_free(m);
     return 0;
 }

@@ -1,6 +1,6 @@
 /* Decoding of requests and answers (common/rpc/rpc.h): nothing crashes, memory stays within the
- * budget, and what decodes is equal to what its own bytes decode to. The first byte chooses the
- * type, so new types go to the end. */
+ * budget, and what decodes is equal to what protobuf-c makes of it alone, and to what its own bytes
+ * decode to. The first byte chooses the type, so new types go to the end. */
 #include <string.h>
 
 #include "common/assert.h"
@@ -137,16 +137,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(e.message[0] != '\0');
         return 0;
     }
+    ProtobufCMessage *plain = protobuf_c_message_unpack(type, NULL, body.len, body.data);
+    ASSERT(message_equal(message, plain));
+    protobuf_c_message_free_unpacked(plain, NULL);
     body.len = protobuf_c_message_get_packed_size(message);
     body.data = xmalloc(body.len);
     ASSERT(protobuf_c_message_pack(message, body.data) == body.len);
     if (rpc_decode(&body, type, &again, &e) == 0) {
         ASSERT(message_equal(message, again));
-        protobuf_c_message_free_unpacked(again, NULL);
+        message_free(again);
     } else { /* fields that came twice are packed once: less to read, and less memory for it */
         ASSERT(body.len < size - 1 && strstr(e.message, "too much in it") != NULL);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
+    message_free(message);
     free(body.data);
     return 0;
 }

@@ -66,6 +66,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     } else {
         ASSERT(e.code == ERR_INVALID && e.message[0] != '\0');
     }
-    protobuf_c_message_free_unpacked(in, NULL);
+    message_free(in);
     return 0;
 }

@@ -349,7 +349,7 @@ static void on_call(void *ctx, struct rpc_call *call, const struct rpc_peer *pee
             continue;
         ASSERT(rpc_decode(&req->body, handlers[i].type, &q, NULL) == 0);
         handlers[i].fn(m, call, q);
-        protobuf_c_message_free_unpacked(q, NULL);
+        message_free(q);
         return;
     }
     rpc_reply_error(call, ERR_UNSUPPORTED, "not in this test");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/assert.h"
+#include "common/message.h"
 
 const Skep__Kind named_object_kinds[NAMED_OBJECT_KINDS] = {
     SKEP__KIND__KIND_SERVICE,
@@ -89,6 +90,6 @@ bool named_object_id(Skep__Kind kind, const Skep__Response *response, char ret_i
         : kind == SKEP__KIND__KIND_CONFIG ? ((const Skep__ConfigCreateResponse *)m)->config->id
                                           : ((const Skep__ServiceCreateResponse *)m)->service->id;
     (void)snprintf(ret_id, ID_CHARS + 1, "%s", id);
-    protobuf_c_message_free_unpacked(m, NULL);
+    message_free(m);
     return true;
 }

@@ -20,6 +20,7 @@
 #include "common/assert.h"
 #include "common/clock.h"
 #include "common/loop.h"
+#include "common/message.h"
 #include "common/prng.h"
 #include "common/random.h"
 #include "common/rpc/rpc.h"
@@ -160,7 +161,7 @@ static void pause_then_begin(struct client *c, uint64_t ms)
 static void forget_answer(struct client *c)
 {
     if (c->answer != NULL)
-        skep__object_get_response__free_unpacked(c->answer, NULL);
+        message_free(&c->answer->base);
     c->answer = NULL;
     c->seen = NULL;
 }
@@ -469,7 +470,7 @@ static int list_all(size_t manager, Skep__Kind kind)
             (void)snprintf(after, sizeof(after), "%s", object_id(object));
         }
         more = page->more;
-        skep__object_list_response__free_unpacked(page, NULL);
+        message_free(&page->base);
     } while (more);
     return 0;
 }

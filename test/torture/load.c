@@ -12,6 +12,7 @@
 #include "common/assert.h"
 #include "common/clock.h"
 #include "common/loop.h"
+#include "common/message.h"
 #include "common/rpc/rpc.h"
 #include "test/lib/value_service.h"
 
@@ -41,8 +42,7 @@ static void take_answer(struct client *c, int rc, const Skep__Response *response
 {
     struct err why = *e;
 
-    if (c->answer != NULL)
-        protobuf_c_message_free_unpacked(c->answer, NULL);
+    message_free(c->answer);
     c->answer = NULL;
     if (rc == 0)
         rc = rpc_decode(&response->body, type, &c->answer, &why);
@@ -126,7 +126,7 @@ int main(int argc, char **argv)
     while (busy > 0)
         ASSERT(loop_run_once(l, 100, NULL) == 0);
     for (size_t i = 0; i < number; i++)
-        protobuf_c_message_free_unpacked(clients[i].answer, NULL);
+        message_free(clients[i].answer);
     rpc_client_free(manager);
     rpc_free(rpc);
     loop_free(l);

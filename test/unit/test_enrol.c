@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/message.h"
 #include "common/random.h"
 #include "common/identity/renew.h"
 #include "test/lib/pki.h"
@@ -102,7 +103,7 @@ static void handler(void *ctx, struct rpc_call *call, const struct rpc_peer *pee
         ck_assert_int_eq(peer->identity.role, TLS_ROLE_NONE);
         ck_assert_int_eq(rpc_decode(&req->body, &skep__enrol_request__descriptor, &message, &e), 0);
         answer_enrol(call, (Skep__EnrolRequest *)message);
-        protobuf_c_message_free_unpacked(message, NULL);
+        message_free(message);
     } else if (req->method == SKEP__METHOD__METHOD_CERTIFICATE_RENEW) {
         Skep__CertificateRenewResponse r = SKEP__CERTIFICATE_RENEW_RESPONSE__INIT;
         Skep__EnrolRequest csr = SKEP__ENROL_REQUEST__INIT;
@@ -118,7 +119,7 @@ static void handler(void *ctx, struct rpc_call *call, const struct rpc_peer *pee
         r.root_ca_pem = bytes_of(cluster.root_pem);
         rpc_reply(call, &r.base);
         free(pem);
-        protobuf_c_message_free_unpacked(message, NULL);
+        message_free(message);
     }
 }
 

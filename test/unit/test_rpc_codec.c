@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/message.h"
 #include "proto/ca.pb-c.h"
 
 static int decode(const void *bytes, size_t size, const ProtobufCMessageDescriptor *type,
@@ -14,8 +15,7 @@ static int decode(const void *bytes, size_t size, const ProtobufCMessageDescript
     int rc = rpc_decode(&data, type, &message, e);
 
     ck_assert_int_eq(rc == 0, message != NULL);
-    if (message != NULL)
-        protobuf_c_message_free_unpacked(message, NULL);
+    message_free(message);
     return rc;
 }
 
@@ -108,6 +108,33 @@ START_TEST(truncation_is_found_everywhere)
 }
 END_TEST
 
+/* protobuf-c notes fields down in pieces that double, and takes the memory for them from the same
+ * block. */
+START_TEST(any_number_of_fields_fits_its_block)
+{
+    Skep__EnrolResponse in = SKEP__ENROL_RESPONSE__INIT;
+    Skep__ManagerAddress manager = SKEP__MANAGER_ADDRESS__INIT, *managers[2100];
+    ProtobufCMessage *out;
+
+    manager.address = (char *)"10.0.0.1:2377";
+    for (size_t i = 0; i < ARRAY_LEN(managers); i++)
+        managers[i] = &manager;
+    in.managers = managers;
+    for (; in.n_managers < ARRAY_LEN(managers); in.n_managers++) {
+        ProtobufCBinaryData data = { .len = skep__enrol_response__get_packed_size(&in) };
+        struct err e = { 0 };
+
+        data.data = xmalloc(data.len);
+        (void)skep__enrol_response__pack(&in, data.data);
+        int rc = rpc_decode(&data, in.base.descriptor, &out, &e);
+        ck_assert_msg(rc == 0, "%zu: %s", in.n_managers, e.message);
+        ck_assert(message_equal(&in.base, out));
+        message_free(out);
+        free(data.data);
+    }
+}
+END_TEST
+
 /* Two bytes each become a message of many; the budget ends it. */
 START_TEST(amplification_is_refused)
 {
@@ -134,6 +161,7 @@ int main(void)
 
     tcase_add_loop_test(tc, decodes_strictly, 0, ARRAY_LEN(decode_cases));
     tcase_add_test(tc, truncation_is_found_everywhere);
+    tcase_add_test(tc, any_number_of_fields_fits_its_block);
     tcase_add_test(tc, amplification_is_refused);
     suite_add_tcase(s, tc);
     SRunner *r = srunner_create(s);
