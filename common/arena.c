@@ -7,8 +7,9 @@
 
 #include "common/assert.h"
 
-/* Blocks double, so that large uses take few of them. */
-enum { BLOCK_BYTES_MIN = 4096, BLOCK_BYTES_MAX = 1 << 18 };
+/* Blocks double, so that large uses take few of them. The first is small enough for malloc's
+ * per-thread cache: most arenas live for one call. */
+enum { BLOCK_BYTES_MIN = 992, BLOCK_BYTES_MAX = 1 << 18 };
 
 struct arena_block {
     struct arena_block *next;

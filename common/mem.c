@@ -22,7 +22,16 @@ void *xmalloc(size_t size)
 
 void *xcalloc(size_t count, size_t size)
 {
-    return checked(calloc(count > 0 ? count : 1, size > 0 ? size : 1));
+    enum { CACHED_BYTES_MAX = 1024 };
+    size_t bytes;
+
+    if (__builtin_mul_overflow(count, size, &bytes) || bytes > CACHED_BYTES_MAX)
+        return checked(calloc(count, size));
+    /* glibc's calloc() passes over the thread's cache of freed blocks, which are still in the
+     * processor's. The compiler would turn malloc() and memset() back into it. */
+    void *mem = xmalloc(bytes);
+    explicit_bzero(mem, bytes);
+    return mem;
 }
 
 void *xrealloc(void *mem, size_t size)

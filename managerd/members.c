@@ -83,11 +83,12 @@ static void change_membership(struct manager *m, const struct roles_view *view)
     }
 }
 
-/* Updates the nodes' roles. Scans all nodes, which may be thousands, only when the store or Raft's
- * configuration has changed. */
+/* Updates the nodes' roles. Scans all nodes, which may be thousands, only when a node, the cluster
+ * or Raft's configuration has changed. */
 static void follow_roles(struct manager *m, const struct roles_view *view)
 {
-    uint64_t version = store_version(m->store);
+    uint64_t version = MAX(store_changed(m->store, SKEP__KIND__KIND_NODE),
+                           store_changed(m->store, SKEP__KIND__KIND_CLUSTER));
 
     if (m->leader->member_tx_in_flight ||
         (version == m->leader->roles_version && view->config_index == m->leader->roles_index))

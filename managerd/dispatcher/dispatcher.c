@@ -26,10 +26,11 @@ static void dispatcher_stop(void *core)
     struct dispatcher *d = core;
     struct session *s, *next;
 
-    HASH_ITER(hh, d->sessions, s, next)
+    DL_FOREACH_SAFE(d->sessions, s, next)
     {
         session_drop(d, s);
     }
+    map_deinit(&d->by_node);
     node_changes_clear(&d->changes);
     node_changes_clear(&d->changes_flying);
     known_clear(&d->left);
@@ -253,7 +254,7 @@ void *dispatcher_take_call(struct dispatcher *d)
     }
     if (d->returned_count > 0)
         return d->returned[--d->returned_count].call;
-    for (struct session *s = d->taken != NULL ? d->taken : d->sessions; s != NULL; s = s->hh.next) {
+    for (struct session *s = d->taken != NULL ? d->taken : d->sessions; s != NULL; s = s->next) {
         d->taken = s;
         if (s->parked != NULL)
             return TAKE_PTR(s->parked);
@@ -266,5 +267,5 @@ void *dispatcher_take_call(struct dispatcher *d)
 
 size_t dispatcher_session_count(const struct dispatcher *d)
 {
-    return HASH_COUNT(d->sessions);
+    return d->by_node.count;
 }

@@ -122,7 +122,7 @@ void drain_begin(struct dispatcher *d, struct endpoint *ep)
             owe(d, session_find(d, n->places[k]->record.id), h, stamp);
         if (!n->ready || !n->ingress)
             continue;
-        HASH_ITER(hh, d->sessions, s, next)
+        DL_FOREACH_SAFE(d->sessions, s, next)
         {
             owe(d, s, h, stamp);
         }

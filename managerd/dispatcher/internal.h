@@ -3,7 +3,9 @@
 #define SKEP_MANAGERD_DISPATCHER_INTERNAL_H
 
 #include <uthash.h>
+#include <utlist.h>
 
+#include "common/map.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/index.h"
 
@@ -91,7 +93,7 @@ struct session {
 
     uint64_t register_window_ms; /* start of the current window */
     uint32_t register_count;
-    UT_hash_handle hh;
+    struct session *prev, *next;
 };
 
 /* Reports of one call: together committed, together answered. */
@@ -123,7 +125,8 @@ struct node_change {
 
 struct dispatcher {
     bool leading;
-    struct session *sessions; /* by node id, in order of first registration */
+    struct session *sessions; /* in order of first registration */
+    struct map by_node;       /* the same sessions, by node id */
     struct node_change *changes;
     struct node_change *changes_flying;
     struct known_id *left; /* nodes that have left the swarm and are still in the store */

@@ -50,7 +50,7 @@ static void wake_everywhere(struct dispatcher *d)
 {
     struct session *s, *next;
 
-    HASH_ITER(hh, d->sessions, s, next)
+    DL_FOREACH_SAFE(d->sessions, s, next)
     {
         networks_wake_session(d, s);
     }
@@ -371,7 +371,7 @@ static void answer(struct dispatcher *d, struct session *s, const struct core_en
         ret->check = check_tell(d, s);
     }
     ret->token = s->net_token = ++d->net_tokens;
-    s->net_next_ms = env->now_ms + HASH_COUNT(d->sessions) / PACE_SESSIONS_PER_MS;
+    s->net_next_ms = env->now_ms + d->by_node.count / PACE_SESSIONS_PER_MS;
 }
 
 /* ---- calls ---- */

@@ -263,7 +263,7 @@ void node_forgive_pause(struct dispatcher *d, uint64_t now_ms)
     if (late_ms < PAUSE_MS_MIN)
         return;
     d->started_ms += late_ms;
-    HASH_ITER(hh, d->sessions, s, next)
+    DL_FOREACH_SAFE(d->sessions, s, next)
     {
         s->heard_ms += late_ms;
         s->rival_ms += s->rival_ms != 0 ? late_ms : 0;
@@ -307,7 +307,7 @@ void node_scan(struct dispatcher *d, const struct core_env *env)
     size_t open_count = 0, late_count = 0;
 
     node_forgive_pause(d, env->now_ms);
-    HASH_ITER(hh, d->sessions, s, next)
+    DL_FOREACH_SAFE(d->sessions, s, next)
     {
         if (s->parked != NULL && env->now_ms >= s->parked_until_ms)
             session_queue(d, s);

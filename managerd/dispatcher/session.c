@@ -5,17 +5,20 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/hash.h"
 #include "common/message.h"
 #include "managerd/dispatcher/internal.h"
 
 enum { HEARTBEAT_DEFAULT_MS = 5000, HEARTBEAT_MIN_MS = 100 };
 
+static bool session_match(const void *value, const void *key)
+{
+    return strcmp(((const struct session *)value)->node_id, key) == 0;
+}
+
 struct session *session_find(const struct dispatcher *d, const char *node_id)
 {
-    struct session *s;
-
-    HASH_FIND_STR(d->sessions, node_id, s);
-    return s;
+    return map_find(&d->by_node, hash_str(node_id, 0), session_match, node_id);
 }
 
 void known_add(struct known_id **set, const char *id)
@@ -81,7 +84,8 @@ void session_drop(struct dispatcher *d, struct session *s)
         }
         at = &(*at)->queue_next;
     }
-    HASH_DEL(d->sessions, s);
+    DL_DELETE(d->sessions, s);
+    map_remove(&d->by_node, hash_str(s->node_id, 0), s);
     if (d->taken == s)
         d->taken = NULL;
     free(s->held);
@@ -133,7 +137,7 @@ static uint32_t next_beat_ms(const struct dispatcher *d, const struct core_env *
 {
     uint64_t period = heartbeat_period_ms(env);
     uint64_t often = MAX(period / 5, (uint64_t)DISPATCHER_BEAT_MS_MIN);
-    uint64_t affordable = HASH_COUNT(d->sessions) * UINT64_C(1000) / DISPATCHER_BEATS_PER_S;
+    uint64_t affordable = d->by_node.count * UINT64_C(1000) / DISPATCHER_BEATS_PER_S;
     uint64_t beat = MIN(period, MAX(often, affordable));
     /* Shifts the range above the period when there are thousands of nodes. */
     uint64_t low = affordable < period ? beat - beat / 10 : beat + beat / 10;
@@ -176,7 +180,8 @@ static struct session *session_of_node(struct dispatcher *d, const char *node_id
         s = xcalloc(1, sizeof(*s));
         memcpy(s->node_id, node_id, strlen(node_id) + 1);
         s->closed = true;
-        HASH_ADD_STR(d->sessions, node_id, s);
+        DL_APPEND(d->sessions, s);
+        map_add(&d->by_node, hash_str(node_id, 0), s);
     }
     return s;
 }
@@ -250,7 +255,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
                        generation_of(c->env->store), c->node_id, req->generation);
     if (req->description == NULL || req->description->resources == NULL)
         return err_set(e, ERR_INVALID, "description: missing");
-    if (HASH_COUNT(d->sessions) >= DISPATCHER_SESSIONS_MAX)
+    if (d->by_node.count >= DISPATCHER_SESSIONS_MAX)
         return err_set(e, ERR_TOO_BIG, "more than %d sessions", DISPATCHER_SESSIONS_MAX);
 
     if (session_find(d, c->node_id) == NULL && node->status != NULL &&
@@ -327,7 +332,7 @@ void news_spread(struct dispatcher *d)
 
     d->managers_told = dispatcher_managers_told(d);
     for (struct session *s = d->managers_told ? NULL : d->sessions;
-         s != NULL && asked < DISPATCHER_NEWS_PER_SCAN; s = s->hh.next) {
+         s != NULL && asked < DISPATCHER_NEWS_PER_SCAN; s = s->next) {
         if (!is_behind(d, s) || s->beat_due)
             continue;
         assign_want_beat(d, s);
@@ -344,8 +349,7 @@ void dispatcher_managers_changed(struct dispatcher *d)
 
 bool dispatcher_managers_told(const struct dispatcher *d)
 {
-    for (const struct session *s = d->managers_told ? NULL : d->sessions; s != NULL;
-         s = s->hh.next) {
+    for (const struct session *s = d->managers_told ? NULL : d->sessions; s != NULL; s = s->next) {
         if (is_behind(d, s))
             return false;
     }

@@ -81,7 +81,7 @@ static size_t collect(struct pass *p, struct slot **update)
 
     for (size_t i = 0; i < p->slot_count; i++) {
         struct slot *s = &p->slots[i];
-        const Skep__Node *node = pass_node(p, s->node_id);
+        const Skep__Node *node = store_node(p->env->store, s->node_id);
 
         s->away = node != NULL && claim_of(p, node) != CLAIM_RUN;
         if (node != NULL && (s->away || slot_live(s)))

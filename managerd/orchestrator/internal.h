@@ -11,7 +11,6 @@
 enum {
     SLOT_ACTIONS_MAX = 64, /* room that must be left before a slot is worked on */
     STAMP_CACHE_SIZE = 4096,
-    NODE_CACHE_SIZE = 1024,
 };
 
 /* A service that exists or still has tasks. */
@@ -43,13 +42,6 @@ struct stamp {
     int64_t local_ms;
 };
 
-/* A node looked up in a pass: tasks share few nodes. */
-struct node_seen {
-    uint64_t pass; /* the pass that looked */
-    const Skep__Node *node;
-    char id[ID_CHARS + 1];
-};
-
 /* A node as the last event left it. */
 struct known_node {
     bool usable; /* node_usable() and connected */
@@ -61,9 +53,8 @@ struct orchestrator {
     struct tree due;      /* struct watched, by id */
     struct tree nodes;    /* struct touched */
     struct timer_heap timers;
-    struct map known;       /* struct known_node: is an assignment to it worth a look? */
-    struct stamp *stamps;   /* STAMP_CACHE_SIZE; NULL while not leading */
-    struct node_seen *seen; /* NODE_CACHE_SIZE */
+    struct map known;     /* struct known_node */
+    struct stamp *stamps; /* STAMP_CACHE_SIZE; NULL while not leading */
     uint64_t pass_count;
     uint64_t start_ms;       /* when this leadership began */
     struct arena scratch;    /* one pass */
@@ -122,8 +113,6 @@ bool pass_elapsed(struct pass *p, int64_t since_ns, int64_t wait_ns);
 /* Works like pass_elapsed() for work that other components do meanwhile: finding a node, stopping a
  * task. That work needs a leader, so only the time of this leadership counts. */
 bool pass_waited(struct pass *p, int64_t since_ns, int64_t wait_ns);
-/* Works like store_node(), with the result cached for the pass. */
-const Skep__Node *pass_node(const struct pass *p, const char *node_id);
 void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired);
 void pass_remove(struct pass *p, const Skep__Task *t);
 /* Deletes t if nothing of it can be running, else asks for its removal. */
@@ -252,6 +241,9 @@ bool enforcer_node(const struct core_env *env, struct store_tx *tx, const char *
 /* Watches all services and all tasks without one. */
 void taskinit_watch_all(struct orchestrator *o, const struct store *s);
 struct watched *orchestrator_watch(struct orchestrator *o, const char *service_id);
+/* Tells whether the node exists, is usable and is connected. Reads less memory than the store's
+ * node takes, which counts when a pass asks for each of thousands of tasks. */
+bool orchestrator_node_well(const struct orchestrator *o, const char *node_id);
 void orchestrator_know_node(struct orchestrator *o, const Skep__Node *node);
 void orchestrator_touch_node(struct orchestrator *o, const char *node_id);
 

@@ -154,7 +154,7 @@ void global_job_pass(struct pass *p)
     for (size_t i = 0; i < p->slot_count; i++) {
         struct slot *s = &p->slots[i];
 
-        hide_old(p, s, pass_node(p, s->node_id) != NULL ? limit : 0);
+        hide_old(p, s, store_node(p->env->store, s->node_id) != NULL ? limit : 0);
         slot_judge(p, s);
     }
     while ((o != NULL || at < p->slot_count) && pass_room(p)) {

@@ -140,6 +140,13 @@ void orchestrator_know_node(struct orchestrator *o, const Skep__Node *node)
                                       node->status->state != SKEP__NODE_STATE__NODE_DISCONNECTED);
 }
 
+bool orchestrator_node_well(const struct orchestrator *o, const char *node_id)
+{
+    const struct known_node *k = map_find(&o->known, hash_str(node_id, 0), known_match, node_id);
+
+    return k != NULL && k->usable;
+}
+
 static void unknow_node(struct orchestrator *o, const char *node_id)
 {
     uint64_t hash = hash_str(node_id, 0);
@@ -169,9 +176,7 @@ static void check_assignment(struct orchestrator *o, const struct store_event *e
     if (to == NULL || to->node_id[0] == '\0' ||
         (from != NULL && strcmp(from->node_id, to->node_id) == 0))
         return;
-    const struct known_node *k =
-        map_find(&o->known, hash_str(to->node_id, 0), known_match, to->node_id);
-    if (k == NULL || !k->usable)
+    if (!orchestrator_node_well(o, to->node_id))
         orchestrator_touch_node(o, to->node_id);
 }
 
@@ -472,8 +477,6 @@ static void core_stop(void *core)
     unknow_all(o);
     free(o->stamps);
     o->stamps = NULL;
-    free(o->seen);
-    o->seen = NULL;
     o->all_due = o->globals_due = false;
     o->nodes_next_ms = 0;
     o->turn[0] = '\0';
@@ -485,7 +488,6 @@ static void core_start(void *core, const struct core_env *env)
 
     core_stop(o);
     o->stamps = xcalloc(STAMP_CACHE_SIZE, sizeof(*o->stamps));
-    o->seen = xcalloc(NODE_CACHE_SIZE, sizeof(*o->seen));
     o->start_ms = env->now_ms;
     taskinit_watch_all(o, env->store);
 }

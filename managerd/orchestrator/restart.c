@@ -71,7 +71,7 @@ bool restart_finished(struct pass *p, const struct slot *s, const Skep__Task *t)
 /* Tells whether t's host is lost, so that waiting for t to end would mean waiting for the host. */
 static bool host_lost(const struct pass *p, const Skep__Task *t)
 {
-    const Skep__Node *node = pass_node(p, t->node_id);
+    const Skep__Node *node = store_node(p->env->store, t->node_id);
 
     return node == NULL || task_undelivered(p, t) ||
            (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN);
@@ -105,7 +105,7 @@ static bool ended_with_host(const struct pass *p, const Skep__Task *t)
 static int64_t start_delay(const struct pass *p, const struct slot *s, const Skep__Task *t)
 {
     const Skep__Task *old = predecessor(s, t);
-    const Skep__Node *node = old != NULL ? pass_node(p, old->node_id) : NULL;
+    const Skep__Node *node = old != NULL ? store_node(p->env->store, old->node_id) : NULL;
 
     if (t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED)
         return 0;

@@ -22,7 +22,7 @@ bool node_usable(const Skep__Node *node)
 /* Relies on the node having been last heard before the task was assigned. */
 bool task_undelivered(const struct pass *p, const Skep__Task *t)
 {
-    const Skep__Node *node = t->node_id[0] != '\0' ? pass_node(p, t->node_id) : NULL;
+    const Skep__Node *node = t->node_id[0] != '\0' ? store_node(p->env->store, t->node_id) : NULL;
 
     return node != NULL && node->status != NULL &&
            node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED &&
@@ -32,8 +32,8 @@ bool task_undelivered(const struct pass *p, const Skep__Task *t)
 
 bool task_lost(const struct pass *p, const Skep__Task *t)
 {
-    return t->node_id[0] != '\0' &&
-           (!node_usable(pass_node(p, t->node_id)) || task_undelivered(p, t));
+    return t->node_id[0] != '\0' && !orchestrator_node_well(p->o, t->node_id) &&
+           (!node_usable(store_node(p->env->store, t->node_id)) || task_undelivered(p, t));
 }
 
 /* ---- gathering ---- */

@@ -55,7 +55,6 @@ static void pass_begin(struct one_pass *f, const char *service)
 {
     f->env = world_env(&f->world);
     f->o = f->world.orch;
-    f->o->pass_count++;
     f->pass = (struct pass){ .o = f->o,
                              .env = &f->env,
                              .tx = f->world.tx,
