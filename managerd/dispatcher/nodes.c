@@ -215,13 +215,18 @@ static Skep__NodeState absent_state(const struct dispatcher *d, const struct cor
                                     const Skep__Node *node)
 {
     uint64_t period_ms = heartbeat_period_ms(env);
+    /* Counts from the last return in a large cluster: its leader was too busy to answer until then,
+     * and an agent that was turned away has yet to back off and try the other managers. */
+    uint64_t since_ms = d->by_node.count > DISPATCHER_GATHER_NODES
+                            ? MAX(d->returned_ms, d->started_ms)
+                            : d->started_ms;
 
     if (host_silent_ms(env, node) >= period_ms)
         return SKEP__NODE_STATE__NODE_DOWN;
     if (env->now_ms < d->started_ms + DISPATCHER_MISS_BEATS * period_ms ||
         env->now_ms < d->returned_ms + period_ms)
         return node->status->state;
-    return env->now_ms >= d->started_ms + DISPATCHER_TTL_BEATS * period_ms
+    return env->now_ms >= since_ms + DISPATCHER_TTL_BEATS * period_ms
                ? SKEP__NODE_STATE__NODE_DOWN
                : SKEP__NODE_STATE__NODE_DISCONNECTED;
 }

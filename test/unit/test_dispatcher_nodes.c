@@ -183,16 +183,13 @@ START_TEST(missed_nodes_leave_the_balancers)
 }
 END_TEST
 
-/* The beats of a few agents are also how these notice soon that the leader is gone. Of many there
- * are as few as the period asks for. */
-START_TEST(few_agents_beat_more_often)
+/* Adds so many READY nodes and opens their sessions. */
+static void connect_many(unsigned count)
 {
-    struct net_agent *a = dispatcher_rig_agent(&r, "n1");
-    uint32_t ms = beat(a);
-
-    ck_assert(ms >= 800 && ms <= 1100);
-    for (unsigned i = 0; i < 5 * DISPATCHER_BEATS_PER_S; i++) {
-        struct core_env env = { .store = r.core.f.s, .prng = &r.core.f.prng };
+    for (unsigned i = 0; i < count; i++) {
+        struct core_env env = { .store = r.core.f.s,
+                                .now_ms = r.core.now_ms,
+                                .prng = &r.core.f.prng };
         CLEANUP_ARENA struct arena arena = { 0 };
         char id[ID_CHARS + 1];
         struct dispatcher_call c = {
@@ -211,6 +208,17 @@ START_TEST(few_agents_beat_more_often)
         req.description = &d;
         ck_assert_int_eq(dispatcher_open(r.d, &c, &req, &answer, &e), 0);
     }
+}
+
+/* The beats of a few agents are also how these notice soon that the leader is gone. Of many there
+ * are as few as the period asks for. */
+START_TEST(few_agents_beat_more_often)
+{
+    struct net_agent *a = dispatcher_rig_agent(&r, "n1");
+    uint32_t ms = beat(a);
+
+    ck_assert(ms >= 800 && ms <= 1100);
+    connect_many(5 * DISPATCHER_BEATS_PER_S);
     ms = beat(a);
     ck_assert(ms >= 5400 && ms <= 6500);
 }
@@ -259,6 +267,19 @@ START_TEST(nobody_is_given_up_while_nodes_return)
     ck_assert_int_eq(state_of("n3"), DISCONNECTED);
     run_for(5000);
     ck_assert_int_eq(state_of("n3"), DOWN);
+}
+END_TEST
+
+/* An agent that a busy leader has turned away may need more than a period for its next attempt. */
+START_TEST(the_last_of_thousands_has_the_whole_time)
+{
+    dispatcher_rig_new_leader(&r);
+    run_for(9000);
+    connect_many(DISPATCHER_GATHER_NODES + 1);
+    run_for(13000);
+    ck_assert_int_eq(state_of("n1"), DISCONNECTED);
+    run_for(3500);
+    ck_assert_int_eq(state_of("n1"), DOWN);
 }
 END_TEST
 
@@ -383,6 +404,7 @@ int main(void)
     tcase_add_test(tc, few_agents_beat_more_often);
     tcase_add_test(tc, beats_come_together);
     tcase_add_test(tc, nobody_is_given_up_while_nodes_return);
+    tcase_add_test(tc, the_last_of_thousands_has_the_whole_time);
     tcase_add_test(tc, another_leader_goes_on);
     tcase_add_test(tc, agents_are_told_of_managers);
     tcase_add_test(tc, nodes_leave_for_good);

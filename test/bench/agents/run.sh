@@ -166,11 +166,8 @@ fi
 # Whether all run, for the leader too. It is asked only once the agents say so: asking it all the time takes a quarter of a
 # processor.
 running() { [ "$(total running)" -ge "$1" ] && [ "$(metric 'skep_tasks{state="running"}')" = "$1" ]; }
-note_down() {
-    local now
-    now=$(metric 'skep_nodes{state="down"}')
-    [ "${now:-0}" -le "$down" ] || down=$now
-}
+# Counts the nodes that leaders have declared dead so far, also for a moment only.
+declared_dead() { cat "$dir"/m?/log | grep -c ' node\.down '; }
 no_tasks() { [ "$(metric 'skep_objects{kind="task"}')" = 0 ]; }
 # start_tasks NUMBER: of a service with that name.
 start_tasks() {
@@ -180,17 +177,13 @@ start_tasks() {
     wait_for "$1 tasks" running "$1"
     row "$1 tasks created and running" "$(since "$begin") s, $((($(metric skep_log_written_bytes_total) - bytes) / $1)) bytes of log each"
 }
-# Whether there are none any more; `down` becomes the greatest number of nodes that were.
-tasks_gone() {
-    note_down
-    no_tasks
-}
 end_tasks() {
     local begin bytes term
-    down=0 term=$(metric skep_raft_term)
+    down=$(declared_dead) term=$(metric skep_raft_term)
     bytes=$(metric skep_log_written_bytes_total) begin=$(now_ms)
     ctl_on "$lead" service rm "s$1" >/dev/null
-    wait_for "no tasks" tasks_gone
+    wait_for "no tasks" no_tasks
+    down=$(($(declared_dead) - down))
     row "$1 tasks gone" "$(since "$begin") s, $((($(metric skep_log_written_bytes_total) - bytes) / $1)) bytes of log each"
     row "  elections; nodes declared dead" "$(($(metric skep_raft_term) - term)); $down"
     [ "$down" = 0 ] || rc=1
@@ -289,21 +282,17 @@ fi
 
 if has_part leader; then
     for ((n = 1; n <= managers; n++)); do cpu[n]=$(cpu_ms $n); done
-    starts=$(total starts) bytes=$(total network_bytes) opened=$(total opened) old=$lead down=0
+    starts=$(total starts) bytes=$(total network_bytes) opened=$(total opened) old=$lead down=$(declared_dead)
     begin=$(now_ms)
     kill -9 "$(cat "$dir/m$old/pid")"
     new_leader() { lead=$(leader) && [ "$lead" != "$old" ]; }
     wait_for "a new leader" new_leader
     elected=$(since "$begin")
-    back() {
-        note_down
-        all_live && [ "$(total opened)" -ge $((opened + agents)) ]
-    }
+    back() { all_live && [ "$(total opened)" -ge $((opened + agents)) ]; }
     wait_for "$agents agents" back
     took=$(since "$begin") used=$(($(cpu_ms "$lead") - cpu[lead]))
     sleep 3
-    back
-    moved=$(($(total starts) - starts))
+    moved=$(($(total starts) - starts)) down=$(($(declared_dead) - down))
     row "the leader dies: the next one; all $agents agents back" "$elected s; $took s"
     row "  nodes declared dead; tasks replaced" "$down; $moved of $tasks"
     row "  the new leader's processor time; network tables" "$used ms; $((($(total network_bytes) - bytes) / 1000)) kB"
