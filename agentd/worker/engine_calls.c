@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 const char *const engine_calls_names[] = { "none", "read", "exec", "containers", "all", NULL };
 
@@ -26,28 +27,29 @@ static bool part_is_any(const struct parts *p, size_t i, const char *const *text
     return *texts != NULL;
 }
 
+/* Returns how many bytes the slash at text takes; 0: there is none. Clients escape the slashes in
+ * names, and the engine routes by the decoded path. */
+static size_t slash_size(const char *text)
+{
+    return text[0] == '/' ? 1 : strncasecmp(text, "%2F", 3) == 0 ? 3 : 0;
+}
+
 static void split(const char *path, struct parts *ret)
 {
-    size_t left = strcspn(path, "?");
-
     *ret = (struct parts){ .count = 0 };
-    while (left > 0) {
-        size_t size;
+    while (slash_size(path) > 0) {
+        size_t size = 0, place = ret->count < 2 ? ret->count : 2;
 
-        path++; /* skips the slash */
-        left--;
-        for (size = 0; size < left && path[size] != '/'; size++)
-            ;
-        size_t place = ret->count < 2 ? ret->count : 2;
-
+        path += slash_size(path);
+        while (path[size] != '\0' && path[size] != '?' && slash_size(path + size) == 0)
+            size++;
         ret->at[place] = path;
         ret->size[place] = size;
         ret->count++;
-        path += size;
-        left -= size;
-        if (ret->count == 1 && size > 1 && ret->at[0][0] == 'v' &&
-            strspn(ret->at[0] + 1, "0123456789.") == size - 1)
+        if (ret->count == 1 && size > 1 && path[0] == 'v' &&
+            strspn(path + 1, "0123456789.") == size - 1)
             ret->count = 0; /* drops the API version */
+        path += size;
     }
 }
 
@@ -153,14 +155,15 @@ enum engine_calls engine_calls_needed(const char *method, const char *path)
     return get ? ENGINE_CALLS_READ : ENGINE_CALLS_ALL;
 }
 
-/* Returns whether the escape at text ("%41") stands for a character that the engine's routes are
- * made of. The engine routes by the decoded path; clients escape only such as ':' and '@'. */
+/* Returns whether the escape at text ("%41") is broken, or stands for a character that the engine's
+ * routes are spelled with. No client escapes those. */
 static bool hides_route(const char *text)
 {
-    char digits[3] = { text[1], text[1] != '\0' ? text[2] : '\0', '\0' };
-    long c = strtol(digits, NULL, 16);
+    if (strspn(text + 1, "0123456789ABCDEFabcdef") < 2)
+        return true;
+    long c = strtol((char[]){ text[1], text[2], '\0' }, NULL, 16);
 
-    return c <= '9' || (c >= 'A' && c <= 'Z') || c == '_' || (c >= 'a' && c <= 'z');
+    return c == '.' || (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
 }
 
 /* Returns whether method and path are safe for an HTTP request line, and the path cannot reach
@@ -174,15 +177,15 @@ static bool is_plain(const char *method, const char *path)
         if (*c <= ' ' || *c == 0x7f)
             return false;
     }
-    size_t size = strcspn(path, "?");
-    const char *dots = strstr(path, "/..");
-    const char *twice = strstr(path, "//");
+    for (const char *c = path; *c != '\0' && *c != '?'; c++) {
+        const char *next = c + slash_size(c);
 
-    for (size_t i = 0; i < size; i++) {
-        if (path[i] == '%' && hides_route(path + i))
+        if (next > c && (slash_size(next) > 0 || strncmp(next, "..", 2) == 0))
+            return false;
+        if (*c == '%' && hides_route(c))
             return false;
     }
-    return (dots == NULL || dots >= path + size) && (twice == NULL || twice >= path + size);
+    return true;
 }
 
 int engine_calls_check(enum engine_calls allowed, const char *method, const char *path,
