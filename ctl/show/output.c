@@ -244,6 +244,13 @@ static void dump(FILE *out, const json_t *value, size_t flags)
     free(text);
 }
 
+/* Prints all of the text, which may have zeros: a config's data is any bytes. */
+static void print_line(struct ctl *c, const struct buf *text)
+{
+    (void)fwrite(buf_str(text), 1, text->size, c->out);
+    (void)fputc('\n', c->out);
+}
+
 int output_objects(struct ctl *c, json_t *objects)
 {
     const char *format = flags_string(c->flags, "format");
@@ -261,7 +268,7 @@ int output_objects(struct ctl *c, json_t *objects)
         rc = parse_format(c, format, output_functions, &t, &e);
         for (size_t i = 0; i < json_array_size(objects) && rc == 0; i++) {
             rc = run_format(&t, json_array_get(objects, i), false, &out, &e);
-            (void)fprintf(c->out, "%s\n", buf_str(&out));
+            print_line(c, &out);
         }
     }
     json_decref(objects);

@@ -226,6 +226,7 @@ static json_t *bytes(json_t *v)
     json_t *o = shown(v, text);
     int rc = buf_append_str(&list, "[");
 
+    set(o, "_text", json_stringn_nocheck(text, size)); /* may have zeros */
     for (size_t i = 0; i < size && rc == 0; i++)
         rc = buf_printf(&list, "%s%u", i > 0 ? " " : "", (unsigned char)text[i]);
     if (rc == 0 && buf_append_str(&list, "]") == 0)

@@ -32,6 +32,9 @@ check "a secret" make secret db-key $secret
 check "a config" make config app.conf 'colour = blue'
 says "are listed" "^[a-z0-9]{25} +db-key .* ago" ctl secret ls
 says_not "nobody shows a secret" "$secret|$(printf %s $secret | base64)" ctl secret inspect db-key
+printf 'a\0b' | ctl config create binary - >/dev/null
+same "a config's data is any bytes" "[97 0 98] a@b" "$(ctl config inspect -f '{{.Spec.Data}} {{printf "%s" .Spec.Data}}' binary | tr '\0' @)"
+check "it goes" ctl config rm binary
 says "a config is no secret" "colour = blue" ctl config inspect --pretty app.conf
 check "a config that every task fills in" template golang site.conf \
     '{{if eq (env "COLOUR") "blue"}}{{.Service.Name}} on {{.Node.Hostname}}: {{secret "own"}}{{end}}'
