@@ -80,6 +80,7 @@ check "what status updates do is no conflict" dk service update -d --env-add A=C
 check "the stack goes at once, with its network" dk stack rm shop
 check "and the config" dk config rm page
 
+says "an image's name may be escaped" 200 http $socket http://d/images/library%2Fbusybox%3Alatest/json
 lab pause w1 dockerd
 check "a host whose engine hangs is missing in the list, and keeps nobody waiting" timeout 30 lab exec m1 docker -H "unix://$socket" ps
 lab resume w1 dockerd

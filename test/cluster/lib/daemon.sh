@@ -86,7 +86,7 @@ daemon_serves() {
     case $2 in
     dockerd) [ -S "$run/docker.sock" ] && host_exec "$1" docker version -f '{{.Server.Version}}' >/dev/null ;;
     managerd) [ -S "$run/skep/control.sock" ] ;;
-    registry) host_exec "$1" bash -c ': </dev/tcp/127.0.0.1/5000 && : </dev/tcp/127.0.0.1/5001' ;;
+    registry) host_exec "$1" bash -c ': </dev/tcp/127.0.0.1/5000 && : </dev/tcp/127.0.0.1/5001' 2>/dev/null ;;
     esac
 }
 
