@@ -238,7 +238,6 @@ struct raft_node {
     bool core_established;
     uint64_t first_index; /* of what the last step appended */
     bool was_member;
-    bool removed_told;
 
     struct call_list proposals; /* waiting for the core */
     struct call_list pending;   /* in the log, waiting to be applied */

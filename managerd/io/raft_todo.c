@@ -84,8 +84,8 @@ static void note_config(struct raft_node *n, const struct raft_entry *entry)
     (void)FAILPOINT("conf.applied");
     if (raft_config_find(&c, n->raft_id) != NULL) {
         n->was_member = true;
-    } else if (n->was_member && !n->removed_told) {
-        n->removed_told = true;
+    } else if (n->was_member) {
+        n->was_member = false; /* a member that is added again hears of its next removal, too */
         (void)FAILPOINT("conf.removed");
         log_info("raft.removed", "index=%llu", (unsigned long long)entry->index);
         if (n->o.events->on_removed != NULL)
