@@ -60,14 +60,17 @@ static void note(struct sim *s, uint32_t node, struct membership_event ev)
 
 /* ---- taking part ---- */
 
-/* M1: a voter that the cluster counts on stays, whatever it has heard. */
+/* M1: a voter that the cluster counts on stays, whatever it has heard. So does a learner that has
+ * a leader and finds itself in its own log. */
 static void check_leaving(struct sim *s, uint32_t node, const char *why)
 {
     const struct sim_node *n = &s->nodes[node];
     const struct raft_member *member = raft_config_find(&s->oracle.config, n->raft_id);
+    bool knows =
+        n->raft->leader != RAFT_NONE && raft_config_find(raft_config(n->raft), n->raft_id) != NULL;
 
-    if (member != NULL && (member->role == RAFT_VOTER || member->old_voter) && !n->disk.lost &&
-        member->incarnation == n->raft->hard.incarnation &&
+    if (member != NULL && (member->role == RAFT_VOTER || member->old_voter || knows) &&
+        !n->disk.lost && member->incarnation == n->raft->hard.incarnation &&
         s->hosts[node].disk.identity.role != MEMBERSHIP_NOBODY)
         sim_fail(s, "M1: member %u leaves: %s", node, why);
 }
@@ -122,6 +125,20 @@ static void become_new(struct sim *s, uint32_t node)
     n->life++;
 }
 
+/* Holds back, for every third host that begins to join, all that is sent to it, while the operator
+ * changes its role back and forth: it then reads of its removal and its return at once. */
+static void deafen_joiner(struct sim *s, uint32_t node)
+{
+    if (s->calm || prng_below(&s->member, 3) != 0)
+        return;
+    uint64_t until_us = s->now_us + (uint64_t)(3 * s->rates.operator_ms + 2000) * SIM_MS;
+
+    s->hosts->wished = node;
+    s->hosts->wished_until_us = until_us;
+    for (uint32_t from = 0; from < s->node_count; from++)
+        s->clogged_until_us[from][node] = MAX(s->clogged_until_us[from][node], until_us);
+}
+
 static void start(struct sim *s, uint32_t node, enum membership_start how)
 {
     struct sim_node *n = &s->nodes[node];
@@ -140,8 +157,10 @@ static void start(struct sim *s, uint32_t node, enum membership_start how)
         return; /* it died of that */
     ev.member = raft_config_find(raft_config(n->raft), n->raft_id) != NULL;
     note(s, node, ev);
-    if (!ev.member)
+    if (!ev.member) {
         ask_to_join(s, node);
+        deafen_joiner(s, node);
+    }
 }
 
 /* ---- the identity ---- */

@@ -28,6 +28,7 @@ struct sim_host {
     uint64_t renewal; /* the number of the call under way */
     uint64_t calls;
     uint32_t wished;                /* in the first: whom the last wish was about */
+    uint64_t wished_until_us;       /* in the first: wishes are about the same host until then */
     uint32_t join_next, renew_next; /* which manager is asked next */
     uint64_t lost_id, lost_last;    /* a member whose disk was lost, and what it had acknowledged */
 };

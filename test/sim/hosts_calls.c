@@ -237,7 +237,8 @@ void sim_hosts_operate(struct sim *s)
 {
     if (s->calm)
         return;
-    if (prng_below(&s->member, 2) == 0) /* else operators change their minds */
+    if (s->now_us >= s->hosts->wished_until_us &&
+        prng_below(&s->member, 2) == 0) /* else operators change their minds */
         s->hosts->wished = (uint32_t)prng_below(&s->member, s->node_count);
     sim_host_disturb(s, (uint32_t)prng_below(&s->member, s->node_count));
     for (uint32_t i = 0; i < s->node_count; i++) {

@@ -28,7 +28,9 @@ while read -r name text; do
     [ $# -eq 0 ] || [[ " $* " == *" $name "* ]] || continue
     files=$($plant plant "$name" $copy) || exit 2
     build || { echo "$name does not build:" && head -n 20 $copy/make.log && exit 2; }
-    out=$($copy/build/release/sim --seeds "1..$seeds" --events "$events" --until-failure 2>&1)
+    kind=()
+    [[ $files != *managerd/membership/* ]] || kind=(--kind hosts) # no other seeds run that code
+    out=$($copy/build/release/sim --seeds "1..$seeds" "${kind[@]}" --events "$events" --until-failure 2>&1)
     # shellcheck disable=SC2086
     restore $files
     line=$(grep -m 1 -E '^seed [0-9]+ failed|assertion|ASSERT' <<<"$out")
