@@ -349,7 +349,8 @@ static json_t *peers_json(const struct verbose *v)
     return list;
 }
 
-int attached_list(struct ctl *c, struct objects *ret, struct err *e)
+/* Lists the containers that run in attachable networks, as tasks without a service. */
+static int attached_list(struct ctl *c, struct objects *ret, struct err *e)
 {
     static char *none[] = { (char *)"" };
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;

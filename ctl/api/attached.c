@@ -6,6 +6,7 @@
 #include "ctl/json/json.h"
 
 #define GATE_FOLDER "/.skep/"
+#define LABEL_SERVICE "com.docker.swarm.service.id"
 #define LABEL_TASK "com.docker.swarm.task.id"
 #define LABEL_ATTACHED "io.skep.attached"       /* task id of a container without a service */
 #define LABEL_ATTACHED_TO "io.skep.attached.to" /* the networks that the container asked for */
@@ -50,6 +51,9 @@ static json_t *endpoint_json(const char *network_id, const Skep__Task *t)
         for (size_t k = 0; strcmp(at->network_id, network_id) == 0 && k < at->n_addresses; k++)
             add_address(o, at->addresses[k]);
     }
+    if (t != NULL && t->service_id[0] != '\0') /* Swarm's agent asks its engine for that address */
+        (void)json_object_set_new(o, "IPAMConfig",
+                                  json_pack("{ss}", "IPv4Address", text_of(o, "IPAddress")));
     return o;
 }
 
@@ -75,9 +79,10 @@ static void add_network(json_t *all, const char *name, json_t *endpoint, const c
     (void)json_object_set_new(all, name, endpoint);
 }
 
-/* Lists the networks that a container has or, while it does not run, has asked for. */
+/* Lists the networks that a container has or, while it does not run, has asked for. names: of all
+ * networks, as in struct known; NULL: the managers are asked for each. */
 static json_t *attached_json(struct ctl *c, const char *label, const char *container_id,
-                             const Skep__Task *t)
+                             const Skep__Task *t, const json_t *names)
 {
     json_t *to = json_loads(label, 0, NULL), *all = json_object(), *item;
     json_t *asked = json_object_get(to, "networks");
@@ -88,7 +93,8 @@ static json_t *attached_json(struct ctl *c, const char *label, const char *conta
         json_t *endpoint = endpoint_json(at->network_id, t);
 
         json_set_strings(endpoint, "Aliases", at->n_aliases, at->aliases);
-        add_network(all, name_of(c, asked, at->network_id), endpoint, container_id);
+        add_network(all, name_of(c, names != NULL ? names : asked, at->network_id), endpoint,
+                    container_id);
     }
     json_array_foreach(t == NULL ? asked : NULL, i, item)
     {
@@ -179,7 +185,7 @@ static void drop_mounts(json_t *list, const char *key)
             (void)json_array_remove(list, i);
 }
 
-/* ---- */
+/* ---- one container ---- */
 
 void attached_show_inspected(struct ctl *c, json_t *o)
 {
@@ -196,22 +202,93 @@ void attached_show_inspected(struct ctl *c, json_t *o)
         task = NULL; /* the container does not run, or this is a worker */
     if (to[0] != '\0' && json_is_true(json_object_get(json_object_get(o, "State"), "Running")))
         inspect_ports(c, o, to);
-    set_networks(o, attached_json(c, to, text_of(o, "Id"), task != NULL ? task->task : NULL));
+    set_networks(o, attached_json(c, to, text_of(o, "Id"), task != NULL ? task->task : NULL, NULL));
 }
 
-void attached_show_listed(struct ctl *c, json_t *o, const struct objects *attached)
+/* ---- lists ---- */
+
+/* What the managers know of the containers in a list. */
+struct known {
+    struct objects tasks;
+    json_t *places;   /* task id: its index in tasks */
+    json_t *networks; /* [{"id", "name"}] */
+};
+
+/* Tells whether a listed container is in networks of the cluster: it has the gate then. */
+static bool has_gate(const json_t *container)
+{
+    json_t *mount;
+    size_t i;
+
+    json_array_foreach(json_object_get(container, "Mounts"), i, mount)
+    {
+        if (strncmp(text_of(mount, "Destination"), GATE_FOLDER, strlen(GATE_FOLDER)) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Asks for the tasks of the services that the containers belong to; standalone containers have the
+ * service "". Leaves k empty when the managers do not answer: the list is of use all the same. */
+static void ask_managers(struct ctl *c, const json_t *list, struct known *k)
+{
+    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
+    struct objects networks = { 0 };
+    json_t *seen = json_object(), *container;
+    size_t i;
+
+    f.attached = true;
+    f.service_ids = arena_array(&c->arena, json_array_size(list) + 1, sizeof(char *));
+    json_array_foreach((json_t *)list, i, container)
+    {
+        const char *id = text_of(json_object_get(container, "Labels"), LABEL_SERVICE);
+
+        if (has_gate(container) && json_object_get(seen, id) == NULL &&
+            json_object_set_new(seen, id, json_true()) == 0)
+            f.service_ids[f.n_service_ids++] = (char *)id;
+    }
+    json_decref(seen);
+    if (f.n_service_ids == 0 || object_list(c, SKEP__KIND__KIND_TASK, &f, &k->tasks, NULL) < 0 ||
+        object_list(c, SKEP__KIND__KIND_NETWORK, NULL, &networks, NULL) < 0)
+        return;
+    for (i = 0; i < k->tasks.count; i++)
+        (void)json_object_set_new(k->places, k->tasks.items[i]->task->id,
+                                  json_integer((json_int_t)i));
+    for (i = 0; i < networks.count; i++) {
+        const Skep__Network *n = networks.items[i]->network;
+
+        (void)json_array_append_new(
+            k->networks, json_pack("{ssss}", "id", n->id, "name", n->spec->annotations->name));
+    }
+}
+
+static void show_listed(struct ctl *c, json_t *o, const struct known *k)
 {
     const json_t *labels = json_object_get(o, "Labels");
-    const char *to = text_of(labels, LABEL_ATTACHED_TO), *id = text_of(labels, LABEL_ATTACHED);
-    const Skep__Task *t = NULL;
+    const char *to = text_of(labels, LABEL_ATTACHED_TO);
+    const json_t *place =
+        json_object_get(k->places, text_of(labels, to[0] != '\0' ? LABEL_ATTACHED : LABEL_TASK));
+    const Skep__Task *t = place != NULL ? k->tasks.items[json_integer_value(place)]->task : NULL;
 
-    if (to[0] == '\0')
-        return;
     drop_mounts(json_object_get(o, "Mounts"), "Destination");
-    for (size_t i = 0; attached != NULL && i < attached->count; i++)
-        if (strcmp(attached->items[i]->task->id, id) == 0)
-            t = attached->items[i]->task;
-    if (strcmp(text_of(o, "State"), "running") == 0)
+    if (to[0] != '\0' && strcmp(text_of(o, "State"), "running") == 0)
         list_ports(o, to);
-    set_networks(o, attached_json(c, to, text_of(o, "Id"), t));
+    set_networks(o, attached_json(c, to, text_of(o, "Id"), t, k->networks));
+}
+
+void attached_show_listed(struct ctl *c, json_t *list, bool manager)
+{
+    struct known k = { .places = json_object(), .networks = json_array() };
+    json_t *container;
+    size_t i;
+
+    if (manager)
+        ask_managers(c, list, &k);
+    json_array_foreach(list, i, container)
+    {
+        if (has_gate(container))
+            show_listed(c, container, &k);
+    }
+    json_decref(k.places);
+    json_decref(k.networks);
 }

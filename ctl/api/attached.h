@@ -8,11 +8,10 @@
 
 #include "ctl/client/objects.h"
 
-/* Add networks and ports to an engine's JSON of a container. The first handles GET
- * /containers/X/json, also for service tasks. The second handles an entry of GET /containers/json,
- * for standalone containers only; attached holds their tasks, or is NULL when these are unknown, as
- * on workers. */
+/* Adds networks and ports to an engine's answer to GET /containers/X/json. */
 void attached_show_inspected(struct ctl *c, json_t *container);
-void attached_show_listed(struct ctl *c, json_t *container, const struct objects *attached);
+/* Adds networks and ports to each entry of an engine's list of containers. Addresses are known only
+ * where a manager can be asked. */
+void attached_show_listed(struct ctl *c, json_t *list, bool manager);
 
 #endif

@@ -8,7 +8,7 @@
 #define GATE "/.skep/gate"
 #define GATE_ARGUMENT "/.skep/task"
 
-void container_show_command(json_t *container)
+static void show_command(json_t *container)
 {
     static const char gate[] = GATE " " GATE_ARGUMENT " ";
     const char *text = json_string_value(json_object_get(container, "Command"));
@@ -59,21 +59,27 @@ int api_container_inspected(struct api_request *r, struct api_answer *a, struct 
     return api_answer_json(a, 200, container);
 }
 
-/* Rewrites the answer of a worker's engine to GET /containers/json. */
+void containers_show(struct api_request *r, json_t *list)
+{
+    json_t *container;
+    size_t i;
+
+    json_array_foreach(list, i, container) show_command(container);
+    attached_show_listed(r->c, list, !r->of_host);
+}
+
+/* Rewrites an engine's answer to GET /containers/json on a worker, or to GET /system/df. */
 int api_containers_listed(struct api_request *r, struct api_answer *a, struct err *e)
 {
     const struct exchange_answer *head = NULL;
-    json_t *list = NULL, *container;
-    size_t i;
+    json_t *body = NULL;
     int rc = exchange_answer(r->exchange, &head, e);
 
     if (rc < 0 || head->status != 200)
         return rc < 0 ? rc : engine_answer(r, a, e);
-    rc = engine_read_json(r->exchange, &list, e);
-    json_array_foreach(rc == 0 ? list : NULL, i, container)
-    {
-        container_show_command(container);
-        attached_show_listed(r->c, container, NULL);
-    }
-    return rc < 0 ? rc : api_answer_json(a, 200, list);
+    rc = engine_read_json(r->exchange, &body, e);
+    if (rc < 0)
+        return rc;
+    containers_show(r, json_is_array(body) ? body : json_object_get(body, "Containers"));
+    return api_answer_json(a, 200, body);
 }

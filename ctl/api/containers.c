@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "ctl/api/attached.h"
 #include "ctl/api/engine.h"
 
 /* A pending request to one host's engine. */
@@ -11,8 +10,7 @@ struct part {
     struct exchange *x;
 };
 
-static int take_part(struct ctl *c, const struct part *p, const struct objects *attached,
-                     json_t *all, struct err *e)
+static int take_part(const struct part *p, json_t *all, struct err *e)
 {
     const struct exchange_answer *head = NULL;
     json_t *list = NULL, *container;
@@ -33,8 +31,6 @@ static int take_part(struct ctl *c, const struct part *p, const struct objects *
 
         if (json_is_object(labels))
             (void)json_object_set_new(labels, NODE_LABEL, json_string(node_name(p->node)));
-        container_show_command(container);
-        attached_show_listed(c, container, attached);
         (void)json_array_append(all, container);
     }
     json_decref(list);
@@ -75,7 +71,7 @@ bool engine_is_up(const Skep__Node *n)
  * without an error: users need the list most when something is wrong. */
 int api_containers(struct api_request *r, struct api_answer *a, struct err *e)
 {
-    struct objects nodes = { 0 }, attached = { 0 };
+    struct objects nodes = { 0 };
     struct part *parts;
     size_t count = 0, answered = 0;
     json_t *all;
@@ -84,8 +80,6 @@ int api_containers(struct api_request *r, struct api_answer *a, struct err *e)
     /* Sets no time limit when sizes are requested: engines read them from the disk. */
     uint32_t limit_ms = api_param_true(r, "size") ? 0 : ENGINE_LIMIT_MS;
 
-    if (rc == 0)
-        rc = attached_list(r->c, &attached, e);
     if (rc < 0)
         return rc;
     parts = arena_array(&r->c->arena, nodes.count + 1, sizeof(*parts));
@@ -106,7 +100,7 @@ int api_containers(struct api_request *r, struct api_answer *a, struct err *e)
     }
     all = json_array();
     for (size_t i = 0; i < count; i++) {
-        rc = take_part(r->c, &parts[i], &attached, all, e);
+        rc = take_part(&parts[i], all, e);
         if (rc < 0)
             log_warn("api.containers", "node=%s error=\"%s\"", node_name(parts[i].node),
                      err_message(e, rc));
@@ -114,6 +108,7 @@ int api_containers(struct api_request *r, struct api_answer *a, struct err *e)
         worst = rc < 0 ? rc : worst;
         exchange_free(parts[i].x);
     }
+    containers_show(r, all);
     if (answered > 0 || worst == 0)
         return api_answer_json(a, 200, sorted(&r->c->arena, all));
     json_decref(all);

@@ -20,8 +20,8 @@ enum {
 int engine_node(struct api_request *r, const char **ret, struct err *e) MUST_CHECK;
 /* containers.c */
 bool engine_is_up(const Skep__Node *n);
-/* container_view.c: replaces the gate's command with the task's in an entry of a container list. */
-void container_show_command(json_t *container);
+/* container_view.c: rewrites an engine's list of containers as Docker would show it. */
+void containers_show(struct api_request *r, json_t *list);
 /* Forwards r with its whole body to the engine of engine_node(), whose answer becomes r's. */
 int engine_pass(struct api_request *r, struct api_answer *a, struct err *e) MUST_CHECK;
 /* Opens r->exchange with r's headers. When container is NULL, the request goes to node. */

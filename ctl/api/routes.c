@@ -91,7 +91,7 @@ static const struct route engine_routes[] = {
     { "GET", "images/**/history", api_engine, ENGINE | READS, NULL },
     { "GET", "volumes", api_engine, ENGINE | READS, NULL },
     { "GET", "volumes/*", api_engine, ENGINE | READS, NULL },
-    { "GET", "system/df", api_engine, ENGINE | READS, NULL },
+    { "GET", "system/df", api_engine, ENGINE | READS, api_containers_listed },
     { "GET", "distribution/**/json", api_engine, ENGINE | READS, NULL },
     { "GET", "plugins", api_engine, ENGINE | READS, NULL },
     { "GET", "info", api_engine, ENGINE | READS, NULL },

@@ -37,9 +37,6 @@ int node_get(struct ctl *c, const char *ref, Skep__Node **ret, struct err *e) MU
 int network_get(struct ctl *c, const char *ref, Skep__Network **ret, struct err *e) MUST_CHECK;
 /* Lists the networks that match the command's --filter flags, sorted by name. network_show.c */
 int networks_list(struct ctl *c, struct objects *ret, struct err *e) MUST_CHECK;
-/* Lists the containers that run in attachable networks, as tasks without a service.
- * network_show.c */
-int attached_list(struct ctl *c, struct objects *ret, struct err *e) MUST_CHECK;
 /* Adds the standalone containers that are attached to n to the network's JSON. */
 int network_add_containers(struct ctl *c, const Skep__Network *n, json_t *o,
                            struct err *e) MUST_CHECK;

@@ -55,6 +55,10 @@ says "its command is the task's" '^"?sh -c ' dk ps --no-trunc --filter "id=$task
 of_task() { ctl inspect --format "$1" "$(dk inspect --format '{{index .Config.Labels "com.docker.swarm.task.id"}}' "$task")"; }
 same "its address is the managers'" "$(of_task '{{index (index .NetworksAttachments 0).Addresses 0}}' | cut -d/ -f1)" \
     "$(dk inspect --format '{{.NetworkSettings.Networks.shop_front.IPAddress}}' "$task")"
+listed() { lab exec m1 curl -s --unix-socket $socket http://d/containers/json | jq -r ".[] | select(.Id | startswith(\"$task\")) | $1"; }
+same "the list has that address, too" "$(dk inspect --format '{{.NetworkSettings.Networks.shop_front.IPAddress}}' "$task")" \
+    "$(listed .NetworkSettings.Networks.shop_front.IPAddress)"
+says_not "and nothing of the gate" skep listed '.Mounts[].Destination'
 says "logs of all hosts" "shop_web.*@w1 +\| hello" dk service logs --tail 3 shop_web
 
 # Over TCP, with the folder that `ctl user create` writes.
