@@ -55,6 +55,7 @@ static void take_open(struct agent *ag, const Skep__SessionResponse *m, struct s
 
     ev->session_id = m->session_id;
     ev->heartbeat_ms = m->heartbeat_ms;
+    ev->return_ms = m->return_ms;
     ev->generation = m->generation;
     if (ev->generation < ag->link.session.generation) {
         log_warn("session.generation",
@@ -74,6 +75,7 @@ static void take_open(struct agent *ag, const Skep__SessionResponse *m, struct s
 static void take_beat(struct agent *ag, const Skep__HeartbeatResponse *m, struct session_event *ev)
 {
     ev->heartbeat_ms = m->heartbeat_ms;
+    ev->return_ms = m->return_ms;
     if (m->renew_certificate && ag->link.renew_at_ms != UINT64_MAX)
         ag->link.renew_at_ms = MAX((uint64_t)1, MIN(ag->link.renew_at_ms, ev->now_ms));
     link_check_renewal(ag, ev->now_ms);

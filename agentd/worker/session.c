@@ -20,9 +20,14 @@ static size_t try_count(const struct session *s)
     return count;
 }
 
+static uint32_t backoff_ms_max(const struct session *s)
+{
+    return MAX((uint32_t)SESSION_BACKOFF_MS_MAX, 2 * s->return_ms);
+}
+
 static bool session_invariants(const struct session *s)
 {
-    return s->remotes.count <= REMOTES_MAX && s->backoff_ms <= SESSION_BACKOFF_MS_MAX &&
+    return s->remotes.count <= REMOTES_MAX && s->backoff_ms <= backoff_ms_max(s) &&
            (s->phase != SESSION_LIVE || s->id[0] != '\0') &&
            (s->phase != SESSION_OPENING || try_count(s) > 0) &&
            (s->phase == SESSION_OPENING || s->phase == SESSION_LIVE || try_count(s) == 0);
@@ -107,6 +112,7 @@ static bool skip_failed(const void *ctx, const char *address)
     const struct choice *c = ctx;
 
     return is_tried(c->s, address) || is_silent(c->s, address, c->now_ms) ||
+           strcmp(c->s->lost, address) == 0 ||
            (c->s->backoff_ms > 0 && strcmp(c->s->address, address) == 0);
 }
 
@@ -147,7 +153,7 @@ static void ask_around(struct session *s, const struct session_event *ev,
         return;
     const char *address = s->redirect[0] != '\0' ? s->redirect : choose(s, ev);
 
-    s->next_try_ms = ev->now_ms + SESSION_LATE_MS;
+    s->next_try_ms = ev->now_ms + (s->return_ms > 0 ? SESSION_CALL_MS : SESSION_LATE_MS);
     if (address != NULL)
         begin_try(s, place, address, fx);
     s->redirect[0] = '\0';
@@ -183,16 +189,29 @@ static void wait_for(struct session *s, uint64_t until_ms)
 static void back_off(struct session *s, const struct session_event *ev)
 {
     s->backoff_ms =
-        MIN(SESSION_BACKOFF_MS_FIRST + 2 * s->backoff_ms, (uint32_t)SESSION_BACKOFF_MS_MAX);
+        MIN(MAX(SESSION_BACKOFF_MS_FIRST + 2 * s->backoff_ms, s->return_ms / 4), backoff_ms_max(s));
     wait_for(s, ev->now_ms + prng_below(ev->prng, s->backoff_ms + 1));
+}
+
+/* Waits for this agent's turn at the next leader, which takes at least from_ms to be elected. */
+static void await_turn(struct session *s, const struct session_event *ev, uint32_t from_ms)
+{
+    wait_for(s, ev->now_ms + prng_range(ev->prng, MIN(from_ms, s->return_ms), s->return_ms));
 }
 
 static void end_try(struct session *s, size_t i, const struct session_event *ev,
                     struct session_effects *fx)
 {
+    bool leader_gone = s->lost[0] != '\0' && !s->lost_tried;
+
+    s->lost_tried = true;
     remotes_observe(&s->remotes, s->tries[i].address, -REMOTES_WEIGHT_STEP);
     close_try(s, i, fx);
-    if (s->phase == SESSION_OPENING && try_count(s) == 0)
+    if (s->phase != SESSION_OPENING || try_count(s) > 0)
+        return;
+    if (leader_gone)
+        await_turn(s, ev, SESSION_RETRY_MS);
+    else
         back_off(s, ev);
 }
 
@@ -247,10 +266,22 @@ static void redirect(struct session *s, const struct session_event *ev, struct s
         remotes_observe(&s->remotes, s->address, -REMOTES_WEIGHT_STEP);
     lose(s, fx);
     close_tries(s, fx);
-    if (to[0] == '\0')
+    if (s->return_ms > 0)
+        await_turn(s, ev, to[0] == '\0' ? SESSION_RETRY_MS : 0);
+    else if (to[0] == '\0')
         back_off(s, ev);
     else
         wait_for(s, ev->now_ms);
+}
+
+/* Asks the session's manager again before waiting for a turn: if only this connection broke, its
+ * leader is still there and counts the time. A dead process refuses at no cost. */
+static void try_lost(struct session *s, const struct session_event *ev)
+{
+    plain_format(s->lost, sizeof(s->lost), "%s", s->address);
+    plain_format(s->redirect, sizeof(s->redirect), "%s", s->address);
+    s->lost_tried = false;
+    wait_for(s, ev->now_ms + prng_below(ev->prng, SESSION_RETRY_MS));
 }
 
 static void fail_session(struct session *s, const struct session_event *ev,
@@ -266,6 +297,8 @@ static void fail_session(struct session *s, const struct session_event *ev,
     }
     if (try_count(s) > 0)
         s->phase = SESSION_OPENING;
+    else if (s->return_ms > 0 && ev->rc == -ERR_UNAVAILABLE)
+        try_lost(s, ev);
     else
         back_off(s, ev);
 }
@@ -274,6 +307,7 @@ static void fail_session(struct session *s, const struct session_event *ev,
 
 static void set_heartbeat(struct session *s, const struct session_event *ev)
 {
+    s->return_ms = MIN(ev->return_ms, (uint32_t)SESSION_RETURN_MS_MAX);
     if (ev->heartbeat_ms != 0)
         s->heartbeat_ms =
             MAX((uint32_t)HEARTBEAT_MS_MIN, MIN(ev->heartbeat_ms, (uint32_t)HEARTBEAT_MS_MAX));
@@ -295,7 +329,7 @@ static void opened(struct session *s, const struct session_event *ev, struct ses
     s->phase = SESSION_LIVE;
     s->backoff_ms = 0;
     s->redirects = 0;
-    s->redirect[0] = s->silent[0] = '\0';
+    s->redirect[0] = s->silent[0] = s->lost[0] = '\0';
     s->heartbeat_ms = 5000;
     remotes_observe(&s->remotes, s->address, REMOTES_WEIGHT_STEP);
     set_heartbeat(s, ev);
@@ -427,8 +461,8 @@ static void on_event(struct session *s, const struct session_event *ev, struct s
         close_tries(s, fx);
         s->phase = SESSION_IDLE;
         s->remotes.count = 0;
-        s->redirect[0] = s->silent[0] = '\0';
-        s->backoff_ms = s->redirects = 0;
+        s->redirect[0] = s->silent[0] = s->lost[0] = '\0';
+        s->backoff_ms = s->redirects = s->return_ms = 0;
         s->generation = 0;
         break;
     case SESSION_EV_DONE:

@@ -12,6 +12,9 @@
  * first session to open wins. A session whose heartbeat is overdue stays as it is until then: only
  * the leader opens sessions, so a new one proves that the old leader no longer leads.
  *
+ * Thousands of agents come to a new leader one after another, over the return_ms that the last one
+ * named. At once, their handshakes would all be late, and so would those of every further attempt.
+ *
  * While LIVE at most one call of each kind is in flight. Losing every manager stops nothing.
  *
  * Generations: `swarm init --force-new-cluster` raises the cluster's. An agent that has seen a
@@ -34,7 +37,8 @@ enum {
     SESSION_CALL_MS = 5000,   /* deadline of SESSION; doubled for HEARTBEAT and reports */
     SESSION_WAIT_MS = 300000, /* what blocking queries ask the manager to wait */
     SESSION_BACKOFF_MS_FIRST = 100,
-    SESSION_BACKOFF_MS_MAX = 4000,
+    SESSION_BACKOFF_MS_MAX = 4000, /* or twice return_ms */
+    SESSION_RETURN_MS_MAX = 60000,
     SESSION_AGAIN_MS_FIRST = 100, /* until a manager without a leader is asked again; doubles */
     SESSION_AGAIN_MAX = 6,        /* limit of those repeats; an election takes less */
     SESSION_REDIRECTS_MAX = 4,    /* in a row, then back off */
@@ -79,6 +83,7 @@ struct session_event {
     const char *session_id;     /* DONE of OPEN */
     uint64_t generation;        /* MANAGERS: as remembered; DONE of OPEN: the manager's */
     uint32_t heartbeat_ms;      /* DONE of OPEN and BEAT */
+    uint32_t return_ms;         /* likewise */
     uint64_t token;             /* DONE of ASSIGNMENTS, LOGS and NETWORKS */
     bool more;                  /* DONE of REPORT: more waits */
     bool beat;                  /* DONE of ASSIGNMENTS: the manager wants a heartbeat now */
@@ -120,6 +125,9 @@ struct session {
     uint64_t next_try_ms;
     char id[SESSION_ID_BYTES_MAX];
     uint32_t backoff_ms;
+    uint32_t return_ms;                   /* 0: the cluster is small */
+    char lost[REMOTES_ADDRESS_BYTES_MAX]; /* in a large one: closed the session's connection */
+    bool lost_tried;                      /* and has not opened another one since */
     uint64_t wait_until_ms;
     bool in_flight[SESSION_CALL_COUNT];
     uint64_t due_ms[SESSION_CALL_COUNT]; /* while LIVE: when to start; UINT64_MAX = not wanted */

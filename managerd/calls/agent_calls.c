@@ -174,6 +174,7 @@ void heartbeat_call(struct incoming *in)
         rc = dispatcher_beat(m->dispatcher, &a.c, req, &answer.heartbeat_ms, &e);
     if (rc == 0) {
         answer.n_managers = peers_addresses(m, &in->arena, &answer.managers);
+        answer.return_ms = dispatcher_return_ms(m->store);
         answer.renew_certificate =
             role_changed(in, req) || root_changed(in, &a.env, req->certificate_roots);
         m->cores_due = m->cores_due || req->description != NULL;

@@ -33,6 +33,7 @@ enum {
     DISPATCHER_RIVAL_MS =
         2000, /* a machine that was asked whether it is still there answers by then */
     DISPATCHER_SESSIONS_MAX = 20000,
+    DISPATCHER_RETURNS_PER_S = 500,  /* agents that a new leader is asked to take */
     DISPATCHER_REPORTS_MAX = 100000, /* status reports waiting for a transaction */
     DISPATCHER_REPORTS_PER_CALL_MAX = 10000,
     DISPATCHER_STATUS_TEXT_BYTES_MAX = 1024,   /* each text of a reported status; the rest is cut */
@@ -87,6 +88,10 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
 int dispatcher_beat(struct dispatcher *d, const struct dispatcher_call *c,
                     const Skep__HeartbeatRequest *req, uint32_t *ret_beat_ms,
                     struct err *e) MUST_CHECK;
+
+/* Returns the time over which agents shall spread their return to the next leader; 0 when all may
+ * come at once. Agents back off for at most twice that. */
+uint32_t dispatcher_return_ms(const struct store *s);
 
 /* Records that the node has left the swarm on purpose: it is DOWN at once and can never connect
  * again. Its node object is removed when a host of the same name joins. */

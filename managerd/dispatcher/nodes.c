@@ -215,11 +215,11 @@ static Skep__NodeState absent_state(const struct dispatcher *d, const struct cor
                                     const Skep__Node *node)
 {
     uint64_t period_ms = heartbeat_period_ms(env);
+    uint64_t return_ms = dispatcher_return_ms(env->store);
     /* Counts from the last return in a large cluster: its leader was too busy to answer until then,
      * and an agent that was turned away has yet to back off and try the other managers. */
-    uint64_t since_ms = d->by_node.count > DISPATCHER_GATHER_NODES
-                            ? MAX(d->returned_ms, d->started_ms)
-                            : d->started_ms;
+    uint64_t since_ms =
+        return_ms > 0 ? MAX(d->returned_ms, d->started_ms) + 2 * return_ms : d->started_ms;
 
     if (host_silent_ms(env, node) >= period_ms)
         return SKEP__NODE_STATE__NODE_DOWN;

@@ -147,6 +147,14 @@ static uint32_t next_beat_ms(const struct dispatcher *d, const struct core_env *
     return (uint32_t)(ms - (env->now_ms + ms) % DISPATCHER_BEAT_SLOT_MS);
 }
 
+uint32_t dispatcher_return_ms(const struct store *s)
+{
+    size_t nodes = MIN(store_count(s, SKEP__KIND__KIND_NODE), (size_t)DISPATCHER_SESSIONS_MAX);
+
+    return nodes > DISPATCHER_RETURNS_PER_S ? (uint32_t)(nodes * 1000 / DISPATCHER_RETURNS_PER_S)
+                                            : 0;
+}
+
 static void note_heard(struct dispatcher *d, struct session *s, const struct core_env *env)
 {
     s->heard = true;
@@ -287,6 +295,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     skep__session_response__init(ret);
     ret->session_id = arena_strdup(c->arena, s->id.s);
     ret->heartbeat_ms = s->beat_ms = next_beat_ms(d, c->env);
+    ret->return_ms = dispatcher_return_ms(c->env->store);
     ret->generation = generation_of(c->env->store);
     ret->node = (Skep__Node *)node; /* borrowed: the answer is packed before the next apply */
     return 0;

@@ -107,6 +107,74 @@ START_TEST(live_session_makes_its_calls)
 }
 END_TEST
 
+enum { RETURN_MS = 10000 };
+
+static void go_live_among_thousands(uint64_t seed)
+{
+    setup();
+    prng_init(&prng, seed);
+    managers(3);
+    step((struct session_event){ .type = SESSION_EV_DONE,
+                                 .session_id = "s1",
+                                 .heartbeat_ms = 5000,
+                                 .return_ms = RETURN_MS });
+    ck_assert_int_eq(s.phase, SESSION_LIVE);
+}
+
+/* Runs the timer until a manager is tried; returns how long that took. */
+static uint64_t until_tried(void)
+{
+    uint64_t begin_ms = now_ms;
+
+    while (tries() == 0)
+        timer(fx.timer_at_ms - now_ms);
+    return now_ms - begin_ms;
+}
+
+/* Thousands ask the lost leader once, at once; when it is gone they come to the others evenly. */
+START_TEST(thousands_return_one_after_another)
+{
+    enum { AGENTS = 1000 };
+    unsigned in_second[RETURN_MS / 1000 + 1] = { 0 };
+
+    for (unsigned i = 0; i < AGENTS; i++) {
+        char leader[sizeof(s.address)];
+
+        go_live_among_thousands(i);
+        memcpy(leader, s.address, sizeof(leader));
+        done(SESSION_CALL_ASSIGNMENTS, -ERR_UNAVAILABLE);
+        ck_assert_uint_le(until_tried(), SESSION_RETRY_MS);
+        ck_assert_str_eq(s.tries[0].address, leader);
+        tried(0, -ERR_UNAVAILABLE, "");
+        uint64_t wait_ms = until_tried();
+        ck_assert_uint_le(wait_ms, RETURN_MS);
+        ck_assert_str_ne(s.tries[0].address, leader);
+        in_second[wait_ms / 1000]++;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(in_second); i++)
+        ck_assert_uint_le(in_second[i], AGENTS / 6);
+}
+END_TEST
+
+/* Agents that are turned away come less and less often, but within the leader's patience. */
+START_TEST(thousands_back_off_further)
+{
+    uint64_t longest_ms = 0;
+
+    go_live_among_thousands(1);
+    done(SESSION_CALL_ASSIGNMENTS, -ERR_NOT_LEADER);
+    ck_assert_uint_ge(until_tried(), SESSION_RETRY_MS);
+    for (int i = 0; i < 50; i++) {
+        tried(0, -ERR_TIMEOUT, "");
+        uint64_t wait_ms = until_tried();
+        longest_ms = MAX(longest_ms, wait_ms);
+    }
+    ck_assert(longest_ms > RETURN_MS && longest_ms <= 2 * RETURN_MS);
+    tried(0, 0, ""); /* a leader that names no time */
+    ck_assert_uint_eq(s.return_ms, 0);
+}
+END_TEST
+
 /* In a large cluster a question and a report travel together. */
 START_TEST(asks_again_with_its_report)
 {
@@ -563,6 +631,8 @@ int main(void)
 
     tcase_add_checked_fixture(tc, setup, NULL);
     tcase_add_test(tc, live_session_makes_its_calls);
+    tcase_add_test(tc, thousands_return_one_after_another);
+    tcase_add_test(tc, thousands_back_off_further);
     tcase_add_test(tc, asks_again_with_its_report);
     tcase_add_test(tc, beats_when_asked_to);
     tcase_add_test(tc, networks_are_asked_for_again_at_once);

@@ -275,8 +275,10 @@ START_TEST(the_last_of_thousands_has_the_whole_time)
 {
     dispatcher_rig_new_leader(&r);
     run_for(9000);
-    connect_many(DISPATCHER_GATHER_NODES + 1);
-    run_for(13000);
+    ck_assert_uint_eq(dispatcher_return_ms(r.core.f.s), 0);
+    connect_many(2 * DISPATCHER_RETURNS_PER_S - 3);
+    ck_assert_uint_eq(dispatcher_return_ms(r.core.f.s), 2000);
+    run_for(2 * 2000 + 13000);
     ck_assert_int_eq(state_of("n1"), DISCONNECTED);
     run_for(3500);
     ck_assert_int_eq(state_of("n1"), DOWN);

@@ -68,9 +68,11 @@ static void take(struct agent *a, const ProtobufCMessage *m, size_t size, struct
     if (ev->call == SESSION_CALL_OPEN) {
         ev->session_id = opened->session_id;
         ev->heartbeat_ms = opened->heartbeat_ms;
+        ev->return_ms = opened->return_ms;
         ev->generation = opened->generation;
     } else if (ev->call == SESSION_CALL_BEAT) {
         ev->heartbeat_ms = ((const Skep__HeartbeatResponse *)m)->heartbeat_ms;
+        ev->return_ms = ((const Skep__HeartbeatResponse *)m)->return_ms;
     } else if (ev->call == SESSION_CALL_ASSIGNMENTS) {
         ev->token = tasks->token;
         ev->beat = tasks->beat;

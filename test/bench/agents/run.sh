@@ -13,7 +13,7 @@
 #   list     node ls, service ls and metrics
 #   churn    a tenth of the agents restart, then a tenth of the hosts
 #   update   a tenth of the hosts vanish during a rolling update
-#   leader   the leader dies
+#   leader   the leader dies; with SIGNAL=STOP it closes no connection; BURNERS=N busy processes run meanwhile
 # Fails when a node is declared dead while tasks are removed or the leader dies, when a task is replaced because the leader
 # died or an agent restarted, or when `churn` or `update` does not end with every task once.
 # KEEP=DIR keeps the cluster, so that the next run begins without `join`.
@@ -32,10 +32,11 @@ dir=${KEEP:-$(mktemp -d /tmp/skep-agents.XXXXXX)}
 nice=$(sed -n 's/^Nice=//p' deploy/systemd/skep-managerd.service.in)
 # Hosts write to disks of their own; here all of them would wait for one.
 hosts=/dev/shm/$(basename "$dir")
-pids=() fleet_pids=() rc=0
+pids=() fleet_pids=() burners=() rc=0
 
 finish() {
     local pid
+    [ ${#burners[@]} = 0 ] || kill "${burners[@]}" 2>/dev/null
     for pid in "${pids[@]}"; do kill -9 "$pid" 2>/dev/null; done
     for pid in "${pids[@]}"; do while [ -d "/proc/$pid" ]; do sleep 0.05; done; done # the next run wants their places
     [ -n "${KEEP:-}" ] || rm -rf "$dir" "$hosts"
@@ -84,6 +85,7 @@ has_leader() { lead=$(leader); }
 leader() {
     local n
     for ((n = 1; n <= managers; n++)); do
+        [ $n != "${old:-}" ] || continue # it may be frozen
         ctl_on $n metrics 2>/dev/null | grep -q '^skep_raft_leader 1$' && echo $n && return
     done
     return 1
@@ -284,7 +286,11 @@ if has_part leader; then
     for ((n = 1; n <= managers; n++)); do cpu[n]=$(cpu_ms $n); done
     starts=$(total starts) bytes=$(total network_bytes) opened=$(total opened) old=$lead down=$(declared_dead)
     begin=$(now_ms)
-    kill -9 "$(cat "$dir/m$old/pid")"
+    for ((n = 0; n < ${BURNERS:-0}; n++)); do
+        timeout "$patience" sh -c 'while :; do :; done' &
+        burners+=($!)
+    done
+    kill "-${SIGNAL:-KILL}" "$(cat "$dir/m$old/pid")"
     new_leader() { lead=$(leader) && [ "$lead" != "$old" ]; }
     wait_for "a new leader" new_leader
     elected=$(since "$begin")
