@@ -39,6 +39,8 @@ new_lines() {
         { if (!first) first = line; last = line++ }
         END { flush() }'
 }
+# code: the C text on standard input without comments and blanks.
+code() { gcc -w -fpreprocessed -dD -E -P -x c - | tr -d ' \n\\'; }
 # possible: the findings on standard input but those for which rc would have to be positive. It is 0 or an error.
 possible() {
     awk 'function flush() { if (!(unequal && positive)) printf "%s", finding; finding = ""; unequal = positive = 0 }
@@ -52,14 +54,14 @@ possible() {
 analyze() {
     local lines key out
     lines=$(new_lines "$1")
-    [ -n "$lines" ] || return 0
+    [ -n "$lines" ] && [ "$(code <"$1")" != "$(git show "$base:$1" 2>/dev/null | code)" ] || return 0
     key=$clean/$( (echo "$checks $lines" && clang "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
     [ ! -e "$key" ] || return 0
     out=$(clang-tidy --quiet -checks="$checks" -line-filter="[{\"name\":\"$1\",\"lines\":[$lines]}]" "$1" -- \
         "${flags[@]}" 2>/dev/null | sed "s,^$PWD/,," | possible)
     if grep -qE '(warning|error): ' <<<"$out"; then echo "$out"; else touch "$key"; fi
 }
-export -f analyze new_lines possible
+export -f analyze new_lines code possible
 export base clean checks
 
 [ $# -gt 0 ] || mapfile -t files < <(git diff --name-only --diff-filter=d "$base" -- \
