@@ -123,6 +123,7 @@ static void fail_calls(struct rpc_client *c, bool former, const struct err *why)
         if (call == NULL || call->former != former)
             continue;
         call_detach(call);
+        ASSERT(c->slots[i] == NULL);
         call->next = c->failing;
         c->failing = call;
     }

@@ -268,7 +268,8 @@ static void show_listed(struct ctl *c, json_t *o, const struct known *k)
     const char *to = text_of(labels, LABEL_ATTACHED_TO);
     const json_t *place =
         json_object_get(k->places, text_of(labels, to[0] != '\0' ? LABEL_ATTACHED : LABEL_TASK));
-    const Skep__Task *t = place != NULL ? k->tasks.items[json_integer_value(place)]->task : NULL;
+    size_t at = place != NULL ? (size_t)json_integer_value(place) : SIZE_MAX;
+    const Skep__Task *t = at < k->tasks.count ? k->tasks.items[at]->task : NULL;
 
     drop_mounts(json_object_get(o, "Mounts"), "Destination");
     if (to[0] != '\0' && strcmp(text_of(o, "State"), "running") == 0)
