@@ -56,6 +56,8 @@ agentd_fits() {
 managers="m1 m2 m3" everyone="m1 m2 m3 w1 w2"
 # Logs of a few hundred entries, so that what they keep in memory is at its size early.
 check "a short log" ctl swarm update --snapshot-interval 500
+small() { [ "$(rss managerd $managers | most)" -le 12288 ]; }
+eventually 70 "an idle managerd gives back what its start needed" small
 at_most "an idle managerd: KiB resident" 12288 "$(rss managerd $managers | most)"
 eventually 30 "an idle agentd gives back what its start needed" agentd_fits
 at_most "an idle agentd: KiB resident" 8192 "$(rss agentd $everyone | most)"
