@@ -78,6 +78,9 @@ int dns_decode_name(const uint8_t *message, size_t size, size_t *at, char *ret_n
              * than it can have labels. */
             if (target < DNS_HEADER_BYTES || target >= first || ++jumps > DNS_NAME_BYTES_MAX / 2)
                 return -ERR_PROTO;
+            /* Reads only what precedes the pointer's own name (RFC 1035 §4.1.4, "a prior
+             * occurrence"): a record must stay whole when the message is cut behind it. */
+            size = first;
             first = p = target;
             continue;
         }

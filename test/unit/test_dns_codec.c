@@ -145,6 +145,10 @@ START_TEST(names_follow_pointers_back_only)
     memcpy(m + 25, "\xc0\x1c\0\1b", 6); /* forward, to a name as good as any */
     at = 25;
     ck_assert_int_eq(dns_decode_name(m, sizeof(m), &at, name, &plain), -ERR_PROTO);
+    /* Points back to a label that reaches over the pointer, into bytes that may be cut off. */
+    memcpy(m + 24, "\4x\xc0\x18y", 6);
+    at = 26;
+    ck_assert_int_eq(dns_decode_name(m, sizeof(m), &at, name, &plain), -ERR_PROTO);
     /* A ladder of pointers, each to the one before: work for nothing. */
     for (size_t i = 30; i < sizeof(m) - 1; i += 2) {
         size_t to = i == 30 ? 12 : i - 2;
