@@ -1,19 +1,29 @@
 #!/bin/bash
 # Builds every test/fuzz/fuzz_X.c and runs each for a short while, one per core, starting from
 # the corpus in test/fuzz/corpus/X. An input that crashes stays in build/fuzz/found/X; once fixed, it belongs
-# in the corpus.   FUZZ_SECONDS=10 per target, FUZZ_RUNS=-1 inputs at most; arguments: names of targets (default all)
+# in the corpus. Arguments: names of targets (default all).
+#   FUZZ_SECONDS=10   per target
+#   FUZZ_RUNS=N       N inputs at most, and the same ones in every run
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 seconds=${FUZZ_SECONDS:-10} runs=${FUZZ_RUNS:--1}
 fuzz() {
     local name=$1 corpus=test/fuzz/corpus/$1 work=build/fuzz/corpus/$1 found=build/fuzz/found/$1 log dict=''
     log=build/fuzz/$name.log
+    local run=() seed=0
+    # Repeats a run exactly: libFuzzer puts values that it saw compared, addresses among them, into
+    # its inputs, so neither the layout of memory nor the environment on the stack may vary.
+    if [ "$runs" -ge 0 ]; then
+        work=build/fuzz/repeated/$name seed=1 run=(env -i PATH=/usr/bin:/bin)
+        rm -rf "$work"
+        ! setarch -R true 2>/dev/null || run+=(setarch -R)
+    fi
     mkdir -p "$work" "$found"
     [ ! -e "$corpus.dict" ] || dict=-dict=$corpus.dict
     [ -d "$corpus" ] || corpus=
     # shellcheck disable=SC2086
-    if build/fuzz/fuzz/fuzz_$name -seed=1 -runs="$runs" -max_total_time="$seconds" -timeout=60 -rss_limit_mb=1024 -verbosity=1 \
-        -print_final_stats=1 -artifact_prefix="$found/" $dict "$work" $corpus >"$log" 2>&1; then
+    if "${run[@]}" build/fuzz/fuzz/fuzz_$name -seed=$seed -runs="$runs" -max_total_time="$seconds" -reload=0 -timeout=60 \
+        -rss_limit_mb=1024 -verbosity=1 -print_final_stats=1 -artifact_prefix="$found/" $dict "$work" $corpus >"$log" 2>&1; then
         echo "ok $name: $(sed -n 's/^stat::number_of_executed_units: *//p' "$log") inputs," \
             "$(grep -oE 'cov: [0-9]+' "$log" | tail -n 1)"
     else
