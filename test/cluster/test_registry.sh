@@ -48,6 +48,7 @@ check "a service with them" \
     lab exec m1 ctl service create --detach --with-registry-auth --name inside $on_worker $closed/secret:1 sleep 600
 eventually 30 "runs" engines_run inside 1
 says "ctl run pulls with them, too" "^hi$" lab exec m1 ctl run $closed/secret:1 echo hi
+says "and says why a pull fails" "manifest unknown" lab exec m1 sh -c "! ctl run $closed/secret:2 true 2>&1"
 says_not "and nobody can read them back" "bGFi" lab exec m1 ctl service inspect inside
 check "remove all" ctl service rm app pinned outside inside
 eventually 30 "no container is left" no_containers
