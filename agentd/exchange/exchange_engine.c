@@ -405,6 +405,8 @@ static int put_request(struct exchange_call *c, const Skep__ExchangeRequest *r)
             continue;
         if (strcasecmp(h->name, "content-length") == 0 && c->creating)
             continue; /* the body may be rewritten */
+        if (strcasecmp(h->name, "content-type") == 0 && engine_calls_pulls(r->method, r->path))
+            continue; /* a form would override the query, and could make the pull an import */
         has_length = has_length || strcasecmp(h->name, "content-length") == 0;
         rc = buf_printf(&c->out, "%s: %s\r\n", h->name, h->value);
     }
@@ -412,8 +414,11 @@ static int put_request(struct exchange_call *c, const Skep__ExchangeRequest *r)
     c->chunked = r->has_body && !has_length;
     if (rc == 0 && c->chunked)
         rc = buf_append_str(&c->out, "Transfer-Encoding: chunked\r\n");
+    /* Asks for "close" with an upgrade too: an engine that declines it would take the caller's raw
+     * stream for further requests, which the policy has not seen. */
     if (rc == 0 && r->upgrade)
-        rc = buf_printf(&c->out, "Connection: Upgrade\r\nUpgrade: %s\r\n\r\n", new_protocol(r));
+        rc = buf_printf(&c->out, "Connection: Upgrade, close\r\nUpgrade: %s\r\n\r\n",
+                        new_protocol(r));
     else if (rc == 0)
         rc = buf_append_str(&c->out, "Connection: close\r\n\r\n");
     return rc;

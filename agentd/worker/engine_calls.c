@@ -108,12 +108,16 @@ const char *engine_calls_started(const char *method, const char *path, size_t *r
     return p.at[1];
 }
 
-/* Returns whether an /images/create pulls from a registry rather than importing an archive. The
- * engine pulls when the first parameter called fromImage has a value. */
-static bool pulls(const char *path)
+/* The engine pulls when the first parameter called fromImage has a value. */
+bool engine_calls_pulls(const char *method, const char *path)
 {
     static const char name[] = "fromImage=";
+    struct parts p;
 
+    split(path, &p);
+    if (strcmp(method, "POST") != 0 || p.count != 2 || !part_is(&p, 0, "images") ||
+        !part_is(&p, 1, "create"))
+        return false;
     for (const char *at = strchr(path, '?'); at != NULL; at = strchr(at + 1, '&')) {
         if (strncmp(at + 1, name, strlen(name)) == 0)
             return strcspn(at + 1, "&;") > strlen(name);
@@ -145,8 +149,7 @@ enum engine_calls engine_calls_needed(const char *method, const char *path)
         if (part_is(&p, 2, "wait"))
             return ENGINE_CALLS_READ;
     }
-    if (part_is(&p, 0, "images") && part_is(&p, 1, "create") && p.count == 2 &&
-        strcmp(method, "POST") == 0 && pulls(path))
+    if (engine_calls_pulls(method, path))
         return ENGINE_CALLS_CONTAINERS; /* any service can pull images too */
     if (part_is(&p, 0, "swarm"))        /* a Docker swarm on this host: its tokens and keys */
         return ENGINE_CALLS_ALL;

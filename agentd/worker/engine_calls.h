@@ -27,6 +27,8 @@ bool engine_calls_creates(const char *method, const char *path);
  * as *ret_size bytes within path; NULL for other calls. */
 const char *engine_calls_connected(const char *method, const char *path, size_t *ret_size,
                                    bool *ret_leave);
+/* Returns whether the call pulls an image from a registry, rather than importing an archive. */
+bool engine_calls_pulls(const char *method, const char *path);
 /* Returns whether the call asks for a container's stats. */
 bool engine_calls_stats(const char *method, const char *path);
 /* Returns the name or id of the container that the call removes, as *ret_size bytes within path;

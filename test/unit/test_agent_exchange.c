@@ -25,6 +25,7 @@ static struct {
     int status;
     char body[512];
     uint64_t bytes;
+    bool upgrade; /* asks for a raw stream */
     bool ended, failed;
     struct err why;
 } caller;
@@ -71,8 +72,8 @@ static void call(const char *method, const char *path, const char *length)
 {
     Skep__ExchangeRequest request = SKEP__EXCHANGE_REQUEST__INIT;
     Skep__ExchangeHeader plain = SKEP__EXCHANGE_HEADER__INIT, evil = plain, own = plain,
-                         size = plain;
-    Skep__ExchangeHeader *headers[] = { &plain, &evil, &own, &size };
+                         type = plain, size = plain;
+    Skep__ExchangeHeader *headers[] = { &plain, &evil, &own, &type, &size };
     Skep__ExchangeFrame f = SKEP__EXCHANGE_FRAME__INIT;
     CLEANUP_BUF struct buf b = BUF_INIT(MB);
     int fd = knock();
@@ -83,6 +84,9 @@ static void call(const char *method, const char *path, const char *length)
     evil.value = (char *)"a\r\nX-Other: b";
     own.name = (char *)"Connection";
     own.value = (char *)"keep-alive";
+    type.name = (char *)"content-type";
+    type.value = (char *)"application/x-www-form-urlencoded";
+    request.upgrade = caller.upgrade;
     request.method = (char *)method;
     request.path = (char *)path;
     request.headers = headers;
@@ -135,6 +139,7 @@ START_TEST(a_request_and_its_answer_pass)
     ck_assert_str_eq(caller.body, "{\"Titles\":[]}");
     const char *head = fake_engine_head(fake, "GET /containers/x/top");
     ck_assert_ptr_nonnull(strstr(head, "X-Registry-Auth: e30="));
+    ck_assert_ptr_nonnull(strstr(head, "content-type: "));
     ck_assert_ptr_null(strstr(head, "X-Other"));
     ck_assert_ptr_null(strstr(head, "keep-alive"));
     ck_assert(!caller.failed);
@@ -152,6 +157,30 @@ START_TEST(a_body_passes)
     UNTIL(caller.ended);
     ck_assert_int_eq(caller.status, 201);
     ck_assert_str_eq(fake_engine_body(fake, "POST /containers/x/exec"), "{\"Cmd\":[]}");
+}
+END_TEST
+
+/* The engine prefers a form's fields to the query, which alone the policy has seen. */
+START_TEST(a_pull_carries_no_form)
+{
+    rule("POST /images/create", FAKE_ANSWER, 0, "{}");
+    call("POST", "/images/create?fromImage=a", "10");
+    exchange_end_write(caller.end, "fromImage=", 10);
+    exchange_end_finish(caller.end);
+    UNTIL(caller.ended);
+    ck_assert_ptr_null(strstr(fake_engine_head(fake, "POST /images/create"), "content-type"));
+}
+END_TEST
+
+/* An engine that declines an upgrade would take the raw stream for more requests. */
+START_TEST(a_connection_serves_one_request)
+{
+    caller.upgrade = _i;
+    rule("GET /containers/x/top", FAKE_ANSWER, 0, "{}");
+    call("GET", "/containers/x/top", NULL);
+    UNTIL(caller.ended);
+    ck_assert_ptr_nonnull(strstr(fake_engine_head(fake, "GET /containers/x/top"),
+                                 _i ? "Connection: Upgrade, close\r" : "Connection: close"));
 }
 END_TEST
 
@@ -391,6 +420,8 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_test(t, a_request_and_its_answer_pass);
     tcase_add_test(t, a_body_passes);
+    tcase_add_test(t, a_pull_carries_no_form);
+    tcase_add_loop_test(t, a_connection_serves_one_request, 0, 2);
     tcase_add_test(t, figures_tell_of_the_networks);
     tcase_add_test(t, a_slow_caller_stops_the_engine);
     tcase_add_test(t, who_goes_leaves_nothing);
