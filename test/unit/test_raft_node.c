@@ -583,6 +583,35 @@ START_TEST(removal_and_wipe)
 }
 END_TEST
 
+static bool leads(struct cluster *cl, void *arg)
+{
+    return cluster_leader(cl) == *(size_t *)arg;
+}
+
+/* A member that is added again hears of its next removal. It leads: a follower may miss it. */
+START_TEST(every_removal_is_told)
+{
+    struct raft_ev_config_change remove = { .change = RAFT_CHANGE_REMOVE };
+
+    cluster_begin(&c, 3);
+    size_t i = cluster_leader(&c);
+
+    remove.raft_id = c.nodes[i].raft_id;
+    for (int round = 0; round < 2; round++) {
+        c.nodes[i].removed = false;
+        ck_assert(cluster_change(&c, &remove));
+        ck_assert(cluster_run(&c, removed, &i, 5000));
+        ck_assert(cluster_add(&c, i));
+        cluster_check_even(&c);
+        while (!cluster_run(&c, leads, &i, 200)) {
+            if (cluster_has_leader(&c, NULL))
+                (void)!raft_node_transfer(c.nodes[cluster_leader(&c)].node, remove.raft_id);
+        }
+    }
+    cluster_deinit(&c);
+}
+END_TEST
+
 enum { LARGE_ENTRIES = 40 };
 
 /* One member with more in its log than is applied in one turn, started anew. */
@@ -753,6 +782,7 @@ int main(void)
     tcase_add_test(tc, a_copied_directory_is_fenced);
     tcase_add_test(tc, force_new_cluster);
     tcase_add_test(tc, removal_and_wipe);
+    tcase_add_test(tc, every_removal_is_told);
     tcase_add_test(tc, several_voters_change_at_once);
     tcase_add_test(tc, foreign_senders_are_refused);
     tcase_add_test(tc, interrupted_creation_starts_over);
