@@ -97,6 +97,11 @@ static const char *number_text(struct arena *a, const struct value *v, enum shap
     return arena_printf(a, "%s%" PRIu64, negative ? "-" : "", number);
 }
 
+const struct value *compose_number(struct arena *a, const struct value *v)
+{
+    return value_plain(a, number_text(a, v, SHAPE_NUMBER));
+}
+
 static const struct value *read_single(struct compose *c, const struct value *v, enum shape shape)
 {
     int64_t bytes;

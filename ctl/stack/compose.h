@@ -45,6 +45,9 @@ const char *compose_path(const struct compose *c, const char *path);
 /* Maps YAML's boolean words, such as yes and off, to "true" or "false". Returns other text
  * unchanged. */
 const char *compose_bool(const char *text);
+/* Returns the text v as a decimal number, if docker reads it as one; else with its text unchanged.
+ */
+const struct value *compose_number(struct arena *a, const struct value *v);
 /* environment.c: returns the service with its variables filled in and env_file removed. */
 int compose_environment(struct compose *c, const struct member *service, const struct value **ret,
                         struct err *e) MUST_CHECK;

@@ -191,8 +191,12 @@ int short_ulimit(struct compose *c, const struct member *m, struct value *to, st
         add_record(c, to, m, m->value);
         return 0;
     }
-    set_plain(c, record, m, "soft", m->value->text);
-    set_plain(c, record, m, "hard", m->value->text);
+    if (m->value->kind != VALUE_TEXT)
+        return err_set(e, ERR_INVALID, "must be a number, or soft and hard");
+    const char *limit = compose_number(c->arena, m->value)->text;
+
+    set_plain(c, record, m, "soft", limit);
+    set_plain(c, record, m, "hard", limit);
     add_record(c, to, m, record);
     return 0;
 }

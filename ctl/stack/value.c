@@ -23,12 +23,23 @@ const struct value *value_text(struct arena *a, const char *text)
     return n;
 }
 
+bool value_is_null_word(const char *text)
+{
+    static const char *const words[] = { "", "~", "null", "Null", "NULL" };
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        if (strcmp(words[i], text) == 0)
+            return true;
+    }
+    return false;
+}
+
 const struct value *value_plain(struct arena *a, const char *text)
 {
     struct value *n = value_new(a, VALUE_TEXT);
 
     n->text = arena_strdup(a, text);
-    n->plain = true;
+    n->plain = !value_is_null_word(text);
     return n;
 }
 

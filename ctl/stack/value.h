@@ -57,7 +57,9 @@ int value_print(const struct value *n, FILE *out, struct err *e) MUST_CHECK;
 
 struct value *value_new(struct arena *a, enum value_kind kind);
 const struct value *value_text(struct arena *a, const char *text);
-/* Creates an unquoted text, for a number or a boolean. */
+/* Returns whether YAML reads the text as null when it has no quotes. */
+bool value_is_null_word(const char *text);
+/* Creates a text for a number or a boolean: unquoted, unless it would then be null. */
 const struct value *value_plain(struct arena *a, const char *text);
 /* Appends to a list or mapping that is still being made; m is copied. */
 void value_add(struct arena *a, struct value *to, const struct member *m);

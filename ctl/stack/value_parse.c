@@ -139,22 +139,12 @@ static const char *anchor_name(struct reader *r, const yaml_char_t *name)
 
 /* ---- events ---- */
 
-static bool is_null(const char *text)
-{
-    static const char *const words[] = { "", "~", "null", "Null", "NULL" };
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-        if (strcmp(words[i], text) == 0)
-            return true;
-    }
-    return false;
-}
-
 static int on_scalar(struct reader *r, const yaml_event_t *ev, struct err *e)
 {
     const char *text = (const char *)ev->data.scalar.value;
     bool plain = ev->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-    struct value *n = value_new(r->arena, plain && is_null(text) ? VALUE_NULL : VALUE_TEXT);
+    struct value *n =
+        value_new(r->arena, plain && value_is_null_word(text) ? VALUE_NULL : VALUE_TEXT);
 
     if (strlen(text) != ev->data.scalar.length)
         return refuse(r, ERR_INVALID, "a text contains a NUL character", e);
