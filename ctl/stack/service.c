@@ -51,6 +51,8 @@ static int put_ports(struct service *s, const struct value *ports, struct err *e
             if (m->value->kind == VALUE_TEXT)
                 option.text = options_field(a, option.text, m->key, m->value->text);
         }
+        if (option.text == NULL)
+            return compose_refuse(port, option.where, e, "needs a target");
         rc = options_put(&s->options, &option, e);
     }
     return rc;
