@@ -325,6 +325,8 @@ static int read_records(struct compose *c, const struct reading *r, const struct
         if (named && from->kind == VALUE_LIST) {
             if (m.value->kind != VALUE_TEXT)
                 return compose_refuse(&m, r->where, e, "must be a list of names or a mapping");
+            if (value_find(to, m.value->text) != NULL)
+                continue; /* a name that is repeated counts once */
             m.key = m.value->text;
             m.value = value_new(c->arena, VALUE_NULL);
         }

@@ -271,6 +271,7 @@ static const struct {
     { "one text is a list", "dns: 1.1.1.1", "dns:\n    - \"1.1.1.1\"\n" },
     { "a mapping of hosts is a list", "extra_hosts: {db: 10.0.0.1}", "- db:10.0.0.1\n" },
     { "networks by name", "networks: [a, b]", "networks:\n      a: null\n      b: null\n" },
+    { "each of them once", "networks: [a, a, b]", "networks:\n      a: null\n      b: null\n" },
     { "a name is no extension", "networks: [x-ray]", "networks:\n      x-ray: null\n" },
     { "a number is both limits", "ulimits: {nofile: 5}", "soft: 5\n        hard: 5\n" },
     { "in any base", "ulimits: {nofile: 65_536}", "soft: 65536\n        hard: 65536\n" },

@@ -11,9 +11,9 @@
 #include "test/lib/tmpdir.h"
 
 static const char *const values[] = {
-    "null",      "\"\"",    "\"null\"", "0",        "-1",         "a",    "true",
-    "{}",        "[]",      "[null]",   "[\"\"]",   "[{}]",       "[[]]", "{a: null}",
-    "{a: \"\"}", "{a: {}}", "{a: []}",  "{x-a: 1}", "[{x-a: 1}]",
+    "null",      "\"\"",      "\"null\"", "0",       "-1",       "a",          "true",
+    "{}",        "[]",        "[null]",   "[\"\"]",  "[{}]",     "[[]]",       "[a, a]",
+    "{a: null}", "{a: \"\"}", "{a: {}}",  "{a: []}", "{x-a: 1}", "[{x-a: 1}]",
 };
 
 static struct arena arena;
