@@ -1,10 +1,12 @@
 #include "common/rpc/rpc_stream.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
+#include <sys/socket.h>
 
 #include "common/assert.h"
 #include "common/inbox.h"
@@ -20,7 +22,8 @@ struct rpc_stream {
     struct rpc *rpc;
     nng_stream *nng;
     nng_aio *recv_aio, *send_aio;
-    nng_aio *now_aio; /* for what the kernel takes at once: has no callback */
+    nng_aio *now_aio; /* writes at once where fd is unknown; has no callback */
+    int fd;           /* the socket, for what needs no waiting; -1: unknown */
     struct rpc_stream_options o;
     struct inbox *inbox; /* one of rpc's; changes only while no receive is under way */
 
@@ -33,7 +36,6 @@ struct rpc_stream {
     struct err received_why;
 
     /* Only the loop thread uses these. */
-    int fd;       /* the socket; -1: unknown */
     bool watched; /* the loop polls fd, as it does while little or nothing is expected */
     bool first;   /* set by rpc_stream_go_first() */
 
@@ -57,10 +59,16 @@ static void write_by(struct rpc_stream *s, nng_aio *aio)
     nng_stream_send(s->nng, aio);
 }
 
-/* Whether the kernel took all of it at once. Then no other thread is woken to hear of the end,
- * which would cost more than the write. */
+/* Returns whether the kernel took all bytes at once. Then no other thread is woken to hear of the
+ * end, which would cost more than the write. nng repeats a failed write, and reports the error. */
 static bool write_now(struct rpc_stream *s)
 {
+    if (s->fd >= 0) {
+        ssize_t n = send(s->fd, s->wire.data, s->wire.size, MSG_DONTWAIT | MSG_NOSIGNAL);
+
+        s->wire_at = n > 0 ? (size_t)n : 0;
+        return s->wire_at == s->wire.size;
+    }
     write_by(s, s->now_aio);
     nng_aio_cancel(s->now_aio); /* nothing was written if that is in time */
     nng_aio_wait(s->now_aio);
@@ -201,7 +209,7 @@ static int read_tls(struct rpc_stream *s)
 
 /* Reserves room for the next read in the TLS input buffer or, without TLS, in the owner's. Memory
  * grows with the data received, unless the owner has reserved room. */
-static void set_room(struct rpc_stream *s, nng_aio *aio)
+static nng_iov reserve_room(struct rpc_stream *s)
 {
     struct buf *to = s->tls != NULL ? &s->tls->in : s->in;
     size_t want = MIN(MAX(s->step, to->size), to->size_max - to->size);
@@ -213,13 +221,15 @@ static void set_room(struct rpc_stream *s, nng_aio *aio)
     nng_iov iov = { .iov_buf = buf_reserve(to, want), .iov_len = want };
     ASSERT(iov.iov_buf != NULL);
     ASSERT(want > 0);
-    (void)nng_aio_set_iov(aio, 1, &iov); /* fails only beyond 8 vectors */
+    return iov;
 }
 
 /* Starts an asynchronous read on nng's threads. */
 static void read_wire(struct rpc_stream *s)
 {
-    set_room(s, s->recv_aio);
+    nng_iov iov = reserve_room(s);
+
+    (void)nng_aio_set_iov(s->recv_aio, 1, &iov); /* fails only beyond 8 vectors */
     nng_stream_recv(s->nng, s->recv_aio);
 }
 
@@ -245,16 +255,16 @@ static void end(struct rpc_stream *s, int nng_rc)
     s->received_rc = -s->received_why.code;
 }
 
-/* Processes the result of a read, under the lock. Returns 0 when more has to arrive. */
-static int take_read(struct rpc_stream *s, nng_aio *aio)
+/* Processes a read of count bytes, under the lock; after none, nng_rc says why. Returns 0 when more
+ * has to arrive. */
+static int take_read(struct rpc_stream *s, size_t count, int nng_rc)
 {
-    int rv = nng_aio_result(aio), got;
-    size_t count = rv == 0 ? nng_aio_count(aio) : 0;
+    int got;
 
     s->step = count >= s->step ? MIN(2 * s->step, (size_t)READ_BYTES_MAX)
                                : MAX(s->step / 2, (size_t)READ_BYTES_IDLE);
     if (count == 0) {
-        end(s, rv != 0 ? rv : NNG_ECONNSHUT);
+        end(s, nng_rc != 0 ? nng_rc : NNG_ECONNSHUT);
         return -1;
     }
     if (s->tls == NULL) {
@@ -274,9 +284,10 @@ static int take_read(struct rpc_stream *s, nng_aio *aio)
 static void on_recv_aio(void *arg)
 {
     struct rpc_stream *s = arg;
+    int rc = nng_aio_result(s->recv_aio);
 
     (void)pthread_mutex_lock(&s->lock);
-    int got = take_read(s, s->recv_aio);
+    int got = take_read(s, rc == 0 ? nng_aio_count(s->recv_aio) : 0, rc);
     if (got == 0)
         read_wire(s);
     (void)pthread_mutex_unlock(&s->lock);
@@ -291,6 +302,14 @@ static void unwatch(struct rpc_stream *s)
     s->watched = false;
 }
 
+/* Returns nng's code for the errno of a failed read; 0 for a connection that was closed. */
+static int read_error(int error)
+{
+    if (error == ETIMEDOUT)
+        return NNG_ETIMEDOUT;
+    return error == EHOSTUNREACH || error == ENETUNREACH ? NNG_EUNREACHABLE : 0;
+}
+
 /* Reads a small message on the loop thread. nng would pass it through two more threads, which costs
  * as much as all other work on it. */
 static void on_readable(void *ctx, int fd, uint32_t events)
@@ -298,18 +317,19 @@ static void on_readable(void *ctx, int fd, uint32_t events)
     struct rpc_stream *s = ctx;
     int got = 0;
 
-    (void)fd, (void)events;
+    (void)events;
     if (s->in == NULL) { /* the owner is not receiving now */
         unwatch(s);
         return;
     }
     (void)pthread_mutex_lock(&s->lock);
-    set_room(s, s->now_aio);
-    nng_stream_recv(s->nng, s->now_aio);
-    nng_aio_cancel(s->now_aio); /* if this cancels the read, nothing was read */
-    nng_aio_wait(s->now_aio);
-    if (nng_aio_result(s->now_aio) != NNG_ECANCELED)
-        got = take_read(s, s->now_aio);
+    nng_iov room = reserve_room(s);
+    ssize_t n = recv(fd, room.iov_buf, room.iov_len, MSG_DONTWAIT);
+
+    if (n >= 0)
+        got = take_read(s, (size_t)n, 0);
+    else if (errno != EAGAIN && errno != EINTR)
+        got = take_read(s, 0, read_error(errno));
     if (s->tls != NULL && s->tls->in.size == 0)
         buf_deinit(&s->tls->in); /* the next connection reuses this cache-hot memory */
     (void)pthread_mutex_unlock(&s->lock);
