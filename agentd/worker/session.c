@@ -167,6 +167,7 @@ static void clear_calls(struct session *s)
         s->in_flight[i] = false;
         s->due_ms[i] = NEVER;
     }
+    s->beat_ms = 0;
 }
 
 /* Drops the live session: forgets its id, its tokens and its calls. */
@@ -287,6 +288,10 @@ static void try_lost(struct session *s, const struct session_event *ev)
 static void fail_session(struct session *s, const struct session_event *ev,
                          struct session_effects *fx)
 {
+    /* Tells a connection that timed out from one that was closed: a silent manager would not refuse
+     * the next one either, and agents notice its silence one after another anyway. */
+    bool silent = s->beat_ms != 0 && ev->now_ms >= s->beat_ms + SESSION_LATE_MS;
+
     lose(s, fx);
     if (ev->rc == -ERR_STALE) { /* the manager is alive and wants a new registration */
         plain_format(s->redirect, sizeof(s->redirect), "%s", s->address);
@@ -297,7 +302,7 @@ static void fail_session(struct session *s, const struct session_event *ev,
     }
     if (try_count(s) > 0)
         s->phase = SESSION_OPENING;
-    else if (s->return_ms > 0 && ev->rc == -ERR_UNAVAILABLE)
+    else if (s->return_ms > 0 && ev->rc == -ERR_UNAVAILABLE && !silent)
         try_lost(s, ev);
     else
         back_off(s, ev);
@@ -346,6 +351,7 @@ static void call_succeeded(struct session *s, const struct session_event *ev,
     switch (ev->call) {
     case SESSION_CALL_BEAT:
         close_tries(s, fx); /* the manager was only slow */
+        s->beat_ms = 0;
         set_heartbeat(s, ev);
         break;
     case SESSION_CALL_ASSIGNMENTS:

@@ -131,7 +131,7 @@ struct session {
     uint64_t wait_until_ms;
     bool in_flight[SESSION_CALL_COUNT];
     uint64_t due_ms[SESSION_CALL_COUNT]; /* while LIVE: when to start; UINT64_MAX = not wanted */
-    uint64_t beat_ms;                    /* when the heartbeat in flight was sent */
+    uint64_t beat_ms;                    /* when the unanswered heartbeat was sent; 0: none */
     uint64_t report_ms;                  /* when the last report was sent */
     uint32_t heartbeat_ms;
     uint64_t assignments_token, logs_token, networks_token;

@@ -156,6 +156,23 @@ START_TEST(thousands_return_one_after_another)
 }
 END_TEST
 
+/* A leader that left a heartbeat unanswered would not refuse a connection either: asking it again
+ * costs a whole deadline. */
+START_TEST(thousands_do_not_ask_a_silent_leader_again)
+{
+    char leader[sizeof(s.address)];
+
+    go_live_among_thousands((uint64_t)_i);
+    memcpy(leader, s.address, sizeof(leader));
+    timer(5000);
+    ck_assert(fx.start[SESSION_CALL_BEAT]);
+    timer(SESSION_LATE_MS);
+    done(SESSION_CALL_ASSIGNMENTS, -ERR_UNAVAILABLE);
+    ck_assert_uint_le(until_tried(), RETURN_MS / 4);
+    ck_assert_str_ne(s.tries[0].address, leader);
+}
+END_TEST
+
 /* Agents that are turned away come less and less often, but within the leader's patience. */
 START_TEST(thousands_back_off_further)
 {
@@ -632,6 +649,7 @@ int main(void)
     tcase_add_checked_fixture(tc, setup, NULL);
     tcase_add_test(tc, live_session_makes_its_calls);
     tcase_add_test(tc, thousands_return_one_after_another);
+    tcase_add_loop_test(tc, thousands_do_not_ask_a_silent_leader_again, 0, 10);
     tcase_add_test(tc, thousands_back_off_further);
     tcase_add_test(tc, asks_again_with_its_report);
     tcase_add_test(tc, beats_when_asked_to);
