@@ -86,6 +86,7 @@ struct todo {
     uint64_t index; /* LOAD; DONE's */
     struct raft_entry *entries;
     size_t entry_count, applied_count;
+    bool yielded; /* APPLY: has had its chance to wait for the next iteration */
     struct raft_status status;
     struct raft_done_call *call; /* READ, DONE */
     int rc;

@@ -12,6 +12,8 @@
 #include "managerd/io/raft_node_internal.h"
 #include "managerd/raft/codec.h"
 
+enum { LARGE_ENTRY_BYTES = 32 << 10 }; /* takes about a millisecond to apply */
+
 static struct todo *push(struct raft_node *n, enum todo_type type)
 {
     struct todo *t = xcalloc(1, sizeof(*t));
@@ -110,9 +112,24 @@ static bool apply_one(struct raft_node *n, const struct raft_entry *entry)
     return false;
 }
 
-/* False when this turn's bytes are used up before all is applied. */
+/* Returns whether t lets the loop finish its iteration first. That sends the commit index and
+ * starts the next write, so that the other members and the disk work while large entries are
+ * applied here. */
+static bool yields(struct todo *t)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; !t->yielded && i < t->entry_count; i++)
+        bytes += raft_entry_bytes(&t->entries[i]);
+    t->yielded = true;
+    return bytes >= LARGE_ENTRY_BYTES;
+}
+
+/* Returns false when entries are left for the next turn. */
 static bool apply(struct raft_node *n, struct todo *t, size_t *turn_bytes)
 {
+    if (yields(t))
+        return false;
     while (t->applied_count < t->entry_count && *turn_bytes < n->o.turn_bytes) {
         const struct raft_entry *entry = &t->entries[t->applied_count++];
 
