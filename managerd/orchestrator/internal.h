@@ -100,6 +100,7 @@ struct pass {
     size_t diff_count;
     uint64_t wake_ms;
     bool changed, full;
+    size_t started_count;        /* tasks created for more replicas, and wanted RUNNING at once */
     bool update_paused;          /* by update_judge() */
     const struct update *update; /* set by update_slots() for update_end() */
 };

@@ -15,6 +15,8 @@ enum {
     NODES_TASKS_PER_MS = 50,
     /* Rate-limits passes for a service's task changes likewise: thousands may end one by one. */
     SERVICE_TASKS_PER_MS = 200,
+    /* Time in which a wave of new tasks gets to run, on a busy leader. */
+    WAVE_TASKS_PER_MS = 12,
 };
 
 /* ---- sets ---- */
@@ -398,6 +400,17 @@ static bool run_gone(struct orchestrator *o, struct pass *p, struct watched *w)
     return !p->full;
 }
 
+/* Returns when to revisit a big service after a pass of action_count actions. Scaling up leaves
+ * nothing to decide, so that revisit keeps out of the way of the new tasks. */
+static uint64_t revisit_ms(const struct pass *p, const struct watched *w, size_t action_count)
+{
+    size_t count = store_service_task_count(p->env->store, w->id);
+    bool scaled_up = !w->updating && p->started_count == action_count;
+
+    return p->env->now_ms +
+           (scaled_up ? count / WAVE_TASKS_PER_MS : 2 * (count / SERVICE_TASKS_PER_MS));
+}
+
 /* False when tx is full. w may be gone afterwards. */
 static bool run_service(struct orchestrator *o, const struct core_env *env, struct store_tx *tx,
                         struct watched *w)
@@ -408,6 +421,7 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
                       .service_id = w->id,
                       .service = store_service(env->store, w->id),
                       .wake_ms = CORE_NEVER };
+    size_t before = store_tx_action_count(tx);
 
     arena_reset(&o->scratch);
     o->pass_count++;
@@ -426,7 +440,7 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
     if (!p.full && (big || !p.changed))
         rest(o, env, w);
     if (!p.full && big && p.changed)
-        p.wake_ms = MIN(p.wake_ms, w->next_ms + (w->next_ms - env->now_ms));
+        p.wake_ms = MIN(p.wake_ms, revisit_ms(&p, w, store_tx_action_count(tx) - before));
     timer_cancel(&o->timers, &w->timer);
     if (p.wake_ms != CORE_NEVER)
         timer_set(&o->timers, &w->timer, p.wake_ms);
@@ -492,8 +506,8 @@ static void core_start(void *core, const struct core_env *env)
     taskinit_watch_all(o, env->store);
 }
 
-/* Sweeps the tasks of removed services again after a failed transaction. Other changed services are
- * still due, whatever the result. */
+/* Makes services due again after a failed transaction: removed ones for another sweep, and big ones
+ * that wait for their revisit. Other changed services are still due, whatever the result. */
 static void core_on_result(void *core, int rc)
 {
     struct orchestrator *o = core;
@@ -502,10 +516,9 @@ static void core_on_result(void *core, int rc)
          n = tree_next(n)) {
         struct watched *w = CONTAINER_OF(n, struct watched, by_id);
 
-        if (!w->gone)
-            continue;
-        w->sweep = true;
-        set_due(o, w);
+        w->sweep |= w->gone;
+        if (w->gone || w->timer.heap_index != 0)
+            set_due(o, w);
     }
 }
 

@@ -124,5 +124,7 @@ void service_add_task(struct pass *p, struct slot *s, const struct task_plan *pl
     t.cause = plan->cause;
     store_tx_create(p->tx, &t.base);
     p->changed = true;
+    p->started_count += newest == NULL && plan->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
+                        plan->desired == SKEP__TASK_STATE__TASK_RUNNING;
     s->touched = true;
 }

@@ -211,6 +211,33 @@ START_TEST(removed_tasks_are_swept_in_pieces)
 }
 END_TEST
 
+/* A big service that was scaled up is left alone while its tasks start, unless the store has
+ * refused them (_i == 1). */
+START_TEST(a_wave_of_new_tasks_is_revisited_late)
+{
+    enum { TASKS = 1000 };
+    struct orchestrator *o = orchestrator_new();
+    struct core_rig r;
+
+    core_rig_init(&r, &orchestrator_ops, o);
+    core_rig_start(&r);
+    core_rig_add(&r, fixture_service(&r.f, "s", "s", TASKS));
+    (void)core_rig_run(&r);
+    core_rig_update(&r, fixture_service(&r.f, "s", "s", 2 * TASKS));
+    uint64_t wake_ms = core_rig_decide(&r), passes = o->pass_count;
+
+    ck_assert_uint_gt(wake_ms, r.now_ms + 50);
+    if (_i == 1)
+        store_tx_remove(r.f.tx, SKEP__KIND__KIND_TASK, "none", 0);
+    ck_assert_int_eq(core_rig_land(&r), _i == 1 ? -ERR_NOT_FOUND : 0);
+    (void)core_rig_run(&r);
+    ck_assert_uint_eq(o->pass_count, passes + (uint64_t)_i);
+    ck_assert_uint_eq(store_service_task_count(r.f.s, "s"), 2 * TASKS);
+    orchestrator_free(o);
+    core_rig_deinit(&r);
+}
+END_TEST
+
 START_TEST(there_are_stories)
 {
     ck_assert_int_gt(file_count, 0); /* run from the top of the tree */
@@ -227,6 +254,7 @@ int main(void)
     tcase_add_test(tc, there_are_stories);
     tcase_add_test(tc, changed_nodes_are_gathered);
     tcase_add_test(tc, ended_tasks_are_gathered);
+    tcase_add_loop_test(tc, a_wave_of_new_tasks_is_revisited_late, 0, 2);
     tcase_add_test(tc, removed_tasks_are_swept_in_pieces);
     tcase_add_loop_test(tc, stories_go_as_written, 0, file_count);
     suite_add_tcase(s, tc);
