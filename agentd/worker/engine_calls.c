@@ -108,7 +108,7 @@ const char *engine_calls_started(const char *method, const char *path, size_t *r
     return p.at[1];
 }
 
-/* The engine pulls when the first parameter called fromImage has a value. */
+/* Follows the engine, which pulls when the first parameter called fromImage has a value. */
 bool engine_calls_pulls(const char *method, const char *path)
 {
     static const char name[] = "fromImage=";

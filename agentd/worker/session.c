@@ -288,8 +288,8 @@ static void try_lost(struct session *s, const struct session_event *ev)
 static void fail_session(struct session *s, const struct session_event *ev,
                          struct session_effects *fx)
 {
-    /* Tells a connection that timed out from one that was closed: a silent manager would not refuse
-     * the next one either, and agents notice its silence one after another anyway. */
+    /* Skips try_lost() for a manager that left a heartbeat unanswered: a silent host refuses no
+     * connection, so asking it again would cost a whole deadline. */
     bool silent = s->beat_ms != 0 && ev->now_ms >= s->beat_ms + SESSION_LATE_MS;
 
     lose(s, fx);

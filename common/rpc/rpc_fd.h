@@ -1,5 +1,6 @@
-/* Finds the descriptor of an nng TCP stream, so that the loop itself can wait for it. nng has no
- * option for that, but the addresses of both ends identify the connection. Loop thread. */
+/* Finds the descriptor of an nng TCP stream, so that short messages can be read and written without
+ * nng's threads. nng has no option for that, but the addresses of both ends identify the
+ * connection. Loop thread. */
 #ifndef SKEP_COMMON_RPC_RPC_FD_H
 #define SKEP_COMMON_RPC_RPC_FD_H
 

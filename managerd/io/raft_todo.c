@@ -112,9 +112,8 @@ static bool apply_one(struct raft_node *n, const struct raft_entry *entry)
     return false;
 }
 
-/* Returns whether t lets the loop finish its iteration first. That sends the commit index and
- * starts the next write, so that the other members and the disk work while large entries are
- * applied here. */
+/* Returns true, once, for large entries. The caller then returns to the loop, which can send the
+ * commit index and start the next write: other members and the disk work during the apply. */
 static bool yields(struct todo *t)
 {
     size_t bytes = 0;

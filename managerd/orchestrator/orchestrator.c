@@ -15,7 +15,7 @@ enum {
     NODES_TASKS_PER_MS = 50,
     /* Rate-limits passes for a service's task changes likewise: thousands may end one by one. */
     SERVICE_TASKS_PER_MS = 200,
-    /* Time in which a wave of new tasks gets to run, on a busy leader. */
+    /* Estimates how many new tasks a busy leader gets running per millisecond. */
     WAVE_TASKS_PER_MS = 12,
 };
 
@@ -506,8 +506,8 @@ static void core_start(void *core, const struct core_env *env)
     taskinit_watch_all(o, env->store);
 }
 
-/* Makes services due again after a failed transaction: removed ones for another sweep, and big ones
- * that wait for their revisit. Other changed services are still due, whatever the result. */
+/* Makes services due after a failed transaction: removed ones for another sweep, and all that wait
+ * for a timer, which may be a late revisit. Other changed services are still due anyway. */
 static void core_on_result(void *core, int rc)
 {
     struct orchestrator *o = core;

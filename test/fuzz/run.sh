@@ -3,7 +3,7 @@
 # the corpus in test/fuzz/corpus/X. An input that crashes stays in build/fuzz/found/X; once fixed, it belongs
 # in the corpus. Arguments: names of targets (default all).
 #   FUZZ_SECONDS=10   per target
-#   FUZZ_RUNS=N       N inputs at most, and the same ones in every run
+#   FUZZ_RUNS=N       N inputs at most, from a fixed seed and only the corpus
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 seconds=${FUZZ_SECONDS:-10} runs=${FUZZ_RUNS:--1}
@@ -11,7 +11,7 @@ fuzz() {
     local name=$1 corpus=test/fuzz/corpus/$1 work=build/fuzz/corpus/$1 found=build/fuzz/found/$1 log dict=''
     log=build/fuzz/$name.log
     local run=() seed=0
-    # Repeats a run exactly: libFuzzer puts values that it saw compared, addresses among them, into
+    # Makes counted runs repeat: libFuzzer puts values that it saw compared, addresses among them, into
     # its inputs, so neither the layout of memory nor the environment on the stack may vary.
     if [ "$runs" -ge 0 ]; then
         work=build/fuzz/repeated/$name seed=1 run=(env -i PATH=/usr/bin:/bin)
