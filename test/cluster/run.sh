@@ -1,30 +1,39 @@
 #!/bin/bash
 # Runs the cluster tests (all, or those named), each with a time limit, several at a time in labs of their
 # own. Tests that want the same lab share one, one after another; a test that fails, or leaves hosts down
-# or links cut, costs its followers a fresh one. A few tests that fail are run again when all others are
-# done: what a busy machine upset passes then, and is named; a fault fails again. What a failed test said,
-# with the time, and the logs of its hosts stay in build/cluster. Closes with the totals of all tests.
-#   test/cluster/run.sh [-j JOBS] [-k] [-o] [test_x.sh ...]
+# or links cut, costs its followers a fresh one. Up to four tests that fail get a second try when all others
+# are done, and the last lines name each test that needed it. With CI=true there is no second try. What a failed
+# test said, with the time, and the logs of its hosts stay in build/cluster. Closes with the totals of all tests.
+#   test/cluster/run.sh [-j JOBS] [-k] [-o] [-r TIMES] [-b PROCESSES] [test_x.sh ...]
 #     -j  tests at a time (default: one more than cores, for they mostly wait; at most 4)
 #     -k  stops at the first test that fails and keeps its lab
-#     -o  runs each test once: for those who look for what fails by accident
+#     -o  gives no test a second try
+#     -r  runs the tests this many times, without second tries; every run counts
+#     -b  keeps this many busy processes running beside the tests
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$here:$PATH
 . "$here/lib/ask.sh"
 base=${SKEP_LAB_DIR:-/run/skep-test-$$}
 AGAIN_MAX=4 # more that fail are no accident
-jobs=$(($(nproc) + 1)) keep=''
+jobs=$(($(nproc) + 1)) keep='' rounds=1 busy=0
 [ "$jobs" -le 4 ] || jobs=4
-while getopts j:ko option; do
+[ "${CI:-}" != true ] || AGAIN_MAX=0
+while getopts j:kor:b: option; do
     case $option in
     j) jobs=$OPTARG ;;
     k) keep=1 && jobs=1 ;;
     o) AGAIN_MAX=0 ;;
+    r) rounds=$OPTARG && AGAIN_MAX=0 ;;
+    b) busy=$OPTARG ;;
     *) exit 2 ;;
     esac
 done
 shift $((OPTIND - 1))
+if ! [[ $jobs =~ ^[1-9][0-9]*$ && $rounds =~ ^[1-9][0-9]*$ && $busy =~ ^(0|[1-9][0-9]*)$ ]]; then
+    echo "-j and -r take a number from 1, and -b takes a number from 0" >&2
+    exit 2
+fi
 
 header() { sed -n "s/^# $1: *//p" "$2" | head -n 1; }
 
@@ -68,18 +77,20 @@ stamp() {
     done
 }
 
-# run_test FILE: its output and its verdict go to stdout; "PASSED FAILED" to the totals.
+# run_test ROUND FILE: its output and its verdict go to stdout; "PASSED FAILED" to the totals.
 run_test() {
-    local test=$1 wants seconds logs out rc line ok=0 bad=0 start=$SECONDS
+    local round=$1 test=$2 name wants seconds logs out rc line ok=0 bad=0 start=$SECONDS
+    name=$(basename "$test" .sh)
+    [ "$rounds" -eq 1 ] || name+=.$round
     wants=$(header lab "$test")
     wants=${wants:-own}
     seconds=$(($(header seconds "$test") * 3)) # a busy machine needs longer; this is for what hangs
-    echo "== $(basename "$test" .sh): $(sed -n 2p "$test" | sed 's/^# *//')"
-    logs=$here/../../build/cluster/$(basename "$test" .sh).$(date +%H%M%S)
+    echo "== $name: $(sed -n 2p "$test" | sed 's/^# *//')"
+    logs=$here/../../build/cluster/$name.$(date +%H%M%S)
     mkdir -p "$logs"
     if ! get_lab "$wants"; then
         echo "  FAILED  no lab to run in; its logs: build/cluster/${logs##*/}"
-        echo "0 1 $test" >>"$queue.totals"
+        echo "0 1 $name" >>"$queue.totals"
         return 1
     fi
     out=$(set -o pipefail && SKEP_LAB_LOGS=$logs SKEP_LAB_DIR=$SKEP_LAB_DIR$([ "$wants" != own ] || echo -own) \
@@ -98,7 +109,7 @@ run_test() {
     [ $rc -ne 124 ] && [ $rc -ne 137 ] || echo "  FAILED  took longer than $seconds s"
     [ $rc -eq 0 ] || [ "$bad" -gt 0 ] || bad=1
     echo "  $((SECONDS - start)) s with its lab"
-    echo "$ok $bad $test" >>"$queue.totals"
+    echo "$ok $bad $name" >>"$queue.totals"
     [ "$bad" -gt 0 ] || { rm -r "$logs" && return; }
     [ "$wants" = own ] || "$here/lab" save-logs "$logs"
     echo "  its logs: build/cluster/${logs##*/}"
@@ -106,11 +117,11 @@ run_test() {
 }
 
 worker() {
-    local test lab_args='' log=$queue.log.$1 rc
+    local entry lab_args='' log=$queue.log.$1 rc
     export SKEP_LAB_DIR=$base-$1
     trap 'exit 130' INT TERM HUP
-    while test=$(flock "$queue.lock" sh -c "head -n 1 $queue; sed -i 1d $queue") && [ -n "$test" ]; do
-        run_test "$test" >"$log" 2>&1
+    while entry=$(flock "$queue.lock" sh -c "head -n 1 $queue; sed -i 1d $queue") && [ -n "$entry" ]; do
+        run_test "${entry%% *}" "${entry#* }" >"$log" 2>&1
         rc=$?
         flock "$queue.print" cat "$log"
         if [ $rc -ne 0 ] && [ -n "$keep" ]; then
@@ -118,7 +129,7 @@ worker() {
             return
         fi
         [ $rc -eq 0 ] && continue
-        echo "$test" >>"$queue.failed"
+        echo "$entry" >>"$queue.failed"
         lab_args='' # its followers get a fresh lab
     done
     "$here/lab" down
@@ -153,8 +164,15 @@ for f; do
 done
 for f in "${tests[@]}"; do
     printf '%s\t%s\t%s\n' "$(header seconds "$f")" "$(header lab "$f")" "$f"
-done | sort -t "$(printf '\t')" -k1,1nr -k2,2 | cut -f 3 >"$queue"
+done | sort -t "$(printf '\t')" -k1,1nr -k2,2 | cut -f 3 >"$queue.order"
+for ((i = 1; i <= rounds; i++)); do sed "s/^/$i /" "$queue.order"; done >"$queue"
 touch "$queue.totals" "$queue.print" "$queue.failed"
+# Each has a session of its own, like the labs' daemons: the kernel may share the processors out by session. Each
+# also ends by itself when this runner is killed.
+for ((i = 0; i < busy; i++)); do
+    # shellcheck disable=SC2016
+    setsid bash -c 'while kill -0 "$1"; do :; done' skep-busy $$ >/dev/null 2>&1 &
+done
 for ((i = 0; i < jobs; i++)); do
     worker $i &
     workers+=($!)
@@ -162,15 +180,12 @@ done
 wait "${workers[@]}"
 again=$(cat "$queue.failed")
 if [ -n "$again" ] && [ -z "$keep" ] && [ "$(wc -l <<<"$again")" -le $AGAIN_MAX ]; then
-    echo "==== once more, alone: $(xargs -n 1 basename <<<"$again" | xargs)"
+    echo "==== second try, alone: $(sed 's,.*/,,' <<<"$again" | xargs)"
     mv "$queue.failed" "$queue"
     worker 0 &
     wait $!
-    for test in $again; do
-        grep -qxF "$test" "$queue.failed" 2>/dev/null || echo "passed only alone: $(basename "$test")"
-    done
 fi
-# The last attempt of each test counts.
-awk -v all=${#tests[@]} '{ p[$3] = $1; f[$3] = $2 }
-    END { for (t in p) { passed += p[t]; failed += f[t]; all-- }
-          printf "%d passed, %d failed\n", passed, failed + all; exit (failed + all > 0) }' "$queue.totals"
+# The last try of each test counts. A test without a result has failed.
+awk -v missing=$((${#tests[@]} * rounds)) '{ if (f[$3] > 0 && $2 == 0) print "passed only on the second try: " $3; p[$3] = $1; f[$3] = $2 }
+    END { for (t in p) { passed += p[t]; failed += f[t]; missing--; if (f[t] > 0) print "failed: " t }
+          printf "%d passed, %d failed\n", passed, failed + missing; exit (failed + missing > 0) }' "$queue.totals"

@@ -20,6 +20,14 @@ report() {
     fi
 }
 
+# excerpt: shortens the text on stdin to its first and last 15 lines, and the lines between them that report a failure.
+excerpt() {
+    awk '{ line[NR] = $0 }
+         END { for (i = 1; i <= NR; i++) {
+                   if (i <= 15 || i > NR - 15 || (line[i] ~ /FAILED|[Aa]ssertion/ && kept++ < 30)) { print line[i]; gap = 0 }
+                   else if (!gap++) print "[...]" } }'
+}
+
 # check WHY COMMAND...: the command succeeds. Its output is shown only if it does not.
 check() {
     local why=$1 out rc
@@ -27,7 +35,7 @@ check() {
     out=$("$@" 2>&1)
     rc=$?
     report $rc "$why"
-    [ $rc -eq 0 ] || printf '          %s: exit %s\n%s\n' "$*" $rc "$out" | head -n 30
+    [ $rc -eq 0 ] || printf '          %s: exit %s\n%s\n' "$*" $rc "$out" | excerpt
     return $rc
 }
 
@@ -41,7 +49,7 @@ refuses() {
         report 0 "$why"
     else
         report 1 "$why"
-        printf '          %s: exit %s, wanted a failure that says /%s/:\n%s\n' "$*" $rc "$text" "$out" | head -n 30
+        printf '          %s: exit %s, wanted a failure that says /%s/:\n%s\n' "$*" $rc "$text" "$out" | excerpt
         return 1
     fi
 }
@@ -56,7 +64,7 @@ says() {
         report 0 "$why"
     else
         report 1 "$why"
-        printf '          %s: exit %s, wanted /%s/:\n%s\n' "$*" $rc "$text" "$out" | head -n 30
+        printf '          %s: exit %s, wanted /%s/:\n%s\n' "$*" $rc "$text" "$out" | excerpt
         return 1
     fi
 }
@@ -68,7 +76,7 @@ says_not() {
     out=$("$@" 2>&1)
     if grep -qE -- "$text" <<<"$out"; then
         report 1 "$why"
-        printf '          %s: must not say /%s/:\n%s\n' "$*" "$text" "$out" | head -n 30
+        printf '          %s: must not say /%s/:\n%s\n' "$*" "$text" "$out" | excerpt
         return 1
     fi
     report 0 "$why"
@@ -94,7 +102,7 @@ eventually() {
         took=$(((began - start) / 1000))
         if [ $took -ge $((seconds * PATIENCE * 1000)) ]; then
             report 1 "$why (not within $((seconds * PATIENCE)) s)"
-            printf '          %s:\n%s\n' "$*" "$out" | head -n 30
+            printf '          %s:\n%s\n' "$*" "$out" | excerpt
             return 1
         fi
         took=$((${EPOCHREALTIME/./} - began))
