@@ -87,6 +87,8 @@ handler_fn raft_call, raft_snapshot_call, raft_join_call, raft_leave_call; /* ra
 /* Refuses a Raft message of a manager that is, as this leader knows, no member any more. */
 int raft_check_sender(const struct manager *m, const char *node_id,
                       const struct raft_message *message, struct err *e) MUST_CHECK;
+/* Remembers the address that a manager sent with a Raft message. */
+void raft_learn_address(const struct incoming *in, const struct raft_message *message);
 handler_fn root_ca_call, enrol_call, renew_call, certificate_roots_call,
     guest_certificate_call;                                    /* ca_calls.c */
 handler_fn cluster_backup_call;                                /* backup_calls.c */

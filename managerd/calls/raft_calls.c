@@ -47,7 +47,7 @@ int raft_check_sender(const struct manager *m, const char *node_id,
 /* Stores the address that a manager sends with its messages: it may have moved, or lead a
  * configuration that has not arrived here. Ignores a copy of a member's disk while the original is
  * heard. */
-static void learn_address(const struct incoming *in, const struct raft_message *message)
+void raft_learn_address(const struct incoming *in, const struct raft_message *message)
 {
     struct manager *m = in->manager;
     const struct raft_member *member = raft_config_find(raft_node_config(m->raft), message->from);
@@ -68,7 +68,7 @@ void raft_call(struct incoming *in)
     if (rc == 0)
         rc = raft_check_sender(m, in->caller.node_id, message, &e);
     if (rc == 0) {
-        learn_address(in, message);
+        raft_learn_address(in, message);
         rc = raft_node_receive(m->raft, in->caller.node_id, message, &e);
     }
     if (rc == 0)

@@ -24,7 +24,7 @@ struct host_state {
         struct id node_id;
         char address[MANAGER_ADDRESS_MAX];
         char instead_of[MANAGER_ADDRESS_MAX]; /* what the configuration said then; "": nothing */
-    } learned[RAFT_MEMBERS_MAX]; /* addresses that managers sent, newer than the configuration's */
+    } learned[RAFT_MEMBERS_MAX];              /* the addresses that managers sent last */
     size_t learned_next;
     uint64_t managers_hash;       /* of all managers' addresses in the configuration */
     uint64_t managers_changed_ms; /* when that hash last changed */
@@ -56,16 +56,19 @@ struct rpc_client *peers_client(struct manager *m, const char *address, struct e
 void peers_free(struct manager *m);
 /* Learns the managers' addresses from an encoded RaftJoinResponse. */
 void peers_learn(struct manager *m, const ProtobufCBinaryData *join_response);
-/* Finds a node's member in Raft's configuration, or NULL. */
-const struct raft_member *peers_member(const struct manager *m, const char *node_id);
-/* Remembers a manager's address. It replaces the configuration's, until that changes. */
-void peers_learn_address(struct manager *m, const char *node_id, const char *address);
-/* Returns a member's address, or "". */
-const char *peers_address(const struct manager *m, const struct raft_member *member);
 /* Returns the current leader's address, or "". */
 const char *peers_leader_address(const struct manager *m);
 /* Lists the managers' addresses for agents. */
 size_t peers_addresses(const struct manager *m, struct arena *a, Skep__ManagerAddress ***ret);
+
+/* peer_addresses.c */
+/* Finds a node's member in Raft's configuration, or NULL. */
+const struct raft_member *peers_member(const struct manager *m, const char *node_id);
+/* Remembers a manager's address. It replaces the configuration's, until that changes. */
+void peers_learn_address(struct manager *m, const char *node_id, const char *address);
+/* Returns a member's address, or "". A member without an address of its own is a sender that this
+ * manager's configuration does not name yet. */
+const char *peers_address(const struct manager *m, const struct raft_member *member);
 
 /* host.c */
 /* Starts with the identity in the state directory. An error ends the process. */

@@ -134,48 +134,6 @@ size_t peers_addresses(const struct manager *m, struct arena *a, Skep__ManagerAd
     return config->member_count;
 }
 
-const struct raft_member *peers_member(const struct manager *m, const char *node_id)
-{
-    return raft_config_find_node(raft_node_config(m->raft), node_id);
-}
-
-/* Finds a node among the learned addresses. Returns their number when it is not there. */
-static size_t find_learned(const struct manager *m, const char *node_id)
-{
-    size_t i = 0;
-
-    while (i < ARRAY_LEN(m->host->learned) && strcmp(m->host->learned[i].node_id.s, node_id) != 0)
-        i++;
-    return i;
-}
-
-const char *peers_address(const struct manager *m, const struct raft_member *member)
-{
-    size_t i = find_learned(m, member->node_id.s);
-
-    return i < ARRAY_LEN(m->host->learned) &&
-                   strcmp(m->host->learned[i].instead_of, member->address) == 0
-               ? m->host->learned[i].address
-               : member->address;
-}
-
-void peers_learn_address(struct manager *m, const char *node_id, const char *address)
-{
-    const struct raft_member *member = peers_member(m, node_id);
-    const char *known = member != NULL ? member->address : "";
-    size_t at = find_learned(m, node_id);
-
-    if (!raft_address_valid(address) || strchr(address, ':') == NULL ||
-        (at == ARRAY_LEN(m->host->learned) && strcmp(known, address) == 0))
-        return;
-    if (at == ARRAY_LEN(m->host->learned))
-        at = m->host->learned_next++ % ARRAY_LEN(m->host->learned);
-    struct learned_address *l = &m->host->learned[at];
-    l->node_id = id_from_str(node_id);
-    (void)snprintf(l->address, sizeof(l->address), "%s", address);
-    (void)snprintf(l->instead_of, sizeof(l->instead_of), "%s", known);
-}
-
 void peers_learn(struct manager *m, const ProtobufCBinaryData *join_response)
 {
     ProtobufCMessage *message = NULL;

@@ -56,16 +56,28 @@ same "it does not call for a new cluster" "" "$(forced)"
 eventually 20 "another one leads" has_leader
 eventually 20 "it is a worker" not_manager "$old"
 eventually 20 "it does not answer for the cluster any more" silent "$old"
-check "promote $old again" ctl node promote "$old"
-eventually 20 "it is a manager again" node_is "$old" "Ready Reachable"
 
-# Who joins replays the log from its start, and in it meets the leader as the worker that it was.
-w1_leads() {
+# leads HOST: demotes one leader after another until that manager leads.
+leads() {
     local now
     now=$(leader)
-    [ "$now" = w1 ] || { [ -z "$now" ] || ctl node demote "$now"; false; }
+    [ "$now" = "$1" ] || { [ -z "$now" ] || ctl node demote "$now"; false; }
 }
-eventually 60 "w1 leads" w1_leads
+votes() { node_is "$1" "Ready Reachable" || node_is "$1" "Ready Leader"; }
+
+# A manager that joins replays the log from its start. There it finds the leader m2 under its first Raft id.
+eventually 20 "m2 is a manager" ctl node promote m2
+eventually 20 "and votes" votes m2
+eventually 60 "m2 leads" leads m2
+for m in m1 m3 w1; do
+    eventually 20 "promote $m" ctl node promote $m
+done
+for m in m1 m3 w1; do
+    eventually 20 "$m is a manager again" votes $m
+done
+
+# Here it finds the leader w1 as the worker that it was.
+eventually 60 "w1 leads" leads w1
 for m in m1 m2 m3; do
     eventually 20 "promote $m" ctl node promote $m # asks a member that has just been taken out, perhaps
     eventually 20 "it answers" answers $m

@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "test/sim/full.h"
+#include "test/sim/hosts.h"
 
 enum { CHUNK_TIMEOUT_US = 2 * SIM_S };
 
@@ -11,8 +12,8 @@ static void on_send(void *ctx, const struct raft_member *to, const struct raft_m
 {
     struct sim_full *f = ctx;
 
-    (void)to; /* the message says it */
-    sim_net_send(f->s, m);
+    if (f->s->hosts == NULL || sim_host_reaches(f->s, f->node, to))
+        sim_net_send(f->s, m);
 }
 
 int sim_full_receive(struct sim *s, uint32_t node, const struct raft_message *m)
@@ -23,6 +24,8 @@ int sim_full_receive(struct sim *s, uint32_t node, const struct raft_message *m)
     if (from < 0)
         return 0; /* a member that is gone for good: its connection ended */
     sim_full_enter(f);
+    if (s->hosts != NULL)
+        sim_host_learn_address(s, node, m);
     rc = raft_node_receive(f->raft, s->nodes[from].node_id.s, m, NULL);
     if (rc == 0 && s->workload->heard != NULL)
         s->workload->heard(s, node, m);

@@ -98,7 +98,7 @@ static void stop(struct sim *s, uint32_t node, const struct membership_effects *
 static void ask_to_join(struct sim *s, uint32_t node)
 {
     struct sim_host *h = &s->hosts[node];
-    const struct host_call c = {
+    struct host_call c = {
         .kind = HOST_CALL_JOIN,
         .from = node,
         .to = h->join_next++ % s->node_count,
@@ -109,6 +109,7 @@ static void ask_to_join(struct sim *s, uint32_t node)
         .certificate = h->membership.certificate,
     };
 
+    sim_host_address(s, node, c.address);
     host_call_send(s, &c);
 }
 
@@ -121,6 +122,7 @@ static void become_new(struct sim *s, uint32_t node)
     sim_disk_clear(s, &n->disk);
     n->raft_id = h->disk.raft_id = ++s->raft_id_next * 16 + node;
     h->disk.since_ns = sim_full_wall_ns(s, node);
+    h->disk.moves += prng_below(&s->member, 3) == 0; /* it comes back at another address */
     n->used = true;
     n->life++;
 }
@@ -312,6 +314,13 @@ struct id sim_host_id(uint32_t node)
     return id;
 }
 
+void sim_host_address(const struct sim *s, uint32_t node, char ret[MANAGER_ADDRESS_MAX])
+{
+    uint32_t moves = s->hosts != NULL ? s->hosts[node].disk.moves : 0;
+
+    (void)snprintf(ret, MANAGER_ADDRESS_MAX, "10.0.%u.%u:2377", moves, node + 1); /* fits */
+}
+
 void sim_hosts_new(struct sim *s)
 {
     s->hosts = xcalloc(SIM_NODES_MAX, sizeof(*s->hosts));
@@ -401,6 +410,19 @@ void sim_host_restored(struct sim *s, uint32_t node)
     s->nodes[node].raft_id = h->disk.raft_id;
 }
 
+/* Operators put the newest identity back where managerd's log asks for that. */
+static void repair_identity(struct sim_host *h)
+{
+    const struct membership_certificate *c = &h->disk.identity;
+
+    if (c->role == MEMBERSHIP_NOBODY ||
+        (c->role == MEMBERSHIP_WORKER && h->disk.raft_id != RAFT_NONE &&
+         c->issued_ns < h->disk.since_ns)) {
+        h->disk.identity = h->newest;
+        h->disk.stamp++;
+    }
+}
+
 void sim_host_swapped(struct sim *s, uint32_t node)
 {
     struct sim_host *h = &s->hosts[node];
@@ -409,6 +431,8 @@ void sim_host_swapped(struct sim *s, uint32_t node)
     sim_host_ended(s, node); /* also one that took no part */
     h->disk = h->twin;
     h->twin = disk;
+    if (s->calm)
+        repair_identity(h); /* sim_hosts_heal() has seen only the other disk */
     s->nodes[node].raft_id = h->disk.raft_id;
     s->nodes[node].used = h->disk.raft_id != RAFT_NONE;
 }
@@ -437,16 +461,6 @@ void sim_host_disturb(struct sim *s, uint32_t node)
     h->disk.stamp++;
 }
 
-/* Operators put the newest identity back where managerd's log asks for that. */
-static bool needs_newest(const struct sim_host *h)
-{
-    const struct membership_certificate *c = &h->disk.identity;
-
-    return c->role == MEMBERSHIP_NOBODY ||
-           (c->role == MEMBERSHIP_WORKER && h->disk.raft_id != RAFT_NONE &&
-            c->issued_ns < h->disk.since_ns);
-}
-
 void sim_hosts_heal(struct sim *s)
 {
     for (uint32_t i = 0; i < s->node_count && !s->failed; i++) {
@@ -456,10 +470,7 @@ void sim_hosts_heal(struct sim *s)
         if (s->nodes[i].up && s->nodes[i].level < LEVEL_NEWEST)
             sim_node_crash(s, i); /* and starts as the newest version */
         s->nodes[i].level = LEVEL_NEWEST;
-        if (needs_newest(h)) {
-            h->disk.identity = h->newest;
-            h->disk.stamp++;
-        }
+        repair_identity(h);
         if (!h->up)
             sim_host_boot(s, i);
     }

@@ -7,6 +7,7 @@
 #ifndef SKEP_TEST_SIM_HOSTS_H
 #define SKEP_TEST_SIM_HOSTS_H
 
+#include "managerd/manager.h"
 #include "managerd/membership/membership.h"
 #include "test/sim/sim.h"
 
@@ -15,6 +16,7 @@ struct sim_host_disk {
     uint32_t stamp;   /* raised by every change of it */
     uint64_t raft_id; /* of Raft's files; RAFT_NONE: there are none */
     int64_t since_ns; /* they were made */
+    uint32_t moves;   /* how often the host has changed its address */
 };
 
 struct sim_host {
@@ -43,6 +45,7 @@ struct host_call {
     uint64_t raft_id, incarnation;
     bool has_data;                             /* JOIN: asks only whether it is a member */
     struct membership_certificate certificate; /* the caller's; in an answer the new one */
+    char address[MANAGER_ADDRESS_MAX];         /* JOIN: the caller's */
     int rc;
 };
 
@@ -51,6 +54,8 @@ void sim_hosts_new(struct sim *s);
 /* Gives every slot an identity, and starts all hosts. */
 void sim_hosts_start(struct sim *s);
 struct id sim_host_id(uint32_t node);
+/* Writes the address that the host has now. */
+void sim_host_address(const struct sim *s, uint32_t node, char ret[MANAGER_ADDRESS_MAX]);
 void sim_host_boot(struct sim *s, uint32_t node);
 /* Raft of this node has ended. */
 void sim_host_ended(struct sim *s, uint32_t node);
@@ -82,6 +87,10 @@ void host_call_send(struct sim *s, const struct host_call *c);
 void host_call_take(struct sim *s, const struct host_call *c);
 /* Does node take a message from this sender? If not, that is told. */
 bool sim_host_admits(struct sim *s, uint32_t node, const struct raft_message *m);
+/* Tells whether node knows the address at which this member's host is. */
+bool sim_host_reaches(struct sim *s, uint32_t node, const struct raft_member *to);
+/* Lets node learn the address that a message's sender gave with it. */
+void sim_host_learn_address(struct sim *s, uint32_t node, const struct raft_message *m);
 /* managerd/calls/raft_calls.c has answered, by way of link/manager.c. */
 struct incoming;
 void skep_incoming_done(struct incoming *in, int rc);

@@ -9,6 +9,7 @@
 #include "managerd/ca/ca.h"
 #include "managerd/calls/calls.h"
 #include "managerd/control/control.h"
+#include "managerd/host/host.h"
 #include "managerd/io/raft_node.h"
 #include "managerd/roles/roles.h"
 #include "proto/raft_control.pb-c.h"
@@ -87,6 +88,37 @@ bool sim_host_admits(struct sim *s, uint32_t node, const struct raft_message *me
     return false;
 }
 
+/* ---- addresses ---- */
+
+/* M4: a manager has an address for everybody that Raft sends to, since those are in its
+ * configuration or have just spoken. */
+bool sim_host_reaches(struct sim *s, uint32_t node, const struct raft_member *to)
+{
+    const struct manager *m = s->nodes[node].machine;
+    int slot = sim_slot(s, to->raft_id);
+    char address[MANAGER_ADDRESS_MAX];
+
+    if (slot < 0)
+        return false;
+    const char *known = peers_address(m, to);
+
+    if (known[0] == '\0')
+        sim_fail(s, "M4: node %u has no address at which to answer node %d", node, slot);
+    sim_host_address(s, (uint32_t)slot, address);
+    return strcmp(known, address) == 0;
+}
+
+void sim_host_learn_address(struct sim *s, uint32_t node, const struct raft_message *message)
+{
+    uint32_t from = (uint32_t)sim_slot(s, message->from);
+    char address[MANAGER_ADDRESS_MAX];
+    struct incoming in = { .manager = s->nodes[node].machine, .reached_at = address };
+
+    sim_host_address(s, from, address);
+    memcpy(in.caller.node_id, s->nodes[from].node_id.s, sizeof(in.caller.node_id));
+    raft_learn_address(&in, message);
+}
+
 /* ---- answers that wait for a commit ---- */
 
 struct waiting {
@@ -135,7 +167,7 @@ static void join(struct sim *s, struct manager *m, const struct host_call *c)
     Skep__RaftJoinRequest *req = ARENA_NEW(&in->arena, Skep__RaftJoinRequest);
 
     skep__raft_join_request__init(req);
-    req->address = arena_printf(&in->arena, "10.0.0.%u:2377", c->from + 1);
+    req->address = arena_strdup(&in->arena, c->address);
     req->member_id = c->has_data ? c->raft_id : 0;
     req->raft_id = c->has_data ? 0 : c->raft_id;
     req->incarnation = c->incarnation;

@@ -216,7 +216,7 @@ void skep_manager_bind(struct sim *s, uint32_t node)
     store_set_known_level(m->store, level_of_program(s, node));
     m->loop = s->nodes[node].full->loop;
     prng_init(&m->prng, prng_next(&s->entropy));
-    (void)snprintf(m->advertise, sizeof(m->advertise), "10.0.0.%u:2377", node + 1); /* fits */
+    sim_host_address(s, node, m->advertise);
 }
 
 /* What is left of managerd/members.c, where the simulator's own operators change the members. */

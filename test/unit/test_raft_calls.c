@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/calls/calls.h"
+#include "managerd/host/host.h"
 #include "proto/raft_control.pb-c.h"
 #include "test/lib/raftcluster.h"
 
@@ -155,6 +156,24 @@ START_TEST(a_former_leader_refuses_no_newer_member)
 }
 END_TEST
 
+/* A manager that is behind knows the leader's node only under the Raft id that it had before it was
+ * demoted and promoted again. Without an address for the new id it could never catch up. */
+START_TEST(a_member_that_came_back_is_answered)
+{
+    struct host_state host = { 0 };
+    struct manager m = { .raft = c.nodes[0].node, .host = &host };
+    const struct raft_member earlier = raft_node_config(m.raft)->members[1];
+    const struct raft_member back = { .raft_id = STRANGER, .node_id = earlier.node_id };
+
+    ck_assert_str_ne(earlier.address, "");
+    ck_assert_str_eq(peers_address(&m, &back), earlier.address); /* 0.1.0 sends none */
+    peers_learn_address(&m, back.node_id.s, earlier.address);
+    ck_assert_str_eq(peers_address(&m, &back), earlier.address);
+    peers_learn_address(&m, back.node_id.s, "moved:2377");
+    ck_assert_str_eq(peers_address(&m, &back), "moved:2377");
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("raft_calls");
@@ -166,6 +185,7 @@ int main(void)
     tcase_add_test(tc, only_a_confirmed_leader_says_who_is_none);
     tcase_add_test(tc, a_host_joins_with_its_latest_certificate);
     tcase_add_test(tc, a_former_leader_refuses_no_newer_member);
+    tcase_add_test(tc, a_member_that_came_back_is_answered);
     suite_add_tcase(s, tc);
     srunner_run_all(r, CK_NORMAL);
     int failed = srunner_ntests_failed(r);

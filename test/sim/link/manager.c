@@ -31,22 +31,6 @@ void host_cluster_changed(struct manager *m)
     (void)m; /* keys and addresses of a host */
 }
 
-const char *peers_address(const struct manager *m, const struct raft_member *member)
-{
-    (void)m; /* nobody moves */
-    return member->address;
-}
-
-const struct raft_member *peers_member(const struct manager *m, const char *node_id)
-{
-    return raft_config_find_node(raft_node_config(m->raft), node_id);
-}
-
-void peers_learn_address(struct manager *m, const char *node_id, const char *address)
-{
-    (void)m, (void)node_id, (void)address; /* nobody moves */
-}
-
 size_t peers_addresses(const struct manager *m, struct arena *a, Skep__ManagerAddress ***ret)
 {
     (void)m, (void)a, (void)ret; /* everybody knows all */
