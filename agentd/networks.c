@@ -184,6 +184,9 @@ static struct net_task task_of(const struct roster_entry *en, struct arena *a)
     t.network_count = networks_overlays(en->assignment, a, &list);
     t.networks = list;
     t.engine_networks = t.network_count < en->assignment->task->n_networks;
+    for (size_t i = 0; i < en->assignment->task->n_networks; i++)
+        if (networks_uses_engine(en->assignment, en->assignment->task->networks[i]->network_id))
+            t.engine_resolver = true;
     const Skep__ServiceSpec *spec = en->assignment->spec;
     if (spec != NULL && spec->task != NULL && spec->task->container != NULL) {
         const Skep__ContainerSpec *c = spec->task->container;

@@ -110,6 +110,28 @@ static void want_routes(struct work *w, const struct leg *leg, const struct ip_n
                                      .table = table });
 }
 
+/* Finds the network that answers at 127.0.0.11: the first one, as in resolv.conf. Returns NULL when
+ * the engine's own name server has that address; it forwards unknown names to the gateways. */
+static const struct leg *resolver_leg(const struct work *w)
+{
+    for (size_t i = 0; !w->a->engine_resolver && i < w->count; i++)
+        if (w->legs[i].subnet4 != NULL)
+            return &w->legs[i];
+    return NULL;
+}
+
+/* Routes 127.0.0.11 to the gateway. The route is in the local table, where it is more specific than
+ * the kernel's 127.0.0.0/8. Unlike a socket in the task, it leaves port 53 to the application; and
+ * unlike address translation there, it needs no connection tracking. */
+static void want_resolver(struct work *w, const struct leg *leg)
+{
+    objects_add_route(&w->state.want, &(struct route){ .destination = { NAMES_RESOLVER, 32 },
+                                                       .device = leg->device,
+                                                       .via = leg->subnet4->gateway,
+                                                       .source = leg->v4.address,
+                                                       .table = RT_TABLE_LOCAL });
+}
+
 static void want(struct work *w)
 {
     for (size_t i = 0; i < w->count; i++) {
@@ -120,6 +142,8 @@ static void want(struct work *w)
             want_routes(w, leg, &leg->v4, leg->subnet4, table);
         if (leg->subnet6 != NULL)
             want_routes(w, leg, &leg->v6, leg->subnet6, table);
+        if (leg == resolver_leg(w))
+            want_resolver(w, leg);
     }
 }
 
@@ -192,6 +216,24 @@ static int allow_v6(const struct work *w, const char *device, struct err *e)
     (void)snprintf(off, sizeof(off), "ipv6/conf/%s/disable_ipv6", device);
     (void)snprintf(ra, sizeof(ra), "ipv6/conf/%s/accept_ra", device);
     return netns_settings(w->a->ns, s, ARRAY_LEN(s), true, NULL, e);
+}
+
+/* Lets answers from 127.0.0.11 in. Only R is on the link, and it forwards no packet from or to a
+ * loopback address, so what the task serves on 127.0.0.1 stays private. */
+static int allow_resolver(struct work *w, struct err *e)
+{
+    const struct leg *leg = resolver_leg(w);
+    const struct link *l = leg != NULL ? links_by_index(&w->links, leg->device) : NULL;
+    char path[64];
+    struct netns_setting s = { .path = path, .value = "1" };
+    size_t changed = 0;
+
+    if (l == NULL)
+        return 0;
+    (void)snprintf(path, sizeof(path), "ipv4/conf/%s/route_localnet", l->name);
+    int rc = netns_settings(w->a->ns, &s, 1, true, &changed, e);
+    w->changed = w->changed || changed > 0;
+    return rc;
 }
 
 static int leg_devices(struct work *w, struct leg *leg, struct err *e)
@@ -299,6 +341,8 @@ static int attach_in(struct work *w, struct err *e)
     }
     if (rc == 0)
         rc = lo_up(w, e);
+    if (rc == 0)
+        rc = allow_resolver(w, e);
     if (rc == 0)
         rc = program(w, e);
     for (size_t i = 0; rc == 0 && i < w->count; i++) {

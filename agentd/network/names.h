@@ -32,9 +32,13 @@
 #define NAMES_MESH_ADDRESS "169.254.7.9"     /* in L: destination of published ports */
 #define NAMES_MESH 0xa9fe0709u               /* NAMES_MESH_ADDRESS in host byte order */
 
+/* Docker's name server in containers. Tasks route it to R, which hands it to agentd/dns. */
+#define NAMES_RESOLVER_ADDRESS "127.0.0.11"
+#define NAMES_RESOLVER ((struct ip){ .family = IP_V4, .bytes = { 127, 0, 0, 11 } })
+
 /* nftables */
 #define NAMES_BALANCER_TABLE "skep"        /* in R and in L */
-#define NAMES_ROUTER_TABLE "skep-router"   /* in R: egress */
+#define NAMES_ROUTER_TABLE "skep-router"   /* in R: egress, 127.0.0.11 */
 #define NAMES_INGRESS_TABLE "skep-ingress" /* on the host: published ports */
 #define NAMES_EGRESS_TABLE "skep-egress"   /* on the host: egress */
 #define NAMES_PEERS_TABLE "skep-peers"     /* on the host: addresses that may send VXLAN */

@@ -63,13 +63,15 @@ struct net_task {
     Skep__NetworkAttachment *const *networks;
     size_t network_count;
     bool engine_networks;     /* the task also has networks of the Docker engine */
+    bool engine_resolver;     /* one of those has the engine's name server, on 127.0.0.11 */
     char *const *nameservers; /* of the service's spec: resolve names that no network has */
     size_t nameserver_count;  /* 0: use the host's resolvers */
 };
 
 /* Gives the namespace of process pid one interface per network (eth0 … or the first free numbers,
  * in order) with addresses and routes. The default route leads through the first network that is
- * not internal, ingress last; replies leave by the interface whose address they have. Idempotent.
+ * not internal, ingress last; replies leave by the interface whose address they have. 127.0.0.11
+ * leads to the name server of the first network. Idempotent.
  * Returns -ERR_UNAVAILABLE when a network is not known or not programmed yet: try again after
  * on_change. Other errors are final and name the network. */
 int net_attach(struct net *n, const struct net_task *task, pid_t pid, struct err *e) MUST_CHECK;

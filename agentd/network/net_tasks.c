@@ -62,6 +62,7 @@ static void remember(struct net *n, const struct net_task *t, pid_t pid, uint64_
     a->checked_ms = clock_now_ms();
     a->network_count = t->network_count;
     a->engine_networks = t->engine_networks;
+    a->engine_resolver = t->engine_resolver;
     a->networks = arena_array(&a->arena, t->network_count, sizeof(*a->networks));
     for (size_t i = 0; i < t->network_count; i++)
         a->networks[i] = copy_of(&a->arena, t->networks[i]);
@@ -161,7 +162,8 @@ static int attach_ns(struct net *n, const struct net_task *t, int ns, bool *ret_
                         .host_ns = n->host_ns,
                         .ns = ns,
                         .networks = all,
-                        .network_count = t->network_count };
+                        .network_count = t->network_count,
+                        .engine_resolver = t->engine_resolver };
     int rc = collect(n, t, all, e);
 
     return rc == 0 ? attach_task(&a, ret_changed, e) : rc;
@@ -237,7 +239,8 @@ static void check_one(struct net *n, struct attachment *a, bool lost)
 {
     struct net_task t = { .task_id = a->task_id,
                           .networks = a->networks,
-                          .network_count = a->network_count };
+                          .network_count = a->network_count,
+                          .engine_resolver = a->engine_resolver };
     CLEANUP_CLOSE int ns = -1;
     struct err e = { 0 };
     bool changed = false;

@@ -125,20 +125,41 @@ void overlay_doubt(struct overlay *o)
 
 /* ---- programming ---- */
 
+enum { RESOLVER_RULE_BYTES = 64 + IP_CHARS };
+
+/* Writes the rule that hands packets for 127.0.0.11 to the DNS server on a gateway. They are
+ * translated before they are routed, so R goes on refusing all other loopback addresses. */
+static const char *resolver_rule(const struct net_plan *p, char ret[RESOLVER_RULE_BYTES])
+{
+    char gateway[IP_CHARS + 1];
+
+    for (size_t i = 0; i < p->subnet_count; i++) {
+        if (p->subnets[i].gateway.family != IP_V4)
+            continue;
+        (void)snprintf(ret, RESOLVER_RULE_BYTES, "ip daddr " NAMES_RESOLVER_ADDRESS " dnat to %s\n",
+                       ip_format(&p->subnets[i].gateway, gateway));
+        return ret;
+    }
+    return "";
+}
+
 /* Programs R's own nftables table. Packets that tasks send to the host get the link's address, so
  * that networks may have the same subnets. An internal network sends only answers. Tasks cannot
  * send VXLAN to a node, which would take it for another node's packet of any network. */
 static int program_table(struct overlay *o, const struct net_plan *p, struct err *e)
 {
-    char text[STATIC_TABLE_TEXT_MAX], vxlan[80];
+    char text[STATIC_TABLE_TEXT_MAX], vxlan[80], resolver[RESOLVER_RULE_BYTES];
 
     (void)snprintf(vxlan, sizeof(vxlan),
                    "oifname \"" NAMES_UP "\" udp dport %u ct state new drop\n", p->data_path_port);
     (void)snprintf(text, sizeof(text),
+                   "chain pre { type nat hook prerouting priority dstnat; policy accept;\n"
+                   "%s}\n"
                    "chain forward { type filter hook forward priority filter; policy accept;\n"
                    "%s}\n"
                    "chain post { type nat hook postrouting priority srcnat; policy accept;\n"
                    "oifname \"" NAMES_UP "\" masquerade\n}\n",
+                   resolver_rule(p, resolver),
                    p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan);
     return static_table_apply(&o->router_table, text, e);
 }

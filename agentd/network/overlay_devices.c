@@ -14,7 +14,8 @@
 
 /* Settings of R. ip_forward_use_pmtu: a sender whose packet does not fit learns the right size,
  * instead of the packet being fragmented. rp_filter is off: replies may take another path than
- * requests. */
+ * requests. route_localnet, which R may inherit from the host, is off: tasks accept loopback
+ * addresses from R (attach.c), so R must not forward packets that have one. */
 static const struct netns_setting settings[] = {
     { .path = "ipv4/ip_forward", .value = "1" },
     { .path = "ipv4/ip_forward_use_pmtu", .value = "1" },
@@ -24,6 +25,8 @@ static const struct netns_setting settings[] = {
     { .path = "ipv4/conf/default/send_redirects", .value = "0" },
     { .path = "ipv4/conf/all/accept_redirects", .value = "0" },
     { .path = "ipv4/conf/all/accept_source_route", .value = "0" },
+    { .path = "ipv4/conf/all/route_localnet", .value = "0" },
+    { .path = "ipv4/conf/default/route_localnet", .value = "0" },
 };
 /* Settings of R with IPv6: the kernel assigns no addresses by itself. */
 static const struct netns_setting settings_v6[] = {

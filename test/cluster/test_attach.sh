@@ -49,6 +49,7 @@ for name in plain user readonly init named caps tty rel; do
     eventually 10 "at-$name had all of it at once" logged "at-$name" complete
 done
 check "every task finds another by name" in_tasks at-plain sh -c 'nslookup at-user && nslookup tasks.at-init'
+check "also at 127.0.0.11" in_tasks at-plain nslookup -type=a at-user 127.0.0.11
 
 # The real program's errors are the task's, in the engine's words.
 service at-none --restart-condition none -- no-such-program >/dev/null
@@ -89,6 +90,8 @@ check "a task on both" service at-both --network at-side -- sleep 1000
 eventually 30 "runs" tasks_run at-both 1
 same "one engine has the bridge" 1 "$(engine_networks at-side)"
 check "it finds itself by name" in_tasks at-both nslookup at-both
+# shellcheck disable=SC2016
+check "127.0.0.11 is still the engine's, which knows the bridge's names" in_tasks at-both sh -c 'nslookup -type=a $HOSTNAME.at-side 127.0.0.11'
 check "remove it" ctl service rm at-both
 eventually 30 "the engine's network is gone with its last task" no_engine_network at-side
 check "remove the networks" ctl network rm at-side attach

@@ -16,6 +16,7 @@ check "a service in it" web web 1 --network back --constraint node.hostname==w2
 # ---- docker run -------------------------------------------------------------------------------------
 says "docker run finds the service" "1 packets received" dk run --rm --network back busybox ping -c1 web
 says "and its tasks, before its process starts" "^Address.*10\." dk run --rm --network back busybox nslookup tasks.web
+says "also at 127.0.0.11" "^Address.*10\." dk run --rm --network back busybox nslookup -type=a web 127.0.0.11
 check "a container that stays" dk run -d --name look --network back --network-alias eyes --restart always busybox sleep 3600
 says "the service's tasks find it by its name" "1 packets received" from_web ping -c1 look
 says "by its alias" "1 packets received" from_web ping -c1 eyes
