@@ -173,8 +173,13 @@ format:
 	clang-format -i $$(git ls-files '*.c' '*.h')
 check: deps
 	@test/check.sh
-demo: deps
-	@$(MAKE) --no-print-directory all
+# Installs and builds only what the demo runs: the compilers and emulators of the tests take minutes more.
+DEB_DEMO = $(filter docker.io docker-cli busybox-static iproute2 iptables nftables util-linux procps curl jq,$(DEB_TEST))
+demo:
+	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO)
+	@echo "Building Skep"; began=$$(date +%s); \
+	    $(MAKE) $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc)) programs $(B)/wget $(B)/udp_echo $(if $(V),,>/dev/null) && \
+	    echo "   => $(PROGRAMS) are in $(B) ($$(($$(date +%s) - began)) s)"
 	@test/cluster/demo.sh $(if $(KEEP),--keep)
 
 # ---- installing ----------------------------------------------------------------------------------
@@ -191,7 +196,7 @@ deps:
 
 help:
 	@echo "make all       build managerd, agentd and ctl into $(B)/"
-	@echo "make demo      install what is needed, build, and show a real cluster (KEEP=1 leaves it up)"
+	@echo "make demo      install what is needed, build, and run a shop on a real cluster (KEEP=1 leaves it up)"
 	@echo "make check     install what is needed, build, run every test"
 	@echo "make unit      unit tests under ASan and UBSan"
 	@echo "make sim       build the simulator: $(B)/sim --seed S | --seeds A..B -j2"

@@ -1,6 +1,6 @@
 # Images. busybox:latest is put together from Debian's busybox-static as an image archive (with the C
 # that a static program, too, needs to look names up), with fixed times and order, so that every engine gives it
-# the same id; nothing is fetched from anywhere.
+# the same id; nothing is fetched from anywhere. images/build.sh makes the images of real applications.
 
 # image_busybox FILE: writes the archive.
 image_busybox() {
@@ -79,4 +79,16 @@ lab_image() {
     host=$?
     rm -f "$archive"
     return $host
+}
+
+# lab debian-images: the engines read the archive from the cache, so it takes no room in the lab's own folder.
+lab_debian_images() {
+    local archive hosts
+    [ $# -eq 0 ] || die "debian-images takes no arguments"
+    need_tools jq:jq apt-get:apt
+    hosts=$(lab_engines)
+    [ -n "$hosts" ] || die "no host with a Docker engine is up"
+    archive=$("$here/images/build.sh") || die "the images could not be built from Debian's packages"
+    # shellcheck disable=SC2086
+    image_load "$archive" $hosts
 }

@@ -1,0 +1,94 @@
+# Deploys the example shop (deploy/examples/shop) in a lab and places orders in it. Sourced by the demo and by
+# test_shop.sh, after ask.sh. The caller sets `orders` to an empty folder, which records every answer.
+
+SHOP=$(cd "$here/../../deploy/examples/shop" && pwd)
+SHOP_IMAGES=(NGINX_IMAGE=nginx:lab POSTGRES_IMAGE=postgres:lab REDIS_IMAGE=redis:lab SHOP_IMAGE=shop:lab)
+export "${SHOP_IMAGES[@]}"
+customers=()
+
+# shop_prepare HOST: gives the database its node and its password.
+shop_prepare() {
+    ctl node update --label-add shop.db=true "$1" &&
+        od -An -N16 -tx1 /dev/urandom | tr -d ' ' | ctl secret create shop-db-password -
+}
+
+# shop_deploy FILE: returns when every task is healthy.
+shop_deploy() { ctl stack deploy --quiet --detach=false --wait-timeout 240s --resolve-image never -c "$1" shop; }
+
+shop_sql() { ctl exec shop_db.1 psql -U shop -Atc "$1"; }
+shop_has_shipped_all() { [ "$(shop_sql 'SELECT count(*) FROM orders WHERE shipped_at IS NULL')" = 0 ]; }
+
+# shop_is_complete: every service has all its tasks, and none is on a node that is down.
+shop_is_complete() {
+    local services
+    services=$(ctl stack services shop --format '{{.Name}} {{.Replicas}}') && echo "$services" &&
+        ! grep -qvE ' ([0-9]+)/\1$' <<<"$services"
+}
+
+# shop_avoids HOST: the shop is complete without this host.
+shop_avoids() {
+    local hosts
+    hosts=$(ctl stack ps shop --filter desired-state=running --format '{{.Node}}') &&
+        ! grep -qx "$1" <<<"$hosts" && shop_is_complete
+}
+
+# ---- customers -----------------------------------------------------------------------------------
+# Answers are filed under a period, which names what is being done to the cluster. Each request has a connection of its
+# own and is never repeated.
+
+# customer HOST: orders through the published port of this host, up to ten times a second.
+customer() {
+    local period
+    while read -r period <"$orders/period"; do
+        lab exec client curl --silent --max-time 30 --rate 10/s --header 'Connection: close' --data '{"item": "honey"}' \
+            --write-out "status %{http_code} through $1 after %{time_total} s %{errormsg}\n" \
+            "http://$1:8080/orders#[1-10]" >>"$orders/$period.$1.log"
+    done 2>/dev/null
+}
+
+# customers_start PERIOD HOST...: starts one customer for each host.
+customers_start() {
+    local host
+    echo "$1" >"$orders/period"
+    customer_hosts=("${@:2}")
+    for host in "${customer_hosts[@]}"; do
+        customer "$host" &
+        customers+=($!)
+    done
+}
+
+# customers_begin PERIOD: returns when every request of the previous period has ended.
+customers_begin() {
+    local host
+    echo "$1" >"$orders/next" && mv "$orders/next" "$orders/period"
+    for host in "${customer_hosts[@]}"; do
+        until [ -e "$orders/$1.$host.log" ]; do
+            kill -0 "${customers[@]}" || return 1
+            sleep 0.1
+        done
+    done
+}
+
+customers_stop() {
+    rm -f "$orders/period"
+    [ ${#customers[@]} -eq 0 ] || wait "${customers[@]}"
+    customers=()
+}
+
+# orders_taken [PERIOD] and orders_failed [PERIOD] count the requests of one period, or of all.
+orders_taken() { cat "$orders"/${1:-*}.*.log | grep -c '^status 201 '; }
+orders_failed() { orders_failures "$@" | wc -l; }
+orders_failures() { cat "$orders"/${1:-*}.*.log | grep '^status ' | grep -v '^status 201 '; }
+
+# orders_flow: the last ten requests of every customer in this period were acknowledged.
+orders_flow() {
+    local host
+    for host in "${customer_hosts[@]}"; do
+        [ "$(grep '^status ' "$orders/$(<"$orders/period").$host.log" | tail -n 10 | grep -c '^status 201 ')" -eq 10 ] || return 1
+    done
+}
+
+# orders_lost: prints the acknowledged orders that PostgreSQL does not have.
+orders_lost() {
+    comm -23 <(sed -n 's/^{"id": "\([^"]*\)".*/\1/p' "$orders"/*.log | sort) <(shop_sql 'SELECT id FROM orders' | sort)
+}
