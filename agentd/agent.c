@@ -342,6 +342,9 @@ void agent_describe(const struct agent *ag, char *ret, size_t size)
     if (ag->membership.identity == NULL)
         plain_format(ret, size, "waiting for an identity%s%s", degraded[0] == '\0' ? "" : "; ",
                      degraded);
+    else if (s->removed)
+        plain_format(ret, size, "node %s was removed from the cluster, %zu tasks", ag->node_id.s,
+                     ag->roster.count);
     else
         plain_format(ret, size, "node %s, %s %s, %zu tasks%s%s", ag->node_id.s,
                      s->phase == SESSION_LIVE ? "connected to" : "looking for a manager, last",

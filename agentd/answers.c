@@ -129,3 +129,18 @@ void answers_take(struct agent *ag, const ProtobufCMessage *m, struct session_ev
         UNREACHABLE();
     }
 }
+
+void answers_take_removal(struct agent *ag)
+{
+    Skep__AssignmentsResponse no_tasks = SKEP__ASSIGNMENTS_RESPONSE__INIT;
+    Skep__NetworksResponse no_networks = SKEP__NETWORKS_RESPONSE__INIT;
+
+    log_warn("node.removed",
+             "node=%s error=\"this node was removed from the cluster\" next=stop_tasks "
+             "remedy=\"run 'ctl swarm leave --force' here, then join again\"",
+             ag->node_id.s);
+    no_tasks.complete = no_networks.complete = true;
+    agent_apply(ag, &no_tasks);
+    if (ag->networks.net != NULL)
+        net_apply(ag->networks.net, &no_networks);
+}

@@ -254,6 +254,8 @@ int link_call(struct agent *ag, const struct rpc_request *r, rpc_done_fn *done, 
 
 /* Acts on a manager's answer and fills in ev for the session's machine (answers.c). */
 void answers_take(struct agent *ag, const ProtobufCMessage *m, struct session_event *ev);
+/* Acts on a manager's answer that this node was removed: it has no tasks and networks any more. */
+void answers_take_removal(struct agent *ag);
 
 /* renewal.c */
 /* Plans the renewal of a certificate for a random time between half and four fifths of its life. */

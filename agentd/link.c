@@ -46,19 +46,34 @@ static const ProtobufCMessageDescriptor *answer_type(enum session_call kind)
     return types[kind];
 }
 
-static void tell_failure(struct agent *ag, const struct link_call *call, int rc,
-                         const struct err *e)
+/* Returns whether a manager has answered that this node was removed. Only a response counts, which
+ * came over mutual TLS from a manager of this cluster; a failed handshake proves nothing. Neither
+ * does "no such node", which a stale leader or a restored cluster says of nodes that joined
+ * later. */
+static bool says_removed(const struct agent *ag, int rc, const Skep__Response *response)
+{
+    char text[ERR_MESSAGE_BYTES_MAX];
+
+    if (response == NULL || (rc != -ERR_PERMISSION && rc != -ERR_UNAUTHENTICATED))
+        return false;
+    plain_format(text, sizeof(text), TLS_REMOVED_FORMAT, ag->node_id.s);
+    return strcmp(response->message, text) == 0;
+}
+
+static void tell_failure(struct agent *ag, const struct link_call *call,
+                         const struct session_event *ev, const struct err *e)
 {
     static const char *const names[] = { "session", "heartbeat", "assignments",
                                          "report",  "logs",      "networks" };
     const struct session *s = &ag->link.session;
     enum session_call kind = call->kind;
+    int rc = ev->rc;
 
     if (kind == SESSION_CALL_REPORT) {
         roster_report_done(&ag->roster, false);
         link_step_type(ag, SESSION_EV_REPORTS);
     }
-    bool expected = kind == SESSION_CALL_LOGS || rc == -ERR_CANCELED ||
+    bool expected = kind == SESSION_CALL_LOGS || rc == -ERR_CANCELED || ev->removed || s->removed ||
                     (kind == SESSION_CALL_NETWORKS && rc == -ERR_UNSUPPORTED) ||
                     (rc == -ERR_NOT_LEADER && s->backoff_ms == 0); /* a normal redirect */
 
@@ -99,11 +114,12 @@ static void call_done(void *ctx, int rc, const Skep__Response *response, const s
     if (rc == 0)
         rc = rpc_decode(&response->body, answer_type(call.kind), &m, &why);
     ev.rc = rc;
+    ev.removed = says_removed(ag, rc, response);
     ev.leader_address = response == NULL ? "" : response->leader_address;
     if (rc == 0)
         answers_take(ag, m, &ev);
     else
-        tell_failure(ag, &call, rc, &why);
+        tell_failure(ag, &call, &ev, &why);
     if (call.epoch == c->epoch) {
         if (rc == 0 && call.described_seq != 0)
             c->described_seq = call.described_seq;
@@ -355,6 +371,8 @@ void link_step(struct agent *ag, const struct session_event *event)
     else
         loop_timer_set(ag->loop, &l->timer, fx.timer_at_ms, link_timer_fired, ag);
     start_calls(ag, &fx);
+    if (fx.removed)
+        answers_take_removal(ag);
 }
 
 void link_step_type(struct agent *ag, enum session_event_type type)

@@ -35,11 +35,21 @@ void remotes_set(struct remotes *r, const char *const *named, size_t named_count
     }
     if (next.count == 0)
         return; /* better old addresses than none */
+    next.named_count = next.count;
     for (size_t i = 0; i < r->count; i++)
         add(&next, r->list[i].address, 1);
     for (size_t i = 0; i < former_count; i++)
         add(&next, former[i], 1);
     *r = next;
+}
+
+bool remotes_is_named(const struct remotes *r, const char *address)
+{
+    for (size_t i = 0; i < MIN(r->named_count, r->count); i++) {
+        if (strcmp(r->list[i].address, address) == 0)
+            return true;
+    }
+    return false;
 }
 
 void remotes_observe(struct remotes *r, const char *address, int32_t change)

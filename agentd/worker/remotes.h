@@ -25,6 +25,7 @@ struct remote {
 struct remotes {
     struct remote list[REMOTES_MAX];
     size_t count;
+    size_t named_count; /* the first in the list; the others are former managers */
 };
 
 /* Sets the list to the named managers, then the former ones. A manager that stays keeps its weight,
@@ -32,6 +33,8 @@ struct remotes {
  * nothing when named_count is 0. */
 void remotes_set(struct remotes *r, const char *const *named, size_t named_count,
                  const char *const *former, size_t former_count);
+/* Returns whether the cluster named this manager last, as opposed to a former or unknown one. */
+bool remotes_is_named(const struct remotes *r, const char *address);
 /* Changes a manager's weight: by REMOTES_WEIGHT_STEP after a success, by minus that after a
  * failure. */
 void remotes_observe(struct remotes *r, const char *address, int32_t change);

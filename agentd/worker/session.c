@@ -189,6 +189,10 @@ static void wait_for(struct session *s, uint64_t until_ms)
  * time that a new leader gives nodes to come back. */
 static void back_off(struct session *s, const struct session_event *ev)
 {
+    if (s->removed) {
+        wait_for(s, ev->now_ms + SESSION_REMOVED_MS);
+        return;
+    }
     s->backoff_ms =
         MIN(MAX(SESSION_BACKOFF_MS_FIRST + 2 * s->backoff_ms, s->return_ms / 4), backoff_ms_max(s));
     wait_for(s, ev->now_ms + prng_below(ev->prng, s->backoff_ms + 1));
@@ -332,6 +336,7 @@ static void opened(struct session *s, const struct session_event *ev, struct ses
     plain_format(s->id, sizeof(s->id), "%s", ev->session_id);
     s->generation = ev->generation;
     s->phase = SESSION_LIVE;
+    s->removed = false;
     s->backoff_ms = 0;
     s->redirects = 0;
     s->redirect[0] = s->silent[0] = s->lost[0] = '\0';
@@ -406,6 +411,25 @@ static bool acceptable(const struct session *s, const struct session_event *ev)
     return ev->session_id[0] != '\0' && ev->generation >= s->generation;
 }
 
+/* Returns whether a manager's word on a removal counts. After a forced new cluster, the former
+ * managers may go on as a cluster of their own, which has no say over this node. */
+static bool may_remove(const struct session *s, const char *address)
+{
+    return s->generation <= 1 || remotes_is_named(&s->remotes, address);
+}
+
+static void note_removed(struct session *s, const struct session_event *ev,
+                         struct session_effects *fx)
+{
+    fx->removed = !s->removed;
+    s->removed = true;
+    s->redirect[0] = s->lost[0] = '\0';
+    s->redirects = 0;
+    lose(s, fx);
+    close_tries(s, fx);
+    back_off(s, ev);
+}
+
 static void open_done(struct session *s, const struct session_event *ev, struct session_effects *fx)
 {
     struct session_try *t = &s->tries[ev->try];
@@ -416,6 +440,10 @@ static void open_done(struct session *s, const struct session_event *ev, struct 
     t->asking = false;
     if (ev->rc == 0 && acceptable(s, ev)) {
         opened(s, ev, fx);
+        return;
+    }
+    if (ev->removed && may_remove(s, t->address)) {
+        note_removed(s, ev, fx);
         return;
     }
     if (ev->rc == -ERR_NOT_LEADER) {
@@ -434,6 +462,8 @@ static void call_done(struct session *s, const struct session_event *ev, struct 
     s->in_flight[ev->call] = false;
     if (ev->rc == 0)
         call_succeeded(s, ev, fx);
+    else if (ev->removed)
+        note_removed(s, ev, fx);
     else if (ev->rc == -ERR_NOT_LEADER)
         redirect(s, ev, fx);
     else if (ends_session(ev->call, ev->rc))
@@ -470,6 +500,7 @@ static void on_event(struct session *s, const struct session_event *ev, struct s
         s->redirect[0] = s->silent[0] = s->lost[0] = '\0';
         s->backoff_ms = s->redirects = s->return_ms = 0;
         s->generation = 0;
+        s->removed = false;
         break;
     case SESSION_EV_DONE:
         if (ev->call == SESSION_CALL_OPEN)

@@ -17,6 +17,10 @@
  *
  * While LIVE at most one call of each kind is in flight. Losing every manager stops nothing.
  *
+ * Removal: when a manager answers that this node was removed, the session ends and the shell stops
+ * all tasks. The agent then asks only every SESSION_REMOVED_MS, because a cluster that is restored
+ * from an earlier backup has the node again.
+ *
  * Generations: `swarm init --force-new-cluster` raises the cluster's. An agent that has seen a
  * newer generation does not go back to managers of an older one, which may still be alive behind a
  * partition. */
@@ -45,6 +49,7 @@ enum {
     SESSION_REPORT_MS = 2,        /* the first report waits this long for simultaneous ones */
     SESSION_COALESCE_MS = 50,     /* reports gather this long */
     SESSION_RETRY_MS = 1000,      /* a call that was refused without losing the session */
+    SESSION_REMOVED_MS = 30000,   /* between the attempts of a node that was removed */
 };
 
 enum session_phase { SESSION_IDLE, SESSION_WAIT, SESSION_OPENING, SESSION_LIVE };
@@ -80,6 +85,7 @@ struct session_event {
     size_t try;                 /* DONE of OPEN */
     int rc;                     /* DONE: 0 or -ERR_* */
     const char *leader_address; /* DONE with NOT_LEADER; "" when unknown */
+    bool removed;               /* DONE: an authenticated manager says that the node was removed */
     const char *session_id;     /* DONE of OPEN */
     uint64_t generation;        /* MANAGERS: as remembered; DONE of OPEN: the manager's */
     uint32_t heartbeat_ms;      /* DONE of OPEN and BEAT */
@@ -104,6 +110,7 @@ struct session_effects { /* in this order */
     enum session_act tries[SESSION_TRIES_MAX];
     bool start[SESSION_CALL_COUNT]; /* calls to start; never OPEN */
     uint64_t timer_at_ms;           /* 0 = none */
+    bool removed;                   /* stop all tasks; set once per removal */
 };
 
 struct session_try {
@@ -137,6 +144,7 @@ struct session {
     uint64_t assignments_token, logs_token, networks_token;
     bool networks;       /* this node asks for NETWORKS; set by the owner while not LIVE */
     uint64_t generation; /* highest seen */
+    bool removed;        /* a manager has said so, and no session has opened since */
 };
 
 void session_step(struct session *s, const struct session_event *ev,

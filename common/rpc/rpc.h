@@ -7,7 +7,8 @@
  * Connections follow their tls_context. Within seconds after its certificate or its roots changed,
  * a client goes on over a new connection, and calls in flight end over the old one. A peer whose
  * certificate is no longer trusted is cut at either end, and so is a removed node; calls in flight
- * fail with -ERR_UNAVAILABLE then, as after any cut.
+ * fail with -ERR_UNAVAILABLE then, as after any cut. A removed node that connects again gets
+ * -ERR_UNAUTHENTICATED and TLS_REMOVED_FORMAT for every call, until it is cut again.
  *
  * Threads: every function and callback here belongs to the loop thread; nng's threads only post to
  * the inbox that the rpc object owns. */

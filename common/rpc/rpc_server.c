@@ -30,6 +30,7 @@ struct link {
     size_t held_bytes; /* of the requests in calls */
     bool stranger;     /* connected by TLS, but showed no certificate */
     bool identified;   /* counted in the server's links_of */
+    bool removed;      /* its node was removed: it stays only to be told so */
     uint64_t accepted_ms;
     size_t ip_chars; /* of peer.address without the port */
 };
@@ -315,6 +316,15 @@ static int check_still_welcome(struct link *l, struct err *e)
     return tls_context_check(l->server->tls, &l->peer.identity, e);
 }
 
+/* Answers a removed node's call without reading it. */
+static void refuse_removed(struct link *l, uint32_t number)
+{
+    struct err e;
+
+    (void)err_set(&e, ERR_UNAUTHENTICATED, TLS_REMOVED_FORMAT, l->peer.identity.node.s);
+    link_respond_error(l, number, e.code, e.message);
+}
+
 static int check_request(const struct link *l, const Skep__Request *req, struct err *e)
 {
     const struct id *own = &l->peer.identity.cluster;
@@ -338,6 +348,10 @@ static int on_request(struct link *l, uint32_t number, const uint8_t *body, size
     ProtobufCMessage *message;
 
     s->stats.requests++;
+    if (l->removed) {
+        refuse_removed(l, number);
+        return 0;
+    }
     if (size == 0 || l->call_count >= RPC_CLIENT_CALLS_MAX) {
         s->stats.malformed++;
         return err_set(e, ERR_PROTO, size == 0 ? "empty request" : "too many calls at once");
@@ -398,8 +412,13 @@ static int link_on_frame(void *ctx, enum rpc_frame_kind kind, uint32_t number, c
 
 static bool link_on_large(void *ctx, uint32_t number, size_t size)
 {
+    const struct link *l = ctx;
     struct err e;
 
+    if (l->removed) {
+        refuse_removed(ctx, number);
+        return false;
+    }
     if (check_share(ctx, size, &e) == 0)
         return true;
     link_respond_error(ctx, number, ERR_BUSY, e.message);
@@ -463,6 +482,15 @@ static void make_room(struct rpc_server *s, struct link *list, uint32_t enough)
     }
 }
 
+static void report(struct link *l, const struct err *why)
+{
+    struct rpc_server *s = l->server;
+
+    s->stats.refused++;
+    if (s->o.refused != NULL)
+        s->o.refused(s->o.ctx, l->peer.address, why);
+}
+
 /* Identifies the connection's peer and checks that it is accepted. */
 static int identify(struct link *l, struct err *e)
 {
@@ -480,6 +508,11 @@ static int identify(struct link *l, struct err *e)
                     count_of(l->server->links, l) > RPC_LINKS_PER_NODE;
         int rc = rpc_conn_check(l->conn, e); /* it began before the last change of trust */
 
+        l->removed = rc == -ERR_PERMISSION && !many;
+        if (l->removed) {
+            report(l, e);
+            return 0;
+        }
         /* Each may hold a whole message in memory. Managers have operators' calls beside their own.
          */
         if (rc >= 0 && l->peer.identity.role != TLS_ROLE_MANAGER && many)
@@ -504,15 +537,6 @@ static int link_on_ready(void *ctx, struct err *e)
     if (rc == 0 && s->stats.connection_count > s->o.connection_count)
         make_room(s, s->links, count_of(s->links, l));
     return rc;
-}
-
-static void report(struct link *l, const struct err *why)
-{
-    struct rpc_server *s = l->server;
-
-    s->stats.refused++;
-    if (s->o.refused != NULL)
-        s->o.refused(s->o.ctx, l->peer.address, why);
 }
 
 static void link_on_closed(void *ctx, const struct err *why)
@@ -613,6 +637,7 @@ static void look_at_links(struct rpc_server *s, uint64_t now_ms)
         next = l->next;
         l->ping_count = 0;
         if (now_ms - rpc_conn_received_ms(l->conn) >= RPC_IDLE_MS_MAX ||
+            (l->removed && now_ms - l->accepted_ms >= s->o.handshake_ms_max) ||
             (l->stranger && now_ms - l->accepted_ms >= RPC_STRANGER_MS_MAX))
             link_close(l);
     }

@@ -402,7 +402,7 @@ uint32_t tls_check_time(const struct tls_context *t, const mbedtls_x509_crt *crt
 int tls_context_check(struct tls_context *t, const struct tls_identity *peer, struct err *e)
 {
     if (tls_context_is_removed(t, &peer->node))
-        return err_set(e, ERR_PERMISSION, "node %s was removed from the cluster", peer->node.s);
+        return err_set(e, ERR_PERMISSION, TLS_REMOVED_FORMAT, peer->node.s);
     if (t->wall_now() - TLS_CLOCK_SKEW_NS > peer->not_after_ns)
         return err_set(e, ERR_UNAUTHENTICATED, "the certificate of node %s has expired",
                        peer->node.s);
@@ -437,7 +437,9 @@ int tls_check_peer(const struct tls_credentials *c, const mbedtls_x509_crt *leaf
                                                   MBEDTLS_OID_SIZE(MBEDTLS_OID_CLIENT_AUTH)) != 0)
         return err_set(e, ERR_UNAUTHENTICATED, "the certificate of node %s is for another use",
                        identity.node.s);
-    if (tls_context_is_removed(c->context, &identity.node))
+    /* A server lets a removed client finish the handshake, and refuses its calls: anybody on the
+     * path could forge an alert, so the client could not act on one. */
+    if (!server_side && tls_context_is_removed(c->context, &identity.node))
         return err_set(e, ERR_PERMISSION, "node %s was removed from the cluster", identity.node.s);
     *ret = identity;
     return 0;

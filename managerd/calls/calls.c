@@ -125,7 +125,7 @@ static bool is_still_manager(const struct manager *m, const struct method *metho
 {
     const Skep__Node *node = store_node(m->store, c->node_id);
 
-    if (node == NULL) /* a new node: removed ones fail the TLS handshake */
+    if (node == NULL) /* a new node: common/rpc refuses the calls of removed ones */
         return method->handler == raft_call || method->handler == raft_snapshot_call ||
                (!m->leading && (method->who & OPERATOR) == 0);
     const struct roles_claim claim = { node, c->issued_ns };

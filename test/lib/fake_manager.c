@@ -376,6 +376,18 @@ void fake_manager_down(struct fake_manager *m)
     m->parked = m->logs_parked = m->networks_parked = NULL;
 }
 
+void fake_manager_remove_node(struct fake_manager *m)
+{
+    struct id node = pki_id(NODE);
+
+    tls_context_set_removed(m->tls, &node, 1);
+}
+
+unsigned fake_manager_port(const struct fake_manager *m)
+{
+    return m->port;
+}
+
 struct fake_manager *fake_manager_new(struct loop *l, struct rpc *rpc)
 {
     struct fake_manager *m = xcalloc(1, sizeof(*m));

@@ -26,6 +26,10 @@ const char *fake_manager_cluster_id(const struct fake_manager *m);
 void fake_manager_down(struct fake_manager *m);
 void fake_manager_up(struct fake_manager *m);
 
+/* Removes the agent's node from the cluster, as managerd does it to its TLS context. */
+void fake_manager_remove_node(struct fake_manager *m);
+unsigned fake_manager_port(const struct fake_manager *m);
+
 /* The next heartbeat's answer asks for a new certificate, of that role, and the call is served. */
 void fake_manager_renew(struct fake_manager *m, enum tls_role role);
 

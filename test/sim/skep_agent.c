@@ -260,6 +260,15 @@ static void take_report(struct skep_agent *a, const Skep__TaskStatusResponse *m,
     ev->more = roster_has_reports(&a->roster);
 }
 
+static void take_removal(struct skep_agent *a)
+{
+    Skep__AssignmentsResponse no_tasks = SKEP__ASSIGNMENTS_RESPONSE__INIT;
+
+    SIM_TRACE(a->s, "agent %u hears that its node was removed", a->index);
+    no_tasks.complete = true;
+    take_assignments(a, &no_tasks);
+}
+
 static const ProtobufCMessageDescriptor *const answer_types[] = {
     [SESSION_CALL_OPEN] = &skep__session_response__descriptor,
     [SESSION_CALL_BEAT] = &skep__heartbeat_response__descriptor,
@@ -315,6 +324,7 @@ void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p)
     if (p->leader >= 0)
         (void)snprintf(leader, sizeof(leader), "m%d", p->leader); /* fits */
     ev.leader_address = leader;
+    ev.removed = p->rc == -ERR_UNAUTHENTICATED; /* nobody is refused for another reason */
     if (p->rc == 0) {
         m = protobuf_c_message_unpack(answer_types[p->kind], NULL, p->size, p->bytes);
         ASSERT(m != NULL);
@@ -363,6 +373,8 @@ static void step(struct skep_agent *a, struct session_event *ev)
         if (fx.start[i] && a->manager >= 0)
             send(a, (enum session_call)i);
     }
+    if (fx.removed)
+        take_removal(a);
 }
 
 /* ---- life ---- */

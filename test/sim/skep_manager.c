@@ -402,6 +402,19 @@ static int dispatch(struct manager *m, struct dispatcher_call *c, const struct s
     }
 }
 
+/* As managerd/host/host.c and common/rpc do: every manager refuses the nodes that its store lists
+ * as removed. */
+static bool is_removed(const struct manager *m, const char *node_id)
+{
+    const Skep__Cluster *cluster = store_cluster(m->store);
+
+    for (size_t i = 0; i < cluster->n_removed_nodes; i++) {
+        if (strcmp(cluster->removed_nodes[i]->node_id, node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 void skep_manager_agent_call(struct sim *s, uint32_t node, const struct skep_parcel *p)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
@@ -416,13 +429,13 @@ void skep_manager_agent_call(struct sim *s, uint32_t node, const struct skep_par
     };
     sim_full_enter(f);
     struct manager *m = s->nodes[node].machine;
-    if (m->leading) {
+    if (is_removed(m, skep_agent_id(p->who, node_id))) {
+        rc = -ERR_UNAUTHENTICATED;
+    } else if (m->leading) {
         struct core_env env = manager_env(m);
-        struct dispatcher_call call = { .env = &env,
-                                        .node_id = skep_agent_id(p->who, node_id),
-                                        .address = "10.1.0.1",
-                                        .arena = &arena,
-                                        .call = c };
+        struct dispatcher_call call = {
+            .env = &env, .node_id = node_id, .address = "10.1.0.1", .arena = &arena, .call = c
+        };
 
         rc = dispatch(m, &call, p, &answer);
         m->cores_due = true;

@@ -1,6 +1,6 @@
-/* Operators: they create, scale, change, roll back and remove services, drain and return nodes,
- * through whichever manager they reach, and repeat a request with its id until it is answered. In
- * the calm they repair what they broke, and then only look. */
+/* Operators: they create, scale, change, roll back and remove services, drain, return and remove
+ * nodes, through whichever manager they reach, and repeat a request with its id until it is
+ * answered. In the calm they repair what they broke, and then only look. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,18 +18,19 @@ enum {
     THINK_CALM_US = 500 * SIM_MS,
 };
 
-enum operation { CREATE, UPDATE, REMOVE, NODE, NETWORK, LOOK };
+enum operation { CREATE, UPDATE, REMOVE, NODE, NODE_REMOVE, NETWORK, LOOK };
 
-static control_change_fn *const changes[] = { [CREATE] = control_service_create,
-                                              [UPDATE] = control_service_update,
-                                              [REMOVE] = control_service_remove,
-                                              [NODE] = control_node_update,
-                                              [NETWORK] = control_network_create };
+static control_change_fn *const changes[] = {
+    [CREATE] = control_service_create,   [UPDATE] = control_service_update,
+    [REMOVE] = control_service_remove,   [NODE] = control_node_update,
+    [NODE_REMOVE] = control_node_remove, [NETWORK] = control_network_create
+};
 static const ProtobufCMessageDescriptor *const requests[] = {
     [CREATE] = &skep__service_create_request__descriptor,
     [UPDATE] = &skep__service_update_request__descriptor,
     [REMOVE] = &skep__service_remove_request__descriptor,
     [NODE] = &skep__node_update_request__descriptor,
+    [NODE_REMOVE] = &skep__node_remove_request__descriptor,
     [NETWORK] = &skep__network_create_request__descriptor,
 };
 
@@ -179,12 +180,27 @@ static enum operation ask_node(struct skep *w, uint32_t index, Skep__NodeAvailab
     char *id = arena_alloc(&w->arena, ID_CHARS + 1);
     const Skep__Node *node = store_node(w->view.store, skep_agent_id(index, id));
 
+    if (node == NULL)
+        return LOOK; /* it was removed */
     skep__node_update_request__init(update);
     update->id = id;
     update->spec = (Skep__NodeSpec *)message_clone_arena(&w->arena, &node->spec->base);
     update->spec->availability = availability;
     *ret_request = &update->base;
     return NODE;
+}
+
+/* Always the last node, so that the others are left to run the services. */
+static enum operation ask_node_removal(struct skep *w, ProtobufCMessage **ret_request)
+{
+    Skep__NodeRemoveRequest *removal = arena_alloc(&w->arena, sizeof(*removal));
+
+    skep__node_remove_request__init(removal);
+    removal->ref = arena_alloc(&w->arena, ID_CHARS + 1);
+    skep_agent_id(SKEP_AGENTS_MAX - 1, removal->ref);
+    removal->force = true;
+    *ret_request = &removal->base;
+    return NODE_REMOVE;
 }
 
 static bool chaos_under_way(const struct skep *w)
@@ -244,6 +260,8 @@ static void begin(struct skep *w, uint32_t who)
     else if (store_find_name(w->view.store, SKEP__KIND__KIND_NETWORK, "front") == NULL &&
              roll(w, 6) == 0)
         like.container = ask_network(w, &request);
+    else if (roll(w, w->agents[SKEP_AGENTS_MAX - 1].cut ? 5 : 40) == 0)
+        like.container = ask_node_removal(w, &request);
     else if (roll(w, 5) == 0)
         like.container = ask_node(w, (uint32_t)roll(w, SKEP_AGENTS_MAX),
                                   availabilities[roll(w, ARRAY_LEN(availabilities))], &request);

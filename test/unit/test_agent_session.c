@@ -639,6 +639,50 @@ START_TEST(stop_drops_everything)
 }
 END_TEST
 
+static void told_removed(enum session_call call)
+{
+    step((struct session_event){
+        .type = SESSION_EV_DONE, .call = call, .rc = -ERR_PERMISSION, .removed = true });
+}
+
+START_TEST(a_removal_is_acted_on_once)
+{
+    go_live();
+    told_removed(SESSION_CALL_ASSIGNMENTS);
+    ck_assert(fx.removed && fx.drop);
+    ck_assert_uint_eq(fx.timer_at_ms, now_ms + SESSION_REMOVED_MS);
+    timer(SESSION_REMOVED_MS);
+    told_removed(SESSION_CALL_OPEN);
+    ck_assert(!fx.removed);
+    ck_assert_uint_eq(fx.timer_at_ms, now_ms + SESSION_REMOVED_MS);
+    timer(SESSION_REMOVED_MS);
+    done(SESSION_CALL_OPEN, -ERR_UNAVAILABLE);
+    ck_assert_uint_eq(fx.timer_at_ms, now_ms + SESSION_REMOVED_MS);
+
+    timer(SESSION_REMOVED_MS); /* the cluster was restored from an earlier backup */
+    done(SESSION_CALL_OPEN, 0);
+    ck_assert_int_eq(s.phase, SESSION_LIVE);
+    told_removed(SESSION_CALL_ASSIGNMENTS);
+    ck_assert(fx.removed);
+}
+END_TEST
+
+START_TEST(managers_that_were_left_behind_remove_nobody)
+{
+    static const char *const forced[] = { "m9:2377" };
+
+    managers(1); /* m1 is being asked */
+    step((struct session_event){
+        .type = SESSION_EV_MANAGERS, .addresses = forced, .address_count = 1, .generation = 2 });
+    told_removed(SESSION_CALL_OPEN);
+    ck_assert(!fx.removed);
+    timer(SESSION_BACKOFF_MS_FIRST);
+    ck_assert_str_eq(s.tries[0].address, "m9:2377");
+    told_removed(SESSION_CALL_OPEN);
+    ck_assert(fx.removed);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent session");
@@ -673,6 +717,8 @@ int main(void)
     tcase_add_test(tc, who_knows_no_leader_is_not_preferred);
     tcase_add_test(tc, never_goes_back_a_generation);
     tcase_add_test(tc, stop_drops_everything);
+    tcase_add_test(tc, a_removal_is_acted_on_once);
+    tcase_add_test(tc, managers_that_were_left_behind_remove_nobody);
     suite_add_tcase(suite, tc);
     sr = srunner_create(suite);
     srunner_run_all(sr, CK_NORMAL);
