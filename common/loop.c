@@ -10,20 +10,15 @@
 #include "common/clock.h"
 
 enum { EVENTS_PER_WAIT_MAX = 128, WAIT_MS_MAX = 60 * 1000, WATCH_FD_MAX = 1 << 20 };
-static_assert((LOOP_CROWD & (EPOLLIN | EPOLLPRI | EPOLLOUT | EPOLLERR | EPOLLHUP | EPOLLRDHUP |
-                             EPOLLEXCLUSIVE | EPOLLWAKEUP | EPOLLONESHOT | EPOLLET)) == 0,
-              "a bit of our own");
 
 struct watch {
     loop_fd_fn *fn; /* NULL = not watched */
     void *ctx;
-    bool in_crowd;
     uint32_t generation; /* tells an event of this watch from one of a former watch of the fd */
 };
 
 struct loop {
     int epoll_fd;
-    int crowd_fd; /* epoll set of the LOOP_CROWD descriptors, nested in epoll_fd */
     bool stopping;
     uint64_t now_ms;
     struct watch *watches; /* indexed by fd */
@@ -36,26 +31,17 @@ struct loop {
     uint64_t stall_longest_ms, stall_count;
 };
 
-static void on_crowd(void *ctx, int fd, uint32_t events);
-
 struct loop *loop_new(struct err *e)
 {
-    CLEANUP_CLOSE int fd = epoll_create1(EPOLL_CLOEXEC);
-    CLEANUP_CLOSE int crowd_fd = epoll_create1(EPOLL_CLOEXEC);
+    int fd = epoll_create1(EPOLL_CLOEXEC);
 
-    if (fd < 0 || crowd_fd < 0) {
+    if (fd < 0) {
         (void)err_errno(e, errno, "epoll_create1");
         return NULL;
     }
     struct loop *l = xcalloc(1, sizeof(*l));
-    l->epoll_fd = TAKE_FD(fd);
-    l->crowd_fd = TAKE_FD(crowd_fd);
+    l->epoll_fd = fd;
     l->now_ms = clock_now_ms();
-    if (loop_watch_fd(l, l->crowd_fd, EPOLLIN, on_crowd, l) < 0) {
-        (void)err_errno(e, errno, "epoll_ctl");
-        loop_free(l);
-        return NULL;
-    }
     return l;
 }
 
@@ -65,7 +51,6 @@ void loop_free(struct loop *l)
         return;
     timer_heap_deinit(&l->timers);
     (void)close(l->epoll_fd); /* nothing was written */
-    (void)close(l->crowd_fd);
     free(l->watches);
     free(l);
 }
@@ -94,18 +79,13 @@ int loop_watch_fd(struct loop *l, int fd, uint32_t events, loop_fd_fn *fn, void 
     if ((uint32_t)fd >= l->watch_capacity)
         grow_watches(l, (uint32_t)fd + 1);
     struct watch *w = &l->watches[fd];
-    bool in_crowd = (events & LOOP_CROWD) != 0;
-
-    if (w->fn != NULL && w->in_crowd != in_crowd)
-        loop_unwatch_fd(l, fd);
     uint32_t generation = w->fn != NULL ? w->generation : ++l->generation;
-    struct epoll_event ev = { .events = events & ~(uint32_t)LOOP_CROWD,
+    struct epoll_event ev = { .events = events,
                               .data.u64 = (uint64_t)generation << 32 | (uint32_t)fd };
 
-    if (epoll_ctl(in_crowd ? l->crowd_fd : l->epoll_fd,
-                  w->fn != NULL ? EPOLL_CTL_MOD : EPOLL_CTL_ADD, fd, &ev) < 0)
+    if (epoll_ctl(l->epoll_fd, w->fn != NULL ? EPOLL_CTL_MOD : EPOLL_CTL_ADD, fd, &ev) < 0)
         return err_from_errno(errno);
-    *w = (struct watch){ .fn = fn, .ctx = ctx, .in_crowd = in_crowd, .generation = generation };
+    *w = (struct watch){ .fn = fn, .ctx = ctx, .generation = generation };
     return 0;
 }
 
@@ -114,8 +94,7 @@ void loop_unwatch_fd(struct loop *l, int fd)
     if (fd < 0 || (uint32_t)fd >= l->watch_capacity || l->watches[fd].fn == NULL)
         return;
     l->watches[fd].fn = NULL;
-    (void)epoll_ctl(l->watches[fd].in_crowd ? l->crowd_fd : l->epoll_fd, EPOLL_CTL_DEL, fd,
-                    NULL); /* fails only if fd is gone already */
+    (void)epoll_ctl(l->epoll_fd, EPOLL_CTL_DEL, fd, NULL); /* fails only if fd is gone already */
 }
 
 void loop_timer_set(struct loop *l, struct loop_timer *t, uint64_t at_ms, loop_timer_fn *fn,
@@ -187,16 +166,6 @@ static void run_fds(struct loop *l, const struct epoll_event *events, int count)
         if (w.fn != NULL && w.generation == generation)
             w.fn(w.ctx, (int)fd, events[i].events);
     }
-}
-
-/* Runs a batch of ready LOOP_CROWD descriptors. Their epoll set gets a turn like any other
- * descriptor, and epoll serves its members round-robin. */
-static void on_crowd(void *ctx, int fd, uint32_t events)
-{
-    struct epoll_event of_crowd[EVENTS_PER_WAIT_MAX];
-
-    (void)events;
-    run_fds(ctx, of_crowd, epoll_wait(fd, of_crowd, EVENTS_PER_WAIT_MAX, 0));
 }
 
 static int wait_ms_of(const struct loop *l, uint32_t wait_ms_max)

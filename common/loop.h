@@ -20,12 +20,7 @@ struct loop;
 typedef void loop_fd_fn(void *ctx, int fd, uint32_t events);
 typedef void loop_timer_fn(void *ctx, uint64_t now_ms);
 
-enum {
-    LOOP_STALL_WARN_MS = 50,
-    /* Flag for events: marks a descriptor as one of many with low priority. Each iteration serves a
-     * limited number of these, after all other descriptors. */
-    LOOP_CROWD = 1 << 20,
-};
+enum { LOOP_STALL_WARN_MS = 50 };
 
 /* Returns NULL with e set when the kernel gives no epoll descriptor. */
 struct loop *loop_new(struct err *e);

@@ -64,7 +64,6 @@ void rpc_free(struct rpc *rpc)
     inbox_free(rpc->inbox);
     inbox_free(rpc->managers);
     buf_deinit(&rpc->scratch);
-    rpc_fds_deinit(&rpc->fds);
     free(rpc);
 }
 

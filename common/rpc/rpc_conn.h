@@ -19,7 +19,6 @@
 #include "common/inbox.h"
 #include "common/loop.h"
 #include "common/rpc/rpc.h"
-#include "common/rpc/rpc_fd.h"
 #include "common/tls/tls_conn.h"
 
 enum rpc_frame_kind {
@@ -55,8 +54,7 @@ struct rpc {
     struct loop *loop;
     struct inbox *inbox;
     struct inbox
-        *managers; /* for managers and this host, so that they do not wait behind `inbox` */
-    struct rpc_fds fds;
+        *managers;      /* for managers and this host, so that they do not wait behind `inbox` */
     struct buf scratch; /* a body while its envelope is packed */
     struct rpc_grave *graves;
     struct loop_timer graves_timer;

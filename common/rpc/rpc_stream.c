@@ -1,12 +1,9 @@
 #include "common/rpc/rpc_stream.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
 
 #include "common/assert.h"
 #include "common/inbox.h"
@@ -22,8 +19,7 @@ struct rpc_stream {
     struct rpc *rpc;
     nng_stream *nng;
     nng_aio *recv_aio, *send_aio;
-    nng_aio *now_aio; /* writes at once where fd is unknown; has no callback */
-    int fd;           /* the socket, for what needs no waiting; -1: unknown */
+    nng_aio *now_aio; /* for a write that needs no waiting; has no callback */
     struct rpc_stream_options o;
     struct inbox *inbox; /* one of rpc's; changes only while no receive is under way */
 
@@ -34,10 +30,6 @@ struct rpc_stream {
     size_t step;   /* bytes asked for at once: doubles while reads come back full */
     int received_rc;
     struct err received_why;
-
-    /* Only the loop thread uses these. */
-    bool watched; /* the loop polls fd, as it does while little or nothing is expected */
-    bool first;   /* set by rpc_stream_go_first() */
 
     pthread_mutex_t lock;
     /* Under the lock. */
@@ -63,12 +55,6 @@ static void write_by(struct rpc_stream *s, nng_aio *aio)
  * end, which would cost more than the write. nng repeats a failed write, and reports the error. */
 static bool write_now(struct rpc_stream *s)
 {
-    if (s->fd >= 0) {
-        ssize_t n = send(s->fd, s->wire.data, s->wire.size, MSG_DONTWAIT | MSG_NOSIGNAL);
-
-        s->wire_at = n > 0 ? (size_t)n : 0;
-        return s->wire_at == s->wire.size;
-    }
     write_by(s, s->now_aio);
     nng_aio_cancel(s->now_aio); /* nothing was written if that is in time */
     nng_aio_wait(s->now_aio);
@@ -295,61 +281,6 @@ static void on_recv_aio(void *arg)
         inbox_post(s->inbox, on_received, s, NULL);
 }
 
-static void unwatch(struct rpc_stream *s)
-{
-    if (s->watched)
-        loop_unwatch_fd(s->rpc->loop, s->fd);
-    s->watched = false;
-}
-
-/* Returns nng's code for the errno of a failed read; 0 for a connection that was closed. */
-static int read_error(int error)
-{
-    if (error == ETIMEDOUT)
-        return NNG_ETIMEDOUT;
-    return error == EHOSTUNREACH || error == ENETUNREACH ? NNG_EUNREACHABLE : 0;
-}
-
-/* Reads a small message on the loop thread. nng would pass it through two more threads, which costs
- * as much as all other work on it. */
-static void on_readable(void *ctx, int fd, uint32_t events)
-{
-    struct rpc_stream *s = ctx;
-    int got = 0;
-
-    (void)events;
-    if (s->in == NULL) { /* the owner is not receiving now */
-        unwatch(s);
-        return;
-    }
-    (void)pthread_mutex_lock(&s->lock);
-    nng_iov room = reserve_room(s);
-    ssize_t n = recv(fd, room.iov_buf, room.iov_len, MSG_DONTWAIT);
-
-    if (n >= 0)
-        got = take_read(s, (size_t)n, 0);
-    else if (errno != EAGAIN && errno != EINTR)
-        got = take_read(s, 0, read_error(errno));
-    if (s->tls != NULL && s->tls->in.size == 0)
-        buf_deinit(&s->tls->in); /* the next connection reuses this cache-hot memory */
-    (void)pthread_mutex_unlock(&s->lock);
-    if (got != 0)
-        on_received(s, NULL);
-}
-
-/* Makes the loop poll the socket; call it under the lock. Returns false for handshakes, long
- * messages and bursts, which are left to nng's threads. */
-static bool watch(struct rpc_stream *s)
-{
-    if (s->fd < 0 || MAX(s->step, s->enough - s->in->size) > RECORD_BYTES_MAX ||
-        (s->tls != NULL && !s->tls->peer.handshake_done))
-        return false;
-    if (!s->watched)
-        s->watched = loop_watch_fd(s->rpc->loop, s->fd, EPOLLIN | (s->first ? 0 : LOOP_CROWD),
-                                   on_readable, s) == 0;
-    return s->watched;
-}
-
 void rpc_stream_receive(struct rpc_stream *s, struct buf *in, size_t at_least)
 {
     int got = 0;
@@ -366,10 +297,7 @@ void rpc_stream_receive(struct rpc_stream *s, struct buf *in, size_t at_least)
         got = 0;
     if (got < 0)
         end(s, NNG_ECONNSHUT);
-    bool watching = got == 0 && watch(s);
-    if (!watching)
-        unwatch(s);
-    if (got == 0 && !watching)
+    if (got == 0)
         read_wire(s);
     (void)pthread_mutex_unlock(&s->lock);
     if (got != 0)
@@ -381,8 +309,6 @@ void rpc_stream_go_first(struct rpc_stream *s)
     (void)pthread_mutex_lock(&s->lock);
     s->inbox = s->rpc->managers;
     (void)pthread_mutex_unlock(&s->lock);
-    s->first = true;
-    unwatch(s);
 }
 
 /* ---- beginning and end ---- */
@@ -397,7 +323,6 @@ struct rpc_stream *rpc_stream_new(struct rpc *rpc, nng_stream *nng,
     s->nng = nng;
     s->o = *o;
     s->step = READ_BYTES_IDLE;
-    s->fd = rpc_fd_take(&rpc->fds, nng);
     if (o->tls != NULL)
         s->tls = tls_conn_new(o->tls, o->server, o->server ? "" : o->address);
     ASSERT(pthread_mutex_init(&s->lock, NULL) == 0);
@@ -411,8 +336,6 @@ struct rpc_stream *rpc_stream_new(struct rpc *rpc, nng_stream *nng,
 
 void rpc_stream_free(struct rpc_stream *s)
 {
-    unwatch(s);
-    rpc_fd_release(&s->rpc->fds, s->fd);
     nng_stream_close(s->nng);
     nng_aio_stop(s->recv_aio); /* waits for callbacks, which never wait for this thread */
     nng_aio_stop(s->send_aio);

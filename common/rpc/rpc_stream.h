@@ -1,5 +1,5 @@
 /* Carries the bytes of a connection over an nng byte stream, with our TLS on top except on the
- * local socket. All work on nng's threads is here: handshakes, long messages, and writes that wait
+ * local socket. All work on nng's threads is here: handshakes, reads, and writes that wait
  * for the peer to read. The owner runs on the loop thread and hands over two buffers: one to be
  * filled and one to be sent.
  *

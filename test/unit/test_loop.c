@@ -138,36 +138,6 @@ START_TEST(reused_descriptor_gets_no_stale_event)
 }
 END_TEST
 
-/* Whoever is not one of the crowd has its turn in every iteration, however many of those are
- * ready. */
-START_TEST(a_crowd_keeps_nobody_waiting)
-{
-    struct end x = end_open(), crowd[200];
-    int called = 0;
-
-    for (size_t i = 0; i < ARRAY_LEN(crowd); i++) {
-        crowd[i] = end_open();
-        ck_assert_int_eq(loop_watch_fd(l, crowd[i].fds[0], EPOLLIN | LOOP_CROWD, on_end, &crowd[i]),
-                         0);
-        poke(&crowd[i]);
-    }
-    ck_assert_int_eq(loop_watch_fd(l, x.fds[0], EPOLLIN | LOOP_CROWD, on_end, &x), 0);
-    ck_assert_int_eq(loop_watch_fd(l, x.fds[0], EPOLLIN, on_end, &x), 0); /* no longer one of it */
-    poke(&x);
-    for (int i = 1; i <= 2; i++) {
-        ck_assert_int_eq(loop_run_once(l, 0, &e), 0);
-        ck_assert_int_eq(x.called, i);
-    }
-    for (size_t i = 0; i < ARRAY_LEN(crowd); i++) {
-        ck_assert_int_ge(crowd[i].called, 1); /* two turns are enough for so many … */
-        called += crowd[i].called;
-        end_close(&crowd[i]);
-    }
-    ck_assert_int_lt(called, 2 * (int)ARRAY_LEN(crowd)); /* … but one is not */
-    end_close(&x);
-}
-END_TEST
-
 static void on_rearm(void *ctx, uint64_t now_ms)
 {
     struct loop_timer *t = ctx;
@@ -298,7 +268,6 @@ int main(void)
     tcase_add_test(tc, calls_while_readable_until_unwatched);
     tcase_add_test(tc, unwatched_fd_is_not_called_in_the_same_iteration);
     tcase_add_test(tc, reused_descriptor_gets_no_stale_event);
-    tcase_add_test(tc, a_crowd_keeps_nobody_waiting);
     tcase_add_test(tc, rearming_for_the_past_starves_nobody);
     tcase_add_test(tc, waits_for_the_earliest_timer_only);
     tcase_add_test(tc, before_sleep_runs_each_iteration);

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -146,54 +144,6 @@ START_TEST(managers_do_not_wait_behind_agents)
     }
     ck_assert_uint_gt(waiting, 0);
     ck_assert_uint_eq(inbox_cancel(rpc->inbox, &waiting), waiting);
-    rpc_client_free(c);
-    tls_context_free(tls);
-}
-END_TEST
-
-static void on_always_ready(void *ctx, int fd, uint32_t events)
-{
-    (void)ctx, (void)fd, (void)events;
-    (void)usleep(20);
-}
-
-/* How often the loop turns until a manager's call is answered. */
-static int turns_of_call(struct rpc_client *c)
-{
-    struct rpc_request q = { .method = SKEP__METHOD__METHOD_INFO, .deadline_ms = 60000 };
-    int rc = 1, turns = 0;
-
-    ck_assert_int_eq(rpc_call_start(c, &q, on_done, &rc, &e), 0);
-    for (; rc == 1; turns++)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
-    ck_assert_int_eq(rc, 0);
-    return turns;
-}
-
-/* The same when agents' connections are ready, whose messages the loop itself reads. If this one
- * were one of them, a question and its answer would take twice as many turns as they need. */
-START_TEST(managers_do_not_wait_behind_ready_connections)
-{
-    enum { AGENTS = 900, PER_TURN_MAX = 128 };
-    struct tls_context *tls = pki_context(&cluster, pki_id(1), TLS_ROLE_MANAGER);
-    int fds[AGENTS], turns = AGENTS;
-    char url[64];
-    struct rpc_client_options o = { .url = url, .tls = tls };
-
-    (void)snprintf(url, sizeof(url), "tls+tcp://127.0.0.1:%u", rpc_server_port(server));
-    struct rpc_client *c = rpc_client_new(rpc, &o, &e);
-    (void)turns_of_call(c); /* connects */
-    for (int i = 0; i < AGENTS; i++) {
-        fds[i] = eventfd(1, EFD_CLOEXEC);
-        ck_assert_int_eq(loop_watch_fd(l, fds[i], EPOLLIN | LOOP_CROWD, on_always_ready, NULL), 0);
-    }
-    for (int i = 0; i < 20 && turns > AGENTS / PER_TURN_MAX; i++) /* the kernel may be late */
-        turns = turns_of_call(c);
-    ck_assert_int_le(turns, AGENTS / PER_TURN_MAX);
-    for (int i = 0; i < AGENTS; i++) {
-        loop_unwatch_fd(l, fds[i]);
-        (void)close(fds[i]);
-    }
     rpc_client_free(c);
     tls_context_free(tls);
 }
@@ -530,7 +480,6 @@ int main(void)
     tcase_add_unchecked_fixture(tc, make_cluster, drop_cluster);
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, managers_do_not_wait_behind_agents);
-    tcase_add_test(tc, managers_do_not_wait_behind_ready_connections);
     tcase_add_test(tc, handshake_has_a_deadline);
     tcase_add_test(tc, half_open_flood_keeps_nobody_out);
     tcase_add_loop_test(tc, malformed_frames_close_the_connection, 0, ARRAY_LEN(bytes_cases));
