@@ -26,7 +26,7 @@ PROGRAMS := $(patsubst %/main.c,%,$(wildcard managerd/main.c agentd/main.c ctl/m
 FOLDERS := $(filter-out agentd/gate,$(patsubst %/,%,$(sort $(dir $(wildcard common/*.c common/*/*.c \
              managerd/*.c managerd/*/*.c agentd/*.c agentd/*/*.c ctl/*.c ctl/*/*.c test/lib/*.c test/sim/*.c)))))
 GATE := $(B)/skep-gate
-PACKAGES := libprotobuf-c jansson libmnl libnftables libcurl libsystemd yaml-0.1 libmicrohttpd gnutls libcrypto
+PACKAGES := libprotobuf-c jansson libmnl libnftables libcurl libsystemd yaml-0.1 libmicrohttpd
 PKG_CFLAGS := $(shell pkg-config --cflags $(PACKAGES) 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(PACKAGES) 2>/dev/null)
 
@@ -135,7 +135,7 @@ $(B)/sim: $(B)/obj/test/sim/main.o $(SIM_LINK) $(LIBS)
 
 $(B)/unit/%: $(B)/obj/test/unit/%.o $(LIBS)
 	@mkdir -p $(dir $@)
-	$(LINK) -lcheck -lsubunit -lrt -lm
+	$(LINK) -lssl -lcrypto -lcheck -lsubunit -lrt -lm
 
 $(B)/bench/%: $(B)/obj/test/bench/%.o $(LIBS)
 	@mkdir -p $(dir $@)
@@ -186,8 +186,8 @@ demo:
 
 DEB_BUILD := gcc make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev \
              protobuf-c-compiler libjansson-dev libmnl-dev libcurl4-openssl-dev libsystemd-dev \
-             libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev libgnutls28-dev libssl-dev
-DEB_TEST := check libsubunit-dev clang clang-format clang-tidy libclang-rt-14-dev shellcheck docker.io docker-compose \
+             libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev
+DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-14-dev shellcheck docker.io docker-compose \
             docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
             procps apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
             systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev

@@ -1,7 +1,7 @@
 /* Implements `cluster backup`. */
 #include <string.h>
 
-#include "common/backup_file.h"
+#include "common/recovery/backup_file.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
 

@@ -3,7 +3,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "common/unlock_key.h"
+#include "common/recovery/unlock_key.h"
 #include "ctl/client/objects.h"
 
 int unlock_key_get(struct ctl *c, const char **ret, struct err *e)

@@ -20,7 +20,7 @@
 #include "common/identity/join_flags.h"
 #include "common/loop.h"
 #include "common/prng.h"
-#include "common/unlock_key.h"
+#include "common/recovery/unlock_key.h"
 #include "managerd/host/address.h"
 #include "managerd/membership/membership.h"
 

@@ -23,12 +23,12 @@ my %only = (
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
 my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|roles|membership)|agentd/worker|agentd/netplan)/|^agentd/dns/(codec|answer)\.};
 my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert buf err hash host_name id ip level map mem message prng record_digest task_name
-    template/task_template text timer tls/x509 token tree unlock_key);
+    template/task_template text timer tls/x509 token tree recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdbool.h
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);
 
 # Folders of one program use those below them.
-my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/rpc' => 2, 'common/identity' => 3,
+my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
     'ctl/parse' => 1, 'ctl/json' => 2, 'ctl/client' => 2, 'ctl/spec' => 3, 'ctl/show' => 3, 'ctl' => 4, 'ctl/stack' => 5, 'ctl/api' => 5);
 my %everywhere = map { $_ => 1 } qw(ctl/cmd.h ctl/base64.h);
 
@@ -60,10 +60,17 @@ sub below {
 sub check_layers {
     my ($file, $n, $inc, $system) = @_;
     if ($system) {
+        # The next version of the TLS library must be a change in one folder.
+        finding($file, $n, "only common/tls uses mbedTLS, and only its public headers, not <$inc>")
+            if $inc =~ m{^(mbedtls|psa)/} && ($file !~ m{^common/tls/} || $inc =~ /internal|private/);
+        finding($file, $n, "the product has one cryptographic library, behind common/tls, not <$inc>")
+            if $inc =~ m{^(openssl|gnutls)/} && $file !~ m{^test/};
         finding($file, $n, "a pure core includes <$inc>")
             if $file =~ $core && !$pure_system{$inc};
         return;
     }
+    finding($file, $n, "$inc exposes mbedTLS and is private to common/tls")
+        if $inc =~ m{^common/tls/(mbed|\w*internal)\.h$} && $file !~ m{^common/tls/};
     return if $inc =~ m{^proto/} || $file =~ m{^test/};
     my ($from) = $file =~ m{^([^/]+)/};
     my ($to) = $inc =~ m{^([^/]+)/};
@@ -163,7 +170,6 @@ sub check_parameters {
     my ($name, $list) = ($1, substr($2, 1, -1));
     check_name($file, $i, $name);
     return if $list =~ /^void \*ctx,/; # a callback has the signature that its caller wants
-    return if $name =~ /^mbedtls_/;    # likewise what takes the place of a library's function
     1 while $list =~ s/\([^()]*\)//g;
     $list =~ s/,\s*struct err \*\w+\s*$//; # where the error goes is no argument
     $list =~ s/(\w+ \*\w+),\s*size_t \w+/$1/g; # bytes and their number are one thing

@@ -4,7 +4,6 @@
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
 #include <linux/wireguard.h>
-#include <mbedtls/platform_util.h>
 #include <netinet/in.h>
 #include <string.h>
 
@@ -20,7 +19,7 @@ int wg_open(struct genl *g, int netns_fd, struct err *e)
 
 void wg_deinit(struct wg_state *s)
 {
-    mbedtls_platform_zeroize(s->private_key, sizeof(s->private_key));
+    explicit_bzero(s->private_key, sizeof(s->private_key));
     free(s->peers);
     s->peers = NULL;
     s->peer_count = 0;

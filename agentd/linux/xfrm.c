@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <linux/xfrm.h>
-#include <mbedtls/platform_util.h>
 #include <string.h>
 
 #include "common/clock.h"
@@ -22,7 +21,7 @@ static const char algorithm[] = "rfc4106(gcm(aes))";
 void xfrm_deinit(struct xfrm_set *s)
 {
     if (s->sas != NULL)
-        mbedtls_platform_zeroize(s->sas, s->sa_count * sizeof(*s->sas));
+        explicit_bzero(s->sas, s->sa_count * sizeof(*s->sas));
     free(s->sas);
     free(s->policies);
     memset(s, 0, sizeof(*s));
@@ -208,7 +207,7 @@ static void put_sa(struct nl *x, uint32_t tag, const struct xfrm_sa *sa)
     memcpy(crypt.aead.alg_key, sa->esp.key, XFRM_KEY_BYTES);
     mnl_attr_put(h, XFRMA_ALG_AEAD, sizeof(crypt.aead) + XFRM_KEY_BYTES, &crypt);
     mnl_attr_put(h, XFRMA_REPLAY_ESN_VAL, sizeof(replay), &replay);
-    mbedtls_platform_zeroize(&crypt, sizeof(crypt));
+    explicit_bzero(&crypt, sizeof(crypt));
 }
 
 static void put_sa_removal(struct nl *x, const struct xfrm_sa *sa)

@@ -1,12 +1,12 @@
 #include "agentd/network/encrypt_internal.h"
 
 #include <inttypes.h>
-#include <mbedtls/sha256.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/buf.h"
 #include "common/log.h"
+#include "common/tls/crypto.h"
 
 #define TABLE "skep-encrypt"
 enum { ENCRYPT_TEXT_MAX = 256 << 10 };
@@ -132,29 +132,23 @@ static struct encrypted_network *encrypted_get(struct encrypt *x, const struct n
 /* Hashes everything that the wanted state is made from: deriving keys again is expensive. */
 static void plan_digest(const struct encrypt *x, const struct net_plan *p, uint8_t ret[32])
 {
-    mbedtls_sha256_context c;
-
-    mbedtls_sha256_init(&c);
-    (void)mbedtls_sha256_starts_ret(&c, 0);
+    struct sha256 *h = sha256_new();
     const uint32_t numbers[] = { p->mtu, p->vxlan_port, p->vni, p->head->key_epoch,
                                  p->head->encryption_port };
 
-    (void)mbedtls_sha256_update_ret(&c, (const void *)numbers, sizeof(numbers));
-    (void)mbedtls_sha256_update_ret(&c, (const void *)&p->self_vtep, sizeof(p->self_vtep));
-    (void)mbedtls_sha256_update_ret(&c, (const void *)x->instance, sizeof(x->instance));
+    sha256_add(h, numbers, sizeof(numbers));
+    sha256_add(h, &p->self_vtep, sizeof(p->self_vtep));
+    sha256_add(h, x->instance, sizeof(x->instance));
     for (size_t i = 0; i < p->peer_count; i++) {
-        (void)mbedtls_sha256_update_ret(&c, (const void *)p->peers[i].node_id,
-                                        strlen(p->peers[i].node_id) + 1);
-        (void)mbedtls_sha256_update_ret(&c, (const void *)&p->peers[i].vtep, sizeof(struct ip));
-        (void)mbedtls_sha256_update_ret(&c, (const void *)p->peers[i].encryption_instance,
-                                        strlen(p->peers[i].encryption_instance) + 1);
+        sha256_add(h, p->peers[i].node_id, strlen(p->peers[i].node_id) + 1);
+        sha256_add(h, &p->peers[i].vtep, sizeof(struct ip));
+        sha256_add(h, p->peers[i].encryption_instance, strlen(p->peers[i].encryption_instance) + 1);
     }
     for (size_t i = 0; i < p->head->n_keys; i++) {
-        (void)mbedtls_sha256_update_ret(&c, (const void *)&p->head->keys[i]->epoch, 4);
-        (void)mbedtls_sha256_update_ret(&c, p->head->keys[i]->key.data, p->head->keys[i]->key.len);
+        sha256_add(h, &p->head->keys[i]->epoch, 4);
+        sha256_add(h, p->head->keys[i]->key.data, p->head->keys[i]->key.len);
     }
-    (void)mbedtls_sha256_finish_ret(&c, ret);
-    mbedtls_sha256_free(&c);
+    sha256_finish(h, ret);
 }
 
 /* ---- the table ---- */

@@ -89,47 +89,40 @@ static int open_esp(struct encrypt *x, struct err *e)
 
 /* ---- wanted ---- */
 
-static int add_direction(struct encrypted_network *s, const struct encrypt_secret *secret,
-                         const struct encrypt_end *from, const struct encrypt_end *to,
-                         struct err *e)
+static void add_direction(struct encrypted_network *s, const struct encrypt_secret *secret,
+                          const struct encrypt_end *from, const struct encrypt_end *to)
 {
     struct xfrm_sa sa = { .from = from->vtep, .to = to->vtep };
-    int rc = encrypt_esp_key(secret, from, to, &sa.esp, e);
 
-    if (rc == 0)
-        *xfrm_add_sa(&s->esp) = sa;
-    return rc;
+    encrypt_esp_key(secret, from, to, &sa.esp);
+    *xfrm_add_sa(&s->esp) = sa;
 }
 
 /* Adds the associations and the policy for a peer. Leaves out peers without an instance: they have
  * no ESP, or the managers do not know it yet. */
-static int add_peer(const struct encrypt *x, struct encrypted_network *s,
-                    const struct plan_peer *peer, struct err *e)
+static void add_peer(const struct encrypt *x, struct encrypted_network *s,
+                     const struct plan_peer *peer)
 {
     const struct net_plan *p = s->plan;
     const struct encrypt_end self = { p->self_vtep, x->instance };
     const struct encrypt_end other = { peer->vtep, peer->encryption_instance };
     struct xfrm_key sending = { 0 };
-    int rc = 0;
 
     if (other.instance[0] == '\0')
-        return 0;
-    for (size_t i = 0; rc == 0 && i < p->head->n_keys; i++) {
+        return;
+    for (size_t i = 0; i < p->head->n_keys; i++) {
         const Skep__NetworkKey *k = p->head->keys[i];
         struct encrypt_secret secret = { .network_id = p->id, .epoch = k->epoch };
 
         memcpy(secret.key, k->key.data, sizeof(secret.key));
-        rc = add_direction(s, &secret, &other, &self, e);
-        if (rc == 0)
-            rc = add_direction(s, &secret, &self, &other, e);
-        if (rc == 0 && k->epoch == p->head->key_epoch)
+        add_direction(s, &secret, &other, &self);
+        add_direction(s, &secret, &self, &other);
+        if (k->epoch == p->head->key_epoch)
             sending = s->esp.sas[s->esp.sa_count - 1].esp;
     }
-    if (rc == 0)
-        *xfrm_add_policy(&s->esp) = (struct xfrm_policy){
-            .from = p->self_vtep, .to = peer->vtep, .port = s->port, .spi = sending.spi
-        };
-    return rc;
+    *xfrm_add_policy(&s->esp) = (struct xfrm_policy){
+        .from = p->self_vtep, .to = peer->vtep, .port = s->port, .spi = sending.spi
+    };
 }
 
 static int want_esp(struct encrypt *x, struct encrypted_network *s, struct err *e)
@@ -139,7 +132,7 @@ static int want_esp(struct encrypt *x, struct encrypted_network *s, struct err *
     xfrm_deinit(&s->esp);
     xfrm_add_policy(&s->esp)->port = s->port; /* blocks packets that no other policy takes */
     for (size_t i = 0; rc == 0 && i < s->plan->peer_count; i++)
-        rc = add_peer(x, s, &s->plan->peers[i], e);
+        add_peer(x, s, &s->plan->peers[i]);
     xfrm_sort(&s->esp);
     return rc;
 }

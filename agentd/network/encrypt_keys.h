@@ -9,7 +9,6 @@
 
 #include "agentd/linux/wireguard.h"
 #include "agentd/linux/xfrm.h"
-#include "common/err.h"
 #include "common/ip.h"
 
 enum {
@@ -28,19 +27,15 @@ struct encrypt_pair {
 };
 
 /* Derives a node's WireGuard key pair. */
-int encrypt_wireguard_pair(const struct encrypt_secret *s, const char *node_id,
-                           struct encrypt_pair *ret, struct err *e) MUST_CHECK;
+void encrypt_wireguard_pair(const struct encrypt_secret *s, const char *node_id,
+                            struct encrypt_pair *ret);
 
 struct encrypt_end {
     struct ip vtep;
     const char *instance; /* NodeNetwork.encryption_instance */
 };
 /* Derives key and SPI for ESP packets from one node to another. */
-int encrypt_esp_key(const struct encrypt_secret *s, const struct encrypt_end *from,
-                    const struct encrypt_end *to, struct xfrm_key *ret, struct err *e) MUST_CHECK;
-
-/* Computes the public key of a private one, which is clamped first (RFC 7748 §5). */
-int encrypt_x25519_public(const uint8_t private_key[WG_KEY_BYTES], uint8_t ret[WG_KEY_BYTES],
-                          struct err *e) MUST_CHECK;
+void encrypt_esp_key(const struct encrypt_secret *s, const struct encrypt_end *from,
+                     const struct encrypt_end *to, struct xfrm_key *ret);
 
 #endif

@@ -8,7 +8,6 @@
  *                                   rule: prohibited, where there is no route */
 #include "agentd/network/encrypt_internal.h"
 
-#include <mbedtls/platform_util.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -51,7 +50,7 @@ static const Skep__NetworkKey *key_of_slot(const Skep__NetworkHead *head, unsign
 
 void encrypt_forget_keys(struct known_keys *k)
 {
-    mbedtls_platform_zeroize(&k->secret, sizeof(k->secret));
+    explicit_bzero(&k->secret, sizeof(k->secret));
     free(k->items);
     *k = (struct known_keys){ 0 };
 }
@@ -62,17 +61,16 @@ static int compare_node(const void *id, const void *key)
 }
 
 /* Derives the peers' public keys that are not known yet: X25519 takes a millisecond each. */
-static int know_keys(struct known_keys *k, const struct encrypt_secret *secret,
-                     const struct net_plan *p, struct err *e)
+static void know_keys(struct known_keys *k, const struct encrypt_secret *secret,
+                      const struct net_plan *p)
 {
     struct known_keys next = { .secret = *secret };
-    int rc = 0;
 
     if (k->secret.epoch != secret->epoch ||
         memcmp(k->secret.key, secret->key, sizeof(secret->key)) != 0)
         encrypt_forget_keys(k);
     next.items = xcalloc(p->peer_count + 1, sizeof(*next.items));
-    for (; rc == 0 && next.count < p->peer_count; next.count++) { /* sorted by node */
+    for (; next.count < p->peer_count; next.count++) { /* sorted by node */
         const char *id = p->peers[next.count].node_id;
         const struct known_key *known =
             k->count > 0 ? bsearch(id, k->items, k->count, sizeof(*known), compare_node) : NULL;
@@ -83,20 +81,17 @@ static int know_keys(struct known_keys *k, const struct encrypt_secret *secret,
             *item = *known;
             continue;
         }
-        rc = encrypt_wireguard_pair(secret, id, &pair, e);
+        encrypt_wireguard_pair(secret, id, &pair);
         (void)snprintf(item->node_id, sizeof(item->node_id), "%s", id);
         memcpy(item->public_key, pair.public_key, sizeof(item->public_key));
-        mbedtls_platform_zeroize(&pair, sizeof(pair));
+        explicit_bzero(&pair, sizeof(pair));
     }
     encrypt_forget_keys(k);
     *k = next;
-    if (rc < 0)
-        encrypt_forget_keys(k);
-    return rc;
 }
 
-static int want_device(const struct encrypt *x, const struct encrypted_network *s, unsigned slot,
-                       struct wg_slot *ret, struct err *e)
+static void want_device(const struct encrypt *x, const struct encrypted_network *s, unsigned slot,
+                        struct wg_slot *ret)
 {
     const struct net_plan *p = s->plan;
     const Skep__NetworkKey *key = key_of_slot(p->head, slot);
@@ -107,38 +102,34 @@ static int want_device(const struct encrypt *x, const struct encrypted_network *
     ret->used = key != NULL;
     if (key == NULL) {
         encrypt_forget_keys(&ret->known);
-        return 0;
+        return;
     }
     struct encrypt_secret secret = { .network_id = s->id, .epoch = key->epoch };
     memcpy(secret.key, key->key.data, sizeof(secret.key));
     w->port = (uint16_t)(p->head->encryption_port + slot);
-    int rc = encrypt_wireguard_pair(&secret, x->self, &own, e);
+    encrypt_wireguard_pair(&secret, x->self, &own);
 
-    if (rc == 0)
-        memcpy(w->private_key, own.private_key, sizeof(w->private_key));
-    mbedtls_platform_zeroize(&own, sizeof(own));
-    if (rc == 0)
-        rc = know_keys(&ret->known, &secret, p, e);
-    for (size_t i = 0; rc == 0 && i < p->peer_count; i++) {
+    memcpy(w->private_key, own.private_key, sizeof(w->private_key));
+    explicit_bzero(&own, sizeof(own));
+    know_keys(&ret->known, &secret, p);
+    for (size_t i = 0; i < p->peer_count; i++) {
         struct wg_peer *peer = wg_add_peer(w);
 
         memcpy(peer->public_key, ret->known.items[i].public_key, sizeof(peer->public_key));
         peer->endpoint = peer->allowed = p->peers[i].vtep;
         peer->port = w->port;
     }
-    mbedtls_platform_zeroize(&secret, sizeof(secret));
+    explicit_bzero(&secret, sizeof(secret));
     wg_sort(w);
-    return rc;
 }
 
 static int want_wireguard(struct encrypt *x, struct encrypted_network *s, struct err *e)
 {
-    int rc = 0;
-
+    (void)e; /* nothing here can fail */
     s->send = s->plan->head->key_epoch % ENCRYPT_SLOTS;
-    for (unsigned slot = 0; rc == 0 && slot < ENCRYPT_SLOTS; slot++)
-        rc = want_device(x, s, slot, &s->slots[slot], e);
-    return rc;
+    for (unsigned slot = 0; slot < ENCRYPT_SLOTS; slot++)
+        want_device(x, s, slot, &s->slots[slot]);
+    return 0;
 }
 
 /* ---- devices ---- */

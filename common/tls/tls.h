@@ -1,9 +1,10 @@
 /* Manages TLS credentials (mbedTLS) and the identity that they prove. Connections: tls_conn.h.
  *
- * TLS 1.2 only, ECDHE-ECDSA-AES-GCM, P-256, session resumption (tls_tickets.h),
- * certificates verified always: chain to the cluster's root, validity with an hour of clock skew,
- * exactly one role. A peer is who its certificate says: CN = node id, OU = skep-manager or
- * skep-worker, O = cluster id. Resumed sessions carry and re-check identity and expiry.
+ * TLS 1.3 where the library has it and 1.2 otherwise, ECDHE, ECDSA on P-256, AES-GCM, session
+ * resumption (tls_resume.c), certificates verified always: chain to the cluster's root, validity
+ * with an hour of clock skew, exactly one role. A peer is who its certificate says: CN = node id,
+ * OU = skep-manager or skep-worker, O = cluster id. Resumed sessions carry and re-check identity
+ * and expiry.
  *
  * Threads: a tls_context may be created and replaced on the loop thread while nng's threads use it;
  * connections keep the credentials that they were made with. */
@@ -16,6 +17,7 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "common/mem.h"
+#include "common/tls/tls_tickets.h"
 
 enum tls_role { TLS_ROLE_NONE, TLS_ROLE_WORKER, TLS_ROLE_MANAGER };
 
@@ -27,6 +29,14 @@ struct tls_identity {
     int64_t issued_ns;    /* in whole seconds */
 };
 
+/* A client of Docker's API, as its certificate describes it. */
+enum { TLS_USER_NAME_CHARS = 253 };
+struct tls_user {
+    char name[TLS_USER_NAME_CHARS + 1];
+    bool read_only;
+    int64_t issued_ns;
+};
+
 struct tls_context;
 
 /* How a context verifies the peer. */
@@ -35,10 +45,12 @@ enum tls_peer_check {
     TLS_CHECK_SERVER,  /* server side: no client certificate (enrolment); client side: the server
                           must be a manager, the client has no certificate yet */
     TLS_CHECK_NONE,    /* client side only: to fetch the root CA, which its digest then proves */
+    TLS_CHECK_USERS,   /* server side only: the client needs a user's certificate, and the server's
+                          own certificate need not be a node's */
 };
 
 #define TLS_CLOCK_SKEW_NS (3600LL * 1000000000) /* validity is stretched by this at both ends */
-enum { TLS_HANDSHAKE_MS_MAX = 5000, TLS_SESSIONS_MAX = 16, TLS_TICKET_LIFE_S = 24 * 3600 };
+enum { TLS_HANDSHAKE_MS_MAX = 5000 };
 
 struct tls_context_options {
     enum tls_peer_check check;
@@ -55,12 +67,13 @@ struct tls_context *tls_context_new(const struct tls_context_options *o, struct 
  * handshake shows the new one. On failure nothing changes. */
 int tls_context_update(struct tls_context *t, const struct tls_context_options *o,
                        struct err *e) MUST_CHECK;
-/* Derives the session ticket keys from key, which may have any size. Servers with the same key and
- * the same roots open each other's tickets, so a client can resume with any of them. The key lets
- * its holder decrypt resumed sessions, so pass one that already grants more than that. */
-void tls_context_share_tickets(struct tls_context *t, const void *key, size_t size);
+/* Returns the context's ticket secrets, which live as long as the context. */
+struct tls_tickets *tls_context_tickets(struct tls_context *t);
 /* Connections and listeners may outlive this call: they hold what they need. */
 void tls_context_free(struct tls_context *t);
+/* Takes and drops one more reference. */
+void tls_context_ref(struct tls_context *t);
+void tls_context_unref(struct tls_context *t);
 /* Node ids that are refused although their certificate is valid (removed nodes). Copied. Applies
  * to handshakes, and to every further request on connections that exist. */
 void tls_context_set_removed(struct tls_context *t, const struct id *ids, uint32_t count);
@@ -76,6 +89,9 @@ bool tls_context_own(struct tls_context *t, struct tls_identity *ret);
 /* 0 while a peer that was accepted once still may speak: not removed, not expired. */
 int tls_context_check(struct tls_context *t, const struct tls_identity *peer,
                       struct err *e) MUST_CHECK;
+
+/* Tells whether the library that Skep was built with has TLS 1.3. */
+bool tls_has_version_1_3(void);
 
 struct tls_stats {
     uint64_t full, resumed, refused; /* handshakes of both sides */

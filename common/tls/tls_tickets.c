@@ -1,135 +1,189 @@
 #include "common/tls/tls_tickets.h"
 
-#include <mbedtls/gcm.h>
-#include <mbedtls/md.h>
-#include <mbedtls/platform_util.h>
+#include <endian.h>
 #include <pthread.h>
-#include <stdatomic.h>
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/assert.h"
 #include "common/random.h"
-#include "common/tls/tls.h"
+#include "common/tls/crypto.h"
 
-/* A ticket holds a u32 epoch, a 12-byte nonce, a 16-byte tag and the sealed session. */
-enum { EPOCH_BYTES = 4, NONCE_BYTES = 12, TAG_BYTES = 16, KEY_BYTES = 32 };
-enum { HEAD_BYTES = EPOCH_BYTES + NONCE_BYTES + TAG_BYTES };
+static_assert((int)TLS_TICKET_SECRET_BYTES == (int)AEAD_KEY_BYTES, "a secret is used as a key");
+
+struct header {         /* the encrypted content follows it */
+    uint8_t created[8]; /* identifies the secret: its created_ns, big endian */
+    uint8_t nonce[AEAD_NONCE_BYTES];
+    uint8_t tag[AEAD_TAG_BYTES];
+};
 
 struct tls_tickets {
-    atomic_uint refs;
     pthread_mutex_t lock;
-    uint8_t secret[TLS_TICKET_SECRET_BYTES]; /* under the lock */
+    struct tls_ticket_secrets secrets; /* under the lock */
 };
 
 struct tls_tickets *tls_tickets_new(void)
 {
     struct tls_tickets *t = xcalloc(1, sizeof(*t));
 
-    t->refs = 1;
     ASSERT(pthread_mutex_init(&t->lock, NULL) == 0);
-    random_bytes(t->secret, sizeof(t->secret));
     return t;
 }
 
-struct tls_tickets *tls_tickets_ref(struct tls_tickets *t)
+void tls_tickets_free(struct tls_tickets *t)
 {
-    t->refs++;
-    return t;
-}
-
-void tls_tickets_unref(struct tls_tickets *t)
-{
-    if (t == NULL || --t->refs > 0)
+    if (t == NULL)
         return;
     (void)pthread_mutex_destroy(&t->lock);
     xfree_secret(t, sizeof(*t));
 }
 
-void tls_tickets_share(struct tls_tickets *t, const uint8_t secret[TLS_TICKET_SECRET_BYTES])
+/* ---- secrets ---- */
+
+/* A secret from the future counts as expired. Otherwise one wrong clock could make it last. */
+static bool is_expired(const struct tls_ticket_secret *s, int64_t now_ns)
+{
+    return s->created_ns <= now_ns - TLS_SECRET_LIFE_NS || s->created_ns > now_ns + TLS_HOUR_NS;
+}
+
+static void drop_expired(struct tls_ticket_secrets *all, int64_t now_ns)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < all->count; i++) {
+        if (!is_expired(&all->items[i], now_ns))
+            all->items[kept++] = all->items[i];
+    }
+    explicit_bzero(all->items + kept, (all->count - kept) * sizeof(all->items[0]));
+    all->count = kept;
+}
+
+static void insert(struct tls_ticket_secrets *all, const struct tls_ticket_secret *s)
+{
+    uint32_t at = 0;
+
+    while (at < all->count && all->items[at].created_ns > s->created_ns)
+        at++;
+    if (at == TLS_TICKET_SECRETS_MAX ||
+        (at < all->count && all->items[at].created_ns == s->created_ns))
+        return;
+    all->count = MIN(all->count + 1, (uint32_t)TLS_TICKET_SECRETS_MAX);
+    memmove(all->items + at + 1, all->items + at, (all->count - at - 1) * sizeof(*s));
+    all->items[at] = *s;
+}
+
+void tls_tickets_set_roots(struct tls_tickets *t, const char *root_digest)
 {
     (void)pthread_mutex_lock(&t->lock);
-    memcpy(t->secret, secret, sizeof(t->secret));
+    if (strcmp(t->secrets.root_digest, root_digest) != 0) {
+        explicit_bzero(t->secrets.items, sizeof(t->secrets.items));
+        t->secrets.count = 0;
+        (void)snprintf(t->secrets.root_digest, sizeof(t->secrets.root_digest), "%s", root_digest);
+    }
     (void)pthread_mutex_unlock(&t->lock);
 }
 
-static uint32_t epoch_of(int64_t now_ns)
+void tls_tickets_export(struct tls_tickets *t, int64_t now_ns, struct tls_ticket_secrets *ret)
 {
-    return (uint32_t)(now_ns / 1000000000 / TLS_TICKET_EPOCH_S);
+    (void)pthread_mutex_lock(&t->lock);
+    drop_expired(&t->secrets, now_ns);
+    *ret = t->secrets;
+    (void)pthread_mutex_unlock(&t->lock);
 }
 
-static void put_epoch(uint8_t *at, uint32_t epoch)
+void tls_tickets_import(struct tls_tickets *t, int64_t now_ns, const struct tls_ticket_secrets *in)
 {
-    for (int i = 0; i < EPOCH_BYTES; i++)
-        at[i] = (uint8_t)(epoch >> (24 - 8 * i));
+    (void)pthread_mutex_lock(&t->lock);
+    bool same_roots = strcmp(t->secrets.root_digest, in->root_digest) == 0;
+
+    for (uint32_t i = 0; same_roots && i < in->count; i++) {
+        if (!is_expired(&in->items[i], now_ns))
+            insert(&t->secrets, &in->items[i]);
+    }
+    (void)pthread_mutex_unlock(&t->lock);
 }
 
-static uint32_t get_epoch(const uint8_t *at)
+/* Copies the newest secret, after creating one if the newest is a day old. Creating it only now
+ * lets a manager that has just started use the secret of the others. */
+static bool sealing_secret(struct tls_tickets *t, const struct tls_ticket_scope *scope,
+                           struct tls_ticket_secret *ret)
 {
-    return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
-}
-
-static void begin(struct tls_tickets *t, const uint8_t epoch[EPOCH_BYTES], mbedtls_gcm_context *gcm)
-{
-    uint8_t secret[TLS_TICKET_SECRET_BYTES], key[KEY_BYTES];
+    struct tls_ticket_secrets *all = &t->secrets;
 
     (void)pthread_mutex_lock(&t->lock);
-    memcpy(secret, t->secret, sizeof(secret));
+    bool same_roots = strcmp(all->root_digest, scope->root_digest) == 0;
+
+    drop_expired(all, scope->now_ns);
+    if (all->count == 0 || scope->now_ns - all->items[0].created_ns >= TLS_SECRET_SEALS_NS) {
+        ret->created_ns = scope->now_ns;
+        random_bytes(ret->key, sizeof(ret->key));
+        insert(all, ret);
+    }
+    *ret = all->items[0];
     (void)pthread_mutex_unlock(&t->lock);
-    mbedtls_gcm_init(gcm);
-    /* These calls fail only without memory, or without SHA-256 or AES, which the build has. */
-    ASSERT(mbedtls_md_hmac(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), secret, sizeof(secret),
-                           epoch, EPOCH_BYTES, key) == 0);
-    ASSERT(mbedtls_gcm_setkey(gcm, MBEDTLS_CIPHER_ID_AES, key, 8 * KEY_BYTES) == 0);
-    mbedtls_platform_zeroize(key, sizeof(key));
-    mbedtls_platform_zeroize(secret, sizeof(secret));
+    return same_roots;
 }
 
-int tls_tickets_seal(struct tls_tickets *t, int64_t now_ns, const mbedtls_ssl_session *session,
-                     struct tls_ticket_out *out)
+static bool find_secret(struct tls_tickets *t, const struct tls_ticket_scope *scope,
+                        int64_t created_ns, struct tls_ticket_secret *ret)
 {
-    uint8_t *epoch = out->start, *nonce = epoch + EPOCH_BYTES, *tag = nonce + NONCE_BYTES,
-            *body = tag + TAG_BYTES;
-    mbedtls_gcm_context gcm;
-    size_t size;
+    bool found = false;
 
-    if (out->end - out->start < HEAD_BYTES)
-        return MBEDTLS_ERR_SSL_BUFFER_TOO_SMALL;
-    int rc = mbedtls_ssl_session_save(session, body, (size_t)(out->end - body), &size);
-    if (rc != 0)
-        return rc;
-    put_epoch(epoch, epoch_of(now_ns));
-    random_bytes(nonce, NONCE_BYTES);
-    begin(t, epoch, &gcm);
-    rc = mbedtls_gcm_crypt_and_tag(&gcm, MBEDTLS_GCM_ENCRYPT, size, nonce, NONCE_BYTES, epoch,
-                                   EPOCH_BYTES, body, body, TAG_BYTES, tag);
-    mbedtls_gcm_free(&gcm);
-    out->size = HEAD_BYTES + size;
-    return rc;
+    (void)pthread_mutex_lock(&t->lock);
+    drop_expired(&t->secrets, scope->now_ns);
+    for (uint32_t i = 0; !found && i < t->secrets.count; i++) {
+        *ret = t->secrets.items[i];
+        found = ret->created_ns == created_ns;
+    }
+    found = found && strcmp(t->secrets.root_digest, scope->root_digest) == 0;
+    (void)pthread_mutex_unlock(&t->lock);
+    return found;
 }
 
-int tls_tickets_open(struct tls_tickets *t, int64_t now_ns, mbedtls_ssl_session *session,
-                     const uint8_t *mem, size_t size)
+/* ---- tickets ---- */
+
+bool tls_tickets_seal(struct tls_tickets *t, const struct tls_ticket_scope *scope,
+                      const struct buf *content, struct buf *ret_ticket)
 {
-    const uint8_t *nonce = mem + EPOCH_BYTES, *tag = nonce + NONCE_BYTES, *body = tag + TAG_BYTES;
-    uint32_t now = epoch_of(now_ns);
-    mbedtls_gcm_context gcm;
+    struct tls_ticket_secret secret;
+    struct header h;
+    uint8_t *out = buf_reserve(ret_ticket, sizeof(h) + content->size);
+    bool sealed = out != NULL && sealing_secret(t, scope, &secret);
 
-    /* Accepts tickets of the next epoch too, because clocks differ. */
-    if (size < HEAD_BYTES || get_epoch(mem) > now + 1 ||
-        now - MIN(now, get_epoch(mem)) > TLS_TICKET_LIFE_S / TLS_TICKET_EPOCH_S)
-        return MBEDTLS_ERR_SSL_SESSION_TICKET_EXPIRED;
-    size -= HEAD_BYTES;
-    uint8_t *plain = xmalloc(size + 1);
+    if (sealed) {
+        const struct aead_message m = { secret.key, h.nonce,       &scope->kind,
+                                        1,          content->data, content->size };
+        uint64_t created = htobe64((uint64_t)secret.created_ns);
 
-    begin(t, mem, &gcm);
-    int rc = mbedtls_gcm_auth_decrypt(&gcm, size, nonce, NONCE_BYTES, mem, EPOCH_BYTES, tag,
-                                      TAG_BYTES, body, plain);
-    mbedtls_gcm_free(&gcm);
-    if (rc != 0)
-        rc = MBEDTLS_ERR_SSL_INVALID_MAC; /* sealed by another cluster, or with an older secret */
-    else
-        rc = mbedtls_ssl_session_load(session, plain, size);
-    xfree_secret(plain, size + 1);
-    return rc;
+        memcpy(h.created, &created, sizeof(created));
+        random_bytes(h.nonce, sizeof(h.nonce));
+        aead_encrypt(&m, out + sizeof(h), h.tag);
+        memcpy(out, &h, sizeof(h));
+        buf_commit(ret_ticket, sizeof(h) + content->size);
+    }
+    explicit_bzero(&secret, sizeof(secret));
+    return sealed;
+}
+
+bool tls_tickets_open(struct tls_tickets *t, const struct tls_ticket_scope *scope,
+                      const uint8_t *ticket, size_t size, struct buf *ret_content)
+{
+    struct tls_ticket_secret secret;
+    struct header h;
+    uint64_t created;
+
+    if (size <= sizeof(h))
+        return false;
+    memcpy(&h, ticket, sizeof(h));
+    memcpy(&created, h.created, sizeof(created));
+    const struct aead_message m = { secret.key,         h.nonce,         &scope->kind, 1,
+                                    ticket + sizeof(h), size - sizeof(h) };
+    uint8_t *out = buf_reserve(ret_content, m.size);
+    bool opened = out != NULL && find_secret(t, scope, (int64_t)be64toh(created), &secret) &&
+                  aead_decrypt(&m, out, h.tag);
+
+    if (opened)
+        buf_commit(ret_content, m.size);
+    explicit_bzero(&secret, sizeof(secret));
+    return opened;
 }

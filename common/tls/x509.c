@@ -1,23 +1,10 @@
-#include "common/tls/x509.h"
+#include "common/tls/x509_internal.h"
 
-#include <mbedtls/ecp.h>
 #include <mbedtls/oid.h>
-#include <mbedtls/pk.h>
-#include <mbedtls/sha256.h>
-#include <mbedtls/x509_crt.h>
-#include <mbedtls/x509_csr.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/tls/mbed.h"
-#include "common/tls/x509_parse.h"
-
-#define CLEANUP_PK __attribute__((cleanup(mbedtls_pk_free)))
-#define CLEANUP_CRT __attribute__((cleanup(mbedtls_x509_crt_free)))
-#define CLEANUP_CSR __attribute__((cleanup(mbedtls_x509_csr_free)))
-
-enum { HASH_BYTES = 32 };
 
 const char *tls_role_str(enum tls_role role)
 {
@@ -52,9 +39,9 @@ int x509_generate_key(struct buf *ret_key_pem, struct err *e)
     return rc;
 }
 
-int x509_parse_key(const char *key_pem, struct mbedtls_pk_context *pk, struct err *e)
+int x509_parse_key(const char *key_pem, mbedtls_pk_context *pk, struct err *e)
 {
-    int rc = mbedtls_pk_parse_key(pk, (const unsigned char *)key_pem, strlen(key_pem) + 1, NULL, 0);
+    int rc = mbed_parse_key(key_pem, pk);
 
     if (rc == MBEDTLS_ERR_PK_PASSWORD_REQUIRED)
         return err_set(e, ERR_INVALID, "private key: it is encrypted; decrypt it first");
@@ -86,21 +73,15 @@ int x509_create_csr(const char *key_pem, struct buf *ret_pem, struct err *e)
 
 static int check_parsed_csr(mbedtls_x509_csr *csr, struct err *e)
 {
-    unsigned char hash[HASH_BYTES];
-
-    if (!mbedtls_pk_can_do(&csr->pk, MBEDTLS_PK_ECDSA) ||
-        mbedtls_pk_ec(csr->pk)->grp.id != MBEDTLS_ECP_DP_SECP256R1)
+    if (mbed_curve_of(&csr->pk) != MBEDTLS_ECP_DP_SECP256R1)
         return err_set(e, ERR_INVALID, "CSR: the key is not ECDSA P-256");
-    if (csr->sig_md != MBEDTLS_MD_SHA256 || csr->sig_pk != MBEDTLS_PK_ECDSA)
+    int rc = x509_verify_signature(&csr->raw, &csr->cri, &csr->pk);
+    if (rc == MBEDTLS_ERR_X509_UNKNOWN_SIG_ALG)
         return err_set(e, ERR_INVALID, "CSR: not signed with ECDSA and SHA-256");
-    int rc = mbedtls_sha256_ret(csr->cri.p, csr->cri.len, hash, 0);
-    if (rc == 0)
-        rc = mbedtls_pk_verify(&csr->pk, MBEDTLS_MD_SHA256, hash, sizeof(hash), csr->sig.p,
-                               csr->sig.len);
     return rc == 0 ? 0 : mbed_err(e, ERR_INVALID, rc, "CSR: signature");
 }
 
-int x509_parse_csr(const void *csr_pem, size_t size, struct mbedtls_x509_csr *csr, struct err *e)
+int x509_parse_csr(const void *csr_pem, size_t size, mbedtls_x509_csr *csr, struct err *e)
 {
     CLEANUP_FREE char *text = NULL; /* mbedTLS takes PEM only with its NUL */
 
@@ -123,7 +104,7 @@ int x509_check_csr(const void *csr_pem, size_t size, struct err *e)
     return x509_parse_csr(csr_pem, size, &csr, e);
 }
 
-int x509_parse_chain(const char *pem, struct mbedtls_x509_crt *crt, struct err *e)
+int x509_parse_chain(const char *pem, mbedtls_x509_crt *crt, struct err *e)
 {
     size_t size = strnlen(pem, X509_PEM_BYTES_MAX + 1);
     unsigned count = 0;
@@ -166,12 +147,12 @@ static int64_t time_ns(const mbedtls_x509_time *t)
     return seconds < 0 ? 0 : seconds * 1000000000;
 }
 
-int64_t x509_crt_not_before_ns(const struct mbedtls_x509_crt *crt)
+int64_t x509_crt_not_before_ns(const mbedtls_x509_crt *crt)
 {
     return time_ns(&crt->valid_from);
 }
 
-int64_t x509_crt_not_after_ns(const struct mbedtls_x509_crt *crt)
+int64_t x509_crt_not_after_ns(const mbedtls_x509_crt *crt)
 {
     return time_ns(&crt->valid_to);
 }
@@ -183,7 +164,7 @@ static int one_name(const mbedtls_x509_name *names, const char *oid, const char 
     const mbedtls_x509_buf *found = NULL;
 
     for (const mbedtls_x509_name *n = names; n != NULL; n = n->next) {
-        if (n->oid.len != strlen(oid) || memcmp(n->oid.p, oid, n->oid.len) != 0)
+        if (!x509_oid_is(&n->oid, oid, strlen(oid)))
             continue;
         if (found != NULL)
             return err_set(e, ERR_INVALID, "certificate: more than one %s", label);
@@ -213,7 +194,7 @@ static bool names_equal(const mbedtls_x509_buf *value, const char *text)
     return value->len == strlen(text) && memcmp(value->p, text, value->len) == 0;
 }
 
-int x509_crt_identity(const struct mbedtls_x509_crt *crt, struct tls_identity *ret, struct err *e)
+int x509_crt_identity(const mbedtls_x509_crt *crt, struct tls_identity *ret, struct err *e)
 {
     const mbedtls_x509_buf *cn, *ou, *o;
     struct tls_identity identity = { .not_after_ns = x509_crt_not_after_ns(crt),
@@ -237,6 +218,25 @@ int x509_crt_identity(const struct mbedtls_x509_crt *crt, struct tls_identity *r
     else
         return err_set(e, ERR_INVALID, "certificate: the OU is not a role");
     *ret = identity;
+    return 0;
+}
+
+int x509_crt_user(const mbedtls_x509_crt *crt, struct tls_user *ret, struct err *e)
+{
+    const mbedtls_x509_buf *cn, *ou;
+    int rc = one_name(&crt->subject, MBEDTLS_OID_AT_CN, "CN", &cn, e);
+
+    if (rc == 0)
+        rc = one_name(&crt->subject, MBEDTLS_OID_AT_ORG_UNIT, "OU", &ou, e);
+    if (rc < 0)
+        return rc;
+    if (!names_equal(ou, X509_GUEST_USER) && !names_equal(ou, X509_GUEST_READER))
+        return err_set(e, ERR_INVALID, "certificate: it is not a user's");
+    if (cn->len > TLS_USER_NAME_CHARS || memchr(cn->p, '\0', cn->len) != NULL)
+        return err_set(e, ERR_INVALID, "certificate: the CN is not a user's name");
+    *ret = (struct tls_user){ .read_only = !names_equal(ou, X509_GUEST_USER),
+                              .issued_ns = x509_crt_not_before_ns(crt) + X509_BACKDATE_NS };
+    memcpy(ret->name, cn->p, cn->len);
     return 0;
 }
 
@@ -264,23 +264,16 @@ int x509_validity(const char *pem, int64_t *ret_not_before_ns, int64_t *ret_not_
 }
 
 /* Computes the digest of the first count certificates of the list. */
-static int digest_of(const mbedtls_x509_crt *crt, unsigned count,
-                     char ret_digest[TOKEN_DIGEST_CHARS + 1], struct err *e)
+static void digest_of(const mbedtls_x509_crt *crt, unsigned count,
+                      char ret_digest[TOKEN_DIGEST_CHARS + 1])
 {
-    mbedtls_sha256_context sha;
-    unsigned char hash[HASH_BYTES];
+    struct sha256 *h = sha256_new();
+    uint8_t digest[SHA256_BYTES];
 
-    mbedtls_sha256_init(&sha);
-    int rc = mbedtls_sha256_starts_ret(&sha, 0);
-    for (const mbedtls_x509_crt *c = crt; rc == 0 && c != NULL && count-- > 0; c = c->next)
-        rc = mbedtls_sha256_update_ret(&sha, c->raw.p, c->raw.len);
-    if (rc == 0)
-        rc = mbedtls_sha256_finish_ret(&sha, hash);
-    mbedtls_sha256_free(&sha);
-    if (rc != 0)
-        return mbed_err(e, ERR_INTERNAL, rc, "digest of a certificate");
-    base36_encode(hash, sizeof(hash), ret_digest, TOKEN_DIGEST_CHARS);
-    return 0;
+    for (const mbedtls_x509_crt *c = crt; c != NULL && count-- > 0; c = c->next)
+        sha256_add(h, c->raw.p, c->raw.len);
+    sha256_finish(h, digest);
+    base36_encode(digest, sizeof(digest), ret_digest, TOKEN_DIGEST_CHARS);
 }
 
 int x509_subject(const char *pem, struct buf *ret_name, struct buf *ret_key, struct err *e)
@@ -303,18 +296,15 @@ int x509_root_digest(const char *pem, char ret_digest[TOKEN_DIGEST_CHARS + 1], s
 
     mbedtls_x509_crt_init(&crt);
     int rc = x509_parse_chain(pem, &crt, e);
-    return rc < 0 ? rc : digest_of(&crt, X509_CHAIN_CERTIFICATES_MAX, ret_digest, e);
+    if (rc == 0)
+        digest_of(&crt, X509_CHAIN_CERTIFICATES_MAX, ret_digest);
+    return rc;
 }
 
 /* Tells whether root signed crt. All roots have the same name, so only the signature tells. */
 static bool signed_by(const mbedtls_x509_crt *crt, mbedtls_x509_crt *root)
 {
-    unsigned char hash[HASH_BYTES];
-
-    return crt->sig_md == MBEDTLS_MD_SHA256 &&
-           mbedtls_sha256_ret(crt->tbs.p, crt->tbs.len, hash, 0) == 0 &&
-           mbedtls_pk_verify(&root->pk, MBEDTLS_MD_SHA256, hash, sizeof(hash), crt->sig.p,
-                             crt->sig.len) == 0;
+    return x509_verify_signature(&crt->raw, &crt->tbs, &root->pk) == 0;
 }
 
 int x509_roots(const char *node_pem, const char *roots_pem, struct x509_roots *ret, struct err *e)
@@ -332,9 +322,7 @@ int x509_roots(const char *node_pem, const char *roots_pem, struct x509_roots *r
         char digest[TOKEN_DIGEST_CHARS + 1];
         size_t used = strlen(found.trusted);
 
-        rc = digest_of(root, 1, digest, e);
-        if (rc < 0)
-            break;
+        digest_of(root, 1, digest);
         (void)snprintf(found.trusted + used, sizeof(found.trusted) - used, "%s%s",
                        used > 0 ? " " : "", digest); /* fits: their number is limited */
         if (found.signer[0] == '\0' && signed_by(&crt, root))

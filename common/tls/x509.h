@@ -54,7 +54,7 @@ struct x509_ca;
 struct x509_ca *x509_ca_new(const char *chain_pem, const char *key_pem, struct err *e);
 void x509_ca_free(struct x509_ca *ca);
 
-enum { X509_GUEST_NAMES_MAX = 16, X509_GUEST_NAME_CHARS = 253 };
+enum { X509_GUEST_NAMES_MAX = 16, X509_GUEST_NAME_CHARS = TLS_USER_NAME_CHARS };
 #define X509_GUEST_USER "skep-user" /* the OU of a guest */
 #define X509_GUEST_READER "skep-reader"
 #define X509_GUEST_SERVER "skep-api"
@@ -103,12 +103,5 @@ struct x509_roots {
 };
 int x509_roots(const char *node_pem, const char *roots_pem, struct x509_roots *ret,
                struct err *e) MUST_CHECK;
-
-/* Read parsed mbedTLS certificates, for tls.c and tls_conn.c. */
-struct mbedtls_x509_crt;
-int x509_crt_identity(const struct mbedtls_x509_crt *crt, struct tls_identity *ret,
-                      struct err *e) MUST_CHECK;
-int64_t x509_crt_not_before_ns(const struct mbedtls_x509_crt *crt);
-int64_t x509_crt_not_after_ns(const struct mbedtls_x509_crt *crt);
 
 #endif

@@ -1,28 +1,20 @@
 /* Checks that a root CA supplied by an operator is usable for a cluster. */
-#include "common/tls/x509.h"
+#include "common/tls/x509_internal.h"
 
-#include <mbedtls/ecp.h>
-#include <mbedtls/pem.h>
-#include <mbedtls/pk.h>
-#include <mbedtls/x509_crt.h>
 #include <string.h>
-
-#include "common/tls/mbed.h"
-#include "common/tls/x509_parse.h"
-
-#define CLEANUP_CRT __attribute__((cleanup(mbedtls_x509_crt_free)))
-#define CLEANUP_PK __attribute__((cleanup(mbedtls_pk_free)))
 
 #define LIFE_NS_MIN (365LL * 24 * 3600 * 1000000000) /* that has to be left */
 
 static int check_authority(const mbedtls_x509_crt *crt, struct err *e)
 {
+    struct x509_constraints constraints = x509_basic_constraints(crt);
+
     if (crt->next != NULL)
         return err_set(e, ERR_INVALID, "more than one certificate; give the root alone");
-    if (!crt->ca_istrue ||
+    if (!constraints.authority ||
         mbedtls_x509_crt_check_key_usage(crt, MBEDTLS_X509_KU_KEY_CERT_SIGN) != 0)
         return err_set(e, ERR_INVALID, "it is not a CA's: it may not sign certificates");
-    if (crt->max_pathlen == 1) /* mbedTLS adds 1, so that 0 is "no limit" */
+    if (constraints.path_length == 0)
         return err_set(e, ERR_INVALID,
                        "its path length is limited to 0, but at the next rotation it has to sign "
                        "another CA");
@@ -34,7 +26,7 @@ static int check_key_kind(const mbedtls_pk_context *pk, struct err *e)
     if (!mbedtls_pk_can_do(pk, MBEDTLS_PK_ECDSA))
         return err_set(e, ERR_UNSUPPORTED, "its key is %s; only ECDSA on P-256 is supported",
                        mbedtls_pk_get_name(pk));
-    mbedtls_ecp_group_id curve = mbedtls_pk_ec(*pk)->grp.id;
+    mbedtls_ecp_group_id curve = mbed_curve_of(pk);
     const mbedtls_ecp_curve_info *info = mbedtls_ecp_curve_info_from_grp_id(curve);
 
     if (curve != MBEDTLS_ECP_DP_SECP256R1)
@@ -57,20 +49,6 @@ static int check_life(const mbedtls_x509_crt *crt, int64_t now_ns, struct err *e
                        "it expires on %04d-%02d-%02d; a root CA must be valid for another year",
                        end->year, end->mon, end->day);
     return 0;
-}
-
-static int write_certificate(const mbedtls_x509_crt *crt, struct buf *ret_pem, struct err *e)
-{
-    unsigned char pem[X509_PEM_BYTES_MAX];
-    size_t size;
-    int rc =
-        mbedtls_pem_write_buffer("-----BEGIN CERTIFICATE-----\n", "-----END CERTIFICATE-----\n",
-                                 crt->raw.p, crt->raw.len, pem, sizeof(pem), &size);
-
-    if (rc != 0)
-        return mbed_err(e, ERR_INTERNAL, rc, "write");
-    buf_clear(ret_pem);
-    return buf_append_str(ret_pem, (const char *)pem);
 }
 
 static int write_key(mbedtls_pk_context *pk, struct buf *ret_pem, struct err *e)
@@ -97,7 +75,7 @@ static int adopt_certificate(struct buf *pem, int64_t now_ns, mbedtls_x509_crt *
         rc = check_key_kind(&crt->pk, e);
     if (rc == 0)
         rc = check_life(crt, now_ns, e);
-    return rc < 0 ? rc : write_certificate(crt, pem, e);
+    return rc < 0 ? rc : x509_write_pem(crt->raw.p, crt->raw.len, pem, e);
 }
 
 int x509_adopt_root(struct buf *root_pem, struct buf *key_pem, int64_t now_ns, struct err *e)
@@ -111,7 +89,7 @@ int x509_adopt_root(struct buf *root_pem, struct buf *key_pem, int64_t now_ns, s
     if (rc < 0)
         return err_wrap(e, rc, "CA certificate");
     rc = x509_parse_key(buf_str(key_pem), &pk, e);
-    if (rc == 0 && mbedtls_pk_check_pair(&crt.pk, &pk) != 0)
+    if (rc == 0 && !mbed_is_key_pair(&crt.pk, &pk))
         rc = err_set(e, ERR_INVALID, "it belongs to another certificate");
     if (rc == 0)
         rc = write_key(&pk, key_pem, e);

@@ -1,8 +1,5 @@
 #include "ctl/api/front.h"
 
-#include <gnutls/gnutls.h>
-#include <gnutls/x509.h>
-#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -12,15 +9,15 @@
 
 #include "common/clock.h"
 #include "common/log.h"
-#include "common/text.h"
 #include "common/tls/x509.h"
+#include "ctl/api/tls_socket.h"
 #include "ctl/api/users.h"
 #include "ctl/guest.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
 #include "ctl/api/limits.h"
 
-enum { HOST_NAME_BYTES_MAX = 256, PIECE_BYTES = 16 << 10, ACCEPT_PAUSE_US = 100000 };
+enum { HOST_NAME_BYTES_MAX = 256, ACCEPT_PAUSE_US = 100000 };
 
 struct front {
     int fd;
@@ -30,8 +27,7 @@ struct front {
     pthread_mutex_t lock; /* protects links */
     struct link *links;
     atomic_uint count; /* open connections */
-    /* Replaced as a whole. Old credentials are never freed: open connections still use them. */
-    _Atomic(gnutls_certificate_credentials_t) credentials;
+    struct tls_context *tls;
     char root_digest[TOKEN_DIGEST_CHARS + 1];
     int64_t renew_at_ns;
 };
@@ -71,29 +67,23 @@ static int names_of_host(struct ctl *c, struct strings *names, struct err *e)
     return 0;
 }
 
-static gnutls_datum_t datum(const struct buf *b)
-{
-    return (gnutls_datum_t){ .data = b->data, .size = (unsigned)b->size };
-}
-
 static int use(struct front *f, const struct guest_certificate *g, struct err *e)
 {
-    gnutls_datum_t key = datum(&g->key), chain = datum(&g->chain), roots = datum(&g->roots);
-    gnutls_certificate_credentials_t credentials = NULL;
+    char *chain_and_key = xasprintf("%s%s", buf_str(&g->chain), buf_str(&g->key));
+    const struct tls_context_options o = { .check = TLS_CHECK_USERS,
+                                           .root_ca_pem = buf_str(&g->roots),
+                                           .node_pem = chain_and_key };
     int64_t now_ns = clock_wall_ns();
-    int rc = gnutls_certificate_allocate_credentials(&credentials);
+    int rc = 0;
 
-    if (rc >= 0)
-        rc = gnutls_certificate_set_x509_key_mem(credentials, &chain, &key, GNUTLS_X509_FMT_PEM);
-    if (rc >= 0)
-        rc = gnutls_certificate_set_x509_trust_mem(credentials, &roots, GNUTLS_X509_FMT_PEM);
-    if (rc < 0) {
-        if (credentials != NULL)
-            gnutls_certificate_free_credentials(credentials);
-        return err_set(e, ERR_INTERNAL, "TLS: %s", gnutls_strerror(rc));
-    }
+    if (f->tls != NULL)
+        rc = tls_context_update(f->tls, &o, e);
+    else if ((f->tls = tls_context_new(&o, e)) == NULL)
+        rc = -e->code;
+    xfree_secret(chain_and_key, strlen(chain_and_key));
+    if (rc < 0)
+        return rc;
     f->renew_at_ns = now_ns + (g->expires_at_ns - now_ns) / 2;
-    atomic_store(&f->credentials, credentials);
     return x509_root_digest(buf_str(&g->roots), f->root_digest, e);
 }
 
@@ -140,54 +130,12 @@ void front_renew(struct front *f, struct ctl *c)
 
 /* ---- a connection ---- */
 
-/* A client's identity, from its certificate. */
-struct peer {
-    char unit[64], name[X509_GUEST_NAME_CHARS + 1];
-    int64_t issued_ns;
-};
-
 struct link {
     struct front *front;
-    gnutls_session_t tls;
-    int outer, inner; /* sockets to the client and to the HTTP server */
-    struct peer peer; /* valid after the handshake */
+    int outer, inner;     /* sockets to the client and to the HTTP server */
+    struct tls_user peer; /* valid after the handshake */
     struct link *prev, *next;
 };
-
-static bool read_peer(const gnutls_datum_t *der, struct peer *ret)
-{
-    size_t unit_size = sizeof(ret->unit), name_size = sizeof(ret->name);
-    gnutls_x509_crt_t crt;
-    bool ok;
-
-    if (gnutls_x509_crt_init(&crt) < 0)
-        return false;
-    ok = gnutls_x509_crt_import(crt, der, GNUTLS_X509_FMT_DER) == 0 &&
-         gnutls_x509_crt_get_dn_by_oid(crt, GNUTLS_OID_X520_ORGANIZATIONAL_UNIT_NAME, 0, 0,
-                                       ret->unit, &unit_size) == 0 &&
-         gnutls_x509_crt_get_dn_by_oid(crt, GNUTLS_OID_X520_COMMON_NAME, 0, 0, ret->name,
-                                       &name_size) == 0;
-    if (ok)
-        ret->issued_ns =
-            gnutls_x509_crt_get_activation_time(crt) * TEXT_NS_PER_S + X509_BACKDATE_NS;
-    gnutls_x509_crt_deinit(crt);
-    return ok;
-}
-
-/* Accepts only this cluster's guest certificates during the TLS handshake. */
-static int check_peer(gnutls_session_t tls)
-{
-    struct link *l = gnutls_session_get_ptr(tls);
-    unsigned status = 1, count = 0;
-    const gnutls_datum_t *chain = gnutls_certificate_get_peers(tls, &count);
-
-    if (chain == NULL || count == 0 || gnutls_certificate_verify_peers2(tls, &status) < 0 ||
-        status != 0 || !read_peer(&chain[0], &l->peer) ||
-        (strcmp(l->peer.unit, X509_GUEST_USER) != 0 &&
-         strcmp(l->peer.unit, X509_GUEST_READER) != 0))
-        return GNUTLS_E_CERTIFICATE_ERROR;
-    return 0;
-}
 
 /* Shuts down the connections whose certificates were revoked; their threads clean up. */
 static void cut_refused(void *ctx)
@@ -226,119 +174,26 @@ static void leave(struct link *l)
     (void)pthread_mutex_unlock(&l->front->lock);
 }
 
-static int shake_hands(struct link *l)
-{
-    int rc = gnutls_init(&l->tls, GNUTLS_SERVER);
-
-    if (rc < 0)
-        return rc;
-    (void)gnutls_set_default_priority(l->tls);
-    (void)gnutls_credentials_set(l->tls, GNUTLS_CRD_CERTIFICATE,
-                                 atomic_load(&l->front->credentials));
-    gnutls_certificate_server_set_request(l->tls, GNUTLS_CERT_REQUIRE);
-    gnutls_session_set_ptr(l->tls, l);
-    gnutls_session_set_verify_function(l->tls, check_peer);
-    gnutls_handshake_set_timeout(l->tls, FRONT_HANDSHAKE_MS_MAX);
-    gnutls_transport_set_int(l->tls, l->outer);
-    do
-        rc = gnutls_handshake(l->tls);
-    while (rc < 0 && !gnutls_error_is_fatal(rc));
-    return rc;
-}
-
-static bool put(int fd, const char *data, size_t size)
-{
-    while (size > 0) {
-        ssize_t n = send(fd, data, size, MSG_NOSIGNAL);
-
-        if (n <= 0)
-            return false;
-        data += n;
-        size -= (size_t)n;
-    }
-    return true;
-}
-
-static void *carry_in(void *ctx)
-{
-    const struct link *l = ctx;
-    char data[PIECE_BYTES];
-    ssize_t n;
-
-    do
-        n = gnutls_record_recv(l->tls, data, sizeof(data));
-    while ((n > 0 && put(l->inner, data, (size_t)n)) || (n < 0 && !gnutls_error_is_fatal((int)n)));
-    if (n == 0) { /* half-closed: the client may still read the answer */
-        struct pollfd p = { .fd = l->outer, .events = POLLRDHUP };
-
-        (void)shutdown(l->inner, SHUT_WR);
-        (void)poll(&p, 1, -1);
-    }
-    (void)shutdown(l->inner, SHUT_RDWR);
-    return NULL;
-}
-
-static bool put_out(const struct link *l, const char *data, size_t size)
-{
-    while (size > 0) {
-        ssize_t n = gnutls_record_send(l->tls, data, size);
-
-        if (n < 0 && gnutls_error_is_fatal((int)n))
-            return false;
-        data += MAX(n, 0);
-        size -= (size_t)MAX(n, 0);
-    }
-    return true;
-}
-
-static void carry(struct link *l)
-{
-    char data[PIECE_BYTES];
-    pthread_t in;
-    ssize_t n;
-
-    if (pthread_create(&in, NULL, carry_in, l) != 0)
-        return;
-    while ((n = read(l->inner, data, sizeof(data))) > 0 && put_out(l, data, (size_t)n))
-        ;
-    (void)gnutls_bye(l->tls, GNUTLS_SHUT_WR);
-    (void)shutdown(l->outer, SHUT_RDWR); /* the server has closed: stops reading too */
-    (void)shutdown(l->inner, SHUT_RDWR);
-    (void)pthread_join(in, NULL);
-}
-
-/* Sends the alert "certificate revoked", then reads once. With TLS 1.3 the client has already sent
- * its request, and closing with unread data would discard the alert. */
-static void dismiss(const struct link *l)
-{
-    struct timeval patience = { .tv_sec = 1 };
-    char data[PIECE_BYTES];
-
-    (void)gnutls_alert_send(l->tls, GNUTLS_AL_FATAL, GNUTLS_A_CERTIFICATE_REVOKED);
-    (void)setsockopt(l->outer, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-    (void)shutdown(l->outer, SHUT_WR);
-    (void)recv(l->outer, data, sizeof(data), 0);
-}
-
 static void *serve(void *ctx)
 {
     struct link *l = ctx;
+    struct tls_conn *tls = tls_socket_accept(l->front->tls, l->outer, FRONT_HANDSHAKE_MS_MAX);
     int pair[2];
 
-    if (shake_hands(l) == 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0) {
+    if (tls != NULL && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0) {
         l->inner = pair[0];
+        l->peer = tls_conn_user(tls);
         if (enter(l)) {
-            l->front->take(l->front->ctx, pair[1], strcmp(l->peer.unit, X509_GUEST_USER) != 0);
-            carry(l);
+            l->front->take(l->front->ctx, pair[1], l->peer.read_only);
+            tls_socket_relay(tls, l->outer, l->inner);
         } else {
             (void)close(pair[1]);
-            dismiss(l);
+            tls_socket_refuse(tls, l->outer);
         }
         leave(l);
         (void)close(l->inner);
     }
-    if (l->tls != NULL)
-        gnutls_deinit(l->tls);
+    tls_conn_free(tls);
     (void)close(l->outer);
     atomic_fetch_sub(&l->front->count, 1);
     free(l);
@@ -395,6 +250,7 @@ struct front *front_new(struct ctl *c, const struct front_options *o, struct err
     if (rc == 0 && pthread_create(&thread, NULL, listen_on, f) != 0)
         rc = err_set(e, ERR_BUSY, "no thread to listen with");
     if (rc < 0) {
+        tls_context_free(f->tls);
         free(f);
         return NULL;
     }

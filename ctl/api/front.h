@@ -1,6 +1,6 @@
 /* Terminates TLS for remote clients and hands plain sockets to the HTTP server. libmicrohttpd's own
  * TLS does not pass on a client's half-close, so `docker exec -i` would wait for ever. Certificates
- * come from the cluster (ctl/guest.h). Uses GnuTLS, which libmicrohttpd already links, and two
+ * come from the cluster (ctl/guest.h). Uses two
  * threads per connection. */
 #ifndef SKEP_CTL_API_FRONT_H
 #define SKEP_CTL_API_FRONT_H

@@ -88,6 +88,7 @@ static const struct method methods[] = {
     { M(RAFT_SNAPSHOT),      MANAGERS,  HERE,            NULL,                                          raft_snapshot_call },
     { M(RAFT_JOIN),          MANAGERS,  LEADER_FORWARD,  &skep__raft_join_request__descriptor,          raft_join_call },
     { M(RAFT_LEAVE),         MANAGERS,  LEADER_FORWARD,  &skep__raft_leave_request__descriptor,         raft_leave_call },
+    { M(TICKET_SECRETS),     MANAGERS,  HERE,            &skep__ticket_secrets__descriptor,             ticket_secrets_call },
     { M(ROOT_CA),            ANYONE,    HERE,            &skep__root_ca_request__descriptor,            root_ca_call },
     { M(ENROL),              ANYONE,    LEADER_FORWARD,  &skep__enrol_request__descriptor,              enrol_call },
 };

@@ -84,6 +84,7 @@ handler_fn logs_open_call, logs_read_call, log_subscriptions_call,
 handler_fn exchange_open_call, exchange_attend_call, exchange_read_call, exchange_write_call,
     exchange_close_call, exchange_invite_call;                             /* exchange_calls.c */
 handler_fn raft_call, raft_snapshot_call, raft_join_call, raft_leave_call; /* raft_calls.c */
+handler_fn ticket_secrets_call;                                            /* ticket_calls.c */
 /* Refuses a Raft message of a manager that is, as this leader knows, no member any more. */
 int raft_check_sender(const struct manager *m, const char *node_id,
                       const struct raft_message *message, struct err *e) MUST_CHECK;

@@ -1,5 +1,5 @@
 /* Implements swarm update, rotation of tokens and the unlock key, and a new cluster's defaults. */
-#include "common/unlock_key.h"
+#include "common/recovery/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "common/unlock_key.h"
+#include "common/recovery/unlock_key.h"
 #include "managerd/calls/calls.h"
 #include "managerd/host/host.h"
 #include "managerd/io/keyring.h"

@@ -242,7 +242,7 @@ int host_check_identity(const struct manager *m, struct err *e)
                    "--force-new-cluster' renews it");
 }
 
-/* Applies the cluster object's settings to this process: snapshots, removed nodes, TLS tickets. */
+/* Applies the cluster object's settings to this process: snapshots and removed nodes. */
 static void follow_cluster(struct manager *m)
 {
     const Skep__Cluster *cluster = store_cluster(m->store);
@@ -259,11 +259,6 @@ static void follow_cluster(struct manager *m)
         ids[i] = id_from_str(cluster->removed_nodes[i]->node_id);
     tls_context_set_removed(m->tls, ids, (uint32_t)cluster->n_removed_nodes);
     free(ids);
-    /* Lets agents resume their TLS sessions with a new leader: thousands of full handshakes would
-     * take too long. */
-    if (cluster->root_ca->key_pem.len > 0)
-        tls_context_share_tickets(m->tls, cluster->root_ca->key_pem.data,
-                                  cluster->root_ca->key_pem.len);
     m->host->cluster_version = cluster->meta->version;
 }
 
@@ -284,6 +279,7 @@ static void on_host_timer(void *ctx, uint64_t now_ms)
     swarm_drop_unfinished(m);
     follow_cluster(m);
     autolock_follow(m);
+    ticket_secrets_exchange(m, now_ms);
 }
 
 void host_follow_soon(struct manager *m)

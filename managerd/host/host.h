@@ -10,6 +10,7 @@
 #include "managerd/io/raft_node.h"
 #include "managerd/manager.h"
 #include "proto/dispatcher.pb-c.h"
+#include "proto/raft_control.pb-c.h"
 
 /* State of the files in this folder: manager->host. */
 struct host_state {
@@ -17,7 +18,8 @@ struct host_state {
     uint64_t identity_stamp;
     uint64_t cluster_version; /* version of the cluster object that was applied to this process */
     struct tls_context *tls_enrol;
-    uint64_t refused_count; /* connections that were refused */
+    uint64_t refused_count;      /* connections that were refused */
+    uint64_t ticket_exchange_ms; /* when ticket secrets are next exchanged with the leader */
 
     struct peer *peers;
     struct learned_address {
@@ -120,6 +122,18 @@ void certificate_tell_roots(struct manager *m);
 /* Re-encrypts the disk's data keys when the store has a newer unlock key (autolock.c). Called every
  * second. */
 void autolock_follow(struct manager *m);
+
+/* ticket_secrets.c; the host must have a TLS context */
+struct ticket_secrets_message { /* `message` points into the other members; wipe it after use */
+    Skep__TicketSecrets message;
+    Skep__TicketSecret items[TLS_TICKET_SECRETS_MAX], *list[TLS_TICKET_SECRETS_MAX];
+    struct tls_ticket_secrets secrets;
+};
+void ticket_secrets_export(struct manager *m, struct ticket_secrets_message *ret);
+/* Adds another manager's secrets, and wipes them in the message. */
+void ticket_secrets_import(struct manager *m, const Skep__TicketSecrets *message);
+/* Exchanges secrets with the leader if that is due. Called every second. */
+void ticket_secrets_exchange(struct manager *m, uint64_t now_ms);
 
 /* autolock_wait.c */
 /* Reports the end of a wait. missing has a sentence for each manager that has not confirmed the new

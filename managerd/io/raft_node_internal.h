@@ -177,7 +177,7 @@ struct chunk_call { /* a received chunk that waits for its answer */
     uint64_t offset; /* of data */
     uint8_t *data;
     size_t size;
-    uint8_t sha256[SEAL_DIGEST_BYTES];
+    uint8_t sha256[SHA256_BYTES];
     bool last;
     bool refused;
     uint64_t next_offset;

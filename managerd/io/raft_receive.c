@@ -210,7 +210,7 @@ static const char *parse(struct raft_node *n, const Skep__RaftSnapshotChunk *m,
         (m->data.len == 0 && m->size > m->offset))
         return "pieces do not fit the size";
     c->last = m->offset + m->data.len == m->size;
-    if (c->last && m->sha256.len != SEAL_DIGEST_BYTES)
+    if (c->last && m->sha256.len != SHA256_BYTES)
         return "no digest";
     uint8_t *to = buf_reserve(&meta, skep__raft_snapshot_meta__get_packed_size(m->meta));
     if (to == NULL)
@@ -225,7 +225,7 @@ static const char *parse(struct raft_node *n, const Skep__RaftSnapshotChunk *m,
     c->size = m->data.len;
     c->data = xmemdup(m->data.data, m->data.len);
     if (c->last)
-        memcpy(c->sha256, m->sha256.data, SEAL_DIGEST_BYTES);
+        memcpy(c->sha256, m->sha256.data, SHA256_BYTES);
     return NULL;
 }
 

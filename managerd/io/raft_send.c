@@ -88,7 +88,7 @@ static int pack(const struct sender *s, const struct raft_status *status, struct
     c.offset = s->offset;
     c.data = (ProtobufCBinaryData){ s->size, s->mem };
     if (s->offset + s->size == c.size)
-        c.sha256 = (ProtobufCBinaryData){ SEAL_DIGEST_BYTES,
+        c.sha256 = (ProtobufCBinaryData){ SHA256_BYTES,
                                           (uint8_t *)(uintptr_t)snap_reader_sha256(s->reader) };
     size_t size = skep__raft_snapshot_chunk__get_packed_size(&c);
     uint8_t *to = buf_reserve(b, size);

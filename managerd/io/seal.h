@@ -1,8 +1,7 @@
 /* Seals files with ChaCha20-Poly1305 (RFC 8439) under a key of its own for every file, derived with
  * HKDF-SHA256 (RFC 5869) from the data key, the file's random salt and its scope (purpose, cluster,
  * node, number). Bytes taken from another cluster, node or file therefore never open. Nonces are
- * counters, unique within the file; no file is written by two processes. Uses libcrypto, which is
- * several times as fast as mbedTLS here. */
+ * counters, unique within the file; no file is written by two processes. */
 #ifndef SKEP_MANAGERD_IO_SEAL_H
 #define SKEP_MANAGERD_IO_SEAL_H
 
@@ -10,8 +9,9 @@
 #include <stdint.h>
 
 #include "common/mem.h"
+#include "common/tls/crypto.h"
 
-enum { SEAL_KEY_BYTES = 32, SEAL_TAG_BYTES = 16, SEAL_SALT_BYTES = 32, SEAL_DIGEST_BYTES = 32 };
+enum { SEAL_KEY_BYTES = AEAD_KEY_BYTES, SEAL_TAG_BYTES = AEAD_TAG_BYTES, SEAL_SALT_BYTES = 32 };
 
 struct seal; /* holds the derived key; one thread at a time */
 
@@ -41,14 +41,5 @@ void seal_close(struct seal *s, const struct seal_box *b, uint8_t *out,
 /* Decrypts. -ERR_CORRUPT when anything differs from what was sealed; out is then zeroed. */
 int seal_open(struct seal *s, const struct seal_box *b, uint8_t *out,
               const uint8_t tag[SEAL_TAG_BYTES]) MUST_CHECK;
-
-/* SHA-256 in pieces, for whole-file digests. */
-struct seal_digest;
-struct seal_digest *seal_digest_new(void);
-void seal_digest_add(struct seal_digest *d, const void *mem, size_t size);
-/* Writes the digest of what was added and frees d. */
-void seal_digest_finish(struct seal_digest *d, uint8_t ret_digest[SEAL_DIGEST_BYTES]);
-/* All in one. */
-void seal_digest_of(const void *mem, size_t size, uint8_t ret_digest[SEAL_DIGEST_BYTES]);
 
 #endif

@@ -14,7 +14,7 @@ enum {
     AT_CLUSTER = 72,
     AT_NODE = 136,
     AT_HEADER_CRC = SNAP_HEADER_BYTES - 4,
-    VOUCHED_BYTES = SNAP_PIECE_HEADER_BYTES - 4 + SEAL_DIGEST_BYTES,
+    VOUCHED_BYTES = SNAP_PIECE_HEADER_BYTES - 4 + SHA256_BYTES,
 };
 
 static const char magic[8] = { 'S', 'K', 'E', 'P', 'S', 'N', 'P', '\n' };
@@ -68,7 +68,7 @@ void snap_cipher_init(struct snap_cipher *c, const struct snap_header *h,
 
     memcpy(scope.salt, h->salt, SEAL_SALT_BYTES);
     c->seal = seal_new(key, &scope);
-    seal_digest_of(mem, SNAP_HEADER_BYTES, c->header_digest);
+    sha256_of(mem, SNAP_HEADER_BYTES, c->header_digest);
 }
 
 void snap_cipher_deinit(struct snap_cipher *c)
@@ -80,7 +80,7 @@ void snap_cipher_deinit(struct snap_cipher *c)
 static void fill_vouched(const struct snap_cipher *c, const uint8_t *head, uint8_t *vouched)
 {
     memcpy(vouched, head + 4, SNAP_PIECE_HEADER_BYTES - 4);
-    memcpy(vouched + SNAP_PIECE_HEADER_BYTES - 4, c->header_digest, SEAL_DIGEST_BYTES);
+    memcpy(vouched + SNAP_PIECE_HEADER_BYTES - 4, c->header_digest, SHA256_BYTES);
 }
 
 void snap_piece_encode(struct snap_cipher *c, struct snap_piece_name name, const void *data,

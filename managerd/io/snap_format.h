@@ -9,7 +9,7 @@ enum {
     SNAP_HEADER_BYTES = 512,
     SNAP_PIECE_HEADER_BYTES = 20,
     SNAP_PIECE_BYTES_MAX = SNAP_PIECE_HEADER_BYTES + SNAP_CHUNK_BYTES + SEAL_TAG_BYTES,
-    SNAP_FOOTER_DATA_BYTES = 8 + SEAL_DIGEST_BYTES,
+    SNAP_FOOTER_DATA_BYTES = 8 + SHA256_BYTES,
     SNAP_FOOTER_BYTES = SNAP_PIECE_HEADER_BYTES + SNAP_FOOTER_DATA_BYTES + SEAL_TAG_BYTES,
     SNAP_ID_BYTES_MAX = 63,
 };
@@ -32,7 +32,7 @@ int snap_header_decode(const uint8_t mem[SNAP_HEADER_BYTES], struct snap_header 
 
 struct snap_cipher {
     struct seal *seal;
-    uint8_t header_digest[SEAL_DIGEST_BYTES]; /* vouched for by every piece */
+    uint8_t header_digest[SHA256_BYTES]; /* vouched for by every piece */
 };
 void snap_cipher_init(struct snap_cipher *c, const struct snap_header *h,
                       const uint8_t mem[SNAP_HEADER_BYTES], const uint8_t key[SEAL_KEY_BYTES]);

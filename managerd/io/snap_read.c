@@ -16,7 +16,7 @@ struct snap_reader {
     struct snap_meta meta;
     uint64_t body_start; /* file offset of the first chunk */
     uint64_t size;       /* of the body */
-    uint8_t sha256[SEAL_DIGEST_BYTES];
+    uint8_t sha256[SHA256_BYTES];
     uint8_t *piece;
     const uint8_t *chunk; /* opened, inside piece */
     uint64_t chunk_number;
@@ -119,7 +119,7 @@ static int read_footer(struct snap_reader *r, struct err *e)
     if (rc < 0)
         return rc;
     r->size = get_u64(data);
-    memcpy(r->sha256, data + 8, SEAL_DIGEST_BYTES);
+    memcpy(r->sha256, data + 8, SHA256_BYTES);
     if (pieces < overhead || r->size != pieces - overhead || chunk_count(r->size) != count)
         return corrupt(r, footer.offset, "size and footer differ", e);
     return 0;
@@ -217,16 +217,16 @@ int snap_reader_read(struct snap_reader *r, const struct snap_piece *p, size_t *
 
 int snap_reader_verify(struct snap_reader *r, struct err *e)
 {
-    struct seal_digest *d = seal_digest_new();
-    uint8_t sha256[SEAL_DIGEST_BYTES];
+    struct sha256 *d = sha256_new();
+    uint8_t sha256[SHA256_BYTES];
     int rc = 0;
 
     for (uint64_t i = 0; rc == 0 && i < chunk_count(r->size); i++) {
         rc = read_chunk(r, i, e);
         if (rc == 0)
-            seal_digest_add(d, r->chunk, chunk_size(r, i));
+            sha256_add(d, r->chunk, chunk_size(r, i));
     }
-    seal_digest_finish(d, sha256);
+    sha256_finish(d, sha256);
     if (rc == 0 && memcmp(sha256, r->sha256, sizeof(sha256)) != 0)
         return corrupt(r, r->body_start, "body and digest differ", e);
     return rc;

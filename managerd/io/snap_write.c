@@ -11,7 +11,7 @@ struct snap_writer {
     const struct snap_store *store;
     struct disk_file file;
     struct snap_cipher cipher;
-    struct seal_digest *digest;
+    struct sha256 *digest;
     uint64_t index;
     uint64_t term;
     uint64_t end;    /* of the file */
@@ -78,7 +78,7 @@ int snap_writer_new(const struct snap_store *s, const char *temporary, const str
     w->term = meta->raft.term;
     w->chunk = xmalloc(SNAP_CHUNK_BYTES);
     w->piece = xmalloc(SNAP_PIECE_BYTES_MAX);
-    w->digest = seal_digest_new();
+    w->digest = sha256_new();
     w->file.fd = -1;
     snap_temporary_name(temporary, name);
     int rc = disk_file_create(s->disk, name, &w->file, e);
@@ -111,7 +111,7 @@ int snap_writer_add(struct snap_writer *w, const void *mem, size_t size, struct 
     if (size > SNAP_BODY_BYTES_MAX - w->size)
         return err_set(e, ERR_TOO_BIG, "snapshot of more than %llu bytes",
                        (unsigned long long)SNAP_BODY_BYTES_MAX);
-    seal_digest_add(w->digest, mem, size);
+    sha256_add(w->digest, mem, size);
     w->size += size;
     while (rc == 0 && size > 0) {
         size_t part = MIN(size, SNAP_CHUNK_BYTES - w->chunk_size);
@@ -133,9 +133,9 @@ int snap_writer_finish(struct snap_writer *w, const uint8_t *sha256, struct err 
     ASSERT(!w->finished);
     w->finished = true;
     put_u64(footer, w->size);
-    seal_digest_finish(w->digest, footer + 8);
+    sha256_finish(w->digest, footer + 8);
     w->digest = NULL;
-    if (sha256 != NULL && memcmp(sha256, footer + 8, SEAL_DIGEST_BYTES) != 0)
+    if (sha256 != NULL && memcmp(sha256, footer + 8, SHA256_BYTES) != 0)
         return err_set(e, ERR_CORRUPT,
                        "received snapshot has another digest than it was sent with");
     int rc = flush_chunk(w, e);
@@ -148,11 +148,7 @@ static void writer_free(struct snap_writer *w)
 {
     disk_file_close(&w->file);
     snap_cipher_deinit(&w->cipher);
-    if (w->digest != NULL) {
-        uint8_t unused[SEAL_DIGEST_BYTES];
-
-        seal_digest_finish(w->digest, unused);
-    }
+    sha256_free(w->digest);
     free(w->chunk);
     free(w->piece);
     free(w);

@@ -65,14 +65,14 @@ int wal_header_decode(const uint8_t mem[WAL_HEADER_BYTES], struct wal_header *re
 void wal_cipher_init(struct wal_cipher *c, const struct wal_header *h,
                      const uint8_t mem[WAL_HEADER_BYTES], const uint8_t key[SEAL_KEY_BYTES])
 {
-    uint8_t digest[SEAL_DIGEST_BYTES];
+    uint8_t digest[SHA256_BYTES];
     struct seal_scope scope = {
         .purpose = "wal", .cluster_id = h->cluster_id, .node_id = h->node_id, .number = h->sequence
     };
 
     memcpy(scope.salt, h->salt, SEAL_SALT_BYTES);
     c->seal = seal_new(key, &scope);
-    seal_digest_of(mem, WAL_HEADER_BYTES, digest);
+    sha256_of(mem, WAL_HEADER_BYTES, digest);
     memcpy(c->tag, digest, SEAL_TAG_BYTES);
 }
 

@@ -11,7 +11,7 @@
 #include "common/flags.h"
 #include "common/identity/identity.h"
 #include "common/text.h"
-#include "common/unlock_key.h"
+#include "common/recovery/unlock_key.h"
 #include "managerd/io/raft_disk.h"
 #include "managerd/raft/codec.h"
 #include "managerd/offline/disk_store.h"

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/backup_file.h"
+#include "common/recovery/backup_file.h"
 #include "common/clock.h"
 #include "common/flags.h"
 #include "common/identity/identity.h"

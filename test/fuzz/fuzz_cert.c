@@ -1,10 +1,11 @@
 /* Certificates and CSRs of strangers (common/tls/x509.h): nothing crashes, and an identity that is
  * accepted is one that we could have issued. The first byte says what follows: PEM text, or the DER
  * of a certificate or of a CSR, which is wrapped in PEM here so that mutations reach the parser. */
-#include <mbedtls/pem.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/tls/crypto.h"
 #include "common/tls/x509.h"
 
 enum { INPUT_MAX = 6000, PEM_MAX = 2 * INPUT_MAX };
@@ -36,7 +37,6 @@ static void check_certificate(const char *pem)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static char pem[PEM_MAX];
-    size_t pem_size = 0;
     struct err e;
 
     if (size == 0 || size > INPUT_MAX || data[0] >= SHAPE_COUNT)
@@ -45,12 +45,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         memcpy(pem, data + 1, size - 1);
         pem[size - 1] = '\0';
     } else {
-        bool csr = data[0] == SHAPE_CSR;
+        const char *label = data[0] == SHAPE_CSR ? "CERTIFICATE REQUEST" : "CERTIFICATE";
+        char base64[PEM_MAX - 100] = "";
 
-        ASSERT(mbedtls_pem_write_buffer(
-                   csr ? "-----BEGIN CERTIFICATE REQUEST-----\n" : "-----BEGIN CERTIFICATE-----\n",
-                   csr ? "-----END CERTIFICATE REQUEST-----\n" : "-----END CERTIFICATE-----\n",
-                   data + 1, size - 1, (unsigned char *)pem, sizeof(pem), &pem_size) == 0);
+        key_to_base64(data + 1, size - 1, base64, sizeof(base64));
+        (void)snprintf(pem, sizeof(pem), "-----BEGIN %s-----\n%s\n-----END %s-----\n", label,
+                       base64, label);
     }
     if (data[0] != SHAPE_CSR)
         check_certificate(pem);

@@ -2,13 +2,13 @@
  * The first byte chooses; with bit 7 the checksum is made right first, so that the inside is
  * reached. Nothing crashes, and whatever is refused is explained. */
 #include <fcntl.h>
-#include <mbedtls/sha256.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/assert.h"
-#include "common/backup_file.h"
 #include "common/crc32c.h"
+#include "common/recovery/backup_file.h"
+#include "common/tls/crypto.h"
 #include "managerd/io/bytes.h"
 #include "managerd/io/member.h"
 #include "test/lib/tmpdir.h"
@@ -46,8 +46,7 @@ static void repair(int kind, uint8_t *mem, size_t size)
     if (kind != BACKUP && size >= 4)
         put_u32(mem + size - 4, crc32c(0, mem, size - 4));
     else if (kind == BACKUP && size >= BACKUP_DIGEST_BYTES)
-        ASSERT(mbedtls_sha256_ret(mem, size - BACKUP_DIGEST_BYTES, mem + size - BACKUP_DIGEST_BYTES,
-                                  0) == 0);
+        sha256_of(mem, size - BACKUP_DIGEST_BYTES, mem + size - BACKUP_DIGEST_BYTES);
 }
 
 static int count(void *ctx, const uint8_t *mem, size_t size, struct err *e)

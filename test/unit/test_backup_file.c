@@ -1,14 +1,14 @@
-#include "common/backup_file.h"
+#include "common/recovery/backup_file.h"
 
 #include <check.h>
 #include <fcntl.h>
-#include <mbedtls/sha256.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/tls/crypto.h"
 #include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"
 
@@ -145,7 +145,7 @@ static int load_format(struct buf *whole, uint8_t format)
     size_t body = whole->size - BACKUP_DIGEST_BYTES;
 
     whole->data[8] = format;
-    ck_assert_int_eq(mbedtls_sha256_ret(whole->data, body, whole->data + body, 0), 0);
+    sha256_of(whole->data, body, whole->data + body);
     put_back(whole->data, whole->size);
     return load(&got);
 }

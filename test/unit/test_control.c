@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/unlock_key.h"
+#include "common/recovery/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/turns.h"
 #include "test/lib/fixture.h"

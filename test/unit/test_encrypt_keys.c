@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/tls/crypto.h"
 static void from_hex(const char *hex, uint8_t *ret, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
@@ -26,11 +27,10 @@ static const char *const pairs[][2] = {
 START_TEST(x25519_is_what_others_compute)
 {
     uint8_t d[32], want[32], got[32];
-    struct err e = { 0 };
 
     from_hex(pairs[_i][0], d, 32);
     from_hex(pairs[_i][1], want, 32);
-    ck_assert_int_eq(encrypt_x25519_public(d, got, &e), 0);
+    x25519_public_key(d, got);
     ck_assert_mem_eq(got, want, 32);
 }
 END_TEST
@@ -49,15 +49,14 @@ START_TEST(wireguard_keys_differ_where_anything_differs)
     const struct encrypt_secret secrets[] = { secret_of("net1", 1, 7), secret_of("net2", 1, 7),
                                               secret_of("net1", 2, 7), secret_of("net1", 1, 8) };
     struct encrypt_pair first, again, other;
-    struct err e = { 0 };
 
-    ck_assert_int_eq(encrypt_wireguard_pair(&secrets[0], "node1", &first, &e), 0);
-    ck_assert_int_eq(encrypt_wireguard_pair(&secrets[0], "node1", &again, &e), 0);
+    encrypt_wireguard_pair(&secrets[0], "node1", &first);
+    encrypt_wireguard_pair(&secrets[0], "node1", &again);
     ck_assert_mem_eq(&first, &again, sizeof(first));
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
         const char *node = i == 0 ? "node2" : "node1";
 
-        ck_assert_int_eq(encrypt_wireguard_pair(&secrets[i], node, &other, &e), 0);
+        encrypt_wireguard_pair(&secrets[i], node, &other);
         ck_assert_mem_ne(first.private_key, other.private_key, 32);
         ck_assert_mem_ne(first.public_key, other.public_key, 32);
     }
@@ -71,22 +70,21 @@ START_TEST(esp_has_a_key_per_direction)
     struct encrypt_end a = { .instance = "x1" }, b = { .instance = "y1" };
     struct encrypt_end a2 = { .instance = "x2" };
     struct xfrm_key there, back, again;
-    struct err e = { 0 };
 
-    ck_assert_int_eq(ip_parse("10.77.0.11", &a.vtep, &e), 0);
-    ck_assert_int_eq(ip_parse("10.77.0.12", &b.vtep, &e), 0);
+    ck_assert_int_eq(ip_parse("10.77.0.11", &a.vtep, NULL), 0);
+    ck_assert_int_eq(ip_parse("10.77.0.12", &b.vtep, NULL), 0);
     a2.vtep = a.vtep;
-    ck_assert_int_eq(encrypt_esp_key(&s, &a, &b, &there, &e), 0);
-    ck_assert_int_eq(encrypt_esp_key(&s, &b, &a, &back, &e), 0);
-    ck_assert_int_eq(encrypt_esp_key(&s, &a, &b, &again, &e), 0);
+    encrypt_esp_key(&s, &a, &b, &there);
+    encrypt_esp_key(&s, &b, &a, &back);
+    encrypt_esp_key(&s, &a, &b, &again);
     ck_assert_mem_eq(there.key, again.key, sizeof(there.key));
     ck_assert_uint_eq(there.spi, again.spi);
     ck_assert_uint_ge(there.spi, ENCRYPT_SPI_MIN);
     ck_assert_uint_ne(there.spi, back.spi);
     ck_assert_mem_ne(there.key, back.key, sizeof(there.key));
-    ck_assert_int_eq(encrypt_esp_key(&s, &a2, &b, &again, &e), 0);
+    encrypt_esp_key(&s, &a2, &b, &again);
     ck_assert_mem_ne(there.key, again.key, sizeof(there.key));
-    ck_assert_int_eq(encrypt_esp_key(&s, &b, &a2, &again, &e), 0);
+    encrypt_esp_key(&s, &b, &a2, &again);
     ck_assert_mem_ne(back.key, again.key, sizeof(there.key));
 }
 END_TEST

@@ -104,11 +104,11 @@ static void post(const struct shape *s, struct answer *a)
 {
     Skep__RaftSnapshotChunk m = SKEP__RAFT_SNAPSHOT_CHUNK__INIT;
     Skep__RaftSnapshotMeta *meta = meta_new(s->index, 2);
-    uint8_t sha256[SEAL_DIGEST_BYTES];
+    uint8_t sha256[SHA256_BYTES];
 
     for (size_t i = 0; i < BODY; i++)
         body[i] = (uint8_t)(i % 251);
-    seal_digest_of(body, BODY, sha256);
+    sha256_of(body, BODY, sha256);
     sha256[5] ^= s->wrong_digest;
     m.from = LEADER;
     m.to = s->to;

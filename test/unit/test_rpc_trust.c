@@ -180,7 +180,6 @@ START_TEST(a_stolen_key_ends_with_its_root)
     struct rpc_client *thief = client_of(thief_tls), *honest = client_of(honest_tls);
     struct result of_thief, of_honest;
 
-    tls_context_share_tickets(server_tls, "key", 3);
     ck_assert_int_eq(ask(thief).rc, -ERR_CONFLICT);
     start(thief, SKEP__METHOD__METHOD_WATCH, &of_thief);
     start(honest, SKEP__METHOD__METHOD_WATCH, &of_honest);
@@ -235,16 +234,17 @@ END_TEST
 START_TEST(sessions_resume_with_any_manager)
 {
     struct tls_context *tls = worker(&new, 1), *first = server_tls;
-    const char *keys[] = { "key", "key", "another" };
+    struct tls_ticket_secrets secrets;
     struct rpc_server *first_server = server;
 
-    tls_context_share_tickets(first, "key", 3);
-    for (uint64_t i = 0; i < ARRAY_LEN(keys); i++) {
+    for (uint64_t i = 0; i < 3; i++) {
         char *pem = pki_node(&new, pki_id(101 + i), TLS_ROLE_MANAGER);
 
-        if (i > 0) {
+        if (i > 0)
             listen_with(pem);
-            tls_context_share_tickets(server_tls, keys[i], strlen(keys[i]));
+        if (i == 1) {
+            tls_tickets_export(tls_context_tickets(first), clock_wall_ns(), &secrets);
+            tls_tickets_import(tls_context_tickets(server_tls), clock_wall_ns(), &secrets);
         }
         struct rpc_client *c = client_of(tls);
         struct result r = ask(c);

@@ -1,8 +1,8 @@
-/* managerd/io/seal.c: the bytes on disk are ChaCha20-Poly1305 as mbedTLS computes it, which wrote
- * the files of earlier versions. */
+/* managerd/io/seal.c: the bytes on disk are ChaCha20-Poly1305 as OpenSSL computes it, which wrote
+ * the files of version 0.2.0. */
 #include <check.h>
-#include <mbedtls/chachapoly.h>
-#include <mbedtls/hkdf.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <string.h>
 
 #include "common/err.h"
@@ -25,21 +25,21 @@ static void fill(void)
 static void seal_as_before(const struct seal_box *b, uint8_t *out, uint8_t *tag)
 {
     static const uint8_t info[] = { 3, 0, 0, 0,   'w', 'a', 'l', 1, 0, 0, 0, 'c', 1,
-                                    0, 0, 0, 'n', 5,   0,   0,   0, 0, 0, 0, 0 };
-    uint8_t derived[SEAL_KEY_BYTES], nonce[12] = { 0 };
-    mbedtls_chachapoly_context c;
+                                    0, 0, 0, 'n', 5,   0,   0,   0, 0, 0, 0, 0,   1 };
+    uint8_t extracted[SEAL_KEY_BYTES], derived[SEAL_KEY_BYTES], nonce[12] = { 0 };
+    EVP_CIPHER_CTX *c = EVP_CIPHER_CTX_new();
+    int done;
 
-    ck_assert_int_eq(mbedtls_hkdf(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), scope.salt,
-                                  SEAL_SALT_BYTES, key, sizeof(key), info, sizeof(info), derived,
-                                  sizeof(derived)),
-                     0);
+    /* HKDF for one block is two HMACs; the last byte of info is the block's number. */
+    ck_assert(HMAC(EVP_sha256(), scope.salt, SEAL_SALT_BYTES, key, sizeof(key), extracted, NULL));
+    ck_assert(HMAC(EVP_sha256(), extracted, sizeof(extracted), info, sizeof(info), derived, NULL));
     put_u64(nonce + 4, b->nonce);
-    mbedtls_chachapoly_init(&c);
-    ck_assert_int_eq(mbedtls_chachapoly_setkey(&c, derived), 0);
-    ck_assert_int_eq(mbedtls_chachapoly_encrypt_and_tag(&c, b->size, nonce, b->vouched,
-                                                        b->vouched_size, b->data, out, tag),
-                     0);
-    mbedtls_chachapoly_free(&c);
+    ck_assert(EVP_EncryptInit(c, EVP_chacha20_poly1305(), derived, nonce));
+    ck_assert(EVP_EncryptUpdate(c, NULL, &done, b->vouched, (int)b->vouched_size));
+    ck_assert(EVP_EncryptUpdate(c, out, &done, b->data, (int)b->size));
+    ck_assert(EVP_EncryptFinal(c, out, &done));
+    ck_assert(EVP_CIPHER_CTX_ctrl(c, EVP_CTRL_AEAD_GET_TAG, SEAL_TAG_BYTES, tag));
+    EVP_CIPHER_CTX_free(c);
 }
 
 static const size_t sizes[][2] = { /* of the data; of what is vouched for */

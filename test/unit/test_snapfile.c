@@ -241,11 +241,11 @@ START_TEST(announced_digest_must_fit)
     struct fixture f;
     struct snap_meta meta = meta_at(5);
     struct snap_writer *w;
-    uint8_t sha256[SEAL_DIGEST_BYTES];
+    uint8_t sha256[SHA256_BYTES];
 
     setup(&f);
     for (int wrong = 0; wrong < 2; wrong++) {
-        seal_digest_of("abc", 3, sha256);
+        sha256_of("abc", 3, sha256);
         sha256[31] ^= (uint8_t)wrong;
         ck_assert_int_eq(snap_writer_new(&f.store, "received", &meta, &w, NULL), 0);
         ck_assert_int_eq(snap_writer_add(w, "abc", 3, NULL), 0);

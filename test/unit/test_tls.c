@@ -1,31 +1,31 @@
 #include "common/tls/tls.h"
 
+#include <arpa/inet.h>
 #include <check.h>
-#include <mbedtls/asn1write.h>
-#include <mbedtls/net_sockets.h>
-#include <mbedtls/oid.h>
-#include <mbedtls/rsa.h>
-#include <mbedtls/ssl.h>
-#include <mbedtls/x509_crt.h>
+#include <endian.h>
+#include <openssl/kdf.h>
+#include <openssl/ssl.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "common/tls/mbed.h"
 #include "common/rpc/rpc.h"
 #include "common/tls/x509.h"
+#include "test/lib/openssl_pki.h"
 #include "test/lib/pki.h"
 
-/* Hostile clients: mbedTLS used directly, with certificates that common/tls/x509.h would never
+/* Hostile clients, made with OpenSSL, with certificates that common/tls/x509.h would never
  * make. */
 
-enum { CHAIN_MAX = 12, FOREVER_MS = 30000 };
+enum { CHAIN_MAX = 12, FOREVER_S = 30 };
 
 static struct pki cluster;
 static struct id node, manager;
-static mbedtls_pk_context root_key;
+static EVP_PKEY *root_key;
 static struct loop *l;
 static struct rpc *rpc;
 static struct rpc_server *server;
@@ -35,150 +35,86 @@ static struct err e;
 /* ---- crafting ---- */
 
 struct craft {
-    const char *subject; /* NULL = a proper worker */
-    const char *raw_cn;  /* bytes of the CN instead of the subject's */
-    size_t raw_cn_size;
-    const char *second_oid, *second; /* one more attribute; mbedTLS would replace the first */
-    mbedtls_md_type_t md;            /* of the signature; 0 = SHA-256 */
-    mbedtls_ecp_group_id curve;      /* 0 = P-256 */
-    bool rsa;
+    const char *subject;         /* NULL = a proper worker; "%O" stands for this cluster's O */
+    const char *digest;          /* of the signature; NULL = SHA-256 */
+    const char *key;             /* NULL = P-256 */
     bool no_usage, server_usage; /* extended key usage left out, or for servers only */
     bool self_signed;
     unsigned intermediates; /* proper ones */
     bool leaf_signs;        /* signed by a proper worker's certificate */
 };
 
-struct crafted {
-    mbedtls_x509_crt chain;
-    mbedtls_pk_context key;
+struct signer {
+    X509_NAME *name;
+    EVP_PKEY *key;
 };
 
-static void make_key(mbedtls_pk_context *key, mbedtls_ecp_group_id curve, bool rsa)
+static X509_NAME *name_of(const char *subject)
 {
-    mbedtls_pk_init(key);
-    if (rsa) {
-        ck_assert_int_eq(mbedtls_pk_setup(key, mbedtls_pk_info_from_type(MBEDTLS_PK_RSA)), 0);
-        ck_assert_int_eq(mbedtls_rsa_gen_key(mbedtls_pk_rsa(*key), mbed_rng, NULL, 1024, 65537), 0);
-        return;
+    char text[256];
+
+    if (subject == NULL)
+        (void)snprintf(text, sizeof(text), "O=%s,OU=skep-worker,CN=%s", cluster.cluster.s, node.s);
+    else if (subject[0] == '%')
+        (void)snprintf(text, sizeof(text), "O=%s%s", cluster.cluster.s, subject + 2);
+    else
+        (void)snprintf(text, sizeof(text), "%s", subject);
+    return openssl_name_new(text, V_ASN1_UTF8STRING);
+}
+
+static X509 *sign(const struct craft *c, const struct signer *subject, const struct signer *issuer,
+                  bool authority)
+{
+    const char *usage = c->server_usage ? "serverAuth" : "serverAuth,clientAuth";
+
+    return openssl_certificate_new(
+        &(struct openssl_certificate){ .subject = subject->name,
+                                       .issuer = issuer->name,
+                                       .key = subject->key,
+                                       .issuer_key = issuer->key,
+                                       .digest = c->digest,
+                                       .constraints = authority ? "critical,CA:TRUE" : NULL,
+                                       .extended_usage = authority || c->no_usage ? NULL : usage });
+}
+
+/* Gives the client its key and chain. */
+static void craft(const struct craft *c, SSL *ssl)
+{
+    struct signer links[CHAIN_MAX + 2] = { { name_of("CN=swarm-ca"), root_key } };
+    unsigned leaf = 1 + (c->leaf_signs ? 1 : c->intermediates);
+    STACK_OF(X509) *chain = sk_X509_new_null();
+    char name[32];
+
+    for (unsigned i = 1; i < leaf; i++) {
+        (void)snprintf(name, sizeof(name), "CN=middle-%u", i);
+        links[i] = (struct signer){ name_of(c->leaf_signs ? NULL : name), openssl_key_new(NULL) };
+        ck_assert(sk_X509_unshift(chain, sign(c, &links[i], &links[i - 1], !c->leaf_signs)));
     }
-    ck_assert_int_eq(mbedtls_pk_setup(key, mbedtls_pk_info_from_type(MBEDTLS_PK_ECKEY)), 0);
-    ck_assert_int_eq(mbedtls_ecp_gen_key(curve != 0 ? curve : MBEDTLS_ECP_DP_SECP256R1,
-                                         mbedtls_pk_ec(*key), mbed_rng, NULL),
-                     0);
-}
-
-static void set_usage(mbedtls_x509write_cert *w, bool server_only)
-{
-    static const unsigned char one[] = { 0x30, 0x0a, 0x06, 0x08, 0x2b, 0x06,
-                                         0x01, 0x05, 0x05, 0x07, 0x03, 0x01 };
-    static const unsigned char both[] = { 0x30, 0x14, 0x06, 0x08, 0x2b, 0x06, 0x01, 0x05,
-                                          0x05, 0x07, 0x03, 0x01, 0x06, 0x08, 0x2b, 0x06,
-                                          0x01, 0x05, 0x05, 0x07, 0x03, 0x02 };
-
-    ck_assert_int_eq(mbedtls_x509write_crt_set_extension(
-                         w, MBEDTLS_OID_EXTENDED_KEY_USAGE,
-                         MBEDTLS_OID_SIZE(MBEDTLS_OID_EXTENDED_KEY_USAGE), 0,
-                         server_only ? one : both, server_only ? sizeof(one) : sizeof(both)),
-                     0);
-}
-
-/* Appends what mbedtls_asn1_store_named_data() refuses to: another value of a type. */
-static void add_name(mbedtls_asn1_named_data **list, const char *oid, const char *value)
-{
-    mbedtls_asn1_named_data *n = xcalloc(1, sizeof(*n));
-
-    n->oid = (mbedtls_asn1_buf){ .len = strlen(oid), .p = xmemdup(oid, strlen(oid)) };
-    n->val = (mbedtls_asn1_buf){ .tag = MBEDTLS_ASN1_UTF8_STRING,
-                                 .len = strlen(value),
-                                 .p = xmemdup(value, strlen(value)) };
-    n->next = *list;
-    *list = n;
-}
-
-struct link { /* of a chain */
-    const char *subject, *issuer;
-    mbedtls_pk_context *key, *issuer_key;
-    bool authority;
-};
-
-/* Writes one certificate in front of text and replaces text. */
-static void add_certificate(char **text, const struct craft *c, const struct link *k)
-{
-    mbedtls_x509write_cert w;
-    unsigned char pem[8192];
-    mbedtls_mpi serial;
-
-    mbedtls_x509write_crt_init(&w);
-    mbedtls_mpi_init(&serial);
-    ck_assert_int_eq(mbedtls_mpi_lset(&serial, 77), 0);
-    ck_assert_int_eq(mbedtls_x509write_crt_set_serial(&w, &serial), 0);
-    mbedtls_mpi_free(&serial);
-    mbedtls_x509write_crt_set_md_alg(&w, c->md != 0 ? c->md : MBEDTLS_MD_SHA256);
-    ck_assert_int_eq(mbedtls_x509write_crt_set_validity(&w, "20200101000000", "20400101000000"), 0);
-    ck_assert_int_eq(mbedtls_x509write_crt_set_subject_name(&w, k->subject), 0);
-    if (!k->authority && c->raw_cn != NULL)
-        ck_assert_ptr_nonnull(mbedtls_asn1_store_named_data(
-            &w.subject, MBEDTLS_OID_AT_CN, MBEDTLS_OID_SIZE(MBEDTLS_OID_AT_CN),
-            (const unsigned char *)c->raw_cn, c->raw_cn_size));
-    if (!k->authority && c->second != NULL)
-        add_name(&w.subject, c->second_oid, c->second);
-    ck_assert_int_eq(mbedtls_x509write_crt_set_issuer_name(&w, k->issuer), 0);
-    mbedtls_x509write_crt_set_subject_key(&w, k->key);
-    mbedtls_x509write_crt_set_issuer_key(&w, k->issuer_key);
-    if (k->authority)
-        ck_assert_int_eq(mbedtls_x509write_crt_set_basic_constraints(&w, 1, -1), 0);
-    else if (!c->no_usage)
-        set_usage(&w, c->server_usage);
-    ck_assert_int_eq(mbedtls_x509write_crt_pem(&w, pem, sizeof(pem), mbed_rng, NULL), 0);
-    mbedtls_x509write_crt_free(&w);
-    char *joined = xasprintf("%s%s", (const char *)pem, *text);
-    free(*text);
-    *text = joined;
-}
-
-static void craft(const struct craft *c, struct crafted *ret)
-{
-    mbedtls_pk_context keys[CHAIN_MAX], *issuer_key = &root_key;
-    char issuer[128] = "CN=swarm-ca", name[128], proper[128];
-    char *text = xstrdup("");
-    unsigned count = c->leaf_signs ? 1 : c->intermediates;
-
-    (void)snprintf(proper, sizeof(proper), "O=%s,OU=skep-worker,CN=%s", cluster.cluster.s, node.s);
-    for (unsigned i = 0; i < count; i++) {
-        make_key(&keys[i], 0, false);
-        if (c->leaf_signs)
-            (void)snprintf(name, sizeof(name), "%s", proper);
-        else
-            (void)snprintf(name, sizeof(name), "CN=middle-%u", i);
-        struct link k = { name, issuer, &keys[i], issuer_key, !c->leaf_signs };
-        add_certificate(&text, c, &k);
-        (void)snprintf(issuer, sizeof(issuer), "%s", name);
-        issuer_key = &keys[i];
+    links[leaf] = (struct signer){ name_of(c->subject), openssl_key_new(c->key) };
+    X509 *own = sign(c, &links[leaf], &links[c->self_signed ? leaf : leaf - 1], false);
+    ck_assert(SSL_use_cert_and_key(ssl, own, links[leaf].key, chain, 1));
+    X509_free(own);
+    sk_X509_pop_free(chain, X509_free);
+    for (unsigned i = 0; i <= leaf; i++) {
+        X509_NAME_free(links[i].name);
+        EVP_PKEY_free(i > 0 ? links[i].key : NULL);
     }
-    make_key(&ret->key, c->curve, c->rsa);
-    const char *subject = c->subject != NULL ? c->subject : proper;
-    struct link leaf = { subject, c->self_signed ? subject : issuer, &ret->key,
-                         c->self_signed ? &ret->key : issuer_key, false };
-    add_certificate(&text, c, &leaf);
-    mbedtls_x509_crt_init(&ret->chain);
-    ck_assert_int_eq(
-        mbedtls_x509_crt_parse(&ret->chain, (const unsigned char *)text, strlen(text) + 1), 0);
-    for (unsigned i = 0; i < count; i++)
-        mbedtls_pk_free(&keys[i]);
-    free(text);
 }
 
 /* ---- the client, on a thread of its own ---- */
 
 struct client {
-    struct crafted *crafted; /* NULL = no certificate */
-    int minor_version;       /* of TLS 1.x; 0 = 1.2 */
-    int ciphersuite;         /* 0 = mbedTLS's own choice */
+    const struct craft *craft; /* NULL = no certificate */
+    int version;               /* the only one that it offers; 0 = all */
+    const char *ciphers;       /* of TLS 1.2; NULL = OpenSSL's own choice */
+    bool verdict;              /* asks for a verdict by ALPN, as nodes do */
     bool renegotiate;
-    unsigned warnings; /* alerts before the first word */
-    uint16_t port;
-    int handshake; /* results: of mbedTLS, and of the protocol over it */
+    unsigned warnings;    /* alerts before the first word */
+    SSL_SESSION *session; /* offered, and replaced by the new one */
+    SSL *ssl;
+    /* Results. */
     bool spoke;
+    int negotiated;
     atomic_bool finished;
 };
 
@@ -186,86 +122,154 @@ static const unsigned char hello[] = "SKEP\0\0\0\1"              /* preface */
                                      "\0\0\0\0\0\0\0\0\4\0\0\0"; /* ping */
 enum { HELLO_BYTES = sizeof(hello) - 1 };
 
-/* Speaks the preface and a ping, and expects the same and a pong. */
-static bool speak(mbedtls_ssl_context *ssl)
+static bool read_all(SSL *ssl, unsigned char *mem, size_t size)
 {
-    unsigned char answer[HELLO_BYTES];
-    size_t got = 0;
-
-    if (mbedtls_ssl_write(ssl, hello, HELLO_BYTES) != HELLO_BYTES)
-        return false;
-    while (got < sizeof(answer)) {
-        int rc = mbedtls_ssl_read(ssl, answer + got, sizeof(answer) - got);
-        if (rc <= 0)
+    for (size_t got = 0, n = 0; got < size; got += n) {
+        if (SSL_read_ex(ssl, mem + got, size - got, &n) != 1)
             return false;
-        got += (size_t)rc;
     }
-    return answer[16] == 5;
+    return true;
 }
 
-static void configure(struct client *c, mbedtls_ssl_config *conf, int *suites)
+/* Reads the verdict. After a refusal, the client ends its own side instead of waiting for the
+ * server's deadline; it still reads whatever the server answers to the hello. */
+static bool read_verdict(SSL *ssl)
 {
-    (void)mbedtls_ssl_config_defaults(conf, MBEDTLS_SSL_IS_CLIENT, MBEDTLS_SSL_TRANSPORT_STREAM,
-                                      MBEDTLS_SSL_PRESET_DEFAULT);
-    mbedtls_ssl_conf_rng(conf, mbed_rng, NULL);
-    mbedtls_ssl_conf_authmode(conf, MBEDTLS_SSL_VERIFY_NONE);
-    mbedtls_ssl_conf_read_timeout(conf, FOREVER_MS);
-    mbedtls_ssl_conf_renegotiation(conf, MBEDTLS_SSL_RENEGOTIATION_ENABLED);
-    if (c->minor_version != 0)
-        mbedtls_ssl_conf_max_version(conf, MBEDTLS_SSL_MAJOR_VERSION_3, c->minor_version);
-    if (c->ciphersuite != 0) {
-        suites[0] = c->ciphersuite;
-        suites[1] = 0;
-        mbedtls_ssl_conf_ciphersuites(conf, suites);
+    unsigned char header[3], grant[UINT16_MAX];
+
+    if (!read_all(ssl, header, 3) || !read_all(ssl, grant, (size_t)header[1] << 8 | header[2]))
+        return false;
+    return header[0] == 0 || shutdown(SSL_get_fd(ssl), SHUT_WR) == 0;
+}
+
+enum { KEY_BYTES = 16, SALT_BYTES = 4, KEY_BLOCK_BYTES = 2 * (KEY_BYTES + SALT_BYTES) };
+
+/* Derives the keys of a TLS 1.2 connection with AES-128-GCM (RFC 5246 6.3). */
+static bool derive_keys(SSL *ssl, unsigned char ret[KEY_BLOCK_BYTES])
+{
+    unsigned char master[48], seed[13 + 64] = "key expansion";
+    EVP_PKEY_CTX *prf = EVP_PKEY_CTX_new_id(EVP_PKEY_TLS1_PRF, NULL);
+    size_t size = KEY_BLOCK_BYTES;
+
+    (void)SSL_SESSION_get_master_key(SSL_get_session(ssl), master, sizeof(master));
+    (void)SSL_get_server_random(ssl, seed + 13, 32);
+    (void)SSL_get_client_random(ssl, seed + 45, 32);
+    bool done = EVP_PKEY_derive_init(prf) && EVP_PKEY_CTX_set_tls1_prf_md(prf, EVP_sha256()) &&
+                EVP_PKEY_CTX_set1_tls1_prf_secret(prf, master, sizeof(master)) &&
+                EVP_PKEY_CTX_add1_tls1_prf_seed(prf, seed, sizeof(seed)) &&
+                EVP_PKEY_derive(prf, ret, &size);
+    EVP_PKEY_CTX_free(prf);
+    return done;
+}
+
+/* Sends the warnings and then the hello in records made here (RFC 5288), because OpenSSL has no
+ * call that sends an alert. */
+static bool send_warnings_and_hello(SSL *ssl, unsigned warnings)
+{
+    static const unsigned char warning[] = { SSL3_AL_WARNING, SSL_AD_NO_RENEGOTIATION };
+    unsigned char keys[KEY_BLOCK_BYTES];
+    EVP_CIPHER_CTX *gcm = EVP_CIPHER_CTX_new();
+    bool sent = derive_keys(ssl, keys);
+
+    for (uint64_t number = 1; sent && number <= warnings + 1; number++) {
+        bool last = number > warnings;
+        unsigned char type = last ? SSL3_RT_APPLICATION_DATA : SSL3_RT_ALERT;
+        unsigned char size = last ? HELLO_BYTES : sizeof(warning), nonce[12];
+        unsigned char record[64] = { type, 3, 3, 0, 8 + size + 16 };
+        unsigned char associated[13] = { [8] = type, 3, 3, 0, size };
+        uint64_t sequence = htobe64(number);
+        int n;
+
+        memcpy(nonce, keys + 2 * KEY_BYTES, SALT_BYTES);
+        memcpy(nonce + SALT_BYTES, &sequence, 8);
+        memcpy(record + 5, &sequence, 8);
+        memcpy(associated, &sequence, 8);
+        sent = EVP_EncryptInit(gcm, EVP_aes_128_gcm(), keys, nonce) &&
+               EVP_EncryptUpdate(gcm, NULL, &n, associated, sizeof(associated)) &&
+               EVP_EncryptUpdate(gcm, record + 13, &n, last ? hello : warning, size) &&
+               EVP_EncryptFinal(gcm, record + 13, &n) &&
+               EVP_CIPHER_CTX_ctrl(gcm, EVP_CTRL_AEAD_GET_TAG, 16, record + 13 + size) &&
+               write(SSL_get_fd(ssl), record, 13 + size + 16) == 13 + size + 16;
     }
-    if (c->crafted != NULL)
-        (void)mbedtls_ssl_conf_own_cert(conf, &c->crafted->chain, &c->crafted->key);
+    EVP_CIPHER_CTX_free(gcm);
+    return sent;
+}
+
+/* Speaks the preface and a ping, and expects the same and a pong. */
+static bool speak(struct client *c)
+{
+    unsigned char answer[HELLO_BYTES];
+    bool sent = c->warnings > 0 ? send_warnings_and_hello(c->ssl, c->warnings)
+                                : SSL_write(c->ssl, hello, HELLO_BYTES) == HELLO_BYTES;
+
+    if (c->verdict && !read_verdict(c->ssl))
+        return false;
+    return sent && read_all(c->ssl, answer, sizeof(answer)) && answer[16] == 5;
 }
 
 static void *client_main(void *arg)
 {
     struct client *c = arg;
-    mbedtls_net_context net;
-    mbedtls_ssl_context ssl;
-    mbedtls_ssl_config conf;
-    int suites[2];
-    char port[8];
+    bool connected = SSL_connect(c->ssl) == 1;
 
-    mbedtls_net_init(&net);
-    mbedtls_ssl_init(&ssl);
-    mbedtls_ssl_config_init(&conf);
-    configure(c, &conf, suites);
-    (void)snprintf(port, sizeof(port), "%u", c->port);
-    c->handshake = mbedtls_net_connect(&net, "127.0.0.1", port, MBEDTLS_NET_PROTO_TCP);
-    if (c->handshake == 0)
-        c->handshake = mbedtls_ssl_setup(&ssl, &conf);
-    if (c->handshake == 0) {
-        mbedtls_ssl_set_bio(&ssl, &net, mbedtls_net_send, NULL, mbedtls_net_recv_timeout);
-        c->handshake = mbedtls_ssl_handshake(&ssl);
-    }
-    if (c->handshake == 0 && c->renegotiate)
-        c->handshake = mbedtls_ssl_renegotiate(&ssl);
-    for (unsigned i = 0; c->handshake == 0 && i < c->warnings; i++)
-        c->handshake = mbedtls_ssl_send_alert_message(&ssl, MBEDTLS_SSL_ALERT_LEVEL_WARNING,
-                                                      MBEDTLS_SSL_ALERT_MSG_NO_RENEGOTIATION);
-    if (c->handshake == 0)
-        c->spoke = speak(&ssl);
-    mbedtls_ssl_free(&ssl);
-    mbedtls_ssl_config_free(&conf);
-    mbedtls_net_free(&net);
+    c->negotiated = SSL_version(c->ssl);
+    if (connected && c->renegotiate)
+        connected = SSL_renegotiate(c->ssl) == 1 && SSL_do_handshake(c->ssl) == 1;
+    c->spoke = connected && speak(c);
     c->finished = true;
     return NULL;
 }
 
+static SSL *client_new(const struct client *c)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = SSL_new(context);
+
+    SSL_CTX_free(context);
+    SSL_set_security_level(ssl, 0); /* or OpenSSL would not offer what the server must refuse */
+    ck_assert(SSL_set_min_proto_version(ssl, c->version));
+    ck_assert(SSL_set_max_proto_version(ssl, c->version));
+    if (c->ciphers != NULL)
+        ck_assert(SSL_set_cipher_list(ssl, c->ciphers));
+    if (c->verdict)
+        ck_assert_int_eq(SSL_set_alpn_protos(ssl, (const unsigned char *)"\6skep/1", 7), 0);
+    if (c->craft != NULL)
+        craft(c->craft, ssl);
+    if (c->session != NULL)
+        ck_assert(SSL_set_session(ssl, c->session));
+    return ssl;
+}
+
 static void run_client(struct client *c)
 {
+    struct sockaddr_in to = { .sin_family = AF_INET,
+                              .sin_port = htons(rpc_server_port(server)),
+                              .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    struct timeval patience = { .tv_sec = FOREVER_S };
+    CLEANUP_CLOSE int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     pthread_t thread;
 
-    c->port = rpc_server_port(server);
+    ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)), 0);
+    ck_assert_int_eq(connect(fd, (struct sockaddr *)&to, sizeof(to)), 0);
+    c->ssl = client_new(c);
+    c->finished = false;
+    ck_assert(SSL_set_fd(c->ssl, fd));
     ck_assert_int_eq(pthread_create(&thread, NULL, client_main, c), 0);
     while (!c->finished)
         ck_assert_int_eq(loop_run_once(l, 5, &e), 0);
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
+    SSL_SESSION_free(c->session);
+    c->session = SSL_get1_session(c->ssl);
+    SSL_set_shutdown(c->ssl, SSL_SENT_SHUTDOWN); /* keeps the session resumable */
+    SSL_free(c->ssl);
+}
+
+/* Runs a client whose session is of no further interest. */
+static bool is_served(struct client *c)
+{
+    run_client(c);
+    SSL_SESSION_free(TAKE_PTR(c->session));
+    return c->spoke;
 }
 
 /* ---- tests ---- */
@@ -282,10 +286,7 @@ static void setup(void)
     cluster = pki_new(1000);
     node = pki_id(1);
     manager = pki_id(2);
-    mbedtls_pk_init(&root_key);
-    ck_assert_int_eq(mbedtls_pk_parse_key(&root_key, (const unsigned char *)cluster.root_key_pem,
-                                          strlen(cluster.root_key_pem) + 1, NULL, 0),
-                     0);
+    root_key = openssl_key_read(cluster.root_key_pem);
     l = loop_new(&e);
     rpc = rpc_new(l, &e);
     server_tls = pki_context(&cluster, manager, TLS_ROLE_MANAGER);
@@ -302,7 +303,7 @@ static void teardown(void)
     tls_context_free(server_tls);
     rpc_free(rpc);
     loop_free(l);
-    mbedtls_pk_free(&root_key);
+    EVP_PKEY_free(root_key);
     pki_free(&cluster);
 }
 
@@ -324,108 +325,95 @@ static const struct client_case {
     { .why = "three intermediates", .craft.intermediates = 3 },
     { .why = "twelve intermediates", .craft.intermediates = 12 },
     { .why = "no role", .craft.subject = "%O," CN },
-    { .why = "two roles",
-      .craft.second_oid = MBEDTLS_OID_AT_ORG_UNIT,
-      .craft.second = "skep-manager" },
+    { .why = "two roles", .craft.subject = "%O,OU=skep-worker,OU=skep-manager," CN },
     { .why = "unknown role", .craft.subject = "%O,OU=skep-admin," CN },
     { .why = "role in other case", .craft.subject = "%O,OU=Skep-Manager," CN },
     { .why = "no CN", .craft.subject = "%O,OU=skep-worker" },
-    { .why = "two CNs",
-      .craft.second_oid = MBEDTLS_OID_AT_CN,
-      .craft.second = "11111111111111111111111bb" },
-    { .why = "two clusters",
-      .craft.second_oid = MBEDTLS_OID_AT_ORGANIZATION,
-      .craft.second = "11111111111111111111111bb" },
+    { .why = "two CNs", .craft.subject = "%O,OU=skep-worker," CN "," CN },
+    { .why = "two clusters", .craft.subject = "%O," O ",OU=skep-worker," CN },
     { .why = "CN is not an id", .craft.subject = "%O,OU=skep-worker,CN=hello" },
-    { .why = "CN with NUL", .craft.raw_cn = "11111111111111111111111b\0", .craft.raw_cn_size = 25 },
-    { .why = "id and a NUL",
-      .craft.raw_cn = "11111111111111111111111bb\0",
-      .craft.raw_cn_size = 26 },
+    { .why = "CN with NUL", .craft.subject = "%O,OU=skep-worker,CN=11111111111111111111111b|" },
+    { .why = "id and a NUL", .craft.subject = "%O,OU=skep-worker,CN=11111111111111111111111bb|" },
     { .why = "CN with newline",
-      .craft.raw_cn = "11111111111111111111111b\n",
-      .craft.raw_cn_size = 25 },
+      .craft.subject = "%O,OU=skep-worker,CN=11111111111111111111111b\n" },
     { .why = "for servers only", .craft.server_usage = true },
     { .why = "for nothing in particular", .craft.no_usage = true },
-    { .why = "RSA key", .craft.rsa = true },
-    { .why = "SHA-1 signature", .craft.md = MBEDTLS_MD_SHA1 },
-    { .why = "another curve", .craft.curve = MBEDTLS_ECP_DP_SECP384R1 },
-    { .why = "a weak curve", .craft.curve = MBEDTLS_ECP_DP_SECP192R1 },
+    { .why = "RSA key", .craft.key = "RSA" },
+    { .why = "SHA-1 signature", .craft.digest = "SHA1" },
+    { .why = "another curve", .craft.key = "P-384" },
+    { .why = "a weak curve", .craft.key = "P-192" },
 };
 
-/* Refused in the handshake, before anything is parsed. */
+/* Refused in the handshake, before anything is parsed: in TLS 1.2 and in the newest version, by an
+ * alert and by a verdict. A refused client gets no ticket that would let it in afterwards. */
 START_TEST(refuses_bad_certificates)
 {
     const struct client_case *c = &client_cases[_i];
-    struct craft how = c->craft;
-    struct crafted crafted;
-    struct rpc_server_stats stats;
-    struct client client = { .crafted = c->none ? NULL : &crafted };
-    char subject[256];
 
-    if (how.subject != NULL) { /* "%O" stands for this cluster's O */
-        (void)snprintf(subject, sizeof(subject), "O=%s%s", cluster.cluster.s, how.subject + 2);
-        if (how.subject[0] == '%')
-            how.subject = subject;
+    for (int i = 0; i < (tls_has_version_1_3() ? 4 : 2); i++) {
+        struct client client = { .craft = c->none ? NULL : &c->craft,
+                                 .verdict = i % 2 == 1,
+                                 .version = i < 2 ? TLS1_2_VERSION : TLS1_3_VERSION };
+
+        run_client(&client);
+        ck_assert_msg(client.spoke == c->passes, "%s: variant %d", c->why, i);
+        ck_assert_msg(is_served(&client) == c->passes, "%s: variant %d again", c->why, i);
     }
-    craft(&how, &crafted);
-    run_client(&client);
-    rpc_server_stats(server, &stats);
-    ck_assert_msg((client.handshake == 0 && client.spoke) == c->passes, "%s: handshake -0x%x %s",
-                  c->why, (unsigned)-client.handshake, client.spoke ? "and spoke" : "");
-    ck_assert_uint_eq(tls_context_stats(server_tls).full, c->passes);
-    mbedtls_x509_crt_free(&crafted.chain);
-    mbedtls_pk_free(&crafted.key);
+    struct tls_stats stats = tls_context_stats(server_tls);
+    ck_assert_uint_eq(stats.resumed, c->passes ? 2 : 0); /* OpenSSL ignores the grant of TLS 1.3 */
+    ck_assert_int_eq(stats.full > 0, c->passes);
 }
 END_TEST
 
+static const struct craft proper;
+
 static const struct protocol_case {
     const char *why;
-    int minor_version, ciphersuite;
+    int version;
+    const char *ciphers;
     bool renegotiate;
     bool passes;
 } protocol_cases[] = {
-    { "AES-128-GCM", 0, MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, false, true },
-    { "AES-256-GCM", 0, MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, false, true },
-    { "TLS 1.1", MBEDTLS_SSL_MINOR_VERSION_2, 0, false, false },
-    { "TLS 1.0", MBEDTLS_SSL_MINOR_VERSION_1, 0, false, false },
-    { "CBC", 0, MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256, false, false },
-    { "static ECDH", 0, MBEDTLS_TLS_ECDH_ECDSA_WITH_AES_128_GCM_SHA256, false, false },
-    { "ChaCha20", 0, MBEDTLS_TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, false, false },
-    { "renegotiation", 0, 0, true, false },
+    { "AES-128-GCM", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", false, true },
+    { "AES-256-GCM", TLS1_2_VERSION, "ECDHE-ECDSA-AES256-GCM-SHA384", false, true },
+    { "TLS 1.1", TLS1_1_VERSION, NULL, false, false },
+    { "TLS 1.0", TLS1_VERSION, NULL, false, false },
+    { "CBC", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-SHA256", false, false },
+    { "RSA key exchange", TLS1_2_VERSION, "AES128-GCM-SHA256", false, false },
+    { "ChaCha20", TLS1_2_VERSION, "ECDHE-ECDSA-CHACHA20-POLY1305", false, false },
+    { "renegotiation", TLS1_2_VERSION, NULL, true, false },
 };
 
 START_TEST(speaks_one_kind_of_tls)
 {
     const struct protocol_case *c = &protocol_cases[_i];
-    struct craft proper = { 0 };
-    struct crafted crafted;
-    struct client client = { .crafted = &crafted,
-                             .minor_version = c->minor_version,
-                             .ciphersuite = c->ciphersuite,
+    struct client client = { .craft = &proper,
+                             .version = c->version,
+                             .ciphers = c->ciphers,
                              .renegotiate = c->renegotiate };
 
-    craft(&proper, &crafted);
-    run_client(&client);
-    ck_assert_msg((client.handshake == 0 && client.spoke) == c->passes, "%s: handshake -0x%x",
-                  c->why, (unsigned)-client.handshake);
-    mbedtls_x509_crt_free(&crafted.chain);
-    mbedtls_pk_free(&crafted.key);
+    ck_assert_msg(is_served(&client) == c->passes, "%s", c->why);
+}
+END_TEST
+
+START_TEST(prefers_the_newest_version)
+{
+    struct client client = { .craft = &proper };
+
+    ck_assert(is_served(&client));
+    ck_assert_int_eq(client.negotiated, tls_has_version_1_3() ? TLS1_3_VERSION : TLS1_2_VERSION);
 }
 END_TEST
 
 /* RFC 5246 7.2: a warning ends nothing. However many there are, what follows them is read. */
 START_TEST(warnings_hold_nothing_up)
 {
-    struct craft proper = { 0 };
-    struct crafted crafted;
-    struct client client = { .crafted = &crafted, .warnings = 10000 };
+    struct client client = { .craft = &proper,
+                             .version = TLS1_2_VERSION,
+                             .ciphers = "ECDHE-ECDSA-AES128-GCM-SHA256",
+                             .warnings = 10000 };
 
-    craft(&proper, &crafted);
-    run_client(&client);
-    ck_assert_int_eq(client.handshake, 0);
-    ck_assert(client.spoke);
-    mbedtls_x509_crt_free(&crafted.chain);
-    mbedtls_pk_free(&crafted.key);
+    ck_assert(is_served(&client));
 }
 END_TEST
 
@@ -507,10 +495,12 @@ int main(void)
     Suite *s = suite_create("tls");
     TCase *tc = tcase_create("all");
 
+    (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes to sockets that the server has closed */
     tcase_set_timeout(tc, 120);
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_loop_test(tc, refuses_bad_certificates, 0, ARRAY_LEN(client_cases));
     tcase_add_loop_test(tc, speaks_one_kind_of_tls, 0, ARRAY_LEN(protocol_cases));
+    tcase_add_test(tc, prefers_the_newest_version);
     tcase_add_test(tc, warnings_hold_nothing_up);
     tcase_add_test(tc, context_explains_what_is_wrong);
     tcase_add_test(tc, removed_and_expired_peers_are_known);

@@ -1,4 +1,4 @@
-#include "common/unlock_key.h"
+#include "common/recovery/unlock_key.h"
 
 #include <check.h>
 #include <stdlib.h>

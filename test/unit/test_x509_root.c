@@ -1,15 +1,12 @@
 #include "common/tls/x509.h"
 
 #include <check.h>
-#include <mbedtls/ecp.h>
-#include <mbedtls/pk.h>
-#include <mbedtls/rsa.h>
-#include <mbedtls/x509_crt.h>
+#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/identity/identity.h"
-#include "common/tls/mbed.h"
+#include "test/lib/openssl_pki.h"
 #include "test/lib/pki.h"
 
 /* A root CA that an operator brings: valid for another year. */
@@ -19,102 +16,61 @@ static struct err e;
 
 static const struct root_case {
     const char *why;
-    mbedtls_ecp_group_id curve; /* 0 = P-256 */
-    bool rsa;
-    bool no_ca;
-    int path_length; /* 0 = unlimited, else one more than in the certificate */
-    unsigned usage;  /* 0 = not said */
+    const char *key;         /* NULL = P-256 */
+    const char *constraints; /* NULL = those of a CA */
+    const char *usage;       /* NULL = not said */
     const char *from, *to;
     const char *before, *after; /* text around the certificate in its file */
     bool twice, other_key, no_key;
     const char *want; /* NULL = accepted */
 } cases[] = {
     { .why = "a plain CA" },
-    { .why = "one that says what it is for", .usage = MBEDTLS_X509_KU_KEY_CERT_SIGN },
-    { .why = "one that may sign one level of CAs", .path_length = 2 },
+    { .why = "one that says what it is for", .usage = "keyCertSign" },
+    { .why = "one that may sign one level of CAs", .constraints = "critical,CA:TRUE,pathlen:1" },
     { .why = "as openssl x509 -text prints it", .before = "Certificate:\n    Data:\n" },
     { .why = "with other line ends", .after = "\r\n\r\n" },
     { .why = "a key of another", .other_key = true, .want = "CA key: it belongs to another" },
     { .why = "no key", .no_key = true, .want = "CA key: private key: " },
-    { .why = "a node's certificate", .no_ca = true, .want = "it is not a CA's" },
-    { .why = "a CA for revocation lists only",
-      .usage = MBEDTLS_X509_KU_CRL_SIGN,
-      .want = "it is not a CA's" },
-    { .why = "a CA that may sign no other", .path_length = 1, .want = "path length" },
-    { .why = "expired", .to = "20231101000000", .want = "it expired on 2023-11-01" },
+    { .why = "a node's certificate", .constraints = "CA:FALSE", .want = "it is not a CA's" },
+    { .why = "a CA for revocation lists only", .usage = "cRLSign", .want = "it is not a CA's" },
+    { .why = "a CA that may sign no other",
+      .constraints = "CA:TRUE,pathlen:0",
+      .want = "path length" },
+    { .why = "expired", .to = "20231101000000Z", .want = "it expired on 2023-11-01" },
     { .why = "for ten more months",
-      .to = "20240914000000",
+      .to = "20240914000000Z",
       .want = "it expires on 2024-09-14; a root CA must be valid for another year" },
-    { .why = "not valid yet", .from = "20240101000000", .want = "it is not valid yet" },
-    { .why = "RSA", .rsa = true, .want = "its key is RSA; only ECDSA on P-256" },
-    { .why = "another curve",
-      .curve = MBEDTLS_ECP_DP_SECP384R1,
-      .want = "its key is on curve secp384r1; only P-256" },
+    { .why = "not valid yet", .from = "20240101000000Z", .want = "it is not valid yet" },
+    { .why = "RSA", .key = "RSA", .want = "its key is RSA; only ECDSA on P-256" },
+    { .why = "another curve", .key = "P-384", .want = "its key is on curve secp384r1; only P-256" },
     { .why = "a bundle", .twice = true, .want = "more than one certificate" },
     { .why = "damaged",
       .before = "-----BEGIN CERTIFICATE-----\nAAAA\n",
       .want = "CA certificate: " },
 };
 
-static void make_key(const struct root_case *c, mbedtls_pk_context *key)
-{
-    mbedtls_pk_init(key);
-    if (c->rsa) {
-        ck_assert_int_eq(mbedtls_pk_setup(key, mbedtls_pk_info_from_type(MBEDTLS_PK_RSA)), 0);
-        ck_assert_int_eq(mbedtls_rsa_gen_key(mbedtls_pk_rsa(*key), mbed_rng, NULL, 1024, 65537), 0);
-        return;
-    }
-    ck_assert_int_eq(mbedtls_pk_setup(key, mbedtls_pk_info_from_type(MBEDTLS_PK_ECKEY)), 0);
-    ck_assert_int_eq(mbedtls_ecp_gen_key(c->curve != 0 ? c->curve : MBEDTLS_ECP_DP_SECP256R1,
-                                         mbedtls_pk_ec(*key), mbed_rng, NULL),
-                     0);
-}
-
-/* Names as other tools write them: several parts, and a type of string that mbedTLS would not
- * choose. */
-static void set_names(mbedtls_x509write_cert *w)
-{
-    static const char name[] = "C=DE,O=Example Ltd,CN=Example Root";
-
-    ck_assert_int_eq(mbedtls_x509write_crt_set_subject_name(w, name), 0);
-    ck_assert_int_eq(mbedtls_x509write_crt_set_issuer_name(w, name), 0);
-    for (mbedtls_asn1_named_data *n = w->subject, *m = w->issuer; n != NULL;
-         n = n->next, m = m->next)
-        n->val.tag = m->val.tag = MBEDTLS_ASN1_PRINTABLE_STRING;
-}
-
 static void write_root(const struct root_case *c, struct buf *ret_pem, struct buf *ret_key)
 {
-    mbedtls_pk_context key;
-    mbedtls_x509write_cert w;
-    unsigned char pem[4096];
-    mbedtls_mpi serial;
+    /* Names as other tools write them: a repeated attribute, and another type of string. */
+    X509_NAME *name = openssl_name_new("C=DE,O=Example Ltd,OU=IT,OU=Keys,CN=Example Root",
+                                       V_ASN1_PRINTABLESTRING);
+    EVP_PKEY *key = openssl_key_new(c->key);
+    X509 *root = openssl_certificate_new(&(struct openssl_certificate){
+        .subject = name,
+        .issuer = name,
+        .key = key,
+        .issuer_key = key,
+        .from = c->from,
+        .to = c->to,
+        .constraints = c->constraints != NULL ? c->constraints : "critical,CA:TRUE",
+        .usage = c->usage });
+    CLEANUP_FREE char *pem = openssl_certificate_pem(root), *key_pem = openssl_key_pem(key);
 
-    make_key(c, &key);
-    mbedtls_x509write_crt_init(&w);
-    mbedtls_mpi_init(&serial);
-    ck_assert_int_eq(mbedtls_mpi_lset(&serial, 7), 0);
-    ck_assert_int_eq(mbedtls_x509write_crt_set_serial(&w, &serial), 0);
-    mbedtls_mpi_free(&serial);
-    mbedtls_x509write_crt_set_md_alg(&w, MBEDTLS_MD_SHA256);
-    ck_assert_int_eq(
-        mbedtls_x509write_crt_set_validity(&w, c->from != NULL ? c->from : "20200101000000",
-                                           c->to != NULL ? c->to : "20400101000000"),
-        0);
-    set_names(&w);
-    mbedtls_x509write_crt_set_subject_key(&w, &key);
-    mbedtls_x509write_crt_set_issuer_key(&w, &key);
-    ck_assert_int_eq(mbedtls_x509write_crt_set_basic_constraints(
-                         &w, !c->no_ca, c->no_ca ? -1 : c->path_length - 1),
-                     0);
-    if (c->usage != 0)
-        ck_assert_int_eq(mbedtls_x509write_crt_set_key_usage(&w, c->usage), 0);
-    ck_assert_int_eq(mbedtls_x509write_crt_pem(&w, pem, sizeof(pem), mbed_rng, NULL), 0);
-    ck_assert_int_eq(buf_append_str(ret_pem, (const char *)pem), 0);
-    ck_assert_int_eq(mbedtls_pk_write_key_pem(&key, pem, sizeof(pem)), 0);
-    ck_assert_int_eq(buf_append_str(ret_key, (const char *)pem), 0);
-    mbedtls_x509write_crt_free(&w);
-    mbedtls_pk_free(&key);
+    ck_assert_int_eq(buf_append_str(ret_pem, pem), 0);
+    ck_assert_int_eq(buf_append_str(ret_key, key_pem), 0);
+    X509_free(root);
+    EVP_PKEY_free(key);
+    X509_NAME_free(name);
 }
 
 static void write_files(const struct root_case *c, struct buf *ret_pem, struct buf *ret_key)
@@ -189,6 +145,46 @@ START_TEST(it_signs_and_is_signed)
 }
 END_TEST
 
+/* _i: whether the root is Skep's own, whose validity ends after 2049, or an operator's. */
+START_TEST(openssl_accepts_what_is_issued)
+{
+    CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX), key = BUF_INIT(X509_PEM_BYTES_MAX);
+    const int64_t in_2035_ns = 2051222400LL * 1000000000, hour_ns = 3600LL * 1000000000;
+    const unsigned char *issuer, *subject;
+    size_t issuer_size, subject_size;
+
+    write_root(&cases[0], &pem, &key);
+    if (_i == 0)
+        ck_assert_int_eq(x509_create_root(buf_str(&key), in_2035_ns, &pem, &e), 0);
+    struct pki own = { .cluster = pki_id(7), .ca = x509_ca_new(buf_str(&pem), buf_str(&key), &e) };
+    CLEANUP_FREE char *node_pem =
+        pki_node_until(&own, pki_id(1), TLS_ROLE_MANAGER, in_2035_ns, in_2035_ns + hour_ns);
+    X509 *root = openssl_certificate_read(buf_str(&pem)),
+         *leaf = openssl_certificate_read(node_pem);
+    X509_STORE *store = X509_STORE_new();
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+
+    ck_assert(X509_STORE_add_cert(store, root) && X509_STORE_CTX_init(check, store, leaf, NULL));
+    X509_STORE_CTX_set_time(check, 0, in_2035_ns / 1000000000);
+    X509_STORE_CTX_set_flags(check, X509_V_FLAG_CHECK_SS_SIGNATURE |
+                                        (_i == 0 ? X509_V_FLAG_X509_STRICT : 0));
+    ck_assert(X509_STORE_CTX_set_purpose(check, X509_PURPOSE_SSL_SERVER));
+    ck_assert_msg(X509_verify_cert(check) == 1, "%s",
+                  X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
+    ck_assert_int_eq(X509_check_host(leaf, "skep-manager", 0, 0, NULL), 1);
+    /* Go, and so the docker client, compares names byte for byte. */
+    ck_assert(X509_NAME_get0_der(X509_get_issuer_name(leaf), &issuer, &issuer_size));
+    ck_assert(X509_NAME_get0_der(X509_get_subject_name(root), &subject, &subject_size));
+    ck_assert_uint_eq(issuer_size, subject_size);
+    ck_assert_mem_eq(issuer, subject, subject_size);
+    X509_STORE_CTX_free(check);
+    X509_STORE_free(store);
+    X509_free(root);
+    X509_free(leaf);
+    pki_free(&own);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("x509_root");
@@ -197,6 +193,7 @@ int main(void)
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, a_root_of_ones_own, 0, ARRAY_LEN(cases));
     tcase_add_test(tc, it_signs_and_is_signed);
+    tcase_add_loop_test(tc, openssl_accepts_what_is_issued, 0, 2);
     suite_add_tcase(s, tc);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

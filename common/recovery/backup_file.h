@@ -6,8 +6,8 @@
  *
  * The body is the store's snapshot. It holds the root CA's key, join tokens and secrets: the file
  * is made 0600, and appears under its name only when it is complete and durable. One thread. */
-#ifndef SKEP_COMMON_BACKUP_FILE_H
-#define SKEP_COMMON_BACKUP_FILE_H
+#ifndef SKEP_COMMON_RECOVERY_BACKUP_FILE_H
+#define SKEP_COMMON_RECOVERY_BACKUP_FILE_H
 
 #include <stddef.h>
 #include <stdint.h>

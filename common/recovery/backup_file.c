@@ -1,15 +1,15 @@
-#include "common/backup_file.h"
+#include "common/recovery/backup_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
-#include <mbedtls/sha256.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/assert.h"
+#include "common/tls/crypto.h"
 
 enum { FORMAT = 1, PIECE_BYTES = 256 << 10 };
 
@@ -20,7 +20,7 @@ struct backup_writer {
     char *temporary; /* NULL: standard output */
     int fd;
     uint64_t size;
-    mbedtls_sha256_context digest;
+    struct sha256 *digest;
 };
 
 static void put(uint8_t *to, uint64_t value, size_t bytes)
@@ -58,8 +58,7 @@ static int append(struct backup_writer *w, const uint8_t *mem, size_t size, stru
 
 int backup_writer_add(struct backup_writer *w, const void *mem, size_t size, struct err *e)
 {
-    if (mbedtls_sha256_update_ret(&w->digest, mem, size) != 0)
-        return err_set(e, ERR_INTERNAL, "SHA-256");
+    sha256_add(w->digest, mem, size);
     return append(w, mem, size, e);
 }
 
@@ -94,7 +93,7 @@ int backup_writer_new(const char *path, const struct backup_header *h,
     uint8_t head[BACKUP_HEADER_BYTES] = { 0 };
 
     static_assert(32 + ID_CHARS < BACKUP_HEADER_BYTES, "the id ends in the header");
-    mbedtls_sha256_init(&w->digest);
+    w->digest = sha256_new();
     int rc = open_file(w, path, e);
     memcpy(head, magic, sizeof(magic));
     put(head + 8, FORMAT, 4);
@@ -102,8 +101,6 @@ int backup_writer_new(const char *path, const struct backup_header *h,
     put(head + 16, h->version, 8);
     put(head + 24, (uint64_t)h->created_ns, 8);
     memcpy(head + 32, h->cluster_id.s, strlen(h->cluster_id.s));
-    if (rc == 0 && mbedtls_sha256_starts_ret(&w->digest, 0) != 0)
-        rc = err_set(e, ERR_INTERNAL, "SHA-256");
     if (rc == 0)
         rc = backup_writer_add(w, head, sizeof(head), e);
     if (rc < 0) {
@@ -117,7 +114,7 @@ int backup_writer_new(const char *path, const struct backup_header *h,
 static void writer_free(struct backup_writer *w)
 {
     mem_cleanup_close(&w->fd);
-    mbedtls_sha256_free(&w->digest);
+    sha256_free(w->digest);
     free(w->path);
     free(w->temporary);
     free(w);
@@ -158,12 +155,9 @@ static int publish(const struct backup_writer *w, struct err *e)
 int backup_writer_commit(struct backup_writer *w, uint64_t *ret_size, struct err *e)
 {
     uint8_t digest[BACKUP_DIGEST_BYTES];
-    int rc = 0;
 
-    if (mbedtls_sha256_finish_ret(&w->digest, digest) != 0)
-        rc = err_set(e, ERR_INTERNAL, "SHA-256");
-    if (rc == 0)
-        rc = append(w, digest, sizeof(digest), e);
+    sha256_finish(TAKE_PTR(w->digest), digest);
+    int rc = append(w, digest, sizeof(digest), e);
     if (rc == 0)
         rc = publish(w, e);
     if (rc < 0) {
@@ -213,7 +207,7 @@ struct pass {
     int fd;
     const char *path;
     uint64_t left;
-    mbedtls_sha256_context *digest;
+    struct sha256 *digest;
     backup_feed_fn *feed;
     void *ctx;
 };
@@ -227,8 +221,8 @@ static int run_pass(struct pass *p, struct err *e)
         size_t size = (size_t)MIN(p->left, (uint64_t)PIECE_BYTES);
 
         rc = read_at(p->fd, p->path, mem, size, e);
-        if (rc == 0 && p->digest != NULL && mbedtls_sha256_update_ret(p->digest, mem, size) != 0)
-            rc = err_set(e, ERR_INTERNAL, "SHA-256");
+        if (rc == 0 && p->digest != NULL)
+            sha256_add(p->digest, mem, size);
         if (rc == 0 && p->feed != NULL)
             rc = p->feed(p->ctx, mem, size, e);
         p->left -= size;
@@ -240,22 +234,16 @@ static int run_pass(struct pass *p, struct err *e)
 static int verify(int fd, const char *path, uint64_t size, struct err *e)
 {
     uint8_t want[BACKUP_DIGEST_BYTES], got[BACKUP_DIGEST_BYTES];
-    mbedtls_sha256_context digest;
-    struct pass p = { fd, path, size - BACKUP_DIGEST_BYTES, &digest, NULL, NULL };
+    struct pass p = { fd, path, size - BACKUP_DIGEST_BYTES, sha256_new(), NULL, NULL };
+    int rc = run_pass(&p, e);
 
-    mbedtls_sha256_init(&digest);
-    int rc = mbedtls_sha256_starts_ret(&digest, 0) != 0 ? err_set(e, ERR_INTERNAL, "SHA-256") : 0;
-    if (rc == 0)
-        rc = run_pass(&p, e);
-    if (rc == 0 && mbedtls_sha256_finish_ret(&digest, got) != 0)
-        rc = err_set(e, ERR_INTERNAL, "SHA-256");
+    sha256_finish(p.digest, got);
     if (rc == 0)
         rc = read_at(fd, path, want, sizeof(want), e);
     if (rc == 0 && memcmp(want, got, sizeof(want)) != 0)
         rc = err_set(e, ERR_CORRUPT,
                      "%s: damaged or cut off, its SHA-256 does not fit; remedy: use another backup",
                      path);
-    mbedtls_sha256_free(&digest);
     return rc;
 }
 

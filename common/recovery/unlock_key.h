@@ -1,7 +1,7 @@
 /* The key that seals managers' disks (autolock), as people keep it: `SWMKEY-1-` and base64 without
  * padding, Swarm's format. Pure. */
-#ifndef SKEP_COMMON_UNLOCK_KEY_H
-#define SKEP_COMMON_UNLOCK_KEY_H
+#ifndef SKEP_COMMON_RECOVERY_UNLOCK_KEY_H
+#define SKEP_COMMON_RECOVERY_UNLOCK_KEY_H
 
 #include <stdint.h>
 
