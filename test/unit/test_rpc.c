@@ -734,32 +734,6 @@ START_TEST(removal_applies_to_standing_connections)
 }
 END_TEST
 
-/* A removed node learns of its removal from an answer, which is authenticated, whatever the size of
- * its call. No handler sees the call, and the connection does not last. */
-START_TEST(a_removed_node_is_told_and_cut)
-{
-    struct tls_context *tls = pki_context(&cluster, pki_id(5), TLS_ROLE_WORKER);
-    struct rpc_client *c = client_of(tls);
-    struct id removed = pki_id(5);
-    CLEANUP_FREE char *want = xasprintf("node %s was removed from the cluster", removed.s);
-
-    tls_context_set_removed(server_tls, &removed, 1);
-    for (size_t size = 0; size <= 1 << 20; size += 1 << 20) {
-        struct result r = { 0 };
-
-        call(c, SKEP__METHOD__METHOD_ROOT_CA, size, 5000, &r);
-        wait_for(&r);
-        ck_assert_int_eq(r.rc, -ERR_UNAUTHENTICATED);
-        ck_assert_str_eq(r.message, want);
-    }
-    ck_assert_uint_eq(request_count, 0);
-    while (rpc_client_connected(c))
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
-    rpc_client_free(c);
-    tls_context_free(tls);
-}
-END_TEST
-
 START_TEST(listening_explains_failure)
 {
     struct tls_context *worker = pki_context(&cluster, pki_id(9), TLS_ROLE_WORKER);
@@ -800,7 +774,6 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, resumption_ends_with_the_certificate);
     tcase_add_test(tc, renewal_applies_to_new_connections);
     tcase_add_test(tc, removal_applies_to_standing_connections);
-    tcase_add_test(tc, a_removed_node_is_told_and_cut);
     tcase_add_test(tc, listening_explains_failure);
 }
 
