@@ -167,7 +167,7 @@ fuzz:
 	@test/fuzz/run.sh
 tidy:
 	@test/tidy.sh
-analyze: $(GEN_H)
+analyze: $(GEN_H) $(B)/gen/sim_revision.h
 	@test/analyze.sh
 format:
 	clang-format -i $$(git ls-files '*.c' '*.h')
@@ -190,7 +190,8 @@ DEB_BUILD := gcc make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev
 DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-14-dev shellcheck docker.io docker-compose \
             docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
             procps apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
-            systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev
+            systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
+            flake8 mypy
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
 
@@ -206,7 +207,7 @@ help:
 	@echo "make fuzz      a short run of every fuzz target"
 	@echo "make bench     figures against stated goals"
 	@echo "make tidy      layering, banned calls, sizes, formatting"
-	@echo "make analyze   clang-tidy on what is new since the release whose data is kept"
+	@echo "make analyze   clang-tidy, shellcheck, flake8 and mypy on what is new since the latest release"
 	@echo "make format    clang-format every source"
 	@echo "make install   DESTDIR= PREFIX=/usr/local"
 	@echo "make deb       install what building needs, and make the same as a Debian package"

@@ -1,10 +1,13 @@
 #!/bin/bash
-# Runs clang-tidy (bugprone, analyzer, performance) on the lines of the product that are new since BASE, the first
-# release whose data is kept. A file that had no finding is looked at again only when what the compiler sees of it
-# has changed (build/analyze). Arguments: only these files.   test/analyze.sh [FILE…]     BASE=COMMIT JOBS=N
+# Runs the linters on what is new since BASE, the latest release. Older code gets no lint pass.
+#   C       clang-tidy (bugprone, analyzer, performance) on new lines, in the product and in tests
+#   shell   shellcheck at every severity on new lines; `make tidy` checks all scripts for warnings and errors
+#   Python  flake8 on new files, and mypy --strict on new files outside test/
+# A C file that had no finding is checked again only when what the compiler sees of it has changed (build/analyze).
+#   test/analyze.sh [FILE...]     only these files     BASE=COMMIT JOBS=N
 set -u
 cd "$(dirname "$0")/.." || exit 2
-base=${BASE:-d892eec} jobs=${JOBS:-$(nproc)} clean=build/analyze
+base=${BASE:-a46f1a8} jobs=${JOBS:-$(nproc)} clean=build/analyze
 checks='-*,bugprone-*,clang-analyzer-*,performance-*'
 checks+=',-bugprone-easily-swappable-parameters' # every function with two numbers
 checks+=',-bugprone-reserved-identifier'         # _GNU_SOURCE and what the C library wants defined
@@ -13,9 +16,11 @@ checks+=',-bugprone-assignment-in-if-condition,-bugprone-branch-clone' # as read
 checks+=',-bugprone-narrowing-conversions'       # char arithmetic, all of it
 checks+=',-bugprone-implicit-widening-of-multiplication-result,-bugprone-sizeof-expression' # enums; arrays of pointers
 checks+=',-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling' # wants memcpy_s
-flags=(-std=gnu11 -I. -Ibuild/release/gen -D_GNU_SOURCE '-DSKEP_VERSION="0"' -w -include test/analyze.h)
+flags=(-x c -std=gnu11 -I. -Ibuild/release/gen -D_GNU_SOURCE '-DSKEP_VERSION="0"' -w)
 
-command -v clang-tidy >/dev/null || { echo "clang-tidy is missing (make deps)" && exit 1; }
+for program in clang clang-tidy shellcheck flake8 mypy; do
+    command -v $program >/dev/null || { echo "$program is missing (make deps)" && exit 1; }
+done
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null; then
     base=$(git rev-list --max-parents=0 HEAD 2>/dev/null | tail -n 1)
     [ -n "$base" ] && [ "$base" != "$(git rev-parse HEAD)" ] ||
@@ -29,13 +34,17 @@ git diff -M --name-status --diff-filter=R "$base" | awk '{ print $3, $2 }' >$cle
 # new_lines FILE: [[first,last],…] as clang-tidy's filter takes them, without comments and includes.
 new_lines() {
     local before
+    if [ -z "$(git ls-files -- "$1")" ]; then # git diff does not show a file that was never added
+        echo "[1,$(($(wc -l <"$1") + 1))]"
+        return
+    fi
     before=$(awk -v file="$1" '$1 == file { print $2 }' "$clean/moved")
     # shellcheck disable=SC2086
-    git diff -U0 -M "$base" -- $before "$1" | awk '
+    git diff -U0 -M "$base" -- $before "$1" | awk -v c="$([[ $1 != *.[ch] ]] || echo 1)" '
         function flush() { if (first) printf "%s[%d,%d]", (count++ ? "," : ""), first, last; first = 0 }
         /^@@/ { flush(); split($3, at, /[+,]/); line = at[2]; next }
         /^\+\+\+/ || !/^\+/ { next }
-        /^\+[ \t]*($|\/\*|\* |\*\/|#include)/ { flush(); line++; next }
+        c && /^\+[ \t]*($|\/\*|\* |\*\/|#include)/ { flush(); line++; next }
         { if (!first) first = line; last = line++ }
         END { flush() }'
 }
@@ -50,25 +59,72 @@ possible() {
          /.rc. is >= 0/ { positive = 1 }
          END { flush() }'
 }
-# analyze FILE: prints what is found, and nothing for a file that is clean.
-analyze() {
-    local lines key out
+# analyze_c FILE: prints what clang-tidy finds in the new lines.
+analyze_c() {
+    local lines key out rc
     lines=$(new_lines "$1")
     [ -n "$lines" ] && [ "$(code <"$1")" != "$(git show "$base:$1" 2>/dev/null | code)" ] || return 0
+    case $1 in
+    common/err.[ch] | common/pairs.[ch] | test/analyze.h) ;; # these define what analyze.h replaces
+    *) flags+=(-include test/analyze.h) ;;
+    esac
     key=$clean/$( (echo "$checks $lines" && clang "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
     [ ! -e "$key" ] || return 0
     out=$(clang-tidy --quiet -checks="$checks" -line-filter="[{\"name\":\"$1\",\"lines\":[$lines]}]" "$1" -- \
-        "${flags[@]}" 2>/dev/null | sed "s,^$PWD/,," | possible)
-    if grep -qE '(warning|error): ' <<<"$out"; then echo "$out"; else touch "$key"; fi
+        "${flags[@]}" 2>/dev/null)
+    rc=$?
+    out=$(possible <<<"${out//$PWD\//}")
+    if grep -qE '(warning|error): ' <<<"$out"; then
+        echo "$out"
+    elif [ $rc -ne 0 ]; then
+        echo "$1: clang-tidy ended with status $rc"
+    else
+        touch "$key"
+    fi
 }
-export -f analyze new_lines code possible
+# analyze_shell FILE: prints what shellcheck finds in the new lines. Left out, as in test/tidy.sh: sourced files,
+# variables that another file sets or uses, and lists that are split on purpose. Also left out: functions that are
+# called by name (SC2317, SC2329), and scripts in single quotes for another shell (SC2016).
+analyze_shell() {
+    shellcheck -x -s bash -f gcc -e SC1090,SC1091,SC2154,SC2034,SC2046,SC2317,SC2329,SC2016 "$1" 2>&1 |
+        awk -F : -v lines="$(new_lines "$1")" '
+            BEGIN { gsub(/[][]/, "", lines); n = split(lines, edge, ",") }
+            $2 !~ /^[0-9]+$/ { print; next }
+            { for (i = 1; i < n; i += 2) if ($2 + 0 >= edge[i] && $2 + 0 <= edge[i + 1]) print }'
+}
+# analyze_python FILE: prints what flake8 and mypy find in a new file.
+analyze_python() {
+    local out
+    ! git cat-file -e "$base:$1" 2>/dev/null && ! grep -q "^$1 " "$clean/moved" || return 0
+    flake8 --max-line-length 120 "$1" 2>&1
+    [[ $1 == test/* ]] || out=$(mypy --strict --no-error-summary --cache-dir "$clean/mypy/$1" "$1" 2>&1) || echo "$out"
+}
+# language FILE: prints c, shell or python, or nothing for any other file.
+language() {
+    case $1 in
+    *.[ch]) echo c ;;
+    *.sh) echo shell ;;
+    *.py) echo python ;;
+    *) head -c 64 "$1" | sed -nE '1{s,^#!.*[/ ](ba)?sh\b.*,shell,p; s,^#!.*python.*,python,p}' ;;
+    esac
+}
+# analyze FILE: prints what is found and a line that names the file, or nothing for a file that is clean.
+analyze() {
+    local out
+    out=$("analyze_$(language "$1")" "$1")
+    [ -z "$out" ] || printf '%s\nFAILED %s\n' "$out" "$1"
+}
+export -f analyze analyze_c analyze_shell analyze_python language new_lines code possible
 export base clean checks
 
-[ $# -gt 0 ] || mapfile -t files < <(git diff --name-only --diff-filter=d "$base" -- \
-    'managerd/*.c' 'agentd/*.c' 'ctl/*.c' 'common/*.c' ':!common/err.c' ':!common/pairs.c') # which define what analyze.h is about
-[ $# -eq 0 ] || files=("$@")
+files=()
+while IFS= read -r file; do
+    [ ! -f "$file" ] || [ -z "$(language "$file")" ] || files+=("$file")
+done < <(if [ $# -gt 0 ]; then printf '%s\n' "$@"; else
+    git diff --name-only --diff-filter=d "$base" && git ls-files -o --exclude-standard
+fi)
 # An array is not exported: every process is given the flags anew.
-printf '%s\n' "${files[@]}" | xargs -P "$jobs" -I '{}' bash -c "$(declare -p flags); analyze '{}'" | tee $clean/found
-bad=$(grep -aE '^[^ ]+:[0-9]+:[0-9]+: (warning|error): ' $clean/found | cut -d: -f1 | sort -u | wc -l)
+printf '%s\n' "${files[@]}" | xargs -r -P "$jobs" -I '{}' bash -c "$(declare -p flags); analyze '{}'" | tee $clean/found
+bad=$(grep -ac '^FAILED ' $clean/found)
 echo "$((${#files[@]} - bad)) passed, $bad failed"
 [ "$bad" -eq 0 ]
