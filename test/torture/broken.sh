@@ -1,12 +1,12 @@
 #!/bin/bash
 # Shows that torture finds what it is for: managers whose fdatasync of the log does nothing, which lose
 # power together after acknowledging changes. The checker has to say that acknowledged changes are lost.
-# Needs root and `make FAILPOINTS=1 torture`. Closes with `1 passed, 0 failed`.
+# Needs root and `make torture`. Closes with `1 passed, 0 failed`.
 #   broken.sh [POINTS]    default below, from the fifth sync on: a start that was lied to is refused
 #                         by the log itself. "" breaks nothing, and must then fail
 set -u
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-BIN=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/failpoints}
+BIN=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release/failpoints}
 . "$here/lib.sh"
 go_inside "$@"
 points=${1-wal.sync.before=skip@5+}

@@ -29,7 +29,7 @@ go_inside() {
         return
     fi
     [ "$(id -u)" -eq 0 ] || die "needs root"
-    [ -x "$BIN/torture/client" ] || die "$BIN/torture is not built: make torture, with FAILPOINTS=1 if need be"
+    [ -x "$BIN/torture/client" ] || die "$BIN/torture is not built; run: make torture"
     W=$(mktemp -d "${SKEP_TEST_DIR:-$BIN}/t.XXXXXX") || exit 2
     (TORTURE_INSIDE=$W namespaces "$0" "$@") &
     inside=$!

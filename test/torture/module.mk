@@ -3,11 +3,22 @@ TORTURE := $(B)/torture/client $(B)/torture/check $(B)/torture/crash $(B)/tortur
            $(B)/torture/lostwrite.so
 
 .PHONY: torture
-torture: $(B)/managerd $(B)/ctl $(TORTURE)
+torture: $(B)/managerd $(B)/ctl $(TORTURE) $(B)/failpoints/managerd
 bench: $(B)/torture/client $(B)/torture/load
 
 $(B)/torture/%: $(B)/obj/test/torture/%.o $(filter-out $(B)/lib/agentd%.a $(B)/lib/test-sim.a,$(LIBS))
 	@mkdir -p $(dir $@)
+	$(LINK)
+
+# A managerd with failure points, in a folder that the scripts can use like a build folder. Only the sources that
+# have such points are compiled again; their objects come before the libraries and take the others' place.
+FAILPOINT_OBJECTS := $(patsubst %.c,$(B)/obj/failpoints/%.o,\
+                       $(shell grep -rl --include='*.c' '"common/failpoint.h"' common managerd))
+$(B)/obj/failpoints/%.o: %.c | $(GEN_H)
+	@mkdir -p $(dir $@)
+	$(Q)$(CC) $(CPPFLAGS) -DFAILPOINTS $(CFLAGS) -c -o $@ $<
+$(B)/failpoints/managerd: $(B)/obj/managerd/main.o $(FAILPOINT_OBJECTS) $(call libs_of_program,managerd)
+	@mkdir -p $(dir $@) && ln -sfn ../ctl ../torture $(dir $@)
 	$(LINK)
 
 # Loaded into a manager: needs nothing of ours.

@@ -4,10 +4,10 @@
 # of the time with what a power cut leaves, is started again; the cluster must take writes through
 # every manager, and what the clients saw in all that time is judged at the end.
 #   points.sh [--points N] [--seed S]     N points chosen by the seed; default: all
-# Prints a line per point. Needs root and `make FAILPOINTS=1 torture`.
+# Prints a line per point. Needs root and `make torture`.
 set -u
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-BIN=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/failpoints}
+BIN=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release/failpoints}
 . "$here/lib.sh"
 go_inside "$@"
 points='' seed=1

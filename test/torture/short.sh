@@ -1,6 +1,6 @@
 #!/bin/bash
 # The torture of `make check`, about a minute: some short rounds, the proof that a lie is found, some
-# failure points. Closes with the sum. Needs `make torture` and `make FAILPOINTS=1 torture`.
+# failure points. Closes with the sum. Needs `make torture`.
 #   short.sh [SEED]      default: another one every day
 set -u
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
