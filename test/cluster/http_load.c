@@ -1,9 +1,10 @@
-/* Asks web servers without pause and counts what goes wrong, for tests that say "0 failed
- * requests". http_load [-c CLIENTS] [-t SECONDS] [-w MS] [-s FILE] IP:PORT... Each client makes one
- * request per new connection, to the targets in turn, and waits at most MS (2000) for its answer.
- * At the end (SECONDS, SIGTERM, or once FILE is gone): "requests N failed N slowest_ms N", one line
- * per distinct answer or failure with its count, where and when the first failed, and exit status 1
- * if any did. Static, so that it runs in any container. */
+/* Asks web servers and counts what goes wrong, for tests that say "0 failed
+ * requests". http_load [-c CLIENTS] [-t SECONDS] [-w MS] [-p MS] [-s FILE] IP:PORT... Each client
+ * makes one request per new connection, to the targets in turn, and waits at most MS (2000) for its
+ * answer; with -p it pauses for MS after each. At the end (SECONDS, SIGTERM, or once FILE is gone):
+ * "requests N failed N slowest_ms N", one line per distinct answer or failure with its count, where
+ * and when the first failed, and exit status 1 if any did. Static, so that it runs in any
+ * container. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <pthread.h>
@@ -28,6 +29,7 @@ struct answer {
 static struct sockaddr_in targets[TARGETS_MAX];
 static size_t target_count;
 static int wait_ms = 2000;
+static unsigned pause_ms;
 static const char *while_file; /* NULL: for ever */
 static volatile sig_atomic_t stopped;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -135,6 +137,8 @@ static void *client(void *first)
         note(text, !good, clock_now_ms() - start);
         if (!good)
             (void)usleep(20000);
+        else if (pause_ms > 0)
+            (void)usleep(pause_ms * 1000);
         if (while_file != NULL && access(while_file, F_OK) < 0)
             stopped = 1;
     }
@@ -185,13 +189,15 @@ int main(int argc, char **argv)
     unsigned long count = 4, seconds = 0;
     int option;
 
-    while ((option = getopt(argc, argv, "c:t:w:s:")) != -1) {
+    while ((option = getopt(argc, argv, "c:t:w:s:p:")) != -1) {
         unsigned long value = option == '?' ? 0 : strtoul(optarg, NULL, 10);
 
         if (option == 'c' && value >= 1 && value <= CLIENTS_MAX)
             count = value;
         else if (option == 't')
             seconds = value;
+        else if (option == 'p' && value < 1000)
+            pause_ms = (unsigned)value;
         else if (option == 's')
             while_file = optarg;
         else if (option == 'w' && value >= 1)

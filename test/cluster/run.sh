@@ -5,7 +5,7 @@
 # are done, and the last lines name each test that needed it. With CI=true there is no second try. What a failed
 # test said, with the time, and the logs of its hosts stay in build/cluster. Closes with the totals of all tests.
 #   test/cluster/run.sh [-j JOBS] [-k] [-o] [-r TIMES] [-b PROCESSES] [test_x.sh ...]
-#     -j  tests at a time (default: one more than cores, for they mostly wait; at most 4)
+#     -j  tests at a time (default: three per core, because they mostly wait; at most 6, and one per GB of memory)
 #     -k  stops at the first test that fails and keeps its lab
 #     -o  gives no test a second try
 #     -r  runs the tests this many times, without second tries; every run counts
@@ -16,8 +16,10 @@ PATH=$here:$PATH
 . "$here/lib/ask.sh"
 base=${SKEP_LAB_DIR:-/run/skep-test-$$}
 AGAIN_MAX=4 # more that fail are no accident
-jobs=$(($(nproc) + 1)) keep='' rounds=1 busy=0
-[ "$jobs" -le 4 ] || jobs=4
+jobs=$(($(nproc) * 3)) keep='' rounds=1 busy=0
+memory_gb=$(awk '/^MemTotal:/ { print int($2 / 1048576) + 1 }' /proc/meminfo)
+[ "$jobs" -le 6 ] || jobs=6
+[ "$jobs" -le "$memory_gb" ] || jobs=$memory_gb
 [ "${CI:-}" != true ] || AGAIN_MAX=0
 while getopts j:kor:b: option; do
     case $option in
@@ -50,17 +52,20 @@ lab_is_whole() {
     local i
     "$here/lab" ps >/dev/null 2>&1 && ! "$here/lab" ps | grep -qE '^cut|down|dead|paused' &&
         [ -z "$("$here/lab" ctl service ls -q 2>&1)" ] || return 1
-    for ((i = 0; i < 300; i++)); do
+    # A host that left and joined again is listed twice, and its old node never becomes ready.
+    [ -z "$(nodes | cut -d ' ' -f 1 | sort | uniq -d)" ] || return 1
+    for ((i = 0; i < 120; i++)); do
         no_containers && all_is_well && return 0
-        sleep 0.2
+        sleep 0.5
     done
     return 1
 }
 
 get_lab() {
-    [ "$1" != own ] || return 0
     [ "$1" = "$lab_args" ] && lab_is_whole && return 0
-    "$here/lab" down
+    [ ! -e "$SKEP_LAB_DIR" ] || "$here/lab" down
+    lab_args=''
+    [ "$1" != own ] || return 0
     lab_args=$1
     # shellcheck disable=SC2086
     SKEP_LAB_LOGS=$logs "$here/lab" up $1 && return 0
@@ -96,7 +101,8 @@ run_test() {
     out=$(set -o pipefail && SKEP_LAB_LOGS=$logs SKEP_LAB_DIR=$SKEP_LAB_DIR$([ "$wants" != own ] || echo -own) \
         timeout -k 60 "$seconds" bash "$test" 2>&1 | tee >(stamp >"$logs/output"))
     rc=$?
-    [ "$wants" != own ] || SKEP_LAB_LOGS=$logs SKEP_LAB_DIR=$SKEP_LAB_DIR-own "$here/lab" down # killed, it leaves that
+    # A test that was killed leaves its own lab behind.
+    [ ! -e "$SKEP_LAB_DIR-own" ] || SKEP_LAB_LOGS=$logs SKEP_LAB_DIR=$SKEP_LAB_DIR-own "$here/lab" down
     echo "$out"
     line=$(grep -E '^[0-9]+ passed, [0-9]+ failed$' <<<"$out" | tail -n 1)
     if [ -n "$line" ]; then
@@ -116,11 +122,20 @@ run_test() {
     return 1
 }
 
+# next_entry: takes "ROUND FILE" off the queue. A test that can use this worker's lab comes first, because a new lab
+# costs as much processor time as a short test.
+next_entry() {
+    local line
+    line=$(awk -F '\t' -v lab="$lab_args" 'NR == 1 { round = $1 } lab != "" && $1 == round && $2 == lab { print NR; exit }' "$queue")
+    awk -F '\t' -v line="${line:-1}" 'NR == line { print $1, $3 }' "$queue"
+    sed -i "${line:-1}d" "$queue"
+}
+
 worker() {
     local entry lab_args='' log=$queue.log.$1 rc
     export SKEP_LAB_DIR=$base-$1
     trap 'exit 130' INT TERM HUP
-    while entry=$(flock "$queue.lock" sh -c "head -n 1 $queue; sed -i 1d $queue") && [ -n "$entry" ]; do
+    while entry=$({ flock 9 && next_entry; } 9>"$queue.lock") && [ -n "$entry" ]; do
         run_test "${entry%% *}" "${entry#* }" >"$log" 2>&1
         rc=$?
         flock "$queue.print" cat "$log"
@@ -129,10 +144,10 @@ worker() {
             return
         fi
         [ $rc -eq 0 ] && continue
-        echo "$entry" >>"$queue.failed"
+        printf '%s\t\t%s\n' "${entry%% *}" "${entry#* }" >>"$queue.failed"
         lab_args='' # its followers get a fresh lab
     done
-    "$here/lab" down
+    [ ! -e "$SKEP_LAB_DIR" ] || "$here/lab" down
 }
 
 # ---- all of them ------------------------------------------------------------------------------------
@@ -164,8 +179,8 @@ for f; do
 done
 for f in "${tests[@]}"; do
     printf '%s\t%s\t%s\n' "$(header seconds "$f")" "$(header lab "$f")" "$f"
-done | sort -t "$(printf '\t')" -k1,1nr -k2,2 | cut -f 3 >"$queue.order"
-for ((i = 1; i <= rounds; i++)); do sed "s/^/$i /" "$queue.order"; done >"$queue"
+done | sort -t "$(printf '\t')" -k1,1nr -k2,2 | cut -f 2,3 >"$queue.order"
+for ((i = 1; i <= rounds; i++)); do sed "s/^/$i\t/" "$queue.order"; done >"$queue"
 touch "$queue.totals" "$queue.print" "$queue.failed"
 # Each has a session of its own, like the labs' daemons: the kernel may share the processors out by session. Each
 # also ends by itself when this runner is killed.
@@ -180,7 +195,7 @@ done
 wait "${workers[@]}"
 again=$(cat "$queue.failed")
 if [ -n "$again" ] && [ -z "$keep" ] && [ "$(wc -l <<<"$again")" -le $AGAIN_MAX ]; then
-    echo "==== second try, alone: $(sed 's,.*/,,' <<<"$again" | xargs)"
+    echo "==== second try, alone: $(sed 's,.*[/\t],,' <<<"$again" | xargs)"
     mv "$queue.failed" "$queue"
     worker 0 &
     wait $!

@@ -126,13 +126,13 @@ slots() {
 host_address() { lab exec "$1" ip -4 -o addr show eth0 | awk '{ sub("/.*", "", $4); print $4 }'; }
 vip_of() { ctl service inspect --format '{{range .Endpoint.VirtualIPs}}{{.Addr}} {{end}}' "$1" | awk -v n="${2:-1}" '{ sub("/.*", "", $n); print $n }'; }
 
-# load_start NAME HOST TARGET... and load_end NAME: requests without pause from a host; load_end prints what
-# became of them and fails if any failed.
+# load_start NAME HOST TARGET... and load_end NAME: requests from a host; load_end prints what became of them and
+# fails if any failed. There are up to 800 a second: without a pause they would keep every processor busy.
 load_start() {
     local name=$1 host=$2
     shift 2
     touch "/tmp/skep-load.$name.$$"
-    lab exec "$host" "${SKEP_BUILD:-$here/../../build/release}/http_load" -c 4 -w 10000 -t 300 -s "/tmp/skep-load.$name.$$" "$@" \
+    lab exec "$host" "${SKEP_BUILD:-$here/../../build/release}/http_load" -c 4 -p 5 -w 10000 -t 300 -s "/tmp/skep-load.$name.$$" "$@" \
         >"/tmp/skep-load.$name.$$.out" 2>&1 &
     eval "load_pid_$name=$!"
     sleep 1

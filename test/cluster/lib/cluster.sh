@@ -244,8 +244,7 @@ lab_down() {
 lab_processes() {
     {
         host_processes ""
-        pgrep -f "^lab-switch $LAB infinity"
-        pgrep -f "lib/init\.sh $LAB "
+        pgrep -f "^lab-switch $LAB infinity|lib/init\.sh $LAB "
     } | sort -u
 }
 

@@ -94,7 +94,12 @@ host_boot() {
             bash "$here/lib/init.sh" "$LAB" "$host" "$DATA/$host" </dev/null >>"$dir/log/init" 2>&1
     ) &
     outer=$!
-    find_init() { pid=$(pgrep -P $outer) && [ -e "/proc/$pid/root/run/lab-host" ]; }
+    # The kernel's list of children is much cheaper than pgrep, which reads every process of the machine.
+    find_child() {
+        local list=/proc/$outer/task/$outer/children
+        if [ -e "$list" ]; then read -r -d ' ' pid <"$list"; else pid=$(pgrep -P $outer); fi
+    }
+    find_init() { find_child && [ -e "/proc/$pid/root/run/lab-host" ]; }
     until find_init 2>/dev/null || [ ! -e /proc/$outer ]; do sleep 0.02; done
     if ! find_init 2>/dev/null; then
         tail -n 5 "$dir/log/init" >&2

@@ -93,10 +93,10 @@ at_most() {
 
 # eventually SECONDS WHY COMMAND...: the command succeeds within that time, as it takes on a quiet machine;
 # a busy one may need PATIENCE times as long, and one that stood still gets an attempt after that.
-# Says how long it took. Between attempts it waits as long as the last one took: questions must not
-# keep the machine busy.
+# Says how long it took. The pause between attempts grows from 0.1 s to 1 s, and is never shorter than the last
+# attempt: a test that waits must leave the processors to the other tests.
 eventually() {
-    local seconds=$1 why=$2 start=${EPOCHREALTIME/./} began took out
+    local seconds=$1 why=$2 start=${EPOCHREALTIME/./} began took pause out
     shift 2
     until began=${EPOCHREALTIME/./} && out=$("$@" 2>&1); do
         took=$(((began - start) / 1000))
@@ -105,8 +105,9 @@ eventually() {
             printf '          %s:\n%s\n' "$*" "$out" | excerpt
             return 1
         fi
-        took=$((${EPOCHREALTIME/./} - began))
-        sleep "$((took / 1000000)).$(printf %06d $((took % 1000000)))"
+        pause=$((took < 7200 ? 100 + took / 8 : 1000))
+        took=$(((${EPOCHREALTIME/./} - began) / 1000))
+        sleep "$((took > pause ? took : pause))e-3"
     done
     took=$(((${EPOCHREALTIME/./} - start) / 1000))
     report 0 "$why ($took ms)"
