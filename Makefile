@@ -9,6 +9,7 @@ PREFIX ?= /usr/local
 DESTDIR ?=
 CC := gcc
 SAN ?=
+SAN_OPTIMIZE ?= -O1
 FAILPOINTS ?=
 V ?=
 Q := $(if $(V),,@)
@@ -41,7 +42,7 @@ ifeq ($(SAN),)
   CPPFLAGS += -D_FORTIFY_SOURCE=2
   LDFLAGS += -pie -Wl,-z,relro,-z,now
 else
-  CFLAGS += -O1 -g1 -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
+  CFLAGS += $(SAN_OPTIMIZE) -g1 -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
   LDFLAGS += -fsanitize=$(SAN) -fuse-ld=gold# a hundred programs to link: half the time
 endif
 
@@ -55,7 +56,7 @@ UNIT_TESTS := $(patsubst test/unit/%.c,$(B)/unit/%,$(wildcard test/unit/test_*.c
 BENCHES := $(patsubst test/bench/%.c,$(B)/bench/%,$(wildcard test/bench/bench_*.c))
 SIM := $(if $(wildcard test/sim/main.c),$(B)/sim)
 
-.PHONY: all programs demo check unit sim cluster fuzz vm bench benches tidy analyze format install deps help clean
+.PHONY: all programs demo check quick unit unit-programs sim cluster fuzz vm bench benches tidy analyze format install deps help clean
 .PHONY: FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -147,10 +148,11 @@ include $(wildcard test/*/module.mk deploy/module.mk)
 # ---- testing -------------------------------------------------------------------------------------
 
 # Sanitized by default: `make unit` = the unit tests under ASan and UBSan.
-unit:
 ifeq ($(SAN),)
-	@$(MAKE) --no-print-directory SAN=address,undefined unit
+unit unit-programs:
+	@$(MAKE) --no-print-directory SAN=address,undefined $@
 else
+unit-programs: $(UNIT_TESTS)
 unit: $(UNIT_TESTS)
 	@test/run_unit.sh $(UNIT_TESTS)
 endif
@@ -173,6 +175,8 @@ format:
 	clang-format -i $$(git ls-files '*.c' '*.h')
 check: deps
 	@test/check.sh
+quick:
+	@test/quick.sh
 # Installs and builds only what the demo runs: the compilers and emulators of the tests take minutes more.
 DEB_DEMO = $(filter docker.io docker-cli busybox-static iproute2 iptables nftables util-linux procps curl jq,$(DEB_TEST))
 demo:
@@ -199,6 +203,7 @@ help:
 	@echo "make all       build managerd, agentd and ctl into $(B)/"
 	@echo "make demo      install what is needed, build, and run a shop on a real cluster (KEEP=1 leaves it up)"
 	@echo "make check     install what is needed, build, run every test"
+	@echo "make quick     build, tidy, the unit tests of what changed, and some seeds of the simulator"
 	@echo "make unit      unit tests under ASan and UBSan"
 	@echo "make sim       build the simulator: $(B)/sim --seed S | --seeds A..B -j2"
 	@echo "make cluster   tests with real daemons and real Docker engines (root)"

@@ -1,25 +1,34 @@
 #!/bin/bash
-# Runs every kind of test there is, cheapest first, all of them even if one fails. Each part ends with
-# `N passed, N failed`, or counts as one; the last line sums them up.
+# Runs every kind of test there is, all of them even if one fails; the last line sums them up.
+# The cluster tests mostly wait, so the parts that only compute run beside them, at the lowest priority. The parts
+# with deadlines (unit tests, torture) run after the cluster tests.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 . test/parts.sh
 jobs=$(nproc)
+idle=(nice -n 19)
 
-part build make -s -j"$jobs" all vm-tests benches
-part tidy test/tidy.sh
-part runners test/test_runners.sh
-# The virtual machine has one processor: it runs beside the others, and is shown when it is done.
-SKEP_VM_WAIT_S=1800 part vm test/vm/run.sh >"$logs/aside" 2>&1 &
-part unit make -s -j"$jobs" unit
-part "sim build" make -s -j"$jobs" sim
-part sim build/release/sim --seeds 1..5000 -j"$jobs"
-# The same inputs every time, as many as there is time for: a change is judged by itself. `make fuzz` looks on.
-part fuzz env FUZZ_RUNS=50000 test/fuzz/run.sh
-part install deploy/test_install.sh
-part "torture build" bash -c "make -s -j$jobs torture && make -s -j$jobs FAILPOINTS=1 torture"
-wait
-cat "$logs/aside"
-part torture test/torture/short.sh 1 # the same rounds every time: a change is judged by itself
+# Everything in build/release is built here, so that no two parts write to it at the same time.
+part build make -s -j"$jobs" all vm-tests benches sim torture
+
+part "unit build" "${idle[@]}" make -s -j"$jobs" unit-programs >"$logs/aside.1" 2>&1 &
+unit_build=$!
+{
+    part tidy "${idle[@]}" test/tidy.sh
+    part install "${idle[@]}" deploy/test_install.sh
+    part runners "${idle[@]}" test/test_runners.sh
+    SKEP_VM_WAIT_S=1800 part vm test/vm/run.sh
+} >"$logs/aside.2" 2>&1 &
+{
+    part sim "${idle[@]}" build/release/sim --seeds 1..5000 -j"$jobs"
+    # The same inputs every time, so that a change is judged by itself. `make fuzz` looks for new ones.
+    part fuzz "${idle[@]}" env FUZZ_RUNS=50000 test/fuzz/run.sh
+} >"$logs/aside.3" 2>&1 &
+
 part cluster test/cluster/run.sh
+part torture test/torture/short.sh 1 >"$logs/aside.4" 2>&1 & # the same rounds every time, too
+wait $unit_build
+part unit make -s unit
+wait
+cat "$logs"/aside.*
 summary

@@ -8,8 +8,10 @@ trap 'rm -rf "$logs"' EXIT
 part() {
     local name=$1 log=$logs/${1// /-}.log start=$SECONDS rc line ok bad
     shift
+    [ -d "$logs" ] || exit 130 # the script was interrupted, and this is one of its background jobs
     echo "==== $name: $*"
-    "$@" 2>&1 | tee "$log"
+    # A background job ignores ^C unless it is told otherwise.
+    env --default-signal=INT "$@" 2>&1 | tee "$log"
     rc=${PIPESTATUS[0]}
     line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed$' "$log" | tail -n 1)
     read -r ok _ bad _ <<<"${line:-0 passed, 0}"
@@ -31,6 +33,7 @@ summary() {
          /^  ok/ { more = 0 }
          /^          / && more-- > 0' "$logs"/*.log | cut -c 1-300 | head -n 60
     cat "$logs/sum"
+    echo "all parts together took $SECONDS s"
     grep -ah '^passed only on the second try: ' "$logs"/*.log
     awk '{ passed += $2; failed += $4 } END { printf "%d passed, %d failed\n", passed, failed; exit (failed > 0) }' "$logs/sum"
 }

@@ -115,7 +115,7 @@ same "the last lines of the summary name a second try" \
     "0 passed only on the second try: test_flaky"$'\n'"3 passed, 0 failed" "$status $(last_lines 2)"
 run env CI=true bash -c "$parts"
 same "with CI=true the summary has a failure" "1 2 passed, 1 failed" "$status $(last_lines 1)"
-says "the summary repeats the assertion" "the first try fails" echo "$(last_lines 5)"
+says "the summary repeats the assertion" "the first try fails" echo "$(last_lines 6)"
 run bash -c '. test/parts.sh; part crash sh -c "echo 5 passed, 0 failed; exit 1"; summary'
 same "a part that exits with an error has failed" "1 5 passed, 1 failed" "$status $(last_lines 1)"
 finish

@@ -3,10 +3,12 @@
 # the corpus in test/fuzz/corpus/X. An input that crashes stays in build/fuzz/found/X; once fixed, it belongs
 # in the corpus. Arguments: names of targets (default all).
 #   FUZZ_SECONDS=10   per target
-#   FUZZ_RUNS=N       N inputs at most, from a fixed seed and only the corpus
+#   FUZZ_RUNS=N       N inputs per target however long they take, from a fixed seed and only the corpus
 set -u
 cd "$(dirname "$0")/../.." || exit 1
-seconds=${FUZZ_SECONDS:-10} runs=${FUZZ_RUNS:--1}
+seconds=${FUZZ_SECONDS:-10} runs=${FUZZ_RUNS:--1} build=build/fuzz optimize=-O1
+# Optimizing triples the time of the build, which only a long run earns back.
+[ "$runs" -lt 0 ] || seconds=${FUZZ_SECONDS:-0} build=build/fuzz-quick optimize=-O0
 fuzz() {
     local name=$1 corpus=test/fuzz/corpus/$1 work=build/fuzz/corpus/$1 found=build/fuzz/found/$1 log dict=''
     log=build/fuzz/$name.log
@@ -22,13 +24,13 @@ fuzz() {
     [ ! -e "$corpus.dict" ] || dict=-dict=$corpus.dict
     [ -d "$corpus" ] || corpus=
     # shellcheck disable=SC2086
-    if "${run[@]}" build/fuzz/fuzz/fuzz_$name -seed=$seed -runs="$runs" -max_total_time="$seconds" -reload=0 -timeout=60 \
+    if "${run[@]}" "$build/fuzz/fuzz_$name" -seed=$seed -runs="$runs" -max_total_time="$seconds" -reload=0 -timeout=60 \
         -rss_limit_mb=1024 -verbosity=1 -print_final_stats=1 -artifact_prefix="$found/" $dict "$work" $corpus >"$log" 2>&1; then
         echo "ok $name: $(sed -n 's/^stat::number_of_executed_units: *//p' "$log") inputs," \
             "$(grep -oE 'cov: [0-9]+' "$log" | tail -n 1)"
     else
-        printf '%s\nFAILED %s; inputs: %s\n' "$(tail -n 60 "$log")" "$name" \
-            "$(find "$found" -type f | tr '\n' ' ')"
+        printf '%s\nFAILED %s; inputs: %s\n%s\n' "$(tail -n 60 "$log")" "$name" "$(find "$found" -type f | tr '\n' ' ')" \
+            "$(grep -aE '^[^ ]+\.[ch]:[0-9]+:|ERROR: |^SUMMARY: |^assertion failed' "$log" | head -n 10 | sed 's/^/          /')"
     fi
 }
 
@@ -44,7 +46,7 @@ for message in $(sed -nE 's/^message (\w+(Request|Response|Report|Reply)) .*/\1/
     echo "0 passed, 1 failed"
     exit 1
 done
-make -s -j"$(nproc)" B=build/fuzz CC=clang SAN=fuzzer-no-link,address,undefined WARNINGS=-w fuzzers || {
+make -s -j"$(nproc)" B=$build CC=clang SAN=fuzzer-no-link,address,undefined SAN_OPTIMIZE=$optimize WARNINGS=-w fuzzers || {
     echo "the fuzz targets do not build"
     echo "0 passed, 1 failed"
     exit 1
