@@ -322,7 +322,8 @@ bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX])
     if (g == NULL)
         return false;
     CLEANUP_FREE char *own = files_task_dir(j->ag->files_dir, j->entry->id);
-    const char *const allowed[] = { own, j->ag->api_socket, NULL };
+    /* The gate is the agent's own mount, and looks exposed if it lies on an overlayfs. */
+    const char *const allowed[] = { own, j->ag->api_socket, j->ag->networks.gate_program, NULL };
     CLEANUP_FREE char *found = guard_find(g, j->facts.pid, allowed);
     guard_free(g);
     if (found != NULL)
