@@ -89,7 +89,9 @@ run_test() {
     [ "$rounds" -eq 1 ] || name+=.$round
     wants=$(header lab "$test")
     wants=${wants:-own}
-    seconds=$(($(header seconds "$test") * 3)) # a busy machine needs longer; this is for what hangs
+    # The limit only ends a test that hangs. A short test that mostly computes needs many times as long on a busy machine.
+    seconds=$(($(header seconds "$test") * 3))
+    [ "$seconds" -ge 900 ] || seconds=900
     echo "== $name: $(sed -n 2p "$test" | sed 's/^# *//')"
     logs=$here/../../build/cluster/$name.$(date +%H%M%S)
     mkdir -p "$logs"
@@ -195,7 +197,7 @@ done
 wait "${workers[@]}"
 again=$(cat "$queue.failed")
 if [ -n "$again" ] && [ -z "$keep" ] && [ "$(wc -l <<<"$again")" -le $AGAIN_MAX ]; then
-    echo "==== second try, alone: $(sed 's,.*[/\t],,' <<<"$again" | xargs)"
+    echo "==== second try, alone: $(cut -f 3 <<<"$again" | xargs -n 1 basename | xargs)"
     mv "$queue.failed" "$queue"
     worker 0 &
     wait $!

@@ -7,6 +7,8 @@
 cd "$(dirname "$0")/../.." || exit 1
 trap - EXIT
 
+# The managers listen on fixed loopback addresses, so each run needs a network namespace of its own.
+apart() { unshare --net sh -c 'ip link set lo up && exec "$@"' sh "$@"; }
 check "200 agents outlive a removal, restarts and their leader" \
-    env PARTS="join remove churn leader" AGENTS=200 TASKS=4000 PATIENCE=120 test/bench/agents/run.sh
+    apart env PARTS="join remove churn leader" AGENTS=200 TASKS=4000 PATIENCE=120 test/bench/agents/run.sh
 finish

@@ -32,6 +32,7 @@ machines_up() {
 machine_boot() { # HOST ADDRESS
     local dir=$MACHINES/$1 root=$MACHINES/$1/root net=$NETS-$1
     mkdir -p "$dir/up" "$dir/work" "$root"
+    mknod "$dir/up/root" c 0 0 # an overlayfs whiteout: removing a large home folder file by file takes minutes
     mount -t overlay overlay -o "lowerdir=/,upperdir=$dir/up,workdir=$dir/work" "$root" || return 1
     # A fresh host: nothing of this one's services, data and identity.
     rm -rf "$root"/etc/systemd/system/*.wants "$root"/etc/skep "$root"/var/lib/skep "$root"/var/lib/docker \
