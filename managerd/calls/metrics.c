@@ -82,6 +82,17 @@ static void put_rpc(struct exposition *x, const struct manager *m)
     }
 }
 
+static void put_handshakes(struct exposition *x, const struct manager *m)
+{
+    struct tls_stats s = m->tls != NULL ? tls_context_stats(m->tls) : (struct tls_stats){ 0 };
+
+    exposition_family(x, "skep_tls_handshakes_total",
+                      "Completed TLS handshakes with nodes. A full one takes far more processor "
+                      "time than a resumed one.");
+    exposition_sample(x, (double)s.full, "kind", "full", NULL);
+    exposition_sample(x, (double)s.resumed, "kind", "resumed", NULL);
+}
+
 static void put_refusals(struct exposition *x, const struct manager *m)
 {
     struct ca_counters c;
@@ -284,6 +295,7 @@ void metrics_call(struct incoming *in)
 
     put_manager(&x, m);
     put_rpc(&x, m);
+    put_handshakes(&x, m);
     put_refusals(&x, m);
     put_limits(&x, m);
     put_exchanges(&x, m);

@@ -2,9 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/clock.h"
 #include "managerd/calls/calls.h"
 #include "managerd/host/host.h"
 #include "proto/raft_control.pb-c.h"
+#include "test/lib/pki.h"
 #include "test/lib/raftcluster.h"
 
 /* Who becomes a member, and who is none. That is for the leader of now to say: whoever hears that
@@ -174,6 +176,35 @@ START_TEST(a_member_that_came_back_is_answered)
 }
 END_TEST
 
+/* _i: whether the caller, who has a manager's certificate either way, is a member. */
+START_TEST(only_members_exchange_ticket_secrets)
+{
+    struct pki pki = pki_new(1);
+    struct manager m = { .raft = c.nodes[0].node,
+                         .tls = pki_context(&pki, c.nodes[0].node_id, TLS_ROLE_MANAGER) };
+    struct manager sender = { .tls = pki_context(&pki, c.nodes[1].node_id, TLS_ROLE_MANAGER) };
+    struct ticket_secrets_message sent, kept;
+    struct incoming in = { .manager = &m,
+                           .request = &sent.message.base,
+                           .caller = { .manager = true, .node_id = NODE_ID } };
+
+    ticket_secrets_export(&sender, &sent);
+    sent.secrets.items[sent.secrets.count++] = (struct tls_ticket_secret){ { 7 }, clock_wall_ns() };
+    tls_tickets_import(tls_context_tickets(sender.tls), clock_wall_ns(), &sent.secrets);
+    ticket_secrets_export(&sender, &sent);
+    if (_i == 1)
+        memcpy(in.caller.node_id, c.nodes[1].node_id.s, sizeof(in.caller.node_id));
+    ticket_secrets_call(&in);
+    ticket_secrets_export(&m, &kept);
+    ck_assert_int_eq(answer, _i == 1 ? 0 : -ERR_PERMISSION);
+    ck_assert_uint_eq(kept.secrets.count, _i);
+    ck_assert_uint_eq(kept.secrets.items[0].key[0], _i == 1 ? 7 : 0);
+    tls_context_free(m.tls);
+    tls_context_free(sender.tls);
+    pki_free(&pki);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("raft_calls");
@@ -186,6 +217,7 @@ int main(void)
     tcase_add_test(tc, a_host_joins_with_its_latest_certificate);
     tcase_add_test(tc, a_former_leader_refuses_no_newer_member);
     tcase_add_test(tc, a_member_that_came_back_is_answered);
+    tcase_add_loop_test(tc, only_members_exchange_ticket_secrets, 0, 2);
     suite_add_tcase(s, tc);
     srunner_run_all(r, CK_NORMAL);
     int failed = srunner_ntests_failed(r);

@@ -15,7 +15,8 @@
 #   update   a tenth of the hosts vanish during a rolling update
 #   leader   the leader dies; with SIGNAL=STOP it closes no connection; BURNERS=N busy processes run meanwhile
 # Fails when a node is declared dead while tasks are removed or the leader dies, when a task is replaced because the leader
-# died or an agent restarted, or when `churn` or `update` does not end with every task once.
+# died or an agent restarted, when most agents do not resume their TLS sessions with the next leader,
+# or when `churn` or `update` does not end with every task once.
 # KEEP=DIR keeps the cluster, so that the next run begins without `join`.
 # shellcheck disable=SC2317 # wait_for calls them
 set -u
@@ -283,7 +284,8 @@ fi
 # ---- the leader dies --------------------------------------------------------------------------------
 
 if has_part leader; then
-    for ((n = 1; n <= managers; n++)); do cpu[n]=$(cpu_ms $n); done
+    resumed_on() { ctl_on "$1" metrics | awk '$1 == "skep_tls_handshakes_total{kind=\"resumed\"}" { print $2 }'; }
+    for ((n = 1; n <= managers; n++)); do cpu[n]=$(cpu_ms $n) resumed[n]=$(resumed_on $n); done
     starts=$(total starts) bytes=$(total network_bytes) opened=$(total opened) old=$lead down=$(declared_dead)
     begin=$(now_ms)
     for ((n = 0; n < ${BURNERS:-0}; n++)); do
@@ -302,6 +304,8 @@ if has_part leader; then
     row "the leader dies: the next one; all $agents agents back" "$elected s; $took s"
     row "  nodes declared dead; tasks replaced" "$down; $moved of $tasks"
     row "  the new leader's processor time; network tables" "$used ms; $((($(total network_bytes) - bytes) / 1000)) kB"
-    [ "$down" = 0 ] && [ "$moved" = 0 ] || rc=1
+    resumptions=$(($(resumed_on "$lead") - resumed[lead]))
+    row "  TLS sessions that it resumed; its memory" "$resumptions; $(rss_mb "$lead") MB"
+    [ "$down" = 0 ] && [ "$moved" = 0 ] && [ $resumptions -ge $((agents / 2)) ] || rc=1
 fi
 exit $rc
