@@ -213,6 +213,9 @@ static void *client_main(void *arg)
     bool connected = SSL_connect(c->ssl) == 1;
 
     c->negotiated = SSL_version(c->ssl);
+    /* A copy, because OpenSSL does not resume a session whose connection has ended badly. */
+    SSL_SESSION_free(c->session);
+    c->session = connected ? SSL_SESSION_dup(SSL_get_session(c->ssl)) : NULL;
     if (connected && c->renegotiate)
         connected = SSL_renegotiate(c->ssl) == 1 && SSL_do_handshake(c->ssl) == 1;
     c->spoke = connected && speak(c);
@@ -258,9 +261,6 @@ static void run_client(struct client *c)
     while (!c->finished)
         ck_assert_int_eq(loop_run_once(l, 5, &e), 0);
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
-    SSL_SESSION_free(c->session);
-    c->session = SSL_get1_session(c->ssl);
-    SSL_set_shutdown(c->ssl, SSL_SENT_SHUTDOWN); /* keeps the session resumable */
     SSL_free(c->ssl);
 }
 

@@ -15,7 +15,7 @@
 #   update   a tenth of the hosts vanish during a rolling update
 #   leader   the leader dies; with SIGNAL=STOP it closes no connection; BURNERS=N busy processes run meanwhile
 # Fails when a node is declared dead while tasks are removed or the leader dies, when a task is replaced because the leader
-# died or an agent restarted, when most agents do not resume their TLS sessions with the next leader,
+# died or an agent restarted, when over a quarter of the agents cannot resume their TLS sessions with the next leader,
 # or when `churn` or `update` does not end with every task once.
 # KEEP=DIR keeps the cluster, so that the next run begins without `join`.
 # shellcheck disable=SC2317 # wait_for calls them
@@ -284,8 +284,8 @@ fi
 # ---- the leader dies --------------------------------------------------------------------------------
 
 if has_part leader; then
-    resumed_on() { ctl_on "$1" metrics | awk '$1 == "skep_tls_handshakes_total{kind=\"resumed\"}" { print $2 }'; }
-    for ((n = 1; n <= managers; n++)); do cpu[n]=$(cpu_ms $n) resumed[n]=$(resumed_on $n); done
+    full_on() { ctl_on "$1" metrics | awk '$1 == "skep_tls_handshakes_total{kind=\"full\"}" { print $2 }'; }
+    for ((n = 1; n <= managers; n++)); do cpu[n]=$(cpu_ms $n) full[n]=$(full_on $n); done
     starts=$(total starts) bytes=$(total network_bytes) opened=$(total opened) old=$lead down=$(declared_dead)
     begin=$(now_ms)
     for ((n = 0; n < ${BURNERS:-0}; n++)); do
@@ -304,8 +304,8 @@ if has_part leader; then
     row "the leader dies: the next one; all $agents agents back" "$elected s; $took s"
     row "  nodes declared dead; tasks replaced" "$down; $moved of $tasks"
     row "  the new leader's processor time; network tables" "$used ms; $((($(total network_bytes) - bytes) / 1000)) kB"
-    resumptions=$(($(resumed_on "$lead") - resumed[lead]))
-    row "  TLS sessions that it resumed; its memory" "$resumptions; $(rss_mb "$lead") MB"
-    [ "$down" = 0 ] && [ "$moved" = 0 ] && [ $resumptions -ge $((agents / 2)) ] || rc=1
+    handshakes=$(($(full_on "$lead") - full[lead]))
+    row "  its full TLS handshakes; its memory" "$handshakes; $(rss_mb "$lead") MB"
+    [ "$down" = 0 ] && [ "$moved" = 0 ] && [ $handshakes -le $((agents / 4)) ] || rc=1
 fi
 exit $rc
