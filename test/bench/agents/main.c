@@ -27,6 +27,7 @@
 enum {
     COUNT_MAX = 5000,
     ENROL_AT_ONCE = 64,
+    ENROL_RETRIES = 10, /* per agent, on average */
     /* Agents that begin at a time: with all of them, one process could not finish its handshakes
      * before they are late. */
     BEGIN_AT_ONCE = 32,
@@ -36,7 +37,7 @@ enum {
 
 static struct fleet fleet = { .count = 100, .net = 1 };
 static struct loop_timer tick_timer;
-static size_t next_enrolment, enrolling, next_begin, begun;
+static size_t next_enrolment, enrolling, retries, next_begin, begun;
 
 static void say(const char *what)
 {
@@ -73,6 +74,7 @@ static bool take_up(struct agent *a)
     return true;
 }
 
+static void enrol_one(struct agent *a);
 static void enrol_some(void);
 
 static void on_enrolled(void *ctx, int rc, const struct identity *id, const struct err *e)
@@ -80,6 +82,12 @@ static void on_enrolled(void *ctx, int rc, const struct identity *id, const stru
     struct agent *a = ctx;
 
     (void)id;
+    /* Tries again as `agentd --join` does: a busy machine cannot finish all handshakes in time. */
+    if ((rc == -ERR_TIMEOUT || rc == -ERR_UNAVAILABLE) && retries++ < fleet.count * ENROL_RETRIES) {
+        enrol_cancel(a->enrol);
+        enrol_one(a);
+        return;
+    }
     if (rc < 0)
         fail("join", e);
     enrolling--;
@@ -89,26 +97,32 @@ static void on_enrolled(void *ctx, int rc, const struct identity *id, const stru
     enrol_some();
 }
 
+static void enrol_one(struct agent *a)
+{
+    CLEANUP_FREE char *dir = xasprintf("%s/%u", fleet.state_dir, a->number);
+    struct enrol_options o = {
+        .state_dir = dir, .remotes = fleet.join, .remote_count = 1, .token = fleet.token
+    };
+    struct err e = { 0 };
+
+    if (fleet.token == NULL)
+        fail("join", &(struct err){ .message = "needs --token" });
+    if (mkdir(dir, 0700) < 0 && errno != EEXIST)
+        fail(dir, &(struct err){ .message = "cannot be made" });
+    source_set(a->source);
+    a->enrol = enrol_start(fleet.rpc, fleet.loop, &o, on_enrolled, a, &e);
+    if (a->enrol == NULL)
+        fail("join", &e);
+}
+
 static void enrol_some(void)
 {
     for (; next_enrolment < fleet.count && enrolling < ENROL_AT_ONCE; next_enrolment++) {
         struct agent *a = &fleet.agents[next_enrolment];
-        CLEANUP_FREE char *dir = xasprintf("%s/%u", fleet.state_dir, a->number);
-        struct enrol_options o = {
-            .state_dir = dir, .remotes = fleet.join, .remote_count = 1, .token = fleet.token
-        };
-        struct err e = { 0 };
 
         if (a->identity != NULL)
             continue;
-        if (fleet.token == NULL)
-            fail("join", &(struct err){ .message = "needs --token" });
-        if (mkdir(dir, 0700) < 0 && errno != EEXIST)
-            fail(dir, &(struct err){ .message = "cannot be made" });
-        source_set(a->source);
-        a->enrol = enrol_start(fleet.rpc, fleet.loop, &o, on_enrolled, a, &e);
-        if (a->enrol == NULL)
-            fail("join", &e);
+        enrol_one(a);
         enrolling++;
     }
 }
