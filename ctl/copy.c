@@ -18,7 +18,11 @@
 #include "ctl/copy_plan.h"
 #include "ctl/client/engine.h"
 
-enum { PIECE_BYTES = 1 << 20, GO_MODE_DIR = 1u << 31, GO_MODE_SYMLINK = 1u << 27, LINKS_MAX = 32 };
+enum { PIECE_BYTES = 1 << 20, LINKS_MAX = 32 };
+
+/* Bits of Go's os.FileMode. The first does not fit in an enum's int. */
+#define GO_MODE_DIR (1U << 31)
+#define GO_MODE_SYMLINK (1U << 27)
 
 struct copy {
     struct ctl *c;
