@@ -78,8 +78,7 @@ lab_build() {
     host_define client client "$NET.200" ""
     [ -z "$4" ] || host_define registry registry "$NET.250" registry
     for host in $(all_hosts); do
-        echo "{ \"live-restore\": $5, \"insecure-registries\": [\"$NET.250:5000\", \"$NET.250:5001\"] }" \
-            >"$DATA/$host/etc-docker/daemon.json"
+        engine_config "$5" >"$DATA/$host/etc-docker/daemon.json"
     done
     image_busybox "$LAB/busybox.tar" &
     jobs=($!)

@@ -29,7 +29,8 @@ daemon_state() {
     fi
 }
 
-# storage_driver: overlay2 where the disk of the lab carries it, else vfs.
+# storage_driver: overlay2 where the disk of the lab carries it, else vfs. With LAB_IMAGE_STORE=containerd it is
+# that store's name for the same.
 storage_driver() {
     local d=$DATA/.probe driver=vfs
     mkdir -p "$d"/{lower/dir,upper,work,merged}
@@ -38,18 +39,34 @@ storage_driver() {
         umount "$d/merged"
     fi
     rm -rf "$d"
-    echo $driver
+    case ${LAB_IMAGE_STORE:-overlay2}:$driver in
+    overlay2:*) echo $driver ;;
+    containerd:overlay2) echo overlayfs ;;
+    containerd:vfs) echo native ;;
+    *) die "LAB_IMAGE_STORE is overlay2 or containerd" ;;
+    esac
+}
+
+# engine_config LIVE-RESTORE: prints the daemon.json of a host.
+engine_config() {
+    local more=''
+    [ "${LAB_IMAGE_STORE:-}" != containerd ] || more+=', "features": { "containerd-snapshotter": true }'
+    [ -z "${LAB_FIREWALL_BACKEND:-}" ] || more+=", \"firewall-backend\": \"$LAB_FIREWALL_BACKEND\""
+    echo "{ \"live-restore\": $1, \"insecure-registries\": [\"$NET.250:5000\", \"$NET.250:5001\"]$more }"
 }
 
 # daemon_command HOST DAEMON: sets daemon_argv.
 daemon_command() {
-    local addr
+    local addr config=$DATA/$1/etc-docker/daemon.json
     addr=$(host_addr "$1")
     case $2 in
     dockerd)
-        daemon_argv=(dockerd --data-root /var/lib/docker --exec-root /run/docker
+        daemon_argv=(dockerd --exec-root /run/docker
             -H unix:///run/docker.sock --pidfile /run/docker.pid --exec-opt native.cgroupdriver=cgroupfs
-            --storage-driver "$(cat "$LAB/storage-driver")" --cgroup-parent "/$LAB_NAME/$1/docker")
+            --cgroup-parent "/$LAB_NAME/$1/docker")
+        # A host whose daemon.json names a data folder or a storage driver has these instead of the lab's.
+        grep -q '"data-root"' "$config" || daemon_argv+=(--data-root /var/lib/docker)
+        grep -q '"storage-driver"' "$config" || daemon_argv+=(--storage-driver "$(cat "$LAB/storage-driver")")
         ;;
     managerd) daemon_argv=(managerd --state-dir /var/lib/skep --run-dir /run/skep --listen "$addr:2377") ;;
     agentd) daemon_argv=(agentd --state-dir /var/lib/skep --run-dir /run/skep --docker unix:///run/docker.sock) ;;
@@ -59,7 +76,8 @@ daemon_command() {
 
 # Starts without waiting until it serves.
 daemon_start() {
-    local host=$1 daemon=$2 daemon_argv
+    local host=$1 daemon=$2 daemon_argv own_build=SKEP_BUILD_$1
+    local HOST_PATH=${!own_build:+${!own_build}:}$HOST_PATH
     host_is_up "$host" || { warn "$host is down; run: lab start $host"; return 1; }
     daemon_is_down "$host" "$daemon" || { warn "$daemon runs already on $host"; return 1; }
     case " $(cat "$LAB/hosts/$host/daemons") " in
@@ -72,6 +90,8 @@ daemon_start() {
         close_fds
         exec </dev/null >>"$LAB/hosts/$host/log/$daemon" 2>&1
         [ "$daemon" != dockerd ] || rm -f "/proc/$(host_init_pid "$host")/root/run/docker.pid"
+        # With its nftables backend the engine wants forwarding on, and does not switch it on itself.
+        [ "$daemon:${LAB_FIREWALL_BACKEND:-}" != dockerd:nftables ] || host_exec "$host" sysctl -q net.ipv4.ip_forward=1
         # Left behind by kill -9, it would be taken for the new one's until that removes it.
         [ "$daemon" != managerd ] || rm -f "/proc/$(host_init_pid "$host")/root/run/skep/control.sock"
         # The shell in between ends at once, so that the host's init becomes the parent.
