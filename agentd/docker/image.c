@@ -112,8 +112,7 @@ static int pull_stream_line(struct pull_stream *s)
         text = docker_json_str(docker_json_get(o, "errorDetail"), "message");
     if (text[0] != '\0' && !s->failed) {
         s->failed = true;
-        (void)err_set(&s->why, ERR_NOT_FOUND, "%s", text);
-        plain_cut(s->why.message);
+        docker_json_set_error(text, ERR_NOT_FOUND, &s->why);
         plain_clean(s->why.message);
     }
     json_decref(o);

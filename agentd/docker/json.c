@@ -70,11 +70,26 @@ bool docker_json_bool(const json_t *o, const char *key)
     return json_is_true(json_object_get(o, key));
 }
 
-/* Long sentences of the engine begin with what it did and end with why that failed: the middle is
- * left out. */
-static void set_error(const char *text, enum err_code code, struct err *e)
+/* Skips the phrases in front that only repeat an image's name or URL, which the caller knows. With
+ * a digest in them, they leave no room for the reason. */
+static const char *without_reference(const char *text)
+{
+    static const char *const phrases[] = { "failed to resolve reference \"",
+                                           "failed to do request: Head \"" };
+
+    for (size_t i = 0; i < ARRAY_LEN(phrases); i++) {
+        const char *end = strstr(text, "\": ");
+
+        if (end != NULL && strncmp(text, phrases[i], strlen(phrases[i])) == 0)
+            text = end + 3;
+    }
+    return text;
+}
+
+void docker_json_set_error(const char *message, enum err_code code, struct err *e)
 {
     enum { BEGIN_MAX = 80, END_MAX = 120 };
+    const char *text = without_reference(message);
     size_t size = strlen(text);
     const char *end = text + size - MIN(size, (size_t)END_MAX);
 
@@ -97,7 +112,7 @@ int docker_json_error(const char *body, size_t size, unsigned status, enum err_c
         o = docker_json_parse(body, size, NULL);
     text = docker_json_str(o, "message");
     if (text[0] != '\0')
-        set_error(text, code, e);
+        docker_json_set_error(text, code, e);
     else
         (void)err_set(e, code, "engine answered HTTP %u", status);
     json_decref(o);

@@ -25,6 +25,10 @@ int64_t docker_json_int(const json_t *o, const char *key);
 bool docker_json_bool(const json_t *o, const char *key);
 const json_t *docker_json_get(const json_t *o, const char *key);
 
+/* Puts a message of the engine into e. A long one begins with what the engine did and ends with why
+ * that failed, so the middle is left out. */
+void docker_json_set_error(const char *message, enum err_code code, struct err *e);
+
 /* The engine's {"message": "…"} put into e as code; plain text is taken as it is, an empty body
  * becomes "HTTP <status>". Returns -code. */
 int docker_json_error(const char *body, size_t size, unsigned status, enum err_code code,

@@ -74,11 +74,29 @@ static bool is_present(const struct job *j)
 static const char *login_hint(const struct pull *p)
 {
     bool wanted = strstr(p->why.message, "no basic auth credentials") != NULL ||
-                  strstr(p->why.message, "unauthorized") != NULL;
+                  strcasestr(p->why.message, "unauthorized") != NULL;
 
     return wanted && p->auth[0] == '\0'
                ? "; deploy it with --with-registry-auth, after docker login"
                : "";
+}
+
+/* Writes the error of a task whose pull has failed. The hint and the end of the reason always fit:
+ * the reason's beginning gives way first, then the end of the image's name. */
+static void describe_failure(const struct job *j, const struct pull *p,
+                             char ret[TASK_ERROR_BYTES_MAX])
+{
+    enum { REASON_BYTES_MIN = 60 };
+    const char *reason = without_url(p->why.message), *hint = login_hint(p);
+    const size_t room = TASK_ERROR_BYTES_MAX - sizeof(": …") - strlen(hint);
+    const size_t size = strlen(reason);
+    const size_t name_size = MIN(strlen(j->error), room - MIN(size, (size_t)REASON_BYTES_MIN));
+    const char *shown = reason + size - MIN(size, room - name_size);
+
+    while (((unsigned char)*shown & 0xc0) == 0x80) /* not in the middle of a character */
+        shown++;
+    plain_format(ret, TASK_ERROR_BYTES_MAX, "%.*s: %s%s%s", (int)name_size, j->error,
+                 shown == reason ? "" : "…", shown, hint);
 }
 
 /* Ends a job with the result of its pull. */
@@ -93,8 +111,7 @@ static void job_end_pulled(struct job *j, const struct pull *p)
         job_end(j, TASK_RESULT_RETRY, p->why.message);
         return;
     } else if (p->rc < 0) {
-        plain_format(text, sizeof(text), "%s: %s%s", j->error, without_url(p->why.message),
-                     login_hint(p));
+        describe_failure(j, p, text);
         job_end(j, TASK_RESULT_FATAL, text);
         return;
     }

@@ -41,15 +41,20 @@ check "push to it" push m1 $closed/secret:1
 # shellcheck disable=SC2086
 check "a service without credentials" \
     ctl service create --detach --name outside --restart-condition none $on_worker $closed/secret:1 sleep 600
-rejected() { ctl service ps outside --no-trunc --format '{{.CurrentState}} {{.Error}}' | grep -qi "rejected.*$1"; }
-eventually 30 "is rejected and says why" rejected "no basic auth credentials; deploy it with --with-registry-auth"
+rejected() { ctl service ps "$1" --no-trunc --format '{{.CurrentState}} {{.Error}}' | grep -qi "rejected.*$2"; }
+advice="no basic auth credentials; deploy it with --with-registry-auth, after docker login"
+eventually 30 "is rejected and says why" rejected outside "$advice"
+# shellcheck disable=SC2086
+check "one whose image has a name of 200 characters" ctl service create --detach --name long --restart-condition none \
+    $on_worker "$closed/$(printf 'department/%.0s' {1..16})app:1" sleep 600
+eventually 30 "gets the same advice" rejected long "$advice"
 # shellcheck disable=SC2086
 check "a service with them" \
     lab exec m1 ctl service create --detach --with-registry-auth --name inside $on_worker $closed/secret:1 sleep 600
 eventually 30 "runs" engines_run inside 1
 says "ctl run pulls with them, too" "^hi$" lab exec m1 ctl run $closed/secret:1 echo hi
-says "and says why a pull fails" "manifest unknown" lab exec m1 sh -c "! ctl run $closed/secret:2 true 2>&1"
+says "and says why a pull fails" "manifest unknown|secret:2: not found" lab exec m1 sh -c "! ctl run $closed/secret:2 true 2>&1"
 says_not "and nobody can read them back" "bGFi" lab exec m1 ctl service inspect inside
-check "remove all" ctl service rm app pinned outside inside
+check "remove all" ctl service rm app pinned outside long inside
 eventually 30 "no container is left" no_containers
 finish
