@@ -118,9 +118,10 @@ void agent_feed_all(struct agent *ag, enum task_event_type type)
 static void find_stand_ins(const struct agent *ag, struct stand_in *ret)
 {
     const char *paths[MOUNTS_GUARDED_MAX];
-    size_t count = mounts_guarded(&ag->o, paths), hidden = 0;
+    size_t count = mounts_guarded(&ag->o, &ag->watch.engine_paths, paths), hidden = 0;
     struct stat st;
 
+    static_assert(MOUNTS_GUARDED_MAX - 1 <= STAND_IN_HIDDEN_MAX, "room for all but the socket");
     *ret = (struct stand_in){ .engine_socket = ag->o.engine_socket, .api_socket = "" };
     if (access(ag->api_socket, F_OK) == 0)
         ret->api_socket = ag->api_socket;

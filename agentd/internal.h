@@ -9,6 +9,7 @@
 #include "agentd/docker/engine.h"
 #include "agentd/docker/events.h"
 #include "agentd/docker/info.h"
+#include "agentd/executor/engine_paths.h"
 #include "agentd/network/net.h"
 #include "agentd/worker/container.h"
 #include "agentd/worker/networks.h"
@@ -91,7 +92,8 @@ struct watch {
     struct engine_call *list_call, *info_call;
     char *plugins; /* the engine's own, as it listed them last; NULL = it has not */
     struct info_files files;
-    bool files_known; /* `files` was read since the engine last came up */
+    struct engine_paths engine_paths;
+    bool files_known; /* these two were read since the engine last came up */
     bool ping_busy, list_again, events_up;
     bool up;          /* the last ping was answered */
     uint64_t gone_ms; /* since when nobody listens there; 0 = somebody does, or hangs */
@@ -220,8 +222,9 @@ void executor_free(struct agent *ag);
 
 /* Lists the paths that tasks may not mount, the engine's socket first, and returns their number
  * (executor/mounts.c). */
-enum { MOUNTS_GUARDED_MAX = 12 };
-size_t mounts_guarded(const struct agent_options *o, const char *ret[MOUNTS_GUARDED_MAX]);
+enum { MOUNTS_GUARDED_MAX = 3 + ENGINE_PATHS_MAX };
+size_t mounts_guarded(const struct agent_options *o, const struct engine_paths *engine,
+                      const char *ret[MOUNTS_GUARDED_MAX]);
 
 /* Chooses the task's named resources and sets en->resources (executor/resources.c).
  * -ERR_UNAVAILABLE: too few are free, or the engine has not reported them yet. */

@@ -142,6 +142,7 @@ static void info_done(void *ctx, const struct engine_response *r)
         return;
     }
     watch_set_fault(ag, FAULT_INFO, "");
+    engine_paths_find(&ag->watch.engine_paths, r->body, r->size);
     if (ag->watch.plugins != NULL)
         info_add_plugins(ag->watch.plugins, strlen(ag->watch.plugins), &a, d);
     describe(ag, &a, d);
@@ -440,6 +441,7 @@ void watch_stop(struct agent *ag)
     engine_call_cancel(w->list_call);
     engine_call_cancel(w->info_call);
     free(w->plugins);
+    engine_paths_deinit(&w->engine_paths);
     loop_timer_cancel(ag->loop, &w->ping_timer);
     loop_timer_cancel(ag->loop, &w->list_timer);
     loop_timer_cancel(ag->loop, &w->info_timer);

@@ -150,6 +150,8 @@ static void create_planned(struct job *j, const struct container_overlay *overla
     struct container_node node;
     struct err e = { 0 };
 
+    if (!job_guard_ready(j))
+        return;
     if (agent_choose_resources(j->ag, j->entry, &e) < 0) {
         job_end(j, TASK_RESULT_RETRY, e.message);
         return;

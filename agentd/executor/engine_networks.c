@@ -134,6 +134,8 @@ void job_start(struct job *j)
     struct container_node node;
     struct err e = { 0 };
 
+    if (!job_guard_ready(j))
+        return;
     agent_node(j->ag, &node);
     if (j->entry->assignment == NULL ||
         container_plan_start(j->entry->assignment, &node, &j->plan, &e) < 0)

@@ -57,6 +57,9 @@ void job_create_volumes(struct job *j); /* goes on after job_make_networks() */
 /* mounts.c */
 /* Checks the user's mounts in the plan, then calls then(); ends the job if the check fails. */
 void job_check_mounts(struct job *j, void (*then)(struct job *j));
+/* Returns whether the job's mounts can be planned and checked. Otherwise it ends the job, which is
+ * tried again when the engine has said where its data is. */
+bool job_guard_ready(struct job *j);
 /* Waits for a look at its host paths, if one is under way. False: it has not ended by then. */
 bool job_check_end(struct job *j, uint64_t until_ms) MUST_CHECK;
 /* Returns whether the running container has a forbidden mount; ret_why then says which. */

@@ -288,6 +288,10 @@ static bool is_exposed(const struct guard *g, const struct table *t, size_t i)
 
         if (strcmp(p->device, m->device) != 0 || !(within || is_within(p->path, m->root)))
             continue;
+        /* With the storage drivers vfs and btrfs, a container's root is a folder among the layers.
+         */
+        if (within && strcmp(m->point, "/") == 0)
+            continue;
         size_t skip = within ? strlen(p->path) : strcmp(m->root, "/") == 0 ? 0 : strlen(m->root);
         CLEANUP_FREE char *path = join(m->point, p->path + skip);
 

@@ -31,35 +31,45 @@ struct bind_check {
     struct container_bind *binds;
     size_t bind_count;
     const struct agent_options *o;
+    struct engine_paths engine_paths; /* a copy: the loop thread replaces the agent's */
     char error[TASK_ERROR_BYTES_MAX];
 };
 
-size_t mounts_guarded(const struct agent_options *o, const char *ret[MOUNTS_GUARDED_MAX])
+size_t mounts_guarded(const struct agent_options *o, const struct engine_paths *engine,
+                      const char *ret[MOUNTS_GUARDED_MAX])
 {
-    /* Guards only the engine's private directories: many tools read the logs in `containers`, and
-     * `volumes` belong to the tasks. */
-    const char *const paths[] = {
-        o->engine_socket,
-        o->state_dir,
-        o->run_dir,
-        "/run/containerd/containerd.sock",
-        "/run/docker/containerd/containerd.sock",
-        "/var/lib/docker/image",
-        "/var/lib/docker/network",
-        "/var/lib/docker/overlay2",
-    };
+    const char *const own[] = { o->engine_socket, o->state_dir, o->run_dir };
+    size_t count = ARRAY_LEN(own);
 
-    static_assert(ARRAY_LEN(paths) <= MOUNTS_GUARDED_MAX, "room for all");
-    memcpy(ret, paths, sizeof(paths));
-    return ARRAY_LEN(paths);
+    static_assert(ARRAY_LEN(own) + ENGINE_PATHS_MAX <= MOUNTS_GUARDED_MAX, "room for all");
+    memcpy(ret, own, sizeof(own));
+    for (size_t i = 0; i < engine->count; i++)
+        ret[count++] = engine->paths[i];
+    return count;
 }
 
-static struct guard *guard_of(const struct agent_options *o)
+static struct guard *guard_of(const struct agent_options *o, const struct engine_paths *engine)
 {
     const char *paths[MOUNTS_GUARDED_MAX];
-    size_t count = mounts_guarded(o, paths);
+    size_t count = mounts_guarded(o, engine, paths);
 
     return o->allow_engine_access ? NULL : guard_new(paths, count);
+}
+
+static bool has_mounts(const struct job *j)
+{
+    const Skep__TaskAssignment *a = j->entry->assignment;
+
+    return a != NULL && a->spec != NULL && a->spec->task != NULL &&
+           a->spec->task->container != NULL && a->spec->task->container->n_mounts > 0;
+}
+
+bool job_guard_ready(struct job *j)
+{
+    if (j->ag->watch.files_known || j->ag->o.allow_engine_access || !has_mounts(j))
+        return true;
+    job_end(j, TASK_RESULT_RETRY, "the engine has not described itself yet");
+    return false;
 }
 
 /* ---- on the thread ---- */
@@ -106,7 +116,7 @@ static void check_bind(struct bind_check *c, const struct guard *g, const struct
 static void check_run(void *job)
 {
     struct bind_check *c = job;
-    struct guard *g = guard_of(c->o);
+    struct guard *g = guard_of(c->o, &c->engine_paths);
 
     for (size_t i = 0; i < c->bind_count && c->error[0] == '\0'; i++) {
         c->at = i;
@@ -124,6 +134,7 @@ static struct bind_check *check_new(struct job *j)
 
     c->job = j;
     c->o = &j->ag->o;
+    engine_paths_copy(&j->ag->watch.engine_paths, &c->engine_paths);
     c->bind_count = j->plan.bind_count;
     c->binds = xcalloc(c->bind_count, sizeof(*c->binds));
     for (size_t i = 0; i < c->bind_count; i++) {
@@ -140,6 +151,7 @@ static void check_free(void *job)
     for (size_t i = 0; i < c->bind_count; i++)
         free(c->binds[i].source);
     free(c->binds);
+    engine_paths_deinit(&c->engine_paths);
     free(c);
 }
 
@@ -313,12 +325,10 @@ void job_check_mounts(struct job *j, void (*then)(struct job *j))
 
 bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX])
 {
-    const Skep__TaskAssignment *a = j->entry->assignment;
     struct guard *g = NULL;
 
-    if (a != NULL && a->spec != NULL && a->spec->task != NULL && a->spec->task->container != NULL &&
-        a->spec->task->container->n_mounts > 0 && j->facts.phase == CONTAINER_RUNNING)
-        g = guard_of(&j->ag->o);
+    if (has_mounts(j) && j->facts.phase == CONTAINER_RUNNING)
+        g = guard_of(&j->ag->o, &j->ag->watch.engine_paths);
     if (g == NULL)
         return false;
     CLEANUP_FREE char *own = files_task_dir(j->ag->files_dir, j->entry->id);

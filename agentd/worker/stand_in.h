@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { STAND_IN_HIDDEN_MAX = 12 };
+enum { STAND_IN_HIDDEN_MAX = 18 };
 
 struct stand_in_hidden {
     const char *path;
