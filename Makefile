@@ -70,7 +70,7 @@ programs: $(PROGRAMS:%=$(B)/%) $(GATE)
 
 $(B)/gen/%.pb-c.c $(B)/gen/%.pb-c.h: %.proto
 	@mkdir -p $(dir $@)
-	$(Q)protoc-c --proto_path=. --c_out=$(B)/gen $<
+	$(Q)$(PROTOC) --proto_path=. --c_out=$(B)/gen $<
 
 $(B)/obj/gen/%.o: $(B)/gen/%.c $(GEN_H)
 	@mkdir -p $(dir $@)
@@ -191,13 +191,21 @@ demo:
 DEB_BUILD := gcc make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev \
              protobuf-c-compiler libjansson-dev libmnl-dev libcurl4-openssl-dev libsystemd-dev \
              libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev
-DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-14-dev shellcheck docker.io docker-compose \
+DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-dev shellcheck docker.io docker-compose \
             docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
             procps apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
             systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
             flake8 mypy python3-typeshed python3-psycopg python3-psycopg-pool python3-redis
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
+
+# On Debian 13 the docker client is a package of its own, and protoc-c warns that protoc has replaced it.
+PROTOC := protoc-c
+ifeq ($(HOST_SYSTEM),debian13)
+  PROTOC := protoc
+  DEB_BUILD += protobuf-compiler
+  DEB_TEST += docker-cli
+endif
 
 help:
 	@echo "make all       build managerd, agentd and ctl into $(B)/"
@@ -216,6 +224,8 @@ help:
 	@echo "make format    clang-format every source"
 	@echo "make install   DESTDIR= PREFIX=/usr/local"
 	@echo "make deb       install what building needs, and make the same as a Debian package"
+	@echo "               DEBIAN=12|13 ARCH=amd64|arm64: for another system than this one (root)"
+	@echo "make platforms tests on Debian 13 and arm64, and of mixed clusters (test/platforms/README.md)"
 	@echo "make deps      install Debian packages for building, testing and the demo (root)"
 	@echo "SAN=address,undefined|thread  FAILPOINTS=1  V=1"
 

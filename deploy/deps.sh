@@ -3,6 +3,7 @@
 missing=
 for p in "$@"; do
     [ "$p" != docker.io ] || ! command -v dockerd >/dev/null || continue # Docker's own package would make way for it
+    [ "$p" != docker-cli ] || ! command -v docker >/dev/null || continue
     dpkg-query -W -f '${Status}' "$p" 2>/dev/null | grep -q 'ok installed' || missing="$missing $p"
 done
 [ -z "$missing" ] && exit 0

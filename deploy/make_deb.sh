@@ -1,18 +1,20 @@
 #!/bin/sh
 # make deb: what `make install` installs, as a Debian package with the libraries it needs.
-# Usage: make_deb.sh VERSION BUILD-FOLDER OUTPUT.deb
+# Usage: make_deb.sh VERSION+SYSTEM ARCH BUILD-FOLDER OUTPUT.deb
 set -e
-version=$1 build=$2 output=$3
-# A later build of the same version is an upgrade too, or apt would not install it.
+version=$1 arch=$2 build=$3 output=$4
+eval "$(dpkg-architecture -a "$arch" -s 2>/dev/null)" # for dpkg-shlibdeps and the name of strip
+# A later build of the same version is an upgrade too, or apt would not install it. So is a build for a later
+# release of Debian, whose name comes first in the version.
 built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" deploy/systemd "$0" -type f -printf '%Ts\n' |
     sort -n | tail -n 1)
 export SOURCE_DATE_EPOCH="$built" # the same build gives the same package
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 chmod 0755 "$tree"
-make -s install DESTDIR="$tree" PREFIX=/usr
+make -s install DESTDIR="$tree" PREFIX=/usr ARCH="$arch"
 mv "$tree/usr/share/zsh/site-functions" "$tree/usr/share/zsh/vendor-completions" # where Debian's zsh looks
-strip --strip-unneeded "$tree"/usr/bin/*
+"$DEB_HOST_GNU_TYPE-strip" --strip-unneeded "$tree"/usr/bin/*
 gzip -9n "$tree"/usr/share/man/man*/*
 
 # dpkg-shlibdeps reads a source package's control file; an empty one will do.
@@ -25,8 +27,8 @@ rm -r "$tree/debian"
 
 cat >"$tree/DEBIAN/control" <<CONTROL
 Package: skep
-Version: $version+$(date -u -d "@$built" +%Y%m%d.%H%M%S)
-Architecture: $(dpkg --print-architecture)
+Version: $version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
+Architecture: $arch
 Maintainer: Skep maintainers <skep@localhost>
 Depends: $needs, nftables, iproute2
 Recommends: docker.io | docker-ce
@@ -61,6 +63,7 @@ set -e
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 POSTRM
 chmod 0755 "$tree/DEBIAN/preinst" "$tree/DEBIAN/postinst" "$tree/DEBIAN/prerm" "$tree/DEBIAN/postrm"
-rm -f "${output%/*}"/skep_*.deb # the playbook takes the one that is there
+mkdir -p "${output%/*}"
+rm -f "${output%/*}"/skep_*+"${output##*+}" # the playbook takes the one that is there
 dpkg-deb --root-owner-group --build "$tree" "$output" >/dev/null
 echo "$output"

@@ -16,9 +16,46 @@ install: programs
 	for u in read-only tls; do \
 	    install -m 0644 $(DESTDIR)$(UNITDIR)/skep-api.service $(DESTDIR)$(UNITDIR)/skep-api-$$u.service || exit 1; done
 	install -D -m 0644 deploy/sysctl/60-skep.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d/60-skep.conf
-	deploy/install_docs.sh $(B) $(DESTDIR)$(SHARE)
+	deploy/install_docs.sh $(B) $(DESTDIR)$(SHARE) $(EMULATOR)
 
+# make deb [DEBIAN=12|13] [ARCH=amd64|arm64]: a package for another release or architecture than this machine's is built
+# in a Debian system of its own (debian_root.sh), which sets SKEP_ROOT.
+HOST_SYSTEM := $(shell . /etc/os-release && echo "$$ID$$VERSION_ID")
+HOST_ARCH := $(shell dpkg --print-architecture 2>/dev/null)
+DEBIAN :=
+ARCH := $(HOST_ARCH)
+SYSTEM := $(if $(DEBIAN),debian$(DEBIAN),$(HOST_SYSTEM))
+CROSS := $(filter-out $(HOST_ARCH),$(ARCH))
+BUILD_ROOT := $(SYSTEM)$(if $(CROSS),-cross-$(CROSS))
+PACKAGE := build/packages/skep_$(VERSION)+$(SYSTEM)_$(ARCH).deb
+ifneq ($(CROSS),)
+  CPU := $(if $(filter arm64,$(ARCH)),aarch64,x86_64)
+  EMULATOR := qemu-$(CPU)-static
+  DEB_BUILD_FOR_ARCH = $(filter-out gcc lib%,$(DEB_BUILD)) $(addsuffix :$(ARCH),libc6-dev $(filter lib%,$(DEB_BUILD))) \
+                       gcc-$(subst _,-,$(CPU))-linux-gnu qemu-user-static
+else
+  DEB_BUILD_FOR_ARCH = $(DEB_BUILD)
+endif
+
+.PHONY: deb
+ifneq ($(filter $(BUILD_ROOT),$(HOST_SYSTEM) $(SKEP_ROOT)),)
+ifneq ($(CROSS),)
+  CC := $(CPU)-linux-gnu-gcc
+  export PKG_CONFIG_LIBDIR := /usr/lib/$(CPU)-linux-gnu/pkgconfig:/usr/share/pkgconfig# for the make that builds
+endif
 deb:
-	@deploy/deps.sh $(DEB_BUILD) dpkg-dev
+	@deploy/deps.sh $(DEB_BUILD_FOR_ARCH) dpkg-dev
 	@$(MAKE) --no-print-directory programs
-	@deploy/make_deb.sh $(VERSION) $(B) build/skep_$(VERSION)_$(shell dpkg --print-architecture).deb
+	@deploy/make_deb.sh $(VERSION)+$(SYSTEM) $(ARCH) $(B) $(PACKAGE)
+else
+ifneq ($(filter-out deb,$(or $(MAKECMDGOALS),all)),)
+  $(error ARCH and DEBIAN go with `make deb` only; deploy/debian_root.sh runs other targets on another system)
+endif
+deb:
+	@deploy/debian_root.sh $(BUILD_ROOT) make -j"$$(nproc)" deb ARCH=$(ARCH)
+endif
+# A package for this machine's release also has the name that scripts know from 0.2.0.
+ifeq ($(SYSTEM),$(HOST_SYSTEM))
+	@rm -f build/skep_*_$(ARCH).deb
+	@cp $(PACKAGE) build/skep_$(VERSION)_$(ARCH).deb && echo build/skep_$(VERSION)_$(ARCH).deb
+endif

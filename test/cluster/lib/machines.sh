@@ -1,6 +1,8 @@
 # Machines that boot a systemd of their own, reached by ssh: for what installs Skep on a host, where the lab
 # starts the daemons itself. Each is a container of systemd-nspawn whose disk is this machine's, with what it
-# changes in memory. Sourced; MACHINES is an empty folder.
+# changes in memory. Sourced; MACHINES is an empty folder. MACHINE_DISKS[HOST] may name another system's folder as
+# the disk of a host.
+declare -A MACHINE_DISKS=()
 
 NETS=skep-$$ # its network namespaces begin so
 NSPAWN_OPTIONS=(--register=no --keep-unit --capability=all '--system-call-filter=@keyring bpf') # as Docker needs
@@ -33,7 +35,7 @@ machine_boot() { # HOST ADDRESS
     local dir=$MACHINES/$1 root=$MACHINES/$1/root net=$NETS-$1
     mkdir -p "$dir/up" "$dir/work" "$root"
     mknod "$dir/up/root" c 0 0 # an overlayfs whiteout: removing a large home folder file by file takes minutes
-    mount -t overlay overlay -o "lowerdir=/,upperdir=$dir/up,workdir=$dir/work" "$root" || return 1
+    mount -t overlay overlay -o "lowerdir=${MACHINE_DISKS[$1]:-/},upperdir=$dir/up,workdir=$dir/work" "$root" || return 1
     # A fresh host: nothing of this one's services, data and identity.
     rm -rf "$root"/etc/systemd/system/*.wants "$root"/etc/skep "$root"/var/lib/skep "$root"/var/lib/docker \
         "$root"/root "$root"/usr/sbin/policy-rc.d "$root"/var/lib/man-db/auto-update # an index of all pages takes a minute
@@ -42,6 +44,8 @@ machine_boot() { # HOST ADDRESS
     mkdir -p "$root/root/.ssh" && chmod 0700 "$root/root/.ssh"
     ln -s /lib/systemd/system/ssh.service "$root/etc/systemd/system/multi-user.target.wants/"
     cp "$MACHINES/key.pub" "$root/root/.ssh/authorized_keys"
+    # The table of emulators belongs to the kernel, so this service would change it for this machine too.
+    ln -sf /dev/null "$root/etc/systemd/system/systemd-binfmt.service"
     echo 'UsePAM no' >"$root/etc/ssh/sshd_config.d/test.conf" # no user manager for each command
     echo "$1" >"$root/etc/hostname"
     systemd-id128 new >"$root/etc/machine-id"

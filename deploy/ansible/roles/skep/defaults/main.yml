@@ -1,5 +1,8 @@
-# The package that `make deb` has made, on the machine that runs Ansible.
-skep_package: "{{ lookup('fileglob', playbook_dir + '/../../build/skep_*.deb') }}"
+# Where the packages of `make deb` are, on the machine that runs Ansible. Each host gets the one for its release and
+# architecture.
+skep_packages: "{{ playbook_dir }}/../../build/packages"
+# A package file to install instead of that one.
+skep_package: ""
 # Where the Docker Engine comes from on hosts that have none.
 skep_engine_package: docker.io
 # Whether the host runs tasks. A dedicated manager does not, and needs no engine.

@@ -21,7 +21,7 @@
 
 - name: Send the package
   ansible.builtin.copy:
-    src: "{{ skep_package }}"
+    src: "{{ skep_package_files[0] }}"
     dest: /var/cache/skep.deb
     mode: "0644"
 

@@ -1,3 +1,6 @@
+- name: Choose each host's package
+  ansible.builtin.import_tasks: package.yml
+
 - name: Install and start the daemons
   ansible.builtin.import_tasks: install.yml
 
