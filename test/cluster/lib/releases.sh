@@ -1,14 +1,25 @@
 # Binaries of earlier releases, built from the history of this repository. Sourced.
 
 # release_build COMMIT: prints the folder with its binaries, built once per clone. Fails, and says why, where the
-# history is too short.
+# history is too short. The releases up to 0.2.0 compile on Debian 12 only, so other systems build them in a Debian 12
+# of their own and run them with its libraries.
 release_build() {
-    local root dir
+    local root dir said
     root=$(cd "$here/../.." && pwd)
     dir=$root/build/released/$1
+    if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
+        dir=$root/build/debian12/released/$1/bundle
+        # shellcheck disable=SC2016
+        [ -d "$dir" ] || said=$("$root/deploy/debian_root.sh" debian12 bash -c 'here=$PWD/test/cluster
+            . "$here/lib/releases.sh" && deploy/deps.sh git && built=$(release_build "$1") &&
+            test/platforms/bundle.sh "$built" "build/released/$1/bundle"' - "$1" 2>&1) || { echo "$said" >&2 && return 1; }
+        echo "$dir"
+        return
+    fi
     if [ ! -x "$dir/build/release/agentd" ]; then
         git -C "$root" cat-file -e "$1^{commit}" 2>/dev/null || { echo "the history does not reach back to $1" >&2 && return 1; }
         rm -rf "$dir" && mkdir -p "$dir" && git -C "$root" archive "$1" | tar x -C "$dir" &&
+            make -s -C "$dir" deps DEB_TEST= >/dev/null &&
             make -s -C "$dir" -j"$(nproc)" build/release/{managerd,agentd,ctl,skep-gate} >/dev/null || return 1
     fi
     echo "$dir/build/release"
