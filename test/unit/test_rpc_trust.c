@@ -371,6 +371,40 @@ START_TEST(a_removed_node_is_cut)
 }
 END_TEST
 
+/* A removed node learns of its removal from an answer, which is authenticated, whatever the size of
+ * its call. No handler sees the call, and the connection does not last. */
+START_TEST(a_removed_node_is_told_why)
+{
+    static uint8_t bytes[1 << 20];
+    struct tls_context *tls = worker(&new, 1);
+    struct rpc_client *c = client_of(tls);
+    struct id removed = pki_id(1);
+    CLEANUP_FREE char *want = xasprintf("node %s was removed from the cluster", removed.s);
+
+    tls_context_set_removed(server_tls, &removed, 1);
+    for (size_t size = 0; size <= sizeof(bytes); size += sizeof(bytes)) {
+        const ProtobufCBinaryData body = { .len = size, .data = bytes };
+        struct rpc_request request = { .method = SKEP__METHOD__METHOD_WATCH,
+                                       .raw_body = &body,
+                                       .deadline_ms = CALL_MS };
+        struct result r;
+
+        do { /* the server may cut the connection before it answers; agents then call again */
+            r = (struct result){ 0 };
+            ck_assert_int_eq(rpc_call_start(c, &request, on_done, &r, &e), 0);
+            UNTIL(r.count > 0);
+        } while (r.rc == -ERR_UNAVAILABLE);
+        ck_assert_int_eq(r.rc, -ERR_UNAUTHENTICATED);
+        ck_assert_str_eq(r.message, want);
+    }
+    ck_assert_uint_eq(held_count, 0);
+    while (rpc_client_connected(c)) /* the test's time limit applies */
+        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+    rpc_client_free(c);
+    tls_context_free(tls);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("rpc_trust");
@@ -385,6 +419,7 @@ int main(void)
     tcase_add_test(tc, calls_in_flight_outlast_a_renewal);
     tcase_add_test(tc, a_second_renewal_cuts_what_is_left);
     tcase_add_test(tc, a_removed_node_is_cut);
+    tcase_add_test(tc, a_removed_node_is_told_why);
     suite_add_tcase(s, tc);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
