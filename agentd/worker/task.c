@@ -263,6 +263,23 @@ static enum task_op task_next_op(struct task *t)
     return op;
 }
 
+/* Delays the stop signal of a task that served requests. The balancers give it no new connections
+ * any more, but the latest ones may still be in their handshake, and a server that closes its
+ * listening socket resets those. DEVIATION: Swarm waits 2 s, which includes the time for its
+ * gossip. */
+static enum task_op linger(struct task *t, enum task_op op, uint64_t now_ms)
+{
+    if (op != TASK_OP_STOP || !t->networks || t->unhealthy ||
+        t->state != SKEP__TASK_STATE__TASK_RUNNING)
+        return op;
+    if (t->stop_at_ms == 0)
+        t->stop_at_ms = now_ms + TASK_LINGER_MS;
+    if (now_ms >= t->stop_at_ms)
+        return op;
+    t->retry_at_ms = t->stop_at_ms;
+    return TASK_OP_NONE;
+}
+
 /* ---- what an operation's end means ---- */
 
 static void take_facts(struct task *t, const struct container_facts *facts)
@@ -420,7 +437,7 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
     if (t->op == TASK_OP_NONE && ev->now_ms >= t->retry_at_ms) {
         t->retry_at_ms = 0;
         t->for_networks = false;
-        t->op = fx.op = task_next_op(t);
+        t->op = fx.op = linger(t, task_next_op(t), ev->now_ms);
     }
     fx.gone = t->unassigned && t->removed;
     fx.report = !t->unassigned && (t->state != before || strcmp(t->error, error_before) != 0);

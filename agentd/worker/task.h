@@ -24,6 +24,7 @@
 enum {
     TASK_RETRY_MS_MIN = 1000, /* first wait after an error that may pass; doubles */
     TASK_RETRY_MS_MAX = 30 * 1000,
+    TASK_LINGER_MS = 1000, /* between leaving the balancers and the stop signal */
     TASK_ERROR_BYTES_MAX = 240,
 };
 
@@ -83,6 +84,7 @@ struct task {
     struct container_facts container;
     enum task_op op;      /* in flight */
     uint64_t retry_at_ms; /* no operation before; 0 = none. The shell sends TIMER then */
+    uint64_t stop_at_ms;  /* no stop signal before; 0 = no stop was due yet */
     uint32_t retries;     /* of the present step */
     bool pulled;          /* the image is there */
     bool networks;        /* it has overlay networks; set by the owner after task_init() */
