@@ -31,6 +31,7 @@ struct rpc *rpc_new(struct loop *l, struct err *e)
         free(rpc);
         return NULL;
     }
+    rpc->handshakes = rpc_handshakes_new();
     return rpc;
 }
 
@@ -61,6 +62,7 @@ void rpc_free(struct rpc *rpc)
         return;
     loop_timer_cancel(rpc->loop, &rpc->graves_timer);
     dig_up(rpc, 0);
+    rpc_handshakes_free(rpc->handshakes);
     inbox_free(rpc->inbox);
     inbox_free(rpc->managers);
     buf_deinit(&rpc->scratch);

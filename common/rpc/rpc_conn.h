@@ -19,6 +19,7 @@
 #include "common/inbox.h"
 #include "common/loop.h"
 #include "common/rpc/rpc.h"
+#include "common/rpc/rpc_handshakes.h"
 #include "common/tls/tls_conn.h"
 
 enum rpc_frame_kind {
@@ -54,7 +55,8 @@ struct rpc {
     struct loop *loop;
     struct inbox *inbox;
     struct inbox
-        *managers;      /* for managers and this host, so that they do not wait behind `inbox` */
+        *managers; /* for managers and this host, so that they do not wait behind `inbox` */
+    struct rpc_handshakes *handshakes;
     struct buf scratch; /* a body while its envelope is packed */
     struct rpc_grave *graves;
     struct loop_timer graves_timer;

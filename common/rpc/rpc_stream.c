@@ -23,13 +23,15 @@ struct rpc_stream {
     struct rpc_stream_options o;
     struct inbox *inbox; /* one of rpc's; changes only while no receive is under way */
 
-    /* Owned by the thread whose turn it is to receive: the loop thread, or nng's from
+    /* Owned by the thread whose turn it is to receive: the loop thread, or another one from
      * rpc_stream_receive() until on_received() is posted. */
     struct buf *in;
     size_t enough; /* size of `in` at which on_received() is due */
     size_t step;   /* bytes asked for at once: doubles while reads come back full */
     int received_rc;
     struct err received_why;
+
+    struct rpc_handshake handshake;
 
     pthread_mutex_t lock;
     /* Under the lock. */
@@ -39,6 +41,7 @@ struct rpc_stream {
     struct buf wire; /* with nng while it is not empty, written up to wire_at */
     size_t wire_at;
     bool room_awaited;
+    bool freeing; /* no further step of the handshake may be submitted */
 };
 
 /* ---- sending ---- */
@@ -266,8 +269,8 @@ static int take_read(struct rpc_stream *s, size_t count, int nng_rc)
     return got > 0 && wants_more(s) ? 0 : got;
 }
 
-/* nng's thread. */
-static void on_recv_aio(void *arg)
+/* Processes the result of recv_aio, on nng's thread or on one for handshakes. */
+static void finish_read(void *arg)
 {
     struct rpc_stream *s = arg;
     int rc = nng_aio_result(s->recv_aio);
@@ -279,6 +282,22 @@ static void on_recv_aio(void *arg)
     (void)pthread_mutex_unlock(&s->lock);
     if (got != 0)
         inbox_post(s->inbox, on_received, s, NULL);
+}
+
+/* nng's thread. */
+static void on_recv_aio(void *arg)
+{
+    struct rpc_stream *s = arg;
+
+    (void)pthread_mutex_lock(&s->lock);
+    bool freeing = s->freeing;
+    bool slow = s->tls != NULL && !s->tls->peer.handshake_done && nng_aio_result(s->recv_aio) == 0;
+
+    if (slow && !freeing)
+        rpc_handshakes_submit(s->rpc->handshakes, &s->handshake);
+    (void)pthread_mutex_unlock(&s->lock);
+    if (!slow && !freeing)
+        finish_read(s);
 }
 
 void rpc_stream_receive(struct rpc_stream *s, struct buf *in, size_t at_least)
@@ -323,6 +342,7 @@ struct rpc_stream *rpc_stream_new(struct rpc *rpc, nng_stream *nng,
     s->nng = nng;
     s->o = *o;
     s->step = READ_BYTES_IDLE;
+    s->handshake = (struct rpc_handshake){ .run = finish_read, .ctx = s };
     if (o->tls != NULL)
         s->tls = tls_conn_new(o->tls, o->server, o->server ? "" : o->address);
     ASSERT(pthread_mutex_init(&s->lock, NULL) == 0);
@@ -336,6 +356,10 @@ struct rpc_stream *rpc_stream_new(struct rpc *rpc, nng_stream *nng,
 
 void rpc_stream_free(struct rpc_stream *s)
 {
+    (void)pthread_mutex_lock(&s->lock);
+    s->freeing = true;
+    (void)pthread_mutex_unlock(&s->lock);
+    rpc_handshakes_cancel(s->rpc->handshakes, &s->handshake);
     nng_stream_close(s->nng);
     nng_aio_stop(s->recv_aio); /* waits for callbacks, which never wait for this thread */
     nng_aio_stop(s->send_aio);

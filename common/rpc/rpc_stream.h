@@ -1,7 +1,7 @@
 /* Carries the bytes of a connection over an nng byte stream, with our TLS on top except on the
- * local socket. All work on nng's threads is here: handshakes, reads, and writes that wait
- * for the peer to read. The owner runs on the loop thread and hands over two buffers: one to be
- * filled and one to be sent.
+ * local socket. All work on other threads is here: handshakes (rpc_handshakes.h), reads, and writes
+ * that wait for the peer to read. The owner runs on the loop thread and hands over two buffers: one
+ * to be filled and one to be sent.
  *
  * Why not nng's own TLS streams: they pass every message through one more thread each way, which
  * costs more than encrypting it (a commit took 730 us of processor time, and takes 400). */

@@ -4,6 +4,7 @@
 #include <check.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -146,6 +147,70 @@ START_TEST(managers_do_not_wait_behind_agents)
     ck_assert_uint_eq(inbox_cancel(rpc->inbox, &waiting), waiting);
     rpc_client_free(c);
     tls_context_free(tls);
+}
+END_TEST
+
+static atomic_bool stalling;
+static atomic_uint stalled_count;
+
+/* A handshake reads the clock when it verifies a certificate. This one keeps it there. */
+static int64_t stalling_clock(void)
+{
+    if (stalling && gettid() != getpid())
+        stalled_count++;
+    while (stalling && gettid() != getpid())
+        (void)usleep(1000);
+    return clock_wall_ns();
+}
+
+static void start_info(struct rpc_client *c, int *rc)
+{
+    struct rpc_request q = { .method = SKEP__METHOD__METHOD_INFO, .deadline_ms = WAIT_MS };
+
+    *rc = 1;
+    ck_assert_int_eq(rpc_call_start(c, &q, on_done, rc, &e), 0);
+}
+
+/* Or a leader would miss its followers' answers while thousands of agents connect. */
+START_TEST(calls_do_not_wait_behind_handshakes)
+{
+    enum { NEWCOMERS = 32, CALLS = 200 }; /* nng has at most 16 threads */
+    CLEANUP_FREE char *pem = pki_node(&cluster, pki_id(100), TLS_ROLE_MANAGER);
+    struct tls_context_options slow = { TLS_CHECK_CLUSTER, cluster.root_pem, pem, stalling_clock };
+    struct tls_context *own = tls_context_new(&slow, &e);
+    struct tls_context *tls[] = { pki_context(&cluster, pki_id(1), TLS_ROLE_MANAGER),
+                                  pki_context(&cluster, pki_id(2), TLS_ROLE_WORKER) };
+    struct rpc_listen_options listener = {
+        .url = "tls+tcp://127.0.0.1:0", .tls = own, .handler = handler, .handshake_ms_max = 600000
+    };
+    struct rpc *of_clients = rpc_new(l, &e);
+    struct rpc_client *clients[1 + NEWCOMERS];
+    int results[1 + NEWCOMERS] = { 0 };
+    char url[64];
+
+    stop_server();
+    server = rpc_listen(rpc, &listener, &e);
+    (void)snprintf(url, sizeof(url), "tls+tcp://127.0.0.1:%u", rpc_server_port(server));
+    for (int i = 0; i <= NEWCOMERS; i++)
+        clients[i] = rpc_client_new(
+            of_clients, &(struct rpc_client_options){ .url = url, .tls = tls[i > 0] }, &e);
+    for (int done = 0; done < CALLS && results[0] == 0; done += stalled_count > 0) {
+        for (int i = 0; i <= (stalling ? NEWCOMERS : 0); i++) {
+            if (results[i] != 1)
+                start_info(clients[i], &results[i]);
+        }
+        while (results[0] == 1)
+            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        stalling = true; /* the first call has connected */
+    }
+    stalling = false;
+    ck_assert_int_eq(results[0], 0);
+    for (int i = 0; i <= NEWCOMERS; i++)
+        rpc_client_free(clients[i]);
+    rpc_free(of_clients);
+    tls_context_free(own);
+    tls_context_free(tls[0]);
+    tls_context_free(tls[1]);
 }
 END_TEST
 
@@ -480,6 +545,7 @@ int main(void)
     tcase_add_unchecked_fixture(tc, make_cluster, drop_cluster);
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, managers_do_not_wait_behind_agents);
+    tcase_add_test(tc, calls_do_not_wait_behind_handshakes);
     tcase_add_test(tc, handshake_has_a_deadline);
     tcase_add_test(tc, half_open_flood_keeps_nobody_out);
     tcase_add_loop_test(tc, malformed_frames_close_the_connection, 0, ARRAY_LEN(bytes_cases));

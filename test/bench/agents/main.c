@@ -26,10 +26,9 @@
 
 enum {
     COUNT_MAX = 5000,
-    ENROL_AT_ONCE = 64,
     ENROL_RETRIES = 10, /* per agent, on average */
-    /* Agents that begin at a time: with all of them, one process could not finish its handshakes
-     * before they are late. */
+    /* Agents that join or connect at a time: with all of them, one process could not finish its
+     * handshakes before they are late. */
     BEGIN_AT_ONCE = 32,
     HOSTS_PER_BYTE = 250,
     TICK_MS = 50,
@@ -57,6 +56,11 @@ static void fail(const char *what, const struct err *e)
 }
 
 /* ---- joining ---- */
+
+static bool has_room(void)
+{
+    return enrolling + begun < fleet.opened + BEGIN_AT_ONCE;
+}
 
 static bool take_up(struct agent *a)
 {
@@ -117,7 +121,7 @@ static void enrol_one(struct agent *a)
 
 static void enrol_some(void)
 {
-    for (; next_enrolment < fleet.count && enrolling < ENROL_AT_ONCE; next_enrolment++) {
+    for (; next_enrolment < fleet.count && has_room(); next_enrolment++) {
         struct agent *a = &fleet.agents[next_enrolment];
 
         if (a->identity != NULL)
@@ -196,7 +200,7 @@ static void on_input(void *ctx, int fd, uint32_t events)
 
 static void begin_some(void)
 {
-    for (; next_begin < fleet.count && begun < fleet.opened + BEGIN_AT_ONCE; next_begin++) {
+    for (; next_begin < fleet.count && has_room(); next_begin++) {
         if (fleet.agents[next_begin].identity == NULL || fleet.agents[next_begin].up)
             continue;
         agent_start(&fleet.agents[next_begin]);
@@ -208,6 +212,7 @@ static void on_tick(void *ctx, uint64_t now_ms)
 {
     (void)ctx;
     begin_some();
+    enrol_some();
     say("tick");
     loop_timer_set(fleet.loop, &tick_timer, now_ms + TICK_MS, on_tick, NULL);
 }
@@ -272,7 +277,6 @@ int main(int argc, char **argv)
                        i / HOSTS_PER_BYTE, 1 + i % HOSTS_PER_BYTE);
         (void)take_up(a);
     }
-    enrol_some();
     on_tick(NULL, loop_now_ms(fleet.loop));
     if (loop_watch_fd(fleet.loop, STDIN_FILENO, EPOLLIN, on_input, NULL) < 0)
         (void)close(STDIN_FILENO); /* /dev/null has no commands */
