@@ -123,8 +123,12 @@ static const struct leg *resolver_leg(const struct work *w)
 /* Routes 127.0.0.11 to the gateway. The route is in the local table, where it is more specific than
  * the kernel's 127.0.0.0/8. Unlike a socket in the task, it leaves port 53 to the application; and
  * unlike address translation there, it needs no connection tracking. */
-static void want_resolver(struct work *w, const struct leg *leg)
+static void want_resolver(struct work *w)
 {
+    const struct leg *leg = resolver_leg(w);
+
+    if (leg == NULL)
+        return;
     objects_add_route(&w->state.want, &(struct route){ .destination = { NAMES_RESOLVER, 32 },
                                                        .device = leg->device,
                                                        .via = leg->subnet4->gateway,
@@ -142,9 +146,8 @@ static void want(struct work *w)
             want_routes(w, leg, &leg->v4, leg->subnet4, table);
         if (leg->subnet6 != NULL)
             want_routes(w, leg, &leg->v6, leg->subnet6, table);
-        if (leg == resolver_leg(w))
-            want_resolver(w, leg);
     }
+    want_resolver(w);
 }
 
 /* ---- interfaces ---- */

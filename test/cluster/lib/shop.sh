@@ -75,10 +75,11 @@ customers_stop() {
     customers=()
 }
 
-# orders_taken [PERIOD] and orders_failed [PERIOD] count the requests of one period, or of all.
-orders_taken() { cat "$orders"/${1:-*}.*.log | grep -c '^status 201 '; }
+# These read the requests of the periods that match a pattern, or of all.
+orders_log() { find "$orders" -name "${1:-*}.*.log" -exec cat {} +; }
+orders_taken() { orders_log "$@" | grep -c '^status 201 '; }
 orders_failed() { orders_failures "$@" | wc -l; }
-orders_failures() { cat "$orders"/${1:-*}.*.log | grep '^status ' | grep -v '^status 201 '; }
+orders_failures() { orders_log "$@" | grep '^status ' | grep -v '^status 201 '; }
 
 # orders_flow: the last ten requests of every customer in this period were acknowledged.
 orders_flow() {
