@@ -30,9 +30,10 @@ ms() {
     took=$(((${EPOCHREALTIME/./} - start) / 1000))
     return $rc
 }
-# ask COMMAND...: asks the survivor. Its answer must come within 2 s, and what a busy machine adds: three
+ask() { lab exec "$keep" ctl "$@"; }
+# ask_timed COMMAND...: asks the survivor. Its answer must come within 2 s, and what a busy machine adds: three
 # times of what `ctl info`, which waits for nobody, takes at that moment.
-ask() {
+ask_timed() {
     local plain rc
     ms lab exec "$keep" ctl info >/dev/null
     plain=$took
@@ -43,7 +44,7 @@ ask() {
 }
 no_quorum() {
     local said
-    said=$(ask "$@" 2>&1) && return 1
+    said=$(ask_timed "$@" 2>&1) && return 1
     echo "$said"
     [[ $said == *"does not have a leader"* && $said != *"took "* ]]
 }
