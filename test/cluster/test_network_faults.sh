@@ -78,14 +78,19 @@ well() { ! degraded && ctl net check; }
 eventually 40 "all is well" well
 
 # ---- daemons and hosts ------------------------------------------------------------------------------
-before=$(containers $(engines))
+times_down() { lab logs m1 managerd | grep -c 'node\.down .*host=w1 '; }
+before=$(containers $(engines)) downs=$(times_down)
 check "kill agentd of w1" lab kill w1 agentd
 # The balancers leave a node that has fallen silent: all six answer before, and the others' four then.
 nobody_fails() { ! ask 24 | grep failed && ! fetch client 10.77.0.11:8080 24 | grep failed; }
 eventually 10 "nobody's request fails" nobody_fails
 check "start it" lab start w1 agentd
 eventually 30 "w1 is ready" node_is w1 Ready
-same "no container was restarted" "" "$(lost "$before" $(engines))"
+# On a busy machine the requests above outlast the heartbeats. Then w1 is declared down, and its tasks must move.
+kept=$(engines)
+[ "$(times_down)" -eq "$downs" ] || kept=$(engines_but w1)
+# shellcheck disable=SC2086 # a list of hosts
+same "no container was restarted on ${kept//$'\n'/ }" "" "$(lost "$before" $kept)"
 eventually 10 "all six answer" all_answer 6
 eventually 10 "nothing differs" ctl net check
 
