@@ -100,8 +100,9 @@ run_test() {
         echo "0 1 $name" >>"$queue.totals"
         return 1
     fi
+    # The kernel may share the processors out by session. Every daemon has its own, so all tests in one would starve.
     out=$(set -o pipefail && SKEP_LAB_LOGS=$logs SKEP_LAB_DIR=$SKEP_LAB_DIR$([ "$wants" != own ] || echo -own) \
-        timeout -k 60 "$seconds" bash "$test" 2>&1 | tee >(stamp >"$logs/output"))
+        setsid -w timeout -k 60 "$seconds" bash "$test" 2>&1 | tee >(stamp >"$logs/output"))
     rc=$?
     # A test that was killed leaves its own lab behind.
     [ ! -e "$SKEP_LAB_DIR-own" ] || SKEP_LAB_LOGS=$logs SKEP_LAB_DIR=$SKEP_LAB_DIR-own "$here/lab" down
