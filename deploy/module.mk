@@ -46,16 +46,16 @@ endif
 deb:
 	@deploy/deps.sh $(DEB_BUILD_FOR_ARCH) dpkg-dev
 	@$(MAKE) --no-print-directory programs
-	@deploy/make_deb.sh $(VERSION)+$(SYSTEM) $(ARCH) $(B) $(PACKAGE)
+	+@deploy/make_deb.sh $(VERSION)+$(SYSTEM) $(ARCH) $(B) $(PACKAGE)
 else
 ifneq ($(filter-out deb,$(or $(MAKECMDGOALS),all)),)
   $(error ARCH and DEBIAN go with `make deb` only; deploy/debian_root.sh runs other targets on another system)
 endif
 deb:
-	@deploy/debian_root.sh $(BUILD_ROOT) make -j"$$(nproc)" deb ARCH=$(ARCH)
+	@deploy/debian_root.sh $(BUILD_ROOT) make -j"$$(nproc)" deb ARCH=$(ARCH) PACKAGE_ONLY=1
 endif
 # A package for this machine's release also has the name that scripts know from 0.2.0.
-ifeq ($(SYSTEM),$(HOST_SYSTEM))
+ifeq ($(SYSTEM)$(PACKAGE_ONLY),$(HOST_SYSTEM))
 	@rm -f build/skep_*_$(ARCH).deb
 	@cp $(PACKAGE) build/skep_$(VERSION)_$(ARCH).deb && echo build/skep_$(VERSION)_$(ARCH).deb
 endif
