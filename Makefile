@@ -172,7 +172,7 @@ tidy:
 analyze: $(GEN_H) $(B)/gen/sim_revision.h
 	@test/analyze.sh
 format:
-	clang-format -i $$(git ls-files '*.c' '*.h')
+	test/platforms/clang_format.sh -i $$(git ls-files '*.c' '*.h')
 check: deps
 	@test/check.sh
 quick:
@@ -199,12 +199,12 @@ DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libcla
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
 
-# On Debian 13 the docker client is a package of its own, and protoc-c warns that protoc has replaced it.
+# On Debian 13 the docker client and the gold linker are packages of their own, and protoc-c warns that protoc has replaced it.
 PROTOC := protoc-c
 ifeq ($(HOST_SYSTEM),debian13)
   PROTOC := protoc
   DEB_BUILD += protobuf-compiler
-  DEB_TEST += docker-cli
+  DEB_TEST += docker-cli binutils-gold
 endif
 
 help:

@@ -37,6 +37,7 @@ done <<<"$files")
 passed=0 failed=0
 
 if [ -n "$sources" ]; then
+    test/platforms/clang_format.sh --version >/dev/null || { echo "FAILED the format check needs clang-format 14" && failed=1; }
     # shellcheck disable=SC2086
     out=$(perl test/tidy.pl $sources)
     line=$(tail -n 1 <<<"$out")
@@ -49,7 +50,7 @@ if [ -n "$sources" ]; then
         [ -n "$f" ] || continue
         echo "$f: not formatted as .clang-format says (make format): $count places"
         passed=$((passed - 1)) failed=$((failed + 1))
-    done <<<"$(side_by_side clang-format --dry-run -Werror <<<"$sources" | sed -n 's/:[0-9:]* error: .*//p' | sort | uniq -c)"
+    done <<<"$(side_by_side test/platforms/clang_format.sh --dry-run -Werror <<<"$sources" | sed -n 's/:[0-9:]* error: .*//p' | sort | uniq -c)"
 fi
 if perl test/sim/plant.pl check; then # the bugs that the simulator must find have their places
     passed=$((passed + 1))

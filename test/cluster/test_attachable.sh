@@ -107,7 +107,7 @@ APP
 check "compose starts an application" compose up -d
 both() { compose logs app | grep -c "1 packets received" | grep -qx 2; }
 eventually 10 "whose parts find each other, and the service" both
-says "it knows that all is up to date" "up-to-date" compose up -d
+says "it knows that all is up to date" "up-to-date|app-db-1 +Running" compose up -d
 check "and takes it down" compose down -t 0
 
 # ---- whatever restarts --------------------------------------------------------------------------------

@@ -44,6 +44,8 @@ fetch_kernel() {
     rm -rf "$out/kernel.new" "$out/kernel"
     dpkg -x "$out/deb/$package"_*.deb "$out/kernel.new" || fail "unpack $package"
     rm -rf "$out/deb"
+    # Debian 13 keeps the modules below /usr, where depmod does not look.
+    [ -e "$out/kernel.new/lib" ] || ln -s usr/lib "$out/kernel.new/lib"
     depmod -b "$out/kernel.new" "${package#linux-image-}" || fail "depmod"
     mv "$out/kernel.new" "$out/kernel"
 }
@@ -66,8 +68,9 @@ copy_modules() {
         modprobe -d "$out/kernel" -S "$version" --show-depends "$m" 2>>"$out/modprobe.log"
     done | sed -n 's/^insmod \([^ ]*\).*/\1/p' | awk '!seen[$0]++' >"$out/order"
     while read -r file; do
-        cp "$file" "$root/modules/"
-        basename "$file"
+        # Debian 13 compresses its modules; the virtual machine would take long to unpack them.
+        xz -dcf "$file" >"$root/modules/$(basename "$file" .xz)"
+        basename "$file" .xz
     done <"$out/order" >"$root/modules/order"
     grep -q '^ip_vs.ko' "$root/modules/order" || fail "no ip_vs among the modules of $version: $(tail -n 3 "$out/modprobe.log")"
 }
