@@ -4,6 +4,7 @@
 # seconds: 120
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/image.sh"
+SKEP_BUILD=${SKEP_BUILD:-$here/../../build/release}
 LAB=$(mktemp -d) # where images are made
 trap 'lab down 2>/dev/null; rm -rf "$LAB"' EXIT
 disk=/opt/disk
