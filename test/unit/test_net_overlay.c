@@ -434,8 +434,8 @@ START_TEST(ipv6_and_mtu)
     /* A smaller underlay is told to the sender instead of dropping what is too big. */
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "ip link set eth0 mtu 1350"), 0);
     (void)ping(a, "-M do -s 1372 10.10.1.6");
-    ck_assert_int_eq(
-        netns_sh(a->ns, "ping -c 2 -M do -s 1372 10.10.1.6 2>&1 | grep -q 'mtu *= *1300'"), 0);
+    (void)ping(a, "-M do -s 1372 10.10.1.6");
+    ck_assert_int_eq(netns_sh(a->ns, "ip route get 10.10.1.6 | grep -qw 'mtu 1300'"), 0);
 }
 END_TEST
 
@@ -452,9 +452,11 @@ START_TEST(ipv6_underlay)
     ck_assert_int_eq(ping(a, "10.10.1.6"), 0);
     ck_assert_int_eq(ping(a, "fd10::6"), 0);
     ck_assert_str_eq(differences(1), "");
-    ck_assert_int_eq(
-        in_router(1, "n1", "ip -d link show vxlan0 | grep -q ' noudp6zerocsumtx udp6zerocsumrx '"),
-        0);
+    /* Debian 13's ip has other names for these flags, and shows only those that are set. */
+    ck_assert_int_eq(in_router(1, "n1",
+                               "ip -d link show vxlan0 | grep -v ' udp_zero_csum6_tx ' | grep -qE "
+                               "' (noudp6zerocsumtx udp6zerocsumrx|udp_zero_csum6_rx) '"),
+                     0);
 }
 END_TEST
 
