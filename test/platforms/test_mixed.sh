@@ -1,0 +1,67 @@
+#!/bin/bash
+# Managers and agents built on Debian 12 (mbedTLS 2.28) and on Debian 13 (3.6) form one cluster, whichever build leads.
+# Runs on Debian 13; DEBIAN12_BUILD names the other build, as bundle.sh leaves it.
+# lab: own
+# seconds: 150
+. "$(dirname "$0")/../cluster/lib/test.sh"
+trap 'lab down 2>/dev/null' EXIT
+SKEP_BUILD_m2=$(realpath "$DEBIAN12_BUILD")
+export SKEP_BUILD_m2 SKEP_BUILD_m3=$SKEP_BUILD_m2
+
+tls_of() { lab exec "$1" sh -c "grep -om 1 'libmbedtls\.so\.[0-9.]*' /proc/\$(pgrep -x $2)/maps"; }
+# Every host has a task, and its published port leads to all four.
+all_answer() {
+    local host
+    for host in m1 m2 m3 w1; do
+        fetch client "$(host_address $host):8080" 12 | slots 4 || return 1
+    done
+}
+root_ca() { ctl swarm ca; }
+rotated_from() { [ "$(root_ca)" != "$1" ]; }
+# exercise NAME: uses every kind of connection between the daemons.
+exercise() {
+    local host before
+    check "a secret" eval "echo $1 | ctl secret create $1 -"
+    check "a service with a task on every host" web "$1" 4 --replicas-max-per-node 1 --network back --publish 8080:80 \
+        --secret "source=$1,target=word"
+    eventually 30 "every host reaches every task" all_answer
+    for host in m1 m2; do
+        same "$host runs a command in every task" "$1 $1 $1 $1" \
+            "$(for slot in 1 2 3 4; do lab exec $host ctl exec "$1.$slot" cat /run/secrets/word; done 2>&1 | xargs)"
+    done
+    before=$(root_ca)
+    check "every node gets a certificate from a new root" ctl swarm ca --rotate --quiet
+    check "the root is another one" rotated_from "$before"
+    check "remove the service" ctl service rm "$1"
+    eventually 30 "no container is left" no_containers
+}
+# lead HOST-PATTERN: restarts the leader until such a host is elected.
+lead() {
+    local now
+    now=$(leader) && [ -n "$now" ] || return 1
+    [[ ! $now =~ $1 ]] || return 0
+    lab stop "$now" managerd && lab start "$now" managerd
+    return 1
+}
+managers_answer() { [ "$(nodes | grep -cE ' Ready (Leader|Reachable)$')" -eq 3 ]; }
+
+check "hosts of Debian 12's build join a manager of Debian 13's" lab up -m 3 -w 1
+for daemon in managerd agentd; do
+    says "$daemon on m1 has mbedTLS 3" 'so\.3\.' tls_of m1 $daemon
+    says "$daemon on m2 has mbedTLS 2.28" 'so\.14$' tls_of m2 $daemon
+done
+check "a network" ctl network create back
+eventually 60 "Debian 13's build leads" lead m1
+exercise first
+
+check "its manager stops" lab stop m1 managerd
+eventually 30 "Debian 12's build leads" new_leader m1
+check "a worker of Debian 13's build leaves" lab exec w1 ctl swarm leave
+eventually 30 "it is removed" ctl node rm --force w1
+check "it joins a manager of Debian 12's" lab exec w1 ctl swarm join --token "$(ctl swarm join-token -q worker)" "$(host_address m2):2377"
+check "the stopped manager starts" lab start m1 managerd
+eventually 30 "it catches up" managers_answer
+eventually 30 "all nodes are ready" all_ready 4
+eventually 60 "Debian 12's build still leads" lead 'm[23]'
+exercise second
+finish
