@@ -85,7 +85,7 @@ on w1 'mv /usr/bin/ctl.there /usr/bin/ctl'
 # Without the playbook: the package restarts the daemons, and containers do not notice.
 touch "$SKEP_BUILD/ctl"
 check "a still later build" make -s -C "$root" deb
-on w1 "cat >/root/skep.deb" <"$(echo "$root"/build/skep_*.deb)"
+on w1 "cat >/root/skep.deb" <"$(echo "$root"/build/skep_*_"$(dpkg --print-architecture)".deb)"
 agent=$(on w1 pgrep -x agentd)
 check "apt installs it" on w1 "apt-get install -y /root/skep.deb"
 same "agentd was restarted" 0 "$(on w1 pgrep -x agentd | grep -cx "$agent")"
