@@ -6,7 +6,7 @@
  * OU = skep-manager or skep-worker, O = cluster id. Resumed sessions carry and re-check identity
  * and expiry.
  *
- * Threads: a tls_context may be created and replaced on the loop thread while nng's threads use it;
+ * Threads: a tls_context may be created and replaced on the loop thread while other threads use it;
  * connections keep the credentials that they were made with. */
 #ifndef SKEP_COMMON_TLS_TLS_H
 #define SKEP_COMMON_TLS_TLS_H
