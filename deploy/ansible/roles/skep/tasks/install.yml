@@ -46,16 +46,17 @@
     state: directory
     mode: "0755"
 
+# The empty string keeps Ansible 2.19 from taking a template without output for no content at all.
 - name: Options of managerd
   ansible.builtin.copy:
     dest: /etc/skep/managerd.conf
-    content: "{% for name, value in skep_managerd_options.items() %}{{ name }} {{ value }}\n{% endfor %}"
+    content: "{{ '' }}{% for name, value in skep_managerd_options.items() %}{{ name }} {{ value }}\n{% endfor %}"
     mode: "0600"
 
 - name: Options of agentd
   ansible.builtin.copy:
     dest: /etc/skep/agentd.conf
-    content: "{% for name, value in skep_agentd_options.items() %}{{ name }} {{ value }}\n{% endfor %}"
+    content: "{{ '' }}{% for name, value in skep_agentd_options.items() %}{{ name }} {{ value }}\n{% endfor %}"
     mode: "0600"
   when: skep_agent | bool
 
