@@ -6,11 +6,11 @@ cd "$(dirname "$0")/../.." || exit 1
 jobs=$(nproc)
 export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-platforms-$$}
 
-on13() { deploy/debian_root.sh debian13 "$@"; }
+on13=(deploy/debian_root.sh debian13)
 
 # Leaves the programs of Debian 12 where the Debian 13 system finds them, as build/debian12-bundle.
 build12() {
-    local bundle=build/debian13/debian12-bundle
+    local bundle=build/debian13/debian12-bundle jobs=$1
     if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
         make -s -j"$jobs" programs && test/platforms/bundle.sh build/release $bundle
     else
@@ -19,15 +19,16 @@ build12() {
     fi
 }
 
-if ! part "13 build" on13 sh -c "make -s deps-platform && make -s -j$jobs all && make -s deb"; then
+if ! part "13 build" "${on13[@]}" sh -c "make -s deps-platform && make -s -j$jobs all && make -s deb"; then
     summary
     exit
 fi
 # Without sanitizers most unit tests wait more than they compute.
-part "13 unit" on13 env UNIT_JOBS=$((2 * jobs)) make -s -j"$jobs" unit-plain
-part "13 overlay2" on13 make -s demo
-part "12 build" build12
-part "13 containerd" on13 env LAB_IMAGE_STORE=containerd DEBIAN12_BUILD=build/debian12-bundle \
+part "13 unit" "${on13[@]}" env UNIT_JOBS=$((2 * jobs)) make -s -j"$jobs" unit-plain
+part "13 overlay2" "${on13[@]}" make -s demo
+export -f build12 # part runs programs, not functions
+part "12 build" bash -c "build12 $jobs"
+part "13 containerd" "${on13[@]}" env LAB_IMAGE_STORE=containerd DEBIAN12_BUILD=build/debian12-bundle \
     test/cluster/run.sh test_demo.sh test_registry.sh test_engine_data.sh test/platforms/test_mixed.sh
 if [ "${1:-}" = --all ]; then
     part "arm64 unit" make -s unit-arm64

@@ -59,7 +59,7 @@ check "systems to boot" prepare_disks
 MACHINE_DISKS=([old]="$(in_root debian12)" [new]="$(in_root debian13)" [arm]="$(in_root debian12-cross-arm64)")
 machines_up "${HOSTS[@]}"
 report $? "three hosts boot"
-[ $failed -eq 0 ] || finish
+[ "$failed" -eq 0 ] || finish
 check "one becomes an arm64 host" become_arm64
 cat >"$MACHINES/hosts.ini" <<'HOSTS'
 [managers]
