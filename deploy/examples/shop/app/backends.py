@@ -1,4 +1,5 @@
 """Connects the API and the worker to PostgreSQL and Redis."""
+import atexit
 import os
 from pathlib import Path
 from typing import Any
@@ -33,6 +34,8 @@ class Database:
             reconnect_timeout=2,
             reconnect_failed=lambda pool: pool.check(),
         )
+        # Python 3.13 otherwise waits 5 s for each of the pool's threads.
+        atexit.register(self.pool.close)
 
     def query(self, sql: str, *values: object) -> list[tuple[Any, ...]]:
         """Runs one statement, which is committed when this returns."""

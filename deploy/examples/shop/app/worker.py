@@ -48,7 +48,6 @@ def main() -> None:
         except (psycopg.OperationalError, redis.RedisError) as error:
             logging.warning("trying again in a second: %s", error)
             time.sleep(1)
-    database.pool.close()
 
 
 if __name__ == "__main__":
