@@ -82,7 +82,9 @@ none_failed() {
 power_cut() {
     local others before tasks
     mapfile -t others < <(engines_but "$1")
-    before=$(containers "${others[@]}")
+    # Tasks that an earlier step has replaced may still be stopping.
+    before=$(containers "${others[@]}" | grep -Ff <(ctl stack ps -q --no-trunc --filter desired-state=running shop)) ||
+        failed "the shop has no container on the other hosts"
     tasks=$(lab containers | sed -n "s/^$1 shop_\([a-z]*\).*/\1/p" | sort | xargs)
     began=${EPOCHREALTIME/./}
     run lab kill "$1"
