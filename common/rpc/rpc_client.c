@@ -411,7 +411,14 @@ static int client_on_ready(void *ctx, struct err *e)
 static void client_on_closed(void *ctx, const struct err *why)
 {
     struct rpc_client *c = ctx;
+    struct tls_peer peer;
 
+    /* This ends, because each such attempt uses up one of the few stored tickets. */
+    if (c->state == CLIENT_HANDSHAKE && rpc_conn_peer(c->conn, &peer) && peer.try_again) {
+        connection_close(c);
+        connect_now(c);
+        return;
+    }
     if (c->state == CLIENT_HANDSHAKE) {
         handshake_failed(c, why);
         return;

@@ -102,8 +102,4 @@ void mbed_limit_algorithms(mbedtls_ssl_config *conf)
     mbedtls_ssl_conf_curves(conf, curves);
     mbedtls_ssl_conf_sig_hashes(conf, hashes);
 #endif
-#if MBED_TLS13
-    mbedtls_ssl_conf_tls13_key_exchange_modes(conf,
-                                              MBEDTLS_SSL_TLS1_3_KEY_EXCHANGE_MODE_EPHEMERAL_ALL);
-#endif
 }

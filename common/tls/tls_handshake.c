@@ -203,6 +203,7 @@ static int fail(struct tls_state *s, int mbed_rc)
                                              MBEDTLS_SSL_ALERT_MSG_NO_CERT);
     } else if (why->code == 0 && mbed_rc == MBEDTLS_ERR_SSL_FATAL_ALERT_MESSAGE) {
         explain_alert(s, unencrypted_alert(s));
+        s->conn.peer.try_again = !s->server && s->resumed_leaf != NULL;
     } else if (why->code == 0) {
         (void)mbed_err(why, ERR_UNAUTHENTICATED, mbed_rc, "TLS handshake");
     }

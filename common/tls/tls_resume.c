@@ -4,7 +4,9 @@
  * do not hold the peer's certificate, and their age is measured on a clock that starts at boot, so
  * no other host accepts them. With TLS 1.3 the server therefore grants an external pre-shared key
  * in its verdict (tls_handshake.c), and the ticket is the identity of that key (RFC 8446 §4.2.11).
- * The key is always combined with a new Diffie-Hellman exchange.
+ * The client offers it without a Diffie-Hellman exchange, which would cost a third of a full
+ * handshake. A server that cannot open the ticket then has to refuse, and the client connects
+ * again.
  *
  * A ticket holds the client's leaf certificate, followed by the session (1.2) or the key (1.3).
  * A client keeps the session (1.2), or the server's leaf followed by the key and the ticket (1.3).
@@ -188,9 +190,13 @@ static void offer_psk(struct tls_state *s, const struct buf *data)
     struct span grant;
 
     s->resumed_leaf = take_leaf(data, &grant);
-    if (s->resumed_leaf != NULL) /* on failure, the handshake is a full one */
-        (void)mbedtls_ssl_conf_psk(&s->config, grant.p, PSK_BYTES, grant.p + PSK_BYTES,
-                                   grant.size - PSK_BYTES);
+    if (s->resumed_leaf == NULL ||
+        mbedtls_ssl_conf_psk(&s->config, grant.p, PSK_BYTES, grant.p + PSK_BYTES,
+                             grant.size - PSK_BYTES) != 0)
+        return; /* the handshake is a full one */
+#if MBED_TLS13
+    mbedtls_ssl_conf_tls13_key_exchange_modes(&s->config, MBEDTLS_SSL_TLS1_3_KEY_EXCHANGE_MODE_PSK);
+#endif
 }
 
 static void configure_client(struct tls_state *s, struct tls_session *session)

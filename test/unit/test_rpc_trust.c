@@ -198,7 +198,8 @@ START_TEST(a_stolen_key_ends_with_its_root)
     UNTIL(of_honest.count > 0);
     ck_assert_int_eq(of_honest.rc, 0);
     ck_assert_uint_eq(stats().connection_count, 1);
-    ck_assert_uint_eq(stats().accepted, 3); /* the honest one's first connection stands */
+    /* The honest one's first connection stands. With TLS 1.3, a refused ticket costs one more. */
+    ck_assert_uint_eq(stats().accepted, 3 + tls_has_version_1_3());
     rpc_client_free(thief);
     rpc_client_free(honest);
     tls_context_free(thief_tls);

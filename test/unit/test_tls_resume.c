@@ -69,7 +69,7 @@ static void deliver(struct tls_conn *from, struct tls_conn *to)
 }
 
 /* Returns the worker's end after a handshake with a manager. */
-static struct tls_conn *connect_to(int manager)
+static struct tls_conn *connect_once(int manager)
 {
     struct tls_conn *client = tls_conn_new(worker, false, manager == 0 ? "m0" : "m1");
     struct tls_conn *server = tls_conn_new(managers[manager], true, "");
@@ -91,6 +91,16 @@ static struct tls_conn *connect_to(int manager)
     }
     tls_conn_free(server);
     return client;
+}
+
+static struct tls_conn *connect_to(int manager)
+{
+    struct tls_conn *client = connect_once(manager);
+
+    if (!client->peer.try_again)
+        return client;
+    tls_conn_free(client);
+    return connect_once(manager);
 }
 
 static bool resumes_with(int manager)
