@@ -7,10 +7,11 @@
 enum {
     LEVEL_1 = 1, /* 0.1.0, which knows nothing of levels */
     LEVEL_2 = 2,
-    LEVEL_3 = 3, /* the next version */
+    LEVEL_3 = 3, /* 0.2.0 */
+    LEVEL_4 = 4, /* 0.3.0 */
 
-    LEVEL_NEXT = LEVEL_3,   /* the level of the version under development */
-    LEVEL_NEWEST = LEVEL_3, /* the newest level that this program knows */
+    LEVEL_NEXT = LEVEL_4,   /* the level of the version under development */
+    LEVEL_NEWEST = LEVEL_4, /* the newest level that this program knows */
 };
 
 /* The version assumed for a peer that does not report one. */
