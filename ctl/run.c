@@ -90,7 +90,7 @@ static int await_pull(struct exchange *x, struct err *e)
             return err_set(e, ERR_PROTO, "the engine's report of the pull has no end of line");
         while (rc == 0 && (end = memchr(text.data, '\n', text.size)) != NULL) {
             size_t size = (size_t)(end - text.data) + 1;
-            json_t *line = json_loadb((const char *)text.data, size, 0, NULL);
+            json_t *line = json_loadb((const char *)text.data, size, JSON_ALLOW_NUL, NULL);
             const char *error = json_string_value(json_object_get(line, "error"));
 
             if (error != NULL)

@@ -381,14 +381,17 @@ static const struct attached_start_ops start_ops = { on_start_ready, on_start_en
 
 /* ---- starting ---- */
 
-/* Returns the protocol for the Upgrade header: "h2c" if the caller asks for it, else "tcp".
- * BuildKit speaks HTTP/2 over the hijacked connection, and the engine must be told. */
+/* Returns the protocol for the Upgrade header: "h2c" (BuildKit) or "websocket" (attach/ws) if the
+ * caller asks for it, else "tcp". */
 static const char *new_protocol(const Skep__ExchangeRequest *r)
 {
     for (size_t i = 0; i < r->n_headers; i++) {
-        if (strcasecmp(r->headers[i]->name, "upgrade") == 0 &&
-            strcasecmp(r->headers[i]->value, "h2c") == 0)
+        if (strcasecmp(r->headers[i]->name, "upgrade") != 0)
+            continue;
+        if (strcasecmp(r->headers[i]->value, "h2c") == 0)
             return "h2c";
+        if (strcasecmp(r->headers[i]->value, "websocket") == 0)
+            return "websocket";
     }
     return "tcp";
 }

@@ -64,10 +64,15 @@ struct api_request {
     bool of_host;              /* goes to the local engine, because this host is a worker */
 };
 
+enum {
+    API_STREAM_END = -1,    /* the body is complete */
+    API_STREAM_BROKEN = -2, /* the body is incomplete; the client gets an unexpected EOF */
+};
+
 /* A response body that is produced while it is sent. */
 struct api_stream {
     /* Waits for bytes to send. Returns the number written to data, 0 for none yet (the caller
-     * checks that the client is still connected, and calls again), -1 at the end. */
+     * checks that the client is still connected, and calls again), or API_STREAM_*. */
     ssize_t (*read)(struct api_stream *s, void *data, size_t size);
     void (*free)(struct api_stream *s);
     /* Makes read() return soon; called from another thread when the client is gone. NULL when

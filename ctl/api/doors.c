@@ -3,6 +3,9 @@
 #include <errno.h>
 #include <grp.h>
 #include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -13,8 +16,19 @@
 #include "common/mem.h"
 
 enum { BACKLOG = 128, SOCKET_MODE = 0660 };
+enum { KEEPALIVE_IDLE_S = 30, KEEPALIVE_INTERVAL_S = 10, KEEPALIVE_PROBES = 6 };
 
 #define SOCKET_GROUP "skep"
+
+/* Makes the kernel find clients that have vanished from a quiet stream. Accepted connections
+ * inherit these options from the listening socket. */
+static void keep_alive(int fd)
+{
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){ 1 }, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){ KEEPALIVE_IDLE_S }, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){ KEEPALIVE_INTERVAL_S }, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){ KEEPALIVE_PROBES }, sizeof(int));
+}
 
 /* ---- by name ---- */
 
@@ -92,7 +106,8 @@ static int listen_tcp(const char *host_port, int *ret, struct err *e)
 
 static int open_named(struct door *d, const char *name, bool read_only, struct err *e)
 {
-    *d = (struct door){ .fd = -1, .read_only = read_only, .name = name };
+    *d = (struct door){ .fd = -1, .read_only = read_only };
+    (void)snprintf(d->name, sizeof(d->name), "%s", name);
     if (strncmp(name, "unix://", 7) == 0)
         return listen_unix(name + 7, &d->fd, e);
     if (strncmp(name, "tcp://", 6) != 0)
@@ -106,7 +121,7 @@ static int open_named(struct door *d, const char *name, bool read_only, struct e
 
 /* Takes the sockets that systemd passes. A socket is read-only when its name (FileDescriptorName=)
  * ends with "-read-only". */
-static int take_given(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e)
+static int take_given(struct door *ret, size_t *ret_count, struct err *e)
 {
     char **names = NULL;
     int count = sd_listen_fds_with_names(1, &names);
@@ -119,8 +134,8 @@ static int take_given(struct ctl *c, struct door *ret, size_t *ret_count, struct
         struct door *d = &ret[i];
         size_t size = strlen(names[i]);
 
-        *d = (struct door){ .fd = SD_LISTEN_FDS_START + i,
-                            .name = arena_printf(&c->arena, "systemd:%s", names[i]) };
+        *d = (struct door){ .fd = SD_LISTEN_FDS_START + i };
+        (void)snprintf(d->name, sizeof(d->name), "systemd:%s", names[i]);
         d->tls = sd_is_socket(d->fd, AF_UNIX, SOCK_STREAM, 1) <= 0;
         d->read_only = size > 10 && strcmp(names[i] + size - 10, "-read-only") == 0;
         free(names[i]);
@@ -145,13 +160,28 @@ int doors_open(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e
         }
     }
     if (rc == 0 && count == 0)
-        rc = take_given(c, ret, &count, e);
+        rc = take_given(ret, &count, e);
     if (rc == 0 && count == 0)
         rc = err_set(e, ERR_INVALID,
                      "nowhere to listen: start skep-api.socket, or say where with --listen "
                      "unix:///PATH");
+    for (size_t i = 0; i < count; i++) {
+        if (ret[i].tls)
+            keep_alive(ret[i].fd);
+    }
     *ret_count = count;
     return rc;
+}
+
+void door_turn_away(const struct door *d)
+{
+    struct pollfd p = { .fd = d->fd, .events = POLLIN };
+
+    for (int i = 0; i < BACKLOG && poll(&p, 1, 0) > 0; i++) {
+        int fd = accept4(d->fd, NULL, NULL, SOCK_CLOEXEC);
+
+        mem_cleanup_close(&fd);
+    }
 }
 
 void doors_close(struct door *doors, size_t count)

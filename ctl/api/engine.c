@@ -49,7 +49,7 @@ static ssize_t read_body(struct api_stream *s, void *data, size_t size)
 {
     ssize_t got = exchange_read(CONTAINER_OF(s, struct body, stream)->x, data, size, NULL);
 
-    return got > 0 ? got : -1;
+    return got > 0 ? got : got == 0 ? API_STREAM_END : API_STREAM_BROKEN;
 }
 
 static void cancel_body(struct api_stream *s)
@@ -116,7 +116,8 @@ int engine_read_json(struct exchange *x, json_t **ret, struct err *e)
     }
     if (n < 0)
         return (int)n;
-    *ret = json_loadb((const char *)b.data, b.size, 0, &where);
+    /* The output of a health check may contain NUL bytes. */
+    *ret = json_loadb((const char *)b.data, b.size, JSON_ALLOW_NUL, &where);
     return *ret != NULL ? 0
                         : err_set(e, ERR_PROTO, "the engine's answer is no JSON: %s", where.text);
 }

@@ -166,7 +166,7 @@ static void sort(struct buf *b)
 
     for (size_t at = 0; text[at] != '\0'; at += lines[count++].size) {
         size_t size = strcspn(text + at, "\n") + 1;
-        json_t *event = json_loadb(text + at, size, 0, NULL);
+        json_t *event = json_loadb(text + at, size, JSON_ALLOW_NUL, NULL);
 
         lines[count] =
             (struct line){ json_integer_value(json_object_get(event, "timeNano")), at, size };
@@ -177,8 +177,8 @@ static void sort(struct buf *b)
         memcpy(b->data + at, text + lines[i].at, lines[i].size);
 }
 
-/* Copies pending bytes to data, with the lock held. Returns their number, 0 for none yet, -1 at the
- * end. */
+/* Copies pending bytes to data, with the lock held. Returns their number, 0 for none yet, or
+ * API_STREAM_*. */
 static ssize_t take(struct events *v, void *data, size_t size)
 {
     int64_t now_ns = clock_wall_ns();
@@ -190,7 +190,7 @@ static ssize_t take(struct events *v, void *data, size_t size)
         v->sent = 0;
     }
     if (host_events_collect(v->hosts, &v->pending) < 0)
-        return -1;
+        return API_STREAM_BROKEN;
     if (v->past && !over)
         return 0;
     if (v->past)
@@ -202,7 +202,7 @@ static ssize_t take(struct events *v, void *data, size_t size)
     v->sent += size;
     if (v->sent == v->pending.size)
         (void)pthread_cond_signal(&v->drained);
-    return size == 0 && over ? -1 : (ssize_t)size;
+    return size == 0 && over ? API_STREAM_END : (ssize_t)size;
 }
 
 static ssize_t read_stream(struct api_stream *s, void *data, size_t size)

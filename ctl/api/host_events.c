@@ -181,7 +181,7 @@ void host_events_follow(struct host_events *h)
 /* Appends an engine's event, unless it is about a Docker Swarm that the engine belongs to. */
 static int add_line(struct host *host, const char *text, size_t size, struct buf *to)
 {
-    json_t *event = json_loadb(text, size, 0, NULL);
+    json_t *event = json_loadb(text, size, JSON_ALLOW_NUL, NULL);
     const char *scope = json_string_value(json_object_get(event, "scope"));
     const char *type = json_string_value(json_object_get(event, "Type"));
     json_t *about = json_object_get(json_object_get(event, "Actor"), "Attributes");

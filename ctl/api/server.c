@@ -42,7 +42,8 @@ struct listener {
 
 struct place {
     struct listener listeners[2]; /* the second serves read-only clients of a TLS front */
-    struct front *front;          /* NULL without TLS */
+    struct front *front;          /* NULL without TLS, and until there is a certificate */
+    bool waits;                   /* the wait for a certificate was logged */
 };
 
 /* The state of a request, from its request line to the last byte of the response. */
@@ -53,6 +54,7 @@ struct work {
     bool begun;
     bool streamed; /* the body is streamed to an engine, or dropped if already answered */
     bool too_big;
+    bool untimed;    /* the idle timeout is lifted for this request */
     size_t unwanted; /* body bytes that were discarded */
     bool failed;     /* the manager connection may be in the middle of a call */
     struct buf body;
@@ -105,7 +107,7 @@ static void work_free(void *cls, struct MHD_Connection *connection, void **conte
     (void)why;
     if (w == NULL)
         return;
-    if (w->answer.stream != NULL)
+    if (w->untimed && !w->answer.upgraded)
         (void)MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT,
                                         (unsigned)SERVER_SILENCE_S);
     if (visit_of(connection) != NULL)
@@ -117,6 +119,12 @@ static void work_free(void *cls, struct MHD_Connection *connection, void **conte
     free(w->uri);
     free(w);
     *context = NULL;
+}
+
+static void lift_timeout(struct work *w)
+{
+    w->untimed = true;
+    (void)MHD_set_connection_option(w->connection, MHD_CONNECTION_OPTION_TIMEOUT, 0u);
 }
 
 /* ---- answers ---- */
@@ -151,9 +159,10 @@ static ssize_t read_stream(void *cls, uint64_t at, char *data, size_t size)
     do
         got = w->answer.stream->read(w->answer.stream, data, size);
     while (got == 0 && !reader_gone(w));
-    return got > 0    ? got
-           : got == 0 ? MHD_CONTENT_READER_END_WITH_ERROR
-                      : MHD_CONTENT_READER_END_OF_STREAM;
+    if (got > 0)
+        return got;
+    return got == API_STREAM_END ? MHD_CONTENT_READER_END_OF_STREAM
+                                 : MHD_CONTENT_READER_END_WITH_ERROR;
 }
 
 static void on_gone(void *ctx)
@@ -183,7 +192,7 @@ static struct MHD_Response *make_response(struct work *w, const char **ret_type)
 
     *ret_type = NULL;
     if (a->upgraded || a->stream != NULL) /* logs and events may be silent for days */
-        (void)MHD_set_connection_option(w->connection, MHD_CONNECTION_OPTION_TIMEOUT, 0u);
+        lift_timeout(w);
     if (a->upgraded)
         return MHD_create_response_for_upgrade(on_upgrade, NULL);
     if (a->stream != NULL) {
@@ -244,6 +253,16 @@ static enum MHD_Result stream_plainly(struct work *w)
     return MHD_NO;
 }
 
+/* Returns the protocol of an upgraded connection, which the agent has asked the engine for. */
+static const char *new_protocol(const struct work *w)
+{
+    const char *asked = header(w, "Upgrade");
+
+    return strcasecmp(asked, "h2c") == 0         ? "h2c"
+           : strcasecmp(asked, "websocket") == 0 ? "websocket"
+                                                 : "tcp";
+}
+
 static enum MHD_Result send_answer(struct work *w)
 {
     if (w->answer.upgraded && header(w, "Upgrade")[0] == '\0')
@@ -263,8 +282,7 @@ static enum MHD_Result send_answer(struct work *w)
     if (type != NULL)
         (void)MHD_add_response_header(response, "Content-Type", type);
     if (w->answer.upgraded)
-        (void)MHD_add_response_header(response, "Upgrade",
-                                      strcasecmp(header(w, "Upgrade"), "h2c") == 0 ? "h2c" : "tcp");
+        (void)MHD_add_response_header(response, "Upgrade", new_protocol(w));
     for (size_t i = 0; i < w->answer.header_count; i++)
         (void)MHD_add_response_header(response, w->answer.headers[i].name,
                                       w->answer.headers[i].value);
@@ -350,6 +368,9 @@ static void begin(struct work *w, const char *method)
     w->streamed = rc < 0 || api_begin_request(&w->request, &w->answer);
     if (w->request.exchange != NULL && v != NULL)
         visit_served(v);
+    /* An upload may pause for as long as the program that writes it needs. */
+    if (w->request.exchange != NULL && w->request.has_body && !w->request.read_only)
+        lift_timeout(w);
     /* Returns the manager connection to the pool early: an engine may take for ever. */
     if (w->request.needs_no_manager && w->c.client != NULL)
         clients_give(w->listener->server->clients, TAKE_PTR(w->c.client), false);
@@ -496,6 +517,47 @@ static void take_connection(void *ctx, int fd, bool read_only)
     (void)MHD_add_connection(p->listeners[read_only].daemon, fd, &from, sizeof(from));
 }
 
+/* Starts the TLS front of a socket. The manager may be down or locked, or have no leader; clients
+ * are then turned away, and the caller tries again. Returns an error only for invalid options. */
+static int open_front(struct place *p, struct server *s, const struct door *d, struct err *e)
+{
+    const struct front_options o = {
+        .fd = d->fd, .take = take_connection, .ctx = p, .managers = s->managers
+    };
+
+    if (s->c->client == NULL)
+        s->c->client = client_open(s->managers, e);
+    if (s->c->client != NULL)
+        p->front = front_new(s->c, &o, e);
+    if (p->front != NULL && p->waits)
+        log_info("api.certificate", "at=%s", d->name);
+    if (p->front != NULL)
+        return 0;
+    if (!p->waits)
+        log_warn("api.certificate", "at=%s error=\"%s\" next=\"trying again every second\"",
+                 d->name, e->message);
+    p->waits = true;
+    door_turn_away(d);
+    return e->code == ERR_INVALID ? -ERR_INVALID : 0;
+}
+
+/* Tries again to start the fronts that have no certificate. Returns whether all fronts run. */
+static bool open_late_fronts(struct place *places, struct server *s, const struct door *doors,
+                             size_t count)
+{
+    bool all = true;
+
+    for (size_t i = 0; i < count; i++) {
+        struct err e = { 0 };
+
+        if (!doors[i].tls || places[i].front != NULL)
+            continue;
+        arena_reset(&s->c->arena);
+        all &= open_front(&places[i], s, &doors[i], &e) == 0 && places[i].front != NULL;
+    }
+    return all;
+}
+
 static int open_place(struct place *p, struct server *s, const struct door *d, struct err *e)
 {
     int rc;
@@ -505,27 +567,18 @@ static int open_place(struct place *p, struct server *s, const struct door *d, s
     rc = start(&p->listeners[0], d->tls ? -1 : d->fd, e);
     if (rc == 0 && d->tls)
         rc = start(&p->listeners[1], -1, e);
-    if (rc == 0 && d->tls) {
-        if (ctl_client(s->c) == NULL)
-            return err_set(e, ERR_UNAVAILABLE,
-                           "a door with TLS needs a manager for its certificate");
-        p->front =
-            front_new(s->c,
-                      &(struct front_options){
-                          .fd = d->fd, .take = take_connection, .ctx = p, .managers = s->managers },
-                      e);
-        rc = p->front != NULL ? 0 : -e->code;
-    }
+    if (rc == 0 && d->tls)
+        rc = open_front(p, s, d, e);
     if (rc < 0)
         return err_wrap(e, rc, "%s", d->name);
     log_info("api.listen", "at=%s read_only=%d tls=%d", d->name, d->read_only, d->tls);
     return 0;
 }
 
-/* Waits up to LOOK_S for SIGTERM or SIGINT. Returns false when a signal arrived. */
-static bool wait_for_end(void)
+/* Waits for SIGTERM or SIGINT. Returns false when a signal arrived. */
+static bool wait_for_end(time_t seconds)
 {
-    struct timespec look = { .tv_sec = LOOK_S };
+    struct timespec look = { .tv_sec = seconds };
     sigset_t set;
 
     (void)sigemptyset(&set);
@@ -586,7 +639,8 @@ int api_serve(struct ctl *c)
         _exit(CMD_EXIT_FAILED);
     }
     (void)sd_notify(0, "READY=1");
-    for (unsigned looks = 1; wait_for_end(); looks++) {
+    for (unsigned looks = 1; wait_for_end(open_late_fronts(places, &s, doors, count) ? LOOK_S : 1);
+         looks++) {
         for (size_t late = visits_end_late(clock_wall_ns()); late > 0; late--)
             limit_reached(LIMIT_REQUEST_TIME);
         for (size_t i = 0; i < count && looks % LOOKS_PER_RENEWAL == 0; i++) {

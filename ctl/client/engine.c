@@ -42,7 +42,8 @@ int engine_check(struct exchange *x, struct err *e)
 
     if (rc < 0 || a->status < 400)
         return rc;
-    json_t *answer = read_all(x, &b, NULL) == 0 ? json_loadb(buf_str(&b), b.size, 0, NULL) : NULL;
+    json_t *answer =
+        read_all(x, &b, NULL) == 0 ? json_loadb(buf_str(&b), b.size, JSON_ALLOW_NUL, NULL) : NULL;
     const char *message = json_string_value(json_object_get(answer, "message"));
 
     rc = err_set(e, code_of(a->status), "Error response from daemon: %s",
@@ -102,7 +103,8 @@ int engine_take_json(struct exchange *x, json_t **ret, struct err *e)
     exchange_free(x);
     if (rc < 0 || ret == NULL)
         return rc;
-    *ret = b.size > 0 ? json_loadb(buf_str(&b), b.size, JSON_DECODE_ANY, NULL) : NULL;
+    *ret =
+        b.size > 0 ? json_loadb(buf_str(&b), b.size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL) : NULL;
     return *ret != NULL || b.size == 0 ? 0
                                        : err_set(e, ERR_PROTO, "the engine's answer is not JSON");
 }
