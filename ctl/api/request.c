@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "ctl/json/size.h"
 
 static int hex_digit(char c)
 {
@@ -215,6 +216,10 @@ int api_body(const struct api_request *r, json_t **ret, struct err *e)
 
     if (r->body_size == 0)
         return err_set(e, ERR_INVALID, "got EOF while reading request body");
+    int rc = json_check_size(r->body, r->body_size, e);
+
+    if (rc < 0)
+        return rc;
     body = json_loadb(r->body, r->body_size, 0, &where);
     if (body == NULL)
         return err_set(e, ERR_INVALID, "invalid JSON: %.160s near byte %d", where.text,

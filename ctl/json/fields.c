@@ -1,5 +1,6 @@
 #include "ctl/json/fields.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -147,6 +148,11 @@ static int read_message(struct arena *a, const json_t *value, const struct field
     return fields_read(a, value, f->fields, inner, e);
 }
 
+static int compare_keys(const void *a, const void *b)
+{
+    return strcmp((*(Skep__KeyValue *const *)a)->key, (*(Skep__KeyValue *const *)b)->key);
+}
+
 static int read_map(struct arena *a, const json_t *value, size_t *count, Skep__KeyValue ***list,
                     struct err *e)
 {
@@ -159,8 +165,15 @@ static int read_map(struct arena *a, const json_t *value, size_t *count, Skep__K
     {
         if (!json_is_string(item))
             return wrong("an object of strings", e);
-        kv_set(a, count, list, arena_strdup(a, key), arena_strdup(a, json_string_value(item)));
+        Skep__KeyValue *pair = ARENA_NEW(a, Skep__KeyValue);
+
+        skep__key_value__init(pair);
+        pair->key = arena_strdup(a, key);
+        pair->value = arena_strdup(a, json_string_value(item));
+        LIST_ADD(a, *count, *list, pair);
     }
+    if (*count > 1)
+        qsort(*list, *count, sizeof(**list), compare_keys);
     return 0;
 }
 
@@ -168,7 +181,7 @@ static int read_repeated(struct arena *a, const json_t *value, const struct fiel
                          const ProtobufCFieldDescriptor *d, ProtobufCMessage *m, struct err *e)
 {
     size_t *count = member(m, d->quantifier_offset);
-    size_t size = json_array_size(value);
+    size_t size = json_array_size(value), empty = 0;
     void **items;
 
     *count = 0;
@@ -189,6 +202,9 @@ static int read_repeated(struct arena *a, const json_t *value, const struct fiel
             rc = wrong("a list of strings", e);
         if (rc < 0)
             return rc;
+        if (d->type == PROTOBUF_C_TYPE_MESSAGE &&
+            protobuf_c_message_get_packed_size(items[i]) == 0 && ++empty > FIELD_EMPTY_ENTRIES_MAX)
+            return err_set(e, ERR_INVALID, "has too many entries that are empty");
     }
     *(void ***)member(m, d->offset) = items;
     *count = size;
@@ -260,6 +276,10 @@ static int read_field(struct arena *a, const json_t *value, const struct field *
 {
     const ProtobufCFieldDescriptor *d;
 
+    if (json_array_size(value) > FIELD_LIST_ENTRIES_MAX ||
+        json_object_size(value) > FIELD_MAP_ENTRIES_MAX)
+        return err_set(e, ERR_INVALID, "has too many entries (%zu)",
+                       json_array_size(value) + json_object_size(value));
     if (f->write != NULL || f->read != NULL)
         return f->read != NULL ? f->read(a, value, m, e) : 0;
     if (f->name == NULL)

@@ -20,6 +20,14 @@ extern const struct word words_mount_types[], words_restart_conditions[], words_
     words_orders[], words_protocols[], words_publish_modes[], words_sources[],
     words_endpoint_modes[];
 
+/* Limits that refuse a body before it is converted. The managers have lower ones for each member.
+ */
+enum {
+    FIELD_LIST_ENTRIES_MAX = 1 << 15,
+    FIELD_MAP_ENTRIES_MAX = 1 << 13,
+    FIELD_EMPTY_ENTRIES_MAX = 128, /* a manager does not decode a message that is mostly empty */
+};
+
 enum field_flags {
     FIELD_ALWAYS = 1 << 0,   /* written even when empty */
     FIELD_NOT_ZERO = 1 << 1, /* for enums: the zero value is omitted */
