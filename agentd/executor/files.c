@@ -34,7 +34,7 @@ static int mount_tmpfs(const char *dir, const char *more)
     char options[48];
 
     (void)snprintf(options, sizeof(options), "mode=0700,size=%d%%%s", TMPFS_PERCENT, more);
-    return mount("skep", dir, "tmpfs", MS_NODEV | MS_NOSUID | MS_NOEXEC, options);
+    return mount("tmpfs", dir, "tmpfs", MS_NODEV | MS_NOSUID | MS_NOEXEC, options);
 }
 
 static bool is_empty(const char *path)

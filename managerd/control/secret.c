@@ -130,7 +130,7 @@ static int update(const ProtobufCMessage *old, const ProtobufCMessage *new, bool
     if (!same_data || strcmp(object_name(old), object_name(new)) != 0)
         return err_set(
             e, ERR_INVALID,
-            "%s %s: only updates to labels are allowed; create another %s and give it to "
+            "%s %s: only updates to Labels are allowed; create another %s and give it to "
             "the services",
             kind_word(kind), object_name(old), kind_word(kind));
     store_tx_update(tx, new, object_meta(old)->version, 0);

@@ -204,24 +204,18 @@ static int check_mounts(const Skep__ContainerSpec *c, struct err *e)
 
 /* ---- secrets and configs ---- */
 
-/* Validates a target path inside the container; ".." could escape the intended directory. */
+/* Validates a target path. The engine resolves ".." within the container. */
 static int check_file(const char *what, const char *name, const Skep__FileTarget *file,
                       struct err *e)
 {
-    size_t size = strlen(file->name);
+    const char *slash = strrchr(file->name, '/'), *last = slash != NULL ? slash + 1 : file->name;
     int rc = validate_line(what, file->name, VALIDATE_PATH_BYTES_MAX, e);
 
     if (rc < 0)
         return rc;
-    if (size == 0 || file->name[size - 1] == '/' || strcmp(file->name, ".") == 0)
+    if (last[0] == '\0' || strcmp(file->name, ".") == 0 || strcmp(last, "..") == 0)
         return err_set(e, ERR_INVALID, "%s %.64s: target \"%.64s\" names no file", what, name,
                        file->name);
-    for (const char *part = file->name; part != NULL; part = strchr(part, '/')) {
-        part += *part == '/';
-        if (strncmp(part, "..", 2) == 0 && (part[2] == '/' || part[2] == '\0'))
-            return err_set(e, ERR_INVALID, "%s %.64s: target \"%.64s\" must not contain ..", what,
-                           name, file->name);
-    }
     if (file->mode > 07777)
         return err_set(e, ERR_INVALID, "%s %.64s: mode %o is more than 7777", what, name,
                        file->mode);

@@ -172,14 +172,14 @@ static const struct update_case {
     { "labels", "annotations.name=key annotations.labels[0].key=a", "", NULL },
     { "labels, and the data as it is", "annotations.name=key annotations.labels[0].key=a", "old",
       NULL },
-    { "data", "annotations.name=key", "new", "only updates to labels are allowed" },
-    { "longer data", "annotations.name=key", "older", "only updates to labels are allowed" },
-    { "name", "annotations.name=lock", "", "only updates to labels are allowed" },
+    { "data", "annotations.name=key", "new", "only updates to Labels are allowed" },
+    { "longer data", "annotations.name=key", "older", "only updates to Labels are allowed" },
+    { "name", "annotations.name=lock", "", "only updates to Labels are allowed" },
     { "no name", "annotations.labels[0].key=a", "", "invalid name" },
     { "how the data is understood", "annotations.name=key template_driver=golang", "old",
-      "only updates to labels are allowed" },
+      "only updates to Labels are allowed" },
     { "the same, without the data", "annotations.name=key template_driver=golang", "",
-      "only updates to labels are allowed" },
+      "only updates to Labels are allowed" },
 };
 
 /* Whoever has the old data in a running container would not see new data: there is none. */
