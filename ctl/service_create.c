@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/level.h"
 #include "common/text.h"
 #include "ctl/spec/image.h"
 #include "ctl/client/objects.h"
@@ -19,6 +20,29 @@ static void print_warnings(struct ctl *c, size_t count, char *const *warnings)
 
 /* ---- create ---- */
 
+/* Tells whether spec is a job that must not run yet. Refuses it while a manager may be too old to
+ * know that, because such a manager would run the job. */
+static int check_no_completions(struct ctl *c, const Skep__ServiceSpec *spec,
+                                protobuf_c_boolean *ret, struct err *e)
+{
+    Skep__Cluster *cluster = NULL;
+
+    if (spec == NULL || spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
+        spec->replicated_job->total_completions != 0)
+        return 0;
+    int rc = cluster_get(c, &cluster, e);
+
+    if (rc < 0)
+        return rc;
+    if (cluster->feature_level < LEVEL_4)
+        return err_set(e, ERR_PRECONDITION,
+                       "a job with 0 replicas needs feature level %d; 'ctl info' says why the "
+                       "cluster does not have it yet",
+                       LEVEL_4);
+    *ret = true;
+    return 0;
+}
+
 int service_send_create(struct ctl *c, Skep__ServiceSpec *spec, Skep__Service **ret, struct err *e)
 {
     Skep__ServiceCreateRequest body = SKEP__SERVICE_CREATE_REQUEST__INIT;
@@ -29,8 +53,11 @@ int service_send_create(struct ctl *c, Skep__ServiceSpec *spec, Skep__Service **
         .mutation = true,
     };
     bool named = spec->annotations->name[0] != '\0';
-    int rc = -ERR_EXISTS;
+    int rc = check_no_completions(c, spec, &body.no_completions, e);
 
+    if (rc < 0)
+        return rc;
+    rc = -ERR_EXISTS;
     body.spec = spec;
     for (int attempt = 0; attempt < NAME_RETRIES && rc == -ERR_EXISTS; attempt++) {
         ProtobufCMessage *m = NULL;
@@ -87,16 +114,19 @@ int service_create(struct ctl *c)
 int service_send_update(struct ctl *c, const Skep__ServiceUpdateRequest *body, Skep__Service **ret,
                         struct err *e)
 {
+    Skep__ServiceUpdateRequest sent = *body;
     struct client_request r = {
         .method = SKEP__METHOD__METHOD_SERVICE_UPDATE,
-        .body = &body->base,
+        .body = &sent.base,
         .answer = &skep__service_update_response__descriptor,
         .mutation = true,
     };
     ProtobufCMessage *m = NULL;
     const Skep__ServiceUpdateResponse *answer;
-    int rc = ctl_call(c, &r, &m, e);
+    int rc = check_no_completions(c, body->spec, &sent.no_completions, e);
 
+    if (rc == 0)
+        rc = ctl_call(c, &r, &m, e);
     if (rc < 0)
         return rc;
     answer = (const Skep__ServiceUpdateResponse *)m;

@@ -2,7 +2,22 @@
 #include <string.h>
 
 #include "ctl/api/change.h"
+#include "ctl/json/form.h"
 #include "ctl/json/json.h"
+
+/* Replaces the names of networks by ids, so that the form can record their order. The manager
+ * reports a network that does not exist. */
+static void resolve_networks(struct api_request *r, const Skep__TaskSpec *t)
+{
+    for (size_t i = 0; t->n_networks > 1 && i < t->n_networks; i++) {
+        Skep__Network *n = NULL;
+        struct err e = { 0 };
+
+        if (network_get(r->c, t->networks[i]->target, &n, &e) < 0)
+            return;
+        t->networks[i]->target = n->id;
+    }
+}
 
 /* Parses the body as a service spec, and adds the registry credentials from the header. */
 static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
@@ -19,9 +34,12 @@ static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
         (void)json_object_set(task, "Networks", networks);
     skep__service_spec__init(s);
     rc = json_read_service_spec(&r->c->arena, body, s, e);
-    json_decref(body);
-    if (rc == 0)
+    if (rc == 0) {
+        resolve_networks(r, s->task);
+        s->form = form_record(&r->c->arena, body, s);
         s->task->container->registry_auth = arena_strdup(&r->c->arena, r->registry_auth);
+    }
+    json_decref(body);
     return rc;
 }
 

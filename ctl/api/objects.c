@@ -1,5 +1,6 @@
 /* Lists and inspects the cluster's objects: GET /services, /tasks, /nodes, /networks, /secrets,
- * /configs. The JSON is that of ctl's inspect commands. */
+ * /configs. The JSON is that of ctl's inspect commands, except that service specs are shown as
+ * they were sent. */
 #include "ctl/api/api.h"
 
 #include <inttypes.h>
@@ -11,6 +12,7 @@
 #include "ctl/api/host_networks.h"
 #include "ctl/api/texts.h"
 #include "ctl/file_object.h"
+#include "ctl/json/form.h"
 #include "ctl/json/json.h"
 
 /* Reads the parameter `filters` into the flags that ctl's filter functions look at. */
@@ -40,7 +42,7 @@ static int add_service_text(const struct api_request *r, struct buf *to, const S
 
     if (r->texts != NULL && version != 0 && texts_get(r->texts, s->id, version, to))
         return 0;
-    o = json_service(s);
+    o = form_service_json(s, false);
     text = json_dumps(o, JSON_COMPACT);
     json_decref(o);
     if (text == NULL) /* the service contains invalid UTF-8 */
@@ -109,8 +111,9 @@ int api_service(struct api_request *r, struct api_answer *a, struct err *e)
     Skep__Service *s = NULL;
     int rc = service_get(r->c, r->names.items[0], &s, e);
 
-    return rc < 0 ? not_found(rc, "service", r->names.items[0], e)
-                  : api_answer_json(a, 200, json_service(s));
+    return rc < 0
+               ? not_found(rc, "service", r->names.items[0], e)
+               : api_answer_json(a, 200, form_service_json(s, api_param_true(r, "insertDefaults")));
 }
 
 /* ---- tasks ---- */

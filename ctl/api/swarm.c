@@ -1,14 +1,24 @@
 /* Handles /swarm and the paths below it: the swarm's settings and this host's membership. */
 #include <string.h>
+#include <strings.h>
 
 #include "common/text.h"
 #include "ctl/api/change.h"
 #include "ctl/json/fields.h"
 #include "ctl/json/json.h"
 
-enum { WAIT_JOIN_MS = 20000 };
+enum { WAIT_JOIN_MS = 20000, DOCKER_SUBNET_SIZE = 24 };
 
 #define LISTEN_DEFAULT "0.0.0.0:2377" /* what docker sends by default */
+
+static bool is_docker_command(const struct api_request *r)
+{
+    for (size_t i = 0; i < r->header_count; i++) {
+        if (strcasecmp(r->headers[i].name, "User-Agent") == 0)
+            return strncmp(r->headers[i].value, "Docker-Client/", 14) == 0;
+    }
+    return false;
+}
 
 int api_swarm(struct api_request *r, struct api_answer *a, struct err *e)
 {
@@ -18,6 +28,11 @@ int api_swarm(struct api_request *r, struct api_answer *a, struct err *e)
 
     if (rc < 0)
         return rc;
+    /* Dashboards read the settings here. The docker command would print an empty join token. */
+    if (r->read_only && is_docker_command(r))
+        return api_answer_message(a, 403,
+                                  "a read-only client gets no join tokens; 'docker info' shows the "
+                                  "swarm's settings and 'docker node inspect self' its root CA");
     o = json_cluster(c);
     (void)json_object_set_new(o, "JoinTokens",
                               json_pack("{ssss}", "Worker",
@@ -60,7 +75,7 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
         json_member(json_member(spec, "Orchestration"), "TaskHistoryRetentionLimit");
     const json_t *driver = json_member(json_member(spec, "TaskDefaults"), "LogDriver");
     Skep__ClusterSpec *s = cluster_spec_default(r->c);
-    int64_t interval = (int64_t)s->snapshot_interval, old_snapshots = 0;
+    int64_t interval = (int64_t)s->snapshot_interval, old_snapshots = 0, entries = 0, rotation = 0;
     int rc = json_read_annotations(&r->c->arena, spec, &s->annotations, e);
 
     if (s->annotations->name[0] == '\0')
@@ -71,6 +86,10 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
     s->snapshot_interval = (uint64_t)interval;
     read_number(spec, "Raft", "KeepOldSnapshots", &old_snapshots);
     s->old_snapshots = (uint32_t)MIN(old_snapshots, UINT32_MAX);
+    read_number(spec, "Raft", "LogEntriesForSlowFollowers", &entries);
+    s->log_entries_for_slow_followers = (uint64_t)entries;
+    read_number(spec, "CAConfig", "ForceRotate", &rotation);
+    s->force_rotate = (uint64_t)rotation;
     read_number(spec, "Dispatcher", "HeartbeatPeriod", &s->heartbeat_period);
     read_number(spec, "CAConfig", "NodeCertExpiry", &s->certificate_expiry);
     s->autolock =
@@ -86,7 +105,7 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
     return rc;
 }
 
-/* Reads a request to rotate the root CA: Docker raises ForceRotate, or supplies a certificate. */
+/* Reads a request to rotate the root CA to a certificate that the client supplies. */
 static int read_rotation(struct api_request *r, const json_t *spec, Skep__ClusterUpdateRequest *u,
                          struct err *e)
 {
@@ -96,9 +115,8 @@ static int read_rotation(struct api_request *r, const json_t *spec, Skep__Cluste
 
     if (json_array_size(json_member(ca, "ExternalCAs")) > 0)
         return err_set(e, ERR_UNSUPPORTED, "external CAs are not supported");
-    u->rotate_root_ca = json_integer_value(json_member(ca, "ForceRotate")) > 0 ||
-                        (certificate != NULL && certificate[0] != '\0');
     if (certificate != NULL && certificate[0] != '\0') {
+        u->rotate_root_ca = true;
         u->root_certificate_pem.data = (uint8_t *)arena_strdup(&r->c->arena, certificate);
         u->root_certificate_pem.len = strlen(certificate);
     }
@@ -123,6 +141,9 @@ int api_swarm_update(struct api_request *r, struct api_answer *a, struct err *e)
         rc = read_spec(r, spec, &body.spec, e);
     if (rc == 0)
         rc = read_rotation(r, spec, &body, e);
+    bool sets_autolock =
+        json_is_boolean(json_member(json_member(spec, "EncryptionConfig"), "AutoLockManagers"));
+
     json_decref(spec);
     if (rc == 0)
         rc = cluster_get(r->c, &c, e);
@@ -139,6 +160,11 @@ int api_swarm_update(struct api_request *r, struct api_answer *a, struct err *e)
     body.rotate_worker_token = api_param_true(r, "rotateWorkerToken");
     body.rotate_manager_token = api_param_true(r, "rotateManagerToken");
     body.rotate_unlock_key = api_param_true(r, "rotateManagerUnlockKey");
+    if (body.rotate_unlock_key && !sets_autolock) /* docker-py sends an empty spec with it */
+        body.spec->autolock = c->spec->autolock;
+    if (body.spec->force_rotate == 0)
+        body.spec->force_rotate = c->spec->force_rotate;
+    body.rotate_root_ca |= body.spec->force_rotate != c->spec->force_rotate;
     a->status = 200;
     return cluster_update(r->c, &body, &c, e);
 }
@@ -165,6 +191,8 @@ static int read_host(struct api_request *r, const json_t *o, struct host *h, str
     h->advertise = text_of(r, o, "AdvertiseAddr");
     h->listen = text_of(r, o, "ListenAddr");
     h->data_path = text_of(r, o, "DataPathAddr");
+    if (h->listen[0] == '\0' && json_is_string(json_member(o, "ListenAddr")))
+        return err_set(e, ERR_INVALID, "invalid ListenAddr \"\": invalid empty address");
     if (strcmp(h->listen, LISTEN_DEFAULT) == 0)
         h->listen = arena_strdup(&r->c->arena, ""); /* managerd's own options decide */
     if (availability[0] != '\0' && !availability_parse(availability, &h->availability))
@@ -215,8 +243,13 @@ int api_swarm_init(struct api_request *r, struct api_answer *a, struct err *e)
         json_array_foreach(json_member(o, "DefaultAddrPool"), i, pool) LIST_ADD(
             &r->c->arena, body.spec->n_address_pools, body.spec->address_pools,
             arena_strdup(&r->c->arena, json_is_string(pool) ? json_string_value(pool) : ""));
-        if (i > 0) /* docker sends SubnetSize 24 even without pools */
-            body.spec->subnet_size = (uint32_t)json_integer_value(json_member(o, "SubnetSize"));
+        json_int_t size = json_integer_value(json_member(o, "SubnetSize"));
+
+        if (size == 0)
+            size = DOCKER_SUBNET_SIZE;
+        /* DEVIATION: the default pool has larger subnets. docker sends 24 even when not asked. */
+        if (i > 0 || size != DOCKER_SUBNET_SIZE)
+            body.spec->subnet_size = (uint32_t)MIN((uint64_t)size, UINT32_MAX);
     }
     json_decref(o);
     if (rc < 0 || (!body.force_new_cluster && is_member(r, a)))
@@ -272,14 +305,21 @@ int api_swarm_leave(struct api_request *r, struct api_answer *a, struct err *e)
 
     body.force = api_param_true(r, "force");
     rc = join_call(r, SKEP__METHOD__METHOD_SWARM_LEAVE, &body.base, NULL, NULL, e);
-    if (rc == -ERR_PRECONDITION && manager_info(r->c, &info, NULL) == 0 && info->managers == 1)
+    if (rc != -ERR_PRECONDITION) {
+        a->status = 200;
+        return rc;
+    }
+    if (manager_info(r->c, &info, NULL) == 0 && info->state == SKEP__INFO_RESPONSE__STATE__INACTIVE)
+        return api_answer_message(a, 503, "This node is not part of a swarm");
+    if (info != NULL && info->managers == 1)
         return api_answer_message(
             a, 503,
             "You are attempting to leave the swarm on a node that is participating as a manager. "
             "Removing the last manager erases all current state of the swarm. Use `--force` to "
             "ignore this message. ");
-    a->status = 200;
-    return rc;
+    api_answer_error(a, &r->c->arena, rc, e);
+    a->status = 503; /* dockerd's status for every refusal to leave */
+    return 0;
 }
 
 int api_swarm_unlock(struct api_request *r, struct api_answer *a, struct err *e)

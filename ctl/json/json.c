@@ -58,7 +58,8 @@ static json_t *status_json(const Skep__TaskStatus *s)
     json_set_string(o, "State", text_task_state(s->state));
     json_set_string(o, "Message", s->message);
     json_set_string(o, "Err", s->error);
-    if (s->container != NULL)
+    if (s->container != NULL &&
+        (s->container->container_id[0] != '\0' || s->container->exit_code != 0))
         (void)json_object_set_new(o, "ContainerStatus",
                                   json_pack("{sssisi}", "ContainerID", s->container->container_id,
                                             "PID", (int)s->container->pid, "ExitCode",
@@ -99,9 +100,12 @@ json_t *json_task(const Skep__Task *t, const Skep__ServiceSpec *spec)
     json_set_string(o, "DesiredState", text_task_state(t->desired_state));
     if (t->n_networks > 0)
         (void)json_object_set_new(o, "NetworksAttachments", attachments_json(t));
-    if (t->job_iteration != 0)
-        (void)json_object_set_new(o, "JobIteration",
-                                  json_pack("{sI}", "Index", (json_int_t)t->job_iteration));
+    if (t->job_iteration != 0 || (spec != NULL && json_spec_is_job(spec))) {
+        json_t *iteration = json_object();
+
+        json_set_integer(iteration, "Index", (int64_t)t->job_iteration);
+        (void)json_object_set_new(o, "JobIteration", iteration);
+    }
     return o;
 }
 

@@ -15,6 +15,7 @@
 
 json_t *json_service(const Skep__Service *s);
 json_t *json_service_spec(const Skep__ServiceSpec *s);
+bool json_spec_is_job(const Skep__ServiceSpec *s);
 /* Parses a service spec from an Engine API client into the initialized s; strings live in a. The
  * managers apply the defaults. -ERR_INVALID names the bad member. */
 int json_read_service_spec(struct arena *a, const json_t *o, Skep__ServiceSpec *s,

@@ -6,8 +6,8 @@
 
 /* Values for the SwarmKit fields that are not settings in Skep. */
 enum {
-    OLD_SNAPSHOTS = 1, /* always kept beside the newest snapshot */
-    LOG_ENTRIES_FOR_SLOW_FOLLOWERS = 500,
+    OLD_SNAPSHOTS = 1,                    /* always kept beside the newest snapshot */
+    LOG_ENTRIES_FOR_SLOW_FOLLOWERS = 500, /* unless a client has sent another number */
     ELECTION_TICKS = 10,
     HEARTBEAT_TICKS = 1,
 };
@@ -52,6 +52,9 @@ static json_t *cluster_spec_json(const Skep__ClusterSpec *s)
 {
     const Skep__Annotations *a = s->annotations;
     json_t *o = json_object();
+    json_int_t entries = s->log_entries_for_slow_followers != 0
+                             ? (json_int_t)s->log_entries_for_slow_followers
+                             : LOG_ENTRIES_FOR_SLOW_FOLLOWERS;
 
     (void)json_object_set_new(o, "Name", json_string(a != NULL ? a->name : "default"));
     (void)json_object_set_new(o, "Labels",
@@ -59,16 +62,17 @@ static json_t *cluster_spec_json(const Skep__ClusterSpec *s)
     (void)json_object_set_new(
         o, "Orchestration",
         json_pack("{sI}", "TaskHistoryRetentionLimit", (json_int_t)s->task_history_limit));
-    (void)json_object_set_new(
-        o, "Raft",
-        json_pack("{sIsIsisisi}", "SnapshotInterval", (json_int_t)s->snapshot_interval,
-                  "KeepOldSnapshots", (json_int_t)MAX(s->old_snapshots, OLD_SNAPSHOTS),
-                  "LogEntriesForSlowFollowers", LOG_ENTRIES_FOR_SLOW_FOLLOWERS, "ElectionTick",
-                  ELECTION_TICKS, "HeartbeatTick", HEARTBEAT_TICKS));
+    (void)json_object_set_new(o, "Raft",
+                              json_pack("{sIsIsIsisi}", "SnapshotInterval",
+                                        (json_int_t)s->snapshot_interval, "KeepOldSnapshots",
+                                        (json_int_t)MAX(s->old_snapshots, OLD_SNAPSHOTS),
+                                        "LogEntriesForSlowFollowers", entries, "ElectionTick",
+                                        ELECTION_TICKS, "HeartbeatTick", HEARTBEAT_TICKS));
     (void)json_object_set_new(
         o, "Dispatcher", json_pack("{sI}", "HeartbeatPeriod", (json_int_t)s->heartbeat_period));
     (void)json_object_set_new(
         o, "CAConfig", json_pack("{sI}", "NodeCertExpiry", (json_int_t)s->certificate_expiry));
+    json_set_integer(json_object_get(o, "CAConfig"), "ForceRotate", (int64_t)s->force_rotate);
     (void)json_object_set_new(o, "TaskDefaults", log_driver_json(s->log_driver));
     (void)json_object_set_new(o, "EncryptionConfig",
                               json_pack("{sb}", "AutoLockManagers", s->autolock));

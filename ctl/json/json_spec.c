@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "common/message.h"
 #include "common/text.h"
 #include "ctl/json/fields.h"
 #include "ctl/json/json.h"
@@ -112,7 +113,9 @@ static int read_mode(struct arena *a, const json_t *o, Skep__ServiceSpec *s, str
         s->replicated_job = ARENA_NEW(a, Skep__ReplicatedJobMode);
         skep__replicated_job_mode__init(s->replicated_job);
         s->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB;
+        s->replicated_job->max_concurrent = 1;
         rc = read_counts(job, "MaxConcurrent", &s->replicated_job->max_concurrent, e);
+        s->replicated_job->total_completions = s->replicated_job->max_concurrent;
         return rc < 0
                    ? rc
                    : read_counts(job, "TotalCompletions", &s->replicated_job->total_completions, e);
@@ -187,10 +190,19 @@ static void set_update(json_t *o, const char *key, const Skep__UpdateConfig *u)
     (void)json_object_set_new(o, key, v);
 }
 
-static bool is_job(const Skep__ServiceSpec *s)
+bool json_spec_is_job(const Skep__ServiceSpec *s)
 {
     return s->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
            s->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+}
+
+static Skep__UpdateConfig default_update(void)
+{
+    Skep__UpdateConfig u = SKEP__UPDATE_CONFIG__INIT;
+
+    u.parallelism = 1;
+    u.monitor = 5 * TEXT_NS_PER_S;
+    return u;
 }
 
 json_t *json_service_spec(const Skep__ServiceSpec *s)
@@ -198,8 +210,9 @@ json_t *json_service_spec(const Skep__ServiceSpec *s)
     static const struct field endpoint_part[] = {
         FIELD("EndpointSpec", "endpoint", .fields = endpoint_spec_fields), { 0 }
     };
-    Skep__UpdateConfig defaults = SKEP__UPDATE_CONFIG__INIT;
-    Skep__UpdateConfig *absent = is_job(s) ? &defaults : NULL; /* Docker shows defaults for jobs */
+    Skep__UpdateConfig defaults = default_update();
+    Skep__UpdateConfig *absent =
+        json_spec_is_job(s) ? &defaults : NULL; /* Docker shows defaults for jobs */
     json_t *o = json_object();
     json_t *task;
 
@@ -212,8 +225,6 @@ json_t *json_service_spec(const Skep__ServiceSpec *s)
     (void)json_object_set_new(task, "Runtime", json_string("container"));
     (void)json_object_set_new(o, "TaskTemplate", task);
     (void)json_object_set_new(o, "Mode", mode_json(s));
-    defaults.parallelism = 1;
-    defaults.monitor = 5 * TEXT_NS_PER_S;
     set_update(o, "UpdateConfig", s->update != NULL ? s->update : absent);
     set_update(o, "RollbackConfig", s->rollback != NULL ? s->rollback : absent);
     fields_write(o, endpoint_part, &s->base);
@@ -240,6 +251,16 @@ int json_read_annotations(struct arena *a, const json_t *o, Skep__Annotations **
     return fields_read(a, o, fields, &(*ret)->base, e);
 }
 
+/* Removes the settings that `service inspect` shows for every job although jobs have none, so that
+ * its output can be sent back. */
+static void drop_default_update(Skep__UpdateConfig **u)
+{
+    Skep__UpdateConfig defaults = default_update();
+
+    if (message_equal((const ProtobufCMessage *)*u, &defaults.base))
+        *u = NULL;
+}
+
 int json_read_service_spec(struct arena *a, const json_t *o, Skep__ServiceSpec *s, struct err *e)
 {
     const json_t *task = json_member(o, "TaskTemplate");
@@ -254,7 +275,13 @@ int json_read_service_spec(struct arena *a, const json_t *o, Skep__ServiceSpec *
         return err_set(e, ERR_INVALID, "mismatched Runtime and *Spec fields");
     if (rc == 0)
         rc = fields_read(a, o, service_fields, &s->base, e);
-    return rc < 0 ? rc : read_mode(a, json_member(o, "Mode"), s, e);
+    if (rc == 0)
+        rc = read_mode(a, json_member(o, "Mode"), s, e);
+    if (rc == 0 && json_spec_is_job(s)) {
+        drop_default_update(&s->update);
+        drop_default_update(&s->rollback);
+    }
+    return rc;
 }
 
 /* Tells whether a virtual IP is in the ingress network, which no spec names. Docker lists that
@@ -311,7 +338,7 @@ json_t *json_service(const Skep__Service *s)
         json_set_string(u, "Message", s->update_status->message);
         (void)json_object_set_new(o, "UpdateStatus", u);
     }
-    if (s->spec != NULL && is_job(s->spec)) {
+    if (s->spec != NULL && json_spec_is_job(s->spec)) {
         json_t *job = json_object();
         json_t *iteration = json_object();
 

@@ -530,10 +530,6 @@ int parse_preference(struct arena *a, const char *text, Skep__SpreadPreference *
         return err_set(e, ERR_INVALID,
                        "unsupported placement preference (only spread is supported): \"%.80s\"",
                        text);
-    if (strncmp(equals + 1, "node.labels.", 12) != 0 &&
-        strncmp(equals + 1, "engine.labels.", 14) != 0)
-        return err_set(e, ERR_INVALID,
-                       "\"%.80s\": spread is over node.labels.NAME or engine.labels.NAME", text);
     *ret = ARENA_NEW(a, Skep__SpreadPreference);
     skep__spread_preference__init(*ret);
     (*ret)->descriptor = arena_strdup(a, equals + 1);

@@ -20,6 +20,7 @@ static Skep__Service *service_redacted(struct arena *a, const Skep__Service *ser
 
     copy->spec = spec_without_auth(a, service->spec);
     copy->previous_spec = spec_without_auth(a, service->previous_spec);
+    copy->replaced_spec = spec_without_auth(a, service->replaced_spec);
     return copy;
 }
 

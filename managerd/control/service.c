@@ -5,6 +5,8 @@
 #include "managerd/control/control.h"
 #include "managerd/control/filter.h"
 #include "managerd/control/validate.h"
+#include "managerd/control/validate_internal.h"
+#include "managerd/store/constraint.h"
 #include "managerd/store/spec.h"
 
 static int name_is_free(const struct store *s, const char *name, struct err *e)
@@ -28,6 +30,40 @@ static Skep__Endpoint first_endpoint(Skep__EndpointSpec *spec)
     return endpoint;
 }
 
+static bool has_no_completions(const Skep__ServiceSpec *spec)
+{
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB &&
+           spec->replicated_job->total_completions == 0;
+}
+
+/* Takes back the default number of completions. It remains the default because clients up to 0.2.0
+ * send 0 for "not given". */
+static void keep_no_completions(const Skep__ServiceSpec *sent, Skep__ServiceSpec *spec)
+{
+    if (has_no_completions(sent))
+        *spec->replicated_job = *sent->replicated_job;
+}
+
+/* Warns of spread preferences that the scheduler ignores, as SwarmKit's does. */
+static void warn_of_preferences(const struct control_env *env, const Skep__ServiceSpec *spec,
+                                struct control_subject *subject)
+{
+    const Skep__Placement *p = spec->task->placement;
+
+    subject->warning_count = 0; /* a change can be computed more than once */
+    for (size_t i = 0; i < p->n_preferences && subject->warning_count < CONTROL_WARNINGS_MAX; i++) {
+        const char *label;
+
+        (void)node_property_parse(p->preferences[i]->descriptor, &label);
+        if (label[0] == '\0')
+            subject->warnings[subject->warning_count++] =
+                arena_printf(env->arena,
+                             "the placement preference '%s' has no effect: tasks are spread only "
+                             "over node.labels.NAME or engine.labels.NAME",
+                             p->preferences[i]->descriptor);
+    }
+}
+
 int control_service_create(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -47,6 +83,9 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         return rc;
     Skep__Endpoint endpoint = first_endpoint(service.spec->endpoint);
 
+    if (req->no_completions)
+        keep_no_completions(req->spec, service.spec);
+    warn_of_preferences(env, service.spec, subject);
     service.id = id.s;
     service.endpoint = &endpoint;
     store_tx_create(tx, &service.base);
@@ -104,7 +143,17 @@ static int rollback(const struct control_env *env, const Skep__Service *old, Ske
     service->spec = old->previous_spec;
     service->previous_spec = old->spec; /* a second rollback returns to this spec */
     service->previous_spec_version = old->meta->spec_version;
+    service->replaced_spec = NULL;
     return 0;
+}
+
+/* Tells whether two specs mean the same, however their clients wrote them. */
+static bool specs_equal(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
+{
+    Skep__ServiceSpec as_a = *b;
+
+    as_a.form = a->form;
+    return message_equal(&a->base, &as_a.base);
 }
 
 static bool differs_in_scale_only(const Skep__ServiceSpec *old, const Skep__ServiceSpec *new)
@@ -114,7 +163,7 @@ static bool differs_in_scale_only(const Skep__ServiceSpec *old, const Skep__Serv
     if (old->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
         return false;
     as_old.replicated = old->replicated;
-    return message_equal(&old->base, &as_old.base);
+    return specs_equal(old, &as_old);
 }
 
 /* Sets the spec that a rollback returns to: the last one that worked. DEVIATION: SwarmKit takes the
@@ -132,6 +181,20 @@ static void keep_previous(const struct control_env *env, const Skep__Service *ol
     }
 }
 
+/* Keeps the spec that an update replaces, which Docker shows as PreviousSpec, unless it is also the
+ * one that a rollback returns to. A service has room for two specs of the largest size. */
+static void keep_replaced(const Skep__Service *old, Skep__Service *service)
+{
+    size_t size =
+        message_measure(&old->spec->base).packed + message_measure(&service->spec->base).packed;
+
+    if (service->previous_spec != NULL)
+        size += message_measure(&service->previous_spec->base).packed;
+    bool fits = size <= 2 * (size_t)VALIDATE_SPEC_BYTES_MAX;
+
+    service->replaced_spec = service->previous_spec != old->spec && fits ? old->spec : NULL;
+}
+
 static int update(const struct control_env *env, const Skep__ServiceUpdateRequest *req,
                   const Skep__Service *old, Skep__Service *service, struct err *e)
 {
@@ -146,10 +209,13 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
         return rc;
     if (req->keep_registry_auth)
         keep_registry_auth(old->spec, service->spec);
+    if (req->no_completions || has_no_completions(old->spec))
+        keep_no_completions(req->spec, service->spec);
     /* DEVIATION: after an update that changed nothing, as one to go on with what was paused,
      * SwarmKit rolls back to what is there. */
-    if (!message_equal(&old->spec->base, &service->spec->base))
+    if (!specs_equal(old->spec, service->spec))
         keep_previous(env, old, service);
+    keep_replaced(old, service);
     return 0;
 }
 
@@ -158,7 +224,7 @@ static bool is_in_place(const Skep__Service *old, const Skep__ServiceSpec *spec)
 {
     return update_state(old) != SKEP__UPDATE_STATUS__STATE__PAUSED &&
            update_state(old) != SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED &&
-           message_equal(&old->spec->base, &spec->base);
+           specs_equal(old->spec, spec);
 }
 
 /* Tells whether the orchestrator may find tasks to replace, including those left by an earlier
@@ -213,6 +279,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     subject->id = id_from_str(old->id);
     if (req->only_changes && is_in_place(old, service.spec))
         return 0;
+    warn_of_preferences(env, service.spec, subject);
     if (service_spec_is_job(service.spec)) {
         service.job_iteration = old->job_iteration + 1;
         service.update_status = NULL; /* jobs have no updater that would complete it */

@@ -275,8 +275,12 @@ static int copy(const ProtobufCMessage *in, struct arena *a, ProtobufCMessage **
 int control_validate_service(const Skep__ServiceSpec *in, struct arena *a,
                              Skep__ServiceSpec **ret_spec, struct err *e)
 {
+    Skep__ServiceSpec sent = *in;
     ProtobufCMessage *m = NULL;
-    int rc = copy(&in->base, a, &m, e);
+
+    if (message_measure(&in->base).packed > VALIDATE_SPEC_BYTES_MAX)
+        sent.form = (char *)protobuf_c_empty_string; /* the form is no reason to refuse a spec */
+    int rc = copy(&sent.base, a, &m, e);
 
     if (rc < 0)
         return rc;

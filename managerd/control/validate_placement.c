@@ -49,19 +49,6 @@ static int check_constraint(const Skep__Constraint *c, struct err *e)
     return 0;
 }
 
-static int check_preference(const char *descriptor, struct err *e)
-{
-    const char *label;
-
-    (void)node_property_parse(descriptor, &label);
-    if (label[0] != '\0')
-        return validate_line("placement.preferences", descriptor, VALIDATE_LABEL_KEY_BYTES_MAX, e);
-    return err_set(e, ERR_INVALID,
-                   "placement.preferences: spread '%.64s' must be node.labels.NAME or "
-                   "engine.labels.NAME",
-                   descriptor);
-}
-
 int validate_placement(const Skep__Placement *p, struct err *e)
 {
     int rc = validate_count("placement.constraints", p->n_constraints, VALIDATE_CONSTRAINTS_MAX, e);
@@ -71,7 +58,8 @@ int validate_placement(const Skep__Placement *p, struct err *e)
     if (rc == 0)
         rc = validate_count("placement.preferences", p->n_preferences, VALIDATE_PREFERENCES_MAX, e);
     for (size_t i = 0; rc == 0 && i < p->n_preferences; i++)
-        rc = check_preference(p->preferences[i]->descriptor, e);
+        rc = validate_line("placement.preferences", p->preferences[i]->descriptor,
+                           VALIDATE_LABEL_KEY_BYTES_MAX, e);
     if (rc == 0)
         rc = validate_count("placement.platforms", p->n_platforms, VALIDATE_LIST_MAX, e);
     if (rc == 0 && p->max_replicas > VALIDATE_REPLICAS_MAX)

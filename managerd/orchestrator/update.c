@@ -88,6 +88,7 @@ static void set_status(struct pass *p, state_t state, const char *message, bool 
     if (to_previous) {
         service.spec = service.previous_spec;
         service.previous_spec = NULL;
+        service.replaced_spec = NULL;
         service.previous_spec_version = 0;
     }
     store_tx_update(p->tx, &service.base, p->service->meta->version, 0);

@@ -36,6 +36,11 @@ static const struct level_rule rules[] = {
     { FIELD(manager_status, "version"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(manager_status, "feature_level"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(task, "container_name"), .level = LEVEL_3, .below = LEVEL_REFUSE, .text = "a container in an attachable network" },
+    /* These fields only affect what the Engine API shows. */
+    { FIELD(service_spec, "form"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(service, "replaced_spec"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(cluster_spec, "log_entries_for_slow_followers"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(cluster_spec, "force_rotate"), .level = LEVEL_4, .below = LEVEL_OMIT },
 };
 #undef FIELD
 #undef VALUE

@@ -403,7 +403,7 @@ START_TEST(preference)
     ck_assert_str_eq(p->descriptor, "node.labels.zone");
     ck_assert_int_eq(parse_preference(&arena, "spread", &p, NULL), -ERR_INVALID);
     ck_assert_int_eq(parse_preference(&arena, "pack=node.labels.zone", &p, NULL), -ERR_INVALID);
-    ck_assert_int_eq(parse_preference(&arena, "spread=node.id", &p, NULL), -ERR_INVALID);
+    ck_assert_int_eq(parse_preference(&arena, "spread=node.id", &p, NULL), 0);
 }
 END_TEST
 

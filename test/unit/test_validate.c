@@ -144,7 +144,7 @@ static const struct spec_case service_cases[] = {
     { "preference", { "task.placement.preferences[0].descriptor=node.labels.zone" }, NULL },
     { "preference on something else",
       { "task.placement.preferences[0].descriptor=node.id" },
-      "spread 'node.id' must be node.labels.NAME" },
+      NULL },
     { "port", { "endpoint.ports[0].target_port=80" }, NULL },
     { "port 0", { "endpoint.ports[0].published_port=80" }, "target port 0 is not" },
     { "port 65536", { "endpoint.ports[0].target_port=65536" }, "target port 65536" },
