@@ -104,13 +104,15 @@ def settle(socket):
 
 def main():
     from compare import Report
-    arguments = sys.argv[1:]
-    verbose = arguments[:1] == ["-v"]
-    real, skep, *names = arguments[verbose:]
+    verbose = "-v" in sys.argv
+    real, skep, *names = (argument for argument in sys.argv[1:] if argument != "-v")
     table = Table(os.path.join(HERE, TABLE))
     report = Report(table, verbose)
     everyone = sorted(os.path.basename(p) for p in glob.glob(f"{HERE}/clients/*") if os.path.isfile(p) and os.access(p, os.X_OK))
     for name in names or everyone:
+        if name in os.environ.get("SKIPPED", "").split():
+            print(f"skipped {name}: it comes from conda-forge, and micromamba is not installed")
+            continue
         runs = []
         for socket, claimed in ((real, VERSIONS), (skep, None)):
             settle(real)
@@ -124,7 +126,7 @@ def main():
         if runs[0].status != 0:
             print(f"{name} fails with Docker: {runs[0].status} {runs[0].errors.strip()[-2000:]}")
             report.wrong += 1
-    if not names:
+    if not names and not os.environ.get("SKIPPED"):
         tell_unused(table, TABLE, report)
     print(f"{report.same} passed, {report.wrong} failed")
     return report.wrong > 0

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Clients of Docker's API against a real Docker Swarm and against Skep, and what differs (test/compat/clients.py, which gets
 # the arguments). Gets those that a machine does not have into build/clients: Debian's, from conda-forge, and from npm.
-# Nothing is installed or started; the clients run in the lab.
+# Nothing is installed or started; the clients run in the lab. Without micromamba, those from conda-forge are skipped.
 . "$(dirname "$0")/../cluster/lib/test.sh"
 trap 'lab down 2>/dev/null' EXIT
 clients=$(realpath "$here/../../build")/clients
@@ -11,21 +11,38 @@ get_debian() { # unpacked only: installed, Prometheus would run
     mkdir -p "$clients/debian" && cd "$clients" && apt-get download prometheus ansible python3-jsondiff || return
     for package in ./*.deb; do dpkg -x "$package" debian && rm "$package" || return; done
 }
-get_conda() { # FOLDER PACKAGE
-    [ -e "$clients/$1" ] || micromamba create -y -q -p "$clients/$1" -c conda-forge "$2"
+get_conda() { # FOLDER PACKAGE...
+    [ -e "$clients/$1" ] || micromamba create -y -q -p "$clients/$1" -c conda-forge "${@:2}"
 }
 get_npm() {
     [ -e "$clients/node/node_modules/dockerode" ] ||
         { mkdir -p "$clients/node" && npm install --prefix "$clients/node" --no-audit --no-fund --ignore-scripts dockerode; }
 }
 
+asked=" $* " skipped=''
+wanted() { # CLIENT...: tells whether one of them will run
+    local client
+    [[ $asked =~ ^\ *(-v)?\ *$ ]] && return
+    for client; do [[ $asked == *" $client"[\ /]* ]] && return; done
+    return 1
+}
+from_conda() { # CLIENT FOLDER PACKAGE...
+    wanted "$1" || return 0
+    if [ -e "$clients/$2" ] || command -v micromamba >/dev/null; then
+        check "${*:3} from conda-forge" get_conda "${@:2}"
+    else
+        skipped+=" $1"
+    fi
+}
+
 mkdir -p "$clients"
-check "Ansible's modules and Prometheus" get_debian
-check "a new docker client" get_conda docker docker-cli
-check "and docker compose" get_conda compose docker-compose
-check "Traefik" get_conda traefik traefik
-check "Traefik 2" get_conda traefik-2 traefik=2.11
-check "dockerode" get_npm
+if wanted ansible prometheus outside; then check "Ansible's modules and Prometheus" get_debian; fi
+if wanted dockerode; then check "dockerode" get_npm; fi
+from_conda docker-new docker docker-cli
+from_conda compose compose docker-compose
+from_conda traefik traefik traefik
+from_conda traefik-2 traefik-2 traefik=2.11
+from_conda opentofu opentofu opentofu terraform-provider-docker
 check "a cluster" lab up -m 1 -w 1
 check "its endpoint" start_api m1
 check "a Docker Swarm beside it" lab docker m1 swarm init --advertise-addr 10.77.0.11 --listen-addr 0.0.0.0:2387 --data-path-port 4790
@@ -35,7 +52,7 @@ check "w1 joins it" lab docker w1 swarm join --listen-addr 0.0.0.0:2387 \
 # compare HOST WHY ARGS...: by clients.py there.
 compare() {
     local host=$1 why=$2 out rc
-    out=$(lab exec "$host" env CLIENTS="$clients" SWARM_docker="10.77.0.11:2387 ${tokens[0]}" SWARM_skep="10.77.0.11:2377 ${tokens[1]}" \
+    out=$(lab exec "$host" env CLIENTS="$clients" SKIPPED="$skipped" SWARM_docker="10.77.0.11:2387 ${tokens[0]}" SWARM_skep="10.77.0.11:2377 ${tokens[1]}" \
         "$(realpath "$here/../compat")/clients.py" /run/docker.sock /run/skep/docker.sock "${@:3}")
     rc=$?
     echo "$out"
