@@ -13,7 +13,8 @@ app() { lab docker m1 exec "$(lab docker m1 ps -qf label=com.docker.swarm.servic
 as_configured() { [ "$(app)" = "$(printf 'swordfish-1colour = blue\napp.1 green swordfish-1')" ]; }
 # The host as if it had just been installed.
 empty() {
-    lab stop m1 managerd && lab stop m1 agentd && m1 sh -c 'rm -rf /var/lib/skep/*'
+    lab stop m1 agentd 2>/dev/null # It does not run after a restore.
+    lab stop m1 managerd && m1 sh -c 'rm -rf /var/lib/skep/*; docker ps -aq | xargs -r docker rm -f'
 }
 
 check "a host" lab up -m 1 -w 0
@@ -29,7 +30,7 @@ for data in "$here"/../data/v*/; do
     # Containers first: until the agent has looked, its tasks count as running, as they did on the old disk.
     eventually 60 "a task has its secrets, configs and templates" as_configured
     eventually 60 "all tasks run" six_run
-    says "the newest feature level" "^[2-9]" m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}'
+    says "the newest feature level" "^[4-9]" m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}'
 
     check "$version: an empty host again" empty
     check "its backup" m1 sh -c 'cat >/run/backup' <"$data/backup"

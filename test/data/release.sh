@@ -1,6 +1,6 @@
 #!/bin/bash
 # Keeps what this version writes, for all later ones to open (test_released.sh, test_levels.c). Run it from the root of
-# the built tree when a version is released that has a new feature level or a new format:  test/data/release.sh v2
+# the built tree when a version is released that has a new feature level or a new format:  test/data/release.sh v3
 # It takes a lab with one host, whose cluster gets a bit of everything and certificates for 10 years.
 set -eu
 to=$PWD/test/data/$1

@@ -2,7 +2,7 @@
  * message is made fit for a level as its rules say.
  *
  * test/data/v<N>/fields lists every field and enum value of a release. To make the next release's:
- * LEVELS_WRITE=test/data/v2/fields build/asan/unit/test_levels */
+ * LEVELS_WRITE=test/data/v3/fields build/asan/unit/test_levels */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -170,39 +170,46 @@ static const struct level_rule *rule_of(const void *type, const char *name)
     return NULL;
 }
 
+static const char *const releases[] = { "test/data/v1/fields", "test/data/v2/fields" };
+
 START_TEST(what_was_released_is_still_there)
 {
     struct entries *now = list(stored, ARRAY_LEN(stored)), *calls = list(said, ARRAY_LEN(said));
-    struct entries *v1 = released("test/data/v1/fields");
+    struct entries *then = released(releases[_i]);
 
-    ck_assert_uint_gt(v1->count, 500);
-    for (size_t i = 0; i < v1->count; i++)
-        ck_assert_msg(has(now, v1->text[i]) || has(calls, v1->text[i]),
+    ck_assert_uint_gt(then->count, 500);
+    for (size_t i = 0; i < then->count; i++)
+        ck_assert_msg(has(now, then->text[i]) || has(calls, then->text[i]),
                       "%s has been released: it stays, with its name, number and type",
-                      v1->text[i]);
+                      then->text[i]);
     free(now);
     free(calls);
-    free(v1);
+    free(then);
 }
 END_TEST
 
 START_TEST(what_is_new_in_the_store_has_a_rule)
 {
     struct entries *now = list(stored, ARRAY_LEN(stored));
-    struct entries *v1 = released("test/data/v1/fields");
+    struct entries *first = released(releases[0]);
+    struct entries *latest = released(releases[ARRAY_LEN(releases) - 1]);
 
     for (size_t i = 0; i < now->count; i++) {
         const struct level_rule *r = rule_of(now->type[i], now->name[i]);
 
-        if (has(v1, now->text[i]))
+        if (has(first, now->text[i]))
             ck_assert_msg(r == NULL, "%s was always there: no rule", now->text[i]);
         else
             ck_assert_msg(r != NULL,
                           "%s is stored and new: managerd/store/levels.h says what it needs",
                           now->text[i]);
+        if (r != NULL)
+            ck_assert_msg((r->level == LEVEL_NEXT) != has(latest, now->text[i]),
+                          "%s: exactly the unreleased fields take LEVEL_NEXT", now->text[i]);
     }
     free(now);
-    free(v1);
+    free(first);
+    free(latest);
 }
 END_TEST
 
@@ -479,7 +486,7 @@ int main(void)
     Suite *s = suite_create("levels");
     TCase *tc = tcase_create("levels");
 
-    tcase_add_test(tc, what_was_released_is_still_there);
+    tcase_add_loop_test(tc, what_was_released_is_still_there, 0, ARRAY_LEN(releases));
     tcase_add_test(tc, what_is_new_in_the_store_has_a_rule);
     tcase_add_test(tc, rules_name_what_exists);
     tcase_add_test(tc, a_field_is_left_out_or_kept_as_its_rule_says);
