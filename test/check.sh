@@ -28,7 +28,7 @@ unit_build=$!
 part cluster test/cluster/run.sh
 part torture test/torture/short.sh 1 >"$logs/aside.4" 2>&1 & # the same rounds every time, too
 wait $unit_build
-part unit make -s unit
+part unit env UNIT_JOBS=$((2 * jobs)) make -s unit # The slowest of them mostly wait.
 wait
 cat "$logs"/aside.*
 summary
