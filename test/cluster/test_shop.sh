@@ -6,12 +6,11 @@
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
 . "$here/lib/shop.sh"
-RELEASE=a46f1a8 # 0.2.0
 new=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release}
 orders=$(mktemp -d)
 trap 'customers_stop; rm -rf "$orders"; lab down' EXIT
-if ! old=$(release_build $RELEASE 2>"$orders/build"); then
-    echo "  $RELEASE cannot be built here, so the daemons are replaced by the same version: $(tail -n 1 "$orders/build")"
+if ! old=$(release_build "$LATEST_RELEASE" 2>"$orders/build"); then
+    echo "  $LATEST_RELEASE cannot be built here, so the daemons are replaced by the same version: $(tail -n 1 "$orders/build")"
     old=$new
 fi
 

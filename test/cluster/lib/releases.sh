@@ -1,11 +1,18 @@
 # Binaries of earlier releases, built from the history of this repository. Sourced.
+LATEST_RELEASE=a46f1a8 # 0.2.0
 
 # release_build COMMIT: prints the folder with its binaries, built once per clone. Fails, and says why, where the
 # history is too short. The releases up to 0.2.0 compile on Debian 12 only, so other systems build them in a Debian 12
 # of their own and run them with its libraries.
 release_build() {
-    local root dir said
+    local root
     root=$(cd "$here/../.." && pwd)
+    mkdir -p "$root/build"
+    # Several tests may ask for one release at the same time.
+    { flock 9 && release_build_locked "$1" 9>&-; } 9>"$root/build/release-$1.lock"
+}
+release_build_locked() {
+    local dir said
     dir=$root/build/released/$1
     if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
         dir=$root/build/debian12/released/$1/bundle
