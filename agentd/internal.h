@@ -124,17 +124,25 @@ struct link {
     uint64_t renew_at_ms; /* 0 = not planned; UINT64_MAX: done, the new one is being loaded */
 };
 
+struct engine_bridges { /* engine_bridges.c */
+    uint64_t unclear;   /* net_unclear_bridges() that the questions are about */
+    struct engine_call *call;
+    struct loop_timer timer;
+    uint32_t pause_ms;
+};
+
 struct networks {
     struct net *net;                 /* NULL: no overlays on this host … */
     char why[ERR_MESSAGE_BYTES_MAX]; /* … for this reason */
     char *gate_program;
     Skep__NodeNetwork *description; /* NULL: switched off */
     struct loop_timer changed_timer;
-    uint64_t checked; /* the last check that was answered */
+    uint64_t checked; /* the last check that the managers asked for */
     bool adopted;     /* agentd/network knows which tasks have containers */
     struct engine_call *sweep_call;
     struct id sweep_cluster;
     bool sweep_again;
+    struct engine_bridges bridges;
 };
 
 struct subscription;
@@ -342,5 +350,11 @@ int membership_start(struct agent *ag, struct err *e) MUST_CHECK;
 void membership_stop(struct agent *ag);
 /* Finishes leaving a cluster: all containers of the old identity are gone. */
 void membership_left(struct agent *ag);
+
+/* ---- engine_bridges.c ---- */
+
+/* Begins to ask the engine for its bridges when those of the host have changed. */
+void engine_bridges_follow(struct agent *ag);
+void engine_bridges_stop(struct agent *ag);
 
 #endif

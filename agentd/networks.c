@@ -60,6 +60,7 @@ static void changed_fired(void *ctx, uint64_t now_ms)
 
     (void)now_ms;
     describe(ag);
+    engine_bridges_follow(ag);
     agent_feed_all(ag, TASK_EV_NETWORKS);
     attached_networks_changed(ag);
     for (size_t i = ag->roster.count; i-- > 0;) /* as agent_feed_all() goes through them */
@@ -85,8 +86,13 @@ static void check_reported(void *ctx, int rc, const Skep__Response *response, co
         log_debug("network.check", "error=\"%s\"", err_message(e, rc));
 }
 
-static void check(struct agent *ag, uint64_t number)
+static void report_check(void *ctx)
 {
+    struct agent *ag = ctx;
+    uint64_t number = ag->networks.checked;
+
+    if (number == 0)
+        return; /* the session that asked has ended */
     Skep__NetworkCheckReport m = SKEP__NETWORK_CHECK_REPORT__INIT;
     const Skep__NetworkDifference **differences =
         xcalloc(CHECK_DIFFERENCES_MAX, sizeof(*differences));
@@ -117,7 +123,7 @@ void networks_apply(struct agent *ag, const Skep__NetworksResponse *resp)
     if (resp->check == 0 || resp->check == n->checked)
         return;
     n->checked = resp->check;
-    check(ag, resp->check);
+    net_test_paths(n->net, report_check);
 }
 
 uint64_t networks_expect_complete(struct agent *ag)
@@ -322,6 +328,7 @@ void networks_stop(struct agent *ag)
     struct networks *n = &ag->networks;
 
     loop_timer_cancel(ag->loop, &n->changed_timer);
+    engine_bridges_stop(ag);
     engine_call_cancel(n->sweep_call);
     n->sweep_call = NULL;
     net_free(n->net);

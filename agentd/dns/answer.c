@@ -47,13 +47,18 @@ static void add_address(struct collector *c, uint32_t ttl_s, const struct ip *ip
         c->truncated = true;
 }
 
-static void add_endpoint(struct collector *c, const Skep__NetworkEndpoint *ep)
+/* Adds an endpoint that is up, if its node is as silent as asked for. Returns whether it did. */
+static bool add_endpoint(struct collector *c, const struct tables *t,
+                         const Skep__NetworkEndpoint *ep, bool silent)
 {
     struct ip ip;
 
-    if (ep->state == SKEP__NETWORK_ENDPOINT__STATE__UP &&
-        tables_address(ep->networks, ep->n_networks, c->network_id, c->family, &ip))
-        add_address(c, ANSWER_TASK_TTL_S, &ip);
+    if (ep->state != SKEP__NETWORK_ENDPOINT__STATE__UP ||
+        tables_is_silent(t, c->network_id, ep->node_id) != silent ||
+        !tables_address(ep->networks, ep->n_networks, c->network_id, c->family, &ip))
+        return false;
+    add_address(c, ANSWER_TASK_TTL_S, &ip);
+    return true;
 }
 
 static size_t common_divisor(size_t a, size_t b)
@@ -68,9 +73,10 @@ static size_t common_divisor(size_t a, size_t b)
 }
 
 /* Visits all endpoints from a random start, with a random stride that is coprime to their number.
- * This picks a few of many at random without touching the others. */
-static void add_endpoints(struct collector *c, const Skep__NetworkEndpoint *const *list,
-                          size_t count)
+ * This picks a few of many at random without touching the others. Endpoints on silent nodes are
+ * added only when there are no others, as the balancers do (agentd/netplan/plan.h). */
+static void add_endpoints(struct collector *c, const struct tables *t,
+                          const Skep__NetworkEndpoint *const *list, size_t count)
 {
     if (count == 0 || c->family == 0)
         return;
@@ -78,9 +84,11 @@ static void add_endpoints(struct collector *c, const Skep__NetworkEndpoint *cons
 
     while (common_divisor(stride, count) != 1)
         stride = prng_range(c->random, 1, count);
-    for (size_t i = 0; i < count && !c->truncated; i++) {
-        add_endpoint(c, list[at]);
-        at = (at + stride) % count;
+    for (int silent = 0, found = 0; silent < 2 && !found; silent++) {
+        for (size_t i = 0; i < count && !c->truncated; i++) {
+            found |= add_endpoint(c, t, list[at], silent != 0);
+            at = (at + stride) % count;
+        }
     }
 }
 
@@ -105,7 +113,7 @@ static void add_tasks(struct collector *c, const struct tables *t, const char *s
     const Skep__NetworkEndpoint *const *list;
     size_t count = tables_service_endpoints(t, service_id, &list);
 
-    add_endpoints(c, list, count);
+    add_endpoints(c, t, list, count);
 }
 
 /* ---- names ---- */
@@ -135,7 +143,7 @@ static bool add_name(struct collector *c, const struct tables *t, const char *na
         /* a service's aliases are also its tasks' aliases: leave out the tasks' addresses */
         return true;
     count = tables_named_endpoints(t, c->network_id, name, &endpoints);
-    add_endpoints(c, endpoints, count);
+    add_endpoints(c, t, endpoints, count);
     if (count > 0 || of_tasks == NULL)
         return count > 0;
     count = tables_named_services(t, c->network_id, of_tasks, &services);

@@ -14,7 +14,7 @@ struct maker {
     struct arena *a;
     struct net_plan *p;
     struct plan_peer *peers; /* all known ones while endpoints are read, then those that are used */
-    bool *used;
+    bool *used, *silent;     /* of each peer */
     size_t peer_count;
     struct map peers_by_id, services_by_id;
 };
@@ -105,8 +105,11 @@ static void collect_peers(struct maker *m)
     map_reserve(&m->peers_by_id, m->peer_count);
     for (size_t i = 0; i < m->peer_count; i++)
         map_add(&m->peers_by_id, hash_str(m->peers[i].node_id, 0), &m->peers[i]);
-    for (size_t i = 0; i < m->peer_count; i++)
+    m->silent = arena_array(m->a, m->peer_count + 1, sizeof(*m->silent));
+    for (size_t i = 0; i < m->peer_count; i++) {
         m->used[i] = m->peers[i].address.family != 0;
+        m->silent[i] = tables_is_silent(m->t, m->id, m->peers[i].node_id);
+    }
 }
 
 static bool is_peer(const void *value, const void *key)
@@ -122,6 +125,11 @@ static int32_t find_peer(const struct maker *m, const char *node_id)
     if (p != NULL)
         return (int32_t)(p - m->peers);
     return strcmp(node_id, m->self) == 0 ? -1 : -2;
+}
+
+static bool is_silent(const struct maker *m, int32_t peer)
+{
+    return peer >= 0 && m->silent[peer];
 }
 
 /* ---- tasks ---- */
@@ -252,6 +260,8 @@ static size_t make_backends(const struct maker *m, const struct publishing *p,
     const Skep__NetworkEndpoint *const *all = &p->own;
     size_t total = p->own != NULL ? 1 : tables_service_endpoints(m->t, p->id, &all), count = 0;
     struct plan_backend *to = arena_array(m->a, total, sizeof(*to));
+    CLEANUP_FREE bool *silent = xcalloc(total + 1, sizeof(*silent));
+    bool answers = false;
 
     for (size_t i = 0; i < total; i++) {
         const Skep__NetworkEndpoint *x = all[i];
@@ -268,8 +278,12 @@ static size_t make_backends(const struct maker *m, const struct publishing *p,
             continue;
         b->draining = state == PLAN_DRAINING;
         b->local = peer == -1;
+        silent[count] = is_silent(m, peer);
+        answers = answers || (!b->draining && !silent[count]);
         count++;
     }
+    for (size_t i = 0; answers && i < count; i++)
+        to[i].draining = to[i].draining || silent[i];
     qsort(to, count, sizeof(*to), backend_by_address);
     *ret = to;
     return count;
@@ -286,6 +300,7 @@ static void share_backends(const struct maker *m, struct plan_service *services)
     const struct net_plan *p = m->p;
     struct plan_service **of = arena_array(m->a, p->endpoint_count, sizeof(struct plan_service *));
     struct plan_backend *all = arena_array(m->a, p->endpoint_count, sizeof(*all));
+    bool *answers = arena_array(m->a, p->service_count + 1, sizeof(*answers));
 
     for (size_t i = 0; i < p->endpoint_count; i++) {
         const struct plan_endpoint *x = &p->endpoints[i];
@@ -293,8 +308,10 @@ static void share_backends(const struct maker *m, struct plan_service *services)
         if (x->state == PLAN_STARTING || x->v4.family == 0 || x->service_id[0] == '\0')
             continue;
         of[i] = map_find(&m->services_by_id, hash_str(x->service_id, 0), is_service, x->service_id);
-        if (of[i] != NULL)
-            of[i]->backend_count++;
+        if (of[i] == NULL)
+            continue;
+        of[i]->backend_count++;
+        answers[of[i] - services] |= x->state == PLAN_UP && !is_silent(m, x->peer);
     }
     for (size_t i = 0; i < p->service_count; i++) {
         services[i].backends = all;
@@ -307,9 +324,11 @@ static void share_backends(const struct maker *m, struct plan_service *services)
 
         if (of[i] == NULL)
             continue;
+        bool avoided = is_silent(m, x->peer) && answers[of[i] - services];
+
         to = (struct plan_backend *)&of[i]->backends[of[i]->backend_count++];
         *to = (struct plan_backend){ .address = x->v4,
-                                     .draining = x->state == PLAN_DRAINING,
+                                     .draining = x->state == PLAN_DRAINING || avoided,
                                      .local = x->peer == -1 };
     }
     for (size_t i = 0; i < p->service_count; i++)

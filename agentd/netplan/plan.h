@@ -39,7 +39,9 @@ struct plan_endpoint { /* in order of task id */
 
 struct plan_backend {
     struct ip address;
-    bool draining; /* no new connections */
+    /* Gets no new connections: its task is about to stop, or its node is silent. A service whose
+     * nodes are all silent keeps them, since the fault may be this node's own. */
+    bool draining;
     bool local;
     uint16_t target; /* of a published port: the task's own; 0: as the port says */
 };

@@ -368,6 +368,33 @@ uint64_t tables_refused(const struct tables *t, const char **ret_why)
     return t->refused;
 }
 
+/* ---- silent nodes ---- */
+
+static struct group *node_group(const struct tables *t, const char *network_id, const char *node_id)
+{
+    const struct group *network = network_group(t, network_id);
+
+    return network == NULL ? NULL : group_find(t, GROUP_NODE, network, node_id, strlen(node_id));
+}
+
+bool tables_set_silent(struct tables *t, const char *network_id, const char *node_id, bool silent)
+{
+    struct group *g = node_group(t, network_id, node_id);
+
+    if (g == NULL || g->silent == silent)
+        return false;
+    g->silent = silent;
+    g->network->version = ++t->version;
+    return true;
+}
+
+bool tables_is_silent(const struct tables *t, const char *network_id, const char *node_id)
+{
+    const struct group *g = node_group(t, network_id, node_id);
+
+    return g != NULL && g->silent;
+}
+
 /* ---- reading ---- */
 
 const Skep__NetworkHead *tables_network(const struct tables *t, const char *id)

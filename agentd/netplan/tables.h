@@ -1,5 +1,6 @@
 /* Stores what the managers last said of the overlay networks that this node takes part in:
- * networks, peers (nodes), services, endpoints (tasks). One writer, tables_apply(); plans (plan.h)
+ * networks, peers (nodes), services, endpoints (tasks). tables_apply() writes them, and
+ * tables_set_silent() adds what this node's probes found. Plans (plan.h)
  * and names (agentd/dns) are read from here and kept nowhere else, so nothing can go stale beside
  * it. Pure.
  *
@@ -46,6 +47,11 @@ uint64_t tables_version(const struct tables *t);
 uint64_t tables_network_version(const struct tables *t, const char *network_id);
 /* Records that were refused, and why the last one was ("" = none). */
 uint64_t tables_refused(const struct tables *t, const char **ret_why);
+
+/* Notes whether a node has stopped answering this one in a network (paths.h). Returns true, and
+ * raises the network's version, when that is news. The note ends with the node's last endpoint. */
+bool tables_set_silent(struct tables *t, const char *network_id, const char *node_id, bool silent);
+bool tables_is_silent(const struct tables *t, const char *network_id, const char *node_id);
 
 /* ---- records: borrowed, valid until the next tables_apply() ---- */
 

@@ -55,6 +55,7 @@ struct group {
     struct group *network;     /* that a name, address or node is in */
     struct group *dirty_next;
     bool dirty;
+    bool silent; /* of a node */
     uint8_t kind;
     uint8_t size;
     struct set services, endpoints;

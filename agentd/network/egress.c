@@ -3,17 +3,23 @@
 #include <string.h>
 
 #include "agentd/linux/netns.h"
+#include "agentd/network/bridges.h"
 #include "agentd/network/names.h"
 #include "common/log.h"
 
-/* Lets into the links only answers to what tasks sent, and published ports (DNAT). */
-static const char table_text[] =
+enum { TABLE_TEXT_BYTES_MAX = 1 << 20 };
+
+/* Lets only answers and published ports (DNAT) into the links, and from the links into the engine's
+ * bridges. The rules of the last chain follow. */
+static const char table_start[] =
     "chain forward { type filter hook forward priority filter; policy accept;\n"
-    "oifname \"" NAMES_HOST_LINK "*\" ct state established,related accept\n"
-    "oifname \"" NAMES_HOST_LINK "*\" ct status dnat accept\n"
-    "oifname \"" NAMES_HOST_LINK "*\" drop\n}\n"
+    "ct state established,related accept\n"
+    "ct status dnat accept\n"
+    "oifname \"" NAMES_HOST_LINK "*\" drop\n"
+    "iifname \"" NAMES_HOST_LINK "*\" jump bridges\n}\n"
     "chain post { type nat hook postrouting priority srcnat; policy accept;\n"
-    "ip saddr 169.254.64.0/18 oifname != \"" NAMES_HOST_LINK "*\" masquerade\n}\n";
+    "ip saddr 169.254.64.0/18 oifname != \"" NAMES_HOST_LINK "*\" masquerade\n}\n"
+    "chain bridges {\n";
 
 static const struct netns_setting settings[] = {
     { .path = "ipv4/ip_forward", .value = "1" },
@@ -55,7 +61,45 @@ void egress_close(struct egress *x, bool keep)
         nft_close(x->nft);
     reconcile_deinit(&x->state);
     free(x->links);
+    (void)egress_set_engine_bridges(x, NULL, 0);
     *x = (struct egress){ .ns = -1 };
+}
+
+bool egress_set_engine_bridges(struct egress *x, const char *const *names, size_t count)
+{
+    bool same = count == x->engine_bridge_count;
+
+    for (size_t i = 0; same && i < count; i++)
+        same = strcmp(names[i], x->engine_bridges[i]) == 0;
+    if (same)
+        return false;
+    for (size_t i = 0; i < x->engine_bridge_count; i++)
+        free(x->engine_bridges[i]);
+    free(x->engine_bridges);
+    x->engine_bridges = count > 0 ? xcalloc(count, sizeof(*x->engine_bridges)) : NULL;
+    for (size_t i = 0; i < count; i++)
+        x->engine_bridges[i] = xstrdup(names[i]);
+    x->engine_bridge_count = count;
+    x->known = false;
+    return true;
+}
+
+/* Programs the table for the devices that the host has now. Changes nothing when the text stays. */
+static int program_table(struct egress *x, struct err *e)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(TABLE_TEXT_BYTES_MAX);
+    struct links devices = { 0 };
+    int rc = links_load(&devices, x->state.nl, e);
+
+    if (rc == 0) {
+        x->unclear_bridges = bridges_unclear(&devices);
+        if (buf_append_str(&text, table_start) < 0 ||
+            bridges_rules(&devices, x->engine_bridges, x->engine_bridge_count, &text) < 0 ||
+            buf_append_str(&text, "}\n") < 0)
+            rc = err_set(e, ERR_TOO_BIG, "the host has too many bridges");
+    }
+    links_deinit(&devices);
+    return rc < 0 ? rc : static_table_apply(&x->table, buf_str(&text), e);
 }
 
 static int compare_links(struct egress *x, struct differences *d, struct err *e)
@@ -95,7 +139,7 @@ int egress_apply(struct egress *x, const struct egress_link *links, size_t count
     if (rc == 0 && settings_changed > 0)
         log_warn("net.forwarding", "setting=net.ipv4.ip_forward value=1 was=0");
     if (rc == 0)
-        rc = static_table_apply(&x->table, table_text, e);
+        rc = program_table(x, e);
     if (rc == 0)
         rc = forward_check(x->nft, &d, e);
     x->known = rc == 0;
@@ -128,6 +172,8 @@ int egress_check(struct egress *x, struct differences *d, struct err *e)
         differences_add(d, "setting", "differs", "net.ipv4.ip_forward of the host");
     if (rc == 0)
         rc = static_table_check(&x->table, d, e);
+    if (rc == 0 && d->repair && x->known)
+        rc = program_table(x, e);
     if (rc == 0)
         rc = check_iptables(x, d, e);
     return rc;

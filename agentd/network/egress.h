@@ -1,6 +1,6 @@
 /* Lets tasks reach the world outside: the host's half of the links to the routers. Sets addresses
  * and routes of the links, forwarding, and a masquerade for what comes from them (nftables table
- * skep-egress).
+ * skep-egress). That table also keeps tasks out of the engine's bridges (bridges.h).
  *
  * Where the host's iptables drops forwarded packets (Docker sets the policy of FORWARD to DROP),
  * rules there let the links through. They must be in iptables' own chains, since an accept in one
@@ -27,6 +27,9 @@ struct egress {
     bool known;             /* the last egress_apply() succeeded */
     struct egress_link *links;
     size_t link_count;
+    char **engine_bridges; /* as the engine named them */
+    size_t engine_bridge_count;
+    uint64_t unclear_bridges; /* bridges_unclear() of the last apply or check */
 };
 
 /* Opens the host's side. ns and nl belong to the host's namespace and are borrowed. */
@@ -37,6 +40,8 @@ void egress_close(struct egress *x, bool keep);
  * call. */
 int egress_apply(struct egress *x, const struct egress_link *links, size_t count,
                  struct err *e) MUST_CHECK;
+/* Copies the names for the next egress_apply(). Returns true when they are other ones. */
+bool egress_set_engine_bridges(struct egress *x, const char *const *names, size_t count);
 /* Compares the host's half with the kernel. */
 int egress_check(struct egress *x, struct differences *d, struct err *e) MUST_CHECK;
 

@@ -176,6 +176,21 @@ void net_clear(struct net *n)
     log_info("net.cleared", "dir=%s", n->pin_dir);
 }
 
+/* ---- what the engine says ---- */
+
+uint64_t net_unclear_bridges(const struct net *n)
+{
+    return n->egress.unclear_bridges;
+}
+
+void net_set_engine_bridges(struct net *n, const char *const *names, size_t count)
+{
+    if (!egress_set_engine_bridges(&n->egress, names, count))
+        return;
+    n->egress_ready = false;
+    networks_sync(n, false);
+}
+
 /* ---- what the managers say ---- */
 
 void net_set_identity(struct net *n, const char *node_id)

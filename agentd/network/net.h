@@ -103,6 +103,16 @@ void net_describe(struct net *n, Skep__NodeNetwork *ret);
  * it. */
 const char *net_firewall(const struct net *n);
 
+/* Returns a digest of the host's bridges whose names do not tell whether they are the engine's; 0 =
+ * there are none. on_change is called when it changes. */
+uint64_t net_unclear_bridges(const struct net *n);
+/* Sets the names of the engine's bridges, which tasks may not enter. They are copied. */
+void net_set_engine_bridges(struct net *n, const char *const *names, size_t count);
+
+/* Probes every other node of every network with small and large packets. Calls done with the ctx of
+ * the options when net_check() can report the result: within some seconds, or before this returns.
+ * A call during a test joins that test, and done is called once. */
+void net_test_paths(struct net *n, void (*done)(void *ctx));
 /* Compares plan and kernel without repairing anything. Fills up to max differences (owned by n,
  * valid until the next call) and returns how many there are in all. */
 size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max);

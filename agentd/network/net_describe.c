@@ -152,6 +152,8 @@ void describe_update(struct net *n, bool look)
         n->mtu = find_mtu(n);
         n->change_pending |= routes_look(n);
     }
+    n->change_pending |= n->described_bridges != n->egress.unclear_bridges;
+    n->described_bridges = n->egress.unclear_bridges;
     if (strcmp(error, n->described) != 0 || n->mtu != n->described_mtu ||
         strcmp(encrypt_instance(n->encrypt), n->described_instance) != 0)
         n->change_pending = true;

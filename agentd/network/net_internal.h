@@ -1,9 +1,11 @@
 /* Declares what the parts of net.c share: networks (net_networks.c), tasks (net_tasks.c), the watch
- * over the kernel (net_watch.c), descriptions (net_describe.c). */
+ * over the kernel (net_watch.c), probes of other nodes (net_paths.c), descriptions
+ * (net_describe.c). */
 #ifndef SKEP_AGENTD_NETWORK_NET_INTERNAL_H
 #define SKEP_AGENTD_NETWORK_NET_INTERNAL_H
 
 #include "agentd/dns/dns.h"
+#include "agentd/netplan/paths.h"
 #include "agentd/netplan/plan.h"
 #include "agentd/network/balancer.h"
 #include "agentd/network/egress.h"
@@ -14,6 +16,7 @@
 #include "agentd/network/net.h"
 #include "agentd/network/overlay.h"
 #include "agentd/network/peers.h"
+#include "agentd/network/probe.h"
 #include "common/arena.h"
 #include "common/clock.h"
 
@@ -47,6 +50,10 @@ struct network {
     uint64_t checked_ms, event_ms; /* event_ms: first event since the last comparison; 0 = none */
     uint32_t generation;           /* of the router's nftables at the last comparison */
     bool overlap_told;
+    struct paths paths;
+    struct probe *probe; /* NULL: there was no other node yet, or no socket */
+    struct ip gateway;   /* that probes ask for */
+    bool paths_changed;  /* the tables may not show which paths are silent */
     char error[ERR_MESSAGE_BYTES_MAX];
 };
 
@@ -114,12 +121,15 @@ struct net {
     uint64_t host_checked_ms, host_event_ms, polled_ms;
     uint32_t host_generation;
     size_t cursor;
-    struct loop_timer tick;
+    struct loop_timer tick, probe_tick;
+    bool silence_changed;         /* in the tables, and not programmed yet */
+    void (*test_done)(void *ctx); /* NULL: no test of the paths is under way */
     char host_error[ERR_MESSAGE_BYTES_MAX];
     char described[ERR_MESSAGE_BYTES_MAX], described_instance[ENCRYPT_INSTANCE_BYTES];
     char ports[ERR_MESSAGE_BYTES_MAX]; /* ingress_problem() as logged last */
     char address[IP_CHARS + 1];
     uint32_t mtu, described_mtu;
+    uint64_t described_bridges;
     struct host_routes routes;
     bool change_pending;
     struct arena check_arena;
@@ -161,6 +171,14 @@ void net_watch_stop(struct net *n);
  * still finds changes. */
 void watch_network(struct network *w);
 void watch_forget(struct network *w);
+
+/* ---- net_paths.c ---- */
+
+/* Makes the network's paths those of the plan, which has just been programmed. */
+void net_paths_follow(struct network *w, const struct net_plan *p);
+void net_paths_forget(struct network *w);
+/* Reports the paths that failed the last test. */
+void net_paths_report(struct network *w, const struct net_plan *p, struct differences *d);
 
 /* ---- net_describe.c ---- */
 

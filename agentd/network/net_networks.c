@@ -55,6 +55,7 @@ static struct network *network_add(struct net *n, const char *id)
 static void network_free(struct network *w, bool keep)
 {
     watch_forget(w);
+    net_paths_forget(w);
     if (w->net->dns != NULL)
         dns_close(w->net->dns, w->id);
     if (w->balancer != NULL)
@@ -260,8 +261,10 @@ static void network_sync(struct network *w)
     w->version = version;
     n->ingress_ready = n->ingress_ready && !ports;
     n->egress_ready = n->egress_ready && was_ready;
-    if (rc == 0)
+    if (rc == 0) {
         describe_overlap(w, p);
+        net_paths_follow(w, p);
+    }
     if (rc == 0 && !was_ready)
         log_info("net.ready", "network=%s name=%s vni=%u", w->id, p->name, p->vni);
     if (rc < 0) {

@@ -342,6 +342,7 @@ int net_watch_start(struct net *n, struct err *e)
 void net_watch_stop(struct net *n)
 {
     loop_timer_cancel(n->loop, &n->tick);
+    loop_timer_cancel(n->loop, &n->probe_tick);
     if (n->host_monitor.fd >= 0)
         loop_unwatch_fd(n->loop, n->host_monitor.fd);
     nl_close(&n->host_monitor);
@@ -363,6 +364,7 @@ static void report_network(struct net *n, struct network *w)
     int rc = compare_network(w, p, &n->check, &e);
     if (rc == 0)
         tasks_report(n, w, &n->check);
+    net_paths_report(w, p, &n->check);
     if (rc < 0)
         differences_add(&n->check, "network", "cannot be read", "%s", err_message(&e, rc));
     if (w->error[0] != '\0')

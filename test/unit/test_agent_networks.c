@@ -170,6 +170,22 @@ void net_describe(struct net *n, Skep__NodeNetwork *ret)
     ret->error = (char *)kernel.error;
 }
 
+uint64_t net_unclear_bridges(const struct net *n)
+{
+    (void)n;
+    return 0;
+}
+
+void net_set_engine_bridges(struct net *n, const char *const *names, size_t count)
+{
+    (void)n, (void)names, (void)count;
+}
+
+void net_test_paths(struct net *n, void (*done)(void *ctx))
+{
+    done(n->o.ctx);
+}
+
 size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
 {
     static Skep__NetworkDifference d;

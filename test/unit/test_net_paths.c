@@ -1,0 +1,163 @@
+/* Tests the probes between hosts in the kernel: silent hosts leave balancers and names without any
+ * word from a manager, and a test of the paths says what is lost. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agentd/network/net_internal.h"
+#include "test/lib/nethosts.h"
+
+static const char *const underlays[] = {
+    "peer m1 one 192.168.77.1\npeer m2 two 192.168.77.2\npeer m3 three 192.168.77.3\n",
+    "peer m1 one fd77::1\npeer m2 two fd77::2\npeer m3 three fd77::3\n",
+};
+static const char tasks[] = "network n1 front 10.10.1.0/24 vni=4097 mtu=1430\n"
+                            "service s1 web vip n1=10.10.1.2/24\n"
+                            "endpoint t1 client - m1 UP n1=10.10.1.5/24\n"
+                            "endpoint t2 web.2 s1 m2 UP n1=10.10.1.6/24\n"
+                            "endpoint t3 web.3 s1 m3 UP n1=10.10.1.7/24\ncomplete";
+
+static struct nethosts h;
+static bool tested;
+
+static void setup(void)
+{
+    ck_assert_msg(nethosts_begin(&h, 3), "this test needs root");
+    for (unsigned i = 1; i <= 3; i++)
+        nethost_start(&h, i);
+}
+
+static void teardown(void)
+{
+    for (unsigned i = 1; i <= 3; i++)
+        if (h.hosts[i - 1].net == NULL) { /* it removes what it adopts */
+            nethost_start(&h, i);
+            nethost_apply(&h, i, "complete");
+        }
+    nethosts_end(&h);
+}
+
+static void begin(int underlay)
+{
+    nethosts_apply(&h, arena_printf(&h.arena, "%s%s", underlays[underlay], tasks));
+}
+
+/* Drops the VXLAN packets that arrive at a host and match; NULL: none. */
+static void drop(unsigned host, const char *match)
+{
+    ck_assert_int_eq(netns_sh(h.hosts[host - 1].ns,
+                              "nft 'table inet t; delete table inet t; table inet t { chain c { "
+                              "type filter hook input priority 0; udp dport 4789 %s %s; }; }'",
+                              match != NULL ? match : "", match != NULL ? "drop" : "accept"),
+                     0);
+}
+
+/* Compares the backends in host 1's kernel. */
+static bool has_backends(void *want)
+{
+    nethosts_run_ms(&h, PATHS_TICK_MS);
+    return strcmp(want, netns_read(&h, h.hosts[0].net->networks[0]->overlay->ns,
+                                   "nft list map ip skep backend | grep -o '10.10.1.[0-9]*' | "
+                                   "sort | xargs")) == 0;
+}
+
+/* Asks for tasks.web from a task. */
+static const char *names(const struct nettask *t)
+{
+    const char *file = arena_printf(&h.arena, "%s/answer", h.hosts[0].run_dir), *text = "";
+
+    ck_assert_int_eq(netns_sh(t->ns,
+                              "rm -f %s; (busybox nslookup -type=a tasks.web. 10.10.1.1 | "
+                              "grep -o '10.10.1.[5-9]' | sort | xargs echo is >%s) &",
+                              file, file),
+                     0);
+    for (int i = 0; i < 600 && text[0] == '\0'; i++) {
+        nethosts_run_ms(&h, 100);
+        text = netns_read(&h, t->ns, "cat %s 2>/dev/null", file);
+    }
+    return text;
+}
+
+START_TEST(a_silent_host_leaves_balancer_and_names_and_comes_back)
+{
+    struct nettask *client = nettask_start(&h);
+    struct err e = { 0 };
+
+    begin(_i);
+    ck_assert_int_eq(nettask_attach(&h, 1, client, "t1", "n1=10.10.1.5/24", &e), 0);
+    nethost_stop(&h, 2); /* its kernel goes on answering */
+    drop(3, "");
+    ck_assert(nethosts_until(&h, has_backends, (char *)"10.10.1.6"));
+    ck_assert_str_eq(names(client), "is 10.10.1.6");
+
+    drop(1, ""); /* now this host hears nobody */
+    ck_assert(nethosts_until(&h, has_backends, (char *)"10.10.1.6 10.10.1.7"));
+    ck_assert_str_eq(names(client), "is 10.10.1.6 10.10.1.7");
+
+    drop(2, "");
+    drop(1, NULL);
+    drop(3, NULL);
+    ck_assert(nethosts_until(&h, has_backends, (char *)"10.10.1.7"));
+    ck_assert_str_eq(names(client), "is 10.10.1.7");
+}
+END_TEST
+
+static void on_tested(void *ctx)
+{
+    (void)ctx;
+    tested = true;
+}
+
+static bool is_tested(void *ctx)
+{
+    (void)ctx;
+    return tested;
+}
+
+static const char *check(void)
+{
+    const Skep__NetworkDifference *all[8];
+    const char *text = "";
+
+    tested = false;
+    net_test_paths(h.hosts[0].net, on_tested);
+    ck_assert(nethosts_until(&h, is_tested, NULL));
+    size_t count = net_check(h.hosts[0].net, all, ARRAY_LEN(all));
+
+    for (size_t i = 0; i < MIN(count, ARRAY_LEN(all)); i++)
+        text = arena_printf(&h.arena, "%s%s %s: %.*s\n", text, all[i]->what, all[i]->object,
+                            (int)strcspn(all[i]->problem, ";"), all[i]->problem);
+    return text;
+}
+
+START_TEST(a_check_names_the_host_and_what_is_lost)
+{
+    begin(0);
+    ck_assert_str_eq(check(), "");
+    drop(2, "");
+    drop(3, "meta length >= 1480"); /* exactly the largest packets */
+    ck_assert_str_eq(
+        check(), "path to two (192.168.77.2): no answer over VXLAN\n"
+                 "path to three (192.168.77.3): loses packets of 1430 bytes, small ones pass\n");
+    drop(2, NULL);
+    drop(3, "meta length > 1480");
+    ck_assert_str_eq(check(), "");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("net_paths");
+    TCase *t = tcase_create("net_paths");
+
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_set_timeout(t, 180);
+    tcase_add_loop_test(t, a_silent_host_leaves_balancer_and_names_and_comes_back, 0, 2);
+    tcase_add_test(t, a_check_names_the_host_and_what_is_lost);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_ENV);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
