@@ -24,6 +24,7 @@ struct attached_create {
     const char *connects; /* that container; borrowed from body; NULL for a create */
     bool leaves;          /* disconnect instead of connect */
     bool answered;        /* handled here: the engine gets no request */
+    bool planned;         /* text is the rewritten body */
     struct buf text;
     json_t *body;
     const char *names[ATTACHED_NETWORKS_MAX]; /* borrowed from body */
@@ -62,8 +63,14 @@ static void end_fired(void *ctx, uint64_t now_ms)
     struct attached_create *c = ctx;
 
     (void)now_ms;
-    if (c->networks == NULL && !c->answered && c->refusal.code != 0 && c->why.code == 0)
-        c->why = c->refusal;
+    if (!c->planned && !c->answered && c->refusal.code != 0 && c->why.code == 0) {
+        /* The engine must not get the body as it is, not even to say that the image is missing. */
+        if (c->networks == NULL)
+            c->why = c->refusal;
+        else
+            (void)err_set(&c->why, ERR_NOT_FOUND, "No such image: %.200s",
+                          docker_json_str(c->body, "Image"));
+    }
     c->to.done(c->to.ctx, c->answered ? NULL : buf_str(&c->text), c->text.size,
                c->why.code != 0 ? &c->why : NULL);
 }
@@ -113,6 +120,7 @@ static int make_body(struct attached_create *c, const struct image_config *image
     if (rc < 0)
         return rc;
     attached_expect(c->ag, id.s);
+    c->planned = true;
     CLEANUP_FREE char *text = json_dumps(c->body, JSON_COMPACT);
     buf_clear(&c->text);
     return text != NULL && buf_append_str(&c->text, text) == 0
@@ -202,8 +210,6 @@ static void answered(void *ctx, int rc, const Skep__Response *response, const st
         fail(c, rc, &why);
     else if (c->connects != NULL)
         connect(c);
-    else if (c->refusal.code != 0 && !attached_is_harmless(c->body))
-        fail(c, -c->refusal.code, &c->refusal);
     else
         look_at_image(c);
 }

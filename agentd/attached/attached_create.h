@@ -27,7 +27,7 @@ struct attached_create *attached_create_start(struct agent *ag, const struct buf
 struct attached_create *attached_connect_start(struct agent *ag, const char *network, bool leave,
                                                const struct buf *body,
                                                const struct attached_reply *to);
-/* Allows only harmless containers in attachable networks; for others, done gets this refusal. */
+/* Allows only containers in attachable networks; for others, done gets this refusal. */
 void attached_create_limit(struct attached_create *c, const struct err *refusal);
 /* Cancels a create, or frees one that is done. NULL is allowed. */
 void attached_create_free(struct attached_create *c);

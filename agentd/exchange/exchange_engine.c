@@ -14,6 +14,7 @@
 #include "agentd/attached/attached_create.h"
 #include "agentd/attached/attached_start.h"
 #include "agentd/docker/http_answer.h"
+#include "agentd/worker/engine_bodies.h"
 #include "agentd/worker/engine_calls.h"
 #include "common/assert.h"
 
@@ -33,7 +34,8 @@ struct exchange_call {
     bool only_attached; /* only attached containers are allowed; others get `refused` */
     char *network; /* the network to connect a container to, or disconnect it from; else NULL */
     bool leaves;
-    bool creating;   /* create, connect or disconnect: the body is checked before it is sent */
+    bool execs;      /* creates an exec whose body the policy judges */
+    bool creating;   /* that, create, connect or disconnect: the body is checked first */
     struct buf body; /* the body so far, while `creating` */
     struct attached_create *create; /* set once the body is complete */
     struct attached_start *start;   /* set for a container's start */
@@ -330,6 +332,15 @@ static void on_planned(void *ctx, const char *text, size_t size, const struct er
     watch(c);
 }
 
+/* Replaces the body by what the host's policy allows of it. Returns false after a refusal. */
+static bool judge_body(struct exchange_call *c)
+{
+    enum engine_body kind = c->execs ? ENGINE_BODY_EXEC : ENGINE_BODY_CREATE;
+    bool judged = c->execs || (c->only_attached && c->network == NULL);
+
+    return !judged || engine_body_rebuild(kind, &c->body, &c->refused) == 0;
+}
+
 static void collect_body(struct exchange_call *c, const Skep__ExchangeReadResponse *r)
 {
     if (c->create != NULL)
@@ -339,6 +350,11 @@ static void collect_body(struct exchange_call *c, const Skep__ExchangeReadRespon
                       ATTACHED_BODY_BYTES_MAX);
         exchange_end_pause(c->end, true);
         refuse_later(c);
+    } else if (r->end && !judge_body(c)) {
+        exchange_end_pause(c->end, true);
+        refuse_later(c);
+    } else if (r->end && c->execs) {
+        on_planned(c, buf_str(&c->body), c->body.size, NULL);
     } else if (r->end) {
         const struct attached_reply to = { on_planned, c };
 
@@ -399,7 +415,8 @@ static const char *new_protocol(const Skep__ExchangeRequest *r)
 static int put_request(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
     bool has_length = false;
-    int rc = buf_printf(&c->out, "%s %s HTTP/1.1\r\nHost: docker\r\n", r->method, r->path);
+    CLEANUP_FREE char *path = engine_calls_path(c->o.ag->o.engine_calls, r->path);
+    int rc = buf_printf(&c->out, "%s %s HTTP/1.1\r\nHost: docker\r\n", r->method, path);
 
     for (size_t i = 0; rc == 0 && i < r->n_headers; i++) {
         const Skep__ExchangeHeader *h = r->headers[i];
@@ -451,6 +468,8 @@ static int check_policy(struct exchange_call *c, const Skep__ExchangeRequest *r)
     const char *removed = engine_calls_removed(r->method, r->path, &size);
     int rc = engine_calls_check(allowed, r->method, r->path, &c->refused);
 
+    if (rc == 0 && c->execs && !c->creating)
+        return err_set(&c->refused, ERR_INVALID, "the request for an exec has no body");
     if (rc != -ERR_PERMISSION || allowed < ENGINE_CALLS_CONTAINERS)
         return rc;
     c->only_attached = c->creating;
@@ -463,7 +482,9 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
     size_t size = 0;
     const char *network = engine_calls_connected(r->method, r->path, &size, &c->leaves);
 
-    c->creating = r->has_body && (network != NULL || engine_calls_creates(r->method, r->path));
+    c->execs = c->o.ag->o.engine_calls < ENGINE_CALLS_ALL && engine_calls_execs(r->method, r->path);
+    c->creating =
+        r->has_body && (c->execs || network != NULL || engine_calls_creates(r->method, r->path));
     c->network = network != NULL ? xstrndup(network, size) : NULL;
 }
 

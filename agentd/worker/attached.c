@@ -50,61 +50,6 @@ size_t attached_networks(const json_t *body, const char *ret[ATTACHED_NETWORKS_M
     return count;
 }
 
-/* Returns whether a JSON member has a value other than a default: clients send most members even
- * when the user has not set them. */
-static bool is_set(const json_t *o)
-{
-    static const char *const own[] = { "", "private", "shareable", "none" };
-    const char *text = json_string_value(o);
-
-    for (size_t i = 0; text != NULL && i < ARRAY_LEN(own); i++)
-        if (strcmp(text, own[i]) == 0)
-            return false;
-    return text != NULL || json_is_true(o) || json_array_size(o) > 0 || json_object_size(o) > 0 ||
-           (json_is_integer(o) && json_integer_value(o) != 0);
-}
-
-static bool has_host_mounts(const json_t *host)
-{
-    const json_t *mount;
-    size_t i;
-
-    json_array_foreach(json_object_get(host, "Mounts"), i, mount)
-    {
-        const char *type = text_of(mount, "Type");
-        const json_t *driver =
-            json_object_get(json_object_get(mount, "VolumeOptions"), "DriverConfig");
-
-        if ((strcmp(type, "volume") != 0 && strcmp(type, "tmpfs") != 0) ||
-            json_object_size(driver) > 0)
-            return true;
-    }
-    json_array_foreach(json_object_get(host, "Binds"), i, mount)
-    {
-        const char *text = json_string_value(mount);
-
-        if (text == NULL || text[0] == '/' || text[0] == '.' || text[0] == '~')
-            return true;
-    }
-    return false;
-}
-
-bool attached_is_harmless(const json_t *body)
-{
-    static const char *const none[] = {
-        "Privileged",  "CapAdd",       "Devices",      "DeviceRequests", "DeviceCgroupRules",
-        "SecurityOpt", "PidMode",      "IpcMode",      "UTSMode",        "UsernsMode",
-        "Runtime",     "CgroupnsMode", "CgroupParent", "VolumesFrom",    "Sysctls",
-        "MaskedPaths", "OomScoreAdj",  "ReadonlyPaths"
-    };
-    const json_t *host = json_object_get(body, "HostConfig");
-
-    for (size_t i = 0; i < ARRAY_LEN(none); i++)
-        if (is_set(json_object_get(host, none[i])))
-            return false;
-    return !has_host_mounts(host);
-}
-
 /* ---- a container that waits at the gate ---- */
 
 static json_t *object_in(json_t *o, const char *key)
@@ -235,13 +180,13 @@ static void plan_dns(json_t *host, const Skep__AttachableResponse *networks,
                      const struct container_overlay *o)
 {
     json_t *servers = json_array(), *options = array_in(host, "DnsOptions"), *option;
-    bool ndots = false;
+    bool own = json_array_size(options) > 0, ndots = false;
     size_t k;
 
     for (size_t i = 0; i < networks->n_networks; i++)
         add_nameserver(servers, networks->networks[i]);
     (void)json_object_set_new(host, "Dns", servers);
-    for (size_t i = 0; json_array_size(options) == 0 && i < o->dns_option_count; i++)
+    for (size_t i = 0; !own && i < o->dns_option_count; i++)
         (void)json_array_append_new(options, json_string(o->dns_options[i]));
     json_array_foreach(options, k, option)
     {

@@ -23,9 +23,6 @@ enum {
 /* Lists the names or ids of the networks that body asks for, except the engine's predefined ones,
  * and returns their number. The strings are borrowed from body. */
 size_t attached_networks(const json_t *body, const char *ret[ATTACHED_NETWORKS_MAX]);
-/* Returns whether the container gets no more access to the host than an exec in a running one: no
- * mounts but volumes, no privileges, none of the host's namespaces. */
-bool attached_is_harmless(const json_t *body);
 
 struct attached_node { /* borrowed */
     const char *cluster_id, *node_id;

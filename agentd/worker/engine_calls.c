@@ -4,6 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/mem.h"
+#include "common/ps_args.h"
+
 const char *const engine_calls_names[] = { "none", "read", "exec", "containers", "all", NULL };
 
 /* The segments of a path, without API version and query: "containers", ID, "exec". Names may have
@@ -12,6 +15,7 @@ struct parts {
     const char *at[3];
     size_t size[3];
     size_t count; /* may be more than three */
+    bool ancient; /* the API version is below 1.24 */
 };
 
 static bool part_is(const struct parts *p, size_t i, const char *text)
@@ -47,8 +51,10 @@ static void split(const char *path, struct parts *ret)
         ret->size[place] = size;
         ret->count++;
         if (ret->count == 1 && size > 1 && path[0] == 'v' &&
-            strspn(path + 1, "0123456789.") == size - 1)
+            strspn(path + 1, "0123456789.") == size - 1) {
             ret->count = 0; /* drops the API version */
+            ret->ancient |= strncmp(path, "v1.", 3) != 0 || strtol(path + 3, NULL, 10) < 24;
+        }
         path += size;
     }
 }
@@ -60,6 +66,29 @@ bool engine_calls_creates(const char *method, const char *path)
     split(path, &p);
     return strcmp(method, "POST") == 0 && p.count == 2 && part_is(&p, 0, "containers") &&
            part_is(&p, 1, "create");
+}
+
+bool engine_calls_execs(const char *method, const char *path)
+{
+    struct parts p;
+
+    split(path, &p);
+    return strcmp(method, "POST") == 0 && part_is(&p, 0, "containers") && part_is(&p, 2, "exec");
+}
+
+static bool is_top(const struct parts *p)
+{
+    return part_is(p, 0, "containers") && part_is(p, 2, "top");
+}
+
+char *engine_calls_path(enum engine_calls allowed, const char *path)
+{
+    struct parts p;
+
+    split(path, &p);
+    char *restricted = allowed < ENGINE_CALLS_EXEC && is_top(&p) ? ps_args_restrict(path) : NULL;
+
+    return restricted != NULL ? restricted : xstrdup(path);
 }
 
 bool engine_calls_stats(const char *method, const char *path)
@@ -139,6 +168,13 @@ enum engine_calls engine_calls_needed(const char *method, const char *path)
     struct parts p;
 
     split(path, &p);
+    if (p.ancient && !get) /* there, the body of a start may replace the container's HostConfig */
+        return ENGINE_CALLS_ALL;
+    if (get && is_top(&p)) {
+        CLEANUP_FREE char *restricted = ps_args_restrict(path);
+
+        return restricted != NULL ? ENGINE_CALLS_READ : ENGINE_CALLS_EXEC;
+    }
     if (part_is(&p, 0, "exec"))
         return get ? ENGINE_CALLS_READ : ENGINE_CALLS_EXEC;
     if (part_is(&p, 0, "containers") && strcmp(method, "DELETE") != 0) {

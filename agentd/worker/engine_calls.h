@@ -9,8 +9,8 @@
 
 enum engine_calls {
     ENGINE_CALLS_NONE,
-    ENGINE_CALLS_READ, /* lists, inspect, logs, stats, top */
-    ENGINE_CALLS_EXEC, /* commands in containers, attach, files in and out */
+    ENGINE_CALLS_READ, /* lists, inspect, logs, stats, top without command lines */
+    ENGINE_CALLS_EXEC, /* unprivileged commands in containers, attach, files in and out */
     /* Start, stop, kill, restart, … existing containers; run new ones in attachable networks, if
      * they ask nothing of the host. */
     ENGINE_CALLS_CONTAINERS,
@@ -23,6 +23,11 @@ extern const char *const engine_calls_names[];
 
 /* Returns whether the call creates a container. */
 bool engine_calls_creates(const char *method, const char *path);
+/* Returns whether the call creates an exec. */
+bool engine_calls_execs(const char *method, const char *path);
+/* Returns the path that the engine gets for an allowed call, malloc'ed. Below ENGINE_CALLS_EXEC,
+ * `top` is asked for the names of programs only (common/ps_args.h). */
+char *engine_calls_path(enum engine_calls allowed, const char *path);
 /* Returns the network that the call connects a container to, or (*ret_leave) disconnects it from,
  * as *ret_size bytes within path; NULL for other calls. */
 const char *engine_calls_connected(const char *method, const char *path, size_t *ret_size,

@@ -161,6 +161,8 @@ int api_request_parse(struct api_request *r, const char *uri, struct err *e)
     if (rc < 0)
         return rc;
     path_size = strcspn(uri, "?#");
+    if (uri[path_size] == '#') /* an engine would take the rest for part of the path */
+        return err_set(e, ERR_INVALID, "invalid path: write \"#\" as %%23");
     params = uri[path_size] == '?' ? uri + path_size + 1 : "";
     slash = memchr(uri + 1, '/', path_size - 1);
     r->tail = arena_strdup(&r->c->arena, uri);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/ps_args.h"
 #include "ctl/api/engine.h"
 #include "ctl/api/host_engine.h"
 #include "ctl/api/kept.h"
@@ -13,6 +14,7 @@ enum route_flags {
     HOST = 1 << 2,   /* on a worker the local engine answers, as for ENGINE routes */
     STORE = 1 << 3,  /* reads only the store, so the answer may be cached */
     ALONE = 1 << 4,  /* needs neither a manager nor an engine */
+    PS = 1 << 8,     /* runs the host's ps, whose options are restricted for readers */
 };
 
 /* clang-format off */
@@ -74,7 +76,7 @@ static const struct route {
     { "GET", "containers/*/json", api_container, ENGINE | READS, api_container_inspected },
     { "GET", "containers/*/logs", api_container, ENGINE | READS, NULL },
     { "GET", "containers/*/stats", api_container, ENGINE | READS, NULL },
-    { "GET", "containers/*/top", api_container, ENGINE | READS, NULL },
+    { "GET", "containers/*/top", api_container, ENGINE | READS | PS, NULL },
     { "GET", "containers/*/changes", api_container, ENGINE | READS, NULL },
     { NULL, "containers/*/**", api_container, ENGINE, NULL },
     { "DELETE", "containers/*", api_container, ENGINE, NULL },
@@ -161,6 +163,15 @@ static const struct route *find(struct api_request *r)
     return found != NULL || !of_engine ? found : &engine_other;
 }
 
+static bool restrict_ps(struct api_request *r)
+{
+    CLEANUP_FREE char *tail = ps_args_restrict(r->tail);
+
+    if (tail != NULL)
+        r->tail = arena_strdup(&r->c->arena, tail);
+    return tail != NULL;
+}
+
 /* Returns the request's route, or NULL after filling a with 403 or 404. */
 static const struct route *allowed(struct api_request *r, struct api_answer *a)
 {
@@ -170,6 +181,12 @@ static const struct route *allowed(struct api_request *r, struct api_answer *a)
         (void)api_answer_message(
             a, 403, "%s /%s is not allowed here: this socket of Skep is for reading only",
             r->method, r->path.count > 0 ? r->path.items[0] : "");
+        return NULL;
+    }
+    if (r->read_only && (route->flags & PS) != 0 && !restrict_ps(r)) {
+        (void)api_answer_message(a, 403,
+                                 "these options of ps could show secrets, and this socket of Skep "
+                                 "is for reading only; use none, -ef or aux");
         return NULL;
     }
     if (route == NULL)

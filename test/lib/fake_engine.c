@@ -204,6 +204,13 @@ static void take_requests(struct connection *c)
         head_size = (size_t)(end - head) + 4;
         length = strcasestr(head, "content-length:");
         body_size = length == NULL || length > end ? 0 : strtoul(length + 15, NULL, 10);
+        if (memmem(head, head_size, "chunked", strlen("chunked")) != NULL) {
+            const char *last = strstr(end + 2, "\r\n0\r\n\r\n"); /* the body keeps its framing */
+
+            if (last == NULL)
+                return;
+            body_size = (size_t)(last + strlen("\r\n0\r\n\r\n") - head) - head_size;
+        }
         if (c->in.size < head_size + body_size)
             return;
         take_request_line(c, head);

@@ -304,6 +304,60 @@ START_TEST(the_hosts_policy_counts)
 }
 END_TEST
 
+static void post_under(enum engine_calls policy, const char *path, const char *body)
+{
+    char length[24];
+
+    agent_crash();
+    options.engine_calls = policy;
+    agent_start();
+    (void)snprintf(length, sizeof(length), "%zu", strlen(body));
+    call("POST", path, length);
+    exchange_end_write(caller.end, body, strlen(body));
+    exchange_end_finish(caller.end);
+    UNTIL(caller.ended || caller.failed);
+}
+
+START_TEST(a_privileged_exec_needs_all)
+{
+    rule("POST /containers/x/exec", FAKE_ANSWER, 201, "{}");
+    post_under(ENGINE_CALLS_CONTAINERS, "/containers/x/exec", "{\"privileged\":true}");
+    ck_assert_int_eq(caller.why.code, ERR_PERMISSION);
+    ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/x/exec"), 0);
+}
+END_TEST
+
+START_TEST(the_engine_gets_the_rebuilt_exec)
+{
+    rule("POST /containers/x/exec", FAKE_ANSWER, 201, "{}");
+    post_under(ENGINE_CALLS_EXEC, "/containers/x/exec", "{\"Privileged\":false,\"cmd\":[\"id\"]}");
+    ck_assert_int_eq(caller.status, 201);
+    ck_assert_ptr_nonnull(
+        strstr(fake_engine_body(fake, "POST /containers/x/exec"), "{\"Cmd\":[\"id\"]}"));
+}
+END_TEST
+
+START_TEST(a_refused_create_names_the_member)
+{
+    post_under(ENGINE_CALLS_CONTAINERS, "/containers/create",
+               "{\"HostConfig\":{\"NetworkMode\":\"back\",\"pidMode\":\"host\"}}");
+    ck_assert_int_eq(caller.why.code, ERR_PERMISSION);
+    ck_assert_ptr_nonnull(strstr(caller.why.message, "HostConfig.pidMode"));
+}
+END_TEST
+
+START_TEST(top_shows_no_command_lines_below_exec)
+{
+    agent_crash();
+    options.engine_calls = ENGINE_CALLS_READ;
+    agent_start();
+    rule("GET /containers/x/top", FAKE_ANSWER, 0, "{}");
+    call("GET", "/containers/x/top", NULL);
+    UNTIL(caller.ended);
+    ck_assert_uint_eq(fake_engine_count(fake, "GET /containers/x/top?ps_args=-eo+user"), 1);
+}
+END_TEST
+
 START_TEST(an_agent_that_ends_says_so)
 {
     rule("GET /containers/x/stats", FAKE_HANG, 0, NULL);
@@ -428,6 +482,10 @@ int main(void)
     tcase_add_loop_test(t, an_engines_faults_are_told, 0, ARRAY_LEN(faults));
     tcase_add_test(t, no_engine_is_told);
     tcase_add_test(t, the_hosts_policy_counts);
+    tcase_add_test(t, a_privileged_exec_needs_all);
+    tcase_add_test(t, the_engine_gets_the_rebuilt_exec);
+    tcase_add_test(t, a_refused_create_names_the_member);
+    tcase_add_test(t, top_shows_no_command_lines_below_exec);
     tcase_add_test(t, an_agent_that_ends_says_so);
     tcase_add_test(t, rubbish_is_shown_the_door);
     tcase_add_loop_test(t, a_start_tells_of_the_program, 0, ARRAY_LEN(starts));

@@ -11,14 +11,14 @@
 #define BACK "net00000000000000000000ba"
 
 static char *entrypoint[] = { (char *)"/entry" }, *cmd[] = { (char *)"serve" };
-static const char *const options[] = { "timeout:1" };
+static const char *const options[] = { "timeout:1", "rotate" };
 static const struct container_overlay overlay = { .gate_program = "/usr/libexec/skep/skep-gate",
                                                   .entrypoint = entrypoint,
                                                   .entrypoint_count = 1,
                                                   .cmd = cmd,
                                                   .cmd_count = 1,
                                                   .dns_options = options,
-                                                  .dns_option_count = 1 };
+                                                  .dns_option_count = 2 };
 static char *exposed[] = { (char *)"80/tcp", (char *)"443/tcp" };
 static const struct attached_node node = { .cluster_id = "cluster1",
                                            .node_id = "node1",
@@ -84,7 +84,7 @@ START_TEST(it_waits_at_the_gate)
     ck_assert_str_eq(at("Cmd"), "[\"/entry\",\"serve\"]");
     ck_assert_str_eq(at("HostConfig.NetworkMode"), "\"none\"");
     ck_assert_str_eq(at("HostConfig.Dns"), "[\"10.1.0.1\"]");
-    ck_assert_str_eq(at("HostConfig.DnsOptions"), "[\"timeout:1\",\"ndots:0\"]");
+    ck_assert_str_eq(at("HostConfig.DnsOptions"), "[\"timeout:1\",\"rotate\",\"ndots:0\"]");
     ck_assert_ptr_nonnull(strstr(at("HostConfig.Mounts"), node.gate_dir));
 }
 END_TEST
@@ -244,35 +244,6 @@ END_TEST
 
 /* ---- the host's policy ---- */
 
-START_TEST(harmless_containers)
-{
-    static const char *const harmless[] = {
-        "{}",
-        "{\"HostConfig\":{\"Privileged\":false,\"CapAdd\":null,\"Devices\":[],\"PidMode\":\"\","
-        "\"IpcMode\":\"private\",\"OomScoreAdj\":0}}",
-        "{\"HostConfig\":{\"Binds\":[\"data:/data\"],\"Mounts\":[{\"Type\":\"tmpfs\"}]}}",
-    };
-    static const char *const others[] = {
-        "{\"HostConfig\":{\"Privileged\":true}}",
-        "{\"HostConfig\":{\"CapAdd\":[\"SYS_ADMIN\"]}}",
-        "{\"HostConfig\":{\"PidMode\":\"host\"}}",
-        "{\"HostConfig\":{\"Binds\":[\"/etc:/x\"]}}",
-        "{\"HostConfig\":{\"Mounts\":[{\"Type\":\"bind\",\"Source\":\"/etc\"}]}}",
-        "{\"HostConfig\":{\"Mounts\":[{\"Type\":\"volume\",\"VolumeOptions\":{\"DriverConfig\":"
-        "{\"Options\":{\"device\":\"/etc\"}}}}]}}",
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(harmless) + ARRAY_LEN(others); i++) {
-        bool good = i < ARRAY_LEN(harmless);
-        const char *text = good ? harmless[i] : others[i - ARRAY_LEN(harmless)];
-        json_t *o = parse(text);
-
-        ck_assert_msg(attached_is_harmless(o) == good, "%s", text);
-        json_decref(o);
-    }
-}
-END_TEST
-
 START_TEST(calls_that_concern_them)
 {
     size_t size = 0;
@@ -312,7 +283,6 @@ int main(void)
     tcase_add_test(tc, labels_stay_readable);
     tcase_add_test(tc, networks_come_and_go);
     tcase_add_test(tc, networks_of_a_body);
-    tcase_add_test(tc, harmless_containers);
     tcase_add_test(tc, calls_that_concern_them);
     suite_add_tcase(s, tc);
     SRunner *r = srunner_create(s);

@@ -428,6 +428,9 @@ START_TEST(a_read_only_door_changes_nothing)
     static const char *const secretive[] = { "/swarm/unlockkey",
                                              "/containers/web.1/archive?path=/",
                                              "/containers/web.1/export",
+                                             "/containers/web.1/top?ps_args=axeww",
+                                             "/containers/web.1/top?ps_args=aux&ps_args=e",
+                                             "/node/w1/containers/web.1/top",
                                              "/images/get?names=a",
                                              "/containers/web.1/attach/ws",
                                              "/node/w1/containers/web.1/archive" };
@@ -443,6 +446,10 @@ START_TEST(a_read_only_door_changes_nothing)
     }
     ask("GET", "/services", "");
     expect(200, "");
+    ask("GET", "/containers/web.1/top?ps_args=aux", "");
+    ck_assert_str_eq(strrchr(engine.path, ','), ",comm");
+    ask("GET", "/containers/json#/archive?path=/", "");
+    expect(400, "invalid path");
     r.read_only = false;
     ck_assert_int_eq(k.mutations, 0);
 }
