@@ -22,9 +22,9 @@ struct line {
     struct line *next;
     const char *task_id; /* of the stream; outlives its lines */
     int64_t timestamp_ns;
-    size_t size;
+    size_t size, details_size;
     bool is_stderr;
-    uint8_t data[];
+    uint8_t data[]; /* the line, then its details and a NUL */
 };
 
 struct stream {
@@ -47,6 +47,7 @@ struct subscription {
     size_t bytes;
     size_t sending; /* lines in the call in flight; SIZE_MAX = none in flight */
     bool paused;
+    bool held;      /* the manager has no room: calls carry no lines until it has */
     bool finished;  /* nothing is read for it any more */
     bool last_call; /* the call in flight says done */
     bool dropped;   /* not wanted any more; freed when its call has ended */
@@ -60,6 +61,11 @@ static void subscription_unlink(struct subscription *s);
 static void subscription_free(struct subscription *s);
 
 /* ---- lines ---- */
+
+static size_t line_bytes(const struct line *l)
+{
+    return l->size + l->details_size + RELAY_LINE_OVERHEAD;
+}
 
 static void subscription_pause(struct subscription *s, bool pause)
 {
@@ -78,16 +84,19 @@ static void on_line(void *ctx, const struct log_line *l)
 {
     struct stream *st = ctx;
     struct subscription *s = st->sub;
-    struct line *copy = xmalloc(sizeof(*copy) + l->size);
+    size_t details_size = strlen(l->details);
+    struct line *copy = xmalloc(sizeof(*copy) + l->size + details_size + 1);
 
     *copy = (struct line){ .task_id = st->task_id,
                            .timestamp_ns = l->timestamp_ns,
                            .size = l->size,
+                           .details_size = details_size,
                            .is_stderr = l->is_stderr };
     memcpy(copy->data, l->data, l->size);
+    memcpy(copy->data + l->size, l->details, details_size + 1);
     *s->last = copy;
     s->last = &copy->next;
-    s->bytes += l->size + RELAY_LINE_OVERHEAD;
+    s->bytes += line_bytes(copy);
     if (l->timestamp_ns > st->last_ns)
         st->last_ns = l->timestamp_ns;
     if (s->bytes > RELAY_BUFFER_BYTES_MAX)
@@ -102,7 +111,7 @@ static void lines_drop(struct subscription *s, size_t count)
         struct line *l = s->first;
 
         s->first = l->next;
-        s->bytes -= l->size + RELAY_LINE_OVERHEAD;
+        s->bytes -= line_bytes(l);
         free(l);
     }
     if (s->first == NULL)
@@ -158,6 +167,7 @@ static void stream_open(struct stream *st)
     struct log_options o = { .follow = m->follow,
                              .no_stdout = m->no_stdout,
                              .no_stderr = m->no_stderr,
+                             .details = m->details,
                              .tail = m->tail,
                              .since_ns = m->since };
 
@@ -252,6 +262,7 @@ static void published(void *ctx, int rc, const Skep__Response *response, const s
     if (s->error_sending)
         s->error[0] = '\0';
     wait_ms = MIN(m->pause_ms, (uint32_t)60000);
+    s->held = wait_ms > 0;
     if (m->stop || (s->first == NULL && !s->m->follow && all_ended(s) && s->last_call))
         subscription_finish(s);
     message_free(&m->base);
@@ -269,10 +280,10 @@ static size_t batch_make(struct subscription *s, struct arena *a, Skep__LogPubli
     const struct line *l = s->first;
 
     req->entries = arena_array(a, RELAY_BATCH_ENTRIES_MAX, sizeof(req->entries[0]));
-    for (; l != NULL && req->n_entries < RELAY_BATCH_ENTRIES_MAX; l = l->next) {
+    for (; l != NULL && !s->held && req->n_entries < RELAY_BATCH_ENTRIES_MAX; l = l->next) {
         Skep__LogPublishEntry *en;
 
-        bytes += l->size + RELAY_LINE_OVERHEAD;
+        bytes += line_bytes(l);
         if (bytes > RELAY_BATCH_BYTES_MAX && req->n_entries > 0)
             break;
         en = ARENA_NEW(a, Skep__LogPublishEntry);
@@ -281,6 +292,7 @@ static size_t batch_make(struct subscription *s, struct arena *a, Skep__LogPubli
         en->timestamp = l->timestamp_ns;
         en->is_stderr = l->is_stderr;
         en->data = (ProtobufCBinaryData){ l->size, (uint8_t *)l->data };
+        en->details = (char *)l->data + l->size;
         req->entries[req->n_entries++] = en;
     }
     req->done = l == NULL && !s->m->follow && all_ended(s);
@@ -305,7 +317,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
     s->error_sending = s->error[0] != '\0';
     m.error = s->error;
     s->last_call = m.done;
-    if (m.n_entries == 0 && !m.done && !s->error_sending) {
+    if (s->first == NULL && !m.done && !s->error_sending) {
         s->sending = SIZE_MAX;
         subscription_pause(s, false);
     } else if (link_call(s->ag, &r, published, s, NULL) < 0) {

@@ -2,25 +2,20 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/hash.h"
+#include "common/map.h"
 #include "common/text.h"
+#include "ctl/client/log_details.h"
+#include "ctl/client/log_reader.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
 
-enum {
-    READ_WAIT_MS = 10 * 1000,
-    LOST_RETRIES = 3,
-    OUTAGE_MS = 30 * 1000, /* no manager answers: give up following after this */
-    RETRY_MS = 500,
-};
-/* How far the lines of different nodes may be apart when they get here. */
-#define OVERLAP_NS (10 * TEXT_NS_PER_S)
+enum { READ_WAIT_MS = 10 * 1000 };
 
 struct source {
-    const char *id;     /* of a task */
-    const char *label;  /* "web.1.abc@node"; "" for raw lines */
-    int64_t shown_ns;   /* time of its last line */
-    int64_t resumed_ns; /* the same, when the logs were last opened again */
+    const char *id;    /* of a task */
+    const char *label; /* "web.1.abc@node" */
 };
 
 struct logs {
@@ -28,11 +23,9 @@ struct logs {
     const Skep__Service *service;
     const Skep__Task *task; /* set when a task was named */
     struct objects nodes;
-    struct source *sources;
-    size_t source_count;
-    size_t width;    /* of the widest label, for the bars to align */
-    bool raw;        /* lines without labels: --raw, or from a terminal, as docker's */
-    int64_t last_ns; /* time of the newest line; 0: none yet */
+    struct map sources; /* by task id */
+    size_t width;       /* of the widest label, for the bars to align */
+    bool raw;           /* lines without labels: --raw, or from a terminal, as docker's */
 };
 
 /* ---- labels ---- */
@@ -74,32 +67,29 @@ static const char *make_label(struct logs *l, const struct origin *o)
 static struct source *add_source(struct logs *l, const struct origin *o)
 {
     struct arena *a = &l->c->arena;
-    struct source *s;
+    struct source *s = ARENA_NEW(a, struct source);
 
-    if ((l->source_count & (l->source_count - 1)) == 0) {
-        struct source *grown = arena_array(a, MAX(l->source_count * 2, 1), sizeof(*grown));
-
-        if (l->source_count > 0)
-            memcpy(grown, l->sources, l->source_count * sizeof(*grown));
-        l->sources = grown;
-    }
-    s = &l->sources[l->source_count++];
     s->id = arena_strdup(a, o->task_id);
-    s->label = l->raw ? "" : make_label(l, o);
+    s->label = make_label(l, o);
+    map_add(&l->sources, hash_str(s->id, 0), s);
     l->width = MAX(l->width, text_width(s->label));
     return s;
+}
+
+static bool has_id(const void *value, const void *key)
+{
+    return strcmp(((const struct source *)value)->id, key) == 0;
 }
 
 static struct source *source_of(struct logs *l, const Skep__LogMessage *m)
 {
     struct origin origin = { m->service_id, m->task_id, m->node_id, 0 };
     Skep__Object *o = NULL;
+    struct source *known = map_find(&l->sources, hash_str(m->task_id, 0), has_id, m->task_id);
 
-    for (size_t i = 0; i < l->source_count; i++) {
-        if (strcmp(l->sources[i].id, m->task_id) == 0)
-            return &l->sources[i];
-    }
-    if (!l->raw && object_get(l->c, SKEP__KIND__KIND_TASK, m->task_id, &o, NULL) == 0 &&
+    if (known != NULL)
+        return known;
+    if (object_get(l->c, SKEP__KIND__KIND_TASK, m->task_id, &o, NULL) == 0 &&
         o->object_case == SKEP__OBJECT__OBJECT_TASK)
         origin.slot = o->task->slot;
     return add_source(l, &origin);
@@ -107,30 +97,32 @@ static struct source *source_of(struct logs *l, const Skep__LogMessage *m)
 
 /* ---- lines ---- */
 
+static void print_details(const struct logs *l, FILE *out, const Skep__LogMessage *m)
+{
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    const char *details = l->raw ? log_details(&scratch, m) : m->details; /* a label has the ids */
+
+    if (details[0] != '\0')
+        (void)fprintf(out, "%s ", details);
+}
+
 static void print_message(struct logs *l, const Skep__LogMessage *m)
 {
     struct ctl *c = l->c;
     FILE *out = m->is_stderr ? c->err : c->out;
     FILE *terminal = m->is_stderr ? c->err_terminal : c->out_terminal;
     char time[TEXT_TIME_MAX];
-    struct source *s = source_of(l, m);
+    const struct source *s = l->raw ? NULL : source_of(l, m);
 
-    if (s->resumed_ns != 0 && m->timestamp <= s->resumed_ns)
-        return; /* shown before the logs were opened again */
-    s->shown_ns = m->timestamp;
-    l->last_ns = MAX(l->last_ns, m->timestamp);
     if (m->is_stderr)
         (void)fflush(c->out); /* lines of both streams keep their order on a terminal */
     if (flags_bool(c->flags, "timestamps"))
         (void)fprintf(out, "%.19s.%09" PRId64 "Z ", text_format_time(time, m->timestamp),
                       m->timestamp % TEXT_NS_PER_S);
-    if (!l->raw)
+    if (s != NULL)
         (void)fprintf(out, "%s%*s    | ", s->label, (int)(l->width - text_width(s->label)), "");
-    if (l->raw && flags_bool(c->flags, "details")) /* otherwise the label identifies the task */
-        (void)fprintf(out,
-                      "com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,"
-                      "com.docker.swarm.task.id=%s ",
-                      m->node_id, m->service_id, m->task_id);
+    if (flags_bool(c->flags, "details"))
+        print_details(l, out, m);
     if (terminal != NULL) {
         (void)fflush(out);
         terminal_put_log(terminal, m->data.data, m->data.len);
@@ -147,32 +139,21 @@ static void print_notes(struct logs *l, const Skep__LogsReadResponse *r)
         (void)fprintf(l->c->err, "warning: incomplete log stream: %s\n",
                       terminal_line(&l->c->arena, r->warnings[i]));
     if (r->dropped > 0)
-        (void)fprintf(l->c->err, "warning: %" PRIu64 " messages were lost: ctl read too slowly\n",
-                      r->dropped);
+        (void)fprintf(l->c->err, "warning: %" PRIu64 " messages were lost\n", r->dropped);
 }
 
 /* ---- reading ---- */
 
-static int read_some(struct logs *l, const char *id, bool *ret_done, struct err *e)
+static int read_some(struct logs *l, struct log_reader *reader, bool *ret_done, struct err *e)
 {
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    Skep__LogsReadRequest body = SKEP__LOGS_READ_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_LOGS_READ,
-        .body = &body.base,
-        .answer = &skep__logs_read_response__descriptor,
-        .wait_ms = READ_WAIT_MS,
-    };
-    ProtobufCMessage *m = NULL;
-    const Skep__LogsReadResponse *answer;
-    int rc;
+    const Skep__LogsReadResponse *answer = NULL;
+    int rc = log_reader_next(reader, &answer, e);
 
-    body.subscription_id = arena_strdup(&scratch, id);
-    body.wait_ms = READ_WAIT_MS;
-    rc = client_call(l->c->client, &r, &scratch, &m, e);
     if (rc < 0)
         return rc;
-    answer = (const Skep__LogsReadResponse *)m;
+    for (size_t i = 0; !l->raw && i < answer->n_messages; i++)
+        (void)source_of(l, answer->messages[i]); /* may call the manager, so not in the pause */
+    log_reader_pause(reader);
     for (size_t i = 0; i < answer->n_messages; i++)
         print_message(l, answer->messages[i]);
     print_notes(l, answer);
@@ -203,44 +184,6 @@ static int parse_tail(struct ctl *c, int64_t *ret, struct err *e)
     if (*ret < 0)
         *ret = -1;
     return 0;
-}
-
-/* again: after a break, from where it was. */
-static int open_logs(struct logs *l, bool again, const char **ret_id, struct err *e)
-{
-    Skep__LogsOpenRequest body = SKEP__LOGS_OPEN_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_LOGS_OPEN,
-        .body = &body.base,
-        .answer = &skep__logs_open_response__descriptor,
-    };
-    char *ids[1];
-    ProtobufCMessage *m = NULL;
-    int rc = parse_since(l->c, &body.since, e);
-
-    if (rc == 0)
-        rc = parse_tail(l->c, &body.tail, e);
-    if (rc < 0)
-        return rc;
-    /* Among old lines, what was shown says nothing of other tasks' lines: all are asked for again.
-     */
-    if (again && (body.tail >= 0 || l->last_ns > l->c->now_ns)) {
-        body.tail = -1;
-        body.since = MAX(body.since, MAX(l->last_ns - OVERLAP_NS, l->c->now_ns));
-    }
-    ids[0] = l->task != NULL ? l->task->id : l->service->id;
-    if (l->task != NULL) {
-        body.n_task_ids = 1;
-        body.task_ids = ids;
-    } else {
-        body.n_service_ids = 1;
-        body.service_ids = ids;
-    }
-    body.follow = flags_bool(l->c->flags, "follow");
-    rc = ctl_call(l->c, &r, &m, e);
-    if (rc == 0)
-        *ret_id = ((Skep__LogsOpenResponse *)m)->subscription_id;
-    return rc;
 }
 
 /* A service, else a task. */
@@ -292,51 +235,39 @@ static void guess_width(struct logs *l)
     }
 }
 
-static bool is_outage(int rc)
+/* Sets *ret_whole to false when lines are missing; print_notes() has said why. */
+static int read_all(struct logs *l, bool *ret_whole, struct err *e)
 {
-    return rc == -ERR_STALE || rc == -ERR_UNAVAILABLE || rc == -ERR_NOT_LEADER ||
-           rc == -ERR_TIMEOUT;
-}
+    Skep__LogsOpenRequest request = SKEP__LOGS_OPEN_REQUEST__INIT;
+    char *id = l->task != NULL ? l->task->id : l->service->id;
+    const struct log_reader_options o = {
+        .client = l->c->client, .request = &request, .now_ns = l->c->now_ns, .wait_ms = READ_WAIT_MS
+    };
+    struct log_reader *reader = NULL;
+    bool done = false;
+    int rc = parse_since(l->c, &request.since, e);
 
-/* The leader that had the subscription is gone, and the next one knows nothing of it. */
-static int reopen(struct logs *l, uint64_t until_ms, const char **ret_id, struct err *e)
-{
-    int rc = -ERR_STALE;
-
-    while (is_outage(rc) && client_now_ms(l->c->client) < until_ms) {
-        rc = client_sleep(l->c->client, RETRY_MS, e);
-        for (size_t i = 0; i < l->source_count; i++)
-            l->sources[i].resumed_ns = l->sources[i].shown_ns;
-        if (rc == 0)
-            rc = open_logs(l, true, ret_id, e);
-    }
-    return rc;
-}
-
-static int read_all(struct logs *l, const char *id, struct err *e)
-{
-    bool follow = flags_bool(l->c->flags, "follow"), done = false;
-    uint64_t until_ms = client_now_ms(l->c->client) + OUTAGE_MS;
-    int rc = 0;
-
-    for (int lost = 0; rc == 0 && !done;) {
-        rc = read_some(l, id, &done, e);
-        if (rc == 0) {
-            lost = 0;
-            until_ms = client_now_ms(l->c->client) + OUTAGE_MS;
-        } else if (follow && is_outage(rc)) {
-            rc = client_now_ms(l->c->client) < until_ms ? reopen(l, until_ms, &id, e) : rc;
-        } else if ((rc == -ERR_TIMEOUT || rc == -ERR_UNAVAILABLE) && lost++ < LOST_RETRIES) {
-            rc = 0;
-        }
-    }
+    request.task_ids = request.service_ids = &id;
+    request.n_task_ids = l->task != NULL;
+    request.n_service_ids = l->task == NULL;
+    request.follow = flags_bool(l->c->flags, "follow");
+    request.details = flags_bool(l->c->flags, "details");
+    if (rc == 0)
+        rc = parse_tail(l->c, &request.tail, e);
+    if (rc == 0)
+        rc = log_reader_open(&o, &reader, e);
+    while (rc == 0 && !done)
+        rc = read_some(l, reader, &done, e);
+    if (rc == 0)
+        *ret_whole = log_reader_check(reader, NULL) == 0;
+    log_reader_free(reader);
     return rc;
 }
 
 int service_logs(struct ctl *c)
 {
     struct logs l = { .c = c };
-    const char *id = "";
+    bool whole = false;
     struct err e = { 0 };
     int rc;
 
@@ -345,9 +276,8 @@ int service_logs(struct ctl *c)
     rc = find_target(&l, flags_arg(c->flags, 0), &e);
     if (rc == 0) {
         guess_width(&l);
-        rc = open_logs(&l, false, &id, &e);
+        rc = read_all(&l, &whole, &e);
     }
-    if (rc == 0)
-        rc = read_all(&l, id, &e);
-    return rc < 0 ? ctl_error(c, rc, &e) : 0;
+    map_deinit(&l.sources);
+    return rc < 0 ? ctl_error(c, rc, &e) : whole ? 0 : CMD_EXIT_FAILED;
 }

@@ -16,18 +16,39 @@ void log_demux_init(struct log_demux *d, bool tty, log_line_fn *fn, void *ctx)
     d->tty = tty;
     d->fn = fn;
     d->ctx = ctx;
+    buf_init(&d->attributes, LOGS_LINE_BYTES_MAX);
     buf_init(&d->line[0], LOGS_LINE_BYTES_MAX);
     buf_init(&d->line[1], LOGS_LINE_BYTES_MAX);
 }
 
 void log_demux_deinit(struct log_demux *d)
 {
+    buf_deinit(&d->attributes);
     buf_deinit(&d->line[0]);
     buf_deinit(&d->line[1]);
 }
 
-/* "2026-11-21T00:33:31.894552085Z text": cuts the time off. */
-static void take_time(struct log_line *l)
+/* Cuts off "key=value,… ", which is a lone space when the log driver adds nothing. */
+static void take_attributes(struct log_demux *d, struct log_line *l)
+{
+    const char *space = memchr(l->data, ' ', l->size);
+
+    if (space == NULL)
+        return;
+    size_t size = (size_t)(space - l->data);
+
+    buf_clear(&d->attributes);
+    ASSERT(buf_append(&d->attributes, l->data, size) == 0); /* no line is longer */
+    for (size_t i = 0; i < size; i++) { /* the engine escapes these; an RPC needs valid text */
+        if (d->attributes.data[i] < ' ' || d->attributes.data[i] > '~')
+            d->attributes.data[i] = '?';
+    }
+    l->data += size + 1;
+    l->size -= size + 1;
+}
+
+/* "2026-11-21T00:33:31.894552085Z text": cuts the time off, and the attributes after it. */
+static void take_head(struct log_demux *d, struct log_line *l)
 {
     char text[TEXT_TIME_MAX];
     const char *space = memchr(l->data, ' ', MIN(l->size, sizeof(text)));
@@ -42,6 +63,8 @@ static void take_time(struct log_line *l)
     size += space == NULL ? 0 : 1;
     l->data += size;
     l->size -= size;
+    if (d->details)
+        take_attributes(d, l);
 }
 
 /* The engine cuts long lines, and every piece starts with its own time: that of a piece which
@@ -56,7 +79,7 @@ static void join(struct log_demux *d, bool is_stderr)
     struct log_line piece = { .data = buf_str(b) + at, .size = b->size - at };
 
     d->joint[is_stderr] = 0;
-    take_time(&piece);
+    take_head(d, &piece);
     memmove(b->data + at, piece.data, piece.size + 1);
     b->size = at + piece.size;
 }
@@ -71,9 +94,8 @@ static void hand_out(struct log_demux *d, bool is_stderr)
                           .data = buf_str(b),
                           .size = b->size };
 
-    if (l.size > 0 && l.data[l.size - 1] == '\r')
-        l.size--;
-    take_time(&l);
+    take_head(d, &l);
+    l.details = buf_str(&d->attributes);
     d->time_ns[is_stderr] = l.timestamp_ns;
     d->fn(d->ctx, &l);
     buf_clear(b);
@@ -89,7 +111,7 @@ static void take_text(struct log_demux *d, bool is_stderr, const char *data, siz
         size_t room = LOGS_LINE_BYTES_MAX - b->size;
 
         if (d->tty)
-            room = MIN(room, d->joint[is_stderr] + LOGS_PIECE_BYTES - b->size);
+            room = MIN(room, d->joint[is_stderr] + LOGS_PIECE_BYTES + d->extra_bytes - b->size);
         size_t take = MIN(part, room);
 
         if (buf_append(b, data, take) < 0)
@@ -125,9 +147,19 @@ static int take_header(struct log_demux *d)
     return 0;
 }
 
+/* Measures the attributes of a terminal's first line. They are the same for all of its lines. */
+static void measure_attributes(struct log_demux *d, const char *data, size_t size)
+{
+    for (size_t i = 0; d->details && d->spaces < 2 && i < size; i++) {
+        d->extra_bytes += d->spaces;
+        d->spaces += data[i] == ' ';
+    }
+}
+
 int log_demux_feed(struct log_demux *d, const char *data, size_t size)
 {
     if (d->tty) {
+        measure_attributes(d, data, size);
         take_text(d, false, data, size);
         return 0;
     }
@@ -200,12 +232,15 @@ struct log_stream *log_stream_start(struct engine *en, const struct log_options 
     int rc = buf_printf(&path, "/containers/%s/logs?timestamps=1&stdout=%d&stderr=%d&follow=%d",
                         o->container_id, !o->no_stdout, !o->no_stderr, o->follow);
 
+    if (rc == 0 && o->details)
+        rc = buf_append_str(&path, "&details=1");
     if (rc == 0 && o->tail >= 0)
         rc = buf_printf(&path, "&tail=%" PRId64, o->tail);
     if (rc == 0 && o->since_ns > 0)
         rc = buf_printf(&path, "&since=%" PRId64 ".%09" PRId64, o->since_ns / TEXT_NS_PER_S,
                         o->since_ns % TEXT_NS_PER_S);
     log_demux_init(&s->demux, o->tty, line, ctx);
+    s->demux.details = o->details;
     s->done = done;
     s->ctx = ctx;
     q.path = buf_str(&path);

@@ -16,14 +16,19 @@ enum {
 struct log_line {
     int64_t timestamp_ns; /* 0 when the engine gave none; later pieces have the first one's */
     bool is_stderr;
-    const char *data; /* without the line's end */
+    const char *data; /* without the newline; a carriage return before it stays */
     size_t size;
+    const char *details; /* the log driver's attributes, "key=value,…"; "" unless asked for */
 };
 /* Must not free the stream it comes from. line is borrowed. */
 typedef void log_line_fn(void *ctx, const struct log_line *line);
 
 struct log_demux {
     bool tty;
+    bool details;          /* attributes follow each time; set it before the first feed */
+    struct buf attributes; /* of the last line that had a time */
+    unsigned spaces;       /* seen at the start of a terminal's stream, up to 2 */
+    size_t extra_bytes;    /* that the attributes add to each piece there */
     uint8_t header[8];
     unsigned header_size;
     uint8_t stream; /* of the current frame */
@@ -43,7 +48,7 @@ void log_demux_end(struct log_demux *d);
 
 struct log_options {
     const char *container_id;
-    bool tty, follow, no_stdout, no_stderr;
+    bool tty, follow, no_stdout, no_stderr, details;
     int64_t tail;     /* lines; negative = all */
     int64_t since_ns; /* 0 = from the start */
 };

@@ -7,43 +7,26 @@
 #include "common/buf.h"
 #include "common/text.h"
 #include "ctl/api/api.h"
+#include "ctl/client/log_details.h"
+#include "ctl/client/log_reader.h"
 
 enum {
     READ_WAIT_MS = 2000, /* interval of checks that the client is still connected */
-    RETRY_MS = 500,
-    OUTAGE_MS = 30 * 1000, /* no manager answers: give up following after this */
     FRAME_HEAD_BYTES = 8,
     PENDING_BYTES_MAX = 16 << 20, /* the frames made from one answer of a manager */
 };
 
 struct logs {
     struct api_stream stream;
-    struct ctl *c;
     Skep__LogsOpenRequest open; /* as asked for */
     char *id[1];                /* the service's or task's id */
-    const char *subscription;
-    bool timestamps, details, framed;
+    struct log_reader *reader;
+    bool timestamps, framed;
     bool done;
-    int64_t last_ns;      /* time of the newest line */
-    uint64_t answered_ms; /* when a manager last answered */
+    struct err failure; /* why the stream ends early or with lines missing; code 0: it is whole */
     struct buf pending;
     size_t sent; /* bytes of pending already sent */
 };
-
-static int open_logs(struct logs *l, struct err *e)
-{
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_LOGS_OPEN,
-        .body = &l->open.base,
-        .answer = &skep__logs_open_response__descriptor,
-    };
-    ProtobufCMessage *m = NULL;
-    int rc = ctl_call(l->c, &r, &m, e);
-
-    if (rc == 0)
-        l->subscription = ((const Skep__LogsOpenResponse *)m)->subscription_id;
-    return rc;
-}
 
 /* ---- frames ---- */
 
@@ -62,18 +45,15 @@ static int add_frame(struct logs *l, int kind, const struct buf *line)
 static int add_message(struct logs *l, const Skep__LogMessage *m)
 {
     CLEANUP_BUF struct buf line = BUF_INIT(PENDING_BYTES_MAX);
+    CLEANUP_ARENA struct arena scratch = { 0 };
     char time[TEXT_TIME_MAX];
     int rc = 0;
 
-    l->last_ns = MAX(l->last_ns, m->timestamp);
     if (l->timestamps)
         rc = buf_printf(&line, "%.19s.%09" PRId64 "Z ", text_format_time(time, m->timestamp),
                         m->timestamp % TEXT_NS_PER_S);
-    if (rc == 0 && l->details)
-        rc = buf_printf(&line,
-                        "com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,"
-                        "com.docker.swarm.task.id=%s ",
-                        m->node_id, m->service_id, m->task_id);
+    if (rc == 0 && l->open.details)
+        rc = buf_printf(&line, "%s ", log_details(&scratch, m));
     if (rc == 0)
         rc = buf_append(&line, m->data.data, m->data.len);
     if (rc == 0)
@@ -81,73 +61,48 @@ static int add_message(struct logs *l, const Skep__LogMessage *m)
     return rc < 0 ? rc : add_frame(l, m->is_stderr ? 2 : 1, &line);
 }
 
-/* Reads the next log messages from the manager. Missing logs are not reported in the stream:
- * docker's client prints a frame of type 3 as an error and exits. */
+/* Reads the next lines from the manager. Reports a missing node only at the end, as dockerd does:
+ * docker's client exits at the first error. */
 static int read_some(struct logs *l, struct err *e)
 {
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    Skep__LogsReadRequest body = SKEP__LOGS_READ_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_LOGS_READ,
-        .body = &body.base,
-        .answer = &skep__logs_read_response__descriptor,
-        .wait_ms = READ_WAIT_MS,
-    };
-    const Skep__LogsReadResponse *answer;
-    ProtobufCMessage *m = NULL;
-    int rc;
+    const Skep__LogsReadResponse *answer = NULL;
+    int rc = log_reader_next(l->reader, &answer, e);
 
-    body.subscription_id = arena_strdup(&scratch, l->subscription);
-    body.wait_ms = READ_WAIT_MS;
-    rc = client_call(l->c->client, &r, &scratch, &m, e);
     if (rc < 0)
         return rc;
-    answer = (const Skep__LogsReadResponse *)m;
     for (size_t i = 0; rc == 0 && i < answer->n_messages; i++)
         rc = add_message(l, answer->messages[i]);
-    l->done = answer->done;
+    l->done = answer->done || (answer->dropped > 0 && l->open.follow);
+    if (rc == 0 && l->done)
+        return log_reader_check(l->reader, e);
+    log_reader_pause(l->reader);
     return rc;
 }
 
-/* The leader that had the subscription is gone, and the next one knows nothing of it. */
-static int resume(struct logs *l, int rc, struct err *e)
+static void fail(struct logs *l, int rc, const struct err *e)
 {
-    bool outage =
-        rc == -ERR_STALE || rc == -ERR_UNAVAILABLE || rc == -ERR_NOT_LEADER || rc == -ERR_TIMEOUT;
+    CLEANUP_BUF struct buf line = BUF_INIT(ERR_MESSAGE_BYTES_MAX + 64);
 
-    if (!outage || !l->open.follow || client_now_ms(l->c->client) > l->answered_ms + OUTAGE_MS)
-        return rc;
-    l->open.tail = -1;
-    l->open.since = MAX(l->open.since, MAX(l->last_ns + 1, l->c->now_ns));
-    rc = client_sleep(l->c->client, RETRY_MS, e);
-    if (rc == 0)
-        (void)open_logs(l, NULL); /* retried when the next read fails */
-    return rc;
+    l->done = true;
+    (void)err_set(&l->failure, (enum err_code) - rc, "%s", err_message(e, rc));
+    if (buf_printf(&line, "Error grabbing logs: %s\n", l->failure.message) == 0)
+        (void)add_frame(l, 3, &line);
 }
 
 static ssize_t read_stream(struct api_stream *s, void *data, size_t size)
 {
     struct logs *l = CONTAINER_OF(s, struct logs, stream);
     struct err e = { 0 };
-    int rc = 0;
 
     if (l->sent == l->pending.size) {
         buf_clear(&l->pending);
         l->sent = 0;
         if (l->done)
             return -1;
-        rc = read_some(l, &e);
-        if (rc == 0)
-            l->answered_ms = client_now_ms(l->c->client);
-        else
-            rc = resume(l, rc, &e);
-    }
-    if (rc < 0) {
-        CLEANUP_BUF struct buf line = BUF_INIT(ERR_MESSAGE_BYTES_MAX + 64);
+        int rc = read_some(l, &e);
 
-        l->done = true;
-        if (buf_printf(&line, "Error grabbing logs: %s\n", err_message(&e, rc)) == 0)
-            (void)add_frame(l, 3, &line);
+        if (rc < 0)
+            fail(l, rc, &e);
     }
     size = MIN(size, l->pending.size - l->sent);
     if (size > 0)
@@ -160,6 +115,7 @@ static void free_stream(struct api_stream *s)
 {
     struct logs *l = CONTAINER_OF(s, struct logs, stream);
 
+    log_reader_free(l->reader);
     buf_deinit(&l->pending);
     free(l);
 }
@@ -174,7 +130,7 @@ static int read_options(struct api_request *r, struct logs *l, struct err *e)
     l->open.no_stderr = !api_param_true(r, "stderr");
     l->open.follow = api_param_true(r, "follow");
     l->timestamps = api_param_true(r, "timestamps");
-    l->details = api_param_true(r, "details");
+    l->open.details = api_param_true(r, "details");
     l->open.tail = -1;
     if (l->open.no_stdout && l->open.no_stderr)
         return err_set(e, ERR_INVALID, "must specify at least one of 'stdout' or 'stderr'");
@@ -217,24 +173,25 @@ static int find_target(struct api_request *r, struct logs *l, bool *ret_tty, str
 int api_logs(struct api_request *r, struct api_answer *a, struct err *e)
 {
     struct logs *l = xcalloc(1, sizeof(*l));
+    const struct log_reader_options o = {
+        .client = r->c->client, .request = &l->open, .now_ns = r->c->now_ns, .wait_ms = READ_WAIT_MS
+    };
     bool tty = false;
     int rc;
 
     l->stream = (struct api_stream){ .read = read_stream, .free = free_stream };
-    l->c = r->c;
     skep__logs_open_request__init(&l->open);
     buf_init(&l->pending, PENDING_BYTES_MAX);
     rc = read_options(r, l, e);
     if (rc == 0)
         rc = find_target(r, l, &tty, e);
     if (rc == 0)
-        rc = open_logs(l, e);
+        rc = log_reader_open(&o, &l->reader, e);
     if (rc < 0) {
         free_stream(&l->stream);
         return rc;
     }
     l->framed = !tty;
-    l->answered_ms = client_now_ms(r->c->client);
     a->status = 200;
     a->stream = &l->stream;
     a->type =

@@ -41,9 +41,11 @@ void logs_read_call(struct incoming *in)
     const Skep__LogsReadRequest *req = (const Skep__LogsReadRequest *)in->request;
     struct core_env env = manager_env(m);
     struct log_call c = log_call_of(in, &env, req->wait_ms);
-    Skep__LogsReadResponse answer;
+    Skep__LogsReadResponse answer = SKEP__LOGS_READ_RESPONSE__INIT;
     struct err e = { 0 };
-    int rc = log_broker_read(m->logs, &c, req->subscription_id, &answer, &e);
+    int rc = req->renew_id[0] != '\0'
+                 ? log_broker_renew(m->logs, &env, req->renew_id, &e)
+                 : log_broker_read(m->logs, &c, req->subscription_id, &answer, &e);
 
     if (rc < 0)
         incoming_fail(in, rc, &e);
@@ -86,11 +88,12 @@ void log_publish_call(struct incoming *in)
     struct err e = { 0 };
     int rc = check_session(in, req->session_id, &e);
 
+    if (rc == 0)
+        rc = log_broker_publish(m->logs, &c, req, &answer, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
-    log_broker_publish(m->logs, &c, req, &answer);
     m->calls->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
 }

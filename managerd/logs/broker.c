@@ -10,8 +10,8 @@ struct message {
     int64_t timestamp;
     bool is_stderr;
     char task_id[ID_CHARS + 1], service_id[ID_CHARS + 1], node_id[ID_CHARS + 1];
-    size_t size;
-    uint8_t data[];
+    size_t size, details_size;
+    uint8_t data[]; /* the line, then its details */
 };
 
 /* A node that a finite subscription still waits for. */
@@ -26,10 +26,12 @@ struct subscription {
     struct awaited *awaited;
     struct message *first, **last;
     size_t bytes;
-    uint64_t dropped;
+    uint64_t dropped, delivered;
+    bool slowed; /* agents had to wait for the reader */
     char *warnings[16];
     size_t warning_count, told; /* the reader has the first ones */
-    uint64_t read_ms;           /* last time somebody read */
+    uint64_t read_ms;           /* last time somebody read or renewed */
+    uint64_t taken_ms;          /* last time somebody read */
     void *parked;
     uint64_t parked_until_ms;
     UT_hash_handle hh;
@@ -186,12 +188,19 @@ static void warn_of_node(struct log_broker *b, struct subscription *s, const cha
     warn(s, "node", node_id, cut);
 }
 
+static bool is_awaited(const struct subscription *s, const char *node_id)
+{
+    for (const struct awaited *a = s->awaited; a != NULL; a = a->next) {
+        if (strcmp(a->node_id, node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void await(struct subscription *s, const char *node_id)
 {
-    for (struct awaited *a = s->awaited; a != NULL; a = a->next) {
-        if (strcmp(a->node_id, node_id) == 0)
-            return;
-    }
+    if (is_awaited(s, node_id))
+        return;
     struct awaited *a = xcalloc(1, sizeof(*a));
 
     memcpy(a->node_id, node_id, strlen(node_id) + 1);
@@ -222,7 +231,8 @@ static bool is_available(const Skep__Node *n)
 static void expect_task(struct subscription *s, const struct core_env *env, const Skep__Task *t)
 {
     if (t->node_id[0] == '\0') {
-        if (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING && !s->request->follow)
+        if (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING && !s->request->follow &&
+            s->warning_count < ARRAY_LEN(s->warnings) / 2) /* leaves room for missing nodes */
             warn(s, "task", t->id, "has not been scheduled");
     } else if (!is_available(store_node(env->store, t->node_id))) {
         warn(s, "node", t->node_id, "is not available");
@@ -273,7 +283,7 @@ int log_broker_open(struct log_broker *b, const struct core_env *env,
     s->request = (Skep__LogsOpenRequest *)message_clone(&req->base);
     s->id = id_from_prng(env->prng);
     s->last = &s->first;
-    s->read_ms = env->now_ms;
+    s->read_ms = s->taken_ms = env->now_ms;
     expect_all(s, env);
     HASH_ADD_KEYPTR(hh, b->subscriptions, s->id.s, ID_CHARS, s);
     b->token++;
@@ -291,6 +301,11 @@ static bool has_answer(const struct subscription *s)
     return s->first != NULL || s->told < s->warning_count || finished(s);
 }
 
+static size_t message_bytes(const struct message *m)
+{
+    return sizeof(*m) + m->size + m->details_size;
+}
+
 static void fill_message(struct message *m, Skep__LogMessage *out, struct arena *a)
 {
     skep__log_message__init(out);
@@ -300,6 +315,9 @@ static void fill_message(struct message *m, Skep__LogMessage *out, struct arena 
     out->service_id = arena_strdup(a, m->service_id);
     out->node_id = arena_strdup(a, m->node_id);
     out->data = (ProtobufCBinaryData){ .len = m->size, .data = arena_dup(a, m->data, m->size) };
+    if (m->details_size > 0)
+        out->details =
+            arena_printf(a, "%.*s", (int)m->details_size, (const char *)m->data + m->size);
 }
 
 static void read_answer(struct log_broker *b, struct subscription *s, const struct core_env *env,
@@ -309,7 +327,7 @@ static void read_answer(struct log_broker *b, struct subscription *s, const stru
 
     skep__logs_read_response__init(ret);
     for (struct message *m = s->first; m != NULL; m = m->next) {
-        bytes += m->size + sizeof(*m);
+        bytes += message_bytes(m);
         if (count > 0 && bytes > LOGS_ANSWER_BYTES_MAX)
             break;
         count++;
@@ -320,13 +338,15 @@ static void read_answer(struct log_broker *b, struct subscription *s, const stru
 
         ret->messages[ret->n_messages] = ARENA_NEW(a, Skep__LogMessage);
         fill_message(m, ret->messages[ret->n_messages++], a);
-        s->bytes -= m->size + sizeof(*m);
+        s->bytes -= message_bytes(m);
         s->first = m->next;
         free(m);
     }
     if (s->first == NULL)
         s->last = &s->first;
-    s->read_ms = env->now_ms;
+    s->read_ms = s->taken_ms = env->now_ms;
+    s->delivered += count;
+    ret->delivered = s->delivered;
     ret->dropped = s->dropped;
     s->dropped = 0;
     ret->warnings = arena_array(a, s->warning_count, sizeof(char *));
@@ -337,8 +357,8 @@ static void read_answer(struct log_broker *b, struct subscription *s, const stru
         subscription_free(b, s);
 }
 
-int log_broker_read(struct log_broker *b, const struct log_call *c, const char *id,
-                    Skep__LogsReadResponse *ret, struct err *e)
+int log_broker_renew(struct log_broker *b, const struct core_env *env, const char *id,
+                     struct err *e)
 {
     struct subscription *s = find(b, id);
 
@@ -346,8 +366,19 @@ int log_broker_read(struct log_broker *b, const struct log_call *c, const char *
         return err_set(e, ERR_STALE,
                        "log subscription is over: the leader changed, or nobody read for %d s",
                        LOGS_IDLE_MS_MAX / 1000);
+    s->read_ms = env->now_ms;
+    return 0;
+}
+
+int log_broker_read(struct log_broker *b, const struct log_call *c, const char *id,
+                    Skep__LogsReadResponse *ret, struct err *e)
+{
+    struct subscription *s = find(b, id);
+    int rc = log_broker_renew(b, c->env, id, e);
+
+    if (rc < 0)
+        return rc;
     give_back(b, TAKE_PTR(s->parked));
-    s->read_ms = c->env->now_ms;
     if (has_answer(s) || c->until_ms <= c->env->now_ms) {
         read_answer(b, s, c->env, c->arena, ret);
         return 0;
@@ -413,6 +444,7 @@ static void listen_answer(struct log_broker *b, const struct core_env *env, stru
         out->since = s->request->since;
         out->no_stdout = s->request->no_stdout;
         out->no_stderr = s->request->no_stderr;
+        out->details = s->request->details;
         ret->subscriptions[ret->n_subscriptions++] = out;
     }
 }
@@ -463,15 +495,15 @@ int log_broker_invite(struct log_broker *b, const char *node_id, const char *add
 static void take_entry(struct log_broker *b, struct subscription *s, const char *node_id,
                        const Skep__Task *t, const Skep__LogPublishEntry *entry)
 {
-    size_t size = entry->data.len;
+    size_t size = entry->data.len, details_size = strlen(entry->details);
 
-    if (size > LOGS_ENTRY_BYTES_MAX ||
-        s->bytes + size + sizeof(struct message) > LOGS_QUEUE_BYTES_HARD_MAX) {
+    if (size + details_size > LOGS_ENTRY_BYTES_MAX ||
+        s->bytes + sizeof(struct message) + size + details_size > LOGS_QUEUE_BYTES_HARD_MAX) {
         s->dropped++;
         b->limits.lines++;
         return;
     }
-    struct message *m = xcalloc(1, sizeof(*m) + size);
+    struct message *m = xcalloc(1, sizeof(*m) + size + details_size);
 
     m->timestamp = entry->timestamp;
     m->is_stderr = entry->is_stderr;
@@ -481,24 +513,47 @@ static void take_entry(struct log_broker *b, struct subscription *s, const char 
     m->size = size;
     if (size > 0)
         memcpy(m->data, entry->data.data, size);
+    m->details_size = details_size;
+    memcpy(m->data + size, entry->details, details_size);
     *s->last = m;
     s->last = &m->next;
-    s->bytes += size + sizeof(*m);
+    s->bytes += message_bytes(m);
 }
 
-void log_broker_publish(struct log_broker *b, const struct log_call *c,
-                        const Skep__LogPublishRequest *req, Skep__LogPublishResponse *ret)
+/* An empty queue takes any batch: one that is too big even then would be sent for ever. */
+static bool has_room(const struct subscription *s, const Skep__LogPublishRequest *req)
+{
+    size_t bytes = s->bytes;
+
+    for (size_t i = 0; i < req->n_entries; i++)
+        bytes +=
+            sizeof(struct message) + req->entries[i]->data.len + strlen(req->entries[i]->details);
+    return s->first == NULL || bytes <= LOGS_QUEUE_BYTES_HARD_MAX;
+}
+
+static void warn_of_removal(struct subscription *s, const char *node_id)
+{
+    warn(s, "node", node_id, "had a task that was removed while its log was read");
+}
+
+int log_broker_publish(struct log_broker *b, const struct log_call *c,
+                       const Skep__LogPublishRequest *req, Skep__LogPublishResponse *ret,
+                       struct err *e)
 {
     struct subscription *s = find(b, req->subscription_id);
 
     skep__log_publish_response__init(ret);
     if (s == NULL) {
         ret->stop = true;
-        return;
+        return 0;
     }
+    if (!has_room(s, req))
+        return err_set(e, ERR_BUSY, "the reader of these logs is slow; send them again");
     for (size_t i = 0; i < req->n_entries; i++) {
         const Skep__Task *t = store_task(c->env->store, req->entries[i]->task_id);
 
+        if (t == NULL && !s->request->follow && is_awaited(s, c->node_id))
+            warn_of_removal(s, c->node_id);
         /* A node speaks for its own tasks only, and only for those that were asked for. */
         if (t == NULL || strcmp(t->node_id, c->node_id) != 0 || !selected(s->request, t))
             continue;
@@ -508,8 +563,14 @@ void log_broker_publish(struct log_broker *b, const struct log_call *c,
         warn_of_node(b, s, c->node_id, req->error);
     if (req->done)
         (void)node_is_done(s, c->node_id);
-    if (s->bytes > LOGS_QUEUE_BYTES_MAX)
-        ret->pause_ms = LOGS_PAUSE_MS;
+    if (s->bytes > LOGS_QUEUE_BYTES_MAX) {
+        uint64_t pause_ms = (c->env->now_ms - s->taken_ms) / 8;
+
+        ret->pause_ms =
+            (uint32_t)MIN(MAX(pause_ms, (uint64_t)LOGS_PAUSE_MS), (uint64_t)LOGS_PAUSE_MS_MAX);
+        s->slowed = true;
+    }
+    return 0;
 }
 
 /* ---- waiting calls ---- */
@@ -522,11 +583,12 @@ static void on_task(struct log_broker *b, const Skep__Task *before, const Skep__
         return;
     HASH_ITER(hh, b->subscriptions, s, next)
     {
-        if (s->request->follow == (after != NULL) &&
-            selected(s->request, after != NULL ? after : before)) {
-            b->token++;
-            return;
-        }
+        if (s->request->follow != (after != NULL) ||
+            !selected(s->request, after != NULL ? after : before))
+            continue;
+        b->token++;
+        if (after == NULL && s->slowed && is_awaited(s, before->node_id))
+            warn_of_removal(s, before->node_id);
     }
 }
 

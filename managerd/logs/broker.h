@@ -2,7 +2,7 @@
  * reader whose leader is gone opens again. Pure: calls that wait are opaque pointers.
  *
  * Bounded everywhere: subscriptions, bytes waiting per subscription (agents are asked to pause, and
- * what comes anyway is dropped and counted), and a subscription that nobody reads ends by itself.
+ * keep a batch that is refused), and a subscription that nobody reads or renews ends by itself.
  * swarmkit manager/logbroker. */
 #ifndef SKEP_MANAGERD_LOGS_BROKER_H
 #define SKEP_MANAGERD_LOGS_BROKER_H
@@ -15,12 +15,13 @@
 enum {
     LOGS_SUBSCRIPTIONS_MAX = 256,
     LOGS_QUEUE_BYTES_MAX = 1 << 20,      /* above: agents pause */
-    LOGS_QUEUE_BYTES_HARD_MAX = 4 << 20, /* above: dropped and counted */
+    LOGS_QUEUE_BYTES_HARD_MAX = 4 << 20, /* above: batches are refused */
     LOGS_ANSWER_BYTES_MAX = 1 << 20,
     LOGS_ENTRY_BYTES_MAX =
         1 << 20, /* per line; a longer one would not fit into an answer and is dropped */
     LOGS_IDLE_MS_MAX = 30000, /* without a read: closed */
     LOGS_PAUSE_MS = 100,
+    LOGS_PAUSE_MS_MAX = 1000, /* after the reader has been away for some seconds */
     LOGS_SELECTORS_MAX = 1000,
     LOGS_LISTENERS_MAX = 20000,
     LOGS_TIMEOUTS_MS = 2000,     /* how late a call without news may be answered */
@@ -51,6 +52,9 @@ enum { LOGS_PARKED = 1 };
  * given back. */
 int log_broker_read(struct log_broker *b, const struct log_call *c, const char *id,
                     Skep__LogsReadResponse *ret, struct err *e) MUST_CHECK;
+/* Keeps a subscription open without taking lines. */
+int log_broker_renew(struct log_broker *b, const struct core_env *env, const char *id,
+                     struct err *e) MUST_CHECK;
 
 /* ---- agents ---- */
 
@@ -61,8 +65,11 @@ int log_broker_listen(struct log_broker *b, const struct log_call *c, uint64_t s
  * (managerd/exchange). -ERR_NOT_FOUND if the agent has never called this leader. */
 int log_broker_invite(struct log_broker *b, const char *node_id, const char *address,
                       struct err *e) MUST_CHECK;
-void log_broker_publish(struct log_broker *b, const struct log_call *c,
-                        const Skep__LogPublishRequest *req, Skep__LogPublishResponse *ret);
+/* Takes a batch of lines, or none of it: -ERR_BUSY says that there is no room. Agents of every
+ * version send a batch again after an error. */
+int log_broker_publish(struct log_broker *b, const struct log_call *c,
+                       const Skep__LogPublishRequest *req, Skep__LogPublishResponse *ret,
+                       struct err *e) MUST_CHECK;
 
 /* ---- waiting calls ---- */
 
@@ -71,7 +78,7 @@ void log_broker_publish(struct log_broker *b, const struct log_call *c,
 void log_broker_on_event(struct log_broker *b, const struct store_event *ev);
 /* Counts how often each limit was reached since the start. */
 struct log_broker_limits {
-    uint64_t lines; /* dropped: too long, or their reader was too slow */
+    uint64_t lines; /* dropped: too long */
     uint64_t reasons;
 };
 void log_broker_limits(const struct log_broker *b, struct log_broker_limits *ret);

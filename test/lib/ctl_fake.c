@@ -259,7 +259,14 @@ static void fake_rest(struct fake *k, const struct client_wire *w, struct client
         refuse(f, ERR_UNAVAILABLE, "electing");
     } else if (w->method == SKEP__METHOD__METHOD_LOGS_OPEN) {
         k->logs_since = ((const Skep__LogsOpenRequest *)w->body)->since;
-        answer(f, &((Skep__LogsOpenResponse)SKEP__LOGS_OPEN_RESPONSE__INIT).base);
+        Skep__LogsOpenResponse opened = SKEP__LOGS_OPEN_RESPONSE__INIT;
+
+        opened.subscription_id = (char *)"logs";
+        answer(f, &opened.base);
+    } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ &&
+               ((const Skep__LogsReadRequest *)w->body)->renew_id[0] != '\0') {
+        k->logs_renewals++;
+        answer(f, &((Skep__LogsReadResponse)SKEP__LOGS_READ_RESPONSE__INIT).base);
     } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ && k->logs_lost) {
         k->logs_lost = false;
         refuse(f, ERR_STALE, "log subscription is over");

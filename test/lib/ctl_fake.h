@@ -49,6 +49,7 @@ struct fake {
     const Skep__LogsReadResponse *logs;
     const Skep__LogsReadResponse *first_logs; /* before those; then the subscription is lost once */
     bool logs_lost;
+    _Atomic int logs_renewals;
     int logs_down;                      /* so often no leader opens them again */
     int64_t logs_since;                 /* as asked for */
     const Skep__EventsResponse *events; /* the answer to the first question for events */

@@ -41,6 +41,7 @@ struct fake_manager {
     enum tls_role renew_role; /* NONE: nothing to renew */
     bool logs_changed, logs_done, logs_stop;
     uint32_t logs_pause_ms;
+    unsigned logs_calls;
     struct buf logs, logs_error;
     Skep__NetworksResponse *networks; /* the latest answer; NULL: does not know the call */
     bool networks_sent;
@@ -252,6 +253,7 @@ static void on_publish(struct fake_manager *m, struct rpc_call *call, const void
                           (const char *)q->entries[i]->data.data) == 0);
     ASSERT(buf_append_str(&m->logs_error, q->error) == 0);
     m->logs_done = m->logs_done || q->done;
+    m->logs_calls++;
     r.stop = m->logs_stop;
     r.pause_ms = m->logs_pause_ms;
     rpc_reply(call, &r.base);
@@ -614,6 +616,11 @@ bool fake_manager_logs_done(const struct fake_manager *m)
 const char *fake_manager_logs_error(const struct fake_manager *m)
 {
     return buf_str(&m->logs_error);
+}
+
+unsigned fake_manager_logs_calls(const struct fake_manager *m)
+{
+    return m->logs_calls;
 }
 
 void fake_manager_logs_answer(struct fake_manager *m, bool stop, uint32_t pause_ms)

@@ -94,5 +94,6 @@ bool fake_manager_logs_done(const struct fake_manager *m);
 const char *fake_manager_logs_error(const struct fake_manager *m);
 /* What LOG_PUBLISH is answered from now on. */
 void fake_manager_logs_answer(struct fake_manager *m, bool stop, uint32_t pause_ms);
+unsigned fake_manager_logs_calls(const struct fake_manager *m);
 
 #endif

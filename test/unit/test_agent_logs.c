@@ -141,7 +141,10 @@ START_TEST(slow_readers_hold_the_stream)
     fake_manager_logs_answer(manager, false, 50);
     fake_manager_subscribe(manager, &s);
     UNTIL(strlen(fake_manager_logs(manager)) > 1000);
-    turns(30);
+    size_t sent = strlen(fake_manager_logs(manager));
+    unsigned calls = fake_manager_logs_calls(manager);
+    UNTIL(fake_manager_logs_calls(manager) >= calls + 3);
+    ck_assert_uint_eq(strlen(fake_manager_logs(manager)), sent); /* it only asks for room */
     ck_assert(!fake_manager_logs_done(manager));
     fake_manager_logs_answer(manager, false, 0);
     UNTIL(fake_manager_logs_done(manager));

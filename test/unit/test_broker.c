@@ -14,6 +14,7 @@ struct world {
     struct core_env env;
     struct log_broker *b;
     struct err e;
+    int published; /* the result of the last publish() */
 };
 
 static void add_task(struct world *w, const char *id, uint64_t slot, const char *node)
@@ -83,7 +84,7 @@ static Skep__LogPublishResponse publish(struct world *w, const char *node, struc
     req.entries = entries;
     req.n_entries = bytes > 0 ? 1 : 0;
     req.done = bytes == 0;
-    log_broker_publish(w->b, &c, &req, &answer);
+    w->published = log_broker_publish(w->b, &c, &req, &answer, &w->e);
     return answer;
 }
 
@@ -96,7 +97,7 @@ static void publish_reason(struct world *w, const char *node, struct id id, char
     req.subscription_id = id.s;
     req.error = arena_alloc(&w->f.arena, bytes + 1);
     memset(req.error, fill, bytes);
-    log_broker_publish(w->b, &c, &req, &answer);
+    ck_assert_int_eq(log_broker_publish(w->b, &c, &req, &answer, &w->e), 0);
 }
 
 static bool read_logs(struct world *w, struct id id, void *call, Skep__LogsReadResponse *out)
@@ -278,7 +279,7 @@ START_TEST(an_error_is_kept_until_the_end)
 
     req.subscription_id = id.s;
     req.error = (char *)"task t1: its log cannot be read";
-    log_broker_publish(w->b, &c, &req, &answer);
+    ck_assert_int_eq(log_broker_publish(w->b, &c, &req, &answer, &w->e), 0);
     (void)publish(w, node_a, id, "t1", 0);
     (void)publish(w, node_b, id, "t2", 0);
     ck_assert(read_logs(w, id, w, &out));
@@ -304,11 +305,11 @@ START_TEST(followers_hear_what_cannot_be_read)
     ck_assert(!read_logs(w, id, &call, &out));
     req.subscription_id = id.s;
     req.error = (char *)"task t1: its log cannot be read";
-    log_broker_publish(w->b, &c, &req, &answer);
+    ck_assert_int_eq(log_broker_publish(w->b, &c, &req, &answer, &w->e), 0);
     ck_assert(log_broker_next_call(w->b, &w->env, &w->f.arena, &due));
     ck_assert(!due.read.done);
     ck_assert_uint_eq(due.read.n_warnings, 1);
-    log_broker_publish(w->b, &c, &req, &answer);
+    ck_assert_int_eq(log_broker_publish(w->b, &c, &req, &answer, &w->e), 0);
     ck_assert(!read_logs(w, id, &call, &out)); /* once is enough */
     world_free(w);
 }
@@ -370,21 +371,64 @@ START_TEST(a_node_cannot_speak_for_another)
 }
 END_TEST
 
-/* A slow reader slows agents down, then costs messages, never memory. */
+/* A reader that pauses for minutes gets every line that the manager took. */
+START_TEST(a_renewed_subscription_stays)
+{
+    struct world *w = world_new();
+    struct id id = open_service(w, false);
+    Skep__LogsReadResponse out;
+    struct log_due due;
+
+    (void)publish(w, node_a, id, "t1", 5);
+    for (int i = 0; i < 10; i++) {
+        w->env.now_ms += LOGS_IDLE_MS_MAX / 2;
+        ck_assert(!log_broker_next_call(w->b, &w->env, &w->f.arena, &due));
+        ck_assert_int_eq(log_broker_renew(w->b, &w->env, id.s, &w->e), 0);
+    }
+    ck_assert(read_logs(w, id, w, &out));
+    ck_assert_uint_eq(out.n_messages, 1);
+    world_free(w);
+}
+END_TEST
+
+START_TEST(a_task_that_goes_during_a_pause_is_reported)
+{
+    struct world *w = world_new();
+    struct id id = open_service(w, false);
+    Skep__LogsReadResponse out;
+
+    ck_assert_uint_gt(publish(w, node_b, id, "t2", LOGS_QUEUE_BYTES_MAX).pause_ms, 0);
+    store_tx_remove(w->f.tx, SKEP__KIND__KIND_TASK, "t2", 0);
+    ck_assert_int_eq(fixture_apply(&w->f, on_event, w->b), 0);
+    ck_assert(read_logs(w, id, w, &out));
+    ck_assert_uint_eq(out.n_warnings, 1);
+    ck_assert_ptr_nonnull(strstr(out.warnings[0], "was removed"));
+    world_free(w);
+}
+END_TEST
+
+/* A slow reader slows agents down, and costs neither lines nor memory. */
 START_TEST(slow_reader_is_bounded)
 {
     struct world *w = world_new();
     struct id id = open_service(w, true);
     Skep__LogsReadResponse out;
     bool paused = false;
-    uint64_t dropped = 0;
+    uint64_t taken = 0, read = 0;
 
-    for (int i = 0; i < 100; i++)
+    for (int i = 0; i < 100; i++) {
         paused = publish(w, node_a, id, "t1", 100000).pause_ms > 0 || paused;
+        taken += w->published == 0;
+    }
     ck_assert(paused);
-    for (int i = 0; i < 100 && read_logs(w, id, w, &out); i++)
-        dropped += out.dropped;
-    ck_assert_uint_gt(dropped, 50);
+    ck_assert_int_eq(w->published, -ERR_BUSY);
+    ck_assert_uint_le(taken * 100000, LOGS_QUEUE_BYTES_HARD_MAX);
+    while (read_logs(w, id, w, &out)) {
+        read += out.n_messages;
+        ck_assert_uint_eq(out.dropped, 0);
+        ck_assert_uint_eq(out.delivered, read);
+    }
+    ck_assert_uint_eq(read, taken);
     w->env.now_ms += LOGS_IDLE_MS_MAX + 1000;
     struct log_due due;
     (void)log_broker_next_call(w->b, &w->env, &w->f.arena,
@@ -413,6 +457,8 @@ int main(void)
     tcase_add_test(tc, agents_hear_of_their_tasks_only);
     tcase_add_test(tc, questions_without_news_are_answered_in_time);
     tcase_add_test(tc, a_node_cannot_speak_for_another);
+    tcase_add_test(tc, a_renewed_subscription_stays);
+    tcase_add_test(tc, a_task_that_goes_during_a_pause_is_reported);
     tcase_add_test(tc, slow_reader_is_bounded);
     suite_add_tcase(s, tc);
     srunner_run_all(r, CK_NORMAL);

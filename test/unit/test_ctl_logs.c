@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "ctl/client/log_reader.h"
 #include "test/lib/ctl_fake.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
@@ -95,6 +97,84 @@ START_TEST(following_survives_the_leader)
 }
 END_TEST
 
+START_TEST(details_have_the_drivers_attributes)
+{
+    struct fake k = { 0 };
+    Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
+    Skep__LogMessage one = SKEP__LOG_MESSAGE__INIT, *list[] = { &one };
+
+    fake_fill(&k);
+    one.task_id = (char *)"t";
+    one.node_id = (char *)"n";
+    one.service_id = (char *)"s";
+    one.details = (char *)"A=1,com.docker.swarm.task.id=other,z=2";
+    one.data = (ProtobufCBinaryData){ 2, (uint8_t *)"hi" };
+    logs.messages = list;
+    logs.n_messages = 1;
+    logs.done = true;
+    k.logs = &logs;
+    struct result r = RUN(&k, "service", "logs", "--raw", "--details", "api9");
+    ck_assert_str_eq(r.out, "A=1,com.docker.swarm.node.id=n,com.docker.swarm.service.id=s,"
+                            "com.docker.swarm.task.id=t,z=2 hi\n");
+    result_free(&r);
+    fake_deinit(&k);
+}
+END_TEST
+
+static const struct {
+    const char *warning;
+    uint64_t dropped, delivered;
+    int status;
+} endings[] = {
+    { "task t has not been scheduled", 0, 0, 0 },
+    { "node n is not available", 0, 0, 1 },
+    { NULL, 3, 0, 1 },
+    { NULL, 0, 3, 1 }, /* an earlier answer never arrived */
+};
+
+START_TEST(missing_lines_show_in_the_status)
+{
+    struct fake k = { 0 };
+    Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
+    char *warning = (char *)endings[_i].warning;
+
+    fake_fill(&k);
+    logs.warnings = &warning;
+    logs.n_warnings = warning != NULL;
+    logs.dropped = endings[_i].dropped;
+    logs.delivered = endings[_i].delivered;
+    logs.done = true;
+    k.logs = &logs;
+    struct result r = RUN(&k, "service", "logs", "api9");
+    ck_assert_int_eq(r.status, endings[_i].status);
+    ck_assert_ptr_nonnull(strstr(r.err, warning != NULL ? warning : "3 messages were lost"));
+    result_free(&r);
+    fake_deinit(&k);
+}
+END_TEST
+
+START_TEST(a_pause_renews_the_subscription)
+{
+    struct fake k = { 0 };
+    const Skep__LogsOpenRequest request = SKEP__LOGS_OPEN_REQUEST__INIT;
+    struct log_reader *reader = NULL;
+    struct err e = { 0 };
+
+    fake_fill(&k);
+    const struct log_reader_options o = { .client = fake_client(&k),
+                                          .request = &request,
+                                          .renew_ms = 1 };
+    ck_assert_int_eq(log_reader_open(&o, &reader, &e), 0);
+    log_reader_pause(reader);
+    for (int i = 0; i < 3000 && k.logs_renewals < 2; i++)
+        (void)usleep(10000);
+    log_reader_free(reader);
+    ck_assert_int_ge(k.logs_renewals, 2);
+    client_close(o.client);
+    fake_deinit(&k);
+}
+END_TEST
+
 static const struct {
     const char *since;
     int64_t want_s;
@@ -131,6 +211,10 @@ int main(void)
 
     tcase_add_test(t, logs_are_lines);
     tcase_add_test(t, following_survives_the_leader);
+    tcase_add_test(t, details_have_the_drivers_attributes);
+    tcase_add_loop_test(t, missing_lines_show_in_the_status, 0, (int)ARRAY_LEN(endings));
+    tcase_add_test(t, a_pause_renews_the_subscription);
+    tcase_set_timeout(t, 60);
     tcase_add_loop_test(t, since_is_in_the_users_zone, 0, (int)ARRAY_LEN(times));
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);

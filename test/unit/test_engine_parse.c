@@ -364,8 +364,11 @@ END_TEST
 
 /* ---- logs ---- */
 
+static char last_details[64];
+
 static void on_line(void *ctx, const struct log_line *l)
 {
+    (void)snprintf(last_details, sizeof(last_details), "%s", l->details);
     ck_assert_int_eq(buf_printf(ctx, "%d@%lld:%.*s|", l->is_stderr ? 2 : 1,
                                 (long long)l->timestamp_ns, (int)l->size, l->data),
                      0);
@@ -407,7 +410,7 @@ START_TEST(frames_may_be_cut_anywhere)
     log_demux_end(&d);
     log_demux_deinit(&d);
     ck_assert_str_eq(buf_str(&out), "1@1000000001:one|2@2000000000:bad|1@1000000001:no time|"
-                                    "1@3000000000:partial|2@5000000000:x|"
+                                    "1@3000000000:partial\r|2@5000000000:x|"
                                     "1@5000000000:a long line comes in pieces, each with its time|"
                                     "2@4000000000:unended|");
 }
@@ -454,20 +457,23 @@ END_TEST
 START_TEST(long_lines_of_terminals_are_joined)
 {
     enum { PIECE = 16 << 10 };
-    static const char time[] = "1970-01-01T00:00:01.000000000Z ";
+    const char *time =
+        _i < 2 ? "1970-01-01T00:00:01.000000000Z " : "1970-01-01T00:00:01.000000000Z a=b,c=d ";
     CLEANUP_BUF struct buf text = BUF_INIT(4 * PIECE), out = BUF_INIT(4 * PIECE);
     struct log_demux d;
-    size_t step = _i == 0 ? SIZE_MAX : 4096;
+    size_t step = _i % 2 == 0 ? SIZE_MAX : 35;
 
     for (int i = 0; i < 2 * PIECE; i++)
         ck_assert_int_eq(buf_printf(&text, "%sx", i % PIECE == 0 ? time : ""), 0);
     ck_assert_int_eq(buf_printf(&text, "%send\r\n%snext\r\n", time, time), 0);
     log_demux_init(&d, true, on_line, &out);
+    d.details = _i >= 2;
     for (size_t at = 0; at < text.size; at += MIN(step, text.size - at))
         ck_assert_int_eq(log_demux_feed(&d, buf_str(&text) + at, MIN(step, text.size - at)), 0);
     log_demux_deinit(&d);
-    ck_assert_uint_eq(out.size, strlen("1@1000000000:") * 2 + 2 * PIECE + strlen("end|next|"));
-    ck_assert_str_eq(buf_str(&out) + out.size - 25, "xxxend|1@1000000000:next|");
+    ck_assert_uint_eq(out.size, strlen("1@1000000000:") * 2 + 2 * PIECE + strlen("end\r|next\r|"));
+    ck_assert_str_eq(buf_str(&out) + out.size - 25, "xend\r|1@1000000000:next\r|");
+    ck_assert_str_eq(last_details, _i < 2 ? "" : "a=b,c=d");
 }
 END_TEST
 
@@ -566,7 +572,7 @@ static Suite *suite(void)
     tcase_add_loop_test(tc, bad_frames_are_refused, 0, 3);
     tcase_add_loop_test(tc, what_files_of_containers_need, 0, (int)ARRAY_LEN(files_cases));
     tcase_add_test(tc, long_lines_come_in_pieces);
-    tcase_add_loop_test(tc, long_lines_of_terminals_are_joined, 0, 2);
+    tcase_add_loop_test(tc, long_lines_of_terminals_are_joined, 0, 4);
     tcase_add_test(tc, pull_streams_are_limited);
     tcase_add_loop_test(tc, images_say_what_they_run, 0, (int)ARRAY_LEN(images));
     tcase_add_test(tc, networks_are_known_by_their_labels);

@@ -1,0 +1,261 @@
+#include "ctl/client/log_reader.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/hash.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/text.h"
+
+enum {
+    LOST_RETRIES = 3,
+    OUTAGE_MS = 30 * 1000, /* no manager answers: give up following after this */
+    RETRY_MS = 500,
+    RENEW_MS = 5000, /* the leader closes a subscription after 30 s without a call */
+};
+/* How far the lines of different nodes may be apart when they get here. */
+#define OVERLAP_NS (10 * TEXT_NS_PER_S)
+
+struct position {
+    const char *task_id;
+    int64_t shown_ns;   /* time of the task's last line */
+    int64_t resumed_ns; /* the same, when the subscription was last opened again */
+};
+
+struct log_reader {
+    struct log_reader_options o;
+    char *id;          /* of the subscription; NULL: it has to be opened again */
+    uint64_t received; /* lines of this subscription */
+    struct arena arena, scratch;
+    struct map positions;
+    int64_t last_ns; /* time of the newest line; 0: none yet */
+    int failures;    /* calls that failed in a row */
+    uint64_t failed_ms;
+    struct err missing;
+    Skep__LogsReadResponse nothing;
+
+    pthread_mutex_t lock; /* protects paused */
+    pthread_cond_t resumed;
+    pthread_t renewer;
+    bool paused;
+};
+
+/* ---- pauses ---- */
+
+static void *renew_while_paused(void *ctx)
+{
+    struct log_reader *r = ctx;
+    Skep__LogsReadRequest body = SKEP__LOGS_READ_REQUEST__INIT;
+    const struct client_request q = { .method = SKEP__METHOD__METHOD_LOGS_READ,
+                                      .body = &body.base };
+
+    body.renew_id = r->id;
+    (void)pthread_mutex_lock(&r->lock);
+    while (r->paused) {
+        CLEANUP_ARENA struct arena arena = { 0 };
+        struct timespec until = clock_after(r->o.renew_ms != 0 ? r->o.renew_ms : RENEW_MS);
+        struct err e = { 0 };
+
+        if (pthread_cond_clockwait(&r->resumed, &r->lock, CLOCK_MONOTONIC, &until) == 0)
+            continue;
+        int rc = client_call(r->o.client, &q, &arena, NULL, &e);
+
+        (void)rc; /* the next read tells whether the subscription is still there */
+    }
+    (void)pthread_mutex_unlock(&r->lock);
+    return NULL;
+}
+
+void log_reader_pause(struct log_reader *r)
+{
+    if (r->paused || r->id == NULL)
+        return;
+    r->paused = true;
+    if (pthread_create(&r->renewer, NULL, renew_while_paused, r) != 0)
+        r->paused = false; /* a long pause then ends with an error */
+}
+
+static void end_pause(struct log_reader *r)
+{
+    if (!r->paused)
+        return;
+    (void)pthread_mutex_lock(&r->lock);
+    r->paused = false;
+    (void)pthread_cond_signal(&r->resumed);
+    (void)pthread_mutex_unlock(&r->lock);
+    (void)pthread_join(r->renewer, NULL);
+}
+
+/* ---- the subscription ---- */
+
+static int subscribe(struct log_reader *r, const Skep__LogsOpenRequest *body, struct err *e)
+{
+    const struct client_request q = { .method = SKEP__METHOD__METHOD_LOGS_OPEN,
+                                      .body = &body->base,
+                                      .answer = &skep__logs_open_response__descriptor };
+    ProtobufCMessage *m = NULL;
+    int rc = client_call(r->o.client, &q, &r->scratch, &m, e);
+
+    if (rc == 0)
+        r->id = xstrdup(((const Skep__LogsOpenResponse *)m)->subscription_id);
+    r->received = 0;
+    return rc;
+}
+
+/* The leader that had the subscription is gone, and the next one knows nothing of it. */
+static int subscribe_again(struct log_reader *r, struct err *e)
+{
+    Skep__LogsOpenRequest body = *r->o.request;
+    struct position *p;
+    size_t at = 0;
+    int rc = client_sleep(r->o.client, RETRY_MS, e);
+
+    while ((p = map_each(&r->positions, &at)) != NULL)
+        p->resumed_ns = p->shown_ns;
+    /* Among old lines, what was shown says nothing of other tasks: all are asked for again. */
+    if (body.tail >= 0 || r->last_ns > r->o.now_ns) {
+        body.tail = -1;
+        body.since = MAX(body.since, MAX(r->last_ns - OVERLAP_NS, r->o.now_ns));
+    }
+    return rc < 0 ? rc : subscribe(r, &body, e);
+}
+
+int log_reader_open(const struct log_reader_options *o, struct log_reader **ret, struct err *e)
+{
+    struct log_reader *r = xcalloc(1, sizeof(*r));
+
+    r->o = *o;
+    skep__logs_read_response__init(&r->nothing);
+    (void)pthread_mutex_init(&r->lock, NULL);
+    (void)pthread_cond_init(&r->resumed, NULL);
+    int rc = subscribe(r, o->request, e);
+
+    if (rc < 0)
+        log_reader_free(r);
+    else
+        *ret = r;
+    return rc;
+}
+
+void log_reader_free(struct log_reader *r)
+{
+    if (r == NULL)
+        return;
+    end_pause(r);
+    (void)pthread_cond_destroy(&r->resumed);
+    (void)pthread_mutex_destroy(&r->lock);
+    map_deinit(&r->positions);
+    arena_deinit(&r->arena);
+    arena_deinit(&r->scratch);
+    free(r->id);
+    free(r);
+}
+
+/* ---- reading ---- */
+
+static bool is_of_task(const void *value, const void *key)
+{
+    return strcmp(((const struct position *)value)->task_id, key) == 0;
+}
+
+/* Returns false for a line that was shown before the subscription was opened again. */
+static bool advance(struct log_reader *r, const Skep__LogMessage *m)
+{
+    uint64_t hash = hash_str(m->task_id, 0);
+    struct position *p = map_find(&r->positions, hash, is_of_task, m->task_id);
+
+    if (p == NULL) {
+        p = ARENA_NEW(&r->arena, struct position);
+        *p = (struct position){ .task_id = arena_strdup(&r->arena, m->task_id) };
+        map_add(&r->positions, hash, p);
+    }
+    if (p->resumed_ns != 0 && m->timestamp <= p->resumed_ns)
+        return false;
+    p->shown_ns = m->timestamp;
+    r->last_ns = MAX(r->last_ns, m->timestamp);
+    return true;
+}
+
+static void note_missing(struct log_reader *r, Skep__LogsReadResponse *answer)
+{
+    r->received += answer->n_messages;
+    if (answer->delivered > r->received) { /* an answer was lost on its way here */
+        answer->dropped += answer->delivered - r->received;
+        r->received = answer->delivered;
+    }
+    if (answer->dropped > 0 && r->missing.code == 0)
+        (void)err_set(&r->missing, ERR_UNAVAILABLE,
+                      "incomplete log stream: %" PRIu64 " lines were lost", answer->dropped);
+    /* A warning about a task says that it has no node yet, and so no lines either. */
+    for (size_t i = 0; i < answer->n_warnings && r->missing.code == 0; i++) {
+        if (strncmp(answer->warnings[i], "task ", strlen("task ")) != 0)
+            (void)err_set(&r->missing, ERR_UNAVAILABLE, "incomplete log stream: %.200s",
+                          answer->warnings[i]);
+    }
+}
+
+static int read_lines(struct log_reader *r, const Skep__LogsReadResponse **ret, struct err *e)
+{
+    Skep__LogsReadRequest body = SKEP__LOGS_READ_REQUEST__INIT;
+    const struct client_request q = { .method = SKEP__METHOD__METHOD_LOGS_READ,
+                                      .body = &body.base,
+                                      .answer = &skep__logs_read_response__descriptor,
+                                      .wait_ms = r->o.wait_ms };
+    ProtobufCMessage *m = NULL;
+    size_t kept = 0;
+
+    body.subscription_id = r->id;
+    body.wait_ms = r->o.wait_ms;
+    int rc = client_call(r->o.client, &q, &r->scratch, &m, e);
+
+    if (rc < 0)
+        return rc;
+    Skep__LogsReadResponse *answer = (Skep__LogsReadResponse *)m;
+
+    note_missing(r, answer);
+    for (size_t i = 0; i < answer->n_messages; i++) {
+        if (advance(r, answer->messages[i]))
+            answer->messages[kept++] = answer->messages[i];
+    }
+    answer->n_messages = kept;
+    r->failures = 0;
+    *ret = answer;
+    return 0;
+}
+
+/* Returns 0 if the next call may overcome the failure rc. */
+static int recover(struct log_reader *r, int rc)
+{
+    bool lost = rc == -ERR_TIMEOUT || rc == -ERR_UNAVAILABLE;
+
+    if (r->failures++ == 0)
+        r->failed_ms = client_now_ms(r->o.client);
+    if (!r->o.request->follow)
+        return lost && r->failures <= LOST_RETRIES ? 0 : rc;
+    if ((!lost && rc != -ERR_STALE && rc != -ERR_NOT_LEADER) ||
+        client_now_ms(r->o.client) >= r->failed_ms + OUTAGE_MS)
+        return rc;
+    free(TAKE_PTR(r->id));
+    return 0;
+}
+
+int log_reader_next(struct log_reader *r, const Skep__LogsReadResponse **ret, struct err *e)
+{
+    end_pause(r);
+    arena_reset(&r->scratch);
+    int rc = r->id == NULL ? subscribe_again(r, e) : 0;
+
+    if (rc == 0)
+        rc = read_lines(r, ret, e);
+    if (rc < 0 && (rc = recover(r, rc)) == 0)
+        *ret = &r->nothing;
+    return rc;
+}
+
+int log_reader_check(const struct log_reader *r, struct err *e)
+{
+    return r->missing.code == 0 ? 0 : err_set(e, ERR_UNAVAILABLE, "%s", r->missing.message);
+}
