@@ -23,7 +23,7 @@ struct logs {
     struct log_reader *reader;
     bool timestamps, framed;
     bool done;
-    struct err failure; /* why the stream ends early or with lines missing; code 0: it is whole */
+    bool broken; /* lines are missing */
     struct buf pending;
     size_t sent; /* bytes of pending already sent */
 };
@@ -79,13 +79,14 @@ static int read_some(struct logs *l, struct err *e)
     return rc;
 }
 
+/* Ends the stream with an error frame. A terminal's stream has no frames, so it is also cut. */
 static void fail(struct logs *l, int rc, const struct err *e)
 {
     CLEANUP_BUF struct buf line = BUF_INIT(ERR_MESSAGE_BYTES_MAX + 64);
 
     l->done = true;
-    (void)err_set(&l->failure, (enum err_code) - rc, "%s", err_message(e, rc));
-    if (buf_printf(&line, "Error grabbing logs: %s\n", l->failure.message) == 0)
+    l->broken = true;
+    if (buf_printf(&line, "Error grabbing logs: %s\n", err_message(e, rc)) == 0)
         (void)add_frame(l, 3, &line);
 }
 
@@ -98,7 +99,7 @@ static ssize_t read_stream(struct api_stream *s, void *data, size_t size)
         buf_clear(&l->pending);
         l->sent = 0;
         if (l->done)
-            return -1;
+            return l->broken && !l->framed ? API_STREAM_BROKEN : API_STREAM_END;
         int rc = read_some(l, &e);
 
         if (rc < 0)
