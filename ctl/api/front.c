@@ -24,11 +24,15 @@ struct front {
     void (*take)(void *ctx, int fd, bool read_only);
     void *ctx;
     struct users *users;
-    pthread_mutex_t lock; /* protects links */
+    struct flags *flags;  /* of `ctl api` */
+    pthread_mutex_t lock; /* protects links and both roots */
     struct link *links;
+    /* Digests of the root CA that tls trusts, and of the cluster's newest one. Nobody is served
+     * while they differ: a rotation ends users' certificates when it begins. */
+    char root[TOKEN_DIGEST_CHARS + 1], newest_root[TOKEN_DIGEST_CHARS + 1];
     atomic_uint count; /* open connections */
     struct tls_context *tls;
-    char root_digest[TOKEN_DIGEST_CHARS + 1];
+    pthread_mutex_t renewal; /* held while the certificate is checked and replaced */
     int64_t renew_at_ns;
 };
 
@@ -40,7 +44,7 @@ static void add_name(struct ctl *c, struct strings *names, const char *name)
         strings_add(&c->arena, names, name);
 }
 
-static int names_of_host(struct ctl *c, struct strings *names, struct err *e)
+static int names_of_host(const struct front *f, struct ctl *c, struct strings *names, struct err *e)
 {
     char host[HOST_NAME_BYTES_MAX] = "";
     Skep__InfoResponse *info = NULL;
@@ -49,8 +53,8 @@ static int names_of_host(struct ctl *c, struct strings *names, struct err *e)
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < flags_list_count(c->flags, "tls-name"); i++)
-        add_name(c, names, flags_list_at(c->flags, "tls-name", i));
+    for (size_t i = 0; i < flags_list_count(f->flags, "tls-name"); i++)
+        add_name(c, names, flags_list_at(f->flags, "tls-name", i));
     (void)gethostname(host, sizeof(host) - 1);
     add_name(c, names, host);
     add_name(c, names, info->hostname);
@@ -67,11 +71,23 @@ static int names_of_host(struct ctl *c, struct strings *names, struct err *e)
     return 0;
 }
 
-static int use(struct front *f, const struct guest_certificate *g, struct err *e)
+static const Skep__RootCa *newest_root(const Skep__Cluster *cluster)
 {
+    static const Skep__RootCa none = SKEP__ROOT_CA__INIT;
+
+    return cluster->next_root_ca != NULL ? cluster->next_root_ca
+           : cluster->root_ca != NULL    ? cluster->root_ca
+                                         : &none;
+}
+
+static int use(struct front *f, const struct guest_certificate *g, const Skep__RootCa *root,
+               struct err *e)
+{
+    CLEANUP_FREE char *root_pem =
+        xasprintf("%.*s", (int)root->certificate_pem.len, (const char *)root->certificate_pem.data);
     char *chain_and_key = xasprintf("%s%s", buf_str(&g->chain), buf_str(&g->key));
     const struct tls_context_options o = { .check = TLS_CHECK_USERS,
-                                           .root_ca_pem = buf_str(&g->roots),
+                                           .root_ca_pem = root_pem,
                                            .node_pem = chain_and_key };
     int64_t now_ns = clock_wall_ns();
     int rc = 0;
@@ -84,75 +100,88 @@ static int use(struct front *f, const struct guest_certificate *g, struct err *e
     if (rc < 0)
         return rc;
     f->renew_at_ns = now_ns + (g->expires_at_ns - now_ns) / 2;
-    return x509_root_digest(buf_str(&g->roots), f->root_digest, e);
+    (void)pthread_mutex_lock(&f->lock);
+    (void)snprintf(f->root, sizeof(f->root), "%s", root->digest);
+    (void)pthread_mutex_unlock(&f->lock);
+    return 0;
 }
 
 static int certify(struct front *f, struct ctl *c, struct err *e)
 {
     struct guest_certificate g;
     struct strings names = { 0 };
-    int rc = names_of_host(c, &names, e);
+    Skep__Cluster *cluster = NULL;
+    int rc = names_of_host(f, c, &names, e);
     struct guest_options o = { .server_names = names.items, .server_name_count = names.count };
 
     guest_certificate_init(&g);
     if (rc == 0)
         rc = guest_certificate_get(c, &o, &g, e);
     if (rc == 0)
-        rc = use(f, &g, e);
+        rc = cluster_get(c, &cluster, e);
+    if (rc == 0)
+        rc = use(f, &g, newest_root(cluster), e);
     guest_certificate_deinit(&g);
     return rc;
 }
 
-/* Tells whether the cluster has a new root CA. Returns false during a rotation, when both roots are
- * trusted: only the final root counts. */
-static bool other_root(const struct front *f, struct ctl *c)
+/* Replaces the certificate when half of its time is over, or it is not of this root (NULL: any). */
+static int renew(struct front *f, struct ctl *c, const char *root, struct err *e)
 {
-    Skep__Cluster *cluster = NULL;
-    char digest[TOKEN_DIGEST_CHARS + 1];
+    (void)pthread_mutex_lock(&f->renewal);
+    bool due = clock_wall_ns() >= f->renew_at_ns || (root != NULL && strcmp(root, f->root) != 0);
+    int rc = due ? certify(f, c, e) : 0;
 
-    if (cluster_get(c, &cluster, NULL) < 0 || cluster->root_ca == NULL ||
-        cluster->next_root_ca != NULL)
-        return false;
-    const ProtobufCBinaryData *pem = &cluster->root_ca->certificate_pem;
-    const char *text = arena_printf(&c->arena, "%.*s", (int)pem->len, (const char *)pem->data);
-    return x509_root_digest(text, digest, NULL) == 0 && strcmp(digest, f->root_digest) != 0;
+    (void)pthread_mutex_unlock(&f->renewal);
+    if (rc < 0)
+        log_warn("api.certificate", "error=\"%s\" next=\"tried again\"", e->message);
+    return rc;
 }
 
 void front_renew(struct front *f, struct ctl *c)
 {
     struct err e = { 0 };
 
-    if (clock_wall_ns() < f->renew_at_ns && !other_root(f, c))
-        return;
-    if (certify(f, c, &e) < 0)
-        log_warn("api.certificate", "error=\"%s\" next=\"tried again\"", e.message);
+    (void)renew(f, c, NULL, &e); /* the caller comes again */
 }
 
 /* ---- a connection ---- */
 
 struct link {
     struct front *front;
-    int outer, inner;     /* sockets to the client and to the HTTP server */
-    struct tls_user peer; /* valid after the handshake */
+    int outer, inner;                  /* sockets to the client and to the HTTP server */
+    struct tls_user peer;              /* valid after the handshake */
+    char root[TOKEN_DIGEST_CHARS + 1]; /* the front's, when the handshake began */
     struct link *prev, *next;
 };
 
-/* Shuts down the connections whose certificates were revoked; their threads clean up. */
-static void cut_refused(void *ctx)
+/* Needs the front's lock. */
+static bool is_allowed(const struct link *l)
 {
+    return strcmp(l->root, l->front->newest_root) == 0 &&
+           users_allowed(l->front->users, l->peer.name, l->peer.issued_ns);
+}
+
+/* Shuts down the connections whose certificates were revoked or are of a former root; their threads
+ * clean up. Then follows the new root, if there is one. */
+static int on_cluster(void *ctx, struct ctl *c, const Skep__Cluster *cluster, struct err *e)
+{
+    const char *root = newest_root(cluster)->digest;
     struct front *f = ctx;
     struct link *l;
 
     (void)pthread_mutex_lock(&f->lock);
+    (void)snprintf(f->newest_root, sizeof(f->newest_root), "%s", root);
     DL_FOREACH(f->links, l)
     {
-        if (users_allowed(f->users, l->peer.name, l->peer.issued_ns))
+        if (is_allowed(l))
             continue;
         log_info("api.refused", "user=%s reason=\"certificate taken back\"", l->peer.name);
         (void)shutdown(l->outer, SHUT_RDWR);
         (void)shutdown(l->inner, SHUT_RDWR);
     }
     (void)pthread_mutex_unlock(&f->lock);
+    return renew(f, c, root, e);
 }
 
 /* Registers a connection, then checks its certificate. In this order no revocation is missed: a
@@ -163,8 +192,10 @@ static bool enter(struct link *l)
 
     (void)pthread_mutex_lock(&f->lock);
     DL_APPEND(f->links, l);
+    bool allowed = is_allowed(l);
+
     (void)pthread_mutex_unlock(&f->lock);
-    return users_allowed(f->users, l->peer.name, l->peer.issued_ns);
+    return allowed;
 }
 
 static void leave(struct link *l)
@@ -221,6 +252,9 @@ static void *listen_on(void *ctx)
         }
         l = xcalloc(1, sizeof(*l));
         *l = (struct link){ .front = f, .outer = fd, .inner = -1 };
+        (void)pthread_mutex_lock(&f->lock);
+        memcpy(l->root, f->root, sizeof(l->root));
+        (void)pthread_mutex_unlock(&f->lock);
         if (pthread_create(&thread, NULL, serve, l) == 0) {
             (void)pthread_detach(thread);
             continue;
@@ -242,9 +276,12 @@ struct front *front_new(struct ctl *c, const struct front_options *o, struct err
     f->take = o->take;
     f->ctx = o->ctx;
     (void)pthread_mutex_init(&f->lock, NULL);
+    (void)pthread_mutex_init(&f->renewal, NULL);
+    f->flags = c->flags;
     rc = certify(f, c, e);
     if (rc == 0) {
-        f->users = users_new(c, o->managers, cut_refused, f, e);
+        memcpy(f->newest_root, f->root, sizeof(f->root));
+        f->users = users_new(c, o->managers, on_cluster, f, e);
         rc = f->users != NULL ? 0 : -e->code;
     }
     if (rc == 0 && pthread_create(&thread, NULL, listen_on, f) != 0)

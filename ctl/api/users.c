@@ -15,7 +15,7 @@ struct refused {
 
 struct users {
     struct client_options options;
-    void (*changed)(void *ctx);
+    users_changed_fn *changed;
     void *ctx;
     pthread_mutex_t lock;
     size_t count;
@@ -87,7 +87,8 @@ static void follow(struct users *u, struct ctl *c)
 
     while (watch(c, &since, &e) == 0 && cluster_get(c, &cluster, &e) == 0) {
         take(u, cluster);
-        u->changed(u->ctx);
+        if (u->changed(u->ctx, c, cluster, &e) < 0)
+            break;
         arena_reset(&c->arena);
     }
     log_debug("api.users", "error=\"%s\" next=\"asked again\"", e.message);
@@ -109,7 +110,7 @@ static void *run(void *ctx)
     return NULL;
 }
 
-struct users *users_new(struct ctl *c, const struct client_options *o, void (*changed)(void *ctx),
+struct users *users_new(struct ctl *c, const struct client_options *o, users_changed_fn *changed,
                         void *ctx, struct err *e)
 {
     struct users *u = xcalloc(1, sizeof(*u));

@@ -16,9 +16,13 @@ enum {
 
 struct users;
 
+/* Receives the cluster object after each change, with the thread's own c. After an error it is
+ * called again soon. */
+typedef int users_changed_fn(void *ctx, struct ctl *c, const Skep__Cluster *cluster, struct err *e);
+
 /* Reads the revocations with c's client, then follows them in a thread with its own client until
  * the process ends. That thread calls changed(). Returns NULL with e set on failure. */
-struct users *users_new(struct ctl *c, const struct client_options *o, void (*changed)(void *ctx),
+struct users *users_new(struct ctl *c, const struct client_options *o, users_changed_fn *changed,
                         void *ctx, struct err *e);
 /* Tells whether the certificate with this name and issue time is not revoked. Thread safe. */
 bool users_allowed(struct users *u, const char *name, int64_t issued_ns);

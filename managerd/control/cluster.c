@@ -88,8 +88,10 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
         cluster.join_token_manager = new_token(env, old);
     if (req->rotate_root_ca && env->next_root_ca == NULL)
         return err_set(e, ERR_PRECONDITION, "this cluster has no root CA that could be replaced");
-    if (req->rotate_root_ca)
+    if (req->rotate_root_ca) {
         cluster.next_root_ca = env->next_root_ca;
+        control_users_end(env, &cluster);
+    }
     int rc = change_unlock_key(env, old, req->rotate_unlock_key, &cluster, e);
 
     if (rc < 0)

@@ -88,6 +88,8 @@ control_change_fn control_node_update, control_node_remove;
 control_answer_fn control_node_updated;
 /* user.c */
 control_change_fn control_user_remove;
+/* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */
+void control_users_end(const struct control_env *env, Skep__Cluster *cluster);
 /* Finds a user by name; NULL if no certificate of that name is on record. */
 const Skep__User *control_user_find(const struct store *s, const char *name);
 /* Records a certificate that is about to be issued. -ERR_TOO_BIG at CONTROL_USERS_MAX users. */

@@ -19,6 +19,30 @@ const Skep__User *control_user_find(const struct store *s, const char *name)
     return NULL;
 }
 
+/* Tells whether a record is still needed. One that a rotation has ended (control_users_end())
+ * serves endpoints of older versions until they have the new root, and then gives way to others. */
+static bool is_needed(const struct control_env *env, const Skep__Cluster *cluster,
+                      const Skep__User *u)
+{
+    if (u->expires_at == u->refused_until && cluster->next_root_ca != NULL)
+        return true;
+    if (u->expires_at == u->refused_until && cluster->n_users >= CONTROL_USERS_MAX)
+        return false;
+    return u->expires_at + CERTIFICATE_SKEW_NS > env->core->wall_ns;
+}
+
+static int check_level(const struct control_env *env, struct err *e)
+{
+    uint32_t level = level_of_cluster(env->core->store);
+
+    if (level >= LEVEL_2)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "users need feature level %d, or their certificates could not be revoked; the "
+                   "cluster has %u, and 'ctl info' says why",
+                   LEVEL_2, level);
+}
+
 /* Stores user, replacing any of the same name. Drops users whose last certificate has expired. */
 static int put(const struct control_env *env, Skep__User *user, struct store_tx *tx, struct err *e)
 {
@@ -28,8 +52,7 @@ static int put(const struct control_env *env, Skep__User *user, struct store_tx 
 
     cluster.users = arena_array(env->arena, old->n_users + 1, sizeof(*cluster.users));
     for (size_t i = 0; i < old->n_users; i++) {
-        if (old->users[i]->expires_at + CERTIFICATE_SKEW_NS > env->core->wall_ns &&
-            strcmp(old->users[i]->name, user->name) != 0)
+        if (is_needed(env, old, old->users[i]) && strcmp(old->users[i]->name, user->name) != 0)
             cluster.users[kept++] = old->users[i];
     }
     if (kept >= CONTROL_USERS_MAX)
@@ -50,6 +73,8 @@ int control_user_certified(const struct control_env *env, const Skep__User *new,
     const Skep__User *old = control_user_find(env->core->store, new->name);
     Skep__User *user = ARENA_NEW(env->arena, Skep__User);
 
+    if (check_level(env, e) < 0)
+        return -ERR_PRECONDITION;
     *user = *new;
     if (old != NULL) {
         bool valid = old->created_at > old->refused_until;
@@ -59,6 +84,20 @@ int control_user_certified(const struct control_env *env, const Skep__User *new,
         user->read_only = new->read_only && (!valid || old->read_only);
     }
     return put(env, user, tx, e);
+}
+
+void control_users_end(const struct control_env *env, Skep__Cluster *cluster)
+{
+    Skep__User **users = arena_array(env->arena, cluster->n_users + 1, sizeof(*users));
+
+    for (size_t i = 0; i < cluster->n_users; i++) {
+        Skep__User *u = arena_dup(env->arena, cluster->users[i], sizeof(*u));
+
+        u->refused_until = MAX(MAX(u->refused_until, u->created_at), env->core->wall_ns);
+        u->expires_at = u->refused_until;
+        users[i] = u;
+    }
+    cluster->users = users;
 }
 
 int control_user_remove(const struct control_env *env, const ProtobufCMessage *request,
@@ -71,11 +110,8 @@ int control_user_remove(const struct control_env *env, const ProtobufCMessage *r
 
     if (cluster == NULL)
         return err_set(e, ERR_NOT_FOUND, "no cluster yet");
-    if (level_of_cluster(env->core->store) < LEVEL_2)
-        return err_set(
-            e, ERR_PRECONDITION,
-            "certificates can be taken back from feature level %d on; the cluster has %u", LEVEL_2,
-            level_of_cluster(env->core->store));
+    if (check_level(env, e) < 0)
+        return -ERR_PRECONDITION;
     if (old == NULL || old->created_at <= old->refused_until)
         return err_set(e, ERR_NOT_FOUND, "no such user: %.64s", req->name);
     *user = *old;

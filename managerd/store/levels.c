@@ -23,7 +23,7 @@ static const struct level_rule rules[] = {
     /* Managers only show the names; agents choose among them. */
     { FIELD(named_count, "names"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(container_spec, "oom_score_adj"), .level = LEVEL_2, .below = LEVEL_REFUSE, .text = "--oom-score-adj" },
-    /* control_user_remove() checks the level itself. */
+    /* managerd/control/user.c checks the level itself. */
     { FIELD(cluster, "users"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "name"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "read_only"), .level = LEVEL_2, .below = LEVEL_OMIT },

@@ -93,6 +93,39 @@ START_TEST(they_are_forgotten_with_their_last_certificate)
 }
 END_TEST
 
+static void rotate(void)
+{
+    static Skep__RootCa next = SKEP__ROOT_CA__INIT;
+    Skep__ClusterUpdateRequest r = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
+    struct control_subject subject = { 0 };
+
+    r.rotate_root_ca = true;
+    env.next_root_ca = &next;
+    ck_assert_int_eq(control_cluster_update(&env, &r.base, f.tx, &subject, &e), 0);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+}
+
+static void end_rotation(void)
+{
+    Skep__Cluster *cluster = fixture_edit(&f, SKEP__KIND__KIND_CLUSTER, CLUSTER);
+
+    cluster->next_root_ca = NULL;
+    ck_assert_int_eq(fixture_update(&f, cluster), 0);
+}
+
+START_TEST(a_rotation_revokes_all_earlier_certificates)
+{
+    ck_assert_int_eq(certify("ann", false), 0);
+    core.wall_ns += 5 * S;
+    rotate();
+    ck_assert_int_eq(take_back("ann"), -ERR_NOT_FOUND);
+    core.wall_ns += 2 * DAY * S; /* a node that is down holds the rotation up */
+    ck_assert_int_eq(certify("bob", false), 0);
+    ck_assert_int_eq(control_user_find(f.s, "ann")->refused_until, 1005 * S);
+    ck_assert_int_eq(control_user_find(f.s, "bob")->refused_until, 0);
+}
+END_TEST
+
 START_TEST(there_is_a_limit)
 {
     char name[16];
@@ -104,6 +137,9 @@ START_TEST(there_is_a_limit)
     ck_assert_int_eq(certify("u5", false), 0);
     ck_assert_int_eq(certify("one", false), -ERR_TOO_BIG);
     ck_assert_int_eq(take_back("u5"), 0);
+    rotate();
+    end_rotation();
+    ck_assert_int_eq(certify("one", false), 0);
 }
 END_TEST
 
@@ -113,6 +149,7 @@ START_TEST(old_managers_would_not_know)
     fixture_init(&f, 7);
     ck_assert_int_eq(fixture_add(&f, fixture_cluster(&f, CLUSTER)), 0);
     core.store = f.s;
+    ck_assert_int_eq(certify("ann", false), -ERR_PRECONDITION);
     ck_assert_int_eq(take_back("ann"), -ERR_PRECONDITION);
     ck_assert_ptr_nonnull(strstr(e.message, "feature level 2"));
 }
@@ -127,6 +164,7 @@ int main(void)
     tcase_add_test(t, what_was_issued_is_refused_and_what_comes_later_is_not);
     tcase_add_test(t, a_leader_whose_clock_is_behind_takes_back_too);
     tcase_add_test(t, they_are_forgotten_with_their_last_certificate);
+    tcase_add_test(t, a_rotation_revokes_all_earlier_certificates);
     tcase_add_test(t, there_is_a_limit);
     tcase_add_test(t, old_managers_would_not_know);
     suite_add_tcase(s, t);
