@@ -298,54 +298,65 @@ static bool occupies(const Skep__Task *t)
     return t->status == NULL || t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
 }
 
+/* Groups the network's tasks: {"service id": [task, …]}. */
+static json_t *tasks_by_service(struct ctl *c, const struct verbose *v)
+{
+    json_t *groups = json_object();
+
+    for (size_t i = 0; i < v->tasks.count; i++) {
+        const Skep__Task *t = v->tasks.items[i]->task;
+        const Skep__Service *s = objects_service(&v->services, t->service_id);
+
+        if (s == NULL || !occupies(t) || attachment_of(t, v->network->id) == NULL)
+            continue;
+        if (json_object_get(groups, s->id) == NULL)
+            (void)json_object_set_new(groups, s->id, json_array());
+        (void)json_array_append_new(json_object_get(groups, s->id), task_entry_json(c, v, t, s));
+    }
+    return groups;
+}
+
 static json_t *services_json(struct ctl *c, const struct verbose *v)
 {
-    json_t *all = json_object();
+    json_t *all = json_object(), *groups = tasks_by_service(c, v);
 
     for (size_t i = 0; i < v->services.count; i++) {
         const Skep__Service *s = v->services.items[i]->service;
         const char *vip = vip_of(c, s, v->network->id);
-        json_t *tasks = json_array();
+        json_t *tasks = json_object_get(groups, s->id);
 
-        for (size_t k = 0; k < v->tasks.count; k++) {
-            const Skep__Task *t = v->tasks.items[k]->task;
-
-            if (strcmp(t->service_id, s->id) == 0 && occupies(t) &&
-                attachment_of(t, v->network->id) != NULL)
-                (void)json_array_append_new(tasks, task_entry_json(c, v, t, s));
-        }
-        if (vip[0] == '\0' && json_array_size(tasks) == 0) {
-            json_decref(tasks);
+        if (vip[0] == '\0' && tasks == NULL)
             continue;
-        }
+        tasks = tasks != NULL ? json_incref(tasks) : json_array();
         (void)json_object_set_new(all, service_name(s),
                                   json_pack("{sssosiso}", "VIP", vip, "Ports",
                                             service_ports_json(c, s), "LocalLBIndex", 0, "Tasks",
                                             tasks));
     }
+    json_decref(groups);
     return all;
 }
 
 /* Nodes that have a task in the network. */
 static json_t *peers_json(const struct verbose *v)
 {
-    json_t *list = json_array();
+    json_t *list = json_array(), *used = json_object();
 
+    for (size_t i = 0; i < v->tasks.count; i++) {
+        const Skep__Task *t = v->tasks.items[i]->task;
+
+        if (occupies(t) && attachment_of(t, v->network->id) != NULL)
+            (void)json_object_set_new(used, t->node_id, json_true());
+    }
     for (size_t i = 0; i < v->nodes.count; i++) {
         const Skep__Node *n = v->nodes.items[i]->node;
-        bool here = v->network->spec->ingress;
 
-        for (size_t k = 0; !here && k < v->tasks.count; k++) {
-            const Skep__Task *t = v->tasks.items[k]->task;
-
-            here = strcmp(t->node_id, n->id) == 0 && occupies(t) &&
-                   attachment_of(t, v->network->id) != NULL;
-        }
-        if (here)
+        if (v->network->spec->ingress || json_object_get(used, n->id) != NULL)
             (void)json_array_append_new(list,
                                         json_pack("{ssss}", "Name", node_name(n), "IP",
                                                   n->status != NULL ? n->status->address : ""));
     }
+    json_decref(used);
     return list;
 }
 

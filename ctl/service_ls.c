@@ -62,13 +62,19 @@ static const char *replicas_text(struct ctl *c, const Skep__Service *s,
     return arena_printf(&c->arena, "%" PRIu64 "/%" PRIu64, running, desired);
 }
 
+static int compare_status(const void *id, const void *status)
+{
+    return strcmp(id, (*(Skep__ServiceStatus *const *)status)->service_id);
+}
+
 static const Skep__ServiceStatus *find_status(const struct objects *list, const char *id)
 {
-    for (size_t i = 0; i < list->status_count; i++) {
-        if (strcmp(list->statuses[i]->service_id, id) == 0)
-            return list->statuses[i];
-    }
-    return NULL;
+    Skep__ServiceStatus **at =
+        list->status_count == 0
+            ? NULL
+            : bsearch(id, list->statuses, list->status_count, sizeof(*at), compare_status);
+
+    return at != NULL ? *at : NULL;
 }
 
 static json_t *service_row(struct ctl *c, const Skep__Service *s, const struct objects *list)
@@ -184,6 +190,7 @@ int service_ps(struct ctl *c)
         rc = object_list(c, SKEP__KIND__KIND_TASK, &f, &tasks, &e);
         if (rc < 0)
             return ctl_error(c, rc, &e);
+        objects_index(&c->arena, &services);
         status |= tasks_print(c, &tasks, &services);
     }
     for (size_t i = 0; i < missing.count; i++)

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/hash.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
@@ -9,7 +10,7 @@
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
 
-enum { ERROR_CHARS_MAX = 30, REASONS_MAX = 5 };
+enum { ERROR_CHARS_MAX = 30, REASONS_MAX = 5, REVISION_BUCKETS = 8192 };
 
 static const struct column task_columns[] = {
     { "ID", "ID" },
@@ -162,8 +163,9 @@ const Skep__ServiceSpec *task_spec(struct ctl *c, const Skep__Task *t, const Ske
     return o->revision->spec;
 }
 
-/* Old revisions repeat in a history: ask for each once. The newest are at the end. */
+/* Old revisions repeat in a history: ask for each once. */
 struct revision {
+    struct revision *next;  /* in its bucket */
     const Skep__Task *task; /* one that was made from it */
     const Skep__ServiceSpec *spec;
 };
@@ -171,10 +173,16 @@ struct revision {
 const Skep__ServiceSpec *revisions_find(struct ctl *c, struct revisions *known, const Skep__Task *t,
                                         const Skep__Service *service)
 {
-    struct revision *r;
+    if (service != NULL && service->meta != NULL && service->meta->spec_version == t->spec_version)
+        return service->spec;
+    if (known->buckets == NULL)
+        known->buckets = arena_array(&c->arena, REVISION_BUCKETS, sizeof(*known->buckets));
+    struct revision **bucket =
+                        &known
+                             ->buckets[hash_str(t->service_id, t->spec_version) % REVISION_BUCKETS],
+                    *r;
 
-    for (size_t i = known->count; i > 0; i--) {
-        r = known->items[i - 1];
+    for (r = *bucket; r != NULL; r = r->next) {
         if (r->task->spec_version == t->spec_version &&
             strcmp(r->task->service_id, t->service_id) == 0)
             return r->spec;
@@ -182,7 +190,8 @@ const Skep__ServiceSpec *revisions_find(struct ctl *c, struct revisions *known, 
     r = ARENA_NEW(&c->arena, struct revision);
     r->task = t;
     r->spec = task_spec(c, t, service);
-    LIST_ADD(&c->arena, known->count, known->items, r);
+    r->next = *bucket;
+    *bucket = r;
     return r->spec;
 }
 

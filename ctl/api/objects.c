@@ -167,13 +167,10 @@ static void name_networks(json_t *task, const struct objects *networks)
     {
         json_t *to = json_object_get(attachment, "Network");
         const char *id = json_string_value(json_object_get(to, "ID"));
+        const Skep__Network *n = id != NULL ? objects_network(networks, id) : NULL;
 
-        for (size_t k = 0; k < networks->count; k++) {
-            const Skep__Network *n = networks->items[k]->network;
-
-            if (id != NULL && strcmp(n->id, id) == 0)
-                json_describe_network(to, n);
-        }
+        if (n != NULL)
+            json_describe_network(to, n);
     }
 }
 
@@ -189,6 +186,7 @@ static int read_tasks(struct api_request *r, struct task_list *l, struct err *e)
         rc = tasks_filter(r->c, &f, true, e);
     if (rc == 0)
         rc = own_filters(r, &given, &f, l, e);
+    objects_index(&r->c->arena, &l->services);
     if (rc == 0)
         rc = object_list(r->c, SKEP__KIND__KIND_TASK, &f, &l->tasks, e);
     if (rc == 0 && f.n_service_ids == 0 && l->tasks.count > 0)

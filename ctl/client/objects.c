@@ -1,6 +1,7 @@
 #include "ctl/client/objects.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "ctl/parse/parse.h"
@@ -128,6 +129,9 @@ int object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter
         if (more && body.after_id == NULL)
             return err_set(e, ERR_PROTO, "managerd listed an object without an id");
     }
+    if (kind == SKEP__KIND__KIND_SERVICE || kind == SKEP__KIND__KIND_NODE ||
+        kind == SKEP__KIND__KIND_NETWORK)
+        objects_index(&c->arena, ret);
     return 0;
 }
 
@@ -251,24 +255,60 @@ const char *node_name(const Skep__Node *n)
     return a != NULL && a->name[0] != '\0' ? a->name : n->id;
 }
 
-const Skep__Service *objects_service(const struct objects *list, const char *id)
+static int compare_id(const void *id, const void *item)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        const Skep__Object *o = list->items[i];
+    const char *own = object_id(*(Skep__Object *const *)item);
 
-        if (o->object_case == SKEP__OBJECT__OBJECT_SERVICE && strcmp(o->service->id, id) == 0)
-            return o->service;
+    return strcmp(id, own != NULL ? own : "");
+}
+
+static int compare_items(const void *a, const void *b)
+{
+    const char *id = object_id(*(Skep__Object *const *)a);
+
+    return compare_id(id != NULL ? id : "", b);
+}
+
+void objects_index(struct arena *a, struct objects *list)
+{
+    if (list->count == 0)
+        return;
+    list->by_id = arena_dup(a, list->items, list->count * sizeof(*list->items));
+    list->indexed_count = list->count;
+    qsort(list->by_id, list->count, sizeof(*list->by_id), compare_items);
+}
+
+static const Skep__Object *find(const struct objects *list, const char *id)
+{
+    if (list->count > 0 && list->indexed_count == list->count) {
+        Skep__Object **at = bsearch(id, list->by_id, list->count, sizeof(*at), compare_id);
+
+        return at != NULL ? *at : NULL;
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        if (compare_id(id, &list->items[i]) == 0)
+            return list->items[i];
     }
     return NULL;
 }
 
+const Skep__Service *objects_service(const struct objects *list, const char *id)
+{
+    const Skep__Object *o = find(list, id);
+
+    return o != NULL && o->object_case == SKEP__OBJECT__OBJECT_SERVICE ? o->service : NULL;
+}
+
 const Skep__Node *objects_node(const struct objects *list, const char *id)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        const Skep__Object *o = list->items[i];
+    const Skep__Object *o = find(list, id);
 
-        if (o->object_case == SKEP__OBJECT__OBJECT_NODE && strcmp(o->node->id, id) == 0)
-            return o->node;
-    }
-    return NULL;
+    return o != NULL && o->object_case == SKEP__OBJECT__OBJECT_NODE ? o->node : NULL;
+}
+
+const Skep__Network *objects_network(const struct objects *list, const char *id)
+{
+    const Skep__Object *o = find(list, id);
+
+    return o != NULL && o->object_case == SKEP__OBJECT__OBJECT_NETWORK ? o->network : NULL;
 }

@@ -13,8 +13,10 @@ struct objects {
     size_t count;
     Skep__Object **items;
     size_t status_count;
-    Skep__ServiceStatus **statuses; /* services only */
+    Skep__ServiceStatus **statuses; /* services only; sorted by id */
     uint64_t version;
+    Skep__Object **by_id; /* the items sorted by id, as of the last objects_index() */
+    size_t indexed_count;
 };
 
 /* Makes one call in the command's arena; the client must have been opened. */
@@ -88,7 +90,11 @@ const char *text_title(struct arena *a, const char *text);
 /* Never NULL. */
 const char *service_name(const Skep__Service *s);
 const char *node_name(const Skep__Node *n);
+/* Makes the lookups below take logarithmic time. object_list() does so for the kinds that have a
+ * lookup; call it after adding items to a list. */
+void objects_index(struct arena *a, struct objects *list);
 /* NULL when the id is not in the list. */
+const Skep__Network *objects_network(const struct objects *list, const char *id);
 const Skep__Service *objects_service(const struct objects *list, const char *id);
 const Skep__Node *objects_node(const struct objects *list, const char *id);
 
@@ -121,8 +127,7 @@ int tasks_filter(struct ctl *c, Skep__ObjectFilter *f, bool with_node, struct er
  * repeat in a task history. `service` is the task's service, or NULL. tasks.c */
 struct revision;
 struct revisions {
-    size_t count;
-    struct revision **items;
+    struct revision **buckets; /* a hash table; NULL while it is empty */
 };
 const Skep__ServiceSpec *revisions_find(struct ctl *c, struct revisions *known, const Skep__Task *t,
                                         const Skep__Service *service);

@@ -1,6 +1,7 @@
 /* Serves reads: one object, pages of objects, and the changes since a version. */
 #include "managerd/control/control.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/hash.h"
@@ -109,14 +110,30 @@ static bool list_tasks_of_service(const struct control_env *env, const Skep__Obj
     return true;
 }
 
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Looks tasks' services up in a sorted list: `stack ps` may name thousands. */
 static void list_all(const struct control_env *env, const Skep__ObjectListRequest *req,
                      struct page *p)
 {
+    Skep__ObjectFilter f =
+        req->filter != NULL ? *req->filter : (Skep__ObjectFilter)SKEP__OBJECT_FILTER__INIT;
+    size_t count = req->kind == SKEP__KIND__KIND_TASK ? f.n_service_ids : 0;
+    char **ids = count > 0 ? arena_dup(env->arena, f.service_ids, count * sizeof(*ids)) : NULL;
     const ProtobufCMessage *o;
 
+    if (ids != NULL)
+        qsort(ids, count, sizeof(*ids), compare_texts);
+    f.n_service_ids = 0;
     for (o = store_after(env->core->store, req->kind, req->after_id); o != NULL;
          o = store_next(env->core->store, o)) {
-        if (control_filter_matches(req->filter, o, env->core->store) && !page_add(env, p, o))
+        if (ids != NULL && bsearch(&((const Skep__Task *)o)->service_id, ids, count, sizeof(*ids),
+                                   compare_texts) == NULL)
+            continue;
+        if (control_filter_matches(&f, o, env->core->store) && !page_add(env, p, o))
             return;
     }
 }
