@@ -113,8 +113,17 @@ void api_answer_header(struct api_answer *a, const char *name, const char *value
         a->headers[a->header_count++] = (struct api_header){ name, value };
 }
 
+void api_shared_unref(struct api_shared *s)
+{
+    if (s == NULL || --s->refs > 0)
+        return;
+    buf_deinit(&s->text);
+    free(s);
+}
+
 void api_answer_deinit(struct api_answer *a)
 {
+    api_shared_unref(TAKE_PTR(a->shared));
     json_decref(a->json);
     a->json = NULL;
     buf_deinit(&a->list);

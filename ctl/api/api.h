@@ -86,12 +86,21 @@ struct api_header {
 
 enum { API_HEADERS_MAX = 16, API_LIST_BYTES_MAX = 1 << 30 };
 
+/* A JSON text, with its final newline, that several answers may send at once. */
+struct api_shared {
+    _Atomic size_t refs;
+    struct buf text;
+};
+/* answer.c: drops a reference to s, which may be NULL. */
+void api_shared_unref(struct api_shared *s);
+
 struct api_answer {
-    int status;       /* HTTP status; 0 until the request is answered */
-    json_t *json;     /* the body as a JSON tree; owned */
-    struct buf list;  /* or the body as serialized JSON */
-    const char *text; /* or the body as text/plain */
-    const char *type; /* Content-Type of any other body */
+    int status;                /* HTTP status; 0 until the request is answered */
+    json_t *json;              /* the body as a JSON tree; owned */
+    struct buf list;           /* or the body as serialized JSON */
+    struct api_shared *shared; /* or as a text that is shared; one reference is owned */
+    const char *text;          /* or the body as text/plain */
+    const char *type;          /* Content-Type of any other body */
     struct api_stream *stream;
     uint64_t size; /* length of the stream in bytes; 0: unknown */
     struct api_header headers[API_HEADERS_MAX];

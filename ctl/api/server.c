@@ -202,6 +202,11 @@ static struct MHD_Response *make_response(struct work *w, const char **ret_type)
         return MHD_create_response_from_callback(a->size != 0 ? a->size : MHD_SIZE_UNKNOWN,
                                                  SERVER_BLOCK_BYTES, read_stream, w, NULL);
     }
+    if (a->shared != NULL) { /* the answer keeps its reference until the request has ended */
+        *ret_type = "application/json";
+        return MHD_create_response_from_buffer(a->shared->text.size, a->shared->text.data,
+                                               MHD_RESPMEM_PERSISTENT);
+    }
     if (a->list.size > 0) {
         struct MHD_Response *response;
 

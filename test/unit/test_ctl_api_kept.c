@@ -1,0 +1,94 @@
+/* Checks that requests which arrive together share one answer. */
+#include "ctl/api/kept.h"
+
+#include <check.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "test/lib/ctl_fake.h"
+
+enum { READERS = 8 };
+
+static struct kept *kept;
+static _Atomic int builds;
+
+struct reader {
+    pthread_t thread;
+    struct fake fake;
+    struct ctl c;
+    struct api_answer answer;
+    int rc;
+};
+
+/* Makes a list that is too long for the cache, slowly enough for all readers to arrive. */
+static int long_list(struct api_request *r, struct api_answer *a, struct err *e)
+{
+    const size_t size = KEPT_BYTES_MAX / 4;
+
+    (void)r;
+    (void)e;
+    builds++;
+    while (kept_waiting(kept) + (size_t)builds < READERS)
+        (void)usleep(1000);
+    a->status = 200;
+    a->list.size_max = API_LIST_BYTES_MAX;
+    memset(buf_reserve(&a->list, size), ' ', size);
+    buf_commit(&a->list, size);
+    return 0;
+}
+
+static void *ask(void *ctx)
+{
+    struct reader *reader = ctx;
+    struct api_request r = { .c = &reader->c, .tail = "/tasks", .kept = kept, .asker = reader };
+    struct err e = { 0 };
+
+    reader->rc = kept_answer(&r, &reader->answer, long_list, &e);
+    return NULL;
+}
+
+START_TEST(concurrent_readers_share_one_answer)
+{
+    static struct reader readers[READERS];
+    Skep__Changes changes = SKEP__CHANGES__INIT;
+
+    kept = kept_new();
+    for (size_t i = 0; i < READERS; i++) {
+        fake_fill(&readers[i].fake);
+        readers[i].fake.changes = &changes;
+        readers[i].c.client = fake_client(&readers[i].fake);
+        ck_assert_int_eq(pthread_create(&readers[i].thread, NULL, ask, &readers[i]), 0);
+    }
+    for (size_t i = 0; i < READERS; i++)
+        (void)pthread_join(readers[i].thread, NULL);
+    ck_assert_int_eq(builds, 1);
+    ck_assert_ptr_nonnull(readers[0].answer.shared);
+    for (size_t i = READERS; i-- > 0;) {
+        ck_assert_int_eq(readers[i].rc, 0);
+        ck_assert_int_eq(readers[i].answer.status, 200);
+        ck_assert_ptr_eq(readers[i].answer.shared, readers[0].answer.shared);
+        api_answer_deinit(&readers[i].answer);
+        client_close(readers[i].c.client);
+        arena_deinit(&readers[i].c.arena);
+        fake_deinit(&readers[i].fake);
+    }
+    kept_free(kept);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("ctl_api_kept");
+    TCase *t = tcase_create("kept");
+
+    tcase_set_timeout(t, 60);
+    tcase_add_test(t, concurrent_readers_share_one_answer);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
