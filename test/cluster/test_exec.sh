@@ -108,7 +108,7 @@ policy() { lab exec w1 sh -c "echo '$1' >/etc/skep/agentd.conf" && lab stop w1 a
 check "w1 lets others only look" policy "engine-calls read"
 refused() { at "$follower" exec there.1 true 2>&1 | grep -q 'would need "engine-calls exec"'; }
 eventually 10 "a command is refused, with what to change" refused
-says "its processes are shown" "sleep 3600" at "$follower" top there.1
+says "its processes are shown, without their arguments" " sleep$" at "$follower" top there.1
 check "as it was" policy ""
 check "the services go" ctl service rm there doomed traefik agent cadvisor exporter writer
 for host in m1 w1; do lab exec $host sh -c 'kill $(pgrep -f "^ctl api --listen"); rm -f /run/skep/docker*.sock'; done
