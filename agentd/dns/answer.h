@@ -15,8 +15,8 @@
  * name: a network may be called "net" or "internal".
  *
  * Times to live: 1 s for tasks, so that clients with caches follow tasks as they come and go. 5 s
- * for virtual addresses, which last as long as their service: a service that was removed and
- * created again has another one, and the old one is given away after a while. A query costs 20 us.
+ * for virtual addresses, which last as long as their service: one that was removed and
+ * created again may get another address. A query costs 20 us.
  * Negative answers carry no SOA, so they are not cached (RFC 2308 §5). */
 #ifndef SKEP_AGENTD_DNS_ANSWER_H
 #define SKEP_AGENTD_DNS_ANSWER_H

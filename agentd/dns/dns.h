@@ -1,14 +1,15 @@
 /* Serves DNS to this host's containers. Each network has listeners (UDP and TCP) in its router
  * namespace, on the gateway addresses. The socket tells the network and the source address the
  * task, and so in which networks the task can resolve names. Answers come straight from the tables
- * (agentd/netplan/tables.h). Other names are forwarded, from the host's namespace, to the task's
- * own name servers or the host's resolvers. Runs on the loop thread. RFC 1035, 6891 (EDNS size),
- * 7766 (TCP). */
+ * (agentd/netplan/tables.h). Other names are forwarded to the task's own name servers, from the
+ * task's namespace, or else to the engine's or the host's, from the host's namespace. Runs on the
+ * loop thread. RFC 1035, 6891 (EDNS size), 7766 (TCP). */
 #ifndef SKEP_AGENTD_DNS_DNS_H
 #define SKEP_AGENTD_DNS_DNS_H
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "agentd/netplan/tables.h"
 #include "common/err.h"
@@ -18,18 +19,28 @@ struct dns;
 
 enum {
     DNS_SERVERS_MAX = 3, /* as in libc */
-    DNS_SERVERS_NONE,    /* in place of a server count: do not resolve external names */
     DNS_OPTIONS_MAX = 16,
+};
+
+/* How external names are resolved for one task. */
+struct dns_asker {
+    bool unknown;  /* no attached task has the address; after a restart, not yet */
+    bool isolated; /* it has internal networks only: nothing is asked from the host for it */
+    struct ip servers[DNS_SERVERS_MAX]; /* its own, which are asked from its namespace */
+    size_t server_count;
+    pid_t pid;      /* a process in that namespace; 0: ask from the host's */
+    uint64_t inode; /* of the namespace, because the pid may be reused */
 };
 
 struct dns_options {
     const char *resolv_conf; /* "/etc/resolv.conf"; read again after changes */
-    /* Returns the name servers that resolve external names for the task with this address in the
-     * network. 0, or a NULL callback: use the host's resolvers. DNS_SERVERS_NONE: the query
-     * fails. */
-    size_t (*servers)(void *ctx, const char *network_id, const struct ip *asker,
-                      struct ip ret[DNS_SERVERS_MAX]);
+    /* Describes the task with this address in the network; *ret is zeroed. May be NULL. */
+    void (*find_asker)(void *ctx, const char *network_id, const struct ip *address,
+                       struct dns_asker *ret);
     void *ctx;
+    /* "/etc/docker/daemon.json", whose `dns` and `dns-opts` take precedence over resolv_conf; read
+     * again after changes. May be NULL. */
+    const char *engine_conf;
 };
 
 /* Makes the server. tables are borrowed for its life. */
@@ -48,8 +59,9 @@ void dns_close(struct dns *d, const char *network_id);
 /* Tells whether all listeners of the network are open. */
 bool dns_listening(const struct dns *d, const char *network_id);
 
-/* Returns the options of the host's resolv.conf ("timeout:1"), for tasks whose service sets none.
- * Valid until the next call. */
+/* Returns the engine's or else the host's resolver options ("timeout:1"), for tasks whose service
+ * sets none. `attempts` is raised where a resolver would not outlast a restart of agentd. Valid
+ * until the next call. */
 size_t dns_host_options(struct dns *d, const char *ret[DNS_OPTIONS_MAX]);
 
 struct dns_stats {

@@ -1,4 +1,4 @@
-/* Forwards queries to the task's or the host's resolvers, from the host's namespace. Each attempt
+/* Forwards queries to the task's or the host's resolvers. Each attempt
  * has its own socket, connected to one server: that gives a random port beside the random id, and
  * the kernel drops packets from other senders. A query that came by TCP is forwarded by TCP. */
 #include "agentd/dns/internal.h"
@@ -9,6 +9,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "agentd/linux/netns.h"
 #include "common/assert.h"
 #include "common/random.h"
 
@@ -71,10 +72,20 @@ static void reply(struct forward *f, const uint8_t *message, size_t size)
     client_reply(c, d->message, size);
 }
 
+/* Tells whether a failure goes unanswered, so that the client asks again when more is known. */
+static bool hides_failure(const struct forward *f)
+{
+    return f->early && f->client == NULL;
+}
+
 static void reply_refusal(struct forward *f, enum dns_rcode rcode)
 {
     struct dns *d = f->dns;
 
+    if (hides_failure(f)) {
+        forward_cancel(f);
+        return;
+    }
     reply(f, d->message, dns_encode_refusal(d->message, sizeof(d->message), &f->query, rcode));
 }
 
@@ -137,11 +148,11 @@ static bool take_answer(struct forward *f, uint8_t *message, size_t size)
         try_next(f);
         return true;
     }
-    if (f->attempt > 1 && !f->of_task) { /* earlier servers did not answer */
+    if (f->attempt > 1 && f->asker.server_count == 0) { /* earlier servers did not answer */
         r->preferred = f->server;
         r->preferred_until_ms = loop_now_ms(d->loop) + PREFER_MS;
     }
-    if (info.rcode == DNS_NXDOMAIN && !tables_complete(d->tables)) {
+    if (info.rcode == DNS_NXDOMAIN && (f->early || !tables_complete(d->tables))) {
         reply_refusal(f, DNS_SERVFAIL); /* the name may be in tables that have not arrived yet */
         return true;
     }
@@ -250,20 +261,57 @@ static void on_stream(void *ctx, int fd, uint32_t events)
         try_next(f);
 }
 
+/* Returns a socket of the thread's namespace that is connected to the server, or -ERR_IO. */
+static int connect_here(const struct forward *f)
+{
+    const union address *to = &f->servers[f->server];
+    int type = (f->client != NULL ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK | SOCK_CLOEXEC;
+    CLEANUP_CLOSE int fd = socket(to->any.sa_family, type, 0);
+
+    if (fd < 0 || (connect(fd, &to->any, address_bytes(to)) < 0 && errno != EINPROGRESS))
+        return -ERR_IO;
+    return TAKE_FD(fd);
+}
+
+static int connect_in_task(const struct forward *f)
+{
+    CLEANUP_CLOSE int ns = -1;
+    int own;
+
+    if (netns_open_process(f->asker.pid, &ns, NULL) < 0 || netns_inode(ns) != f->asker.inode ||
+        netns_enter(ns, &own, NULL) < 0)
+        return -ERR_IO;
+    int fd = connect_here(f);
+
+    netns_leave(own);
+    return fd;
+}
+
+/* A task's own server is asked from the task's namespace, where 127.0.0.1 and the addresses of
+ * other tasks mean what the user meant. The host asks an IPv6 server for a task without IPv6. */
+static int connect_server(const struct forward *f)
+{
+    struct ip server = address_ip(&f->servers[f->server]);
+
+    if (f->asker.server_count == 0 || f->asker.pid == 0)
+        return connect_here(f);
+    int fd = connect_in_task(f);
+
+    if (fd < 0 && server.family == IP_V6 && !ip_is_loopback(&server) && !f->asker.isolated)
+        return connect_here(f);
+    return fd;
+}
+
 static int start_attempt(struct forward *f)
 {
     struct dns *d = f->dns;
-    const union address *to = &f->servers[f->server];
-    bool tcp = f->client != NULL;
-    int type = (tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK | SOCK_CLOEXEC;
+    int fd = connect_server(f);
 
+    if (fd < 0)
+        return fd;
+    f->fd = fd;
     f->id = (uint16_t)random_u64();
-    f->fd = socket(to->any.sa_family, type, 0);
-    if (f->fd < 0)
-        return -ERR_IO;
-    if (connect(f->fd, &to->any, address_bytes(to)) < 0 && errno != EINPROGRESS)
-        return -ERR_IO;
-    if (tcp)
+    if (f->client != NULL)
         return loop_watch_fd(d->loop, f->fd, EPOLLOUT, on_stream, f);
 
     uint8_t message[DNS_HEADER_BYTES + DNS_QUESTION_BYTES_MAX + DNS_OPT_BYTES];
@@ -351,6 +399,8 @@ bool forward_start(struct dns *d, const struct forward_origin *o, const struct d
     f->query = *q;
     f->fd = -1;
     resolvers_choose(d, f);
+    f->early = loop_now_ms(d->loop) < f->listener->network->restarted_until_ms &&
+               (f->asker.unknown || !tables_complete(d->tables));
     f->brief = f->server_count > 0 && find_silent(d, &f->servers[f->first]) != NULL;
     f->next = d->forwards;
     d->forwards = f;
@@ -362,6 +412,8 @@ bool forward_start(struct dns *d, const struct forward_origin *o, const struct d
         d->stats.forwarded++;
         return true;
     }
-    forward_cancel(f); /* the caller answers */
-    return false;
+    bool hidden = hides_failure(f);
+
+    forward_cancel(f);
+    return hidden; /* otherwise the caller answers */
 }

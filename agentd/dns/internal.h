@@ -33,6 +33,7 @@ enum {
     CLIENT_IDLE_MS = 10000,
     ACCEPT_PAUSE_MS = 1000, /* after running out of descriptors */
     AWAIT_MS = 2500,        /* wait for the managers' tables, then answer without them */
+    RESTART_MS = 30000,     /* after a restart, a name that is not found may only be late */
 };
 
 union address {
@@ -63,6 +64,7 @@ struct dns_network {
     struct client *clients;
     uint32_t client_count, forward_count;
     struct loop_timer await_timer;
+    uint64_t restarted_until_ms;
 };
 
 struct client { /* a TCP connection; one question at a time */
@@ -89,8 +91,9 @@ struct forward {
     struct dns_query query;
     union address servers[DNS_SERVERS_MAX];
     size_t server_count;
-    bool of_task; /* the servers are the task's own, not the host's */
-    uint16_t id;  /* id of this attempt's query */
+    struct dns_asker asker;
+    bool early;  /* the tables or the task's own servers are still missing after a restart */
+    uint16_t id; /* id of this attempt's query */
     unsigned attempt, server, first;
     unsigned timeouts; /* attempts without any answer */
     bool brief;        /* the servers were silent recently: each is asked once */
@@ -108,12 +111,16 @@ struct resolver_options { /* the "options" of resolv.conf */
     size_t count;
 };
 
+struct watched_file {
+    char *path; /* NULL: none */
+    struct stat seen;
+};
+
 struct resolvers {
-    char *path;
+    struct watched_file host, engine;
     struct resolver_options options;
     union address list[DNS_SERVERS_MAX];
     size_t count;
-    struct stat seen;
     bool read;
     uint64_t checked_ms;
     unsigned preferred; /* index of the last server that answered after others had failed */
@@ -189,5 +196,10 @@ void resolvers_choose(struct dns *d, struct forward *f);
  * host (resolv.conf(5)). Pure. */
 size_t resolvers_parse(const char *text, union address ret[DNS_SERVERS_MAX]);
 void resolvers_parse_options(const char *text, struct resolver_options *ret);
+/* Replaces r's servers by the `dns` of a daemon.json and its options by `dns-opts`, each if it has
+ * any. Returns false when the text is no JSON object. Pure. */
+bool resolvers_parse_engine(const char *text, struct resolvers *r);
+/* Raises `attempts` if a resolver would give up sooner than libc's defaults do. Pure. */
+void resolvers_raise_attempts(struct resolver_options *o);
 
 #endif

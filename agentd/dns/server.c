@@ -416,12 +416,14 @@ int dns_await(struct dns *d, const char *network_id, int netns_fd, struct err *e
 
     if (rc == 0)
         rc = open_listeners(d, network_id, netns_fd, s.addresses, s.count, e);
-    if (rc == 0 && s.leads_out) {
-        struct dns_network *n = find_network(d, network_id);
+    if (rc < 0)
+        return rc;
+    struct dns_network *n = find_network(d, network_id);
 
+    n->restarted_until_ms = loop_now_ms(d->loop) + RESTART_MS;
+    if (s.leads_out)
         loop_timer_set(d->loop, &n->await_timer, loop_now_ms(d->loop) + AWAIT_MS, on_awaited, n);
-    }
-    return rc;
+    return 0;
 }
 
 void dns_close(struct dns *d, const char *network_id)
@@ -460,7 +462,8 @@ struct dns *dns_new(struct loop *l, const struct tables *t, const struct dns_opt
     d->loop = l;
     d->tables = t;
     d->options = *o;
-    d->resolvers.path = xstrdup(o->resolv_conf);
+    d->resolvers.host.path = xstrdup(o->resolv_conf);
+    d->resolvers.engine.path = o->engine_conf != NULL ? xstrdup(o->engine_conf) : NULL;
     prng_init(&d->random, random_u64());
     prepare_batch(&d->batch);
     return d;
@@ -473,7 +476,8 @@ void dns_free(struct dns *d)
     while (d->networks != NULL)
         dns_close(d, d->networks->id);
     ASSERT(d->forwards == NULL);
-    free(d->resolvers.path);
+    free(d->resolvers.host.path);
+    free(d->resolvers.engine.path);
     free(d);
 }
 

@@ -92,7 +92,10 @@ void net_set_data_path(struct net *n, const struct ip *address)
 
 static void open_dns(struct net *n)
 {
-    const struct dns_options o = { "/etc/resolv.conf", tasks_nameservers, n };
+    const struct dns_options o = { .resolv_conf = "/etc/resolv.conf",
+                                   .engine_conf = "/etc/docker/daemon.json",
+                                   .find_asker = tasks_find_asker,
+                                   .ctx = n };
 
     n->dns = dns_new(n->loop, n->tables, &o);
 }

@@ -92,8 +92,8 @@ enum { NET_NAMESERVERS_MAX = 3 };
 size_t net_nameservers(const struct net *n, const struct net_task *task,
                        struct ip ret[NET_NAMESERVERS_MAX]);
 
-/* Returns the options of the host's resolv.conf, for tasks whose service sets none. Valid until the
- * next call. */
+/* Returns the engine's or the host's resolver options, for tasks whose service sets none. Valid
+ * until the next call. */
 enum { NET_DNS_OPTIONS_MAX = 16 };
 size_t net_dns_options(struct net *n, const char *ret[NET_DNS_OPTIONS_MAX]);
 

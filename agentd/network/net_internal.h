@@ -153,10 +153,9 @@ void networks_learn_owners(struct net *n);
 /* ---- net_tasks.c ---- */
 
 void tasks_free(struct net *n);
-/* Implements struct dns_options' callback: the nameservers of the task that has this address. ctx
- * is n. */
-size_t tasks_nameservers(void *ctx, const char *network_id, const struct ip *asker,
-                         struct ip ret[DNS_SERVERS_MAX]);
+/* Implements struct dns_options' find_asker(). ctx is n. */
+void tasks_find_asker(void *ctx, const char *network_id, const struct ip *address,
+                      struct dns_asker *ret);
 /* Attaches tasks again that lost their interface, and checks the others from time to time. */
 void tasks_check(struct net *n, const struct network *w, uint64_t now_ms);
 

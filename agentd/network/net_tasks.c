@@ -99,24 +99,26 @@ static bool leads_out(const struct net *n, const struct attachment *a)
     return out;
 }
 
-/* Finds the nameservers for a task's question. Gives none to a task that has internal networks
- * only: a DNS query can carry data out of the network. */
-size_t tasks_nameservers(void *ctx, const char *network_id, const struct ip *asker,
-                         struct ip ret[DNS_SERVERS_MAX])
+/* A task that has internal networks only is isolated: a DNS query can carry data out of them. */
+void tasks_find_asker(void *ctx, const char *network_id, const struct ip *address,
+                      struct dns_asker *ret)
 {
     const struct net *n = ctx;
 
     for (size_t i = 0; i < n->attachment_count; i++) {
         const struct attachment *a = n->attachments[i];
 
-        if (!has_address(a, network_id, asker))
+        if (!has_address(a, network_id, address))
             continue;
-        if (!leads_out(n, a))
-            return DNS_SERVERS_NONE;
-        memcpy(ret, a->nameservers, sizeof(a->nameservers));
-        return a->nameserver_count;
+        ret->isolated = !leads_out(n, a);
+        memcpy(ret->servers, a->nameservers, sizeof(a->nameservers));
+        ret->server_count = a->nameserver_count;
+        ret->pid = a->pid;
+        ret->inode = a->inode;
+        return;
     }
-    return is_internal(n, network_id) ? DNS_SERVERS_NONE : 0;
+    ret->unknown = true;
+    ret->isolated = is_internal(n, network_id);
 }
 
 /* ---- attaching ---- */

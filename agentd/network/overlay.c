@@ -143,23 +143,49 @@ static const char *resolver_rule(const struct net_plan *p, char ret[RESOLVER_RUL
     return "";
 }
 
+enum { SILENCE_RULES_BYTES = 256 + 2 * IP_CHARS };
+
+/* Writes the rules that keep the kernel from refusing DNS queries while agentd restarts. A resolver
+ * gives up at once when it is refused, but repeats a query that gets no answer. */
+static const char *silence_rules(const struct net_plan *p, char ret[SILENCE_RULES_BYTES])
+{
+    char gateway[IP_CHARS + 1];
+
+    for (size_t i = 0; i < p->subnet_count; i++) {
+        if (p->subnets[i].gateway.family != IP_V4)
+            continue;
+        (void)ip_format(&p->subnets[i].gateway, gateway);
+        /* Only the reset that answers a SYN has sequence number 0. */
+        (void)snprintf(ret, SILENCE_RULES_BYTES,
+                       "icmp type destination-unreachable ct protocol udp ct reply ip saddr %s "
+                       "ct reply proto-src 53 drop\n"
+                       "ip saddr %s tcp sport 53 tcp flags & rst == rst tcp sequence 0 drop\n",
+                       gateway, gateway);
+        return ret;
+    }
+    return "";
+}
+
 /* Programs R's own nftables table. Packets that tasks send to the host get the link's address, so
  * that networks may have the same subnets. An internal network sends only answers. Tasks cannot
  * send VXLAN to a node, which would take it for another node's packet of any network. */
 static int program_table(struct overlay *o, const struct net_plan *p, struct err *e)
 {
     char text[STATIC_TABLE_TEXT_MAX], vxlan[80], resolver[RESOLVER_RULE_BYTES];
+    char silence[SILENCE_RULES_BYTES];
 
     (void)snprintf(vxlan, sizeof(vxlan),
                    "oifname \"" NAMES_UP "\" udp dport %u ct state new drop\n", p->data_path_port);
     (void)snprintf(text, sizeof(text),
                    "chain pre { type nat hook prerouting priority dstnat; policy accept;\n"
                    "%s}\n"
+                   "chain output { type filter hook output priority filter; policy accept;\n"
+                   "%s}\n"
                    "chain forward { type filter hook forward priority filter; policy accept;\n"
                    "%s}\n"
                    "chain post { type nat hook postrouting priority srcnat; policy accept;\n"
                    "oifname \"" NAMES_UP "\" masquerade\n}\n",
-                   resolver_rule(p, resolver),
+                   resolver_rule(p, resolver), silence_rules(p, silence),
                    p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan);
     return static_table_apply(&o->router_table, text, e);
 }

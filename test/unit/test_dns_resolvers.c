@@ -52,6 +52,56 @@ START_TEST(options_are_kept)
 }
 END_TEST
 
+START_TEST(the_engines_settings_take_precedence)
+{
+    static const struct {
+        const char *json;
+        bool valid;
+        const char *server, *option;
+    } cases[] = {
+        { "{\"dns\": [7, \"x\", \"192.0.2.9\"]}", true, "192.0.2.9", "rotate" },
+        { "{\"dns\": [], \"dns-opts\": [null, \"ndots:3\"]}", true, "192.0.2.1", "ndots:3" },
+        { "{\"dns\": \"192.0.2.9\"}", true, "192.0.2.1", "rotate" },
+        { "{\"dns\": [", false, "192.0.2.1", "rotate" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct resolvers r = { 0 };
+        char text[IP_CHARS + 1];
+
+        r.count = resolvers_parse("nameserver 192.0.2.1", r.list);
+        resolvers_parse_options("options rotate", &r.options);
+        ck_assert(resolvers_parse_engine(cases[i].json, &r) == cases[i].valid);
+        struct ip first = address_ip(&r.list[0]);
+
+        ck_assert_uint_eq(r.count, 1);
+        ck_assert_str_eq(ip_format(&first, text), cases[i].server);
+        ck_assert_uint_eq(r.options.count, 1);
+        ck_assert_str_eq(r.options.list[0], cases[i].option);
+    }
+}
+END_TEST
+
+START_TEST(resolvers_outlast_a_restart)
+{
+    static const char *const cases[][2] = {
+        { "options rotate", "rotate" },
+        { "options timeout:2", "attempts:5" },
+        { "options timeout:-1 attempts:1", "attempts:5" },
+        { "options timeout:99999999999999999999 attempts:1", "attempts:2" },
+        { "options attempts:4", "attempts:4" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct resolver_options o;
+
+        resolvers_parse_options(cases[i][0], &o);
+        resolvers_raise_attempts(&o);
+        ck_assert_str_eq(o.list[o.count - 1], cases[i][1]);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("dns_resolvers");
@@ -59,6 +109,8 @@ int main(void)
 
     tcase_add_test(tc, resolv_conf_is_read_as_libc_does);
     tcase_add_test(tc, options_are_kept);
+    tcase_add_test(tc, the_engines_settings_take_precedence);
+    tcase_add_test(tc, resolvers_outlast_a_restart);
     suite_add_tcase(s, tc);
     SRunner *sr = srunner_create(s);
     srunner_run_all(sr, CK_ENV);

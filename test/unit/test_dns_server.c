@@ -32,6 +32,7 @@ static struct err e;
 static char *dir, resolv_conf[256];
 static int home, host, r1, r2;
 static struct dns_upstream good, bad;
+static struct dns_asker five; /* the task with 10.0.1.5 in n1 */
 
 /* ---- the world ---- */
 
@@ -69,10 +70,17 @@ static const char basic[] = "complete\n"
                             "endpoint t2 web.1.t2 s2 m1 UP n2=10.0.1.5/24\n"
                             "endpoint t3 lone - m1 UP n1=10.0.1.6/24\n";
 
+static void find(void *ctx, const char *network_id, const struct ip *asker, struct dns_asker *ret)
+{
+    if (strcmp(network_id, networks_id(ctx, "n1")) == 0 && asker->bytes[3] == 5)
+        *ret = five;
+}
+
 static void setup(void)
 {
-    struct dns_options o = { .resolv_conf = resolv_conf };
+    struct dns_options o = { .resolv_conf = resolv_conf, .find_asker = find, .ctx = &arena };
 
+    five = (struct dns_asker){ 0 };
     arena = (struct arena){ 0 };
     dir = tmpdir_new();
     (void)snprintf(resolv_conf, sizeof(resolv_conf), "%s/resolv.conf", dir);
@@ -543,29 +551,15 @@ START_TEST(questions_under_way_are_bounded)
 }
 END_TEST
 
-static size_t servers_of_five(void *ctx, const char *network_id, const struct ip *asker,
-                              struct ip ret[DNS_SERVERS_MAX])
-{
-    char text[IP_CHARS + 1];
-
-    if (strcmp(network_id, ctx) != 0 || strcmp(ip_format(asker, text), "10.0.1.5") != 0)
-        return 0;
-    ck_assert_int_eq(ip_parse("10.0.1.1", &ret[0], NULL), 0); /* ours: left out */
-    ck_assert_int_eq(ip_parse("127.0.0.54", &ret[1], NULL), 0);
-    return 2;
-}
-
 /* --dns: only that task's questions, only what no network answers, and the host's are not asked
  * instead. */
 START_TEST(a_task_may_have_servers_of_its_own)
 {
-    struct dns_options o = { resolv_conf, servers_of_five, networks_id(&arena, "n1") };
     struct dns_text_query q = { .name = "example.com" };
 
-    dns_free(d);
-    d = dns_new(l, t, &o);
-    ck_assert_int_eq(listen_on("n1", r1, "10.0.1.1"), 0);
-    ck_assert_int_eq(listen_on("n2", r2, "10.0.1.1"), 0);
+    ck_assert_int_eq(ip_parse("10.0.1.1", &five.servers[0], NULL), 0); /* ours: left out */
+    ck_assert_int_eq(ip_parse("127.0.0.54", &five.servers[1], NULL), 0);
+    five.server_count = 2;
     bad.fails = false;
     ck_assert_str_eq(ask_full(r1, "10.0.1.5", q), "NOERROR A 60 192.0.2.80");
     ck_assert_str_eq(ask("web"), "NOERROR aa A 5 10.0.1.2");
@@ -580,20 +574,9 @@ START_TEST(a_task_may_have_servers_of_its_own)
 }
 END_TEST
 
-static size_t nobody(void *ctx, const char *network_id, const struct ip *asker,
-                     struct ip ret[DNS_SERVERS_MAX])
-{
-    (void)ctx, (void)network_id, (void)asker, (void)ret;
-    return DNS_SERVERS_NONE;
-}
-
 START_TEST(a_task_may_have_nobody_to_ask)
 {
-    struct dns_options o = { resolv_conf, nobody, NULL };
-
-    dns_free(d);
-    d = dns_new(l, t, &o);
-    ck_assert_int_eq(listen_on("n1", r1, "10.0.1.1"), 0);
+    five.isolated = true;
     ck_assert_str_eq(ask("example.com"), "SERVFAIL");
     ck_assert_str_eq(ask("web"), "NOERROR aa A 5 10.0.1.2");
     ck_assert_int_eq(good.asked, 0);
@@ -614,6 +597,20 @@ START_TEST(nothing_is_denied_before_all_is_known)
     ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
     apply(basic);
     ck_assert_str_eq(ask("web"), "NOERROR aa A 5 10.0.1.2");
+    ck_assert_str_eq(ask("nobody.example"), "NXDOMAIN");
+}
+END_TEST
+
+/* After a restart the task's own servers are not known at once. A denial by the host's would be
+ * final for the client, whereas it repeats a query that gets no answer. */
+START_TEST(nothing_is_denied_right_after_a_restart)
+{
+    five.unknown = true;
+    ck_assert_int_eq(dns_await(d, networks_id(&arena, "n1"), r1, &e), 0);
+    ck_assert_int_eq(listen_on("n1", r1, "10.0.1.1"), 0);
+    ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
+    ck_assert_str_eq(ask("nobody.example"), "silence");
+    five.unknown = false;
     ck_assert_str_eq(ask("nobody.example"), "NXDOMAIN");
 }
 END_TEST
@@ -781,6 +778,7 @@ int main(void)
     tcase_add_test(tc, a_server_that_is_silent_delays_once);
     tcase_add_test(tc, questions_under_way_are_bounded);
     tcase_add_test(tc, a_task_may_have_servers_of_its_own);
+    tcase_add_test(tc, nothing_is_denied_right_after_a_restart);
     tcase_add_test(tc, a_task_may_have_nobody_to_ask);
     tcase_add_test(tc, nothing_is_denied_before_all_is_known);
     tcase_add_test(tc, both_families_are_served);
