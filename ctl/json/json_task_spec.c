@@ -386,6 +386,7 @@ static const struct field placement_fields[] = {
 static const struct field attachment_fields[] = { FIELD("Target", "target"),
                                                   FIELD("Aliases", "aliases"),
                                                   FIELD("DriverOpts", "driver_options"),
+                                                  FIELD("IPv4Address", "ipv4_address"),
                                                   { 0 } };
 const struct field json_task_fields[] = {
     FIELD("ContainerSpec", "container", .fields = container_fields),

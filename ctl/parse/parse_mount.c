@@ -332,11 +332,13 @@ int parse_network(struct arena *a, const char *text, Skep__NetworkAttachmentConf
             n->target = arena_strdup(a, f.value);
         else if (key_is(&f, "alias"))
             LIST_ADD(a, n->n_aliases, n->aliases, arena_strdup(a, f.value));
+        else if (key_is(&f, "ip"))
+            n->ipv4_address = arena_strdup(a, f.value);
         else if (key_is(&f, "driver-opt"))
             rc = parse_label(a, f.value, &n->n_driver_options, &n->driver_options, e);
         else
-            rc = err_set(e, ERR_INVALID, "invalid field key %.60s; use name, alias or driver-opt",
-                         f.key);
+            rc = err_set(e, ERR_INVALID,
+                         "invalid field key %.60s; use name, alias, ip or driver-opt", f.key);
     }
     if (rc < 0)
         return rc;

@@ -55,6 +55,29 @@ static int plan_files(struct stack_plan *p, Skep__Kind kind, struct err *e)
     return rc;
 }
 
+static bool has_fixed_address(const Skep__ServiceSpec *spec)
+{
+    for (size_t i = 0; i < spec->task->n_networks; i++)
+        if (spec->task->networks[i]->ipv4_address[0] != '\0')
+            return true;
+    return false;
+}
+
+/* Moves services with fixed addresses to the front, so that no other is given one of those first.
+ */
+static void put_fixed_first(Skep__ServiceSpec **specs, size_t count)
+{
+    for (size_t i = 0, front = 0; i < count; i++) {
+        Skep__ServiceSpec *spec = specs[i];
+
+        if (!has_fixed_address(spec))
+            continue;
+        for (size_t k = i; k > front; k--)
+            specs[k] = specs[k - 1];
+        specs[front++] = spec;
+    }
+}
+
 static int plan_services(struct stack_plan *p, struct err *e)
 {
     const struct value *services = value_get(p->stack.file, "services");
@@ -67,6 +90,7 @@ static int plan_services(struct stack_plan *p, struct err *e)
         if (rc == 0)
             LIST_ADD(&p->stack.ctl->arena, p->services.count, p->services.items, spec);
     }
+    put_fixed_first(p->services.items, p->services.count);
     return rc;
 }
 

@@ -70,7 +70,7 @@ static const struct key logging_keys[] = {
 };
 static const struct key attachment_keys[] = {
     { .name = "aliases", .shape = SHAPE_NAMES }, PAIRS("driver_opts", NULL),
-    UNSUPPORTED("ipv4_address"), UNSUPPORTED("ipv6_address"), UNKNOWN("priority"), END,
+    TEXT("ipv4_address", NULL), UNSUPPORTED("ipv6_address"), UNKNOWN("priority"), END,
 };
 static const struct key port_keys[] = {
     NUMBER("target", NULL), NUMBER("published", NULL), TEXT("protocol", NULL), TEXT("mode", NULL),

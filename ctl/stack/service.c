@@ -191,6 +191,7 @@ static int put_network(struct service *s, const struct member *m, struct err *e)
     struct origin option = { .flag = "network", .where = key_path(s, "networks"), .from = m };
     const struct value *aliases = value_get(m->value, "aliases");
     const struct value *opts = value_get(m->value, "driver_opts");
+    const struct value *address = value_get(m->value, "ipv4_address");
     struct defined d;
 
     if (!stack_find(s->stack, "networks", m->key, &d))
@@ -204,6 +205,8 @@ static int put_network(struct service *s, const struct member *m, struct err *e)
         if (strcmp(aliases->members[i].value->text, s->from->key) != 0)
             option.text = options_field(a, option.text, "alias", aliases->members[i].value->text);
     }
+    if (address != NULL && address->kind == VALUE_TEXT)
+        option.text = options_field(a, option.text, "ip", address->text);
     for (size_t i = 0; opts != NULL && i < opts->count; i++)
         option.text = options_field(
             a, option.text, "driver-opt",

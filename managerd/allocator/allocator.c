@@ -96,6 +96,8 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     if (run_structure(a, env, tx))
         return env->now_ms;
     uint64_t next_ms = tasks_run(a, env, tx);
+    if (!wrote(tx)) /* in a transaction of its own, because others write the cluster, too */
+        former_save(a, tx);
     if (a->nodes_changed)
         next_ms = MIN(next_ms, a->nodes_next_ms);
     return MIN(next_ms, a->keys_due_ms);
@@ -126,6 +128,7 @@ static void core_stop(void *core)
     tasks_clear(a);
     services_clear(a);
     nets_clear(a);
+    former_clear(a);
     ports_deinit(a);
     numbers_deinit(&a->vnis);
     numbers_deinit(&a->encryption_ports);
@@ -163,6 +166,7 @@ static void core_start(void *core, const struct core_env *env)
     read_all(a, SKEP__KIND__KIND_SERVICE);
     read_all(a, SKEP__KIND__KIND_TASK);
     cursors_networks(a);
+    former_load(a);
     a->nets_due = a->nodes_due = a->predefined_due = true;
 }
 

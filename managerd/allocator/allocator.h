@@ -39,7 +39,8 @@ enum {
     ALLOCATOR_ENCRYPTION_PORT_FIRST = 51820,
     ALLOCATOR_ENCRYPTION_PORTS = 3, /* per network: agentd/netplan/plan.h */
     ALLOCATOR_FULL_PERCENT = 75,    /* networks that are fuller say so */
-    ALLOCATOR_RETRY_MS = 50,        /* many blocked tasks are tried again at most this often */
+    ALLOCATOR_FORMER_MAX = 512, /* addresses and subnets of removed objects that are remembered */
+    ALLOCATOR_RETRY_MS = 50,    /* many blocked tasks are tried again at most this often */
 };
 
 struct allocator;

@@ -13,9 +13,12 @@ static int audit_net(const struct net *n, const struct net *fresh, struct err *e
     for (size_t i = 0; i < n->pool_count; i++) {
         const struct pool *p = &n->pools[i], *q = &fresh->pools[i];
 
-        if (q->numbers.clash_count > 0)
-            return err_set(e, ERR_INTERNAL, "network %s: an address was given twice: number %lu",
-                           n->name, (unsigned long)q->numbers.clashes[0]);
+        /* A fixed address is passed on while a task on a lost node still has it (fixed.c). */
+        for (size_t k = 0; k < q->numbers.clash_count; k++)
+            if (!bits_has(&q->fixed, q->numbers.clashes[k]))
+                return err_set(e, ERR_INTERNAL,
+                               "network %s: an address was given twice: number %lu", n->name,
+                               (unsigned long)q->numbers.clashes[k]);
         if (!ip_net_equal(&p->subnet, &q->subnet) || p->reserved != q->reserved ||
             !numbers_equal(&p->numbers, &q->numbers))
             return err_set(e, ERR_INTERNAL, "network %s: %lu addresses taken, should be %lu",
@@ -91,6 +94,9 @@ int allocator_audit(const struct allocator *a, const struct store *s, struct err
     const struct core_env env = { .store = s };
 
     allocator_ops.start(fresh, &env);
+    for (struct net *n = fresh->nets; n != NULL; n = n->next)
+        if (n->pool_count > 0)
+            fixed_mark(fresh, n, &n->pools[0]);
     int rc = compare(a, fresh, e);
     allocator_free(fresh);
     return rc;
@@ -110,7 +116,7 @@ static void go_on_behind(struct allocator *a, const char *network_id, const char
         uint64_t at;
 
         if (pool_number(&n->pools[i], &net.address, &at))
-            numbers->next = at + 1 < numbers->end ? at + 1 : numbers->first;
+            numbers->next = at >= numbers->first && at + 1 < numbers->end ? at + 1 : numbers->first;
     }
 }
 

@@ -1,8 +1,8 @@
 /* Declares the allocator's internals: the index of what the store says is taken, and what waits.
  * numbers.c keeps one set of numbers, ipam.c subnets and their addresses, network.c networks (with
  * vni.c and keys.c, room.c), port.c published ports, service.c endpoints, task.c waiting tasks,
- * node.c the nodes' addresses; allocator.c is the core that drives them and audit.c compares it
- * with the store. */
+ * node.c the nodes' addresses, fixed.c and former.c the addresses that are kept for a service;
+ * allocator.c is the core that drives them and audit.c compares it with the store. */
 #ifndef SKEP_MANAGERD_ALLOCATOR_INTERNAL_H
 #define SKEP_MANAGERD_ALLOCATOR_INTERNAL_H
 
@@ -55,23 +55,29 @@ void claims_forget(struct allocator *a, const struct numbers *n);
 /* The addresses of one subnet; numbers are distances from the origin. */
 struct pool {
     struct ip_net subnet;
-    struct ip origin; /* the first that is handed out: the subnet's or its range's base */
+    struct ip origin; /* the subnet's base; for IPv6 that of its range */
     struct numbers numbers;
-    uint64_t capacity; /* how many can be handed out: the range without what is reserved */
-    uint64_t reserved; /* not handed out: base, broadcast, gateway, named addresses */
+    uint64_t capacity;  /* how many can be handed out: the range without what is reserved */
+    uint64_t reserved;  /* not handed out: base, broadcast, gateway, named addresses */
+    struct bits fixed;  /* asked for by services: never chosen for others */
+    struct bits former; /* of removed services: chosen for others last */
+    uint64_t fixed_version, former_version; /* of the allocator, when these sets were built */
 };
 
 /* Initialises a pool from a complete IpamConfig; returns false, creating nothing, if the config
  * does not parse. */
 bool pool_init(struct pool *p, const Skep__IpamConfig *c);
 void pool_deinit(struct pool *p);
-/* False when ip is not in the subnet, or before its range. */
+/* False when ip is not in the subnet, or before its origin. */
 bool pool_number(const struct pool *p, const struct ip *ip, uint64_t *ret);
 uint64_t pool_used(const struct pool *p);
 /* The next free address as "10.0.1.5/24", in the arena; NULL when there is none. */
-char *pool_claim(struct allocator *a, struct pool *p);
+struct net;
+char *pool_claim(struct allocator *a, struct net *n, size_t pool);
 /* Claims the address ip; NULL if it is taken or not in the pool. */
 char *pool_claim_this(struct allocator *a, struct pool *p, const struct ip *ip);
+/* Tells whether a subnet is one that subnet_find() could choose now. */
+bool subnet_is_free(struct allocator *a, const struct ip_net *subnet);
 /* A subnet from the cluster's pools that meets none of the networks and none of the nodes, nor, if
  * there is such a one, any of their routes; false: there is none. */
 bool subnet_find(struct allocator *a, struct ip_net *ret);
@@ -121,6 +127,35 @@ bool net_may_move(const struct allocator *a, const struct net *n);
 bool nets_make_room(struct allocator *a, struct store_tx *tx);
 /* Returns the size of the VXLAN encapsulation of packets to this node. */
 uint32_t node_vxlan_bytes(const Skep__Node *node);
+
+/* ---- fixed.c ---- */
+
+/* Brings p->fixed up to date. */
+void fixed_mark(const struct allocator *a, const struct net *n, struct pool *p);
+/* Tells whether tasks of the service have the address, but only on nodes that are down. No network
+ * table has those tasks, so their replacement may use the address. */
+bool fixed_is_stranded(const struct allocator *a, const char *service_id, const struct net *n,
+                       const struct ip *ip);
+
+/* ---- former.c ---- */
+
+struct former {
+    Skep__FormerAddress *items[ALLOCATOR_FORMER_MAX]; /* oldest first */
+    size_t count;
+    uint64_t version; /* raised by every change */
+    bool unsaved;
+};
+
+/* Remembers a service's address in n; with service "", n's subnet. */
+void former_add(struct allocator *a, const struct net *n, const char *service, const char *address);
+bool former_find(const struct allocator *a, const struct net *n, const char *service,
+                 struct ip_net *ret);
+/* Brings p->former up to date. */
+void former_mark(const struct allocator *a, const struct net *n, struct pool *p);
+void former_load(struct allocator *a);
+/* Adds an update of the cluster object to tx if its list is out of date. */
+void former_save(struct allocator *a, struct store_tx *tx);
+void former_clear(struct allocator *a);
 
 /* ---- vni.c ---- */
 
@@ -217,7 +252,9 @@ struct allocator {
     struct numbers ports[PROTOCOLS];
     uint16_t *host_ports;  /* services with a host-mode port, by protocol and number */
     struct ip subnet_next; /* where the search for a subnet goes on; none at first */
-    struct claim *claims;  /* of the transaction in flight */
+    struct former former;
+    uint64_t fixed_version; /* raised when a service with a fixed address changes; 0: none yet */
+    struct claim *claims;   /* of the transaction in flight */
     size_t claim_count, claim_capacity;
     struct service *due, *flying_services, *blocked_services;
     struct item *fresh, *flying, *blocked; /* tasks */

@@ -53,9 +53,12 @@ bool pool_init(struct pool *p, const Skep__IpamConfig *c)
         !ip_net_within(&range, &p->subnet))
         range = p->subnet;
     range = ip_net_base(&range);
-    p->origin = range.address;
+    /* Fixed IPv4 addresses usually lie outside the range, so the whole subnet has numbers. */
+    p->origin = range.address.family == IP_V4 ? p->subnet.address : range.address;
     p->capacity = MIN(ip_net_size(&range), POOL_ADDRESSES_MAX);
-    numbers_init(&p->numbers, 0, p->capacity);
+    uint64_t first = ip_distance(&p->origin, &range.address);
+
+    numbers_init(&p->numbers, first, first + p->capacity);
     reserve_ends(p);
     reserve(p, c->gateway);
     for (size_t i = 0; i < c->n_reserved; i++)
@@ -66,6 +69,8 @@ bool pool_init(struct pool *p, const Skep__IpamConfig *c)
 void pool_deinit(struct pool *p)
 {
     numbers_deinit(&p->numbers);
+    bits_deinit(&p->fixed);
+    bits_deinit(&p->former);
     *p = (struct pool){ 0 };
 }
 
@@ -84,11 +89,37 @@ static char *address_at(struct allocator *a, const struct pool *p, uint64_t valu
     return address;
 }
 
-char *pool_claim(struct allocator *a, struct pool *p)
+/* Claims the next free address that no service asks for; spare_former: nor had before its removal.
+ */
+static char *claim_unwanted(struct allocator *a, struct pool *p, bool spare_former)
 {
+    size_t mark = claims_mark(a);
     uint64_t value;
 
-    return claim_next(a, &p->numbers, &value) ? address_at(a, p, value) : NULL;
+    for (uint64_t skipped = 0;
+         skipped <= p->fixed.count + p->former.count && claim_next(a, &p->numbers, &value);
+         skipped++) {
+        if (!bits_has(&p->fixed, value) && !(spare_former && bits_has(&p->former, value)))
+            return address_at(a, p, value);
+        claims_undo(a, mark);
+    }
+    return NULL;
+}
+
+char *pool_claim(struct allocator *a, struct net *n, size_t pool)
+{
+    struct pool *p = &n->pools[pool];
+    struct numbers *numbers = &p->numbers;
+
+    fixed_mark(a, n, p);
+    former_mark(a, n, p);
+    /* Users number fixed addresses from the bottom, and a stack's services are created one by one:
+     * the upper half comes first, so that the next service finds its address free. */
+    if (p->fixed.count > 0)
+        numbers->next = MAX(numbers->next, numbers->first + (numbers->end - numbers->first) / 2);
+    char *address = claim_unwanted(a, p, true);
+
+    return address != NULL ? address : claim_unwanted(a, p, false);
 }
 
 char *pool_claim_this(struct allocator *a, struct pool *p, const struct ip *ip)
@@ -338,6 +369,27 @@ static bool search(struct allocator *a, bool routes, struct ip_net *ret)
     a->subnet_next = ip_add(&last, 1);
     *ret = found;
     return true;
+}
+
+bool subnet_is_free(struct allocator *a, const struct ip_net *subnet)
+{
+    const Skep__Cluster *cluster = store_cluster(a->store);
+    struct spans spans = { .arena = &a->scratch };
+    bool in_pool = false;
+
+    if (cluster == NULL || subnet->address.family != IP_V4 ||
+        subnet->prefix != cluster->spec->subnet_size)
+        return false;
+    for (size_t i = 0; i < cluster->spec->n_address_pools; i++) {
+        struct ip_net pool;
+
+        in_pool |= ip_net_parse(cluster->spec->address_pools[i], &pool, NULL) == 0 &&
+                   ip_net_within(subnet, &pool);
+    }
+    uint64_t first = number_of(&subnet->address), size = ip_net_size(subnet);
+
+    gather(a, &spans, true);
+    return in_pool && sweep(&spans, first, first + size, size) == first;
 }
 
 /* A host may have a route for all of the pools, and still reach most of what that leads to. */

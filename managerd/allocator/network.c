@@ -124,6 +124,8 @@ void net_event(struct allocator *a, const Skep__Network *before, const Skep__Net
     if (after == NULL) {
         if (n != NULL) {
             a->nodes_due |= n->ingress;
+            if (n->allocated)
+                former_add(a, n, "", before->ipam[0]->subnet);
             drop(a, n);
         }
         a->freed = a->services_due = true;
@@ -283,7 +285,8 @@ static Skep__IpamConfig *choose_subnet(struct allocator *a, const struct net *n,
         }
     } else if (family == IP_V6) {
         subnet = subnet_ula(a, n);
-    } else if (!subnet_find(a, &subnet)) {
+    } else if (!(former_find(a, n, "", &subnet) && subnet_is_free(a, &subnet)) &&
+               !subnet_find(a, &subnet)) {
         say_no_subnet(a, reason);
         return NULL;
     }

@@ -59,6 +59,10 @@ void node_event(struct allocator *a, const Skep__Node *before, const Skep__Node 
     if (before == NULL || after == NULL || !same_network(before, after)) {
         a->nodes_changed = true;
     }
+    /* A task may wait for a fixed address that a task on this node has. */
+    a->freed |= a->fixed_version > 0 &&
+                (after == NULL ||
+                 (after->status != NULL && after->status->state == SKEP__NODE_STATE__NODE_DOWN));
 }
 
 static bool has_address(const Skep__Node *node, const struct net *ingress)
@@ -83,7 +87,7 @@ static bool give_address(struct allocator *a, const Skep__Node *old, struct net 
 
     node.n_networks = 0;
     if (ingress != NULL && takes_part(old)) {
-        address = pool_claim(a, &ingress->pools[0]);
+        address = pool_claim(a, ingress, 0);
         if (address == NULL)
             return false;
         at.network_id = ingress->id;

@@ -81,6 +81,22 @@ static void move(struct allocator *a, const Skep__Endpoint *e, bool take)
     }
 }
 
+static void remember_vips(struct allocator *a, const Skep__Service *s)
+{
+    for (size_t i = 0; s->endpoint != NULL && i < s->endpoint->n_virtual_ips; i++) {
+        const Skep__VirtualIp *vip = s->endpoint->virtual_ips[i];
+        const struct net *n = net_find(a, vip->network_id);
+
+        if (n != NULL && !n->ingress) /* no name leads to an ingress address */
+            former_add(a, n, object_name(&s->base), vip->address);
+    }
+}
+
+static bool has_fixed_address(const Skep__Service *s)
+{
+    return s != NULL && service_spec_address(s->spec, NULL) != NULL;
+}
+
 void service_event(struct allocator *a, const Skep__Service *before, const Skep__Service *after)
 {
     const Skep__Endpoint *was = before != NULL ? before->endpoint : NULL;
@@ -92,7 +108,12 @@ void service_event(struct allocator *a, const Skep__Service *before, const Skep_
         move(a, was, false);
         move(a, is, true);
     }
+    if (has_fixed_address(before) || has_fixed_address(after)) {
+        a->fixed_version++;
+        a->freed = true;
+    }
     if (after == NULL) {
+        remember_vips(a, before);
         if (s != NULL) {
             leave(a, s);
             map_remove(&a->services_by_id, hash_str(s->id, 0), s);
@@ -177,6 +198,22 @@ void say_unallocated(const struct allocator *a, const struct net *n, char *reaso
         (void)snprintf(reason, TEXT_BYTES_MAX, "network %s: %s", n->name, object->error);
 }
 
+/* Claims the address that a removed service of this name had, if it is free, or else any. */
+static char *claim_vip(struct choice *c, struct net *n)
+{
+    struct pool *p = &n->pools[0];
+    struct ip_net former;
+    uint64_t number;
+    char *address = NULL;
+
+    fixed_mark(c->a, n, p);
+    if (former_find(c->a, n, object_name(&c->service->base), &former) &&
+        pool_number(p, &former.address, &number) && number >= p->numbers.first &&
+        number < p->numbers.end && !bits_has(&p->fixed, number))
+        address = pool_claim_this(c->a, p, &former.address);
+    return address != NULL ? address : pool_claim(c->a, n, 0);
+}
+
 static bool add_vip(struct choice *c, struct net *n)
 {
     struct allocator *a = c->a;
@@ -192,7 +229,7 @@ static bool add_vip(struct choice *c, struct net *n)
         vip = arena_alloc(&a->scratch, sizeof(*vip));
         skep__virtual_ip__init(vip);
         vip->network_id = n->id;
-        vip->address = pool_claim(a, &n->pools[0]);
+        vip->address = claim_vip(c, n);
         if (vip->address == NULL) {
             say_full(n, 0, c->reason);
             return false;

@@ -123,6 +123,7 @@ void tasks_settle(struct allocator *a, int rc)
 struct plan {
     const char *service_id; /* NULL: no plan yet */
     uint64_t spec_version;
+    const Skep__ServiceSpec *spec; /* NULL for an attached container */
     size_t count;
     struct net **nets; /* NULL where the node's engine has the network */
     Skep__NetworkAttachment *attachments;
@@ -175,6 +176,7 @@ static void plan_networks(struct allocator *a, struct plan *p, const Skep__Servi
     size_t most = (task != NULL ? task->n_networks : 0) + 1;
     struct net *ingress = net_ingress(a);
 
+    p->spec = spec;
     plan_room(a, p, most);
     for (size_t i = 0; i + 1 < most && !p->waits; i++)
         plan_attach(a, p, task->networks[i]->target, task->networks[i]);
@@ -222,28 +224,52 @@ static void plan_attached(struct allocator *a, struct plan *p, const Skep__Task 
 
 /* ---- allocating ---- */
 
+/* Finds the address that the service or the attached container asks for in this pool. */
+static bool find_requested(const struct plan *p, size_t i, size_t pool, struct ip *ret)
+{
+    const Skep__NetworkAttachment *wanted = p->wanted != NULL ? p->wanted[i] : NULL;
+    const struct ip_net *subnet = &p->nets[i]->pools[pool].subnet;
+    const char *fixed = service_spec_address(p->spec, p->nets[i]->id);
+
+    if (fixed != NULL)
+        return ip_parse(fixed, ret, NULL) == 0 && ip_net_has(subnet, ret);
+    for (size_t k = 0; wanted != NULL && k < wanted->n_addresses; k++)
+        if (ip_parse(wanted->addresses[k], ret, NULL) == 0 && ip_net_has(subnet, ret))
+            return true;
+    return false;
+}
+
+static char *claim_requested(struct allocator *a, const struct plan *p, struct net *n,
+                             struct pool *pool, const struct ip *ip)
+{
+    struct ip_net address = { .address = *ip, .prefix = pool->subnet.prefix };
+    char text[IP_NET_CHARS + 1];
+    uint64_t number;
+
+    fixed_mark(a, n, pool);
+    if (!pool_number(pool, ip, &number) || (p->spec == NULL && bits_has(&pool->fixed, number)))
+        return NULL;
+    if (p->spec != NULL && fixed_is_stranded(a, p->service_id, n, ip))
+        return arena_strdup(&a->scratch, ip_net_format(&address, text));
+    return pool_claim_this(a, pool, ip);
+}
+
 /* Claims the requested address in this pool, or any if none was requested. Returns NULL and sets
  * reason on failure. */
 static char *claim_address(struct allocator *a, const struct plan *p, size_t i, size_t pool,
                            char *reason)
 {
-    const Skep__NetworkAttachment *wanted = p->wanted != NULL ? p->wanted[i] : NULL;
     struct net *n = p->nets[i];
-    char *address;
+    char text[IP_CHARS + 1];
     struct ip ip;
+    bool requested = find_requested(p, i, pool, &ip);
+    char *address =
+        requested ? claim_requested(a, p, n, &n->pools[pool], &ip) : pool_claim(a, n, pool);
 
-    for (size_t k = 0; wanted != NULL && k < wanted->n_addresses; k++) {
-        if (ip_parse(wanted->addresses[k], &ip, NULL) < 0 ||
-            !ip_net_has(&n->pools[pool].subnet, &ip))
-            continue;
-        address = pool_claim_this(a, &n->pools[pool], &ip);
-        if (address == NULL)
-            (void)snprintf(reason, TEXT_BYTES_MAX, "network %s: address %s is already in use",
-                           n->name, wanted->addresses[k]);
-        return address;
-    }
-    address = pool_claim(a, &n->pools[pool]);
-    if (address == NULL)
+    if (address == NULL && requested)
+        (void)snprintf(reason, TEXT_BYTES_MAX, "network %s: address %s is already in use", n->name,
+                       ip_format(&ip, text));
+    else if (address == NULL)
         say_full(n, pool, reason);
     return address;
 }

@@ -67,6 +67,8 @@ static Skep__Cluster *cluster_redacted(struct arena *a, const Skep__Cluster *clu
     Skep__Cluster *copy = arena_dup(a, cluster, sizeof(*cluster));
 
     copy->unlock_key = (ProtobufCBinaryData){ 0 };
+    copy->n_former_addresses = 0; /* large, and of use to the allocator only */
+    copy->former_addresses = NULL;
     copy->root_ca = root_redacted(a, cluster->root_ca);
     copy->next_root_ca = root_redacted(a, cluster->next_root_ca);
     return copy;

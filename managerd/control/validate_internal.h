@@ -54,4 +54,8 @@ int validate_templates(const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
 #define VALIDATE_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define VALIDATE_ALNUM VALIDATE_LETTERS VALIDATE_DIGITS
 
+/* validate_address.c: checks the fixed addresses of a spec whose networks are resolved. */
+int validate_addresses(const Skep__ServiceSpec *spec, const struct store *s, const char *service_id,
+                       struct err *e) MUST_CHECK;
+
 #endif

@@ -223,6 +223,8 @@ int control_validate_service_in(Skep__ServiceSpec *spec, const struct store *s,
     if (rc == 0)
         rc = check_chosen_ports(spec, s, e);
     if (rc == 0)
+        rc = validate_addresses(spec, s, service_id, e);
+    if (rc == 0)
         rc = resolve_files(spec->task->container, s, e);
     return rc == 0 ? check_ports(spec->endpoint, s, service_id, e) : rc;
 }

@@ -30,6 +30,11 @@ static const struct level_rule rules[] = {
     { FIELD(user, "created_at"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "expires_at"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "refused_until"), .level = LEVEL_2, .below = LEVEL_OMIT },
+    { FIELD(network_attachment_config, "ipv4_address"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "a fixed address (ipv4_address)" },
+    { FIELD(cluster, "former_addresses"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(former_address, "network"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(former_address, "service"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(former_address, "address"), .level = LEVEL_4, .below = LEVEL_OMIT },
     /* This field only affects how a constraint is shown. */
     { FIELD(constraint, "spaced"), .level = LEVEL_2, .below = LEVEL_OMIT },
     /* These fields are never stored: reads fill them in. */

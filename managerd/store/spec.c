@@ -32,6 +32,34 @@ const char *node_data_path(const Skep__Node *node)
     return node->status != NULL ? node->status->address : "";
 }
 
+const char *service_spec_address(const Skep__ServiceSpec *spec, const char *network_id)
+{
+    for (size_t i = 0; spec != NULL && spec->task != NULL && i < spec->task->n_networks; i++) {
+        const Skep__NetworkAttachmentConfig *c = spec->task->networks[i];
+
+        if (c->ipv4_address[0] != '\0' &&
+            (network_id == NULL || strcmp(c->target, network_id) == 0))
+            return c->ipv4_address;
+    }
+    return NULL;
+}
+
+bool task_has_address(const Skep__Task *t, const char *network_id, const struct ip *ip)
+{
+    if (t->status->state <= SKEP__TASK_STATE__TASK_NEW ||
+        t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+        return false;
+    for (size_t i = 0; i < t->n_networks; i++) {
+        const Skep__NetworkAttachment *at = t->networks[i];
+        struct ip_net its;
+
+        for (size_t k = 0; k < at->n_addresses && strcmp(at->network_id, network_id) == 0; k++)
+            if (ip_net_parse_host(at->addresses[k], &its, NULL) == 0 && ip_equal(&its.address, ip))
+                return true;
+    }
+    return false;
+}
+
 bool task_is_attached(const Skep__Task *t)
 {
     return t->container_name[0] != '\0';

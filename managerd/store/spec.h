@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 
+#include "common/ip.h"
 #include "managerd/store/store.h"
 
 /* Options of the overlay driver, named as Docker's. */
@@ -29,6 +30,11 @@ const char *node_data_path(const Skep__Node *node);
 /* Some port is published through the ingress network; NULL has none. */
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint);
 bool service_spec_is_job(const Skep__ServiceSpec *spec);
+
+/* Returns the fixed address that the service asks for in this network (NULL: in any), or NULL. */
+const char *service_spec_address(const Skep__ServiceSpec *spec, const char *network_id);
+/* Tells whether t was given this address and has not ended. */
+bool task_has_address(const Skep__Task *t, const char *network_id, const struct ip *ip);
 
 /* Tells whether t stands for a user's own container in attachable networks, without a service. */
 bool task_is_attached(const Skep__Task *t);
