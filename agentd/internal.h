@@ -290,6 +290,9 @@ void networks_adopt(struct agent *ag, bool (*has)(void *ctx, const char *task_id
  * have not arrived yet; TASK_EV_NETWORKS comes when that may have changed. */
 int networks_attach(struct agent *ag, struct roster_entry *en, int32_t pid,
                     struct err *e) MUST_CHECK;
+/* Sets those of the sysctls that belong to single interfaces, in the namespace of process pid. */
+int networks_set_sysctls(Skep__KeyValue *const *sysctls, size_t count, int32_t pid,
+                         struct err *e) MUST_CHECK;
 void networks_detach(struct agent *ag, struct roster_entry *en);
 /* Tells agentd/network of a container that was found running, its gate long open. Call it right
  * after the engine has said that the container runs. */

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/linux/netns.h"
 #include "agentd/worker/networks.h"
 #include "agentd/worker/plain.h"
 #include "common/arena.h"
@@ -214,6 +215,30 @@ static bool is_host_namespace(int32_t pid)
            theirs.st_dev == ours.st_dev && theirs.st_ino == ours.st_ino;
 }
 
+int networks_set_sysctls(Skep__KeyValue *const *sysctls, size_t count, int32_t pid, struct err *e)
+{
+    CLEANUP_CLOSE int ns = -1;
+
+    for (size_t i = 0; i < count; i++) {
+        const char *key = sysctls[i]->key;
+
+        if (!networks_is_interface_sysctl(key))
+            continue;
+        CLEANUP_FREE char *path = xstrdup(key + strlen("net."));
+        const struct netns_setting s = { .path = path, .value = sysctls[i]->value };
+        int rc = ns < 0 ? netns_open_process(pid, &ns, e) : 0;
+
+        /* No dot is left, so the path cannot lead out of /proc/sys/net. */
+        for (char *dot = strchr(path, '.'); dot != NULL; dot = strchr(dot, '.'))
+            *dot = '/';
+        if (rc == 0)
+            rc = netns_settings(ns, &s, 1, true, NULL, e);
+        if (rc < 0)
+            return err_wrap(e, -ERR_INVALID, "sysctl %s", key);
+    }
+    return 0;
+}
+
 int networks_attach(struct agent *ag, struct roster_entry *en, int32_t pid, struct err *e)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -231,7 +256,11 @@ int networks_attach(struct agent *ag, struct roster_entry *en, int32_t pid, stru
     if (rc == 0)
         rc = net_attach(ag->networks.net, &t, pid, e);
     en->held = rc == 0;
-    return rc;
+    if (rc < 0 || en->task.attached)
+        return rc;
+    const Skep__ContainerSpec *c = en->assignment->spec->task->container;
+
+    return networks_set_sysctls(c->sysctls, c->n_sysctls, pid, e);
 }
 
 void networks_hold(struct agent *ag, struct roster_entry *en)

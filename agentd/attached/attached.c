@@ -360,6 +360,8 @@ static void step(struct attached_container *c)
     if (rc == 0)
         rc = join_networks(c, &e);
     if (rc == 0 && waits)
+        rc = networks_set_sysctls(c->to.sysctls, c->to.sysctl_count, c->pid, &e);
+    if (rc == 0 && waits)
         rc = open_gate(c, fd, &e);
     if (rc == -ERR_UNAVAILABLE) {
         retry(c);

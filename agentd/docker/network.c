@@ -124,6 +124,30 @@ int network_parse_list(const struct engine_response *r, struct network_entry **r
     return 0;
 }
 
+int network_merge_config(const struct engine_response *r, const char *body, char **ret,
+                         struct err *e)
+{
+    static const char *const settings[] = { "IPAM", "Options", "EnableIPv6", "Internal" };
+    json_t *config = docker_json_parse(r->body, r->size, NULL);
+    json_t *o = docker_json_parse(body, strlen(body), NULL);
+    char *text = NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
+        json_t *value = json_object_get(config, settings[i]);
+
+        if (value != NULL && !json_is_false(value))
+            (void)json_object_set(o, settings[i], value);
+    }
+    if (json_is_true(json_object_get(config, "ConfigOnly")))
+        text = json_dumps(o, JSON_COMPACT | JSON_SORT_KEYS);
+    json_decref(config);
+    json_decref(o);
+    if (text == NULL)
+        return err_set(e, ERR_INVALID, "it was not made with --config-only");
+    *ret = text;
+    return 0;
+}
+
 bool network_is_connected(const struct engine_response *r)
 {
     return (r->status == 403 || r->status == 409) && strstr(r->err.message, "already") != NULL;

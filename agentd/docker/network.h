@@ -40,6 +40,10 @@ int network_parse_inspect(const struct engine_response *r, struct network_entry 
 /* Parses a 200 of engine_network_list(); *ret is malloc'ed. */
 int network_parse_list(const struct engine_response *r, struct network_entry **ret,
                        size_t *ret_count, struct err *e) MUST_CHECK;
+/* Adds the settings of a --config-only network, a 200 of engine_network_inspect(), to the body of a
+ * create. The engine's own ConfigFrom would refuse Skep's labels. *ret is malloc'ed. */
+int network_merge_config(const struct engine_response *r, const char *body, char **ret,
+                         struct err *e) MUST_CHECK;
 /* True for the answer to a connection that stands already. */
 bool network_is_connected(const struct engine_response *r);
 

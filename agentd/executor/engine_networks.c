@@ -13,6 +13,8 @@
 
 /* ---- before a container is created ---- */
 
+enum { TURN_WAIT_MS = 10 };
+
 static void look(struct job *j);
 
 static const struct container_network *current(const struct job *j)
@@ -27,7 +29,7 @@ static void created(void *ctx, const struct engine_response *r)
 
     if (!job_answered(j, r))
         return;
-    if (r->status == 409 && !j->network_again) { /* another task's job was faster */
+    if (r->status == 409 && !j->network_again) { /* an earlier request has succeeded after all */
         j->network_again = true;
         look(j);
         return;
@@ -42,6 +44,38 @@ static void created(void *ctx, const struct engine_response *r)
     job_make_networks(j);
 }
 
+static void create(struct job *j, const char *body)
+{
+    struct err e = { 0 };
+
+    job_sent(j, engine_network_create(j->ag->engine, body, job_reply(j, created), &e), &e);
+}
+
+static void config_looked(void *ctx, const struct engine_response *r)
+{
+    struct job *j = ctx;
+    const struct container_network *n = current(j);
+    CLEANUP_FREE char *body = NULL;
+    struct err e = { 0 };
+    char text[TASK_ERROR_BYTES_MAX];
+
+    if (!job_answered(j, r))
+        return;
+    if (r->status != 200 && r->status != 404) {
+        job_end(j, TASK_RESULT_RETRY, r->err.message);
+        return;
+    }
+    if (r->status == 200 && network_merge_config(r, n->create_body, &body, &e) == 0) {
+        create(j, body);
+        return;
+    }
+    plain_format(text, sizeof(text), "network %s: configuration %s on this node: %s", n->name,
+                 n->config_from,
+                 r->status == 404 ? "not found; create it with docker network create --config-only"
+                                  : e.message);
+    job_end(j, TASK_RESULT_FATAL, text);
+}
+
 static void looked(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
@@ -52,9 +86,15 @@ static void looked(void *ctx, const struct engine_response *r)
 
     if (!job_answered(j, r))
         return;
+    if (r->status == 404 && n->config_from != NULL) {
+        job_sent(
+            j,
+            engine_network_inspect(j->ag->engine, n->config_from, job_reply(j, config_looked), &e),
+            &e);
+        return;
+    }
     if (r->status == 404) {
-        job_sent(j, engine_network_create(j->ag->engine, n->create_body, job_reply(j, created), &e),
-                 &e);
+        create(j, n->create_body);
         return;
     }
     if (r->status != 200 || network_parse_inspect(r, &found, &e) < 0) {
@@ -80,15 +120,41 @@ static void look(struct job *j)
              &e);
 }
 
+static bool is_turn_of_another(const struct job *j)
+{
+    for (size_t i = 0; i < j->ag->roster.count; i++) {
+        const struct job *other = j->ag->roster.entries[i]->shell;
+
+        if (other != NULL && other->network_turn &&
+            strcmp(current(other)->name, current(j)->name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Lets one job at a time look for a network and create it. Engines before API 1.44 check the name
+ * without a lock, so requests that arrive together each create a network. */
+static void take_turn(void *ctx, uint64_t now_ms)
+{
+    struct job *j = ctx;
+
+    if (is_turn_of_another(j)) {
+        loop_timer_set(j->ag->loop, &j->check_timer, now_ms + TURN_WAIT_MS, take_turn, j);
+        return;
+    }
+    j->network_turn = true;
+    look(j);
+}
+
 void job_make_networks(struct job *j)
 {
-    j->network_again = false;
+    j->network_turn = j->network_again = false;
     while (j->networks_done < j->plan.network_count && current(j)->create_body == NULL)
         j->networks_done++;
     if (j->networks_done == j->plan.network_count)
         job_create_volumes(j);
     else
-        look(j);
+        take_turn(j, loop_now_ms(j->ag->loop));
 }
 
 /* ---- before it is started ---- */

@@ -25,6 +25,7 @@ struct job {
     struct loop_timer check_timer;
     size_t volumes_done;       /* CREATE */
     size_t networks_done;      /* CREATE, START */
+    bool network_turn;         /* it looks for or creates its current network; others wait */
     bool network_again;        /* the network's name was taken meanwhile */
     struct image_config image; /* CREATE, of a task with overlay networks */
     struct attach *attach;     /* ATTACH */

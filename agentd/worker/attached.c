@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agentd/worker/gate.h"
+#include "agentd/worker/networks.h"
 #include "agentd/worker/plain.h"
 #include "common/ip.h"
 
@@ -95,14 +96,15 @@ static int plan_argv(json_t *body, const struct container_overlay *o, struct err
     const json_t *given = json_object_get(body, "Entrypoint");
     json_t *argv = list_of(body, "Entrypoint"), *cmd = list_of(body, "Cmd");
     bool own = json_array_size(argv) > 0;
-    const char *first = json_string_value(json_array_get(argv, 0));
 
-    if (json_array_size(argv) == 1 && first != NULL && first[0] == '\0')
-        (void)json_array_clear(argv);
     if (!own && json_array_size(cmd) == 0)
         append_texts(cmd, o->cmd, o->cmd_count);
     if (given == NULL || json_is_null(given))
         append_texts(argv, o->entrypoint, o->entrypoint_count);
+    const char *first = json_string_value(json_array_get(argv, 0));
+
+    if (json_array_size(argv) == 1 && first != NULL && first[0] == '\0')
+        (void)json_array_clear(argv);
     (void)json_array_extend(argv, cmd);
     json_decref(cmd);
     size_t count = json_array_size(argv);
@@ -245,6 +247,22 @@ static json_t *describe_ports(const json_t *body, const struct attached_node *n)
     return all;
 }
 
+/* Moves the sysctls of single interfaces to the label: the engine would set them too early. */
+static void move_sysctls(json_t *body, json_t *to)
+{
+    json_t *sysctls = json_object_get(json_object_get(body, "HostConfig"), "Sysctls"), *value;
+    const char *key;
+    void *next;
+
+    json_object_foreach_safe(sysctls, next, key, value)
+    {
+        if (!json_is_string(value) || !networks_is_interface_sysctl(key))
+            continue;
+        (void)json_object_set(object_in(to, "sysctls"), key, value);
+        (void)json_object_del(sysctls, key);
+    }
+}
+
 static int plan_labels(json_t *body, const Skep__AttachableResponse *networks,
                        const struct attached_node *n, struct err *e)
 {
@@ -257,6 +275,7 @@ static int plan_labels(json_t *body, const Skep__AttachableResponse *networks,
         (void)json_array_append_new(
             list, describe_network(endpoint_for(endpoints_of(body), networks->networks[i]),
                                    text_of(body, "Hostname"), networks->networks[i]));
+    move_sysctls(body, to);
     CLEANUP_FREE char *text = json_dumps(to, JSON_COMPACT);
     json_decref(to);
     if (text == NULL)
@@ -369,6 +388,23 @@ static Skep__PortConfig *parse_port(struct arena *a, const json_t *o)
     return p;
 }
 
+static void parse_sysctls(struct arena *a, json_t *sysctls, struct attached_to *ret)
+{
+    const char *key;
+    json_t *value;
+
+    ret->sysctls = arena_array(a, json_object_size(sysctls) + 1, sizeof(Skep__KeyValue *));
+    json_object_foreach(sysctls, key, value)
+    {
+        Skep__KeyValue *pair = ARENA_NEW(a, Skep__KeyValue);
+
+        skep__key_value__init(pair);
+        pair->key = arena_strdup(a, key);
+        pair->value = arena_strdup(a, text_of(sysctls, key));
+        ret->sysctls[ret->sysctl_count++] = pair;
+    }
+}
+
 int attached_parse(const char *label, struct arena *a, struct attached_to *ret, struct err *e)
 {
     json_t *o = json_loads(label, 0, NULL), *networks = json_object_get(o, "networks"), *item;
@@ -395,6 +431,7 @@ int attached_parse(const char *label, struct arena *a, struct attached_to *ret, 
     }
     ret->nameserver_count = take_texts(a, json_object_get(o, "nameservers"), ret->nameservers,
                                        ATTACHED_NAMESERVERS_MAX);
+    parse_sysctls(a, json_object_get(o, "sysctls"), ret);
     json_decref(o);
     return ret->network_count > 0
                ? 0

@@ -52,6 +52,8 @@ struct attached_to {
     size_t port_count;
     char *nameservers[ATTACHED_NAMESERVERS_MAX];
     size_t nameserver_count;
+    Skep__KeyValue **sysctls; /* of single interfaces */
+    size_t sysctl_count;
 };
 int attached_parse(const char *label, struct arena *a, struct attached_to *ret,
                    struct err *e) MUST_CHECK;

@@ -55,5 +55,6 @@ void build_networks(struct build *b, json_t *body, json_t *host);
  * tasks with overlay networks. Call them after build_networks(). */
 void build_gate(struct build *b, json_t *body, json_t *host);
 void build_overlay_dns(struct build *b, json_t *host);
+void build_sysctls(struct build *b, json_t *host);
 
 #endif

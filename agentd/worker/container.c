@@ -265,8 +265,7 @@ static void add_host_config(struct build *b, json_t *body)
     add_dns(b, host, overlay);
     build_strings_if(b, host, "CapAdd", c->cap_add, c->n_cap_add);
     build_strings_if(b, host, "CapDrop", c->cap_drop, c->n_cap_drop);
-    if (c->n_sysctls > 0)
-        build_map(b, host, "Sysctls", c->sysctls, c->n_sysctls);
+    build_sysctls(b, host);
     build_int_if(b, host, "OomScoreAdj", c->oom_score_adj);
     add_hosts(b, host);
     add_ulimits(b, host);
@@ -367,6 +366,7 @@ void container_plan_deinit(struct container_plan *p)
     for (size_t i = 0; i < p->network_count; i++) {
         free(p->networks[i].name);
         free(p->networks[i].id);
+        free(p->networks[i].config_from);
         free(p->networks[i].create_body);
         free(p->networks[i].connect_body);
     }

@@ -61,6 +61,7 @@ struct container_file { /* <files_dir>/<name>, from a secret or a config */
 struct container_network { /* one that the engine makes */
     char *name;            /* in the engine */
     char *id;              /* "" for the engine's own */
+    char *config_from;     /* the engine's --config-only network with its settings; NULL: none */
     char *create_body;     /* JSON of POST /networks/create; NULL: the engine's own */
     char *connect_body; /* JSON of the connection, without the container; NULL: part of the body */
 };

@@ -1,5 +1,6 @@
 #include "agentd/worker/networks.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "agentd/worker/build.h"
@@ -124,6 +125,8 @@ static void add_endpoint(struct build *b, json_t *o, const char *key,
     json_t *endpoint = build_object(b, o, key);
 
     build_strings_if(b, endpoint, "Aliases", c->aliases, c->n_aliases);
+    if (c->ipv4_address[0] != '\0')
+        build_str(b, build_object(b, endpoint, "IPAMConfig"), "IPv4Address", c->ipv4_address);
     if (c->n_driver_options > 0)
         build_map(b, endpoint, "DriverOpts", c->driver_options, c->n_driver_options);
 }
@@ -140,6 +143,14 @@ static char *connect_body(struct build *b, const Skep__NetworkAttachmentConfig *
     if (text == NULL)
         build_fail(b, "network: not valid text");
     return text;
+}
+
+/* Tells whether the network's settings are in a --config-only network of this host. Those of the
+ * cluster's own configuration networks come filled in. */
+static bool takes_host_config(const Skep__NetworkSpec *spec)
+{
+    return spec->config_from[0] != '\0' && spec->n_ipam == 0 &&
+           (spec->driver == NULL || spec->driver->n_options == 0);
 }
 
 /* The first one is the container's mode; engines before API 1.44 take no second one at creation,
@@ -160,6 +171,8 @@ static void plan_network(struct build *b, json_t *body, json_t *host,
         (struct container_network){ .name = xstrdup(name), .id = xstrdup(n == NULL ? "" : n->id) };
     if (!own)
         net->create_body = create_body(b, n);
+    if (!own && takes_host_config(n->spec))
+        net->config_from = xstrdup(n->spec->config_from);
     if (p->network_count++ == 0) {
         build_str(b, host, "NetworkMode", name);
         if (!own) {
@@ -197,6 +210,35 @@ void build_networks(struct build *b, json_t *body, json_t *host)
         build_str(b, host, "NetworkMode", "none");
 }
 
+/* ---- sysctls ---- */
+
+bool networks_is_interface_sysctl(const char *key)
+{
+    char kind[8], interface[32];
+
+    /* The engine accepts slashes in place of dots. */
+    if (sscanf(key, "net%*1[./]%*[a-z0-9]%*1[./]%7[a-z]%*1[./]%31[^./]", kind, interface) != 2)
+        return false;
+    return (strcmp(kind, "conf") == 0 || strcmp(kind, "neigh") == 0) &&
+           strcmp(interface, "all") != 0 && strcmp(interface, "default") != 0 &&
+           strcmp(interface, "lo") != 0;
+}
+
+void build_sysctls(struct build *b, json_t *host)
+{
+    const Skep__ContainerSpec *c = b->spec;
+    bool overlay = networks_has_overlay(b->assignment);
+    json_t *o = NULL;
+
+    for (size_t i = 0; i < c->n_sysctls; i++) {
+        if (overlay && networks_is_interface_sysctl(c->sysctls[i]->key))
+            continue;
+        if (o == NULL)
+            o = build_object(b, host, "Sysctls");
+        build_str(b, o, c->sysctls[i]->key, c->sysctls[i]->value);
+    }
+}
+
 /* ---- the gate ---- */
 
 static void add_mount(struct build *b, json_t *list, const char *source, const char *target)
@@ -219,6 +261,8 @@ static void add_argv(struct build *b, json_t *list)
     char *const *rest = c->n_command > 0 || c->n_args > 0 ? c->args : o->cmd;
     size_t rest_count = c->n_command > 0 || c->n_args > 0 ? c->n_args : o->cmd_count;
 
+    if (first_count == 1 && first[0][0] == '\0') /* [""] means no entrypoint */
+        first_count = 0;
     if (first_count + rest_count == 0) {
         build_fail(b, "no command specified");
         return;

@@ -22,5 +22,9 @@ size_t networks_overlays(const Skep__TaskAssignment *a, struct arena *arena,
 bool networks_has_overlay(const Skep__TaskAssignment *a);
 /* True when the engine has to make this network for the task. */
 bool networks_uses_engine(const Skep__TaskAssignment *a, const char *network_id);
+/* Tells whether a sysctl belongs to one interface, as net.ipv4.conf.eth0.proxy_arp does. In a task
+ * with overlay networks the agent sets those, because the interfaces come after the engine's start.
+ */
+bool networks_is_interface_sysctl(const char *key);
 
 #endif
