@@ -360,7 +360,7 @@ static const struct flag metrics_flags[] = {
     "--mount takes type=bind|volume|tmpfs, source, target, readonly, bind-propagation, bind-recursive, "\
     "bind-create-src, volume-nocopy, volume-label, volume-driver, volume-opt, tmpfs-size and "     \
     "tmpfs-mode.\n\n"                                                                              \
-    "--secret and --config take source, target, uid, gid and mode; --network takes name, alias and " \
+    "--secret and --config take source, target, uid, gid and mode; --network takes name, alias, ip and " \
     "driver-opt."
 
 #define STACKS                                                                                     \
@@ -430,7 +430,7 @@ static const struct cmd cmds[] = {
       "the cluster's address pools; in 10.0.0.0/8, the default, from 10.176.0.0 on. A subnet that you name "
       "has precedence: a network that was given it and is not in use gets another. With --opt encrypted, "
       "what leaves a host is encrypted. Networks of the drivers bridge, macvlan and ipvlan are made by the engine of each host that needs them; "
-      "--config-only holds settings that --config-from copies.", NULL, false },
+      "--config-from copies the settings of a --config-only network: the cluster's, or else the one that docker created on each host.", NULL, false },
     { "network ls", "network list", 0, 0, CMD_MIXED, network_ls, network_ls_flags, "",
       "List networks", "Filters: dangling, driver, id, label, name, scope, type (custom, builtin).",
       NULL, false },

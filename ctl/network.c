@@ -131,7 +131,9 @@ static void tell_one_host(struct ctl *c, const Skep__NetworkSpec *s)
  * unnoticed. */
 static void tell_unknown_options(struct ctl *c, const Skep__NetworkSpec *s)
 {
-    for (size_t i = 0; i < s->driver->n_options && strcmp(s->driver->name, "overlay") == 0; i++) {
+    if (s->config_only || strcmp(s->driver->name, "overlay") != 0)
+        return;
+    for (size_t i = 0; i < s->driver->n_options; i++) {
         const char *key = s->driver->options[i]->key;
 
         if (strcmp(key, "encrypted") != 0 && strncmp(key, "com.docker.network.", 19) != 0)
@@ -195,9 +197,12 @@ int network_send_create(struct ctl *c, Skep__NetworkSpec *spec, const Skep__Netw
 
     body.spec = spec;
     rc = ctl_call(c, &r, &m, e);
-    if (rc == 0)
-        *ret = ((const Skep__NetworkCreateResponse *)m)->network;
-    return rc;
+    if (rc < 0)
+        return rc;
+    *ret = ((const Skep__NetworkCreateResponse *)m)->network;
+    if (*ret != NULL && (*ret)->warning[0] != '\0')
+        (void)fprintf(c->err, "network %s: %s\n", spec->annotations->name, (*ret)->warning);
+    return 0;
 }
 
 int network_create(struct ctl *c)

@@ -2,12 +2,16 @@
  * allocator assigns subnets, VNIs and addresses; a spec that it could only refuse later is refused
  * here, with an explanation. */
 #include <string.h>
+#include <strings.h>
 
 #include "common/ip.h"
 #include "common/text.h"
 #include "managerd/control/control.h"
-#include "managerd/control/validate.h"
+#include "managerd/control/validate_internal.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
+
+enum { CONFIG_NAME_CHARS_MAX = 128 };
 
 static const Skep__Network *next_network(const struct store *s, const Skep__Network *n)
 {
@@ -56,19 +60,69 @@ static int check_ingress(const struct store *s, const Skep__NetworkSpec *spec, s
     return 0;
 }
 
+/* An older agent would create the network without the host's settings. */
+static int check_host_config(const struct store *s, const Skep__NetworkSpec *spec, struct err *e)
+{
+    const char *name = spec->config_from;
+
+    if (strlen(name) > CONFIG_NAME_CHARS_MAX || !validate_chars(name, VALIDATE_ALNUM "-_.") ||
+        strchr(VALIDATE_ALNUM, name[0]) == NULL)
+        return err_set(e, ERR_INVALID, "config_from: \"%.64s\" is not the name of a network", name);
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+
+        if (node->description != NULL && node->description->engine != NULL &&
+            level_of_node(node) < LEVEL_4)
+            return err_set(e, ERR_PRECONDITION,
+                           "config_from: network %.64s not found in the cluster, and the agent of "
+                           "node %s is too old to take it from its host; upgrade that agent",
+                           name, object_name(o));
+    }
+    return 0;
+}
+
+/* A name that the cluster does not have means a --config-only network of each host's engine. */
 static int check_config_from(const struct store *s, Skep__NetworkSpec *spec, struct err *e)
 {
     const ProtobufCMessage *found = NULL;
 
+    for (const Skep__Network *n = next_network(s, NULL); spec->config_only && n != NULL;
+         n = next_network(s, n)) {
+        if (strcasecmp(n->spec->config_from, spec->annotations->name) == 0)
+            return err_set(e, ERR_EXISTS,
+                           "network %s takes a configuration of this name from each host; choose "
+                           "another name",
+                           object_name(&n->base));
+    }
     if (spec->config_from[0] == '\0')
         return 0;
-    if (store_resolve(s, SKEP__KIND__KIND_NETWORK, spec->config_from, &found, e) < 0)
-        return err_set(e, ERR_INVALID, "config_from: network %.64s not found", spec->config_from);
+    if (store_resolve(s, SKEP__KIND__KIND_NETWORK, spec->config_from, &found, NULL) < 0)
+        return check_host_config(s, spec, e);
     if (!((const Skep__Network *)found)->spec->config_only)
         return err_set(e, ERR_INVALID, "config_from: %.64s is not a configuration network",
                        spec->config_from);
     spec->config_from = (char *)object_name(found);
     return 0;
+}
+
+/* Returns what the operator must know about a new network whose addresses the engines choose. */
+static char *warning_for(const struct control_env *env, const Skep__NetworkSpec *spec)
+{
+    const char *driver = spec->driver->name, *from = spec->config_from;
+
+    if (from[0] != '\0' &&
+        store_find_name(env->core->store, SKEP__KIND__KIND_NETWORK, from) == NULL)
+        return arena_printf(env->arena,
+                            "each host that runs its tasks needs `docker network create "
+                            "--config-only ... %s`, with an --ip-range of its own",
+                            from);
+    if (strcmp(driver, "macvlan") != 0 && strcmp(driver, "ipvlan") != 0)
+        return (char *)protobuf_c_empty_string;
+    return (char *)"every host gives out addresses from the same range, so tasks on two hosts get "
+                   "the same address; give each service an ipv4_address, or create a --config-only "
+                   "network with its own --ip-range on each host with docker and name it in "
+                   "--config-from";
 }
 
 static int meets(const Skep__IpamConfig *const *mine, size_t count, const struct ip_net *other,
@@ -228,6 +282,7 @@ int control_network_create(const struct control_env *env, const ProtobufCMessage
     if (rc < 0)
         return rc;
     network.id = id.s;
+    network.warning = warning_for(env, network.spec);
     store_tx_create(tx, &network.base);
     subject->id = id;
     return 0;

@@ -147,6 +147,7 @@ static Skep__Network *with_config(const struct assignments *an, const Skep__Netw
         driver->options = config->spec->driver->options;
     }
     spec->driver = driver;
+    spec->config_from = (char *)protobuf_c_empty_string; /* else the agent asks its engine for it */
     spec->n_ipam = config->spec->n_ipam;
     spec->ipam = config->spec->ipam;
     spec->ipv6 = config->spec->ipv6;

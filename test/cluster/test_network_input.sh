@@ -19,7 +19,7 @@ refuses "a bad name" "name" ctl network create 'no/slash'
 refuses "an MTU that is none" "mtu" ctl network create -o com.docker.network.driver.mtu=12 x
 refuses "a second ingress" "ingress" ctl network create --ingress x
 refuses "attachable ingress" "ingress" ctl network create --ingress --attachable x
-refuses "config-from of nothing" "not found|no such" ctl network create -d macvlan --config-from nowhere x
+refuses "config-from with an invalid name" "not the name of a network" ctl network create -d macvlan --config-from no/where x
 same "nothing was made" "$before" "$(networks)"
 
 check "a network" ctl network create --subnet 10.200.0.0/24 mine

@@ -257,6 +257,59 @@ START_TEST(names_clash)
 }
 END_TEST
 
+START_TEST(hosts_may_have_the_configuration)
+{
+    Skep__Node *old = fixture_node(&rig.f, "n1", "alpha");
+
+    OK(create("own", "driver.name=macvlan config_from=wan"));
+    ck_assert_ptr_nonnull(strstr(net("own")->warning, "each host that runs its tasks needs"));
+    REFUSED(create("wan", "config_only=true"), ERR_EXISTS, "from each host");
+    REFUSED(create("x", "driver.name=macvlan config_from=a/b"), ERR_INVALID, "not the name");
+    OK(create("lan", "config_only=true " SUBNET));
+    ck_assert_str_eq(net("lan")->warning, "");
+    OK(create("shared", "driver.name=macvlan config_from=lan"));
+    ck_assert_ptr_nonnull(strstr(net("shared")->warning, "get the same address"));
+    OK(create("direct", "driver.name=ipvlan " SUBNET));
+    ck_assert_ptr_nonnull(strstr(net("direct")->warning, "get the same address"));
+    spec_set_all(&old->base, &rig.f.arena,
+                 "description.feature_level=3 description.engine.version=20");
+    core_rig_add(&rig, old);
+    REFUSED(create("x", "driver.name=macvlan config_from=wan"), ERR_PRECONDITION,
+            "alpha is too old");
+}
+END_TEST
+
+#define FIXED "task.networks[0].target=back task.networks[0].ipv4_address="
+
+START_TEST(fixed_addresses_are_checked)
+{
+    static const char *const refusals[][2] = {
+        { FIXED "db", "not an IPv4 address" },
+        { FIXED "fd00::1", "not an IPv4 address" },
+        { FIXED "10.1.0.9 replicated.replicas=2", "only one task can have it" },
+        { FIXED "10.1.0.9 update.order=ORDER_START_FIRST", "update order stop-first" },
+        { FIXED "10.1.0.9 rollback.order=ORDER_START_FIRST", "rollback order stop-first" },
+        { FIXED "10.2.0.9",
+          "address 10.2.0.9 in network back: it is outside the subnet 10.1.0.0/24" },
+        { FIXED "10.1.0.1", "the gateway" },
+        { FIXED "10.1.0.255", "the whole subnet" },
+        { FIXED "10.1.0.7", "reserved for printer" },
+        { FIXED "10.1.0.2", "virtual address of service web" },
+        { FIXED "10.1.0.8", "in use by service db" },
+        { FIXED "10.1.0.9 task.networks[0].target=auto", "created with a subnet" },
+    };
+
+    OK(create("auto", ""));
+    OK(create("back", SUBNET "ipam[0].reserved[0].key=printer ipam[0].reserved[0].value=10.1.0.7"));
+    OK(service("web", "task.networks[0].target=back"));
+    OK(service("db", FIXED "10.1.0.8"));
+    for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
+        REFUSED(service("x", refusals[i][0]), ERR_INVALID, refusals[i][1]);
+    OK(service_rm("db"));
+    OK(service("x", FIXED "10.1.0.8"));
+}
+END_TEST
+
 /* What another network, or a host, has cannot be had. */
 START_TEST(subnets_clash)
 {
@@ -378,7 +431,6 @@ START_TEST(node_local_networks)
     REFUSED(service("b", "task.networks[0].target=lan"), ERR_INVALID, "is a configuration");
     REFUSED(create("m", "driver.name=macvlan config_from=front"), ERR_INVALID,
             "front is not a configuration network");
-    REFUSED(create("m", "driver.name=macvlan config_from=wan"), ERR_INVALID, "wan not found");
     OK(create("m", "driver.name=macvlan config_from=lan"));
     REFUSED(rm("lan"), ERR_PRECONDITION, "configuration network lan is in use by network m");
     OK(service("b", "task.networks[0].target=m task.networks[1].target=front"));
@@ -453,6 +505,8 @@ int main(void)
     tcase_add_loop_test(tc, specs_are_checked, 0, (int)ARRAY_LEN(spec_cases));
     tcase_add_test(tc, names_clash);
     tcase_add_test(tc, subnets_clash);
+    tcase_add_test(tc, hosts_may_have_the_configuration);
+    tcase_add_test(tc, fixed_addresses_are_checked);
     tcase_add_test(tc, one_ingress_network);
     tcase_add_test(tc, networks_in_use_stay);
     tcase_add_test(tc, host_ports_on_overlays);
