@@ -225,6 +225,8 @@ static const struct flag force_flags[] = {
 #define FLAG_FEATURE_LEVEL                                                                         \
     STR("feature-level", 0, "N|auto", NULL,                                                        \
         "Highest feature level that the managers may go to by themselves (default auto)", "auto")
+#define FLAG_FAST_FAILOVER                                                                         \
+    BOOL("fast-failover", 0, "Give up a host that is silent altogether after one heartbeat period, not three (default true)")
 #define FLAG_CERT_EXPIRY                                                                           \
     OPT("cert-expiry", FLAG_DURATION, NULL,                                                        \
         "Validity period for node certificates " NS_UNITS " (default 2160h0m0s)")
@@ -241,6 +243,7 @@ static const struct flag swarm_init_flags[] = {
     LIST("default-addr-pool", 0, NULL, "Default address pool in CIDR format", NULL),
     OPT("default-addr-pool-mask-length", FLAG_U64, NULL, "Default address pool subnet mask length (default 20)"),
     FLAG_HEARTBEAT,
+    FLAG_FAST_FAILOVER,
     FLAG_FEATURE_LEVEL,
     BOOL("force-new-cluster", 0, "Force create a new cluster from current state"),
     STR("listen-addr", 0, "node-addr", NULL, "Listen address (format: \"<ip|interface>[:port]\"; default: managerd's, 0.0.0.0:2377)", NULL),
@@ -290,6 +293,7 @@ static const struct flag swarm_update_flags[] = {
     FLAG_AUTOLOCK,
     FLAG_CERT_EXPIRY,
     FLAG_HEARTBEAT,
+    FLAG_FAST_FAILOVER,
     FLAG_FEATURE_LEVEL,
     STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none", NULL),
     LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),

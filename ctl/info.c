@@ -149,6 +149,8 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s)
     (void)fprintf(out, "  Raft:\n   Snapshot Interval: %" PRIu64 "\n", s->snapshot_interval);
     (void)fprintf(out, "  Dispatcher:\n   Heartbeat Period: %s\n",
                   text_format_duration(text, s->heartbeat_period));
+    if (s->no_fast_failover)
+        (void)fprintf(out, "   Fast Failover: false\n");
     (void)fprintf(out, "  CA Configuration:\n   Expiry Duration: %s\n",
                   text_format_duration(text, s->certificate_expiry));
     (void)fprintf(out, "  Autolock Managers: %s\n", s->autolock ? "true" : "false");

@@ -47,6 +47,8 @@ static int apply_cluster_flags(struct ctl *c, Skep__ClusterSpec *s, struct err *
         s->heartbeat_period = flags_duration(c->flags, "dispatcher-heartbeat");
     if (s->heartbeat_period < 0)
         return err_set(e, ERR_INVALID, "--dispatcher-heartbeat must not be negative");
+    if (flags_given(c->flags, "fast-failover"))
+        s->no_fast_failover = !flags_bool(c->flags, "fast-failover");
     if (flags_given(c->flags, "snapshot-interval"))
         s->snapshot_interval = flags_u64(c->flags, "snapshot-interval");
     if (flags_given(c->flags, "max-snapshots"))
@@ -101,6 +103,7 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
         "data-path-port",    "default-addr-pool-mask-length",
         "default-addr-pool", "autolock",
         "feature-level",     "max-snapshots",
+        "fast-failover",
     };
     Skep__ClusterSpec *s = cluster_spec_default(c);
     uint64_t port = flags_u64(c->flags, "data-path-port");

@@ -41,6 +41,8 @@ int object_get(struct ctl *c, Skep__Kind kind, const char *ref, Skep__Object **r
     body.stale = stale_asked(c);
     body.at_least = c->at_least;
     note_read(c, kind);
+    if (kind == SKEP__KIND__KIND_TASK) /* its desired state depends on its node */
+        note_read(c, SKEP__KIND__KIND_NODE);
     rc = ctl_call(c, &r, &m, e);
     if (rc < 0)
         return rc;
@@ -117,8 +119,10 @@ int object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter
         note_read(c, SKEP__KIND__KIND_TASK);
         note_read(c, SKEP__KIND__KIND_NODE);
     }
-    if (kind == SKEP__KIND__KIND_TASK) /* task filters read services */
+    if (kind == SKEP__KIND__KIND_TASK) { /* task filters read services and nodes */
         note_read(c, SKEP__KIND__KIND_SERVICE);
+        note_read(c, SKEP__KIND__KIND_NODE);
+    }
     while (more) {
         int rc = list_page(c, &body, ret, &more, e);
 

@@ -294,12 +294,15 @@ static int read_changes(struct wait *w, uint32_t wait_ms, struct err *e)
     for (size_t i = 0; i < answer->n_events; i++) {
         const Skep__WatchEvent *ev = answer->events[i];
         bool gone = ev->action == SKEP__WATCH_EVENT__ACTION__REMOVE;
+        size_t down_count = w->down_count;
 
         if (ev->object == NULL)
             continue;
         if (gone && ev->object->object_case == SKEP__OBJECT__OBJECT_SERVICE)
             return err_set(e, ERR_NOT_FOUND, "service %.80s was removed", w->o->ref);
         set_object(w, ev->object, gone);
+        if (w->down_count < down_count) /* tasks that lived on there show as wanted again */
+            return read_all(w, e);
     }
     w->version = answer->version;
     return 0;

@@ -94,7 +94,7 @@ static bool task_matches(const Skep__ObjectFilter *f, const Skep__Task *t, const
     bool desired = f->n_desired_states == 0, slot = f->n_slots == 0;
 
     for (size_t i = 0; i < f->n_desired_states; i++)
-        desired = desired || f->desired_states[i] == t->desired_state;
+        desired = desired || f->desired_states[i] == task_shown_desired(s, t);
     for (size_t i = 0; i < f->n_slots; i++)
         slot = slot || f->slots[i] == t->slot;
     if (!desired || !slot || !any_equal(f->service_ids, f->n_service_ids, t->service_id) ||

@@ -138,6 +138,22 @@ static void list_all(const struct control_env *env, const Skep__ObjectListReques
     }
 }
 
+/* Tells whether t, a task of a global service, is held back beside the one that it will replace. */
+static bool waits_beside_another(const struct store *s, const Skep__Task *t)
+{
+    struct store_iter it;
+
+    if (t->slot != 0 || t->desired_state != SKEP__TASK_STATE__TASK_READY)
+        return false;
+    for (const Skep__Task *old = store_node_tasks(s, t->node_id, &it); old != NULL;
+         old = store_iter_next(&it)) {
+        if (old->attempt < t->attempt && old->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE &&
+            strcmp(old->service_id, t->service_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 static Skep__ServiceStatus *count_tasks(const struct control_env *env, const Skep__Service *service)
 {
     Skep__ServiceStatus *status = ARENA_NEW(env->arena, Skep__ServiceStatus);
@@ -154,7 +170,8 @@ static Skep__ServiceStatus *count_tasks(const struct control_env *env, const Ske
         bool lost = node != NULL && node->status != NULL &&
                     node->status->state == SKEP__NODE_STATE__NODE_DOWN;
 
-        if (t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE &&
+        if (t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE && !lost &&
+            !waits_beside_another(env->core->store, t) &&
             !(job && t->status->state >= SKEP__TASK_STATE__TASK_COMPLETE))
             wanted++;
         if (t->status->state == SKEP__TASK_STATE__TASK_RUNNING && !lost &&

@@ -1,5 +1,6 @@
 /* Strips secret data, private keys and registry credentials from objects that leave a manager. */
 #include "managerd/control/control.h"
+#include "managerd/store/spec.h"
 
 static Skep__ServiceSpec *spec_without_auth(struct arena *a, const Skep__ServiceSpec *spec)
 {
@@ -113,6 +114,18 @@ static Skep__Node *node_completed(const struct control_env *env, const Skep__Nod
     return copy;
 }
 
+static Skep__Task *task_shown(const struct control_env *env, const Skep__Task *t)
+{
+    Skep__TaskState desired = task_shown_desired(env->core->store, t);
+
+    if (desired == t->desired_state)
+        return (Skep__Task *)t;
+    Skep__Task *copy = arena_dup(env->arena, t, sizeof(*t));
+
+    copy->desired_state = desired;
+    return copy;
+}
+
 Skep__Object *control_redacted(const struct control_env *env, const ProtobufCMessage *object)
 {
     struct arena *a = env->arena;
@@ -130,7 +143,7 @@ Skep__Object *control_redacted(const struct control_env *env, const ProtobufCMes
         break;
     case SKEP__KIND__KIND_TASK:
         o->object_case = SKEP__OBJECT__OBJECT_TASK;
-        o->task = (Skep__Task *)object;
+        o->task = task_shown(env, (const Skep__Task *)object);
         break;
     case SKEP__KIND__KIND_NETWORK:
         o->object_case = SKEP__OBJECT__OBJECT_NETWORK;

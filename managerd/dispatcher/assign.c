@@ -181,6 +181,29 @@ static void add_service(const struct assignments *an, const Skep__ServiceSpec *s
     as->registry_auth = spec->task->container->registry_auth;
 }
 
+/* Tells whether t is a held-back restart beside which no task of its slot can still be running. */
+static bool waits_for_delay(const struct store *s, const Skep__Task *t)
+{
+    struct store_iter it;
+
+    if (t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED ||
+        t->desired_state != SKEP__TASK_STATE__TASK_READY)
+        return false;
+    const Skep__Service *service = store_service(s, t->service_id);
+    bool per_node =
+        service != NULL && (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+                            service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB);
+
+    for (const Skep__Task *other = per_node ? store_node_tasks(s, t->node_id, &it)
+                                            : store_slot_tasks(s, t->service_id, t->slot, &it);
+         other != NULL && (per_node || other->slot == t->slot); other = store_iter_next(&it)) {
+        if (other != t && strcmp(other->service_id, t->service_id) == 0 &&
+            other->status->state <= SKEP__TASK_STATE__TASK_RUNNING)
+            return false;
+    }
+    return true;
+}
+
 /* False when the answer is full and the task has to wait for the next one. */
 static bool answer_task(struct session *s, struct assignments *an, const Skep__Task *t)
 {
@@ -196,6 +219,7 @@ static bool answer_task(struct session *s, struct assignments *an, const Skep__T
 
     skep__task_assignment__init(as);
     as->task = (Skep__Task *)t;
+    as->waits_for_delay = waits_for_delay(an->env->store, t);
     as->as_before = s->knows_as_before && an->before == revision;
     if (!as->as_before)
         add_service(an, revision->spec, as);

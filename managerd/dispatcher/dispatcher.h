@@ -6,12 +6,13 @@
  * DEVIATION: a leader change does not move nodes to UNKNOWN. Every READY node gets one heartbeat
  * TTL to come back and is DOWN after that: the same bound, without a write per node per election.
  * Until then the scheduler gives nothing to nodes that have not come (scheduler_listen()).
- * DEVIATION: a node whose host is silent altogether, its kernel too, is DOWN after one period. That
- * takes a host without power or network, not one that is busy. Where most nodes fall silent at
- * once, the network is in question, and they have the whole time. DEVIATION: between READY and DOWN
- * a silent node is DISCONNECTED: it gets nothing new and leaves the balancers, while its tasks
- * stay. DEVIATION: the 24 h until tasks of a DOWN node are ORPHANED count from node.status.since,
- * which is stored, so changing leaders do not postpone it. */
+ * DEVIATION: a node whose host is silent altogether, its kernel too, is DOWN after one period,
+ * unless the cluster has no_fast_failover. That takes a host without power or network, not one that
+ * is busy. Where most nodes fall silent at once, the network is in question, and they have the
+ * whole time. DEVIATION: between READY and DOWN a silent node is DISCONNECTED: it gets nothing new
+ * and leaves the balancers, while its tasks stay. DEVIATION: the 24 h until tasks of a DOWN node
+ * are ORPHANED count from node.status.since, which is stored, so changing leaders do not postpone
+ * it. */
 #ifndef SKEP_MANAGERD_DISPATCHER_DISPATCHER_H
 #define SKEP_MANAGERD_DISPATCHER_DISPATCHER_H
 

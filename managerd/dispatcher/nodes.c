@@ -10,8 +10,6 @@
 #include "managerd/store/spec.h"
 
 enum { PAUSE_MS_MIN = 2000 };
-/* Stored as the status message, where it tells a node that left from a lost node. */
-#define LEFT_TEXT "left the swarm"
 #define ORPHAN_AFTER_NS ((int64_t)24 * 3600 * 1000000000)
 
 void node_change_add(struct dispatcher *d, struct node_change *c)
@@ -75,7 +73,7 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
     if (status.state != state || status.since == 0)
         status.since = c->since_ns != 0 ? c->since_ns : env->wall_ns;
     status.state = state;
-    status.message = c->left              ? (char *)LEFT_TEXT
+    status.message = c->left              ? (char *)NODE_LEFT_TEXT
                      : !ready             ? (char *)"heartbeat failure"
                      : engine_down        ? (char *)"no Docker engine runs on this node"
                      : c->problem != NULL ? c->problem
@@ -95,7 +93,7 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
 static bool says_left(const Skep__Node *node)
 {
     return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN &&
-           strcmp(node->status->message, LEFT_TEXT) == 0;
+           strcmp(node->status->message, NODE_LEFT_TEXT) == 0;
 }
 
 bool node_has_left(const struct dispatcher *d, const Skep__Node *node)
@@ -200,9 +198,14 @@ static bool change_waits(const struct dispatcher *d, const char *node_id)
     return waiting != NULL || flying != NULL;
 }
 
-/* Returns how long the kernel of the node's host has been silent, not only its agent. */
+/* Returns how long the kernel of the node's host has been silent, not only its agent; 0 when the
+ * operator has switched fast failover off. */
 static uint64_t host_silent_ms(const struct core_env *env, const Skep__Node *node)
 {
+    const Skep__Cluster *cluster = store_cluster(env->store);
+
+    if (cluster != NULL && cluster->spec != NULL && cluster->spec->no_fast_failover)
+        return 0;
     if (env->host_silent_ms == NULL || node == NULL || node->status == NULL)
         return 0;
     return env->host_silent_ms(env->host_ctx, node->status->address, env->now_ms);

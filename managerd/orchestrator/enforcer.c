@@ -120,6 +120,23 @@ static bool concerns(const Skep__Task *t)
     return t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED && !task_dead(t) && task_wanted(t);
 }
 
+/* Tells whether t is held back beside the task that it replaces, whose resources it may take over.
+ */
+static bool shares_reservation(const struct core_env *env, const Skep__Task *t)
+{
+    struct store_iter it;
+
+    if (t->desired_state != SKEP__TASK_STATE__TASK_READY)
+        return false;
+    for (const Skep__Task *old = store_node_tasks(env->store, t->node_id, &it); old != NULL;
+         old = store_iter_next(&it)) {
+        if (old->slot == t->slot && old->attempt < t->attempt && concerns(old) &&
+            strcmp(old->service_id, t->service_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Rejects the tasks that no longer fit the node. Running tasks are checked first, so that the
  * others make way. */
 static bool reject_misfits(const struct core_env *env, struct store_tx *tx, const Skep__Node *node,
@@ -135,13 +152,15 @@ static bool reject_misfits(const struct core_env *env, struct store_tx *tx, cons
         if (!concerns(t) || r == NULL || r->spec->task == NULL ||
             running != (t->status->state == SKEP__TASK_STATE__TASK_RUNNING))
             continue;
-        if (may_stay(env, t, r->spec->task, node) && fits(left, reserved(r->spec->task))) {
-            take(left, reserved(r->spec->task));
+        const Skep__Resources *needs = shares_reservation(env, t) ? NULL : reserved(r->spec->task);
+        if (may_stay(env, t, r->spec->task, node) && fits(left, needs)) {
+            take(left, needs);
             continue;
         }
         if (!room(tx))
             return false;
         status.state = SKEP__TASK_STATE__TASK_REJECTED;
+        status.evicted = true;
         status.message = (char *)"task rejected by constraint enforcer";
         status.error = (char *)"assigned node no longer meets constraints";
         report(env, tx, t, &status);
@@ -163,6 +182,29 @@ static void left_init(struct left *l, const Skep__Node *node, struct arena *a)
     l->generic_left = arena_array(a, r->n_generic + 1, sizeof(*l->generic_left));
     for (size_t i = 0; i < r->n_generic; i++)
         l->generic_left[i] = r->generic[i]->value;
+}
+
+bool enforcer_overbooked(const struct core_env *env, const char *node_id)
+{
+    const Skep__Node *node = store_node(env->store, node_id);
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct left left = { .known = false };
+    struct store_iter it;
+
+    if (node == NULL)
+        return false;
+    left_init(&left, node, &a);
+    for (const Skep__Task *t = store_node_tasks(env->store, node_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const Skep__Revision *r = store_task_revision(env->store, t);
+
+        if (task_unassigned(t) || task_dead(t) || r == NULL || r->spec->task == NULL)
+            continue;
+        if (!fits(&left, reserved(r->spec->task)))
+            return true;
+        take(&left, reserved(r->spec->task));
+    }
+    return false;
 }
 
 bool enforcer_node(const struct core_env *env, struct store_tx *tx, const char *node_id)

@@ -21,10 +21,14 @@ static enum claim claim_of(const struct pass *p, const Skep__Node *node)
                                                                                     : CLAIM_KEEP;
 }
 
-static void stop_slot(struct pass *p, const struct slot *s)
+/* Stops the slot's tasks, but for one that may come back with its host: no other node replaces it.
+ */
+static void stop_slot(struct pass *p, const struct slot *s, const Skep__Node *node)
 {
+    const Skep__Task *kept = service_fits_node(p->service->spec, node) ? s->unreachable : NULL;
+
     for (size_t i = 0; i < s->task_count && pass_room(p); i++) {
-        if (task_wanted(s->tasks[i]))
+        if (task_wanted(s->tasks[i]) && s->tasks[i] != kept)
             pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_SHUTDOWN);
     }
 }
@@ -64,7 +68,7 @@ static void walk(struct pass *p)
         /* A task that died on a paused node is not replaced until the node accepts tasks again. */
         bool idle = slot->clean == NULL && slot->stale_count == 0;
         if (claim == CLAIM_NONE || (claim == CLAIM_KEEP && idle))
-            stop_slot(p, slot);
+            stop_slot(p, slot, (const Skep__Node *)o);
         else if (slot_live(slot))
             restart_slot(p, slot);
         else if (claim == CLAIM_RUN)

@@ -73,12 +73,14 @@ struct slot {
     uint64_t attempts_before; /* jobs: attempts of older iterations, which are not in `tasks` */
     const Skep__Task *clean;  /* wanted, alive, of the current spec: the one to keep */
     const Skep__Task *parked; /* wanted and dead, but its own delayed start is not over yet */
-    size_t wanted_count;      /* desired < SHUTDOWN, dead or alive */
-    size_t stale_count;       /* wanted, alive, of another spec */
-    bool running;             /* a wanted one runs */
-    bool finished;            /* none wanted, and the restart policy says to leave it so */
-    bool away;                /* global services: its node takes no new task now */
-    bool touched;             /* changed in this pass: decide the rest when that is applied */
+    /* The oldest wanted and living task, if its host is down and may come back with it. */
+    const Skep__Task *unreachable;
+    size_t wanted_count; /* desired < SHUTDOWN, dead or alive */
+    size_t stale_count;  /* wanted, alive, of another spec */
+    bool running;        /* a wanted one runs */
+    bool finished;       /* none wanted, and the restart policy says to leave it so */
+    bool away;           /* global services: its node takes no new task now */
+    bool touched;        /* changed in this pass: decide the rest when that is applied */
 };
 
 /* How a revision differs from the current spec. */
@@ -114,6 +116,8 @@ bool pass_elapsed(struct pass *p, int64_t since_ns, int64_t wait_ns);
 /* Works like pass_elapsed() for work that other components do meanwhile: finding a node, stopping a
  * task. That work needs a leader, so only the time of this leadership counts. */
 bool pass_waited(struct pass *p, int64_t since_ns, int64_t wait_ns);
+/* True once this leadership has lasted wait_ns, or if at_ns lies before it. */
+bool pass_led_for(struct pass *p, int64_t at_ns, int64_t wait_ns);
 void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired);
 void pass_remove(struct pass *p, const Skep__Task *t);
 /* Deletes t if nothing of it can be running, else asks for its removal. */
@@ -155,6 +159,18 @@ static inline bool task_over(const Skep__Task *t)
 {
     return task_dead(t) || (task_unassigned(t) && !task_wanted(t));
 }
+/* The task failed or completed, and nothing outside it was the reason. */
+static inline bool task_ended_itself(const Skep__Task *t)
+{
+    return !t->status->evicted && (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE ||
+                                   t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
+                                   t->status->state == SKEP__TASK_STATE__TASK_REJECTED);
+}
+/* The allocator has tried, and has no address for the task. */
+static inline bool task_lacks_address(const Skep__Task *t)
+{
+    return t->status->state == SKEP__TASK_STATE__TASK_NEW && t->status->error[0] != '\0';
+}
 bool node_usable(const Skep__Node *node);
 /* Tells whether t is assigned to a DISCONNECTED node that cannot have received it. */
 bool task_undelivered(const struct pass *p, const Skep__Task *t);
@@ -178,9 +194,30 @@ bool restart_finished(struct pass *p, const struct slot *s, const Skep__Task *t)
 /* t's delayed start is over; else the service is looked at again. */
 bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t);
 /* A task of s that was told to stop may still run. */
-bool restart_stopping(const struct pass *p, const struct slot *s);
+bool restart_stopping(struct pass *p, const struct slot *s);
 /* Replaces what died or lost its node, lets held-back tasks start. */
 void restart_slot(struct pass *p, struct slot *s);
+
+/* ---- handover.c ---- */
+
+/* Tells whether the cluster's feature level lets a successor wait beside the old task. */
+bool handover_enabled(const struct pass *p);
+/* Tells whether t was started on a host that is down now and may come back with it. */
+bool handover_may_return(const struct pass *p, const Skep__Task *t);
+/* Tells whether t has a writable volume on a host that is down, and Swarm would not have given that
+ * host up yet. The service is looked at again when it would. */
+bool handover_waits_for_data(struct pass *p, const Skep__Task *t);
+/* Tells whether t is the slot's unreachable task and stays wanted for now. */
+bool handover_keeps(struct pass *p, const struct slot *s, const Skep__Task *t);
+/* Removes a held-back successor that is not needed, because the old task's host is back. */
+void handover_withdraw(struct pass *p, struct slot *s);
+/* Tells whether a task of this spec may need the ports or resources of the task it replaces. */
+bool handover_may_collide(const Skep__ServiceSpec *spec);
+/* Returns the slot's oldest wanted task that runs on a usable node, or NULL. */
+const Skep__Task *handover_serving(const struct pass *p, const struct slot *s);
+/* Tells whether the old task lets the held-back task t start; stops the old task when it is time.
+ */
+bool handover_to(struct pass *p, struct slot *s, const Skep__Task *t);
 
 /* ---- progress.c ---- */
 
@@ -208,6 +245,9 @@ struct progress slot_progress(struct pass *p, const struct rollout *r, const str
 /* Whether an update, or the rollback that is under way, leaves the old task until the new one runs.
  */
 bool update_starts_first(const Skep__Service *service);
+/* Tells whether a new task beside an outdated one is held back until handover_to() lets it start.
+ */
+bool update_holds_back(const struct pass *p);
 /* Counts the failures of a running update, before anything is restarted: pauses it, or rolls back
  * and returns true. The spec is another one then, and the rest is for the next pass. */
 bool update_judge(struct pass *p, struct slot **slots, size_t count);
@@ -239,6 +279,8 @@ void global_job_pass(struct pass *p);
 /* Tasks of a node that changed: given up when it is gone, rejected when it no longer fits them.
  * False when tx is full. */
 bool enforcer_node(const struct core_env *env, struct store_tx *tx, const char *node_id);
+/* Tells whether the tasks that are or will be on the node reserve more than it has. */
+bool enforcer_overbooked(const struct core_env *env, const char *node_id);
 /* Watches all services and all tasks without one. */
 void taskinit_watch_all(struct orchestrator *o, const struct store *s);
 struct watched *orchestrator_watch(struct orchestrator *o, const char *service_id);

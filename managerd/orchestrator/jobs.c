@@ -63,7 +63,7 @@ static void stop_others(struct pass *p, struct slot *s)
 /* Something in it runs or will. */
 static bool slot_active(const struct slot *s)
 {
-    return s->clean != NULL || s->parked != NULL || s->stale_count > 0;
+    return s->clean != NULL || s->parked != NULL || s->stale_count > 0 || s->unreachable != NULL;
 }
 
 /* ---- replicated jobs ---- */
@@ -136,6 +136,8 @@ static void tend_node(struct pass *p, struct slot *s, const Skep__Node *node)
 {
     if (slot_completed(s))
         stop_others(p, s);
+    else if (s->unreachable != NULL && service_fits_node(p->service->spec, node))
+        return; /* the task may come back with its host */
     else if (!node_usable(node) || !service_fits_node(p->service->spec, node))
         give_up(p, s);
     else if (s->task_count > 0)

@@ -191,6 +191,15 @@ static void on_service(struct orchestrator *o, const struct store_event *ev)
     (void)orchestrator_watch(o, ev->after != NULL ? object_id(ev->after) : before->id);
 }
 
+/* Tells whether a held-back task has come to a point at which the old task may be stopped. */
+static bool successor_advanced(const Skep__Task *from, const Skep__Task *to)
+{
+    return to->desired_state == SKEP__TASK_STATE__TASK_READY &&
+           (task_lacks_address(to) || task_unassigned(from) != task_unassigned(to) ||
+            (from->status->state < SKEP__TASK_STATE__TASK_READY &&
+             to->status->state >= SKEP__TASK_STATE__TASK_READY));
+}
+
 /* Tells whether a task event needs a pass over its service. Progress towards RUNNING does not,
  * except while an update waits for it, or when the task replaces another: the older task may be
  * waiting to be stopped, even after the update has ended. */
@@ -202,7 +211,7 @@ static bool task_matters(const struct watched *w, const struct store_event *ev)
         return false; /* it was decided here */
     if (to == NULL)
         return true;
-    if (from->desired_state != to->desired_state)
+    if (from->desired_state != to->desired_state || successor_advanced(from, to))
         return true;
     if (task_dead(to))
         return !task_dead(from) || from->status->state != to->status->state;

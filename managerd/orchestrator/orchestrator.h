@@ -10,8 +10,9 @@
  * and a pass that has nothing to do changes nothing.
  *
  * Slots: a replicated service has numbered slots, a global one a slot per node. A slot may hold
- * several tasks over time; at most one of the current spec is wanted (desired < SHUTDOWN), beside
- * it one of an older spec only while a start-first update replaces it.
+ * several tasks over time; at most one of them may run (desired RUNNING or COMPLETE), and a second
+ * one only while a start-first update replaces it. A held-back successor (desired READY) may wait
+ * beside it: see handover.c.
  *
  * What others rely on, and what this core expects of them:
  * - Operators' updates clear service.update_status, a manual rollback sets ROLLBACK_STARTED, and

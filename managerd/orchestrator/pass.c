@@ -53,6 +53,13 @@ bool pass_waited(struct pass *p, int64_t since_ns, int64_t wait_ns)
     return elapsed(p, MAX(local_ms(p, since_ns), (int64_t)p->o->start_ms), wait_ns);
 }
 
+bool pass_led_for(struct pass *p, int64_t at_ns, int64_t wait_ns)
+{
+    int64_t start_ms = (int64_t)p->o->start_ms;
+
+    return local_ms(p, at_ns) < start_ms || elapsed(p, start_ms, wait_ns);
+}
+
 void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired)
 {
     Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;

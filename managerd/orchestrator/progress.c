@@ -10,26 +10,19 @@
 
 #define UNPLACED_NS ((int64_t)ORCHESTRATOR_UNPLACED_MS * 1000000)
 
-/* Ended by itself. What stopped on request or went with its node is no fault of the update. */
-static bool ended(const Skep__Task *t)
-{
-    return t->status->state == SKEP__TASK_STATE__TASK_COMPLETE ||
-           t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
-           t->status->state == SKEP__TASK_STATE__TASK_REJECTED;
-}
-
 static bool ended_early(const struct rollout *r, const Skep__Task *t)
 {
     int64_t ran_ns = t->status->applied_at - t->running_at; /* negative: the clock went back */
 
-    return ended(t) && (t->running_at == 0 || (ran_ns >= 0 && ran_ns <= r->config->monitor));
+    return task_ended_itself(t) &&
+           (t->running_at == 0 || (ran_ns >= 0 && ran_ns <= r->config->monitor));
 }
 
 /* Tells whether t ended by itself after the monitor period. Stopped tasks do not count: the time at
  * which they stopped is unknown, e.g. when their node was cut off. */
 static bool ended_late(const struct rollout *r, const Skep__Task *t)
 {
-    return ended(t) && t->running_at != 0 &&
+    return task_ended_itself(t) && t->running_at != 0 &&
            t->status->applied_at - t->running_at > r->config->monitor;
 }
 
@@ -153,7 +146,8 @@ static void look_on(struct pass *p, const struct rollout *r, const struct slot *
 
     if (t != NULL && unplaced(p, r, t))
         g->missing = t;
-    else if (t == NULL && s->away && pass_waited(p, last->status->applied_at, UNPLACED_NS))
+    else if (t == NULL && (s->away || s->unreachable != NULL) &&
+             pass_waited(p, last->status->applied_at, UNPLACED_NS))
         g->missing = last;
     g->watched = g->missing == NULL;
     g->busy =

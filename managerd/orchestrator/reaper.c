@@ -47,7 +47,9 @@ static bool completed(const Skep__Task *t)
 static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
 {
     bool newest = true, job = service_spec_is_job(p->service->spec);
-    size_t kept = 0;
+    const Skep__RestartPolicy *policy = p->service->spec->task->restart;
+    bool windowed = policy != NULL && policy->max_attempts > 0 && policy->window > 0;
+    size_t kept = 0, restart_count = 0;
 
     for (size_t i = s->task_count; i-- > 0 && pass_room(p);) {
         const Skep__Task *t = s->tasks[i];
@@ -61,7 +63,10 @@ static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
         newest = false;
         if (task_wanted(t) || !task_over(t) || (job && completed(t)))
             continue;
-        if (kept < limit || tells || still_counted(p, s, t))
+        /* Evictions must not push the restarts that a window counts out of the history. */
+        bool counted =
+            windowed && t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED && restart_count++ < limit;
+        if (kept < limit || tells || counted || still_counted(p, s, t))
             kept++;
         else
             pass_remove(p, t);

@@ -1,6 +1,9 @@
 /* Decides whether a task that ended may be replaced, and when the replacement may start. swarmkit
  * manager/orchestrator/restart. The history that limits are counted against is in the tasks:
- * `restarts` in each, creation times for a window. */
+ * `restarts` in each, creation times for a window.
+ *
+ * DEVIATION: only a task's own end uses up an attempt or is followed by the delay. SwarmKit also
+ * counts drains, lost nodes and restarts of the engine. */
 #include "managerd/orchestrator/internal.h"
 
 #include "managerd/store/spec.h"
@@ -18,7 +21,7 @@ static const Skep__RestartPolicy *policy(const struct pass *p)
 /* Restarts of this spec version so far; a new version starts anew. */
 static uint64_t restarts_of(const Skep__Task *t, uint64_t version)
 {
-    return t->spec_version == version ? t->restarts : 0;
+    return t->spec_version == version ? t->restarts + t->status->local_restarts : 0;
 }
 
 /* Restarts whose time is within the window before the failure. */
@@ -43,8 +46,12 @@ static bool allowed(const struct pass *p, const struct slot *s, const Skep__Task
     const Skep__RestartPolicy *r = policy(p);
     bool completed = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
 
+    /* "none" promises that a replica is started at most once. A node of a global service gets a
+     * task whenever it becomes usable. */
     if (r->condition == SKEP__RESTART_CONDITION__RESTART_NONE)
-        return false;
+        return s->node_id != NULL && t->status->evicted;
+    if (!task_ended_itself(t))
+        return true;
     /* "any" means "on-failure" for jobs: what completed is done. */
     if (completed && (r->condition == SKEP__RESTART_CONDITION__RESTART_ON_FAILURE ||
                       service_spec_is_job(p->service->spec)))
@@ -69,54 +76,22 @@ bool restart_finished(struct pass *p, const struct slot *s, const Skep__Task *t)
 /* ---- held-back starts ---- */
 
 /* Tells whether t's host is lost, so that waiting for t to end would mean waiting for the host. */
-static bool host_lost(const struct pass *p, const Skep__Task *t)
+static bool host_lost(struct pass *p, const Skep__Task *t)
 {
     const Skep__Node *node = store_node(p->env->store, t->node_id);
 
     return node == NULL || task_undelivered(p, t) ||
-           (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN);
+           (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN &&
+            !handover_waits_for_data(p, t));
 }
 
 /* Tells whether an older task was told to stop and may still run; its replacement waits for it. */
-static bool still_stopping(const struct pass *p, const Skep__Task *old)
+static bool still_stopping(struct pass *p, const Skep__Task *old)
 {
     return !task_wanted(old) && !task_dead(old) && !task_unassigned(old) && !host_lost(p, old);
 }
 
-/* The newest task before t. */
-static const Skep__Task *predecessor(const struct slot *s, const Skep__Task *t)
-{
-    for (size_t i = s->task_count; i-- > 0;) {
-        if (s->tasks[i]->attempt < t->attempt)
-            return s->tasks[i];
-    }
-    return NULL;
-}
-
-/* Tells whether t ended because its host was lost, not by itself. */
-static bool ended_with_host(const struct pass *p, const Skep__Task *t)
-{
-    return task_dead(t) ? t->status->state == SKEP__TASK_STATE__TASK_ORPHANED : host_lost(p, t);
-}
-
-/* Returns the restart delay, which keeps a failing task from restarting in a tight loop. There is
- * no delay when the old task's node was drained or lost. DEVIATION: SwarmKit also waits after a
- * lost node. */
-static int64_t start_delay(const struct pass *p, const struct slot *s, const Skep__Task *t)
-{
-    const Skep__Task *old = predecessor(s, t);
-    const Skep__Node *node = old != NULL ? store_node(p->env->store, old->node_id) : NULL;
-
-    if (t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED)
-        return 0;
-    if (node != NULL && node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)
-        return 0;
-    if (old != NULL && ended_with_host(p, old))
-        return 0;
-    return policy(p)->delay;
-}
-
-bool restart_stopping(const struct pass *p, const struct slot *s)
+bool restart_stopping(struct pass *p, const struct slot *s)
 {
     for (size_t i = 0; i < s->task_count; i++) {
         if (still_stopping(p, s->tasks[i]))
@@ -127,16 +102,23 @@ bool restart_stopping(const struct pass *p, const struct slot *s)
 
 bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t)
 {
-    bool stopping = false;
+    /* The delay keeps a failing task from restarting in a tight loop. */
+    int64_t delay = t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED ? policy(p)->delay : 0;
 
     if (t->desired_state > SKEP__TASK_STATE__TASK_READY)
         return true;
-    int64_t delay = start_delay(p, s, t);
     if (!pass_elapsed(p, t->meta->created_at, delay))
         return false;
-    for (size_t i = 0; i < s->task_count && !stopping; i++)
-        stopping = s->tasks[i]->attempt < t->attempt && still_stopping(p, s->tasks[i]);
-    return !stopping || pass_waited(p, t->meta->created_at, MAX(delay, STOP_WAIT_NS));
+    for (size_t i = 0; i < s->task_count; i++) {
+        const Skep__Task *old = s->tasks[i];
+
+        /* The old task may have been told to stop long after t was created: after a slow pull. */
+        if (old->attempt < t->attempt && still_stopping(p, old) &&
+            !(pass_waited(p, t->meta->created_at, STOP_WAIT_NS) &&
+              pass_waited(p, old->meta->updated_at, STOP_WAIT_NS)))
+            return false;
+    }
+    return true;
 }
 
 /* ---- one slot ---- */
@@ -154,6 +136,8 @@ static const Skep__Task *stop_failed(struct pass *p, struct slot *s)
         if (service_spec_is_job(p->service->spec) &&
             t->status->state == SKEP__TASK_STATE__TASK_COMPLETE)
             continue;
+        if (handover_keeps(p, s, t))
+            continue;
         pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
         s->touched = true;
         failed = t;
@@ -163,14 +147,15 @@ static const Skep__Task *stop_failed(struct pass *p, struct slot *s)
 
 static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
 {
-    const Skep__RestartPolicy *r = policy(p);
+    bool own = task_ended_itself(failed);
     struct task_plan plan = {
-        .cause = SKEP__TASK_CAUSE__CAUSE_RESTARTED,
+        .cause = own ? SKEP__TASK_CAUSE__CAUSE_RESTARTED : SKEP__TASK_CAUSE__CAUSE_EVICTED,
         .desired = SKEP__TASK_STATE__TASK_READY,
-        .restarts = restarts_of(failed, p->service->meta->spec_version) + 1,
+        .restarts = restarts_of(failed, p->service->meta->spec_version) + own,
     };
+    bool alone = s->unreachable == NULL && (s->stale_count == 0 || !update_holds_back(p));
 
-    if ((r->delay == 0 || ended_with_host(p, failed)) && !restart_stopping(p, s) &&
+    if ((!own || policy(p)->delay == 0) && alone && !restart_stopping(p, s) &&
         (task_dead(failed) || host_lost(p, failed)))
         plan.desired = service_goal(p->service);
     service_add_task(p, s, &plan);
@@ -190,15 +175,21 @@ void restart_slot(struct pass *p, struct slot *s)
 {
     if (s->wanted_count == 0 || s->touched || !pass_room(p))
         return;
+    handover_withdraw(p, s);
+    if (s->touched)
+        return;
     const Skep__Task *failed = stop_failed(p, s);
 
+    if (s->unreachable != NULL && s->wanted_count == 1 &&
+        !handover_waits_for_data(p, s->unreachable))
+        failed = s->unreachable; /* it stays wanted until its successor has a node */
     /* Beside a living task of the current spec no other is needed; beside a stale one, which the
-     * update is about to replace, only when that starts first and the new one failed: not when the
-     * stale one is the newer of the two, of an update that was taken back. */
+     * update is about to replace, only when the new one failed: not when the stale one is the newer
+     * of the two, of an update that was taken back. */
     bool covered = s->clean != NULL || s->parked != NULL ||
                    (s->stale_count > 0 && failed != NULL &&
-                    (!update_starts_first(p->service) || service_task_stale(p, failed) ||
-                     outlived(p, s, failed)));
+                    ((!update_starts_first(p->service) && !handover_enabled(p)) ||
+                     service_task_stale(p, failed) || outlived(p, s, failed)));
     if (failed != NULL && !covered && restart_allowed(p, s, failed))
         replace(p, s, failed);
     for (size_t i = 0; i < s->task_count; i++) {
@@ -207,7 +198,7 @@ void restart_slot(struct pass *p, struct slot *s)
         if (t->desired_state != SKEP__TASK_STATE__TASK_READY || task_dead(t) || task_lost(p, t) ||
             (s->clean != NULL && t != s->clean))
             continue;
-        if (restart_hold_over(p, s, t)) {
+        if (restart_hold_over(p, s, t) && handover_to(p, s, t)) {
             pass_desire(p, t, service_goal(p->service));
             s->touched = true;
         }

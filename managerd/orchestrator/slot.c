@@ -129,23 +129,26 @@ static bool slot_finished(struct pass *p, const struct slot *s)
     }
     if (t == NULL || !restart_finished(p, s, t))
         return false;
-    return s->node_id == NULL || t->status->state == SKEP__TASK_STATE__TASK_COMPLETE ||
-           t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
-           t->status->state == SKEP__TASK_STATE__TASK_REJECTED;
+    return s->node_id == NULL || task_ended_itself(t);
 }
 
 void slot_judge(struct pass *p, struct slot *s)
 {
+    size_t living_count = 0;
+
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
         if (!task_wanted(t))
             continue;
         s->wanted_count++;
+        living_count += !task_dead(t);
         if (task_dead(t)) {
             if (!restart_hold_over(p, s, t))
                 s->parked = t;
         } else if (task_lost(p, t)) {
+            if (living_count == 1 && handover_may_return(p, t))
+                s->unreachable = t;
             continue;
         } else if (service_task_stale(p, t)) {
             s->stale_count++;

@@ -66,6 +66,12 @@ bool update_starts_first(const Skep__Service *service)
     return config_of(service)->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST;
 }
 
+bool update_holds_back(const struct pass *p)
+{
+    return !update_starts_first(p->service) ||
+           (handover_enabled(p) && handover_may_collide(p->service->spec));
+}
+
 /* ---- status ---- */
 
 static void set_status(struct pass *p, state_t state, const char *message, bool to_previous)
@@ -168,7 +174,8 @@ static void keep_one_stale(struct pass *p, struct slot *s)
  * run, or the new one does. */
 static void tidy(struct pass *p, struct slot *s)
 {
-    if (s->wanted_count < 2)
+    handover_withdraw(p, s);
+    if (s->wanted_count < 2 || s->touched)
         return;
     if (s->clean == NULL) {
         keep_one_stale(p, s);
@@ -178,7 +185,7 @@ static void tidy(struct pass *p, struct slot *s)
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (task_wanted(t) && t != s->clean &&
+        if (task_wanted(t) && t != s->clean && !handover_keeps(p, s, t) &&
             (running || t->status->state != SKEP__TASK_STATE__TASK_RUNNING ||
              !service_task_stale(p, t))) {
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
@@ -197,6 +204,21 @@ static bool slot_alive(const struct slot *s)
     return false;
 }
 
+/* Adds a held-back successor and leaves `old` as the slot's only other wanted task. */
+static void prepare_successor(struct pass *p, struct slot *s, const Skep__Task *old)
+{
+    const struct task_plan plan = {
+        .cause = SKEP__TASK_CAUSE__CAUSE_UPDATED,
+        .desired = SKEP__TASK_STATE__TASK_READY,
+    };
+
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (s->tasks[i] != old)
+            pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_SHUTDOWN);
+    }
+    service_add_task(p, s, &plan);
+}
+
 static void replace_slot(struct pass *p, const struct update *u, struct slot *s)
 {
     bool start_first = u->rollout.config->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST;
@@ -204,7 +226,14 @@ static void replace_slot(struct pass *p, const struct update *u, struct slot *s)
         .cause = SKEP__TASK_CAUSE__CAUSE_UPDATED,
         .desired = SKEP__TASK_STATE__TASK_RUNNING,
     };
+    const Skep__Task *old = handover_serving(p, s);
 
+    if (old == NULL)
+        old = s->unreachable;
+    if (old != NULL && handover_enabled(p) && (update_holds_back(p) || old == s->unreachable)) {
+        prepare_successor(p, s, old);
+        return;
+    }
     /* Stop-first: held back until the old ones have stopped, also those that the task of a failed
      * update had replaced. */
     if (!start_first && (slot_alive(s) || restart_stopping(p, s)))

@@ -79,7 +79,9 @@ static void order_nodes(struct nodeset *set)
 
 bool few_suits(const struct scheduler *s, const struct group *g, size_t count)
 {
-    return g->needs.preference_count == 0 && count <= s->nodes.count / NODES_PER_TASK;
+    /* The order by load still counts the tasks that an update is about to replace. */
+    return g->needs.preference_count == 0 && !group_is_updating(s, g) &&
+           count <= s->nodes.count / NODES_PER_TASK;
 }
 
 /* The first of the places in ahead, by the order of their nodes. */

@@ -292,13 +292,17 @@ static inline uint32_t remaining_count(const struct service *service, const stru
 bool group_is_updating(const struct scheduler *s, const struct group *g);
 /* Tells whether tasks of g may share their slot with an older task that an update will replace. */
 bool group_replaces(const struct scheduler *s, const struct group *g);
+/* Tells whether g's tasks try predecessor_beside() first. In a stop-first update the old task must
+ * not push its successor to another node by counting against the limit of replicas per node. */
+bool group_stays_in_place(const struct scheduler *s, const struct group *g);
 /* Returns the node of item's predecessor if item may run beside it for a while, although the
  * service is at its max_replicas there; else NULL. */
 struct snode *predecessor_beside(const struct scheduler *s, const struct item *item);
-/* Returns item's predecessor if item would fit on that task's node once it is gone; else NULL.
- * node_id: the node that item is bound to, or "". */
+/* Returns item's predecessor if item needs that task's place; else NULL. node_id: the node that
+ * item is bound to, or "". *ret_beside: item is held back, and may wait on that node until the
+ * orchestrator stops the predecessor; else the predecessor has to stop first. */
 const Skep__Task *predecessor_in_the_way(const struct scheduler *s, const struct item *item,
-                                         const char *node_id);
+                                         const char *node_id, bool *ret_beside);
 
 /* ---- words ---- */
 

@@ -66,8 +66,9 @@ static bool is_waiting(const Skep__Task *t)
 
 static bool has_failed(const Skep__Task *t)
 {
-    return t != NULL && (t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
-                         t->status->state == SKEP__TASK_STATE__TASK_REJECTED);
+    return t != NULL && !t->status->evicted &&
+           (t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
+            t->status->state == SKEP__TASK_STATE__TASK_REJECTED);
 }
 
 /* Tells whether a task was shut down before an agent heard of it: only the scheduler would end it.
@@ -365,19 +366,23 @@ static void explain(const struct round *r, const struct item *item, char *why)
     write_status(r, item->id, "", &status);
 }
 
-/* Stops the task that item replaces when its place is the only one left; item is tried again
+/* Finds room for item where the task is that it replaces. Returns that task's node, not booked yet,
+ * if item can pull its image there meanwhile. Else it may stop that task; item is tried again
  * afterwards. */
-static bool make_room(const struct round *r, const struct item *item, const char *node_id)
+static struct snode *make_room(const struct round *r, const struct item *item, const char *node_id)
 {
-    const Skep__Task *old = predecessor_in_the_way(r->s, item, node_id);
+    bool beside;
+    const Skep__Task *old = predecessor_in_the_way(r->s, item, node_id, &beside);
     Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
 
     if (old == NULL)
-        return false;
+        return NULL;
+    if (beside)
+        return nodeset_find(&r->s->nodes, old->node_id);
     d.task_id = old->id;
     d.desired_state = SKEP__TASK_STATE__TASK_SHUTDOWN;
     store_tx_task(r->tx, &d);
-    return true;
+    return NULL;
 }
 
 /* A task whose node is given: only checked. */
@@ -389,16 +394,14 @@ static void verify(const struct round *r, struct item *item)
     if (n == NULL)
         return;
     enum scheduler_filter filter = filter_all(r->s, item->group, n, 0);
-    if (filter == SCHEDULER_PASS) {
+    bool full = filter == SCHEDULER_FULL || filter == SCHEDULER_RESOURCE ||
+                filter == SCHEDULER_HOST_PORT || filter == SCHEDULER_MAX_REPLICAS;
+    if (filter == SCHEDULER_PASS || (full && make_room(r, item, n->object->id) != NULL)) {
         snode_use(n, item->group, true);
         assign(r, item, n);
         return;
     }
-    bool full = filter == SCHEDULER_FULL || filter == SCHEDULER_RESOURCE ||
-                filter == SCHEDULER_HOST_PORT || filter == SCHEDULER_MAX_REPLICAS;
     item->group->blocked_by_use |= full;
-    if (full)
-        (void)make_room(r, item, n->object->id);
     char *why = explain_one(filter, network_error(&item->group->needs, n->object));
     if (hash_str(why, 0) != item->text_hash)
         explain(r, item, why);
@@ -468,8 +471,14 @@ enum choosing {
 static struct snode *choose(const struct round *r, struct item *item, enum choosing *how)
 {
     struct group *g = item->group;
-    struct snode *n = NULL;
+    struct snode *n = group_stays_in_place(r->s, g) ? predecessor_beside(r->s, item) : NULL;
 
+    if (n != NULL) {
+        snode_use(n, g, true);
+        if (*how == CHOOSE_SPREAD)
+            *how = CHOOSE_BEGIN; /* its order of nodes is out of date */
+        return n;
+    }
     if (*how == CHOOSE_FEW) {
         n = few_take(r->s, g, r->env->wall_ns);
         if (n == NULL)
@@ -488,10 +497,10 @@ static struct snode *choose(const struct round *r, struct item *item, enum choos
     if (n != NULL || !g->needs.bounded)
         return n;
     n = predecessor_beside(r->s, item);
+    if (n == NULL)
+        n = make_room(r, item, "");
     if (n != NULL)
         snode_use(n, g, true);
-    else
-        make_room(r, item, "");
     return n;
 }
 

@@ -7,7 +7,7 @@
  * refused. A group that fits nowhere waits until something changes that could help it.
  *
  * Rules, order of filters, scores and texts: swarmkit manager/scheduler, but
- * DEVIATION: a start-first update goes on where only the old task's place would do (predecessor.c).
+ * DEVIATION: an update goes on where only the old task's place would do (predecessor.c).
  * DEVIATION: nodes that report themselves degraded come last.
  * DEVIATION: tasks with overlay networks, or ports in the routing mesh, go only to nodes that can
  *   program them; SwarmKit finds out when the task fails there.

@@ -70,7 +70,8 @@ static uint64_t score(const struct group *g, const struct snode *n, uint32_t tas
     static_assert(1 + FAILURE_BITS + 2 * COUNT_BITS == 64, "a key is full");
     static_assert(FAILURES_KEPT < 1 << FAILURE_BITS, "failures fit");
     return degraded << 63 | failures << (2 * COUNT_BITS) |
-           MIN((uint64_t)tasks, COUNT_MAX) << COUNT_BITS | MIN((uint64_t)n->task_count, COUNT_MAX);
+           MIN((uint64_t)tasks, COUNT_MAX) << COUNT_BITS |
+           MIN((uint64_t)n->task_count - n->leaving, COUNT_MAX);
 }
 
 /* ---- heaps ---- */

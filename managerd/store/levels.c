@@ -46,6 +46,10 @@ static const struct level_rule rules[] = {
     { FIELD(service, "replaced_spec"), .level = LEVEL_4, .below = LEVEL_OMIT },
     { FIELD(cluster_spec, "log_entries_for_slow_followers"), .level = LEVEL_4, .below = LEVEL_OMIT },
     { FIELD(cluster_spec, "force_rotate"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { VALUE(task_cause, "CAUSE_EVICTED"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(task_status, "evicted"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(task_status, "local_restarts"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(cluster_spec, "no_fast_failover"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--fast-failover=false" },
 };
 #undef FIELD
 #undef VALUE

@@ -65,6 +65,20 @@ bool task_is_attached(const Skep__Task *t)
     return t->container_name[0] != '\0';
 }
 
+Skep__TaskState task_shown_desired(const struct store *s, const Skep__Task *t)
+{
+    if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || task_is_attached(t) ||
+        t->status->state < SKEP__TASK_STATE__TASK_STARTING ||
+        t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+        return t->desired_state;
+    const Skep__Node *node = store_node(s, t->node_id);
+
+    return node != NULL && node->status != NULL &&
+                   node->status->state == SKEP__NODE_STATE__NODE_DOWN
+               ? SKEP__TASK_STATE__TASK_SHUTDOWN
+               : t->desired_state;
+}
+
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint)
 {
     for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++) {

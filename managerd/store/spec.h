@@ -17,6 +17,9 @@
 /* The label of networks that every cluster has. */
 #define NETWORK_PREDEFINED "com.docker.swarm.predefined"
 
+/* The status message that tells a node that left from a lost node. */
+#define NODE_LEFT_TEXT "left the swarm"
+
 /* A configuration for other networks is none. */
 bool network_is_overlay(const Skep__NetworkSpec *spec);
 /* The value of a driver's option; NULL: not given. */
@@ -38,6 +41,11 @@ bool task_has_address(const Skep__Task *t, const char *network_id, const struct 
 
 /* Tells whether t stands for a user's own container in attachable networks, without a service. */
 bool task_is_attached(const Skep__Task *t);
+
+/* Returns the desired state that reads show. A started task on a node that is down may stay wanted,
+ * in case its host comes back. It shows as SHUTDOWN meanwhile, as in Swarm: proxies such as Traefik
+ * send requests to every running task whose desired state is RUNNING. */
+Skep__TaskState task_shown_desired(const struct store *s, const Skep__Task *t);
 
 /* Tells whether an update or a rollback is under way: neither paused nor over. */
 bool service_is_updating(const Skep__Service *service);

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "common/assert.h"
+#include "common/level.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "test/lib/spec_text.h"
@@ -260,6 +261,22 @@ static void end_task(struct script *s, char *rest)
         print(s, "no such task runs\n");
 }
 
+static void evict_task(struct script *s, const char *name)
+{
+    const Skep__Task *t = find_task(s, name);
+
+    if (t == NULL || !world_task_evict(&s->world, t->id))
+        print(s, "no such task runs\n");
+}
+
+static void network_command(struct script *s, char *rest)
+{
+    const char *name = strsep(&rest, " ");
+
+    if (world_network_create(&s->world, name, rest) < 0)
+        print(s, "refused: %s\n", s->world.e.message);
+}
+
 static int by_name(const void *a, const void *b, void *ctx)
 {
     const Skep__Task *x = *(const Skep__Task *const *)a, *y = *(const Skep__Task *const *)b;
@@ -309,6 +326,13 @@ static void command(struct script *s, char *line)
     const char *verb = strsep(&rest, " ");
     static const char *const service_verbs[] = { "create", "update", "rollback", "rm" };
 
+    if (store_cluster(s->world.store)->feature_level == 0) {
+        bool given = strcmp(verb, "level") == 0;
+
+        world_raise_level(&s->world, given ? (uint32_t)strtoul(rest, NULL, 10) : LEVEL_NEWEST);
+        if (given)
+            return;
+    }
     for (size_t i = 0; i < ARRAY_LEN(service_verbs); i++) {
         if (strcmp(verb, service_verbs[i]) == 0) {
             if (service_command(s, verb, rest) < 0)
@@ -332,6 +356,12 @@ static void command(struct script *s, char *line)
         s->quiet = strcmp(rest, "on") == 0;
     else if (strcmp(verb, "end") == 0)
         end_task(s, rest);
+    else if (strcmp(verb, "evict") == 0)
+        evict_task(s, rest);
+    else if (strcmp(verb, "allocator") == 0)
+        world_use_allocator(&s->world);
+    else if (strcmp(verb, "network") == 0)
+        network_command(s, rest);
     else if (!node_command(&s->world, verb, rest) && s->unknown == 0)
         s->unknown = s->line;
 }

@@ -139,6 +139,14 @@ bool world_task_end(struct world *w, const char *task_id, Skep__TaskState state)
     return false;
 }
 
+bool world_task_evict(struct world *w, const char *task_id)
+{
+    if (!world_task_end(w, task_id, SKEP__TASK_STATE__TASK_FAILED))
+        return false;
+    find(world_agent(w, store_task(w->store, task_id)->node_id), task_id)->evicted = true;
+    return true;
+}
+
 /* ---- one agent ---- */
 
 static const char *image_of(const struct world *w, const char *task_id)
@@ -187,6 +195,7 @@ static void push(struct world *w, const struct world_agent *a)
         if (t == NULL || a->containers[i].state <= t->status->state)
             continue;
         status.state = a->containers[i].state;
+        status.evicted = a->containers[i].evicted;
         status.timestamp = w->wall_ns;
         d.task_id = t->id;
         d.status = &status;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/level.h"
 #include "common/message.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_internal.h"
@@ -105,6 +106,11 @@ static char *random_edit(struct life *l, bool job)
                             "%s task.placement.constraints[0].key=node.labels.zone "
                             "task.placement.constraints[0].value=%s",
                             edit, PICK(l, "x", "y"));
+    if (roll(l, 6) == 0)
+        edit = arena_printf(a,
+                            "%s task.container.mounts[0].type=VOLUME "
+                            "task.container.mounts[0].target=/data",
+                            edit);
     if (job)
         return edit;
     for (int i = 0; i < 2; i++)
@@ -261,9 +267,12 @@ static void end_random_task(struct life *l)
         return;
     for (uint64_t index = roll(l, count); index > 0; index--)
         m = store_next(l->world.store, m);
-    (void)world_task_end(&l->world, object_id(m),
-                         roll(l, 3) == 0 ? SKEP__TASK_STATE__TASK_COMPLETE
-                                         : SKEP__TASK_STATE__TASK_FAILED);
+    if (roll(l, 4) == 0)
+        (void)world_task_evict(&l->world, object_id(m));
+    else
+        (void)world_task_end(&l->world, object_id(m),
+                             roll(l, 3) == 0 ? SKEP__TASK_STATE__TASK_COMPLETE
+                                             : SKEP__TASK_STATE__TASK_FAILED);
 }
 
 /* The new leader's clocks differ from the old one's. */
@@ -419,6 +428,8 @@ int cluster_random_run(uint64_t seed, FILE *trace, struct random_stats *ret_stat
     l->trace = trace;
     world_init(&l->world, seed);
     prng_init(&l->dice, seed ^ 0x5eed);
+    if (roll(l, 5) != 0)
+        world_raise_level(&l->world, LEVEL_NEWEST);
     l->world.watch = on_event;
     l->world.check = check;
     l->world.watch_ctx = l;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "managerd/store/constraint.h"
+#include "managerd/store/levels.h"
 #include "test/sim/cluster_internal.h"
 
 static bool wanted(const Skep__Task *t)
@@ -14,6 +15,11 @@ static bool wanted(const Skep__Task *t)
 static bool dead(const Skep__Task *t)
 {
     return t->status->state > SKEP__TASK_STATE__TASK_RUNNING;
+}
+
+static bool held_back(const Skep__Task *t)
+{
+    return t->desired_state == SKEP__TASK_STATE__TASK_READY;
 }
 
 static const ProtobufCMessage *next(const struct world *w, Skep__Kind kind,
@@ -68,10 +74,62 @@ static int check_completed(const struct world *w, const struct store_event *ev, 
     return broken(w, e, "O9: an update completes and nothing of it has run", s->id);
 }
 
+static bool same_slot(const Skep__Task *a, const Skep__Task *b)
+{
+    return a != b && a->slot == b->slot && (a->slot != 0 || strcmp(a->node_id, b->node_id) == 0);
+}
+
+/* O11: a running task is not stopped for a successor that cannot take over yet: one without a node,
+ * or in an update without its image. Checked only where decisions are applied at once. */
+static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
+{
+    const Skep__Node *node = store_node(w->store, t->node_id);
+    const Skep__Task *waiting = NULL;
+    struct store_iter it;
+
+    if (w->orch == NULL || w->flight_ticks_max > 0 || level_of_cluster(w->store) < LEVEL_4 ||
+        node == NULL || node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
+        return 0;
+    bool down = node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+    for (const Skep__Task *o = store_service_tasks(w->store, t->service_id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        if (!same_slot(o, t))
+            continue;
+        if (wanted(o) && o->attempt > t->attempt &&
+            o->status->state <
+                (down ? SKEP__TASK_STATE__TASK_ASSIGNED : SKEP__TASK_STATE__TASK_READY))
+            waiting = o;
+        else if (!dead(o) || o->attempt > t->attempt)
+            return 0; /* a third task may be the reason */
+    }
+    if (waiting == NULL || waiting->status->error[0] != '\0')
+        return 0;
+    return broken(w, e, "O11: a task is stopped before its successor can take over", t->id);
+}
+
+/* O12: only a task's own end uses up an attempt. */
+static int check_attempt(const struct world *w, const Skep__Task *t, struct err *e)
+{
+    struct store_iter it;
+
+    if (t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED)
+        return 0;
+    for (const Skep__Task *o = store_service_tasks(w->store, t->service_id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        if (o->slot == t->slot && dead(o) && !o->status->evicted &&
+            o->status->state != SKEP__TASK_STATE__TASK_SHUTDOWN &&
+            o->status->state != SKEP__TASK_STATE__TASK_ORPHANED)
+            return 0;
+    }
+    return broken(w, e, "O12: an attempt is used although no task ended by itself", t->id);
+}
+
 int cluster_rules_change(const struct world *w, const struct store_event *ev, struct err *e)
 {
     const Skep__Task *from = (const Skep__Task *)ev->before, *to = (const Skep__Task *)ev->after;
 
+    if (ev->action == STORE_CREATE && ev->kind == SKEP__KIND__KIND_TASK)
+        return check_attempt(w, to, e);
     if (ev->action != STORE_UPDATE)
         return 0;
     if (ev->kind == SKEP__KIND__KIND_SERVICE)
@@ -82,6 +140,9 @@ int cluster_rules_change(const struct world *w, const struct store_event *ev, st
         return err_set(e, ERR_INTERNAL, "O1: task %s goes backwards", to->id);
     if (from->node_id[0] != '\0' && strcmp(from->node_id, to->node_id) != 0)
         return err_set(e, ERR_INTERNAL, "O1: task %s changes its node", to->id);
+    if (wanted(from) && to->desired_state == SKEP__TASK_STATE__TASK_SHUTDOWN &&
+        to->status->state == SKEP__TASK_STATE__TASK_RUNNING)
+        return check_stop(w, to, e);
     return 0;
 }
 
@@ -123,6 +184,10 @@ static int check_place(const struct world *w, const Skep__Service *s, const Skep
             continue;
         if (o->job_iteration != t->job_iteration)
             continue; /* the next pass removes the older one */
+        if (++others > 1)
+            return broken(w, e, "O2/O3: three wanted tasks in one place", t->id);
+        if (held_back(o->attempt > t->attempt ? o : t))
+            continue;
         if (o->spec_version == t->spec_version)
             return broken(w, e, "O2/O3: two wanted tasks of one spec", t->id);
         /* Only an update that starts first leaves two, and the newer one's spec says so. */
@@ -132,8 +197,6 @@ static int check_place(const struct world *w, const Skep__Service *s, const Skep
          */
         if (r != NULL && !start_first(r->spec->update) && !start_first(r->spec->rollback))
             return broken(w, e, "O2/O3: two wanted tasks in one place", t->id);
-        if (++others > 1)
-            return broken(w, e, "O2/O3: three wanted tasks in one place", t->id);
     }
     return 0;
 }
@@ -144,13 +207,16 @@ static int check_job(const struct world *w, const Skep__Service *s, struct err *
     const Skep__ReplicatedJobMode *job = s->spec->replicated_job;
     uint64_t active = 0;
     struct store_iter it;
-    uint64_t completed_slot = UINT64_MAX;
+    uint64_t completed_slot = UINT64_MAX, active_slot = UINT64_MAX;
 
     for (const Skep__Task *t = store_service_tasks(w->store, s->id, &it); t != NULL;
          t = store_iter_next(&it)) {
         if (t->job_iteration != s->job_iteration)
             continue;
-        active += wanted(t) && !dead(t);
+        if (wanted(t) && !dead(t) && t->slot != active_slot) {
+            active++; /* with a held-back successor, if it has one */
+            active_slot = t->slot;
+        }
         if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && wanted(t)) {
             if (t->slot == completed_slot)
                 return broken(w, e, "O6: a slot completed twice", t->id);

@@ -239,6 +239,9 @@ static const char *choose_node(struct world *w, const Skep__Task *t)
             bool counts = other->status->state <= SKEP__TASK_STATE__TASK_RUNNING &&
                           other->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE;
 
+            if (t->desired_state == SKEP__TASK_STATE__TASK_READY && other->slot == t->slot &&
+                strcmp(other->service_id, t->service_id) == 0)
+                continue; /* t takes its place */
             all += counts;
             own += counts && strcmp(other->service_id, t->service_id) == 0;
         }
@@ -512,6 +515,14 @@ static void add_cluster(struct world *w)
     cluster.spec = control_cluster_defaults(&a);
     store_tx_create(w->tx, &cluster.base);
     flush(w);
+}
+
+void world_raise_level(struct world *w, uint32_t level)
+{
+    store_tx_raise(w->tx, level);
+    int rc = world_apply(w, w->tx);
+
+    ASSERT(rc == 0);
 }
 
 void world_init(struct world *w, uint64_t seed)

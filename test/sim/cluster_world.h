@@ -23,7 +23,7 @@ struct world_container {
     char task_id[ID_CHARS + 1];
     Skep__TaskState state, desired;
     uint64_t since_ms; /* in this state */
-    bool stopping;
+    bool stopping, evicted;
     uint64_t stop_since_ms;
 };
 
@@ -86,6 +86,8 @@ void world_use_allocator(struct world *w);
 /* From now on the product's dispatcher tells agents of their networks; it does not take part in the
  * rest. */
 void world_use_dispatcher(struct world *w);
+/* Raises the cluster's feature level, which begins at LEVEL_1. */
+void world_raise_level(struct world *w, uint32_t level);
 void world_deinit(struct world *w);
 struct core_env world_env(struct world *w);
 
@@ -121,6 +123,8 @@ int world_service_update(struct world *w, const char *name, Skep__ServiceSpec *s
 int world_service_remove(struct world *w, const char *name);
 /* A running container ends with this state. */
 bool world_task_end(struct world *w, const char *task_id, Skep__TaskState state);
+/* A container is ended from outside, as by a restart of its engine. */
+bool world_task_evict(struct world *w, const char *task_id);
 /* subnet "": the allocator's choice. */
 int world_network_create(struct world *w, const char *name, const char *subnet);
 int world_network_remove(struct world *w, const char *name);

@@ -90,6 +90,32 @@ static uint64_t silent_since_cut(void *ctx, const char *address, uint64_t now_ms
     return strcmp(address, "10.1.1.1") == 0 ? now_ms - cut_ms : 0;
 }
 
+START_TEST(without_fast_failover_a_silent_host_has_three_periods)
+{
+    struct net_agent *a = dispatcher_rig_agent(&r, "n1");
+    Skep__Cluster cluster = SKEP__CLUSTER__INIT;
+    Skep__ClusterSpec spec = SKEP__CLUSTER_SPEC__INIT;
+    Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
+
+    spec.no_fast_failover = true;
+    annotations.name = (char *)"default";
+    spec.annotations = &annotations;
+    cluster.id = (char *)"cluster";
+    cluster.spec = &spec;
+    core_rig_add(&r.core, &cluster);
+    (void)dispatcher_rig_agent(&r, "n2");
+    (void)dispatcher_rig_agent(&r, "n3");
+    run_for(1000);
+    a->silent = true;
+    cut_ms = r.core.now_ms;
+    r.core.host_silent_ms = silent_since_cut;
+    run_for(9000);
+    ck_assert_int_eq(state_of("n1"), READY);
+    run_for(6500);
+    ck_assert_int_eq(state_of("n1"), DOWN);
+}
+END_TEST
+
 /* A host whose kernel answers no more is given up sooner than one that is busy, unless most are
  * silent. */
 START_TEST(hosts_without_power_are_down_soon)
@@ -399,6 +425,7 @@ int main(void)
 
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, silent_nodes_are_missed_first);
+    tcase_add_test(tc, without_fast_failover_a_silent_host_has_three_periods);
     tcase_add_test(tc, hosts_without_power_are_down_soon);
     tcase_add_test(tc, the_former_leaders_host_is_down_soon);
     tcase_add_test(tc, questions_count_as_heartbeats);
