@@ -70,7 +70,7 @@ void agent_feed(struct agent *ag, struct roster_entry *en, const struct task_eve
     bool was_leaving = roster_is_leaving(en);
     char quotable[PLAIN_QUOTABLE_MAX];
 
-    en->task.place_taken = roster_place_taken(&ag->roster, en);
+    roster_before_step(&ag->roster, en, ag->link.session.phase != SESSION_LIVE);
     task_step(&en->task, ev, &fx);
     if (was_leaving && !roster_is_leaving(en))
         retry_soon(ag); /* the task's successor may start now */
@@ -171,6 +171,7 @@ static void task_added(struct agent *ag, struct roster_entry *en)
         c != NULL || reported || !ag->watch.listed ? CONTAINER_UNKNOWN : CONTAINER_ABSENT;
 
     task_init(&en->task, en->assignment->task->status, phase, c == NULL ? "" : c->id);
+    task_configure(&en->task, en->assignment);
     en->task.networks = networks_has_overlay(en->assignment);
     en->task.cut_short = ag->link.booted && en->task.state >= SKEP__TASK_STATE__TASK_STARTING &&
                          !task_is_terminal(en->task.state);

@@ -95,9 +95,11 @@ struct watch {
     struct engine_paths engine_paths;
     bool files_known; /* these two were read since the engine last came up */
     bool ping_busy, list_again, events_up;
-    bool up;          /* the last ping was answered */
-    uint64_t gone_ms; /* since when nobody listens there; 0 = somebody does, or hangs */
-    bool listed;      /* `found` is a list of this identity's containers */
+    bool engine_lost;  /* the event stream broke and is not back: the engine may be restarting */
+    bool live_restore; /* containers survive a restart of the engine */
+    bool up;           /* the last ping was answered */
+    uint64_t gone_ms;  /* since when nobody listens there; 0 = somebody does, or hangs */
+    bool listed;       /* `found` is a list of this identity's containers */
     char fault[FAULT_COUNT][256];
     struct container_entry *found; /* of the last list; for adoption */
     size_t found_count;

@@ -9,6 +9,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "agentd/docker/json.h"
 #include "agentd/worker/plain.h"
 #include "common/clock.h"
 #include "common/level.h"
@@ -116,6 +117,15 @@ static void describe(struct agent *ag, struct arena *a, Skep__NodeDescription *d
     describe_changed(ag);
 }
 
+static bool has_live_restore(const struct engine_response *r)
+{
+    json_t *info = docker_json_parse(r->body, r->size, NULL);
+    bool enabled = docker_json_bool(info, "LiveRestoreEnabled");
+
+    json_decref(info);
+    return enabled;
+}
+
 static void info_done(void *ctx, const struct engine_response *r)
 {
     struct agent *ag = ctx;
@@ -142,6 +152,7 @@ static void info_done(void *ctx, const struct engine_response *r)
         return;
     }
     watch_set_fault(ag, FAULT_INFO, "");
+    ag->watch.live_restore = has_live_restore(r);
     engine_paths_find(&ag->watch.engine_paths, r->body, r->size);
     if (ag->watch.plugins != NULL)
         info_add_plugins(ag->watch.plugins, strlen(ag->watch.plugins), &a, d);
@@ -277,6 +288,13 @@ static void events_up(void *ctx)
     struct agent *ag = ctx;
 
     ag->watch.events_up = true;
+    /* Marks the tasks again, because an engine that shuts down may still have shown them running.
+     */
+    if (ag->watch.engine_lost) {
+        ag->watch.engine_lost = false;
+        agent_feed_all(ag, TASK_EV_ENGINE_LOST);
+        agent_feed_all(ag, TASK_EV_HINT);
+    }
     attached_hint(ag, NULL);
 }
 
@@ -284,9 +302,14 @@ static void events_down(void *ctx, const struct err *why)
 {
     struct agent *ag = ctx;
 
-    if (ag->watch.events_up) /* once per loss, not per attempt */
-        log_warn("engine.events", "state=lost error=\"%s\" next=reconnect", why->message);
+    if (!ag->watch.events_up)
+        return; /* once per loss, not per attempt */
+    log_warn("engine.events", "state=lost error=\"%s\" next=reconnect", why->message);
     ag->watch.events_up = false;
+    if (ag->watch.live_restore || why->code == ERR_RATE || why->code == ERR_TOO_BIG)
+        return; /* the containers stay, or the agent ended the stream itself */
+    ag->watch.engine_lost = true;
+    agent_feed_all(ag, TASK_EV_ENGINE_LOST);
 }
 
 static void events_hint(void *ctx, const char *container_id, const char *task_id)

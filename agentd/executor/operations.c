@@ -59,6 +59,38 @@ static bool refuse_mounts(struct job *j)
     return true;
 }
 
+static void listening_checked(void *ctx, const struct engine_response *r)
+{
+    struct job *j = ctx;
+
+    j->call = NULL;
+    if (r->rc == -ERR_UNAVAILABLE)
+        agent_feed_type(j->ag, j->entry, TASK_EV_ENGINE_LOST);
+    job_end(j, TASK_RESULT_OK, "");
+}
+
+/* Finds out whether a container that has just exited was stopped by an engine that shuts down. Such
+ * an engine still answers on its old connections, but takes no new one. */
+static bool check_listening(struct job *j)
+{
+    enum { DEADLINE_MS = 120 * 1000 }; /* systemd holds a connection until the engine is back */
+    const struct task *t = &j->entry->task;
+    const struct engine_request q = { .method = "GET",
+                                      .path = "/_ping",
+                                      .deadline_ms = DEADLINE_MS,
+                                      .unversioned = true,
+                                      .once = true,
+                                      .done = listening_checked,
+                                      .ctx = j };
+
+    if (j->op != TASK_OP_INSPECT || j->facts.phase != CONTAINER_EXITED || t->unassigned ||
+        task_is_terminal(t->state) || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
+        j->ag->watch.live_restore)
+        return false;
+    j->call = engine_call_start(j->ag->engine, &q, NULL);
+    return j->call != NULL;
+}
+
 static void looked(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
@@ -76,7 +108,7 @@ static void looked(void *ctx, const struct engine_response *r)
     rc = job_take_facts(j, r, job_ref(j), &foreign, &e);
     if (rc < 0 && j->result_after == TASK_RESULT_OK)
         job_end(j, TASK_RESULT_RETRY, e.message);
-    else if (rc < 0 || !refuse_mounts(j))
+    else if (rc < 0 || (!refuse_mounts(j) && !check_listening(j)))
         job_end(j, j->result_after, j->error);
 }
 

@@ -173,6 +173,13 @@ bool roster_place_taken(const struct roster *r, const struct roster_entry *en)
     return o != NULL || orphan_at(r, en->assignment);
 }
 
+void roster_before_step(const struct roster *r, struct roster_entry *en, bool leaderless)
+{
+    en->task.place_taken = roster_place_taken(r, en);
+    en->task.leaderless = leaderless;
+    en->task.waits_for_delay = en->assignment != NULL && en->assignment->waits_for_delay;
+}
+
 /* ---- secrets and configs: few, so plain arrays ---- */
 
 static struct roster_object *object_find(struct roster_object *list, size_t count, const char *id)
@@ -294,7 +301,8 @@ static bool status_known(const struct roster_entry *en, const Skep__TaskStatus *
 
     return s != NULL && s->state == t->state && strcmp(s->error, t->error) == 0 &&
            s->container != NULL && strcmp(s->container->container_id, t->container.id) == 0 &&
-           s->container->exit_code == t->container.exit_code;
+           s->container->exit_code == t->container.exit_code &&
+           s->local_restarts == t->restart.local_count;
 }
 
 struct changes {
@@ -342,6 +350,7 @@ static void apply_tasks(struct roster *r, const Skep__AssignmentsResponse *resp,
         if (!resp->tasks[i]->as_before)
             whole = *resp->tasks[i];
         whole.task = resp->tasks[i]->task;
+        whole.waits_for_delay = resp->tasks[i]->waits_for_delay;
         whole.as_before = false;
         apply_task(r, &whole, c);
     }
@@ -478,6 +487,8 @@ static void roster_status(const struct roster_entry *en, struct arena *a, Skep__
     skep__task_status__init(ret);
     ret->timestamp = en->status_at_ns;
     ret->state = t->state;
+    ret->evicted = t->evicted;
+    ret->local_restarts = t->restart.local_count;
     ret->message = arena_strdup(a, t->message);
     ret->error = arena_strdup(a, t->error);
     ret->container = ARENA_NEW(a, Skep__ContainerStatus);

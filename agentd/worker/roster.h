@@ -71,6 +71,8 @@ void roster_remove(struct roster *r, struct roster_entry *en); /* and frees it *
  * wanted tasks is not known yet. Checks only when the next step of en's machine could be a
  * start. */
 bool roster_place_taken(const struct roster *r, const struct roster_entry *en);
+/* Tells en's machine what it has to know of its surroundings; call it before every step. */
+void roster_before_step(const struct roster *r, struct roster_entry *en, bool leaderless);
 /* Returns whether en's container may still run although its task is no longer wanted. */
 bool roster_is_leaving(const struct roster_entry *en);
 

@@ -79,6 +79,17 @@ void task_init(struct task *t, const Skep__TaskStatus *reported, enum container_
     plain_format(t->container.id, sizeof(t->container.id), "%s", container_id);
 }
 
+void task_configure(struct task *t, const Skep__TaskAssignment *a)
+{
+    const Skep__TaskSpec *spec = a->spec != NULL ? a->spec->task : NULL;
+
+    restart_init(&t->restart, a);
+    t->evicted = a->task->status != NULL && a->task->status->evicted;
+    t->create_late = spec != NULL && spec->resources != NULL &&
+                     spec->resources->reservations != NULL &&
+                     spec->resources->reservations->n_generic > 0;
+}
+
 void task_deinit(struct task *t)
 {
     free(t->container.ports);
@@ -124,10 +135,11 @@ static void finish_exited(struct task *t)
         cause = unhealthy;
     } else if (c->oom_killed && c->exit_code != 0 && cause[0] == '\0') /* else it got over it */
         cause = "out of memory";
-    /* Told to stop with the host, it may well have ended with 0: that is not what it was for.
-     * DEVIATION: Swarm takes it for done. */
-    if (t->cut_short && c->exit_code == 0 && cause[0] == '\0')
-        cause = "the host was restarted";
+    /* Told to stop with the host or the engine, it may well have ended with 0: that is not what it
+     * was for. DEVIATION: Swarm takes it for done. */
+    t->evicted = (t->cut_short || t->engine_lost) && !t->unhealthy;
+    if (t->evicted && c->exit_code == 0 && cause[0] == '\0')
+        cause = t->cut_short ? "the host was restarted" : "the engine was restarted";
     if (c->exit_code == 0 && !t->unhealthy && cause[0] == '\0') {
         t->error[0] = '\0';
         move_to(t, SKEP__TASK_STATE__TASK_COMPLETE);
@@ -185,16 +197,35 @@ static enum task_op next_before_ready(struct task *t)
     case CONTAINER_UNKNOWN:
         return TASK_OP_INSPECT;
     case CONTAINER_ABSENT:
+        if (t->pulled && t->create_late && t->desired < SKEP__TASK_STATE__TASK_RUNNING)
+            break;
         return t->pulled ? TASK_OP_CREATE : TASK_OP_PULL;
     case CONTAINER_CREATED:
     case CONTAINER_RUNNING:
     case CONTAINER_EXITED:
     case CONTAINER_REMOVING:
     default:
-        t->error[0] = '\0';
-        move_to(t, SKEP__TASK_STATE__TASK_READY);
+        break;
+    }
+    t->error[0] = '\0';
+    t->pulled = false; /* a prune may remove the image while the task waits */
+    move_to(t, SKEP__TASK_STATE__TASK_READY);
+    return TASK_OP_NONE;
+}
+
+/* A task that was never started gets its container anew: `docker system prune` removes those of
+ * waiting tasks. */
+static enum task_op next_when_absent(struct task *t)
+{
+    if (t->state > SKEP__TASK_STATE__TASK_READY) {
+        t->evicted = true;
+        fail(t, "container was removed behind the agent's back");
         return TASK_OP_NONE;
     }
+    t->container.id[0] = '\0';
+    if (t->create_late && t->desired < SKEP__TASK_STATE__TASK_RUNNING)
+        return TASK_OP_NONE;
+    return t->pulled ? TASK_OP_CREATE : TASK_OP_PULL;
 }
 
 static enum task_op next_when_created(struct task *t)
@@ -234,8 +265,7 @@ static enum task_op next_with_container(struct task *t)
     case CONTAINER_UNKNOWN:
         return TASK_OP_INSPECT;
     case CONTAINER_ABSENT:
-        fail(t, "container was removed behind the agent's back");
-        return TASK_OP_NONE;
+        return next_when_absent(t);
     case CONTAINER_CREATED:
         return next_when_created(t);
     case CONTAINER_RUNNING:
@@ -243,6 +273,8 @@ static enum task_op next_with_container(struct task *t)
     case CONTAINER_EXITED:
     case CONTAINER_REMOVING:
     default:
+        if (t->restarting)
+            return TASK_OP_START;
         finish_exited(t);
         return TASK_OP_NONE;
     }
@@ -278,6 +310,73 @@ static enum task_op linger(struct task *t, enum task_op op, uint64_t now_ms)
         return op;
     t->retry_at_ms = t->stop_at_ms;
     return TASK_OP_NONE;
+}
+
+/* ---- starts without a leader ---- */
+
+static struct restart_end end_of(const struct task *t)
+{
+    return (struct restart_end){ .at_ms = t->ended_ms,
+                                 .failed = t->state == SKEP__TASK_STATE__TASK_FAILED,
+                                 .evicted = t->evicted };
+}
+
+/* Returns when the task starts if there is no leader then; 0: it does not. */
+static uint64_t own_start_ms(const struct task *t)
+{
+    const struct restart_end end = end_of(t);
+
+    if (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN)
+        return 0;
+    if (t->desired < SKEP__TASK_STATE__TASK_RUNNING)
+        return t->waits_for_delay && t->state == SKEP__TASK_STATE__TASK_READY && t->ready_ms != 0
+                   ? t->ready_ms + MAX(t->restart.delay_ms, (uint64_t)RESTART_DELAY_MS_MIN)
+                   : 0;
+    bool ended = t->ended_ms != 0 && (end.failed || t->state == SKEP__TASK_STATE__TASK_COMPLETE);
+    bool startable =
+        t->container.phase == CONTAINER_EXITED || t->container.phase == CONTAINER_CREATED;
+
+    return ended && startable && restart_permits(&t->restart, &end)
+               ? restart_due_ms(&t->restart, &end)
+               : 0;
+}
+
+/* Does what the leader would have done by now: ends the restart delay of a held-back task, or
+ * restarts one that ended. */
+static void start_without_leader(struct task *t, uint64_t now_ms)
+{
+    const struct restart_end end = end_of(t);
+    uint64_t at_ms = own_start_ms(t);
+
+    if (!t->leaderless || at_ms == 0 || now_ms < at_ms)
+        return;
+    if (t->state == SKEP__TASK_STATE__TASK_READY) {
+        t->desired = SKEP__TASK_STATE__TASK_RUNNING;
+        return;
+    }
+    restart_count(&t->restart, &end);
+    t->state = SKEP__TASK_STATE__TASK_STARTING;
+    t->message = message_of(t->state);
+    t->error[0] = '\0';
+    t->restarting = true;
+    t->engine_lost = end.evicted; /* the old exit stays an eviction if the start gets lost */
+    t->attached = t->unhealthy = t->stop_failed = t->evicted = false;
+    t->stop_at_ms = t->ended_ms = 0;
+}
+
+/* Notes when the task became ready or ended, and asks for a timer if it may start by itself. */
+static void plan_own_start(struct task *t, Skep__TaskState before, uint64_t now_ms)
+{
+    if (t->state == SKEP__TASK_STATE__TASK_READY && t->ready_ms == 0)
+        t->ready_ms = now_ms;
+    if (task_is_terminal(t->state) && !task_is_terminal(before))
+        t->ended_ms = now_ms;
+    uint64_t at_ms = own_start_ms(t);
+
+    if (at_ms == 0 || t->op != TASK_OP_NONE || t->retry_at_ms != 0)
+        return;
+    t->restart_planned = true;
+    t->retry_at_ms = at_ms > now_ms ? at_ms : now_ms + TASK_LEADER_MS;
 }
 
 /* ---- what an operation's end means ---- */
@@ -320,11 +419,19 @@ static void retry_later(struct task *t, const struct task_event *ev, enum task_o
         plain_format(t->error, sizeof(t->error), "%s", ev->error == NULL ? "" : ev->error);
 }
 
-/* Notes that the container runs: even after a host restart it may then complete normally. */
-static void note_running(struct task *t, enum task_op op)
+/* Notes that the container runs: even after a restart of the host or the engine it may then
+ * complete normally. */
+static void note_running(struct task *t, const struct task_event *ev, enum task_op op)
 {
-    if (op == TASK_OP_START || t->container.phase == CONTAINER_RUNNING)
+    bool seen = ev->facts != NULL && t->container.phase == CONTAINER_RUNNING;
+    bool started = op == TASK_OP_START && ev->result != TASK_RESULT_RETRY;
+
+    if (op == TASK_OP_START || seen)
         t->cut_short = false;
+    if (started || (seen && !t->stale))
+        t->engine_lost = false;
+    if (op == TASK_OP_START) /* also without an answer: the container may have run meanwhile */
+        t->restarting = false;
 }
 
 static void on_success(struct task *t, const struct task_event *ev, enum task_op op)
@@ -334,6 +441,10 @@ static void on_success(struct task *t, const struct task_event *ev, enum task_op
 
     if (op == TASK_OP_PULL)
         t->pulled = true;
+    if (op == TASK_OP_CREATE && t->state == SKEP__TASK_STATE__TASK_READY) {
+        t->pulled = false;
+        t->error[0] = '\0';
+    }
     if (op == TASK_OP_REMOVE)
         t->removed = true;
     if (op == TASK_OP_ATTACH && t->container.phase == CONTAINER_RUNNING) {
@@ -362,7 +473,9 @@ static void on_done(struct task *t, const struct task_event *ev)
         take_facts(t, ev->facts);
     else if (op == TASK_OP_START)
         t->container.phase = CONTAINER_UNKNOWN;
-    note_running(t, op);
+    note_running(t, ev, op);
+    if (op == TASK_OP_START && ev->result == TASK_RESULT_FATAL)
+        t->evicted = t->container.phase == CONTAINER_ABSENT; /* removed just before its start */
     if (ev->result == TASK_RESULT_OK)
         on_success(t, ev, op);
     else if (ev->result == TASK_RESULT_RETRY || op == TASK_OP_STOP || op == TASK_OP_KILL ||
@@ -410,11 +523,14 @@ static void on_event(struct task *t, const struct task_event *ev)
             t->stale = true;
         else if (t->container.phase != CONTAINER_ABSENT)
             t->container.phase = CONTAINER_UNKNOWN;
-        if (t->for_networks) /* the wait may be for nothing: it ended at the gate */
+        if (t->for_networks || t->restart_planned) /* the container may have ended or gone */
             t->retry_at_ms = 0;
         break;
     case TASK_EV_ENGINE_BACK:
         t->retry_at_ms = 0;
+        break;
+    case TASK_EV_ENGINE_LOST:
+        t->engine_lost = t->state >= SKEP__TASK_STATE__TASK_STARTING;
         break;
     case TASK_EV_TIMER:
         break;
@@ -436,12 +552,14 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
     }
     if (t->op == TASK_OP_NONE && ev->now_ms >= t->retry_at_ms) {
         t->retry_at_ms = 0;
-        t->for_networks = false;
+        t->for_networks = t->restart_planned = false;
+        start_without_leader(t, ev->now_ms);
         t->op = fx.op = linger(t, task_next_op(t), ev->now_ms);
     }
+    plan_own_start(t, before, ev->now_ms);
     fx.gone = t->unassigned && t->removed;
     fx.report = !t->unassigned && (t->state != before || strcmp(t->error, error_before) != 0);
-    ASSERT(t->state >= before);
+    ASSERT(t->state >= before || t->restarting);
     ASSERT(task_invariants(t));
     *ret_fx = fx;
 }

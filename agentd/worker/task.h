@@ -6,12 +6,15 @@
  *   before STARTING an error ends in REJECTED, from STARTING on in FAILED;
  *   desired >= SHUTDOWN: stop what runs, then SHUTDOWN; unassigned: stop, remove, gone.
  *
- * Rules it keeps: a container is started at most once and only when the engine has just said that
- * it was never started; a task that reached STARTING never gets a second container; an error that
- * may pass is retried with back-off and shown meanwhile; nothing starts where its predecessor still
- * runs. With overlay networks the container waits
- * at its entrypoint gate (gate.h) until ATTACH has given it its interfaces; a task that is no
- * longer wanted is killed there, its process never runs. Pure. */
+ * Without a leader there is one way back: a task that ended returns to STARTING if its restart
+ * policy allows, and its container is started again. The managers' record stays RUNNING.
+ *
+ * Rules it keeps: otherwise a container is started at most once and only when the engine has just
+ * said that it was never started; a task that reached STARTING never gets a second container; an
+ * error that may pass is retried with back-off and shown meanwhile; nothing starts where its
+ * predecessor still runs. With overlay networks the container waits at its entrypoint gate (gate.h)
+ * until ATTACH has given it its interfaces; a task that is no longer wanted is killed there, its
+ * process never runs. Pure. */
 #ifndef SKEP_AGENTD_WORKER_TASK_H
 #define SKEP_AGENTD_WORKER_TASK_H
 
@@ -19,12 +22,14 @@
 #include <stdint.h>
 
 #include "agentd/worker/facts.h"
+#include "agentd/worker/restart.h"
 #include "proto/types.pb-c.h"
 
 enum {
     TASK_RETRY_MS_MIN = 1000, /* first wait after an error that may pass; doubles */
     TASK_RETRY_MS_MAX = 30 * 1000,
     TASK_LINGER_MS = 1000, /* between leaving the balancers and the stop signal */
+    TASK_LEADER_MS = 1000, /* how often a restart that is due checks whether there is a leader */
     TASK_ERROR_BYTES_MAX = 240,
 };
 
@@ -58,6 +63,7 @@ enum task_event_type {
     TASK_EV_HINT,        /* something happened to the container: look again */
     TASK_EV_TIMER,       /* retry_at_ms may have passed */
     TASK_EV_ENGINE_BACK, /* the engine answers again: no need to wait for the timer */
+    TASK_EV_ENGINE_LOST, /* the engine may be restarting, which stops its containers */
 };
 
 struct task_event {
@@ -92,6 +98,15 @@ struct task {
     bool for_networks;    /* retry_at_ms waits for networks */
     bool cut_short;       /* it ran when the host was restarted; set as `networks` */
     bool place_taken;     /* roster_place_taken(), set by the owner before every step */
+    bool leaderless;      /* the agent has no session; set like place_taken */
+    bool waits_for_delay; /* as in its assignment; set like place_taken */
+    bool create_late;     /* the container needs resources that its predecessor may still have */
+    bool engine_lost;     /* the engine went away, and the container was not seen running since */
+    bool evicted;         /* it was ended from outside */
+    bool restarting;      /* the container that ended is to be started again */
+    bool restart_planned; /* retry_at_ms waits for a start without a leader */
+    struct restart restart;
+    uint64_t ready_ms, ended_ms; /* when this machine became READY, and terminal; 0 = not yet */
     bool unassigned;
     bool unhealthy;   /* the health check failed: being stopped for that */
     bool stop_failed; /* the next stop is a kill */
@@ -104,6 +119,8 @@ struct task {
  * the engine has none. */
 void task_init(struct task *t, const Skep__TaskStatus *reported, enum container_phase phase,
                const char *container_id);
+/* Takes the restart policy and the task's needs from its assignment; call it after task_init(). */
+void task_configure(struct task *t, const Skep__TaskAssignment *a);
 void task_deinit(struct task *t);
 
 void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx);

@@ -127,6 +127,8 @@ void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p);
 void skep_agent_fault(struct skep *w);
 void skep_agent_feed(struct skep_agent *a, struct roster_entry *en, const struct task_event *ev);
 /* skep_engine.c */
+/* The agent has decided to start en's container again: checks that it may (G8). */
+void skep_engine_allow_restart(struct skep_agent *a, const struct roster_entry *en);
 void skep_engine_start(struct skep_agent *a, struct roster_entry *en, enum task_op op);
 void skep_engine_done(struct skep_agent *a, const struct skep_parcel *p);
 void skep_engine_exit(struct skep_agent *a, const struct skep_parcel *p);

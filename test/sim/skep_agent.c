@@ -55,10 +55,11 @@ void skep_agent_feed(struct skep_agent *a, struct roster_entry *en, const struct
     struct task_event ev = *event;
     struct task_effects fx;
 
+    Skep__TaskState before = en->task.state;
     bool was_leaving = roster_is_leaving(en);
 
     ev.now_ms = now_ms(a);
-    en->task.place_taken = roster_place_taken(&a->roster, en);
+    roster_before_step(&a->roster, en, a->session.phase != SESSION_LIVE);
     task_step(&en->task, &ev, &fx);
     if (was_leaving && !roster_is_leaving(en))
         arm(a, now_ms(a));
@@ -67,6 +68,8 @@ void skep_agent_feed(struct skep_agent *a, struct roster_entry *en, const struct
         SIM_TRACE(a->s, "agent %u: task %.25s is %d", a->index, en->id, (int)en->task.state);
         step_type(a, SESSION_EV_REPORTS);
     }
+    if (en->task.state < before)
+        skep_engine_allow_restart(a, en);
     if (fx.cancel)
         en->shell = NULL;
     if (en->task.op == TASK_OP_NONE && en->task.retry_at_ms != 0)
@@ -90,6 +93,7 @@ static void added(struct skep_agent *a, struct roster_entry *en)
 
     task_init(&en->task, en->assignment->task->status, found ? CONTAINER_UNKNOWN : CONTAINER_ABSENT,
               found ? "found" : "");
+    task_configure(&en->task, en->assignment);
 }
 
 /* Containers without a task are removed. */

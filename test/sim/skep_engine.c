@@ -83,6 +83,21 @@ static const char *start(struct skep_agent *a, struct skep_container *c)
     return NULL;
 }
 
+void skep_engine_allow_restart(struct skep_agent *a, const struct roster_entry *en)
+{
+    const Skep__RestartPolicy *policy = en->assignment->spec->task->restart;
+    struct skep_container *c = skep_engine_find(a, en->id);
+    uint64_t attempts = en->assignment->task->restarts + en->task.restart.local_count;
+
+    SIM_TRACE(a->s, "agent %u restarts task %.25s itself", a->index, en->id);
+    if (a->session.phase == SESSION_LIVE || c == NULL || c->phase == CONTAINER_RUNNING ||
+        policy->condition == SKEP__RESTART_CONDITION__RESTART_NONE ||
+        (policy->max_attempts > 0 && policy->window == 0 && attempts > policy->max_attempts))
+        sim_fail(a->s, "G8: agent %u may not restart task %s", a->index, en->id);
+    else
+        c->starts = 0;
+}
+
 /* Carries an operation out. NULL, or why it fails for good. */
 static const char *carry_out(struct skep_agent *a, enum task_op op, const char *task_id,
                              const char *image)

@@ -1,0 +1,236 @@
+/* The task machine when its container is ended from outside, and when there is no leader. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "agentd/worker/task.h"
+#include "common/arena.h"
+#include "test/lib/spec_text.h"
+
+#define STATE(name) SKEP__TASK_STATE__TASK_##name
+
+static const struct container_facts created = { .phase = CONTAINER_CREATED, .id = "c1" };
+static const struct container_facts running = { .phase = CONTAINER_RUNNING, .id = "c1", .pid = 7 };
+static const struct container_facts exited0 = { .phase = CONTAINER_EXITED, .id = "c1" };
+static const struct container_facts exited1 = { .phase = CONTAINER_EXITED,
+                                                .id = "c1",
+                                                .exit_code = 1 };
+static const struct container_facts absent = { .phase = CONTAINER_ABSENT };
+
+static struct task t;
+static uint64_t now_ms;
+
+static enum task_op feed(struct task_event ev)
+{
+    struct task_effects fx;
+
+    ev.now_ms = now_ms;
+    task_step(&t, &ev, &fx);
+    return fx.op;
+}
+
+static enum task_op event(enum task_event_type type)
+{
+    return feed((struct task_event){ .type = type });
+}
+
+static enum task_op desire(Skep__TaskState state)
+{
+    return feed((struct task_event){ .type = TASK_EV_DESIRED, .desired = state });
+}
+
+static enum task_op done(const struct container_facts *facts)
+{
+    return feed((struct task_event){ .type = TASK_EV_DONE, .facts = facts });
+}
+
+static enum task_op after(uint64_t ms)
+{
+    now_ms += ms;
+    return event(TASK_EV_TIMER);
+}
+
+static enum task_op find(const struct container_facts *facts)
+{
+    ck_assert_int_eq(event(TASK_EV_HINT), TASK_OP_INSPECT);
+    return done(facts);
+}
+
+/* Begins a held-back task and pulls its image. Its slot has used `restarts` attempts. */
+static enum task_op pull(const char *settings, uint64_t restarts)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__Task task = SKEP__TASK__INIT;
+    Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
+
+    task.restarts = restarts;
+    assignment.task = &task;
+    assignment.spec = spec_service(&a, "web", "task.restart.delay=5s");
+    spec_set_all(&assignment.spec->base, &a, settings);
+    now_ms = 1000;
+    task_init(&t, NULL, CONTAINER_ABSENT, "");
+    task_configure(&t, &assignment);
+    ck_assert_int_eq(desire(STATE(READY)), TASK_OP_PULL);
+    return done(NULL);
+}
+
+static void prepare(const char *settings, uint64_t restarts)
+{
+    ck_assert_int_eq(pull(settings, restarts), TASK_OP_CREATE);
+    ck_assert_int_eq(done(&created), TASK_OP_NONE);
+}
+
+static void run(const char *settings, uint64_t restarts)
+{
+    prepare(settings, restarts);
+    ck_assert_int_eq(desire(STATE(RUNNING)), TASK_OP_START);
+    ck_assert_int_eq(done(&running), TASK_OP_NONE);
+}
+
+START_TEST(an_engine_restart_is_an_eviction)
+{
+    run("", 0);
+    (void)event(TASK_EV_ENGINE_LOST);
+    (void)find(&exited0);
+    ck_assert_int_eq(t.state, STATE(FAILED));
+    ck_assert_str_eq(t.error, "the engine was restarted");
+    ck_assert(t.evicted);
+}
+END_TEST
+
+START_TEST(a_container_that_survived_its_engine_ends_by_itself)
+{
+    run("", 0);
+    (void)event(TASK_EV_ENGINE_LOST);
+    (void)find(&running);
+    (void)find(&exited0);
+    ck_assert_int_eq(t.state, STATE(COMPLETE));
+    ck_assert(!t.evicted);
+}
+END_TEST
+
+START_TEST(a_waiting_task_gets_its_pruned_container_back)
+{
+    prepare("", 0);
+    ck_assert_int_eq(find(&absent), TASK_OP_PULL);
+    ck_assert_int_eq(done(NULL), TASK_OP_CREATE);
+    ck_assert_int_eq(done(&created), TASK_OP_NONE);
+    ck_assert_int_eq(t.state, STATE(READY));
+    ck_assert_int_eq(desire(STATE(RUNNING)), TASK_OP_START);
+}
+END_TEST
+
+START_TEST(a_task_is_ready_while_its_predecessor_has_its_generic_resources)
+{
+    ck_assert_int_eq(pull("task.resources.reservations.generic[0].kind=gpu", 0), TASK_OP_NONE);
+    ck_assert_int_eq(t.state, STATE(READY));
+    ck_assert_int_eq(desire(STATE(RUNNING)), TASK_OP_PULL);
+    ck_assert_int_eq(done(NULL), TASK_OP_CREATE);
+    ck_assert_int_eq(done(&created), TASK_OP_START);
+}
+END_TEST
+
+static const struct {
+    const char *settings;
+    const struct container_facts *end;
+    uint64_t used_before;
+    uint32_t restarts; /* of at most 5 */
+} policies[] = {
+    { "", &exited1, 0, 5 },
+    { "", &exited0, 0, 5 },
+    { "task.restart.condition=RESTART_NONE", &exited1, 0, 0 },
+    { "task.restart.condition=RESTART_ON_FAILURE", &exited0, 0, 0 },
+    { "task.restart.condition=RESTART_ON_FAILURE", &exited1, 0, 5 },
+    { "replicated_job.total_completions=1", &exited0, 0, 0 },
+    { "task.restart.max_attempts=3", &exited1, 1, 2 },
+    { "task.restart.max_attempts=2 task.restart.window=60s", &exited1, 9, 2 },
+    { "task.restart.max_attempts=2 task.restart.window=8s", &exited1, 0, 5 },
+};
+
+START_TEST(without_a_leader_the_agent_follows_the_policy)
+{
+    uint32_t count = 0;
+
+    run(policies[_i].settings, policies[_i].used_before);
+    t.leaderless = true;
+    for (; count < 5; count++) {
+        ck_assert_int_eq(find(policies[_i].end), TASK_OP_NONE);
+        ck_assert_int_eq(after(4999), TASK_OP_NONE);
+        if (after(1) != TASK_OP_START)
+            break;
+        (void)done(&running);
+        ck_assert_int_eq(t.state, STATE(RUNNING));
+    }
+    ck_assert_uint_eq(count, policies[_i].restarts);
+    ck_assert_uint_eq(t.restart.local_count, count);
+}
+END_TEST
+
+/* The agent notices late that its leader is gone; _i == 1: the leader had stopped the task. */
+START_TEST(a_restart_is_the_leaders_while_there_is_one)
+{
+    run("", 0);
+    (void)find(&exited1);
+    ck_assert_int_eq(after(9000), TASK_OP_NONE);
+    if (_i == 1)
+        (void)desire(STATE(SHUTDOWN));
+    t.leaderless = true;
+    ck_assert_int_eq(after(TASK_LEADER_MS), _i == 1 ? TASK_OP_NONE : TASK_OP_START);
+}
+END_TEST
+
+START_TEST(a_restart_whose_answer_is_lost_is_not_repeated)
+{
+    run("task.restart.max_attempts=1", 0);
+    t.leaderless = true;
+    (void)find(&exited1);
+    ck_assert_int_eq(after(5000), TASK_OP_START);
+    (void)feed((struct task_event){ .type = TASK_EV_DONE, .result = TASK_RESULT_RETRY });
+    ck_assert_int_eq(after(TASK_RETRY_MS_MIN), TASK_OP_INSPECT);
+    ck_assert_int_eq(done(&exited1), TASK_OP_NONE);
+    ck_assert_int_eq(t.state, STATE(FAILED));
+}
+END_TEST
+
+START_TEST(a_restarted_container_gets_its_networks_again)
+{
+    run("", 0);
+    t.networks = t.attached = t.leaderless = true;
+    (void)find(&exited1);
+    ck_assert_int_eq(after(5000), TASK_OP_START);
+    ck_assert_int_eq(done(&running), TASK_OP_ATTACH);
+}
+END_TEST
+
+/* _i == 0: the task waits for more than its delay, e.g. for the old task of an update. */
+START_TEST(without_a_leader_a_restart_delay_ends)
+{
+    prepare("", 1);
+    t.leaderless = true;
+    t.waits_for_delay = _i == 1;
+    ck_assert_int_eq(after(4999), TASK_OP_NONE);
+    ck_assert_int_eq(after(1), _i == 1 ? TASK_OP_START : TASK_OP_NONE);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("agent restart");
+    TCase *tc = tcase_create("restart");
+
+    tcase_add_test(tc, an_engine_restart_is_an_eviction);
+    tcase_add_test(tc, a_container_that_survived_its_engine_ends_by_itself);
+    tcase_add_test(tc, a_waiting_task_gets_its_pruned_container_back);
+    tcase_add_test(tc, a_task_is_ready_while_its_predecessor_has_its_generic_resources);
+    tcase_add_loop_test(tc, without_a_leader_the_agent_follows_the_policy, 0,
+                        (int)ARRAY_LEN(policies));
+    tcase_add_loop_test(tc, a_restart_is_the_leaders_while_there_is_one, 0, 2);
+    tcase_add_test(tc, a_restart_whose_answer_is_lost_is_not_repeated);
+    tcase_add_test(tc, a_restarted_container_gets_its_networks_again);
+    tcase_add_loop_test(tc, without_a_leader_a_restart_delay_ends, 0, 2);
+    suite_add_tcase(s, tc);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
