@@ -141,6 +141,7 @@ void agent_node(const struct agent *ag, struct container_node *ret)
         .hostname = d->hostname,
         .architecture = d->platform->architecture,
         .os = d->platform->os,
+        .engine_api = engine_version(ag->engine),
         .files_dir = ag->files_dir,
     };
     if (!ag->o.allow_engine_access && ag->o.task_api != AGENT_API_NONE)

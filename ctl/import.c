@@ -23,30 +23,29 @@ struct import {
 
 static enum kind kind_of(const json_t *o)
 {
-    const json_t *spec = json_object_get(o, "Spec");
+    const json_t *spec = json_member(o, "Spec");
 
-    if (json_object_get(spec, "TaskTemplate") != NULL)
+    if (json_member(spec, "TaskTemplate") != NULL)
         return SERVICE;
-    if (json_object_get(spec, "Role") != NULL)
+    if (json_member(spec, "Role") != NULL)
         return NODE;
-    if (json_object_get(spec, "Data") != NULL)
+    if (json_member(spec, "Data") != NULL)
         return CONFIG;
-    if (json_object_get(spec, "Name") != NULL)
+    if (json_member(spec, "Name") != NULL)
         return SECRET;
-    return json_object_get(o, "Driver") != NULL && json_object_get(o, "Scope") != NULL ? NETWORK
-                                                                                       : UNKNOWN;
+    return json_member(o, "Driver") != NULL && json_member(o, "Scope") != NULL ? NETWORK : UNKNOWN;
 }
 
 static const char *text_of(const json_t *o, const char *key)
 {
-    const char *text = json_string_value(json_object_get(o, key));
+    const char *text = json_string_value(json_member(o, key));
 
     return text != NULL ? text : "";
 }
 
 static const char *name_of(const json_t *o)
 {
-    return text_of(kind_of(o) == NETWORK ? o : json_object_get(o, "Spec"), "Name");
+    return text_of(kind_of(o) == NETWORK ? o : json_member(o, "Spec"), "Name");
 }
 
 static bool at_end(FILE *f)
@@ -151,14 +150,14 @@ static int put_networks(struct import *im, json_t *task, struct err *e)
     json_t *attachment;
     size_t i;
 
-    json_array_foreach(json_object_get(task, "Networks"), i, attachment)
+    json_array_foreach(json_member(task, "Networks"), i, attachment)
     {
         const char *id;
         int rc = find_network(im, text_of(attachment, "Target"), &id, e);
 
         if (rc < 0)
             return rc;
-        (void)json_object_set_new(attachment, "Target", json_string(id));
+        (void)json_string_set(json_member(attachment, "Target"), id);
     }
     return 0;
 }
@@ -166,11 +165,11 @@ static int put_networks(struct import *im, json_t *task, struct err *e)
 static int put_files(struct import *im, json_t *task, enum kind kind, struct err *e)
 {
     bool secret = kind == SECRET;
-    const json_t *container = json_object_get(task, "ContainerSpec");
+    const json_t *container = json_member(task, "ContainerSpec");
     json_t *file;
     size_t i;
 
-    json_array_foreach(json_object_get(container, secret ? "Secrets" : "Configs"), i, file)
+    json_array_foreach(json_member(container, secret ? "Secrets" : "Configs"), i, file)
     {
         const char *name = text_of(file, secret ? "SecretName" : "ConfigName");
         struct file_object f = { .id = "" };
@@ -191,39 +190,52 @@ static int put_files(struct import *im, json_t *task, enum kind kind, struct err
 
 static int make_network(struct import *im, json_t *o, struct err *e)
 {
+    /* These describe the network's state in the source swarm. Engines show EnableIPv4 as false for
+     * networks that are not present on their host. */
+    static const char *const state[] = { "Created",  "Containers",      "Peers",
+                                         "Services", "Status",          "Error",
+                                         "Warning",  "FullnessPercent", "EnableIPv4" };
     const Skep__Network *n;
     Skep__NetworkSpec spec;
 
+    for (size_t i = 0; i < ARRAY_LEN(state); i++)
+        (void)json_object_del(o, state[i]);
     /* Drops the source swarm's VXLAN id: both swarms may run on the same hosts. */
-    (void)json_object_del(json_object_get(o, "Options"),
+    (void)json_object_del(json_member(o, "Options"),
                           "com.docker.network.driver.overlay.vxlanid_list");
     skep__network_spec__init(&spec);
     int rc = json_read_network_spec(&im->c->arena, o, &spec, e);
 
+    if (rc == 0)
+        rc = json_check_network_spec(o, e);
     return rc < 0 || im->dry ? rc : network_send_create(im->c, &spec, &n, e);
 }
 
 static int make_config(struct import *im, json_t *o, struct err *e)
 {
     struct arena *a = &im->c->arena;
-    const json_t *spec = json_object_get(o, "Spec");
+    const json_t *spec = json_member(o, "Spec");
     struct file_object f = { .kind = SKEP__KIND__KIND_CONFIG };
     const char *id;
 
-    f.template_driver = arena_strdup(a, text_of(json_object_get(spec, "Templating"), "Name"));
+    f.template_driver = arena_strdup(a, text_of(json_member(spec, "Templating"), "Name"));
     f.data.data = (uint8_t *)base64_decode(a, text_of(spec, "Data"), &f.data.len);
     if (f.data.data == NULL)
         return err_set(e, ERR_INVALID, "Data is not base64");
     int rc = json_read_annotations(a, spec, &f.annotations, e);
 
+    if (rc == 0)
+        rc = json_check_file_spec(spec, e);
     return rc < 0 || im->dry ? rc : file_object_create(im->c, &f, &id, e);
 }
 
 static int make_service(struct import *im, json_t *o, struct err *e)
 {
-    json_t *spec = json_object_get(o, "Spec"), *task = json_object_get(spec, "TaskTemplate");
+    json_t *spec = json_member(o, "Spec"), *task = json_member(spec, "TaskTemplate");
     Skep__ServiceSpec s;
     Skep__Service *made;
+
+    json_move_networks(spec);
     int rc = put_networks(im, task, e);
 
     if (rc == 0)
@@ -254,8 +266,8 @@ static int look_up(struct import *im, enum kind kind, const char *name, struct e
  * local networks. */
 static bool is_given(enum kind kind, const json_t *o)
 {
-    return kind == NETWORK && (json_is_true(json_object_get(o, "Ingress")) ||
-                               strcmp(text_of(o, "Scope"), "swarm") != 0);
+    return kind == NETWORK &&
+           (json_is_true(json_member(o, "Ingress")) || strcmp(text_of(o, "Scope"), "swarm") != 0);
 }
 
 /* Creates an object unless it exists. Returns the exit status. */
@@ -294,8 +306,8 @@ static int import_one(struct import *im, enum kind kind, json_t *o)
 /* Copies a node's labels to the node with the same host name. Returns the exit status. */
 static int import_labels(struct import *im, const json_t *o)
 {
-    const char *name = text_of(json_object_get(o, "Description"), "Hostname");
-    const json_t *labels = json_object_get(json_object_get(o, "Spec"), "Labels");
+    const char *name = text_of(json_member(o, "Description"), "Hostname");
+    const json_t *labels = json_member(json_member(o, "Spec"), "Labels");
     struct ctl *c = im->c;
     Skep__Node *n = NULL;
     struct err e = { 0 };

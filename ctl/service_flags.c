@@ -21,7 +21,9 @@
         "none|local|json-file|syslog|journald|gelf|fluentd|awslogs|splunk"),                       \
     LIST("log-opt", 0, NULL, "Logging driver options", NULL),                                      \
     OPT("max-concurrent", FLAG_U64, NULL,                                                          \
-        "Number of job tasks to run concurrently (default equal to --replicas)")
+        "Number of job tasks to run concurrently (default equal to --replicas)"),  \
+    STR("memory-swap", 0, "bytes", NULL, "Swap in addition to the memory limit (-1 for unlimited)", NULL), \
+    OPT("memory-swappiness", FLAG_I64, NULL, "Tune memory swappiness (0-100), -1 to reset to default")
 
 #define FLAGS_RESERVE_RESTART                                                                      \
     OPT("reserve-cpu", FLAG_CPUS, NULL, "Reserve CPUs"),                                           \

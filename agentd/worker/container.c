@@ -10,6 +10,7 @@
 #include "agentd/worker/networks.h"
 #include "agentd/worker/plain.h"
 #include "agentd/worker/resources.h"
+#include "common/task_features.h"
 #include "common/task_name.h"
 
 void container_name(const Skep__TaskAssignment *a, char *ret, size_t size)
@@ -106,11 +107,47 @@ static void add_resources(struct build *b, json_t *host)
 {
     const Skep__ResourceRequirements *r = b->assignment->spec->task->resources;
 
+    if (r != NULL && r->swappiness != NULL)
+        build_int(b, host, "MemorySwappiness", r->swappiness->value);
     if (r == NULL || r->limits == NULL)
         return;
+    if (r->swap_bytes != NULL) /* the engine's limit is for memory and swap together */
+        build_int(b, host, "MemorySwap",
+                  r->swap_bytes->value < 0 ? -1 : r->limits->memory_bytes + r->swap_bytes->value);
     build_int_if(b, host, "NanoCpus", r->limits->nano_cpus);
     build_int_if(b, host, "Memory", r->limits->memory_bytes);
     build_int_if(b, host, "PidsLimit", r->limits->pids);
+}
+
+static void add_security_option(struct build *b, json_t *host, const char *prefix,
+                                const char *value)
+{
+    if (value[0] == '\0')
+        return;
+    CLEANUP_FREE char *text = xasprintf("%s%s", prefix, value);
+    json_t *list = json_object_get(host, "SecurityOpt");
+
+    build_append_str(b, list != NULL ? list : build_array(b, host, "SecurityOpt"), text);
+}
+
+static void add_privileges(struct build *b, json_t *host)
+{
+    const Skep__ContainerSpec *c = b->spec;
+
+    if (c->selinux_disable)
+        add_security_option(b, host, "label=", "disable");
+    add_security_option(b, host, "label=user:", c->selinux_user);
+    add_security_option(b, host, "label=role:", c->selinux_role);
+    add_security_option(b, host, "label=type:", c->selinux_type);
+    add_security_option(b, host, "label=level:", c->selinux_level);
+    if (c->seccomp == SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_UNCONFINED)
+        add_security_option(b, host, "seccomp=", "unconfined");
+    if (c->seccomp == SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_CUSTOM)
+        add_security_option(b, host, "seccomp=", c->seccomp_profile);
+    if (c->apparmor == SKEP__CONTAINER_SPEC__APP_ARMOR__APPARMOR_DISABLED)
+        add_security_option(b, host, "apparmor=", "unconfined");
+    if (c->no_new_privileges)
+        add_security_option(b, host, "no-new-privileges=", "true");
 }
 
 static void add_log_driver(struct build *b, json_t *host)
@@ -267,6 +304,7 @@ static void add_host_config(struct build *b, json_t *body)
     build_strings_if(b, host, "CapDrop", c->cap_drop, c->n_cap_drop);
     build_sysctls(b, host);
     build_int_if(b, host, "OomScoreAdj", c->oom_score_adj);
+    add_privileges(b, host);
     add_hosts(b, host);
     add_ulimits(b, host);
     add_resources(b, host);
@@ -286,6 +324,17 @@ static int plan_check(const Skep__TaskAssignment *a, struct err *e)
     return 0;
 }
 
+/* Refuses a task with a setting that this engine does not know, and would silently ignore. */
+static int check_engine(const Skep__TaskSpec *t, const struct container_node *n, struct err *e)
+{
+    struct task_features f = task_features_find(t);
+
+    if (n->engine_api >= f.engine_api)
+        return 0;
+    return err_set(e, ERR_INVALID, "%s needs Docker Engine %u or newer; upgrade this node's engine",
+                   f.engine_reason, f.engine_release);
+}
+
 int container_plan_make(const Skep__TaskAssignment *a, const struct container_node *n,
                         struct container_plan *ret, struct err *e)
 {
@@ -296,6 +345,8 @@ int container_plan_make(const Skep__TaskAssignment *a, const struct container_no
     json_t *body;
     int rc = plan_check(a, e);
 
+    if (rc == 0)
+        rc = check_engine(a->spec->task, n, e);
     if (rc == 0)
         rc = image_ref_parse(a->spec->task->container->image, &ref, e);
     if (rc < 0)

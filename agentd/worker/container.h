@@ -38,6 +38,7 @@ struct container_overlay {    /* what a task with overlay networks needs besides
 
 struct container_node { /* what the agent knows about itself; borrowed strings */
     const char *cluster_id, *node_id, *hostname, *architecture, *os;
+    unsigned engine_api;   /* the negotiated API version, as 100 * major + minor */
     const char *files_dir; /* holds this task's secret and config files; absolute */
     const char *resources; /* the task's named resources (resources.h); NULL: none */
     const struct container_overlay *overlay; /* NULL: this node has no overlays */

@@ -8,6 +8,8 @@
 #include "agentd/worker/plain.h"
 #include "agentd/worker/volume.h"
 
+enum { API_TMPFS_OPTIONS = 146 }; /* the first API version with TmpfsOptions.Options */
+
 static const char *propagation_str(Skep__Mount__Propagation p)
 {
     static const char *const names[] = { "rprivate", "private", "rshared",
@@ -122,12 +124,17 @@ static void add_bind(struct build *b, const Skep__Mount *m, json_t *list, json_t
                         &(struct container_bind){ .source = clean,
                                                   .create = m->bind_create,
                                                   .covered = cover_hidden(b, m, list, clean) });
-    if (m->propagation == SKEP__MOUNT__PROPAGATION__RPRIVATE && !m->bind_nonrecursive)
+    if (m->propagation == SKEP__MOUNT__PROPAGATION__RPRIVATE && !m->bind_nonrecursive &&
+        !m->bind_read_only_nonrecursive && !m->bind_read_only_force_recursive)
         return;
     options = build_object(b, o, "BindOptions");
     build_str(b, options, "Propagation", propagation_str(m->propagation));
     if (m->bind_nonrecursive)
         build_bool(b, options, "NonRecursive", true);
+    if (m->bind_read_only_nonrecursive)
+        build_bool(b, options, "ReadOnlyNonRecursive", true);
+    if (m->bind_read_only_force_recursive)
+        build_bool(b, options, "ReadOnlyForceRecursive", true);
 }
 
 /* Options without a name are the engine's own driver's. */
@@ -208,9 +215,10 @@ static void add_volume(struct build *b, const Skep__Mount *m, json_t *o)
 
     if (name != NULL && name[0] != '\0')
         plan_name(b->plan, name);
-    if (!m->volume_nocopy && m->n_volume_labels == 0 && !driver)
+    if (!m->volume_nocopy && m->n_volume_labels == 0 && !driver && m->volume_subpath[0] == '\0')
         return;
     options = build_object(b, o, "VolumeOptions");
+    build_str_if(b, options, "Subpath", m->volume_subpath);
     if (m->volume_nocopy)
         build_bool(b, options, "NoCopy", true);
     if (m->n_volume_labels > 0) {
@@ -233,11 +241,34 @@ static void add_tmpfs(struct build *b, const Skep__Mount *m, json_t *o)
 {
     json_t *options;
 
-    if (m->tmpfs_size_bytes == 0 && m->tmpfs_mode == 0)
+    if (m->tmpfs_size_bytes == 0 && m->tmpfs_mode == 0 && m->n_tmpfs_options == 0)
         return;
     options = build_object(b, o, "TmpfsOptions");
     build_int_if(b, options, "SizeBytes", m->tmpfs_size_bytes);
     build_int_if(b, options, "Mode", m->tmpfs_mode);
+    if (m->n_tmpfs_options == 0)
+        return;
+    json_t *list = build_array(b, options, "Options");
+    for (size_t i = 0; i < m->n_tmpfs_options; i++)
+        (void)json_array_append_new(list, json_pack("[s]", m->tmpfs_options[i]));
+}
+
+/* Adds a tmpfs to HostConfig.Tmpfs, the only place where older engines take its options. */
+static void add_tmpfs_by_path(struct build *b, json_t *host, const Skep__Mount *m)
+{
+    json_t *map = json_object_get(host, "Tmpfs");
+    char size[32] = "", mode[32] = "", text[128];
+
+    if (m->tmpfs_size_bytes != 0)
+        plain_format(size, sizeof(size), ",size=%" PRId64, m->tmpfs_size_bytes);
+    if (m->tmpfs_mode != 0)
+        plain_format(mode, sizeof(mode), ",mode=%" PRIo32, m->tmpfs_mode);
+    /* The options are exec and noexec, of which the last one counts. */
+    plain_format(text, sizeof(text), "%s%s%s%s", m->tmpfs_options[m->n_tmpfs_options - 1],
+                 m->read_only ? ",ro" : "", size, mode);
+    if (map == NULL)
+        map = build_object(b, host, "Tmpfs");
+    build_str(b, map, build_expand(b, "mount target", m->target), text);
 }
 
 static void add_mount(struct build *b, json_t *list, const Skep__Mount *m)
@@ -324,8 +355,12 @@ void build_mounts(struct build *b, json_t *host)
     if (c->n_mounts + c->n_secrets + c->n_configs == 0)
         return;
     list = build_array(b, host, "Mounts");
-    for (size_t i = 0; i < c->n_mounts; i++)
-        add_mount(b, list, c->mounts[i]);
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        if (c->mounts[i]->n_tmpfs_options > 0 && b->node->engine_api < API_TMPFS_OPTIONS)
+            add_tmpfs_by_path(b, host, c->mounts[i]);
+        else
+            add_mount(b, list, c->mounts[i]);
+    }
     for (size_t i = 0; i < c->n_secrets; i++) {
         struct container_file f = { .object_id = xstrdup(c->secrets[i]->secret_id),
                                     .object_name = xstrdup(c->secrets[i]->secret_name),

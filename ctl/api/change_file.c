@@ -42,6 +42,8 @@ static int read_file(struct api_request *r, struct file_object *f, struct err *e
     rc = json_read_annotations(&r->c->arena, body, &f->annotations, e);
     if (rc == 0)
         rc = read_data(&r->c->arena, body, f, e);
+    if (rc == 0)
+        rc = json_check_file_spec(body, e);
     json_decref(body);
     return rc;
 }

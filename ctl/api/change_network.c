@@ -33,12 +33,14 @@ int api_network_create(struct api_request *r, struct api_answer *a, struct err *
         return rc;
     skep__network_spec__init(&spec);
     rc = json_read_network_spec(&r->c->arena, body, &spec, e);
+    bool of_host = strcmp(spec.driver->name, "overlay") != 0 && strcmp(spec.scope, "swarm") != 0 &&
+                   !spec.config_only;
+    if (rc == 0 && !of_host)
+        rc = json_check_network_spec(body, e);
     json_decref(body);
     if (rc < 0)
         return rc;
     const char *name = spec.annotations->name;
-    bool of_host = strcmp(spec.driver->name, "overlay") != 0 && strcmp(spec.scope, "swarm") != 0 &&
-                   !spec.config_only;
     if (of_cluster(r, name) || host_network_exists(r, name))
         return err_set(e, ERR_EXISTS, "network with name %.120s already exists", name);
     if (of_host)

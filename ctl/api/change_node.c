@@ -22,6 +22,8 @@ static int read_spec(struct api_request *r, Skep__NodeSpec *s, struct err *e)
                      availability != NULL ? availability : "");
     else
         rc = json_read_annotations(&r->c->arena, body, &s->annotations, e);
+    if (rc == 0)
+        rc = json_check_node_spec(body, e);
     json_decref(body);
     return rc;
 }

@@ -22,16 +22,12 @@ static void resolve_networks(struct api_request *r, const Skep__TaskSpec *t)
 /* Parses the body as a service spec, and adds the registry credentials from the header. */
 static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
 {
-    json_t *body = NULL, *task, *networks;
+    json_t *body = NULL;
     int rc = api_body(r, &body, e);
 
     if (rc < 0)
         return rc;
-    /* docker-py and clients before API 1.25 put the networks at the top level. */
-    task = json_member(body, "TaskTemplate");
-    networks = json_member(body, "Networks");
-    if (json_is_object(task) && json_is_array(networks) && json_member(task, "Networks") == NULL)
-        (void)json_object_set(task, "Networks", networks);
+    json_move_networks(body);
     skep__service_spec__init(s);
     rc = json_read_service_spec(&r->c->arena, body, s, e);
     if (rc == 0) {

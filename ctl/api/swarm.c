@@ -78,6 +78,8 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
     int64_t interval = (int64_t)s->snapshot_interval, old_snapshots = 0, entries = 0, rotation = 0;
     int rc = json_read_annotations(&r->c->arena, spec, &s->annotations, e);
 
+    if (json_array_size(json_member(json_member(spec, "CAConfig"), "ExternalCAs")) > 0)
+        return err_set(e, ERR_UNSUPPORTED, "external CAs are not supported");
     if (s->annotations->name[0] == '\0')
         s->annotations->name = arena_strdup(&r->c->arena, "default");
     if (json_is_integer(history))
@@ -102,19 +104,16 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
         rc = fields_read(&r->c->arena, driver, driver_fields, &s->log_driver->base, e);
     }
     *ret = s;
-    return rc;
+    return rc < 0 ? rc : json_check_cluster_spec(spec, e);
 }
 
 /* Reads a request to rotate the root CA to a certificate that the client supplies. */
-static int read_rotation(struct api_request *r, const json_t *spec, Skep__ClusterUpdateRequest *u,
-                         struct err *e)
+static void read_rotation(struct api_request *r, const json_t *spec, Skep__ClusterUpdateRequest *u)
 {
     const json_t *ca = json_member(spec, "CAConfig");
     const char *certificate = json_string_value(json_member(ca, "SigningCACert"));
     const char *key = json_string_value(json_member(ca, "SigningCAKey"));
 
-    if (json_array_size(json_member(ca, "ExternalCAs")) > 0)
-        return err_set(e, ERR_UNSUPPORTED, "external CAs are not supported");
     if (certificate != NULL && certificate[0] != '\0') {
         u->rotate_root_ca = true;
         u->root_certificate_pem.data = (uint8_t *)arena_strdup(&r->c->arena, certificate);
@@ -124,7 +123,6 @@ static int read_rotation(struct api_request *r, const json_t *spec, Skep__Cluste
         u->root_key_pem.data = (uint8_t *)arena_strdup(&r->c->arena, key);
         u->root_key_pem.len = strlen(key);
     }
-    return 0;
 }
 
 int api_swarm_update(struct api_request *r, struct api_answer *a, struct err *e)
@@ -140,7 +138,7 @@ int api_swarm_update(struct api_request *r, struct api_answer *a, struct err *e)
     if (rc == 0)
         rc = read_spec(r, spec, &body.spec, e);
     if (rc == 0)
-        rc = read_rotation(r, spec, &body, e);
+        read_rotation(r, spec, &body);
     bool sets_autolock =
         json_is_boolean(json_member(json_member(spec, "EncryptionConfig"), "AutoLockManagers"));
 
@@ -223,6 +221,22 @@ static bool is_member(struct api_request *r, struct api_answer *a)
     return true;
 }
 
+/* Refuses the members of an init request that would be dropped. */
+static int check_init(const json_t *o, struct err *e)
+{
+    const json_t *ca = json_member(json_member(o, "Spec"), "CAConfig");
+
+    if (json_is_set(json_member(ca, "SigningCACert")) ||
+        json_is_set(json_member(ca, "SigningCAKey")))
+        return err_set(e, ERR_INVALID,
+                       "CAConfig: SigningCACert and SigningCAKey are not supported at init; set "
+                       "them with an update afterwards");
+    return json_check_members(o,
+                              "ListenAddr AdvertiseAddr DataPathAddr DataPathPort ForceNewCluster "
+                              "Spec AutoLockManagers Availability DefaultAddrPool SubnetSize",
+                              e);
+}
+
 int api_swarm_init(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__SwarmInitRequest body = SKEP__SWARM_INIT_REQUEST__INIT;
@@ -236,6 +250,8 @@ int api_swarm_init(struct api_request *r, struct api_answer *a, struct err *e)
         rc = read_host(r, o, &h, e);
     if (rc == 0)
         rc = read_spec(r, json_member(o, "Spec"), &body.spec, e);
+    if (rc == 0)
+        rc = check_init(o, e);
     if (rc == 0) {
         body.force_new_cluster = json_is_true(json_member(o, "ForceNewCluster"));
         body.spec->autolock |= json_is_true(json_member(o, "AutoLockManagers"));
@@ -275,6 +291,9 @@ int api_swarm_join(struct api_request *r, struct api_answer *a, struct err *e)
 
     if (rc == 0)
         rc = read_host(r, o, &h, e);
+    if (rc == 0)
+        rc = json_check_members(
+            o, "ListenAddr AdvertiseAddr DataPathAddr RemoteAddrs JoinToken Availability", e);
     json_array_foreach(json_member(o, "RemoteAddrs"), i, remote) LIST_ADD(
         &r->c->arena, body.n_remotes, body.remotes,
         arena_strdup(&r->c->arena, json_is_string(remote) ? json_string_value(remote) : ""));

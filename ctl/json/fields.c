@@ -305,8 +305,8 @@ json_t *json_member(const json_t *o, const char *key)
     return NULL;
 }
 
-int fields_read(struct arena *a, const json_t *o, const struct field *fields, ProtobufCMessage *m,
-                struct err *e)
+int fields_read_part(struct arena *a, const json_t *o, const struct field *fields,
+                     ProtobufCMessage *m, struct err *e)
 {
     for (const struct field *f = fields; f->key != NULL; f++) {
         const json_t *value = json_member(o, f->key);
@@ -316,4 +316,31 @@ int fields_read(struct arena *a, const json_t *o, const struct field *fields, Pr
             return err_wrap(e, rc, "%s", f->key);
     }
     return 0;
+}
+
+int fields_skip(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e)
+{
+    (void)a, (void)value, (void)m, (void)e;
+    return 0;
+}
+
+int fields_read(struct arena *a, const json_t *o, const struct field *fields, ProtobufCMessage *m,
+                struct err *e)
+{
+    const char *name;
+    json_t *value;
+
+    if (!json_is_object(o))
+        return wrong("an object", e);
+    json_object_foreach((json_t *)(uintptr_t)o, name, value)
+    {
+        const struct field *f = fields;
+
+        while (f->key != NULL && strcasecmp(f->key, name) != 0)
+            f++;
+        int rc = json_check_member(o, name, f->key, e);
+        if (rc < 0)
+            return rc;
+    }
+    return fields_read_part(a, o, fields, m, e);
 }

@@ -54,11 +54,20 @@ struct field {
 /* Adds m's members to o, in the order of the table, which ends with a NULL key. */
 void fields_write(json_t *o, const struct field *fields, const ProtobufCMessage *m);
 /* Fills the initialized message m from o; fields that o lacks keep their values. Strings are copied
- * to a. Ignores unknown members, as dockerd does. -ERR_INVALID names the bad member. */
+ * to a. -ERR_INVALID names the bad member. DEVIATION: a member that is set and not in the table is
+ * refused; dockerd ignores it. */
 int fields_read(struct arena *a, const json_t *o, const struct field *fields, ProtobufCMessage *m,
                 struct err *e) MUST_CHECK;
+/* Works like fields_read() for an object that several tables share: the caller checks the members
+ * of o itself with json_check_members(). */
+int fields_read_part(struct arena *a, const json_t *o, const struct field *fields,
+                     ProtobufCMessage *m, struct err *e) MUST_CHECK;
+/* A `read` function for a member that is checked elsewhere, or has no meaning on Linux. */
+int fields_skip(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e);
 
 /* The table for TaskSpec. json_task_spec.c */
 extern const struct field json_task_fields[];
+/* The table for a container's Privileges. json_privileges.c */
+extern const struct field json_privileges_fields[];
 
 #endif

@@ -45,6 +45,28 @@ json_t *json_resources(const Skep__Resources *r);
 /* Finds a member case-insensitively, as Go does: docker-py writes "replicated". */
 json_t *json_member(const json_t *o, const char *key);
 
+/* members.c: refuses what a reader would drop. */
+/* Tells whether a value holds more than null, false, zero and empty strings, at any depth. */
+bool json_is_set(const json_t *value);
+/* Refuses o's member `name` if it is set and json_member(o, key) does not find it. key is NULL for
+ * a member that the reader does not know. */
+int json_check_member(const json_t *o, const char *name, const char *key, struct err *e) MUST_CHECK;
+/* Refuses every member of o that is set and not among keys, which are separated by spaces. o may be
+ * NULL or null. */
+int json_check_members(const json_t *o, const char *keys, struct err *e) MUST_CHECK;
+/* Works like json_check_members() on o's member `part`, and names that in the error. */
+int json_check_part(const json_t *o, const char *part, const char *keys, struct err *e) MUST_CHECK;
+/* Refuse the members of a whole spec that Skep does not apply. */
+int json_check_network_spec(const json_t *o, struct err *e) MUST_CHECK;
+int json_check_file_spec(const json_t *o, struct err *e) MUST_CHECK; /* of a secret or config */
+int json_check_node_spec(const json_t *o, struct err *e) MUST_CHECK;
+int json_check_cluster_spec(const json_t *o, struct err *e) MUST_CHECK;
+/* The members of every spec. Some clients repeat the object's id and version there. */
+#define JSON_SPEC_KEYS "Name Labels ID Version CreatedAt UpdatedAt "
+/* Moves a service spec's Networks into its TaskTemplate, unless that has its own. docker-py and
+ * clients before API 1.25 put them at the top level. */
+void json_move_networks(json_t *spec);
+
 /* Members that are left out when they are empty, and those that never are. */
 void json_set_string(json_t *o, const char *key, const char *value);
 void json_set_integer(json_t *o, const char *key, int64_t value);

@@ -115,8 +115,14 @@ int json_read_network_spec(struct arena *a, const json_t *o, Skep__NetworkSpec *
                                                   FIELD("Gateway", "gateway"),
                                                   FIELD("AuxiliaryAddresses", "reserved"),
                                                   { 0 } };
-    static const struct field ipam_fields[] = { FIELD("Config", "ipam", .fields = subnet_fields),
-                                                { 0 } };
+    static const struct field ipam_fields[] = {
+        FIELD("Config", "ipam", .fields = subnet_fields),
+        /* The engine applies these to a host's network; json_check_network_spec() checks them for
+           the cluster's. */
+        FIELD("Driver", NULL, .read = fields_skip),
+        FIELD("Options", NULL, .read = fields_skip),
+        { 0 }
+    };
     static const struct field from_fields[] = { FIELD("Network", "config_from"), { 0 } };
     static const struct field fields[] = { FIELD("Scope", "scope"),
                                            FIELD("EnableIPv6", "ipv6"),
@@ -135,6 +141,6 @@ int json_read_network_spec(struct arena *a, const json_t *o, Skep__NetworkSpec *
     s->driver = ARENA_NEW(a, Skep__Driver);
     skep__driver__init(s->driver);
     if (rc == 0)
-        rc = fields_read(a, o, driver_fields, &s->driver->base, e);
-    return rc < 0 ? rc : fields_read(a, o, fields, &s->base, e);
+        rc = fields_read_part(a, o, driver_fields, &s->driver->base, e);
+    return rc < 0 ? rc : fields_read_part(a, o, fields, &s->base, e);
 }

@@ -248,7 +248,31 @@ int json_read_annotations(struct arena *a, const json_t *o, Skep__Annotations **
 
     *ret = ARENA_NEW(a, Skep__Annotations);
     skep__annotations__init(*ret);
-    return fields_read(a, o, fields, &(*ret)->base, e);
+    return fields_read_part(a, o, fields, &(*ret)->base, e);
+}
+
+static int check_service_members(const json_t *o, struct err *e)
+{
+    static const char *const modes[][2] = {
+        { "Replicated", "Replicas" },
+        { "Global", "" },
+        { "ReplicatedJob", "MaxConcurrent TotalCompletions" },
+        { "GlobalJob", "" },
+    };
+    const json_t *mode = json_member(o, "Mode");
+    size_t chosen = 0;
+    int rc = json_check_members(
+        o, JSON_SPEC_KEYS "TaskTemplate Mode UpdateConfig RollbackConfig Networks EndpointSpec", e);
+
+    if (rc == 0)
+        rc = json_check_part(o, "Mode", "Replicated Global ReplicatedJob GlobalJob", e);
+    for (size_t i = 0; rc == 0 && i < ARRAY_LEN(modes); i++) {
+        chosen += json_is_object(json_member(mode, modes[i][0]));
+        rc = json_check_part(mode, modes[i][0], modes[i][1], e);
+    }
+    return rc == 0 && chosen > 1
+               ? err_set(e, ERR_INVALID, "Mode: must specify only one service mode")
+               : rc;
 }
 
 /* Removes the settings that `service inspect` shows for every job although jobs have none, so that
@@ -274,7 +298,9 @@ int json_read_service_spec(struct arena *a, const json_t *o, Skep__ServiceSpec *
     if (rc == 0 && !json_is_object(json_member(task, "ContainerSpec")))
         return err_set(e, ERR_INVALID, "mismatched Runtime and *Spec fields");
     if (rc == 0)
-        rc = fields_read(a, o, service_fields, &s->base, e);
+        rc = check_service_members(o, e);
+    if (rc == 0)
+        rc = fields_read_part(a, o, service_fields, &s->base, e);
     if (rc == 0)
         rc = read_mode(a, json_member(o, "Mode"), s, e);
     if (rc == 0 && json_spec_is_job(s)) {

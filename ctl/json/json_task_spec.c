@@ -1,5 +1,6 @@
 /* Converts task specs to and from Engine API JSON, with one table for both directions. */
 #include <string.h>
+#include <strings.h>
 
 #include "common/text.h"
 #include "ctl/json/fields.h"
@@ -7,6 +8,21 @@
 #include "ctl/parse/parse.h"
 
 #define RESTART_DELAY_NS (5 * TEXT_NS_PER_S)
+
+static int check_list(const json_t *value, struct err *e)
+{
+    return json_is_array(value) || !json_is_set(value) ? 0
+                                                       : err_set(e, ERR_INVALID, "is not a list");
+}
+
+/* Reads an integer member; a missing one is 0. Returns false when it has another type. */
+static bool read_integer(const json_t *o, const char *key, json_int_t *ret)
+{
+    const json_t *value = json_member(o, key);
+
+    *ret = json_integer_value(value);
+    return json_is_integer(value) || !json_is_set(value);
+}
 
 /* ---- container ---- */
 
@@ -18,7 +34,8 @@ static void write_propagation(json_t *o, const char *key, const ProtobufCMessage
     const Skep__Mount *m = (const Skep__Mount *)message;
 
     if (m->type == SKEP__MOUNT__TYPE__BIND && (size_t)m->propagation < ARRAY_LEN(propagations) &&
-        (m->propagation != SKEP__MOUNT__PROPAGATION__RPRIVATE || m->bind_nonrecursive))
+        (m->propagation != SKEP__MOUNT__PROPAGATION__RPRIVATE || m->bind_nonrecursive ||
+         m->bind_read_only_force_recursive))
         json_set_string(o, key, propagations[m->propagation]);
 }
 
@@ -37,6 +54,37 @@ static int read_propagation(struct arena *a, const json_t *value, ProtobufCMessa
     return err_set(e, ERR_INVALID, "invalid value");
 }
 
+static void write_tmpfs_options(json_t *o, const char *key, const ProtobufCMessage *message)
+{
+    const Skep__Mount *m = (const Skep__Mount *)message;
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < m->n_tmpfs_options; i++)
+        (void)json_array_append_new(list, json_pack("[s]", m->tmpfs_options[i]));
+    json_set_list(o, key, list);
+}
+
+static int read_tmpfs_options(struct arena *a, const json_t *value, ProtobufCMessage *message,
+                              struct err *e)
+{
+    Skep__Mount *m = (Skep__Mount *)message;
+    json_t *item;
+    size_t i;
+
+    json_array_foreach((json_t *)(uintptr_t)value, i, item)
+    {
+        const char *name = "", *argument = NULL;
+
+        if (json_unpack(item, "[s!]", &name) < 0 &&
+            json_unpack(item, "[ss!]", &name, &argument) < 0)
+            return err_set(e, ERR_INVALID, "is not a list of [name] or [name, value]");
+        LIST_ADD(a, m->n_tmpfs_options, m->tmpfs_options,
+                 argument != NULL ? arena_printf(a, "%s=%s", name, argument)
+                                  : arena_strdup(a, name));
+    }
+    return check_list(value, e);
+}
+
 static const struct field driver_fields[] = { FIELD("Name", "name"),
                                               FIELD("Options", "options"),
                                               { 0 } };
@@ -44,21 +92,27 @@ static const struct field bind_fields[] = {
     FIELD("Propagation", NULL, .write = write_propagation, .read = read_propagation),
     FIELD("NonRecursive", "bind_nonrecursive"),
     FIELD("CreateMountpoint", "bind_create"),
+    FIELD("ReadOnlyNonRecursive", "bind_read_only_nonrecursive"),
+    FIELD("ReadOnlyForceRecursive", "bind_read_only_force_recursive"),
     { 0 },
 };
 static const struct field volume_fields[] = { FIELD("NoCopy", "volume_nocopy"),
                                               FIELD("Labels", "volume_labels"),
+                                              FIELD("Subpath", "volume_subpath"),
                                               FIELD("DriverConfig", "volume_driver",
                                                     .fields = driver_fields),
                                               { 0 } };
 static const struct field tmpfs_fields[] = { FIELD("SizeBytes", "tmpfs_size_bytes"),
                                              FIELD("Mode", "tmpfs_mode"),
+                                             FIELD("Options", NULL, .write = write_tmpfs_options,
+                                                   .read = read_tmpfs_options),
                                              { 0 } };
 static const struct field mount_fields[] = {
     FIELD("Type", "type", .words = words_mount_types),
     FIELD("Source", "source"),
     FIELD("Target", "target"),
     FIELD("ReadOnly", "read_only"),
+    FIELD("Consistency", NULL, .read = fields_skip), /* every mount on Linux is consistent */
     FIELD("BindOptions", NULL, .fields = bind_fields),
     FIELD("VolumeOptions", NULL, .fields = volume_fields),
     FIELD("TmpfsOptions", NULL, .fields = tmpfs_fields),
@@ -140,6 +194,16 @@ static void write_isolation(json_t *o, const char *key, const ProtobufCMessage *
     json_set_string(o, key, "default");
 }
 
+static int read_isolation(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e)
+{
+    const char *text = json_string_value(value);
+
+    (void)a, (void)m;
+    if (text != NULL && (text[0] == '\0' || strcasecmp(text, "default") == 0))
+        return 0;
+    return err_set(e, ERR_INVALID, "Linux supports default only");
+}
+
 /* "name=soft:hard" */
 static void write_ulimits(json_t *o, const char *key, const ProtobufCMessage *m)
 {
@@ -172,17 +236,20 @@ static int read_ulimits(struct arena *a, const json_t *value, ProtobufCMessage *
 
     json_array_foreach((json_t *)(uintptr_t)value, i, u)
     {
-        const char *name = "", *checked = NULL;
+        const char *name = json_string_value(json_member(u, "Name")), *checked = NULL;
         json_int_t soft = 0, hard = 0;
+        int rc = json_check_members(u, "Name Soft Hard", e);
 
-        if (json_unpack(u, "{s?s,s?I,s?I}", "Name", &name, "Soft", &soft, "Hard", &hard) < 0)
+        if (rc < 0)
+            return rc;
+        if (name == NULL || !read_integer(u, "Soft", &soft) || !read_integer(u, "Hard", &hard))
             return err_set(e, ERR_INVALID, "is no list of {Name, Soft, Hard}");
-        int rc = parse_ulimit(a, arena_printf(a, "%s=%lld:%lld", name, soft, hard), &checked, e);
+        rc = parse_ulimit(a, arena_printf(a, "%s=%lld:%lld", name, soft, hard), &checked, e);
         if (rc < 0)
             return rc;
         LIST_ADD(a, c->n_ulimits, c->ulimits, arena_strdup(a, checked));
     }
-    return 0;
+    return check_list(value, e);
 }
 
 static const struct field container_fields[] = {
@@ -195,6 +262,7 @@ static const struct field container_fields[] = {
     FIELD("Dir", "dir"),
     FIELD("User", "user"),
     FIELD("Groups", "groups"),
+    FIELD("Privileges", NULL, .fields = json_privileges_fields),
     FIELD("Init", NULL, .write = write_init, .read = read_init),
     FIELD("StopSignal", "stop_signal"),
     FIELD("TTY", "tty"),
@@ -207,7 +275,7 @@ static const struct field container_fields[] = {
     FIELD("DNSConfig", NULL, .fields = dns_fields, .flags = FIELD_ALWAYS),
     FIELD("Secrets", "secrets", .fields = secret_fields),
     FIELD("Configs", "configs", .fields = config_fields),
-    FIELD("Isolation", NULL, .write = write_isolation),
+    FIELD("Isolation", NULL, .write = write_isolation, .read = read_isolation),
     FIELD("Sysctls", "sysctls"),
     FIELD("CapabilityAdd", "cap_add"),
     FIELD("CapabilityDrop", "cap_drop"),
@@ -246,20 +314,60 @@ static int read_generic(struct arena *a, const json_t *value, ProtobufCMessage *
     json_array_foreach((json_t *)(uintptr_t)value, i, item)
     {
         Skep__NamedCount *g = ARENA_NEW(a, Skep__NamedCount);
-        const char *kind = "";
+        const json_t *discrete = json_member(item, "DiscreteResourceSpec");
+        const char *kind = json_string_value(json_member(discrete, "Kind"));
         json_int_t count = 0;
 
         skep__named_count__init(g);
-        if (json_unpack(item, "{s:{s:s,s:I}}", "DiscreteResourceSpec", "Kind", &kind, "Value",
-                        &count) < 0)
+        if (kind == NULL || !read_integer(discrete, "Value", &count))
             return err_set(e, ERR_INVALID,
                            "is no list of {DiscreteResourceSpec: {Kind, Value}}: services reserve "
                            "a number of them");
+        if (json_check_members(item, "DiscreteResourceSpec", e) < 0 ||
+            json_check_part(item, "DiscreteResourceSpec", "Kind Value", e) < 0)
+            return -ERR_INVALID;
         g->kind = arena_strdup(a, kind);
         g->value = count;
         LIST_ADD(a, r->n_generic, r->generic, g);
     }
+    return check_list(value, e);
+}
+
+static void write_optional(json_t *o, const char *key, const Skep__OptionalInt *number)
+{
+    if (number != NULL)
+        (void)json_object_set_new(o, key, json_integer(number->value));
+}
+
+static int read_optional(struct arena *a, const json_t *value, Skep__OptionalInt **ret,
+                         struct err *e)
+{
+    if (!json_is_integer(value))
+        return err_set(e, ERR_INVALID, "is not an integer");
+    *ret = optional_int_new(a, json_integer_value(value));
     return 0;
+}
+
+static void write_swap(json_t *o, const char *key, const ProtobufCMessage *m)
+{
+    write_optional(o, key, ((const Skep__ResourceRequirements *)m)->swap_bytes);
+}
+
+static int read_swap(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e)
+{
+    return read_optional(a, value, &((Skep__ResourceRequirements *)m)->swap_bytes, e);
+}
+
+static void write_swappiness(json_t *o, const char *key, const ProtobufCMessage *m)
+{
+    write_optional(o, key, ((const Skep__ResourceRequirements *)m)->swappiness);
+}
+
+static int read_swappiness(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e)
+{
+    if (json_integer_value(value) == -1) /* the engine's default */
+        return 0;
+    return read_optional(a, value, &((Skep__ResourceRequirements *)m)->swappiness, e);
 }
 
 static const struct field resources_fields[] = {
@@ -272,6 +380,8 @@ static const struct field resources_fields[] = {
 static const struct field requirements_fields[] = {
     FIELD("Limits", "limits", .fields = resources_fields, .flags = FIELD_ALWAYS),
     FIELD("Reservations", "reservations", .fields = resources_fields, .flags = FIELD_ALWAYS),
+    FIELD("SwapBytes", NULL, .write = write_swap, .read = read_swap),
+    FIELD("MemorySwappiness", NULL, .write = write_swappiness, .read = read_swappiness),
     { 0 },
 };
 
@@ -338,7 +448,7 @@ static int read_constraints(struct arena *a, const json_t *value, ProtobufCMessa
             return rc;
         LIST_ADD(a, p->n_constraints, p->constraints, c);
     }
-    return 0;
+    return check_list(value, e);
 }
 
 static void write_preferences(json_t *o, const char *key, const ProtobufCMessage *m)
@@ -362,15 +472,19 @@ static int read_preferences(struct arena *a, const json_t *value, ProtobufCMessa
     json_array_foreach((json_t *)(uintptr_t)value, i, item)
     {
         Skep__SpreadPreference *s = ARENA_NEW(a, Skep__SpreadPreference);
-        const char *descriptor = "";
+        const char *descriptor =
+            json_string_value(json_member(json_member(item, "Spread"), "SpreadDescriptor"));
 
-        if (json_unpack(item, "{s:{s:s}}", "Spread", "SpreadDescriptor", &descriptor) < 0)
+        if (json_check_members(item, "Spread", e) < 0 ||
+            json_check_part(item, "Spread", "SpreadDescriptor", e) < 0)
+            return -ERR_INVALID;
+        if (descriptor == NULL)
             return err_set(e, ERR_INVALID, "is no list of {Spread: {SpreadDescriptor}}");
         skep__spread_preference__init(s);
         s->descriptor = arena_strdup(a, descriptor);
         LIST_ADD(a, p->n_preferences, p->preferences, s);
     }
-    return 0;
+    return check_list(value, e);
 }
 
 static const struct field platform_fields[] = { FIELD("Architecture", "architecture"),
@@ -396,6 +510,7 @@ const struct field json_task_fields[] = {
     FIELD("Networks", "networks", .fields = attachment_fields),
     FIELD("LogDriver", "log_driver", .fields = driver_fields),
     FIELD("ForceUpdate", "force_update", .flags = FIELD_ALWAYS),
+    FIELD("Runtime", NULL, .read = fields_skip), /* json_read_service_spec() checks it */
     { 0 },
 };
 

@@ -25,6 +25,15 @@ void list_grow(struct arena *a, size_t count, void **list)
     *list = grown;
 }
 
+Skep__OptionalInt *optional_int_new(struct arena *a, int64_t value)
+{
+    Skep__OptionalInt *number = ARENA_NEW(a, Skep__OptionalInt);
+
+    skep__optional_int__init(number);
+    number->value = value;
+    return number;
+}
+
 void strings_add(struct arena *a, struct strings *s, const char *text)
 {
     LIST_ADD(a, s->count, s->items, arena_strdup(a, text));

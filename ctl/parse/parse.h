@@ -31,6 +31,8 @@ void list_grow(struct arena *a, size_t count, void **list);
         (list)[(count)++] = (item);                                                                \
     } while (0)
 
+Skep__OptionalInt *optional_int_new(struct arena *a, int64_t value);
+
 /* A growing list of strings in an arena. */
 struct strings {
     size_t count;
@@ -83,6 +85,8 @@ const char *image_familiar(struct arena *a, const char *image);
 /* "docker.io", "ghcr.io", "localhost:5000": the registry of an image. */
 const char *image_registry(struct arena *a, const char *image);
 
+/* Returns the absolute path of `path` below dir, with "." and ".." resolved lexically. */
+char *parse_absolute_path(struct arena *a, const char *dir, const char *path);
 /* type=bind,source=/a,target=/b,readonly: cwd makes a source like ./x absolute. */
 int parse_mount(struct arena *a, const char *text, const char *cwd, Skep__Mount **ret,
                 struct err *e) MUST_CHECK;

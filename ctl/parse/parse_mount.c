@@ -34,6 +34,30 @@ static bool key_is(const struct field *f, const char *name)
 
 /* ---- mounts ---- */
 
+char *parse_absolute_path(struct arena *a, const char *dir, const char *path)
+{
+    char *rest = arena_printf(a, "%s/%s", dir, path);
+    char *to = arena_alloc(a, strlen(rest) + 2);
+    size_t size = 0;
+
+    for (char *part = strsep(&rest, "/"); part != NULL; part = strsep(&rest, "/")) {
+        if (part[0] == '\0' || strcmp(part, ".") == 0)
+            continue;
+        if (strcmp(part, "..") == 0) {
+            while (size > 0 && to[--size] != '/')
+                ;
+            continue;
+        }
+        to[size++] = '/';
+        memcpy(to + size, part, strlen(part));
+        size += strlen(part);
+    }
+    if (size == 0)
+        to[size++] = '/';
+    to[size] = '\0';
+    return to;
+}
+
 struct mount_state {
     struct arena *arena;
     const char *cwd;
@@ -65,6 +89,21 @@ static int mount_bool(const struct field *f, protobuf_c_boolean *ret, struct err
     return rc < 0 ? err_wrap(e, rc, "invalid value for %s", f->key) : 0;
 }
 
+static int mount_recursive(Skep__Mount *m, const char *value, struct err *e)
+{
+    if (strcmp(value, "disabled") == 0)
+        m->bind_nonrecursive = true;
+    else if (strcmp(value, "writable") == 0)
+        m->bind_read_only_nonrecursive = true;
+    else if (strcmp(value, "readonly") == 0)
+        m->bind_read_only_force_recursive = true;
+    else if (strcmp(value, "enabled") != 0)
+        return err_set(
+            e, ERR_INVALID,
+            "invalid bind-recursive \"%.40s\"; use enabled, disabled, writable or readonly", value);
+    return 0;
+}
+
 static int mount_bind_field(struct mount_state *s, const struct field *f, struct err *e)
 {
     static const char *const propagations[] = { "rprivate", "private", "rshared",
@@ -77,14 +116,10 @@ static int mount_bind_field(struct mount_state *s, const struct field *f, struct
         return mount_bool(f, &s->mount->bind_nonrecursive, e);
     if (f->value == NULL)
         return err_set(e, ERR_INVALID, "invalid field '%.60s' must be a key=value pair", f->key);
-    if (key_is(f, "bind-recursive")) {
-        if (strcmp(f->value, "enabled") != 0 && strcmp(f->value, "disabled") != 0 &&
-            strcmp(f->value, "writable") != 0) /* of read-only mounts; engines make them so */
-            return err_set(e, ERR_INVALID,
-                           "invalid bind-recursive \"%.40s\"; use enabled or disabled", f->value);
-        s->mount->bind_nonrecursive = strcmp(f->value, "disabled") == 0;
-        return 0;
-    }
+    if (key_is(f, "bind-recursive"))
+        return mount_recursive(s->mount, f->value, e);
+    if (!key_is(f, "bind-propagation"))
+        return err_set(e, ERR_INVALID, "option '%.60s' is not supported", f->key);
     for (size_t i = 0; i < ARRAY_LEN(propagations); i++) {
         if (strcasecmp(propagations[i], f->value) == 0) {
             s->mount->propagation = (Skep__Mount__Propagation)i;
@@ -117,6 +152,10 @@ static int mount_volume_field(struct mount_state *s, const struct field *f, stru
     if (key_is(f, "volume-label"))
         return parse_label(s->arena, f->value, &s->mount->n_volume_labels, &s->mount->volume_labels,
                            e);
+    if (key_is(f, "volume-subpath")) {
+        s->mount->volume_subpath = arena_strdup(s->arena, f->value);
+        return 0;
+    }
     if (key_is(f, "volume-driver")) {
         mount_driver(s)->name = arena_strdup(s->arena, f->value);
         return 0;
@@ -138,6 +177,11 @@ static int mount_tmpfs_field(struct mount_state *s, const struct field *f, struc
     if (key_is(f, "tmpfs-size")) {
         rc = text_parse_bytes(f->value, &s->mount->tmpfs_size_bytes, e);
         return rc < 0 ? err_wrap(e, rc, "invalid value for tmpfs-size") : 0;
+    }
+    if (key_is(f, "tmpfs-opt")) { /* DEVIATION: docker has these options in its API only */
+        LIST_ADD(s->arena, s->mount->n_tmpfs_options, s->mount->tmpfs_options,
+                 arena_strdup(s->arena, f->value));
+        return 0;
     }
     if (!key_is(f, "tmpfs-mode"))
         return err_set(e, ERR_INVALID, "option '%.60s' is not supported", f->key);
@@ -168,9 +212,11 @@ static int mount_field(struct mount_state *s, const struct field *f, struct err 
     if (key_is(f, "type"))
         return mount_type(s, f->value, e);
     if (key_is(f, "source") || key_is(f, "src")) {
-        bool relative = f->value[0] == '.' && (f->value[1] == '/' || f->value[1] == '\0');
+        size_t dots = strspn(f->value, ".");
+        bool relative =
+            (dots == 1 || dots == 2) && (f->value[dots] == '/' || f->value[dots] == '\0');
 
-        s->mount->source = relative ? arena_printf(s->arena, "%s%s", s->cwd, f->value + 1)
+        s->mount->source = relative ? parse_absolute_path(s->arena, s->cwd, f->value)
                                     : arena_strdup(s->arena, f->value);
         return 0;
     }
@@ -210,6 +256,10 @@ static int mount_check(const struct mount_state *s, struct err *e)
         return err_set(e, ERR_INVALID, "a tmpfs mount has no source");
     if (s->bind_options && m->type != SKEP__MOUNT__TYPE__BIND)
         return err_set(e, ERR_INVALID, "cannot mix 'bind-*' options with mount type '%s'", type);
+    if (m->bind_read_only_force_recursive && !m->read_only)
+        return err_set(e, ERR_INVALID, "bind-recursive=readonly needs the option readonly");
+    if (m->bind_read_only_force_recursive && m->propagation != SKEP__MOUNT__PROPAGATION__RPRIVATE)
+        return err_set(e, ERR_INVALID, "bind-recursive=readonly needs bind-propagation=rprivate");
     if (s->volume_options && m->type != SKEP__MOUNT__TYPE__VOLUME)
         return err_set(e, ERR_INVALID, "cannot mix 'volume-*' options with mount type '%s'", type);
     if (s->tmpfs_options && m->type != SKEP__MOUNT__TYPE__TMPFS)

@@ -57,24 +57,31 @@ static const struct structure {
                   "Resources:*Requirements RestartPolicy:*RestartPolicy Placement:*Placement "
                   "Networks:[]NetworkTarget LogDriver:*Driver ForceUpdate:i Runtime" },
     { "ContainerSpec",
-      "Image Labels:{} Command:[] Args:[] Hostname Env:[] Dir User Groups:[] Privileges:*Nothing "
+      "Image Labels:{} Command:[] Args:[] Hostname Env:[] Dir User Groups:[] "
+      "Privileges:*Privileges "
       "Init:*b StopSignal TTY:b OpenStdin:b ReadOnly:b Mounts:[]Mount StopGracePeriod:*d "
       "Healthcheck:*Healthcheck Hosts:[] DNSConfig:*DNSConfig Secrets:[]SecretReference "
       "Configs:[]FileReference Isolation Sysctls:{} CapabilityAdd:[] CapabilityDrop:[] "
       "Ulimits:[]Ulimit OomScoreAdj:i" },
+    { "Privileges", "CredentialSpec:*Nothing SELinuxContext:*SELinuxContext Seccomp:*Seccomp "
+                    "AppArmor:*AppArmor NoNewPrivileges:b" },
+    { "SELinuxContext", "Disable:b User Role Type Level" },
+    { "Seccomp", "Mode Profile:y" },
+    { "AppArmor", "Mode" },
     { "Mount", "Type Source Target ReadOnly:b Consistency BindOptions:*BindOptions "
                "VolumeOptions:*VolumeOptions ImageOptions:*Nothing TmpfsOptions:*TmpfsOptions "
                "ClusterOptions:*Nothing" },
-    { "BindOptions", "Propagation NonRecursive:b CreateMountpoint:b" },
+    { "BindOptions", "Propagation NonRecursive:b CreateMountpoint:b ReadOnlyNonRecursive:b "
+                     "ReadOnlyForceRecursive:b" },
     { "VolumeOptions", "NoCopy:b Labels:{} Subpath DriverConfig:*Driver" },
-    { "TmpfsOptions", "SizeBytes:i Mode:i" },
+    { "TmpfsOptions", "SizeBytes:i Mode:i Options:[]" },
     { "Healthcheck", "Test:[] Interval:d Timeout:d StartPeriod:d StartInterval:d Retries:i" },
     { "DNSConfig", "Nameservers:[] Search:[] Options:[]" },
     { "SecretReference", "File:*File SecretID SecretName" },
     { "FileReference", "File:*File Runtime:*Nothing ConfigID ConfigName" },
     { "File", "Name UID GID Mode:i" },
     { "Ulimit", "Name Hard:i Soft:i" },
-    { "Requirements", "Limits:*Limits Reservations:*Resources" },
+    { "Requirements", "Limits:*Limits Reservations:*Resources SwapBytes:*i MemorySwappiness:*i" },
     { "Limits", "NanoCPUs:i MemoryBytes:i Pids:i" },
     { "Resources", "NanoCPUs:i MemoryBytes:i GenericResources:[]GenericResource" },
     { "GenericResource", "NamedResourceSpec:*Named DiscreteResourceSpec:*Discrete" },

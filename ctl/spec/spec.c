@@ -147,6 +147,23 @@ static void apply_resources(struct ctl *c, Skep__ResourceRequirements *r)
         r->reservations->memory_bytes = flags_bytes(c->flags, "reserve-memory");
 }
 
+static int apply_swap(struct ctl *c, Skep__ResourceRequirements *r, struct err *e)
+{
+    const char *swap = flags_string(c->flags, "memory-swap");
+    int64_t swappiness = flags_i64(c->flags, "memory-swappiness"), bytes = -1;
+
+    if (given(c, "memory-swappiness"))
+        r->swappiness = swappiness == -1 ? NULL : optional_int_new(&c->arena, swappiness);
+    if (given(c, "limit-memory") && r->limits->memory_bytes == 0)
+        r->swap_bytes = NULL; /* swap counts from the memory limit, so it ends with it */
+    if (!given(c, "memory-swap"))
+        return 0;
+    if (strcmp(swap, "-1") != 0 && text_parse_bytes(swap, &bytes, e) < 0)
+        return spec_bad_value(c, "memory-swap", swap);
+    r->swap_bytes = optional_int_new(&c->arena, bytes);
+    return 0;
+}
+
 static int apply_restart(struct ctl *c, Skep__TaskSpec *t, struct err *e)
 {
     static const char *const words[] = { "any", "on-failure", "none" }; /* in the enum's order */
@@ -319,6 +336,8 @@ int spec_apply(struct ctl *c, Skep__ServiceSpec *s, struct err *e)
     if (rc == 0)
         rc = check_isolation(c, e);
     apply_resources(c, s->task->resources);
+    if (rc == 0)
+        rc = apply_swap(c, s->task->resources, e);
     if (rc == 0)
         rc = apply_restart(c, s->task, e);
     if (rc == 0)

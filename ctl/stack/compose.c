@@ -34,27 +34,11 @@ int compose_blame(const struct member *m, const char *where, int rc, struct err 
 const char *compose_path(const struct compose *c, const char *path)
 {
     bool home = path[0] == '~' && (path[1] == '/' || path[1] == '\0') && c->home[0] != '\0';
-    const char *start = home ? c->home : c->dir;
-    char *rest = arena_printf(c->arena, "%s/%s", start, home ? path + 1 : path);
-    char *to = arena_alloc(c->arena, strlen(rest) + 2);
-    size_t size = 0;
 
     if (path[0] == '/')
         return path;
-    for (char *part = strsep(&rest, "/"); part != NULL; part = strsep(&rest, "/")) {
-        if (part[0] == '\0' || strcmp(part, ".") == 0)
-            continue;
-        if (strcmp(part, "..") == 0) {
-            while (size > 0 && to[--size] != '/')
-                ;
-            continue;
-        }
-        to[size++] = '/';
-        memcpy(to + size, part, strlen(part));
-        size += strlen(part);
-    }
-    to[size] = '\0';
-    return size > 0 ? to : "/";
+    return home ? parse_absolute_path(c->arena, c->home, path + 1)
+                : parse_absolute_path(c->arena, c->dir, path);
 }
 
 const char *compose_bool(const char *text)

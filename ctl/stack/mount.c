@@ -16,7 +16,9 @@ static const struct {
     { "", "consistency", "consistency" },
     { "bind", "propagation", "bind-propagation" },
     { "bind", "create_host_path", "bind-create-src" },
+    { "bind", "recursive", "bind-recursive" },
     { "volume", "nocopy", "volume-nocopy" },
+    { "volume", "subpath", "volume-subpath" },
     { "tmpfs", "size", "tmpfs-size" },
 };
 

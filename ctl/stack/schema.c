@@ -37,7 +37,9 @@ static const struct key reservation_keys[] = {
     { .name = "generic_resources", .shape = SHAPE_RECORDS, .keys = generic_keys }, END,
 };
 static const struct key resources_keys[] = {
-    RECORD("limits", limit_keys), RECORD("reservations", reservation_keys), END,
+    RECORD("limits", limit_keys), RECORD("reservations", reservation_keys),
+    { .name = "memswap_limit", .shape = SHAPE_SIZE, .flag = "memory-swap" },
+    NUMBER("mem_swappiness", "memory-swappiness"), END,
 };
 static const struct key restart_keys[] = {
     TEXT("condition", "restart-condition"), TEXT("delay", "restart-delay"),
@@ -81,10 +83,11 @@ static const struct key file_keys[] = {
     { .name = "mode", .shape = SHAPE_MODE }, END,
 };
 static const struct key bind_keys[] = {
-    TEXT("propagation", NULL), BOOL("create_host_path", NULL), UNSUPPORTED("selinux"), END,
+    TEXT("propagation", NULL), BOOL("create_host_path", NULL), TEXT("recursive", NULL),
+    UNSUPPORTED("selinux"), END,
 };
 static const struct key volume_keys[] = {
-    BOOL("nocopy", NULL), REFUSED("subpath", "a volume can only be mounted as a whole"), END,
+    BOOL("nocopy", NULL), TEXT("subpath", NULL), END,
 };
 static const struct key tmpfs_keys[] = {
     { .name = "size", .shape = SHAPE_SIZE }, { .name = "mode", .shape = SHAPE_MODE }, END,
@@ -114,6 +117,7 @@ static const struct key service_keys[] = {
     { .name = "logging", .shape = SHAPE_RECORD, .keys = logging_keys, .same_by = "driver" },
     { .name = "networks", .shape = SHAPE_NAMED, .keys = attachment_keys,
       .complete = short_network },
+    NUMBER("oom_score_adj", "oom-score-adj"),
     { .name = "ports", .shape = SHAPE_RECORDS, .keys = port_keys, .complete = short_port,
       .same_by = "published protocol=tcp" },
     BOOL("read_only", "read-only"), TEXT("restart", NULL),
@@ -135,7 +139,7 @@ static const struct key service_keys[] = {
     UNSUPPORTED("domainname"), UNSUPPORTED("external_links"), UNSUPPORTED("ipc"),
     UNSUPPORTED("isolation"), UNSUPPORTED("links"), UNSUPPORTED("mac_address"),
     UNSUPPORTED("network_mode"),
-    { .name = "oom_score_adj", .shape = SHAPE_NUMBER, .fate = FATE_UNSUPPORTED }, UNSUPPORTED("pid"),
+    UNSUPPORTED("pid"),
     UNKNOWN("platform"), 
     { .name = "privileged", .shape = SHAPE_BOOL, .fate = FATE_UNSUPPORTED }, UNKNOWN("pull_policy"),
     UNSUPPORTED("security_opt"), UNSUPPORTED("shm_size"),

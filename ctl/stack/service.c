@@ -84,6 +84,8 @@ static const char *tmpfs_field(struct service *s, const char *option)
         return arena_printf(&s->stack->ctl->arena, ",tmpfs-%s", option);
     if (strcmp(option, "ro") == 0)
         return ",readonly";
+    if (strcmp(option, "exec") == 0)
+        return ",tmpfs-opt=exec";
     for (size_t i = 0; i < ARRAY_LEN(defaults); i++)
         if (strcmp(defaults[i], option) == 0)
             return "";

@@ -74,12 +74,30 @@ static int check_resources(const char *at, const Skep__Resources *r, struct err 
     return check_generic(at, r, e);
 }
 
+static int check_swap(const Skep__ResourceRequirements *r, struct err *e)
+{
+    int64_t memory = r->limits->memory_bytes;
+
+    if (r->swap_bytes != NULL && memory == 0)
+        return err_set(e, ERR_INVALID,
+                       "task.resources.swap_bytes: memory swap needs a memory limit");
+    if (r->swap_bytes != NULL &&
+        (r->swap_bytes->value < -1 || r->swap_bytes->value > INT64_MAX - memory))
+        return err_set(e, ERR_INVALID,
+                       "task.resources.swap_bytes: must be a size, or -1 for unlimited swap");
+    if (r->swappiness != NULL && (r->swappiness->value < 0 || r->swappiness->value > 100))
+        return err_set(e, ERR_INVALID, "task.resources.swappiness: must be between 0 and 100");
+    return 0;
+}
+
 static int check_requirements(const Skep__ResourceRequirements *r, struct err *e)
 {
     int rc = check_resources("task.resources.limits", r->limits, e);
 
     if (rc == 0)
         rc = check_resources("task.resources.reservations", r->reservations, e);
+    if (rc == 0)
+        rc = check_swap(r, e);
     if (rc == 0 && r->reservations->pids != 0)
         rc = err_set(e, ERR_INVALID, "task.resources.reservations: pids can only be limited");
     if (rc == 0 && r->limits->n_generic > 0)

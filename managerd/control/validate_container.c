@@ -158,13 +158,15 @@ static int check_mount_options(const Skep__Mount *m, struct err *e)
          tmpfs = m->type == SKEP__MOUNT__TYPE__TMPFS;
 
     if (!bind && (m->propagation != SKEP__MOUNT__PROPAGATION__RPRIVATE || m->bind_create ||
-                  m->bind_nonrecursive))
+                  m->bind_nonrecursive || m->bind_read_only_nonrecursive ||
+                  m->bind_read_only_force_recursive))
         return err_set(e, ERR_INVALID, AT "mounts: %.64s: bind options are for type bind only",
                        m->target);
-    if (!volume && (m->volume_nocopy || m->n_volume_labels > 0 || m->volume_driver != NULL))
+    if (!volume && (m->volume_nocopy || m->n_volume_labels > 0 || m->volume_driver != NULL ||
+                    m->volume_subpath[0] != '\0'))
         return err_set(e, ERR_INVALID, AT "mounts: %.64s: volume options are for type volume only",
                        m->target);
-    if (!tmpfs && (m->tmpfs_size_bytes != 0 || m->tmpfs_mode != 0))
+    if (!tmpfs && (m->tmpfs_size_bytes != 0 || m->tmpfs_mode != 0 || m->n_tmpfs_options > 0))
         return err_set(e, ERR_INVALID, AT "mounts: %.64s: tmpfs options are for type tmpfs only",
                        m->target);
     if (m->tmpfs_size_bytes < 0 || m->tmpfs_mode > 07777)
@@ -174,6 +176,55 @@ static int check_mount_options(const Skep__Mount *m, struct err *e)
     if (m->source[0] == '\0' && (m->n_volume_labels > 0))
         return err_set(e, ERR_INVALID, AT "mounts: %.64s: labels need a named volume", m->target);
     return validate_labels(AT "mounts.volume_labels", m->volume_labels, m->n_volume_labels, e);
+}
+
+static bool has_parent_step(const char *path)
+{
+    for (const char *part = path; part != NULL; part = strchr(part, '/')) {
+        part += *part == '/';
+        if (strncmp(part, "..", 2) == 0 && (part[2] == '/' || part[2] == '\0'))
+            return true;
+    }
+    return false;
+}
+
+static int check_subpath(const Skep__Mount *m, struct err *e)
+{
+    const char *path = m->volume_subpath;
+
+    if (path[0] != '\0' && m->source[0] == '\0')
+        return err_set(e, ERR_INVALID, AT "mounts: %.64s: a subpath needs a named volume",
+                       m->target);
+    if (path[0] == '/' || has_parent_step(path))
+        return err_set(e, ERR_INVALID,
+                       AT "mounts: %.64s: subpath \"%.64s\" must be a relative path without ..",
+                       m->target, path);
+    return validate_line(AT "mounts.volume_subpath", path, VALIDATE_PATH_BYTES_MAX, e);
+}
+
+static int check_recursion(const Skep__Mount *m, struct err *e)
+{
+    if (m->bind_read_only_nonrecursive && m->bind_read_only_force_recursive)
+        return err_set(
+            e, ERR_INVALID,
+            AT "mounts: %.64s: ReadOnlyNonRecursive and ReadOnlyForceRecursive exclude each other",
+            m->target);
+    if (m->bind_read_only_force_recursive && !m->read_only)
+        return err_set(e, ERR_INVALID, AT "mounts: %.64s: ReadOnlyForceRecursive needs ReadOnly",
+                       m->target);
+    return 0;
+}
+
+/* Accepts the options that Docker Engine accepts. */
+static int check_tmpfs_options(const Skep__Mount *m, struct err *e)
+{
+    for (size_t i = 0; i < m->n_tmpfs_options; i++) {
+        if (strcmp(m->tmpfs_options[i], "exec") != 0 && strcmp(m->tmpfs_options[i], "noexec") != 0)
+            return err_set(e, ERR_INVALID,
+                           AT "mounts: %.64s: invalid tmpfs option \"%.40s\"; use exec or noexec",
+                           m->target, m->tmpfs_options[i]);
+    }
+    return validate_count(AT "mounts.tmpfs_options", m->n_tmpfs_options, 8, e);
 }
 
 /* Sorted by target already. */
@@ -198,6 +249,12 @@ static int check_mounts(const Skep__ContainerSpec *c, struct err *e)
         rc = check_mount_source(m, e);
         if (rc == 0)
             rc = check_mount_options(m, e);
+        if (rc == 0)
+            rc = check_subpath(m, e);
+        if (rc == 0)
+            rc = check_recursion(m, e);
+        if (rc == 0)
+            rc = check_tmpfs_options(m, e);
     }
     return rc;
 }
@@ -422,6 +479,25 @@ static int check_registry_auth(const Skep__ContainerSpec *c, struct err *e)
                    AT "registry_auth: not base64, as the value of X-Registry-Auth is");
 }
 
+static int check_privileges(const Skep__ContainerSpec *c, struct err *e)
+{
+    const char *const labels[] = { c->selinux_user, c->selinux_role, c->selinux_type,
+                                   c->selinux_level };
+    const char *profile = c->seccomp_profile;
+    bool custom = c->seccomp == SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_CUSTOM;
+    int rc = 0;
+
+    /* The engine would read a word such as "unconfined" as a mode. */
+    if (custom && profile[strspn(profile, " \t\r\n")] != '{')
+        return err_set(e, ERR_INVALID,
+                       AT "seccomp: mode custom needs a profile, which is a JSON object");
+    if (!custom && profile[0] != '\0')
+        return err_set(e, ERR_INVALID, AT "seccomp: a profile needs mode custom");
+    for (size_t i = 0; rc == 0 && i < ARRAY_LEN(labels); i++)
+        rc = validate_line(AT "selinux", labels[i], 256, e);
+    return rc;
+}
+
 typedef int check_fn(const Skep__ContainerSpec *c, struct err *e);
 
 int validate_container(const Skep__ContainerSpec *c, struct err *e)
@@ -429,7 +505,7 @@ int validate_container(const Skep__ContainerSpec *c, struct err *e)
     static check_fn *const checks[] = {
         check_env,     check_identity, check_groups,        check_mounts,
         check_secrets, check_configs,  check_hosts,         check_dns,
-        check_sysctls, check_ulimits,  check_registry_auth,
+        check_sysctls, check_ulimits,  check_registry_auth, check_privileges,
     };
     int rc = check_image(c->image, e);
 

@@ -18,6 +18,8 @@ static const struct {
     [SCHEDULER_PLUGIN] = { "missing plugin on ", "" },
     [SCHEDULER_CONSTRAINT] = { "scheduling constraints not satisfied on ", "" },
     [SCHEDULER_PLATFORM] = { "unsupported platform on ", "" },
+    [SCHEDULER_AGENT] = { "agent too old on ", "" },
+    [SCHEDULER_ENGINE] = { "Docker Engine too old on ", "" },
     [SCHEDULER_NETWORK] = { "no overlay networks on ", "" },
     [SCHEDULER_HOST_PORT] = { "host-mode port already in use on ", "" },
     [SCHEDULER_MAX_REPLICAS] = { "max replicas per node limit exceed", "" },
@@ -32,33 +34,42 @@ static void append(char *text, const char *piece)
 }
 
 static void append_filter(char *text, enum scheduler_filter filter, size_t count,
-                          const char *network_error)
+                          const struct needs *needs, const char *network_error)
 {
-    char nodes[32];
+    const struct task_features *f = &needs->features;
+    char nodes[32], reason[128] = "";
 
     (void)snprintf(nodes, sizeof(nodes), "%zu %s", count, count == 1 ? "node" : "nodes");
     append(text, words[filter].before);
     if (filter != SCHEDULER_MAX_REPLICAS)
         append(text, nodes);
     append(text, words[filter].after);
+    if (filter == SCHEDULER_AGENT)
+        (void)snprintf(reason, sizeof(reason), ": %s needs an agent of feature level %u",
+                       f->agent_reason, f->agent_level);
+    if (filter == SCHEDULER_ENGINE)
+        (void)snprintf(reason, sizeof(reason), ": %s needs version %u or newer", f->engine_reason,
+                       f->engine_release);
+    append(text, reason);
     if (filter == SCHEDULER_NETWORK && network_error != NULL && network_error[0] != '\0') {
         append(text, ": ");
         append(text, network_error);
     }
 }
 
-char *explain_one(enum scheduler_filter filter, const char *network_error)
+char *explain_one(enum scheduler_filter filter, const struct needs *needs,
+                  const char *network_error)
 {
     char *text = xcalloc(1, TEXT_BYTES_MAX);
 
     ASSERT(filter > SCHEDULER_PASS && filter < SCHEDULER_FILTER_COUNT);
-    append_filter(text, filter, 1, network_error);
+    append_filter(text, filter, 1, needs, network_error);
     return text;
 }
 
 /* Parts in order of decreasing count; equal counts in the order of the filters. */
-char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const char *network_error,
-                   const char *unmet)
+char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const struct needs *needs,
+                   const char *network_error, const char *unmet)
 {
     char *text = xcalloc(1, TEXT_BYTES_MAX);
     size_t left[SCHEDULER_FILTER_COUNT], parts = 0;
@@ -75,7 +86,7 @@ char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const char *netwo
         if (most == SCHEDULER_PASS)
             break;
         append(text, parts++ == 0 ? " (" : "; ");
-        append_filter(text, (enum scheduler_filter)most, left[most], network_error);
+        append_filter(text, (enum scheduler_filter)most, left[most], needs, network_error);
         left[most] = 0;
     }
     if (parts > 0)

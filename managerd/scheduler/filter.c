@@ -1,8 +1,10 @@
 /* Decides whether a task may run on a node: by the node's properties, then by its free
  * resources. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "managerd/scheduler/internal.h"
+#include "managerd/store/levels.h"
 
 enum { NOT_ASKED = 0xff };
 
@@ -72,6 +74,15 @@ static bool rules_fit(const struct needs *needs, const Skep__Node *node)
     return true;
 }
 
+/* An engine whose version is not a number passes: the agent checks its API version. */
+static bool engine_fits(const struct needs *needs, const Skep__Node *node)
+{
+    const Skep__EngineDescription *e = node->description != NULL ? node->description->engine : NULL;
+    unsigned long release = e != NULL ? strtoul(e->version, NULL, 10) : 0;
+
+    return release == 0 || release >= needs->features.engine_release;
+}
+
 const char *network_error(const struct needs *needs, const Skep__Node *node)
 {
     const Skep__NodeNetwork *n = node->description != NULL ? node->description->network : NULL;
@@ -98,6 +109,10 @@ static enum scheduler_filter ask_static(const struct scheduler *s, const struct 
         return SCHEDULER_CONSTRAINT;
     if (!node_platform_match(g->needs.placement, n->object))
         return SCHEDULER_PLATFORM;
+    if (level_of_node(n->object) < g->needs.features.agent_level)
+        return SCHEDULER_AGENT;
+    if (!engine_fits(&g->needs, n->object))
+        return SCHEDULER_ENGINE;
     return network_error(&g->needs, n->object) == NULL ? SCHEDULER_PASS : SCHEDULER_NETWORK;
 }
 

@@ -130,6 +130,7 @@ static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const st
         learn_placement(n, task->placement);
         learn_resources(n, task->resources);
         learn_volumes(n, task->container);
+        n->features = task_features_find(task);
         if (task->log_driver != NULL)
             n->log_driver = task->log_driver->name;
     }

@@ -8,6 +8,7 @@
 #define SKEP_MANAGERD_SCHEDULER_INTERNAL_H
 
 #include "common/map.h"
+#include "common/task_features.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/constraint.h"
 
@@ -121,6 +122,7 @@ struct needs {
     size_t rule_count;
     struct node_rule *rules;
     const Skep__Placement *placement;
+    struct task_features features;
     uint32_t max_replicas;
     const char *log_driver; /* "": the cluster's */
     size_t volume_driver_count;
@@ -220,13 +222,15 @@ enum scheduler_filter {
     SCHEDULER_PLUGIN,
     SCHEDULER_CONSTRAINT,
     SCHEDULER_PLATFORM,
+    SCHEDULER_AGENT,
+    SCHEDULER_ENGINE,
     SCHEDULER_NETWORK,
     SCHEDULER_HOST_PORT,
     SCHEDULER_MAX_REPLICAS,
     SCHEDULER_FILTER_COUNT,
 };
-/* Runs the filters on the node's properties: Ready, Plugin, Constraint, Platform, Network; cached
- * until the node changes. */
+/* Runs the filters on the node's properties: Ready, Plugin, Constraint, Platform, Agent, Engine,
+ * Network; cached until the node changes. */
 enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const struct snode *n);
 /* Runs the filters that depend on the node's usage: Full, Resource, HostPort, MaxReplicas.
  * allowance: how many of the service's tasks do not count. */
@@ -317,9 +321,10 @@ const char *filter_network_error(const struct scheduler *s, const struct group *
 char *unmet_find(const struct scheduler *s, const struct group *g,
                  const size_t nodes[SCHEDULER_FILTER_COUNT]);
 /* Returns the malloc'ed text "no suitable node (…)". unmet may be NULL. */
-char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const char *network_error,
-                   const char *unmet);
+char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const struct needs *needs,
+                   const char *network_error, const char *unmet);
 /* Without the frame, for a task whose node is given. */
-char *explain_one(enum scheduler_filter filter, const char *network_error);
+char *explain_one(enum scheduler_filter filter, const struct needs *needs,
+                  const char *network_error);
 
 #endif

@@ -141,6 +141,17 @@ static void wrong_platform(Skep__Node *n, Skep__Service *web)
     skep__platform__init(p->platforms[0]);
     p->platforms[0]->architecture = fixture_str(&rig.f, "arm64");
 }
+static void old_agent(Skep__Node *n, Skep__Service *web)
+{
+    n->description->feature_level = 3;
+    web->spec->task->container->no_new_privileges = true;
+}
+static void old_engine(Skep__Node *n, Skep__Service *web)
+{
+    n->description->feature_level = 4;
+    spec_set(&n->base, &rig.f.arena, "description.engine.version=20.10.24+dfsg1");
+    spec_set(&web->base, &rig.f.arena, "spec.task.container.mounts[0].volume_subpath=a");
+}
 static void first_of_two_wins(Skep__Node *n, Skep__Service *web)
 {
     wrong_role(n, web);
@@ -152,6 +163,12 @@ static const struct refusal {
     void (*spoil)(Skep__Node *n, Skep__Service *web);
     const char *want;
 } refusals[] = {
+    { "old agent", old_agent,
+      "no suitable node (agent too old on 1 node: NoNewPrivileges needs an agent of feature level "
+      "4)" },
+    { "old engine", old_engine,
+      "no suitable node (Docker Engine too old on 1 node: a volume subpath needs version 26 or "
+      "newer)" },
     { "drained", drain, "no suitable node (1 node not available for new tasks)" },
     { "paused", pause_node, "no suitable node (1 node not available for new tasks)" },
     { "down", down, "no suitable node (1 node not available for new tasks)" },

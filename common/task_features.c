@@ -1,0 +1,63 @@
+#include "common/task_features.h"
+
+#include <stdbool.h>
+
+#include "common/level.h"
+
+static void need_agent(struct task_features *f, bool used, uint32_t level, const char *reason)
+{
+    if (used && level > f->agent_level) {
+        f->agent_level = level;
+        f->agent_reason = reason;
+    }
+}
+
+static void need_engine(struct task_features *f, unsigned release, unsigned api, const char *reason)
+{
+    need_agent(f, true, LEVEL_4, reason);
+    if (api > f->engine_api) {
+        f->engine_release = release;
+        f->engine_api = api;
+        f->engine_reason = reason;
+    }
+}
+
+static void add_mount(struct task_features *f, const Skep__Mount *m)
+{
+    if (m->volume_subpath[0] != '\0')
+        need_engine(f, 26, 145, "a volume subpath");
+    if (m->bind_read_only_force_recursive)
+        need_engine(f, 25, 144, "bind-recursive=readonly");
+    /* Engines before 25 leave submounts writable in any case. */
+    need_agent(f, m->bind_read_only_nonrecursive, LEVEL_4, "bind-recursive=writable");
+    need_agent(f, m->n_tmpfs_options > 0, LEVEL_4, "a tmpfs option");
+}
+
+static void add_container(struct task_features *f, const Skep__ContainerSpec *c)
+{
+    need_agent(f, c->oom_score_adj != 0, LEVEL_2, "--oom-score-adj");
+    need_agent(f, c->no_new_privileges, LEVEL_4, "NoNewPrivileges");
+    need_agent(f, c->seccomp > SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_DEFAULT, LEVEL_4,
+               "a seccomp mode");
+    need_agent(f, c->apparmor > SKEP__CONTAINER_SPEC__APP_ARMOR__APPARMOR_DEFAULT, LEVEL_4,
+               "an AppArmor mode");
+    need_agent(f,
+               c->selinux_disable || c->selinux_user[0] != '\0' || c->selinux_role[0] != '\0' ||
+                   c->selinux_type[0] != '\0' || c->selinux_level[0] != '\0',
+               LEVEL_4, "an SELinux context");
+    for (size_t i = 0; i < c->n_mounts; i++)
+        add_mount(f, c->mounts[i]);
+}
+
+struct task_features task_features_find(const Skep__TaskSpec *t)
+{
+    struct task_features f = { .agent_reason = "", .engine_reason = "" };
+
+    if (t->container != NULL)
+        add_container(&f, t->container);
+    if (t->resources != NULL) {
+        need_agent(&f, t->resources->swap_bytes != NULL, LEVEL_4, "--memory-swap");
+        need_agent(&f, t->resources->swappiness != NULL, LEVEL_4, "--memory-swappiness");
+    }
+    return f;
+}
