@@ -312,6 +312,9 @@ static void look_at_layer(void *ctx, const char *path)
 {
     struct layers *l = ctx;
     const struct guard *g = l->guard;
+    const struct mount *m = &l->table->mounts[l->mount];
+    CLEANUP_FREE char *shown =
+        join(path, m->root); /* a bind mount shows only a part of the layer */
     bool below = false;
 
     if (!guard_covers(g, path))
@@ -319,11 +322,14 @@ static void look_at_layer(void *ctx, const char *path)
     for (size_t i = 0; i < g->count; i++) {
         if (!is_within(g->guarded[i].name, path))
             continue;
-        CLEANUP_FREE char *at =
-            join(l->table->mounts[l->mount].point,
-                 g->guarded[i].name + (strcmp(path, "/") == 0 ? 0 : strlen(path)));
-
         below = true;
+        l->exposed |=
+            strcmp(shown, g->guarded[i].name) != 0 && is_within(shown, g->guarded[i].name);
+        if (!is_within(g->guarded[i].name, shown))
+            continue;
+        CLEANUP_FREE char *at =
+            join(m->point, g->guarded[i].name + (strcmp(shown, "/") == 0 ? 0 : strlen(shown)));
+
         l->exposed |= !is_covered(l->table, l->mount, at);
     }
     l->exposed |= !below;
