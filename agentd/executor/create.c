@@ -8,6 +8,7 @@
 
 #include "agentd/executor/files.h"
 #include "agentd/worker/plain.h"
+#include "agentd/worker/volume.h"
 
 /* ---- files ---- */
 
@@ -61,11 +62,16 @@ static void create_container(struct job *j);
 static void volume_created(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
+    struct err e = { 0 };
 
     if (!job_answered(j, r))
         return;
     if (r->status >= 400) {
         job_end(j, TASK_RESULT_FATAL, r->err.message);
+        return;
+    }
+    if (volume_check_created(j->plan.volumes[j->volumes_done], r->body, r->size, &e) < 0) {
+        job_end(j, TASK_RESULT_FATAL, e.message);
         return;
     }
     j->volumes_done++;

@@ -143,6 +143,12 @@ static const char *driver_name(const Skep__Driver *d)
     return d->name[0] != '\0' ? d->name : "local";
 }
 
+static bool has_driver(const Skep__Mount *m)
+{
+    return m->volume_driver != NULL &&
+           (m->volume_driver->name[0] != '\0' || m->volume_driver->n_options > 0);
+}
+
 static void add_path(void *ctx, const char *path)
 {
     container_plan_bind(ctx, &(struct container_bind){ .source = (char *)path, .of_volume = true });
@@ -177,7 +183,7 @@ static void add_driver_options(struct build *b, const Skep__Driver *d, json_t *o
                   build_expand(b, "volume option", d->options[i]->value));
 }
 
-/* POST /volumes/create: only named volumes with a driver; others are made on the way. */
+/* POST /volumes/create: only named volumes with a driver or labels; others are made on the way. */
 static void plan_volume(struct build *b, const Skep__Mount *m, const char *name,
                         const json_t *labels)
 {
@@ -186,8 +192,10 @@ static void plan_volume(struct build *b, const Skep__Mount *m, const char *name,
     char *text;
 
     build_str(b, o, "Name", name);
-    build_str(b, o, "Driver", driver_name(m->volume_driver));
-    add_driver_options(b, m->volume_driver, o, "DriverOpts");
+    if (has_driver(m)) {
+        build_str(b, o, "Driver", driver_name(m->volume_driver));
+        add_driver_options(b, m->volume_driver, o, "DriverOpts");
+    }
     if (labels != NULL)
         (void)json_object_set(o, "Labels", (json_t *)labels);
     text = json_dumps(o, JSON_COMPACT | JSON_SORT_KEYS);
@@ -209,8 +217,7 @@ static void plan_name(struct container_plan *p, const char *name)
 static void add_volume(struct build *b, const Skep__Mount *m, json_t *o)
 {
     const char *name = json_string_value(json_object_get(o, "Source"));
-    bool driver = m->volume_driver != NULL &&
-                  (m->volume_driver->name[0] != '\0' || m->volume_driver->n_options > 0);
+    bool driver = has_driver(m);
     json_t *options, *labels = NULL, *config;
 
     if (name != NULL && name[0] != '\0')
@@ -227,14 +234,14 @@ static void add_volume(struct build *b, const Skep__Mount *m, json_t *o)
             build_str(b, labels, m->volume_labels[i]->key,
                       build_expand(b, "volume label", m->volume_labels[i]->value));
     }
+    if (name != NULL && name[0] != '\0' && (driver || labels != NULL))
+        plan_volume(b, m, name, labels);
     if (!driver)
         return;
     config = build_object(b, options, "DriverConfig");
     build_str(b, config, "Name", driver_name(m->volume_driver));
     add_driver_options(b, m->volume_driver, config, "Options");
     plan_paths(b, m->volume_driver);
-    if (name != NULL && name[0] != '\0')
-        plan_volume(b, m, name, labels);
 }
 
 static void add_tmpfs(struct build *b, const Skep__Mount *m, json_t *o)

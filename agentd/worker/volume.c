@@ -1,5 +1,6 @@
 #include "agentd/worker/volume.h"
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,4 +61,77 @@ void volume_paths(const struct volume_options *v, volume_path_fn *to, void *ctx)
     }
     if (local)
         tell(&t, v->device, strlen(v->device));
+}
+
+/* ---- a volume that exists already ---- */
+
+static const char *text_of(const json_t *o, const char *key)
+{
+    const char *text = json_string_value(json_object_get(o, key));
+
+    return text != NULL ? text : "";
+}
+
+/* Returns the first key of a whose value is not the same in b, or NULL. */
+static const char *first_difference(json_t *a, const json_t *b)
+{
+    const char *key;
+    json_t *value;
+
+    json_object_foreach(a, key, value)
+    {
+        if (!json_equal(value, json_object_get(b, key)))
+            return key;
+    }
+    return NULL;
+}
+
+/* The engine may report a plugin with another tag or name, so only "local" is compared. */
+static bool is_local(const json_t *volume)
+{
+    const char *driver = text_of(volume, "Driver");
+
+    return driver[0] == '\0' || strcmp(driver, "local") == 0;
+}
+
+/* Returns a malloc'ed text that names how the existing volume differs, or NULL. It has no values of
+ * options, which may hold passwords. */
+static char *describe_difference(const json_t *asked, const json_t *found)
+{
+    json_t *wanted = json_object_get(asked, "DriverOpts"), *has = json_object_get(found, "Options");
+    json_t *labels = json_object_get(asked, "Labels");
+    bool same_labels = json_object_size(labels) > 0 &&
+                       first_difference(labels, json_object_get(found, "Labels")) == NULL;
+
+    /* A mount without options accepts a volume that somebody prepared by hand. A volume with the
+     * mount's labels was made for an earlier version of the service. */
+    if (is_local(asked) && json_object_size(wanted) == 0 && !same_labels)
+        return NULL;
+    if (is_local(asked) != is_local(found))
+        return xasprintf("the driver %.30s", text_of(found, "Driver"));
+    /* Engines do not know the options of a plugin's volume that another host created. */
+    if (!is_local(found) && json_object_size(has) == 0)
+        return NULL;
+    const char *key = first_difference(wanted, has);
+
+    if (key == NULL)
+        key = first_difference(has, wanted);
+    return key != NULL ? xasprintf("a different option \"%.20s\"", key) : NULL;
+}
+
+int volume_check_created(const char *request, const char *answer, size_t size, struct err *e)
+{
+    json_t *asked = json_loads(request, 0, NULL), *found = json_loadb(answer, size, 0, NULL);
+    CLEANUP_FREE char *difference =
+        text_of(found, "Driver")[0] != '\0' ? describe_difference(asked, found) : NULL;
+    int rc = 0;
+
+    if (difference != NULL)
+        rc = err_set(e, ERR_CONFLICT,
+                     "volume %.64s exists on this node with %s, and volumes cannot be changed: use "
+                     "a new volume name, or restore the old settings",
+                     text_of(asked, "Name"), difference);
+    json_decref(asked);
+    json_decref(found);
+    return rc;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agentd/worker/container.h"
+#include "agentd/worker/volume.h"
 #include "common/task_features.h"
 #include "ctl/json/json.h"
 #include "managerd/control/validate.h"
@@ -247,6 +248,37 @@ START_TEST(every_kind_of_object_is_checked)
 }
 END_TEST
 
+#define NFS "'Driver':'local','DriverOpts':{'type':'nfs','device':':/new'}"
+#define OLD "'Driver':'local','Options':{'type':'nfs','device':':/old'}"
+static const struct {
+    const char *asked, *found, *why; /* why is NULL when the task may use the volume */
+} volumes[] = {
+    { NFS, "'Driver':'local','Options':{'device':':/new','type':'nfs'}", NULL },
+    { NFS, OLD, "a different option \"device\"" },
+    { NFS, "'Driver':'local','Options':null", "a different option" },
+    { NFS, "'Driver':'local','Options':{'type':'nfs','device':':/new','o':'ro'}", "option \"o\"" },
+    { NFS, "'Driver':'ceph'", "the driver ceph" },
+    { "'Driver':'ceph','DriverOpts':{'size':'1'}", "'Driver':'ceph:latest'", NULL },
+    { "'Labels':{'stack':'a'}", OLD ",'Labels':{'stack':'a'}", "a different option" },
+    { "'Labels':{'stack':'a'}", OLD, NULL },
+    { "'Labels':{'stack':'a'}", "'Driver':'local','Labels':{'stack':'a'}", NULL },
+};
+
+START_TEST(a_volume_with_other_options_is_not_used)
+{
+    json_t *asked = load(arena_printf(&arena, "{'Name':'data',%s}", volumes[_i].asked));
+    json_t *found = load(arena_printf(&arena, "{%s}", volumes[_i].found));
+    CLEANUP_FREE char *request = json_dumps(asked, 0);
+    CLEANUP_FREE char *answer = json_dumps(found, 0);
+    int rc = volume_check_created(request, answer, strlen(answer), &e);
+
+    json_decref(asked);
+    json_decref(found);
+    ck_assert_int_eq(rc, volumes[_i].why != NULL ? -ERR_CONFLICT : 0);
+    ck_assert_msg(rc == 0 || strstr(e.message, volumes[_i].why) != NULL, "%s", e.message);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("spec members");
@@ -258,6 +290,7 @@ int main(void)
     tcase_add_loop_test(t, what_clients_send_needs_no_new_level, 0, ARRAY_LEN(accepted));
     tcase_add_loop_test(t, other_members_are_refused_by_name, 0, ARRAY_LEN(refused));
     tcase_add_loop_test(t, every_kind_of_object_is_checked, 0, ARRAY_LEN(objects));
+    tcase_add_loop_test(t, a_volume_with_other_options_is_not_used, 0, ARRAY_LEN(volumes));
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
