@@ -125,6 +125,8 @@ static void find_stand_ins(const struct agent *ag, struct stand_in *ret)
     *ret = (struct stand_in){ .engine_socket = ag->o.engine_socket, .api_socket = "" };
     if (access(ag->api_socket, F_OK) == 0)
         ret->api_socket = ag->api_socket;
+    if (access(ag->host_api_socket, F_OK) == 0)
+        ret->host_api_socket = ag->host_api_socket;
     for (size_t i = 1; i < count && hidden < STAND_IN_HIDDEN_MAX; i++) {
         if (stat(paths[i], &st) == 0)
             ret->hidden[hidden++] = (struct stand_in_hidden){ paths[i], S_ISDIR(st.st_mode) };
@@ -278,6 +280,9 @@ static int agent_start(struct agent *ag, struct err *e)
     ag->api_socket =
         xasprintf("%s/%s", ag->o.run_dir,
                   ag->o.task_api == AGENT_API_ALL ? "docker.sock" : "docker-read-only.sock");
+    ag->host_api_socket = xasprintf("%s/%s", ag->o.run_dir,
+                                    ag->o.task_api == AGENT_API_ALL ? "docker-host.sock"
+                                                                    : "docker-read-only-host.sock");
     rc = files_open(ag->o.run_dir, ag->o.engine_socket, &ag->files_dir, e);
     if (rc == 0)
         rc = lock_take(ag->o.run_dir, "agentd", &ag->lock_fd, e);
@@ -333,6 +338,7 @@ void agent_free(struct agent *ag)
     rpc_free(ag->rpc);
     free(ag->files_dir);
     free(ag->api_socket);
+    free(ag->host_api_socket);
     mem_cleanup_close(&ag->lock_fd);
     free(ag);
 }

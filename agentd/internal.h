@@ -174,6 +174,8 @@ struct exchange_links { /* connections to managers that carry calls to this host
     int door_fd; /* listening socket for local programs; 0: closed */
     char *door_path;
     struct door_call *door_calls;
+    unsigned api_min; /* the engine's oldest API version, as a minor number; 0: not known */
+    struct engine_call *version_call;
 };
 
 struct membership {
@@ -195,7 +197,8 @@ struct agent {
     struct engine *engine;
     int lock_fd; /* of run_dir */
     char *files_dir;
-    char *api_socket; /* path of ctl api's socket for tasks; may not exist */
+    char *api_socket;      /* path of ctl api's socket for tasks; may not exist */
+    char *host_api_socket; /* the same for the socket that shows only this host's containers */
     struct roster roster;
     struct loop_timer retry_timer;
     uint64_t retry_at_ms;
@@ -320,6 +323,8 @@ void relay_drop(struct agent *ag);
 void exchange_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp);
 /* Ends all calls to the engine, when the identity goes or the agent ends. */
 void exchange_drop(struct agent *ag);
+/* Asks the engine for its oldest API version (exchange_range.c). */
+void exchange_range_ask(struct agent *ag);
 /* exchange_door.c */
 int exchange_door_open(struct agent *ag, struct err *e) MUST_CHECK;
 void exchange_door_close(struct agent *ag);

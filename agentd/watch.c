@@ -180,6 +180,8 @@ static void info_fired(void *ctx, uint64_t now_ms)
 
     (void)now_ms;
     timer_in(ag, &ag->watch.info_timer, WATCH_DESCRIBE_MS, info_fired);
+    if (ag->watch.up)
+        exchange_range_ask(ag);
     if (ag->watch.up && ag->watch.info_call == NULL)
         ag->watch.info_call =
             info_get_plugins(ag->engine, (struct docker_reply){ plugins_done, ag }, NULL);
@@ -463,6 +465,7 @@ void watch_stop(struct agent *ag)
     w->events = NULL;
     engine_call_cancel(w->list_call);
     engine_call_cancel(w->info_call);
+    engine_call_cancel(TAKE_PTR(ag->exchange.version_call));
     free(w->plugins);
     engine_paths_deinit(&w->engine_paths);
     loop_timer_cancel(ag->loop, &w->ping_timer);

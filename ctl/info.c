@@ -258,6 +258,13 @@ int system_info(struct ctl *c)
     return 0;
 }
 
+const char *system_architecture(const char *machine)
+{
+    return strcmp(machine, "x86_64") == 0    ? "amd64"
+           : strcmp(machine, "aarch64") == 0 ? "arm64"
+                                             : machine;
+}
+
 /* Builds a component's version JSON; host may be NULL. */
 static json_t *version_json(const char *version, const Skep__HostDescription *host)
 {
@@ -266,10 +273,7 @@ static json_t *version_json(const char *version, const Skep__HostDescription *ho
     if (host == NULL)
         return o;
     json_set_string(o, "Os", host->os);
-    json_set_string(o, "Arch",
-                    strcmp(host->architecture, "x86_64") == 0    ? "amd64"
-                    : strcmp(host->architecture, "aarch64") == 0 ? "arm64"
-                                                                 : host->architecture);
+    json_set_string(o, "Arch", system_architecture(host->architecture));
     json_set_string(o, "KernelVersion", host->kernel_version);
     return o;
 }

@@ -33,6 +33,14 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
 /* Ends a call without done(). */
 void exchange_call_free(struct exchange_call *c);
 
+/* Build the path and check the body for the API versions of this host's engine, as
+ * agentd/worker/api_range.h describes (exchange_range.c). The caller frees *ret. */
+int exchange_range_path(const struct agent *ag, const Skep__ExchangeRequest *r, const char *path,
+                        char **ret, struct err *e) MUST_CHECK;
+int exchange_range_body(const struct agent *ag, struct buf *body, struct err *e) MUST_CHECK;
+/* Appends the answer for EXCHANGE_OVERLAYS_PATH (exchange_overlays.c). */
+int exchange_overlays(const struct agent *ag, struct buf *to, struct err *e) MUST_CHECK;
+
 /* Creates a filter that completes a container's stats response and writes it to end
  * (exchange_stats.c). Returns NULL when the call is not for stats. */
 struct exchange_stats *exchange_stats_new(struct agent *ag, const char *method, const char *path,

@@ -17,6 +17,7 @@
 #include "agentd/worker/engine_bodies.h"
 #include "agentd/worker/engine_calls.h"
 #include "common/assert.h"
+#include "common/rpc/exchange_local.h"
 
 struct exchange_call {
     struct exchange_call_options o; /* o.offer is NULL */
@@ -36,6 +37,7 @@ struct exchange_call {
     bool leaves;
     bool execs;      /* creates an exec whose body the policy judges */
     bool creating;   /* that, create, connect or disconnect: the body is checked first */
+    bool plain;      /* a network's create: only the API version is checked in the body */
     struct buf body; /* the body so far, while `creating` */
     struct attached_create *create; /* set once the body is complete */
     struct attached_start *start;   /* set for a container's start */
@@ -293,7 +295,7 @@ static bool is_passed_on(const Skep__ExchangeHeader *h)
 {
     static const char *const ours[] = {
         "host",    "connection", "upgrade",    "transfer-encoding", "te",
-        "trailer", "expect",     "keep-alive", "proxy-connection"
+        "trailer", "expect",     "keep-alive", "proxy-connection",  EXCHANGE_VERSION_HEADER
     };
 
     for (size_t i = 0; i < ARRAY_LEN(ours); i++) {
@@ -350,10 +352,11 @@ static void collect_body(struct exchange_call *c, const Skep__ExchangeReadRespon
                       ATTACHED_BODY_BYTES_MAX);
         exchange_end_pause(c->end, true);
         refuse_later(c);
-    } else if (r->end && !judge_body(c)) {
+    } else if (r->end &&
+               (!judge_body(c) || exchange_range_body(c->o.ag, &c->body, &c->refused) < 0)) {
         exchange_end_pause(c->end, true);
         refuse_later(c);
-    } else if (r->end && c->execs) {
+    } else if (r->end && (c->execs || c->plain)) {
         on_planned(c, buf_str(&c->body), c->body.size, NULL);
     } else if (r->end) {
         const struct attached_reply to = { on_planned, c };
@@ -412,10 +415,9 @@ static const char *new_protocol(const Skep__ExchangeRequest *r)
     return "tcp";
 }
 
-static int put_request(struct exchange_call *c, const Skep__ExchangeRequest *r)
+static int put_request(struct exchange_call *c, const Skep__ExchangeRequest *r, const char *path)
 {
     bool has_length = false;
-    CLEANUP_FREE char *path = engine_calls_path(c->o.ag->o.engine_calls, r->path);
     int rc = buf_printf(&c->out, "%s %s HTTP/1.1\r\nHost: docker\r\n", r->method, path);
 
     for (size_t i = 0; rc == 0 && i < r->n_headers; i++) {
@@ -472,8 +474,8 @@ static int check_policy(struct exchange_call *c, const Skep__ExchangeRequest *r)
         return err_set(&c->refused, ERR_INVALID, "the request for an exec has no body");
     if (rc != -ERR_PERMISSION || allowed < ENGINE_CALLS_CONTAINERS)
         return rc;
-    c->only_attached = c->creating;
-    return c->creating || (removed != NULL && attached_is(c->o.ag, removed, size)) ? 0 : rc;
+    c->only_attached = c->creating && !c->plain;
+    return c->only_attached || (removed != NULL && attached_is(c->o.ag, removed, size)) ? 0 : rc;
 }
 
 /* Notes whether the call's body has to be read here before the engine gets it. */
@@ -482,10 +484,43 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
     size_t size = 0;
     const char *network = engine_calls_connected(r->method, r->path, &size, &c->leaves);
 
+    c->plain = strcmp(r->method, "POST") == 0 && strcmp(r->path, "/networks/create") == 0;
     c->execs = c->o.ag->o.engine_calls < ENGINE_CALLS_ALL && engine_calls_execs(r->method, r->path);
-    c->creating =
-        r->has_body && (c->execs || network != NULL || engine_calls_creates(r->method, r->path));
+    c->creating = r->has_body && (c->execs || c->plain || network != NULL ||
+                                  engine_calls_creates(r->method, r->path));
     c->network = network != NULL ? xstrndup(network, size) : NULL;
+}
+
+/* Checks the call and writes the head of the request for the engine. */
+static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
+{
+    CLEANUP_FREE char *allowed = engine_calls_path(c->o.ag->o.engine_calls, r->path);
+    CLEANUP_FREE char *path = NULL;
+    int rc = check_policy(c, r);
+
+    if (rc == 0 && c->o.full)
+        rc = err_set(&c->refused, ERR_UNAVAILABLE,
+                     "%d calls to its engine are open already, its limit; try again later",
+                     EXCHANGE_CALLS_MAX);
+    if (rc == 0)
+        rc = exchange_range_path(c->o.ag, r, allowed, &path, &c->refused);
+    if (rc == 0 && put_request(c, r, path) < 0)
+        rc = err_set(&c->refused, ERR_TOO_BIG, "path and headers are too long");
+    return rc;
+}
+
+static void answer_overlays(void *ctx, uint64_t now_ms)
+{
+    struct exchange_call *c = ctx;
+
+    (void)now_ms;
+    if (exchange_overlays(c->o.ag, &c->body, &c->refused) < 0) {
+        refuse_later(c);
+        return;
+    }
+    on_head(c, 200, NULL, 0);
+    exchange_end_write(c->end, buf_str(&c->body), c->body.size);
+    exchange_end_finish(c->end); /* on_sent() ends the call */
 }
 
 struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
@@ -513,13 +548,11 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
     http_answer_init(&c->answer, strcmp(r->method, "HEAD") == 0, &answer_ops, c);
     c->end = exchange_end_new(&eo);
     c->stats = exchange_stats_new(o->ag, r->method, r->path, c->end);
-    int rc = check_policy(c, r);
-    if (rc == 0 && o->full)
-        rc = err_set(&c->refused, ERR_UNAVAILABLE,
-                     "%d calls to its engine are open already, its limit; try again later",
-                     EXCHANGE_CALLS_MAX);
-    if (rc == 0 && put_request(c, r) < 0)
-        rc = err_set(&c->refused, ERR_TOO_BIG, "path and headers are too long");
+    int rc = prepare(c, r);
+    if (rc == 0 && o->socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0) {
+        loop_timer_set(o->ag->loop, &c->start_timer, 0, answer_overlays, c);
+        return c;
+    }
     started = engine_calls_started(r->method, r->path, &size);
     if (rc == 0 && !c->creating && started == NULL)
         rc = connect_engine(c, &c->refused);

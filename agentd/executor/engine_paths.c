@@ -13,6 +13,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 
+enum { OTHER_DRIVERS_MAX = 6 };
+
 /* containerd keeps this file open, below its data folder. */
 #define CONTAINERD_DATABASE "/io.containerd.metadata.v1.bolt/meta.db"
 
@@ -100,11 +102,43 @@ static bool add_containerd_folders(struct engine_paths *p)
     return found;
 }
 
+/* Adds the engine's image metadata, except for DRIVER/layerdb/mounts. That folder holds only the
+ * ids of containers' layers, and cAdvisor leaves out every container whose id it cannot read there.
+ */
+static void add_images(struct engine_paths *p, const char *root, const char *driver)
+{
+    static const char *const parts[] = { "imagedb", "distribution", "layerdb/sha256",
+                                         "layerdb/tmp" };
+    CLEANUP_FREE char *images = xasprintf("%s/image", root);
+    CLEANUP_FREE char *own = xasprintf("%s/%s", images, driver);
+    DIR *d = driver[0] != '\0' && access(own, F_OK) == 0 ? opendir(images) : NULL;
+
+    if (d == NULL) { /* the containerd image store has no such folder */
+        add(p, images);
+        return;
+    }
+    p->readable = xstrdup(images);
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+        add_below(p, own, parts[i]);
+    size_t count = 0; /* of what earlier storage drivers left; other paths need room too */
+    for (const struct dirent *de = readdir(d); de != NULL; de = readdir(d)) {
+        if (de->d_name[0] != '.' && strcmp(de->d_name, driver) != 0 && count++ < OTHER_DRIVERS_MAX)
+            add_below(p, images, de->d_name);
+    }
+    (void)closedir(d);
+}
+
+void engine_paths_add_readable(struct engine_paths *p)
+{
+    if (p->readable != NULL)
+        add(p, p->readable);
+}
+
 void engine_paths_find(struct engine_paths *p, const char *info, size_t size)
 {
     /* Not `containers`, whose logs many tools read, and not `volumes`, which belong to the tasks.
      * With the containerd image store, `rootfs` holds the files of running containers. */
-    static const char *const folders[] = { "image", "network", "overlay2", "rootfs", "containerd" };
+    static const char *const folders[] = { "network", "overlay2", "rootfs", "containerd" };
     json_t *o = docker_json_parse(info, size, NULL);
     const char *root = docker_json_str(o, "DockerRootDir");
 
@@ -114,6 +148,7 @@ void engine_paths_find(struct engine_paths *p, const char *info, size_t size)
     add(p, "/run/containerd/containerd.sock");
     add(p, "/run/docker/containerd/containerd.sock");
     add(p, docker_json_str(docker_json_get(o, "Containerd"), "Address")); /* since engine 27 */
+    add_images(p, root, docker_json_str(o, "Driver"));
     for (size_t i = 0; i < ARRAY_LEN(folders); i++)
         add_below(p, root, folders[i]);
     add_below(p, root, docker_json_str(o, "Driver")); /* the layers of vfs, btrfs or zfs */
@@ -125,12 +160,14 @@ void engine_paths_find(struct engine_paths *p, const char *info, size_t size)
 void engine_paths_copy(const struct engine_paths *p, struct engine_paths *ret)
 {
     ret->count = p->count;
+    ret->readable = p->readable != NULL ? xstrdup(p->readable) : NULL;
     for (size_t i = 0; i < p->count; i++)
         ret->paths[i] = xstrdup(p->paths[i]);
 }
 
 void engine_paths_deinit(struct engine_paths *p)
 {
+    free(TAKE_PTR(p->readable));
     while (p->count > 0)
         free(p->paths[--p->count]);
 }

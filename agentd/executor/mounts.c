@@ -116,8 +116,10 @@ static void check_bind(struct bind_check *c, const struct guard *g, const struct
 static void check_run(void *job)
 {
     struct bind_check *c = job;
-    struct guard *g = guard_of(c->o, &c->engine_paths);
+    struct guard *g;
 
+    engine_paths_add_readable(&c->engine_paths);
+    g = guard_of(c->o, &c->engine_paths);
     for (size_t i = 0; i < c->bind_count && c->error[0] == '\0'; i++) {
         c->at = i;
         check_bind(c, g, &c->binds[i]);
@@ -333,7 +335,8 @@ bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX])
         return false;
     CLEANUP_FREE char *own = files_task_dir(j->ag->files_dir, j->entry->id);
     /* The gate is the agent's own mount, and looks exposed if it lies on an overlayfs. */
-    const char *const allowed[] = { own, j->ag->api_socket, j->ag->networks.gate_program, NULL };
+    const char *const allowed[] = { own, j->ag->api_socket, j->ag->host_api_socket,
+                                    j->ag->networks.gate_program, NULL };
     CLEANUP_FREE char *found = guard_find(g, j->facts.pid, allowed);
     guard_free(g);
     if (found != NULL)

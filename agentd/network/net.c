@@ -208,6 +208,11 @@ void net_set_identity(struct net *n, const char *node_id)
     networks_sync(n, true);
 }
 
+const struct tables *net_tables(const struct net *n)
+{
+    return n->tables;
+}
+
 void net_apply(struct net *n, const Skep__NetworksResponse *resp)
 {
     uint64_t began = clock_now_ns();

@@ -21,6 +21,7 @@
 #include "proto/dispatcher.pb-c.h"
 
 struct net;
+struct tables;
 
 enum net_balancer { NET_BALANCER_AUTO, NET_BALANCER_IPVS, NET_BALANCER_NFT };
 
@@ -51,6 +52,8 @@ void net_set_identity(struct net *n, const char *node_id);
 /* Stores the managers' answer to NETWORKS and programs the kernel before it returns. Retries
  * failures later; net_describe() reports them. */
 void net_apply(struct net *n, const Skep__NetworksResponse *resp);
+/* Returns what the managers last said of the networks; valid until the next call that changes n. */
+const struct tables *net_tables(const struct net *n);
 /* Prepares for the first answer of a new session. The managers send everything again, unless the
  * node tells them the digest of what it has: then they go on from there. */
 void net_expect_complete(struct net *n);

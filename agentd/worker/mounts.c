@@ -75,6 +75,40 @@ static bool cover(struct build *b, json_t *list, const char *target, const char 
     return true;
 }
 
+static const char *scope_label(Skep__KeyValue *const *labels, size_t count, const char *otherwise)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(labels[i]->key, LABEL_API_SCOPE) == 0)
+            return labels[i]->value;
+    }
+    return otherwise;
+}
+
+/* Returns the socket that the task gets in place of the engine's; "" when there is none. Tasks of a
+ * global service are per-host agents, whose lists are added up, so they see their own host's
+ * containers unless a label says otherwise. */
+static const char *api_socket(struct build *b)
+{
+    const Skep__TaskAssignment *a = b->assignment;
+    const struct stand_in *s = &b->node->stand_in;
+    const char *scope = scope_label(b->spec->labels, b->spec->n_labels,
+                                    scope_label(a->service_labels, a->n_service_labels, NULL));
+    bool global = a->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+                  a->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+
+    if (scope == NULL)
+        return global && s->host_api_socket != NULL ? s->host_api_socket : s->api_socket;
+    if (strcmp(scope, "host") == 0 && s->host_api_socket != NULL)
+        return s->host_api_socket;
+    if (strcmp(scope, "host") == 0 && s->api_socket[0] != '\0')
+        build_fail(b,
+                   LABEL_API_SCOPE "=host needs a socket that this host does not serve yet: "
+                                   "systemctl restart skep-api.socket skep-api-read-only.socket");
+    else if (strcmp(scope, "host") != 0 && strcmp(scope, "cluster") != 0)
+        build_fail(b, "the label " LABEL_API_SCOPE " must be host or cluster, not '%.40s'", scope);
+    return s->api_socket;
+}
+
 /* Covers the guarded paths within a bind mount, if it is read-only and not shared. In a writable
  * mount the engine copies files and changes owners before anything covers them, and in a shared one
  * the covers would propagate to the host. */
@@ -87,8 +121,10 @@ static bool cover_hidden(struct build *b, const Skep__Mount *m, json_t *list, co
 
     if (s->engine_socket == NULL || !m->read_only || shared)
         return false;
-    covered = cover(b, list, m->target, stand_in_below(source, s->engine_socket),
-                    s->api_socket[0] != '\0' ? s->api_socket : "/dev/null");
+    const char *below = stand_in_below(source, s->engine_socket);
+    const char *socket = below[0] != '\0' ? api_socket(b) : "";
+
+    covered = cover(b, list, m->target, below, socket[0] != '\0' ? socket : "/dev/null");
     for (size_t i = 0; i < ARRAY_LEN(s->hidden) && s->hidden[i].path != NULL; i++)
         covered |= cover(b, list, m->target, stand_in_below(source, s->hidden[i].path),
                          s->hidden[i].is_dir ? NULL : "/dev/null");
@@ -110,14 +146,16 @@ static void add_bind(struct build *b, const Skep__Mount *m, json_t *list, json_t
     }
     CLEANUP_FREE char *clean = clean_path(source);
     if (stand_in_is_socket(s, clean)) {
-        if (s->api_socket[0] == '\0')
+        const char *socket = api_socket(b);
+
+        if (socket[0] == '\0')
             build_fail(b,
                        "%s stands for Docker's API of the cluster, which this host does not "
                        "serve: systemctl enable --now skep-api.socket, or set "
                        "allow-engine-access in agentd.conf",
                        clean);
         else
-            build_str(b, o, "Source", s->api_socket);
+            build_str(b, o, "Source", socket);
         return;
     }
     container_plan_bind(b->plan,

@@ -8,16 +8,21 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { STAND_IN_HIDDEN_MAX = 18 };
+enum { STAND_IN_HIDDEN_MAX = 26 };
+
+/* The label of a service or container that chooses whose containers its tasks see through the API:
+ * "host" or "cluster". */
+#define LABEL_API_SCOPE "io.skep.api.scope"
 
 struct stand_in_hidden {
     const char *path;
     bool is_dir;
 };
 
-struct stand_in {              /* borrowed strings */
-    const char *engine_socket; /* NULL: no stand-ins, so such mounts are refused */
-    const char *api_socket;    /* "": this host does not serve the API */
+struct stand_in {                /* borrowed strings */
+    const char *engine_socket;   /* NULL: no stand-ins, so such mounts are refused */
+    const char *api_socket;      /* "": this host does not serve the API */
+    const char *host_api_socket; /* shows only this host's containers; NULL: not served */
     struct stand_in_hidden hidden[STAND_IN_HIDDEN_MAX]; /* existing paths; a NULL path ends them */
 };
 

@@ -7,6 +7,13 @@
 #include "common/buf.h"
 #include "common/rpc/exchange_end.h"
 
+/* The request header that tells an agent the API version of the client, such as "1.41". It is a
+ * header so that older managers relay it and older agents ignore it. */
+#define EXCHANGE_VERSION_HEADER "X-Skep-Api-Version"
+/* The path at which an agent itself answers local programs: a packed NetworksResponse with the
+ * host's overlay networks and the endpoints of its own containers. Older agents answer 404. */
+#define EXCHANGE_OVERLAYS_PATH "/skep/overlays"
+
 enum { EXCHANGE_FRAME_HEAD_BYTES = 4, EXCHANGE_FRAME_BYTES_MAX = 1 << 20 };
 
 /* Appends the frame, preceded by its length. -ERR_TOO_BIG if it does not fit. */

@@ -48,6 +48,7 @@ struct api_request {
     const void *body;
     size_t body_size;
     bool read_only;           /* arrived on a read-only socket */
+    bool host_only;           /* arrived on a socket that shows only this host's containers */
     struct texts *texts;      /* cache of serialized services, or NULL */
     struct kept *kept;        /* cache of answers, or NULL */
     const void *asker;        /* identifies the client's connection */
@@ -61,7 +62,7 @@ struct api_request {
     int fd;                    /* the client's socket, watched for a hangup; 0: none */
     bool needs_no_manager;     /* after api_begin_request(): no manager call follows */
     struct exchange *exchange; /* owned by the request until the answer takes it; or NULL */
-    bool of_host;              /* goes to the local engine, because this host is a worker */
+    bool of_host;              /* goes to the local engine: on a worker, or with host_only */
 };
 
 enum {
@@ -177,12 +178,14 @@ api_handler api_nodes, api_node;
 api_handler api_networks, api_network;
 api_handler api_files, api_file; /* secrets and configs */
 api_handler api_logs, api_events;
-api_handler api_containers;
+api_handler api_containers, api_container_create;
+api_handler api_containers_prune, api_volumes_prune;
 /* These handlers only open r->exchange. */
 api_handler api_engine, api_container, api_commit, api_exec;
 /* These handlers build the answer after the body has been sent to the engine. */
 api_handler api_exec_created;
-api_handler api_container_inspected, api_containers_listed;
+api_handler api_container_inspected, api_containers_listed, api_images_shown;
+api_handler api_host_network_shown, api_host_networks_listed;
 api_handler api_swarm, api_swarm_key, api_swarm_update;
 api_handler api_swarm_init, api_swarm_join, api_swarm_leave, api_swarm_unlock;
 api_handler api_service_create, api_service_update, api_service_remove;

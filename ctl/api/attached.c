@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "common/ip.h"
+#include "common/task_name.h"
+#include "ctl/api/host_overlays.h"
 #include "ctl/json/json.h"
 
 #define GATE_FOLDER "/.skep/"
@@ -185,29 +187,9 @@ static void drop_mounts(json_t *list, const char *key)
             (void)json_array_remove(list, i);
 }
 
-/* ---- one container ---- */
-
-void attached_show_inspected(struct ctl *c, json_t *o)
-{
-    const json_t *labels = json_object_get(json_object_get(o, "Config"), "Labels");
-    const char *to = text_of(labels, LABEL_ATTACHED_TO);
-    const char *id = text_of(labels, to[0] != '\0' ? LABEL_ATTACHED : LABEL_TASK);
-    Skep__Object *task = NULL;
-
-    if (id[0] == '\0')
-        return;
-    drop_mounts(json_object_get(o, "Mounts"), "Destination");
-    drop_mounts(json_object_get(json_object_get(o, "HostConfig"), "Mounts"), "Target");
-    if (object_get(c, SKEP__KIND__KIND_TASK, id, &task, NULL) < 0)
-        task = NULL; /* the container does not run, or this is a worker */
-    if (to[0] != '\0' && json_is_true(json_object_get(json_object_get(o, "State"), "Running")))
-        inspect_ports(c, o, to);
-    set_networks(o, attached_json(c, to, text_of(o, "Id"), task != NULL ? task->task : NULL, NULL));
-}
-
 /* ---- lists ---- */
 
-/* What the managers know of the containers in a list. */
+/* What the managers, or the local agent, know of the containers in a list. */
 struct known {
     struct objects tasks;
     json_t *places;   /* task id: its index in tasks */
@@ -226,6 +208,35 @@ static bool has_gate(const json_t *container)
             return true;
     }
     return false;
+}
+
+static void index_known(struct known *k, const struct objects *networks)
+{
+    for (size_t i = 0; i < k->tasks.count; i++)
+        (void)json_object_set_new(k->places, k->tasks.items[i]->task->id,
+                                  json_integer((json_int_t)i));
+    for (size_t i = 0; i < networks->count; i++) {
+        const Skep__Network *n = networks->items[i]->network;
+
+        (void)json_array_append_new(
+            k->networks, json_pack("{ssss}", "id", n->id, "name", n->spec->annotations->name));
+    }
+}
+
+static const Skep__Task *known_task(const struct known *k, const char *id)
+{
+    const json_t *place = json_object_get(k->places, id);
+    size_t at = place != NULL ? (size_t)json_integer_value(place) : SIZE_MAX;
+
+    return at < k->tasks.count ? k->tasks.items[at]->task : NULL;
+}
+
+static void ask_agent(struct api_request *r, struct known *k)
+{
+    struct objects networks = { 0 };
+
+    host_overlays_get(r, &networks, &k->tasks);
+    index_known(k, &networks);
 }
 
 /* Asks for the tasks of the services that the containers belong to; standalone containers have the
@@ -251,25 +262,15 @@ static void ask_managers(struct ctl *c, const json_t *list, struct known *k)
     if (f.n_service_ids == 0 || object_list(c, SKEP__KIND__KIND_TASK, &f, &k->tasks, NULL) < 0 ||
         object_list(c, SKEP__KIND__KIND_NETWORK, NULL, &networks, NULL) < 0)
         return;
-    for (i = 0; i < k->tasks.count; i++)
-        (void)json_object_set_new(k->places, k->tasks.items[i]->task->id,
-                                  json_integer((json_int_t)i));
-    for (i = 0; i < networks.count; i++) {
-        const Skep__Network *n = networks.items[i]->network;
-
-        (void)json_array_append_new(
-            k->networks, json_pack("{ssss}", "id", n->id, "name", n->spec->annotations->name));
-    }
+    index_known(k, &networks);
 }
 
 static void show_listed(struct ctl *c, json_t *o, const struct known *k)
 {
     const json_t *labels = json_object_get(o, "Labels");
     const char *to = text_of(labels, LABEL_ATTACHED_TO);
-    const json_t *place =
-        json_object_get(k->places, text_of(labels, to[0] != '\0' ? LABEL_ATTACHED : LABEL_TASK));
-    size_t at = place != NULL ? (size_t)json_integer_value(place) : SIZE_MAX;
-    const Skep__Task *t = at < k->tasks.count ? k->tasks.items[at]->task : NULL;
+    const Skep__Task *t =
+        known_task(k, text_of(labels, to[0] != '\0' ? LABEL_ATTACHED : LABEL_TASK));
 
     drop_mounts(json_object_get(o, "Mounts"), "Destination");
     if (to[0] != '\0' && strcmp(text_of(o, "State"), "running") == 0)
@@ -277,19 +278,109 @@ static void show_listed(struct ctl *c, json_t *o, const struct known *k)
     set_networks(o, attached_json(c, to, text_of(o, "Id"), t, k->networks));
 }
 
-void attached_show_listed(struct ctl *c, json_t *list, bool manager)
+void attached_show_listed(struct api_request *r, json_t *list)
 {
     struct known k = { .places = json_object(), .networks = json_array() };
     json_t *container;
     size_t i;
 
-    if (manager)
-        ask_managers(c, list, &k);
+    if (r->of_host)
+        ask_agent(r, &k);
+    else
+        ask_managers(r->c, list, &k);
     json_array_foreach(list, i, container)
     {
         if (has_gate(container))
-            show_listed(c, container, &k);
+            show_listed(r->c, container, &k);
     }
     json_decref(k.places);
     json_decref(k.networks);
+}
+
+/* ---- one container ---- */
+
+void attached_show_inspected(struct api_request *r, json_t *o)
+{
+    const json_t *labels = json_object_get(json_object_get(o, "Config"), "Labels");
+    const char *to = text_of(labels, LABEL_ATTACHED_TO);
+    const char *id = text_of(labels, to[0] != '\0' ? LABEL_ATTACHED : LABEL_TASK);
+    const Skep__Task *t = NULL; /* stays NULL when the container does not run */
+    Skep__Object *task = NULL;
+    struct known k = { 0 };
+
+    if (id[0] == '\0')
+        return;
+    drop_mounts(json_object_get(o, "Mounts"), "Destination");
+    drop_mounts(json_object_get(json_object_get(o, "HostConfig"), "Mounts"), "Target");
+    if (r->of_host) {
+        k = (struct known){ .places = json_object(), .networks = json_array() };
+        ask_agent(r, &k);
+        t = known_task(&k, id);
+    } else if (object_get(r->c, SKEP__KIND__KIND_TASK, id, &task, NULL) == 0) {
+        t = task->task;
+    }
+    if (to[0] != '\0' && json_is_true(json_object_get(json_object_get(o, "State"), "Running")))
+        inspect_ports(r->c, o, to);
+    set_networks(o, attached_json(r->c, to, text_of(o, "Id"), t, k.networks));
+    json_decref(k.places);
+    json_decref(k.networks);
+}
+
+/* ---- one network ---- */
+
+static void add_container(json_t *all, const Skep__Task *t, const char *service,
+                          const char *network_id)
+{
+    char name[TASK_NAME_CHARS + 1];
+
+    for (size_t i = 0; i < t->n_networks; i++) {
+        const Skep__NetworkAttachment *at = t->networks[i];
+
+        if (strcmp(at->network_id, network_id) != 0 || at->n_addresses == 0)
+            continue;
+        task_name(t, service, name);
+        (void)json_object_set_new(all, t->status->container->container_id,
+                                  json_pack("{ss,ss,ss,ss,ss}", "Name", name, "EndpointID", t->id,
+                                            "MacAddress", "", "IPv4Address", at->addresses[0],
+                                            "IPv6Address",
+                                            at->n_addresses > 1 ? at->addresses[1] : ""));
+    }
+}
+
+int attached_show_tasks(struct api_request *r, const Skep__Network *n, json_t *network,
+                        struct err *e)
+{
+    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
+    Skep__TaskState running = SKEP__TASK_STATE__TASK_RUNNING;
+    struct objects tasks = { 0 }, services = { 0 };
+    Skep__InfoResponse *info = NULL;
+    int rc = r->host_only ? manager_info(r->c, &info, e) : 0;
+
+    f.desired_states = &running;
+    f.n_desired_states = 1;
+    f.node_ids = info != NULL ? &info->node_id : NULL;
+    f.n_node_ids = info != NULL;
+    if (rc == 0)
+        rc = object_list(r->c, SKEP__KIND__KIND_TASK, &f, &tasks, e);
+    if (rc == 0)
+        rc = object_list(r->c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+    if (rc < 0)
+        return rc;
+    json_t *names = json_object(), *all = json_object();
+
+    for (size_t i = 0; i < services.count; i++)
+        json_set_string(names, services.items[i]->service->id,
+                        services.items[i]->service->spec->annotations->name);
+    for (size_t i = 0; i < tasks.count; i++) {
+        const Skep__Task *t = tasks.items[i]->task;
+
+        if (t->status != NULL && t->status->state == running && t->status->container != NULL)
+            add_container(all, t, text_of(names, t->service_id), n->id);
+    }
+    (void)json_object_update(all, json_object_get(network, "Containers"));
+    if (json_object_size(all) > 0)
+        (void)json_object_set(network, "Containers", all);
+    json_decref(all);
+    json_decref(names);
+    return 0;
 }

@@ -6,12 +6,14 @@
 
 #include <jansson.h>
 
-#include "ctl/client/objects.h"
+#include "ctl/api/api.h"
 
 /* Adds networks and ports to an engine's answer to GET /containers/X/json. */
-void attached_show_inspected(struct ctl *c, json_t *container);
-/* Adds networks and ports to each entry of an engine's list of containers. Addresses are known only
- * where a manager can be asked. */
-void attached_show_listed(struct ctl *c, json_t *list, bool manager);
+void attached_show_inspected(struct api_request *r, json_t *container);
+/* Adds networks and ports to each entry of an engine's list of containers. */
+void attached_show_listed(struct api_request *r, json_t *list);
+/* Adds the containers of the services' running tasks to "Containers" of an inspected network. */
+int attached_show_tasks(struct api_request *r, const Skep__Network *n, json_t *network,
+                        struct err *e) MUST_CHECK;
 
 #endif

@@ -55,7 +55,7 @@ int api_container_inspected(struct api_request *r, struct api_answer *a, struct 
     if (rc < 0)
         return rc;
     show_program(container);
-    attached_show_inspected(r->c, container);
+    attached_show_inspected(r, container);
     return api_answer_json(a, 200, container);
 }
 
@@ -65,10 +65,10 @@ void containers_show(struct api_request *r, json_t *list)
     size_t i;
 
     json_array_foreach(list, i, container) show_command(container);
-    attached_show_listed(r->c, list, !r->of_host);
+    attached_show_listed(r, list);
 }
 
-/* Rewrites an engine's answer to GET /containers/json on a worker, or to GET /system/df. */
+/* Rewrites an engine's answer to GET /system/df. */
 int api_containers_listed(struct api_request *r, struct api_answer *a, struct err *e)
 {
     const struct exchange_answer *head = NULL;
@@ -80,6 +80,6 @@ int api_containers_listed(struct api_request *r, struct api_answer *a, struct er
     rc = engine_read_json(r->exchange, &body, e);
     if (rc < 0)
         return rc;
-    containers_show(r, json_is_array(body) ? body : json_object_get(body, "Containers"));
+    containers_show(r, json_object_get(body, "Containers"));
     return api_answer_json(a, 200, body);
 }

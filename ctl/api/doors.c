@@ -30,6 +30,28 @@ static void keep_alive(int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){ KEEPALIVE_PROBES }, sizeof(int));
 }
 
+/* The sockets that agentd gives to tasks, and beside each the one for per-host agents. */
+static const struct {
+    const char *cluster, *host;
+} task_sockets[] = { { "/docker.sock", "/docker-host.sock" },
+                     { "/docker-read-only.sock", "/docker-read-only-host.sock" } };
+
+static bool is_host_socket(int fd)
+{
+    struct sockaddr_un address = { 0 };
+    socklen_t size = sizeof(address) - 1;
+
+    if (getsockname(fd, (struct sockaddr *)&address, &size) < 0 || address.sun_family != AF_UNIX)
+        return false;
+    const char *file = strrchr(address.sun_path, '/');
+
+    for (size_t i = 0; file != NULL && i < ARRAY_LEN(task_sockets); i++) {
+        if (strcmp(file, task_sockets[i].host) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* ---- by name ---- */
 
 /* Removes a socket file that a dead process left behind. Fails if another process listens on it. */
@@ -117,6 +139,31 @@ static int open_named(struct door *d, const char *name, bool read_only, struct e
     return listen_tcp(name + 6, &d->fd, e);
 }
 
+/* Opens a socket, and before it the one for per-host agents if it is a socket for tasks: an agent
+ * that finds the one must find the other too. */
+static int open_with_host(struct door *doors, size_t *count, const char *name, bool read_only,
+                          struct err *e)
+{
+    const char *file = strncmp(name, "unix://", 7) == 0 ? strrchr(name, '/') : "";
+    int rc = 0;
+
+    if (*count + 2 > DOORS_MAX)
+        return err_set(e, ERR_TOO_BIG, "more than %d addresses to listen at", DOORS_MAX - 1);
+    for (size_t i = 0; i < ARRAY_LEN(task_sockets); i++) {
+        if (strcmp(file, task_sockets[i].cluster) != 0)
+            continue;
+        CLEANUP_FREE char *host =
+            xasprintf("%.*s%s", (int)(file - name), name, task_sockets[i].host);
+
+        rc = open_named(&doors[*count], host, read_only, e);
+        *count += rc == 0;
+    }
+    if (rc == 0)
+        rc = open_named(&doors[*count], name, read_only, e);
+    *count += rc == 0;
+    return rc;
+}
+
 /* ---- from systemd ---- */
 
 /* Takes the sockets that systemd passes. A socket is read-only when its name (FileDescriptorName=)
@@ -152,12 +199,8 @@ int doors_open(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e
     int rc = 0;
 
     for (size_t k = 0; k < ARRAY_LEN(options); k++) {
-        for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, options[k]); i++) {
-            if (count == DOORS_MAX)
-                return err_set(e, ERR_TOO_BIG, "more than %d addresses to listen at", DOORS_MAX);
-            rc = open_named(&ret[count], flags_list_at(c->flags, options[k], i), k == 1, e);
-            count += rc == 0;
-        }
+        for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, options[k]); i++)
+            rc = open_with_host(ret, &count, flags_list_at(c->flags, options[k], i), k == 1, e);
     }
     if (rc == 0 && count == 0)
         rc = take_given(ret, &count, e);
@@ -166,6 +209,7 @@ int doors_open(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e
                      "nowhere to listen: start skep-api.socket, or say where with --listen "
                      "unix:///PATH");
     for (size_t i = 0; i < count; i++) {
+        ret[i].host_only = is_host_socket(ret[i].fd);
         if (ret[i].tls)
             keep_alive(ret[i].fd);
     }

@@ -8,12 +8,13 @@
 
 #include "ctl/cmd.h"
 
-enum { DOORS_MAX = 16, DOOR_NAME_BYTES = 288 };
+enum { DOORS_MAX = 32, DOOR_NAME_BYTES = 288 };
 
 struct door {
     int fd; /* listening socket */
     bool tls;
     bool read_only;
+    bool host_only;             /* shows only this host's containers */
     char name[DOOR_NAME_BYTES]; /* "unix:///run/skep/docker.sock" */
 };
 

@@ -1,13 +1,13 @@
 #include "ctl/api/engine.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/id.h"
+#include "common/rpc/exchange_local.h"
 #include "common/text.h"
 #include "ctl/api/hangup.h"
 #include "ctl/api/limits.h"
-#include "ctl/client/engine.h"
 
 /* ---- where to ---- */
 
@@ -19,6 +19,25 @@ int engine_node(struct api_request *r, const char **ret, struct err *e)
     if (rc == 0)
         *ret = r->node != NULL ? r->node : info->node_id;
     return rc;
+}
+
+int engine_start(struct api_request *r, const struct exchange_request *q, struct exchange **ret,
+                 struct err *e)
+{
+    struct exchange_header *headers =
+        arena_array(&r->c->arena, q->header_count + 1, sizeof(*headers));
+    struct exchange_request versioned = *q;
+
+    headers[0] = (struct exchange_header){ EXCHANGE_VERSION_HEADER,
+                                           arena_printf(&r->c->arena, "1.%" PRIu32, r->version) };
+    versioned.headers = headers;
+    versioned.header_count = 1;
+    for (size_t i = 0; i < q->header_count; i++) {
+        if (strcasecmp(q->headers[i].name, "Host") != 0) /* the agent sets its own */
+            headers[versioned.header_count++] = q->headers[i];
+    }
+    return r->of_host ? exchange_open_here(r->agent_socket, &versioned, ret, e)
+                      : exchange_open(r->c->client, &versioned, ret, e);
 }
 
 int engine_open_for(struct api_request *r, const char *node, const char *container,
@@ -35,7 +54,7 @@ int engine_open_for(struct api_request *r, const char *node, const char *contain
         .upgrade = r->upgrade,
     };
 
-    return exchange_open(r->c->client, &x, &r->exchange, e);
+    return engine_start(r, &x, &r->exchange, e);
 }
 
 /* ---- answers ---- */
@@ -116,6 +135,10 @@ int engine_read_json(struct exchange *x, json_t **ret, struct err *e)
     }
     if (n < 0)
         return (int)n;
+    if (b.size == 0) {
+        *ret = NULL;
+        return 0;
+    }
     /* The output of a health check may contain NUL bytes. */
     *ret = json_loadb((const char *)b.data, b.size, JSON_ALLOW_NUL, &where);
     return *ret != NULL ? 0
@@ -140,10 +163,15 @@ json_t *engine_take_info(struct exchange *x)
 int api_engine(struct api_request *r, struct api_answer *a, struct err *e)
 {
     const char *node = NULL;
-    int rc = engine_node(r, &node, e);
+    int rc = r->of_host ? 0 : engine_node(r, &node, e);
 
     (void)a; /* filled after the engine has answered */
     return rc < 0 ? rc : engine_open_for(r, node, NULL, r->tail, e);
+}
+
+static void cancel_exchange(void *ctx)
+{
+    exchange_cancel(ctx);
 }
 
 int engine_pass(struct api_request *r, struct api_answer *a, struct err *e)
@@ -154,110 +182,36 @@ int engine_pass(struct api_request *r, struct api_answer *a, struct err *e)
         rc = exchange_write(r->exchange, r->body, r->body_size, e);
     if (rc == 0 && r->has_body)
         rc = exchange_end(r->exchange, e);
-    return rc < 0 ? rc : engine_answer(r, a, e);
-}
-
-/* Returns the path with "{container}" in place of the name, which is `size` bytes long. */
-static const char *path_of_container(struct api_request *r, const char *name, size_t size)
-{
-    return arena_printf(&r->c->arena, "%.*s{container}%s", (int)(name - r->tail), r->tail,
-                        name + size);
-}
-
-static void cancel_question(void *ctx)
-{
-    exchange_cancel(ctx);
-}
-
-/* Asks a node's engine whether it knows the container, before the real request is sent: a host's
- * policy may refuse a change, while clients that clean up (Terraform) need to hear that the
- * container is gone. Returns -ERR_NOT_FOUND for an unknown container. */
-static int look_for(struct api_request *r, const char *node, const char *name, struct err *e)
-{
-    struct exchange_request ask = {
-        .node = node,
-        .method = "GET",
-        .path = arena_printf(&r->c->arena, "/containers/%s/json", engine_quote(&r->c->arena, name)),
-    };
-    const struct exchange_answer *head = NULL;
-    struct exchange *x = NULL;
-    int rc = exchange_open(r->c->client, &ask, &x, e);
-
     if (rc < 0)
         return rc;
     /* Cancels the request if the client disconnects: the engine may hang. */
-    struct hangup *h = r->fd > 0 ? hangup_watch(r->fd, cancel_question, x) : NULL;
+    struct hangup *h = r->fd > 0 ? hangup_watch(r->fd, cancel_exchange, r->exchange) : NULL;
 
-    rc = exchange_answer(x, &head, e);
+    rc = engine_answer(r, a, e);
     hangup_end(h);
-    if (rc == 0 && head->status == 404)
-        rc = -ERR_NOT_FOUND;
-    exchange_free(x);
     return rc;
 }
 
-/* Tells whether ref has the form of a task's name or id, or of a container id. Other names go to
- * the local engine first, because they may also match the prefix of some task's id. */
-static bool names_task(const char *ref)
+/* Adds VirtualSize to images for clients before API 1.44, which an engine that no longer speaks
+ * their version leaves out. */
+int api_images_shown(struct api_request *r, struct api_answer *a, struct err *e)
 {
-    size_t size = strlen(ref);
+    const struct exchange_answer *head = NULL;
+    json_t *body = NULL;
+    int rc = exchange_answer(r->exchange, &head, e);
 
-    return strchr(ref, '.') != NULL || id_valid(ref) ||
-           (size >= ENGINE_ID_CHARS_MIN && strspn(ref, "0123456789abcdef") == size);
-}
+    if (rc < 0 || head->status != 200 || r->version >= 44)
+        return rc < 0 ? rc : engine_answer(r, a, e);
+    rc = engine_read_json(r->exchange, &body, e);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < MAX(json_array_size(body), (size_t)1); i++) {
+        json_t *image = json_is_array(body) ? json_array_get(body, i) : body;
 
-static int open_here(struct api_request *r, const char *name, struct err *e)
-{
-    const char *node = NULL;
-    int rc = engine_node(r, &node, e);
-
-    if (rc == 0)
-        rc = look_for(r, node, name, e);
-    return rc == 0 ? engine_open_for(r, node, NULL, r->tail, e) : rc;
-}
-
-/* Opens r->exchange with the engine that has the container. path contains "{container}". */
-static int open_container(struct api_request *r, const char *name, const char *path, struct err *e)
-{
-    bool task = names_task(name);
-    int rc = -ERR_NOT_FOUND, there;
-    struct err here = { 0 };
-
-    if (!task && (rc = open_here(r, name, &here)) == 0)
-        return 0;
-    there = engine_open_for(r, NULL, name, path, e);
-    if (there != -ERR_NOT_FOUND)
-        return there;
-    if (task)
-        rc = open_here(r, name, &here);
-    if (rc == -ERR_NOT_FOUND || rc == -ERR_INVALID) /* invalid: not a possible container name */
-        return err_set(e, ERR_NOT_FOUND, "No such container: %.120s", name);
-    *e = here;
-    return rc;
-}
-
-int api_container(struct api_request *r, struct api_answer *a, struct err *e)
-{
-    const char *name = r->tail + strlen("/containers/");
-
-    if (r->node != NULL)
-        return api_engine(r, a, e);
-    return open_container(r, r->names.items[0], path_of_container(r, name, strcspn(name, "/?")), e);
-}
-
-/* Handles POST /commit?container=NAME: the image is created on the container's host. */
-int api_commit(struct api_request *r, struct api_answer *a, struct err *e)
-{
-    static const char key[] = "container=";
-    const char *name = strchr(r->tail, '?');
-
-    while (name != NULL && strncmp(name + 1, key, strlen(key)) != 0)
-        name = strchr(name + 1, '&');
-    if (r->node != NULL || name == NULL)
-        return api_engine(r, a, e);
-    name += 1 + strlen(key);
-    return open_container(r, api_param(r, "container"),
-                          path_of_container(r, name, strcspn(name, "&")), e);
+        if (json_object_get(image, "VirtualSize") == NULL)
+            (void)json_object_set(image, "VirtualSize", json_object_get(image, "Size"));
+    }
+    return api_answer_json(a, 200, body);
 }
 
 /* ---- exec: the engine's id and behind it the node's, so that no process has to remember ---- */

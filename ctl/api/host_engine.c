@@ -10,23 +10,13 @@ bool host_engine_wanted(struct api_request *r)
            !info->is_manager;
 }
 
-int host_engine_open(struct api_request *r, struct err *e)
+json_t *host_engine_describe(const struct api_request *r, const char *path)
 {
-    const struct exchange_request x = { .method = r->method,
-                                        .path = r->tail,
-                                        .headers = r->headers,
-                                        .header_count = r->header_count,
-                                        .has_body = r->has_body,
-                                        .upgrade = r->upgrade };
-
-    return exchange_open_here(r->agent_socket, &x, &r->exchange, e);
-}
-
-json_t *host_engine_info(const struct api_request *r)
-{
-    const struct exchange_request ask = { .method = "GET", .path = "/info" };
+    const struct exchange_request ask = { .method = "GET", .path = path };
+    struct api_request here = *r;
     struct exchange *x = NULL;
     struct err e = { 0 };
 
-    return exchange_open_here(r->agent_socket, &ask, &x, &e) == 0 ? engine_take_info(x) : NULL;
+    here.of_host = true;
+    return engine_start(&here, &ask, &x, &e) == 0 ? engine_take_info(x) : NULL;
 }

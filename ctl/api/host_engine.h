@@ -7,9 +7,8 @@
 
 /* Tells whether r must go to the local engine because this host is not a manager. */
 bool host_engine_wanted(struct api_request *r);
-/* Opens r->exchange with the local engine. */
-int host_engine_open(struct api_request *r, struct err *e) MUST_CHECK;
-/* Returns the local engine's GET /info, which the caller owns; NULL when it does not answer. */
-json_t *host_engine_info(const struct api_request *r);
+/* Returns the local engine's answer to GET /info or /version, which the caller owns; NULL when it
+ * does not answer. */
+json_t *host_engine_describe(const struct api_request *r, const char *path);
 
 #endif

@@ -27,6 +27,7 @@ struct host {
 
 struct host_events {
     struct ctl *c;
+    uint32_t version; /* the client's API version */
     void (*heard)(void *ctx);
     void *ctx;
     char *since, *until, *filters, *container_filters; /* NULL: no container events wanted */
@@ -72,7 +73,7 @@ static int open_stream(struct host_events *h, struct host *host, struct ctl *c,
     q.path = arena_printf(a, "/events?since=%s&until=%s&filters=%s", engine_quote(a, since),
                           engine_quote(a, h->until),
                           engine_quote(a, host->own ? h->filters : h->container_filters));
-    return exchange_open(c->client, &q, ret, e);
+    return engine_start(&(struct api_request){ .c = c, .version = h->version }, &q, ret, e);
 }
 
 /* ---- hosts that come and go ---- */
@@ -287,12 +288,14 @@ int host_events_new(struct api_request *r, void (*heard)(void *ctx), void *ctx,
     struct host_events *h = xcalloc(1, sizeof(*h));
 
     *h = (struct host_events){ .c = r->c,
+                               .version = r->version,
                                .heard = heard,
                                .ctx = ctx,
                                .since = xstrdup(api_param(r, "since")),
                                .until = xstrdup(api_param(r, "until")),
                                .filters = xstrdup(api_param(r, "filters")),
-                               .container_filters = only_containers(api_param(r, "filters")) };
+                               .container_filters =
+                                   r->host_only ? NULL : only_containers(api_param(r, "filters")) };
     if (text_parse_time(h->until, &h->until_ns, NULL) < 0)
         h->until_ns = INT64_MAX;
     (void)pthread_mutex_init(&h->lock, NULL); /* cannot fail */

@@ -4,28 +4,21 @@
 
 #include "common/log.h"
 #include "ctl/api/engine.h"
+#include "ctl/api/subrequest.h"
 #include "ctl/client/engine.h"
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 /* Tells whether a network is host-local: an engine in a Docker Swarm lists that swarm's too. */
 static bool is_local(const json_t *network)
 {
-    return strcmp(text_of(network, "Scope"), "local") == 0;
+    return strcmp(json_text(network, "Scope"), "local") == 0;
 }
 
 static int ask(struct api_request *r, const char *method, const char *path, json_t **ret,
                struct err *e)
 {
-    struct engine_request q = { .method = method, .path = path, .limit_ms = ENGINE_LIMIT_MS };
-    int rc = engine_node(r, &q.node, e);
+    const struct subrequest q = { .method = method, .path = path, .limit_ms = ENGINE_LIMIT_MS };
 
-    return rc == 0 ? engine_json(r->c->client, &q, ret, e) : rc;
+    return subrequest_send(r, &q, ret, e);
 }
 
 /* Asks the engine for a local network. Returns -ERR_NOT_FOUND also when no engine can be asked. */
@@ -52,14 +45,15 @@ int network_find(struct api_request *r, const char *name, struct network_found *
 {
     const char *scope = api_param(r, "scope");
     Skep__Network *n = NULL;
-    int rc = strcmp(scope, "local") != 0 ? network_get(r->c, name, &n, e) : -ERR_NOT_FOUND;
+    bool any = scope[0] == '\0';
+    int rc = any || strcmp(scope, "swarm") == 0 ? network_get(r->c, name, &n, e) : -ERR_NOT_FOUND;
 
     *ret = (struct network_found){ .of_cluster = n };
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
     /* Prefers the engine's "host" and "bridge": the cluster has these only so that services can
      * name them. */
-    if (strcmp(scope, "swarm") != 0 &&
+    if ((any || strcmp(scope, "local") == 0) &&
         (n == NULL || network_is_predefined(n) || !is_called(n, name)) &&
         ask_for(r, name, &ret->of_host) == 0)
         ret->of_cluster = NULL;
@@ -72,7 +66,7 @@ bool host_network_exists(struct api_request *r, const char *name)
 {
     json_t *found = NULL;
     bool exists = name[0] != '\0' && ask_for(r, name, &found) == 0 &&
-                  strcmp(text_of(found, "Name"), name) == 0;
+                  strcmp(json_text(found, "Name"), name) == 0;
 
     json_decref(found);
     return exists;

@@ -9,6 +9,7 @@
 
 #include "common/mem.h"
 #include "common/text.h"
+#include "ctl/api/attached.h"
 #include "ctl/api/host_networks.h"
 #include "ctl/api/texts.h"
 #include "ctl/file_object.h"
@@ -306,6 +307,8 @@ int api_network(struct api_request *r, struct api_answer *a, struct err *e)
     o = json_network(n);
     drop_chosen_mtu(n, o);
     rc = network_add_containers(r->c, n, o, e);
+    if (rc == 0)
+        rc = attached_show_tasks(r, n, o, e);
     if (rc == 0 && api_param_true(r, "verbose"))
         rc = network_add_users(r->c, n, o, e);
     if (rc == 0)

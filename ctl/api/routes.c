@@ -14,6 +14,7 @@ enum route_flags {
     HOST = 1 << 2,   /* on a worker the local engine answers, as for ENGINE routes */
     STORE = 1 << 3,  /* reads only the store, so the answer may be cached */
     ALONE = 1 << 4,  /* needs neither a manager nor an engine */
+    CALLS = 1 << 5,  /* the handler gets the whole body and calls engines itself, on workers too */
     PS = 1 << 8,     /* runs the host's ps, whose options are restricted for readers */
 };
 
@@ -40,8 +41,8 @@ static const struct route {
     { "GET", "events", api_events, READS | HOST, NULL },
     { "GET", "nodes", api_nodes, READS | STORE, NULL },
     { "GET", "nodes/*", api_node, READS | STORE, NULL },
-    { "GET", "networks", api_networks, READS | HOST, NULL },
-    { "GET", "networks/*", api_network, READS | HOST, NULL },
+    { "GET", "networks", api_networks, READS | HOST, api_host_networks_listed },
+    { "GET", "networks/*", api_network, READS | HOST, api_host_network_shown },
     { "GET", "secrets", api_files, READS | STORE, NULL },
     { "GET", "secrets/*", api_file, READS | STORE, NULL },
     { "GET", "configs", api_files, READS | STORE, NULL },
@@ -69,9 +70,9 @@ static const struct route {
     { "POST", "configs/create", api_file_create, 0, NULL },
     { "POST", "configs/*/update", api_file_update, 0, NULL },
     { "DELETE", "configs/*", api_file_remove, 0, NULL },
-    { "GET", "containers/json", api_containers, READS | HOST, api_containers_listed },
-    { "POST", "containers/create", api_engine, ENGINE, NULL },
-    { "POST", "containers/prune", api_engine, ENGINE, NULL },
+    { "GET", "containers/json", api_containers, READS | CALLS, NULL },
+    { "POST", "containers/create", api_container_create, CALLS, NULL },
+    { "POST", "containers/prune", api_containers_prune, CALLS, NULL },
     { "POST", "containers/*/exec", api_container, ENGINE, api_exec_created },
     { "GET", "containers/*/json", api_container, ENGINE | READS, api_container_inspected },
     { "GET", "containers/*/logs", api_container, ENGINE | READS, NULL },
@@ -88,9 +89,11 @@ static const struct route {
 static const struct route engine_routes[] = {
     { "GET", "containers/json", api_engine, ENGINE | READS, NULL },
     { "GET", "containers/*/json", api_engine, ENGINE | READS, NULL },
-    { "GET", "images/json", api_engine, ENGINE | READS, NULL },
-    { "GET", "images/**/json", api_engine, ENGINE | READS, NULL },
+    { "GET", "images/json", api_engine, ENGINE | READS, api_images_shown },
+    { "GET", "images/**/json", api_engine, ENGINE | READS, api_images_shown },
     { "GET", "images/**/history", api_engine, ENGINE | READS, NULL },
+    { "POST", "containers/create", api_container_create, CALLS, NULL },
+    { "POST", "volumes/prune", api_volumes_prune, CALLS, NULL },
     { "GET", "volumes", api_engine, ENGINE | READS, NULL },
     { "GET", "volumes/*", api_engine, ENGINE | READS, NULL },
     { "GET", "system/df", api_engine, ENGINE | READS, api_containers_listed },
@@ -215,7 +218,7 @@ static bool is_stream(const struct api_request *r)
 static int open_engine(struct api_request *r, struct api_answer *a, const struct route *route,
                        struct err *e)
 {
-    return r->of_host ? host_engine_open(r, e) : route->handler(r, a, e);
+    return r->of_host ? engine_open_for(r, NULL, NULL, r->tail, e) : route->handler(r, a, e);
 }
 
 /* Opens a raw stream to the engine. Sends the body with a Content-Length, which marks where the
@@ -243,6 +246,12 @@ static int open_stream(struct api_request *r, struct api_answer *a, const struct
     return rc == 0 && r->has_body ? exchange_write(r->exchange, r->body, r->body_size, e) : rc;
 }
 
+/* Tells whether the request goes to the local engine through the local agent. */
+static bool stays_here(struct api_request *r, const struct route *route)
+{
+    return (r->host_only && r->node == NULL && (route->flags & HOST) == 0) || host_engine_wanted(r);
+}
+
 bool api_begin_request(struct api_request *r, struct api_answer *a)
 {
     const struct route *route = allowed(r, a);
@@ -252,7 +261,7 @@ bool api_begin_request(struct api_request *r, struct api_answer *a)
     if (route == NULL)
         return true;
     r->needs_no_manager = (route->flags & ALONE) != 0;
-    r->of_host = (route->flags & (ENGINE | HOST)) != 0 && host_engine_wanted(r);
+    r->of_host = (route->flags & (ENGINE | HOST)) != 0 && stays_here(r, route);
     if ((!r->of_host && (route->flags & ENGINE) == 0) || is_stream(r))
         return false;
     rc = open_engine(r, a, route, &e);
@@ -277,6 +286,9 @@ void api_answer_request(struct api_request *r, struct api_answer *a)
         return;
     if ((route->flags & STORE) != 0 && r->kept != NULL) {
         rc = kept_answer(r, a, route->handler, &e);
+    } else if ((route->flags & CALLS) != 0) {
+        r->of_host = stays_here(r, route);
+        rc = route->handler(r, a, &e);
     } else if ((route->flags & ENGINE) == 0 && !r->of_host) {
         rc = route->handler(r, a, &e);
     } else {

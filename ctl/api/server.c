@@ -36,7 +36,7 @@ struct server {
 /* An HTTP server for a listening socket, or for the connections that a TLS front accepts. */
 struct listener {
     struct server *server;
-    bool read_only;
+    bool read_only, host_only;
     struct MHD_Daemon *daemon;
 };
 
@@ -329,6 +329,7 @@ static void prepare(struct work *w, const char *method)
         .method = method,
         .registry_auth = header(w, "X-Registry-Auth"),
         .read_only = w->listener->read_only,
+        .host_only = w->listener->host_only,
         .agent_socket = s->agent_socket,
         .texts = s->texts,
         .kept = s->kept,
@@ -567,7 +568,8 @@ static int open_place(struct place *p, struct server *s, const struct door *d, s
 {
     int rc;
 
-    p->listeners[0] = (struct listener){ .server = s, .read_only = d->read_only };
+    p->listeners[0] =
+        (struct listener){ .server = s, .read_only = d->read_only, .host_only = d->host_only };
     p->listeners[1] = (struct listener){ .server = s, .read_only = true };
     rc = start(&p->listeners[0], d->tls ? -1 : d->fd, e);
     if (rc == 0 && d->tls)

@@ -5,6 +5,7 @@
 
 #include "ctl/api/engine.h"
 #include "ctl/api/host_engine.h"
+#include "ctl/api/subrequest.h"
 #include "ctl/json/json.h"
 
 /* Returns the Swarm header of /_ping: this host's state and role. */
@@ -48,31 +49,49 @@ int api_ping(struct api_request *r, struct api_answer *a, struct err *e)
     return 0;
 }
 
+/* Returns the version of this host's engine, or "". A manager finds it in the node's description,
+ * which is there even while the engine hangs. */
+static const char *engine_version_of(struct api_request *r, const Skep__InfoResponse *info)
+{
+    Skep__Object *o = NULL;
+
+    if (info->is_manager && info->quorum &&
+        object_get(r->c, SKEP__KIND__KIND_NODE, info->node_id, &o, NULL) == 0 &&
+        o->node->description != NULL && o->node->description->engine != NULL)
+        return o->node->description->engine->version;
+    json_t *answer = r->agent_socket != NULL ? host_engine_describe(r, "/version") : NULL;
+    const char *version = arena_strdup(&r->c->arena, json_text(answer, "Version"));
+
+    json_decref(answer);
+    return version;
+}
+
+/* Handles GET /version. Tools compare "Version" with Docker's releases, so it is the engine's, and
+ * Skep's only on a host without an engine. */
 int api_version(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__InfoResponse *info = NULL;
     int rc = manager_info(r->c, &info, e);
-    const Skep__HostDescription *host = rc == 0 ? info->host : NULL;
-    const char *version = rc == 0 && info->version[0] != '\0' ? info->version : SKEP_VERSION;
-    const char *os = host != NULL ? host->os : "linux";
-    const char *architecture =
-        host != NULL && strcmp(host->architecture, "x86_64") != 0 ? host->architecture : "amd64";
-    const char *kernel = host != NULL ? host->kernel_version : "";
-    const char *newest = arena_printf(&r->c->arena, "1.%d", API_VERSION_MAX);
-    const char *oldest = arena_printf(&r->c->arena, "1.%d", API_VERSION_MIN);
-    json_t *details;
 
     if (rc < 0)
         return rc;
-    details = json_pack("{ssssssssssssssssss}", "ApiVersion", newest, "Arch", architecture,
-                        "BuildTime", "", "Experimental", "false", "GitCommit", "", "GoVersion", "",
-                        "KernelVersion", kernel, "MinAPIVersion", oldest, "Os", os);
-    return api_answer_json(
-        a, 200,
-        json_pack("{s{ss}s[{ssssso}]ssssssssssssssssss}", "Platform", "Name", "Skep", "Components",
-                  "Name", "Engine", "Version", version, "Details", details, "Version", version,
-                  "ApiVersion", newest, "MinAPIVersion", oldest, "GitCommit", "", "GoVersion", "",
-                  "Os", os, "Arch", architecture, "KernelVersion", kernel, "BuildTime", ""));
+    const Skep__HostDescription *host = info->host;
+    const char *own = info->version[0] != '\0' ? info->version : SKEP_VERSION;
+    const char *engine = engine_version_of(r, info), *version = engine[0] != '\0' ? engine : own;
+    json_t *details = json_pack(
+        "{ssssssssssssssss}", "ApiVersion", arena_printf(&r->c->arena, "1.%d", API_VERSION_MAX),
+        "MinAPIVersion", arena_printf(&r->c->arena, "1.%d", API_VERSION_MIN), "GitCommit", "",
+        "GoVersion", "", "Os", host != NULL ? host->os : "linux", "Arch",
+        host != NULL ? system_architecture(host->architecture) : "amd64", "KernelVersion",
+        host != NULL ? host->kernel_version : "", "BuildTime", "");
+    json_t *all = json_pack("{s{ss}s[{sssssO}{ssss}]ss}", "Platform", "Name", "Skep", "Components",
+                            "Name", "Engine", "Version", version, "Details", details, "Name",
+                            "Skep", "Version", own, "Version", version);
+
+    (void)json_object_update(all, details);
+    (void)json_object_set_new(details, "Experimental", json_string("false"));
+    json_decref(details);
+    return api_answer_json(a, 200, all);
 }
 
 /* Returns the GET /info of this host's engine; NULL when no engine answers. */
@@ -83,7 +102,7 @@ static json_t *engine_info(struct api_request *r, const Skep__InfoResponse *info
     Skep__Object *o = NULL;
 
     if (object_get(r->c, SKEP__KIND__KIND_NODE, info->node_id, &o, NULL) < 0 ||
-        !engine_is_up(o->node) || exchange_open(r->c->client, &ask, &x, NULL) < 0)
+        !engine_is_up(o->node) || engine_start(r, &ask, &x, NULL) < 0)
         return NULL;
     return engine_take_info(x);
 }
@@ -108,14 +127,20 @@ int api_info(struct api_request *r, struct api_answer *a, struct err *e)
         return rc;
     own = system_info_json(r->c, info);
     (void)json_object_set_new(own, "ID", json_string(info->node_id));
-    if (info->is_manager)
-        all = info->quorum ? engine_info(r, info) : NULL;
+    if (info->is_manager && info->quorum)
+        all = engine_info(r, info);
     else
-        all = r->agent_socket != NULL ? host_engine_info(r) : NULL;
+        all = r->agent_socket != NULL ? host_engine_describe(r, "/info") : NULL;
     if (!json_is_object(all)) {
         json_decref(all);
         all = without_engine();
     }
+    const char *engine = json_text(all, "ServerVersion");
+
+    if (engine[0] == '\0' && info->is_manager && info->quorum)
+        engine = engine_version_of(r, info);
+    json_set_string(own, "ServerVersion", engine); /* stays Skep's without an engine */
+    json_set_string(own, "SkepVersion", info->version);
     (void)json_object_update(all, own);
     json_decref(own);
     return api_answer_json(a, 200, all);

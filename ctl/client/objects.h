@@ -49,6 +49,8 @@ bool network_is_predefined(const Skep__Network *n);
 int manager_info(struct ctl *c, Skep__InfoResponse **ret, struct err *e) MUST_CHECK;
 /* Returns the JSON that `info --format json` shows; the caller owns it. info.c */
 json_t *system_info_json(struct ctl *c, const Skep__InfoResponse *info);
+/* Returns Docker's name for a machine type: "amd64" for "x86_64". */
+const char *system_architecture(const char *machine);
 int cluster_get(struct ctl *c, Skep__Cluster **ret, struct err *e) MUST_CHECK;
 /* *ret is the cluster afterwards. swarm.c */
 int cluster_update(struct ctl *c, Skep__ClusterUpdateRequest *body, Skep__Cluster **ret,

@@ -44,7 +44,9 @@ check "the engine moves to that disk" restart_engine \
     ". + {\"data-root\": \"$disk/engine\", containerd: \"/run/containerd/containerd.sock\"}"
 private=("$disk/engine/network" "$disk/layers")
 case $(lab docker m1 info -f '{{.Driver}}') in
-overlay2) private+=("$disk/engine/image" "$disk/engine/overlay2") ;;
+overlay2) private+=("$disk/engine/image/overlay2/"{imagedb,layerdb/sha256} "$disk/engine/overlay2")
+    refused "$disk/engine/image/overlay2/layerdb/mounts" # readable only within a read-only mount of more
+    ;;
 overlayfs) private+=("$disk/engine/rootfs") ;;
 esac
 mounts logs "source=$disk/engine/containers,readonly"

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/rpc/exchange_local.h"
 #include "ctl/api/kept.h"
 #include "ctl/json/json.h"
 #include "test/lib/ctl_fake.h"
@@ -26,7 +27,7 @@ struct exchange {
 };
 
 static struct {
-    char node[64], container[64], path[256], sent[64];
+    char node[64], container[64], path[256], sent[64], version[8];
     int status;
     const char *body;
     bool unknown; /* the container */
@@ -42,6 +43,8 @@ int exchange_open(struct client *client, const struct exchange_request *q, struc
     (void)snprintf(engine.container, sizeof(engine.container), "%s",
                    q->container != NULL ? q->container : "");
     (void)snprintf(engine.path, sizeof(engine.path), "%s", q->path);
+    if (q->header_count > 0 && strcmp(q->headers[0].name, EXCHANGE_VERSION_HEADER) == 0)
+        (void)snprintf(engine.version, sizeof(engine.version), "%s", q->headers[0].value);
     if (engine.unknown && q->container != NULL)
         return err_set(e, ERR_NOT_FOUND, "no such container");
     *ret = xcalloc(1, sizeof(**ret));
@@ -56,6 +59,8 @@ int exchange_open_here(const char *socket, const struct exchange_request *q, str
     struct exchange_request here = *q;
 
     ck_assert_str_eq(socket, "/agent");
+    if (strcmp(q->path, EXCHANGE_OVERLAYS_PATH) == 0)
+        return err_set(e, ERR_UNAVAILABLE, "no overlay networks");
     here.node = "here";
     return exchange_open(NULL, &here, ret, e);
 }
@@ -534,6 +539,50 @@ START_TEST(other_containers_are_this_hosts)
 }
 END_TEST
 
+static const struct {
+    const char *filters;
+    int status;
+    const char *part;
+} port_filters[] = {
+    { "{\"publish\":[\"8080\"]}", 200, "\"web\"" },
+    { "{\"publish\":[\"1\",\"8000-9000/tcp\"]}", 200, "\"web\"" },
+    { "{\"expose\":[\"80\"]}", 200, "\"web\"" },
+    { "{\"publish\":[\"80\"]}", 200, "[]" },
+    { "{\"publish\":[\"8080/udp\"]}", 200, "[]" },
+    { "{\"publish\":[\"9-1\"]}", 400, "invalid filter 'publish=9-1'" },
+    { "{\"is-task\":[\"maybe\"]}", 400, "invalid filter 'is-task=maybe'" },
+};
+
+/* Engines do not know the ports of containers in overlay networks. */
+START_TEST(ports_are_filtered_in_the_merged_list)
+{
+    CLEANUP_FREE char *uri = xasprintf("/containers/json?filters=%s", port_filters[_i].filters);
+    Skep__InfoResponse info = SKEP__INFO_RESPONSE__INIT;
+
+    k.info = &info;
+    engine.body =
+        "[{\"Id\":\"web\",\"Ports\":[{\"PrivatePort\":80,\"PublicPort\":8080,\"Type\":\"tcp\"}]}]";
+    ask("GET", uri, "");
+    k.info = NULL;
+    expect(port_filters[_i].status, port_filters[_i].part);
+    ck_assert_ptr_null(strstr(engine.path, "publish"));
+}
+END_TEST
+
+START_TEST(old_clients_keep_their_meaning_with_a_new_engine)
+{
+    engine.body = "{\"ApiVersion\":\"1.55\"}";
+    ask("POST", "/v1.41/volumes/prune", "");
+    ck_assert_str_eq(engine.path,
+                     "/volumes/prune?filters=%7B%22all%22%3A%7B%22true%22%3Atrue%7D%7D");
+    ask("POST", "/v1.42/volumes/prune", "");
+    ck_assert_str_eq(engine.path, "/volumes/prune?filters=%7B%7D");
+    engine.body = "[{\"Size\":7}]";
+    ask("GET", "/v1.41/images/json", "");
+    expect(200, "\"VirtualSize\":7");
+}
+END_TEST
+
 /* Whatever concerns containers, with its body, as it came. */
 START_TEST(workers_ask_their_own_engine)
 {
@@ -556,6 +605,7 @@ START_TEST(workers_ask_their_own_engine)
         ck_assert_str_eq(engine.node, "here");
         ck_assert_str_eq(engine.sent, calls[i][2]);
         ck_assert_ptr_nonnull(strstr(calls[i][1], engine.path));
+        ck_assert_str_eq(engine.version, i == 0 ? "1.41" : "1.51");
     }
     k.info = NULL;
 }
@@ -653,6 +703,8 @@ int main(void)
     tcase_add_test(t, a_commands_id_tells_the_node);
     tcase_add_test(t, other_containers_are_this_hosts);
     tcase_add_test(t, workers_ask_their_own_engine);
+    tcase_add_loop_test(t, ports_are_filtered_in_the_merged_list, 0, ARRAY_LEN(port_filters));
+    tcase_add_test(t, old_clients_keep_their_meaning_with_a_new_engine);
     tcase_add_test(t, networks_of_the_host_are_beside_the_clusters);
     tcase_add_test(t, engines_tell_events_too);
     tcase_add_test(t, names_that_this_host_does_not_know_are_looked_for);

@@ -89,6 +89,60 @@ START_TEST(tasks_find_the_api_for_the_socket)
 }
 END_TEST
 
+static const struct {
+    bool global, host_served;
+    const char *service_label, *container_label;
+    const char *want; /* the socket, or a part of the error */
+} scopes[] = {
+    { true, true, NULL, NULL, "/run/skep/host.sock" },
+    { false, true, NULL, NULL, "/run/skep/api.sock" },
+    { true, false, NULL, NULL, "/run/skep/api.sock" },
+    { true, true, "cluster", NULL, "/run/skep/api.sock" },
+    { false, true, "host", NULL, "/run/skep/host.sock" },
+    { false, true, "cluster", "host", "/run/skep/host.sock" },
+    { false, false, "host", NULL, "systemctl restart" },
+    { true, true, "node", NULL, "must be host or cluster" },
+};
+
+START_TEST(the_mode_or_a_label_chooses_the_socket)
+{
+    Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
+    Skep__Task task = SKEP__TASK__INIT;
+    Skep__ServiceSpec service = SKEP__SERVICE_SPEC__INIT;
+    Skep__TaskSpec spec = SKEP__TASK_SPEC__INIT;
+    Skep__ContainerSpec c = SKEP__CONTAINER_SPEC__INIT;
+    Skep__Mount m = SKEP__MOUNT__INIT;
+    Skep__KeyValue of_service = SKEP__KEY_VALUE__INIT, of_container = SKEP__KEY_VALUE__INIT;
+    struct container_node n = node;
+    struct container_plan plan = { 0 };
+    struct err e = { 0 };
+
+    n.stand_in.host_api_socket = scopes[_i].host_served ? "/run/skep/host.sock" : NULL;
+    of_service.key = of_container.key = (char *)LABEL_API_SCOPE;
+    of_service.value = (char *)scopes[_i].service_label;
+    of_container.value = (char *)scopes[_i].container_label;
+    assignment.task = &task;
+    assignment.spec = &service;
+    assignment.service_labels = (Skep__KeyValue *[]){ &of_service };
+    assignment.n_service_labels = of_service.value != NULL;
+    service.task = &spec;
+    service.mode_case =
+        scopes[_i].global ? SKEP__SERVICE_SPEC__MODE_GLOBAL : SKEP__SERVICE_SPEC__MODE__NOT_SET;
+    spec.container = &c;
+    m.source = m.target = (char *)"/run/docker.sock";
+    c.image = (char *)"nginx";
+    c.mounts = (Skep__Mount *[]){ &m };
+    c.n_mounts = 1;
+    c.labels = (Skep__KeyValue *[]){ &of_container };
+    c.n_labels = of_container.value != NULL;
+    int rc = container_plan_make(&assignment, &n, &plan, &e);
+
+    ck_assert_int_eq(rc == 0, scopes[_i].want[0] == '/');
+    ck_assert_ptr_nonnull(strstr(rc == 0 ? plan.body : e.message, scopes[_i].want));
+    container_plan_deinit(&plan);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("stand_in");
@@ -96,6 +150,7 @@ int main(void)
     SRunner *r = srunner_create(s);
 
     tcase_add_loop_test(tc, tasks_find_the_api_for_the_socket, 0, ARRAY_LEN(cases));
+    tcase_add_loop_test(tc, the_mode_or_a_label_chooses_the_socket, 0, ARRAY_LEN(scopes));
     suite_add_tcase(s, tc);
     srunner_run_all(r, CK_ENV);
     int failed = srunner_ntests_failed(r);
