@@ -58,6 +58,16 @@ compare() {
     echo "$out"
     report $rc "$why"
 }
+# Checked without a comparison, because Compose 5 fails at this with engine 20.10 alone.
+two_networks() {
+    local compose=(lab exec m1 env DOCKER_HOST=unix:///run/skep/docker.sock "$clients/compose/bin/docker-compose" -p two)
+    echo '{services: {both: {image: busybox, command: sleep 1000, stop_grace_period: 0s, networks: [front, back]}},
+        networks: {front: {}, back: {}}}' | "${compose[@]}" -f - up -d &&
+        lab docker m1 inspect -f 'networks: {{len .NetworkSettings.Networks}}' two-both-1 && "${compose[@]}" down
+}
+if wanted compose && [ -e "$clients/compose" ]; then
+    says "Compose 5 starts a service in two networks" "^networks: 2$" two_networks
+fi
 tokens=('' '')
 if [[ $* != *outside/* ]]; then
     compare m1 "clients find the same, but for what test/compat/clients/differences.txt lists" "$@"
