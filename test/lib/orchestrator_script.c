@@ -358,6 +358,8 @@ static void command(struct script *s, char *line)
         end_task(s, rest);
     else if (strcmp(verb, "evict") == 0)
         evict_task(s, rest);
+    else if (strcmp(verb, "restart") == 0 && find_task(s, rest) != NULL)
+        world_task_restart(&s->world, find_task(s, rest)->id);
     else if (strcmp(verb, "allocator") == 0)
         world_use_allocator(&s->world);
     else if (strcmp(verb, "network") == 0)

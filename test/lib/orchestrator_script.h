@@ -8,9 +8,10 @@
  *   down|up|drain|activate|pause|forget NODE · label NODE KEY=VALUE · memory NODE BYTES
  *   silent NODE                     is cut off, which the managers notice with: disconnected NODE
  *   end TASK STATE                  a container ends, TASK_FAILED or TASK_COMPLETE
- *   evict TASK                      a container is ended from outside, as by a restart of its
- * engine level NUMBER                    before all else: the cluster's feature level, if not the
- * newest allocator                       before all else: the product's allocator gives addresses
+ *   evict TASK                      a container is ended from outside, as by an engine restart
+ *   restart TASK                    its agent restarts the container, as it does without a leader
+ *   level NUMBER                    first of all: the cluster's feature level, if not the newest
+ *   allocator                       first of all: the product's allocator gives addresses
  *   network NAME SUBNET             an overlay network
  *   leader                          another manager takes over
  *   scheduler                       from now on the product's places tasks, not a plain one

@@ -147,6 +147,11 @@ bool world_task_evict(struct world *w, const char *task_id)
     return true;
 }
 
+void world_task_restart(struct world *w, const char *task_id)
+{
+    find(world_agent(w, store_task(w->store, task_id)->node_id), task_id)->local_restarts++;
+}
+
 /* ---- one agent ---- */
 
 static const char *image_of(const struct world *w, const char *task_id)
@@ -195,6 +200,7 @@ static void push(struct world *w, const struct world_agent *a)
         if (t == NULL || a->containers[i].state <= t->status->state)
             continue;
         status.state = a->containers[i].state;
+        status.local_restarts = a->containers[i].local_restarts;
         status.evicted = a->containers[i].evicted;
         status.timestamp = w->wall_ns;
         d.task_id = t->id;

@@ -24,6 +24,7 @@ struct world_container {
     Skep__TaskState state, desired;
     uint64_t since_ms; /* in this state */
     bool stopping, evicted;
+    uint32_t local_restarts;
     uint64_t stop_since_ms;
 };
 
@@ -125,6 +126,8 @@ int world_service_remove(struct world *w, const char *name);
 bool world_task_end(struct world *w, const char *task_id, Skep__TaskState state);
 /* A container is ended from outside, as by a restart of its engine. */
 bool world_task_evict(struct world *w, const char *task_id);
+/* Its agent has restarted a container itself, as it does without a leader. */
+void world_task_restart(struct world *w, const char *task_id);
 /* subnet "": the allocator's choice. */
 int world_network_create(struct world *w, const char *name, const char *subnet);
 int world_network_remove(struct world *w, const char *name);
