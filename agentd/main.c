@@ -47,7 +47,7 @@ static const struct flag table[] = {
     { .name = "join",
       .kind = FLAG_LIST,
       .value_name = "HOST[:PORT],...",
-      .help = "Managers to join through while this host has no identity" },
+      .help = "Managers to join through; later, more addresses at which to look for them" },
     { .name = "token", .kind = FLAG_STRING, .help = "Join token" },
     { .name = "token-file",
       .kind = FLAG_STRING,
@@ -66,7 +66,8 @@ static const struct flag table[] = {
     { .name = "data-path-addr",
       .kind = FLAG_STRING,
       .value_name = "IP",
-      .help = "Address for traffic of overlay networks; as the managers see this host by default" },
+      .help = "Address to which other hosts send overlay traffic, behind NAT the public one; as "
+              "the managers see this host by default" },
     { .name = "balancer",
       .kind = FLAG_STRING,
       .default_text = "auto",
@@ -130,38 +131,46 @@ struct settings {
     enum log_level level;
 };
 
-static int pick(const char *flag, const char *value, const char *const *choices, int *ret,
+static int pick(const struct flags *f, const char *flag, const char *const *choices, int *ret,
                 struct err *e)
 {
+    const char *value = flags_string(f, flag);
+
     for (int i = 0; choices[i] != NULL; i++) {
         if (strcmp(value, choices[i]) == 0) {
             *ret = i;
             return 0;
         }
     }
-    return err_set(e, ERR_INVALID, "invalid value \"%s\" for --%s", value, flag);
+    return flags_locate(f, flag, 0,
+                        err_set(e, ERR_INVALID, "invalid value \"%s\" for --%s", value, flag), e);
+}
+
+static int parse_data_path(const char *address, struct ip *ret, struct err *e)
+{
+    int rc = ip_parse(address, ret, e);
+
+    if (rc == 0 && (ip_is_any(ret) || ip_is_loopback(ret) || ip_is_multicast(ret)))
+        return err_set(e, ERR_INVALID, "--data-path-addr must be an address of this host, not %s",
+                       address);
+    return rc;
 }
 
 static int settings_networks(struct settings *s, const struct flags *f, struct err *e)
 {
     static const char *const balancers[] = { "auto", "ipvs", "nftables", NULL };
     const char *address = flags_string(f, "data-path-addr");
-    int balancer = 0, rc = pick("balancer", flags_string(f, "balancer"), balancers, &balancer, e);
+    int balancer = 0, rc = pick(f, "balancer", balancers, &balancer, e);
 
     s->agent.balancer = (enum net_balancer)balancer;
     s->agent.gate = flags_string(f, "gate");
     s->agent.no_overlays = flags_bool(f, "no-overlays");
     if (rc == 0 && address[0] != '\0')
-        rc = ip_parse(address, &s->agent.data_path, e);
+        rc = flags_locate(f, "data-path-addr", 0, parse_data_path(address, &s->agent.data_path, e),
+                          e);
     if (rc == 0 && s->agent.gate[0] != '\0' && access(s->agent.gate, X_OK) < 0)
-        rc = err_errno(e, errno, "--gate %s", s->agent.gate);
-    if (rc < 0 || address[0] == '\0')
-        return rc;
-    if (ip_is_any(&s->agent.data_path) || ip_is_loopback(&s->agent.data_path) ||
-        ip_is_multicast(&s->agent.data_path))
-        return err_set(e, ERR_INVALID, "--data-path-addr must be an address of this host, not %s",
-                       address);
-    return 0;
+        rc = flags_locate(f, "gate", 0, err_errno(e, errno, "--gate %s", s->agent.gate), e);
+    return rc;
 }
 
 static int settings_take(struct settings *s, const struct flags *f, struct err *e)
@@ -175,27 +184,33 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     if (strncmp(engine, ENGINE_PREFIX, strlen(ENGINE_PREFIX)) == 0)
         engine += strlen(ENGINE_PREFIX);
     if (engine[0] != '/')
-        return err_set(e, ERR_INVALID, "--docker must be unix:///path, not \"%s\"", engine);
+        return flags_locate(
+            f, "docker", 0,
+            err_set(e, ERR_INVALID, "--docker must be unix:///path, not \"%s\"", engine), e);
     s->agent.state_dir = flags_string(f, "state-dir");
     s->agent.run_dir = flags_string(f, "run-dir");
     s->agent.engine_socket = engine;
     s->agent.allow_engine_access = flags_bool(f, "allow-engine-access");
     if (log_level_parse(flags_string(f, "log-level"), &s->level) < 0)
-        return err_set(e, ERR_INVALID, "invalid value \"%s\" for --log-level",
-                       flags_string(f, "log-level"));
-    rc = pick("availability", flags_string(f, "availability"), availabilities, &availability, e);
+        return flags_locate(f, "log-level", 0,
+                            err_set(e, ERR_INVALID, "invalid value \"%s\" for --log-level",
+                                    flags_string(f, "log-level")),
+                            e);
+    rc = pick(f, "availability", availabilities, &availability, e);
     if (rc == 0)
-        rc = pick("pull", flags_string(f, "pull"), pulls, &pull, e);
+        rc = pick(f, "pull", pulls, &pull, e);
     if (rc == 0)
-        rc = pick("engine-calls", flags_string(f, "engine-calls"), engine_calls_names, &calls, e);
+        rc = pick(f, "engine-calls", engine_calls_names, &calls, e);
     s->agent.engine_calls = (enum engine_calls)calls;
     if (rc == 0)
-        rc = pick("task-api", flags_string(f, "task-api"), apis, &api, e);
+        rc = pick(f, "task-api", apis, &api, e);
     s->agent.task_api = (enum agent_task_api)api;
     if (rc == 0)
         rc = settings_networks(s, f, e);
     if (rc == 0)
         rc = join_flags_take(&s->join, f, e);
+    if (rc == 0)
+        rc = join_flags_check(&s->join, f, e);
     s->agent.join = s->join.managers;
     s->agent.join_count = s->join.count;
     s->agent.token = s->join.token;

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/alike.h"
 #include "common/assert.h"
@@ -20,6 +21,7 @@ struct value {
     bool boolean;
     char **items;
     size_t item_count;
+    unsigned *lines; /* SOURCE_FILE: the line of each item, or of the only value */
 };
 
 struct flags {
@@ -29,6 +31,7 @@ struct flags {
     struct value *values;
     char **args;
     int arg_count;
+    char *path; /* of the configuration file; NULL: none was read */
 };
 
 /* ---- object ---- */
@@ -39,6 +42,7 @@ static void value_clear(struct value *v)
         free(v->items[i]);
     free(v->items);
     free(v->text);
+    free(v->lines);
     *v = (struct value){ 0 };
 }
 
@@ -114,6 +118,7 @@ void flags_free(struct flags *f)
     for (int i = 0; i < f->arg_count; i++)
         free(f->args[i]);
     free(f->args);
+    free(f->path);
     free(f);
 }
 
@@ -310,8 +315,14 @@ int flags_set(struct flags *f, const char *name, const char *text, struct err *e
 
 /* ---- configuration file and environment ---- */
 
-/* Cuts [start, end) to its value: blanks off, one pair of double quotes off. Copied. */
-static char *file_value(const char *start, const char *end)
+struct file_line {
+    const char *start, *end; /* without the line end */
+    unsigned number;
+    bool on_disk; /* the text came from a real file, so paths in it may be looked up */
+};
+
+/* Returns a copy of [start, end) without blanks and one pair of double quotes around it. */
+static char *unquoted(const char *start, const char *end)
 {
     while (start < end && isspace((unsigned char)*start))
         start++;
@@ -324,49 +335,100 @@ static char *file_value(const char *start, const char *end)
     return xstrndup(start, (size_t)(end - start));
 }
 
-/* Parses one line, given without its newline: "name value", "name = value" or "name" for a
- * boolean. */
-static int parse_line(struct flags *f, const char *line, size_t size, struct err *e)
+static bool names_a_file(const char *start, const char *end)
 {
-    const char *end = line + size;
-    CLEANUP_FREE char *text = NULL;
-    const struct flag *flag;
-    struct flags *owner = NULL;
-    const char *p;
-    size_t name_size;
+    CLEANUP_FREE char *text = unquoted(start, end);
 
-    while (line < end && isspace((unsigned char)*line))
-        line++;
-    if (line == end || *line == '#')
+    return access(strncmp(text, "unix://", 7) == 0 ? text + 7 : text, F_OK) == 0;
+}
+
+/* Returns where the comment behind a value begins: at a '#' that follows a blank and is not within
+ * the value's quotes. Version 0.2.0 had no such comments, so the name of a file that exists keeps
+ * its '#': a daemon must not lose its state directory by an upgrade. */
+static const char *value_end(const struct file_line *l, const char *value)
+{
+    const char *p = value, *comment = l->end;
+
+    while (p < l->end && isspace((unsigned char)*p))
+        p++;
+    const char *closing = *p == '"' ? memchr(p + 1, '"', (size_t)(l->end - p - 1)) : NULL;
+
+    for (const char *at = l->end; at-- > (closing != NULL ? closing : p);) {
+        if (*at != '#' || !isspace((unsigned char)at[-1]))
+            continue;
+        if (l->on_disk && names_a_file(value, comment))
+            break;
+        comment = at;
+    }
+    return comment;
+}
+
+static int set_from_file(struct flags *f, const struct flag *flag, const char *text, unsigned line,
+                         struct err *e)
+{
+    struct value *v = &f->values[flag - f->table];
+    int rc =
+        set(f, flag, text[0] == '\0' && flag->kind == FLAG_BOOL ? "true" : text, SOURCE_FILE, e);
+    size_t count = MAX(v->item_count, (size_t)1);
+
+    if (rc < 0)
+        return err_wrap(e, rc, "%s", flag->name);
+    if (v->source == SOURCE_FILE) {
+        v->lines = xrealloc_array(v->lines, count, sizeof(*v->lines));
+        v->lines[count - 1] = line;
+    }
+    return 0;
+}
+
+/* Parses one line: "name value", "name = value", or "name" for a boolean. */
+static int parse_line(struct flags *f, const struct file_line *l, struct err *e)
+{
+    const char *name = l->start, *p;
+    struct flags *owner = NULL;
+
+    while (name < l->end && isspace((unsigned char)*name))
+        name++;
+    if (name == l->end || *name == '#')
         return 0;
-    for (p = line; p < end && !isspace((unsigned char)*p) && *p != '=';)
+    for (p = name; p < l->end && !isspace((unsigned char)*p) && *p != '=';)
         p++;
-    name_size = (size_t)(p - line);
-    flag = find_long(f, line, name_size, &owner);
+    const struct flag *flag = find_long(f, name, (size_t)(p - name), &owner);
+
     if (flag == NULL)
-        return err_set(e, ERR_INVALID, "unknown option \"%.*s\"", (int)MIN(name_size, 100), line);
-    while (p < end && isspace((unsigned char)*p))
+        return err_set(e, ERR_INVALID, "unknown option \"%.*s\"", (int)MIN(p - name, 100), name);
+    while (p < l->end && isspace((unsigned char)*p))
         p++;
-    if (p < end && *p == '=')
+    if (p < l->end && *p == '=')
         p++;
-    text = file_value(p, end);
-    if (text[0] == '\0' && flag->kind == FLAG_BOOL)
-        return set(owner, flag, "true", SOURCE_FILE, e);
-    int rc = set(owner, flag, text, SOURCE_FILE, e);
-    return rc < 0 ? err_wrap(e, rc, "%s", flag->name) : 0;
+    CLEANUP_FREE char *text = unquoted(p, value_end(l, p));
+
+    return set_from_file(owner, flag, text, l->number, e);
+}
+
+static int parse_lines(struct flags *f, const char *text, const char *path, bool on_disk,
+                       struct err *e)
+{
+    static const char byte_order_mark[] = "\xef\xbb\xbf";
+    struct file_line l = { .start = text, .number = 1, .on_disk = on_disk };
+
+    free(f->path);
+    f->path = xstrdup(path);
+    for (; *l.start != '\0'; l.number++) {
+        if (strncmp(l.start, byte_order_mark, 3) == 0) /* on any line: files get concatenated */
+            l.start += 3;
+        l.end = l.start + strcspn(l.start, "\r\n");
+        int rc = parse_line(f, &l, e);
+
+        if (rc < 0)
+            return err_wrap(e, rc, "%s:%u", path, l.number);
+        l.start = l.end + (strncmp(l.end, "\r\n", 2) == 0 ? 2 : *l.end != '\0');
+    }
+    return 0;
 }
 
 int flags_parse_file(struct flags *f, const char *text, const char *path, struct err *e)
 {
-    for (unsigned line = 1; *text != '\0'; line++) {
-        size_t size = strcspn(text, "\n");
-        int rc = parse_line(f, text, size, e);
-
-        if (rc < 0)
-            return err_wrap(e, rc, "%s:%u", path, line);
-        text += size + (text[size] == '\n' ? 1 : 0);
-    }
-    return 0;
+    return parse_lines(f, text, path, false, e);
 }
 
 int flags_read_file(struct flags *f, const char *path, struct err *e)
@@ -377,8 +439,9 @@ int flags_read_file(struct flags *f, const char *path, struct err *e)
     if (rc < 0)
         return rc;
     if (strlen(buf_str(&b)) != b.size)
-        return err_set(e, ERR_INVALID, "%s: contains a NUL byte", path);
-    return flags_parse_file(f, buf_str(&b), path, e);
+        return err_set(e, ERR_INVALID, "%s: contains a NUL byte; save it as UTF-8, not UTF-16",
+                       path);
+    return parse_lines(f, buf_str(&b), path, true, e);
 }
 
 int flags_parse_env(struct flags *f, const char *prefix, flags_env_fn *get, struct err *e)
@@ -425,6 +488,18 @@ static const struct value *get_value(const struct flags *f, const char *name, en
     ASSERT(v != NULL);
     ASSERT(flag->kind == kind);
     return v;
+}
+
+int flags_locate(const struct flags *f, const char *name, size_t i, int rc, struct err *e)
+{
+    const struct flag *flag = NULL;
+    const struct value *v = find_value(f, name, &flag);
+
+    ASSERT(v != NULL);
+    if (rc >= 0 || v->source != SOURCE_FILE || f->path == NULL)
+        return rc;
+    ASSERT(i < MAX(v->item_count, (size_t)1));
+    return err_wrap(e, rc, "%s:%u", f->path, v->lines[i]);
 }
 
 bool flags_exists(const struct flags *f, const char *name)

@@ -67,12 +67,17 @@ int flags_parse(struct flags *f, int count, char *const args[], enum flags_order
 /* Sets a flag as if the command line had --name=text; the error says only what is wrong with the
  * text. Asserts that a table has name. */
 int flags_set(struct flags *f, const char *name, const char *text, struct err *e) MUST_CHECK;
-/* The text of a configuration file: one flag per line, '#' starts a comment, a list flag may occur
- * on several lines, values may be in double quotes. A flag that the command line or the environment
- * gave is left alone. Errors name path and line. */
+/* Parses the text of a configuration file: one flag per line, and a list flag may occur on several
+ * lines. A '#' at the start of a line or after a blank starts a comment, except in a value in
+ * double quotes. Lines end with LF, CRLF or CR; a byte-order mark is skipped. A flag that the
+ * command line or the environment gave is left alone. Errors name path and line. */
 int flags_parse_file(struct flags *f, const char *text, const char *path, struct err *e) MUST_CHECK;
 /* Reads path and parses it; -ERR_NOT_FOUND when there is no such file. */
 int flags_read_file(struct flags *f, const char *path, struct err *e) MUST_CHECK;
+/* Returns rc. If that is an error about a flag whose value came from the configuration file, puts
+ * path and line before e's message. i is the index of a list's value, and 0 for other kinds. */
+int flags_locate(const struct flags *f, const char *name, size_t i, int rc,
+                 struct err *e) MUST_CHECK;
 /* Takes values from the environment: SKEP_HOST for --host with prefix "SKEP_". get is getenv or a
  * test's stand-in. Flags given on the command line are left alone. */
 typedef char *flags_env_fn(const char *name);

@@ -176,9 +176,14 @@ static int take_options(const struct flags *f, struct manager_options *ret, stru
         .init = flags_bool(f, "init"),
         .force_new_cluster = flags_bool(f, "force-new-cluster"),
     };
+    const char *wrong = NULL;
     int rc = join_flags_take(&ret->join, f, e);
 
-    return rc == 0 ? manager_options_check(ret, e) : rc;
+    if (rc == 0)
+        rc = manager_options_check(ret, &wrong, e);
+    if (wrong != NULL)
+        return flags_locate(f, wrong, 0, rc, e);
+    return rc == 0 ? join_flags_check(&ret->join, f, e) : rc;
 }
 
 static int run(const struct manager_options *o, struct err *e)
@@ -226,9 +231,11 @@ int main(int argc, char **argv)
     flags_hide(argc, argv, "token");
     /* Limits malloc's arenas, for a small idle process: nng's many threads allocate little. */
     (void)mallopt(M_ARENA_MAX, 2);
-    if (rc < 0 || log_level_parse(flags_string(f, "log-level"), &level) < 0) {
-        (void)fprintf(stderr, "managerd: %s\nSee 'managerd --help'.\n",
-                      rc < 0 ? err_message(&e, rc) : "log-level: error, warn, info or debug");
+    if (rc == 0 && log_level_parse(flags_string(f, "log-level"), &level) < 0)
+        rc = flags_locate(f, "log-level", 0,
+                          err_set(&e, ERR_INVALID, "log-level: error, warn, info or debug"), &e);
+    if (rc < 0) {
+        (void)fprintf(stderr, "managerd: %s\nSee 'managerd --help'.\n", err_message(&e, rc));
         flags_free(f);
         return FLAGS_EXIT_USAGE;
     }

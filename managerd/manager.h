@@ -77,8 +77,9 @@ struct manager {
     struct ca_policy *ca;
 };
 
-/* Checks the program's options; e names the one that is wrong. */
-int manager_options_check(const struct manager_options *o, struct err *e) MUST_CHECK;
+/* Checks the program's options; after an error, *ret_name is the one that is wrong. */
+int manager_options_check(const struct manager_options *o, const char **ret_name,
+                          struct err *e) MUST_CHECK;
 struct manager *manager_new(const struct manager_options *o, struct loop *l, struct err *e);
 void manager_free(struct manager *m);
 /* Stops the loop, after handing leadership over where that is possible. For SIGTERM. */

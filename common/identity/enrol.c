@@ -1,6 +1,7 @@
 #include "common/identity/enrol.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -327,8 +328,7 @@ static void begin_remote(struct enrol *en)
 
 /* ---- the beginning ---- */
 
-/* "host" or "host:port" of the cluster port → address with port and the enrolment port's url. */
-static int add_remote(struct enrol *en, const char *remote, struct err *e)
+int enrol_parse_remote(const char *remote, struct enrol_remote *ret, struct err *e)
 {
     const char *colon = strrchr(remote, ':');
     size_t host_size = colon != NULL ? (size_t)(colon - remote) : strlen(remote);
@@ -336,12 +336,23 @@ static int add_remote(struct enrol *en, const char *remote, struct err *e)
     unsigned long port = colon != NULL ? strtoul(colon + 1, &end, 10) : DEFAULT_PORT;
 
     if (host_size == 0 || host_size > IDENTITY_ADDRESS_CHARS_MAX - 6 || port == 0 || port > 65534 ||
-        (end != NULL && (*end != '\0' || end == colon + 1)))
+        strpbrk(remote, " \t#/\"") != NULL || (end != NULL && (*end != '\0' || end == colon + 1)))
         return err_set(e, ERR_INVALID, "remote \"%.100s\": give HOST or HOST:PORT", remote);
-    en->addresses[en->remote_count] = xasprintf("%.*s:%lu", (int)host_size, remote, port);
-    en->urls[en->remote_count] =
-        xasprintf("tls+tcp://%.*s:%lu", (int)host_size, remote, port + ENROL_PORT_OFFSET);
-    en->remote_count++;
+    (void)snprintf(ret->address, sizeof(ret->address), "%.*s:%lu", (int)host_size, remote, port);
+    (void)snprintf(ret->url, sizeof(ret->url), "tls+tcp://%.*s:%lu", (int)host_size, remote,
+                   port + ENROL_PORT_OFFSET);
+    return 0;
+}
+
+static int add_remote(struct enrol *en, const char *remote, struct err *e)
+{
+    struct enrol_remote r;
+    int rc = enrol_parse_remote(remote, &r, e);
+
+    if (rc < 0)
+        return rc;
+    en->addresses[en->remote_count] = xstrdup(r.address);
+    en->urls[en->remote_count++] = xstrdup(r.url);
     return 0;
 }
 

@@ -11,6 +11,13 @@
 
 enum { ENROL_TIMEOUT_MS = 20000, ENROL_PORT_OFFSET = 1 };
 
+struct enrol_remote {
+    char address[IDENTITY_ADDRESS_CHARS_MAX + 1]; /* HOST:PORT of the cluster port */
+    char url[IDENTITY_ADDRESS_CHARS_MAX + 16];    /* of the enrolment port */
+};
+/* Parses a manager's address as operators write it: HOST or HOST:PORT. */
+int enrol_parse_remote(const char *remote, struct enrol_remote *ret, struct err *e) MUST_CHECK;
+
 struct enrol_options {
     const char *state_dir;
     char *const *remotes; /* host or host:port (of the cluster port; 2377 by default) */

@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/identity/identity.h"
+#include "common/identity/enrol.h"
+#include "common/token.h"
 
 /* "a,b" and repeated flags alike. */
 static int take_managers(struct join_flags *j, const struct flags *f, struct err *e)
@@ -18,8 +19,10 @@ static int take_managers(struct join_flags *j, const struct flags *f, struct err
     j->text = xstrdup(buf_str(&all));
     for (char *at = strtok_r(j->text, ",", &save); at != NULL; at = strtok_r(NULL, ",", &save)) {
         if (j->count == JOIN_MANAGERS_MAX)
-            return err_set(e, ERR_INVALID, "more than %d managers in --join", JOIN_MANAGERS_MAX);
-        j->managers[j->count++] = at;
+            return flags_locate(
+                f, "join", flags_list_count(f, "join") - 1,
+                err_set(e, ERR_INVALID, "more than %d managers in --join", JOIN_MANAGERS_MAX), e);
+        j->managers[j->count++] = at + strspn(at, " \t");
     }
     return 0;
 }
@@ -33,13 +36,41 @@ int join_flags_take(struct join_flags *j, const struct flags *f, struct err *e)
     *j = (struct join_flags){ .count = 0 };
     if (rc < 0 && identity_stamp(flags_string(f, "state-dir")) != 0) {
         j->token = xstrdup("");
-        return 0;
+        return take_managers(j, f, e);
     }
     if (rc < 0)
-        return rc;
+        return flags_locate(f, "token-file", 0, rc, e);
     j->token = path[0] != '\0' ? xstrndup(buf_str(&text), strcspn(buf_str(&text), " \t\r\n"))
                                : xstrdup(flags_string(f, "token"));
     return take_managers(j, f, e);
+}
+
+static int check_remotes(const char *list, struct err *e)
+{
+    CLEANUP_FREE char *text = xstrdup(list);
+    struct enrol_remote unused;
+    char *save = NULL;
+    int rc = 0;
+
+    for (const char *at = strtok_r(text, ",", &save); at != NULL && rc == 0;
+         at = strtok_r(NULL, ",", &save))
+        rc = enrol_parse_remote(at + strspn(at, " \t"), &unused, e);
+    return rc < 0 ? err_wrap(e, rc, "--join") : 0;
+}
+
+int join_flags_check(const struct join_flags *j, const struct flags *f, struct err *e)
+{
+    const char *source = flags_string(f, "token-file")[0] != '\0' ? "token-file" : "token";
+    struct token unused;
+    int rc = 0;
+
+    if (j->count == 0 || identity_stamp(flags_string(f, "state-dir")) != 0)
+        return 0;
+    for (size_t i = 0; i < flags_list_count(f, "join") && rc == 0; i++)
+        rc = flags_locate(f, "join", i, check_remotes(flags_list_at(f, "join", i), e), e);
+    if (rc == 0 && j->token[0] != '\0')
+        rc = flags_locate(f, source, 0, token_parse(j->token, &unused, e), e);
+    return rc;
 }
 
 void join_flags_deinit(struct join_flags *j)

@@ -17,6 +17,9 @@ struct join_flags {
 /* Reads the token's file, if one is named. On a host that has joined the file may be gone: then
  * nothing is taken. f has --state-dir, too. Free it after an error as well. */
 int join_flags_take(struct join_flags *j, const struct flags *f, struct err *e) MUST_CHECK;
+/* Refuses addresses and a token with which this host could never join. A host that has an identity
+ * needs neither, and is not kept from starting. */
+int join_flags_check(const struct join_flags *j, const struct flags *f, struct err *e) MUST_CHECK;
 void join_flags_deinit(struct join_flags *j);
 
 #endif

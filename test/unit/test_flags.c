@@ -3,6 +3,7 @@
 
 #include <check.h>
 #include <string.h>
+#include <unistd.h>
 
 static const struct flag parent_table[] = {
     { "host", 'H', FLAG_STRING, NULL, "unix:///run/x", "Where to connect", NULL, false },
@@ -175,6 +176,12 @@ static const struct file_case {
     { "name=value", "name=web\n", NULL },
     { "quoted", "name = \"web\"\n", NULL },
     { "comments, blank lines, CRLF", "# x\n\n  name web\r\n", NULL },
+    { "a comment behind a value", "name web  # the first # one\n", NULL },
+    { "a comment behind quotes", "name \"web\"\t#x \"y\"\n", NULL },
+    { "a comment behind a boolean", "detach # at once\nname web", NULL },
+    { "byte-order mark", "\xef\xbb\xbf# saved by Notepad\nname web\n", NULL },
+    { "CR as line end", "# x\rname web\r", NULL },
+    { "CR and CRLF count as one line each", "\r\n\rfoo 1\r", "f.conf:3: unknown option \"foo\"" },
     { "unknown", "name web\nfoo 1\n", "f.conf:2: unknown option \"foo\"" },
     { "bad value", "replicas -1\n",
       "f.conf:1: replicas: \"-1\" is not a non-negative whole number" },
@@ -195,6 +202,54 @@ START_TEST(configuration_file)
         ck_assert_msg(rc == -ERR_INVALID, "%s: %d", c->why, rc);
         ck_assert_msg(strcmp(e.message, c->want_error) == 0, "%s: %s", c->why, e.message);
     }
+    flags_free(f);
+}
+END_TEST
+
+START_TEST(a_value_keeps_a_number_sign)
+{
+    static const char *const cases[][2] = {
+        { "name a#b # c", "a#b" },
+        { "name \"a #b\" # c", "a #b" },
+        { "name=#a", "#a" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct flags *f = flags_new(table, NULL);
+
+        ck_assert_int_eq(flags_parse_file(f, cases[i][0], "f.conf", NULL), 0);
+        ck_assert_str_eq(flags_string(f, "name"), cases[i][1]);
+        flags_free(f);
+    }
+}
+END_TEST
+
+START_TEST(the_name_of_an_existing_file_keeps_its_number_sign)
+{
+    char path[] = "/tmp/skep disk #2.XXXXXX";
+    CLEANUP_CLOSE int fd = mkstemp(path);
+    struct flags *f = flags_new(table, NULL);
+
+    ck_assert_int_gt(dprintf(fd, "name %s # a comment\nenv %s\n", path, path), 0);
+    ck_assert_int_eq(flags_read_file(f, path, NULL), 0);
+    ck_assert_int_eq(unlink(path), 0);
+    ck_assert_str_eq(flags_string(f, "name"), path);
+    ck_assert_str_eq(flags_list_at(f, "env", 0), path);
+    flags_free(f);
+}
+END_TEST
+
+START_TEST(a_later_error_names_file_and_line)
+{
+    struct flags *f = flags_new(table, NULL);
+    struct err e = { 0 };
+
+    ck_assert_int_eq(flags_set(f, "name", "given", NULL), 0);
+    ck_assert_int_eq(flags_parse_file(f, "env a\n\nenv b\nname x\n", "f.conf", NULL), 0);
+    ck_assert_int_eq(flags_locate(f, "env", 1, err_set(&e, ERR_INVALID, "bad"), &e), -ERR_INVALID);
+    ck_assert_str_eq(e.message, "f.conf:3: bad");
+    ck_assert_int_eq(flags_locate(f, "name", 0, err_set(&e, ERR_INVALID, "bad"), &e), -ERR_INVALID);
+    ck_assert_str_eq(e.message, "bad");
     flags_free(f);
 }
 END_TEST
@@ -336,6 +391,9 @@ int main(void)
     tcase_add_test(t, one_flag_is_set_by_its_name);
     tcase_add_test(t, parent_flags_are_reachable);
     tcase_add_loop_test(t, configuration_file, 0, ARRAY_LEN(file_cases));
+    tcase_add_test(t, a_value_keeps_a_number_sign);
+    tcase_add_test(t, the_name_of_an_existing_file_keeps_its_number_sign);
+    tcase_add_test(t, a_later_error_names_file_and_line);
     tcase_add_test(t, sources_have_a_rank);
     tcase_add_test(t, missing_file_is_not_found);
     tcase_add_test(t, list_is_bounded);
