@@ -17,6 +17,7 @@
 #include "agentd/worker/session.h"
 #include "common/identity/enrol.h"
 #include "common/identity/identity.h"
+#include "common/identity/local_manager.h"
 #include "common/inbox.h"
 #include "common/prng.h"
 #include "common/identity/renew.h"
@@ -120,6 +121,7 @@ struct link {
     struct connection connection; /* the session's connection */
     struct connection tries[SESSION_TRIES_MAX];
     uint64_t epoch; /* number of the newest connection */
+    struct local_manager own_manager;
     char boot_id[40];
     bool booted; /* the host, since an agent ran here last */
     bool renewing;
@@ -262,6 +264,10 @@ void link_stop(struct agent *ag);
 void link_step(struct agent *ag, const struct session_event *ev);
 void link_step_type(struct agent *ag, enum session_event_type type);
 void link_set_managers(struct agent *ag, const struct identity *id);
+/* Notices when this host's own manager starts or has another address. Called every second. */
+void link_follow_own_manager(struct agent *ag);
+/* Writes the URL for a manager's address; this host's own manager is reached locally. */
+void link_url(const struct agent *ag, const char *address, char *ret_url, size_t size);
 /* Calls the manager of the session with a request that the session's machine does not know;
  * -ERR_UNAVAILABLE without a connection. done may run with -ERR_CANCELED from inside
  * link_step(). */

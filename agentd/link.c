@@ -12,6 +12,7 @@
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
 #include "common/clock.h"
+#include "common/identity/join_flags.h"
 #include "common/log.h"
 #include "common/message.h"
 #include "common/random.h"
@@ -275,6 +276,14 @@ static void disconnect(struct agent *ag)
     connection_close(&ag->link.connection);
 }
 
+void link_url(const struct agent *ag, const char *address, char *ret_url, size_t size)
+{
+    const struct local_manager own = local_manager_read(ag->o.run_dir);
+
+    plain_format(ret_url, size, "tls+tcp://%s",
+                 strcmp(address, own.advertised) == 0 ? own.local : address);
+}
+
 static void connect_to(struct agent *ag, struct connection *c, const char *address)
 {
     char url[REMOTES_ADDRESS_BYTES_MAX + 16];
@@ -287,7 +296,7 @@ static void connect_to(struct agent *ag, struct connection *c, const char *addre
 
     connection_close(c);
     c->epoch = ++ag->link.epoch;
-    plain_format(url, sizeof(url), "tls+tcp://%s", address);
+    link_url(ag, address, url, sizeof(url));
     c->client = rpc_client_new(ag->rpc, &o, &e);
     if (c->client == NULL)
         log_warn("session.connect", "manager=%s error=\"%s\" next=retry", address, e.message);
@@ -384,15 +393,40 @@ void link_step_type(struct agent *ag, enum session_event_type type)
 
 void link_set_managers(struct agent *ag, const struct identity *id)
 {
+    struct enrol_remote given[JOIN_MANAGERS_MAX];
+    const char *others[1 + JOIN_MANAGERS_MAX + IDENTITY_MANAGERS_MAX];
     struct session_event ev = { .type = SESSION_EV_MANAGERS,
                                 .now_ms = loop_now_ms(ag->loop),
                                 .addresses = (const char *const *)id->managers,
                                 .address_count = id->manager_count,
-                                .former = (const char *const *)id->former,
-                                .former_count = id->former_count,
+                                .former = others,
                                 .generation = id->generation };
 
+    /* Managers that have moved are not where the cluster named them last, but may be found here. */
+    if (ag->link.own_manager.advertised[0] != '\0')
+        others[ev.former_count++] = ag->link.own_manager.advertised;
+    for (size_t i = 0; i < MIN(ag->o.join_count, (size_t)JOIN_MANAGERS_MAX); i++) {
+        if (enrol_parse_remote(ag->o.join[i], &given[i], NULL) == 0)
+            others[ev.former_count++] = given[i].address;
+    }
+    for (size_t i = 0; i < id->former_count; i++)
+        others[ev.former_count++] = id->former[i];
+    if (ev.address_count == 0) {
+        ev.addresses = others;
+        ev.address_count = ev.former_count;
+    }
     link_step(ag, &ev);
+}
+
+void link_follow_own_manager(struct agent *ag)
+{
+    const struct local_manager own = local_manager_read(ag->o.run_dir);
+
+    if (strcmp(own.advertised, ag->link.own_manager.advertised) == 0)
+        return;
+    ag->link.own_manager = own;
+    if (ag->membership.identity != NULL)
+        link_set_managers(ag, ag->membership.identity);
 }
 
 int link_call(struct agent *ag, const struct rpc_request *r, rpc_done_fn *done, void *ctx,

@@ -190,6 +190,7 @@ static void poll_fired(void *ctx, uint64_t now_ms)
         enrol(ag, now_ms);
         attached_turn_away(ag);
     }
+    link_follow_own_manager(ag);
     link_check_renewal(ag, now_ms);
 }
 

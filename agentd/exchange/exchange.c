@@ -136,7 +136,7 @@ static void link_open(struct agent *ag, const char *address)
     }
     if (count >= EXCHANGE_LINKS_MAX || strlen(address) >= REMOTES_ADDRESS_BYTES_MAX)
         return;
-    plain_format(url, sizeof(url), "tls+tcp://%s", address);
+    link_url(ag, address, url, sizeof(url));
     struct rpc_client *client = rpc_client_new(ag->rpc, &o, NULL);
     if (client == NULL)
         return; /* the leader will name this manager again */

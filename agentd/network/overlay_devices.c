@@ -103,7 +103,8 @@ static struct ip local_address(const struct overlay *o, const struct net_plan *p
 {
     const struct ip none = { 0 };
 
-    if (o->host->data_path.family == p->self_vtep.family)
+    /* Behind NAT the data path address is the router's, and the kernel chooses the source. */
+    if (o->host->data_path.family == p->self_vtep.family && is_local(o->host, &o->host->data_path))
         return o->host->data_path;
     return is_local(o->host, &p->self_vtep) ? p->self_vtep : none;
 }

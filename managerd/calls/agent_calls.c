@@ -27,11 +27,21 @@ struct agent_call {
     struct dispatcher_call c;
 };
 
+static bool is_own_agent(const struct incoming *in)
+{
+    const struct identity *own = in->manager->identity;
+
+    return own != NULL && strcmp(own->tls.node.s, in->caller.node_id) == 0;
+}
+
 /* Fills a. wait_ms: how long the agent wants to wait for news. */
 static void begin(struct agent_call *a, struct incoming *in, uint32_t wait_ms)
 {
     a->env = manager_env(in->manager);
-    address_host(in->caller.address, a->address);
+    /* This host's own agent connects locally; other hosts reach it where they reach this manager.
+     */
+    if (!is_own_agent(in) || !address_ip(in->manager->advertise, a->address))
+        address_host(in->caller.address, a->address);
     a->c = (struct dispatcher_call){
         .env = &a->env,
         .node_id = in->caller.node_id,

@@ -6,6 +6,7 @@
 #include "common/buf.h"
 #include "common/failpoint.h"
 #include "common/hash.h"
+#include "common/identity/local_manager.h"
 #include "common/log.h"
 #include "common/random.h"
 #include "common/tls/tls.h"
@@ -48,6 +49,27 @@ void host_reset_addresses(struct manager *m)
 {
     (void)snprintf(m->listen, sizeof(m->listen), "%s", m->options.listen);
     (void)snprintf(m->advertise, sizeof(m->advertise), "%s", m->options.advertise);
+}
+
+/* Tells this host's agent how to reach this manager. An advertised name is left to the resolver:
+ * the leader could not say at which IP other hosts find an agent that came over loopback. */
+static void publish_address(const struct manager *m)
+{
+    char ip[MANAGER_ADDRESS_MAX], local[MANAGER_ADDRESS_MAX];
+    struct err e = { 0 };
+
+    local_manager_withdraw(m->run_dir); /* a killed process leaves it behind */
+    if (!address_ip(m->advertise, ip))
+        return;
+    if (!address_is_own(ip))
+        log_warn(
+            "host.advertise",
+            "address=%s reason=\"no interface of this host has it\" remedy=\"none behind NAT; "
+            "if the address has changed, set advertise in managerd.conf and restart managerd\"",
+            m->advertise);
+    if (local_manager_publish(m->run_dir, m->advertise, address_local(m->listen, local), &e) < 0)
+        log_warn("host.advertise", "error=\"%s\" next=\"the agent uses the advertised address\"",
+                 e.message);
 }
 
 /* ---- listening ---- */
@@ -344,6 +366,7 @@ int host_activate(struct manager *m, enum raft_node_start start, struct err *e)
         host_note(m, &started);
         return rc;
     }
+    publish_address(m);
     started.member = in_config(m);
     host_note(m, &started);
     if (!started.member)
@@ -373,6 +396,8 @@ void host_deactivate(struct manager *m)
     autolock_drop(m);
     raft_node_free(TAKE_PTR(m->raft));
     peers_free(m);
+    if (m->cluster != NULL)
+        local_manager_withdraw(m->run_dir);
     rpc_server_free(TAKE_PTR(m->cluster));
     rpc_server_free(TAKE_PTR(m->enrol));
     tls_context_free(TAKE_PTR(m->tls));

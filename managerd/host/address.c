@@ -185,17 +185,46 @@ static int try_listen(const char *host, unsigned port, struct err *e)
     return err_errno(e, error, "listen on %s port %u", host, port);
 }
 
-int address_own(const char *given, char ret_ip[MANAGER_ADDRESS_MAX], struct err *e)
+int address_data_path(const char *given, char ret_ip[MANAGER_ADDRESS_MAX], struct err *e)
 {
     char complete[MANAGER_ADDRESS_MAX];
+    struct ip ip;
     int rc = address_complete(given, ADDRESS_PORT, complete, e);
 
     if (rc < 0)
         return rc;
-    if (address_is_any(complete))
-        return err_set(e, ERR_INVALID, "%s is no address that others can send to", given);
     address_host(complete, ret_ip);
-    return try_listen(ret_ip, 0, e);
+    if (ip_parse(ret_ip, &ip, NULL) < 0 || ip_is_any(&ip) || ip_is_multicast(&ip))
+        return err_set(e, ERR_INVALID, "%s is no address that others can send to", given);
+    return 0;
+}
+
+bool address_is_own(const char *ip)
+{
+    return try_listen(ip, 0, NULL) == 0;
+}
+
+bool address_ip(const char *address, char ret_ip[MANAGER_ADDRESS_MAX])
+{
+    char host[MANAGER_ADDRESS_MAX];
+    struct ip ip;
+
+    address_host(address, host);
+    if (ip_parse(host, &ip, NULL) < 0)
+        return false;
+    (void)ip_format(&ip, ret_ip);
+    return true;
+}
+
+const char *address_local(const char *listen, char ret[MANAGER_ADDRESS_MAX])
+{
+    const char *port = strrchr(listen, ':');
+
+    if (port == NULL || !address_is_any(listen))
+        return listen;
+    (void)snprintf(ret, MANAGER_ADDRESS_MAX, "%s%s", listen[0] == '[' ? "[::1]" : "127.0.0.1",
+                   port);
+    return ret;
 }
 
 int address_settle(char listen[MANAGER_ADDRESS_MAX], char advertise[MANAGER_ADDRESS_MAX],

@@ -23,8 +23,16 @@ bool address_is_any(const char *address);
 /* Completes "IP|INTERFACE[:PORT]" to "IP:PORT". An interface must have one IPv4 address. */
 int address_complete(const char *given, unsigned port, char ret[MANAGER_ADDRESS_MAX],
                      struct err *e) MUST_CHECK;
-/* Turns "IP|INTERFACE" into an IP, and checks that this host has it. */
-int address_own(const char *given, char ret_ip[MANAGER_ADDRESS_MAX], struct err *e) MUST_CHECK;
+/* Turns "IP|INTERFACE" into an IP that other hosts can send to. Behind NAT this host does not have
+ * it. */
+int address_data_path(const char *given, char ret_ip[MANAGER_ADDRESS_MAX],
+                      struct err *e) MUST_CHECK;
+/* Tells whether one of this host's interfaces has the IP. */
+bool address_is_own(const char *ip);
+/* Writes the IP of HOST:PORT. Returns false, and writes nothing, if HOST is a name. */
+bool address_ip(const char *address, char ret_ip[MANAGER_ADDRESS_MAX]);
+/* Returns the address by which programs of this host reach a listener: `listen` itself, or ret. */
+const char *address_local(const char *listen, char ret[MANAGER_ADDRESS_MAX]);
 /* Finds the local IP for packets toward a host (HOST or HOST:PORT). */
 int address_toward(const char *toward, char ret_host[MANAGER_ADDRESS_MAX],
                    struct err *e) MUST_CHECK;

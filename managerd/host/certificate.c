@@ -42,19 +42,6 @@ static void on_renewed(void *ctx, int rc, const struct err *e)
         host_follow_soon(ctx);
 }
 
-/* Returns an address by which this manager reaches itself: its advertised one may work from outside
- * only. */
-static const char *own_address(const struct manager *m, char ret[MANAGER_ADDRESS_MAX])
-{
-    const char *port = strrchr(m->listen, ':');
-
-    if (port == NULL || !address_is_any(m->listen))
-        return m->listen;
-    (void)snprintf(ret, MANAGER_ADDRESS_MAX, "%s%s", m->listen[0] == '[' ? "[::1]" : "127.0.0.1",
-                   port);
-    return ret;
-}
-
 /* Asks the leader, else any other manager; a leader asks itself. */
 void certificate_renew(struct manager *m, const char *from)
 {
@@ -63,7 +50,7 @@ void certificate_renew(struct manager *m, const char *from)
     const char *address = from;
 
     if (address[0] == '\0')
-        address = m->leading ? own_address(m, own) : peers_leader_address(m);
+        address = m->leading ? address_local(m->listen, own) : peers_leader_address(m);
     if (address[0] == '\0')
         address = identity_manager(m->identity, m->host->renew_next++);
     if (address != NULL && !m->leading && strcmp(address, m->advertise) == 0)

@@ -157,8 +157,13 @@ void swarm_undo(struct manager *m)
 int swarm_save_data_path(struct manager *m, const char *given, struct err *e)
 {
     char ip[MANAGER_ADDRESS_MAX] = "";
-    int rc = given[0] != '\0' ? address_own(given, ip, e) : 0;
+    int rc = given[0] != '\0' ? address_data_path(given, ip, e) : 0;
 
+    if (rc == 0 && ip[0] != '\0' && !address_is_own(ip))
+        log_warn("swarm.data_path",
+                 "address=%s reason=\"no interface of this host has it\" next=\"taken as the "
+                 "public address of a NAT\"",
+                 ip);
     return rc < 0 ? err_wrap(e, rc, "data-path-addr")
                   : identity_save_data_path(m->state_dir, ip, e);
 }

@@ -95,7 +95,8 @@ static const struct {
 START_TEST(options_checked)
 {
     struct err e = { 0 };
-    int rc = manager_options_check(&option_cases[_i].options, &e);
+    const char *wrong = NULL;
+    int rc = manager_options_check(&option_cases[_i].options, &wrong, &e);
 
     if (option_cases[_i].error == NULL)
         ck_assert_int_eq(rc, 0);
