@@ -193,7 +193,7 @@ DEB_BUILD := gcc make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev
              libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev
 DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-dev shellcheck docker.io docker-compose \
             docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
-            procps apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
+            procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
             systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
             flake8 mypy python3-typeshed python3-psycopg python3-psycopg-pool python3-redis
 deps:

@@ -185,6 +185,8 @@ struct membership {
     struct tls_context *tls;
     uint64_t stamp;
     struct loop_timer timer, stop_timer;
+    uint64_t refused_stamp; /* of the last identity whose certificate was not usable */
+    struct expiry *expiry;
     struct enrol *enrol;
     uint32_t enrol_backoff_ms;
     uint64_t enrol_at_ms;

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/identity/expiry.h"
 #include "common/log.h"
 
 enum { ENROL_BACKOFF_MS_FIRST = 1000, ENROL_BACKOFF_MS_MAX = 30 * 1000 };
@@ -156,8 +157,10 @@ static void load(struct agent *ag)
     if (rc < 0)
         return;
     if (make_tls(ag, id, &e) < 0) {
-        log_error("identity", "error=\"%s\" next=retry", e.message);
+        if (m->refused_stamp != m->stamp)
+            log_error("identity", "error=\"%s\" next=retry", e.message);
         identity_free(id);
+        m->refused_stamp = m->stamp;
         m->stamp = 0;
         return;
     }
@@ -219,7 +222,11 @@ void agent_stop(struct agent *ag)
 
 int membership_start(struct agent *ag, struct err *e)
 {
+    const struct expiry_options o = { ag->o.state_dir, ag->o.run_dir, ag->o.join,
+                                      ag->o.join_count };
+
     (void)e;
+    ag->membership.expiry = expiry_new(ag->rpc, ag->loop, &o);
     poll_fired(ag, loop_now_ms(ag->loop));
     return 0;
 }
@@ -230,6 +237,7 @@ void membership_stop(struct agent *ag)
 
     loop_timer_cancel(ag->loop, &m->timer);
     loop_timer_cancel(ag->loop, &m->stop_timer);
+    expiry_free(TAKE_PTR(m->expiry));
     enrol_cancel(m->enrol);
     m->enrol = NULL;
     identity_free(m->identity);

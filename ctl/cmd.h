@@ -129,6 +129,7 @@ int swarm_init(struct ctl *c);
 int swarm_join(struct ctl *c);
 int swarm_join_token(struct ctl *c);
 int swarm_leave(struct ctl *c);
+int swarm_renew(struct ctl *c);
 int swarm_unlock(struct ctl *c);
 int swarm_unlock_key(struct ctl *c);
 int swarm_update(struct ctl *c);

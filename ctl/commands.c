@@ -273,6 +273,11 @@ static const struct flag swarm_leave_flags[] = {
     END,
 };
 
+static const struct flag swarm_renew_flags[] = {
+    OPT("duration", FLAG_DURATION, "1h", "How long expired certificates are accepted; 0s ends it"),
+    END,
+};
+
 static const struct flag swarm_ca_flags[] = {
     STR("ca-cert", 0, "pem-file", NULL, "Root CA certificate to go on with, instead of a new one", "@file"),
     STR("ca-key", 0, "pem-file", NULL, "Its private key", "@file"),
@@ -388,6 +393,12 @@ static const struct cmd cmds[] = {
       "(worker|manager)", "Manage join tokens", NULL, "role", false },
     { "swarm leave", NULL, 0, 0, CMD_MIXED, swarm_leave, swarm_leave_flags, "",
       "Leave the swarm", NULL, NULL, false },
+    { "swarm renew", NULL, 0, 0, CMD_MIXED, swarm_renew, swarm_renew_flags, "",
+      "Bring back nodes whose certificates have expired",
+      "For a cluster or a node that was off for longer than certificates last. Run it on one manager, "
+      "through the local socket. That manager renews its own certificate and, for a limited time, those "
+      "of all nodes that ask; they ask by themselves and keep their IDs. Removed nodes and users' "
+      "certificates are not renewed.", NULL, false },
     { "swarm unlock", NULL, 0, 0, CMD_MIXED, swarm_unlock, no_flags, "",
       "Unlock the manager of this host",
       "Reads the key from standard input. With autolock on, the log and snapshots of every manager are "

@@ -1,4 +1,4 @@
-/* Implements swarm init, join, join-token, leave and update. */
+/* Implements swarm init, join, join-token, leave, renew and update. */
 #include <string.h>
 
 #include "common/buf.h"
@@ -6,6 +6,7 @@
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
+#include "proto/ca.pb-c.h"
 
 enum { CONFLICT_RETRIES = 5, WAIT_JOIN_MS = 20000, TOKEN_FILE_BYTES_MAX = 4096 };
 
@@ -331,6 +332,33 @@ int swarm_leave(struct ctl *c)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "Node left the swarm.\n");
+    return 0;
+}
+
+int swarm_renew(struct ctl *c)
+{
+    Skep__SwarmRenewRequest body = SKEP__SWARM_RENEW_REQUEST__INIT;
+    struct client_request r = { .method = SKEP__METHOD__METHOD_SWARM_RENEW,
+                                .body = &body.base,
+                                .wait_ms = WAIT_JOIN_MS };
+    char text[TEXT_SHORT_MAX];
+    struct err e = { 0 };
+
+    body.duration = flags_duration(c->flags, "duration");
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = ctl_call(c, &r, NULL, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (body.duration == 0)
+        (void)fprintf(c->out, "This manager no longer renews expired certificates.\n");
+    else
+        (void)fprintf(
+            c->out,
+            "This manager renews expired certificates of nodes for the next %s.\n"
+            "Start the other hosts; 'ctl node ls' answers once a majority of managers is back.\n",
+            text_format_duration(text, body.duration));
     return 0;
 }
 

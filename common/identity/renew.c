@@ -6,7 +6,7 @@
 #include "common/tls/x509.h"
 #include "proto/ca.pb-c.h"
 
-enum { RENEW_DEADLINE_MS = 15000 };
+enum { RENEW_DEADLINE_MS = 15000, RECOVER_DEADLINE_MS = 5000 };
 
 struct renewal {
     char *state_dir;
@@ -84,12 +84,10 @@ static void on_answer(void *ctx, int rc, const Skep__Response *response, const s
     renewal_free(r);
 }
 
-int renew_start(struct rpc_client *client, const char *state_dir, const struct identity *current,
-                renew_done_fn *done, void *ctx, struct err *e)
+static struct renewal *renewal_new(const char *state_dir, const struct identity *current,
+                                   renew_done_fn *done, void *ctx)
 {
     struct renewal *r = xcalloc(1, sizeof(*r));
-    CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX);
-    Skep__CertificateRenewRequest req = SKEP__CERTIFICATE_RENEW_REQUEST__INIT;
 
     r->state_dir = xstrdup(state_dir);
     r->stamp = identity_stamp(state_dir);
@@ -97,6 +95,54 @@ int renew_start(struct rpc_client *client, const char *state_dir, const struct i
     r->done = done;
     r->ctx = ctx;
     buf_init(&r->key, X509_PEM_BYTES_MAX);
+    return r;
+}
+
+/* Copies the PEM block of the private key out of a node's chain-and-key file. */
+static int copy_key(const char *node_pem, struct buf *ret_key, struct err *e)
+{
+    static const char label[] = "PRIVATE KEY-----";
+    const char *begin = strstr(node_pem, label);
+    const char *end = begin != NULL ? strstr(begin + 1, label) : NULL;
+
+    if (end == NULL)
+        return err_set(e, ERR_INVALID, "the node's certificate has no private key");
+    while (begin > node_pem && begin[-1] != '\n')
+        begin--;
+    return buf_printf(ret_key, "%.*s%s\n", (int)(end - begin), begin, label);
+}
+
+int renew_expired_start(struct rpc_client *client, const char *state_dir,
+                        const struct identity *current, renew_done_fn *done, void *ctx,
+                        struct err *e)
+{
+    struct renewal *r = renewal_new(state_dir, current, done, ctx);
+    CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX), chain = BUF_INIT(X509_PEM_BYTES_MAX);
+    Skep__CertificateRecoverRequest req = SKEP__CERTIFICATE_RECOVER_REQUEST__INIT;
+    const struct rpc_request call = { .method = SKEP__METHOD__METHOD_CERTIFICATE_RECOVER,
+                                      .body = &req.base,
+                                      .deadline_ms = RECOVER_DEADLINE_MS };
+    int rc = copy_key(current->node_pem, &r->key, e);
+
+    if (rc == 0)
+        rc = x509_certificates(current->node_pem, &chain, e);
+    if (rc == 0)
+        rc = x509_create_csr(buf_str(&r->key), &csr, e);
+    req.certificate_pem = (ProtobufCBinaryData){ .len = chain.size, .data = chain.data };
+    req.csr_pem = (ProtobufCBinaryData){ .len = csr.size, .data = csr.data };
+    if (rc == 0)
+        rc = rpc_call_start(client, &call, on_answer, r, e);
+    if (rc < 0)
+        renewal_free(r);
+    return rc;
+}
+
+int renew_start(struct rpc_client *client, const char *state_dir, const struct identity *current,
+                renew_done_fn *done, void *ctx, struct err *e)
+{
+    struct renewal *r = renewal_new(state_dir, current, done, ctx);
+    CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX);
+    Skep__CertificateRenewRequest req = SKEP__CERTIFICATE_RENEW_REQUEST__INIT;
     int rc = x509_generate_key(&r->key, e);
     if (rc == 0)
         rc = x509_create_csr(buf_str(&r->key), &csr, e);

@@ -12,5 +12,10 @@ typedef void renew_done_fn(void *ctx, int rc, const struct err *e);
 /* client is borrowed until done. done runs later, once. */
 int renew_start(struct rpc_client *client, const char *state_dir, const struct identity *current,
                 renew_done_fn *done, void *ctx, struct err *e) MUST_CHECK;
+/* Does the same for an expired certificate, over a connection to a manager's enrolment port. Keeps
+ * the key, which proves who asks. */
+int renew_expired_start(struct rpc_client *client, const char *state_dir,
+                        const struct identity *current, renew_done_fn *done, void *ctx,
+                        struct err *e) MUST_CHECK;
 
 #endif

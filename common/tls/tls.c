@@ -38,7 +38,7 @@ static int load_key(const char *pem, mbedtls_pk_context *ret, struct err *e)
     return rc;
 }
 
-static int ignore_time(void *ctx, mbedtls_x509_crt *crt, int depth, uint32_t *flags)
+int tls_ignore_time(void *ctx, mbedtls_x509_crt *crt, int depth, uint32_t *flags)
 {
     (void)ctx, (void)crt, (void)depth;
     *flags &= ~(uint32_t)(MBEDTLS_X509_BADCERT_EXPIRED | MBEDTLS_X509_BADCERT_FUTURE);
@@ -70,7 +70,8 @@ static int check_own(struct tls_credentials *c, struct err *e)
         (void)snprintf(when, sizeof(when), "%04d-%02d-%02d", t->year, t->mon, t->day);
         if (tls_check_time(c, &c->chain) & MBEDTLS_X509_BADCERT_EXPIRED)
             return err_set(e, ERR_UNAUTHENTICATED,
-                           "node certificate: expired on %s; join this host again", when);
+                           "node certificate: expired on %s; run 'ctl swarm renew' on a manager",
+                           when);
         return err_set(e, ERR_UNAUTHENTICATED,
                        "node certificate: not valid yet; is this host's clock behind?");
     }
@@ -79,7 +80,7 @@ static int check_own(struct tls_credentials *c, struct err *e)
     if (rc < 0 || c->root_digest[0] == '\0')
         return rc;
     rc = mbedtls_x509_crt_verify_with_profile(&c->chain, &c->roots, NULL, &tls_profile, NULL,
-                                              &flags, ignore_time, NULL);
+                                              &flags, tls_ignore_time, NULL);
     return rc == 0 ? 0 : err_set(e, ERR_INVALID, "node certificate: not signed by the root CA");
 }
 

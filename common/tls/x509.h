@@ -84,6 +84,12 @@ int x509_ca_cross_sign(const struct x509_ca *ca, const char *other_root_pem, int
 /* Extracts the node's identity from the first certificate of pem. -ERR_INVALID unless it has
  * exactly one CN (an id), OU (a role) and O (an id). */
 int x509_identity(const char *pem, struct tls_identity *ret, struct err *e) MUST_CHECK;
+/* Extracts a node's identity from a chain that may have expired. Checks that one of the roots
+ * signed it, and that the CSR is signed with its key. Chain and CSR may come from anybody. */
+int x509_check_holder(const char *chain_pem, const char *roots_pem, const char *csr_pem,
+                      struct tls_identity *ret, struct err *e) MUST_CHECK;
+/* Copies the certificates of pem without its private key. */
+int x509_certificates(const char *pem, struct buf *ret_pem, struct err *e) MUST_CHECK;
 /* Extracts the first certificate's subject and public key, in DER. */
 int x509_subject(const char *pem, struct buf *ret_name, struct buf *ret_key,
                  struct err *e) MUST_CHECK;

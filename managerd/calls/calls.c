@@ -14,6 +14,7 @@
 #include "common/tls/tls.h"
 #include "managerd/control/control.h"
 #include "managerd/host/host.h"
+#include "managerd/host/recovery.h"
 #include "managerd/roles/roles.h"
 #include "proto/ca.pb-c.h"
 #include "proto/dispatcher.pb-c.h"
@@ -64,6 +65,7 @@ static const struct method methods[] = {
     { M(SWARM_JOIN),         LOCAL,     HERE,            &skep__swarm_join_request__descriptor,         swarm_join_call },
     { M(SWARM_LEAVE),        LOCAL,     HERE,            &skep__swarm_leave_request__descriptor,        swarm_leave_call },
     { M(SWARM_UNLOCK),       LOCAL,     HERE,            &skep__swarm_unlock_request__descriptor,       swarm_unlock_call },
+    { M(SWARM_RENEW),        LOCAL,     HERE,            &skep__swarm_renew_request__descriptor,        swarm_renew_call },
     { M(SESSION),            AGENTS,    LEADER_REDIRECT, &skep__session_request__descriptor,            session_call },
     { M(HEARTBEAT),          AGENTS,    LEADER_REDIRECT, &skep__heartbeat_request__descriptor,          heartbeat_call },
     { M(ASSIGNMENTS),        AGENTS,    LEADER_REDIRECT, &skep__assignments_request__descriptor,        assignments_call },
@@ -91,6 +93,7 @@ static const struct method methods[] = {
     { M(TICKET_SECRETS),     MANAGERS,  HERE,            &skep__ticket_secrets__descriptor,             ticket_secrets_call },
     { M(ROOT_CA),            ANYONE,    HERE,            &skep__root_ca_request__descriptor,            root_ca_call },
     { M(ENROL),              ANYONE,    LEADER_FORWARD,  &skep__enrol_request__descriptor,              enrol_call },
+    { M(CERTIFICATE_RECOVER), ANYONE,   HERE,            &skep__certificate_recover_request__descriptor, certificate_recover_call },
 };
 /* clang-format on */
 

@@ -55,7 +55,7 @@ int founder_save_identity(const struct founder *o, struct err *e)
     return rc;
 }
 
-static int renew_from(const struct store *s, const struct founder *o, struct err *e)
+int founder_renew_from(const struct store *s, const struct founder *o, struct err *e)
 {
     const Skep__Cluster *cluster = store_cluster(s);
     struct founder full = *o;
@@ -65,37 +65,46 @@ static int renew_from(const struct store *s, const struct founder *o, struct err
         return err_set(e, ERR_NOT_FOUND, "the CA's key is not in this manager's data");
     ca_issuer_init(&ca, cluster->root_ca, cluster->next_root_ca);
     full.ca = &ca;
-    full.life_ns = cluster->spec->certificate_expiry;
+    if (full.life_ns == 0)
+        full.life_ns = cluster->spec->certificate_expiry;
     int rc = founder_save_identity(&full, e);
     ca_issuer_deinit(&ca);
     return rc;
 }
 
-int founder_renew_identity(const struct founder *o, const uint8_t *unlock_key, struct err *e)
+int founder_load_store(struct founder *o, const uint8_t *unlock_key, struct store *store,
+                       struct err *e)
 {
     CLEANUP_FREE char *directory = xasprintf("%s/raft", o->state_dir);
     const struct keyring_options unlock = { .unlock_key = unlock_key };
-    struct founder own = *o;
     struct raft_disk_options disk = { .directory = directory,
-                                      .cluster_id = own.cluster.s,
-                                      .node_id = own.node.s,
+                                      .cluster_id = o->cluster.s,
+                                      .node_id = o->node.s,
                                       .unlock = &unlock,
                                       .tail_entries = UINT32_MAX,
                                       .read_only = true };
     struct raft_loaded l = { 0 };
     struct raft_disk *d = NULL;
-    int rc = raft_disk_owner(directory, &own.cluster, &own.node, e);
+    int rc = raft_disk_owner(directory, &o->cluster, &o->node, e);
 
     if (rc == 0)
         rc = raft_disk_open(&disk, &d, &l, e);
     if (rc < 0)
         return rc;
-    struct store *store = store_new();
     rc = disk_store_load(d, &l, store, e);
     raft_loaded_deinit(&l);
     raft_disk_close(d);
+    return rc;
+}
+
+int founder_renew_identity(const struct founder *o, const uint8_t *unlock_key, struct err *e)
+{
+    struct founder own = *o;
+    struct store *store = store_new();
+    int rc = founder_load_store(&own, unlock_key, store, e);
+
     if (rc == 0)
-        rc = renew_from(store, &own, e);
+        rc = founder_renew_from(store, &own, e);
     store_free(store);
     return rc;
 }

@@ -24,6 +24,11 @@ int founder_save_identity(const struct founder *o, struct err *e) MUST_CHECK;
  * from its Raft data, which managerd must not use meanwhile. unlock_key: NULL without autolock. */
 int founder_renew_identity(const struct founder *o, const uint8_t *unlock_key,
                            struct err *e) MUST_CHECK;
+/* These are its two steps. The first fills an empty store and sets o's node and cluster. The second
+ * takes the CA from the store, and the lifetime too if o has none. */
+int founder_load_store(struct founder *o, const uint8_t *unlock_key, struct store *store,
+                       struct err *e) MUST_CHECK;
+int founder_renew_from(const struct store *s, const struct founder *o, struct err *e) MUST_CHECK;
 /* Adds the node object of a first manager. */
 void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability availability,
                       struct store_tx *tx);

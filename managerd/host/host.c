@@ -6,10 +6,12 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/identity/expiry.h"
 #include "common/lock.h"
 #include "common/log.h"
 #include "common/tls/tls.h"
 #include "managerd/ca/ca.h"
+#include "managerd/host/recovery.h"
 #include "managerd/host/state.h"
 
 enum { HOST_INTERVAL_MS = 1000 };
@@ -99,6 +101,8 @@ static void use_identity(struct manager *m, struct identity *id)
 {
     if (id != NULL && (m->identity == NULL || m->identity->tls.role != id->tls.role))
         log_info("identity.changed", "node=%s role=%d", id->tls.node.s, (int)id->tls.role);
+    if (id == NULL || id->tls.role != TLS_ROLE_MANAGER)
+        recovery_close(m);
     identity_free(m->identity);
     m->identity = id;
     m->host->identity_stamp = identity_stamp(m->state_dir);
@@ -238,8 +242,7 @@ int host_check_identity(const struct manager *m, struct err *e)
         return 0;
     return err_set(e, ERR_PRECONDITION,
                    "this node's certificate has expired. Is the clock right? Else run 'ctl swarm "
-                   "leave --force' and join again; on the only manager 'ctl swarm init "
-                   "--force-new-cluster' renews it");
+                   "renew' on one manager");
 }
 
 /* Applies the cluster object's settings to this process: snapshots and removed nodes. */
@@ -352,6 +355,10 @@ int host_start(struct manager *m, struct err *e)
         identity_free(id);
         read_identity(m);
     }
+    const struct expiry_options o = { m->state_dir, m->run_dir, m->options.join.managers,
+                                      m->options.join.count };
+
+    m->host->expiry = expiry_new(m->rpc, m->loop, &o);
     loop_timer_set(m->loop, &m->host->host_timer, loop_now_ms(m->loop) + HOST_INTERVAL_MS,
                    on_host_timer, m);
     return 0;
@@ -360,6 +367,8 @@ int host_start(struct manager *m, struct err *e)
 void host_stop(struct manager *m)
 {
     loop_timer_cancel(m->loop, &m->host->host_timer);
+    expiry_free(TAKE_PTR(m->host->expiry));
+    recovery_close(m);
     host_deactivate(m);
     identity_free(TAKE_PTR(m->identity));
 }

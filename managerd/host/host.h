@@ -43,6 +43,9 @@ struct host_state {
     struct swarm_task *swarm;               /* the init, join or leave under way */
     struct leaving *leaving;                /* the first part of a leave */
 
+    struct expiry *expiry;     /* replaces this host's certificate when it has expired */
+    struct recovery *recovery; /* set while other hosts may replace theirs here */
+
     bool keys_in_flight;
     struct autolock_wait *autolock_waits;
     /* version of the unlock key that was last checked on all managers */

@@ -1,0 +1,235 @@
+#include "managerd/host/recovery.h"
+
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "managerd/ca/expired.h"
+#include "managerd/host/founder.h"
+#include "managerd/host/host.h"
+#include "proto/ca.pb-c.h"
+
+#define MINUTE_NS (60LL * 1000000000)
+#define DURATION_NS_MAX (MINUTE_NS * 60 * 24 * 7)
+/* With the hour by which certificates are backdated, four fifths of this life are over at once. */
+#define PROVISIONAL_NS (15 * MINUTE_NS)
+
+/* Anybody may ask, and each answer takes the loop some milliseconds. */
+enum { REQUESTS_PER_SECOND_MAX = 20 };
+
+struct recovery {
+    struct loop_timer end;
+    struct store *disk; /* all of the log, for as long as no leader commits it; may be NULL */
+    uint64_t second;
+    uint32_t requests; /* in that second */
+};
+
+void recovery_close(struct manager *m)
+{
+    struct recovery *r = TAKE_PTR(m->host->recovery);
+
+    if (r == NULL)
+        return;
+    loop_timer_cancel(m->loop, &r->end);
+    if (r->disk != NULL)
+        store_free(r->disk);
+    free(r);
+}
+
+static bool has_leader(const struct manager *m)
+{
+    return peers_leader_address(m)[0] != '\0' && store_cluster(m->store) != NULL;
+}
+
+/* ---- the operator's call ---- */
+
+static void on_end(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    log_info("recovery.closed", "next=\"expired certificates are refused\"");
+    recovery_close(ctx);
+}
+
+static int check_request(const struct manager *m, int64_t duration_ns, struct err *e)
+{
+    if (duration_ns < 0 || duration_ns > DURATION_NS_MAX)
+        return err_set(e, ERR_INVALID, "--duration must be between 0s and 168h");
+    if (m->identity == NULL || m->identity->tls.role != TLS_ROLE_MANAGER ||
+        !raft_node_exists(m->raft_dir))
+        return err_set(e, ERR_PRECONDITION,
+                       "this node is not a swarm manager; run 'ctl swarm renew' on one");
+    if (m->host->swarm != NULL)
+        return err_set(e, ERR_BUSY, "this host is joining, starting or leaving a swarm");
+    if (m->membership.phase == MEMBERSHIP_LOCKED)
+        return err_set(e, ERR_PRECONDITION,
+                       "this manager's data is locked; run 'ctl swarm unlock' first");
+    return 0;
+}
+
+static int renew_own(struct manager *m, const struct store *disk, const struct founder *o,
+                     struct err *e)
+{
+    const Skep__Node *node = store_node(disk, o->node.s);
+    struct identity *id = NULL;
+
+    if (node == NULL || node->role != SKEP__NODE_ROLE__ROLE_MANAGER)
+        return err_set(e, ERR_PRECONDITION,
+                       "this node was demoted or removed; run 'ctl swarm renew' on a manager");
+    int rc = founder_renew_from(disk, o, e);
+
+    if (rc == 0)
+        rc = identity_load(m->state_dir, &id, e);
+    if (rc == 0)
+        host_set_identity(m, id);
+    return rc;
+}
+
+/* Reads the store from the disk, for which Raft has to stop, and starts with a valid certificate.
+ */
+static int restart(struct manager *m, struct store *disk, struct err *e)
+{
+    struct founder o = { .state_dir = m->state_dir,
+                         .advertise = m->advertise,
+                         .now_ns = clock_wall_ns(),
+                         .life_ns = PROVISIONAL_NS };
+
+    host_deactivate(m);
+    int rc = founder_load_store(&o, m->has_unlock_key ? m->unlock_key : NULL, disk, e);
+
+    if (rc == -ERR_PRECONDITION)
+        return err_set(e, ERR_PRECONDITION,
+                       "this manager's data is locked; run 'ctl swarm unlock' first");
+    if (rc == 0 && o.now_ns >= m->identity->tls.not_after_ns)
+        rc = renew_own(m, disk, &o, e);
+    return rc < 0 ? rc : host_activate(m, RAFT_NODE_EXISTING, e);
+}
+
+static int open_for(struct manager *m, int64_t duration_ns, struct err *e)
+{
+    struct recovery *r = xcalloc(1, sizeof(*r));
+
+    m->host->recovery = r;
+    if (!has_leader(m)) {
+        r->disk = store_new();
+        int rc = restart(m, r->disk, e);
+
+        if (rc < 0) {
+            recovery_close(m);
+            m->host->identity_stamp = 0; /* the next tick starts as before, if it can */
+            return rc;
+        }
+    }
+    log_warn("recovery.open", "seconds=%lld next=\"nodes with expired certificates get new ones\"",
+             (long long)(duration_ns / 1000000000));
+    loop_timer_set(m->loop, &r->end, loop_now_ms(m->loop) + (uint64_t)duration_ns / 1000000, on_end,
+                   m);
+    return 0;
+}
+
+void swarm_renew_call(struct incoming *in)
+{
+    struct manager *m = in->manager;
+    int64_t duration_ns = ((const Skep__SwarmRenewRequest *)in->request)->duration;
+    struct err e = { 0 };
+    int rc = check_request(m, duration_ns, &e);
+
+    if (rc == 0)
+        recovery_close(m);
+    if (rc == 0 && duration_ns > 0)
+        rc = open_for(m, duration_ns, &e);
+    if (rc < 0)
+        incoming_fail(in, rc, &e);
+    else
+        incoming_reply(in, NULL);
+}
+
+/* ---- nodes' calls ---- */
+
+static int admit(struct manager *m, struct err *e)
+{
+    struct recovery *r = m->host->recovery;
+    uint64_t second = loop_now_ms(m->loop) / 1000;
+
+    if (r == NULL)
+        return err_set(e, ERR_PERMISSION, "the manager at %s does not accept expired certificates",
+                       m->advertise);
+    r->requests = second == r->second ? r->requests + 1 : 1;
+    r->second = second;
+    if (r->requests > REQUESTS_PER_SECOND_MAX)
+        return err_set(e, ERR_RATE, "too many nodes ask at once; try again");
+    if (r->disk != NULL && has_leader(m) && store_version(m->store) >= store_version(r->disk))
+        store_free(TAKE_PTR(r->disk));
+    return 0;
+}
+
+static char *text_of(struct incoming *in, ProtobufCBinaryData bytes)
+{
+    return arena_printf(&in->arena, "%.*s", (int)MIN(bytes.len, (size_t)X509_PEM_BYTES_MAX),
+                        bytes.len > 0 ? (const char *)bytes.data : "");
+}
+
+static int issue(struct incoming *in, const struct store *s, const struct ca_issuer *issuer,
+                 struct buf *ret_pem, struct err *e)
+{
+    const Skep__CertificateRecoverRequest *req =
+        (const Skep__CertificateRecoverRequest *)in->request;
+    const char *csr = text_of(in, req->csr_pem);
+    struct ca_expired x = { .now_ns = clock_wall_ns(),
+                            .leader = s == in->manager->store && has_leader(in->manager) };
+    struct x509_issue o = { .csr_pem = csr, .csr_size = strlen(csr), .now_ns = x.now_ns };
+    int rc = x509_check_holder(text_of(in, req->certificate_pem), issuer->trust_pem, csr,
+                               &x.certificate, e);
+
+    o.identity = x.certificate;
+    o.identity.not_after_ns = x.now_ns + PROVISIONAL_NS;
+    if (rc == 0)
+        rc = ca_check_expired(s, &x, &o.identity.role, e);
+    if (rc < 0)
+        return rc;
+    struct x509_ca *ca = x509_ca_new(issuer->chain_pem, issuer->key_pem, e);
+
+    rc = ca == NULL ? -ERR_INTERNAL : x509_ca_issue(ca, &o, ret_pem, e);
+    x509_ca_free(ca);
+    if (rc == 0)
+        log_info("recovery.issue", "node=%s role=%s from=%s", o.identity.node.s,
+                 tls_role_str(o.identity.role), in->caller.address);
+    return rc;
+}
+
+static int answer_recover(struct incoming *in, struct err *e)
+{
+    struct manager *m = in->manager;
+    const struct store *s = m->host->recovery->disk != NULL ? m->host->recovery->disk : m->store;
+    const Skep__Cluster *cluster = store_cluster(s);
+    Skep__CertificateRenewResponse answer = SKEP__CERTIFICATE_RENEW_RESPONSE__INIT;
+    CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX);
+    struct ca_issuer issuer;
+
+    if (cluster == NULL || cluster->root_ca == NULL)
+        return err_set(e, ERR_UNAVAILABLE, "this manager does not have the cluster's data yet");
+    ca_issuer_init(&issuer, cluster->root_ca, cluster->next_root_ca);
+    int rc = issue(in, s, &issuer, &pem, e);
+
+    answer.certificate_pem = (ProtobufCBinaryData){ pem.size, pem.data };
+    answer.root_ca_pem =
+        (ProtobufCBinaryData){ strlen(issuer.trust_pem), (uint8_t *)issuer.trust_pem };
+    if (rc == 0)
+        incoming_reply(in, &answer.base);
+    ca_issuer_deinit(&issuer);
+    return rc;
+}
+
+void certificate_recover_call(struct incoming *in)
+{
+    struct err e = { 0 };
+    int rc = admit(in->manager, &e);
+
+    if (rc == 0)
+        rc = answer_recover(in, &e);
+    if (rc == 0)
+        return;
+    if (manager_may_log(in->manager, REFUSED_RENEWAL))
+        log_warn("recovery.refused", "from=%s error=\"%s\"", in->caller.address,
+                 err_message(&e, rc));
+    incoming_fail(in, rc, &e);
+}
