@@ -10,6 +10,7 @@
 #include "agentd/docker/events.h"
 #include "agentd/docker/info.h"
 #include "agentd/executor/engine_paths.h"
+#include "agentd/images/images.h"
 #include "agentd/network/net.h"
 #include "agentd/worker/container.h"
 #include "agentd/worker/networks.h"
@@ -83,6 +84,7 @@ enum watch_fault {
     FAULT_PING,
     FAULT_LIST,
     FAULT_INFO,
+    FAULT_DISK,
     FAULT_OPERATION,
     FAULT_NETWORK,
     FAULT_COUNT
@@ -207,6 +209,7 @@ struct agent {
     struct loop_timer retry_timer;
     uint64_t retry_at_ms;
     struct executor executor;
+    struct images *images;
     struct watch watch;
     struct link link;
     struct networks networks;

@@ -63,6 +63,9 @@ static const struct flag table[] = {
       .default_text = "always",
       .help = "Pull images named by tag for every task, or only when missing",
       .choices = "always|missing" },
+    { .name = "keep-images",
+      .kind = FLAG_BOOL,
+      .help = "Never remove the images that agentd pulled, also when the disk is short of space" },
     { .name = "data-path-addr",
       .kind = FLAG_STRING,
       .value_name = "IP",
@@ -190,6 +193,7 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     s->agent.state_dir = flags_string(f, "state-dir");
     s->agent.run_dir = flags_string(f, "run-dir");
     s->agent.engine_socket = engine;
+    s->agent.keep_images = flags_bool(f, "keep-images");
     s->agent.allow_engine_access = flags_bool(f, "allow-engine-access");
     if (log_level_parse(flags_string(f, "log-level"), &s->level) < 0)
         return flags_locate(f, "log-level", 0,

@@ -81,6 +81,7 @@ static void describe_host(struct agent *ag)
     d->hostname = arena_strdup(a, host.nodename);
     d->agent_version = arena_strdup(a, SKEP_VERSION);
     d->feature_level = LEVEL_NEWEST;
+    d->disk_unknown = true;
     d->platform = ARENA_NEW(a, Skep__Platform);
     skep__platform__init(d->platform);
     d->platform->architecture = arena_strdup(a, host.machine);
@@ -100,6 +101,8 @@ static void describe(struct agent *ag, struct arena *a, Skep__NodeDescription *d
     if (d->hostname[0] == '\0')
         d->hostname = w->description->hostname;
     d->degraded = w->description->degraded;
+    d->disk_full = w->description->disk_full;
+    d->disk_unknown = w->description->disk_unknown;
     d->network = w->description->network;
     d->engine_down = w->description->engine_down;
     if (message_equal(&d->base, &w->description->base)) {
@@ -154,6 +157,8 @@ static void info_done(void *ctx, const struct engine_response *r)
     watch_set_fault(ag, FAULT_INFO, "");
     ag->watch.live_restore = has_live_restore(r);
     engine_paths_find(&ag->watch.engine_paths, r->body, r->size);
+    images_set_engine(ag->images, r->body, r->size, ag->watch.engine_paths.paths,
+                      ag->watch.engine_paths.count);
     if (ag->watch.plugins != NULL)
         info_add_plugins(ag->watch.plugins, strlen(ag->watch.plugins), &a, d);
     describe(ag, &a, d);
@@ -424,8 +429,33 @@ static void ping_fired(void *ctx, uint64_t now_ms)
 
 /* ---- life ---- */
 
+static void disk_changed(void *ctx, const char *why)
+{
+    struct agent *ag = ctx;
+
+    ag->watch.description->disk_unknown = false;
+    ag->watch.description->disk_full = ag->watch.fault[FAULT_DISK];
+    watch_set_fault(ag, FAULT_DISK, why); /* older managers then at least choose this node last */
+    describe_changed(ag);
+}
+
+static int call_leader(void *ctx, const struct rpc_request *r, rpc_done_fn *done, void *done_ctx,
+                       struct err *e)
+{
+    return link_call(ctx, r, done, done_ctx, e);
+}
+
 void watch_start(struct agent *ag)
 {
+    const struct images_options images = { .loop = ag->loop,
+                                           .engine = ag->engine,
+                                           .state_dir = ag->o.state_dir,
+                                           .keep = ag->o.keep_images,
+                                           .disk_changed = disk_changed,
+                                           .call = call_leader,
+                                           .ctx = ag };
+
+    ag->images = images_new(&images);
     describe_host(ag);
     plain_format(ag->watch.fault[FAULT_PING], sizeof(ag->watch.fault[0]), "engine not reached yet");
     ag->watch.description->degraded = ag->watch.fault[FAULT_PING];
@@ -466,6 +496,7 @@ void watch_stop(struct agent *ag)
     engine_call_cancel(w->list_call);
     engine_call_cancel(w->info_call);
     engine_call_cancel(TAKE_PTR(ag->exchange.version_call));
+    images_free(TAKE_PTR(ag->images));
     free(w->plugins);
     engine_paths_deinit(&w->engine_paths);
     loop_timer_cancel(ag->loop, &w->ping_timer);

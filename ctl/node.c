@@ -23,12 +23,14 @@ static const struct column node_columns[] = {
     { "AgentVersion", "AGENT VERSION" },
     { "ManagerVersion", "MANAGER VERSION" },
     { "FeatureLevel", "FEATURE LEVEL" },
+    { "DiskFull", "DISK FULL" },
     { NULL, NULL },
 };
 
 static const struct listing node_listing = {
     .columns = node_columns,
-    .table = "{{.ID}} {{if eq .Self true}}*{{else}} {{end}}\t{{.Hostname}}\t{{.Status}}\t"
+    .table = "{{.ID}} {{if eq .Self true}}*{{else}} {{end}}\t{{.Hostname}}\t{{.Status}}"
+             "{{if eq .DiskFull true}} (disk full){{end}}\t"
              "{{.Availability}}\t{{.ManagerStatus}}\t{{.EngineVersion}}",
     .raw = "node_id: {{.ID}}\nhostname: {{.Hostname}}\nstatus: {{.Status}}\n"
            "availability: {{.Availability}}\nmanager_status: {{.ManagerStatus}}\n",
@@ -121,6 +123,9 @@ static json_t *node_row(struct ctl *c, const Skep__Node *n, const char *self)
     json_object_set_new(o, "ManagerVersion",
                         json_string(n->manager != NULL ? n->manager->version : ""));
     json_object_set_new(o, "FeatureLevel", json_integer(node_level(n)));
+    json_object_set_new(
+        o, "DiskFull",
+        json_boolean(n->description != NULL && n->description->disk_full[0] != '\0'));
     json_object_set_new(o, "_Label", a != NULL ? json_map(a->n_labels, a->labels) : json_object());
     return o;
 }

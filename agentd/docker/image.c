@@ -96,7 +96,7 @@ void pull_stream_deinit(struct pull_stream *s)
     buf_deinit(&s->line);
 }
 
-/* Parses one JSON object of a pull's progress. Only errors matter, and the first error is kept. */
+/* Parses one JSON object of a pull's progress. The first error is kept. */
 static int pull_stream_line(struct pull_stream *s)
 {
     json_t *o;
@@ -107,6 +107,12 @@ static int pull_stream_line(struct pull_stream *s)
     o = docker_json_parse(buf_str(&s->line), s->line.size, &s->why);
     if (o == NULL)
         return -ERR_PROTO;
+    text = docker_json_str(o, "status");
+    /* The engine speaks of layers only for an image that it does not have under any name. */
+    if (strcmp(text, "Pulling fs layer") == 0 || strcmp(text, "Already exists") == 0)
+        s->downloaded = true;
+    if (strstr(text, "Image is up to date") != NULL)
+        s->downloaded = false;
     text = docker_json_str(o, "error");
     if (text[0] == '\0')
         text = docker_json_str(docker_json_get(o, "errorDetail"), "message");
@@ -226,6 +232,11 @@ struct image_pull *image_pull_start(struct engine *en, const struct image_ref *r
 bool image_pull_answered(const struct image_pull *p)
 {
     return p->stream.total > 0;
+}
+
+bool image_pull_downloaded(const struct image_pull *p)
+{
+    return p->stream.downloaded;
 }
 
 void image_pull_cancel(struct image_pull *p)

@@ -35,13 +35,15 @@ struct image_pull *image_pull_start(struct engine *en, const struct image_ref *r
                                     struct err *e);
 /* Returns whether the registry has answered, so that the pull is downloading. */
 bool image_pull_answered(const struct image_pull *p);
+/* Returns whether the pull has brought an image that is new on this host; also within `done`. */
+bool image_pull_downloaded(const struct image_pull *p);
 void image_pull_cancel(struct image_pull *p);
 
 /* The progress stream as a value, for tests: feed bytes, then end it. */
 struct pull_stream {
     struct buf line;
     size_t total;
-    bool failed;
+    bool failed, downloaded;
     struct err why;
 };
 void pull_stream_init(struct pull_stream *s);

@@ -23,6 +23,7 @@ struct pull {
     struct job *waiting;
     struct loop_timer silence;
     bool silent; /* the registry has not answered; rc and why hold the timeout */
+    struct images_pull facts;
     uint64_t ended_ms;
     int rc;
     struct err why;
@@ -123,12 +124,15 @@ static void pull_ended(void *ctx, int rc, const struct err *why)
     struct pull *p = ctx;
 
     loop_timer_cancel(p->ag->loop, &p->silence);
+    p->facts.downloaded = image_pull_downloaded(p->call);
     p->call = NULL;
     p->rc = rc;
     p->why = *why;
     p->ended_ms = loop_now_ms(p->ag->loop);
-    if (rc == 0)
+    if (rc == 0) {
         log_info("image.pulled", "image=%s", p->full);
+        images_note_pull(p->ag->images, &p->facts);
+    }
     while (p->waiting != NULL) {
         struct job *j = p->waiting;
 
@@ -222,6 +226,9 @@ static void job_join_pull(struct job *j, const struct image_ref *ref, const char
         p->ag = j->ag;
         p->auth = xstrdup(auth_of(j));
         plain_format(p->full, sizeof(p->full), "%s", full);
+        p->facts = (struct images_pull){ .reference = p->full,
+                                         .by_digest = ref->by_digest,
+                                         .was_present = is_present(j) };
         p->next = j->ag->executor.pulls;
         j->ag->executor.pulls = p;
         p->call = image_pull_start(j->ag->engine, ref, p->auth, pull_ended, p, &e);
@@ -285,5 +292,6 @@ void job_pull(struct job *j)
         return;
     }
     image_ref_full(a->spec->task->container->image, &ref, full, sizeof(full));
+    images_note_task(j->ag->images);
     job_sent(j, image_inspect(j->ag->engine, full, job_reply(j, image_looked), &e), &e);
 }

@@ -163,6 +163,7 @@ static json_t *description_json(const Skep__NodeDescription *d)
         json_set_string(o, "AgentVersion", d->agent_version);
         json_set_integer(o, "FeatureLevel", MAX(d->feature_level, (uint32_t)LEVEL_1));
         json_set_string(o, "Degraded", d->degraded);
+        json_set_string(o, "DiskFull", d->disk_full);
         if (d->network != NULL)
             (void)json_object_set_new(o, "Network", json_node_network(d->network));
     }

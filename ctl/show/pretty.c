@@ -340,6 +340,8 @@ static void pretty_description(struct ctl *c, FILE *out, const Skep__NodeDescrip
         (void)fprintf(out, "Agent Version:\t\t%s\n", d->agent_version);
     if (d->degraded[0] != '\0')
         (void)fprintf(out, "Degraded:\t\t%s\n", d->degraded);
+    if (d->disk_full[0] != '\0' && strcmp(d->disk_full, d->degraded) != 0)
+        (void)fprintf(out, "Degraded:\t\t%s\n", d->disk_full);
     if (d->network != NULL)
         pretty_node_network(out, d->network);
 }

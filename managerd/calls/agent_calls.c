@@ -10,6 +10,7 @@
 #include "managerd/calls/calls.h"
 #include "managerd/control/validate.h"
 #include "managerd/dispatcher/dispatcher.h"
+#include "managerd/dispatcher/images.h"
 #include "managerd/host/host.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/spec.h"
@@ -214,6 +215,20 @@ void networks_call(struct incoming *in)
     begin(&a, in, req->wait_ms);
     finish(in, dispatcher_networks(in->manager->dispatcher, &a.c, req, &answer, &e), &answer.base,
            &e);
+}
+
+void images_needed_call(struct incoming *in)
+{
+    Skep__ImagesNeededResponse answer;
+    struct err e = { 0 };
+    int rc = dispatcher_images_needed(in->manager->store, in->caller.node_id,
+                                      (const Skep__ImagesNeededRequest *)in->request, &in->arena,
+                                      &answer);
+
+    if (rc < 0)
+        (void)err_set(&e, ERR_TOO_BIG, "images: more than %d bytes of names",
+                      DISPATCHER_IMAGES_BYTES_MAX);
+    finish(in, rc, &answer.base, &e);
 }
 
 void network_check_report_call(struct incoming *in)

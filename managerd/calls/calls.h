@@ -78,6 +78,7 @@ handler_fn metrics_call;                                /* metrics.c */
 bool control_answers_now(const struct incoming *in);
 handler_fn session_call, heartbeat_call, assignments_call, networks_call, report_call,
     network_check_call, network_check_report_call; /* agent_calls.c */
+handler_fn images_needed_call;                     /* agent_calls.c */
 handler_fn attachable_call, attach_call;           /* attach_calls.c */
 handler_fn logs_open_call, logs_read_call, log_subscriptions_call,
     log_publish_call; /* log_calls.c */

@@ -12,6 +12,7 @@
 #include "managerd/exchange/exchanges.h"
 #include "managerd/host/state.h"
 #include "managerd/logs/broker.h"
+#include "managerd/store/spec.h"
 
 /* ---- this process ---- */
 
@@ -238,6 +239,7 @@ static void put_nodes(struct exposition *x, const struct store *s)
     static const char *const availabilities[] = { "active", "pause", "drain" };
     static const char *const states[] = { "unknown", "down", "ready", "disconnected" };
     uint32_t counts[ARRAY_LEN(roles)][ARRAY_LEN(availabilities)][ARRAY_LEN(states)] = { 0 };
+    uint32_t full = 0;
 
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(s, o)) {
@@ -247,7 +249,10 @@ static void put_nodes(struct exposition *x, const struct store *s)
         if (n->role < ARRAY_LEN(roles) && n->spec->availability < ARRAY_LEN(availabilities) &&
             state < ARRAY_LEN(states))
             counts[n->role][n->spec->availability][state]++;
+        full += state == SKEP__NODE_STATE__NODE_READY && node_disk_full(n);
     }
+    exposition_value(x, "skep_nodes_disk_full",
+                     "Ready nodes that get no new tasks because their disk is full.", full);
     exposition_family(x, "skep_nodes", "Nodes of the cluster.");
     for (size_t r = 0; r < ARRAY_LEN(roles); r++)
         for (size_t a = 0; a < ARRAY_LEN(availabilities); a++)

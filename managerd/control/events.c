@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "managerd/control/control.h"
+#include "managerd/store/spec.h"
 
 /* ---- attributes ---- */
 
@@ -59,6 +60,8 @@ static void add_node(struct maker *m, const Skep__Node *before, const Skep__Node
     if (before->spec != NULL && after->spec != NULL)
         add_change(m, "availability", word(m, availability, (int)before->spec->availability),
                    word(m, availability, (int)after->spec->availability));
+    add_change(m, "disk", node_disk_full(before) ? "full" : "ok",
+               node_disk_full(after) ? "full" : "ok");
     add_change(m, "role", word(m, role, (int)before->role), word(m, role, (int)after->role));
     if (before->status != NULL && after->status != NULL)
         add_change(m, "state", word(m, state, (int)before->status->state),

@@ -436,6 +436,8 @@ int control_validate_description(const Skep__NodeDescription *d, struct err *e)
         rc = validate_line("agent_version", d->agent_version, 256, e);
     if (rc == 0)
         rc = validate_line("degraded", d->degraded, 4096, e);
+    if (rc == 0)
+        rc = validate_line("disk_full", d->disk_full, 256, e);
     if (rc == 0 && d->platform != NULL) {
         rc = validate_line("platform.architecture", d->platform->architecture, 64, e);
         if (rc == 0)

@@ -104,6 +104,10 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
         d->engine = old->engine;
         d->resources = old->resources;
     }
+    if (new->disk_unknown &&
+        old != NULL) /* or a full node would get tasks whenever its agent starts */
+        d->disk_full = old->disk_full;
+    d->disk_unknown = false;
     if (old == NULL || strcmp(old->hostname, new->hostname) != 0) {
         d->hostname = arena_alloc(a, HOST_NAME_CHARS + 1);
         host_name_clean(new->hostname, d->hostname);

@@ -21,6 +21,7 @@ static const struct {
     [SCHEDULER_AGENT] = { "agent too old on ", "" },
     [SCHEDULER_ENGINE] = { "Docker Engine too old on ", "" },
     [SCHEDULER_NETWORK] = { "no overlay networks on ", "" },
+    [SCHEDULER_DISK] = { "disk full on ", "" },
     [SCHEDULER_HOST_PORT] = { "host-mode port already in use on ", "" },
     [SCHEDULER_MAX_REPLICAS] = { "max replicas per node limit exceed", "" },
 };

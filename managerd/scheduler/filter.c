@@ -5,6 +5,7 @@
 
 #include "managerd/scheduler/internal.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/spec.h"
 
 enum { NOT_ASKED = 0xff };
 
@@ -113,7 +114,9 @@ static enum scheduler_filter ask_static(const struct scheduler *s, const struct 
         return SCHEDULER_AGENT;
     if (!engine_fits(&g->needs, n->object))
         return SCHEDULER_ENGINE;
-    return network_error(&g->needs, n->object) == NULL ? SCHEDULER_PASS : SCHEDULER_NETWORK;
+    if (network_error(&g->needs, n->object) != NULL)
+        return SCHEDULER_NETWORK;
+    return node_disk_full(n->object) ? SCHEDULER_DISK : SCHEDULER_PASS;
 }
 
 enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const struct snode *n)

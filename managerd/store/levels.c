@@ -20,6 +20,9 @@ static const struct level_rule rules[] = {
     { FIELD(cluster_spec, "feature_level_max"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(cluster_spec, "old_snapshots"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(node_description, "feature_level"), .level = LEVEL_2, .below = LEVEL_KEEP },
+    /* Old leaders go by `degraded`, which says the same. */
+    { FIELD(node_description, "disk_full"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(node_description, "disk_unknown"), .level = LEVEL_4, .below = LEVEL_KEEP },
     /* Managers only show the names; agents choose among them. */
     { FIELD(named_count, "names"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(container_spec, "oom_score_adj"), .level = LEVEL_2, .below = LEVEL_REFUSE, .text = "--oom-score-adj" },

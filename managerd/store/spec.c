@@ -24,6 +24,11 @@ bool network_encrypted(const Skep__NetworkSpec *spec)
     return value != NULL && strcasecmp(value, "false") != 0 && strcmp(value, "0") != 0;
 }
 
+bool node_disk_full(const Skep__Node *node)
+{
+    return node->description != NULL && node->description->disk_full[0] != '\0';
+}
+
 const char *node_data_path(const Skep__Node *node)
 {
     if (node->description != NULL && node->description->network != NULL &&

@@ -29,6 +29,8 @@ bool network_encrypted(const Skep__NetworkSpec *spec);
 
 /* Returns the address to which VXLAN packets for the node go; "" = not known yet. */
 const char *node_data_path(const Skep__Node *node);
+/* Tells whether the node has said that its engine has no room for more. */
+bool node_disk_full(const Skep__Node *node);
 
 /* Some port is published through the ingress network; NULL has none. */
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint);

@@ -53,7 +53,7 @@ START_TEST(token_file_is_needed_until_the_host_has_joined)
     ck_assert_int_eq(buf_replace_file(identity, "node.pem", "x", NULL), 0);
     ck_assert_int_eq(unlink(token), 0);
     ck_assert_int_eq(take(&j, dir, token), 0);
-    ck_assert_uint_eq(j.count, 2); /* the agent still looks for managers there */ /* or managerd would miss the token */
+    ck_assert_uint_eq(j.count, 2); /* the agent looks for managers there */
     join_flags_deinit(&j);
     ck_assert_int_eq(unlink(certificate) | rmdir(identity) | rmdir(dir), 0);
 }

@@ -1,0 +1,100 @@
+#include "managerd/dispatcher/images.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { ID_DIGITS = 12 }; /* as `docker images` shows an id; a spec may name an image by these */
+
+struct keys {
+    struct arena *arena;
+    const char **list;
+    size_t count;
+};
+
+static const char *without(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : text;
+}
+
+/* Returns one spelling for all references to the same thing: a digest, an id, or name and tag. */
+static const char *key_of(struct arena *a, const char *reference)
+{
+    const char *digest = strchr(reference, '@'), *id = without(reference, "sha256:");
+
+    if (digest != NULL)
+        return digest;
+    if (strlen(id) >= ID_DIGITS && id[strspn(id, "0123456789abcdef")] == '\0')
+        return arena_printf(a, "%.*s", ID_DIGITS, id);
+    const char *name =
+        without(without(without(reference, "index.docker.io/"), "docker.io/"), "library/");
+    const char *last = strrchr(name, '/');
+
+    return strchr(last != NULL ? last : name, ':') != NULL ? name
+                                                           : arena_printf(a, "%s:latest", name);
+}
+
+static void add_spec(struct keys *k, const Skep__ServiceSpec *spec)
+{
+    if (spec != NULL && spec->task != NULL && spec->task->container != NULL)
+        k->list[k->count++] = key_of(k->arena, spec->task->container->image);
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static struct keys needed_keys(const struct store *s, const char *node_id, struct arena *a)
+{
+    struct keys k = { .arena = a };
+    size_t room = 2 * store_count(s, SKEP__KIND__KIND_SERVICE) + 1;
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
+         t = store_iter_next(&it))
+        room++;
+    k.list = arena_array(a, room, sizeof(*k.list));
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        add_spec(&k, ((const Skep__Service *)o)->spec);
+        add_spec(&k, ((const Skep__Service *)o)->previous_spec);
+    }
+    for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const Skep__Revision *r = store_task_revision(s, t);
+
+        if (r != NULL && t->status->state <= SKEP__TASK_STATE__TASK_RUNNING)
+            add_spec(&k, r->spec);
+    }
+    qsort(k.list, k.count, sizeof(*k.list), compare_keys);
+    return k;
+}
+
+static bool is_needed(const struct keys *k, const char *names)
+{
+    char *rest = NULL;
+
+    for (const char *name = strtok_r(arena_strdup(k->arena, names), " ", &rest); name != NULL;
+         name = strtok_r(NULL, " ", &rest)) {
+        const char *key = key_of(k->arena, name);
+
+        if (bsearch(&key, k->list, k->count, sizeof(*k->list), compare_keys) != NULL)
+            return true;
+    }
+    return false;
+}
+
+int dispatcher_images_needed(const struct store *s, const char *node_id,
+                             const Skep__ImagesNeededRequest *req, struct arena *a,
+                             Skep__ImagesNeededResponse *ret)
+{
+    if (skep__images_needed_request__get_packed_size(req) > DISPATCHER_IMAGES_BYTES_MAX)
+        return -ERR_TOO_BIG;
+    const struct keys k = needed_keys(s, node_id, a);
+
+    skep__images_needed_response__init(ret);
+    ret->needed = arena_array(a, req->n_images, sizeof(*ret->needed));
+    for (size_t i = 0; i < req->n_images; i++)
+        ret->needed[ret->n_needed++] = is_needed(&k, req->images[i]);
+    return 0;
+}
