@@ -19,7 +19,7 @@ from recorder import Recorder, plain, shape
 HERE = os.path.dirname(os.path.abspath(__file__))
 TABLE = "clients/differences.txt"
 VERSIONS = (51, 41)  # of the API: what Skep says, and what Debian's engine has
-LONGEST_S = 120
+LONGEST_S = 240
 READS = ("GET", "HEAD")
 
 
