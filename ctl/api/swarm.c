@@ -1,13 +1,14 @@
 /* Handles /swarm and the paths below it: the swarm's settings and this host's membership. */
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 #include "common/text.h"
 #include "ctl/api/change.h"
 #include "ctl/json/fields.h"
 #include "ctl/json/json.h"
 
-enum { WAIT_JOIN_MS = 20000, DOCKER_SUBNET_SIZE = 24 };
+enum { WAIT_JOIN_MS = 20000, WAIT_AGENT_MS = 3000, POLL_AGENT_MS = 50, DOCKER_SUBNET_SIZE = 24 };
 
 #define LISTEN_DEFAULT "0.0.0.0:2377" /* what docker sends by default */
 
@@ -237,6 +238,21 @@ static int check_init(const json_t *o, struct err *e)
                               e);
 }
 
+/* Waits until the new manager's agent has described its node, as dockerd does: clients read and
+ * update the node at once. A dedicated manager has no agent, so the wait is short. */
+static void wait_for_agent(struct api_request *r, const char *node_id)
+{
+    for (int waited_ms = 0; waited_ms < WAIT_AGENT_MS; waited_ms += POLL_AGENT_MS) {
+        Skep__Object *o = NULL;
+        struct err e = { 0 };
+
+        if (object_get(r->c, SKEP__KIND__KIND_NODE, node_id, &o, &e) < 0 ||
+            (o->node->description != NULL && o->node->description->resources != NULL))
+            return;
+        (void)nanosleep(&(struct timespec){ .tv_nsec = POLL_AGENT_MS * 1000000L }, NULL);
+    }
+}
+
 int api_swarm_init(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__SwarmInitRequest body = SKEP__SWARM_INIT_REQUEST__INIT;
@@ -276,9 +292,12 @@ int api_swarm_init(struct api_request *r, struct api_answer *a, struct err *e)
     body.availability = h.availability;
     rc = join_call(r, SKEP__METHOD__METHOD_SWARM_INIT, &body.base,
                    &skep__swarm_init_response__descriptor, &m, e);
-    return rc < 0 ? rc
-                  : api_answer_json(a, 200,
-                                    json_string(((const Skep__SwarmInitResponse *)m)->node_id));
+    if (rc < 0)
+        return rc;
+    const char *node_id = ((const Skep__SwarmInitResponse *)m)->node_id;
+
+    wait_for_agent(r, node_id);
+    return api_answer_json(a, 200, json_string(node_id));
 }
 
 int api_swarm_join(struct api_request *r, struct api_answer *a, struct err *e)
