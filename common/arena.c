@@ -14,6 +14,7 @@ enum { BLOCK_BYTES_MIN = 992, BLOCK_BYTES_MAX = 1 << 18 };
 struct arena_block {
     struct arena_block *next;
     size_t used, size;
+    size_t before; /* the sizes of all older blocks */
     _Alignas(max_align_t) uint8_t data[];
 };
 
@@ -44,9 +45,15 @@ void arena_reset(struct arena *a)
     if (kept != NULL) {
         memset(kept->data, 0, kept->used);
         kept->used = 0;
+        kept->before = 0;
         kept->next = NULL;
     }
     a->blocks = kept;
+}
+
+size_t arena_size(const struct arena *a)
+{
+    return a->blocks != NULL ? a->blocks->before + a->blocks->size : 0;
 }
 
 void *arena_alloc(struct arena *a, size_t size)
@@ -60,6 +67,7 @@ void *arena_alloc(struct arena *a, size_t size)
 
         b = xcalloc(1, sizeof(*b) + bytes);
         b->size = bytes;
+        b->before = arena_size(a);
         b->next = a->blocks;
         a->blocks = b;
     }

@@ -18,6 +18,9 @@ void arena_deinit(struct arena *a);
 void arena_reset(struct arena *a);
 #define CLEANUP_ARENA __attribute__((cleanup(arena_deinit)))
 
+/* Returns the bytes that the arena holds, used or not. */
+size_t arena_size(const struct arena *a);
+
 /* Aligned for any type. Never NULL. */
 void *arena_alloc(struct arena *a, size_t size);
 void *arena_array(struct arena *a, size_t count, size_t size);

@@ -1,13 +1,17 @@
 /* Implements `ctl import`: recreates the objects that `docker … inspect` printed for another swarm.
  * Networks and configs come first; services are linked to them by name, because ids are valid only
  * in the source swarm. */
-#include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/buf.h"
 #include "ctl/base64.h"
 #include "ctl/file_object.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
+#include "ctl/parse/saved_text.h"
+
+enum { INPUT_BYTES_MAX = 64 << 20 };
 
 enum kind { NETWORK, SECRET, CONFIG, SERVICE, KINDS, NODE, UNKNOWN };
 
@@ -48,48 +52,57 @@ static const char *name_of(const json_t *o)
     return text_of(kind_of(o) == NETWORK ? o : json_member(o, "Spec"), "Name");
 }
 
-static bool at_end(FILE *f)
+/* Describes a syntax error in the JSON value that begins at text[start]. */
+static int refuse_syntax(const char *text, size_t start, const json_error_t *why, struct err *e)
 {
-    int next;
+    size_t end = MIN(start + (size_t)MAX(why->position, 1) - 1, strlen(text)), line = 1;
 
-    do
-        next = getc(f);
-    while (next == ' ' || next == '\n' || next == '\r' || next == '\t');
-    (void)ungetc(next, f);
-    return next == EOF;
+    for (size_t i = 0; i < end; i++)
+        line += text[i] == '\n' || (text[i] == '\r' && text[i + 1] != '\n');
+    const char *hint = saved_text_line_hint(text, strlen(text), line);
+
+    if (hint[0] == '\0' || strstr(hint, "tab") != NULL) /* JSON may be indented with tabs */
+        hint = "; this reads what docker inspect prints";
+    return err_set(e, ERR_INVALID, "line %zu: %.120s%s", line, why->text, hint);
 }
 
 /* Reads all JSON values of the input, which may hold the arrays of several inspect commands. */
-static int read_all(struct import *im, FILE *f, struct err *e)
+static int read_all(struct import *im, const char *text, struct err *e)
 {
+    size_t size = strlen(text), at = 0;
     json_error_t why;
 
-    while (!at_end(f)) {
-        json_t *part = json_loadf(f, JSON_DISABLE_EOF_CHECK, &why);
+    while ((at += strspn(text + at, " \t\r\n")) < size) {
+        json_t *part = json_loadb(text + at, size - at, JSON_DISABLE_EOF_CHECK, &why);
 
         if (part == NULL)
-            return err_set(e, ERR_INVALID, "line %d: %.120s; this reads what docker inspect prints",
-                           why.line, why.text);
+            return refuse_syntax(text, at, &why, e);
         if (json_is_array(part))
             (void)json_array_extend(im->objects, part);
         else
             (void)json_array_append(im->objects, part);
         json_decref(part);
+        at += (size_t)why.position;
     }
+    if (json_array_size(im->objects) == 0)
+        return err_set(e, ERR_INVALID,
+                       "the input has no objects; check that docker inspect succeeded");
     return 0;
 }
 
 static int read_input(struct import *im, const char *path, struct err *e)
 {
-    FILE *f = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    CLEANUP_BUF struct buf b = BUF_INIT(INPUT_BYTES_MAX);
+    const char *text = "";
+    int rc =
+        strcmp(path, "-") == 0 ? buf_read_all(&b, STDIN_FILENO, e) : buf_read_file(&b, path, e);
 
-    if (f == NULL)
-        return err_errno(e, errno, "open %.200s", path);
-    int rc = read_all(im, f, e);
-
-    if (f != stdin)
-        (void)fclose(f);
-    return rc;
+    if (rc == -ERR_TOO_BIG)
+        return err_set(e, ERR_TOO_BIG, "the input is larger than %d MB; import it in parts",
+                       INPUT_BYTES_MAX >> 20);
+    if (rc == 0)
+        rc = saved_text_decode(&im->c->arena, b.data, b.size, &text, e);
+    return rc < 0 ? rc : read_all(im, text, e);
 }
 
 /* Returns the name of the source swarm's network with this id, or NULL. */

@@ -63,6 +63,9 @@ int nodes_filter(struct ctl *c, Skep__ObjectFilter *f, bool *ret_none, struct er
             rc = parse_label(&c->arena, value, &f->n_node_labels, &f->node_labels, e);
         } else if (strcmp(key, "membership") == 0) {
             *ret_none |= strcasecmp(value, "accepted") != 0; /* every listed node is accepted */
+            if (strcasecmp(value, "accepted") != 0 && strcasecmp(value, "pending") != 0)
+                rc = err_set(e, ERR_INVALID,
+                             "invalid membership filter: '%.40s'; use accepted or pending", value);
         } else if (!role_parse(value, &role)) {
             rc = err_set(e, ERR_INVALID, "invalid role filter: '%.40s'; use worker or manager",
                          value);

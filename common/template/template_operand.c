@@ -104,13 +104,33 @@ int template_read_text(struct template_parser *p, struct operand *o)
     o->type = OPERAND_TEXT;
     o->text = text;
     while (*p->at != quote && rc == 0) {
-        if (quote == '"' && template_take(p, "\\"))
+        if (quote != '`' && template_take(p, "\\"))
             rc = unescape(p, &text[o->size++]);
         else
             text[o->size++] = *p->at++;
     }
     p->at++;
     return rc;
+}
+
+/* Parses a character constant such as 'b', whose value is the number of its code point. */
+static int read_character(struct template_parser *p, struct operand *o)
+{
+    int rc = template_read_text(p, o);
+    const uint8_t *bytes = (const uint8_t *)o->text;
+    size_t size = 1U + (bytes[0] >= 0xc0) + (bytes[0] >= 0xe0) + (bytes[0] >= 0xf0);
+    uint32_t value = size == 1 ? bytes[0] : bytes[0] & (0x7fU >> size);
+
+    if (rc < 0)
+        return rc;
+    if (o->size != size)
+        return template_parse_fail(p, "malformed character constant '%.40s'", o->text);
+    for (size_t i = 1; i < size; i++)
+        value = value << 6 | (bytes[i] & 0x3f);
+    o->type = OPERAND_CONST;
+    o->text = arena_printf(p->arena, "%" PRIu32, value);
+    o->size = strlen(o->text);
+    return 0;
 }
 
 /* Parses a number and rewrites it for JSON, which has no other bases (0x10), no 1_000 and no +1. */
@@ -191,6 +211,8 @@ static int read_operand(struct template_parser *p, struct operand *o)
 
     if (c == '"' || c == '`')
         return template_read_text(p, o);
+    if (c == '\'')
+        return read_character(p, o);
     if (template_take(p, "("))
         return read_parens(p, o);
     if (template_take(p, "$")) {

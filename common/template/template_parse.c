@@ -15,10 +15,10 @@ static int find_close(struct template_parser *p, const char **ret)
             *ret = c;
             return 0;
         }
-        if (*c != '"' && *c != '`')
+        if (*c != '"' && *c != '`' && *c != '\'')
             continue;
         for (char quote = *c++; c < p->limit && *c != quote; c++)
-            c += quote == '"' && *c == '\\';
+            c += quote != '`' && *c == '\\';
         if (c >= p->limit)
             return template_parse_fail(p, "unterminated quoted string");
     }

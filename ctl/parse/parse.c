@@ -7,8 +7,18 @@
 #include <time.h>
 
 #include "common/text.h"
+#include "ctl/parse/saved_text.h"
 
 #define BLANKS " \t\r\n" /* what separates shell words */
+
+int parse_check_memory(const struct arena *a, struct err *e)
+{
+    if (arena_size(a) <= PARSE_MEMORY_BYTES_MAX)
+        return 0;
+    return err_set(e, ERR_TOO_BIG,
+                   "the input takes more than %d MB with all that it repeats; split it up",
+                   PARSE_MEMORY_BYTES_MAX >> 20);
+}
 
 /* ---- lists ---- */
 
@@ -46,6 +56,20 @@ bool strings_has(const struct strings *s, const char *text)
             return true;
     }
     return false;
+}
+
+char *strings_join(struct arena *a, const struct strings *s, const char *separator)
+{
+    size_t size = 1, gap = strlen(separator);
+
+    for (size_t i = 0; i < s->count; i++)
+        size += strlen(s->items[i]) + gap;
+    char *text = arena_alloc(a, size), *to = text;
+    for (size_t i = 0; i < s->count; i++) {
+        to = mempcpy(to, separator, i > 0 ? gap : 0);
+        to = mempcpy(to, s->items[i], strlen(s->items[i]));
+    }
+    return text;
 }
 
 /* ---- fields and words ---- */
@@ -162,8 +186,14 @@ void kv_set(struct arena *a, size_t *count, Skep__KeyValue ***list, const char *
 {
     size_t at = 0;
 
-    while (at < *count && strcmp((*list)[at]->key, key) < 0)
-        at++;
+    for (size_t end = *count; at < end;) {
+        size_t middle = at + (end - at) / 2;
+
+        if (strcmp((*list)[middle]->key, key) < 0)
+            at = middle + 1;
+        else
+            end = middle;
+    }
     if (at < *count && strcmp((*list)[at]->key, key) == 0) {
         (*list)[at] = kv_new(a, key, value);
         return;
@@ -203,6 +233,17 @@ const char *kv_text(struct arena *a, size_t count, Skep__KeyValue *const *list)
     return text;
 }
 
+char *kv_pair(struct arena *a, const char *key, const char *value)
+{
+    char *text = arena_printf(a, "%s=%s", key, value);
+
+    for (size_t i = 0; key[i] != '\0'; i++) {
+        if (key[i] == '=')
+            text[i] = PARSE_KEY_EQUALS;
+    }
+    return text;
+}
+
 int parse_label(struct arena *a, const char *text, size_t *count, Skep__KeyValue ***list,
                 struct err *e)
 {
@@ -214,6 +255,8 @@ int parse_label(struct arena *a, const char *text, size_t *count, Skep__KeyValue
         return err_set(e, ERR_INVALID, "invalid label format: \"%.80s\"; write key=value", text);
     key = arena_strdup(a, text);
     key[size] = '\0';
+    for (char *p = strchr(key, PARSE_KEY_EQUALS); p != NULL; p = strchr(p, PARSE_KEY_EQUALS))
+        *p = '=';
     if (strpbrk(key, " \t") != NULL)
         return err_set(e, ERR_INVALID, "label '%.80s' contains whitespaces", key);
     kv_set(a, count, list, key, equals != NULL ? equals + 1 : "");
@@ -232,8 +275,10 @@ static bool same_name(const char *entry, const char *other)
 /* "NAME=value" in the place of an earlier NAME, else at the end. */
 static void env_set(struct arena *a, struct strings *env, const char *entry)
 {
+    size_t size = strcspn(entry, "=");
+
     for (size_t i = 0; i < env->count; i++) {
-        if (same_name(env->items[i], entry)) {
+        if (strncmp(env->items[i], entry, size) == 0 && same_name(env->items[i], entry)) {
             env->items[i] = arena_strdup(a, entry);
             return;
         }
@@ -269,31 +314,46 @@ int parse_env(struct arena *a, const char *text, parse_env_fn *get, struct strin
     return 0;
 }
 
+static int env_file_line(struct arena *a, const char *line, parse_env_fn *get, struct strings *env,
+                         struct err *e)
+{
+    size_t name_size = strcspn(line, "=");
+
+    if (!text_printable(line) && strchr(line, '\t') == NULL)
+        return err_set(e, ERR_INVALID, "not a line of UTF-8 text");
+    if (strcspn(line, " \t") < name_size)
+        return err_set(e, ERR_INVALID, "variable '%.60s' contains whitespaces%s", line,
+                       saved_text_hint(line, name_size));
+    if (line[name_size] == '\0' && get(line) == NULL)
+        return 0;
+    if (saved_text_hint(line, name_size)[0] != '\0')
+        return err_set(e, ERR_INVALID, "invalid variable name%s", saved_text_hint(line, name_size));
+    return parse_env(a, line, get, env, e);
+}
+
 int parse_env_file(struct arena *a, const char *text, parse_env_fn *get, struct strings *env,
                    struct err *e)
 {
-    for (unsigned number = 1; *text != '\0'; number++) {
-        size_t size = strcspn(text, "\n");
-        char *line = arena_strdup(a, text);
-        int rc;
+    const char *line_end = strchr(text, '\n') != NULL ? "\n" : "\r";
+    char *rest = arena_strdup(a, text);
+    size_t count = 0;
 
-        line[size] = '\0';
-        text += size + (text[size] == '\n' ? 1 : 0);
-        if (number == 1 && strncmp(line, "\xef\xbb\xbf", 3) == 0)
-            line += 3; /* a byte order mark */
+    if (strncmp(rest, "\xef\xbb\xbf", 3) == 0)
+        rest += 3; /* a byte order mark */
+    for (unsigned number = 1; rest != NULL; number++) {
+        char *line = strsep(&rest, line_end);
+
         line += strspn(line, " \t");
-        if (size > 0 && strlen(line) > 0 && line[strlen(line) - 1] == '\r')
+        if (line[0] != '\0' && line[strlen(line) - 1] == '\r')
             line[strlen(line) - 1] = '\0';
         if (line[0] == '\0' || line[0] == '#')
             continue;
-        if (!text_printable(line) && strchr(line, '\t') == NULL)
-            return err_set(e, ERR_INVALID, "line %u: not a line of UTF-8 text", number);
-        if (strcspn(line, " \t") < strcspn(line, "="))
-            return err_set(e, ERR_INVALID, "line %u: variable '%.60s' contains whitespaces", number,
-                           line);
-        if (strchr(line, '=') == NULL && get(line) == NULL)
-            continue;
-        rc = parse_env(a, line, get, env, e);
+        if (++count > PARSE_WORDS_MAX)
+            return err_set(e, ERR_TOO_BIG, "line %u: more than %d variables", number,
+                           PARSE_WORDS_MAX);
+        int rc = env_file_line(a, line, get, env, e);
+        if (rc == 0)
+            rc = parse_check_memory(a, e);
         if (rc < 0)
             return err_wrap(e, rc, "line %u", number);
     }

@@ -19,7 +19,16 @@ enum {
     PARSE_PORTS_MAX = 1024, /* of one --publish range */
     PARSE_IMAGE_BYTES_MAX = 512,
     PARSE_FILE_BYTES_MAX = 1 << 20, /* an --env-file */
+    PARSE_WORDS_MAX = 8192, /* variables of an env file, words of a command: what managers take */
+    PARSE_MEMORY_BYTES_MAX = 128 << 20,
 };
+
+/* Stands for '=' within the key of "key=value". UTF-8 text never has this byte. */
+#define PARSE_KEY_EQUALS '\xff'
+
+/* Refuses to go on once the arena holds PARSE_MEMORY_BYTES_MAX. Call it in every loop where a small
+ * input can repeat a large one. */
+int parse_check_memory(const struct arena *a, struct err *e) MUST_CHECK;
 
 /* Appends item to the repeated field list[0..count). */
 void list_grow(struct arena *a, size_t count, void **list);
@@ -41,6 +50,9 @@ struct strings {
 void strings_add(struct arena *a, struct strings *s, const char *text);
 bool strings_has(const struct strings *s, const char *text);
 
+/* Joins the strings, with separator between them. */
+char *strings_join(struct arena *a, const struct strings *s, const char *separator);
+
 /* Copies text into a without leading and trailing white space. */
 char *parse_trimmed(struct arena *a, const char *start, size_t size);
 /* Comma-separated fields with "quoted, fields". */
@@ -51,6 +63,8 @@ int parse_words(struct arena *a, const char *text, struct strings *ret, struct e
 /* "key=value" or "key" into a list that is kept sorted by key; a key that is there is replaced. */
 int parse_label(struct arena *a, const char *text, size_t *count, Skep__KeyValue ***list,
                 struct err *e) MUST_CHECK;
+/* Joins a key and a value for parse_label(), also when the key contains '='. */
+char *kv_pair(struct arena *a, const char *key, const char *value);
 void kv_set(struct arena *a, size_t *count, Skep__KeyValue ***list, const char *key,
             const char *value);
 /* False when there is no such key. */
@@ -110,7 +124,10 @@ int parse_preference(struct arena *a, const char *text, Skep__SpreadPreference *
 struct file_ref {
     const char *source;
     Skep__FileTarget *file; /* target: as given, else the source */
+    const char *warning;    /* NULL when there is none */
 };
+/* Returns a warning for a mode such as 440, which is decimal but looks octal; else NULL. */
+const char *parse_mode_warning(struct arena *a, const char *mode);
 int parse_file_ref(struct arena *a, const char *text, struct file_ref *ret,
                    struct err *e) MUST_CHECK;
 /* NAME, or name=NAME,alias=A,driver-opt=k=v */

@@ -308,10 +308,24 @@ static int file_mode(const char *value, uint32_t *ret, struct err *e)
     return 0;
 }
 
+const char *parse_mode_warning(struct arena *a, const char *mode)
+{
+    uint64_t value = 0;
+
+    if (strlen(mode) != 3 || mode[0] == '0' || strspn(mode, "01234567") != 3 ||
+        text_parse_u64(mode, &value, NULL) < 0)
+        return NULL;
+    return arena_printf(
+        a, "mode %s is decimal, as in Docker, and means 0%" PRIo64 "; write 0%s if you mean octal",
+        mode, value, mode);
+}
+
 static int file_field(struct arena *a, const struct field *f, struct file_ref *r, struct err *e)
 {
     if (f->value == NULL)
         return err_set(e, ERR_INVALID, "invalid field '%.60s' must be a key=value pair", f->key);
+    if (key_is(f, "mode"))
+        r->warning = parse_mode_warning(a, f->value);
     if (key_is(f, "source") || key_is(f, "src"))
         r->source = arena_strdup(a, f->value);
     else if (key_is(f, "target"))

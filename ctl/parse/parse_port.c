@@ -105,7 +105,7 @@ static int split_short(struct arena *a, const char *text, struct short_form *f, 
         rest++;
     }
     f->host_ip = rest;
-    if (!parse_is_ip(rest))
+    if (rest[0] != '\0' && !parse_is_ip(rest)) /* "${ADDRESS:-}:80:80" leaves it empty */
         return err_set(e, ERR_INVALID, "invalid IP address: %.60s", rest);
     return 0;
 }

@@ -223,8 +223,8 @@ int output_rows(struct ctl *c, const struct listing *l, json_t *rows)
         rc = print_each(c, "{{.ID}}", rows, &e);
     else if (format[0] == '\0' || strcmp(format, "table") == 0)
         rc = print_table(c, l, l->table, rows, &e);
-    else if (strncmp(format, "table ", 6) == 0)
-        rc = print_table(c, l, format + 6, rows, &e);
+    else if (strncmp(format, "table", 5) == 0)
+        rc = print_table(c, l, format + 5 + (format[5] == ' '), rows, &e);
     else if (strcmp(format, "raw") == 0)
         rc = print_each(c, l->raw, rows, &e);
     else

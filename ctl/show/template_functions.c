@@ -1,6 +1,10 @@
 /* Implements the template functions that docker adds to those of Go. */
 #include <ctype.h>
+#include <limits.h>
+#include <locale.h>
 #include <string.h>
+#include <wchar.h>
+#include <wctype.h>
 
 #include "common/template/template_tree.h"
 #include "common/text.h"
@@ -74,9 +78,14 @@ static int call_split(struct template_run *r, json_t *const *args, size_t count,
     const char *by = template_arg_text(args, count, 1);
     const char *end;
 
-    if (by[0] == '\0')
-        return template_fail(r, "split needs a string and a separator");
     *ret = json_array();
+    for (size_t size; by[0] == '\0' && *text != '\0'; text += size) { /* into characters */
+        for (size = 1; (text[size] & 0xc0) == 0x80;)
+            size++;
+        (void)json_array_append_new(*ret, json_stringn(text, size));
+    }
+    if (by[0] == '\0')
+        return 0;
     while ((end = strstr(text, by)) != NULL) {
         (void)json_array_append_new(*ret, json_stringn(text, (size_t)(end - text)));
         text = end + strlen(by);
@@ -102,35 +111,53 @@ static int call_join(struct template_run *r, json_t *const *args, size_t count, 
 
 /* Changes the case of every letter or, with `words`, of each word's first letter. Words consist of
  * letters, digits and '_'. */
-static int change_case(struct template_run *r, const json_t *value, bool words, int (*change)(int),
-                       json_t **ret)
+static int change_case(struct template_run *r, const json_t *value, bool words,
+                       wint_t (*change)(wint_t), json_t **ret)
 {
+    CLEANUP_BUF struct buf text = template_text_begin(r);
     struct buf b = template_text_begin(r);
-    int rc = template_print(&b, value);
+    locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0), before = uselocale(utf8);
+    bool in_word = false;
+    int rc = template_print(&text, value);
 
-    for (size_t i = 0; i < b.size; i++)
-        if (!words || i == 0 ||
-            (b.data[i - 1] < 0x80 && b.data[i - 1] != '_' && !isalnum(b.data[i - 1])))
-            b.data[i] = (uint8_t)change(b.data[i]);
+    for (size_t at = 0, size; rc == 0 && at < text.size; at += size) {
+        char changed[MB_LEN_MAX];
+        mbstate_t state = { 0 };
+        wchar_t c = 0;
+
+        size = mbrtowc(&c, buf_str(&text) + at, text.size - at, &state);
+        if (size == 0 || size > MB_LEN_MAX) { /* not a character of the locale: keep the byte */
+            size = 1;
+            rc = buf_append(&b, text.data + at, size);
+            continue;
+        }
+        rc =
+            buf_append(&b, changed,
+                       wcrtomb(changed, words && in_word ? c : (wchar_t)change((wint_t)c), &state));
+        in_word = c == L'_' || iswalnum((wint_t)c);
+    }
+    (void)uselocale(before);
+    if (utf8 != (locale_t)0)
+        freelocale(utf8);
     return template_text_end(r, &b, rc, ret);
 }
 
 static int call_lower(struct template_run *r, json_t *const *args, size_t count, json_t **ret)
 {
     (void)count; /* is 1 */
-    return change_case(r, args[0], false, tolower, ret);
+    return change_case(r, args[0], false, towlower, ret);
 }
 
 static int call_upper(struct template_run *r, json_t *const *args, size_t count, json_t **ret)
 {
     (void)count; /* is 1 */
-    return change_case(r, args[0], false, toupper, ret);
+    return change_case(r, args[0], false, towupper, ret);
 }
 
 static int call_title(struct template_run *r, json_t *const *args, size_t count, json_t **ret)
 {
     (void)count; /* is 1 */
-    return change_case(r, args[0], true, toupper, ret);
+    return change_case(r, args[0], true, towupper, ret);
 }
 
 /* pad TEXT BEFORE AFTER: blanks around a text that is not empty. */

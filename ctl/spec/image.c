@@ -55,9 +55,27 @@ static void take_platforms(struct arena *a, const json_t *list, struct image *to
     }
 }
 
+/* Returns the reason for a failed lookup as one line of text, or NULL when no engine runs here. */
+static const char *failure_reason(struct arena *a, CURLcode rc, const json_t *answer)
+{
+    const char *message = json_string_value(json_object_get(answer, "message"));
+
+    if (rc == CURLE_COULDNT_CONNECT)
+        return NULL;
+    if (rc != CURLE_OK)
+        return arena_printf(a, "The request to the engine failed: %s", curl_easy_strerror(rc));
+    char *text =
+        arena_printf(a, "The engine said: %.400s", message != NULL ? message : "no digest");
+    for (char *p = text; *p != '\0'; p++) {
+        if ((unsigned char)*p < ' ')
+            *p = ' ';
+    }
+    return text;
+}
+
 /* Fills in name and platforms; false when there is no engine, no registry or no such image. */
 static bool ask_engine(struct arena *a, const char *registry_auth, struct image *to,
-                       bool *ret_no_engine)
+                       const char **ret_reason)
 {
     CLEANUP_BUF struct buf answer = BUF_INIT(ANSWER_BYTES_MAX);
     CURL *curl = curl_easy_init();
@@ -73,13 +91,11 @@ static bool ask_engine(struct arena *a, const char *registry_auth, struct image 
     (void)curl_easy_setopt(curl, CURLOPT_URL,
                            arena_printf(a, "http://engine/distribution/%s/json", to->asked));
     (void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    (void)curl_easy_setopt(curl, CURLOPT_FAILONERROR, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)ANSWER_SECONDS_MAX);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_answer);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer);
     CURLcode rc = curl_easy_perform(curl);
-    *ret_no_engine = rc == CURLE_COULDNT_CONNECT;
     if (rc == CURLE_OK)
         root = json_loads(buf_str(&answer), 0, NULL);
     digest = json_string_value(json_object_get(json_object_get(root, "Descriptor"), "digest"));
@@ -87,6 +103,7 @@ static bool ask_engine(struct arena *a, const char *registry_auth, struct image 
         to->name = arena_printf(a, "%s@%s", to->asked, digest);
         take_platforms(a, json_object_get(root, "Platforms"), to);
     }
+    *ret_reason = failure_reason(a, rc, root);
     json_decref(root);
     curl_slist_free_all(headers);
     curl_easy_cleanup(curl);
@@ -95,19 +112,22 @@ static bool ask_engine(struct arena *a, const char *registry_auth, struct image 
 
 /* Returns the tasks' registry credentials, else the operator's own, which serve this lookup only
  * and go nowhere else. */
-static const char *credentials(struct ctl *c, const Skep__ContainerSpec *k)
+static const char *credentials(struct ctl *c, const Skep__ContainerSpec *k, struct err *e)
 {
     const char *own = "";
-    struct err e = { 0 };
 
     if (k->registry_auth[0] != '\0')
         return k->registry_auth;
-    return registry_auth_read(c, k->image, &own, &e) == 0 ? own : "";
+    if (registry_auth_read(c, k->image, &own, e) < 0)
+        return "";
+    *e = (struct err){ 0 };
+    return own;
 }
 
-static void say_unresolved(const struct ctl *c, const char *image, bool no_engine)
+static void say_unresolved(const struct ctl *c, const char *image, const char *reason,
+                           const struct err *credentials_error)
 {
-    if (no_engine)
+    if (reason == NULL)
         (void)fprintf(
             c->err,
             "No Docker engine answers on this host, so nobody looks up what %s stands for "
@@ -118,14 +138,17 @@ static void say_unresolved(const struct ctl *c, const char *image, bool no_engin
         (void)fprintf(c->err,
                       "image %s could not be accessed on a registry to record its digest. Each "
                       "node will access it independently, possibly leading to different nodes "
-                      "running different versions of the image.\n",
-                      image);
+                      "running different versions of the image. %s\n",
+                      image, reason);
+    if (reason != NULL && credentials_error->code != 0)
+        (void)fprintf(c->err, "The lookup used no credentials: %s\n", credentials_error->message);
 }
 
 const struct image *image_resolve(struct images *known, struct ctl *c, const Skep__ContainerSpec *k)
 {
     struct image *image = known->first;
-    bool no_engine = false;
+    const char *reason = NULL;
+    struct err e = { 0 };
 
     while (image != NULL && strcmp(image->asked, k->image) != 0)
         image = image->next;
@@ -135,8 +158,8 @@ const struct image *image_resolve(struct images *known, struct ctl *c, const Ske
         known->first = image;
         if (strchr(k->image, '@') != NULL)
             image->name = k->image;
-        else if (!ask_engine(&c->arena, credentials(c, k), image, &no_engine))
-            say_unresolved(c, k->image, no_engine);
+        else if (!ask_engine(&c->arena, credentials(c, k, &e), image, &reason))
+            say_unresolved(c, k->image, reason, &e);
     }
     return image->name[0] != '\0' ? image : NULL;
 }

@@ -72,7 +72,13 @@ static int encode_entry(struct arena *a, const json_t *entry, const char *regist
         *colon = '\0';
         (void)json_object_set_new(out, "username", json_string(plain));
         (void)json_object_set_new(out, "password", json_string(colon + 1));
+    } else if (member(entry, "username")[0] != '\0') {
+        (void)json_object_set_new(out, "username", json_string(member(entry, "username")));
+        (void)json_object_set_new(out, "password", json_string(member(entry, "password")));
     }
+    if (member(entry, "registrytoken")[0] != '\0')
+        (void)json_object_set_new(out, "registrytoken",
+                                  json_string(member(entry, "registrytoken")));
     if (member(entry, "identitytoken")[0] != '\0')
         (void)json_object_set_new(out, "identitytoken",
                                   json_string(member(entry, "identitytoken")));
@@ -98,6 +104,12 @@ static int ask_helper(struct arena *a, const char *helper, const char *registry,
     return encode(a, out, registry, ret, e);
 }
 
+static bool has_credentials(const json_t *entry)
+{
+    return member(entry, "auth")[0] != '\0' || member(entry, "username")[0] != '\0' ||
+           member(entry, "identitytoken")[0] != '\0' || member(entry, "registrytoken")[0] != '\0';
+}
+
 int registry_auth(struct arena *a, const char *text, const char *image, const char **ret,
                   struct err *e)
 {
@@ -115,17 +127,38 @@ int registry_auth(struct arena *a, const char *text, const char *image, const ch
     entry = find_entry(json_object_get(config, "auths"), registry);
     helper = member(json_object_get(config, "credHelpers"), server_of(registry));
     bool own = helper[0] != '\0'; /* this registry's */
-    if (helper[0] == '\0' && member(entry, "auth")[0] == '\0' &&
-        member(entry, "identitytoken")[0] == '\0')
+    if (!own)
         helper = member(config, "credsStore");
     if (helper[0] != '\0')
         rc = ask_helper(a, helper, registry, ret, e);
     if (helper[0] != '\0' && rc < 0 && entry == NULL && !own)
         rc = 0; /* nobody logged in there: docker, too, goes on without */
-    else if (helper[0] == '\0' && entry != NULL)
+    else if (entry != NULL &&
+             (helper[0] == '\0' || (!own && (*ret)[0] == '\0' && has_credentials(entry))))
         rc = encode_entry(a, entry, registry, ret, e);
     json_decref(config);
     return rc;
+}
+
+/* Reads DOCKER_AUTH_CONFIG, which has the format of config.json. Returns "" when it has nothing for
+ * the image. As docker does, warns of a bad value and goes on without it. */
+static const char *from_environment(struct ctl *c, const char *image)
+{
+    const char *text = getenv("DOCKER_AUTH_CONFIG"), *auth = "";
+    const char *registry = image_registry(&c->arena, image);
+
+    if (text == NULL || text[0] == '\0')
+        return "";
+    json_t *config = json_loads(text, 0, NULL);
+    const json_t *entry = find_entry(json_object_get(config, "auths"), registry);
+
+    if (config == NULL ||
+        (has_credentials(entry) && encode_entry(&c->arena, entry, registry, &auth, NULL) < 0))
+        (void)fprintf(
+            c->err,
+            "Warning: DOCKER_AUTH_CONFIG is ignored: it is not a valid docker configuration\n");
+    json_decref(config);
+    return auth;
 }
 
 int registry_auth_read(struct ctl *c, const char *image, const char **ret, struct err *e)
@@ -137,12 +170,14 @@ int registry_auth_read(struct ctl *c, const char *image, const char **ret, struc
         dir != NULL && dir[0] != '\0'
             ? arena_printf(&c->arena, "%s/config.json", dir)
             : arena_printf(&c->arena, "%s/.docker/config.json", home != NULL ? home : "");
+
+    *ret = from_environment(c, image);
+    if ((*ret)[0] != '\0')
+        return 0;
     int rc = buf_read_file(&b, path, e);
 
-    if (rc == -ERR_NOT_FOUND) {
-        *ret = "";
+    if (rc == -ERR_NOT_FOUND)
         return 0;
-    }
     if (rc == 0)
         rc = registry_auth(&c->arena, buf_str(&b), image, ret, e);
     if (b.data != NULL)

@@ -398,6 +398,8 @@ int spec_add_mounts(struct ctl *c, const char *flag, Skep__ContainerSpec *k, str
 
         if (parse_mount(&c->arena, value, dir, &m, e) < 0)
             return spec_bad_value(c, flag, value);
+        if (parse_check_memory(&c->arena, e) < 0)
+            return -ERR_TOO_BIG;
         if (strings_has(&targets, m->target)) {
             (void)err_set(e, ERR_INVALID, "duplicate mount point: %.80s", m->target);
             return spec_bad_value(c, flag, value);

@@ -46,7 +46,7 @@ int registry_auth(struct arena *a, const char *text, const char *image, const ch
  * none. */
 int credential_helper_get(struct arena *a, const char *name, const char *server, json_t **ret,
                           struct err *e) MUST_CHECK;
-/* Reads $DOCKER_CONFIG/config.json or ~/.docker/config.json. */
+/* Reads $DOCKER_AUTH_CONFIG, then $DOCKER_CONFIG/config.json or ~/.docker/config.json. */
 int registry_auth_read(struct ctl *c, const char *image, const char **ret,
                        struct err *e) MUST_CHECK;
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "ctl/parse/saved_text.h"
 #include "ctl/spec/spec.h"
 
 static int set_mode(struct ctl *c, Skep__ServiceSpec *s, struct err *e)
@@ -59,11 +60,14 @@ int spec_env(struct ctl *c, struct strings *env, struct err *e)
     for (size_t i = 0; i < flags_list_count(c->flags, "env-file"); i++) {
         CLEANUP_BUF struct buf b = BUF_INIT(PARSE_FILE_BYTES_MAX);
         const char *path = flags_list_at(c->flags, "env-file", i);
+        const char *text = "";
 
         rc = buf_read_file(&b, path, e);
         if (rc < 0)
             return rc;
-        rc = parse_env_file(&c->arena, buf_str(&b), getenv, env, e);
+        rc = saved_text_decode(&c->arena, b.data, b.size, &text, e);
+        if (rc == 0)
+            rc = parse_env_file(&c->arena, text, getenv, env, e);
         if (rc < 0)
             return err_wrap(e, rc, "env file %s", path);
     }

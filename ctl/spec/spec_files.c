@@ -7,7 +7,11 @@ static int reference(struct ctl *c, const char *flag, size_t i, struct file_ref 
 {
     const char *value = flags_list_at(c->flags, flag, i);
 
-    return parse_file_ref(&c->arena, value, ret, e) < 0 ? spec_bad_value(c, flag, value) : 0;
+    if (parse_file_ref(&c->arena, value, ret, e) < 0)
+        return spec_bad_value(c, flag, value);
+    if (ret->warning != NULL)
+        (void)fprintf(c->err, "Warning: --%s %s: %s\n", flag, ret->source, ret->warning);
+    return 0;
 }
 
 /* Adds the secrets of flag to k; each replaces a secret that already had the same target. */

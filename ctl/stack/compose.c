@@ -9,6 +9,7 @@
 
 #include "common/assert.h"
 #include "common/text.h"
+#include "ctl/parse/saved_text.h"
 #include "ctl/stack/merge.h"
 #include "ctl/stack/schema.h"
 
@@ -53,9 +54,9 @@ const char *compose_bool(const char *text)
     return text_parse_bool(text, &value, NULL) < 0 ? text : value ? "true" : "false";
 }
 
-static void note(struct compose *c, struct strings *list, const char *text)
+void compose_note(struct compose *c, struct strings *list, const char *text)
 {
-    if (!strings_has(list, text))
+    if (list->count < COMPOSE_NOTES_MAX && !strings_has(list, text))
         strings_add(c->arena, list, text);
 }
 
@@ -116,7 +117,10 @@ static int read_value(struct compose *c, const struct reading *r, const struct v
 
 static int expected(const struct reading *r, const char *what, struct err *e)
 {
-    return compose_refuse(r->from, r->where, e, "must be %s", what);
+    const char *text = r->from->value->text;
+
+    return compose_refuse(r->from, r->where, e, "must be %s%s", what,
+                          saved_text_hint(text, strlen(text)));
 }
 
 /* Adds one text value, which is a list item or stands alone. */
@@ -176,6 +180,8 @@ static int read_words(struct compose *c, const struct reading *r, const struct v
     }
     if (rc < 0)
         return compose_blame(r->from, r->where, rc, e);
+    if (words.count > PARSE_WORDS_MAX)
+        return compose_refuse(r->from, r->where, e, "more than %d words", PARSE_WORDS_MAX);
     for (size_t i = 0; i < words.count; i++) {
         struct member m = { .value = value_text(c->arena, words.items[i]), .at = r->from->at };
 
@@ -225,11 +231,52 @@ static int read_pairs(struct compose *c, const struct reading *r, const struct v
 static int unknown_key(const struct reading *r, const struct member *m, struct err *e)
 {
     const char *nearest = schema_nearest(r->key->keys, m->key);
+    const char *hint = saved_text_hint(m->key, strlen(m->key));
 
+    if (hint[0] != '\0')
+        return compose_refuse(m, r->where, e, "unknown key \"%.60s\"%s", m->key, hint);
     if (nearest != NULL)
         return compose_refuse(m, r->where, e, "unknown key \"%.60s\"; did you mean \"%s\"?", m->key,
                               nearest);
     return compose_refuse(m, r->where, e, "unknown key \"%.60s\"", m->key);
+}
+
+/* Records an invalid value and lets reading go on, so that one run names all errors of a file. */
+static int go_on(struct compose *c, int rc, const struct err *e)
+{
+    if (rc != -ERR_INVALID || c->errors.count == COMPOSE_NOTES_MAX)
+        return rc;
+    compose_note(c, &c->errors, err_message(e, rc));
+    return 0;
+}
+
+/* Adds the normal form of a record's member to `to`. */
+static int read_member(struct compose *c, const struct reading *r, const struct member *from,
+                       struct value *to, struct err *e)
+{
+    const struct key *key = schema_find(r->key->keys, from->key);
+    struct reading below = { .key = key, .from = from };
+    struct member m = *from;
+
+    if (strncmp(m.key, "x-", 2) == 0) {
+        value_add(c->arena, to, &m);
+        return 0;
+    }
+    if (key == NULL)
+        return unknown_key(r, &m, e);
+    below.where = arena_printf(c->arena, "%s%s%s", r->where, r->where[0] != '\0' ? "." : "", m.key);
+    if (key->fate == FATE_REFUSED)
+        return compose_refuse(&m, below.where, e, "%s", key->why);
+    if (key->fate == FATE_UNSUPPORTED || key->fate == FATE_UNKNOWN)
+        compose_note(c, &c->unsupported, key->name);
+    if (key->fate == FATE_DEPRECATED)
+        compose_note(c, &c->deprecated, arena_printf(c->arena, "%s: %s", key->name, key->why));
+    if (key->fate == FATE_UNKNOWN)
+        return 0;
+    int rc = read_value(c, &below, &m.value, e);
+    if (rc == 0)
+        value_add(c->arena, to, &m);
+    return rc;
 }
 
 static int read_record(struct compose *c, const struct reading *r, const struct value **ret,
@@ -237,38 +284,14 @@ static int read_record(struct compose *c, const struct reading *r, const struct 
 {
     const struct value *from = r->from->value;
     struct value *to = value_new(c->arena, VALUE_MAP);
+    int rc = 0;
 
     if (from->kind != VALUE_MAP)
         return expected(r, "a mapping", e);
-    for (size_t i = 0; i < from->count; i++) {
-        struct member m = from->members[i];
-        const struct key *key = schema_find(r->key->keys, m.key);
-        const char *dot = r->where[0] != '\0' ? "." : "";
-        struct reading below = { .key = key, .from = &from->members[i] };
-        int rc;
-
-        if (strncmp(m.key, "x-", 2) == 0) {
-            value_add(c->arena, to, &m);
-            continue;
-        }
-        if (key == NULL)
-            return unknown_key(r, &m, e);
-        below.where = arena_printf(c->arena, "%s%s%s", r->where, dot, m.key);
-        if (key->fate == FATE_REFUSED)
-            return compose_refuse(&m, below.where, e, "%s", key->why);
-        if (key->fate == FATE_UNSUPPORTED || key->fate == FATE_UNKNOWN)
-            note(c, &c->unsupported, key->name);
-        if (key->fate == FATE_DEPRECATED)
-            note(c, &c->deprecated, arena_printf(c->arena, "%s: %s", key->name, key->why));
-        if (key->fate == FATE_UNKNOWN)
-            continue;
-        rc = read_value(c, &below, &m.value, e);
-        if (rc < 0)
-            return rc;
-        value_add(c->arena, to, &m);
-    }
+    for (size_t i = 0; rc == 0 && i < from->count; i++)
+        rc = go_on(c, read_member(c, r, &from->members[i], to, e), e);
     *ret = to;
-    return 0;
+    return rc;
 }
 
 /* A record of a list, or one that has a name. Texts and nulls are for `complete` to understand. */
@@ -281,6 +304,11 @@ static int add_record(struct compose *c, const struct reading *r, const struct m
 
     if (m.key != NULL)
         record.where = arena_printf(c->arena, "%s.%s", r->where, m.key);
+    if (parse_check_memory(c->arena, e) < 0)
+        return compose_blame(&m, record.where, -ERR_TOO_BIG, e);
+    if (m.key != NULL && saved_text_hint(m.key, strlen(m.key))[0] != '\0')
+        return compose_refuse(&m, record.where, e, "invalid name%s",
+                              saved_text_hint(m.key, strlen(m.key)));
     if (m.value->kind == VALUE_MAP || m.value->kind == VALUE_LIST || r->key->complete == NULL)
         rc = read_record(c, &record, &m.value, e);
     if (rc < 0)
@@ -314,10 +342,20 @@ static int read_records(struct compose *c, const struct reading *r, const struct
             m.key = m.value->text;
             m.value = value_new(c->arena, VALUE_NULL);
         }
-        rc = add_record(c, r, &m, to, e);
+        rc = go_on(c, add_record(c, r, &m, to, e), e);
     }
     *ret = to;
     return rc;
+}
+
+static void warn_of_mode(struct compose *c, const struct reading *r)
+{
+    const char *warning = parse_mode_warning(c->arena, r->from->value->text);
+
+    if (warning != NULL)
+        compose_note(c, &c->warnings,
+                     arena_printf(c->arena, "%s:%u: %s: %s", r->from->at.file, r->from->at.line,
+                                  r->where, warning));
 }
 
 static int read_value(struct compose *c, const struct reading *r, const struct value **ret,
@@ -328,6 +366,10 @@ static int read_value(struct compose *c, const struct reading *r, const struct v
     *ret = from;
     if (from->kind == VALUE_NULL)
         return 0;
+    if (parse_check_memory(c->arena, e) < 0)
+        return compose_blame(r->from, r->where, -ERR_TOO_BIG, e);
+    if (r->key->shape == SHAPE_MODE)
+        warn_of_mode(c, r);
     switch (r->key->shape) {
     case SHAPE_TEXT:
     case SHAPE_BOOL:
@@ -389,7 +431,7 @@ static int interpolate_file(struct compose *c, const struct value **root, struct
     return rc;
 }
 
-static int fill_environments(struct compose *c, const struct value **root, struct err *e)
+static int finish_services(struct compose *c, const struct value **root, struct err *e)
 {
     const struct member *services = value_find(*root, "services");
     struct value *to, *all;
@@ -401,36 +443,88 @@ static int fill_environments(struct compose *c, const struct value **root, struc
     all = value_copy(c->arena, services->value);
     ASSERT(*root != NULL && to->members != NULL);
     to->members[services - (*root)->members].value = all;
-    for (size_t i = 0; rc == 0 && i < all->count; i++)
-        rc = compose_environment(c, &all->members[i], &all->members[i].value, e);
+    for (size_t i = 0; rc == 0 && i < all->count; i++) {
+        all->members[i].value = compose_move_limits(c, all->members[i].value);
+        if (!c->verbatim)
+            rc = compose_environment(c, &all->members[i], &all->members[i].value, e);
+    }
     *root = to;
     return rc;
 }
 
-int compose_add(struct compose *c, const char *name, const char *text, size_t size, struct err *e)
+static int merge_file(struct compose *c, const struct value *root, struct err *e)
+{
+    int rc = finish_services(c, &root, e);
+
+    if (rc < 0)
+        return rc;
+    c->root = c->root == NULL ? root : merge_records(c->arena, schema_root(), c->root, root);
+    return parse_check_memory(c->arena, e);
+}
+
+/* Removes the keys that a file tags from the earlier files, and merges those again. The merged tree
+ * would not do: it no longer tells env_file from environment. */
+static int apply_tags(struct compose *c, const struct value *tagged, struct err *e)
+{
+    int rc = 0;
+
+    c->root = NULL;
+    for (size_t i = 0; rc == 0 && i < c->files->count; i++) {
+        struct member *file = &c->files->members[i];
+
+        file->value = merge_drop_tagged(c->arena, file->value, tagged);
+        rc = merge_file(c, file->value, e);
+    }
+    return rc;
+}
+
+static int add_file(struct compose *c, const char *name, const char *text, size_t size,
+                    struct err *e)
 {
     const struct key top = { .name = "", .shape = SHAPE_RECORD, .keys = schema_root() };
     struct member file = { .at = { arena_strdup(c->arena, name), 1 } };
     struct reading r = { .key = &top, .from = &file, .where = "" };
-    const struct value *root = NULL;
+    const struct value *root = NULL, *tagged = NULL;
     unsigned more = 0;
     int rc = value_parse(c->arena, name, text, size, &file.value, &more, e);
 
     if (more > 0)
-        note(c, &c->warnings,
-             arena_printf(c->arena, "%s:%u: a second document begins here; only the first is read",
-                          name, more));
+        compose_note(c, &c->warnings,
+                     arena_printf(c->arena,
+                                  "%s:%u: a second document begins here; only the first is read",
+                                  name, more));
     if (rc == 0 && file.value->kind == VALUE_NULL)
         rc = err_set(e, ERR_INVALID, "%s: the file is empty", name);
-    if (rc == 0)
-        rc = check_version(file.value, e);
+    if (rc == 0) {
+        tagged = file.value;
+        file.value = merge_drop_reset(c->arena, tagged);
+        rc = go_on(c, check_version(file.value, e), e);
+    }
     if (rc == 0 && !c->verbatim)
         rc = interpolate_file(c, &file.value, e);
     if (rc == 0)
         rc = read_record(c, &r, &root, e);
-    if (rc == 0 && !c->verbatim)
-        rc = fill_environments(c, &root, e);
-    if (rc == 0)
-        c->root = c->root == NULL ? root : merge_records(c->arena, schema_root(), c->root, root);
-    return rc;
+    if (rc < 0 || c->errors.count > 0)
+        return rc;
+    if (tagged->has_tags)
+        rc = apply_tags(c, tagged, e);
+    file.value = root;
+    value_add(c->arena, c->files, &file);
+    return rc < 0 ? rc : merge_file(c, root, e);
+}
+
+int compose_add(struct compose *c, const char *name, const char *text, size_t size, struct err *e)
+{
+    struct err last = { 0 };
+
+    c->errors = (struct strings){ 0 };
+    if (c->files == NULL)
+        c->files = value_new(c->arena, VALUE_LIST);
+    int rc = add_file(c, name, text, size, &last);
+
+    if (rc < 0)
+        strings_add(c->arena, &c->errors, err_message(&last, rc));
+    if (c->errors.count == 0)
+        return 0;
+    return err_set(e, rc < 0 ? (enum err_code) - rc : ERR_INVALID, "%s", c->errors.items[0]);
 }

@@ -11,7 +11,9 @@
 #include "ctl/stack/interpolate.h"
 #include "ctl/stack/value.h"
 
-enum { COMPOSE_PORTS_MAX = 16384 }; /* of all files, ranges written out */
+enum { MOUNT_OPTIONS_BYTES_MAX = 256 }; /* after the colon of a volume or tmpfs in short form */
+enum { COMPOSE_NOTES_MAX = 100 };       /* warnings of one kind, or errors, that one run reports */
+enum { COMPOSE_PORTS_MAX = 16384 };     /* of all files, ranges written out */
 
 /* Reads a file's text into the arena a. */
 typedef int compose_read_fn(struct arena *a, const char *path, const char **ret, struct err *e);
@@ -27,13 +29,18 @@ struct compose {
     struct strings unsupported; /* keys */
     struct strings deprecated;  /* "key: why" */
     struct strings warnings;
+    struct strings errors; /* all that were found; compose_add() returns the first */
     size_t port_count;
+    size_t variable_cost; /* see environment.c */
+    struct value *files;  /* a list with the normal form of each file, before env_file is read */
     const struct value *root; /* of all files so far; NULL before the first */
 };
 
 /* Reads a file and merges it over those before. name is for messages. */
 int compose_add(struct compose *c, const char *name, const char *text, size_t size,
                 struct err *e) MUST_CHECK;
+/* Adds text to one of c's lists, unless it is there already or the list is full. */
+void compose_note(struct compose *c, struct strings *list, const char *text);
 /* "FILE:LINE: where: why", as -ERR_INVALID. */
 int compose_refuse(const struct member *m, const char *where, struct err *e, const char *format,
                    ...) PRINTF(4, 5);
@@ -48,6 +55,8 @@ const char *compose_bool(const char *text);
 /* Returns the text v as a decimal number, if docker reads it as one; else with its text unchanged.
  */
 const struct value *compose_number(struct arena *a, const struct value *v);
+/* limits.c: returns the service with keys such as mem_limit moved to deploy.resources. */
+const struct value *compose_move_limits(struct compose *c, const struct value *service);
 /* environment.c: returns the service with its variables filled in and env_file removed. */
 int compose_environment(struct compose *c, const struct member *service, const struct value **ret,
                         struct err *e) MUST_CHECK;

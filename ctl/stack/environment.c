@@ -5,6 +5,10 @@
 
 #include "ctl/stack/schema.h"
 
+/* Setting a variable searches those before it. This many steps allow 10 000 services with 100
+ * variables from files, or three with the most that a service may have. */
+enum { VARIABLE_COST_MAX = 250000000 };
+
 /* Sets a variable from "NAME=value", or from "NAME" when it has no value anywhere. */
 static void set_variable(struct compose *c, struct value *to, const char *text,
                          const struct member *like)
@@ -23,12 +27,19 @@ static int add_file(struct compose *c, const struct member *path, struct value *
 {
     struct strings env = { 0 };
     const char *text;
-    int rc = c->read_file(c->arena, path->value->text, &text, e);
+    int rc = parse_check_memory(c->arena, e);
 
+    if (rc == 0)
+        rc = c->read_file(c->arena, path->value->text, &text, e);
     if (rc == 0)
         rc = err_wrap(e, parse_env_file(c->arena, text, c->variables.get, &env, e), "env file %s",
                       path->value->text);
-    for (size_t i = 0; i < env.count; i++)
+    c->variable_cost += env.count * (env.count + to->count);
+    if (rc == 0 && c->variable_cost > VARIABLE_COST_MAX)
+        rc =
+            err_set(e, ERR_TOO_BIG,
+                    "the services' env files have too many variables together; split the stack up");
+    for (size_t i = 0; rc == 0 && i < env.count; i++)
         set_variable(c, to, env.items[i], path);
     return rc;
 }
@@ -62,8 +73,11 @@ int compose_environment(struct compose *c, const struct member *service, const s
             return compose_blame(path, arena_printf(c->arena, "services.%s.env_file", service->key),
                                  rc, e);
     }
-    for (size_t i = 0; own != NULL && i < own->value->count; i++)
+    for (size_t i = 0; own != NULL && i < own->value->count; i++) {
         add_variable(c, &own->value->members[i], to);
+        if (parse_check_memory(c->arena, e) < 0)
+            return compose_blame(own, "", -ERR_TOO_BIG, e);
+    }
     for (size_t i = 0; i < service->value->count; i++) {
         struct member m = service->value->members[i];
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "ctl/parse/saved_text.h"
 #include "ctl/stack/compose.h"
 #include "ctl/stack/stack.h"
 
@@ -23,9 +24,10 @@ static int read_file(struct arena *a, const char *path, const char **ret, struct
     CLEANUP_BUF struct buf b = BUF_INIT(PARSE_FILE_BYTES_MAX);
     int rc = buf_read_file(&b, path, e);
 
-    if (rc == 0)
-        *ret = arena_strdup(a, buf_str(&b));
-    return rc;
+    if (rc < 0)
+        return rc;
+    rc = saved_text_decode(a, b.data, b.size, ret, e);
+    return rc < 0 ? err_wrap(e, rc, "env file %s", path) : 0;
 }
 
 /* Relative paths start at the first file's folder, of standard input at the current one. */
@@ -90,6 +92,10 @@ int stack_read(struct ctl *c, bool verbatim, const struct value **ret, struct er
         files.dir = folder_of(c, names.items[0]);
     for (size_t i = 0; rc == 0 && i < names.count; i++)
         rc = add_file(&files, names.items[i], e);
+    for (size_t i = 1; i < files.errors.count; i++) { /* the caller prints the last one */
+        (void)fprintf(c->err, "%s\n", files.errors.items[i - 1]);
+        rc = err_set(e, ERR_INVALID, "%s", files.errors.items[i]);
+    }
     if (rc < 0)
         return rc;
     tell_ignored(c, &files);

@@ -48,7 +48,7 @@ static int put_variable(struct variables *v, struct arena *a, const char *name, 
 {
     const char *value = v->get(name);
 
-    if (value == NULL && !strings_has(&v->unset, name))
+    if (value == NULL && v->unset.count < INTERPOLATE_UNSET_MAX && !strings_has(&v->unset, name))
         strings_add(a, &v->unset, name);
     return value != NULL ? put(to, value, strlen(value), e) : 0;
 }
@@ -148,6 +148,8 @@ int interpolate_tree(struct arena *a, const struct member *m, struct variables *
     if (copy->kind == VALUE_TEXT) {
         copy->plain = false; /* a variable's value is always a string */
         rc = interpolate_text(a, copy->text, v, &copy->text, e);
+        if (rc == 0)
+            rc = parse_check_memory(a, e);
         return rc < 0 ? err_wrap(e, rc, "%s:%u", m->at.file, m->at.line) : 0;
     }
     for (size_t i = 0; rc == 0 && i < copy->count; i++)

@@ -11,6 +11,7 @@
 enum {
     INTERPOLATE_BYTES_MAX = 1 << 20, /* of one text afterwards */
     INTERPOLATE_DEPTH_MAX = 8,       /* defaults in defaults */
+    INTERPOLATE_UNSET_MAX = 256,     /* names that are remembered for warnings */
 };
 
 struct variables {

@@ -10,21 +10,22 @@ static const char *text_or(const struct value *record, const char *name, const c
     return text[0] == '\0' && standard != NULL ? standard : text;
 }
 
-/* Tells whether two records describe the same thing: all members in same_by ("published
- * protocol=tcp") must agree. */
-static bool is_same(struct arena *a, const struct key *key, const struct value *x,
-                    const struct value *y)
+/* Returns a text that is equal for records that describe the same thing, made of the members in
+ * same_by ("published protocol=tcp"). Returns NULL when the record lacks one of them. */
+static const char *identity(struct arena *a, const struct key *key, const struct value *record)
 {
     char *names = key->same_by != NULL ? arena_strdup(a, key->same_by) : NULL;
+    const char *id = NULL;
 
     for (char *rest = strsep(&names, " "); rest != NULL; rest = strsep(&names, " ")) {
         const char *name = strsep(&rest, "=");
-        const char *text = text_or(x, name, rest);
+        const char *text = text_or(record, name, rest);
 
-        if (text[0] == '\0' || strcmp(text, text_or(y, name, rest)) != 0)
-            return false;
+        if (text[0] == '\0')
+            return NULL;
+        id = id != NULL ? arena_printf(a, "%s %s", id, text) : text;
     }
-    return key->same_by != NULL;
+    return id;
 }
 
 static bool has_text(const struct value *list, const char *text)
@@ -52,12 +53,15 @@ static const struct value *merge_list(struct arena *a, const struct key *key,
                                       const struct value *base, const struct value *over)
 {
     struct value *to = value_copy(a, base);
+    const char **ids = arena_array(a, base->count + 1, sizeof(*ids));
 
+    for (size_t i = 0; i < base->count; i++)
+        ids[i] = identity(a, key, base->members[i].value);
     for (size_t i = 0; i < over->count; i++) {
-        size_t at = 0;
+        const char *id = identity(a, key, over->members[i].value);
+        size_t at = id != NULL ? 0 : base->count;
 
-        while (at < base->count &&
-               !is_same(a, key, base->members[at].value, over->members[i].value))
+        while (at < base->count && (ids[at] == NULL || strcmp(ids[at], id) != 0))
             at++;
         if (at < base->count)
             to->members[at] = over->members[i];
@@ -158,6 +162,43 @@ const struct value *merge_records(struct arena *a, const struct key *keys, const
         if (there != NULL && key != NULL)
             m.value = merge_value(a, key, there, m.value);
         value_set(a, to, &m);
+    }
+    return to;
+}
+
+const struct value *merge_drop_tagged(struct arena *a, const struct value *base,
+                                      const struct value *over)
+{
+    if (!over->has_tags || base->kind != VALUE_MAP)
+        return base;
+    struct value *to = value_new(a, VALUE_MAP);
+
+    for (size_t i = 0; i < base->count; i++) {
+        struct member m = base->members[i];
+        const struct member *later = value_find(over, m.key);
+
+        if (later != NULL && later->value->tag != VALUE_TAG_NONE)
+            continue;
+        if (later != NULL)
+            m.value = merge_drop_tagged(a, m.value, later->value);
+        value_add(a, to, &m);
+    }
+    return to;
+}
+
+const struct value *merge_drop_reset(struct arena *a, const struct value *v)
+{
+    if (!v->has_tags)
+        return v;
+    struct value *to = value_new(a, v->kind);
+
+    for (size_t i = 0; i < v->count; i++) {
+        struct member m = v->members[i];
+
+        if (m.value->tag == VALUE_TAG_RESET)
+            continue;
+        m.value = merge_drop_reset(a, m.value);
+        value_add(a, to, &m);
     }
     return to;
 }

@@ -9,4 +9,10 @@
 const struct value *merge_records(struct arena *a, const struct key *keys, const struct value *base,
                                   const struct value *over);
 
+/* Returns base without the keys that over tags with !reset or !override. */
+const struct value *merge_drop_tagged(struct arena *a, const struct value *base,
+                                      const struct value *over);
+/* Returns v without the keys that it tags with !reset. */
+const struct value *merge_drop_reset(struct arena *a, const struct value *v);
+
 #endif

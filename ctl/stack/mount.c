@@ -22,25 +22,12 @@ static const struct {
     { "tmpfs", "size", "tmpfs-size" },
 };
 
-static const char *add_pairs(const struct stack *s, const char *text, const char *field,
-                             const struct value *pairs)
-{
-    struct arena *a = &s->ctl->arena;
-
-    for (size_t i = 0; pairs != NULL && i < pairs->count; i++) {
-        const struct member *m = &pairs->members[i];
-        const char *value = m->value->kind == VALUE_NULL ? "" : m->value->text;
-
-        text = options_field(a, text, field, arena_printf(a, "%s=%s", m->key, value));
-    }
-    return text;
-}
-
 /* A volume of the top level: its name, and how an engine that lacks it makes it. */
 static int add_volume(const struct stack *s, const char *source, const char **text, struct err *e)
 {
     struct arena *a = &s->ctl->arena;
     const struct value *volume;
+    struct strings parts = { 0 };
     struct defined d;
 
     if (!stack_find(s, "volumes", source, &d))
@@ -52,8 +39,10 @@ static int add_volume(const struct stack *s, const char *source, const char **te
     volume = d.from->value;
     if (value_get(volume, "driver") != NULL)
         *text = options_field(a, *text, "volume-driver", value_get_text(volume, "driver"));
-    *text = add_pairs(s, *text, "volume-opt", value_get(volume, "driver_opts"));
-    *text = add_pairs(s, *text, "volume-label", value_get(volume, "labels"));
+    strings_add(a, &parts, *text);
+    options_add_pairs(a, &parts, "volume-opt", value_get(volume, "driver_opts"));
+    options_add_pairs(a, &parts, "volume-label", value_get(volume, "labels"));
+    *text = strings_join(a, &parts, ",");
     *text = options_field(a, *text, "volume-label", arena_printf(a, "%s=%s", STACK_LABEL, s->name));
     return 0;
 }

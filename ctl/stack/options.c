@@ -26,16 +26,20 @@ int options_put(struct options *o, const struct origin *option, struct err *e)
 {
     struct arena *a = &o->ctl->arena;
 
-    int rc = flags_set(o->flags, option->flag, option->text, e);
+    int rc = parse_check_memory(a, e);
 
+    if (rc == 0)
+        rc = flags_set(o->flags, option->flag, option->text, e);
     if (rc < 0)
         return compose_blame(option->from, option->where, rc, e);
     LIST_ADD(a, o->origin_count, o->origins, arena_dup(a, option, sizeof(*option)));
     return 0;
 }
 
-static const char *pair_text(struct arena *a, const struct member *m)
+static const char *pair_text(struct arena *a, const struct key *key, const struct member *m)
 {
+    if (key->shape == SHAPE_PAIRS && strcmp(key->flag, "aux-address") != 0)
+        return kv_pair(a, m->key, m->value->text);
     return m->value->kind == VALUE_NULL ? m->key : arena_printf(a, "%s=%s", m->key, m->value->text);
 }
 
@@ -53,7 +57,7 @@ static int put_member(struct options *o, const struct key *key, const struct mem
     }
     for (size_t i = 0; rc == 0 && i < m->value->count; i++) {
         option.from = &m->value->members[i];
-        option.text = option.from->key != NULL ? pair_text(&o->ctl->arena, option.from)
+        option.text = option.from->key != NULL ? pair_text(&o->ctl->arena, key, option.from)
                                                : option.from->value->text;
         rc = options_put(o, &option, e);
     }
@@ -113,6 +117,16 @@ int options_make(struct options *o, options_make_fn *make, void *ctx, const stru
     }
     c->bad_flag = NULL;
     return rc < 0 ? compose_blame(at->from, at->where, rc, e) : 0;
+}
+
+void options_add_pairs(struct arena *a, struct strings *fields, const char *field,
+                       const struct value *pairs)
+{
+    for (size_t i = 0; pairs != NULL && i < pairs->count; i++) {
+        const struct member *m = &pairs->members[i];
+
+        strings_add(a, fields, options_field(a, NULL, field, kv_pair(a, m->key, m->value->text)));
+    }
 }
 
 const char *options_field(struct arena *a, const char *text, const char *key, const char *value)

@@ -39,5 +39,8 @@ int options_make(struct options *o, options_make_fn *make, void *ctx, const stru
 
 /* "key=value" as a field of a comma-separated list, after what is there; text may be NULL. */
 const char *options_field(struct arena *a, const char *text, const char *key, const char *value);
+/* Adds "field=key=value" to fields for each member of pairs, which may be NULL. */
+void options_add_pairs(struct arena *a, struct strings *fields, const char *field,
+                       const struct value *pairs);
 
 #endif

@@ -1,6 +1,7 @@
 /* Converts all objects of a stack's files into specs, so that errors are found before anything is
  * created. */
 #include "ctl/parse/parse.h"
+#include "ctl/stack/compose.h"
 #include "ctl/stack/stack.h"
 
 static int plan_network(struct stack_plan *p, const char *key, struct err *e)
@@ -43,6 +44,9 @@ static int plan_files(struct stack_plan *p, Skep__Kind kind, struct err *e)
 
         if (!stack_find(&p->stack, section, files->members[i].key, &file) || file.external)
             continue;
+        rc = parse_check_memory(a, e);
+        if (rc < 0)
+            return compose_blame(file.from, section, rc, e);
         rc = stack_file_object(&p->stack, kind, &file, new, e);
         if (rc < 0 && p->dry) {
             (void)fprintf(p->stack.ctl->err, "%s\n", e->message);

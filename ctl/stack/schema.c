@@ -15,6 +15,7 @@ enum { NAME_CHARS_MAX = 48, NEAR_MAX = 3 };
 #define UNKNOWN(n)       { .name = (n), .shape = SHAPE_ANY, .fate = FATE_UNKNOWN }
 #define DEPRECATED(n, w) { .name = (n), .shape = SHAPE_ANY, .fate = FATE_DEPRECATED, .why = (w) }
 #define REFUSED(n, w)    { .name = (n), .shape = SHAPE_ANY, .fate = FATE_REFUSED, .why = (w) }
+#define MOVED(n, s, to)  { .name = (n), .shape = (s), .moves_to = "deploy.resources." to }
 #define LIMITS "limits belong to the cluster's scheduler here: write deploy.resources"
 #define END { .name = NULL }
 
@@ -132,6 +133,11 @@ static const struct key service_keys[] = {
       .same_by = "target" },
     TEXT("working_dir", "workdir"),
 
+    /* DEVIATION: docker stack refuses these. */
+    MOVED("cpus", SHAPE_TEXT, "limits.cpus"), MOVED("mem_limit", SHAPE_TEXT, "limits.memory"),
+    MOVED("pids_limit", SHAPE_NUMBER, "limits.pids"),
+    MOVED("mem_reservation", SHAPE_TEXT, "reservations.memory"),
+
     UNSUPPORTED("build"), UNSUPPORTED("cgroup_parent"), UNSUPPORTED("cgroupns_mode"),
     UNSUPPORTED("credential_spec"),
     { .name = "depends_on", .shape = SHAPE_NAMES, .fate = FATE_UNSUPPORTED },
@@ -149,7 +155,7 @@ static const struct key service_keys[] = {
     DEPRECATED("expose", "services on one network reach every port of each other"),
 
     REFUSED("cpu_quota", LIMITS), REFUSED("cpu_shares", LIMITS), REFUSED("cpuset", LIMITS),
-    REFUSED("mem_limit", LIMITS), REFUSED("memswap_limit", LIMITS),
+    REFUSED("memswap_limit", LIMITS), REFUSED("mem_swappiness", LIMITS),
     REFUSED("extends", "one service cannot extend another; use an anchor and <<"),
     REFUSED("volume_driver", "name the driver in the top-level volumes"),
     REFUSED("volumes_from", "define a volume in the top-level volumes and mount it in both services"),
@@ -237,7 +243,7 @@ const char *schema_nearest(const struct key *keys, const char *name)
     for (; keys->name != NULL && strlen(name) <= NAME_CHARS_MAX; keys++) {
         size_t changes = distance(name, keys->name);
 
-        if (changes < least && changes <= strlen(name) / 2) {
+        if (keys->fate != FATE_REFUSED && changes < least && changes <= strlen(name) / 2) {
             least = changes;
             nearest = keys->name;
         }

@@ -50,6 +50,7 @@ struct key {
     /* The members that identify a record when files are merged ("a b=default"). Of two records that
      * differ in these, a list keeps both, and a key keeps the later. */
     const char *same_by;
+    const char *moves_to; /* the path of the key in a service that gets this value */
     enum fate fate;
     const char *why;
 };

@@ -117,27 +117,35 @@ static int put_tmpfs(struct service *s, const struct value *list, struct err *e)
         char *rest = arena_strdup(a, list->members[i].value->text);
         const char *target = strsep(&rest, ":");
 
+        if (rest != NULL && strlen(rest) > MOUNT_OPTIONS_BYTES_MAX)
+            return compose_refuse(option.from, option.where, e,
+                                  "the options are longer than %d bytes", MOUNT_OPTIONS_BYTES_MAX);
         if (has_volume_at(s, target)) {
             (void)fprintf(s->stack->ctl->err,
                           "%s: %.80s has no effect: a volume is mounted there\n", option.where,
                           target);
             continue;
         }
-        option.text = options_field(a, "type=tmpfs", "target", target);
+        struct strings fields = { 0 };
+
+        strings_add(a, &fields, options_field(a, "type=tmpfs", "target", target));
         for (const char *word = strsep(&rest, ","); word != NULL; word = strsep(&rest, ","))
-            option.text = arena_printf(a, "%s%s", option.text, tmpfs_field(s, word));
+            strings_add(a, &fields, tmpfs_field(s, word));
+        option.text = strings_join(a, &fields, "");
         rc = options_put(&s->options, &option, e);
     }
     return rc;
 }
 
-/* Builds the option value source=NAME,target=FILE,uid=0,gid=0,mode=288. what is "secret" or
+/* Builds the option value source=NAME,target=FILE,uid=0,gid=0,mode=0440. what is "secret" or
  * "config". */
 static int file_text(const struct service *s, const struct value *file, const char *what,
                      const char **ret, struct err *e)
 {
     struct arena *a = &s->stack->ctl->arena;
-    static const char *const rest[] = { "uid", "gid", "mode" };
+    static const char *const rest[] = { "uid", "gid" };
+    const char *mode = value_get_text(file, "mode");
+    uint64_t number;
     const char *source = value_get_text(file, "source");
     const char *target = value_get_text(file, "target");
     const char *root = strcmp(what, "config") == 0 ? "/" : "";
@@ -154,6 +162,11 @@ static int file_text(const struct service *s, const struct value *file, const ch
         if (value_get(file, rest[i]) != NULL)
             *ret = options_field(a, *ret, rest[i], value_get_text(file, rest[i]));
     }
+    /* The normal form is decimal, of which the option would warn. */
+    if (text_parse_u64(mode, &number, NULL) == 0 && number <= 07777)
+        mode = arena_printf(a, "0%o", (unsigned)number);
+    if (value_get(file, "mode") != NULL)
+        *ret = options_field(a, *ret, "mode", mode);
     return 0;
 }
 
@@ -192,27 +205,26 @@ static int put_network(struct service *s, const struct member *m, struct err *e)
     struct arena *a = &s->stack->ctl->arena;
     struct origin option = { .flag = "network", .where = key_path(s, "networks"), .from = m };
     const struct value *aliases = value_get(m->value, "aliases");
-    const struct value *opts = value_get(m->value, "driver_opts");
     const struct value *address = value_get(m->value, "ipv4_address");
+    struct strings fields = { 0 };
     struct defined d;
 
     if (!stack_find(s->stack, "networks", m->key, &d))
         return compose_refuse(m, option.where, e,
                               "network \"%.60s\" is not defined; add it to the top-level networks",
                               m->key);
-    option.text = options_field(a, NULL, "name", d.name);
+    strings_add(a, &fields, options_field(a, NULL, "name", d.name));
     if (has_names(d.name))
-        option.text = options_field(a, option.text, "alias", s->from->key);
+        strings_add(a, &fields, options_field(a, NULL, "alias", s->from->key));
     for (size_t i = 0; aliases != NULL && i < aliases->count; i++) {
         if (strcmp(aliases->members[i].value->text, s->from->key) != 0)
-            option.text = options_field(a, option.text, "alias", aliases->members[i].value->text);
+            strings_add(a, &fields,
+                        options_field(a, NULL, "alias", aliases->members[i].value->text));
     }
     if (address != NULL && address->kind == VALUE_TEXT)
-        option.text = options_field(a, option.text, "ip", address->text);
-    for (size_t i = 0; opts != NULL && i < opts->count; i++)
-        option.text = options_field(
-            a, option.text, "driver-opt",
-            arena_printf(a, "%s=%s", opts->members[i].key, opts->members[i].value->text));
+        strings_add(a, &fields, options_field(a, NULL, "ip", address->text));
+    options_add_pairs(a, &fields, "driver-opt", value_get(m->value, "driver_opts"));
+    option.text = strings_join(a, &fields, ",");
     return options_put(&s->options, &option, e);
 }
 
@@ -328,7 +340,7 @@ static int put_generic(struct service *s, struct err *e)
 /* The words of an entrypoint as one text, which --entrypoint cuts again. */
 static const char *quote_words(struct arena *a, const struct value *words)
 {
-    const char *line = "";
+    struct strings line = { 0 };
 
     for (size_t i = 0; i < words->count; i++) {
         const char *word = words->members[i].value->text;
@@ -342,9 +354,9 @@ static const char *quote_words(struct arena *a, const struct value *words)
             }
             *to++ = *word;
         }
-        line = arena_printf(a, "%s%s'%s'", line, i > 0 ? " " : "", quoted);
+        strings_add(a, &line, arena_printf(a, "'%s'", quoted));
     }
-    return line;
+    return strings_join(a, &line, " ");
 }
 
 static int put_command(struct service *s, struct err *e)

@@ -111,9 +111,9 @@ static void set_mount_options(struct compose *c, struct value *record, const str
             option.key = "propagation";
             set_below(c, record, m, "bind", &option);
         } else if (!is_word(word, nothing)) {
-            strings_add(c->arena, &c->warnings,
-                        arena_printf(c->arena, "%s:%u: volume option \"%.40s\" has no effect",
-                                     m->at.file, m->at.line, word));
+            compose_note(c, &c->warnings,
+                         arena_printf(c->arena, "%s:%u: volume option \"%.40s\" has no effect",
+                                      m->at.file, m->at.line, word));
         }
     }
 }
@@ -130,6 +130,9 @@ static int read_volume(struct compose *c, const struct member *m, struct value *
     if (target[0] == '\0' || (target != source && source[0] == '\0'))
         return err_set(e, ERR_INVALID, "invalid volume \"%.80s\"; write SOURCE:TARGET",
                        m->value->text);
+    if (rest != NULL && strlen(rest) > MOUNT_OPTIONS_BYTES_MAX)
+        return err_set(e, ERR_INVALID, "the volume's options are longer than %d bytes",
+                       MOUNT_OPTIONS_BYTES_MAX);
     set(c, record, m, "type", bind ? "bind" : "volume");
     if (target != source)
         set(c, record, m, "source", source);

@@ -55,6 +55,7 @@ void value_add(struct arena *a, struct value *to, const struct member *m)
     }
     to->members[to->count++] = *m;
     to->weight += m->value->weight;
+    to->has_tags |= m->value->has_tags || m->value->tag != VALUE_TAG_NONE;
     to->depth = MAX(to->depth, m->value->depth + 1);
 }
 
@@ -80,6 +81,17 @@ struct value *value_copy(struct arena *a, const struct value *n)
     copy->members = NULL;
     for (size_t i = 0; i < n->count; i++)
         value_add(a, copy, &n->members[i]);
+    return copy;
+}
+
+struct value *value_without(struct arena *a, const struct value *n, const char *key)
+{
+    struct value *copy = value_new(a, VALUE_MAP);
+
+    for (size_t i = 0; i < n->count; i++) {
+        if (strcmp(n->members[i].key, key) != 0)
+            value_add(a, copy, &n->members[i]);
+    }
     return copy;
 }
 

@@ -15,10 +15,16 @@
 
 enum {
     VALUE_FILE_BYTES_MAX = 1 << 20,
-    VALUE_DEPTH_MAX = 32,      /* lists and mappings in each other, also by aliases */
-    VALUE_MEMBERS_MAX = 4096,  /* of one list or mapping */
-    VALUE_WEIGHT_MAX = 100000, /* values of a file, those of an alias counted each time */
+    VALUE_DEPTH_MAX = 32,            /* lists and mappings in each other, also by aliases */
+    VALUE_MEMBERS_MAX = 4096,        /* of one list or mapping */
+    VALUE_WEIGHT_MAX = 100000,       /* values of a file, those of an alias counted each time */
+    VALUE_TEXT_BYTES_MAX = 16 << 20, /* of a file's keys and texts, counted in the same way */
+    VALUE_KEY_BYTES_MAX = 4096,
+    VALUE_ANCHORS_MAX = 4096,
 };
+
+/* Compose's tags, which drop what earlier files say about a key. */
+enum value_tag { VALUE_TAG_NONE, VALUE_TAG_RESET, VALUE_TAG_OVERRIDE };
 
 enum value_kind { VALUE_NULL, VALUE_TEXT, VALUE_LIST, VALUE_MAP };
 
@@ -42,6 +48,9 @@ struct value {
     const char *text; /* as written, also of a null; "" of lists and mappings */
     size_t count;
     struct member *members;
+    enum value_tag tag;
+    bool has_tags; /* a value below this one has a tag */
+    size_t bytes;  /* of keys and texts; valid in trees from value_parse() */
     size_t weight; /* values, this one included */
     size_t depth;  /* lists and mappings in each other, this one included */
 };
@@ -67,6 +76,8 @@ void value_add(struct arena *a, struct value *to, const struct member *m);
 void value_set(struct arena *a, struct value *to, const struct member *m);
 /* Copies n itself, not what is below it. */
 struct value *value_copy(struct arena *a, const struct value *n);
+/* Copies the mapping n without a key. */
+struct value *value_without(struct arena *a, const struct value *n, const char *key);
 /* NULL when n is no mapping or has no such key. */
 const struct member *value_find(const struct value *n, const char *key);
 /* The value of a key; NULL when it is missing or null. */

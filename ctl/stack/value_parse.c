@@ -3,6 +3,7 @@
 
 #include <yaml.h>
 
+#include "ctl/parse/saved_text.h"
 #include "ctl/stack/value.h"
 
 /* A list or mapping that has not ended yet. */
@@ -13,6 +14,7 @@ struct open_value {
     bool has_key;
     bool merges;          /* that key is a plain `<<` */
     struct value *merged; /* what `<<` names, a list of mappings; NULL without */
+    size_t bytes_before;  /* the reader's count when this value began */
     unsigned merged_line; /* the line of `<<` */
 };
 
@@ -29,6 +31,9 @@ struct reader {
     struct open_value open[VALUE_DEPTH_MAX];
     size_t depth;
     struct anchor *anchors; /* the newest first: a name may be used again */
+    size_t anchor_count;
+    size_t bytes;    /* of all keys and texts so far, aliases written out */
+    size_t repeated; /* values that aliases have repeated, also those that a merge drops */
     const struct value *root;
     bool ended;    /* the first document has ended */
     unsigned more; /* the line where the second document begins */
@@ -56,6 +61,8 @@ static int add_key(struct reader *r, struct open_value *to, const struct value *
 {
     if (key->kind != VALUE_TEXT && key->kind != VALUE_NULL)
         return refuse(r, ERR_INVALID, "a list or mapping cannot be a key", e);
+    if (key->bytes > VALUE_KEY_BYTES_MAX)
+        return refuse_limit(r, "bytes in a key", VALUE_KEY_BYTES_MAX, e);
     const struct member *there = value_find(to->value, key->text);
 
     if (there != NULL)
@@ -88,6 +95,12 @@ static int add_value(struct reader *r, const struct value *n, bool plain, struct
 {
     struct open_value *to = r->depth > 0 ? &r->open[r->depth - 1] : NULL;
 
+    if (n->tag != VALUE_TAG_NONE && (to == NULL || !to->has_key || to->merges))
+        return refuse(r, ERR_INVALID, "!reset and !override belong after a key", e);
+    if (r->anchor_count > VALUE_ANCHORS_MAX)
+        return refuse_limit(r, "anchors", VALUE_ANCHORS_MAX, e);
+    if (r->bytes > VALUE_TEXT_BYTES_MAX)
+        return refuse_limit(r, "bytes of text, with what aliases repeat", VALUE_TEXT_BYTES_MAX, e);
     if (to == NULL) {
         r->root = n;
         return 0;
@@ -96,7 +109,7 @@ static int add_value(struct reader *r, const struct value *n, bool plain, struct
         return refuse_limit(r, "members of one list or mapping", VALUE_MEMBERS_MAX, e);
     if (r->depth + n->depth > VALUE_DEPTH_MAX)
         return refuse_limit(r, "levels of lists and mappings", VALUE_DEPTH_MAX, e);
-    if (to->value->weight + n->weight > VALUE_WEIGHT_MAX)
+    if (to->value->weight + n->weight > VALUE_WEIGHT_MAX || r->repeated > VALUE_WEIGHT_MAX)
         return refuse_limit(r, "values, with what aliases repeat", VALUE_WEIGHT_MAX, e);
     if (to->value->kind == VALUE_MAP && !to->has_key) {
         if (plain && strcmp(n->text, "<<") == 0) {
@@ -130,11 +143,21 @@ static void remember(struct reader *r, const char *name, const struct value *n)
     a = ARENA_NEW(r->arena, struct anchor);
     *a = (struct anchor){ .name = name, .value = n, .before = r->anchors };
     r->anchors = a;
+    r->anchor_count++;
 }
 
 static const char *anchor_name(struct reader *r, const yaml_char_t *name)
 {
     return name != NULL ? arena_strdup(r->arena, (const char *)name) : NULL;
+}
+
+static enum value_tag tag_of(const yaml_char_t *tag)
+{
+    const char *text = tag != NULL ? (const char *)tag : "";
+
+    if (strcmp(text, "!reset") == 0)
+        return VALUE_TAG_RESET;
+    return strcmp(text, "!override") == 0 ? VALUE_TAG_OVERRIDE : VALUE_TAG_NONE;
 }
 
 /* ---- events ---- */
@@ -150,6 +173,9 @@ static int on_scalar(struct reader *r, const yaml_event_t *ev, struct err *e)
         return refuse(r, ERR_INVALID, "a text contains a NUL character", e);
     n->text = arena_strdup(r->arena, text);
     n->plain = plain;
+    n->tag = tag_of(ev->data.scalar.tag);
+    n->bytes = ev->data.scalar.length;
+    r->bytes += n->bytes;
     remember(r, anchor_name(r, ev->data.scalar.anchor), n);
     return add_value(r, n, plain, e);
 }
@@ -159,20 +185,25 @@ static int on_alias(struct reader *r, const yaml_event_t *ev, struct err *e)
     const char *name = (const char *)ev->data.alias.anchor;
 
     for (const struct anchor *a = r->anchors; a != NULL; a = a->before) {
-        if (strcmp(a->name, name) == 0)
-            return add_value(r, a->value, false, e);
+        if (strcmp(a->name, name) != 0)
+            continue;
+        r->bytes += a->value->bytes;
+        r->repeated += a->value->weight;
+        return add_value(r, a->value, false, e);
     }
     return err_set(e, ERR_INVALID, "%s:%u: no anchor &%.60s ends before this alias", r->file,
                    r->line, name);
 }
 
 static int on_start(struct reader *r, enum value_kind kind, const yaml_char_t *anchor,
-                    struct err *e)
+                    const yaml_char_t *tag, struct err *e)
 {
     if (r->depth == VALUE_DEPTH_MAX)
         return refuse_limit(r, "levels of lists and mappings", VALUE_DEPTH_MAX, e);
-    r->open[r->depth++] =
-        (struct open_value){ .value = value_new(r->arena, kind), .anchor = anchor_name(r, anchor) };
+    r->open[r->depth] = (struct open_value){ .value = value_new(r->arena, kind),
+                                             .anchor = anchor_name(r, anchor),
+                                             .bytes_before = r->bytes };
+    r->open[r->depth++].value->tag = tag_of(tag);
     return 0;
 }
 
@@ -203,6 +234,7 @@ static int on_end(struct reader *r, struct err *e)
 
     if (rc < 0)
         return rc;
+    o->value->bytes = r->bytes - o->bytes_before;
     remember(r, o->anchor, o->value);
     return add_value(r, o->value, false, e);
 }
@@ -222,9 +254,10 @@ static int on_event(struct reader *r, const yaml_event_t *ev, struct err *e)
     case YAML_SCALAR_EVENT:
         return on_scalar(r, ev, e);
     case YAML_SEQUENCE_START_EVENT:
-        return on_start(r, VALUE_LIST, ev->data.sequence_start.anchor, e);
+        return on_start(r, VALUE_LIST, ev->data.sequence_start.anchor, ev->data.sequence_start.tag,
+                        e);
     case YAML_MAPPING_START_EVENT:
-        return on_start(r, VALUE_MAP, ev->data.mapping_start.anchor, e);
+        return on_start(r, VALUE_MAP, ev->data.mapping_start.anchor, ev->data.mapping_start.tag, e);
     case YAML_SEQUENCE_END_EVENT:
     case YAML_MAPPING_END_EVENT:
         return on_end(r, e);
@@ -236,11 +269,23 @@ static int on_event(struct reader *r, const yaml_event_t *ev, struct err *e)
     return 0;
 }
 
-static int refuse_syntax(const char *name, const yaml_parser_t *p, struct err *e)
+/* A no-break space is part of a text to YAML, so the error may come a line or two after it. */
+static int refuse_syntax(const char *name, const yaml_parser_t *p, const char *text, size_t size,
+                         struct err *e)
 {
-    return err_set(e, ERR_INVALID, "%s:%zu: %s%s%s", name, p->problem_mark.line + 1,
+    size_t line = p->problem_mark.line + 1, suspect = line;
+    const char *hint = saved_text_line_hint(text, size, line), *where = "";
+    char other_line[32];
+
+    while (hint[0] == '\0' && suspect > 1 && line - suspect < 2)
+        hint = saved_text_line_hint(text, size, --suspect);
+    if (hint[0] != '\0' && suspect != line) {
+        (void)snprintf(other_line, sizeof(other_line), " on line %zu", suspect);
+        where = other_line;
+    }
+    return err_set(e, ERR_INVALID, "%s:%zu: %s%s%s%s%s", name, line,
                    p->problem != NULL ? p->problem : "not YAML", p->context != NULL ? " " : "",
-                   p->context != NULL ? p->context : "");
+                   p->context != NULL ? p->context : "", hint, where);
 }
 
 int value_parse(struct arena *a, const char *name, const char *text, size_t size,
@@ -261,7 +306,7 @@ int value_parse(struct arena *a, const char *name, const char *text, size_t size
     yaml_parser_set_input_string(&p, (const unsigned char *)text, size);
     while (rc == 0 && !last) {
         if (yaml_parser_parse(&p, &ev) == 0) {
-            rc = refuse_syntax(name, &p, e);
+            rc = refuse_syntax(name, &p, text, size, e);
             break;
         }
         rc = on_event(&r, &ev, e);

@@ -447,6 +447,91 @@ START_TEST(the_normal_form_stays)
 }
 END_TEST
 
+static int add(struct compose *c, const char *text, struct err *e)
+{
+    return compose_add(c, "f", text, strlen(text), e);
+}
+
+/* Each file has a text of 500 kB, which 4000 entries repeat. */
+static const char *const repeats[] = { "*a,", "$LONG," };
+
+static char *long_variable(const char *name)
+{
+    static char text[500001];
+
+    (void)name;
+    return memset(text, 'x', sizeof(text) - 1);
+}
+
+START_TEST(repeated_texts_are_refused)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct compose c = compose_new(&a);
+    struct strings parts = { 0 };
+    struct err e = { 0 };
+
+    c.variables.get = long_variable;
+    strings_add(&a, &parts,
+                arena_printf(&a, "x-a: &a %s\nservices: {a: {command: [", long_variable("")));
+    for (int i = 0; i < 4000; i++)
+        strings_add(&a, &parts, repeats[_i]);
+    strings_add(&a, &parts, "x]}}");
+    ck_assert_int_eq(add(&c, strings_join(&a, &parts, ""), &e), -ERR_TOO_BIG);
+    ck_assert_uint_lt(arena_size(&a), (size_t)2 * PARSE_MEMORY_BYTES_MAX);
+}
+END_TEST
+
+START_TEST(an_env_file_takes_linear_memory_and_any_line_end)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    char *blank = memset(arena_alloc(&a, 20001), '\n', 20000);
+    struct strings env = { 0 };
+
+    ck_assert_int_eq(parse_env_file(&a, blank, variable, &env, NULL), 0);
+    ck_assert_uint_lt(arena_size(&a), 1 << 20);
+    ck_assert_int_eq(parse_env_file(&a, "# note\rA=1\rB=2\r", variable, &env, NULL), 0);
+    ck_assert_uint_eq(env.count, 2);
+}
+END_TEST
+
+START_TEST(tags_drop_what_earlier_files_say)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct compose c = compose_new(&a);
+
+    ck_assert_int_eq(
+        add(&c, "services: {a: {dns: [old], user: old, environment: {A: old, B: kept}}}", NULL), 0);
+    ck_assert_int_eq(add(&c,
+                         "services: {a: {dns: !override [new], user: !reset null, environment: {A: "
+                         "!reset null}}}",
+                         NULL),
+                     0);
+    CLEANUP_FREE char *text = printed(c.root);
+    ck_assert_msg(!strstr(text, "old") && strstr(text, "new") && strstr(text, "kept"), "%s", text);
+}
+END_TEST
+
+static const struct {
+    const char *text, *want;
+} messages[] = {
+    { "services:\n\ta: {}\n", "replace the tab" },
+    { "services:\n\xc2\xa0\xc2\xa0x: {}\n", "no-break space" },
+    { "```yaml\nservices: {}\n```\n", "Markdown fence" },
+    { "services: {a: {first: 1}, b: {second: 2}}", "\"second\"" },
+    { "services: {a: {secrets: [{source: s, mode: 440}]}}", "mode 440 is decimal" },
+};
+
+START_TEST(messages_name_every_cause)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct compose c = compose_new(&a);
+    const char *said =
+        strings_join(&a, add(&c, messages[_i].text, NULL) < 0 ? &c.errors : &c.warnings, "\n");
+
+    ck_assert_msg(strstr(said, messages[_i].want) != NULL, "%s", said);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("stack_compose");
@@ -465,6 +550,10 @@ int main(void)
     tcase_add_test(t, what_has_no_effect_is_told);
     tcase_add_test(t, the_later_file_wins);
     tcase_add_test(t, the_normal_form_stays);
+    tcase_add_loop_test(t, repeated_texts_are_refused, 0, ARRAY_LEN(repeats));
+    tcase_add_test(t, an_env_file_takes_linear_memory_and_any_line_end);
+    tcase_add_test(t, tags_drop_what_earlier_files_say);
+    tcase_add_loop_test(t, messages_name_every_cause, 0, ARRAY_LEN(messages));
     suite_add_tcase(s, t);
     srunner_run_all(r, CK_NORMAL);
     int failed = srunner_ntests_failed(r);
