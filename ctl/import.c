@@ -261,18 +261,26 @@ static int make_service(struct import *im, json_t *o, struct err *e)
     return rc < 0 || im->dry ? rc : service_send_create(im->c, &s, &made, e);
 }
 
+/* Looks for an object of exactly this name: the getters also match the start of an id. */
 static int look_up(struct import *im, enum kind kind, const char *name, struct err *e)
 {
-    struct file_object f;
-    Skep__Network *n;
-    Skep__Service *s;
+    struct file_object f = { 0 };
+    Skep__Network *n = NULL;
+    Skep__Service *s = NULL;
+    const Skep__Annotations *found;
+    int rc;
 
     if (kind == NETWORK)
-        return network_get(im->c, name, &n, e);
-    if (kind == SERVICE)
-        return service_get(im->c, name, &s, e);
-    return file_object_get(
-        im->c, kind == SECRET ? SKEP__KIND__KIND_SECRET : SKEP__KIND__KIND_CONFIG, name, &f, e);
+        rc = network_get(im->c, name, &n, e);
+    else if (kind == SERVICE)
+        rc = service_get(im->c, name, &s, e);
+    else
+        rc = file_object_get(
+            im->c, kind == SECRET ? SKEP__KIND__KIND_SECRET : SKEP__KIND__KIND_CONFIG, name, &f, e);
+    if (rc < 0)
+        return rc;
+    found = n != NULL ? n->spec->annotations : s != NULL ? s->spec->annotations : f.annotations;
+    return found != NULL && strcmp(found->name, name) == 0 ? 0 : -ERR_NOT_FOUND;
 }
 
 /* Tells whether to skip a network: every swarm has its own ingress network, and every host its own

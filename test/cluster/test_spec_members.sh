@@ -49,8 +49,11 @@ eventually 60 "the update pauses" paused
 check "the old options again" deploy "$(bound old)"
 eventually 60 "the data is still there" inside kept_db 'grep old /data/file'
 
-refuses "import refuses a member by name" "service a: .*CredentialSpec is not supported" fed \
-    '[{"Spec":{"Name":"a","TaskTemplate":{"ContainerSpec":{"Image":"i","Privileges":{"CredentialSpec":{"File":"f"}}}}}}]' import -
+refuses "import refuses a member by name" "service windows: .*CredentialSpec is not supported" fed \
+    '[{"Spec":{"Name":"windows","TaskTemplate":{"ContainerSpec":{"Image":"i","Privileges":{"CredentialSpec":{"File":"f"}}}}}}]' import -
+prefix=$(ctl service inspect -f '{{.ID}}' tight | cut -c1-10)
+says "import does not take an id for a name" "would be created" fed \
+    '[{"Spec":{"Name":"'"$prefix"'","TaskTemplate":{"ContainerSpec":{"Image":"i"}}}}]' import --dry-run -
 refuses "import refuses empty input" "no objects" fed '[]' import -
 says "import skips a byte order mark" "would be created" fed $'\xef\xbb\xbf[{"Name":"n","Driver":"overlay","Scope":"swarm"}]' import --dry-run -
 refuses "import names a Markdown fence" "line 2: .*Markdown" fed $'\n```json\n[]' import -
