@@ -78,6 +78,7 @@ static int call_split(struct template_run *r, json_t *const *args, size_t count,
     const char *by = template_arg_text(args, count, 1);
     const char *end;
 
+    (void)r;
     *ret = json_array();
     for (size_t size; by[0] == '\0' && *text != '\0'; text += size) { /* into characters */
         for (size = 1; (text[size] & 0xc0) == 0x80;)
