@@ -273,18 +273,9 @@ int network_rm(struct ctl *c)
 }
 
 /* Tells whether a network is user-created and unused by services. */
-static bool is_unused(const Skep__Network *n, const struct objects *services)
+static bool is_unused(const Skep__Network *n, const json_t *used)
 {
-    if (n->spec->ingress || network_is_predefined(n))
-        return false;
-    for (size_t i = 0; i < services->count; i++) {
-        const Skep__TaskSpec *t = services->items[i]->service->spec->task;
-
-        for (size_t k = 0; t != NULL && k < t->n_networks; k++)
-            if (strcmp(t->networks[k]->target, n->id) == 0)
-                return false;
-    }
-    return true;
+    return !n->spec->ingress && !network_is_predefined(n) && json_object_get(used, n->id) == NULL;
 }
 
 /* *ret_until: only older networks. */
@@ -316,11 +307,13 @@ int networks_prune(struct ctl *c, struct strings *ret, int *ret_status, struct e
         rc = object_list(c, SKEP__KIND__KIND_NETWORK, &f, &networks, e);
     if (rc == 0)
         rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+    json_t *used = rc == 0 ? networks_in_use(&services) : NULL;
+
     for (size_t i = 0; rc == 0 && i < networks.count; i++) {
         const Skep__Network *n = networks.items[i]->network;
         struct err why = { 0 };
 
-        if (n->spec == NULL || !is_unused(n, &services) || n->meta->created_at >= until)
+        if (n->spec == NULL || !is_unused(n, used) || n->meta->created_at >= until)
             continue;
         int removed = network_send_remove(c, n->id, &why);
         if (removed == 0)
@@ -328,6 +321,7 @@ int networks_prune(struct ctl *c, struct strings *ret, int *ret_status, struct e
         else if (removed != -ERR_NOT_FOUND && ret_status != NULL)
             *ret_status = ctl_error(c, removed, &why);
     }
+    json_decref(used);
     return rc;
 }
 
@@ -361,12 +355,10 @@ int network_prune(struct ctl *c)
 
 static const char *network_name_of(const struct objects *networks, const char *id)
 {
-    for (size_t i = 0; i < networks->count; i++) {
-        const Skep__Network *n = networks->items[i]->network;
+    const Skep__Network *n = objects_network(networks, id);
 
-        if (strcmp(n->id, id) == 0 && n->spec != NULL)
-            return n->spec->annotations->name;
-    }
+    if (n != NULL && n->spec != NULL)
+        return n->spec->annotations->name;
     return id[0] == '\0' ? "(host)" : id;
 }
 

@@ -104,19 +104,19 @@ static int ls_filter(struct ctl *c, Skep__ObjectFilter *f, struct local_filter *
     return 0;
 }
 
-static bool network_used(const Skep__Network *n, const struct objects *services)
+json_t *networks_in_use(const struct objects *services)
 {
+    json_t *used = json_object();
+
     for (size_t i = 0; i < services->count; i++) {
         const Skep__Service *s = services->items[i]->service;
 
         for (size_t k = 0; s->spec->task != NULL && k < s->spec->task->n_networks; k++)
-            if (strcmp(s->spec->task->networks[k]->target, n->id) == 0)
-                return true;
+            (void)json_object_set_new(used, s->spec->task->networks[k]->target, json_true());
         for (size_t k = 0; s->endpoint != NULL && k < s->endpoint->n_virtual_ips; k++)
-            if (strcmp(s->endpoint->virtual_ips[k]->network_id, n->id) == 0)
-                return true;
+            (void)json_object_set_new(used, s->endpoint->virtual_ips[k]->network_id, json_true());
     }
-    return false;
+    return used;
 }
 
 /* Contains what one of the expressions means; one that is none means itself. */
@@ -136,8 +136,7 @@ static bool name_matches(const char *name, const struct strings *expressions)
     return found;
 }
 
-static bool matches(const Skep__Network *n, const struct local_filter *l,
-                    const struct objects *services)
+static bool matches(const Skep__Network *n, const struct local_filter *l, const json_t *used)
 {
     bool builtin = network_is_predefined(n);
 
@@ -152,7 +151,7 @@ static bool matches(const Skep__Network *n, const struct local_filter *l,
     if (l->dangling == NULL)
         return true;
     return (strcmp(l->dangling, "true") == 0) ==
-           (!n->spec->ingress && !builtin && !network_used(n, services));
+           (!n->spec->ingress && !builtin && json_object_get(used, n->id) == NULL);
 }
 
 static json_t *network_row(struct ctl *c, const Skep__Network *n)
@@ -199,10 +198,13 @@ int networks_list(struct ctl *c, struct objects *ret, struct err *e)
         rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
     if (rc < 0)
         return rc;
+    json_t *used = networks_in_use(&services);
+
     for (size_t i = 0; i < ret->count; i++) {
-        if (matches(ret->items[i]->network, &local, &services))
+        if (matches(ret->items[i]->network, &local, used))
             ret->items[count++] = ret->items[i];
     }
+    json_decref(used);
     ret->count = count;
     if (count > 1)
         qsort(ret->items, count, sizeof(*ret->items), compare_networks);
