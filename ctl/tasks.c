@@ -10,7 +10,7 @@
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
 
-enum { ERROR_CHARS_MAX = 30, REASONS_MAX = 5, REVISION_BUCKETS = 8192 };
+enum { ERROR_CHARS_MAX = 30, REASONS_MAX = 5, REVISION_BUCKETS = 8192, CLOSED_PORTS_MAX = 10 };
 
 static const struct column task_columns[] = {
     { "ID", "ID" },
@@ -80,11 +80,25 @@ static bool span_takes(const struct span *s, const Skep__PortConfig *p)
     return !is_range || p->target_port > s->last->target_port;
 }
 
+static const char *join_spans(struct arena *a, const struct strings *spans)
+{
+    size_t size = 1;
+
+    for (size_t i = 0; i < spans->count; i++)
+        size += strlen(spans->items[i]) + strlen(", ");
+    char *text = arena_alloc(a, size), *end = text;
+
+    for (size_t i = 0; i < spans->count; i++)
+        end +=
+            snprintf(end, size - (size_t)(end - text), "%s%s", i > 0 ? ", " : "", spans->items[i]);
+    return text;
+}
+
 const char *ports_text(struct arena *a, size_t count, Skep__PortConfig *const *ports,
                        Skep__PublishMode mode)
 {
     Skep__PortConfig **sorted = arena_array(a, count + 1, sizeof(*sorted));
-    const char *text = "";
+    struct strings spans = { 0 };
     struct span s = { 0 };
 
     if (count > 0)
@@ -98,19 +112,19 @@ const char *ports_text(struct arena *a, size_t count, Skep__PortConfig *const *p
             continue;
         }
         if (s.first != NULL)
-            text = arena_printf(a, "%s%s%s", text, text[0] != '\0' ? ", " : "", span_text(a, &s));
+            strings_add(a, &spans, span_text(a, &s));
         s = (struct span){ sorted[i], sorted[i] };
     }
     if (s.first != NULL)
-        text = arena_printf(a, "%s%s%s", text, text[0] != '\0' ? ", " : "", span_text(a, &s));
-    return text;
+        strings_add(a, &spans, span_text(a, &s));
+    return join_spans(a, &spans);
 }
 
 /* ---- rows ---- */
 
 struct row {
     const Skep__Task *task;
-    const char *name;
+    const char *name, *ports;
 };
 
 int task_compare_age(const Skep__Task *a, const Skep__Task *b)
@@ -207,6 +221,23 @@ static const char *task_image(struct ctl *c, const Skep__Task *t, const Skep__Se
     return flags_bool(c->flags, "no-trunc") ? image : image_familiar(&c->arena, image);
 }
 
+/* A status lists only the first ports of a long range; the task's spec has all of them. */
+static const char *task_ports(struct ctl *c, const Skep__Task *t, const Skep__Service *service,
+                              struct revisions *known)
+{
+    const Skep__TaskStatus *s = t->status;
+    const Skep__ServiceSpec *spec = s != NULL && s->n_host_ports >= PORTS_LEVEL_3_MAX
+                                        ? revisions_find(c, known, t, service)
+                                        : NULL;
+
+    if (spec != NULL && spec->endpoint != NULL)
+        return ports_text(&c->arena, spec->endpoint->n_ports, spec->endpoint->ports,
+                          SKEP__PUBLISH_MODE__PUBLISH_HOST);
+    return s == NULL ? ""
+                     : ports_text(&c->arena, s->n_host_ports, s->host_ports,
+                                  SKEP__PUBLISH_MODE__PUBLISH_HOST);
+}
+
 static bool is_cut(struct ctl *c, const char *error)
 {
     return !flags_bool(c->flags, "no-trunc") && text_width(error) > ERROR_CHARS_MAX;
@@ -246,11 +277,7 @@ static json_t *row_json(struct ctl *c, const struct row *r, const char *name, co
                        text_task_state(s != NULL ? s->state : SKEP__TASK_STATE__TASK_NEW)),
             text_format_ago(age, c->now_ns - (s != NULL ? s->timestamp : 0)))));
     json_object_set_new(o, "Error", json_string(error_text(c, s != NULL ? s->error : "")));
-    json_object_set_new(o, "Ports",
-                        json_string(s == NULL
-                                        ? ""
-                                        : ports_text(&c->arena, s->n_host_ports, s->host_ports,
-                                                     SKEP__PUBLISH_MODE__PUBLISH_HOST)));
+    json_object_set_new(o, "Ports", json_string(r->ports));
     return o;
 }
 
@@ -279,6 +306,32 @@ static void print_reasons(struct ctl *c, const struct row rows[], size_t count)
     }
 }
 
+/* Warns of published ports that a node cannot open. That node need not have a task of the service,
+ * so no row of the table could say it. */
+static void print_closed_ports(struct ctl *c, const struct objects *nodes,
+                               const struct objects *services)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < nodes->count; i++) {
+        const Skep__Node *n = nodes->items[i]->node;
+        const Skep__NodeNetwork *net = n->description != NULL ? n->description->network : NULL;
+        bool down = n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_DOWN;
+
+        for (size_t k = 0; net != NULL && !down && k < net->n_closed_ports; k++) {
+            const Skep__Service *s = objects_service(services, net->closed_ports[k]->service_id);
+
+            if (s != NULL && count++ < CLOSED_PORTS_MAX)
+                (void)fprintf(c->err, "Warning: service %s on node %s: %s\n", service_name(s),
+                              terminal_line(&c->arena, node_name(n)),
+                              terminal_line(&c->arena, net->closed_ports[k]->reason));
+        }
+    }
+    if (count > CLOSED_PORTS_MAX)
+        (void)fprintf(c->err, "Warning: %zu more; 'ctl network check' lists them\n",
+                      count - CLOSED_PORTS_MAX);
+}
+
 int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects *services)
 {
     struct row *rows = arena_array(&c->arena, tasks->count + 1, sizeof(*rows));
@@ -295,7 +348,8 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
         const Skep__Object *o = tasks->items[i];
 
         if (o->object_case == SKEP__OBJECT__OBJECT_TASK)
-            rows[count++] = (struct row){ o->task, task_name(c, o->task, services) };
+            rows[count++] =
+                (struct row){ .task = o->task, .name = task_name(c, o->task, services) };
     }
     qsort(rows, count, sizeof(*rows), compare_rows);
     if (!flags_bool(c->flags, "no-resolve") && !flags_bool(c->flags, "quiet") && count > 0)
@@ -316,12 +370,15 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
                                : rows[i].name;
 
         previous = rows[i].name;
+        rows[i].ports = task_ports(c, t, objects_service(services, t->service_id), &known);
         json_array_append_new(
             list, row_json(c, &rows[i], name, image, n != NULL ? node_name(n) : t->node_id));
     }
     rc = output_rows(c, &task_listing, list);
     if (rc == 0)
         print_reasons(c, rows, count);
+    if (rc == 0 && format[0] == '\0')
+        print_closed_ports(c, &nodes, services);
     return rc;
 }
 

@@ -8,6 +8,7 @@
 #include <linux/netfilter/nfnetlink.h>
 #include <nftables/libnftables.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "agentd/linux/netns.h"
@@ -27,12 +28,27 @@ struct nft {
 
 static struct nft *resting; /* the only struct that has a context between two commands */
 
+/* libnftables waits with select(), and aborts when its socket has a number from FD_SETSIZE on. So
+ * while there is no context, this descriptor keeps a low number free for the next one. */
+static int spare_fd = -1;
+static size_t open_count;
+
+static void spare_release(void)
+{
+    if (spare_fd >= 0)
+        (void)close(spare_fd);
+    spare_fd = -1;
+}
+
 static void context_free(struct nft *n)
 {
     if (resting == n)
         resting = NULL;
-    if (n->ctx != NULL)
-        nft_ctx_free(n->ctx);
+    if (n->ctx == NULL)
+        return;
+    nft_ctx_free(n->ctx);
+    if (spare_fd < 0)
+        spare_fd = eventfd(0, EFD_CLOEXEC);
     n->ctx = NULL;
 }
 
@@ -44,6 +60,8 @@ void nft_close(struct nft *n)
     if (n->ns >= 0)
         (void)close(n->ns);
     nl_close(&n->netlink);
+    if (--open_count == 0)
+        spare_release();
     free(n);
 }
 
@@ -51,6 +69,7 @@ static int context_in(void *ctx, struct err *e)
 {
     struct nft *n = ctx;
 
+    spare_release();
     n->ctx = nft_ctx_new(NFT_CTX_DEFAULT);
     if (n->ctx == NULL || nft_ctx_buffer_output(n->ctx) != 0 || nft_ctx_buffer_error(n->ctx) != 0)
         return err_set(e, ERR_UNAVAILABLE, "nftables: no context");
@@ -78,6 +97,7 @@ struct nft *nft_open(int ns, struct err *e)
 
     int rc = 0;
 
+    open_count++;
     n->netlink = (struct nl)NL_CLOSED;
     n->ns = ns < 0 ? -1 : fcntl(ns, F_DUPFD_CLOEXEC, 0);
     if (ns >= 0 && n->ns < 0)

@@ -223,12 +223,16 @@ static bool same_port(const Skep__PortConfig *a, const Skep__PortConfig *b)
            a->publish_mode == b->publish_mode && strcmp(a->host_ip, b->host_ip) == 0;
 }
 
-/* Where the task listens for what is published as c; 0: it has no such port of this host. */
-static uint16_t target_of(const Skep__NetworkEndpoint *x, const Skep__PortConfig *c)
+/* Where the task listens for what is published as c; 0: it has no such port of this host. The
+ * search begins at c's place in its own list, which is usually its place in the task's too. */
+static uint16_t target_of(const Skep__NetworkEndpoint *x, const Skep__PortConfig *c, size_t place)
 {
-    for (size_t i = 0; i < x->n_ports; i++)
-        if (same_port(x->ports[i], c))
-            return (uint16_t)x->ports[i]->target_port;
+    for (size_t i = 0; i < x->n_ports; i++) {
+        const Skep__PortConfig *own = x->ports[(place + i) % x->n_ports];
+
+        if (same_port(own, c))
+            return (uint16_t)own->target_port;
+    }
     return c->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST ? 0 : (uint16_t)c->target_port;
 }
 
@@ -245,20 +249,22 @@ static const char *published_by(const struct maker *m, const Skep__NetworkEndpoi
 }
 
 struct publishing {
-    const char *id;                   /* id of the service, or of a task without one */
-    const Skep__NetworkEndpoint *own; /* that task's endpoint; NULL for a service */
+    const char *id; /* id of the service, or of a task without one */
     Skep__PortConfig *const *ports;
     size_t count;
+    const Skep__NetworkEndpoint *const *endpoints; /* that may serve them */
+    size_t endpoint_count;
 };
 
 /* Collects the service's backends in this network. In host mode it takes only this node's
  * endpoints, and only those that publish through this network. */
-static size_t make_backends(const struct maker *m, const struct publishing *p,
-                            const Skep__PortConfig *c, const struct plan_backend **ret)
+static size_t make_backends(const struct maker *m, const struct publishing *p, size_t place,
+                            const struct plan_backend **ret)
 {
+    const Skep__PortConfig *c = p->ports[place];
     bool local = c->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST;
-    const Skep__NetworkEndpoint *const *all = &p->own;
-    size_t total = p->own != NULL ? 1 : tables_service_endpoints(m->t, p->id, &all), count = 0;
+    const Skep__NetworkEndpoint *const *all = p->endpoints;
+    size_t total = p->endpoint_count, count = 0;
     struct plan_backend *to = arena_array(m->a, total, sizeof(*to));
     CLEANUP_FREE bool *silent = xcalloc(total + 1, sizeof(*silent));
     bool answers = false;
@@ -269,7 +275,7 @@ static size_t make_backends(const struct maker *m, const struct publishing *p,
         int32_t peer = find_peer(m, x->node_id);
         struct plan_backend *b = &to[count];
 
-        b->target = target_of(x, c);
+        b->target = target_of(x, c, place);
         if (state == PLAN_STARTING || peer == -2 || b->target == 0)
             continue;
         if (local && (peer != -1 || strcmp(published_by(m, x), m->id) != 0))
@@ -368,20 +374,20 @@ static int port_compare(const void *x, const void *y)
 }
 
 /* All of its tasks listen where the service says: they can be its own backends. */
-static bool is_uniform(const struct maker *m, const char *service_id, const Skep__PortConfig *c)
+static bool is_uniform(const struct publishing *p, size_t place)
 {
-    const Skep__NetworkEndpoint *const *all = NULL;
-    size_t count = tables_service_endpoints(m->t, service_id, &all);
+    const Skep__PortConfig *c = p->ports[place];
 
-    for (size_t i = 0; i < count; i++)
-        if (target_of(all[i], c) != c->target_port)
+    for (size_t i = 0; i < p->endpoint_count; i++)
+        if (target_of(p->endpoints[i], c, place) != c->target_port)
             return false;
     return true;
 }
 
-static bool make_port(const struct maker *m, const struct publishing *p, const Skep__PortConfig *c,
+static bool make_port(const struct maker *m, const struct publishing *p, size_t place,
                       struct plan_port *ret)
 {
+    const Skep__PortConfig *c = p->ports[place];
     struct ip_net host = { 0 };
     bool host_mode = c->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST;
 
@@ -400,11 +406,11 @@ static bool make_port(const struct maker *m, const struct publishing *p, const S
                             .service_id = p->id };
     const struct plan_service *known =
         host_mode ? NULL : map_find(&m->services_by_id, hash_str(p->id, 0), is_service, p->id);
-    if (known != NULL && is_uniform(m, p->id, c)) {
+    if (known != NULL && is_uniform(p, place)) {
         ret->backends = known->backends;
         ret->backend_count = known->backend_count;
     } else {
-        ret->backend_count = make_backends(m, p, c, &ret->backends);
+        ret->backend_count = make_backends(m, p, place, &ret->backends);
     }
     return !host_mode || ret->backend_count > 0;
 }
@@ -416,11 +422,32 @@ static struct publishing publishing_of(const struct maker *m, const struct plan_
     const Skep__NetworkEndpoint *task = x->peer == -1 ? tables_endpoint(m->t, x->task_id) : NULL;
     const Skep__NetworkService *s = task != NULL ? tables_service(m->t, x->service_id) : NULL;
 
-    if (task != NULL && x->service_id[0] == '\0')
-        return (struct publishing){ task->task_id, task, task->ports, task->n_ports };
-    if (s == NULL)
+    if (task == NULL || (s == NULL && x->service_id[0] != '\0'))
         return (struct publishing){ NULL };
-    return (struct publishing){ s->id, NULL, task->ports, task->n_ports };
+    return (struct publishing){ .id = s != NULL ? s->id : task->task_id,
+                                .ports = task->ports,
+                                .count = task->n_ports };
+}
+
+/* Finds the endpoints that may serve the host-mode ports of x: this node's tasks of its service. */
+static void find_local(const struct maker *m, const struct plan_endpoint *x, struct publishing *p)
+{
+    const Skep__NetworkEndpoint *own = tables_endpoint(m->t, x->task_id), *const *all = &own;
+    size_t count = x->service_id[0] == '\0' ? 1 : tables_service_endpoints(m->t, p->id, &all);
+    const Skep__NetworkEndpoint **local = arena_array(m->a, count, sizeof(*local));
+
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(all[i]->node_id, m->self) == 0)
+            local[p->endpoint_count++] = all[i];
+    p->endpoints = local;
+}
+
+static bool has_host_port(const struct publishing *p)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (p->ports[i]->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST)
+            return true;
+    return false;
 }
 
 /* Mesh ports: every service with an address in the ingress network. */
@@ -440,8 +467,7 @@ static void add_ports(struct maker *m, const struct publishing *p, Skep__Publish
                       struct plan_port *to)
 {
     for (size_t k = 0; k < p->count; k++)
-        if (p->ports[k]->publish_mode == mode &&
-            make_port(m, p, p->ports[k], &to[m->p->port_count]))
+        if (p->ports[k]->publish_mode == mode && make_port(m, p, k, &to[m->p->port_count]))
             m->p->port_count++;
 }
 
@@ -452,13 +478,19 @@ static void make_ports(struct maker *m, const Skep__NetworkService *const *all, 
     size_t kept = 0;
 
     for (size_t i = 0; m->p->ingress && i < count; i++) {
-        struct publishing p = { all[i]->id, NULL, all[i]->ports, all[i]->n_ports };
+        struct publishing p = { .id = all[i]->id,
+                                .ports = all[i]->ports,
+                                .count = all[i]->n_ports };
 
+        p.endpoint_count = tables_service_endpoints(m->t, p.id, &p.endpoints);
         add_ports(m, &p, SKEP__PUBLISH_MODE__PUBLISH_INGRESS, to);
     }
     for (size_t i = 0; i < m->p->endpoint_count; i++) {
         struct publishing p = publishing_of(m, &m->p->endpoints[i]);
 
+        if (!has_host_port(&p))
+            continue;
+        find_local(m, &m->p->endpoints[i], &p);
         add_ports(m, &p, SKEP__PUBLISH_MODE__PUBLISH_HOST, to);
     }
     qsort(to, m->p->port_count, sizeof(*to), port_compare);

@@ -7,6 +7,7 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
+#include "common/ports.h"
 #include "common/record_digest.h"
 
 enum { KINDS = SKEP__NETWORK_RECORD_KIND__RECORD_ENDPOINT + 1 };
@@ -191,11 +192,13 @@ static void service_end(struct tables *t, struct record *r)
 
 static bool share_port(const Skep__NetworkService *a, const Skep__NetworkService *b)
 {
+    struct port_set taken = { 0 };
+
     for (size_t i = 0; i < a->n_ports; i++)
-        for (size_t k = 0; k < b->n_ports; k++)
-            if (a->ports[i]->published_port == b->ports[k]->published_port &&
-                a->ports[i]->protocol == b->ports[k]->protocol)
-                return true;
+        port_set_add(&taken, a->ports[i]->protocol, a->ports[i]->published_port);
+    for (size_t i = 0; i < b->n_ports; i++)
+        if (port_set_has(&taken, b->ports[i]->protocol, b->ports[i]->published_port))
+            return true;
     return false;
 }
 
@@ -223,8 +226,9 @@ static void remove_ending(struct tables *t, const Skep__NetworkService *s, struc
     for (size_t i = t->ending.count; i-- > 0;) {
         struct record *r = CONTAINER_OF(t->ending.items[i], struct record, m);
 
-        if (s == NULL ? is_over(t, &r->m.service)
-                      : strcmp(s->id, r->id) == 0 || share_port(s, &r->m.service))
+        if (s == NULL
+                ? is_over(t, &r->m.service)
+                : strcmp(s->id, r->id) == 0 || (s->n_ports > 0 && share_port(s, &r->m.service)))
             record_remove(t, r, dead);
     }
 }

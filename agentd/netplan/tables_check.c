@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "common/ports.h"
 #include "common/id.h"
 
 static int check_id(const char *id, const char *what, struct err *e)
@@ -193,7 +194,7 @@ static int check_port(const Skep__PortConfig *p, struct err *e)
 
 static int check_ports(Skep__PortConfig *const *ports, size_t count, struct err *e)
 {
-    int rc = check_count(count, TABLES_ATTACHMENTS_MAX, "ports", e);
+    int rc = check_count(count, PORTS_MAX, "ports", e);
 
     for (size_t i = 0; rc == 0 && i < count; i++)
         rc = check_port(ports[i], e);

@@ -9,7 +9,7 @@
 #include "common/map.h"
 
 enum {
-    TABLES_ATTACHMENTS_MAX = 1024, /* networks of one record, aliases in one network, ports … */
+    TABLES_ATTACHMENTS_MAX = 1024, /* networks of one record, aliases in one network … */
     TABLES_ADDRESSES_MAX = 8,      /* of one attachment */
     TABLES_NAME_CHARS_MAX = 253,   /* of a domain name in text (RFC 1035 §2.3.4) */
 };

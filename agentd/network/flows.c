@@ -92,6 +92,13 @@ static void add_drained(struct flows *f, const struct nft_model *m, struct arena
         qsort(f->drained, f->drained_count, sizeof(*f->drained), compare_long);
 }
 
+/* The ports of a range all have the same backends. */
+static bool repeats_backends(const struct net_plan *p, size_t i)
+{
+    return i > 0 && p->ports[i].backends == p->ports[i - 1].backends &&
+           p->ports[i].backend_count == p->ports[i - 1].backend_count;
+}
+
 const struct flows *flows_make(const struct net_plan *p, const struct nft_model *m, struct arena *a)
 {
     struct flows *f = ARENA_NEW(a, struct flows);
@@ -100,12 +107,13 @@ const struct flows *flows_make(const struct net_plan *p, const struct nft_model 
     for (size_t i = 0; i < p->service_count; i++)
         backends += p->services[i].backend_count;
     for (size_t i = 0; i < p->port_count; i++)
-        backends += p->ports[i].backend_count;
+        backends += repeats_backends(p, i) ? 0 : p->ports[i].backend_count;
     f->live = arena_array(a, backends + 1, sizeof(*f->live));
     for (size_t i = 0; i < p->service_count; i++)
         add_live(f, p->services[i].backends, p->services[i].backend_count);
     for (size_t i = 0; i < p->port_count; i++)
-        add_live(f, p->ports[i].backends, p->ports[i].backend_count);
+        if (!repeats_backends(p, i))
+            add_live(f, p->ports[i].backends, p->ports[i].backend_count);
     f->live_count = sort(f->live, f->live_count, a);
 
     f->direct =

@@ -10,29 +10,13 @@
 
 #include "agentd/linux/conntrack.h"
 #include "agentd/linux/netns.h"
+#include "agentd/network/claims.h"
 #include "agentd/network/health.h"
 #include "agentd/network/names.h"
 #include "agentd/network/nft_table.h"
 #include "common/log.h"
 
-enum { PROBLEM_BYTES = 512 };
-
-struct wanted { /* a published port of this host */
-    uint8_t protocol;
-    uint16_t port;
-    uint32_t host; /* address of the host in host byte order, 0 = all */
-    uint32_t router;
-    uint16_t link_port;
-    bool mesh_local; /* source=local: external balancers ask for its health */
-    int local_tasks; /* on this node, and take new connections */
-    int fd;          /* holds the port; -1: not held */
-    int error;       /* errno of the last attempt */
-};
-
-struct wanted_list { /* in order of (protocol, port, host) */
-    struct wanted *items;
-    size_t count;
-};
+enum { PROBLEM_BYTES = 512, REASON_BYTES = 160, CLOSED_SERVICES_MAX = 64 };
 
 struct ingress {
     struct loop *loop;
@@ -40,7 +24,10 @@ struct ingress {
     struct nft_table *table;
     struct nl netfilter;
     struct health *health;
-    struct wanted_list ports;
+    struct claims claims;
+    Skep__ClosedPorts *closed[CLOSED_SERVICES_MAX];
+    size_t closed_count;
+    struct arena closed_arena;
     bool programmed;
     char problem[PROBLEM_BYTES];
     size_t problem_plans; /* length of the part that the plans cause: only a new plan changes it */
@@ -52,17 +39,6 @@ static const char *protocol_name(uint8_t number)
 }
 
 /* ---- what is wanted ---- */
-
-static int compare(const void *a, const void *b)
-{
-    const struct wanted *x = a, *y = b;
-
-    if (x->protocol != y->protocol)
-        return x->protocol < y->protocol ? -1 : 1;
-    if (x->port != y->port)
-        return x->port < y->port ? -1 : 1;
-    return x->host < y->host ? -1 : x->host > y->host;
-}
 
 static int local_tasks(const struct plan_port *p)
 {
@@ -89,7 +65,14 @@ static void problem_add(struct ingress *in, const char *format, ...)
     va_end(args);
 }
 
-static void want_ports(struct wanted_list *l, const struct ingress_network *n)
+static uint32_t host_of(const struct ip *address)
+{
+    if (address->family == 0 || ip_is_any(address))
+        return 0;
+    return address->family == IP_V4 ? ip_number(address) : CLAIM_IPV6;
+}
+
+static void want_ports(struct claim_list *l, const struct ingress_network *n)
 {
     const struct net_plan *p = n->plan;
     uint16_t *link_ports = xcalloc(p->port_count + 1, sizeof(*link_ports));
@@ -98,28 +81,32 @@ static void want_ports(struct wanted_list *l, const struct ingress_network *n)
     for (size_t i = 0; i < p->port_count; i++) {
         const struct plan_port *port = &p->ports[i];
 
-        if ((port->host_ip.family != 0 && port->host_ip.family != IP_V4) || link_ports[i] == 0)
+        if (link_ports[i] == 0)
             continue;
-        l->items[l->count++] = (struct wanted){
+        struct claim *w = &l->items[l->count++];
+
+        *w = (struct claim){
             .protocol = nft_protocol_number(port->protocol),
             .port = port->published,
-            .host = ip_is_any(&port->host_ip) ? 0 : ip_number(&port->host_ip),
+            .host = host_of(&port->host_ip),
             .router = ip_number(&n->router_address),
             .link_port = link_ports[i],
             .mesh_local = !port->host_mode && port->source == SKEP__SOURCE_POLICY__SOURCE_LOCAL,
             .local_tasks = local_tasks(port),
             .fd = -1,
         };
+        if (port->service_id != NULL)
+            (void)snprintf(w->service.s, sizeof(w->service.s), "%s", port->service_id);
     }
     free(link_ports);
 }
 
 /* Collects the ports of all networks, sorted. When two networks want the same port, the first one
  * gets it. */
-static struct wanted_list wanted_of(struct ingress *in, const struct ingress_network *networks,
-                                    size_t count)
+static struct claim_list wanted_of(struct ingress *in, const struct ingress_network *networks,
+                                   size_t count)
 {
-    struct wanted_list l = { NULL, 0 };
+    struct claim_list l = { NULL, 0 };
     size_t room = 1, kept = 0;
 
     for (size_t i = 0; i < count; i++)
@@ -128,9 +115,9 @@ static struct wanted_list wanted_of(struct ingress *in, const struct ingress_net
     for (size_t i = 0; i < count; i++)
         want_ports(&l, &networks[i]);
     if (l.count > 0)
-        qsort(l.items, l.count, sizeof(*l.items), compare);
+        qsort(l.items, l.count, sizeof(*l.items), claim_compare);
     for (size_t i = 0; i < l.count; i++) {
-        if (kept > 0 && compare(&l.items[kept - 1], &l.items[i]) == 0)
+        if (kept > 0 && claim_compare(&l.items[kept - 1], &l.items[i]) == 0)
             problem_add(in, "port %u/%s is asked for twice", l.items[i].port,
                         protocol_name(l.items[i].protocol));
         else
@@ -140,71 +127,68 @@ static struct wanted_list wanted_of(struct ingress *in, const struct ingress_net
     return l;
 }
 
-/* ---- holding ports ---- */
+/* ---- ports that cannot be opened ---- */
 
-/* Binds a port without listening on it. Other programs cannot bind it, and a connection that no
- * rule translates is reset. */
-static int hold_in(void *ctx, struct err *e)
+/* Counts through the claims of ports, then through those of single addresses. NULL at the end. */
+static const struct claim *claim_at(const struct claims *c, size_t i)
 {
-    struct wanted *w = ctx;
-    struct sockaddr_in to = { .sin_family = AF_INET,
-                              .sin_port = htons(w->port),
-                              .sin_addr.s_addr = htonl(w->host) };
-    int type = w->protocol == IPPROTO_UDP ? SOCK_DGRAM : SOCK_STREAM, on = 1, off = 0;
-    int fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, w->protocol);
-
-    (void)e;
-    if (fd < 0) { /* a kernel without SCTP lets no program take the port either */
-        w->error = errno == EPROTONOSUPPORT || errno == ESOCKTNOSUPPORT ? 0 : errno;
-        return 0;
-    }
-    (void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on)); /* the address may come later */
-    if (type == SOCK_STREAM) /* ignore connections in TIME_WAIT */
-        (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    if (bind(fd, (struct sockaddr *)&to, sizeof(to)) != 0) {
-        w->error = errno;
-        close(fd);
-        return 0;
-    }
-    if (type == SOCK_STREAM) /* else another program could bind it too */
-        (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &off, sizeof(off));
-    w->error = 0;
-    w->fd = fd;
-    return 0;
+    if (i < c->ports.count)
+        return &c->ports.items[i];
+    i -= c->ports.count;
+    return i < c->addresses.count ? &c->addresses.items[i] : NULL;
 }
 
-static void hold_all(struct ingress *in)
+/* Writes what follows "port 80/tcp ". */
+static const char *why_closed(const struct claim *w, char ret[REASON_BYTES])
 {
-    for (size_t i = 0; i < in->ports.count; i++) {
-        struct wanted *w = &in->ports.items[i];
+    const struct in_addr host = { htonl(w->host) };
+    char address[INET_ADDRSTRLEN] = "this host";
 
-        if (w->fd >= 0)
+    if (w->host != 0)
+        (void)inet_ntop(AF_INET, &host, address, sizeof(address));
+    if (w->host == CLAIM_IPV6)
+        (void)snprintf(ret, REASON_BYTES, "cannot be published on an IPv6 address");
+    else if (w->error == EADDRINUSE)
+        (void)snprintf(ret, REASON_BYTES, "is in use on %s", address);
+    else
+        (void)snprintf(ret, REASON_BYTES, "cannot be opened on %s: %s", address,
+                       strerror(w->error));
+    return ret;
+}
+
+/* Notes the first closed port of each service, and counts its further ones. */
+static void note_closed(struct ingress *in)
+{
+    size_t more[CLOSED_SERVICES_MAX] = { 0 };
+    char why[REASON_BYTES];
+    const struct claim *w;
+
+    arena_reset(&in->closed_arena);
+    in->closed_count = 0;
+    for (size_t i = 0; (w = claim_at(&in->claims, i)) != NULL; i++) {
+        size_t at = 0;
+
+        if (!claim_failed(&in->claims, w))
             continue;
-        if (netns_inside(in->ns, hold_in, w, NULL) < 0)
-            w->error = EIO;
-        if (w->error == EADDRINUSE)
-            problem_add(in, "port %u/%s is in use on this host", w->port,
-                        protocol_name(w->protocol));
-        else if (w->error != 0)
-            problem_add(in, "port %u/%s: %s", w->port, protocol_name(w->protocol),
-                        strerror(w->error));
-    }
-}
+        problem_add(in, "port %u/%s %s", w->port, protocol_name(w->protocol), why_closed(w, why));
+        while (at < in->closed_count && strcmp(in->closed[at]->service_id, w->service.s) != 0)
+            at++;
+        if (at < in->closed_count) {
+            more[at]++;
+        } else if (at < CLOSED_SERVICES_MAX) {
+            Skep__ClosedPorts *x = ARENA_NEW(&in->closed_arena, Skep__ClosedPorts);
 
-/* Moves the sockets of ports that are still wanted to the new list, and closes the others. */
-static void take_over(struct wanted_list *from, struct wanted_list *to)
-{
-    for (size_t i = 0; i < from->count; i++) {
-        struct wanted *w = &from->items[i], *next = NULL;
-
-        if (to != NULL && to->count > 0)
-            next = bsearch(w, to->items, to->count, sizeof(*w), compare);
-        if (next != NULL)
-            next->fd = w->fd;
-        else if (w->fd >= 0)
-            close(w->fd);
+            skep__closed_ports__init(x);
+            x->service_id = arena_strdup(&in->closed_arena, w->service.s);
+            x->reason = arena_printf(&in->closed_arena, "port %u/%s %s", w->port,
+                                     protocol_name(w->protocol), why);
+            in->closed[in->closed_count++] = x;
+        }
     }
-    free(from->items);
+    for (size_t i = 0; i < in->closed_count; i++)
+        if (more[i] > 0)
+            in->closed[i]->reason = arena_printf(&in->closed_arena, "%s (and %zu more)",
+                                                 in->closed[i]->reason, more[i]);
 }
 
 /* ---- health ---- */
@@ -214,8 +198,8 @@ static int count_tasks(void *ctx, uint8_t protocol, uint16_t port)
     const struct ingress *in = ctx;
     int count = -1;
 
-    for (size_t i = 0; i < in->ports.count; i++) {
-        const struct wanted *w = &in->ports.items[i];
+    for (size_t i = 0; i < in->claims.ports.count; i++) {
+        const struct claim *w = &in->claims.ports.items[i];
 
         if (w->mesh_local && w->protocol == protocol && w->port == port)
             count = MAX(count, 0) + (w->error == 0 ? w->local_tasks : 0);
@@ -236,8 +220,8 @@ static void serve_health(struct ingress *in)
     struct err e = { 0 };
     bool wanted = false;
 
-    for (size_t i = 0; i < in->ports.count; i++)
-        wanted |= in->ports.items[i].mesh_local;
+    for (size_t i = 0; i < in->claims.ports.count; i++)
+        wanted |= in->claims.ports.items[i].mesh_local;
     if (!wanted || in->loop == NULL) {
         health_free(in->health);
         in->health = NULL;
@@ -253,17 +237,18 @@ static const struct nft_model *make(void *ctx, const struct nft_model *prev, str
     const struct ingress *in = ctx;
     struct nft_model *m = ARENA_NEW(a, struct nft_model);
     struct nft_set *all = &m->sets[NFT_HOST_PORT], *one = &m->sets[NFT_HOST_ADDRESS];
+    const struct claim *w;
 
     (void)prev;
     m->role = NFT_HOST;
-    all->items = arena_array(a, in->ports.count + 1, sizeof(*all->items));
-    one->items = arena_array(a, in->ports.count + 1, sizeof(*one->items));
-    for (size_t i = 0; i < in->ports.count; i++) {
-        const struct wanted *w = &in->ports.items[i];
+    all->items = arena_array(a, in->claims.ports.count + 1, sizeof(*all->items));
+    one->items = arena_array(a, in->claims.ports.count + in->claims.addresses.count + 1,
+                             sizeof(*one->items));
+    for (size_t i = 0; (w = claim_at(&in->claims, i)) != NULL; i++) {
         struct nft_set *s = w->host == 0 ? all : one;
         uint64_t key = (uint64_t)w->protocol << 16 | w->port;
 
-        if (w->error == 0)
+        if (w->error == 0 && !w->shared)
             s->items[s->count++] = (struct nft_element){
                 w->host == 0 ? key : (uint64_t)w->host << 24 | key,
                 (uint64_t)w->router << 16 | w->link_port,
@@ -283,10 +268,13 @@ static bool stale(void *ctx, const struct conntrack_flow *f)
 
     if (f->protocol != IPPROTO_UDP)
         return false;
-    for (size_t i = 0; i < in->ports.count; i++) {
-        const struct wanted *w = &in->ports.items[i];
+    for (size_t i = claims_find(&in->claims.ports, f->protocol, f->destination_port);
+         i < in->claims.ports.count; i++) {
+        const struct claim *w = &in->claims.ports.items[i];
 
-        if (w->protocol != f->protocol || w->port != f->destination_port || w->error != 0)
+        if (w->protocol != f->protocol || w->port != f->destination_port)
+            break;
+        if (w->error != 0)
             continue;
         if (w->router == f->server)
             return false;
@@ -302,7 +290,8 @@ static int program(struct ingress *in, struct err *e)
     size_t count;
     int rc;
 
-    hold_all(in);
+    claims_take(&in->claims, in->ns);
+    note_closed(in);
     serve_health(in);
     rc = nft_table_apply(in->table, make, in, &was, e);
     now = nft_table_model(in->table);
@@ -352,7 +341,8 @@ void ingress_free(struct ingress *in, bool keep)
     health_free(in->health);
     nft_table_close(in->table, keep);
     nl_close(&in->netfilter);
-    take_over(&in->ports, NULL);
+    claims_deinit(&in->claims);
+    arena_deinit(&in->closed_arena);
     if (in->ns >= 0)
         close(in->ns);
     free(in);
@@ -361,7 +351,7 @@ void ingress_free(struct ingress *in, bool keep)
 int ingress_apply(struct ingress *in, const struct ingress_network *networks, size_t count,
                   struct err *e)
 {
-    struct wanted_list wanted;
+    struct claim_list wanted;
     int rc;
 
     in->problem[0] = '\0';
@@ -371,8 +361,7 @@ int ingress_apply(struct ingress *in, const struct ingress_network *networks, si
         return err_wrap(e, rc, "published ports");
     wanted = wanted_of(in, networks, count);
     in->problem_plans = strlen(in->problem);
-    take_over(&in->ports, &wanted);
-    in->ports = wanted;
+    claims_set(&in->claims, wanted);
     return program(in, e);
 }
 
@@ -386,20 +375,23 @@ static bool flushed(void *ctx, const struct conntrack_flow *f)
 
 int ingress_check(struct ingress *in, struct differences *d, struct err *e)
 {
-    bool waiting = in->problem[in->problem_plans] != '\0' || !in->programmed;
+    bool waiting = in->problem[in->problem_plans] != '\0' || !in->programmed ||
+                   in->claims.addresses.count > 0; /* the host's addresses may change */
+    const struct claim *w;
+    char why[REASON_BYTES];
     size_t before, count;
     int rc;
 
-    if (d->repair && waiting && in->ports.items != NULL) {
+    if (d->repair && waiting && in->claims.ports.items != NULL) {
         in->problem[in->problem_plans] = '\0';
         rc = program(in, e);
         if (rc < 0)
             return rc;
     }
-    for (size_t i = 0; in->ports.items != NULL && i < in->ports.count; i++)
-        if (in->ports.items[i].error != 0)
-            differences_add(d, "port", "missing", "%u/%s", in->ports.items[i].port,
-                            protocol_name(in->ports.items[i].protocol));
+    for (size_t i = 0; (w = claim_at(&in->claims, i)) != NULL; i++)
+        if (claim_failed(&in->claims, w))
+            differences_add(d, "port", why_closed(w, why), "%u/%s", w->port,
+                            protocol_name(w->protocol));
     before = d->count;
     rc = nft_table_check(in->table, d, e);
     if (rc == 0 && d->repair && d->count > before)
@@ -409,22 +401,38 @@ int ingress_check(struct ingress *in, struct differences *d, struct err *e)
 
 int ingress_port_free(const struct ingress *in, const Skep__PortConfig *c, struct err *e)
 {
-    struct wanted w = { .protocol = nft_protocol_number(c->protocol),
-                        .port = (uint16_t)c->published_port,
-                        .fd = -1 };
+    const struct claim_list *own = &in->claims.ports;
+    struct claim port = { .protocol = nft_protocol_number(c->protocol),
+                          .port = (uint16_t)c->published_port,
+                          .fd = -1 };
+    struct claims trial = { 0 };
+    const struct claim *w;
+    char why[REASON_BYTES];
     struct ip_net host;
+    int rc = 0;
 
     if (c->host_ip[0] != '\0' && ip_net_parse_host(c->host_ip, &host, NULL) == 0)
-        w.host = ip_number(&host.address);
-    for (size_t i = 0; i < in->ports.count; i++)
-        if (in->ports.items[i].fd >= 0 && in->ports.items[i].port == w.port &&
-            in->ports.items[i].protocol == w.protocol)
+        port.host = host_of(&host.address);
+    for (size_t i = claims_find(own, port.protocol, port.port);
+         i < own->count && own->items[i].protocol == port.protocol &&
+         own->items[i].port == port.port;
+         i++)
+        if (own->items[i].taken)
             return 0; /* the port's previous task holds it */
-    if (netns_inside(in->ns, hold_in, &w, NULL) == 0 && w.fd >= 0)
-        close(w.fd);
-    return w.error != EADDRINUSE ? 0
-                                 : err_set(e, ERR_CONFLICT, "port %u/%s is in use on this host",
-                                           w.port, protocol_name(w.protocol));
+    claims_set(&trial, (struct claim_list){ xmemdup(&port, sizeof(port)), 1 });
+    claims_take(&trial, in->ns);
+    for (size_t i = 0; rc == 0 && (w = claim_at(&trial, i)) != NULL; i++)
+        if (w->error == EADDRINUSE && claim_failed(&trial, w))
+            rc = err_set(e, ERR_CONFLICT, "port %u/%s %s", w->port, protocol_name(w->protocol),
+                         why_closed(w, why));
+    claims_deinit(&trial);
+    return rc;
+}
+
+size_t ingress_closed(struct ingress *in, Skep__ClosedPorts ***ret)
+{
+    *ret = in->closed;
+    return in->closed_count;
 }
 
 const char *ingress_problem(const struct ingress *in)

@@ -7,8 +7,8 @@
  * host's table only replaces the source of packets that the host itself sends, and of a task's
  * packets to its own node, by the link's address.
  *
- * A bound socket holds every published port, so that no other program takes it. A port that another
- * program has is not programmed; ingress_problem() names it, and that program's service goes on.
+ * A port is programmed on the addresses where no other program has it (claims.h). ingress_problem()
+ * names the others, and that program's service goes on.
  *
  * Health checks for external balancers: while a port with `source=local` is published, a listener
  * on INGRESS_HEALTH_PORT of every address answers `GET /<port>/<tcp|udp|sctp>` with 200 when this
@@ -52,6 +52,8 @@ int ingress_apply(struct ingress *i, const struct ingress_network *networks, siz
 int ingress_check(struct ingress *i, struct differences *d, struct err *e);
 /* Returns -ERR_CONFLICT when another program on this host has the port. */
 int ingress_port_free(const struct ingress *i, const Skep__PortConfig *port, struct err *e);
+/* Lists the services with ports that this host cannot open. Valid until the next apply or check. */
+size_t ingress_closed(struct ingress *i, Skep__ClosedPorts ***ret);
 /* Returns "", or which published ports this host cannot open and why. Valid until the next call. */
 const char *ingress_problem(const struct ingress *i);
 

@@ -182,6 +182,8 @@ void net_describe(struct net *n, Skep__NodeNetwork *ret)
     ret->error = n->described;
     ret->routes = n->routes.list;
     ret->n_routes = n->routes.count;
+    if (n->ingress != NULL)
+        ret->n_closed_ports = ingress_closed(n->ingress, &ret->closed_ports);
 }
 
 const char *net_firewall(const struct net *n)

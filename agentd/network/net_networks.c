@@ -337,6 +337,7 @@ static int networks_host_apply(struct net *n, struct err *e)
     if (!n->ingress_ready && n->ingress != NULL) {
         rc = program_ports(n, e);
         n->ingress_ready = rc == 0;
+        n->change_pending = true; /* the description names ports that cannot be opened */
     }
     return rc < 0 ? err_wrap(e, rc, "published ports") : 0;
 }

@@ -175,6 +175,8 @@ static void tell_ports(struct net *n)
 {
     const char *problem = ingress_problem(n->ingress);
 
+    /* The node's description has more of them than this text. */
+    n->change_pending |= problem[0] != '\0' || n->ports[0] != '\0';
     if (strncmp(problem, n->ports, sizeof(n->ports) - 1) == 0)
         return;
     (void)snprintf(n->ports, sizeof(n->ports), "%s", problem);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/pairs.h"
+#include "common/text.h"
 
 /* ---- elements ---- */
 
@@ -88,6 +89,7 @@ static bool key_of(enum nft_kind kind, const json_t *v, uint64_t *ret)
     case NFT_VIP_MARK:
         return v4_of(v, ret);
     case NFT_PORT:
+    case NFT_TARGET:
     case NFT_PORT_MARK:
     case NFT_HOST_PORT:
         if (!pair_of(v, protocol_number, number_of, pair))
@@ -117,11 +119,15 @@ static bool value_of(enum nft_kind kind, uint64_t key, const json_t *v, uint64_t
     const char *target;
     uint64_t pair[2];
 
-    /* the value must be the chain of the element's own key */
+    /* the value must be the chain of the element's own key, or of a port of its protocol */
     if (kind == NFT_VIP || kind == NFT_PORT) {
         target = json_string_value(json_object_get(json_object_get(v, "goto"), "target"));
+        const char *number = kind == NFT_PORT && target != NULL ? strrchr(target, '-') : NULL;
+
         *ret = key;
-        return target != NULL && strcmp(target, nft_chain_name(kind, key, name)) == 0;
+        if (number != NULL && text_parse_u64(number + 1, &pair[0], NULL) == 0)
+            *ret = key >> 16 << 16 | (uint16_t)pair[0];
+        return target != NULL && strcmp(target, nft_chain_name(kind, *ret, name)) == 0;
     }
     if (kind == NFT_BACKEND)
         return v4_of(v, ret);

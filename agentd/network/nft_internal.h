@@ -51,6 +51,11 @@ const char *nft_chain_name(enum nft_kind kind, uint64_t id, char ret[NFT_NAME_BY
 const char *nft_rule_tag(const char *text, char ret[NFT_TAG_BYTES]);
 /* Writes the rules of the base chains, in order (nft_rules.c). */
 size_t nft_base_rules(const struct nft_model *m, struct nft_rule ret[NFT_BASE_RULES_MAX]);
+/* Tells whether a port uses the chain of another one. */
+static inline bool nft_service_follows(const struct nft_service *s)
+{
+    return s->shared != 0 && s->shared != s->id;
+}
 /* Tells whether a service has a chain of its own; nft_service_rule() writes that chain's only
  * rule. */
 bool nft_service_has_chain(const struct nft_model *m, const struct nft_service *s);

@@ -108,7 +108,7 @@ static bool slot_of(struct making *k, struct nft_service *s)
     if (k->prev != NULL && k->prev->service_count > 0)
         was =
             bsearch(s, k->prev->services, k->prev->service_count, sizeof(*s), nft_service_compare);
-    if (was != NULL) {
+    if (was != NULL && !nft_service_follows(was)) {
         s->slot = was->slot;
         return true;
     }
@@ -140,7 +140,7 @@ static void put_backends(struct making *k, struct nft_service *s)
             k->m->left_out++;
             continue;
         }
-        if (s->kind == NFT_VIP && k->m->role == NFT_ROUTER)
+        if (s->shared != 0 || (s->kind == NFT_VIP && k->m->role == NFT_ROUTER))
             put(k, NFT_BACKEND, key + s->count, ip_number(&b->address));
         else if (s->kind == NFT_PORT && !s->mesh && k->m->role != NFT_MARKS)
             put(k, nft_backend_kind(s->id >> 16), key + s->count,
@@ -149,13 +149,13 @@ static void put_backends(struct making *k, struct nft_service *s)
     }
 }
 
-static void add(struct making *k, struct nft_service *s)
+static bool add(struct making *k, struct nft_service *s)
 {
     struct nft_model *m = k->m;
 
     if (!slot_of(k, s)) {
         m->left_out++;
-        return;
+        return false;
     }
     put_backends(k, s);
     if (nft_service_has_chain(m, s))
@@ -163,14 +163,61 @@ static void add(struct making *k, struct nft_service *s)
     if (m->role == NFT_MARKS)
         put(k, s->kind == NFT_VIP ? NFT_VIP_MARK : NFT_PORT_MARK, s->id, NFT_MARK_BASE + s->slot);
     m->services[m->service_count++] = *s;
+    return true;
 }
 
-static void add_port(struct making *k, const struct plan_port *p, uint16_t link_port)
+/* Returns the port at which all backends listen; 0 when they differ, as during an update. */
+static uint16_t common_target(const struct plan_port *p)
+{
+    uint16_t common = p->target;
+
+    for (size_t i = 0; i < p->backend_count; i++) {
+        uint16_t target = p->backends[i].target != 0 ? p->backends[i].target : p->target;
+
+        if (i > 0 && target != common)
+            return 0;
+        common = target;
+    }
+    return common;
+}
+
+static bool can_share(const struct plan_port *a, const struct plan_port *b)
+{
+    bool same = a->protocol == b->protocol && a->host_mode == b->host_mode &&
+                a->source == b->source && a->backend_count == b->backend_count;
+
+    for (size_t i = 0; same && a->backends != b->backends && i < a->backend_count; i++)
+        same = ip_equal(&a->backends[i].address, &b->backends[i].address) &&
+               a->backends[i].draining == b->backends[i].draining;
+    return same && common_target(b) != 0;
+}
+
+/* Adds the further ports of a shared chain, whose first port was added last. */
+static void add_followers(struct making *k, const struct plan_port *p, const uint16_t *link_ports,
+                          size_t count)
+{
+    struct nft_model *m = k->m;
+    struct nft_service s = m->services[m->service_count - 1];
+
+    put(k, NFT_TARGET, s.id, common_target(p));
+    for (size_t i = 1; i < count; i++) {
+        s.id = s.id >> 16 << 16 | link_ports[i];
+        s.target = common_target(&p[i]);
+        put(k, NFT_TARGET, s.id, s.target);
+        if (s.count > 0)
+            put(k, NFT_PORT, s.id, s.shared);
+        m->services[m->service_count++] = s;
+    }
+}
+
+/* Adds count ports from p on, which share a chain if they are several. */
+static void add_ports(struct making *k, const struct plan_port *p, const uint16_t *link_ports,
+                      size_t count)
 {
     bool mesh = !p->host_mode;
     struct nft_service s = {
         .kind = NFT_PORT,
-        .id = (uint64_t)nft_protocol_number(p->protocol) << 16 | link_port,
+        .id = (uint64_t)nft_protocol_number(p->protocol) << 16 | link_ports[0],
         .snat = mesh && p->source == SKEP__SOURCE_POLICY__SOURCE_SNAT && k->m->self.family == IP_V4,
         .mesh = mesh && k->m->role == NFT_STEER,
         .backends = p->backends,
@@ -181,8 +228,23 @@ static void add_port(struct making *k, const struct plan_port *p, uint16_t link_
 
     if (mesh && p->source == SKEP__SOURCE_POLICY__SOURCE_PRESERVE)
         k->m->preserve = true;
-    if (mesh || k->m->role != NFT_MARKS)
-        add(k, &s);
+    s.shared = count > 1 ? s.id : 0;
+    if ((mesh || k->m->role != NFT_MARKS) && add(k, &s) && count > 1)
+        add_followers(k, p, link_ports, count);
+}
+
+/* Counts the ports from p on that share a chain; 1 when p has its own. IPVS has a service for each
+ * port of the mesh, whose chains use no map. */
+static size_t count_sharing(const struct making *k, const struct plan_port *p,
+                            const uint16_t *link_ports, size_t left)
+{
+    size_t count = 0;
+
+    if (k->m->role != NFT_ROUTER && !p->host_mode)
+        return 1;
+    while (count < left && link_ports[count] != 0 && can_share(p, &p[count]))
+        count++;
+    return count >= NFT_SHARED_PORTS_MIN ? count : 1;
 }
 
 static void add_services(struct making *k, const struct net_plan *p)
@@ -204,9 +266,11 @@ static void add_services(struct making *k, const struct net_plan *p)
             k->m->left_out++;
     }
     nft_link_ports(p, link_ports);
-    for (size_t i = 0; i < p->port_count; i++)
+    for (size_t i = 0, count; i < p->port_count; i += count) {
+        count = count_sharing(k, &p->ports[i], &link_ports[i], p->port_count - i);
         if (link_ports[i] != 0)
-            add_port(k, &p->ports[i], link_ports[i]);
+            add_ports(k, &p->ports[i], &link_ports[i], count);
+    }
     if (k->m->service_count > 0)
         qsort(k->m->services, k->m->service_count, sizeof(struct nft_service), nft_service_compare);
 }

@@ -8,6 +8,10 @@
  * of a service touches its elements and at most one rule. A table has four maps instead of a hidden
  * one per service: libnftables reads the names of all sets before each transaction.
  *
+ * Many ports with the same backends share one chain, which finds the backend's port in a map. The
+ * kernel reads a whole map for every rule that uses it, so a chain for each of thousands of ports
+ * would take minutes.
+ *
  * Slots (the numbers of services, from which map keys and IPVS marks follow) and the indexes of
  * peers stay the same from one model to the next: tracked connections refer to them. */
 #ifndef SKEP_AGENTD_NETWORK_NFT_MODEL_H
@@ -37,6 +41,7 @@ enum nft_kind {
     NFT_TCP_BACKEND,
     NFT_UDP_BACKEND,
     NFT_SCTP_BACKEND,
+    NFT_TARGET, /* protocol << 16 | link port -> the backends' port, for shared chains */
     NFT_HAIRPIN,
     NFT_ENTRY,
     NFT_VIP_MARK,
@@ -49,6 +54,7 @@ enum nft_kind {
 enum {
     NFT_SLOTS_MAX = 1 << 15,    /* services and ports per network; more are left out */
     NFT_BACKENDS_MAX = 1 << 16, /* per service, of those that get new connections */
+    NFT_SHARED_PORTS_MIN = 16,  /* fewer ports have a chain each */
     NFT_MARK_BASE = 0x10000,    /* IPVS mark of slot 0 … */
     NFT_MARK_UDP = 0x8000,      /* … set for UDP, whose flows leave a draining backend at once */
     NFT_PEERS_MAX = 0xffff,     /* nodes through which clients come in with their own address */
@@ -76,6 +82,7 @@ struct nft_service {
     size_t backend_count;
     bool local_only;
     uint16_t target; /* port of the backends; 0 = unchanged */
+    uint64_t shared; /* id of the port whose chain and slot it uses, maybe its own; 0 = none */
 };
 
 struct nft_model {

@@ -171,7 +171,7 @@ bool nft_service_has_chain(const struct nft_model *m, const struct nft_service *
 {
     if (m->role == NFT_MARKS || (m->role == NFT_STEER && s->kind == NFT_VIP))
         return false;
-    return s->count > 0 || s->mesh;
+    return !nft_service_follows(s) && (s->count > 0 || s->mesh);
 }
 
 void nft_service_rule(const struct nft_service *s, struct nft_rule *ret)
@@ -190,6 +190,11 @@ void nft_service_rule(const struct nft_service *s, struct nft_rule *ret)
         (void)snprintf(ret->text, sizeof(ret->text),
                        "%smeta l4proto %s dnat ip to " NAMES_MESH_ADDRESS ":%" PRIu64, mark,
                        nft_protocol_name(s->id >> 16), s->id & 0xffff);
+    else if (s->shared != 0)
+        (void)snprintf(ret->text, sizeof(ret->text),
+                       "%smeta l4proto %s dnat ip to numgen inc mod %u offset %" PRIu64
+                       " map @backend : meta l4proto . th dport map @target",
+                       mark, nft_protocol_name(s->id >> 16), s->count, offset);
     else
         (void)snprintf(ret->text, sizeof(ret->text),
                        "%smeta l4proto %s dnat ip to numgen inc mod %u offset %" PRIu64 " map @%s",

@@ -22,10 +22,11 @@ enum {
 const struct nft_kind_info nft_kinds[NFT_KINDS] = {
     [NFT_VIP]          = { "vip", "type ipv4_addr : verdict", ROUTER, false, "address" },
     [NFT_PORT]         = { "port", "type inet_proto . inet_service : verdict", ROUTER | STEER, false, "port" },
-    [NFT_BACKEND]      = { "backend", "typeof numgen inc mod 2 : ip daddr", ROUTER, false, "backend" },
+    [NFT_BACKEND]      = { "backend", "typeof numgen inc mod 2 : ip daddr", ROUTER | STEER, false, "backend" },
     [NFT_TCP_BACKEND]  = { "tcpbackend", "typeof numgen inc mod 2 : ip daddr . tcp dport", ROUTER | STEER, false, "backend of a port" },
     [NFT_UDP_BACKEND]  = { "udpbackend", "typeof numgen inc mod 2 : ip daddr . udp dport", ROUTER | STEER, false, "backend of a port" },
     [NFT_SCTP_BACKEND] = { "sctpbackend", "typeof numgen inc mod 2 : ip daddr . sctp dport", ROUTER | STEER, false, "backend of a port" },
+    [NFT_TARGET]       = { "target", "type inet_proto . inet_service : inet_service", ROUTER | STEER, false, "target of a port" },
     [NFT_HAIRPIN]      = { "hairpin", "type ipv4_addr . ipv4_addr", ROUTER | STEER, true, "hairpin" },
     [NFT_ENTRY]        = { "entry", "type ether_addr : mark", ROUTER | STEER, false, "entry node" },
     [NFT_VIP_MARK]     = { "vipmark", "type ipv4_addr : mark", MARKS, false, "address" },
@@ -115,6 +116,7 @@ static void key_format(enum nft_kind kind, uint64_t key, char *ret, size_t size)
                        nft_protocol_name(key >> 16 & 0xff), key & 0xffff);
         break;
     case NFT_PORT:
+    case NFT_TARGET:
     case NFT_PORT_MARK:
     case NFT_HOST_PORT:
         (void)snprintf(ret, size, "%s . %" PRIu64, nft_protocol_name(key >> 16), key & 0xffff);
@@ -236,7 +238,8 @@ static void write_base_rules(struct writing *w, const struct nft_model *m, bool 
 /* Compares the fields from which nft_service_rule() makes its text. */
 static bool same_rule(const struct nft_service *a, const struct nft_service *b)
 {
-    return a->slot == b->slot && a->count == b->count && a->snat == b->snat && a->mesh == b->mesh;
+    return a->slot == b->slot && a->count == b->count && a->snat == b->snat && a->mesh == b->mesh &&
+           a->shared == b->shared;
 }
 
 /* Writes the chains that are new or differ, or removes those that are no longer wanted. */

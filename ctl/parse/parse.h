@@ -12,11 +12,12 @@
 
 #include "common/arena.h"
 #include "common/err.h"
+#include "common/ports.h"
 #include "proto/specs.pb-c.h"
 #include "proto/types.pb-c.h"
 
 enum {
-    PARSE_PORTS_MAX = 1024, /* of one --publish range */
+    PARSE_PORTS_MAX = PORTS_MAX, /* of one --publish range */
     PARSE_IMAGE_BYTES_MAX = 512,
     PARSE_FILE_BYTES_MAX = 1 << 20, /* an --env-file */
     PARSE_WORDS_MAX = 8192, /* variables of an env file, words of a command: what managers take */

@@ -1,4 +1,5 @@
-/* --publish: docker's short syntax "8080:80/udp" and long syntax "published=8080,target=80". */
+/* --publish: docker's short syntax "8080:80/udp" and long syntax "published=8080,target=80". Both
+ * take ranges. */
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
@@ -45,12 +46,32 @@ static int parse_protocol(const char *text, Skep__Protocol *ret, struct err *e)
     return 0;
 }
 
-static Skep__PortConfig *port_new(struct arena *a)
+static uint32_t width(struct range r)
 {
-    Skep__PortConfig *p = ARENA_NEW(a, Skep__PortConfig);
+    return r.last - r.first;
+}
 
-    skep__port_config__init(p);
-    return p;
+struct mapping {
+    struct range published, target; /* published 0: chosen by the manager */
+};
+
+/* Adds a copy of like for each port of the mapping. Several published ports may have one target. */
+static int add_range(struct arena *a, const Skep__PortConfig *like, struct mapping m,
+                     struct ports *ret, struct err *e)
+{
+    uint32_t count = MAX(width(m.published), width(m.target)) + 1;
+
+    if (count > PARSE_PORTS_MAX)
+        return err_set(e, ERR_INVALID, "a range of more than %d ports: it has %u", PARSE_PORTS_MAX,
+                       count);
+    for (uint32_t i = 0; i < count; i++) {
+        Skep__PortConfig *p = arena_dup(a, like, sizeof(*like));
+
+        p->target_port = MIN(m.target.first + i, m.target.last);
+        p->published_port = m.published.first != 0 ? m.published.first + i : 0;
+        LIST_ADD(a, ret->count, ret->items, p);
+    }
+    return 0;
 }
 
 /* ---- short ---- */
@@ -115,7 +136,7 @@ static int parse_short(struct arena *a, const char *text, struct ports *ret, str
     struct short_form f = { .protocol = SKEP__PROTOCOL__PROTOCOL_TCP };
     struct range target = { 0 };
     struct range published = { 0 };
-    uint32_t more; /* ports than one */
+    Skep__PortConfig like = SKEP__PORT_CONFIG__INIT;
     int rc = split_short(a, text, &f, e);
 
     if (rc == 0)
@@ -124,37 +145,27 @@ static int parse_short(struct arena *a, const char *text, struct ports *ret, str
         rc = parse_range(a, f.published, "hostPort", &published, e);
     if (rc < 0)
         return rc;
-    more = target.last - target.first;
-    if (more == 0)
-        more = published.last - published.first; /* all of them lead to one target */
-    else if (f.published[0] != '\0' && published.last - published.first != more)
+    if (width(target) > 0 && f.published[0] != '\0' && width(published) != width(target))
         return err_set(e, ERR_INVALID,
                        "invalid ranges specified for container and host Ports: %.40s and %.40s",
                        f.target, f.published);
-    if (more >= PARSE_PORTS_MAX)
-        return err_set(e, ERR_INVALID, "a range of more than %d ports: %.40s", PARSE_PORTS_MAX,
-                       text);
-    for (uint32_t i = 0; i <= more; i++) {
-        Skep__PortConfig *p = port_new(a);
-
-        p->protocol = f.protocol;
-        p->target_port = MIN(target.first + i, target.last);
-        p->published_port = f.published[0] != '\0' ? published.first + i : 0;
-        p->host_ip = arena_strdup(a, f.host_ip);
-        LIST_ADD(a, ret->count, ret->items, p);
-    }
-    return 0;
+    like.protocol = f.protocol;
+    like.host_ip = arena_strdup(a, f.host_ip);
+    return add_range(a, &like, (struct mapping){ published, target }, ret, e);
 }
 
 /* ---- long ---- */
 
-static int long_port(const char *value, const char *what, uint32_t *ret, struct err *e)
+static int long_port(struct arena *a, const char *value, const char *what, struct range *ret,
+                     struct err *e)
 {
     uint64_t port;
 
+    if (strchr(value, '-') != NULL && value[0] != '-')
+        return parse_range(a, value, what, ret, e);
     if (text_parse_u64(value, &port, NULL) < 0 || port > 65535)
         return err_set(e, ERR_INVALID, "invalid %s: %.40s is not within 1 to 65535", what, value);
-    *ret = (uint32_t)port;
+    *ret = (struct range){ (uint32_t)port, (uint32_t)port };
     return 0;
 }
 
@@ -183,7 +194,8 @@ static int long_source(const char *value, Skep__PortConfig *p, struct err *e)
     return 0;
 }
 
-static int long_field(struct arena *a, char *field, Skep__PortConfig *p, struct err *e)
+static int long_field(struct arena *a, char *field, Skep__PortConfig *p, struct mapping *m,
+                      struct err *e)
 {
     char *value = strchr(field, '=');
 
@@ -193,9 +205,9 @@ static int long_field(struct arena *a, char *field, Skep__PortConfig *p, struct 
     for (char *key = field; *key != '\0'; key++)
         *key = (char)tolower((unsigned char)*key);
     if (strcmp(field, "target") == 0)
-        return long_port(value, "target port", &p->target_port, e);
+        return long_port(a, value, "target port", &m->target, e);
     if (strcmp(field, "published") == 0)
-        return long_port(value, "published port", &p->published_port, e);
+        return long_port(a, value, "published port", &m->published, e);
     if (strcmp(field, "protocol") == 0)
         return parse_protocol(value, &p->protocol, e);
     if (strcmp(field, "mode") == 0)
@@ -220,17 +232,21 @@ static int long_field(struct arena *a, char *field, Skep__PortConfig *p, struct 
 
 static int parse_long(struct arena *a, const char *text, struct ports *ret, struct err *e)
 {
-    Skep__PortConfig *p = port_new(a);
+    Skep__PortConfig like = SKEP__PORT_CONFIG__INIT;
+    struct mapping m = { 0 };
     struct strings fields = { 0 };
     int rc = parse_csv(a, text, &fields, e);
 
     for (size_t i = 0; i < fields.count && rc == 0; i++)
-        rc = long_field(a, fields.items[i], p, e);
-    if (rc == 0 && p->target_port == 0)
+        rc = long_field(a, fields.items[i], &like, &m, e);
+    if (rc == 0 && m.target.first == 0)
         rc = err_set(e, ERR_INVALID, "missing mandatory field \"target\"");
-    if (rc == 0)
-        LIST_ADD(a, ret->count, ret->items, p);
-    return rc;
+    if (rc == 0 && m.published.first != 0 && width(m.published) != width(m.target))
+        rc = err_set(
+            e, ERR_INVALID,
+            "invalid published port: there are %u for %u target ports; give as many of each",
+            width(m.published) + 1, width(m.target) + 1);
+    return rc == 0 ? add_range(a, &like, m, ret, e) : rc;
 }
 
 int parse_ports(struct arena *a, const char *text, struct ports *ret, struct err *e)

@@ -427,6 +427,7 @@ int spec_add_ports(struct ctl *c, const char *flag, Skep__EndpointSpec *ep, stru
     for (size_t i = 0; i < flags_list_count(c->flags, flag); i++) {
         const char *value = flags_list_at(c->flags, flag, i);
         struct ports ports = { 0 };
+        size_t known = ep->n_ports; /* the ports of one range differ from each other */
 
         if (parse_ports(&c->arena, value, &ports, e) < 0)
             return spec_bad_value(c, flag, value);
@@ -434,9 +435,9 @@ int spec_add_ports(struct ctl *c, const char *flag, Skep__EndpointSpec *ep, stru
             const Skep__PortConfig *port = ports.items[p];
             size_t at = 0;
 
-            while (at < ep->n_ports && !same_port(ep->ports[at], port))
+            while (at < known && !same_port(ep->ports[at], port))
                 at++;
-            if (at < ep->n_ports)
+            if (at < known)
                 ep->ports[at] = ports.items[p]; /* its source may differ */
             else
                 LIST_ADD(&c->arena, ep->n_ports, ep->ports, ports.items[p]);

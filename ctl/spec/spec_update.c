@@ -379,10 +379,10 @@ static int change_ports(struct ctl *c, Skep__EndpointSpec *ep, struct err *e)
         for (size_t i = 0; i < ep->n_ports; i++) {
             bool removed = false;
 
-            for (size_t k = 0; k < typed.count; k++)
-                removed |= typed.items[k]->target_port == ep->ports[i]->target_port &&
-                           typed.items[k]->protocol == ep->ports[i]->protocol &&
-                           typed.items[k]->publish_mode == ep->ports[i]->publish_mode;
+            for (size_t k = 0; k < typed.count && !removed; k++)
+                removed = typed.items[k]->target_port == ep->ports[i]->target_port &&
+                          typed.items[k]->protocol == ep->ports[i]->protocol &&
+                          typed.items[k]->publish_mode == ep->ports[i]->publish_mode;
             if (!removed)
                 ep->ports[kept++] = ep->ports[i];
         }

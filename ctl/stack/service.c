@@ -36,20 +36,56 @@ static const char *key_path(const struct service *s, const char *key)
 
 /* ---- lists of records ---- */
 
+static bool is_port_number(const struct member *m)
+{
+    return strcmp(m->key, "target") == 0 || strcmp(m->key, "published") == 0;
+}
+
+/* Tells whether b is the record a with port numbers that are greater by distance. */
+static bool is_further(const struct value *a, const struct value *b, size_t distance)
+{
+    bool same = a->count == b->count && a->count > 0;
+
+    for (size_t k = 0; same && k < a->count; k++) {
+        const struct member *x = &a->members[k], *y = &b->members[k];
+        uint64_t first = 0, number = 0;
+
+        if (strcmp(x->key, y->key) != 0 || x->value->kind != VALUE_TEXT ||
+            y->value->kind != VALUE_TEXT)
+            same = false;
+        else if (is_port_number(x))
+            same = text_parse_u64(x->value->text, &first, NULL) == 0 && first > 0 &&
+                   text_parse_u64(y->value->text, &number, NULL) == 0 &&
+                   number == first + distance && number <= UINT16_MAX;
+        else
+            same = strcmp(x->value->text, y->value->text) == 0;
+    }
+    return same;
+}
+
+/* Joins consecutive ports into one option, since a range may have more ports than a flag has
+ * values. */
 static int put_ports(struct service *s, const struct value *ports, struct err *e)
 {
     struct arena *a = &s->stack->ctl->arena;
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && ports != NULL && i < ports->count; i++) {
+    for (size_t i = 0, count; rc == 0 && ports != NULL && i < ports->count; i += count) {
         const struct member *port = &ports->members[i];
         struct origin option = { .flag = "publish", .where = key_path(s, "ports"), .from = port };
 
+        for (count = 1;
+             i + count < ports->count && is_further(port->value, port[count].value, count);)
+            count++;
         for (size_t k = 0; k < port->value->count; k++) {
             const struct member *m = &port->value->members[k];
+            const char *text = m->value->text;
 
+            if (count > 1 && is_port_number(m))
+                text =
+                    arena_printf(a, "%s-%s", text, port[count - 1].value->members[k].value->text);
             if (m->value->kind == VALUE_TEXT)
-                option.text = options_field(a, option.text, m->key, m->value->text);
+                option.text = options_field(a, option.text, m->key, text);
         }
         if (option.text == NULL)
             return compose_refuse(port, option.where, e, "needs a target");

@@ -1,6 +1,7 @@
 /* Published ports. Ingress ports belong to one service of the cluster per protocol; host-mode ones
  * are the nodes' own, and the scheduler keeps them apart. swarmkit portallocator.go. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "managerd/allocator/internal.h"
@@ -63,21 +64,71 @@ void ports_give(struct allocator *a, const Skep__Endpoint *e)
 
 /* ---- choosing ---- */
 
-/* The service's own port that may go on serving want. Each serves once. */
-static Skep__PortConfig *own_port(const Skep__Endpoint *old, const Skep__PortConfig *want,
-                                  const bool *taken, size_t *ret_at)
-{
-    for (size_t i = 0; old != NULL && i < old->n_ports; i++) {
-        Skep__PortConfig *p = old->ports[i];
+/* Indexes the ingress ports that a service has, each twice: by published port and by target. */
+struct owned {
+    struct owned_entry {
+        uint64_t key;
+        size_t at;
+    } * entries; /* in order of key and place */
+    size_t count;
+    const Skep__Endpoint *endpoint;
+    bool *taken;
+};
 
-        if (taken[i] || !is_ingress(p) || p->protocol != want->protocol)
+static uint64_t key_of(const Skep__PortConfig *p, bool by_target)
+{
+    return (uint64_t)by_target << 48 | (uint64_t)(uint16_t)p->protocol << 32 |
+           (by_target ? p->target_port : p->published_port);
+}
+
+static int compare_entries(const void *a, const void *b)
+{
+    const struct owned_entry *x = a, *y = b;
+
+    if (x->key != y->key)
+        return x->key < y->key ? -1 : 1;
+    return x->at < y->at ? -1 : x->at > y->at;
+}
+
+static struct owned owned_of(const Skep__Endpoint *old, struct arena *a)
+{
+    size_t count = old != NULL ? old->n_ports : 0;
+    struct owned o = { .entries = arena_array(a, 2 * count + 1, sizeof(*o.entries)),
+                       .endpoint = old,
+                       .taken = arena_array(a, count + 1, sizeof(*o.taken)) };
+
+    for (size_t i = 0; i < count; i++) {
+        if (!is_ingress(old->ports[i]))
             continue;
-        if (want->published_port != 0
-                ? p->published_port == want->published_port
-                : p->target_port == want->target_port && strcmp(p->name, want->name) == 0) {
-            *ret_at = i;
-            return p;
-        }
+        o.entries[o.count++] = (struct owned_entry){ key_of(old->ports[i], false), i };
+        o.entries[o.count++] = (struct owned_entry){ key_of(old->ports[i], true), i };
+    }
+    qsort(o.entries, o.count, sizeof(*o.entries), compare_entries);
+    return o;
+}
+
+/* Takes the service's own port that may go on serving want. Each serves once. */
+static const Skep__PortConfig *take_own(struct owned *o, const Skep__PortConfig *want)
+{
+    bool by_target = want->published_port == 0;
+    uint64_t key = key_of(want, by_target);
+    size_t low = 0, high = o->count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (o->entries[middle].key < key)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    for (; low < o->count && o->entries[low].key == key; low++) {
+        size_t at = o->entries[low].at;
+
+        if (o->taken[at] || (by_target && strcmp(o->endpoint->ports[at]->name, want->name) != 0))
+            continue;
+        o->taken[at] = true;
+        return o->endpoint->ports[at];
     }
     return NULL;
 }
@@ -149,8 +200,7 @@ bool ports_choose(struct allocator *a, const Skep__Service *s, const struct stor
 {
     const Skep__EndpointSpec *spec = s->spec->endpoint;
     size_t count = spec != NULL ? spec->n_ports : 0;
-    bool *taken = arena_array(&a->scratch, s->endpoint != NULL ? s->endpoint->n_ports + 1 : 1,
-                              sizeof(*taken));
+    struct owned owned = owned_of(s->endpoint, &a->scratch);
 
     ret->ports = arena_array(&a->scratch, count + 1, sizeof(Skep__PortConfig *));
     ret->n_ports = count;
@@ -158,16 +208,14 @@ bool ports_choose(struct allocator *a, const Skep__Service *s, const struct stor
     for (int any = 0; any < 2; any++) {
         for (size_t i = 0; i < count; i++) {
             const Skep__PortConfig *want = spec->ports[i];
-            size_t at = 0;
 
             if ((want->published_port == 0) != any)
                 continue;
             ret->ports[i] = arena_dup(&a->scratch, want, sizeof(*want));
             if (!is_ingress(want) || (unsigned)want->protocol >= PROTOCOLS)
                 continue;
-            Skep__PortConfig *own = own_port(s->endpoint, want, taken, &at);
+            const Skep__PortConfig *own = take_own(&owned, want);
             if (own != NULL) {
-                taken[at] = true;
                 ret->ports[i]->published_port = own->published_port;
             } else if (!choose(a, ret->ports[i], store, reason)) {
                 return false;

@@ -6,6 +6,7 @@
 
 #include "common/ip.h"
 #include "common/message.h"
+#include "common/ports.h"
 #include "common/text.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/validate_internal.h"
@@ -217,20 +218,47 @@ static bool ports_meet(const Skep__PortConfig *a, const Skep__PortConfig *b)
            strcmp(a->host_ip, b->host_ip) == 0;
 }
 
-static int check_endpoint(const Skep__EndpointSpec *endpoint, struct err *e)
+/* The stored service holds the ports of its spec twice more, beside a previous spec of any size. */
+static int check_port_bytes(const Skep__ServiceSpec *spec, struct err *e)
 {
-    int rc = validate_count("endpoint.ports", endpoint->n_ports, VALIDATE_LIST_MAX, e);
+    enum { CHOSEN_PORT_BYTES = 4, META_BYTES = 24 << 10 };
+    size_t ports = message_measure(&spec->endpoint->base).packed;
+
+    for (size_t i = 0; i < spec->endpoint->n_ports; i++)
+        ports += spec->endpoint->ports[i]->published_port == 0 ? CHOSEN_PORT_BYTES : 0;
+    if (message_measure(&spec->base).packed + 2 * ports + VALIDATE_SPEC_BYTES_MAX + META_BYTES <=
+        STORE_OBJECT_BYTES_MAX)
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "endpoint.ports: %zu ports make the service too large; publish fewer, or leave "
+                   "out their names and host addresses",
+                   spec->endpoint->n_ports);
+}
+
+static int check_endpoint(const Skep__ServiceSpec *spec, struct err *e)
+{
+    const Skep__EndpointSpec *endpoint = spec->endpoint;
+    struct port_set seen = { 0 };
+    size_t repeated = 0;
+    int rc = validate_count("endpoint.ports", endpoint->n_ports, PORTS_MAX, e);
 
     for (size_t i = 0; rc == 0 && i < endpoint->n_ports; i++) {
-        rc = check_port(endpoint, endpoint->ports[i], e);
-        for (size_t k = 0; rc == 0 && k < i; k++) {
-            if (ports_meet(endpoint->ports[k], endpoint->ports[i]))
+        const Skep__PortConfig *p = endpoint->ports[i];
+        bool again = port_set_has(&seen, p->protocol, p->published_port);
+
+        port_set_add(&seen, p->protocol, p->published_port);
+        rc = check_port(endpoint, p, e);
+        if (rc == 0 && again)
+            rc = validate_count("endpoint.ports with the number of another one", ++repeated,
+                                VALIDATE_LIST_MAX, e);
+        for (size_t k = 0; rc == 0 && again && k < i; k++) {
+            if (ports_meet(endpoint->ports[k], p))
                 rc = err_set(e, ERR_INVALID,
                              "endpoint.ports: duplicate published ports provided: port %u twice",
-                             endpoint->ports[i]->published_port);
+                             p->published_port);
         }
     }
-    return rc;
+    return rc == 0 ? check_port_bytes(spec, e) : rc;
 }
 
 /* ---- task ---- */
@@ -316,7 +344,7 @@ int control_validate_service(const Skep__ServiceSpec *in, struct arena *a,
     if (rc == 0)
         rc = check_mode(spec, e);
     if (rc == 0)
-        rc = check_endpoint(spec->endpoint, e);
+        rc = check_endpoint(spec, e);
     if (rc == 0)
         *ret_spec = spec;
     return rc;
@@ -406,6 +434,13 @@ static int check_node_network(const Skep__NodeNetwork *n, struct err *e)
     if (rc == 0 && n->mtu != 0 && (n->mtu < NODE_MTU_MIN || n->mtu > NODE_MTU_MAX))
         rc = err_set(e, ERR_INVALID, "network.mtu: %u is not between %d and %d", n->mtu,
                      NODE_MTU_MIN, NODE_MTU_MAX);
+    if (rc == 0)
+        rc = validate_count("network.closed_ports", n->n_closed_ports, DESCRIPTION_LIST_MAX, e);
+    for (size_t i = 0; rc == 0 && i < n->n_closed_ports; i++) {
+        rc = validate_line("network.closed_ports", n->closed_ports[i]->service_id, ID_CHARS, e);
+        if (rc == 0)
+            rc = validate_line("network.closed_ports", n->closed_ports[i]->reason, 256, e);
+    }
     if (rc == 0)
         rc = validate_count("network.routes", n->n_routes, DESCRIPTION_LIST_MAX, e);
     for (size_t i = 0; rc == 0 && i < n->n_routes; i++) {

@@ -16,7 +16,7 @@ enum {
     VALIDATE_REPLICAS_MAX = 1000000,
     VALIDATE_CONSTRAINTS_MAX = 256,
     VALIDATE_PREFERENCES_MAX = 16,
-    VALIDATE_LIST_MAX = 1024,  /* ports, mounts, networks … */
+    VALIDATE_LIST_MAX = 1024,  /* mounts, networks … */
     VALIDATE_FILES_MAX = 128,  /* secrets, and as many configs: what agents take */
     VALIDATE_WORDS_MAX = 8192, /* env, command, args */
 };

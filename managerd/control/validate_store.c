@@ -2,8 +2,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/ports.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/validate_internal.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
 static int check_network(const Skep__Network *n, struct err *e)
@@ -67,11 +69,12 @@ static bool is_on_overlays(const Skep__ServiceSpec *spec, const struct store *s)
 /* DEVIATION from swarm, which chooses a port of each host: only engines do that here. */
 static int check_chosen_ports(const Skep__ServiceSpec *spec, const struct store *s, struct err *e)
 {
-    for (size_t i = 0; i < spec->endpoint->n_ports; i++) {
+    bool on_overlays = is_on_overlays(spec, s);
+
+    for (size_t i = 0; on_overlays && i < spec->endpoint->n_ports; i++) {
         const Skep__PortConfig *p = spec->endpoint->ports[i];
 
-        if (p->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST && p->published_port == 0 &&
-            is_on_overlays(spec, s))
+        if (p->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST && p->published_port == 0)
             return err_set(e, ERR_INVALID,
                            "endpoint.ports: port %u in host mode needs a published port, because "
                            "the service has an overlay network",
@@ -169,14 +172,24 @@ static int check_pair(const Skep__PortConfig *mine, const Skep__PortConfig *thei
                    theirs_host ? "a host-published port" : "an ingress port");
 }
 
-static int check_ports_of(const Skep__EndpointSpec *mine, Skep__PortConfig *const *theirs,
+struct own_ports {
+    const Skep__EndpointSpec *spec;
+    struct port_set all, ingress;
+};
+
+static int check_ports_of(const struct own_ports *mine, Skep__PortConfig *const *theirs,
                           size_t count, const Skep__Service *other, struct err *e)
 {
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && i < mine->n_ports; i++) {
-        for (size_t k = 0; rc == 0 && k < count; k++)
-            rc = check_pair(mine->ports[i], theirs[k], other, e);
+    for (size_t k = 0; rc == 0 && k < count; k++) {
+        bool host = theirs[k]->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST;
+
+        if (!port_set_has(host ? &mine->ingress : &mine->all, theirs[k]->protocol,
+                          theirs[k]->published_port))
+            continue;
+        for (size_t i = 0; rc == 0 && i < mine->spec->n_ports; i++)
+            rc = check_pair(mine->spec->ports[i], theirs[k], other, e);
     }
     return rc;
 }
@@ -190,15 +203,47 @@ static bool takes_ports_back(const Skep__Service *s)
            s->spec->update->failure_action == SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK;
 }
 
-/* O(services x ports). */
-static int check_ports(const Skep__EndpointSpec *mine, const struct store *s,
+/* An older agent would ignore the whole service, its name and virtual address too. */
+static int check_port_count(size_t count, const struct store *s, struct err *e)
+{
+    if (count <= PORTS_LEVEL_3_MAX)
+        return 0;
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *n = (const Skep__Node *)o;
+
+        if (n->description != NULL && n->description->network != NULL && level_of_node(n) < LEVEL_4)
+            return err_set(e, ERR_PRECONDITION,
+                           "endpoint.ports: more than %d ports need feature level %d on every "
+                           "node; upgrade or remove node %.64s",
+                           PORTS_LEVEL_3_MAX, LEVEL_4, n->description->hostname);
+    }
+    if (level_of_cluster(s) >= LEVEL_4)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "endpoint.ports: more than %d ports need feature level %d; the cluster has %u",
+                   PORTS_LEVEL_3_MAX, LEVEL_4, level_of_cluster(s));
+}
+
+/* O(ports of all services). */
+static int check_ports(const Skep__EndpointSpec *spec, const struct store *s,
                        const char *service_id, struct err *e)
 {
+    if (spec->n_ports == 0)
+        return 0;
+    CLEANUP_FREE struct own_ports *mine = xcalloc(1, sizeof(*mine));
     const ProtobufCMessage *o;
-    int rc = 0;
+    int rc = check_port_count(spec->n_ports, s, e);
 
-    for (o = store_first(s, SKEP__KIND__KIND_SERVICE); rc == 0 && o != NULL && mine->n_ports > 0;
-         o = store_next(s, o)) {
+    mine->spec = spec;
+    for (size_t i = 0; i < spec->n_ports; i++) {
+        const Skep__PortConfig *p = spec->ports[i];
+
+        port_set_add(&mine->all, p->protocol, p->published_port);
+        if (p->publish_mode != SKEP__PUBLISH_MODE__PUBLISH_HOST)
+            port_set_add(&mine->ingress, p->protocol, p->published_port);
+    }
+    for (o = store_first(s, SKEP__KIND__KIND_SERVICE); rc == 0 && o != NULL; o = store_next(s, o)) {
         const Skep__Service *other = (const Skep__Service *)o;
 
         if (strcmp(other->id, service_id) == 0)

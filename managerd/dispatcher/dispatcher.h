@@ -38,7 +38,7 @@ enum {
     DISPATCHER_REPORTS_MAX = 100000, /* status reports waiting for a transaction */
     DISPATCHER_REPORTS_PER_CALL_MAX = 10000,
     DISPATCHER_STATUS_TEXT_BYTES_MAX = 1024,   /* each text of a reported status; the rest is cut */
-    DISPATCHER_STATUS_PORTS_MAX = 1024,        /* as many as a service may have */
+    DISPATCHER_STATUS_PORTS_MAX = 1024,        /* listed in a status; the rest is cut */
     DISPATCHER_ASSIGNMENT_BYTES_MAX = 2 << 20, /* estimated size of one answer */
     DISPATCHER_NETWORKS_BYTES_MAX = 1 << 19,   /* the same */
     /* Per-node allowance for descriptions, which every manager has to store. */

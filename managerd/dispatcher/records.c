@@ -2,6 +2,7 @@
  * networks' addresses are none of its business. */
 #include <string.h>
 
+#include "common/ports.h"
 #include "managerd/dispatcher/internal.h"
 #include "managerd/store/spec.h"
 
@@ -110,6 +111,35 @@ static void build_aliases(const struct builder *b, const struct record *r,
     }
 }
 
+static bool continues(const Skep__PortConfig *before, const Skep__PortConfig *p)
+{
+    return p->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_INGRESS &&
+           p->protocol == before->protocol && p->published_port - before->published_port <= 1 &&
+           p->target_port - before->target_port <= 1;
+}
+
+/* Leaves out the ranges of a service with very many ports, or every node would hold them once per
+ * task. Agents take the service's target for a mesh port that a task does not list. */
+static void build_task_ports(const struct builder *b, const Skep__EndpointSpec *spec,
+                             Skep__NetworkEndpoint *out)
+{
+    const Skep__PortConfig *last[PORTS_PROTOCOLS] = { NULL };
+
+    if (spec->n_ports <= PORTS_LEVEL_3_MAX) {
+        out->n_ports = spec->n_ports;
+        out->ports = spec->ports;
+        return;
+    }
+    out->ports = arena_array(b->arena, spec->n_ports, sizeof(*out->ports));
+    for (size_t i = 0; i < spec->n_ports; i++) {
+        const Skep__PortConfig **before = &last[(size_t)spec->ports[i]->protocol % PORTS_PROTOCOLS];
+
+        if (*before == NULL || !continues(*before, spec->ports[i]))
+            out->ports[out->n_ports++] = spec->ports[i];
+        *before = spec->ports[i];
+    }
+}
+
 static Skep__NetworkService *build_service(const struct builder *b, const struct record *r)
 {
     const Skep__Service *s = (const Skep__Service *)r->object;
@@ -188,8 +218,7 @@ static Skep__NetworkEndpoint *build_endpoint(const struct builder *b, const stru
     out->node_id = t->node_id;
     out->state = states[ep->state];
     if (ep->revision != NULL && ep->revision->spec->endpoint != NULL) {
-        out->n_ports = ep->revision->spec->endpoint->n_ports;
-        out->ports = ep->revision->spec->endpoint->ports;
+        build_task_ports(b, ep->revision->spec->endpoint, out);
     } else if (task_is_attached(t)) {
         out->n_ports = t->status->n_host_ports;
         out->ports = t->status->host_ports;

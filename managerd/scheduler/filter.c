@@ -189,13 +189,22 @@ static bool any_address(const char *ip)
 
 static bool ports_fit(const struct needs *needs, const struct snode *n)
 {
-    for (size_t i = 0; i < needs->port_count; i++) {
-        const Skep__PortConfig *p = needs->ports[i];
+    for (size_t k = 0; needs->port_count > 0 && k < n->port_count; k++) {
+        const struct used_port *u = &n->ports[k];
+        size_t low = 0, high = needs->port_count; /* they are in order of number */
 
-        for (size_t k = 0; k < n->port_count; k++) {
-            const struct used_port *u = &n->ports[k];
+        while (low < high) {
+            size_t middle = low + (high - low) / 2;
 
-            if (u->protocol == (uint32_t)p->protocol && u->port == p->published_port &&
+            if (needs->ports[middle]->published_port < u->port)
+                low = middle + 1;
+            else
+                high = middle;
+        }
+        for (; low < needs->port_count && needs->ports[low]->published_port == u->port; low++) {
+            const Skep__PortConfig *p = needs->ports[low];
+
+            if (u->protocol == (uint32_t)p->protocol &&
                 (any_address(p->host_ip) || any_address(u->host_ip) ||
                  strcmp(p->host_ip, u->host_ip) == 0))
                 return false;

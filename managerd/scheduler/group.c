@@ -69,6 +69,14 @@ static void learn_resources(struct needs *n, const Skep__ResourceRequirements *r
         n->generic[i] = reserved->generic[i];
 }
 
+static int compare_published(const void *a, const void *b)
+{
+    const Skep__PortConfig *x = *(const Skep__PortConfig *const *)a;
+    const Skep__PortConfig *y = *(const Skep__PortConfig *const *)b;
+
+    return x->published_port < y->published_port ? -1 : x->published_port > y->published_port;
+}
+
 static void learn_ports(struct needs *n, const Skep__EndpointSpec *e)
 {
     if (e == NULL || e->n_ports == 0)
@@ -80,6 +88,7 @@ static void learn_ports(struct needs *n, const Skep__EndpointSpec *e)
         if (p->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST && p->published_port != 0)
             n->ports[n->port_count++] = p;
     }
+    qsort(n->ports, n->port_count, sizeof(Skep__PortConfig *), compare_published);
 }
 
 static void learn_volumes(struct needs *n, const Skep__ContainerSpec *c)

@@ -78,6 +78,10 @@ static const struct level_rule rules[] = {
     { FIELD(task_status, "evicted"), .level = LEVEL_4, .below = LEVEL_OMIT },
     { FIELD(task_status, "local_restarts"), .level = LEVEL_4, .below = LEVEL_OMIT },
     { FIELD(cluster_spec, "no_fast_failover"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--fast-failover=false" },
+    /* Managers only show these fields. */
+    { FIELD(node_network, "closed_ports"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(closed_ports, "service_id"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(closed_ports, "reason"), .level = LEVEL_4, .below = LEVEL_KEEP },
 };
 #undef FIELD
 #undef VALUE

@@ -108,6 +108,62 @@ START_TEST(port_in_use)
 }
 END_TEST
 
+static int bind_in(void *ctx, struct err *e)
+{
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_port = htons(8080) };
+    int *fd = ctx;
+
+    (void)e;
+    at.sin_addr.s_addr = htonl((uint32_t)*fd);
+    *fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    return bind(*fd, (struct sockaddr *)&at, sizeof(at)) == 0 && listen(*fd, 5) == 0 ? 0 : -1;
+}
+
+/* A program that has the port on one address keeps that address, and can restart. */
+START_TEST(port_in_use_on_one_address)
+{
+    struct netrig *r = netrig_new(1, &balancer_nft);
+    CLEANUP_CLOSE int host = netrig_ns(r, NETRIG_HOST - 1);
+    struct netrig_call call = { NETRIG_CLIENT, true, "192.168.77.1", 8080, 0, false };
+    struct differences d = { .repair = true };
+    int stub = 0x7f000035, other = (int)0xc0a84d33; /* 127.0.0.53, 192.168.77.51 */
+    Skep__ClosedPorts **closed;
+    struct err e = { 0 };
+
+    ck_assert_int_eq(netns_inside(host, bind_in, &stub, NULL), 0);
+    ck_assert_int_eq(may_publish(r, 8080), 0);
+    netrig_shell("ip -n h1 addr add 192.168.77.51/32 dev lo");
+    ck_assert_int_eq(netns_inside(host, bind_in, &other, NULL), 0);
+    ck_assert_int_eq(may_publish(r, 8080), -ERR_CONFLICT);
+    netrig_task(r, 1, 11, PLAN_UP);
+    netrig_port(r, (struct plan_port){ .published = 8080, .target = 80 }, 0);
+    netrig_apply(r);
+    ck_assert_str_eq(netrig_ask(r, call), "t11 10.77.0.241");
+    ck_assert_uint_eq(ingress_closed(netrig_ingress(r, 1), &closed), 1);
+    ck_assert_str_eq(closed[0]->reason, "port 8080/tcp is in use on 192.168.77.51");
+
+    close(stub);
+    close(other);
+    netrig_shell("ip -n h1 addr del 192.168.77.51/32 dev lo");
+    ck_assert_int_eq(ingress_check(netrig_ingress(r, 1), &d, &e), 0);
+    ck_assert_uint_eq(ingress_closed(netrig_ingress(r, 1), &closed), 0);
+    stub = 0x7f000035;
+    ck_assert_int_eq(netns_inside(host, bind_in, &stub, NULL), 0);
+    netrig_shell("ip -n h1 addr add 192.168.77.52/32 dev lo"); /* a floating address comes */
+    ck_assert_int_eq(ingress_check(netrig_ingress(r, 1), &d, &e), 0);
+    call.address = "192.168.77.52";
+    ck_assert_str_eq(netrig_ask(r, call), "t11 10.77.0.241");
+
+    netrig_port(
+        r, (struct plan_port){ .published = 81, .target = 80, .host_ip = { IP_V6, { 0xfd } } }, 0);
+    netrig_apply(r);
+    ck_assert_str_eq(ingress_problem(netrig_ingress(r, 1)),
+                     "port 81/tcp cannot be published on an IPv6 address");
+    close(stub);
+    netrig_free(r);
+}
+END_TEST
+
 /* As servers do it: the port may have been in use a moment ago. */
 static int serve_in(void *ctx, struct err *e)
 {
@@ -256,6 +312,7 @@ int main(void)
     tcase_add_test(c, link_ports);
     tcase_add_loop_test(c, case_of_all, 0, (int)ingress_case_count);
     tcase_add_test(c, port_in_use);
+    tcase_add_test(c, port_in_use_on_one_address);
     tcase_add_test(c, port_of_a_program_that_ended);
     tcase_add_test(c, repair);
     tcase_add_test(c, health);

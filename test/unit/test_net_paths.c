@@ -1,11 +1,16 @@
 /* Tests the probes between hosts in the kernel: silent hosts leave balancers and names without any
  * word from a manager, and a test of the paths says what is lost. */
 #include <check.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/select.h>
+#include <unistd.h>
 
 #include "agentd/network/net_internal.h"
 #include "test/lib/nethosts.h"
+#include "test/lib/networks_text.h"
 
 static const char *const underlays[] = {
     "peer m1 one 192.168.77.1\npeer m2 two 192.168.77.2\npeer m3 three 192.168.77.3\n",
@@ -102,6 +107,52 @@ START_TEST(a_silent_host_leaves_balancer_and_names_and_comes_back)
 }
 END_TEST
 
+/* The ports of a range lead to the same backends, which silence changes for all of them. */
+START_TEST(a_range_of_ports_follows_silence)
+{
+    enum { COUNT = 10001 };
+    Skep__NetworksResponse *r = networks_parse(
+        &h.arena, "service s1 web vip n1=10.10.1.2/24 publish=10000:10000/udp/ingress");
+    Skep__NetworkService *s = r->records[0]->service;
+    Skep__PortConfig port = *s->ports[0];
+    const Skep__NetworkDifference *found;
+
+    s->ports = arena_array(&h.arena, COUNT, sizeof(Skep__PortConfig *));
+    for (s->n_ports = 0; s->n_ports < COUNT; port.published_port++, port.target_port++)
+        s->ports[s->n_ports++] = arena_dup(&h.arena, &port, sizeof(port));
+    begin(0);
+    nethosts_apply(&h,
+                   "network n1 front 10.10.1.0/24 vni=4097 mtu=1430 ingress\nendpoint t3 web.3 s1 "
+                   "m3 STARTING n1=10.10.1.7/24\nendpoint t2 web.2 s1 m2 STARTING n1=10.10.1.6/24");
+    net_apply(h.hosts[0].net, r);
+    nethosts_apply(
+        &h,
+        "endpoint t3 web.3 s1 m3 UP n1=10.10.1.7/24\nendpoint t2 web.2 s1 m2 UP n1=10.10.1.6/24");
+    ck_assert(nethosts_until(&h, has_backends, (char *)"10.10.1.6 10.10.1.6 10.10.1.7 10.10.1.7"));
+    drop(3, "");
+    ck_assert(nethosts_until(&h, has_backends, (char *)"10.10.1.6 10.10.1.6"));
+    ck_assert_uint_eq(net_check(h.hosts[0].net, &found, 1), 0);
+}
+END_TEST
+
+/* An agent with many networks or ports has more descriptors than select() can watch. */
+START_TEST(nftables_works_with_many_descriptors)
+{
+    struct rlimit files;
+    int fds[FD_SETSIZE];
+
+    ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
+    files.rlim_cur = files.rlim_max;
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
+    for (size_t i = 0; i < ARRAY_LEN(fds); i++)
+        fds[i] = fcntl(h.own_ns, F_DUPFD_CLOEXEC, 0);
+    begin(0);
+    ck_assert(has_backends((char *)"10.10.1.6 10.10.1.7"));
+    for (size_t i = 0; i < ARRAY_LEN(fds); i++)
+        ck_assert_int_eq(close(fds[i]), 0);
+}
+END_TEST
+
 static void on_tested(void *ctx)
 {
     (void)ctx;
@@ -153,6 +204,8 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_set_timeout(t, 180);
     tcase_add_loop_test(t, a_silent_host_leaves_balancer_and_names_and_comes_back, 0, 2);
+    tcase_add_test(t, a_range_of_ports_follows_silence);
+    tcase_add_test(t, nftables_works_with_many_descriptors);
     tcase_add_test(t, a_check_names_the_host_and_what_is_lost);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);

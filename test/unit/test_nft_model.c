@@ -335,6 +335,47 @@ START_TEST(datagrams_leave)
 }
 END_TEST
 
+static size_t count_of(const char *text, const char *part)
+{
+    size_t count = 0;
+
+    for (; (text = strstr(text, part)) != NULL; text++)
+        count++;
+    return count;
+}
+
+/* When the range is cut in two, the second part must not keep the slot of the first. */
+START_TEST(a_range_of_ports_shares_one_chain)
+{
+    enum { COUNT = 10001, CUT = 5000 };
+    struct plan_port *range = arena_array(&memory, COUNT, sizeof(*range));
+    CLEANUP_BUF struct buf text = BUF_INIT(TEXT_MAX);
+    struct err e = { 0 };
+
+    for (int i = 0; i < COUNT; i++)
+        range[i] = (struct plan_port){ .published = (uint16_t)(10000 + i),
+                                       .target = (uint16_t)(1 + i),
+                                       .backends = backends[0],
+                                       .backend_count = 3 };
+    plan.ports = range;
+    plan.port_count = COUNT;
+    const struct nft_model *all = nft_model_make(NFT_ROUTER, &plan, NULL, &memory);
+
+    ck_assert_int_eq(nft_model_change(NULL, all, &text, &e), 0);
+    ck_assert_uint_eq(count_of(buf_str(&text), "add chain ip skep p-"), 1);
+    ck_assert_uint_eq(count_of(buf_str(&text), "tcp . 20000 : goto p-tcp-10000"), 1);
+    ck_assert_uint_eq(count_of(buf_str(&text), "tcp . 20000 : 10001"), 1);
+
+    range[CUT].backends = backends[1];
+    const struct nft_model *cut = nft_model_make(NFT_ROUTER, &plan, all, &memory);
+
+    ck_assert_uint_eq(cut->sets[NFT_BACKEND].count, all->sets[NFT_BACKEND].count + 3);
+    ck_assert_uint_eq(cut->sets[NFT_TCP_BACKEND].count, 3);
+    ck_assert_uint_eq(nft_set_find(&cut->sets[NFT_PORT], IPPROTO_TCP << 16 | 20000)->value,
+                      IPPROTO_TCP << 16 | (10000 + CUT + 1));
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("nft_model");
@@ -346,6 +387,7 @@ int main(void)
     tcase_add_test(c, whole);
     tcase_add_test(c, one_change);
     tcase_add_test(c, published);
+    tcase_add_test(c, a_range_of_ports_shares_one_chain);
     tcase_add_test(c, peers_keep_their_index);
     tcase_add_test(c, peers_with_one_address);
     tcase_add_test(c, zones_wait_for_a_new_table);

@@ -125,12 +125,61 @@ START_TEST(references_and_ports_are_checked)
 }
 END_TEST
 
+static const struct {
+    uint32_t ports, node_level;
+    const char *host_ip, *want;
+} range_cases[] = {
+    { 1024, 3, "", "" },
+    { 1025, 3, "", "upgrade or remove node old" },
+    { 1025, 4, "", "need feature level 4; the cluster has 1" },
+    { 16385, 4, "", "at most 16384" },
+    { 10001, 4, "192.168.100.100", "10001 ports make the service too large" },
+};
+
+START_TEST(long_ranges_need_new_nodes_and_room)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct store *s = world_new(&a);
+    struct store_tx *tx = store_tx_new();
+    Skep__Node node = SKEP__NODE__INIT;
+    Skep__ServiceSpec *in = spec_service(&a, "rtp", "endpoint.mode=ENDPOINT_VIP"), *spec = NULL;
+    struct err e = { 0 };
+
+    spec_set_all(&node.base, &a,
+                 "id=" ID(7) " spec.annotations.name=n status.state=NODE_READY "
+                             "description.hostname=old description.network.mtu=1500");
+    node.description->feature_level = range_cases[_i].node_level;
+    store_tx_create(tx, &node.base);
+    ck_assert_int_eq(store_apply(s, 2, store_tx_message(tx), NULL, &e), 0);
+    in->endpoint->n_ports = range_cases[_i].ports;
+    in->endpoint->ports = arena_array(&a, in->endpoint->n_ports, sizeof(Skep__PortConfig *));
+    for (uint32_t i = 0; i < in->endpoint->n_ports; i++) {
+        Skep__PortConfig p = SKEP__PORT_CONFIG__INIT;
+
+        p.published_port = p.target_port = 40000 + i;
+        p.host_ip = (char *)range_cases[_i].host_ip;
+        in->endpoint->ports[i] = arena_dup(&a, &p, sizeof(p));
+    }
+    int rc = control_validate_service(in, &a, &spec, &e);
+
+    if (rc == 0)
+        rc = control_validate_service_in(spec, s, "", &e);
+    ck_assert_msg((rc == 0) == (range_cases[_i].want[0] == '\0') &&
+                      strstr(e.message, range_cases[_i].want) != NULL,
+                  "%s", e.message);
+    store_tx_free(tx);
+    store_free(s);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("validate_store");
     TCase *tc = tcase_create("validate_store");
 
     tcase_add_loop_test(tc, references_and_ports_are_checked, 0, (int)ARRAY_LEN(world_cases));
+    tcase_set_timeout(tc, 60);
+    tcase_add_loop_test(tc, long_ranges_need_new_nodes_and_room, 0, (int)ARRAY_LEN(range_cases));
     suite_add_tcase(s, tc);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
