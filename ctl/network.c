@@ -307,7 +307,7 @@ int networks_prune(struct ctl *c, struct strings *ret, int *ret_status, struct e
         rc = object_list(c, SKEP__KIND__KIND_NETWORK, &f, &networks, e);
     if (rc == 0)
         rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
-    json_t *used = rc == 0 ? networks_in_use(&services) : NULL;
+    json_t *used = rc == 0 ? networks_in_use(&services, false) : NULL;
 
     for (size_t i = 0; rc == 0 && i < networks.count; i++) {
         const Skep__Network *n = networks.items[i]->network;

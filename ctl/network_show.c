@@ -104,7 +104,7 @@ static int ls_filter(struct ctl *c, Skep__ObjectFilter *f, struct local_filter *
     return 0;
 }
 
-json_t *networks_in_use(const struct objects *services)
+json_t *networks_in_use(const struct objects *services, bool addresses)
 {
     json_t *used = json_object();
 
@@ -113,7 +113,7 @@ json_t *networks_in_use(const struct objects *services)
 
         for (size_t k = 0; s->spec->task != NULL && k < s->spec->task->n_networks; k++)
             (void)json_object_set_new(used, s->spec->task->networks[k]->target, json_true());
-        for (size_t k = 0; s->endpoint != NULL && k < s->endpoint->n_virtual_ips; k++)
+        for (size_t k = 0; addresses && s->endpoint != NULL && k < s->endpoint->n_virtual_ips; k++)
             (void)json_object_set_new(used, s->endpoint->virtual_ips[k]->network_id, json_true());
     }
     return used;
@@ -198,7 +198,7 @@ int networks_list(struct ctl *c, struct objects *ret, struct err *e)
         rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
     if (rc < 0)
         return rc;
-    json_t *used = networks_in_use(&services);
+    json_t *used = networks_in_use(&services, true);
 
     for (size_t i = 0; i < ret->count; i++) {
         if (matches(ret->items[i]->network, &local, used))

@@ -44,9 +44,9 @@ int network_add_containers(struct ctl *c, const Skep__Network *n, json_t *o,
                            struct err *e) MUST_CHECK;
 /* Adds Peers and Services to a network's JSON, as `network inspect -v` does. network_show.c */
 int network_add_users(struct ctl *c, const Skep__Network *n, json_t *o, struct err *e) MUST_CHECK;
-/* Returns an object whose keys are the ids of the networks that these services use; the caller owns
- * it. network_show.c */
-json_t *networks_in_use(const struct objects *services);
+/* Returns an object whose keys are the ids of the networks that these services name or, with
+ * `addresses`, have a virtual address in. The caller owns it. network_show.c */
+json_t *networks_in_use(const struct objects *services, bool addresses);
 /* host, bridge, none: every cluster has them. */
 bool network_is_predefined(const Skep__Network *n);
 int manager_info(struct ctl *c, Skep__InfoResponse **ret, struct err *e) MUST_CHECK;
