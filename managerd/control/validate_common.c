@@ -86,9 +86,9 @@ static int check_label_key(const char *at, const char *key, struct err *e)
     int rc = validate_line(at, key, VALIDATE_LABEL_KEY_BYTES_MAX, e);
     if (rc < 0)
         return rc;
-    if (strpbrk(key, " \t=") != NULL || strstr(key, "../") != NULL)
-        return err_set(e, ERR_INVALID,
-                       "%s: label name \"%.64s\" contains white space, '=' or '../'", at, key);
+    if (strpbrk(key, " \t") != NULL || strstr(key, "../") != NULL)
+        return err_set(e, ERR_INVALID, "%s: label name \"%.64s\" contains white space or '../'", at,
+                       key);
     return 0;
 }
 

@@ -267,6 +267,7 @@ static const struct spec_case node_cases[] = {
     { "role", { "desired_role=2" }, "desired_role: unknown value 2" },
     { "label", { "annotations.labels[0].key=zone" }, NULL },
     { "label with white space", { "annotations.labels[0].key=a b" }, "white space" },
+    { "label with = in its name", { "annotations.labels[0].key=k=1" }, NULL },
     { "name", { "annotations.name=a/b" }, "DNS name component" },
 };
 
