@@ -170,6 +170,12 @@ void net_describe(struct net *n, Skep__NodeNetwork *ret)
     ret->error = (char *)kernel.error;
 }
 
+const struct tables *net_tables(const struct net *n)
+{
+    (void)n;
+    return NULL;
+}
+
 uint64_t net_unclear_bridges(const struct net *n)
 {
     (void)n;
