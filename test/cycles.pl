@@ -41,19 +41,19 @@ for my $file (sort @files) {
     my ($program) = $file =~ m{^([^/]+)};
     $uses{ part_of($file) } //= {};
     while (<$fh>) {
-        depend($file, $1, "$file includes $1") if /^#include "(?!proto\/)([^"]+)"/;
+        depend($file, "$1", "$file includes $1") if /^#include "(?!proto\/)([^"]+)"/;
         # The tree is formatted, so only declarations and definitions begin in column 0.
-        next unless /^(?!static\b|typedef\b)(?:[a-z_][\w ]*[ *])?([a-z]\w*)\(/;
+        my ($name) = /^(?!static\b|typedef\b)(?:[a-z_][\w ]*[ *])?([a-z]\w*)\(/ or next;
         if ($file =~ /\.h$/) {
-            $declared_in{"$program $1"} = $file;
+            $declared_in{"$program $name"} = $file;
         } else {
-            $defined_in{"$program $1"} = $file;
+            $defined_in{"$program $name"} = $file;
         }
     }
 }
 for my $key (sort grep { $defined_in{$_} } keys %declared_in) {
     my $name = $key =~ s/.* //r;
-    depend($declared_in{$key}, $defined_in{$key}, "$declared_in{$key} declares $name() of $defined_in{$key}");
+    depend($declared_in{$key}, $defined_in{$key}, "$declared_in{$key} declares $name\() of $defined_in{$key}");
 }
 
 my ($failed, %reported) = (0);
