@@ -1,6 +1,6 @@
 /* Lists all commands and their options in one table (CONTRIBUTING.md). Options are sorted by name,
  * as docker prints them; a unit test checks that. */
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 
 #include <string.h>
 

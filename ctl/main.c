@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "ctl/show/terminal.h"
 
 /* Columns of the terminal, else $COLUMNS, else 0 (unknown). */

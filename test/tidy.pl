@@ -29,8 +29,9 @@ my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limit
 
 # Folders of one program use those below them.
 my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
-    'ctl/parse' => 1, 'ctl/json' => 2, 'ctl/client' => 2, 'ctl/spec' => 3, 'ctl/show' => 3, 'ctl' => 4, 'ctl/stack' => 5, 'ctl/api' => 5);
-my %everywhere = map { $_ => 1 } qw(ctl/cmd.h ctl/base64.h);
+    'ctl/parse' => 1, 'ctl/json' => 2, 'ctl/client' => 2, 'ctl/spec' => 3, 'ctl/show' => 3, 'ctl/cli' => 4, 'ctl/ops' => 4,
+    'ctl/stack' => 5, 'ctl/cmd' => 6, 'ctl' => 7);
+my %everywhere = map { $_ => 1 } qw(ctl/cli/cli.h);
 
 my ($clean, $dirty, $bad) = (0, 0, 0);
 
@@ -54,7 +55,7 @@ sub blank {
 
 sub below {
     my ($from, $to) = map { m{^(.*)/} } @_;
-    return $from eq $to || !defined $floor{$to} || $everywhere{$_[1]} || $floor{$to} < $floor{$from};
+    return $from eq $to || !defined $floor{$to} || $everywhere{$_[1]} || $floor{$to} < ($floor{$from} // 6);
 }
 
 sub check_layers {

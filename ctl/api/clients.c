@@ -3,7 +3,7 @@
 #include <pthread.h>
 
 #include "common/clock.h"
-#include "ctl/api/limits.h"
+#include "ctl/api/http/limits.h"
 
 struct clients {
     struct client_options options;

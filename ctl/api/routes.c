@@ -1,12 +1,12 @@
 /* Routes requests to their handlers. */
-#include "ctl/api/api.h"
+#include "ctl/api/http/api.h"
 
 #include <string.h>
 
 #include "common/ps_args.h"
-#include "ctl/api/engine.h"
-#include "ctl/api/host_engine.h"
-#include "ctl/api/kept.h"
+#include "ctl/api/engine/engine.h"
+#include "ctl/api/engine/host_engine.h"
+#include "ctl/api/cache/response_cache.h"
 
 enum route_flags {
     READS = 1 << 0,  /* changes nothing, shows no secret: allowed on read-only sockets */

@@ -3,7 +3,7 @@
 #ifndef SKEP_CTL_API_SERVER_H
 #define SKEP_CTL_API_SERVER_H
 
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 
 enum {
     SERVER_CONNECTIONS_MAX = 512,         /* per socket; more are closed at once */

@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "ctl/client/client.h"
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "proto/control.pb-c.h"
 
 struct objects {

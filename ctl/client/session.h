@@ -8,7 +8,7 @@
 
 #include "common/err.h"
 #include "common/id.h"
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "ctl/client/exchange.h"
 
 struct session {

@@ -1,7 +1,7 @@
 /* Writes the swarm object as Engine API JSON: its settings and its root CA. */
 #include "common/text.h"
 #include "common/tls/x509.h"
-#include "ctl/base64.h"
+#include "ctl/parse/base64.h"
 #include "ctl/json/json.h"
 
 /* Values for the SwarmKit fields that are not settings in Skep. */

@@ -2,7 +2,7 @@
  * container, so the empty object that `docker stack deploy` always sends stores nothing. */
 #include <string.h>
 
-#include "ctl/base64.h"
+#include "ctl/parse/base64.h"
 #include "ctl/json/fields.h"
 #include "ctl/json/json.h"
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "common/template/template.h"
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 
 enum { OUTPUT_CELL_MIN = 10, OUTPUT_CELL_PADDING = 3 }; /* docker's tabwriter */
 

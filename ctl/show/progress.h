@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "proto/objects.pb-c.h"
 
 enum {

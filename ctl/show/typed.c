@@ -7,7 +7,7 @@
 
 #include "common/assert.h"
 #include "common/text.h"
-#include "ctl/base64.h"
+#include "ctl/parse/base64.h"
 #include "ctl/show/output.h"
 
 /* Describes the structs of docker's API 1.41, by name. A field is NAME[=JSON KEY][:KIND], and a

@@ -2,7 +2,7 @@
 #ifndef SKEP_CTL_SPEC_IMAGE_H
 #define SKEP_CTL_SPEC_IMAGE_H
 
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "proto/specs.pb-c.h"
 
 /* A registry's answer about one image. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "ctl/base64.h"
+#include "ctl/parse/base64.h"
 #include "ctl/spec/spec.h"
 
 enum { CONFIG_BYTES_MAX = 1 << 20 };

@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "ctl/parse/parse.h"
 #include "proto/specs.pb-c.h"
 

@@ -4,7 +4,7 @@
 #ifndef SKEP_CTL_STACK_OPTIONS_H
 #define SKEP_CTL_STACK_OPTIONS_H
 
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "ctl/stack/schema.h"
 
 struct origin {

@@ -6,7 +6,7 @@
 #ifndef SKEP_CTL_STACK_STACK_H
 #define SKEP_CTL_STACK_STACK_H
 
-#include "ctl/file_object.h"
+#include "ctl/client/file_object.h"
 #include "ctl/client/objects.h"
 #include "ctl/stack/value.h"
 

@@ -5,7 +5,7 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/text.h"
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
 

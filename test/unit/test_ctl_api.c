@@ -1,13 +1,13 @@
 /* ctl api: requests in the words of Docker's clients, and the statuses and bodies that these rely
  * on. */
-#include "ctl/api/api.h"
+#include "ctl/api/http/api.h"
 
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/rpc/exchange_local.h"
-#include "ctl/api/kept.h"
+#include "ctl/api/cache/response_cache.h"
 #include "ctl/json/json.h"
 #include "test/lib/ctl_fake.h"
 

@@ -1,5 +1,5 @@
-/* One question to the managers for all requests that wait: ctl/api/confirm.c. */
-#include "ctl/api/confirm.h"
+/* One question to the managers for all requests that wait: ctl/api/cache/confirm.c. */
+#include "ctl/api/cache/confirm.h"
 
 #include <check.h>
 #include <pthread.h>

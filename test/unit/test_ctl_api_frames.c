@@ -1,5 +1,5 @@
-/* The frames of exec and attach output (ctl/api/frames.h). */
-#include "ctl/api/frames.h"
+/* The frames of exec and attach output (ctl/api/http/frames.h). */
+#include "ctl/api/http/frames.h"
 
 #include <check.h>
 #include <stdlib.h>

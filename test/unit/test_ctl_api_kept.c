@@ -1,5 +1,5 @@
 /* Checks that requests which arrive together share one answer. */
-#include "ctl/api/kept.h"
+#include "ctl/api/cache/response_cache.h"
 
 #include <check.h>
 #include <pthread.h>

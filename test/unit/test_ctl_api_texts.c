@@ -1,5 +1,5 @@
-/* Texts of services that are kept from list to list: ctl/api/texts.c. */
-#include "ctl/api/texts.h"
+/* Texts of services that are kept from list to list: ctl/api/cache/json_cache.c. */
+#include "ctl/api/cache/json_cache.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
-/* ctl/api/visits.h: connections that do not come to a request are ended, others are not. */
-#include "ctl/api/visits.h"
+/* ctl/api/http/idle_tracker.h: connections that do not come to a request are ended, others are not.
+ */
+#include "ctl/api/http/idle_tracker.h"
 
 #include <check.h>
 #include <stdlib.h>

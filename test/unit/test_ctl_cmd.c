@@ -1,6 +1,6 @@
 /* Whole commands of ctl against a manager that is faked behind the transport: what is printed, what
  * is sent, and with which status they end. */
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 
 #include <check.h>
 #include <inttypes.h>

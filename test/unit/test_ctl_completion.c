@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ctl/copy_plan.h"
+#include "ctl/cmd/copy_plan.h"
 
 static const struct {
     struct copy_end from, to;

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "ctl/api/hangup.h"
+#include "ctl/api/http/hangup.h"
 
 enum { ROUNDS = 50000 };
 

@@ -1,8 +1,8 @@
-/* cluster upgrade --plan: the order of hosts, and what stands in the way. ctl/upgrade.c */
+/* cluster upgrade --plan: the order of hosts, and what stands in the way. ctl/cmd/upgrade.c */
 #include <check.h>
 #include <string.h>
 
-#include "ctl/cmd.h"
+#include "ctl/cli/cli.h"
 #include "test/lib/ctl_fake.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })

@@ -1,5 +1,5 @@
 /* The TLS listener of Docker's API, with OpenSSL as the client. */
-#include "ctl/api/tls_socket.h"
+#include "ctl/api/http/tls_socket.h"
 
 #include <check.h>
 #include <openssl/ssl.h>

@@ -1,0 +1,31 @@
+/* Closes connections that take too long to send their next request. Each connection holds a thread
+ * and one of a listener's limited slots, and a client that sends a byte now and then never hits the
+ * idle timeout. Thread safe. */
+#ifndef SKEP_CTL_API_HTTP_IDLE_TRACKER_H
+#define SKEP_CTL_API_HTTP_IDLE_TRACKER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { VISITS_REQUEST_S_MAX = 60 }; /* to receive a request for a manager, with its body */
+
+struct visit;
+
+/* Registers a connection that the listener `door` accepted. fd must stay open until
+ * visit_free(). */
+struct visit *visit_new(const void *door, int fd, int64_t now_ns);
+void visit_free(struct visit *v);
+/* Stops the connection's timer: its request is complete, or goes to an engine, which may be
+ * slow. */
+void visit_served(struct visit *v);
+/* Restarts the connection's timer after an answer: the next request may begin. */
+void visit_waits(struct visit *v, int64_t now_ns);
+/* Closes the connection of a full listener that has waited longest for a request, so that slow or
+ * idle clients lock nobody out. Returns false when all connections are being served. */
+bool visits_make_room(const void *door);
+/* Closes the connections that have waited VISITS_REQUEST_S_MAX for a request. Returns their
+ * number. */
+size_t visits_end_late(int64_t now_ns);
+
+#endif

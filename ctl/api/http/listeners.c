@@ -1,0 +1,237 @@
+#include "ctl/api/http/listeners.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <systemd/sd-daemon.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+
+enum { BACKLOG = 128, SOCKET_MODE = 0660 };
+enum { KEEPALIVE_IDLE_S = 30, KEEPALIVE_INTERVAL_S = 10, KEEPALIVE_PROBES = 6 };
+
+#define SOCKET_GROUP "skep"
+
+/* Makes the kernel find clients that have vanished from a quiet stream. Accepted connections
+ * inherit these options from the listening socket. */
+static void keep_alive(int fd)
+{
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){ 1 }, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){ KEEPALIVE_IDLE_S }, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){ KEEPALIVE_INTERVAL_S }, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){ KEEPALIVE_PROBES }, sizeof(int));
+}
+
+/* The sockets that agentd gives to tasks, and beside each the one for per-host agents. */
+static const struct {
+    const char *cluster, *host;
+} task_sockets[] = { { "/docker.sock", "/docker-host.sock" },
+                     { "/docker-read-only.sock", "/docker-read-only-host.sock" } };
+
+static bool is_host_socket(int fd)
+{
+    struct sockaddr_un address = { 0 };
+    socklen_t size = sizeof(address) - 1;
+
+    if (getsockname(fd, (struct sockaddr *)&address, &size) < 0 || address.sun_family != AF_UNIX)
+        return false;
+    const char *file = strrchr(address.sun_path, '/');
+
+    for (size_t i = 0; file != NULL && i < ARRAY_LEN(task_sockets); i++) {
+        if (strcmp(file, task_sockets[i].host) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* ---- by name ---- */
+
+/* Removes a socket file that a dead process left behind. Fails if another process listens on it. */
+static int remove_stale(const struct sockaddr_un *address, struct err *e)
+{
+    CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    if (fd < 0)
+        return err_errno(e, errno, "socket");
+    if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0)
+        return err_set(e, ERR_BUSY, "unix://%.100s: another process listens there",
+                       address->sun_path);
+    if (errno == ECONNREFUSED && unlink(address->sun_path) < 0)
+        return err_errno(e, errno, "remove %.100s", address->sun_path);
+    return 0;
+}
+
+static int listen_unix(const char *path, int *ret, struct err *e)
+{
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    const struct group *group = getgrnam(SOCKET_GROUP);
+    CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    if (path[0] != '/' || strlen(path) >= sizeof(address.sun_path))
+        return err_set(e, ERR_INVALID, "unix://%.100s: needs an absolute path of at most %zu bytes",
+                       path, sizeof(address.sun_path) - 1);
+    memcpy(address.sun_path, path, strlen(path) + 1);
+    int rc = remove_stale(&address, e);
+    if (rc < 0)
+        return rc;
+    mode_t mask = umask(0777);
+    int bound = bind(fd, (const struct sockaddr *)&address, sizeof(address));
+    int error = errno;
+    (void)umask(mask);
+    if (bound < 0)
+        return err_errno(e, error, "listen at unix://%.100s", path);
+    if (group != NULL && chown(path, (uid_t)-1, group->gr_gid) < 0)
+        return err_errno(e, errno, "give %.100s to the group " SOCKET_GROUP, path);
+    if (chmod(path, SOCKET_MODE) < 0 || listen(fd, BACKLOG) < 0)
+        return err_errno(e, errno, "listen at unix://%.100s", path);
+    *ret = TAKE_FD(fd);
+    return 0;
+}
+
+static int listen_tcp(const char *host_port, int *ret, struct err *e)
+{
+    struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
+    const char *colon = strrchr(host_port, ':');
+    struct addrinfo *found = NULL;
+    char host[256] = "";
+    size_t size = colon != NULL ? (size_t)(colon - host_port) : 0;
+    int on = 1;
+
+    if (colon == NULL || size >= sizeof(host))
+        return err_set(e, ERR_INVALID, "tcp://%.100s: write tcp://ADDRESS:PORT", host_port);
+    if (host_port[0] == '[' && size > 1) {
+        host_port++;
+        size -= 2;
+    }
+    memcpy(host, host_port, size);
+    int rc = getaddrinfo(host[0] != '\0' ? host : NULL, colon + 1, &hints, &found);
+    if (rc != 0)
+        return err_set(e, ERR_INVALID, "tcp://%.100s: %s", host_port, gai_strerror(rc));
+    CLEANUP_CLOSE int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    rc = fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0 ||
+                 bind(fd, found->ai_addr, found->ai_addrlen) < 0 || listen(fd, BACKLOG) < 0
+             ? err_errno(e, errno, "listen at tcp://%.100s", host_port)
+             : 0;
+    freeaddrinfo(found);
+    if (rc == 0)
+        *ret = TAKE_FD(fd);
+    return rc;
+}
+
+static int open_named(struct door *d, const char *name, bool read_only, struct err *e)
+{
+    *d = (struct door){ .fd = -1, .read_only = read_only };
+    (void)snprintf(d->name, sizeof(d->name), "%s", name);
+    if (strncmp(name, "unix://", 7) == 0)
+        return listen_unix(name + 7, &d->fd, e);
+    if (strncmp(name, "tcp://", 6) != 0)
+        return err_set(e, ERR_INVALID, "\"%.100s\": write unix:///PATH or tcp://ADDRESS:PORT",
+                       name);
+    d->tls = true;
+    return listen_tcp(name + 6, &d->fd, e);
+}
+
+/* Opens a socket, and before it the one for per-host agents if it is a socket for tasks: an agent
+ * that finds the one must find the other too. */
+static int open_with_host(struct door *doors, size_t *count, const char *name, bool read_only,
+                          struct err *e)
+{
+    const char *file = strncmp(name, "unix://", 7) == 0 ? strrchr(name, '/') : "";
+    int rc = 0;
+
+    if (*count + 2 > DOORS_MAX)
+        return err_set(e, ERR_TOO_BIG, "more than %d addresses to listen at", DOORS_MAX - 1);
+    for (size_t i = 0; i < ARRAY_LEN(task_sockets); i++) {
+        if (strcmp(file, task_sockets[i].cluster) != 0)
+            continue;
+        CLEANUP_FREE char *host =
+            xasprintf("%.*s%s", (int)(file - name), name, task_sockets[i].host);
+
+        rc = open_named(&doors[*count], host, read_only, e);
+        *count += rc == 0;
+    }
+    if (rc == 0)
+        rc = open_named(&doors[*count], name, read_only, e);
+    *count += rc == 0;
+    return rc;
+}
+
+/* ---- from systemd ---- */
+
+/* Takes the sockets that systemd passes. A socket is read-only when its name (FileDescriptorName=)
+ * ends with "-read-only". */
+static int take_given(struct door *ret, size_t *ret_count, struct err *e)
+{
+    char **names = NULL;
+    int count = sd_listen_fds_with_names(1, &names);
+
+    if (count < 0)
+        return err_errno(e, -count, "sockets from systemd");
+    if (count > DOORS_MAX)
+        return err_set(e, ERR_TOO_BIG, "systemd gives %d sockets, more than %d", count, DOORS_MAX);
+    for (int i = 0; i < count; i++) {
+        struct door *d = &ret[i];
+        size_t size = strlen(names[i]);
+
+        *d = (struct door){ .fd = SD_LISTEN_FDS_START + i };
+        (void)snprintf(d->name, sizeof(d->name), "systemd:%s", names[i]);
+        d->tls = sd_is_socket(d->fd, AF_UNIX, SOCK_STREAM, 1) <= 0;
+        d->read_only = size > 10 && strcmp(names[i] + size - 10, "-read-only") == 0;
+        free(names[i]);
+    }
+    free(names);
+    *ret_count = (size_t)count;
+    return 0;
+}
+
+int doors_open(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e)
+{
+    static const char *const options[] = { "listen", "listen-read-only" };
+    size_t count = 0;
+    int rc = 0;
+
+    for (size_t k = 0; k < ARRAY_LEN(options); k++) {
+        for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, options[k]); i++)
+            rc = open_with_host(ret, &count, flags_list_at(c->flags, options[k], i), k == 1, e);
+    }
+    if (rc == 0 && count == 0)
+        rc = take_given(ret, &count, e);
+    if (rc == 0 && count == 0)
+        rc = err_set(e, ERR_INVALID,
+                     "nowhere to listen: start skep-api.socket, or say where with --listen "
+                     "unix:///PATH");
+    for (size_t i = 0; i < count; i++) {
+        ret[i].host_only = is_host_socket(ret[i].fd);
+        if (ret[i].tls)
+            keep_alive(ret[i].fd);
+    }
+    *ret_count = count;
+    return rc;
+}
+
+void door_turn_away(const struct door *d)
+{
+    struct pollfd p = { .fd = d->fd, .events = POLLIN };
+
+    for (int i = 0; i < BACKLOG && poll(&p, 1, 0) > 0; i++) {
+        int fd = accept4(d->fd, NULL, NULL, SOCK_CLOEXEC);
+
+        mem_cleanup_close(&fd);
+    }
+}
+
+void doors_close(struct door *doors, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strncmp(doors[i].name, "unix://", 7) == 0)
+            (void)unlink(doors[i].name + 7);
+    }
+}

@@ -1,0 +1,136 @@
+#include "ctl/api/http/revocations.h"
+
+#include <pthread.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/log.h"
+#include "common/mem.h"
+#include "ctl/client/objects.h"
+
+struct refused {
+    char *name;
+    int64_t until_ns; /* certificates issued after this time are valid */
+};
+
+struct users {
+    struct client_options options;
+    users_changed_fn *changed;
+    void *ctx;
+    pthread_mutex_t lock;
+    size_t count;
+    struct refused *list;
+};
+
+static void take(struct users *u, const Skep__Cluster *cluster)
+{
+    struct refused *list = xcalloc(cluster->n_users + 1, sizeof(*list)), *old;
+    size_t count = 0, old_count;
+
+    for (size_t i = 0; i < cluster->n_users; i++) {
+        if (cluster->users[i]->refused_until != 0)
+            list[count++] = (struct refused){ xstrdup(cluster->users[i]->name),
+                                              cluster->users[i]->refused_until };
+    }
+    (void)pthread_mutex_lock(&u->lock);
+    old = u->list;
+    old_count = u->count;
+    u->list = list;
+    u->count = count;
+    (void)pthread_mutex_unlock(&u->lock);
+    for (size_t i = 0; i < old_count; i++)
+        free(old[i].name);
+    free(old);
+}
+
+bool users_allowed(struct users *u, const char *name, int64_t issued_ns)
+{
+    bool allowed = true;
+
+    (void)pthread_mutex_lock(&u->lock);
+    for (size_t i = 0; i < u->count; i++)
+        allowed &= strcmp(u->list[i].name, name) != 0 || issued_ns > u->list[i].until_ns;
+    (void)pthread_mutex_unlock(&u->lock);
+    return allowed;
+}
+
+/* Waits for the next change of the cluster object. With *since 0, only fetches the current
+ * version. */
+static int watch(struct ctl *c, uint64_t *since, struct err *e)
+{
+    Skep__Kind kind = SKEP__KIND__KIND_CLUSTER;
+    Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
+    struct client_request r = {
+        .method = SKEP__METHOD__METHOD_WATCH,
+        .body = &body.base,
+        .answer = &skep__watch_response__descriptor,
+        .wait_ms = *since > 0 ? USERS_WAIT_MS : 0,
+    };
+    ProtobufCMessage *m = NULL;
+    int rc;
+
+    body.since = *since;
+    body.kinds = &kind;
+    body.n_kinds = 1;
+    body.wait_ms = r.wait_ms;
+    rc = client_call(c->client, &r, &c->arena, &m, e);
+    if (rc == 0)
+        *since = ((const Skep__WatchResponse *)m)->version;
+    return rc;
+}
+
+static void follow(struct users *u, struct ctl *c)
+{
+    Skep__Cluster *cluster;
+    struct err e = { 0 };
+    uint64_t since = 0;
+
+    while (watch(c, &since, &e) == 0 && cluster_get(c, &cluster, &e) == 0) {
+        take(u, cluster);
+        if (u->changed(u->ctx, c, cluster, &e) < 0)
+            break;
+        arena_reset(&c->arena);
+    }
+    log_debug("api.users", "error=\"%s\" next=\"asked again\"", e.message);
+}
+
+static void *run(void *ctx)
+{
+    struct users *u = ctx;
+
+    for (;;) {
+        struct ctl c = { .client = client_open(&u->options, NULL) };
+
+        if (c.client != NULL)
+            follow(u, &c);
+        client_close(c.client);
+        arena_deinit(&c.arena);
+        (void)usleep(USERS_RETRY_MS * 1000);
+    }
+    return NULL;
+}
+
+struct users *users_new(struct ctl *c, const struct client_options *o, users_changed_fn *changed,
+                        void *ctx, struct err *e)
+{
+    struct users *u = xcalloc(1, sizeof(*u));
+    Skep__Cluster *cluster = NULL;
+    pthread_t thread;
+    int rc = cluster_get(c, &cluster, e);
+
+    u->options = *o;
+    u->changed = changed;
+    u->ctx = ctx;
+    (void)pthread_mutex_init(&u->lock, NULL);
+    if (rc == 0)
+        take(u, cluster);
+    if (rc == 0 && pthread_create(&thread, NULL, run, u) != 0)
+        rc = err_set(e, ERR_BUSY, "no thread to follow the cluster's users with");
+    if (rc == 0) {
+        (void)pthread_detach(thread);
+        return u;
+    }
+    free(u->list);
+    free(u);
+    return NULL;
+}

@@ -1,0 +1,95 @@
+#include "ctl/api/http/splice.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "ctl/api/http/frames.h"
+
+enum { PIECE_BYTES = 32 << 10 };
+
+struct splice {
+    int fd;
+    struct exchange *x;
+};
+
+/* Copies the client's input to the engine. A half-closed client still reads; a client that
+ * disconnects cancels the exchange. */
+static void *send_input(void *ctx)
+{
+    const struct splice *s = ctx;
+    char data[PIECE_BYTES];
+    struct pollfd p = { .fd = s->fd };
+    ssize_t n;
+    int rc = 0;
+
+    while (rc == 0 && ((n = read(s->fd, data, sizeof(data))) > 0 || (n < 0 && errno == EINTR)))
+        rc = n > 0 ? exchange_write(s->x, data, (size_t)n, NULL) : 0;
+    if (rc == 0)
+        rc = exchange_end(s->x, NULL);
+    if (rc == 0 && poll(&p, 1, -1) > 0) /* HUP: both directions are closed */
+        exchange_cancel(s->x);
+    return NULL;
+}
+
+static bool put(int fd, const uint8_t *data, size_t size)
+{
+    while (size > 0) {
+        ssize_t n = send(fd, data, size, MSG_NOSIGNAL);
+
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return false;
+        data += n;
+        size -= (size_t)n;
+    }
+    return true;
+}
+
+/* Copies the engine's output to the client. If the exchange breaks, the client gets an error frame:
+ * it would take a closed connection for the end of the command. */
+static void send_output(const struct splice *s)
+{
+    CLEANUP_FREE uint8_t *data = xmalloc(FRAME_BYTES_MAX);
+    struct err e = { 0 };
+    size_t size = 0;
+    bool raw = false;
+    ssize_t n;
+
+    while ((n = exchange_read(s->x, data + size, FRAME_BYTES_MAX - size, &e)) > 0) {
+        size += (size_t)n;
+        size_t whole = frames_whole(data, size, &raw);
+
+        if (!put(s->fd, data, whole))
+            return;
+        size -= whole;
+        memmove(data, data + whole, size);
+    }
+    if (n < 0 && !raw)
+        size = frames_error(err_message(&e, (int)n), data);
+    (void)put(s->fd, data, size);
+}
+
+void splice_both(int fd, const void *early, size_t size, struct exchange *x)
+{
+    struct splice s = { fd, x };
+    pthread_t input;
+    int flags = fcntl(fd, F_GETFL);
+    int rc = flags < 0 || fcntl(fd, F_SETFL, flags & ~O_NONBLOCK) < 0 ? -ERR_IO : 0;
+
+    if (rc == 0 && size > 0)
+        rc = exchange_write(x, early, size, NULL);
+    if (rc == 0 && pthread_create(&input, NULL, send_input, &s) == 0) {
+        send_output(&s);
+        exchange_cancel(x);
+        (void)shutdown(fd, SHUT_RDWR); /* wakes the input thread */
+        (void)pthread_join(input, NULL);
+    }
+    exchange_free(x);
+}

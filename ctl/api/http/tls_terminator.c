@@ -1,0 +1,296 @@
+#include "ctl/api/http/tls_terminator.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "common/tls/x509.h"
+#include "ctl/api/http/tls_socket.h"
+#include "ctl/api/http/revocations.h"
+#include "ctl/ops/certificate.h"
+#include "ctl/client/objects.h"
+#include "ctl/parse/parse.h"
+#include "ctl/api/http/limits.h"
+
+enum { HOST_NAME_BYTES_MAX = 256, ACCEPT_PAUSE_US = 100000 };
+
+struct front {
+    int fd;
+    void (*take)(void *ctx, int fd, bool read_only);
+    void *ctx;
+    struct users *users;
+    struct flags *flags;  /* of `ctl api` */
+    pthread_mutex_t lock; /* protects links and both roots */
+    struct link *links;
+    /* Digests of the root CA that tls trusts, and of the cluster's newest one. Nobody is served
+     * while they differ: a rotation ends users' certificates when it begins. */
+    char root[TOKEN_DIGEST_CHARS + 1], newest_root[TOKEN_DIGEST_CHARS + 1];
+    atomic_uint count; /* open connections */
+    struct tls_context *tls;
+    pthread_mutex_t renewal; /* held while the certificate is checked and replaced */
+    int64_t renew_at_ns;
+};
+
+/* ---- our certificate ---- */
+
+static void add_name(struct ctl *c, struct strings *names, const char *name)
+{
+    if (name[0] != '\0' && names->count < X509_GUEST_NAMES_MAX && !strings_has(names, name))
+        strings_add(&c->arena, names, name);
+}
+
+static int names_of_host(const struct front *f, struct ctl *c, struct strings *names, struct err *e)
+{
+    char host[HOST_NAME_BYTES_MAX] = "";
+    Skep__InfoResponse *info = NULL;
+    const char *colon;
+    int rc = manager_info(c, &info, e);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < flags_list_count(f->flags, "tls-name"); i++)
+        add_name(c, names, flags_list_at(f->flags, "tls-name", i));
+    (void)gethostname(host, sizeof(host) - 1);
+    add_name(c, names, host);
+    add_name(c, names, info->hostname);
+    colon = strrchr(info->address, ':');
+    if (colon != NULL) {
+        int brackets = info->address[0] == '[';
+
+        add_name(c, names,
+                 arena_printf(&c->arena, "%.*s", (int)(colon - info->address) - 2 * brackets,
+                              info->address + brackets));
+    }
+    add_name(c, names, "localhost");
+    add_name(c, names, "127.0.0.1");
+    return 0;
+}
+
+static const Skep__RootCa *newest_root(const Skep__Cluster *cluster)
+{
+    static const Skep__RootCa none = SKEP__ROOT_CA__INIT;
+
+    return cluster->next_root_ca != NULL ? cluster->next_root_ca
+           : cluster->root_ca != NULL    ? cluster->root_ca
+                                         : &none;
+}
+
+static int use(struct front *f, const struct guest_certificate *g, const Skep__RootCa *root,
+               struct err *e)
+{
+    CLEANUP_FREE char *root_pem =
+        xasprintf("%.*s", (int)root->certificate_pem.len, (const char *)root->certificate_pem.data);
+    char *chain_and_key = xasprintf("%s%s", buf_str(&g->chain), buf_str(&g->key));
+    const struct tls_context_options o = { .check = TLS_CHECK_USERS,
+                                           .root_ca_pem = root_pem,
+                                           .node_pem = chain_and_key };
+    int64_t now_ns = clock_wall_ns();
+    int rc = 0;
+
+    if (f->tls != NULL)
+        rc = tls_context_update(f->tls, &o, e);
+    else if ((f->tls = tls_context_new(&o, e)) == NULL)
+        rc = -e->code;
+    xfree_secret(chain_and_key, strlen(chain_and_key));
+    if (rc < 0)
+        return rc;
+    f->renew_at_ns = now_ns + (g->expires_at_ns - now_ns) / 2;
+    (void)pthread_mutex_lock(&f->lock);
+    (void)snprintf(f->root, sizeof(f->root), "%s", root->digest);
+    (void)pthread_mutex_unlock(&f->lock);
+    return 0;
+}
+
+static int certify(struct front *f, struct ctl *c, struct err *e)
+{
+    struct guest_certificate g;
+    struct strings names = { 0 };
+    Skep__Cluster *cluster = NULL;
+    int rc = names_of_host(f, c, &names, e);
+    struct guest_options o = { .server_names = names.items, .server_name_count = names.count };
+
+    guest_certificate_init(&g);
+    if (rc == 0)
+        rc = guest_certificate_get(c, &o, &g, e);
+    if (rc == 0)
+        rc = cluster_get(c, &cluster, e);
+    if (rc == 0)
+        rc = use(f, &g, newest_root(cluster), e);
+    guest_certificate_deinit(&g);
+    return rc;
+}
+
+/* Replaces the certificate when half of its time is over, or it is not of this root (NULL: any). */
+static int renew(struct front *f, struct ctl *c, const char *root, struct err *e)
+{
+    (void)pthread_mutex_lock(&f->renewal);
+    bool due = clock_wall_ns() >= f->renew_at_ns || (root != NULL && strcmp(root, f->root) != 0);
+    int rc = due ? certify(f, c, e) : 0;
+
+    (void)pthread_mutex_unlock(&f->renewal);
+    if (rc < 0)
+        log_warn("api.certificate", "error=\"%s\" next=\"tried again\"", e->message);
+    return rc;
+}
+
+void front_renew(struct front *f, struct ctl *c)
+{
+    struct err e = { 0 };
+
+    (void)renew(f, c, NULL, &e); /* the caller comes again */
+}
+
+/* ---- a connection ---- */
+
+struct link {
+    struct front *front;
+    int outer, inner;                  /* sockets to the client and to the HTTP server */
+    struct tls_user peer;              /* valid after the handshake */
+    char root[TOKEN_DIGEST_CHARS + 1]; /* the front's, when the handshake began */
+    struct link *prev, *next;
+};
+
+/* Needs the front's lock. */
+static bool is_allowed(const struct link *l)
+{
+    return strcmp(l->root, l->front->newest_root) == 0 &&
+           users_allowed(l->front->users, l->peer.name, l->peer.issued_ns);
+}
+
+/* Shuts down the connections whose certificates were revoked or are of a former root; their threads
+ * clean up. Then follows the new root, if there is one. */
+static int on_cluster(void *ctx, struct ctl *c, const Skep__Cluster *cluster, struct err *e)
+{
+    const char *root = newest_root(cluster)->digest;
+    struct front *f = ctx;
+    struct link *l;
+
+    (void)pthread_mutex_lock(&f->lock);
+    (void)snprintf(f->newest_root, sizeof(f->newest_root), "%s", root);
+    DL_FOREACH(f->links, l)
+    {
+        if (is_allowed(l))
+            continue;
+        log_info("api.refused", "user=%s reason=\"certificate taken back\"", l->peer.name);
+        (void)shutdown(l->outer, SHUT_RDWR);
+        (void)shutdown(l->inner, SHUT_RDWR);
+    }
+    (void)pthread_mutex_unlock(&f->lock);
+    return renew(f, c, root, e);
+}
+
+/* Registers a connection, then checks its certificate. In this order no revocation is missed: a
+ * later revocation cuts the connection, and an earlier one is found here. */
+static bool enter(struct link *l)
+{
+    struct front *f = l->front;
+
+    (void)pthread_mutex_lock(&f->lock);
+    DL_APPEND(f->links, l);
+    bool allowed = is_allowed(l);
+
+    (void)pthread_mutex_unlock(&f->lock);
+    return allowed;
+}
+
+static void leave(struct link *l)
+{
+    (void)pthread_mutex_lock(&l->front->lock);
+    DL_DELETE(l->front->links, l);
+    (void)pthread_mutex_unlock(&l->front->lock);
+}
+
+static void *serve(void *ctx)
+{
+    struct link *l = ctx;
+    struct tls_conn *tls = tls_socket_accept(l->front->tls, l->outer, FRONT_HANDSHAKE_MS_MAX);
+    int pair[2];
+
+    if (tls != NULL && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0) {
+        l->inner = pair[0];
+        l->peer = tls_conn_user(tls);
+        if (enter(l)) {
+            l->front->take(l->front->ctx, pair[1], l->peer.read_only);
+            tls_socket_relay(tls, l->outer, l->inner);
+        } else {
+            (void)close(pair[1]);
+            tls_socket_refuse(tls, l->outer);
+        }
+        leave(l);
+        (void)close(l->inner);
+    }
+    tls_conn_free(tls);
+    (void)close(l->outer);
+    atomic_fetch_sub(&l->front->count, 1);
+    free(l);
+    return NULL;
+}
+
+static void *listen_on(void *ctx)
+{
+    struct front *f = ctx;
+
+    for (;;) {
+        int fd = accept4(f->fd, NULL, NULL, SOCK_CLOEXEC);
+        struct link *l;
+        pthread_t thread;
+
+        if (fd < 0) {
+            (void)usleep(ACCEPT_PAUSE_US); /* most likely out of file descriptors */
+            continue;
+        }
+        if (atomic_fetch_add(&f->count, 1) >= FRONT_CONNECTIONS_MAX) {
+            limit_reached(LIMIT_TLS_CONNECTIONS);
+            atomic_fetch_sub(&f->count, 1);
+            (void)close(fd);
+            continue;
+        }
+        l = xcalloc(1, sizeof(*l));
+        *l = (struct link){ .front = f, .outer = fd, .inner = -1 };
+        (void)pthread_mutex_lock(&f->lock);
+        memcpy(l->root, f->root, sizeof(l->root));
+        (void)pthread_mutex_unlock(&f->lock);
+        if (pthread_create(&thread, NULL, serve, l) == 0) {
+            (void)pthread_detach(thread);
+            continue;
+        }
+        atomic_fetch_sub(&f->count, 1);
+        (void)close(fd);
+        free(l);
+    }
+    return NULL;
+}
+
+struct front *front_new(struct ctl *c, const struct front_options *o, struct err *e)
+{
+    struct front *f = xcalloc(1, sizeof(*f));
+    pthread_t thread;
+    int rc;
+
+    f->fd = o->fd;
+    f->take = o->take;
+    f->ctx = o->ctx;
+    (void)pthread_mutex_init(&f->lock, NULL);
+    (void)pthread_mutex_init(&f->renewal, NULL);
+    f->flags = c->flags;
+    rc = certify(f, c, e);
+    if (rc == 0) {
+        memcpy(f->newest_root, f->root, sizeof(f->root));
+        f->users = users_new(c, o->managers, on_cluster, f, e);
+        rc = f->users != NULL ? 0 : -e->code;
+    }
+    if (rc == 0 && pthread_create(&thread, NULL, listen_on, f) != 0)
+        rc = err_set(e, ERR_BUSY, "no thread to listen with");
+    if (rc < 0) {
+        tls_context_free(f->tls);
+        free(f);
+        return NULL;
+    }
+    (void)pthread_detach(thread);
+    return f;
+}

@@ -1,0 +1,36 @@
+/* Terminates TLS for remote clients and hands plain sockets to the HTTP server. libmicrohttpd's own
+ * TLS does not pass on a client's half-close, so `docker exec -i` would wait for ever. Certificates
+ * come from the cluster (ctl/ops/certificate.h). Uses two
+ * threads per connection. */
+#ifndef SKEP_CTL_API_HTTP_TLS_TERMINATOR_H
+#define SKEP_CTL_API_HTTP_TLS_TERMINATOR_H
+
+#include <stdbool.h>
+
+#include "ctl/client/client.h"
+#include "ctl/cli/cli.h"
+
+enum {
+    FRONT_CONNECTIONS_MAX = 512, /* more are closed at once */
+    FRONT_HANDSHAKE_MS_MAX = 5000,
+};
+
+struct front;
+
+struct front_options {
+    int fd; /* listening socket */
+    /* Receives a plain socket, which it then owns, and whether the client may only read. */
+    void (*take)(void *ctx, int fd, bool read_only);
+    void *ctx;
+    const struct client_options *managers; /* used to follow certificate revocations */
+};
+
+/* Starts the TLS front, which serves until the process ends. Gets a certificate for the host's
+ * name, the manager's address and the names of --tls-name. c's client is used only here and in
+ * front_renew(). Returns NULL with e set on failure. */
+struct front *front_new(struct ctl *c, const struct front_options *o, struct err *e);
+/* Renews the certificate when half of its lifetime is over or the cluster has a new root CA. Call
+ * this periodically. */
+void front_renew(struct front *f, struct ctl *c);
+
+#endif

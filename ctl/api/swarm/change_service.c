@@ -1,0 +1,110 @@
+/* Handles POST /services/create, POST /services/{id}/update and DELETE /services/{id}. */
+#include <string.h>
+
+#include "ctl/api/swarm/change.h"
+#include "ctl/json/form.h"
+#include "ctl/json/json.h"
+
+/* Replaces the names of networks by ids, so that the form can record their order. The manager
+ * reports a network that does not exist. */
+static void resolve_networks(struct api_request *r, const Skep__TaskSpec *t)
+{
+    for (size_t i = 0; t->n_networks > 1 && i < t->n_networks; i++) {
+        Skep__Network *n = NULL;
+        struct err e = { 0 };
+
+        if (network_get(r->c, t->networks[i]->target, &n, &e) < 0)
+            return;
+        t->networks[i]->target = n->id;
+    }
+}
+
+/* Parses the body as a service spec, and adds the registry credentials from the header. */
+static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
+{
+    json_t *body = NULL;
+    int rc = api_body(r, &body, e);
+
+    if (rc < 0)
+        return rc;
+    json_move_networks(body);
+    skep__service_spec__init(s);
+    rc = json_read_service_spec(&r->c->arena, body, s, e);
+    if (rc == 0) {
+        resolve_networks(r, s->task);
+        s->form = form_record(&r->c->arena, body, s);
+        s->task->container->registry_auth = arena_strdup(&r->c->arena, r->registry_auth);
+    }
+    json_decref(body);
+    return rc;
+}
+
+int api_service_create(struct api_request *r, struct api_answer *a, struct err *e)
+{
+    Skep__ServiceSpec spec;
+    Skep__Service *s = NULL;
+    struct warnings w;
+    json_t *warnings;
+    int rc = read_spec(r, &spec, e);
+
+    if (rc < 0)
+        return rc;
+    warnings_catch(&w, r->c);
+    rc = service_send_create(r->c, &spec, &s, e);
+    warnings = warnings_end(&w, r->c);
+    if (rc == 0)
+        return api_answer_json(a, 201, json_pack("{ssso}", "ID", s->id, "Warnings", warnings));
+    json_decref(warnings);
+    return rc;
+}
+
+int api_service_update(struct api_request *r, struct api_answer *a, struct err *e)
+{
+    Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+    const char *rollback = api_param(r, "rollback"), *from = api_param(r, "registryAuthFrom");
+    Skep__ServiceSpec spec;
+    Skep__Service *s = NULL;
+    struct warnings w;
+    json_t *warnings;
+    uint64_t read = 0;
+    int rc = api_param_version(r, "service", &read, e);
+
+    if (rc == 0 && from[0] != '\0' && strcmp(from, "spec") != 0 &&
+        strcmp(from, "previous-spec") != 0)
+        rc = err_set(e, ERR_INVALID, "unsupported registryAuthFrom value");
+    if (strcmp(rollback, "none") == 0) /* docker 29 and later send "none" */
+        rollback = "";
+    if (rc == 0 && rollback[0] != '\0' && strcmp(rollback, "previous") != 0)
+        rc = err_set(e, ERR_INTERNAL, "unrecognized rollback option %.40s", rollback);
+    if (rc == 0)
+        rc = read_spec(r, &spec, e);
+    if (rc == 0)
+        rc = service_get(r->c, r->names.items[0], &s, e);
+    if (rc == -ERR_NOT_FOUND)
+        return err_set(e, ERR_NOT_FOUND, "service %.120s not found", r->names.items[0]);
+    if (rc == 0)
+        rc = change_version(s->meta, read, &body.spec_version, e);
+    if (rc < 0)
+        return rc;
+    body.id = s->id;
+    body.spec = &spec;
+    body.rollback = rollback[0] != '\0';
+    body.keep_registry_auth = r->registry_auth[0] == '\0';
+    warnings_catch(&w, r->c);
+    rc = service_send_update(r->c, &body, NULL, e);
+    warnings = warnings_end(&w, r->c);
+    if (rc == 0)
+        return api_answer_json(a, 200, json_pack("{so}", "Warnings", warnings));
+    json_decref(warnings);
+    return rc;
+}
+
+int api_service_remove(struct api_request *r, struct api_answer *a, struct err *e)
+{
+    int rc = service_send_remove(r->c, r->names.items[0], e);
+
+    a->status = 200;
+    return rc == -ERR_NOT_FOUND
+               ? err_set(e, ERR_NOT_FOUND, "service %.120s not found", r->names.items[0])
+               : rc;
+}

@@ -1,0 +1,154 @@
+/* Declares the commands of ctl: one table (commands.c) behind dispatch, --help, man pages and
+ * completion, and the context that a running command gets. A command prints its own errors and
+ * returns the exit status: 0, 1 for anything that failed, FLAGS_EXIT_USAGE for an option that does
+ * not parse. One thread; everything that a command allocates lives in the arena until it
+ * returns. */
+#ifndef SKEP_CTL_CLI_CLI_H
+#define SKEP_CTL_CLI_CLI_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include "common/arena.h"
+#include "common/err.h"
+#include "common/flags.h"
+
+struct client;
+struct cmd;
+
+struct ctl {
+    FILE *out;
+    FILE *err;
+    /* The raw terminals behind out and err; NULL for files and pipes. Writes to them are not
+     * escaped: use them for ctl's own control sequences, after flushing out. */
+    FILE *out_terminal, *err_terminal;
+    size_t columns; /* of the terminal; 0 = unknown, never wrap */
+    size_t rows;
+    int64_t now_ns; /* wall clock when the command started: for ages */
+    struct flags *globals;
+    struct flags *flags; /* of the command, with globals as parent */
+    const struct cmd *cmd;
+    const char *bad_flag;  /* the error is about this option's value, */
+    const char *bad_value; /* which does not parse; NULL otherwise */
+    struct client *client; /* see ctl_client() */
+    uint64_t at_least;     /* oldest store version that reads accept; 0: the newest */
+    uint32_t kinds_read;   /* set of 1 << Skep__Kind; KIND_NONE: data outside the store */
+    struct arena arena;
+};
+
+enum { CMD_ARGS_ANY = -1, CMD_EXIT_FAILED = 1 };
+
+enum cmd_args_order { CMD_MIXED, CMD_ARGS_LAST };
+
+struct cmd {
+    const char *name;  /* "service create" */
+    const char *alias; /* "service list" or NULL */
+    int args_min;
+    int args_max;
+    enum cmd_args_order order;
+    int (*run)(struct ctl *c);
+    const struct flag *flags;
+    const char *args;     /* "IMAGE [COMMAND] [ARG...]" */
+    const char *summary;  /* one line for help */
+    const char *details;  /* more paragraphs for the man page, or NULL */
+    const char *complete; /* what an argument is: "service", "node", "task", "token", or NULL */
+    bool hidden;
+};
+
+/* The whole table in the order of help; ends with an entry whose name is NULL. */
+const struct cmd *cmd_table(void);
+/* Options before the command. */
+const struct flag *cmd_global_flags(void);
+/* Returns a command group's summary ("Manage Swarm services"), or NULL when word is a command
+ * itself. */
+const char *cmd_group_summary(const char *word);
+/* Returns the name of the command group at index; NULL past the last group. */
+const char *cmd_group(size_t index);
+
+/* Parses args (without the program name), runs the command, returns the exit status. */
+int cmd_main(struct ctl *c, int count, char *const args[]);
+
+/* The manager named by --host; opened on first use. NULL after printing why not. */
+struct client *ctl_client(struct ctl *c);
+/* Prints e's message, and what to do about it when the client knows, to c->err. Returns
+ * CMD_EXIT_FAILED; FLAGS_EXIT_USAGE for an option's value. */
+int ctl_error(struct ctl *c, int rc, const struct err *e);
+/* Prints a sentence of the caller's own. Returns CMD_EXIT_FAILED. */
+int ctl_fail(struct ctl *c, const char *format, ...) PRINTF(2, 3);
+
+/* Handles one argument of a command. Returns 0, or -ERR_* with e set. */
+typedef int ctl_one_fn(struct ctl *c, const char *ref, void *ctx, struct err *e);
+/* Every argument, also after one that failed. Prints the errors; returns the exit status. */
+int ctl_each(struct ctl *c, ctl_one_fn *one, void *ctx);
+
+/* help.c */
+void cmd_print_help(struct ctl *c, FILE *out, const struct cmd *cmd);
+void cmd_print_group_help(struct ctl *c, FILE *out, const char *group);
+void cmd_print_main_help(struct ctl *c, FILE *out);
+
+/* Run the commands, in one file per object; each returns the exit status. */
+int api_serve(struct ctl *c); /* api/server.c */
+int service_create(struct ctl *c);
+int service_inspect(struct ctl *c);
+int service_logs(struct ctl *c);
+int service_ls(struct ctl *c);
+int service_ps(struct ctl *c);
+int service_rm(struct ctl *c);
+int service_rollback(struct ctl *c);
+int service_scale(struct ctl *c);
+int service_update(struct ctl *c);
+int cluster_backup(struct ctl *c);
+int cluster_upgrade(struct ctl *c);
+int file_create(struct ctl *c); /* secret.c: secrets and configs */
+int file_inspect(struct ctl *c);
+int file_ls(struct ctl *c);
+int file_rm(struct ctl *c);
+int node_demote(struct ctl *c);
+int node_inspect(struct ctl *c);
+int node_ls(struct ctl *c);
+int node_promote(struct ctl *c);
+int node_ps(struct ctl *c);
+int node_rm(struct ctl *c);
+int node_update(struct ctl *c);
+int network_check(struct ctl *c);
+int network_create(struct ctl *c);
+int network_inspect(struct ctl *c);
+int network_ls(struct ctl *c);
+int network_prune(struct ctl *c);
+int network_rm(struct ctl *c);
+int stack_config(struct ctl *c);
+int stack_deploy(struct ctl *c);
+int stack_ls(struct ctl *c);
+int stack_ps(struct ctl *c);
+int stack_rm(struct ctl *c);
+int stack_services(struct ctl *c);
+int swarm_ca(struct ctl *c);
+int swarm_init(struct ctl *c);
+int swarm_join(struct ctl *c);
+int swarm_join_token(struct ctl *c);
+int swarm_leave(struct ctl *c);
+int swarm_renew(struct ctl *c);
+int swarm_unlock(struct ctl *c);
+int swarm_unlock_key(struct ctl *c);
+int swarm_update(struct ctl *c);
+int container_run(struct ctl *c);
+int task_copy(struct ctl *c);
+int task_exec(struct ctl *c);
+int task_inspect(struct ctl *c);
+int task_stats(struct ctl *c);
+int task_top(struct ctl *c);
+int any_inspect(struct ctl *c);
+int import_run(struct ctl *c);
+int system_events(struct ctl *c); /* events.c */
+int system_info(struct ctl *c);
+int system_metrics(struct ctl *c);
+int system_version(struct ctl *c);
+int user_create(struct ctl *c);
+int user_ls(struct ctl *c);
+int user_rm(struct ctl *c);
+int completion_print(struct ctl *c);
+int man_generate(struct ctl *c);
+
+#endif

@@ -1,0 +1,188 @@
+#include "ctl/client/file_object.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/text.h"
+
+const char *file_object_word(Skep__Kind kind)
+{
+    return kind == SKEP__KIND__KIND_SECRET ? "secret" : "config";
+}
+
+/* docker's words for a reference that names nothing. */
+static int not_found(int rc, Skep__Kind kind, const char *ref, struct err *e)
+{
+    return rc == -ERR_NOT_FOUND
+               ? err_set(e, ERR_NOT_FOUND, "no such %s: %.80s", file_object_word(kind), ref)
+               : rc;
+}
+
+/* ---- reading ---- */
+
+bool file_object_from(const Skep__Object *o, struct file_object *ret)
+{
+    if (o->object_case == SKEP__OBJECT__OBJECT_SECRET && o->secret->spec != NULL)
+        *ret = (struct file_object){ SKEP__KIND__KIND_SECRET, o->secret->id,
+                                     o->secret->meta,         o->secret->spec->annotations,
+                                     o->secret->spec->data,   o->secret->spec->template_driver };
+    else if (o->object_case == SKEP__OBJECT__OBJECT_CONFIG && o->config->spec != NULL)
+        *ret = (struct file_object){ SKEP__KIND__KIND_CONFIG, o->config->id,
+                                     o->config->meta,         o->config->spec->annotations,
+                                     o->config->spec->data,   o->config->spec->template_driver };
+    else
+        return false;
+    return ret->annotations != NULL;
+}
+
+int file_object_get(struct ctl *c, Skep__Kind kind, const char *ref, struct file_object *ret,
+                    struct err *e)
+{
+    Skep__Object *o = NULL;
+    int rc = object_get(c, kind, ref, &o, e);
+
+    if (rc == 0 && !file_object_from(o, ret))
+        return err_set(e, ERR_PROTO, "managerd answered with something else than a %s",
+                       file_object_word(kind));
+    return not_found(rc, kind, ref, e);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    const struct file_object *x = a, *y = b;
+
+    return text_compare_natural(x->annotations->name, y->annotations->name);
+}
+
+int file_object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
+                     struct file_object **ret, size_t *ret_count, struct err *e)
+{
+    struct objects list;
+    int rc = object_list(c, kind, filter, &list, e);
+
+    if (rc < 0)
+        return rc;
+    *ret = arena_array(&c->arena, list.count, sizeof(**ret));
+    *ret_count = 0;
+    for (size_t i = 0; i < list.count; i++)
+        *ret_count += file_object_from(list.items[i], &(*ret)[*ret_count]);
+    if (*ret_count > 1)
+        qsort(*ret, *ret_count, sizeof(**ret), compare_names);
+    return 0;
+}
+
+/* ---- changing ---- */
+
+static Skep__SecretSpec secret_spec(const struct file_object *f)
+{
+    Skep__SecretSpec spec = SKEP__SECRET_SPEC__INIT;
+
+    spec.annotations = f->annotations;
+    spec.data = f->data;
+    if (f->template_driver != NULL)
+        spec.template_driver = f->template_driver;
+    return spec;
+}
+
+static Skep__ConfigSpec config_spec(const struct file_object *f)
+{
+    Skep__ConfigSpec spec = SKEP__CONFIG_SPEC__INIT;
+
+    spec.annotations = f->annotations;
+    spec.data = f->data;
+    if (f->template_driver != NULL)
+        spec.template_driver = f->template_driver;
+    return spec;
+}
+
+/* answer NULL: nothing to decode. */
+static int change(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
+                  const ProtobufCMessageDescriptor *answer, ProtobufCMessage **ret, struct err *e)
+{
+    struct client_request r = {
+        .method = method, .body = body, .answer = answer, .mutation = true
+    };
+
+    return ctl_call(c, &r, ret, e);
+}
+
+static int no_answer(Skep__Kind kind, struct err *e)
+{
+    return err_set(e, ERR_PROTO, "managerd answered without the new %s", file_object_word(kind));
+}
+
+static int create_secret(struct ctl *c, const struct file_object *new, const char **ret_id,
+                         struct err *e)
+{
+    Skep__SecretCreateRequest body = SKEP__SECRET_CREATE_REQUEST__INIT;
+    Skep__SecretSpec spec = secret_spec(new);
+    ProtobufCMessage *m = NULL;
+
+    body.spec = &spec;
+    int rc = change(c, SKEP__METHOD__METHOD_SECRET_CREATE, &body.base,
+                    &skep__secret_create_response__descriptor, &m, e);
+    if (rc < 0)
+        return rc;
+    const Skep__Secret *secret = ((const Skep__SecretCreateResponse *)m)->secret;
+
+    if (secret == NULL)
+        return no_answer(new->kind, e);
+    *ret_id = secret->id;
+    return 0;
+}
+
+static int create_config(struct ctl *c, const struct file_object *new, const char **ret_id,
+                         struct err *e)
+{
+    Skep__ConfigCreateRequest body = SKEP__CONFIG_CREATE_REQUEST__INIT;
+    Skep__ConfigSpec spec = config_spec(new);
+    ProtobufCMessage *m = NULL;
+
+    body.spec = &spec;
+    int rc = change(c, SKEP__METHOD__METHOD_CONFIG_CREATE, &body.base,
+                    &skep__config_create_response__descriptor, &m, e);
+    if (rc < 0)
+        return rc;
+    const Skep__Config *config = ((const Skep__ConfigCreateResponse *)m)->config;
+
+    if (config == NULL)
+        return no_answer(new->kind, e);
+    *ret_id = config->id;
+    return 0;
+}
+
+int file_object_create(struct ctl *c, const struct file_object *new, const char **ret_id,
+                       struct err *e)
+{
+    return new->kind == SKEP__KIND__KIND_SECRET ? create_secret(c, new, ret_id, e)
+                                                : create_config(c, new, ret_id, e);
+}
+
+int file_object_update(struct ctl *c, const struct file_object *new, struct err *e)
+{
+    Skep__SecretUpdateRequest secret = SKEP__SECRET_UPDATE_REQUEST__INIT;
+    Skep__ConfigUpdateRequest config = SKEP__CONFIG_UPDATE_REQUEST__INIT;
+    Skep__SecretSpec of_secret = secret_spec(new);
+    Skep__ConfigSpec of_config = config_spec(new);
+
+    secret.id = config.id = arena_strdup(&c->arena, new->id);
+    secret.spec_version = config.spec_version = new->meta != NULL ? new->meta->spec_version : 0;
+    secret.spec = &of_secret;
+    config.spec = &of_config;
+    return new->kind == SKEP__KIND__KIND_SECRET
+               ? change(c, SKEP__METHOD__METHOD_SECRET_UPDATE, &secret.base, NULL, NULL, e)
+               : change(c, SKEP__METHOD__METHOD_CONFIG_UPDATE, &config.base, NULL, NULL, e);
+}
+
+int file_object_remove(struct ctl *c, Skep__Kind kind, const char *ref, struct err *e)
+{
+    Skep__SecretRemoveRequest secret = SKEP__SECRET_REMOVE_REQUEST__INIT;
+    Skep__ConfigRemoveRequest config = SKEP__CONFIG_REMOVE_REQUEST__INIT;
+
+    secret.ref = config.ref = arena_strdup(&c->arena, ref);
+    int rc = kind == SKEP__KIND__KIND_SECRET
+                 ? change(c, SKEP__METHOD__METHOD_SECRET_REMOVE, &secret.base, NULL, NULL, e)
+                 : change(c, SKEP__METHOD__METHOD_CONFIG_REMOVE, &config.base, NULL, NULL, e);
+
+    return not_found(rc, kind, ref, e);
+}

@@ -1,0 +1,43 @@
+/* Gives one view of secrets and configs, which both become files in containers, and declares the
+ * calls that create, change and remove them. Everything lives in the command's arena. */
+#ifndef SKEP_CTL_CLIENT_FILE_OBJECT_H
+#define SKEP_CTL_CLIENT_FILE_OBJECT_H
+
+#include <jansson.h>
+
+#include "ctl/client/objects.h"
+
+struct file_object {
+    Skep__Kind kind; /* KIND_SECRET or KIND_CONFIG */
+    const char *id;
+    const Skep__Meta *meta;
+    Skep__Annotations *annotations; /* name and labels */
+    ProtobufCBinaryData data;       /* managers never return a secret's */
+    char *template_driver;          /* NULL or "": data is no template */
+};
+
+/* "secret" or "config". */
+const char *file_object_word(Skep__Kind kind);
+/* False when o is something else or has no spec. */
+bool file_object_from(const Skep__Object *o, struct file_object *ret);
+/* Returns a secret's or config's JSON as `inspect` shows it; the caller owns it. secret.c */
+json_t *file_object_json(struct ctl *c, const struct file_object *f);
+/* Fetches a secret or config by id, name or unique id prefix. */
+int file_object_get(struct ctl *c, Skep__Kind kind, const char *ref, struct file_object *ret,
+                    struct err *e) MUST_CHECK;
+/* Fills f from the command's --filter flags: id, label, name. secret.c */
+int file_object_filter(struct ctl *c, Skep__ObjectFilter *f, struct err *e) MUST_CHECK;
+/* Lists the secrets or configs that match filter (NULL: all), sorted by name. */
+int file_object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
+                     struct file_object **ret, size_t *ret_count, struct err *e) MUST_CHECK;
+
+/* Makes one of kind, annotations, data and template_driver. -ERR_EXISTS when the name is taken. */
+int file_object_create(struct ctl *c, const struct file_object *new, const char **ret_id,
+                       struct err *e) MUST_CHECK;
+/* Changes the labels of the one with new's id; the rest must be as it is stored, or empty:
+ * -ERR_INVALID when it differs. */
+int file_object_update(struct ctl *c, const struct file_object *new, struct err *e) MUST_CHECK;
+/* -ERR_PRECONDITION while services use it; the message names them. */
+int file_object_remove(struct ctl *c, Skep__Kind kind, const char *ref, struct err *e) MUST_CHECK;
+
+#endif

@@ -1,0 +1,123 @@
+/* Implements `ctl exec`: runs a command in a task's container, on whichever host has the task. */
+#include <string.h>
+#include <unistd.h>
+
+#include "common/id.h"
+#include "ctl/client/client.h"
+#include "ctl/cli/cli.h"
+#include "ctl/client/engine.h"
+#include "ctl/parse/parse.h"
+#include "ctl/client/session.h"
+#include "ctl/spec/spec.h"
+
+static int add_env(struct ctl *c, json_t *config, struct err *e)
+{
+    struct strings env = { 0 };
+    int rc = spec_env(c, &env, e);
+
+    if (rc < 0 || env.count == 0)
+        return rc;
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < env.count; i++)
+        (void)json_array_append_new(list, json_string(env.items[i]));
+    return json_object_set_new(config, "Env", list);
+}
+
+static int make_config(struct ctl *c, const struct session *s, json_t **ret, struct err *e)
+{
+    const struct flags *f = c->flags;
+    bool detach = flags_bool(f, "detach");
+    json_t *command = json_array();
+
+    for (int i = 1; i < flags_arg_count(f); i++)
+        (void)json_array_append_new(command, json_string(flags_arg(f, i)));
+    *ret = json_pack("{sb,sb,sb,sb,ss,ss,ss,sb,so}", "AttachStdin", s->interactive && !detach,
+                     "AttachStdout", !detach, "AttachStderr", !detach, "Tty", s->tty, "User",
+                     flags_string(f, "user"), "WorkingDir", flags_string(f, "workdir"),
+                     "DetachKeys", flags_string(f, "detach-keys"), "Privileged",
+                     flags_bool(f, "privileged"), "Cmd", command);
+    return add_env(c, *ret, e);
+}
+
+static int create(struct session *s, const char *ref, json_t *config, struct err *e)
+{
+    struct engine_request r = {
+        .container = ref, .method = "POST", .path = "/containers/{container}/exec", .body = config
+    };
+    struct exchange_place place;
+    struct exchange *x = NULL;
+    json_t *answer = NULL;
+    int rc = engine_open(s->c->client, &r, false, &x, e);
+
+    if (rc < 0)
+        return rc;
+    exchange_place(x, &place);
+    (void)snprintf(s->node_id, sizeof(s->node_id), "%s", place.node_id);
+    rc = engine_take_json(x, &answer, e);
+    const char *id = json_string_value(json_object_get(answer, "Id"));
+
+    if (rc == 0 && id == NULL)
+        rc = err_set(e, ERR_PROTO, "the engine gave the command no id");
+    if (rc == 0)
+        s->path = arena_printf(&s->c->arena, "/exec/%s", id);
+    json_decref(answer);
+    return rc;
+}
+
+static int start(struct session *s, bool detach, struct err *e)
+{
+    struct engine_request r = {
+        .node = s->node_id,
+        .method = "POST",
+        .path = arena_printf(&s->c->arena, "%s/start", s->path),
+        .body = json_pack("{sb,sb}", "Detach", detach, "Tty", s->tty),
+    };
+
+    if (detach)
+        return engine_json(s->c->client, &r, NULL, e);
+    int rc = engine_open(s->c->client, &r, true, &s->x, e);
+    if (rc < 0)
+        return rc;
+    rc = session_converse(s, e);
+    exchange_free(s->x);
+    return rc;
+}
+
+static int exit_status(struct session *s, int *ret, struct err *e)
+{
+    struct engine_request r = { .node = s->node_id,
+                                .method = "GET",
+                                .path = arena_printf(&s->c->arena, "%s/json", s->path) };
+    json_t *answer = NULL;
+    int rc = engine_json(s->c->client, &r, &answer, e);
+
+    *ret = (int)json_integer_value(json_object_get(answer, "ExitCode"));
+    json_decref(answer);
+    return rc;
+}
+
+int task_exec(struct ctl *c)
+{
+    bool detach = flags_bool(c->flags, "detach");
+    struct session s = { .c = c,
+                         .tty = flags_bool(c->flags, "tty"),
+                         .interactive = flags_bool(c->flags, "interactive") && !detach };
+    json_t *config = NULL;
+    struct err e = { 0 };
+    int status = 0;
+
+    if (s.tty && s.interactive && isatty(STDIN_FILENO) != 1)
+        return ctl_fail(c, "the input device is not a TTY");
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = make_config(c, &s, &config, &e);
+
+    if (rc == 0)
+        rc = create(&s, flags_arg(c->flags, 0), config, &e);
+    if (rc == 0)
+        rc = start(&s, detach, &e);
+    if (rc == 0 && !detach)
+        rc = exit_status(&s, &status, &e);
+    return rc < 0 ? ctl_error(c, rc, &e) : status;
+}

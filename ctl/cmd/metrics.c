@@ -1,0 +1,46 @@
+/* Implements `metrics`: shows a manager's metrics to people and, over HTTP, to Prometheus. */
+#include <unistd.h>
+
+#include "ctl/client/client.h"
+#include "ctl/cli/cli.h"
+#include "ctl/client/http.h"
+
+/* In the command's arena; NULL after printing why not. */
+static const char *ask(struct ctl *c)
+{
+    struct client_request r = { .method = SKEP__METHOD__METHOD_METRICS,
+                                .answer = &skep__metrics_response__descriptor };
+    ProtobufCMessage *answer = NULL;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return NULL;
+    int rc = client_call(c->client, &r, &c->arena, &answer, &e);
+    if (rc == 0)
+        return ((const Skep__MetricsResponse *)answer)->text;
+    (void)ctl_error(c, rc, &e);
+    return NULL;
+}
+
+static int answer_http(struct ctl *c)
+{
+    enum http_status status = http_receive(STDIN_FILENO, HTTP_HEAD_MS_MAX, "/metrics");
+    const char *text = status == HTTP_OK ? ask(c) : NULL;
+
+    if (status == HTTP_OK && text == NULL)
+        status = HTTP_UNAVAILABLE;
+    http_answer(c->out, status, text);
+    return status == HTTP_UNAVAILABLE ? CMD_EXIT_FAILED : 0;
+}
+
+int system_metrics(struct ctl *c)
+{
+    if (flags_bool(c->flags, "http"))
+        return answer_http(c);
+    const char *text = ask(c);
+
+    if (text == NULL)
+        return CMD_EXIT_FAILED;
+    (void)fputs(text, c->out);
+    return 0;
+}

@@ -1,0 +1,305 @@
+/* Implements `ctl run`: runs a standalone container on one node's engine, whose agent connects it
+ * to the cluster's networks. Makes the same calls as `docker run --rm`. DEVIATION: the container is
+ * always removed when the command ends, because ctl has no other command to remove it. */
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "ctl/client/client.h"
+#include "ctl/cli/cli.h"
+#include "ctl/client/engine.h"
+#include "ctl/client/objects.h"
+#include "ctl/parse/parse.h"
+#include "ctl/client/session.h"
+#include "ctl/spec/spec.h"
+
+enum { EXIT_NOT_RUN = 125, EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127 }; /* as in docker */
+
+struct run {
+    struct session s;
+    const char *image, *id;
+};
+
+/* Pass signals on to the container, from whichever thread receives them. */
+static sem_t signalled;
+static volatile sig_atomic_t signal_number;
+
+/* ---- what it is ---- */
+
+static json_t *texts(const struct flags *f, const char *name)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < flags_list_count(f, name); i++)
+        (void)json_array_append_new(list, json_string(flags_list_at(f, name, i)));
+    return list;
+}
+
+static json_t *networks_json(const struct flags *f)
+{
+    json_t *all = json_object();
+
+    for (size_t i = 0; i < flags_list_count(f, "network"); i++)
+        (void)json_object_set_new(all, flags_list_at(f, "network", i),
+                                  json_pack("{so,s{ss}}", "Aliases", texts(f, "network-alias"),
+                                            "IPAMConfig", "IPv4Address", flags_string(f, "ip")));
+    return all;
+}
+
+static int make_body(struct run *r, json_t **ret, struct err *e)
+{
+    const struct flags *f = r->s.c->flags;
+    const char *entrypoint = flags_string(f, "entrypoint");
+    json_t *command = json_array(), *env = json_array();
+    struct strings list = { 0 };
+    bool in = r->s.interactive;
+    int rc = spec_env(r->s.c, &list, e);
+
+    for (int i = 1; i < flags_arg_count(f); i++)
+        (void)json_array_append_new(command, json_string(flags_arg(f, i)));
+    for (size_t i = 0; i < list.count; i++)
+        (void)json_array_append_new(env, json_string(list.items[i]));
+    *ret =
+        json_pack("{ss,so,so,sb,sb,sb,sb,sb,sb,ss,ss,ss,s{ss,sb},s{so}}", "Image", r->image, "Cmd",
+                  command, "Env", env, "Tty", r->s.tty, "OpenStdin", in, "StdinOnce", in,
+                  "AttachStdin", in, "AttachStdout", true, "AttachStderr", true, "User",
+                  flags_string(f, "user"), "WorkingDir", flags_string(f, "workdir"), "Hostname",
+                  flags_string(f, "hostname"), "HostConfig", "NetworkMode",
+                  flags_list_count(f, "network") > 0 ? flags_list_at(f, "network", 0) : "default",
+                  "AutoRemove", true, "NetworkingConfig", "EndpointsConfig", networks_json(f));
+    if (flags_given(f, "entrypoint"))
+        (void)json_object_set_new(*ret, "Entrypoint", json_pack("[s]", entrypoint));
+    return rc;
+}
+
+/* Reads a pull's progress, one JSON object a line, to its end. Only such a line tells of a failure:
+ * the status has been 200 by then. */
+static int await_pull(struct exchange *x, struct err *e)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(ENGINE_JSON_BYTES_MAX);
+    char data[4096];
+    const uint8_t *end;
+    ssize_t n = 0;
+    int rc = 0;
+
+    while (rc == 0 && (n = exchange_read(x, data, sizeof(data), e)) > 0) {
+        if (buf_append(&text, data, (size_t)n) < 0)
+            return err_set(e, ERR_PROTO, "the engine's report of the pull has no end of line");
+        while (rc == 0 && (end = memchr(text.data, '\n', text.size)) != NULL) {
+            size_t size = (size_t)(end - text.data) + 1;
+            json_t *line = json_loadb((const char *)text.data, size, JSON_ALLOW_NUL, NULL);
+            const char *error = json_string_value(json_object_get(line, "error"));
+
+            if (error != NULL)
+                rc = err_set(e, ERR_NOT_FOUND, "%.200s", error);
+            json_decref(line);
+            buf_consume(&text, size);
+        }
+    }
+    return n < 0 ? (int)n : rc;
+}
+
+/* ---- on its engine ---- */
+
+/* Pulls the image. The engine reports a failure inside the progress stream. */
+static int pull(struct run *r, struct err *e)
+{
+    struct arena *a = &r->s.c->arena;
+    const char *slash = strrchr(r->image, '/'), *rest = slash != NULL ? slash : r->image;
+    const char *tag = strpbrk(rest, ":@") != NULL ? "" : ":latest";
+    struct engine_request q = { .node = r->s.node_id,
+                                .method = "POST",
+                                .path = arena_printf(
+                                    a, "/images/create?fromImage=%s",
+                                    engine_quote(a, arena_printf(a, "%s%s", r->image, tag))) };
+    struct exchange *x = NULL;
+
+    (void)fprintf(r->s.c->err, "Unable to find image '%s%s' locally\n", r->image, tag);
+    int rc = registry_auth_read(r->s.c, r->image, &q.registry_auth, e);
+    if (rc == 0)
+        rc = engine_open(r->s.c->client, &q, false, &x, e);
+    if (rc == 0)
+        rc = await_pull(x, e);
+    exchange_free(x);
+    return rc;
+}
+
+static int create_once(struct run *r, struct err *e)
+{
+    struct arena *a = &r->s.c->arena;
+    const char *name = flags_string(r->s.c->flags, "name");
+    struct engine_request q = { .node = r->s.node_id, .method = "POST" };
+    json_t *answer = NULL;
+
+    q.path = name[0] == '\0' ? "/containers/create"
+                             : arena_printf(a, "/containers/create?name=%s", engine_quote(a, name));
+    int rc = make_body(r, &q.body, e);
+    if (rc == 0)
+        rc = engine_json(r->s.c->client, &q, &answer, e);
+    else
+        json_decref(q.body);
+    if (rc < 0)
+        return rc;
+    const char *id = json_string_value(json_object_get(answer, "Id"));
+    r->id = arena_strdup(a, id != NULL ? id : "");
+    r->s.path = arena_printf(a, "/containers/%s", r->id);
+    json_decref(answer);
+    return 0;
+}
+
+static int create(struct run *r, struct err *e)
+{
+    int rc = create_once(r, e);
+
+    if (rc != -ERR_NOT_FOUND)
+        return rc;
+    rc = pull(r, e);
+    return rc == 0 ? create_once(r, e) : rc;
+}
+
+static int ask(struct run *r, const char *method, const char *what, bool upgrade,
+               struct exchange **ret, struct err *e)
+{
+    struct engine_request q = { .node = r->s.node_id,
+                                .method = method,
+                                .path = arena_printf(&r->s.c->arena, "%s%s", r->s.path, what) };
+
+    return engine_open(r->s.c->client, &q, upgrade, ret, e);
+}
+
+static int ask_only(struct run *r, const char *method, const char *what, struct err *e)
+{
+    struct exchange *x = NULL;
+    int rc = ask(r, method, what, false, &x, e);
+
+    return rc < 0 ? rc : engine_take_json(x, NULL, e);
+}
+
+/* ---- with its user ---- */
+
+static void on_signal(int number)
+{
+    signal_number = number;
+    (void)sem_post(&signalled); /* fails only on overflow */
+}
+
+static void *pass_signals(void *ctx)
+{
+    struct run *r = ctx;
+    char what[32];
+
+    while (!r->s.over) {
+        if (sem_wait(&signalled) < 0 || r->s.over)
+            continue;
+        (void)snprintf(what, sizeof(what), "kill?signal=%d", (int)signal_number);
+        session_ask(&r->s, what);
+    }
+    return NULL;
+}
+
+static int converse(struct run *r, struct err *e)
+{
+    static const int numbers[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
+    pthread_t thread;
+
+    (void)sem_init(&signalled, 0, 0); /* neither this call nor signal() can fail here */
+    bool passes = pthread_create(&thread, NULL, pass_signals, r) == 0;
+    for (size_t i = 0; passes && i < ARRAY_LEN(numbers); i++)
+        (void)signal(numbers[i], on_signal);
+    int rc = session_converse(&r->s, e);
+
+    if (passes && sem_post(&signalled) == 0)
+        (void)pthread_join(thread, NULL);
+    return rc;
+}
+
+/* Starts the container and relays its streams. Requests /wait first: the container may exit at once
+ * and be removed. */
+static int start(struct run *r, int *ret_status, struct err *e)
+{
+    struct exchange *wait = NULL;
+    json_t *answer = NULL;
+    int rc = ask(r, "POST",
+                 r->s.interactive ? "/attach?stream=1&stdout=1&stderr=1&stdin=1"
+                                  : "/attach?stream=1&stdout=1&stderr=1",
+                 true, &r->s.x, e);
+
+    if (rc == 0)
+        rc = ask(r, "POST", "/wait?condition=removed", false, &wait, e);
+    if (rc == 0)
+        rc = ask_only(r, "POST", "/start", e);
+    if (rc == 0)
+        rc = converse(r, e);
+    if (rc == 0)
+        rc = engine_take_json(TAKE_PTR(wait), &answer, e);
+    *ret_status = (int)json_integer_value(json_object_get(answer, "StatusCode"));
+    json_decref(answer);
+    exchange_free(wait);
+    exchange_free(r->s.x);
+    return rc;
+}
+
+static int choose_node(struct run *r, struct err *e)
+{
+    const char *name = flags_string(r->s.c->flags, "node");
+    Skep__Node *node = NULL;
+    int rc = node_get(r->s.c, name[0] != '\0' ? name : "self", &node, e);
+
+    if (rc == 0)
+        (void)snprintf(r->s.node_id, sizeof(r->s.node_id), "%s", node->id);
+    return rc;
+}
+
+/* Derives the exit status from the engine's error message, the only sign of why the program did not
+ * start. docker matches the same strings. */
+static int exit_status(const struct err *e)
+{
+    static const struct {
+        const char *words;
+        int status;
+    } known[] = {
+        { "executable file not found", EXIT_NOT_FOUND },
+        { "no such file or directory", EXIT_NOT_FOUND },
+        { "permission denied", EXIT_NOT_EXECUTABLE },
+        { "is a directory", EXIT_NOT_EXECUTABLE },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(known); i++) {
+        if (strstr(e->message, known[i].words) != NULL)
+            return known[i].status;
+    }
+    return EXIT_NOT_RUN;
+}
+
+int container_run(struct ctl *c)
+{
+    struct run r = { .s = { .c = c,
+                            .tty = flags_bool(c->flags, "tty"),
+                            .interactive = flags_bool(c->flags, "interactive") },
+                     .image = flags_arg(c->flags, 0) };
+    struct err e = { 0 };
+    int status = 0;
+
+    if (r.s.tty && r.s.interactive && isatty(STDIN_FILENO) != 1)
+        return ctl_fail(c, "the input device is not a TTY");
+    if (ctl_client(c) == NULL)
+        return EXIT_NOT_RUN;
+    int rc = choose_node(&r, &e);
+
+    if (rc == 0)
+        rc = create(&r, &e);
+    if (rc < 0) {
+        (void)ctl_error(c, rc, &e);
+        return EXIT_NOT_RUN;
+    }
+    rc = start(&r, &status, &e);
+    if (rc == 0)
+        return status;
+    (void)ctl_error(c, rc, &e);
+    /* Removes the container: engines auto-remove only containers that have run. */
+    (void)ask_only(&r, "DELETE", "?force=1", NULL);
+    return exit_status(&e);
+}

@@ -1,0 +1,235 @@
+/* Implements create, ls, inspect and rm for both secrets and configs. */
+#include <string.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "common/text.h"
+#include "ctl/parse/base64.h"
+#include "ctl/client/file_object.h"
+#include "ctl/json/json.h"
+#include "ctl/show/output.h"
+#include "ctl/parse/parse.h"
+#include "ctl/show/terminal.h"
+
+/* More than managers take, so that they say what is too much. */
+enum { DATA_BYTES_MAX = 2 << 20 };
+
+/* Which of the two the command is about. */
+static Skep__Kind kind_of(const struct ctl *c)
+{
+    return strncmp(c->cmd->name, "secret ", 7) == 0 ? SKEP__KIND__KIND_SECRET
+                                                    : SKEP__KIND__KIND_CONFIG;
+}
+
+/* ---- create ---- */
+
+static int read_data(struct buf *b, const char *path, struct err *e)
+{
+    if (strcmp(path, "-") != 0)
+        return buf_read_file(b, path, e);
+    int rc = buf_read_all(b, STDIN_FILENO, e);
+
+    return rc < 0 ? err_wrap(e, rc, "standard input") : 0;
+}
+
+int file_create(struct ctl *c)
+{
+    CLEANUP_BUF struct buf data = BUF_INIT(DATA_BYTES_MAX);
+    Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
+    struct file_object new = { .kind = kind_of(c), .annotations = &annotations };
+    const char *id = "";
+    struct err e = { 0 };
+    int rc = 0;
+
+    if (flags_given(c->flags, "driver"))
+        return ctl_fail(c, "secret drivers are not supported: give the data itself");
+    new.template_driver = arena_strdup(&c->arena, flags_string(c->flags, "template-driver"));
+    annotations.name = arena_strdup(&c->arena, flags_arg(c->flags, 0));
+    for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "label"); i++)
+        rc = parse_label(&c->arena, flags_list_at(c->flags, "label", i), &annotations.n_labels,
+                         &annotations.labels, &e);
+    if (rc == 0)
+        rc = read_data(&data, flags_arg(c->flags, 1), &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    new.data = (ProtobufCBinaryData){ data.size, data.data };
+    rc = file_object_create(c, &new, &id, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    (void)fprintf(c->out, "%s\n", id);
+    return 0;
+}
+
+/* ---- ls ---- */
+
+static const struct column columns[] = {
+    { "ID", "ID" },
+    { "Name", "NAME" },
+    { "Driver", "DRIVER" },
+    { "CreatedAt", "CREATED" },
+    { "UpdatedAt", "UPDATED" },
+    { "Labels", "LABELS" },
+    { NULL, NULL },
+};
+
+static const struct listing secret_listing = {
+    .columns = columns,
+    .table = "{{.ID}}\t{{.Name}}\t{{.Driver}}\t{{.CreatedAt}}\t{{.UpdatedAt}}",
+    .raw = "id: {{.ID}}\nname: {{.Name}}\ncreated: {{.CreatedAt}}\nupdated: {{.UpdatedAt}}\n",
+};
+
+static const struct listing config_listing = {
+    .columns = columns,
+    .table = "{{.ID}}\t{{.Name}}\t{{.CreatedAt}}\t{{.UpdatedAt}}",
+    .raw = "id: {{.ID}}\nname: {{.Name}}\ncreated: {{.CreatedAt}}\nupdated: {{.UpdatedAt}}\n",
+};
+
+int file_object_filter(struct ctl *c, Skep__ObjectFilter *f, struct err *e)
+{
+    static const char *const keys[] = { "id", "label", "name", "names", NULL };
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "filter"); i++) {
+        const char *key, *value;
+
+        rc = filter_parse(&c->arena, flags_list_at(c->flags, "filter", i), keys, &key, &value, e);
+        if (rc < 0)
+            return rc;
+        if (strcmp(key, "id") == 0)
+            LIST_ADD(&c->arena, f->n_ids, f->ids, arena_strdup(&c->arena, value));
+        else if (strcmp(key, "label") == 0)
+            rc = parse_label(&c->arena, value, &f->n_labels, &f->labels, e);
+        else
+            LIST_ADD(&c->arena, f->n_names, f->names, arena_strdup(&c->arena, value));
+    }
+    return rc;
+}
+
+static json_t *ago(const struct ctl *c, int64_t at)
+{
+    char age[TEXT_SHORT_MAX];
+
+    return json_sprintf("%s ago", text_format_age(age, c->now_ns - at));
+}
+
+static json_t *row(struct ctl *c, const struct file_object *f)
+{
+    const Skep__Annotations *a = f->annotations;
+    json_t *o = json_pack("{ssssss}", "ID", f->id, "Name", a->name, "Driver", "");
+
+    (void)json_object_set_new(o, "CreatedAt", ago(c, f->meta != NULL ? f->meta->created_at : 0));
+    (void)json_object_set_new(o, "UpdatedAt", ago(c, f->meta != NULL ? f->meta->updated_at : 0));
+    (void)json_object_set_new(o, "Labels", json_string(kv_text(&c->arena, a->n_labels, a->labels)));
+    (void)json_object_set_new(o, "_Label", json_map(a->n_labels, a->labels));
+    return o;
+}
+
+int file_ls(struct ctl *c)
+{
+    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
+    struct file_object *list = NULL;
+    size_t count = 0;
+    struct err e = { 0 };
+    json_t *rows;
+    int rc = file_object_filter(c, &f, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    rc = file_object_list(c, kind_of(c), &f, &list, &count, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    rows = json_array();
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(rows, row(c, &list[i]));
+    return output_rows(c, kind_of(c) == SKEP__KIND__KIND_SECRET ? &secret_listing : &config_listing,
+                       rows);
+}
+
+/* ---- inspect ---- */
+
+json_t *file_object_json(struct ctl *c, const struct file_object *f)
+{
+    json_t *o = json_object_head(f->id, f->meta);
+    json_t *spec = json_object();
+
+    (void)json_object_set_new(spec, "Name", json_string(f->annotations->name));
+    (void)json_object_set_new(spec, "Labels",
+                              json_map(f->annotations->n_labels, f->annotations->labels));
+    if (f->kind == SKEP__KIND__KIND_CONFIG)
+        (void)json_object_set_new(
+            spec, "Data",
+            json_string(base64_encode(&c->arena, f->data.data, f->data.len, BASE64_STANDARD)));
+    if (f->template_driver[0] != '\0')
+        (void)json_object_set_new(spec, "Templating",
+                                  json_pack("{ss}", "Name", f->template_driver));
+    (void)json_object_set_new(o, "Spec", spec);
+    return o;
+}
+
+static void print_pretty(struct ctl *c, const struct file_object *f)
+{
+    const Skep__Annotations *a =
+        (const Skep__Annotations *)terminal_lines(&c->arena, &f->annotations->base);
+    FILE *out = c->out;
+    char time[TEXT_TIME_MAX];
+
+    (void)fprintf(out, "ID:              %s\nName:            %s\n", f->id, a->name);
+    if (a->n_labels > 0)
+        (void)fprintf(out, "Labels:\n");
+    for (size_t i = 0; i < a->n_labels; i++)
+        (void)fprintf(out, " - %s%s%s\n", a->labels[i]->key,
+                      a->labels[i]->value[0] != '\0' ? "=" : "", a->labels[i]->value);
+    if (f->kind == SKEP__KIND__KIND_SECRET)
+        (void)fprintf(out, "Driver:          \n");
+    if (f->template_driver[0] != '\0')
+        (void)fprintf(out, "Template driver: %s\n", f->template_driver);
+    (void)fprintf(out, "Created at:      %s\n",
+                  text_format_time_utc(time, f->meta != NULL ? f->meta->created_at : 0));
+    (void)fprintf(out, "Updated at:      %s\n",
+                  text_format_time_utc(time, f->meta != NULL ? f->meta->updated_at : 0));
+    if (f->kind == SKEP__KIND__KIND_SECRET)
+        return;
+    (void)fprintf(out, "Data:\n");
+    (void)fwrite(f->data.data, 1, f->data.len, out);
+    (void)fputc('\n', out);
+}
+
+static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err *e)
+{
+    struct file_object f;
+    int rc = file_object_get(c, kind_of(c), ref, &f, e);
+
+    if (rc < 0)
+        return rc;
+    if (flags_bool(c->flags, "pretty"))
+        print_pretty(c, &f);
+    else
+        (void)json_array_append_new(objects, file_object_json(c, &f));
+    return 0;
+}
+
+int file_inspect(struct ctl *c)
+{
+    return output_inspected(c, inspect_one);
+}
+
+/* ---- rm ---- */
+
+static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
+{
+    int rc = file_object_remove(c, kind_of(c), ref, e);
+
+    (void)ctx; /* has none */
+    if (rc == 0)
+        (void)fprintf(c->out, "%s\n", ref);
+    return rc;
+}
+
+int file_rm(struct ctl *c)
+{
+    return ctl_each(c, remove_one, NULL);
+}
