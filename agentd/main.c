@@ -30,16 +30,17 @@ static const struct flag table[] = {
     { .name = "config",
       .kind = FLAG_STRING,
       .default_text = CONFIG_PATH,
-      .help = "File with the same options, one \"name value\" per line; the command line wins",
+      .help = "Configuration file with one \"name value\" option per line; the command line "
+              "takes precedence",
       .choices = "@file" },
     { .name = "state-dir",
       .kind = FLAG_STRING,
       .default_text = "/var/lib/skep",
-      .help = "Where this host's identity is kept" },
+      .help = "Directory for this host's identity" },
     { .name = "run-dir",
       .kind = FLAG_STRING,
       .default_text = "/run/skep",
-      .help = "For files that live until the next boot, secrets among them" },
+      .help = "Directory for files that last until the next boot, including secrets" },
     { .name = "docker",
       .kind = FLAG_STRING,
       .default_text = ENGINE_PREFIX "/run/docker.sock",
@@ -47,7 +48,8 @@ static const struct flag table[] = {
     { .name = "join",
       .kind = FLAG_LIST,
       .value_name = "HOST[:PORT],...",
-      .help = "Managers to join through; later, more addresses at which to look for them" },
+      .help = "Managers to join through; after joining, additional addresses for finding a "
+              "manager" },
     { .name = "token", .kind = FLAG_STRING, .help = "Join token" },
     { .name = "token-file",
       .kind = FLAG_STRING,
@@ -65,35 +67,35 @@ static const struct flag table[] = {
       .choices = "always|missing" },
     { .name = "keep-images",
       .kind = FLAG_BOOL,
-      .help = "Never remove the images that agentd pulled, also when the disk is short of space" },
+      .help = "Do not remove images that agentd pulled when disk space is low" },
     { .name = "data-path-addr",
       .kind = FLAG_STRING,
       .value_name = "IP",
-      .help = "Address to which other hosts send overlay traffic, behind NAT the public one; as "
-              "the managers see this host by default" },
+      .help = "Address to which other hosts send overlay traffic; behind NAT, the public address "
+              "(default: the address that the managers see)" },
     { .name = "balancer",
       .kind = FLAG_STRING,
       .default_text = "auto",
-      .help = "How service addresses are balanced: ipvs where the kernel has it by default",
+      .help = "Load balancer for service addresses; auto uses ipvs if the kernel supports it, "
+              "and nftables otherwise",
       .choices = "auto|ipvs|nftables" },
     { .name = "gate",
       .kind = FLAG_STRING,
       .value_name = "PATH",
-      .help = "The program skep-gate; beside agentd or in ../libexec/skep by default",
+      .help = "Path of skep-gate (default: next to agentd, or in ../libexec/skep)",
       .choices = "@file" },
     { .name = "no-overlays",
       .kind = FLAG_BOOL,
-      .help = "Leave this host's network alone; tasks with overlay networks run elsewhere" },
+      .help = "Do not change this host's network; tasks with overlay networks run on other nodes" },
     { .name = "allow-engine-access",
       .kind = FLAG_BOOL,
-      .help = "Let tasks mount what holds the engine's socket or the agent's files; refusing that "
-              "prevents accidents, not attacks" },
+      .help = "Allow tasks to mount paths that contain the engine's socket, the engine's data or "
+              "the agent's files" },
     { .name = "engine-calls",
       .kind = FLAG_STRING,
       .default_text = "all",
-      .help = "What operators may ask this host's engine through the managers (ctl exec, ctl api): "
-              "to read, run commands in containers, start and stop them and run others that ask "
-              "nothing of the host, or all",
+      .help = "Calls that operators may make to this host's engine with ctl or the Docker API: "
+              "none, read, exec, containers or all",
       .choices = ENGINE_CALLS_CHOICES },
     { .name = "log-level",
       .kind = FLAG_STRING,
@@ -107,10 +109,8 @@ static const struct flag table[] = {
     { .name = "task-api",
       .kind = FLAG_STRING,
       .default_text = "read",
-      .help =
-          "What a task finds that mounts the engine's socket: Docker's API for the cluster to "
-          "read (skep-api-read-only.socket) or to change things (skep-api.socket); none: such a "
-          "task is rejected",
+      .help = "Access to the cluster's Docker API for tasks that mount the engine's socket: read "
+              "(skep-api-read-only.socket), all (skep-api.socket), or none to reject such tasks",
       .choices = "none|read|all" },
     { .name = "version", .kind = FLAG_BOOL, .help = "Print version information and quit" },
     { .name = "help", .letter = 'h', .kind = FLAG_BOOL, .help = "Print usage" },
@@ -342,29 +342,46 @@ static void print_help(void)
 
 static const char man_sections[] =
     ".SH MOUNTS\n"
-    "A task that mounts the engine's socket finds Docker's API for the cluster there, as "
-    "\\-\\-task\\-api says. One that mounts a directory around it read\\-only (/, /run, /var/run) "
-    "finds the same within, and the directories with keys are empty.\n"
+    "A task that mounts the engine's socket gets the cluster's Docker API instead, with the "
+    "access that \\-\\-task\\-api sets. So does a task that mounts a parent directory of the "
+    "socket (/, /run or /var/run) read\\-only. Directories that contain keys appear empty to "
+    "that task.\n"
     ".PP\n"
-    "Any other task that mounts the engine's socket, the agent's directories or something that "
-    "holds them is rejected, by whatever name it asks for them, unless "
-    "\\-\\-allow\\-engine\\-access is given. "
-    "That prevents accidents: a volume over /var/lib, say, whose image changes the owner of all "
-    "that it finds. It keeps nobody out. Whoever may create services can give them every "
-    "capability (\\-\\-cap\\-add ALL), /etc or a disk, and has the host by that.\n"
+    "Unless \\-\\-allow\\-engine\\-access is set, agentd rejects every other task whose mounts "
+    "contain the socket or data of the engine or containerd, or the agent's directories. This "
+    "includes paths that are reached through symbolic links, volumes and overlay file systems. "
+    "Volumes themselves and /var/lib/docker/containers, which log collectors read, may be "
+    "mounted.\n"
+    ".PP\n"
+    "This check prevents accidents, such as mounting /var/lib into an image that changes the "
+    "owner of every file. It is not a security boundary. A user who can create services can give "
+    "them every capability (\\-\\-cap\\-add ALL), /etc or a disk, and so controls the host.\n"
+    ".SH ENGINE CALLS\n"
+    "\\-\\-engine\\-calls limits the calls that reach this host's engine through ctl and the "
+    "Docker API. Each level includes the previous ones.\n"
+    ".TP\n"
+    "none\n"
+    "Allows no calls. Services still run, and ctl service logs still works.\n"
+    ".TP\n"
+    "read\n"
+    "Allows lists, inspect, logs, stats, and top without the arguments of processes.\n"
+    ".TP\n"
+    "exec\n"
+    "Allows exec without \\-\\-privileged, attach, cp, export and top.\n"
+    ".TP\n"
+    "containers\n"
+    "Allows starting and stopping containers, pulling images, and creating containers in "
+    "attachable networks if they use no paths, devices, namespaces or privileges of the host.\n"
+    ".TP\n"
+    "all\n"
+    "Allows every call.\n"
     ".SH FIREWALL\n"
-    "Packets between tasks with overlay networks and the world outside, by published ports and "
-    "back, go through this host's devices sk0, sk1, ... agentd has iptables forward them, after "
-    "it has asked the rules in DOCKER\\-USER: what these drop does not pass, however and whenever "
-    "they are loaded.\n"
-    ".PP\n"
-    ".nf\n"
-    "iptables \\-I DOCKER\\-USER \\-i eth0 ! \\-s 192.0.2.0/24 \\-m conntrack "
-    "\\-\\-ctorigdstport 8080 \\-\\-ctdir ORIGINAL \\-j DROP\n"
-    ".fi\n"
-    ".PP\n"
-    "closes the published port 8080 to all but one network. Rules in FORWARD itself count only on "
-    "a host without that chain, as it is with the ports that Docker publishes.\n"
+    "Traffic between tasks with overlay networks and the outside, including published ports, "
+    "passes through the host's devices sk0, sk1 and so on. agentd adds iptables rules that "
+    "forward this traffic after the DOCKER\\-USER chain has been evaluated. A packet that "
+    "DOCKER\\-USER drops is never forwarded, regardless of when the rules were loaded. This rule "
+    "As with ports that Docker publishes, rules in the FORWARD chain itself apply only on a host "
+    "without DOCKER\\-USER.\n"
     ".PP\n"
     "An engine with the nftables backend (29 and later) has no DOCKER\\-USER. This table, loaded "
     "with nft \\-f, closes the same port with either backend:\n"
@@ -379,11 +396,10 @@ static const char man_sections[] =
     "}\n"
     ".fi\n"
     ".PP\n"
-    "Other firewalls are left alone: iptables\\-legacy, firewalld, tables loaded with nft. One "
-    "that "
-    "drops what tasks send out, or what comes in by published ports, makes the node degraded: ctl "
-    "node inspect, ctl network check and the log name it, and the command that lets sk0, sk1, ... "
-    "through.\n";
+    "agentd does not change other firewalls, such as iptables\\-legacy, firewalld and tables "
+    "loaded with nft. If one of them drops the outgoing traffic of tasks or the traffic to "
+    "published ports, the node is marked as degraded. ctl node inspect, ctl network check and "
+    "the log then name the firewall and the command that allows the traffic.\n";
 
 static void print_man(void)
 {
@@ -393,14 +409,18 @@ static void print_man(void)
         .summary = "agent of the Skep container orchestrator",
         .synopsis = "agentd [OPTIONS]",
         .description =
-            "agentd runs on every host that carries containers. It asks the managers what this "
-            "host has to run, has the Docker Engine run it, and reports what became of it.\n\n"
-            "The host joins its cluster with ctl swarm join, or with --join and --token; from then "
-            "on its identity and the list of managers on disk are enough. There is no database of "
-            "tasks: after a restart agentd finds its containers by their labels and adopts them, "
-            "none is restarted. Containers run on while agentd, the managers or both are away.\n\n"
-            "Every option may also be given in the environment: --log-level as "
-            "SKEP_AGENTD_LOG_LEVEL.",
+            "agentd runs on every host that runs containers. It receives this host's tasks from "
+            "the managers, runs them with the Docker Engine, and reports their state.\n\n"
+            "A host joins a cluster with ctl swarm join, or with --join and --token. After that, "
+            "agentd needs only its identity and the list of managers, which it stores on disk. "
+            "It has no database of tasks. After a restart it finds its containers by their "
+            "labels and adopts them without restarting them. Containers keep running while "
+            "agentd or the managers are down.\n\n"
+            "Options can also be set in the environment, for example --log-level as "
+            "SKEP_AGENTD_LOG_LEVEL, or in /etc/skep/agentd.conf. The command line takes "
+            "precedence over the environment, and the environment over the file. The file has "
+            "one option per line, written as \"name value\". A # at the start of a line or after "
+            "a space starts a comment, except in a value in double quotes.",
         .table = table,
         .extra = man_sections,
         .see_also = "ctl(1), managerd(8)",

@@ -21,19 +21,19 @@ enum { TRIM_MS = 20 * 1000, TRIM_IDLE_NS = 200 * 1000 * 1000 }; /* 1 % of the lo
 
 /* clang-format off */
 static const struct flag table[] = {
-    { "state-dir", 0, FLAG_STRING, "DIR", "/var/lib/skep", "Where identity and Raft data live", NULL, false },
-    { "run-dir", 0, FLAG_STRING, "DIR", "/run/skep", "Where the local control socket is", NULL, false },
-    { "listen", 0, FLAG_STRING, "HOST:PORT", NULL, "Cluster port; enrolment listens on the next one (default: remembered, else 0.0.0.0:2377)", NULL, false },
-    { "advertise", 0, FLAG_STRING, "HOST:PORT", NULL, "Address the others reach this manager at (default: remembered, else chosen)", NULL, false },
+    { "state-dir", 0, FLAG_STRING, "DIR", "/var/lib/skep", "Directory for this host's identity and the Raft data", NULL, false },
+    { "run-dir", 0, FLAG_STRING, "DIR", "/run/skep", "Directory for the local control socket", NULL, false },
+    { "listen", 0, FLAG_STRING, "HOST:PORT", NULL, "Listen address for cluster traffic; enrolment uses the next port (default: the previous address, or 0.0.0.0:2377)", NULL, false },
+    { "advertise", 0, FLAG_STRING, "HOST:PORT", NULL, "Address at which other nodes reach this manager (default: the previous address, or detected)", NULL, false },
     { "raft-heartbeat", 0, FLAG_DURATION, NULL, "100ms", "Interval of the leader's heartbeats", NULL, false },
-    { "raft-election", 0, FLAG_DURATION, NULL, "1s", "Silence after which a new leader is elected", NULL, false },
-    { "init", 0, FLAG_BOOL, NULL, NULL, "Make a new cluster, while this host belongs to none", NULL, false },
-    { "join", 0, FLAG_LIST, "HOST[:PORT],...", NULL, "Managers to join through, while this host belongs to no cluster", NULL, false },
+    { "raft-election", 0, FLAG_DURATION, NULL, "1s", "Time without a heartbeat after which a new leader is elected", NULL, false },
+    { "init", 0, FLAG_BOOL, NULL, NULL, "Create a cluster if this host does not belong to one", NULL, false },
+    { "join", 0, FLAG_LIST, "HOST[:PORT],...", NULL, "Managers to join through if this host does not belong to a cluster", NULL, false },
     { "token", 0, FLAG_STRING, NULL, NULL, "Join token of a manager", NULL, false },
-    { "token-file", 0, FLAG_STRING, NULL, NULL, "File with the join token; none below /home, /root or /tmp, which the service does not see", "@file", false },
-    { "force-new-cluster", 0, FLAG_BOOL, NULL, NULL, "The other managers are lost for good: go on alone with this one's data (for one start by hand)", NULL, false },
+    { "token-file", 0, FLAG_STRING, NULL, NULL, "File with the join token; the systemd service cannot read /home, /root or /tmp", "@file", false },
+    { "force-new-cluster", 0, FLAG_BOOL, NULL, NULL, "Continue as the only manager after the others are permanently lost; use it for one manual start only", NULL, false },
     { "log-level", 0, FLAG_STRING, NULL, "info", "error, warn, info or debug", "error|warn|info|debug", false },
-    { "config", 0, FLAG_STRING, "FILE", "/etc/skep/managerd.conf", "File with the same options, one \"name value\" per line; the command line wins", "@file", false },
+    { "config", 0, FLAG_STRING, "FILE", "/etc/skep/managerd.conf", "Configuration file with one \"name value\" option per line; the command line takes precedence", "@file", false },
     { "generate-man", 0, FLAG_BOOL, NULL, NULL, "Print the manual page and exit", NULL, true },
     { "version", 'v', FLAG_BOOL, NULL, NULL, "Print version information and quit", NULL, false },
     { "help", 'h', FLAG_BOOL, NULL, NULL, "Print usage", NULL, false },
@@ -46,8 +46,9 @@ static const char synopsis[] = "managerd [OPTIONS] | managerd inspect [--dump|--
 
 static int print_help(void)
 {
-    printf("Usage:  %s\n\nKeeps a Skep cluster's desired state under Raft, orchestrates and "
-           "schedules.\n"
+    printf("Usage:  %s\n\n"
+           "Stores the desired state of a Skep cluster, and orchestrates and schedules its "
+           "tasks.\n"
            "It starts idle; \"ctl swarm init\" or \"ctl swarm join\" makes this host part of a "
            "cluster.\n",
            synopsis);
@@ -63,30 +64,32 @@ static int print_man(void)
         .summary = "manager daemon of the Skep container orchestrator",
         .synopsis = synopsis,
         .description =
-            "managerd keeps the cluster's desired state under Raft, orchestrates services, "
-            "schedules tasks, issues certificates and tells agents what to run.\n\n"
-            "It starts idle and listens on RUN-DIR/control.sock. ctl swarm init or ctl swarm join "
-            "makes it a cluster or part of one; on a worker it stays idle until the node is "
-            "promoted.\n\n"
-            "It may be stopped, killed and started again at any moment. A damaged log or snapshot "
-            "refuses to start and names file, offset and remedy; the exit status is 65 then, and "
-            "systemd does not start it again.\n\n"
-            "Hosts that nobody logs in to get --init or --join in the configuration file: what "
-            "'ctl "
-            "swarm init' and 'ctl swarm join' do, tried until the host belongs to a cluster. "
-            "agentd "
-            "has --join as well; one of them is enough on a host that runs both.\n\n"
-            "--force-new-cluster is 'ctl swarm init --force-new-cluster' for a managerd that is "
-            "started by hand: what the old members say later is not heard.\n\n"
-            "managerd inspect verifies a stopped manager's data without changing it; --dump prints "
-            "every log entry and every object. It exits with 1 when something does not verify.\n\n"
-            "managerd restore makes an empty host the only manager of a cluster that ctl cluster "
-            "backup saved, with the same CA and a new identity. Workers find it when HOST:PORT is "
-            "a "
-            "former manager's address; their containers go on. --help after either shows its "
-            "options.\n\n"
-            "Every option may also be given in the environment: --log-level as "
-            "SKEP_MANAGERD_LOG_LEVEL.",
+            "managerd replicates the cluster's desired state with Raft. It orchestrates "
+            "services, schedules tasks, issues certificates and assigns tasks to agents.\n\n"
+            "managerd starts idle and listens on RUN-DIR/control.sock. Run ctl swarm init to "
+            "create a cluster, or ctl swarm join to join one. On a worker, managerd stays idle "
+            "until the node is promoted.\n\n"
+            "It is safe to stop, kill or restart managerd at any time. If the Raft log or a "
+            "snapshot is damaged, managerd reports the file, the offset and the remedy, and "
+            "exits with status 65. systemd does not restart it in that case.\n\n"
+            "For unattended setup, set init or join in the configuration file. managerd then "
+            "retries until the host belongs to a cluster. agentd also has a join option. On a "
+            "host that runs both daemons, set it for only one of them.\n\n"
+            "--force-new-cluster has the same effect as ctl swarm init --force-new-cluster and "
+            "is meant for a manual start. Afterwards, messages from the former managers are "
+            "ignored.\n\n"
+            "managerd inspect verifies the data of a stopped manager without changing it, and "
+            "exits with status 1 if it finds damage. With --dump, it prints every log entry and "
+            "every object.\n\n"
+            "managerd restore reads a file from ctl cluster backup and makes an empty host the "
+            "only manager of that cluster, with the same CA and a new identity. If HOST:PORT is "
+            "the address of a former manager, workers reconnect automatically and their "
+            "containers keep running. Run either subcommand with --help to list its options.\n\n"
+            "Options can also be set in the environment, for example --log-level as "
+            "SKEP_MANAGERD_LOG_LEVEL, or in /etc/skep/managerd.conf. The command line takes "
+            "precedence over the environment, and the environment over the file. The file has "
+            "one option per line, written as \"name value\". A # at the start of a line or after "
+            "a space starts a comment, except in a value in double quotes.",
         .table = table,
         .see_also = "ctl(1), agentd(8)",
     };
