@@ -1,14 +1,14 @@
-# Makes one Skep cluster of the inventory's hosts, adds new ones, and brings all of them up to date:
+# Creates a Skep cluster from the hosts in the inventory, adds new hosts, and upgrades existing ones:
 #
 #   make deb          # and `make deb DEBIAN=13 ARCH=arm64` or the like for hosts that differ from this machine
 #   ansible-playbook -i hosts.ini deploy/ansible/skep.yml
 #
-# Groups: `managers` and `workers` (hosts.example.ini). Run again, it changes only what differs.
-# Variables: roles/skep/defaults/main.yml.
+# The inventory needs the groups `managers` and `workers`; see hosts.example.ini. The playbook is idempotent.
+# Its variables are described in roles/skep/defaults/main.yml.
 - name: Skep
   hosts: managers:workers
   become: true
   gather_subset: ["!all", network]
-  any_errors_fatal: true # half a set of managers is not worth having
+  any_errors_fatal: true # do not continue with only some of the managers
   roles:
     - skep

@@ -7,7 +7,7 @@ x-healthcheck: &healthcheck
   retries: 5
   start_period: 60s
 
-# A new task must be healthy before an old one stops, and a version that fails is taken back.
+# A new task must be healthy before an old one stops, and a failed update is rolled back.
 x-update: &update
   order: start-first
   failure_action: rollback
@@ -79,7 +79,7 @@ services:
     stop_grace_period: 1m
     healthcheck:
       <<: *healthcheck
-      # Asks by TCP: while the image creates the database, a temporary server answers on the Unix socket.
+      # Check over TCP, because a temporary server answers on the Unix socket while the database is created.
       test: [CMD, pg_isready, -h, 127.0.0.1, -U, shop]
     deploy:
       # A volume belongs to one host, and only one server may use it at a time.

@@ -1,22 +1,22 @@
-# Where the packages of `make deb` are, on the machine that runs Ansible. Each host gets the one for its release and
-# architecture.
+# The directory with the packages from `make deb`, on the machine that runs Ansible. Each host gets the package for
+# its release and architecture.
 skep_packages: "{{ playbook_dir }}/../../build/packages"
-# A package file to install instead of that one.
+# A package file to install on the host instead.
 skep_package: ""
-# Where the Docker Engine comes from on hosts that have none.
+# The package that provides the Docker Engine on hosts without one.
 skep_engine_package: docker.io
 # Whether the host runs tasks. A dedicated manager does not, and needs no engine.
 skep_agent: true
-# Whether Prometheus may read the managers' figures on port 4781 (where 0.1.0 had it enabled: 9323).
+# Whether managers serve Prometheus metrics on port 4781 (9323 on hosts where 0.1.0 had metrics enabled).
 skep_metrics: false
-# Whether docker and its tools find the cluster at /run/skep/docker.sock.
+# Whether to serve the cluster's Docker API at /run/skep/docker.sock.
 skep_docker_api: true
-# The address that the other hosts reach this one at: not a name.
+# The IP address at which other hosts reach this host. It must not be a DNS name.
 skep_address: "{{ ansible_host if ansible_host | default('') is match('[0-9.]+$|.*:') else ansible_default_ipv4.address }}"
-# Options of the daemons, as in `managerd --help` and `agentd --help`: {log-level: debug}
+# Daemon options, as listed by `managerd --help` and `agentd --help`. Example: {log-level: debug}
 skep_managerd_options: {}
 skep_agentd_options: {}
-# For the first manager, once: more options of `ctl swarm init`.
+# Additional options for `ctl swarm init`. They are used only when the cluster is created.
 skep_init_options: ""
-# Labels of the node, to place tasks by.
+# Node labels for use in placement constraints.
 skep_labels: {}

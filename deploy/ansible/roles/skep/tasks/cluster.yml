@@ -1,12 +1,12 @@
-- name: Ask each host what it is part of
+- name: Read each host's cluster state
   ansible.builtin.command: ctl info --format '{{ '{{' }}.Swarm.LocalNodeState}}'
   register: skep_state
   changed_when: false
   check_mode: false
 
-# A first manager that was lost and set up anew joins the others; only when none has a cluster, one is made. Managers
-# that --limit leaves out may have one.
-- name: Choose who is asked for tokens
+# A cluster is created only if no manager belongs to one, so a reinstalled first manager joins the others. Managers
+# that --limit excludes are assumed to belong to one.
+- name: Choose the manager that provides the join tokens
   ansible.builtin.set_fact:
     skep_member: "{{ groups.managers | select('in', members + others) | first | default(groups.managers[0]) }}"
     skep_founder: "{{ (members + others) | length == 0 }}"
@@ -15,7 +15,7 @@
       | selectattr('skep_state.stdout', 'ne', 'inactive') | map(attribute='inventory_hostname') | list }}"
     others: "{{ groups.managers | difference(ansible_play_hosts_all) if members | length == 0 else [] }}"
 
-- name: Make the cluster
+- name: Create the cluster
   ansible.builtin.command: ctl swarm init --advertise-addr {{ skep_address }} {{ skep_init_options }}
   when: inventory_hostname == skep_member and skep_founder | bool
 
@@ -29,7 +29,7 @@
   check_mode: false
   no_log: true
 
-- name: Read where it is reached
+- name: Read the managers' addresses
   ansible.builtin.command: >-
     ctl info --format '{% raw %}{{range .Swarm.RemoteManagers}}{{.Addr}} {{end}}{% endraw %}'
   register: skep_reached_at
@@ -38,7 +38,7 @@
   changed_when: false
   check_mode: false
 
-- name: Join
+- name: Join the cluster
   ansible.builtin.command:
     cmd: ctl swarm join --advertise-addr {{ skep_address }} --token-file - {{ skep_reached_at.stdout }}
     stdin: "{{ skep_tokens.results[0 if inventory_hostname in groups.managers else 1].stdout }}"

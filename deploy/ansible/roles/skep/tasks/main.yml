@@ -4,7 +4,7 @@
 - name: Install and start the daemons
   ansible.builtin.import_tasks: install.yml
 
-- name: Make them a cluster
+- name: Create or join the cluster
   ansible.builtin.import_tasks: cluster.yml
 
 - name: Label the node

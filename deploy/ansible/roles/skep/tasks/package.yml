@@ -1,5 +1,5 @@
-# Comes before any change, so that a missing package stops the run while all hosts are as they were.
-- name: Ask for the release and the architecture
+# This runs first, so that a missing package stops the playbook before any host is changed.
+- name: Read the host's release and architecture
   ansible.builtin.shell: . /etc/os-release && echo "$ID$VERSION_ID" && dpkg --print-architecture
   register: skep_platform
   changed_when: false
@@ -12,12 +12,12 @@
     system: "{{ skep_platform.stdout_lines[0] }}"
     arch: "{{ skep_platform.stdout_lines[1] }}"
     exact: "{{ query('fileglob', skep_packages + '/skep_*+' + system + '_' + arch + '.deb') }}"
-    # Other systems cannot be built for by name. They get the build of this machine, and apt judges whether it fits.
+    # `make deb` cannot target other systems. They get this machine's package, and apt checks its dependencies.
     local: "{{ [] if system in ['debian12', 'debian13'] else query('fileglob', playbook_dir + '/../../build/skep_*_' + arch + '.deb') }}"
   ansible.builtin.set_fact:
     skep_package_files: "{{ [skep_package] if skep_package | length > 0 else exact if exact | length > 0 else local }}"
 
-- name: There is one package for the host
+- name: Check that exactly one package matches the host
   vars:
     system: "{{ skep_platform.stdout_lines[0] }}"
     arch: "{{ skep_platform.stdout_lines[1] }}"

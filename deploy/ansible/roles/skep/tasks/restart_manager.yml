@@ -1,6 +1,6 @@
-# One at a time, and only while no manager is missing, so that a majority goes on. What is older than its files is
-# restarted, also when it was an earlier run that changed them and then failed.
-- name: Restart managerd if it is older than its files ({{ skep_turn }})
+# Managers restart one at a time and only while all are reachable, so that the cluster keeps its quorum. File times
+# decide whether a restart is needed, which also covers changes by an earlier run that failed.
+- name: Restart managerd if its program or configuration changed ({{ skep_turn }})
   ansible.builtin.shell: |
     restart() { systemctl restart skep-managerd || exit; }
     leads() { ctl info --format '{% raw %}{{if eq .Swarm.LeaderID .Swarm.NodeID}}leads{{end}}{% endraw %}' | grep -q leads; }
@@ -8,7 +8,7 @@
         managers=$(ctl node ls --format '{% raw %}{{.ManagerStatus}}{% endraw %}') &&
             ! echo "$managers" | grep -q Unreachable
     }
-    # whole_within SECONDS LENGTH: is it whole for LENGTH seconds on end?
+    # whole_within SECONDS LENGTH: waits until all managers have been reachable for LENGTH seconds in a row.
     whole_within() {
         n=0
         for i in $(seq "$1"); do
@@ -23,9 +23,9 @@
     since=$(systemctl show -P ExecMainStartTimestamp --timestamp=us+utc skep-managerd)
     find /usr/bin/managerd /etc/skep/managerd.conf -newerct "$since" | grep -q . || exit 0
     case $(ctl info --format '{% raw %}{{.Swarm.LocalNodeState}} {{.Swarm.ControlAvailable}}{% endraw %}') in
-    'active false' | 'inactive false') restart ;; # no manager yet
+    'active false' | 'inactive false') restart ;; # not a manager
     *)
-        whole_within 30 6 # one that has just died counts as reachable for two election timeouts
+        whole_within 30 6 # a failed manager still counts as reachable for two election timeouts
         restart
         whole_within 60 1 ;;
     esac
