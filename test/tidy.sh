@@ -57,6 +57,9 @@ if perl test/sim/plant.pl check; then # the bugs that the simulator must find ha
 else
     failed=$((failed + 1))
 fi
+if [ $# -eq 0 ]; then # the page depends on the whole tree
+    if perl test/reference.pl check; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+fi
 if [ -n "$scripts" ]; then
     # Sourced parts are followed; a value used by another part, or a function called by name, is no
     # finding; lists of hosts are split on purpose.
