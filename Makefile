@@ -170,6 +170,9 @@ fuzz:
 	@test/fuzz/run.sh
 tidy:
 	@test/tidy.sh
+.PHONY: reference
+reference:
+	@test/reference.pl write
 analyze: $(GEN_H) $(B)/gen/sim_revision.h
 	@test/analyze.sh
 format:
@@ -222,6 +225,7 @@ help:
 	@echo "make bench     figures against stated goals"
 	@echo "make tidy      layering, banned calls, sizes, formatting"
 	@echo "make analyze   clang-tidy, shellcheck, flake8 and mypy on what is new since the latest release"
+	@echo "make reference regenerate docs/reference.md: metrics and log events"
 	@echo "make format    clang-format every source"
 	@echo "make install   DESTDIR= PREFIX=/usr/local"
 	@echo "make deb       install what building needs, and make the same as a Debian package"
