@@ -37,7 +37,8 @@ refused "JSON that is none" 400 "invalid JSON" '{' /services/create
 refused "JSON of another type" 400 "no object" '[]' /services/create
 refused "members of another type" 400 message '{"Name":7,"TaskTemplate":[]}' /services/create
 refused "unknown members alone" 400 message '{"Bogus":{"a":1}}' /secrets/create
-refused "an unknown member" 201 '"ID"' '{"Name":"odd","Data":"YQ==","Bogus":{"a":1}}' /secrets/create
+refused "an unknown member that is set" 400 'Bogus is not supported' '{"Name":"odd","Data":"YQ==","Bogus":{"a":1}}' /secrets/create
+refused "an unknown member that is empty" 201 '"ID"' '{"Name":"odd","Data":"YQ==","Bogus":{}}' /secrets/create
 check "which harms nothing" ctl secret rm odd
 answers "no body" 400 "EOF" -X POST /services/create
 big() { head -c "$1" /dev/zero | lab exec m1 curl -s -m 20 -w '\n%{http_code}\n' --unix-socket $socket "${@:3}" --data-binary @- "http://d$2"; }
