@@ -72,7 +72,7 @@ static const struct route {
     { "DELETE", "configs/*", api_file_remove, 0, NULL },
     { "GET", "containers/json", api_containers, READS | CALLS, NULL },
     { "POST", "containers/create", api_container_create, CALLS, NULL },
-    { "POST", "containers/prune", api_containers_prune, CALLS, NULL },
+    { "POST", "containers/prune", api_engine, ENGINE, NULL },
     { "POST", "containers/*/exec", api_container, ENGINE, api_exec_created },
     { "GET", "containers/*/json", api_container, ENGINE | READS, api_container_inspected },
     { "GET", "containers/*/logs", api_container, ENGINE | READS, NULL },

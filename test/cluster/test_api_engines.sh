@@ -105,7 +105,9 @@ check "a name on two hosts" lab docker m1 create --name newer busybox
 check "means this host's container first" dk rm newer
 check "and then the other's" dk rename newer renamed
 check "a prune of containers" dk container prune -f
-same "leaves no stopped one in the list" "" "$(names -a -f status=created)"
+same "acts on this host only" renamed "$(names -a -f status=created)"
+check "a prune of the other host" ask m1 /node/w1/containers/prune -f -X POST
+same "removes its container" "" "$(names -a -f status=created)"
 
 # ---- transfers
 wait $upload

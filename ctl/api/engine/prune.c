@@ -1,5 +1,5 @@
-/* Handles POST /volumes/prune and /containers/prune, so that they remove what the client has
- * announced to its user, and no more. */
+/* Handles POST /volumes/prune, so that it removes what the client has announced to its user, and no
+ * more. */
 #include <string.h>
 
 #include "ctl/api/engine/engine.h"
@@ -7,8 +7,6 @@
 
 /* From this API version on, a prune spares named volumes unless it has the filter all=true. */
 enum { API_SPARES_NAMED = 42, ANONYMOUS_NAME_CHARS = 64 };
-
-/* ---- volumes ---- */
 
 static bool has_label(const json_t *labels, const char *filter)
 {
@@ -154,50 +152,4 @@ int api_volumes_prune(struct api_request *r, struct api_answer *a, struct err *e
     r->version = MAX(r->version, (uint32_t)API_SPARES_NAMED); /* the filter alone decides */
     r->tail = subrequest_path(r, "/volumes/prune", &filters, NULL);
     return engine_pass(r, a, e);
-}
-
-/* ---- containers ---- */
-
-/* Prunes on all hosts whose containers `docker ps -a` lists, except those whose policy forbids it.
- */
-int api_containers_prune(struct api_request *r, struct api_answer *a, struct err *e)
-{
-    const struct host_reply *failed = NULL, *forbidden = NULL;
-    struct host_replies all = { 0 };
-    json_int_t bytes = 0;
-    size_t pruned = 0;
-
-    if (strstr(api_param(r, "filters"), NODE_LABEL) != NULL) /* engines do not know this label */
-        return err_set(e, ERR_INVALID,
-                       "a prune cannot filter by " NODE_LABEL
-                       ": to prune one host, add /node/NAME to the address");
-    int rc =
-        subrequest_send_all(r, &(struct subrequest){ .method = "POST", .path = r->tail }, &all, e);
-    json_t *deleted = json_array();
-
-    for (size_t i = 0; i < all.count; i++) {
-        const struct host_reply *h = &all.items[i];
-
-        (void)json_array_extend(deleted, json_object_get(h->json, "ContainersDeleted"));
-        bytes += json_integer_value(json_object_get(h->json, "SpaceReclaimed"));
-        pruned += h->rc == 0;
-        if (h->rc == -ERR_PERMISSION)
-            forbidden = h;
-        else if (h->rc < 0)
-            failed = h;
-    }
-    if (failed == NULL && pruned == 0)
-        failed = forbidden;
-    if (failed != NULL && pruned > 0)
-        rc = err_set(e, (enum err_code) - failed->rc,
-                     "%zu containers were removed, but node %.60s failed: %s",
-                     json_array_size(deleted), failed->node_name, failed->error);
-    else if (failed != NULL)
-        rc = err_set(e, (enum err_code) - failed->rc, "%s", failed->error);
-    if (rc == 0)
-        rc = api_answer_json(
-            a, 200, json_pack("{sOsI}", "ContainersDeleted", deleted, "SpaceReclaimed", bytes));
-    json_decref(deleted);
-    host_replies_deinit(&all);
-    return rc;
 }

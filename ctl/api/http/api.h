@@ -179,7 +179,7 @@ api_handler api_networks, api_network;
 api_handler api_files, api_file; /* secrets and configs */
 api_handler api_logs, api_events;
 api_handler api_containers, api_container_create;
-api_handler api_containers_prune, api_volumes_prune;
+api_handler api_volumes_prune;
 /* These handlers only open r->exchange. */
 api_handler api_engine, api_container, api_commit, api_exec;
 /* These handlers build the answer after the body has been sent to the engine. */
