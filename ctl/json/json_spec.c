@@ -113,9 +113,8 @@ static int read_mode(struct arena *a, const json_t *o, Skep__ServiceSpec *s, str
         s->replicated_job = ARENA_NEW(a, Skep__ReplicatedJobMode);
         skep__replicated_job_mode__init(s->replicated_job);
         s->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB;
-        s->replicated_job->max_concurrent = 1;
         rc = read_counts(job, "MaxConcurrent", &s->replicated_job->max_concurrent, e);
-        s->replicated_job->total_completions = s->replicated_job->max_concurrent;
+        s->replicated_job->total_completions = MAX(s->replicated_job->max_concurrent, 1);
         return rc < 0
                    ? rc
                    : read_counts(job, "TotalCompletions", &s->replicated_job->total_completions, e);

@@ -60,13 +60,15 @@ labels() { jq -cn '{Labels: ([range(60000) | {key: "k\(.)", value: ""}] | from_e
 says "too many labels are refused by name" "Labels: has too many entries.*400" labels
 
 # ---- the swarm ----
-refuses "a read-only client is told that it gets no token" "gets no join tokens" \
-    lab exec m1 docker -H unix:///run/skep/docker-read-only.sock swarm join-token worker
+reader() { lab exec m1 docker -H unix:///run/skep/docker-read-only.sock "$@"; }
+for role in worker manager; do
+    same "a read-only client is told that the $role token is hidden" hidden-from-read-only-clients "$(reader swarm join-token -q $role)"
+done
+says "but it gets the root CA" "BEGIN CERTIFICATE" reader swarm ca
 same "a manager leaves only by force" 503 "$(status /swarm/leave)"
 check "it leaves" dk swarm leave --force
 same "a host outside a swarm cannot leave" 503 "$(status '/swarm/leave?force=1')"
-same "an empty listen address is refused" 400 "$(status /swarm/init '{"ListenAddr":""}')"
-same "a new swarm has settings" 200 "$(status /swarm/init '{"AdvertiseAddr":"10.77.0.11","SubnetSize":26,"AutoLockManagers":true,
+same "a new swarm has settings" 200 "$(status /swarm/init '{"ListenAddr":"","AdvertiseAddr":"10.77.0.11","SubnetSize":26,"AutoLockManagers":true,
     "Spec":{"Raft":{"LogEntriesForSlowFollowers":1200},"CAConfig":{"ForceRotate":7}}}')"
 same "which it shows" '[26,1200,7]' "$(get /swarm '[.SubnetSize, .Spec.Raft.LogEntriesForSlowFollowers, .Spec.CAConfig.ForceRotate]')"
 root() { get /swarm '[.TLSInfo.TrustRoot, .RootRotationInProgress]' | md5sum; }

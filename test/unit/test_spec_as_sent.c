@@ -235,7 +235,7 @@ static const struct {
     { SPEC("", "", JOB("")), false, "{'MaxConcurrent':1,'TotalCompletions':1}" },
     { SPEC("", "", JOB("'MaxConcurrent':3")), false, "{'MaxConcurrent':3,'TotalCompletions':3}" },
     { SPEC("", "", JOB("'TotalCompletions':3")), false,
-      "{'MaxConcurrent':1,'TotalCompletions':3}" },
+      "{'MaxConcurrent':3,'TotalCompletions':3}" },
     { SPEC("", "", JOB("'MaxConcurrent':0,'TotalCompletions':0")), true,
       "{'MaxConcurrent':0,'TotalCompletions':0}" },
     /* Clients up to 0.2.0 send zeros when no counts are given. */

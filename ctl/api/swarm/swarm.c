@@ -1,6 +1,5 @@
 /* Handles /swarm and the paths below it: the swarm's settings and this host's membership. */
 #include <string.h>
-#include <strings.h>
 #include <time.h>
 
 #include "common/text.h"
@@ -11,15 +10,8 @@
 enum { WAIT_JOIN_MS = 20000, WAIT_AGENT_MS = 3000, POLL_AGENT_MS = 50, DOCKER_SUBNET_SIZE = 24 };
 
 #define LISTEN_DEFAULT "0.0.0.0:2377" /* what docker sends by default */
-
-static bool is_docker_command(const struct api_request *r)
-{
-    for (size_t i = 0; i < r->header_count; i++) {
-        if (strcasecmp(r->headers[i].name, "User-Agent") == 0)
-            return strncmp(r->headers[i].value, "Docker-Client/", 14) == 0;
-    }
-    return false;
-}
+/* Shown in place of a join token, because the docker command prints whatever it gets. */
+#define HIDDEN_TOKEN "hidden-from-read-only-clients"
 
 int api_swarm(struct api_request *r, struct api_answer *a, struct err *e)
 {
@@ -29,16 +21,11 @@ int api_swarm(struct api_request *r, struct api_answer *a, struct err *e)
 
     if (rc < 0)
         return rc;
-    /* Dashboards read the settings here. The docker command would print an empty join token. */
-    if (r->read_only && is_docker_command(r))
-        return api_answer_message(a, 403,
-                                  "a read-only client gets no join tokens; 'docker info' shows the "
-                                  "swarm's settings and 'docker node inspect self' its root CA");
     o = json_cluster(c);
-    (void)json_object_set_new(o, "JoinTokens",
-                              json_pack("{ssss}", "Worker",
-                                        r->read_only ? "" : c->join_token_worker, "Manager",
-                                        r->read_only ? "" : c->join_token_manager));
+    (void)json_object_set_new(
+        o, "JoinTokens",
+        json_pack("{ssss}", "Worker", r->read_only ? HIDDEN_TOKEN : c->join_token_worker, "Manager",
+                  r->read_only ? HIDDEN_TOKEN : c->join_token_manager));
     return api_answer_json(a, 200, o);
 }
 
@@ -190,8 +177,6 @@ static int read_host(struct api_request *r, const json_t *o, struct host *h, str
     h->advertise = text_of(r, o, "AdvertiseAddr");
     h->listen = text_of(r, o, "ListenAddr");
     h->data_path = text_of(r, o, "DataPathAddr");
-    if (h->listen[0] == '\0' && json_is_string(json_member(o, "ListenAddr")))
-        return err_set(e, ERR_INVALID, "invalid ListenAddr \"\": invalid empty address");
     if (strcmp(h->listen, LISTEN_DEFAULT) == 0)
         h->listen = arena_strdup(&r->c->arena, ""); /* managerd's own options decide */
     if (availability[0] != '\0' && !availability_parse(availability, &h->availability))
