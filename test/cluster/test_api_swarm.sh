@@ -40,7 +40,10 @@ eventually 60 "then it runs" completed zero_wipe 1
 same "for the first time" 1 "$(ctl service ps -q zero_wipe | wc -l)"
 
 # ---- specs ----
-for name in a b c; do check "network $name" ctl network create $name; done
+for name in a b c; do # both requests on one connection, so that no time passes between them
+    says "network $name has its subnet at once" '"Subnet":"10\.' api /networks/create -d "{\"Name\":\"$name\",\"Driver\":\"overlay\"}" \
+        --next -s --unix-socket $socket "http://d/networks/$name"
+done
 ids=$(get /networks 'map(select(.Name | length == 1)) | sort_by(.Id) | reverse | map({Target: .Id})')
 names=$(get /networks 'map(select(.Name | length == 1)) | sort_by(.Id) | reverse | map({Target: .Name})')
 same "a service names its networks" 201 "$(status /services/create \

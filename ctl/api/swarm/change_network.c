@@ -22,6 +22,19 @@ static bool of_cluster(struct api_request *r, const char *name)
            strcmp(n->spec->annotations->name, name) == 0;
 }
 
+/* Waits until a new overlay network has its subnet. The allocator assigns it in a change of its
+ * own, and clients read it at once. The wait is short, because the address pools may be used up. */
+static void wait_for_subnet(struct api_request *r, const char *id)
+{
+    for (int waited_ms = 0; waited_ms < NETWORK_WAIT_MS; waited_ms += NETWORK_RETRY_MS) {
+        Skep__Network *n = NULL;
+
+        if (network_get(r->c, id, &n, NULL) < 0 || n->n_ipam > 0)
+            return;
+        (void)usleep(NETWORK_RETRY_MS * 1000);
+    }
+}
+
 int api_network_create(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__NetworkSpec spec;
@@ -48,6 +61,8 @@ int api_network_create(struct api_request *r, struct api_answer *a, struct err *
     if (spec.scope[0] == '\0')
         spec.scope = arena_strdup(&r->c->arena, "swarm");
     rc = network_send_create(r->c, &spec, &n, e);
+    if (rc == 0 && n != NULL && strcmp(spec.driver->name, "overlay") == 0 && !spec.config_only)
+        wait_for_subnet(r, n->id);
     return rc < 0 ? rc
                   : api_answer_json(
                         a, 201, json_pack("{ssss}", "Id", n != NULL ? n->id : "", "Warning", ""));
