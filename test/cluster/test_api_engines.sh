@@ -134,15 +134,21 @@ for name in cp export logs exec ctl-cp; do
     check "a broken $name ends in an error" test "$(cat "$scratch/$name.status")" -ne 0 -a -s "$scratch/$name.error"
 done
 
-# ---- port 2376 without a manager
+# ---- port 2376 with a manager that is down or locked
 check "a user" lab exec m1 ctl user create -o /run/ann ann
+check "autolock" ctl swarm update --autolock=true
+key=$(ctl swarm unlock-key -q)
 lab stop m1 managerd
 lab exec m1 sh -c 'setsid ctl api --listen tcp://0.0.0.0:2380 >/run/skep/late.log 2>&1 </dev/null &'
 eventually 20 "an endpoint that starts without its manager says so" lab exec m1 grep -q 'trying again' /run/skep/late.log
 remote() { lab exec m1 env DOCKER_HOST=tcp://127.0.0.1:2380 DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=/run/ann docker node ls; }
 refuses "and turns clients away" "" remote
 lab start m1 managerd
-eventually 30 "it serves them when the manager is back" remote
+locked() { lab exec m1 ctl info --format '{{.Swarm.LocalNodeState}}' | grep -x locked; }
+eventually 30 "the manager is back, and locked" locked
+refuses "clients are still turned away" "" remote
+check "it is unlocked" lab exec m1 ctl swarm unlock <<<"$key"
+eventually 30 "the same endpoint serves them" remote
 lab exec m1 bash -c 'exec 3<>/dev/tcp/127.0.0.1/2380 && ss -Htno "sport = :2380"' >"$scratch/sockets"
 check "with keepalives" grep -q keepalive "$scratch/sockets"
 rm -r "$scratch"

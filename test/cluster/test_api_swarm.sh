@@ -51,8 +51,14 @@ same "a service names its networks" 201 "$(status /services/create \
 same "they come back in their order" "$ids" "$(get /services/web .Spec.TaskTemplate.Networks)"
 same "without defaults" null "$(get /services/web .Spec.UpdateConfig)"
 same "which docker's inspect shows" 1 "$(dk service inspect -f '{{.Spec.UpdateConfig.Parallelism}}' web)"
-check "an update changes nothing" dk service update -d --no-resolve-image web
-same "and leaves a previous spec" '"busybox"' "$(get /services/web .PreviousSpec.TaskTemplate.ContainerSpec.Image)"
+# shepherd updates every service to its current image, and reports an update if these two images differ.
+images_after() { # IMAGE
+    dk service update -d --no-resolve-image --image "$1" web >/dev/null &&
+        dk service inspect -f '{{.PreviousSpec.TaskTemplate.ContainerSpec.Image}} {{.Spec.TaskTemplate.ContainerSpec.Image}}' web
+}
+same "a first update that changes nothing leaves a previous spec" "busybox busybox" "$(images_after busybox)"
+same "a new image differs from the previous one" "busybox busybox:2" "$(images_after busybox:2)"
+same "but not in the next round" "busybox:2 busybox:2" "$(images_after busybox:2)"
 warns() { ctl service update -d --placement-pref-add spread=node.id web 2>&1; }
 says "an unknown spread descriptor is a warning" "'node.id' has no effect" warns
 check "a secret" lab exec m1 sh -c 'echo hidden | ctl secret create key -'

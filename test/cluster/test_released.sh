@@ -1,9 +1,10 @@
 #!/bin/bash
 # What released versions have written opens whole: a manager's disk, whose services run on, and a backup.
 # lab: own
-# seconds: 120
+# seconds: 150
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/released.sh"
+. "$here/lib/releases.sh"
 trap 'lab down 2>/dev/null' EXIT
 
 m1() { lab exec m1 "$@"; }
@@ -17,7 +18,51 @@ empty() {
     lab stop m1 managerd && m1 sh -c 'rm -rf /var/lib/skep/*; docker ps -aq | xargs -r docker rm -f'
 }
 
-check "a host" lab up -m 1 -w 0
+# The services of 0.2.0 keep their containers through an upgrade, and when their stack is deployed again.
+deploy() {
+    m1 ctl stack deploy --detach=true --resolve-image never -c - kept <<'STACK'
+version: "3.9"
+services:
+  web:
+    image: busybox:latest
+    command: sleep 3600
+    stop_grace_period: 1ms
+    environment: {B: b, A: a}
+    cap_add: [SYS_TIME, NET_ADMIN]
+    ports: ["8081:81", "8080:80"]
+    tmpfs: [/scratch]
+    volumes: ["data:/data", "/etc/passwd:/passwd:ro"]
+    deploy:
+      resources: {limits: {memory: 64M}}
+      restart_policy: {condition: on-failure}
+      placement: {constraints: [node.role == manager], preferences: [spread: node.id]}
+  job: {image: "busybox:latest", command: "true", deploy: {mode: replicated-job}}
+volumes: {data: {}}
+STACK
+}
+settled() { [ "$(m1 ctl stack ps --format '{{.CurrentState}}' kept | cut -d' ' -f1 | sort | paste -sd ' ')" = "Complete Running" ]; }
+kept() {
+    m1 ctl stack ps -q kept | sort
+    m1 ctl service inspect -f '{{json .UpdateStatus}}' kept_web
+    lab docker m1 ps -q
+}
+upgrade() { lab stop m1 agentd && lab stop m1 managerd && lab start m1 managerd && lab start m1 agentd; }
+if old=$(release_build a46f1a8 2>&1); then
+    check "a host with 0.2.0" env SKEP_BUILD="$old" lab up -m 1 -w 0
+    SKEP_BUILD=$old check "deploys a stack" deploy
+    eventually 60 "which runs" settled
+    before=$(kept)
+    check "the upgrade" upgrade
+    newest_level() { m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}' | grep '^[4-9]'; }
+    eventually 30 "raises the feature level" newest_level
+    check "the same stack file is deployed again" deploy
+    check "a later service has started" m1 timeout 180 ctl service create -q --no-resolve-image --name later \
+        --mode replicated-job busybox:latest true
+    same "no task was replaced or run again" "$before" "$(kept)"
+else
+    echo "skipped the upgrade: $old"
+    check "a host" lab up -m 1 -w 0
+fi
 for data in "$here"/../data/v*/; do
     version=$(basename "$data")
     check "$version: an empty host" empty

@@ -24,7 +24,7 @@ profile=$(echo '{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["mkdir",
 says "a confined service" '"ID"' create tight '"Privileges":{"NoNewPrivileges":true,"Seccomp":{"Mode":"custom","Profile":"'"$profile"'"}},
     "Mounts":[{"Type":"tmpfs","Target":"/x","TmpfsOptions":{"Options":[["exec"]]}},
         {"Type":"bind","Source":"/var/log","Target":"/logs","ReadOnly":true}]'
-check "a part of a volume" lab docker w1 run --rm -v parts:/v busybox:latest sh -c 'mkdir /v/a /v/b && touch /v/a/mine'
+check "a part of a volume" lab docker w1 run --rm -v parts:/v busybox:latest sh -c 'mkdir /v/a /v/b && touch /v/a/mine /v/b/other'
 says "a service for it" '"ID"' create part '"Mounts":[{"Type":"volume","Source":"parts","Target":"/d","VolumeOptions":{"Subpath":"a"}}]'
 check "two folders for a volume" lab exec w1 sh -c 'mkdir /run/kept-old /run/kept-new && echo old >/run/kept-old/file'
 check "a stack with the first" deploy "$(bound old)"
@@ -36,7 +36,9 @@ refuses "under its seccomp profile" "not permitted" inside tight 'mkdir /new'
 check "with programs in its tmpfs" inside tight 'cp /bin/busybox /x/true && /x/true'
 if [ "$(lab docker w1 version -f '{{.Server.Version}}' | cut -d. -f1)" -ge 26 ]; then
     eventually 60 "the task with a subpath runs" tasks_say part Running
-    says "and sees only that part" '^mine$' inside part 'ls /d'
+    same "and sees only that part" /d/mine "$(inside part 'find /d /d/../b -mindepth 1 2>/dev/null')"
+    check "it writes a file" inside part 'touch /d/new'
+    check "which lands in that part" lab docker w1 run --rm -v parts:/v busybox:latest test -e /v/a/new
 else
     eventually 60 "the task with a subpath waits" tasks_say part "Pending.*a volume subpath needs version 26"
 fi

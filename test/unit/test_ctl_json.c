@@ -341,6 +341,46 @@ START_TEST(registry_credentials)
 }
 END_TEST
 
+static const struct {
+    const char *variable, *user;
+    bool warns;
+} variables[] = {
+    { "{\"auths\":{\"ghcr.io\":{\"auth\":\"ZW52OnA=\"}}}", "\"env\"", false },
+    { "{\"auths\":{\"other.io\":{\"auth\":\"ZW52OnA=\"}}}", "\"file\"", false },
+    { "", "\"file\"", false },
+    { "{", "\"file\"", true },
+    { "{\"auths\":{\"ghcr.io\":{\"auth\":\"!!\"}}}", "\"file\"", true },
+};
+
+START_TEST(docker_auth_config_comes_before_the_file)
+{
+    char dir[] = "/tmp/skep-config-XXXXXX", *warning = NULL;
+    const char *got = NULL;
+    size_t size = 0;
+    struct err e = { 0 };
+    struct ctl c = { .err = open_memstream(&warning, &size) };
+
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    const char *path = arena_printf(&arena, "%s/config.json", dir);
+    json_t *config = json_pack("{s{s{ss}}}", "auths", "ghcr.io", "auth", "ZmlsZTpw");
+
+    ck_assert_int_eq(json_dump_file(config, path, 0), 0);
+    json_decref(config);
+    ck_assert_int_eq(setenv("DOCKER_CONFIG", dir, 1), 0);
+    ck_assert_int_eq(setenv("DOCKER_AUTH_CONFIG", variables[_i].variable, 1), 0);
+    int rc = registry_auth_read(&c, "ghcr.io/x", &got, &e);
+
+    (void)unlink(path);
+    (void)rmdir(dir);
+    ck_assert_int_eq(fclose(c.err), 0);
+    ck_assert_msg(rc == 0, "%s", e.message);
+    ck_assert_ptr_nonnull(strstr(decode(got), variables[_i].user));
+    ck_assert_int_eq(strstr(warning, "DOCKER_AUTH_CONFIG is ignored") != NULL, variables[_i].warns);
+    free(warning);
+    arena_deinit(&c.arena);
+}
+END_TEST
+
 START_TEST(made_up_names_are_valid)
 {
     for (int i = 0; i < 200; i++)
@@ -451,6 +491,7 @@ int main(void)
     tcase_add_test(t, generic_resources);
     tcase_add_test(t, enum_texts_go_both_ways);
     tcase_add_loop_test(t, registry_credentials, 0, ARRAY_LEN(auths));
+    tcase_add_loop_test(t, docker_auth_config_comes_before_the_file, 0, ARRAY_LEN(variables));
     tcase_add_test(t, made_up_names_are_valid);
     tcase_add_test(t, people_read_all_reservations);
     tcase_add_test(t, structures_are_whole);
