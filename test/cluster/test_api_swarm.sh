@@ -47,7 +47,7 @@ done
 ids=$(get /networks 'map(select(.Name | length == 1)) | sort_by(.Id) | reverse | map({Target: .Id})')
 names=$(get /networks 'map(select(.Name | length == 1)) | sort_by(.Id) | reverse | map({Target: .Name})')
 same "a service names its networks" 201 "$(status /services/create \
-    "{\"Name\":\"web\",\"Mode\":{\"Replicated\":{\"Replicas\":0}},\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"busybox\"},\"Networks\":$names}}")"
+    "{\"Name\":\"web\",\"Mode\":{\"Replicated\":{\"Replicas\":0}},\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"busybox:1\"},\"Networks\":$names}}")"
 same "they come back in their order" "$ids" "$(get /services/web .Spec.TaskTemplate.Networks)"
 same "without defaults" null "$(get /services/web .Spec.UpdateConfig)"
 same "which docker's inspect shows" 1 "$(dk service inspect -f '{{.Spec.UpdateConfig.Parallelism}}' web)"
@@ -56,8 +56,8 @@ images_after() { # IMAGE
     dk service update -d --no-resolve-image --image "$1" web >/dev/null &&
         dk service inspect -f '{{.PreviousSpec.TaskTemplate.ContainerSpec.Image}} {{.Spec.TaskTemplate.ContainerSpec.Image}}' web
 }
-same "a first update that changes nothing leaves a previous spec" "busybox busybox" "$(images_after busybox)"
-same "a new image differs from the previous one" "busybox busybox:2" "$(images_after busybox:2)"
+same "a first update that changes nothing leaves a previous spec" "busybox:1 busybox:1" "$(images_after busybox:1)"
+same "a new image differs from the previous one" "busybox:1 busybox:2" "$(images_after busybox:2)"
 same "but not in the next round" "busybox:2 busybox:2" "$(images_after busybox:2)"
 warns() { ctl service update -d --placement-pref-add spread=node.id web 2>&1; }
 says "an unknown spread descriptor is a warning" "'node.id' has no effect" warns
