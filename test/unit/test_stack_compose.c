@@ -516,6 +516,8 @@ static const struct {
 } messages[] = {
     { "services:\n\ta: {}\n", "replace the tab" },
     { "services:\n\xc2\xa0\xc2\xa0x: {}\n", "no-break space" },
+    { "services:\n  a:\xc2\xa0{}\n  b: {}\n", "on line 2" },
+    { "# \xc2\xa0\rservices:\r  a: {}\r\tb: {}\r", "replace the tab" },
     { "```yaml\nservices: {}\n```\n", "Markdown fence" },
     { "services: {a: {first: 1}, b: {second: 2}}", "\"second\"" },
     { "services: {a: {secrets: [{source: s, mode: 440}]}}", "mode 440 is decimal" },
