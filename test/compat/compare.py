@@ -175,7 +175,7 @@ def ordered(value, key=""):
         return {k: ordered(v, k) for k, v in value.items()}
     if isinstance(value, list):
         value = [ordered(v) for v in value]
-        if key in ("Networks", "Secrets", "Configs", "Mounts", "Constraints", "Aliases", "Ports", "Config"):
+        if key in ("Networks", "Secrets", "Configs", "Mounts", "Constraints", "Aliases", "Ports", "Config", "Env"):
             value.sort(key=json.dumps)
         elif key == "VirtualIPs":  # but ingress is the first
             value.sort(key=lambda v: (v.get("NetworkID") != "<ingress>", json.dumps(v)))
