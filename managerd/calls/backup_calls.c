@@ -200,7 +200,7 @@ static void begin(struct incoming *in)
     b->piece = xmalloc(BACKUP_PIECE_BYTES);
     b->created_ns = clock_wall_ns();
     b->due_ms = loop_now_ms(m->loop) + BACKUP_IDLE_MS;
-    for (int kind = 1; kind < STORE_KIND_COUNT; kind++)
+    for (int kind = 1; kind < kind_count(); kind++)
         b->objects += store_count(m->store, (Skep__Kind)kind);
     pack_next(in, b);
 }

@@ -36,27 +36,10 @@ struct method {
 #define M(name) SKEP__METHOD__METHOD_##name
 #define OPERATORS (LOCAL | OPERATOR)
 static const struct method methods[] = {
-    { M(OBJECT_GET),         OPERATORS, LEADER_FORWARD,  &skep__object_get_request__descriptor,         control_call },
-    { M(OBJECT_LIST),        OPERATORS, LEADER_FORWARD,  &skep__object_list_request__descriptor,        control_call },
     { M(WATCH),              OPERATORS, HERE,            &skep__watch_request__descriptor,              control_watch_call },
     { M(EVENTS),             OPERATORS, HERE,            &skep__events_request__descriptor,             control_watch_call },
     { M(INFO),               OPERATORS, HERE,            &skep__info_request__descriptor,               info_call },
     { M(METRICS),            OPERATORS, HERE,            &skep__metrics_request__descriptor,            metrics_call },
-    { M(SERVICE_CREATE),     OPERATORS, LEADER_FORWARD,  &skep__service_create_request__descriptor,     control_call },
-    { M(SERVICE_UPDATE),     OPERATORS, LEADER_FORWARD,  &skep__service_update_request__descriptor,     control_call },
-    { M(SERVICE_REMOVE),     OPERATORS, LEADER_FORWARD,  &skep__service_remove_request__descriptor,     control_call },
-    { M(NODE_UPDATE),        OPERATORS, LEADER_FORWARD,  &skep__node_update_request__descriptor,        control_call },
-    { M(NODE_REMOVE),        OPERATORS, LEADER_FORWARD,  &skep__node_remove_request__descriptor,        control_call },
-    { M(CLUSTER_UPDATE),     OPERATORS, LEADER_FORWARD,  &skep__cluster_update_request__descriptor,     control_call },
-    { M(UNLOCK_KEY),         OPERATORS, LEADER_FORWARD,  &skep__unlock_key_request__descriptor,         control_call },
-    { M(NETWORK_CREATE),     OPERATORS, LEADER_FORWARD,  &skep__network_create_request__descriptor,     control_call },
-    { M(NETWORK_REMOVE),     OPERATORS, LEADER_FORWARD,  &skep__network_remove_request__descriptor,     control_call },
-    { M(SECRET_CREATE),      OPERATORS, LEADER_FORWARD,  &skep__secret_create_request__descriptor,       control_call },
-    { M(SECRET_UPDATE),      OPERATORS, LEADER_FORWARD,  &skep__secret_update_request__descriptor,       control_call },
-    { M(SECRET_REMOVE),      OPERATORS, LEADER_FORWARD,  &skep__secret_remove_request__descriptor,       control_call },
-    { M(CONFIG_CREATE),      OPERATORS, LEADER_FORWARD,  &skep__config_create_request__descriptor,       control_call },
-    { M(CONFIG_UPDATE),      OPERATORS, LEADER_FORWARD,  &skep__config_update_request__descriptor,       control_call },
-    { M(CONFIG_REMOVE),      OPERATORS, LEADER_FORWARD,  &skep__config_remove_request__descriptor,       control_call },
     { M(CLUSTER_BACKUP),     OPERATORS, HERE,            &skep__cluster_backup_request__descriptor,     cluster_backup_call },
     { M(LOGS_OPEN),          OPERATORS, LEADER_FORWARD,  &skep__logs_open_request__descriptor,          logs_open_call },
     { M(LOGS_READ),          OPERATORS, LEADER_FORWARD,  &skep__logs_read_request__descriptor,          logs_read_call },
@@ -80,7 +63,6 @@ static const struct method methods[] = {
     { M(CERTIFICATE_RENEW),  AGENTS,    LEADER_FORWARD,  &skep__certificate_renew_request__descriptor,  renew_call },
     { M(CERTIFICATE_ROOTS),  MANAGERS,  LEADER_FORWARD,  &skep__certificate_roots__descriptor,          certificate_roots_call },
     { M(GUEST_CERTIFICATE),  OPERATORS, LEADER_FORWARD,  &skep__guest_certificate_request__descriptor,  guest_certificate_call },
-    { M(USER_REMOVE),        OPERATORS, LEADER_FORWARD,  &skep__user_remove_request__descriptor,        control_call },
     { M(EXCHANGE_OPEN),      OPERATORS, HERE,            &skep__exchange_open_request__descriptor,      exchange_open_call },
     { M(EXCHANGE_ATTEND),    OPERATORS | AGENTS, HERE,   &skep__exchange_attend_request__descriptor,    exchange_attend_call },
     { M(EXCHANGE_READ),      OPERATORS | AGENTS, HERE,   &skep__exchange_read_request__descriptor,      exchange_read_call },
@@ -98,13 +80,20 @@ static const struct method methods[] = {
 };
 /* clang-format on */
 
-static const struct method *method_find(Skep__Method method)
+/* Finds a method in the table above, or among those of managerd/control. */
+static bool method_find(Skep__Method method, struct method *ret)
 {
     for (size_t i = 0; i < ARRAY_LEN(methods); i++) {
-        if (methods[i].method == method)
-            return &methods[i];
+        if (methods[i].method == method) {
+            *ret = methods[i];
+            return true;
+        }
     }
-    return NULL;
+    const struct control_method *control = control_method_find(method);
+
+    if (control != NULL)
+        *ret = (struct method){ method, OPERATORS, LEADER_FORWARD, control->request, control_call };
+    return control != NULL;
 }
 
 void calls_fail(struct rpc_call *call, int rc, const struct err *e)
@@ -399,7 +388,8 @@ static void dispatch(struct incoming *in, const struct method *method, const Ske
 static void on_request(struct manager *m, struct rpc_call *call, const struct rpc_peer *peer,
                        const Skep__Request *req, bool enrol_port)
 {
-    const struct method *method = method_find(req->method);
+    struct method found;
+    const struct method *method = method_find(req->method, &found) ? &found : NULL;
     struct incoming *in;
     struct caller caller;
     struct err e = { 0 };

@@ -227,7 +227,7 @@ static void put_log(struct exposition *x, const struct raft_node_stats *stats)
 static void put_objects(struct exposition *x, const struct store *s)
 {
     exposition_family(x, "skep_objects", "Objects in the store.");
-    for (int kind = SKEP__KIND__KIND_NODE; kind < STORE_KIND_COUNT; kind++)
+    for (int kind = SKEP__KIND__KIND_NODE; kind < kind_count(); kind++)
         exposition_sample(x, store_count(s, (Skep__Kind)kind), "kind",
                           object_kind_str((Skep__Kind)kind), NULL);
 }

@@ -60,6 +60,7 @@ typedef int control_answer_fn(const struct control_env *env, const ProtobufCMess
 
 struct control_method {
     Skep__Method method;
+    const ProtobufCMessageDescriptor *request;
     control_change_fn *change; /* NULL: a read */
     control_answer_fn *answer; /* NULL: an empty answer */
 };
@@ -77,6 +78,29 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
                     bool *ret_ready, Skep__EventsResponse *ret);
 
 /* ---- pieces, one file per object kind ---- */
+
+/* The methods: name, request, change, answer. Operators may call each, and the leader runs it. */
+/* clang-format off */
+#define CONTROL_METHODS(X) \
+    X(OBJECT_GET,     object_get,     NULL,                   control_object_get) \
+    X(OBJECT_LIST,    object_list,    NULL,                   control_object_list) \
+    X(SERVICE_CREATE, service_create, control_service_create, control_service_created) \
+    X(SERVICE_UPDATE, service_update, control_service_update, control_service_updated) \
+    X(SERVICE_REMOVE, service_remove, control_service_remove, NULL) \
+    X(NODE_UPDATE,    node_update,    control_node_update,    control_node_updated) \
+    X(NODE_REMOVE,    node_remove,    control_node_remove,    NULL) \
+    X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
+    X(CLUSTER_UPDATE, cluster_update, control_cluster_update, control_cluster_updated) \
+    X(UNLOCK_KEY,     unlock_key,     NULL,                   control_unlock_key) \
+    X(NETWORK_CREATE, network_create, control_network_create, control_network_created) \
+    X(NETWORK_REMOVE, network_remove, control_network_remove, NULL) \
+    X(SECRET_CREATE,  secret_create,  control_secret_create,  control_secret_created) \
+    X(SECRET_UPDATE,  secret_update,  control_secret_update,  NULL) \
+    X(SECRET_REMOVE,  secret_remove,  control_secret_remove,  NULL) \
+    X(CONFIG_CREATE,  config_create,  control_config_create,  control_config_created) \
+    X(CONFIG_UPDATE,  config_update,  control_config_update,  NULL) \
+    X(CONFIG_REMOVE,  config_remove,  control_config_remove,  NULL)
+/* clang-format on */
 
 /* list.c */
 control_answer_fn control_object_get, control_object_list;

@@ -98,13 +98,6 @@ static void add_service(struct maker *m, const Skep__Service *before, const Skep
 
 /* ---- events ---- */
 
-static bool is_told(Skep__Kind kind)
-{
-    return kind == SKEP__KIND__KIND_SERVICE || kind == SKEP__KIND__KIND_NODE ||
-           kind == SKEP__KIND__KIND_NETWORK || kind == SKEP__KIND__KIND_SECRET ||
-           kind == SKEP__KIND__KIND_CONFIG;
-}
-
 static Skep__Event *make(struct arena *a, const struct store_event *ev)
 {
     const ProtobufCMessage *object = ev->after != NULL ? ev->after : ev->before;
@@ -154,10 +147,20 @@ static bool begins(const char *text, const char *with)
     return strncmp(text, with, strlen(with)) == 0;
 }
 
+/* Tells whether a filter's key names a type of object, in the cluster or on an engine. */
+static bool names_actor(const char *key)
+{
+    static const char *const on_engines[] = { "container", "image", "volume", "plugin", "daemon" };
+
+    for (size_t i = 0; i < ARRAY_LEN(on_engines); i++) {
+        if (strcmp(key, on_engines[i]) == 0)
+            return true;
+    }
+    return kind_has(kind_find(key), KIND_EVENTS);
+}
+
 static bool one_matches(const Skep__Event *event, const Skep__KeyValue *filter)
 {
-    static const char *const actors[] = { "service",   "node",  "network", "secret", "config",
-                                          "container", "image", "volume",  "plugin", "daemon" };
     const char *name = attribute(event, "name", strlen("name"));
 
     if (strcmp(filter->key, "type") == 0)
@@ -168,11 +171,9 @@ static bool one_matches(const Skep__Event *event, const Skep__KeyValue *filter)
         return strcmp(filter->value, "swarm") == 0;
     if (strcmp(filter->key, "label") == 0)
         return has_label(event, filter->value);
-    for (size_t i = 0; i < ARRAY_LEN(actors); i++) {
-        if (strcmp(filter->key, actors[i]) == 0)
-            return begins(event->actor_id, filter->value) ||
-                   (name != NULL && begins(name, filter->value));
-    }
+    if (names_actor(filter->key))
+        return begins(event->actor_id, filter->value) ||
+               (name != NULL && begins(name, filter->value));
     return true;
 }
 
@@ -225,7 +226,7 @@ static void collect(void *ctx, const struct store_event *ev)
     if (c->full)
         return;
     c->ret->version = ev->version;
-    if (!is_told(ev->kind) || (c->req->since == 0 && ev->wall_ns < c->req->since_ns))
+    if (!kind_has(ev->kind, KIND_EVENTS) || (c->req->since == 0 && ev->wall_ns < c->req->since_ns))
         return;
     Skep__Event *event = make(c->env->arena, ev);
     if (matches(c->req, event))

@@ -125,30 +125,16 @@ const char *control_service_mode(const Skep__ServiceSpec *spec)
 static bool kind_matches(const Skep__ObjectFilter *f, const ProtobufCMessage *o,
                          const struct store *s)
 {
-    switch (object_kind(o)) {
-    case SKEP__KIND__KIND_NODE:
-        return node_matches(f, (const Skep__Node *)o);
-    case SKEP__KIND__KIND_TASK:
-        return task_matches(f, (const Skep__Task *)o, s);
-    case SKEP__KIND__KIND_SERVICE: {
-        const Skep__ServiceSpec *spec = ((const Skep__Service *)o)->spec;
+    Skep__Kind kind = object_kind(o);
 
-        return any_equal(f->modes, f->n_modes, control_service_mode(spec)) &&
-               annotations_match(f, spec->annotations);
-    }
-    case SKEP__KIND__KIND_NETWORK:
-        return annotations_match(f, ((const Skep__Network *)o)->spec->annotations);
-    case SKEP__KIND__KIND_SECRET:
-        return annotations_match(f, ((const Skep__Secret *)o)->spec->annotations);
-    case SKEP__KIND__KIND_CONFIG:
-        return annotations_match(f, ((const Skep__Config *)o)->spec->annotations);
-    case SKEP__KIND__KIND_NONE:
-    case SKEP__KIND__KIND_CLUSTER:
-    case SKEP__KIND__KIND_REVISION:
-    case _SKEP__KIND_IS_INT_SIZE:
-    default:
-        return true;
-    }
+    if (kind == SKEP__KIND__KIND_NODE)
+        return node_matches(f, (const Skep__Node *)o);
+    if (kind == SKEP__KIND__KIND_TASK)
+        return task_matches(f, (const Skep__Task *)o, s);
+    if (kind == SKEP__KIND__KIND_SERVICE &&
+        !any_equal(f->modes, f->n_modes, control_service_mode(((const Skep__Service *)o)->spec)))
+        return false;
+    return !kind_has(kind, KIND_LABEL_FILTER) || annotations_match(f, object_annotations(o));
 }
 
 bool control_filter_matches(const Skep__ObjectFilter *f, const ProtobufCMessage *o,

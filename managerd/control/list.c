@@ -28,8 +28,8 @@ static Skep__Changes *changes_of(const struct control_env *env)
 
     skep__changes__init(c);
     c->version = store_version(env->core->store);
-    c->kinds = arena_array(env->arena, STORE_KIND_COUNT, sizeof(*c->kinds));
-    for (; c->n_kinds < STORE_KIND_COUNT; c->n_kinds++)
+    c->kinds = arena_array(env->arena, (size_t)kind_count(), sizeof(*c->kinds));
+    for (; c->n_kinds < (size_t)kind_count(); c->n_kinds++)
         c->kinds[c->n_kinds] = store_changed(env->core->store, (Skep__Kind)c->n_kinds);
     c->view = view_of(env);
     return c;
@@ -207,7 +207,7 @@ int control_object_list(const struct control_env *env, const ProtobufCMessage *r
     struct page p = { .out = out, .limit = CONTROL_LIST_OBJECTS_MAX };
 
     (void)subject; /* a read has none */
-    if (req->kind <= SKEP__KIND__KIND_NONE || (int)req->kind >= STORE_KIND_COUNT)
+    if (!kind_valid((int)req->kind))
         return err_set(e, ERR_INVALID, "kind: %d is not a kind of object", (int)req->kind);
     if (req->limit > 0)
         p.limit = MIN(p.limit, (size_t)req->limit);

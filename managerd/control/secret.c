@@ -7,11 +7,6 @@
 
 enum { SERVICES_NAMED_MAX = 8 };
 
-static const char *kind_word(Skep__Kind kind)
-{
-    return kind == SKEP__KIND__KIND_SECRET ? "secret" : "config";
-}
-
 static int missing_spec(struct err *e)
 {
     return err_set(e, ERR_INVALID, "spec: missing");
@@ -27,8 +22,8 @@ static int create(const struct control_env *env, const ProtobufCMessage *object,
     const char *name = object_name(object);
 
     if (store_find_name(env->core->store, kind, name) != NULL)
-        return err_set(e, ERR_EXISTS, "%s %s already exists; choose another name", kind_word(kind),
-                       name);
+        return err_set(e, ERR_EXISTS, "%s %s already exists; choose another name",
+                       object_kind_str(kind), name);
     subject->id = id_from_prng(env->core->prng);
     *object_id = subject->id.s;
     store_tx_create(tx, object);
@@ -65,7 +60,7 @@ static const Skep__Object *created(const struct control_env *env, Skep__Kind kin
 
     if (object != NULL)
         return control_redacted(env, object);
-    (void)err_set(e, ERR_NOT_FOUND, "%s %s was removed meanwhile", kind_word(kind),
+    (void)err_set(e, ERR_NOT_FOUND, "%s %s was removed meanwhile", object_kind_str(kind),
                   subject->id.s); /* NULL tells */
     return NULL;
 }
@@ -111,7 +106,7 @@ static int find_version(const struct control_env *env, Skep__Kind kind, const ch
 
     if (rc == 0 && spec_version != 0 && spec_version != object_meta(*ret)->spec_version)
         return err_set(e, ERR_CONFLICT, "update out of sequence: %s %s was changed meanwhile",
-                       kind_word(kind), object_name(*ret));
+                       object_kind_str(kind), object_name(*ret));
     return rc;
 }
 
@@ -132,7 +127,7 @@ static int update(const ProtobufCMessage *old, const ProtobufCMessage *new, bool
             e, ERR_INVALID,
             "%s %s: only updates to Labels are allowed; create another %s and give it to "
             "the services",
-            kind_word(kind), object_name(old), kind_word(kind));
+            object_kind_str(kind), object_name(old), object_kind_str(kind));
     store_tx_update(tx, new, object_meta(old)->version, 0);
     subject->id = id_from_str(object_id(old));
     return 0;
@@ -235,7 +230,7 @@ static int remove_unused(const struct control_env *env, Skep__Kind kind, const c
     }
     if (count > 0)
         return err_set(e, ERR_PRECONDITION, "%s '%s' is in use by the following service%s: %s%s",
-                       kind_word(kind), object_name(found), count > 1 ? "s" : "", names,
+                       object_kind_str(kind), object_name(found), count > 1 ? "s" : "", names,
                        count > SERVICES_NAMED_MAX ? " …" : "");
     store_tx_remove(tx, kind, object_id(found), 0);
     subject->id = id_from_str(object_id(found));

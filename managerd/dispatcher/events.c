@@ -363,29 +363,16 @@ static void on_cluster(struct dispatcher *d, const Skep__Cluster *cluster)
 static void apply_object(struct dispatcher *d, Skep__Kind kind, const ProtobufCMessage *before,
                          const ProtobufCMessage *after)
 {
-    switch (kind) {
-    case SKEP__KIND__KIND_NETWORK:
+    if (kind == SKEP__KIND__KIND_NETWORK)
         on_network(d, (const Skep__Network *)before, (const Skep__Network *)after);
-        break;
-    case SKEP__KIND__KIND_NODE:
+    else if (kind == SKEP__KIND__KIND_NODE)
         on_node(d, (const Skep__Node *)before, (const Skep__Node *)after);
-        break;
-    case SKEP__KIND__KIND_SERVICE:
+    else if (kind == SKEP__KIND__KIND_SERVICE)
         on_service(d, (const Skep__Service *)before, (const Skep__Service *)after);
-        break;
-    case SKEP__KIND__KIND_TASK:
+    else if (kind == SKEP__KIND__KIND_TASK)
         on_task(d, (const Skep__Task *)before, (const Skep__Task *)after);
-        break;
-    case SKEP__KIND__KIND_CLUSTER:
+    else if (kind == SKEP__KIND__KIND_CLUSTER)
         on_cluster(d, (const Skep__Cluster *)after);
-        break;
-    case SKEP__KIND__KIND_NONE:
-    case SKEP__KIND__KIND_SECRET:
-    case SKEP__KIND__KIND_CONFIG:
-    case SKEP__KIND__KIND_REVISION:
-    case _SKEP__KIND_IS_INT_SIZE:
-        break;
-    }
 }
 
 void events_apply(struct dispatcher *d, const struct store_event *ev)

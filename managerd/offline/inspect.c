@@ -139,13 +139,12 @@ static void print_segments(const struct raft_disk *d, const struct raft_loaded *
 
 static void dump_object(const char *verb, const Skep__Object *wrapped)
 {
-    /* All members of the union are pointers to messages. */
-    const ProtobufCMessage *object =
-        wrapped->object_case != SKEP__OBJECT__OBJECT__NOT_SET ? &wrapped->node->base : NULL;
+    Skep__Kind kind = SKEP__KIND__KIND_NONE;
+    const ProtobufCMessage *object = object_unwrap(wrapped, &kind);
 
     if (object == NULL)
         return;
-    printf("  %s %s %s ", verb, object_kind_str(object_kind(object)), object_id(object));
+    printf("  %s %s %s ", verb, object_kind_str(kind), object_id(object));
     print_name(object_name(object));
     putchar('\n');
 }
@@ -233,12 +232,12 @@ static void print_objects(struct inspect *in, const struct raft_disk *d,
         problem(in, rc, &e);
     if (rc == 0 && !in->quiet) {
         printf("objects:");
-        for (int kind = 1; kind < STORE_KIND_COUNT; kind++)
+        for (int kind = 1; kind < kind_count(); kind++)
             printf(" %s=%zu", object_kind_str((Skep__Kind)kind),
                    store_count(store, (Skep__Kind)kind));
         putchar('\n');
     }
-    for (int kind = 1; rc == 0 && in->dump && kind < STORE_KIND_COUNT; kind++)
+    for (int kind = 1; rc == 0 && in->dump && kind < kind_count(); kind++)
         dump_kind(store, (Skep__Kind)kind);
     store_free(store);
 }

@@ -192,7 +192,7 @@ static int unwrap_checked(const struct apply *a, const Skep__Object *wrapped,
 static int check_name(const struct apply *a, Skep__Kind kind, const ProtobufCMessage *object,
                       const struct entry *own)
 {
-    if (!kind_info(kind)->unique_names)
+    if (!kind_has(kind, KIND_UNIQUE_NAMES))
         return 0;
     const struct entry *other = index_find_name(a->s, kind, object_name(object));
     if (other == NULL || other == own)

@@ -361,7 +361,7 @@ static void replace_live(struct store *s, struct entry *e, const ProtobufCMessag
 void index_replace(struct store *s, struct entry *e, const ProtobufCMessage *to)
 {
     const ProtobufCMessage *from = e->object;
-    bool named = kind_info(e->kind)->unique_names;
+    bool named = kind_has(e->kind, KIND_UNIQUE_NAMES);
 
     if (from == NULL && to == NULL)
         return; /* undoing what came and went */

@@ -20,17 +20,6 @@ struct any_object {
     Skep__Meta *meta;
 };
 
-struct kind_info {
-    const char *text;
-    const ProtobufCMessageDescriptor *descriptor;
-    Skep__Object__ObjectCase object_case;
-    uint32_t spec_offset; /* of the pointer to the spec; 0: has none */
-    bool unique_names;
-};
-/* Kinds from 1 to STORE_KIND_COUNT - 1. */
-const struct kind_info *kind_info(Skep__Kind kind);
-bool kind_valid(int kind);
-
 /* A counted copy with one reference; m may point anywhere; size is its measure. */
 const ProtobufCMessage *object_new(const ProtobufCMessage *m, const struct message_size *size);
 size_t object_size(const ProtobufCMessage *object);
@@ -38,9 +27,6 @@ size_t object_size(const ProtobufCMessage *object);
 uint64_t object_digest(const ProtobufCMessage *object);
 /* NULL when the kind has no spec or none is set. */
 const ProtobufCMessage *object_spec(const ProtobufCMessage *object, Skep__Kind kind);
-/* Returns the object that an Object message wraps; NULL when it is empty. */
-const ProtobufCMessage *object_unwrap(const Skep__Object *wrapped, Skep__Kind *ret_kind);
-void object_wrap(const ProtobufCMessage *object, Skep__Kind kind, Skep__Object *ret_wrapped);
 
 /* ---- tables ---- */
 
@@ -136,9 +122,9 @@ enum { TASK_STATE_SLOTS = 28 };
 
 struct store {
     uint64_t version;
-    uint64_t changed[STORE_KIND_COUNT]; /* per kind, for store_changed() */
-    uint32_t known_level;               /* LEVEL_NEWEST, except in the simulator */
-    struct tree tables[STORE_KIND_COUNT];
+    uint64_t changed[KINDS_MAX]; /* per kind, for store_changed() */
+    uint32_t known_level;        /* LEVEL_NEWEST, except in the simulator */
+    struct tree tables[KINDS_MAX];
     struct map ids;      /* entries by (kind, id) */
     struct map names;    /* entries by (kind, name), kinds with unique names */
     struct map services; /* groups by id */

@@ -1,5 +1,5 @@
-/* Manages objects: one block of memory each, reference counts, and the properties of their
- * kinds. */
+/* Manages objects: one block of memory each, reference counts, and the fields that all kinds
+ * have. test_kinds checks that every kind has the layout that is assumed here. */
 #include <string.h>
 
 #include "common/assert.h"
@@ -13,51 +13,6 @@ struct header {
     uint64_t digest;
 };
 static_assert(sizeof(struct header) % 8 == 0, "objects are aligned to 8");
-
-#define SAME_START(type)                                                                           \
-    static_assert(offsetof(type, id) == offsetof(struct any_object, id) &&                         \
-                      offsetof(type, meta) == offsetof(struct any_object, meta),                   \
-                  "objects begin with id and meta")
-SAME_START(Skep__Node);
-SAME_START(Skep__Service);
-SAME_START(Skep__Task);
-SAME_START(Skep__Network);
-SAME_START(Skep__Cluster);
-SAME_START(Skep__Secret);
-SAME_START(Skep__Config);
-SAME_START(Skep__Revision);
-
-/* clang-format off */
-#define OBJECT(CASE) SKEP__OBJECT__OBJECT_##CASE
-static const struct kind_info kinds[STORE_KIND_COUNT] = {
-    [SKEP__KIND__KIND_NODE] = { "node", &skep__node__descriptor, OBJECT(NODE),
-                                offsetof(Skep__Node, spec), false },
-    [SKEP__KIND__KIND_SERVICE] = { "service", &skep__service__descriptor, OBJECT(SERVICE),
-                                   offsetof(Skep__Service, spec), true },
-    [SKEP__KIND__KIND_TASK] = { "task", &skep__task__descriptor, OBJECT(TASK), 0, false },
-    [SKEP__KIND__KIND_NETWORK] = { "network", &skep__network__descriptor, OBJECT(NETWORK),
-                                   offsetof(Skep__Network, spec), true },
-    [SKEP__KIND__KIND_CLUSTER] = { "cluster", &skep__cluster__descriptor, OBJECT(CLUSTER),
-                                   offsetof(Skep__Cluster, spec), true },
-    [SKEP__KIND__KIND_SECRET] = { "secret", &skep__secret__descriptor, OBJECT(SECRET),
-                                  offsetof(Skep__Secret, spec), true },
-    [SKEP__KIND__KIND_CONFIG] = { "config", &skep__config__descriptor, OBJECT(CONFIG),
-                                  offsetof(Skep__Config, spec), true },
-    [SKEP__KIND__KIND_REVISION] = { "revision", &skep__revision__descriptor, OBJECT(REVISION), 0,
-                                    false },
-};
-/* clang-format on */
-
-bool kind_valid(int kind)
-{
-    return kind > 0 && kind < STORE_KIND_COUNT;
-}
-
-const struct kind_info *kind_info(Skep__Kind kind)
-{
-    ASSERT(kind_valid((int)kind));
-    return &kinds[kind];
-}
 
 static struct header *header_of(const void *object)
 {
@@ -117,20 +72,6 @@ uint64_t object_digest(const ProtobufCMessage *object)
     return object != NULL ? header_of(object)->digest : 0;
 }
 
-Skep__Kind object_kind(const ProtobufCMessage *object)
-{
-    for (int kind = 1; kind < STORE_KIND_COUNT; kind++) {
-        if (kinds[kind].descriptor == object->descriptor)
-            return (Skep__Kind)kind;
-    }
-    return SKEP__KIND__KIND_NONE;
-}
-
-const char *object_kind_str(Skep__Kind kind)
-{
-    return kind_valid((int)kind) ? kinds[kind].text : "unknown";
-}
-
 const char *object_id(const ProtobufCMessage *object)
 {
     return ((const struct any_object *)object)->id;
@@ -155,27 +96,26 @@ struct any_spec {
     ProtobufCMessage base;
     Skep__Annotations *annotations;
 };
-static_assert(
-    offsetof(Skep__ServiceSpec, annotations) == offsetof(struct any_spec, annotations) &&
-        offsetof(Skep__NetworkSpec, annotations) == offsetof(struct any_spec, annotations) &&
-        offsetof(Skep__ClusterSpec, annotations) == offsetof(struct any_spec, annotations) &&
-        offsetof(Skep__SecretSpec, annotations) == offsetof(struct any_spec, annotations) &&
-        offsetof(Skep__ConfigSpec, annotations) == offsetof(struct any_spec, annotations),
-    "specs begin with annotations");
 
-const char *object_name(const ProtobufCMessage *object)
+const Skep__Annotations *object_annotations(const ProtobufCMessage *object)
 {
     Skep__Kind kind = object_kind(object);
 
-    if (kind == SKEP__KIND__KIND_NODE) {
+    if (kind == SKEP__KIND__KIND_NONE)
+        return NULL;
+    const struct any_spec *spec = (const struct any_spec *)object_spec(object, kind);
+    return spec != NULL ? spec->annotations : NULL;
+}
+
+const char *object_name(const ProtobufCMessage *object)
+{
+    if (object->descriptor == &skep__node__descriptor) {
         const Skep__Node *node = (const Skep__Node *)object;
 
         return node->description != NULL ? node->description->hostname : "";
     }
-    if (kind == SKEP__KIND__KIND_NONE)
-        return "";
-    const struct any_spec *spec = (const struct any_spec *)object_spec(object, kind);
-    return spec != NULL && spec->annotations != NULL ? spec->annotations->name : "";
+    const Skep__Annotations *annotations = object_annotations(object);
+    return annotations != NULL ? annotations->name : "";
 }
 
 const ProtobufCMessage *object_unwrap(const Skep__Object *wrapped, Skep__Kind *ret_kind)

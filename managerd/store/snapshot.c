@@ -294,7 +294,8 @@ static int load_object(struct store *s, const Skep__Object *wrapped, struct err 
         return err_set(e, ERR_CORRUPT, "snapshot: %s %.*s is incomplete", text,
                        STORE_REVISION_ID_CHARS, id);
     if (table_find(s, kind, id) != NULL ||
-        (kind_info(kind)->unique_names && index_find_name(s, kind, object_name(object)) != NULL) ||
+        (kind_has(kind, KIND_UNIQUE_NAMES) &&
+         index_find_name(s, kind, object_name(object)) != NULL) ||
         (kind == SKEP__KIND__KIND_REVISION &&
          store_revision(s, ((const Skep__Revision *)object)->service_id,
                         ((const Skep__Revision *)object)->spec_version) != NULL))
@@ -431,7 +432,7 @@ int store_loader_finish(struct store_loader *l, uint64_t version, struct store *
     s->known_level = old.known_level;
     *l->store = old; /* freed with the loader */
     s->version = version;
-    for (size_t i = 0; i < STORE_KIND_COUNT; i++)
+    for (size_t i = 0; i < (size_t)kind_count(); i++)
         s->changed[i] = version;
     s->history.floor = version;
     return 0;

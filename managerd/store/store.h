@@ -19,13 +19,13 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "common/mem.h"
+#include "managerd/store/kinds.h"
 #include "proto/objects.pb-c.h"
 
 enum {
     STORE_TX_ACTIONS_MAX = 4096,
     STORE_TX_BYTES_MAX = 3 << 19, /* 1.5 MiB packed, SwarmKit's figure */
     STORE_OBJECT_BYTES_MAX = 1 << 20,
-    STORE_KIND_COUNT = 9, /* SKEP__KIND__KIND_REVISION + 1 */
 };
 
 struct store;
@@ -44,13 +44,15 @@ uint64_t store_changed(const struct store *s, Skep__Kind kind);
 /* Any object message (Skep__Node …) that came out of a store. */
 const void *object_ref(const void *object);
 void object_unref(const void *object);
-Skep__Kind object_kind(const ProtobufCMessage *object);
-/* "node", "service" …; "unknown" when there is no such kind. */
-const char *object_kind_str(Skep__Kind kind);
 const char *object_id(const ProtobufCMessage *object);
 /* Name in the spec's annotations; "" for tasks and revisions; nodes: the hostname. */
 const char *object_name(const ProtobufCMessage *object);
 const Skep__Meta *object_meta(const ProtobufCMessage *object);
+/* Returns the name and labels in the spec; NULL when the object has none. */
+const Skep__Annotations *object_annotations(const ProtobufCMessage *object);
+/* Returns the object that an Object message wraps; NULL when it is empty. */
+const ProtobufCMessage *object_unwrap(const Skep__Object *wrapped, Skep__Kind *ret_kind);
+void object_wrap(const ProtobufCMessage *object, Skep__Kind kind, Skep__Object *ret_wrapped);
 
 /* ---- reading: NULL when there is none ---- */
 

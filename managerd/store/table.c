@@ -208,7 +208,7 @@ void store_free(struct store *s)
         return;
     history_clear(&s->history, 0);
     free(s->history.events);
-    for (int kind = 1; kind < STORE_KIND_COUNT; kind++) {
+    for (int kind = 1; kind < kind_count(); kind++) {
         for (struct entry *e; (e = entry_of(tree_first(&s->tables[kind]))) != NULL;) {
             const ProtobufCMessage *object = e->object;
 
