@@ -14,7 +14,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/trim.h"
-#include "managerd/host/host.h"
+#include "managerd/manager.h"
 #include "managerd/offline/offline.h"
 
 enum { TRIM_MS = 20 * 1000, TRIM_IDLE_NS = 200 * 1000 * 1000 }; /* 1 % of the loop thread's time */
@@ -29,7 +29,7 @@ static const struct flag table[] = {
     { "raft-election", 0, FLAG_DURATION, NULL, "1s", "Time without a heartbeat after which a new leader is elected", NULL, false },
     { "init", 0, FLAG_BOOL, NULL, NULL, "Create a cluster if this host does not belong to one", NULL, false },
     { "join", 0, FLAG_LIST, "HOST[:PORT],...", NULL, "Managers to join through if this host does not belong to a cluster", NULL, false },
-    { "token", 0, FLAG_STRING, NULL, NULL, "Join token of a manager", NULL, false },
+    { "token", 0, FLAG_STRING, NULL, NULL, "Token for joining as a manager", NULL, false },
     { "token-file", 0, FLAG_STRING, NULL, NULL, "File with the join token; the systemd service cannot read /home, /root or /tmp", "@file", false },
     { "force-new-cluster", 0, FLAG_BOOL, NULL, NULL, "Continue as the only manager after the others are permanently lost; use it for one manual start only", NULL, false },
     { "log-level", 0, FLAG_STRING, NULL, "info", "error, warn, info or debug", "error|warn|info|debug", false },
@@ -201,13 +201,12 @@ static int run(const struct manager_options *o, struct err *e)
         loop_free(l);
         return rc < 0 ? rc : -ERR_UNAVAILABLE;
     }
-    unattended_start(m);
     (void)sd_notify(0, "READY=1"); /* without systemd nobody listens */
     on_watchdog(l, loop_now_ms(l));
     loop_timer_set(l, &trim_timer, loop_now_ms(l) + TRIM_MS, on_trim, l);
-    rc = m->fatal.code == 0 ? loop_run(l, e) : 0;
-    if (m->fatal.code != 0) {
-        *e = m->fatal;
+    rc = manager_failure(m) == NULL ? loop_run(l, e) : 0;
+    if (manager_failure(m) != NULL) {
+        *e = *manager_failure(m);
         rc = -e->code;
     }
     (void)sd_notify(0, "STOPPING=1");

@@ -7,30 +7,115 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/clock.h"
 #include "common/inbox.h"
 #include "common/lock.h"
 #include "common/log.h"
 #include "common/random.h"
 #include "common/worker.h"
-#include "managerd/ca/ca.h"
 #include "managerd/calls/calls.h"
 #include "managerd/host/host.h"
-#include "managerd/logs/broker.h"
+#include "managerd/peers/peers.h"
+#include "managerd/replica/replica.h"
 
 enum {
     TICK_MS = 50,
     INBOX_RECORDS = 1024,
     JOBS_MAX = 256,
-    REFUSAL_LINE_MS = 1000,
     /* Longest leadership transfer after SIGTERM; then the process exits, and the other managers see
      * its connections close. */
     HAND_OVER_MS_MAX = 3000,
     LOCAL_CALLS_MAX = 4096, /* two or three for each exchange (managerd/exchange) */
 };
 
-void manager_fatal(struct manager *m, const struct err *e)
+struct manager {
+    struct manager_options options;
+    struct loop *loop;
+    struct loop_timer tick_timer;
+    struct inbox *inbox;
+    struct worker *worker;
+    struct rpc *rpc;
+    struct rpc_server *local;
+    int lock_fd;         /* of run_dir */
+    struct err fatal;    /* set when the process has to end */
+    uint64_t stop_by_ms; /* after SIGTERM: deadline for the leadership transfer */
+
+    struct replica *replica;
+    struct peers *peers;
+    struct host *host;
+    struct calls *calls;
+};
+
+/* ---- events of the parts ---- */
+
+static void on_applied(void *ctx)
 {
+    const struct manager *m = ctx;
+
+    host_cluster_changed(m->host);
+}
+
+static void on_snapshot(void *ctx)
+{
+    const struct manager *m = ctx;
+
+    calls_on_snapshot(m->calls);
+}
+
+static void on_leader_event(void *ctx, const struct store_event *ev)
+{
+    const struct manager *m = ctx;
+
+    calls_on_leader_event(m->calls, ev);
+}
+
+static void on_step_down(void *ctx)
+{
+    const struct manager *m = ctx;
+
+    calls_on_step_down(m->calls);
+}
+
+static void on_peer_refusal(void *ctx, int rc, const char *address)
+{
+    const struct manager *m = ctx;
+
+    host_on_peer_refusal(m->host, rc, address);
+}
+
+static void on_request(void *ctx, struct rpc_call *call, const struct rpc_peer *peer,
+                       const Skep__Request *req)
+{
+    const struct manager *m = ctx;
+
+    calls_on_request(m->calls, call, peer, req);
+}
+
+static void on_enrol_request(void *ctx, struct rpc_call *call, const struct rpc_peer *peer,
+                             const Skep__Request *req)
+{
+    const struct manager *m = ctx;
+
+    calls_on_enrol_request(m->calls, call, peer, req);
+}
+
+static void on_leader(void *ctx)
+{
+    const struct manager *m = ctx;
+
+    calls_on_leader(m->calls);
+}
+
+static void on_deactivate(void *ctx)
+{
+    const struct manager *m = ctx;
+
+    calls_drop(m->calls);
+}
+
+static void on_fatal(void *ctx, const struct err *e)
+{
+    struct manager *m = ctx;
+
     log_error("manager.fatal", "error=\"%s\" next=\"the process ends and is started again\"",
               e->message);
     m->fatal = *e;
@@ -39,14 +124,26 @@ void manager_fatal(struct manager *m, const struct err *e)
     loop_stop(m->loop);
 }
 
-bool manager_may_log(struct manager *m, enum manager_refusal what)
-{
-    uint64_t now = loop_now_ms(m->loop), *said = &m->refusal_logged_ms[what];
+static const struct replica_events replica_events = {
+    .on_applied = on_applied,
+    .on_snapshot = on_snapshot,
+    .on_leader_event = on_leader_event,
+    .on_step_down = on_step_down,
+};
 
-    if (*said != 0 && now - *said < REFUSAL_LINE_MS)
-        return false;
-    *said = now;
-    return true;
+static const struct host_events host_events = {
+    .on_request = on_request,
+    .on_enrol_request = on_enrol_request,
+    .on_leader = on_leader,
+    .on_deactivate = on_deactivate,
+    .on_fatal = on_fatal,
+};
+
+/* ---- the loop ---- */
+
+const struct err *manager_failure(const struct manager *m)
+{
+    return m->fatal.code != 0 ? &m->fatal : NULL;
 }
 
 /* Runs the work that the loop iteration has deferred. Later steps see the results of earlier
@@ -56,22 +153,16 @@ static void before_sleep(void *ctx, uint64_t now_ms)
     struct manager *m = ctx;
 
     (void)now_ms; /* each part reads the loop's time */
-    control_changes_run(m);
-    leader_run(m);
-    if (m->leading)
-        agent_calls_run(m);
-    exchange_calls_run(m); /* may invite an agent, which log_calls_run() then answers */
-    log_calls_run(m);
-    control_watches_run(m);
+    calls_run_changes(m->calls);
+    replica_run(m->replica);
+    calls_run_answers(m->calls);
 }
 
 /* Hands leadership over before the process ends, so that the followers need not wait for an
  * election timeout. */
 void manager_shutdown(struct manager *m)
 {
-    if (!m->leading || m->stop_by_ms != 0 ||
-        raft_config_voter_count(raft_node_config(m->raft)) < 2 ||
-        raft_node_transfer(m->raft, RAFT_NONE) < 0) {
+    if (m->stop_by_ms != 0 || !replica_hand_over(m->replica)) {
         loop_stop(m->loop);
         return;
     }
@@ -83,14 +174,16 @@ static void on_tick(void *ctx, uint64_t now_ms)
 {
     struct manager *m = ctx;
 
-    if (m->stop_by_ms != 0 && (!m->leading || now_ms >= m->stop_by_ms))
+    if (m->stop_by_ms != 0 && (!replica_leading(m->replica) || now_ms >= m->stop_by_ms))
         loop_stop(m->loop);
     loop_timer_set(m->loop, &m->tick_timer, now_ms + TICK_MS, on_tick, m);
 }
 
+/* ---- start and end ---- */
+
 static int make_directories(struct manager *m, struct err *e)
 {
-    const char *paths[] = { m->state_dir, m->run_dir };
+    const char *paths[] = { m->options.state_dir, m->options.run_dir };
 
     for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
         if (mkdir(paths[i], 0700) < 0 && errno != EEXIST)
@@ -101,10 +194,10 @@ static int make_directories(struct manager *m, struct err *e)
 
 static int listen_local(struct manager *m, struct err *e)
 {
-    CLEANUP_FREE char *path = xasprintf("%s/control.sock", m->run_dir);
+    CLEANUP_FREE char *path = xasprintf("%s/control.sock", m->options.run_dir);
     CLEANUP_FREE char *url = xasprintf("ipc://%s", path);
     struct rpc_listen_options o = {
-        .url = url, .slot_count = LOCAL_CALLS_MAX, .handler = calls_on_request, .ctx = m
+        .url = url, .slot_count = LOCAL_CALLS_MAX, .handler = on_request, .ctx = m
     };
 
     (void)unlink(path); /* left by a killed process: this process holds the folder's lock */
@@ -116,12 +209,40 @@ static int listen_local(struct manager *m, struct err *e)
     return 0;
 }
 
+static void make_parts(struct manager *m)
+{
+    const struct manager_options *o = &m->options;
+
+    m->replica = replica_new(&(struct replica_options){ .loop = m->loop,
+                                                        .state_dir = o->state_dir,
+                                                        .election_ms = o->election_ms,
+                                                        .seed = random_u64(),
+                                                        .events = &replica_events,
+                                                        .ctx = m });
+    m->peers = peers_create(m->loop, m->rpc, m->replica, on_peer_refusal, m);
+    m->host = host_new(&(struct host_setup){ .options = o,
+                                             .loop = m->loop,
+                                             .inbox = m->inbox,
+                                             .rpc = m->rpc,
+                                             .replica = m->replica,
+                                             .peers = m->peers,
+                                             .events = &host_events,
+                                             .ctx = m });
+    m->calls = calls_new(&(struct calls_setup){ .state_dir = o->state_dir,
+                                                .election_ms = o->election_ms,
+                                                .loop = m->loop,
+                                                .worker = m->worker,
+                                                .replica = m->replica,
+                                                .peers = m->peers,
+                                                .host = m->host });
+}
+
 static int start(struct manager *m, struct err *e)
 {
     int rc = make_directories(m, e);
 
     if (rc == 0)
-        rc = lock_take(m->run_dir, "managerd", &m->lock_fd, e);
+        rc = lock_take(m->options.run_dir, "managerd", &m->lock_fd, e);
     if (rc < 0)
         return rc;
     m->inbox = inbox_new(m->loop, INBOX_RECORDS, e);
@@ -133,59 +254,17 @@ static int start(struct manager *m, struct err *e)
     m->rpc = rpc_new(m->loop, e);
     if (m->rpc == NULL)
         return -ERR_IO;
+    make_parts(m);
     rc = listen_local(m, e);
     if (rc < 0)
         return rc;
-    rc = host_start(m, e);
+    rc = host_start(m->host, e);
     if (rc < 0)
         return rc;
     loop_set_before_sleep(m->loop, before_sleep, m);
     on_tick(m, loop_now_ms(m->loop));
-    members_init(m);
-    return 0;
-}
-
-static int check_address(const char *name, const char *text, struct err *e)
-{
-    char host[MANAGER_ADDRESS_MAX];
-    unsigned port = 0;
-    int rc = text[0] != '\0' ? address_split(text, host, &port, e) : 0;
-
-    return rc < 0 ? err_wrap(e, rc, "--%s", name) : 0;
-}
-
-static int blame(const char *name, int rc, const char **ret_name)
-{
-    *ret_name = name;
-    return rc;
-}
-
-int manager_options_check(const struct manager_options *o, const char **ret_name, struct err *e)
-{
-    int rc = check_address("listen", o->listen, e);
-
-    if (rc < 0)
-        return blame("listen", rc, ret_name);
-    rc = check_address("advertise", o->advertise, e);
-    if (rc < 0)
-        return blame("advertise", rc, ret_name);
-    if (o->init && o->join.count > 0)
-        return blame(
-            "init",
-            err_set(e, ERR_INVALID, "--init makes a cluster, --join joins one: give one of them"),
-            ret_name);
-    if (o->join.count > 0 && o->join.token[0] == '\0' && identity_stamp(o->state_dir) == 0)
-        return blame("join", err_set(e, ERR_INVALID, "--join needs --token or --token-file"),
-                     ret_name);
-    if (o->heartbeat_ms == 0)
-        return blame("raft-heartbeat",
-                     err_set(e, ERR_INVALID, "--raft-heartbeat must be at least 1ms"), ret_name);
-    if (o->election_ms < 2 * o->heartbeat_ms)
-        return blame("raft-election",
-                     err_set(e, ERR_INVALID,
-                             "--raft-election must be at least twice --raft-heartbeat (%ums)",
-                             o->heartbeat_ms),
-                     ret_name);
+    replica_start(m->replica);
+    host_start_unattended(m->host);
     return 0;
 }
 
@@ -193,23 +272,9 @@ struct manager *manager_new(const struct manager_options *o, struct loop *l, str
 {
     struct manager *m = xcalloc(1, sizeof(*m));
 
-    m->host = xcalloc(1, sizeof(*m->host));
-    m->leader = xcalloc(1, sizeof(*m->leader));
-    m->calls = xcalloc(1, sizeof(*m->calls));
-    m->contacts = xcalloc(RAFT_MEMBERS_MAX, sizeof(*m->contacts));
     m->options = *o;
     m->lock_fd = -1;
     m->loop = l;
-    m->state_dir = xstrdup(o->state_dir);
-    m->run_dir = xstrdup(o->run_dir);
-    m->raft_dir = xasprintf("%s/raft", o->state_dir);
-    host_reset_addresses(m);
-    prng_init(&m->prng, random_u64());
-    m->store = store_new();
-    m->logs = log_broker_new();
-    exchange_calls_init(m);
-    m->ca = ca_policy_new();
-    leader_init(m);
     if (start(m, e) < 0) {
         manager_free(m);
         return NULL;
@@ -223,30 +288,21 @@ void manager_free(struct manager *m)
         return;
     loop_set_before_sleep(m->loop, NULL, NULL);
     loop_timer_cancel(m->loop, &m->tick_timer);
-    loop_timer_cancel(m->loop, &m->leader->members_timer);
-    loop_timer_cancel(m->loop, &m->calls->answers_timer);
-    loop_timer_cancel(m->loop, &m->host->unattended_timer);
-    swarm_free(m);
-    host_stop(m);
-    control_watches_drop(m);
-    exchange_calls_drop(m);
-    rpc_server_free(m->local);
-    peers_free(m);
-    leader_deinit(m);
+    if (m->replica != NULL) { /* make_parts() has run */
+        replica_stop(m->replica);
+        host_stop(m->host);
+        calls_drop(m->calls);
+        rpc_server_free(m->local);
+        peers_close(m->peers);
+    }
+    /* These still run callbacks of the parts, so the parts are freed afterwards. */
     worker_free(m->worker);
     rpc_free(m->rpc);
     inbox_free(m->inbox);
-    log_broker_free(m->logs);
-    exchange_calls_deinit(m);
-    ca_policy_free(m->ca);
-    store_free(m->store);
+    calls_free(m->calls);
+    host_free(m->host);
+    peers_destroy(m->peers);
+    replica_free(m->replica);
     mem_cleanup_close(&m->lock_fd);
-    free(m->state_dir);
-    free(m->run_dir);
-    free(m->raft_dir);
-    free(m->host);
-    free(m->leader);
-    free(m->calls);
-    free(m->contacts);
     free(m);
 }

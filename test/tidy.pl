@@ -83,6 +83,8 @@ sub check_layers {
         finding($file, $n, "$from does not use $to");
     } elsif ($to eq $from && !below($file, $inc)) {
         finding($file, $n, "its folder does not use that of $inc (\%floor in test/tidy.pl)");
+    } elsif ($inc =~ m{^managerd/(calls|host|offline|peers|replica)/(?!\1\.h$)} && index($file, "managerd/$1/") != 0) {
+        finding($file, $n, "$inc is private to its folder");
     } elsif ($file =~ m{^agentd/linux/} && $inc !~ m{^(agentd/linux|common)/}) {
         finding($file, $n, "agentd/linux knows the kernel and nothing of Skep, not $inc");
     } elsif ($file =~ m{^agentd/reconcile/} && $inc !~ m{^(agentd/(reconcile|linux)|common)/}) {

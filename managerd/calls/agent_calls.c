@@ -7,11 +7,10 @@
 #include "common/log.h"
 #include "common/tls/tls.h"
 #include "managerd/ca/ca.h"
-#include "managerd/calls/calls.h"
+#include "managerd/calls/internal.h"
 #include "managerd/control/validate.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/images.h"
-#include "managerd/host/host.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/spec.h"
 
@@ -19,7 +18,7 @@ enum { AGENT_WAIT_MS_MAX = 300 * 1000, CHECK_MARGIN_MS = 500, CALLS_PER_AGENT = 
 enum { ANSWERS_PER_TURN = 256 };
 static_assert((int)DISPATCHER_SESSIONS_MAX < (int)RPC_CONNECTIONS_MAX &&
                   CALLS_PER_AGENT * (int)DISPATCHER_SESSIONS_MAX < (int)RPC_SERVER_SLOTS,
-              "a leader bears as many agents as it takes");
+              "the listener has room for every agent that may have a session");
 
 /* A call as the dispatcher wants it; c points to the other fields. */
 struct agent_call {
@@ -30,7 +29,7 @@ struct agent_call {
 
 static bool is_own_agent(const struct incoming *in)
 {
-    const struct identity *own = in->manager->identity;
+    const struct identity *own = host_identity(calls_of(in)->host);
 
     return own != NULL && strcmp(own->tls.node.s, in->caller.node_id) == 0;
 }
@@ -38,10 +37,10 @@ static bool is_own_agent(const struct incoming *in)
 /* Fills a. wait_ms: how long the agent wants to wait for news. */
 static void begin(struct agent_call *a, struct incoming *in, uint32_t wait_ms)
 {
-    a->env = manager_env(in->manager);
+    a->env = replica_env(calls_of(in)->replica);
     /* This host's own agent connects locally; other hosts reach it where they reach this manager.
      */
-    if (!is_own_agent(in) || !address_ip(in->manager->advertise, a->address))
+    if (!is_own_agent(in) || !address_ip(replica_address(calls_of(in)->replica), a->address))
         address_host(in->caller.address, a->address);
     a->c = (struct dispatcher_call){
         .env = &a->env,
@@ -63,7 +62,7 @@ static void finish(struct incoming *in, int rc, const ProtobufCMessage *answer, 
 
 void session_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__SessionRequest *req = (const Skep__SessionRequest *)in->request;
     Skep__SessionResponse answer;
     struct agent_call a;
@@ -72,11 +71,11 @@ void session_call(struct incoming *in)
 
     begin(&a, in, 0);
     if (rc == 0)
-        rc = dispatcher_open(m->dispatcher, &a.c, req, &answer, &e);
+        rc = dispatcher_open(replica_dispatcher(calls->replica), &a.c, req, &answer, &e);
     if (rc == 0) {
-        answer.n_managers = peers_addresses(m, &in->arena, &answer.managers);
-        scheduler_hear(m->scheduler, in->caller.node_id);
-        m->cores_due = true;
+        answer.n_managers = replica_manager_addresses(calls->replica, &in->arena, &answer.managers);
+        scheduler_hear(replica_scheduler(calls->replica), in->caller.node_id);
+        replica_wake_cores(calls->replica);
     }
     finish(in, rc, &answer.base, &e);
 }
@@ -85,7 +84,7 @@ void session_call(struct incoming *in)
  * one. */
 static bool role_changed(const struct incoming *in, const Skep__HeartbeatRequest *req)
 {
-    const Skep__Node *node = store_node(in->manager->store, in->caller.node_id);
+    const Skep__Node *node = store_node(replica_store(calls_of(in)->replica), in->caller.node_id);
     bool manager =
         req->certificate_role != 0 ? req->certificate_role == TLS_ROLE_MANAGER : in->caller.manager;
 
@@ -101,8 +100,8 @@ static bool root_changed(const struct incoming *in, const struct core_env *env,
 
     if (node == NULL || node->manager != NULL || held == NULL)
         return false;
-    ca_calls_note_roots(in->manager, node->id, held);
-    return ca_renewal_due(in->manager->ca, env, held);
+    replica_note_roots(calls_of(in)->replica, node->id, held);
+    return ca_renewal_due(replica_ca(calls_of(in)->replica), env, held);
 }
 
 /* ---- leaving ---- */
@@ -123,7 +122,7 @@ static void answer_leaving(struct incoming *in)
 {
     Skep__HeartbeatResponse answer = SKEP__HEARTBEAT_RESPONSE__INIT;
 
-    answer.tasks = live_tasks(in->manager->store, in->caller.node_id);
+    answer.tasks = live_tasks(replica_store(calls_of(in)->replica), in->caller.node_id);
     incoming_reply(in, &answer.base);
 }
 
@@ -141,13 +140,13 @@ static void on_drained(void *ctx, int rc, const struct err *e)
  * replaced elsewhere. left: the node has stopped all tasks and goes now. */
 static void node_leaves(struct incoming *in, bool left)
 {
-    struct manager *m = in->manager;
-    const Skep__Node *old = store_node(m->store, in->caller.node_id);
+    struct calls *calls = calls_of(in);
+    const Skep__Node *old = store_node(replica_store(calls->replica), in->caller.node_id);
 
     if (old != NULL && left) {
         log_info("node.left", "node=%s", old->id);
-        dispatcher_left(m->dispatcher, old->id);
-        m->cores_due = true;
+        dispatcher_left(replica_dispatcher(calls->replica), old->id);
+        replica_wake_cores(calls->replica);
     }
     if (old == NULL || left ||
         old->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN) {
@@ -162,13 +161,13 @@ static void node_leaves(struct incoming *in, bool left)
     spec.availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
     node.spec = &spec;
     store_tx_update(tx, &node.base, old->meta->version, 0);
-    leader_propose(m, tx, NULL, on_drained, in);
+    replica_propose(calls->replica, tx, NULL, on_drained, in);
     store_tx_free(tx);
 }
 
 void heartbeat_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__HeartbeatRequest *req = (const Skep__HeartbeatRequest *)in->request;
 
     if (req->leaving) {
@@ -182,13 +181,15 @@ void heartbeat_call(struct incoming *in)
 
     begin(&a, in, 0);
     if (rc == 0)
-        rc = dispatcher_beat(m->dispatcher, &a.c, req, &answer.heartbeat_ms, &e);
+        rc = dispatcher_beat(replica_dispatcher(calls->replica), &a.c, req, &answer.heartbeat_ms,
+                             &e);
     if (rc == 0) {
-        answer.n_managers = peers_addresses(m, &in->arena, &answer.managers);
-        answer.return_ms = dispatcher_return_ms(m->store);
+        answer.n_managers = replica_manager_addresses(calls->replica, &in->arena, &answer.managers);
+        answer.return_ms = dispatcher_return_ms(replica_store(calls->replica));
         answer.renew_certificate =
             role_changed(in, req) || root_changed(in, &a.env, req->certificate_roots);
-        m->cores_due = m->cores_due || req->description != NULL;
+        if (req->description != NULL)
+            replica_wake_cores(calls->replica);
     }
     finish(in, rc, &answer.base, &e);
 }
@@ -201,8 +202,10 @@ void assignments_call(struct incoming *in)
     struct err e = { 0 };
 
     begin(&a, in, req->wait_ms);
-    finish(in, dispatcher_assignments(in->manager->dispatcher, &a.c, req, &answer, &e),
-           &answer.base, &e);
+    finish(
+        in,
+        dispatcher_assignments(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e),
+        &answer.base, &e);
 }
 
 void networks_call(struct incoming *in)
@@ -213,15 +216,16 @@ void networks_call(struct incoming *in)
     struct err e = { 0 };
 
     begin(&a, in, req->wait_ms);
-    finish(in, dispatcher_networks(in->manager->dispatcher, &a.c, req, &answer, &e), &answer.base,
-           &e);
+    finish(in,
+           dispatcher_networks(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e),
+           &answer.base, &e);
 }
 
 void images_needed_call(struct incoming *in)
 {
     Skep__ImagesNeededResponse answer;
     struct err e = { 0 };
-    int rc = dispatcher_images_needed(in->manager->store, in->caller.node_id,
+    int rc = dispatcher_images_needed(replica_store(calls_of(in)->replica), in->caller.node_id,
                                       (const Skep__ImagesNeededRequest *)in->request, &in->arena,
                                       &answer);
 
@@ -239,7 +243,8 @@ void network_check_report_call(struct incoming *in)
     struct err e = { 0 };
 
     begin(&a, in, 0);
-    finish(in, dispatcher_check_report(in->manager->dispatcher, &a.c, req, &e), &answer.base, &e);
+    finish(in, dispatcher_check_report(replica_dispatcher(calls_of(in)->replica), &a.c, req, &e),
+           &answer.base, &e);
 }
 
 /* Starts a comparison of networks on all nodes, for an operator. It ends with the agents'
@@ -253,7 +258,7 @@ void network_check_call(struct incoming *in)
 
     begin(&a, in, 0);
     a.c.until_ms = deadline > CHECK_MARGIN_MS ? deadline - CHECK_MARGIN_MS : 0;
-    int rc = dispatcher_check(in->manager->dispatcher, &a.c, req, &e);
+    int rc = dispatcher_check(replica_dispatcher(calls_of(in)->replica), &a.c, req, &e);
     if (rc < 0)
         incoming_fail(in, rc, &e);
 }
@@ -265,11 +270,11 @@ void report_call(struct incoming *in)
     struct err e = { 0 };
 
     begin(&a, in, 0);
-    int rc = dispatcher_report(in->manager->dispatcher, &a.c, req, &e);
+    int rc = dispatcher_report(replica_dispatcher(calls_of(in)->replica), &a.c, req, &e);
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else
-        in->manager->cores_due = true;
+        replica_wake_cores(calls_of(in)->replica);
 }
 
 static const ProtobufCMessage *due_answer(const struct dispatcher_due *due)
@@ -293,20 +298,20 @@ static void on_answers_left(void *ctx, uint64_t now_ms)
     (void)ctx, (void)now_ms;
 }
 
-void agent_calls_run(struct manager *m)
+void agent_calls_run(struct calls *calls)
 {
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     struct dispatcher_due due;
 
-    dispatcher_gather(m->dispatcher, leader_in_wave(m));
+    dispatcher_gather(replica_dispatcher(calls->replica), replica_in_batch(calls->replica));
     for (int i = 0;; i++) {
         CLEANUP_ARENA struct arena arena = { 0 };
 
         if (i == ANSWERS_PER_TURN) { /* yield: other managers wait for Raft messages */
-            loop_timer_set(m->loop, &m->calls->answers_timer, env.now_ms, on_answers_left, m);
+            loop_timer_set(calls->loop, &calls->answers_timer, env.now_ms, on_answers_left, calls);
             return;
         }
-        if (!dispatcher_next_call(m->dispatcher, &env, &arena, &due))
+        if (!dispatcher_next_call(replica_dispatcher(calls->replica), &env, &arena, &due))
             return;
         struct incoming *in = due.call;
 
@@ -323,43 +328,44 @@ void agent_calls_run(struct manager *m)
 
 /* ---- to the next leader ---- */
 
-static void send_on_some(void *ctx, uint64_t now_ms)
+static void redirect_some(void *ctx, uint64_t now_ms)
 {
-    struct manager *m = ctx;
+    struct calls *calls = ctx;
 
-    for (int i = 0; i < ANSWERS_PER_TURN && m->calls->sent_on != NULL; i++) {
-        struct incoming *in = m->calls->sent_on;
+    for (int i = 0; i < ANSWERS_PER_TURN && calls->redirected != NULL; i++) {
+        struct incoming *in = calls->redirected;
 
-        m->calls->sent_on = in->next;
-        rpc_reply_not_leader(in->call, peers_leader_address(m));
+        calls->redirected = in->next;
+        rpc_reply_not_leader(in->call, replica_leader_address(calls->replica));
         incoming_free(in);
     }
-    if (m->calls->sent_on != NULL)
-        loop_timer_set(m->loop, &m->calls->sent_on_timer, now_ms, send_on_some, m);
+    if (calls->redirected != NULL)
+        loop_timer_set(calls->loop, &calls->redirected_timer, now_ms, redirect_some, calls);
 }
 
-void agent_calls_send_on(struct incoming *in)
+void agent_calls_redirect(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
 
-    in->next = m->calls->sent_on;
-    m->calls->sent_on = in;
-    if (!loop_timer_armed(&m->calls->sent_on_timer))
-        loop_timer_set(m->loop, &m->calls->sent_on_timer, loop_now_ms(m->loop), send_on_some, m);
+    in->next = calls->redirected;
+    calls->redirected = in;
+    if (!loop_timer_armed(&calls->redirected_timer))
+        loop_timer_set(calls->loop, &calls->redirected_timer, loop_now_ms(calls->loop),
+                       redirect_some, calls);
 }
 
-void agent_calls_send_on_all(struct manager *m)
+void agent_calls_redirect_all(struct calls *calls)
 {
-    while (m->calls->sent_on != NULL)
-        send_on_some(m, loop_now_ms(m->loop));
-    loop_timer_cancel(m->loop, &m->calls->sent_on_timer);
+    while (calls->redirected != NULL)
+        redirect_some(calls, loop_now_ms(calls->loop));
+    loop_timer_cancel(calls->loop, &calls->redirected_timer);
 }
 
-void agent_calls_drop(struct manager *m)
+void agent_calls_drop(struct calls *calls)
 {
     struct incoming *in;
 
-    while ((in = dispatcher_take_call(m->dispatcher)) != NULL) {
+    while ((in = dispatcher_take_call(replica_dispatcher(calls->replica))) != NULL) {
         if (in->method == SKEP__METHOD__METHOD_NETWORK_CHECK) {
             struct err e = { 0 };
 
@@ -367,6 +373,6 @@ void agent_calls_drop(struct manager *m)
             incoming_fail(in, -ERR_UNAVAILABLE, &e);
             continue;
         }
-        agent_calls_send_on(in);
+        agent_calls_redirect(in);
     }
 }

@@ -1,11 +1,11 @@
 /* Handles agents' calls about containers that users run with `docker run` in attachable networks.
  * The leader keeps a task for each, so that it gets addresses and a name. */
-#include "managerd/calls/calls.h"
+#include "managerd/calls/internal.h"
 #include "managerd/dispatcher/dispatcher.h"
 
 static struct dispatcher_call call_of(struct incoming *in, struct core_env *env)
 {
-    *env = manager_env(in->manager);
+    *env = replica_env(calls_of(in)->replica);
     return (struct dispatcher_call){ .env = env,
                                      .node_id = in->caller.node_id,
                                      .address = in->caller.address,
@@ -50,7 +50,7 @@ void attach_call(struct incoming *in)
     struct core_env env;
     struct dispatcher_call c = call_of(in, &env);
     struct err e = { 0 };
-    int rc = dispatcher_attach(in->manager->dispatcher, &c,
+    int rc = dispatcher_attach(replica_dispatcher(calls_of(in)->replica), &c,
                                (const Skep__AttachRequest *)in->request, tx, &e);
 
     if (rc < 0)
@@ -58,6 +58,6 @@ void attach_call(struct incoming *in)
     else if (store_tx_action_count(tx) == 0)
         answer_attach(in);
     else
-        leader_propose(in->manager, tx, NULL, on_attached, in);
+        replica_propose(calls_of(in)->replica, tx, NULL, on_attached, in);
     store_tx_free(tx);
 }

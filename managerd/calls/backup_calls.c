@@ -5,20 +5,20 @@
 
 #include "common/clock.h"
 #include "common/worker.h"
-#include "managerd/calls/calls.h"
-#include "managerd/host/state.h"
+#include "managerd/calls/internal.h"
+#include "managerd/local/state.h"
 #include "managerd/store/store.h"
 #include "proto/control.pb-c.h"
 
 enum {
     BACKUPS_MAX = 4,
     BACKUP_IDLE_MS = 60 * 1000,
-    BACKUP_GIVEN_UP_MS = 5 * 1000, /* not read for so long: another backup may replace it */
+    BACKUP_ABANDONED_MS = 5 * 1000, /* not read for so long: another backup may replace it */
     BACKUP_PIECE_BYTES = 512 << 10,
 };
 
 struct backup {
-    struct manager *manager;
+    struct calls *calls;
     struct id cluster_id;
     struct store_snapshot *snapshot;
     struct id id;
@@ -60,11 +60,11 @@ static void drop(struct backup **place)
 
 static void on_due(void *ctx, uint64_t now_ms)
 {
-    struct manager *m = ctx;
+    struct calls *calls = ctx;
     uint64_t next_ms = UINT64_MAX;
 
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        struct backup **b = &m->calls->backups->all[i];
+        struct backup **b = &calls->backups->all[i];
 
         if (*b != NULL && !(*b)->packing && (*b)->due_ms <= now_ms)
             drop(b);
@@ -72,34 +72,34 @@ static void on_due(void *ctx, uint64_t now_ms)
             next_ms = MIN(next_ms, MAX((*b)->due_ms, now_ms + 1));
     }
     if (next_ms != UINT64_MAX)
-        loop_timer_set(m->loop, &m->calls->backups->timer, next_ms, on_due, m);
+        loop_timer_set(calls->loop, &calls->backups->timer, next_ms, on_due, calls);
 }
 
-void backup_calls_drop(struct manager *m)
+void backup_calls_drop(struct calls *calls)
 {
-    if (m->calls->backups == NULL)
+    if (calls->backups == NULL)
         return;
-    loop_timer_cancel(m->loop, &m->calls->backups->timer);
+    loop_timer_cancel(calls->loop, &calls->backups->timer);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
-        drop(&m->calls->backups->all[i]);
-    free(TAKE_PTR(m->calls->backups));
+        drop(&calls->backups->all[i]);
+    free(TAKE_PTR(calls->backups));
 }
 
-/* Finds a free place, or frees that of a backup which was read to its end or given up. Returns NULL
- * when all are in use. */
-static struct backup **find_place(struct manager *m)
+/* Finds a free place, or frees that of a backup which was read to its end or abandoned. Returns
+ * NULL when all are in use. */
+static struct backup **find_place(struct calls *calls)
 {
-    uint64_t given_up_ms = loop_now_ms(m->loop) + BACKUP_IDLE_MS - BACKUP_GIVEN_UP_MS;
+    uint64_t abandoned_ms = loop_now_ms(calls->loop) + BACKUP_IDLE_MS - BACKUP_ABANDONED_MS;
     struct backup **over = NULL;
 
-    if (m->calls->backups == NULL)
-        m->calls->backups = xcalloc(1, sizeof(*m->calls->backups));
+    if (calls->backups == NULL)
+        calls->backups = xcalloc(1, sizeof(*calls->backups));
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        struct backup **b = &m->calls->backups->all[i];
+        struct backup **b = &calls->backups->all[i];
 
         if (*b == NULL)
             return b;
-        if (!(*b)->packing && ((*b)->done || (*b)->due_ms < given_up_ms) &&
+        if (!(*b)->packing && ((*b)->done || (*b)->due_ms < abandoned_ms) &&
             (over == NULL || (*b)->due_ms < (*over)->due_ms))
             over = b;
     }
@@ -108,10 +108,10 @@ static struct backup **find_place(struct manager *m)
     return over;
 }
 
-static struct backup *find(struct manager *m, const char *id)
+static struct backup *find(struct calls *calls, const char *id)
 {
-    for (size_t i = 0; m->calls->backups != NULL && i < BACKUPS_MAX; i++) {
-        struct backup *b = m->calls->backups->all[i];
+    for (size_t i = 0; calls->backups != NULL && i < BACKUPS_MAX; i++) {
+        struct backup *b = calls->backups->all[i];
 
         if (b != NULL && strcmp(b->id.s, id) == 0)
             return b;
@@ -121,16 +121,16 @@ static struct backup *find(struct manager *m, const char *id)
 
 static void answer(struct incoming *in, struct backup *b)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     Skep__ClusterBackupResponse a = SKEP__CLUSTER_BACKUP_RESPONSE__INIT;
-    uint64_t now_ms = loop_now_ms(m->loop);
+    uint64_t now_ms = loop_now_ms(calls->loop);
 
     b->due_ms = now_ms + BACKUP_IDLE_MS;
-    on_due(m, now_ms);
+    on_due(calls, now_ms);
     a.backup_id = b->id.s;
     a.data = (ProtobufCBinaryData){ .len = b->size, .data = b->piece };
     a.done = b->done;
-    a.cluster_id = m->identity->tls.cluster.s;
+    a.cluster_id = (char *)host_identity(calls->host)->tls.cluster.s;
     a.version = store_snapshot_version(b->snapshot);
     a.created_at = b->created_ns;
     a.objects = b->objects;
@@ -147,7 +147,7 @@ static void run_pack(void *arg)
     b->size = store_snapshot_next(b->snapshot, b->piece, BACKUP_PIECE_BYTES);
     b->done = b->size < BACKUP_PIECE_BYTES;
     if (b->done)
-        state_save_backup_time(b->manager->state_dir, b->cluster_id.s, b->created_ns);
+        state_save_backup_time(b->calls->state_dir, b->cluster_id.s, b->created_ns);
 }
 
 static void on_packed(void *ctx, void *arg)
@@ -166,7 +166,7 @@ static void pack_next(struct incoming *in, struct backup *b)
 {
     struct err e = { 0 };
 
-    if (worker_submit(in->manager->worker, run_pack, on_packed, NULL, b) < 0) {
+    if (worker_submit(calls_of(in)->worker, run_pack, on_packed, NULL, b) < 0) {
         (void)err_set(&e, ERR_BUSY, "this manager has too much to do; try again");
         incoming_fail(in, -ERR_BUSY, &e);
         return;
@@ -177,31 +177,32 @@ static void pack_next(struct incoming *in, struct backup *b)
 
 static void begin(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     struct err e = { 0 };
 
-    if (store_cluster(m->store) == NULL) { /* this manager has just joined and has no data yet */
+    if (store_cluster(replica_store(calls->replica)) ==
+        NULL) { /* this manager has just joined and has no data yet */
         (void)err_set(&e, ERR_UNAVAILABLE, "the cluster's data has not arrived here yet");
         incoming_fail(in, -ERR_UNAVAILABLE, &e);
         return;
     }
-    struct backup **place = find_place(m);
+    struct backup **place = find_place(calls);
     if (place == NULL) {
         (void)err_set(&e, ERR_BUSY, "%d backups are being read already; try again in %d s",
-                      BACKUPS_MAX, BACKUP_GIVEN_UP_MS / 1000);
+                      BACKUPS_MAX, BACKUP_ABANDONED_MS / 1000);
         incoming_fail(in, -ERR_BUSY, &e);
         return;
     }
     struct backup *b = *place = xcalloc(1, sizeof(*b));
-    b->manager = m;
-    b->cluster_id = m->identity->tls.cluster;
-    b->snapshot = store_snapshot_take(m->store);
-    b->id = id_from_prng(&m->prng);
+    b->calls = calls;
+    b->cluster_id = host_identity(calls->host)->tls.cluster;
+    b->snapshot = store_snapshot_take(replica_store(calls->replica));
+    b->id = id_from_prng(&calls->prng);
     b->piece = xmalloc(BACKUP_PIECE_BYTES);
     b->created_ns = clock_wall_ns();
-    b->due_ms = loop_now_ms(m->loop) + BACKUP_IDLE_MS;
+    b->due_ms = loop_now_ms(calls->loop) + BACKUP_IDLE_MS;
     for (int kind = 1; kind < kind_count(); kind++)
-        b->objects += store_count(m->store, (Skep__Kind)kind);
+        b->objects += store_count(replica_store(calls->replica), (Skep__Kind)kind);
     pack_next(in, b);
 }
 
@@ -213,7 +214,7 @@ static void on_read_ready(void *ctx, int rc, uint64_t index)
 
     (void)index; /* the store has applied at least this entry */
     if (rc < 0) {
-        calls_explain_no_leader(in->manager, &e);
+        calls_explain_no_leader(calls_of(in), &e);
         incoming_fail(in, rc, &e);
         return;
     }
@@ -222,7 +223,7 @@ static void on_read_ready(void *ctx, int rc, uint64_t index)
 
 void cluster_backup_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__ClusterBackupRequest *req = (const Skep__ClusterBackupRequest *)in->request;
     struct err e = { 0 };
     int rc = 0;
@@ -231,10 +232,10 @@ void cluster_backup_call(struct incoming *in)
         if (req->stale)
             begin(in);
         else
-            raft_node_read(m->raft, on_read_ready, in);
+            raft_node_read(replica_raft(calls->replica), on_read_ready, in);
         return;
     }
-    struct backup *b = find(m, req->backup_id);
+    struct backup *b = find(calls, req->backup_id);
     if (b == NULL)
         rc = err_set(&e, ERR_STALE, "this backup was not read for %d s and is gone; begin again",
                      BACKUP_IDLE_MS / 1000);

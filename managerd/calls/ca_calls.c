@@ -8,13 +8,12 @@
 #include "common/host_name.h"
 #include "common/log.h"
 #include "common/tls/tls.h"
-#include "common/worker.h"
 #include "common/tls/x509.h"
+#include "common/worker.h"
 #include "managerd/ca/ca.h"
 #include "managerd/ca/rotation.h"
-#include "managerd/calls/calls.h"
+#include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
-#include "managerd/host/host.h"
 #include "proto/ca.pb-c.h"
 
 /* A certificate in the making: request → node or user in the store → signature → answer. */
@@ -77,7 +76,8 @@ static void answer_enrol(struct issue_job *j)
     answer.certificate_pem = (ProtobufCBinaryData){ .len = j->pem.size, .data = j->pem.data };
     answer.root_ca_pem = bytes_of(j->ca.trust_pem);
     answer.role = j->role;
-    answer.n_managers = peers_addresses(in->manager, &in->arena, &answer.managers);
+    answer.n_managers =
+        replica_manager_addresses(calls_of(in)->replica, &in->arena, &answer.managers);
     incoming_reply(in, &answer.base);
 }
 
@@ -107,7 +107,7 @@ static void on_signed(void *ctx, void *arg)
     struct issue_job *j = arg;
 
     (void)ctx; /* the job knows its manager */
-    DL_DELETE(j->in->manager->calls->signing, j);
+    DL_DELETE(calls_of(j->in)->signing, j);
     if (j->in->call == NULL) { /* ca_calls_drop() has answered */
         incoming_free(j->in);
         job_free(j);
@@ -138,7 +138,7 @@ static void take_first_node(struct issue_job *j)
     struct store_result result;
 
     if (j->enrol && in->has_request_id &&
-        store_find_result(in->manager->store, in->request_id, &result) &&
+        store_find_result(replica_store(calls_of(in)->replica), in->request_id, &result) &&
         id_valid(result.object_id))
         j->node_id = j->identity.node = id_from_str(result.object_id);
 }
@@ -147,12 +147,12 @@ static void send_to_worker(struct issue_job *j)
 {
     struct err busy = { 0 };
 
-    if (worker_submit(j->in->manager->worker, job_sign, on_signed, NULL, j) < 0) {
+    if (worker_submit(calls_of(j->in)->worker, job_sign, on_signed, NULL, j) < 0) {
         (void)err_set(&busy, ERR_BUSY, "too many certificates are being signed; try again");
         job_fail(j, -ERR_BUSY, &busy);
         return;
     }
-    DL_APPEND(j->in->manager->calls->signing, j);
+    DL_APPEND(calls_of(j->in)->signing, j);
 }
 
 /* Signs the certificate now that the node or user is committed. */
@@ -175,31 +175,31 @@ static void on_stored(void *ctx, int rc, const struct err *e)
 }
 
 /* Answers all requests at the worker thread, which still reads them: on_signed() frees them. */
-void ca_calls_drop(struct manager *m)
+void ca_calls_drop(struct calls *calls)
 {
     const struct err e = { .code = ERR_UNAVAILABLE,
                            .message = "this manager is leaving or stopping" };
     struct issue_job *j;
 
-    DL_FOREACH(m->calls->signing, j)
+    DL_FOREACH(calls->signing, j)
     {
         if (j->in->call != NULL)
-            calls_fail(TAKE_PTR(j->in->call), -ERR_UNAVAILABLE, &e);
+            call_fail(TAKE_PTR(j->in->call), -ERR_UNAVAILABLE, &e);
     }
 }
 
 static struct issue_job *job_new(struct incoming *in, const char *node_id, Skep__NodeRole role,
                                  ProtobufCBinaryData csr)
 {
-    struct manager *m = in->manager;
-    const Skep__Cluster *cluster = store_cluster(m->store);
+    struct calls *calls = calls_of(in);
+    const Skep__Cluster *cluster = store_cluster(replica_store(calls->replica));
     struct issue_job *j = xcalloc(1, sizeof(*j));
 
     j->in = in;
     j->node_id = id_from_str(node_id);
     j->role = role;
     j->csr = csr;
-    j->now_ns = ca_issue_time(store_node(m->store, node_id), clock_wall_ns());
+    j->now_ns = ca_issue_time(store_node(replica_store(calls->replica), node_id), clock_wall_ns());
     ca_issuer_init(&j->ca, cluster->root_ca, cluster->next_root_ca);
     j->identity.node = j->node_id;
     j->identity.cluster = id_from_str(cluster->id);
@@ -211,14 +211,14 @@ static struct issue_job *job_new(struct incoming *in, const char *node_id, Skep_
 
 void root_ca_call(struct incoming *in)
 {
-    const struct manager *m = in->manager;
-    const Skep__Cluster *cluster = store_cluster(m->store);
+    const struct calls *calls = calls_of(in);
+    const Skep__Cluster *cluster = store_cluster(replica_store(calls->replica));
     Skep__RootCaResponse answer = SKEP__ROOT_CA_RESPONSE__INIT;
 
     /* Join tokens contain the digest of this root CA. During a rotation the host's file has two. */
     answer.certificate_pem = cluster != NULL && cluster->root_ca != NULL
                                  ? cluster->root_ca->certificate_pem
-                                 : bytes_of(m->identity->root_ca_pem);
+                                 : bytes_of(host_identity(calls->host)->root_ca_pem);
     incoming_reply(in, &answer.base);
 }
 
@@ -254,25 +254,25 @@ static void create_node(struct store_tx *tx, const struct issue_job *j,
 
 void enrol_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__EnrolRequest *req = (const Skep__EnrolRequest *)in->request;
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     Skep__NodeRole role = SKEP__NODE_ROLE__ROLE_WORKER;
     struct err e = { 0 };
     const Skep__Node *gone = NULL;
     char host[MANAGER_ADDRESS_MAX];
-    int rc = ca_check_enrol(m->ca, &env, in->caller.address, req, &role, &e);
+    int rc = ca_check_enrol(replica_ca(calls->replica), &env, in->caller.address, req, &role, &e);
 
     address_host(in->caller.address, host);
     if (rc == 0)
-        rc = ca_check_places(m->ca, &env, host, &gone, &e);
+        rc = ca_check_places(replica_ca(calls->replica), &env, host, &gone, &e);
     if (rc < 0) {
-        if (manager_may_log(m, REFUSED_ENROL))
+        if (refusal_may_log(&calls->enrol_logged_ms, loop_now_ms(calls->loop)))
             log_warn("ca.enrol_refused", "from=%s error=\"%s\"", in->caller.address, e.message);
         incoming_fail(in, rc, &e);
         return;
     }
-    struct id node_id = id_from_prng(&m->prng);
+    struct id node_id = id_from_prng(&calls->prng);
     struct issue_job *j = job_new(in, node_id.s, role, req->csr_pem);
     struct store_tx *tx = store_tx_new();
 
@@ -283,28 +283,28 @@ void enrol_call(struct incoming *in)
         store_tx_remove(tx, SKEP__KIND__KIND_NODE, gone->id, gone->meta->version);
     }
     create_node(tx, j, req, host);
-    leader_propose(m, tx, in->has_request_id ? in->request_id : NULL, on_stored, j);
+    replica_propose(calls->replica, tx, in->has_request_id ? in->request_id : NULL, on_stored, j);
     store_tx_free(tx);
 }
 
 void renew_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__CertificateRenewRequest *req = (const Skep__CertificateRenewRequest *)in->request;
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     Skep__NodeRole role = SKEP__NODE_ROLE__ROLE_WORKER;
     struct err e = { 0 };
-    int rc = ca_check_renew(m->ca, &env, in->caller.node_id, req, &role, &e);
+    int rc = ca_check_renew(replica_ca(calls->replica), &env, in->caller.node_id, req, &role, &e);
 
     if (rc < 0) {
-        if (manager_may_log(m, REFUSED_RENEWAL))
+        if (refusal_may_log(&calls->renewal_logged_ms, loop_now_ms(calls->loop)))
             log_warn("ca.renew_refused", "node=%s error=\"%s\"", in->caller.node_id, e.message);
         incoming_fail(in, rc, &e);
         return;
     }
     struct issue_job *j = job_new(in, in->caller.node_id, role, req->csr_pem);
     struct store_tx *tx = store_tx_new();
-    const Skep__Node *old = store_node(m->store, in->caller.node_id);
+    const Skep__Node *old = store_node(replica_store(calls->replica), in->caller.node_id);
     Skep__Node node = *old;
 
     /* An older certificate may be valid for longer. Once the node is removed, it must be refused
@@ -312,7 +312,7 @@ void renew_call(struct incoming *in)
     node.certificate_expires_at = MAX(old->certificate_expires_at, j->identity.not_after_ns);
     node.certificate_issued_at = j->now_ns;
     store_tx_update(tx, &node.base, old->meta->version, 0);
-    leader_propose(m, tx, NULL, on_stored, j);
+    replica_propose(calls->replica, tx, NULL, on_stored, j);
     store_tx_free(tx);
 }
 
@@ -332,31 +332,31 @@ static void make_younger(struct issue_job *j, const Skep__User *old)
 static void note_user(struct issue_job *j, bool read_only)
 {
     struct incoming *in = j->in;
-    struct manager *m = in->manager;
-    struct core_env core = manager_env(m);
+    struct calls *calls = calls_of(in);
+    struct core_env core = replica_env(calls->replica);
     struct control_env env = { .core = &core, .arena = &in->arena };
     Skep__User user = SKEP__USER__INIT;
     struct store_tx *tx = store_tx_new();
     struct err e = { 0 };
 
-    make_younger(j, control_user_find(m->store, j->guest.name));
+    make_younger(j, control_user_find(replica_store(calls->replica), j->guest.name));
     user.name = (char *)(uintptr_t)j->guest.name;
     user.read_only = read_only;
     user.created_at = j->now_ns;
     user.expires_at = j->identity.not_after_ns;
     int rc = control_user_certified(&env, &user, tx, &e);
-    m->calls->users_refused += rc == -ERR_TOO_BIG;
+    calls->users_refused += rc == -ERR_TOO_BIG;
     if (rc < 0)
         job_fail(j, rc, &e);
     else
-        leader_propose(m, tx, NULL, on_stored, j);
+        replica_propose(calls->replica, tx, NULL, on_stored, j);
     store_tx_free(tx);
 }
 
 void guest_certificate_call(struct incoming *in)
 {
     const Skep__GuestCertificateRequest *req = (const Skep__GuestCertificateRequest *)in->request;
-    const Skep__Cluster *cluster = store_cluster(in->manager->store);
+    const Skep__Cluster *cluster = store_cluster(replica_store(calls_of(in)->replica));
     const char *unit = NULL;
     struct err e = { 0 };
     int rc = cluster != NULL ? ca_check_guest(req, &unit, &e)
@@ -380,30 +380,9 @@ void guest_certificate_call(struct incoming *in)
 
 /* ---- rotation of the root ---- */
 
-static void on_roots_stored(void *ctx, int rc, const struct err *e)
-{
-    (void)ctx, (void)e;
-    if (rc < 0)
-        log_debug("ca.roots", "error=\"%s\" next=\"the node says it again\"", err_message(e, rc));
-}
-
-void ca_calls_note_roots(struct manager *m, const char *node_id, const Skep__CertificateRoots *held)
-{
-    struct core_env env = manager_env(m);
-
-    if (!ca_roots_news(m->store, node_id, held) || !ca_may_ask(m->ca, &env, node_id))
-        return; /* the node will send it again */
-    struct store_tx *tx = store_tx_new();
-
-    ca_roots_fill(m->store, node_id, held, tx);
-    if (store_tx_action_count(tx) > 0)
-        leader_propose(m, tx, NULL, on_roots_stored, m);
-    store_tx_free(tx);
-}
-
 void certificate_roots_call(struct incoming *in)
 {
-    ca_calls_note_roots(in->manager, in->caller.node_id,
-                        (const Skep__CertificateRoots *)in->request);
+    replica_note_roots(calls_of(in)->replica, in->caller.node_id,
+                       (const Skep__CertificateRoots *)in->request);
     incoming_reply(in, NULL);
 }

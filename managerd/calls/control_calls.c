@@ -4,10 +4,9 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "managerd/calls/calls.h"
+#include "managerd/calls/internal.h"
+#include "managerd/calls/next_root.h"
 #include "managerd/control/control.h"
-#include "managerd/host/host.h"
-#include "managerd/host/next_root.h"
 
 /* A read or change that waits for Raft. */
 struct control_work {
@@ -53,7 +52,7 @@ static bool waits_for_keys(struct control_work *w)
                                        .ctx = w };
 
     return w->in->method == SKEP__METHOD__METHOD_CLUSTER_UPDATE && !w->settled &&
-           autolock_settle(w->in->manager, &o);
+           host_settle_keys(calls_of(w->in)->host, &o);
 }
 
 static void work_answer(struct control_work *w)
@@ -62,13 +61,13 @@ static void work_answer(struct control_work *w)
 
     if (waits_for_keys(w))
         return;
-    struct core_env core = manager_env(in->manager);
+    struct core_env core = replica_env(calls_of(in)->replica);
     struct control_member members[RAFT_MEMBERS_MAX];
     struct control_env env = { .core = &core,
                                .arena = &in->arena,
                                .members = members,
-                               .member_count = info_members(in->manager, members),
-                               .leadership = in->manager->leadership };
+                               .member_count = info_members(calls_of(in), members),
+                               .leadership = replica_leadership(calls_of(in)->replica) };
     ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
     int rc = 0;
@@ -99,7 +98,7 @@ static void on_read_ready(void *ctx, int rc, uint64_t index)
 
     (void)index; /* the store has applied at least this entry */
     if (rc < 0) {
-        calls_explain_no_leader(w->in->manager, &e);
+        calls_explain_no_leader(calls_of(w->in), &e);
         work_fail(w, rc, &e);
         return;
     }
@@ -112,12 +111,13 @@ static void on_applied(void *ctx, int rc, const struct err *e)
     struct store_result result;
     struct err why = *e;
 
-    control_turns_leave(&w->in->manager->calls->turns, &w->turn);
+    control_turns_leave(&calls_of(w->in)->turns, &w->turn);
     if (rc == 0) {
         /* A repeated request arrived before the first attempt was applied: the first one made the
          * object. */
         if (w->in->has_request_id &&
-            store_find_result(w->in->manager->store, w->in->request_id, &result) &&
+            store_find_result(replica_store(calls_of(w->in)->replica), w->in->request_id,
+                              &result) &&
             id_valid(result.object_id))
             w->subject.id = id_from_str(result.object_id);
         work_answer(w);
@@ -143,7 +143,7 @@ static void on_refusal_confirmed(void *ctx, int rc, uint64_t index)
         change(w);
         return;
     }
-    calls_explain_no_leader(w->in->manager, &e);
+    calls_explain_no_leader(calls_of(w->in), &e);
     work_fail(w, rc, &e);
 }
 
@@ -154,7 +154,7 @@ static void refuse(struct control_work *w, int rc, const struct err *e)
     if (w->confirmed)
         work_fail(w, rc, e);
     else
-        raft_node_read(w->in->manager->raft, on_refusal_confirmed, w);
+        raft_node_read(replica_raft(calls_of(w->in)->replica), on_refusal_confirmed, w);
 }
 
 /* Makes a new root CA for `ctl swarm ca --rotate`. managerd/control is pure and cannot make
@@ -178,8 +178,8 @@ static int make_root(struct incoming *in, struct control_env *env, struct err *e
 static void change_in_turn(struct control_work *w)
 {
     struct incoming *in = w->in;
-    struct manager *m = in->manager;
-    struct core_env core = manager_env(m);
+    struct calls *calls = calls_of(in);
+    struct core_env core = replica_env(calls->replica);
     struct control_env env = { .core = &core, .arena = &in->arena };
     struct store_tx *tx = store_tx_new();
     struct err e = { 0 };
@@ -188,21 +188,22 @@ static void change_in_turn(struct control_work *w)
     if (rc == 0)
         rc = w->method->change(&env, in->request, tx, &w->subject, &e);
     if (rc == 0)
-        rc = levels_fit(m, tx, &e);
+        rc = replica_fit_level(calls->replica, tx, &e);
     if (rc < 0 || store_tx_action_count(tx) == 0)
-        control_turns_leave(&m->calls->turns, &w->turn);
+        control_turns_leave(&calls->turns, &w->turn);
     if (rc < 0)
         refuse(w, rc, &e);
     else if (store_tx_action_count(tx) == 0) /* nothing to write: answer as a read */
-        raft_node_read(m->raft, on_read_ready, w);
+        raft_node_read(replica_raft(calls->replica), on_read_ready, w);
     else
-        leader_propose(m, tx, in->has_request_id ? in->request_id : NULL, on_applied, w);
+        replica_propose(calls->replica, tx, in->has_request_id ? in->request_id : NULL, on_applied,
+                        w);
     store_tx_free(tx);
 }
 
 static void change(struct control_work *w)
 {
-    if (control_turns_enter(&w->in->manager->calls->turns, &w->turn, w->method->method))
+    if (control_turns_enter(&calls_of(w->in)->turns, &w->turn, w->method->method))
         change_in_turn(w);
 }
 
@@ -215,7 +216,8 @@ static bool answered_before(struct control_work *w)
     struct store_result result;
     struct err e = { 0 };
 
-    if (!in->has_request_id || !store_find_result(in->manager->store, in->request_id, &result))
+    if (!in->has_request_id ||
+        !store_find_result(replica_store(calls_of(in)->replica), in->request_id, &result))
         return false;
     if (result.rc < 0) {
         (void)err_set(&e, (enum err_code) - result.rc, "%s", result.message);
@@ -228,54 +230,54 @@ static bool answered_before(struct control_work *w)
     return true;
 }
 
-static void drop_late(struct manager *m)
+static void drop_late(struct calls *calls)
 {
     struct err e = { 0 };
 
     (void)err_set(&e, ERR_TIMEOUT, "changes that came before do not get through; nothing was done");
-    while (m->calls->turns.first != NULL) {
-        struct control_work *w = CONTAINER_OF(m->calls->turns.first, struct control_work, turn);
+    while (calls->turns.first != NULL) {
+        struct control_work *w = CONTAINER_OF(calls->turns.first, struct control_work, turn);
 
-        if (w->in->call == NULL || rpc_call_deadline_ms(w->in->call) > loop_now_ms(m->loop))
+        if (w->in->call == NULL || rpc_call_deadline_ms(w->in->call) > loop_now_ms(calls->loop))
             return;
-        (void)control_turns_drop(&m->calls->turns);
+        (void)control_turns_drop(&calls->turns);
         work_fail(w, -ERR_TIMEOUT, &e);
     }
 }
 
-void control_changes_run(struct manager *m)
+void control_changes_run(struct calls *calls)
 {
     struct control_turn *turn;
 
-    drop_late(m);
-    while ((turn = control_turns_next(&m->calls->turns)) != NULL) {
+    drop_late(calls);
+    while ((turn = control_turns_next(&calls->turns)) != NULL) {
         struct control_work *w = CONTAINER_OF(turn, struct control_work, turn);
         const struct control_turn entered = *turn;
 
         if (answered_before(w)) /* a repeated request whose first attempt was applied meanwhile */
-            control_turns_leave(&m->calls->turns, &entered);
+            control_turns_leave(&calls->turns, &entered);
         else
             change_in_turn(w);
     }
 }
 
-void control_changes_drop(struct manager *m)
+void control_changes_drop(struct calls *calls)
 {
     struct err e = { 0 };
     struct control_turn *turn;
 
     (void)err_set(&e, ERR_UNAVAILABLE, "this manager leaves the cluster; nothing was changed");
-    while ((turn = control_turns_drop(&m->calls->turns)) != NULL)
+    while ((turn = control_turns_drop(&calls->turns)) != NULL)
         work_fail(CONTAINER_OF(turn, struct control_work, turn), -ERR_UNAVAILABLE, &e);
 }
 
 /* Tells whether this store is new enough to answer a read. The caller knows from a confirmed read
  * that nothing after at_least was acknowledged when it began. Only the leader answers about nodes,
  * because only it knows the managers' status. */
-static bool has_enough(const struct manager *m, uint64_t at_least, Skep__Kind kind)
+static bool has_enough(const struct calls *calls, uint64_t at_least, Skep__Kind kind)
 {
-    return at_least != 0 && store_version(m->store) >= at_least &&
-           (m->leading || kind != SKEP__KIND__KIND_NODE);
+    return at_least != 0 && store_version(replica_store(calls->replica)) >= at_least &&
+           (replica_leading(calls->replica) || kind != SKEP__KIND__KIND_NODE);
 }
 
 bool control_answers_now(const struct incoming *in)
@@ -283,12 +285,12 @@ bool control_answers_now(const struct incoming *in)
     if (in->method == SKEP__METHOD__METHOD_OBJECT_GET) {
         const Skep__ObjectGetRequest *r = (const Skep__ObjectGetRequest *)in->request;
 
-        return r->stale || (!r->changes && has_enough(in->manager, r->at_least, r->kind));
+        return r->stale || (!r->changes && has_enough(calls_of(in), r->at_least, r->kind));
     }
     if (in->method == SKEP__METHOD__METHOD_OBJECT_LIST) {
         const Skep__ObjectListRequest *r = (const Skep__ObjectListRequest *)in->request;
 
-        return r->stale || has_enough(in->manager, r->at_least, r->kind);
+        return r->stale || has_enough(calls_of(in), r->at_least, r->kind);
     }
     return false;
 }
@@ -306,7 +308,7 @@ void control_call(struct incoming *in)
     else if (control_answers_now(in))
         work_answer(w);
     else
-        raft_node_read(in->manager->raft, on_read_ready, w);
+        raft_node_read(replica_raft(calls_of(in)->replica), on_read_ready, w);
 }
 
 /* ---- watches ---- */
@@ -329,7 +331,7 @@ static bool is_events(const struct incoming *in)
 /* Answers EVENTS when there is news or last_chance. Returns true when in was answered and freed. */
 static bool events_try(struct incoming *in, bool last_chance)
 {
-    struct core_env core = manager_env(in->manager);
+    struct core_env core = replica_env(calls_of(in)->replica);
     struct control_env env = { .core = &core, .arena = &in->arena };
     Skep__EventsRequest *req = (Skep__EventsRequest *)in->request;
     Skep__EventsResponse answer;
@@ -349,7 +351,7 @@ static bool events_try(struct incoming *in, bool last_chance)
  * freed. */
 static bool watch_try(struct incoming *in, bool last_chance)
 {
-    struct core_env core = manager_env(in->manager);
+    struct core_env core = replica_env(calls_of(in)->replica);
     struct control_env env = { .core = &core, .arena = &in->arena };
     Skep__WatchRequest *req = (Skep__WatchRequest *)in->request;
     Skep__WatchResponse answer;
@@ -374,13 +376,13 @@ static bool watch_try(struct incoming *in, bool last_chance)
 
 void control_watch_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     uint32_t wait_ms = is_events(in) ? ((const Skep__EventsRequest *)in->request)->wait_ms
                                      : ((const Skep__WatchRequest *)in->request)->wait_ms;
-    uint64_t now = loop_now_ms(m->loop);
+    uint64_t now = loop_now_ms(calls->loop);
     struct err e = { 0 };
 
-    if (m->calls->watch_count >= WATCHES_MAX) {
+    if (calls->watch_count >= WATCHES_MAX) {
         (void)err_set(&e, ERR_BUSY, "more than %d watches; try again later", WATCHES_MAX);
         incoming_fail(in, -ERR_BUSY, &e);
         return;
@@ -392,46 +394,46 @@ void control_watch_call(struct incoming *in)
 
     w->in = in;
     w->until_ms = MIN(now + MIN(wait_ms, (uint32_t)CONTROL_WATCH_WAIT_MS_MAX), deadline);
-    w->next = m->calls->watches;
-    m->calls->watches = w;
-    m->calls->watch_count++;
-    m->calls->watch_due_ms = MIN(m->calls->watch_due_ms, w->until_ms);
+    w->next = calls->watches;
+    calls->watches = w;
+    calls->watch_count++;
+    calls->watch_due_ms = MIN(calls->watch_due_ms, w->until_ms);
 }
 
-void control_watches_run(struct manager *m)
+void control_watches_run(struct calls *calls)
 {
-    uint64_t now = loop_now_ms(m->loop), version = store_version(m->store);
-    struct pending_watch **at = &m->calls->watches;
+    uint64_t now = loop_now_ms(calls->loop), version = store_version(replica_store(calls->replica));
+    struct pending_watch **at = &calls->watches;
 
-    if (version == m->calls->watched_version && now < m->calls->watch_due_ms)
+    if (version == calls->watched_version && now < calls->watch_due_ms)
         return;
-    m->calls->watched_version = version;
-    m->calls->watch_due_ms = UINT64_MAX;
+    calls->watched_version = version;
+    calls->watch_due_ms = UINT64_MAX;
     while (*at != NULL) {
         struct pending_watch *w = *at;
 
         if (watch_try(w->in, now >= w->until_ms)) {
             *at = w->next;
-            m->calls->watch_count--;
+            calls->watch_count--;
             free(w);
             continue;
         }
-        m->calls->watch_due_ms = MIN(m->calls->watch_due_ms, w->until_ms);
+        calls->watch_due_ms = MIN(calls->watch_due_ms, w->until_ms);
         at = &w->next;
     }
 }
 
-void control_watches_drop(struct manager *m)
+void control_watches_drop(struct calls *calls)
 {
-    while (m->calls->watches != NULL) {
-        struct pending_watch *w = m->calls->watches;
+    while (calls->watches != NULL) {
+        struct pending_watch *w = calls->watches;
         Skep__WatchResponse watch = SKEP__WATCH_RESPONSE__INIT;
         Skep__EventsResponse events = SKEP__EVENTS_RESPONSE__INIT;
 
-        m->calls->watches = w->next;
-        m->calls->watch_count--;
+        calls->watches = w->next;
+        calls->watch_count--;
         watch.resync = events.missed = true;
-        watch.version = events.version = store_version(m->store);
+        watch.version = events.version = store_version(replica_store(calls->replica));
         incoming_reply(w->in, is_events(w->in) ? &events.base : &watch.base);
         free(w);
     }

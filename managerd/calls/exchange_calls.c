@@ -3,9 +3,8 @@
  * has the leader invite the node's agent, which then connects here. */
 #include <string.h>
 
-#include "managerd/calls/calls.h"
+#include "managerd/calls/internal.h"
 #include "managerd/exchange/exchanges.h"
-#include "managerd/host/host.h"
 #include "managerd/logs/broker.h"
 
 enum { INVITE_CALL_MS = 2000 };
@@ -17,14 +16,9 @@ static bool is_gone(void *call)
     return !rpc_call_awaited(in->call);
 }
 
-void exchange_calls_init(struct manager *m)
+void exchange_calls_init(struct calls *calls)
 {
-    m->exchanges = exchanges_new(is_gone);
-}
-
-void exchange_calls_deinit(struct manager *m)
-{
-    exchanges_free(m->exchanges);
+    calls->exchanges = exchanges_new(is_gone);
 }
 
 static struct exchange_call call_of(struct incoming *in, const struct core_env *env)
@@ -37,18 +31,18 @@ static struct exchange_call call_of(struct incoming *in, const struct core_env *
 
 void exchange_open_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__ExchangeOpenRequest *req = (const Skep__ExchangeOpenRequest *)in->request;
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     struct exchange_call c = call_of(in, &env);
     Skep__ExchangeOpenResponse answer = SKEP__EXCHANGE_OPEN_RESPONSE__INIT;
     struct exchange_target to;
     struct id id;
     struct err e = { 0 };
-    int rc = exchange_find(m->store, req, &in->arena, &to, &e);
+    int rc = exchange_find(replica_store(calls->replica), req, &in->arena, &to, &e);
 
     if (rc == 0)
-        rc = exchanges_open(m->exchanges, &c, req, &to, &id, &e);
+        rc = exchanges_open(calls->exchanges, &c, req, &to, &id, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
@@ -69,49 +63,49 @@ static void parked(struct incoming *in, int rc, const struct err *e)
         incoming_fail(in, rc, e);
 }
 
-void exchange_attend_call(struct incoming *in)
+void exchange_keepalive_call(struct incoming *in)
 {
-    struct core_env env = manager_env(in->manager);
+    struct core_env env = replica_env(calls_of(in)->replica);
     struct exchange_call c = call_of(in, &env);
     struct err e = { 0 };
 
     parked(in,
-           exchanges_attend(in->manager->exchanges, &c,
+           exchanges_attend(calls_of(in)->exchanges, &c,
                             (const Skep__ExchangeAttendRequest *)in->request, &e),
            &e);
 }
 
 void exchange_read_call(struct incoming *in)
 {
-    struct core_env env = manager_env(in->manager);
+    struct core_env env = replica_env(calls_of(in)->replica);
     struct exchange_call c = call_of(in, &env);
     struct err e = { 0 };
 
     parked(in,
-           exchanges_read(in->manager->exchanges, &c,
+           exchanges_read(calls_of(in)->exchanges, &c,
                           (const Skep__ExchangeReadRequest *)in->request, &e),
            &e);
 }
 
 void exchange_write_call(struct incoming *in)
 {
-    struct core_env env = manager_env(in->manager);
+    struct core_env env = replica_env(calls_of(in)->replica);
     struct exchange_call c = call_of(in, &env);
     struct err e = { 0 };
 
     parked(in,
-           exchanges_write(in->manager->exchanges, &c,
+           exchanges_write(calls_of(in)->exchanges, &c,
                            (const Skep__ExchangeWriteRequest *)in->request, &e),
            &e);
 }
 
 void exchange_close_call(struct incoming *in)
 {
-    struct core_env env = manager_env(in->manager);
+    struct core_env env = replica_env(calls_of(in)->replica);
     struct exchange_call c = call_of(in, &env);
     Skep__ExchangeCloseResponse answer = SKEP__EXCHANGE_CLOSE_RESPONSE__INIT;
 
-    exchanges_close(in->manager->exchanges, &c, (const Skep__ExchangeCloseRequest *)in->request);
+    exchanges_close(calls_of(in)->exchanges, &c, (const Skep__ExchangeCloseRequest *)in->request);
     incoming_reply(in, &answer.base);
 }
 
@@ -119,25 +113,26 @@ void exchange_close_call(struct incoming *in)
 
 void exchange_invite_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__ExchangeInviteRequest *req = (const Skep__ExchangeInviteRequest *)in->request;
     Skep__ExchangeInviteResponse answer = SKEP__EXCHANGE_INVITE_RESPONSE__INIT;
-    const struct raft_member *from = peers_member(m, in->caller.node_id);
+    const struct raft_member *from = replica_member(calls->replica, in->caller.node_id);
     struct err e = { 0 };
     int rc = from != NULL
-                 ? log_broker_invite(m->logs, req->node_id, peers_address(m, from), &e)
+                 ? log_broker_invite(calls->logs, req->node_id,
+                                     replica_member_address(calls->replica, from), &e)
                  : err_set(&e, ERR_NOT_FOUND, "the manager that asks is not known to the leader");
 
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
-    m->calls->logs_due_ms = 0;
+    calls->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
 }
 
 struct invite {
-    struct manager *manager;
+    struct calls *calls;
     struct id node_id;
 };
 
@@ -150,55 +145,57 @@ static void on_invited(void *ctx, int rc, const Skep__Response *response, const 
     if (rc == -ERR_UNSUPPORTED) {
         (void)err_set(&why, ERR_UNAVAILABLE,
                       "the leader is too old for calls to engines; upgrade all managers");
-        exchanges_refuse(i->manager->exchanges, i->node_id.s, &why);
+        exchanges_refuse(i->calls->exchanges, i->node_id.s, &why);
     }
     /* Other errors may be temporary: the agent is invited again until the exchange times out. */
     (void)e;
     free(i);
 }
 
-static void invite(struct manager *m, const struct id *node_id)
+static void invite(struct calls *calls, const struct id *node_id)
 {
     Skep__ExchangeInviteRequest body = SKEP__EXCHANGE_INVITE_REQUEST__INIT;
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_EXCHANGE_INVITE,
                              .body = &body.base,
                              .deadline_ms = INVITE_CALL_MS };
-    const char *leader = peers_leader_address(m);
+    const char *leader = replica_leader_address(calls->replica);
 
-    if (m->leading) {
-        const struct raft_member *self = peers_member(m, m->identity->tls.node.s);
+    if (replica_leading(calls->replica)) {
+        const struct raft_member *self =
+            replica_member(calls->replica, host_identity(calls->host)->tls.node.s);
 
         if (self != NULL &&
-            log_broker_invite(m->logs, node_id->s, peers_address(m, self), NULL) == 0)
-            m->calls->logs_due_ms = 0;
+            log_broker_invite(calls->logs, node_id->s, replica_member_address(calls->replica, self),
+                              NULL) == 0)
+            calls->logs_due_ms = 0;
         return;
     }
-    struct rpc_client *client = leader[0] != '\0' ? peers_client(m, leader, NULL) : NULL;
+    struct rpc_client *client = leader[0] != '\0' ? peers_client(calls->peers, leader, NULL) : NULL;
 
     if (client == NULL)
         return; /* exchanges_next_invite() repeats it */
     struct invite *i = xcalloc(1, sizeof(*i));
 
-    *i = (struct invite){ .manager = m, .node_id = *node_id };
+    *i = (struct invite){ .calls = calls, .node_id = *node_id };
     body.node_id = i->node_id.s;
     if (rpc_call_start(client, &r, on_invited, i, NULL) < 0)
         free(i);
 }
 
-void exchange_calls_run(struct manager *m)
+void exchange_calls_run(struct calls *calls)
 {
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     struct exchange_due due;
     struct id node_id;
 
-    if (m->membership.phase != MEMBERSHIP_ACTIVE)
+    if (host_membership(calls->host)->phase != MEMBERSHIP_ACTIVE)
         return;
-    while (exchanges_next_invite(m->exchanges, &env, &node_id))
-        invite(m, &node_id);
+    while (exchanges_next_invite(calls->exchanges, &env, &node_id))
+        invite(calls, &node_id);
     for (;;) {
         CLEANUP_ARENA struct arena arena = { 0 };
 
-        if (!exchanges_next_call(m->exchanges, &env, &arena, &due))
+        if (!exchanges_next_call(calls->exchanges, &env, &arena, &due))
             return;
         if (due.rc < 0)
             incoming_fail(due.call, due.rc, &due.why);
@@ -207,12 +204,12 @@ void exchange_calls_run(struct manager *m)
     }
 }
 
-void exchange_calls_drop(struct manager *m)
+void exchange_calls_drop(struct calls *calls)
 {
     struct err e = { 0 };
     struct incoming *in;
 
     (void)err_set(&e, ERR_UNAVAILABLE, "this manager takes no part any more");
-    while ((in = exchanges_take_call(m->exchanges)) != NULL)
+    while ((in = exchanges_take_call(calls->exchanges)) != NULL)
         incoming_fail(in, -ERR_UNAVAILABLE, &e);
 }

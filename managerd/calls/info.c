@@ -10,33 +10,32 @@
 #include "common/ip.h"
 #include "common/text.h"
 #include "managerd/ca/rotation.h"
-#include "managerd/calls/calls.h"
+#include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
-#include "managerd/host/host.h"
 #include "proto/dispatcher.pb-c.h"
 
 enum { ASK_CALL_MS = 700, ASK_MS = 1500 }; /* timeout for one manager, and for all of them */
 enum { OS_RELEASE_BYTES_MAX = 64 << 10 };
 
-static const char *hostname_of(const struct manager *m, const char *node_id)
+static const char *hostname_of(const struct calls *calls, const char *node_id)
 {
-    const Skep__Node *node = store_node(m->store, node_id);
+    const Skep__Node *node = store_node(replica_store(calls->replica), node_id);
 
     return node != NULL && node->description != NULL ? node->description->hostname : "";
 }
 
-static void fill_member(struct manager *m, const struct raft_member *member,
+static void fill_member(struct calls *calls, const struct raft_member *member,
                         const struct raft_status *status, Skep__ManagerInfo *out, struct arena *a)
 {
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-    size_t count = raft_node_peers(m->raft, peers);
-    uint64_t now = loop_now_ms(m->loop);
+    size_t count = raft_node_peers(replica_raft(calls->replica), peers);
+    uint64_t now = loop_now_ms(calls->loop);
     bool fenced = false; /* speaks, but counts for no majority until it is readmitted */
 
     skep__manager_info__init(out);
     out->raft_id = member->raft_id;
     out->node_id = arena_strdup(a, member->node_id.s);
-    out->hostname = arena_strdup(a, hostname_of(m, member->node_id.s));
+    out->hostname = arena_strdup(a, hostname_of(calls, member->node_id.s));
     out->address = arena_strdup(a, member->address);
     out->leader = member->raft_id == status->leader;
     out->voter = member->role == RAFT_VOTER;
@@ -44,7 +43,7 @@ static void fill_member(struct manager *m, const struct raft_member *member,
     if (member->raft_id == status->raft_id) {
         out->last_contact_ms = 0;
     } else {
-        uint64_t seen = manager_last_contact(m, member->raft_id)->ms;
+        uint64_t seen = replica_last_contact(calls->replica, member->raft_id)->ms;
 
         for (size_t i = 0; i < count; i++) {
             if (peers[i].raft_id != member->raft_id)
@@ -62,7 +61,7 @@ static void fill_member(struct manager *m, const struct raft_member *member,
     if (!out->voter) /* a learner does not count as reachable yet */
         out->reachability = SKEP__REACHABILITY__REACHABILITY_UNKNOWN;
     else if (!fenced && out->last_contact_ms >= 0 &&
-             out->last_contact_ms < 2 * (int64_t)m->options.election_ms)
+             out->last_contact_ms < 2 * (int64_t)calls->election_ms)
         out->reachability = SKEP__REACHABILITY__REACHABILITY_REACHABLE;
     else if (out->leader || status->leader == RAFT_NONE || status->state == RAFT_LEADER)
         out->reachability = SKEP__REACHABILITY__REACHABILITY_UNREACHABLE;
@@ -70,19 +69,19 @@ static void fill_member(struct manager *m, const struct raft_member *member,
         out->reachability = SKEP__REACHABILITY__REACHABILITY_UNKNOWN;
 }
 
-size_t info_members(struct manager *m, struct control_member *ret)
+size_t info_members(struct calls *calls, struct control_member *ret)
 {
-    const struct raft_config *config = raft_node_config(m->raft);
+    const struct raft_config *config = raft_node_config(replica_raft(calls->replica));
     CLEANUP_ARENA struct arena arena = { 0 };
     struct level_member levels[RAFT_MEMBERS_MAX];
     struct raft_status status;
 
-    raft_node_status(m->raft, &status);
-    (void)levels_members(m, levels); /* levels are in the order of config->members */
+    raft_node_status(replica_raft(calls->replica), &status);
+    (void)replica_levels(calls->replica, levels); /* levels are in the order of config->members */
     for (uint32_t i = 0; i < config->member_count; i++) {
         Skep__ManagerInfo info;
 
-        fill_member(m, &config->members[i], &status, &info, &arena);
+        fill_member(calls, &config->members[i], &status, &info, &arena);
         ret[i] = (struct control_member){ .raft_id = info.raft_id,
                                           .leader = info.leader,
                                           .reachability = info.reachability,
@@ -96,17 +95,17 @@ size_t info_members(struct manager *m, struct control_member *ret)
  * leader, whether a majority could elect one. A follower hears only its leader, so right after the
  * leader's death it goes by the managers it heard a moment ago: an election is likely, and waiting
  * for it makes sense. */
-static bool quorum_possible(struct manager *m, const struct raft_status *status)
+static bool quorum_possible(struct calls *calls, const struct raft_status *status)
 {
-    const struct raft_config *config = raft_node_config(m->raft);
+    const struct raft_config *config = raft_node_config(replica_raft(calls->replica));
     uint32_t recent = 0; /* bitmap of members */
 
-    if (raft_node_has_quorum(m->raft))
+    if (raft_node_has_quorum(replica_raft(calls->replica)))
         return true;
     if (status->state == RAFT_LEADER)
         return false;
     for (uint32_t i = 0; i < config->member_count; i++)
-        recent |= (manager_hears(m, config->members[i].raft_id) ? 1u : 0u) << i;
+        recent |= (replica_hears(calls->replica, config->members[i].raft_id) ? 1u : 0u) << i;
     return raft_config_quorum(config, recent);
 }
 
@@ -124,29 +123,29 @@ static int compare_members(const void *a, const void *b)
     return text_compare_natural(x->address, y->address);
 }
 
-static void fill_raft(struct manager *m, Skep__InfoResponse *out, struct arena *a)
+static void fill_raft(struct calls *calls, Skep__InfoResponse *out, struct arena *a)
 {
-    const struct raft_config *config = raft_node_config(m->raft);
+    const struct raft_config *config = raft_node_config(replica_raft(calls->replica));
     struct level_member levels[RAFT_MEMBERS_MAX];
-    size_t count = levels_members(m, levels);
+    size_t count = replica_levels(calls->replica, levels);
     char waits[ERR_MESSAGE_BYTES_MAX] = "";
     struct raft_status status;
 
-    raft_node_status(m->raft, &status);
-    out->feature_level = level_of_cluster(m->store);
+    raft_node_status(replica_raft(calls->replica), &status);
+    out->feature_level = level_of_cluster(replica_store(calls->replica));
     if (status.state == RAFT_LEADER) /* only the leader hears from all managers */
-        level_explain(m->store, levels, count, waits, sizeof(waits));
+        level_explain(replica_store(calls->replica), levels, count, waits, sizeof(waits));
     out->feature_level_waits = arena_strdup(a, waits);
     out->raft_term = status.term;
-    out->unlock_key_version = raft_node_unlock_version(m->raft);
+    out->unlock_key_version = raft_node_unlock_version(replica_raft(calls->replica));
     out->raft_index = status.applied_index;
-    out->quorum = quorum_possible(m, &status);
+    out->quorum = quorum_possible(calls, &status);
     out->managers = config->member_count;
     out->members = arena_array(a, config->member_count, sizeof(*out->members));
     out->manager_addresses = arena_array(a, config->member_count, sizeof(char *));
     for (uint32_t i = 0; i < config->member_count; i++) {
         out->members[i] = ARENA_NEW(a, Skep__ManagerInfo);
-        fill_member(m, &config->members[i], &status, out->members[i], a);
+        fill_member(calls, &config->members[i], &status, out->members[i], a);
         out->members[i]->version = (char *)levels[i].version;
         out->members[i]->feature_level = levels[i].level;
         out->manager_addresses[i] = out->members[i]->address;
@@ -172,9 +171,9 @@ static const char *waiting_reason(const Skep__InfoResponse *info, const Skep__No
 }
 
 /* Fills in the rotation of the root CA, if one is under way. */
-static void fill_rotation(const struct manager *m, Skep__InfoResponse *out, struct arena *a)
+static void fill_rotation(const struct calls *calls, Skep__InfoResponse *out, struct arena *a)
 {
-    struct ca_progress p = ca_progress(m->store);
+    struct ca_progress p = ca_progress(replica_store(calls->replica));
 
     if (!p.rotating && p.waiting_count == 0)
         return;
@@ -191,7 +190,7 @@ static void fill_rotation(const struct manager *m, Skep__InfoResponse *out, stru
     r->waiting = arena_array(a, r->n_waiting + 1, sizeof(char *));
     for (size_t i = 0; i < r->n_waiting; i++) {
         const Skep__Node *node = p.waiting[i];
-        const char *name = hostname_of(m, node->id);
+        const char *name = hostname_of(calls, node->id);
 
         r->waiting[i] =
             arena_printf(a, "%s%s", name[0] != '\0' ? name : node->id, waiting_reason(out, node));
@@ -201,14 +200,15 @@ static void fill_rotation(const struct manager *m, Skep__InfoResponse *out, stru
             arena_printf(a, "%u more", p.waiting_count - (uint32_t)CA_WAITING_MAX);
 }
 
-static void fill_cluster(struct manager *m, Skep__InfoResponse *out, struct arena *a)
+static void fill_cluster(struct calls *calls, Skep__InfoResponse *out, struct arena *a)
 {
-    const Skep__Cluster *cluster = store_cluster(m->store);
-    const Skep__Node *self = store_node(m->store, m->identity->tls.node.s);
+    const Skep__Cluster *cluster = store_cluster(replica_store(calls->replica));
+    const Skep__Node *self =
+        store_node(replica_store(calls->replica), host_identity(calls->host)->tls.node.s);
 
     if (self != NULL && self->description != NULL)
         out->network = self->description->network;
-    out->nodes = (uint32_t)store_count(m->store, SKEP__KIND__KIND_NODE);
+    out->nodes = (uint32_t)store_count(replica_store(calls->replica), SKEP__KIND__KIND_NODE);
     if (cluster == NULL)
         return;
     const struct control_env env = { .arena = a };
@@ -219,7 +219,7 @@ static void fill_cluster(struct manager *m, Skep__InfoResponse *out, struct aren
     out->swarm->join_token_worker = out->swarm->join_token_manager =
         (char *)protobuf_c_empty_string;
     out->created_at = cluster->meta->created_at;
-    fill_rotation(m, out, a);
+    fill_rotation(calls, out, a);
     if (cluster->root_ca != NULL)
         out->root_digest = arena_strdup(a, cluster->root_ca->digest);
 }
@@ -240,11 +240,11 @@ static char *own_address(const char *manager, struct arena *a)
 
 /* Fills in the managers' addresses on a worker, from the identity directory, where the agent stores
  * them. */
-static void fill_managers(struct manager *m, Skep__InfoResponse *out, struct arena *a)
+static void fill_managers(struct calls *calls, Skep__InfoResponse *out, struct arena *a)
 {
     struct identity *id = NULL;
 
-    if (identity_load(m->state_dir, &id, NULL) < 0)
+    if (identity_load(calls->state_dir, &id, NULL) < 0)
         return;
     out->manager_addresses = arena_array(a, id->manager_count, sizeof(char *));
     for (size_t i = 0; i < id->manager_count; i++)
@@ -292,7 +292,7 @@ static void fill_host(Skep__InfoResponse *out, struct arena *a)
 /* Answers in. refused is why the managers refuse this host, or "". */
 static void answer_info(struct incoming *in, const char *refused)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     Skep__InfoResponse answer = SKEP__INFO_RESPONSE__INIT;
     char hostname[HOST_NAME_MAX + 1] = "";
     struct err e = { 0 };
@@ -302,38 +302,40 @@ static void answer_info(struct incoming *in, const char *refused)
         answer.hostname = hostname;
     fill_host(&answer, &in->arena);
     answer.state = SKEP__INFO_RESPONSE__STATE__INACTIVE;
-    answer.address = m->advertise;
-    if (m->identity != NULL) {
-        answer.node_id = m->identity->tls.node.s;
-        answer.cluster_id = m->identity->tls.cluster.s;
-        answer.is_manager = m->membership.phase == MEMBERSHIP_ACTIVE && !host_is_let_go(m);
-        answer.state =
-            m->membership.phase == MEMBERSHIP_JOINING  ? SKEP__INFO_RESPONSE__STATE__PENDING
-            : m->membership.phase == MEMBERSHIP_LOCKED ? SKEP__INFO_RESPONSE__STATE__LOCKED
-                                                       : SKEP__INFO_RESPONSE__STATE__ACTIVE;
+    answer.address = (char *)replica_address(calls->replica);
+    if (host_identity(calls->host) != NULL) {
+        answer.node_id = (char *)host_identity(calls->host)->tls.node.s;
+        answer.cluster_id = (char *)host_identity(calls->host)->tls.cluster.s;
+        answer.is_manager = host_membership(calls->host)->phase == MEMBERSHIP_ACTIVE &&
+                            !host_is_let_go(calls->host);
+        answer.state = host_membership(calls->host)->phase == MEMBERSHIP_JOINING
+                           ? SKEP__INFO_RESPONSE__STATE__PENDING
+                       : host_membership(calls->host)->phase == MEMBERSHIP_LOCKED
+                           ? SKEP__INFO_RESPONSE__STATE__LOCKED
+                           : SKEP__INFO_RESPONSE__STATE__ACTIVE;
     }
-    if (m->membership.phase == MEMBERSHIP_JOINING)
-        answer.error = m->host->join_error;
-    if (m->membership.phase == MEMBERSHIP_LOCKED)
+    if (host_membership(calls->host)->phase == MEMBERSHIP_JOINING)
+        answer.error = (char *)host_join_error(calls->host);
+    if (host_membership(calls->host)->phase == MEMBERSHIP_LOCKED)
         answer.error = (char *)"this manager's disk is sealed; unlock it with 'ctl swarm unlock'";
     if (answer.is_manager) {
-        fill_raft(m, &answer, &in->arena);
-        fill_cluster(m, &answer, &in->arena);
-        if (store_differs(m->store) != 0)
+        fill_raft(calls, &answer, &in->arena);
+        fill_cluster(calls, &answer, &in->arena);
+        if (store_differs(replica_store(calls->replica)) != 0)
             answer.error = (char *)MANAGER_DIFFERS;
         if (answer.leader_id[0] == '\0' || !answer.quorum) {
-            calls_explain_no_leader(m, &e);
-            answer.refused = calls_refused(m);
+            calls_explain_no_leader(calls, &e);
+            answer.refused = calls_refused(calls);
             answer.error = e.message;
             answer.state = SKEP__INFO_RESPONSE__STATE__ERROR;
         }
-    } else if (m->identity != NULL) {
-        fill_managers(m, &answer, &in->arena);
+    } else if (host_identity(calls->host) != NULL) {
+        fill_managers(calls, &answer, &in->arena);
         if (refused[0] != '\0')
             (void)err_set(&e, ERR_PERMISSION, "%.160s. Run 'ctl swarm leave' here, then join again",
                           refused);
     }
-    if (refused[0] != '\0' || host_check_identity(m, &e) < 0) {
+    if (refused[0] != '\0' || host_check_identity(calls->host, &e) < 0) {
         answer.error = e.message;
         answer.state = SKEP__INFO_RESPONSE__STATE__ERROR;
     }
@@ -342,68 +344,71 @@ static void answer_info(struct incoming *in, const char *refused)
 
 /* ---- is this worker still a member? ---- */
 
-/* A question to the managers whether this node still belongs to the cluster. They do not tell
+/* Asks the managers whether this node still belongs to the cluster. They do not tell
  * removed nodes by themselves. */
-struct question {
+struct member_check {
     struct incoming *in;
     struct identity *id; /* with the managers' current addresses */
     size_t next;
     uint64_t until_ms;
 };
 
-static void question_end(struct question *q, const char *refused)
+static void check_end(struct member_check *q, const char *refused)
 {
     answer_info(q->in, refused);
     identity_free(q->id);
     free(q);
 }
 
-static void ask_next(struct question *q);
+static void ask_next(struct member_check *q);
 
 static void on_answer(void *ctx, int rc, const Skep__Response *response, const struct err *e)
 {
-    struct question *q = ctx;
+    struct member_check *q = ctx;
 
     if (rc == -ERR_UNAUTHENTICATED || rc == -ERR_PERMISSION)
-        question_end(q, err_message(e, rc));
+        check_end(q, err_message(e, rc));
     else if (response != NULL || rc == -ERR_CANCELED)
-        question_end(q, "");
+        check_end(q, "");
     else
         ask_next(q);
 }
 
 /* Asks the next manager by a heartbeat without a session. A manager refuses that with another error
  * than a removed node's certificate. */
-static void ask_next(struct question *q)
+static void ask_next(struct member_check *q)
 {
-    struct manager *m = q->in->manager;
+    struct calls *calls = calls_of(q->in);
     Skep__HeartbeatRequest body = SKEP__HEARTBEAT_REQUEST__INIT;
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_HEARTBEAT,
                              .body = &body.base,
                              .deadline_ms = ASK_CALL_MS };
 
     while (q->next < q->id->manager_count + q->id->former_count &&
-           loop_now_ms(m->loop) < q->until_ms) {
-        struct rpc_client *client = host_client(m, identity_manager(q->id, q->next++), NULL);
+           loop_now_ms(calls->loop) < q->until_ms) {
+        struct rpc_client *client =
+            host_client(calls->host, identity_manager(q->id, q->next++), NULL);
 
         if (client != NULL && rpc_call_start(client, &r, on_answer, q, NULL) == 0)
             return;
     }
-    question_end(q, "");
+    check_end(q, "");
 }
 
 void info_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     struct identity *id = NULL;
 
-    if (m->identity == NULL || m->membership.phase != MEMBERSHIP_OUT ||
-        host_check_identity(m, NULL) < 0 || identity_load(m->state_dir, &id, NULL) < 0) {
+    if (host_identity(calls->host) == NULL ||
+        host_membership(calls->host)->phase != MEMBERSHIP_OUT ||
+        host_check_identity(calls->host, NULL) < 0 ||
+        identity_load(calls->state_dir, &id, NULL) < 0) {
         answer_info(in, "");
         return;
     }
-    struct question *q = xcalloc(1, sizeof(*q));
+    struct member_check *q = xcalloc(1, sizeof(*q));
 
-    *q = (struct question){ .in = in, .id = id, .until_ms = loop_now_ms(m->loop) + ASK_MS };
+    *q = (struct member_check){ .in = in, .id = id, .until_ms = loop_now_ms(calls->loop) + ASK_MS };
     ask_next(q);
 }

@@ -1,8 +1,7 @@
 /* Handles calls for services' logs: `ctl service logs` opens a subscription and reads it, agents
  * ask which logs are wanted and publish them. managerd/logs decides which call gets what. */
-#include "managerd/calls/calls.h"
+#include "managerd/calls/internal.h"
 #include "managerd/dispatcher/dispatcher.h"
-#include "managerd/host/host.h"
 #include "managerd/logs/broker.h"
 
 enum { LOGS_WAIT_MS_MAX = 300 * 1000, LOGS_SCAN_MS = 200 };
@@ -19,33 +18,34 @@ static struct log_call log_call_of(struct incoming *in, const struct core_env *e
 
 void logs_open_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
-    struct core_env env = manager_env(m);
+    struct calls *calls = calls_of(in);
+    struct core_env env = replica_env(calls->replica);
     Skep__LogsOpenResponse answer = SKEP__LOGS_OPEN_RESPONSE__INIT;
     struct id id;
     struct err e = { 0 };
-    int rc = log_broker_open(m->logs, &env, (const Skep__LogsOpenRequest *)in->request, &id, &e);
+    int rc =
+        log_broker_open(calls->logs, &env, (const Skep__LogsOpenRequest *)in->request, &id, &e);
 
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
     answer.subscription_id = id.s;
-    m->calls->logs_due_ms = 0;
+    calls->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
 }
 
 void logs_read_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__LogsReadRequest *req = (const Skep__LogsReadRequest *)in->request;
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     struct log_call c = log_call_of(in, &env, req->wait_ms);
     Skep__LogsReadResponse answer = SKEP__LOGS_READ_RESPONSE__INIT;
     struct err e = { 0 };
     int rc = req->renew_id[0] != '\0'
-                 ? log_broker_renew(m->logs, &env, req->renew_id, &e)
-                 : log_broker_read(m->logs, &c, req->subscription_id, &answer, &e);
+                 ? log_broker_renew(calls->logs, &env, req->renew_id, &e)
+                 : log_broker_read(calls->logs, &c, req->subscription_id, &answer, &e);
 
     if (rc < 0)
         incoming_fail(in, rc, &e);
@@ -55,23 +55,24 @@ void logs_read_call(struct incoming *in)
 
 static int check_session(const struct incoming *in, const char *session_id, struct err *e)
 {
-    if (!dispatcher_session_valid(in->manager->dispatcher, in->caller.node_id, session_id))
+    if (!dispatcher_session_valid(replica_dispatcher(calls_of(in)->replica), in->caller.node_id,
+                                  session_id))
         return err_set(e, ERR_STALE, "session invalid: register again");
     return 0;
 }
 
 void log_subscriptions_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__LogSubscriptionsRequest *req = (const Skep__LogSubscriptionsRequest *)in->request;
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     struct log_call c = log_call_of(in, &env, req->wait_ms);
     Skep__LogSubscriptionsResponse answer;
     struct err e = { 0 };
     int rc = check_session(in, req->session_id, &e);
 
     if (rc == 0)
-        rc = log_broker_listen(m->logs, &c, req->since, &answer, &e);
+        rc = log_broker_listen(calls->logs, &c, req->since, &answer, &e);
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else if (rc != LOGS_PARKED)
@@ -80,21 +81,21 @@ void log_subscriptions_call(struct incoming *in)
 
 void log_publish_call(struct incoming *in)
 {
-    struct manager *m = in->manager;
+    struct calls *calls = calls_of(in);
     const Skep__LogPublishRequest *req = (const Skep__LogPublishRequest *)in->request;
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     struct log_call c = log_call_of(in, &env, 0);
     Skep__LogPublishResponse answer;
     struct err e = { 0 };
     int rc = check_session(in, req->session_id, &e);
 
     if (rc == 0)
-        rc = log_broker_publish(m->logs, &c, req, &answer, &e);
+        rc = log_broker_publish(calls->logs, &c, req, &answer, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
-    m->calls->logs_due_ms = 0;
+    calls->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
 }
 
@@ -106,36 +107,36 @@ static void fail_stale(struct incoming *in)
     incoming_fail(in, -ERR_STALE, &e);
 }
 
-void log_calls_run(struct manager *m)
+void log_calls_run(struct calls *calls)
 {
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(calls->replica);
     struct log_due due;
     void *displaced;
 
-    if (!m->leading || env.now_ms < m->calls->logs_due_ms)
+    if (!replica_leading(calls->replica) || env.now_ms < calls->logs_due_ms)
         return;
-    m->calls->logs_due_ms = env.now_ms + LOGS_SCAN_MS;
-    while (log_broker_take_returned(m->logs, &displaced))
+    calls->logs_due_ms = env.now_ms + LOGS_SCAN_MS;
+    while (log_broker_take_returned(calls->logs, &displaced))
         fail_stale(displaced);
     for (;;) {
         CLEANUP_ARENA struct arena arena = { 0 };
 
-        if (!log_broker_next_call(m->logs, &env, &arena, &due))
+        if (!log_broker_next_call(calls->logs, &env, &arena, &due))
             return;
         incoming_reply(due.call, due.is_read ? &due.read.base : &due.subscriptions.base);
     }
 }
 
-void log_calls_drop(struct manager *m)
+void log_calls_drop(struct calls *calls)
 {
     struct incoming *in;
 
-    while ((in = log_broker_take_call(m->logs)) != NULL) {
+    while ((in = log_broker_take_call(calls->logs)) != NULL) {
         if (in->method == SKEP__METHOD__METHOD_LOG_SUBSCRIPTIONS) {
-            agent_calls_send_on(in);
+            agent_calls_redirect(in);
         } else {
             fail_stale(in);
         }
     }
-    log_broker_clear(m->logs);
+    log_broker_clear(calls->logs);
 }

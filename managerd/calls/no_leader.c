@@ -3,15 +3,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "managerd/calls/calls.h"
-#include "managerd/host/host.h"
+#include "managerd/calls/internal.h"
 
 enum { REFUSAL_FRESH_MS = 30000 }; /* refusals are repeated with every election */
 
-bool calls_refused(const struct manager *m)
+bool calls_refused(const struct calls *calls)
 {
-    return m->membership.leaderless_ms != 0 && m->host->refused.ms != 0 &&
-           loop_now_ms(m->loop) - m->host->refused.ms < REFUSAL_FRESH_MS;
+    return host_membership(calls->host)->leaderless_ms != 0 &&
+           peers_last_refusal(calls->peers)->ms != 0 &&
+           loop_now_ms(calls->loop) - peers_last_refusal(calls->peers)->ms < REFUSAL_FRESH_MS;
 }
 
 /* The voters, as this manager hears them. */
@@ -21,24 +21,25 @@ struct voters {
     char missing[96];                 /* "m2 13 s ago, m3 never" */
 };
 
-static void add_missing(const struct manager *m, const struct raft_member *member, struct voters *v)
+static void add_missing(const struct calls *calls, const struct raft_member *member,
+                        struct voters *v)
 {
-    const Skep__Node *node = store_node(m->store, member->node_id.s);
+    const Skep__Node *node = store_node(replica_store(calls->replica), member->node_id.s);
     const char *name = node != NULL && node->description != NULL ? node->description->hostname : "";
-    uint64_t seen_ms = manager_last_contact(m, member->raft_id)->ms;
+    uint64_t seen_ms = replica_last_contact(calls->replica, member->raft_id)->ms;
     size_t used = strlen(v->missing);
     char since[32] = "never";
 
     if (seen_ms != 0)
         (void)snprintf(since, sizeof(since), "%lu s ago",
-                       (unsigned long)((loop_now_ms(m->loop) - seen_ms) / 1000));
+                       (unsigned long)((loop_now_ms(calls->loop) - seen_ms) / 1000));
     (void)snprintf(v->missing + used, sizeof(v->missing) - used, "%s%s %s", used > 0 ? ", " : "",
                    name[0] != '\0' ? name : member->address, since);
 }
 
-static struct voters count_voters(const struct manager *m)
+static struct voters count_voters(const struct calls *calls)
 {
-    const struct raft_config *config = raft_node_config(m->raft);
+    const struct raft_config *config = raft_node_config(replica_raft(calls->replica));
     struct voters v = { .count = raft_config_voter_count(config) };
 
     for (uint32_t i = 0; i < config->member_count; i++) {
@@ -46,36 +47,37 @@ static struct voters count_voters(const struct manager *m)
 
         if (member->role != RAFT_VOTER)
             continue;
-        if (!manager_hears(m, member->raft_id)) {
-            add_missing(m, member, &v);
+        if (!replica_hears(calls->replica, member->raft_id)) {
+            add_missing(calls, member, &v);
             continue;
         }
         v.online++;
-        if (member->raft_id != raft_node_id(m->raft) &&
-            manager_last_contact(m, member->raft_id)->incarnation != member->incarnation)
+        if (member->raft_id != raft_node_id(replica_raft(calls->replica)) &&
+            replica_last_contact(calls->replica, member->raft_id)->incarnation !=
+                member->incarnation)
             v.copied = member;
     }
     return v;
 }
 
 /* Each message fits into err's; `ctl info` lists all managers. */
-void calls_explain_no_leader(struct manager *m, struct err *e)
+void calls_explain_no_leader(struct calls *calls, struct err *e)
 {
     struct raft_status status;
 
-    if (m->raft == NULL || host_is_let_go(m)) {
+    if (replica_raft(calls->replica) == NULL || host_is_let_go(calls->host)) {
         (void)err_set(e, ERR_UNAVAILABLE,
                       "this manager is being demoted, leaving or stopping; ask another one");
         return;
     }
-    if (calls_refused(m)) {
+    if (calls_refused(calls)) {
         (void)err_set(e, ERR_UNAVAILABLE,
                       "This node has no leader: %s. If it was removed, run 'ctl swarm leave "
                       "--force' here, then join again",
-                      m->host->refused.why);
+                      peers_last_refusal(calls->peers)->why);
         return;
     }
-    raft_node_status(m->raft, &status);
+    raft_node_status(replica_raft(calls->replica), &status);
     if (status.fenced) {
         (void)err_set(e, ERR_UNAVAILABLE,
                       "this manager's data is a copy or went back, so it waits for the others to "
@@ -83,7 +85,7 @@ void calls_explain_no_leader(struct manager *m, struct err *e)
                       "--force-new-cluster' here");
         return;
     }
-    const struct voters v = count_voters(m);
+    const struct voters v = count_voters(calls);
 
     if (v.copied != NULL && v.count == 2)
         (void)err_set(e, ERR_UNAVAILABLE,

@@ -10,13 +10,12 @@
 
 #include "common/log.h"
 #include "common/recovery/unlock_key.h"
-#include "managerd/calls/calls.h"
-#include "managerd/host/host.h"
+#include "managerd/host/internal.h"
 #include "managerd/io/keyring.h"
 #include "proto/control.pb-c.h"
 
 struct key_change {
-    struct manager *manager;
+    struct host *host;
     bool locked;
     uint8_t key[UNLOCK_KEY_BYTES];
 };
@@ -24,13 +23,13 @@ struct key_change {
 static void on_keys_changed(void *ctx, int rc, uint64_t index)
 {
     struct key_change *k = ctx;
-    struct manager *m = k->manager;
+    struct host *host = k->host;
 
     (void)index; /* a change of keys is no log entry */
-    m->host->keys_in_flight = false;
+    host->keys_in_flight = false;
     if (rc == 0) {
-        m->has_unlock_key = k->locked;
-        memcpy(m->unlock_key, k->key, sizeof(k->key));
+        host->has_unlock_key = k->locked;
+        memcpy(host->unlock_key, k->key, sizeof(k->key));
         log_info("autolock.keys", "locked=%s", k->locked ? "yes" : "no");
     } else if (rc != -ERR_CANCELED) {
         log_warn("autolock.keys", "error=\"%s\" next=\"tried again\"", err_str(rc));
@@ -38,35 +37,35 @@ static void on_keys_changed(void *ctx, int rc, uint64_t index)
     explicit_bzero(k, sizeof(*k));
     free(k);
     if (rc == 0)
-        autolock_follow(m); /* the store's key may have changed meanwhile */
+        autolock_follow(host); /* the store's key may have changed meanwhile */
 }
 
-void autolock_follow(struct manager *m)
+void autolock_follow(struct host *host)
 {
-    const Skep__Cluster *cluster = store_cluster(m->store);
+    const Skep__Cluster *cluster = store_cluster(replica_store(host->replica));
 
-    if (cluster == NULL || m->raft == NULL || m->host->keys_in_flight ||
-        cluster->unlock_key_version <= raft_node_unlock_version(m->raft))
+    if (cluster == NULL || replica_raft(host->replica) == NULL || host->keys_in_flight ||
+        cluster->unlock_key_version <= raft_node_unlock_version(replica_raft(host->replica)))
         return;
     struct key_change *k = xcalloc(1, sizeof(*k));
 
-    k->manager = m;
+    k->host = host;
     k->locked = cluster->unlock_key.len == sizeof(k->key);
     if (k->locked)
         memcpy(k->key, cluster->unlock_key.data, sizeof(k->key));
     struct raft_node_keys keys = { .unlock_key = k->locked ? k->key : NULL,
                                    .unlock_key_version = cluster->unlock_key_version };
 
-    m->host->keys_in_flight = true;
-    raft_node_change_keys(m->raft, &keys, on_keys_changed, k);
+    host->keys_in_flight = true;
+    raft_node_change_keys(replica_raft(host->replica), &keys, on_keys_changed, k);
 }
 
 /* Checks the unlock key of a manager without a valid identity, which cannot start.
  * --force-new-cluster uses the key later, to issue a new identity from the disk. */
-static int keep_key(const struct manager *m, struct err *e)
+static int keep_key(const struct host *host, struct err *e)
 {
-    struct disk_options o = { .path = m->raft_dir, .read_only = true };
-    struct keyring_options k = { .unlock_key = m->unlock_key };
+    struct disk_options o = { .path = host->raft_dir, .read_only = true };
+    struct keyring_options k = { .unlock_key = host->unlock_key };
     struct keyring *keyring = NULL;
     struct disk *disk = NULL;
     int rc = disk_open(&o, &disk, e);
@@ -80,25 +79,24 @@ static int keep_key(const struct manager *m, struct err *e)
     return rc;
 }
 
-void swarm_unlock_call(struct incoming *in)
+void host_unlock_call(struct host *host, struct incoming *in)
 {
-    struct manager *m = in->manager;
     const Skep__SwarmUnlockRequest *req = (const Skep__SwarmUnlockRequest *)in->request;
     struct err e = { 0 };
     int rc = 0;
 
-    bool waits = host_check_identity(m, NULL) < 0;
+    bool waits = host_check_identity(host, NULL) < 0;
 
-    if (m->identity == NULL && !waits)
+    if (host->identity == NULL && !waits)
         rc = err_set(&e, ERR_PRECONDITION, "this node is not part of a swarm");
-    else if (m->membership.phase != MEMBERSHIP_LOCKED && !waits)
+    else if (host->membership.phase != MEMBERSHIP_LOCKED && !waits)
         rc = err_set(&e, ERR_PRECONDITION, "swarm is not locked");
     else
-        rc = unlock_key_parse(req->key, m->unlock_key, &e);
+        rc = unlock_key_parse(req->key, host->unlock_key, &e);
     if (rc == 0) {
-        m->has_unlock_key = true;
-        rc = waits ? keep_key(m, &e) : host_activate(m, RAFT_NODE_EXISTING, &e);
-        m->has_unlock_key = rc == 0;
+        host->has_unlock_key = true;
+        rc = waits ? keep_key(host, &e) : host_activate(host, RAFT_NODE_EXISTING, &e);
+        host->has_unlock_key = rc == 0;
     }
     if (rc == -ERR_PERMISSION)
         (void)err_set(&e, ERR_PERMISSION,
@@ -108,6 +106,6 @@ void swarm_unlock_call(struct incoming *in)
         incoming_fail(in, rc, &e);
         return;
     }
-    log_info("autolock.unlocked", "directory=%s", m->raft_dir);
+    log_info("autolock.unlocked", "directory=%s", host->raft_dir);
     incoming_reply(in, NULL);
 }

@@ -3,30 +3,29 @@
  * uses. */
 #include <string.h>
 
-#include "common/log.h"
 #include "common/identity/renew.h"
+#include "common/log.h"
 #include "managerd/ca/rotation.h"
-#include "managerd/calls/calls.h"
-#include "managerd/host/host.h"
+#include "managerd/host/internal.h"
 
 enum { TELL_CALL_MS = 1000 };
 
-static Skep__CertificateRoots own_roots(const struct manager *m)
+static Skep__CertificateRoots own_roots(const struct host *host)
 {
     Skep__CertificateRoots roots = SKEP__CERTIFICATE_ROOTS__INIT;
 
-    roots.signer = m->identity->roots.signer;
-    roots.trusted = m->identity->roots.trusted;
+    roots.signer = host->identity->roots.signer;
+    roots.trusted = host->identity->roots.trusted;
     return roots;
 }
 
-bool certificate_of_other_root(const struct manager *m)
+bool certificate_of_other_root(const struct host *host)
 {
-    if (m->identity == NULL)
+    if (host->identity == NULL)
         return false;
-    const Skep__CertificateRoots roots = own_roots(m);
+    const Skep__CertificateRoots roots = own_roots(host);
 
-    return !ca_roots_wanted(store_cluster(m->store), &roots);
+    return !ca_roots_wanted(store_cluster(replica_store(host->replica)), &roots);
 }
 
 /* ---- renewing ---- */
@@ -43,23 +42,25 @@ static void on_renewed(void *ctx, int rc, const struct err *e)
 }
 
 /* Asks the leader, else any other manager; a leader asks itself. */
-void certificate_renew(struct manager *m, const char *from)
+void certificate_renew(struct host *host, const char *from)
 {
     char own[MANAGER_ADDRESS_MAX];
     struct err e = { 0 };
     const char *address = from;
 
     if (address[0] == '\0')
-        address = m->leading ? address_local(m->listen, own) : peers_leader_address(m);
+        address = replica_leading(host->replica) ? address_local(host->listen, own)
+                                                 : replica_leader_address(host->replica);
     if (address[0] == '\0')
-        address = identity_manager(m->identity, m->host->renew_next++);
-    if (address != NULL && !m->leading && strcmp(address, m->advertise) == 0)
+        address = identity_manager(host->identity, host->renew_next++);
+    if (address != NULL && !replica_leading(host->replica) && strcmp(address, host->advertise) == 0)
         /* this host is in the list itself */
-        address = identity_manager(m->identity, m->host->renew_next++);
-    struct rpc_client *client = address != NULL ? host_client(m, address, &e) : NULL;
+        address = identity_manager(host->identity, host->renew_next++);
+    struct rpc_client *client = address != NULL ? host_client(host, address, &e) : NULL;
 
-    if (client == NULL || renew_start(client, m->state_dir, m->identity, on_renewed, m, &e) < 0)
-        on_renewed(m, -ERR_UNAVAILABLE, &e);
+    if (client == NULL ||
+        renew_start(client, host->state_dir, host->identity, on_renewed, host, &e) < 0)
+        on_renewed(host, -ERR_UNAVAILABLE, &e);
 }
 
 /* ---- the root rotates ---- */
@@ -69,23 +70,23 @@ static void on_roots_told(void *ctx, int rc, const Skep__Response *response, con
     (void)ctx, (void)rc, (void)response, (void)e; /* repeated until the store has it */
 }
 
-void certificate_tell_roots(struct manager *m)
+void certificate_tell_roots(struct host *host)
 {
-    if (m->membership.phase != MEMBERSHIP_ACTIVE)
+    if (host->membership.phase != MEMBERSHIP_ACTIVE)
         return;
-    Skep__CertificateRoots roots = own_roots(m);
+    Skep__CertificateRoots roots = own_roots(host);
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_CERTIFICATE_ROOTS,
                              .body = &roots.base,
                              .deadline_ms = TELL_CALL_MS };
-    const char *leader = peers_leader_address(m);
+    const char *leader = replica_leader_address(host->replica);
 
-    if (!ca_roots_news(m->store, m->identity->tls.node.s, &roots))
+    if (!ca_roots_news(replica_store(host->replica), host->identity->tls.node.s, &roots))
         return;
-    if (m->leading) {
-        ca_calls_note_roots(m, m->identity->tls.node.s, &roots);
+    if (replica_leading(host->replica)) {
+        replica_note_roots(host->replica, host->identity->tls.node.s, &roots);
         return;
     }
-    struct rpc_client *client = leader[0] != '\0' ? peers_client(m, leader, NULL) : NULL;
-    if (client != NULL && rpc_call_start(client, &r, on_roots_told, m, NULL) < 0)
+    struct rpc_client *client = leader[0] != '\0' ? peers_client(host->peers, leader, NULL) : NULL;
+    if (client != NULL && rpc_call_start(client, &r, on_roots_told, host, NULL) < 0)
         return; /* repeated in a second */
 }

@@ -6,7 +6,7 @@
 
 #include "common/log.h"
 #include "common/message.h"
-#include "managerd/host/host.h"
+#include "managerd/host/internal.h"
 
 enum {
     LEAVING_MS = 8 * 1000, /* most tasks stop within this time */
@@ -16,7 +16,7 @@ enum {
 };
 
 struct leaving {
-    struct manager *manager; /* NULL: ended, except for a call in flight */
+    struct host *host; /* NULL: ended, except for a call in flight */
     leaving_done_fn *done;
     struct identity *id; /* with the managers' current addresses */
     char address[MANAGER_ADDRESS_MAX];
@@ -29,34 +29,34 @@ struct leaving {
 
 static void end(struct leaving *l)
 {
-    loop_timer_cancel(l->manager->loop, &l->timer);
-    l->manager->host->leaving = NULL;
-    l->manager = NULL;
+    loop_timer_cancel(l->host->loop, &l->timer);
+    l->host->leaving = NULL;
+    l->host = NULL;
     identity_free(l->id);
     if (!l->asking)
         free(l);
 }
 
-void leaving_cancel(struct manager *m)
+void leaving_cancel(struct host *host)
 {
-    if (m->host->leaving != NULL)
-        end(m->host->leaving);
+    if (host->leaving != NULL)
+        end(host->leaving);
 }
 
 static void finish(struct leaving *l)
 {
-    struct manager *m = l->manager;
+    struct host *host = l->host;
     leaving_done_fn *done = l->done;
 
     end(l);
-    done(m);
+    done(host);
 }
 
 static void ask(void *ctx, uint64_t now_ms);
 
 static void ask_later(struct leaving *l, uint64_t wait_ms)
 {
-    loop_timer_set(l->manager->loop, &l->timer, loop_now_ms(l->manager->loop) + wait_ms, ask, l);
+    loop_timer_set(l->host->loop, &l->timer, loop_now_ms(l->host->loop) + wait_ms, ask, l);
 }
 
 static void ask_another(struct leaving *l, const char *leader)
@@ -81,7 +81,7 @@ static uint32_t tasks_left(const Skep__Response *response)
 
 static void take_answer(struct leaving *l, uint32_t tasks)
 {
-    uint64_t now_ms = loop_now_ms(l->manager->loop);
+    uint64_t now_ms = loop_now_ms(l->host->loop);
 
     if (!l->heard)
         l->until_ms = now_ms + LEAVING_MS;
@@ -99,7 +99,7 @@ static void on_answer(void *ctx, int rc, const Skep__Response *response, const s
     struct leaving *l = ctx;
 
     l->asking = false;
-    if (l->manager == NULL) {
+    if (l->host == NULL) {
         free(l);
     } else if (rc == 0) {
         take_answer(l, tasks_left(response));
@@ -130,7 +130,7 @@ static void ask(void *ctx, uint64_t now_ms)
     }
     req.leaving = true;
     req.left = l->left;
-    struct rpc_client *client = host_client(l->manager, l->address, NULL);
+    struct rpc_client *client = host_client(l->host, l->address, NULL);
     l->asking = client != NULL && rpc_call_start(client, &r, on_answer, l, NULL) == 0;
     if (!l->asking) {
         l->silent_count++;
@@ -138,21 +138,21 @@ static void ask(void *ctx, uint64_t now_ms)
     }
 }
 
-void leaving_start(struct manager *m, leaving_done_fn *done)
+void leaving_start(struct host *host, leaving_done_fn *done)
 {
-    const char *leader = peers_leader_address(m);
+    const char *leader = replica_leader_address(host->replica);
     struct identity *id = NULL;
 
-    if (identity_load(m->state_dir, &id, NULL) < 0) {
-        done(m);
+    if (identity_load(host->state_dir, &id, NULL) < 0) {
+        done(host);
         return;
     }
     struct leaving *l = xcalloc(1, sizeof(*l));
 
     *l = (struct leaving){
-        .manager = m, .done = done, .id = id, .until_ms = loop_now_ms(m->loop) + SILENCE_MS
+        .host = host, .done = done, .id = id, .until_ms = loop_now_ms(host->loop) + SILENCE_MS
     };
-    m->host->leaving = l;
+    host->leaving = l;
     ask_another(l, leader);
     ask_later(l, 0);
 }

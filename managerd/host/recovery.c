@@ -5,8 +5,8 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "managerd/ca/expired.h"
-#include "managerd/host/founder.h"
-#include "managerd/host/host.h"
+#include "managerd/host/internal.h"
+#include "managerd/local/founder.h"
 #include "proto/ca.pb-c.h"
 
 #define MINUTE_NS (60LL * 1000000000)
@@ -24,21 +24,22 @@ struct recovery {
     uint32_t requests; /* in that second */
 };
 
-void recovery_close(struct manager *m)
+void recovery_close(struct host *host)
 {
-    struct recovery *r = TAKE_PTR(m->host->recovery);
+    struct recovery *r = TAKE_PTR(host->recovery);
 
     if (r == NULL)
         return;
-    loop_timer_cancel(m->loop, &r->end);
+    loop_timer_cancel(host->loop, &r->end);
     if (r->disk != NULL)
         store_free(r->disk);
     free(r);
 }
 
-static bool has_leader(const struct manager *m)
+static bool has_leader(const struct host *host)
 {
-    return peers_leader_address(m)[0] != '\0' && store_cluster(m->store) != NULL;
+    return replica_leader_address(host->replica)[0] != '\0' &&
+           store_cluster(replica_store(host->replica)) != NULL;
 }
 
 /* ---- the operator's call ---- */
@@ -50,23 +51,23 @@ static void on_end(void *ctx, uint64_t now_ms)
     recovery_close(ctx);
 }
 
-static int check_request(const struct manager *m, int64_t duration_ns, struct err *e)
+static int check_request(const struct host *host, int64_t duration_ns, struct err *e)
 {
     if (duration_ns < 0 || duration_ns > DURATION_NS_MAX)
         return err_set(e, ERR_INVALID, "--duration must be between 0s and 168h");
-    if (m->identity == NULL || m->identity->tls.role != TLS_ROLE_MANAGER ||
-        !raft_node_exists(m->raft_dir))
+    if (host->identity == NULL || host->identity->tls.role != TLS_ROLE_MANAGER ||
+        !raft_node_exists(host->raft_dir))
         return err_set(e, ERR_PRECONDITION,
                        "this node is not a swarm manager; run 'ctl swarm renew' on one");
-    if (m->host->swarm != NULL)
+    if (host->swarm != NULL)
         return err_set(e, ERR_BUSY, "this host is joining, starting or leaving a swarm");
-    if (m->membership.phase == MEMBERSHIP_LOCKED)
+    if (host->membership.phase == MEMBERSHIP_LOCKED)
         return err_set(e, ERR_PRECONDITION,
                        "this manager's data is locked; run 'ctl swarm unlock' first");
     return 0;
 }
 
-static int renew_own(struct manager *m, const struct store *disk, const struct founder *o,
+static int renew_own(struct host *host, const struct store *disk, const struct founder *o,
                      struct err *e)
 {
     const Skep__Node *node = store_node(disk, o->node.s);
@@ -78,65 +79,64 @@ static int renew_own(struct manager *m, const struct store *disk, const struct f
     int rc = founder_renew_from(disk, o, e);
 
     if (rc == 0)
-        rc = identity_load(m->state_dir, &id, e);
+        rc = identity_load(host->state_dir, &id, e);
     if (rc == 0)
-        host_set_identity(m, id);
+        host_set_identity(host, id);
     return rc;
 }
 
 /* Reads the store from the disk, for which Raft has to stop, and starts with a valid certificate.
  */
-static int restart(struct manager *m, struct store *disk, struct err *e)
+static int restart(struct host *host, struct store *disk, struct err *e)
 {
-    struct founder o = { .state_dir = m->state_dir,
-                         .advertise = m->advertise,
+    struct founder o = { .state_dir = host->state_dir,
+                         .advertise = host->advertise,
                          .now_ns = clock_wall_ns(),
                          .life_ns = PROVISIONAL_NS };
 
-    host_deactivate(m);
-    int rc = founder_load_store(&o, m->has_unlock_key ? m->unlock_key : NULL, disk, e);
+    host_deactivate(host);
+    int rc = founder_load_store(&o, host->has_unlock_key ? host->unlock_key : NULL, disk, e);
 
     if (rc == -ERR_PRECONDITION)
         return err_set(e, ERR_PRECONDITION,
                        "this manager's data is locked; run 'ctl swarm unlock' first");
-    if (rc == 0 && o.now_ns >= m->identity->tls.not_after_ns)
-        rc = renew_own(m, disk, &o, e);
-    return rc < 0 ? rc : host_activate(m, RAFT_NODE_EXISTING, e);
+    if (rc == 0 && o.now_ns >= host->identity->tls.not_after_ns)
+        rc = renew_own(host, disk, &o, e);
+    return rc < 0 ? rc : host_activate(host, RAFT_NODE_EXISTING, e);
 }
 
-static int open_for(struct manager *m, int64_t duration_ns, struct err *e)
+static int open_for(struct host *host, int64_t duration_ns, struct err *e)
 {
     struct recovery *r = xcalloc(1, sizeof(*r));
 
-    m->host->recovery = r;
-    if (!has_leader(m)) {
+    host->recovery = r;
+    if (!has_leader(host)) {
         r->disk = store_new();
-        int rc = restart(m, r->disk, e);
+        int rc = restart(host, r->disk, e);
 
         if (rc < 0) {
-            recovery_close(m);
-            m->host->identity_stamp = 0; /* the next tick starts as before, if it can */
+            recovery_close(host);
+            host->identity_stamp = 0; /* the next tick starts as before, if it can */
             return rc;
         }
     }
     log_warn("recovery.open", "seconds=%lld next=\"nodes with expired certificates get new ones\"",
              (long long)(duration_ns / 1000000000));
-    loop_timer_set(m->loop, &r->end, loop_now_ms(m->loop) + (uint64_t)duration_ns / 1000000, on_end,
-                   m);
+    loop_timer_set(host->loop, &r->end, loop_now_ms(host->loop) + (uint64_t)duration_ns / 1000000,
+                   on_end, host);
     return 0;
 }
 
-void swarm_renew_call(struct incoming *in)
+void host_renew_call(struct host *host, struct incoming *in)
 {
-    struct manager *m = in->manager;
     int64_t duration_ns = ((const Skep__SwarmRenewRequest *)in->request)->duration;
     struct err e = { 0 };
-    int rc = check_request(m, duration_ns, &e);
+    int rc = check_request(host, duration_ns, &e);
 
     if (rc == 0)
-        recovery_close(m);
+        recovery_close(host);
     if (rc == 0 && duration_ns > 0)
-        rc = open_for(m, duration_ns, &e);
+        rc = open_for(host, duration_ns, &e);
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else
@@ -145,19 +145,20 @@ void swarm_renew_call(struct incoming *in)
 
 /* ---- nodes' calls ---- */
 
-static int admit(struct manager *m, struct err *e)
+static int admit(struct host *host, struct err *e)
 {
-    struct recovery *r = m->host->recovery;
-    uint64_t second = loop_now_ms(m->loop) / 1000;
+    struct recovery *r = host->recovery;
+    uint64_t second = loop_now_ms(host->loop) / 1000;
 
     if (r == NULL)
         return err_set(e, ERR_PERMISSION, "the manager at %s does not accept expired certificates",
-                       m->advertise);
+                       host->advertise);
     r->requests = second == r->second ? r->requests + 1 : 1;
     r->second = second;
     if (r->requests > REQUESTS_PER_SECOND_MAX)
         return err_set(e, ERR_RATE, "too many nodes ask at once; try again");
-    if (r->disk != NULL && has_leader(m) && store_version(m->store) >= store_version(r->disk))
+    if (r->disk != NULL && has_leader(host) &&
+        store_version(replica_store(host->replica)) >= store_version(r->disk))
         store_free(TAKE_PTR(r->disk));
     return 0;
 }
@@ -168,14 +169,14 @@ static char *text_of(struct incoming *in, ProtobufCBinaryData bytes)
                         bytes.len > 0 ? (const char *)bytes.data : "");
 }
 
-static int issue(struct incoming *in, const struct store *s, const struct ca_issuer *issuer,
-                 struct buf *ret_pem, struct err *e)
+static int issue(struct host *host, struct incoming *in, const struct store *s,
+                 const struct ca_issuer *issuer, struct buf *ret_pem, struct err *e)
 {
     const Skep__CertificateRecoverRequest *req =
         (const Skep__CertificateRecoverRequest *)in->request;
     const char *csr = text_of(in, req->csr_pem);
     struct ca_expired x = { .now_ns = clock_wall_ns(),
-                            .leader = s == in->manager->store && has_leader(in->manager) };
+                            .leader = s == replica_store(host->replica) && has_leader(host) };
     struct x509_issue o = { .csr_pem = csr, .csr_size = strlen(csr), .now_ns = x.now_ns };
     int rc = x509_check_holder(text_of(in, req->certificate_pem), issuer->trust_pem, csr,
                                &x.certificate, e);
@@ -196,10 +197,10 @@ static int issue(struct incoming *in, const struct store *s, const struct ca_iss
     return rc;
 }
 
-static int answer_recover(struct incoming *in, struct err *e)
+static int answer_recover(struct host *host, struct incoming *in, struct err *e)
 {
-    struct manager *m = in->manager;
-    const struct store *s = m->host->recovery->disk != NULL ? m->host->recovery->disk : m->store;
+    const struct store *s =
+        host->recovery->disk != NULL ? host->recovery->disk : replica_store(host->replica);
     const Skep__Cluster *cluster = store_cluster(s);
     Skep__CertificateRenewResponse answer = SKEP__CERTIFICATE_RENEW_RESPONSE__INIT;
     CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX);
@@ -208,7 +209,7 @@ static int answer_recover(struct incoming *in, struct err *e)
     if (cluster == NULL || cluster->root_ca == NULL)
         return err_set(e, ERR_UNAVAILABLE, "this manager does not have the cluster's data yet");
     ca_issuer_init(&issuer, cluster->root_ca, cluster->next_root_ca);
-    int rc = issue(in, s, &issuer, &pem, e);
+    int rc = issue(host, in, s, &issuer, &pem, e);
 
     answer.certificate_pem = (ProtobufCBinaryData){ pem.size, pem.data };
     answer.root_ca_pem =
@@ -219,16 +220,16 @@ static int answer_recover(struct incoming *in, struct err *e)
     return rc;
 }
 
-void certificate_recover_call(struct incoming *in)
+void host_recover_call(struct host *host, struct incoming *in)
 {
     struct err e = { 0 };
-    int rc = admit(in->manager, &e);
+    int rc = admit(host, &e);
 
     if (rc == 0)
-        rc = answer_recover(in, &e);
+        rc = answer_recover(host, in, &e);
     if (rc == 0)
         return;
-    if (manager_may_log(in->manager, REFUSED_RENEWAL))
+    if (refusal_may_log(&host->renewal_logged_ms, loop_now_ms(host->loop)))
         log_warn("recovery.refused", "from=%s error=\"%s\"", in->caller.address,
                  err_message(&e, rc));
     incoming_fail(in, rc, &e);

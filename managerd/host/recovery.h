@@ -11,10 +11,9 @@
 #ifndef SKEP_MANAGERD_HOST_RECOVERY_H
 #define SKEP_MANAGERD_HOST_RECOVERY_H
 
-#include "managerd/calls/calls.h"
+#include "managerd/host/host.h"
 
-handler_fn swarm_renew_call, certificate_recover_call;
 /* Ends the permission, if there is one. */
-void recovery_close(struct manager *m);
+void recovery_close(struct host *host);
 
 #endif

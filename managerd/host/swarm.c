@@ -6,18 +6,18 @@
 
 #include "common/log.h"
 #include "common/tls/x509.h"
-#include "managerd/host/address.h"
-#include "managerd/host/state.h"
+#include "managerd/local/address.h"
+#include "managerd/local/state.h"
 
 /* ---- tasks ---- */
 
-void swarm_end(struct manager *m)
+void swarm_end(struct host *host)
 {
-    struct swarm_task *t = m->host->swarm;
+    struct swarm_task *t = host->swarm;
 
-    m->host->swarm = NULL;
-    leaving_cancel(m);
-    loop_timer_cancel(m->loop, &t->timer);
+    host->swarm = NULL;
+    leaving_cancel(host);
+    loop_timer_cancel(host->loop, &t->timer);
     enrol_cancel(t->enrol);
     buf_deinit(&t->root_pem);
     if (t->root_key.data != NULL)
@@ -26,30 +26,30 @@ void swarm_end(struct manager *m)
     free(t);
 }
 
-void swarm_fail(struct manager *m, int rc, const struct err *e)
+void swarm_fail(struct host *host, int rc, const struct err *e)
 {
-    incoming_fail(m->host->swarm->in, rc, e);
-    swarm_end(m);
+    incoming_fail(host->swarm->in, rc, e);
+    swarm_end(host);
 }
 
 static void on_timeout(void *ctx, uint64_t now_ms);
 
-void swarm_set_timeout(struct manager *m, uint64_t in_ms)
+void swarm_set_timeout(struct host *host, uint64_t in_ms)
 {
-    loop_timer_set(m->loop, &m->host->swarm->timer, loop_now_ms(m->loop) + in_ms, on_timeout, m);
+    loop_timer_set(host->loop, &host->swarm->timer, loop_now_ms(host->loop) + in_ms, on_timeout,
+                   host);
 }
 
-bool swarm_is_at(const struct manager *m, enum swarm_step step)
+bool swarm_is_at(const struct host *host, enum swarm_step step)
 {
-    return m->host->swarm != NULL && m->host->swarm->step == step;
+    return host->swarm != NULL && host->swarm->step == step;
 }
 
-struct swarm_task *swarm_begin(struct incoming *in, enum swarm_step step)
+struct swarm_task *swarm_begin(struct host *host, struct incoming *in, enum swarm_step step)
 {
-    struct manager *m = in->manager;
     struct err e = { 0 };
 
-    if (m->host->swarm != NULL) {
+    if (host->swarm != NULL) {
         (void)err_set(&e, ERR_BUSY, "this host is already joining, starting or leaving a swarm");
         incoming_fail(in, -ERR_BUSY, &e);
         return NULL;
@@ -60,23 +60,22 @@ struct swarm_task *swarm_begin(struct incoming *in, enum swarm_step step)
     t->step = step;
     buf_init(&t->root_pem, X509_PEM_BYTES_MAX);
     buf_init(&t->root_key, X509_PEM_BYTES_MAX);
-    m->host->swarm = t;
-    swarm_set_timeout(m, SWARM_STEP_MS_MAX);
+    host->swarm = t;
+    swarm_set_timeout(host, SWARM_STEP_MS_MAX);
     return t;
 }
 
-bool swarm_refuse_member(struct incoming *in)
+bool swarm_refuse_member(struct host *host, struct incoming *in)
 {
-    struct manager *m = in->manager;
     struct err e = { 0 };
     int rc = 0;
 
-    if (m->identity != NULL)
+    if (host->identity != NULL)
         rc = err_set(&e, ERR_PRECONDITION,
                      "This node is already part of a swarm. Use \"ctl swarm leave\" to leave this "
                      "swarm and join another one.");
     else
-        rc = host_check_identity(m, &e);
+        rc = host_check_identity(host, &e);
     if (rc < 0)
         incoming_fail(in, rc, &e);
     return rc < 0;
@@ -84,10 +83,10 @@ bool swarm_refuse_member(struct incoming *in)
 
 /* ---- addresses ---- */
 
-int swarm_set_addresses(struct manager *m, const char *listen, const char *advertise,
+int swarm_set_addresses(struct host *host, const char *listen, const char *advertise,
                         const char *toward, struct err *e)
 {
-    char host[MANAGER_ADDRESS_MAX];
+    char ip[MANAGER_ADDRESS_MAX];
     unsigned port = ADDRESS_PORT;
     int rc = 0;
 
@@ -96,65 +95,65 @@ int swarm_set_addresses(struct manager *m, const char *listen, const char *adver
             e, ERR_INVALID,
             "advertise-addr: 0.0.0.0 cannot be reached by others; give this host's address");
     if (listen[0] != '\0')
-        rc = address_complete(listen, port, m->listen, e);
-    if (rc == 0 && m->listen[0] != '\0')
-        rc = address_split(m->listen, host, &port, e);
+        rc = address_complete(listen, port, host->listen, e);
+    if (rc == 0 && host->listen[0] != '\0')
+        rc = address_split(host->listen, ip, &port, e);
     if (rc < 0)
         return err_wrap(e, rc, "listen-addr");
     if (advertise[0] != '\0') {
-        rc = address_complete(advertise, port, m->advertise, e);
+        rc = address_complete(advertise, port, host->advertise, e);
         if (rc < 0)
             return err_wrap(e, rc, "advertise-addr");
     }
-    return address_settle(m->listen, m->advertise, toward, e);
+    return address_settle(host->listen, host->advertise, toward, e);
 }
 
-int swarm_set_free_addresses(struct manager *m, const char *listen, const char *advertise,
+int swarm_set_free_addresses(struct host *host, const char *listen, const char *advertise,
                              const char *toward, struct err *e)
 {
-    int rc = swarm_set_addresses(m, listen, advertise, toward, e);
+    int rc = swarm_set_addresses(host, listen, advertise, toward, e);
 
     if (rc < 0)
         return rc;
-    rc = address_check_listen(m->listen, e);
+    rc = address_check_listen(host->listen, e);
     return rc < 0 ? err_wrap(e, rc, "listen-addr") : 0;
 }
 
 /* ---- identity ---- */
 
-int swarm_load_identity(struct manager *m, struct err *e)
+int swarm_load_identity(struct host *host, struct err *e)
 {
     struct identity *id = NULL;
-    int rc = identity_load(m->state_dir, &id, e);
+    int rc = identity_load(host->state_dir, &id, e);
 
     if (rc == 0)
-        host_set_identity(m, id);
+        host_set_identity(host, id);
     return rc;
 }
 
 static void on_sealed(void *ctx, int rc, char *const *missing, size_t count);
 
-bool swarm_waits_for_keys(struct manager *m)
+bool swarm_waits_for_keys(struct host *host)
 {
-    const struct autolock_settle o = { .done = on_sealed, .ctx = m };
+    const struct autolock_settle o = { .done = on_sealed, .ctx = host };
 
-    return !m->host->swarm->sealed && autolock_settle(m, &o);
+    return !host->swarm->sealed && host_settle_keys(host, &o);
 }
 
-void swarm_undo(struct manager *m)
+void swarm_undo(struct host *host)
 {
     struct err e = { 0 };
 
-    host_deactivate(m);
-    if ((raft_node_exists(m->raft_dir) && raft_node_wipe(m->raft_dir, &e) < 0) ||
-        identity_remove(m->state_dir, &e) < 0)
+    host_deactivate(host);
+    if ((raft_node_exists(host->raft_dir) && raft_node_wipe(host->raft_dir, &e) < 0) ||
+        identity_remove(host->state_dir, &e) < 0)
         log_error("swarm.undo", "error=\"%s\" remedy=\"run ctl swarm leave --force\"", e.message);
-    state_end_init(m->state_dir);
-    host_set_identity(m, NULL);
-    host_reset_addresses(m);
+    state_end_init(host->state_dir);
+    host_set_identity(host, NULL);
+    host_reset_addresses(host);
 }
 
-int swarm_save_data_path(struct manager *m, const char *given, struct err *e)
+int swarm_save_data_path(struct host *host, const char *given, struct err *e)
 {
     char ip[MANAGER_ADDRESS_MAX] = "";
     int rc = given[0] != '\0' ? address_data_path(given, ip, e) : 0;
@@ -165,34 +164,34 @@ int swarm_save_data_path(struct manager *m, const char *given, struct err *e)
                  "public address of a NAT\"",
                  ip);
     return rc < 0 ? err_wrap(e, rc, "data-path-addr")
-                  : identity_save_data_path(m->state_dir, ip, e);
+                  : identity_save_data_path(host->state_dir, ip, e);
 }
 
 static void on_sealed(void *ctx, int rc, char *const *missing, size_t count)
 {
-    struct manager *m = ctx;
+    struct host *host = ctx;
 
     (void)missing;
-    if (rc < 0 || m->host->swarm == NULL)
+    if (rc < 0 || host->swarm == NULL)
         return; /* the task has ended, or ends with this host's part in the cluster */
     if (count > 0)
         log_warn("swarm.keys", "error=\"this disk is not sealed yet\" next=\"tried again\"");
-    m->host->swarm->sealed = true;
-    if (m->host->swarm->step == SWARM_INIT_COMMIT)
-        swarm_init_stored(m);
+    host->swarm->sealed = true;
+    if (host->swarm->step == SWARM_INIT_COMMIT)
+        swarm_init_stored(host);
     else
-        swarm_on_active(m);
+        swarm_on_active(host);
 }
 
 /* ---- the end ---- */
 
 static void on_timeout(void *ctx, uint64_t now_ms)
 {
-    struct manager *m = ctx;
+    struct host *host = ctx;
     struct err e = { 0 };
 
     (void)now_ms; /* the timer was for this */
-    switch (m->host->swarm->step) {
+    switch (host->swarm->step) {
     case SWARM_INIT_ELECTION:
     case SWARM_INIT_COMMIT:
         (void)err_set(&e, ERR_TIMEOUT,
@@ -208,24 +207,24 @@ static void on_timeout(void *ctx, uint64_t now_ms)
                       "continue in the background. Use \"ctl info\" to see the state.");
         break;
     case SWARM_LEAVE_TASKS:
-        leaving_cancel(m);
-        swarm_leave_raft(m);
+        leaving_cancel(host);
+        swarm_leave_raft(host);
         return;
     case SWARM_LEAVE_REMOVED:
-        swarm_leave_raft(m);
+        swarm_leave_raft(host);
         return;
     default:
         break;
     }
-    swarm_fail(m, -ERR_TIMEOUT, &e);
+    swarm_fail(host, -ERR_TIMEOUT, &e);
 }
 
-void swarm_free(struct manager *m)
+void swarm_free(struct host *host)
 {
-    if (m->host->swarm == NULL)
+    if (host->swarm == NULL)
         return;
     struct err e = { 0 };
 
     (void)err_set(&e, ERR_CANCELED, "managerd is shutting down");
-    swarm_fail(m, -ERR_CANCELED, &e);
+    swarm_fail(host, -ERR_CANCELED, &e);
 }

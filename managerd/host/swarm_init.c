@@ -8,9 +8,9 @@
 #include "managerd/ca/rotation.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
-#include "managerd/host/founder.h"
-#include "managerd/host/state.h"
 #include "managerd/host/swarm.h"
+#include "managerd/local/founder.h"
+#include "managerd/local/state.h"
 #include "managerd/roles/roles.h"
 
 static int make_root(struct swarm_task *t, int64_t now, struct err *e)
@@ -22,7 +22,7 @@ static int make_root(struct swarm_task *t, int64_t now, struct err *e)
     return rc;
 }
 
-static int make_own_certificate(struct manager *m, struct swarm_task *t, int64_t now, int64_t life,
+static int make_own_certificate(struct host *host, struct swarm_task *t, int64_t now, int64_t life,
                                 struct err *e)
 {
     Skep__RootCa root = SKEP__ROOT_CA__INIT;
@@ -31,13 +31,13 @@ static int make_own_certificate(struct manager *m, struct swarm_task *t, int64_t
     root.certificate_pem = (ProtobufCBinaryData){ t->root_pem.size, t->root_pem.data };
     root.key_pem = (ProtobufCBinaryData){ t->root_key.size, t->root_key.data };
     ca_issuer_init(&ca, &root, NULL);
-    const struct founder o = { .state_dir = m->state_dir,
-                               .advertise = m->advertise,
+    const struct founder o = { .state_dir = host->state_dir,
+                               .advertise = host->advertise,
                                .ca = &ca,
                                .now_ns = now,
                                .life_ns = life,
-                               .node = id_from_prng(&m->prng),
-                               .cluster = id_from_prng(&m->prng) };
+                               .node = id_from_prng(&host->prng),
+                               .cluster = id_from_prng(&host->prng) };
 
     int rc = founder_save_identity(&o, e);
 
@@ -45,162 +45,162 @@ static int make_own_certificate(struct manager *m, struct swarm_task *t, int64_t
     return rc;
 }
 
-void swarm_drop_unfinished(struct manager *m)
+void swarm_drop_unfinished(struct host *host)
 {
-    if (!m->leading || m->host->swarm != NULL || store_cluster(m->store) != NULL)
+    if (!replica_leading(host->replica) || host->swarm != NULL ||
+        store_cluster(replica_store(host->replica)) != NULL)
         return;
     log_warn("swarm.unfinished",
              "reason=\"this swarm was never made completely\" next=\"removed\"");
-    swarm_undo(m);
-    unattended_start(m);
+    swarm_undo(host);
+    host_start_unattended(host);
 }
 
 /* Issues a new certificate from this manager's own data, when its certificate has expired or is
  * lost. */
-static int renew_identity(struct manager *m, struct err *e)
+static int renew_identity(struct host *host, struct err *e)
 {
-    const struct founder o = { .state_dir = m->state_dir,
-                               .advertise = m->advertise,
+    const struct founder o = { .state_dir = host->state_dir,
+                               .advertise = host->advertise,
                                .now_ns = clock_wall_ns() };
-    int rc = founder_renew_identity(&o, m->has_unlock_key ? m->unlock_key : NULL, e);
+    int rc = founder_renew_identity(&o, host->has_unlock_key ? host->unlock_key : NULL, e);
 
     if (rc == -ERR_PRECONDITION)
         return err_set(e, ERR_PRECONDITION,
                        "this manager's data is locked; run 'ctl swarm unlock' first");
-    return rc < 0 ? rc : swarm_load_identity(m, e);
+    return rc < 0 ? rc : swarm_load_identity(host, e);
 }
 
 /* Tells whether this host has a cluster's data. A manager that is still joining has an empty
  * log. */
-static bool has_data(const struct manager *m)
+static bool has_data(const struct host *host)
 {
     struct raft_status status;
 
-    if (m->raft == NULL) /* renewing the identity reads the data first */
-        return raft_node_exists(m->raft_dir);
-    raft_node_status(m->raft, &status);
+    if (replica_raft(host->replica) == NULL) /* renewing the identity reads the data first */
+        return raft_node_exists(host->raft_dir);
+    raft_node_status(replica_raft(host->replica), &status);
     return status.last_index > 0;
 }
 
 /* Makes a new cluster of this manager alone, with its data, after the majority was lost for good. A
  * higher generation number keeps the former members out, should they come back. */
-static void force_new_cluster(struct incoming *in)
+static void force_new_cluster(struct host *host, struct incoming *in)
 {
-    struct manager *m = in->manager;
     const Skep__SwarmInitRequest *req = (const Skep__SwarmInitRequest *)in->request;
     struct err e = { 0 };
     int rc = 0;
 
-    if (!has_data(m) || (m->identity != NULL && m->identity->tls.role != TLS_ROLE_MANAGER))
+    if (!has_data(host) || (host->identity != NULL && host->identity->tls.role != TLS_ROLE_MANAGER))
         rc = err_set(&e, ERR_PRECONDITION,
                      "--force-new-cluster needs a manager's data on this host, and there is none");
-    else if (m->membership.phase == MEMBERSHIP_LOCKED)
+    else if (host->membership.phase == MEMBERSHIP_LOCKED)
         rc = err_set(&e, ERR_PRECONDITION,
                      "this manager's data is locked; run 'ctl swarm unlock' first");
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
-    struct swarm_task *t = swarm_begin(in, SWARM_INIT_ELECTION);
+    struct swarm_task *t = swarm_begin(host, in, SWARM_INIT_ELECTION);
     if (t == NULL)
         return;
     t->force_new = true;
     log_warn("swarm.force_new_cluster", "next=\"the other managers are out\"");
-    rc = swarm_set_addresses(m, req->listen_addr, req->advertise_addr, "192.0.2.1", &e);
+    rc = swarm_set_addresses(host, req->listen_addr, req->advertise_addr, "192.0.2.1", &e);
     if (rc == 0)
-        host_deactivate(m);
-    if (rc == 0 && (m->identity == NULL || host_check_identity(m, NULL) < 0))
-        rc = renew_identity(m, &e);
+        host_deactivate(host);
+    if (rc == 0 && (host->identity == NULL || host_check_identity(host, NULL) < 0))
+        rc = renew_identity(host, &e);
     if (rc == 0)
-        rc = host_activate(m, RAFT_NODE_FORCE_NEW, &e);
+        rc = host_activate(host, RAFT_NODE_FORCE_NEW, &e);
     if (rc < 0) {
-        swarm_fail(m, rc, &e);
-        host_resume(m);
+        swarm_fail(host, rc, &e);
+        host_resume(host);
     }
 }
 
-void swarm_init_call(struct incoming *in)
+void host_init_call(struct host *host, struct incoming *in)
 {
-    struct manager *m = in->manager;
     Skep__SwarmInitRequest *req = (Skep__SwarmInitRequest *)in->request;
     int64_t now = clock_wall_ns();
     struct err e = { 0 };
 
     if (req->force_new_cluster) {
-        force_new_cluster(in);
+        force_new_cluster(host, in);
         return;
     }
-    if (swarm_refuse_member(in))
+    if (swarm_refuse_member(host, in))
         return;
-    struct swarm_task *t = swarm_begin(in, SWARM_INIT_ELECTION);
+    struct swarm_task *t = swarm_begin(host, in, SWARM_INIT_ELECTION);
     if (t == NULL)
         return;
-    host_reset_addresses(m);
+    host_reset_addresses(host);
     Skep__ClusterSpec *spec = control_cluster_defaults(&in->arena);
     int rc = req->spec != NULL ? control_validate_cluster(req->spec, &in->arena, &spec, &e) : 0;
 
     if (rc == 0)
-        rc = swarm_set_free_addresses(m, req->listen_addr, req->advertise_addr, "192.0.2.1", &e);
+        rc = swarm_set_free_addresses(host, req->listen_addr, req->advertise_addr, "192.0.2.1", &e);
     if (rc == 0)
-        rc = swarm_save_data_path(m, req->data_path_addr, &e);
+        rc = swarm_save_data_path(host, req->data_path_addr, &e);
     if (rc == 0)
         rc = make_root(t, now, &e);
     if (rc == 0)
-        rc = state_begin_init(m->state_dir, &e);
+        rc = state_begin_init(host->state_dir, &e);
     if (rc == 0)
-        rc = make_own_certificate(m, t, now, spec->certificate_expiry, &e);
+        rc = make_own_certificate(host, t, now, spec->certificate_expiry, &e);
     if (rc == 0)
-        rc = swarm_load_identity(m, &e);
+        rc = swarm_load_identity(host, &e);
     if (rc == 0)
-        rc = host_activate(m, RAFT_NODE_BOOTSTRAP, &e);
+        rc = host_activate(host, RAFT_NODE_BOOTSTRAP, &e);
     if (rc == 0)
-        state_end_init(m->state_dir); /* from here on swarm_drop_unfinished() cleans up */
+        state_end_init(host->state_dir); /* from here on swarm_drop_unfinished() cleans up */
     if (rc < 0) {
-        swarm_undo(m);
-        swarm_fail(m, rc, &e);
+        swarm_undo(host);
+        swarm_fail(host, rc, &e);
     }
 }
 
-void swarm_init_stored(struct manager *m)
+void swarm_init_stored(struct host *host)
 {
-    struct swarm_task *t = m->host->swarm;
+    struct swarm_task *t = host->swarm;
     Skep__SwarmInitResponse answer = SKEP__SWARM_INIT_RESPONSE__INIT;
 
-    if (swarm_waits_for_keys(m))
+    if (swarm_waits_for_keys(host))
         return;
-    answer.node_id = m->identity->tls.node.s;
-    answer.worker_token =
-        t->force_new ? store_cluster(m->store)->join_token_worker : t->worker_token;
-    answer.address = m->advertise;
+    answer.node_id = host->identity->tls.node.s;
+    answer.worker_token = t->force_new
+                              ? store_cluster(replica_store(host->replica))->join_token_worker
+                              : t->worker_token;
+    answer.address = host->advertise;
     incoming_reply(t->in, &answer.base);
-    swarm_end(m);
+    swarm_end(host);
 }
 
 static void on_cluster_stored(void *ctx, int rc, const struct err *e)
 {
-    struct manager *m = ctx;
+    struct host *host = ctx;
     struct err none = { 0 };
 
-    if (!swarm_is_at(m, SWARM_INIT_COMMIT))
+    if (!swarm_is_at(host, SWARM_INIT_COMMIT))
         return; /* the task that proposed it has timed out */
-    if (rc == 0 && store_cluster(m->store) == NULL) {
+    if (rc == 0 && store_cluster(replica_store(host->replica)) == NULL) {
         rc = err_set(&none, ERR_PRECONDITION, "the data of this manager holds no swarm");
         e = &none;
     }
     if (rc < 0)
-        swarm_fail(m, rc, e);
+        swarm_fail(host, rc, e);
     else
-        swarm_init_stored(m);
+        swarm_init_stored(host);
 }
 
-static void add_cluster(struct manager *m, struct swarm_task *t, struct store_tx *tx)
+static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx *tx)
 {
     const Skep__SwarmInitRequest *req = (const Skep__SwarmInitRequest *)t->in->request;
     Skep__Cluster cluster = SKEP__CLUSTER__INIT;
     Skep__RootCa root = SKEP__ROOT_CA__INIT;
     char digest[TOKEN_DIGEST_CHARS + 1] = "";
     uint8_t unlock_key[UNLOCK_KEY_BYTES];
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(host->replica);
     struct err e = { 0 };
 
     cluster.spec = control_cluster_defaults(&t->in->arena);
@@ -215,7 +215,7 @@ static void add_cluster(struct manager *m, struct swarm_task *t, struct store_tx
         (ProtobufCBinaryData){ .len = t->root_pem.size, .data = t->root_pem.data };
     root.key_pem = (ProtobufCBinaryData){ .len = t->root_key.size, .data = t->root_key.data };
     root.digest = digest;
-    cluster.id = m->identity->tls.cluster.s;
+    cluster.id = host->identity->tls.cluster.s;
     cluster.root_ca = &root;
     if (cluster.spec->autolock) {
         random_bytes(unlock_key, sizeof(unlock_key));
@@ -227,26 +227,28 @@ static void add_cluster(struct manager *m, struct swarm_task *t, struct store_tx
     store_tx_create(tx, &cluster.base);
     store_tx_raise(tx, cluster.spec->feature_level_max != 0 ? cluster.spec->feature_level_max
                                                             : LEVEL_NEWEST);
-    allocator_predefined(m->store, &m->prng, true, tx);
+    allocator_predefined(replica_store(host->replica), &host->prng, true, tx);
 }
 
-void swarm_on_leader(struct manager *m)
+void swarm_on_leader(struct host *host)
 {
-    struct swarm_task *t = m->host->swarm;
+    struct swarm_task *t = host->swarm;
 
-    if (t == NULL || t->step != SWARM_INIT_ELECTION || !m->leading)
+    if (t == NULL || t->step != SWARM_INIT_ELECTION || !replica_leading(host->replica))
         return;
     struct store_tx *tx = store_tx_new();
 
     t->step = SWARM_INIT_COMMIT;
     if (t->force_new) {
-        roles_new_generation(m->store, raft_node_generation(m->raft), m->identity->tls.node.s, tx);
+        roles_new_generation(replica_store(host->replica),
+                             raft_node_generation(replica_raft(host->replica)),
+                             host->identity->tls.node.s, tx);
     } else {
         const Skep__SwarmInitRequest *req = (const Skep__SwarmInitRequest *)t->in->request;
 
-        add_cluster(m, t, tx);
-        founder_add_node(&m->identity->tls, req->availability, tx);
+        add_cluster(host, t, tx);
+        founder_add_node(&host->identity->tls, req->availability, tx);
     }
-    leader_propose(m, tx, NULL, on_cluster_stored, m);
+    replica_propose(host->replica, tx, NULL, on_cluster_stored, host);
     store_tx_free(tx);
 }

@@ -87,7 +87,7 @@ static void send_messages(struct raft_node *n, const struct raft_effects *fx)
 
         (void)FAILPOINT("send.before");
         if (raft_node_find(n, fx->messages[i].to, &to))
-            n->o.transport->send(n->o.ctx, &to, &fx->messages[i]);
+            n->o.transport->send(n->o.transport_ctx, &to, &fx->messages[i]);
         (void)FAILPOINT("send.after");
     }
 }
@@ -363,6 +363,8 @@ struct raft_node *raft_node_new(const struct raft_node_options *o, struct err *e
     struct raft_node *n = xcalloc(1, sizeof(*n));
 
     n->o = *o;
+    n->o.fsm_ctx = o->fsm_ctx != NULL ? o->fsm_ctx : o->ctx;
+    n->o.transport_ctx = o->transport_ctx != NULL ? o->transport_ctx : o->ctx;
     n->directory = xstrdup(o->directory);
     n->address = xstrdup(o->address);
     n->o.directory = n->directory;

@@ -85,7 +85,8 @@ struct raft_node_options {
     const struct raft_fsm_ops *fsm;
     const struct raft_transport_ops *transport;
     const struct raft_node_events *events;
-    void *ctx; /* of all callbacks */
+    void *ctx;                     /* of all callbacks */
+    void *fsm_ctx, *transport_ctx; /* if set, replace ctx for those callbacks */
     /* Tests only: see managerd/io/disk.h. */
     int (*disk_hook)(void *ctx, const struct disk_call *call, uint64_t *write_size);
     void *disk_hook_ctx;

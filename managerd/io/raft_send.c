@@ -134,7 +134,7 @@ static void send_chunk(struct sender *s)
     (void)FAILPOINT("snap.send.chunk");
     s->token = ++n->token_last;
     loop_timer_set(n->o.loop, &s->retry, raft_node_now(n) + ANSWER_MS, on_retry, s);
-    n->o.transport->send_chunk(n->o.ctx, &s->to, b.data, b.size, s->token);
+    n->o.transport->send_chunk(n->o.transport_ctx, &s->to, b.data, b.size, s->token);
 }
 
 static void on_read(void *ctx, void *arg)

@@ -56,7 +56,7 @@ void raft_take_free(struct raft_node *n)
         return;
     n->take = NULL;
     snap_writer_abort(t->writer);
-    n->o.fsm->snapshot_end(n->o.ctx, t->snapshot);
+    n->o.fsm->snapshot_end(n->o.fsm_ctx, t->snapshot);
     free(t->mem);
     free(t);
 }
@@ -113,7 +113,7 @@ void raft_take_consider(struct raft_node *n)
     t->meta.raft.term = raft_term_at(n->core, t->meta.raft.index);
     ASSERT(t->meta.raft.term != 0);
     raft_config_at(n->core, t->meta.raft.index, &t->meta.raft.config);
-    t->snapshot = n->o.fsm->snapshot_begin(n->o.ctx);
+    t->snapshot = n->o.fsm->snapshot_begin(n->o.fsm_ctx);
     (void)FAILPOINT("snap.take.begin");
     n->take = t;
     n->entries_since_snapshot = 0;
@@ -165,14 +165,14 @@ static void on_loaded(void *ctx, void *arg)
 
     ASSERT(n->load == l);
     if (l->rc == 0 && l->size > 0)
-        l->rc = n->o.fsm->install_feed(n->o.ctx, l->mem, l->size, &l->err);
+        l->rc = n->o.fsm->install_feed(n->o.fsm_ctx, l->mem, l->size, &l->err);
     if (l->rc == 0 && l->size > 0) {
         l->offset += l->size;
         raft_node_submit(n, run_load, on_loaded, l);
         return;
     }
     if (l->rc == 0)
-        l->rc = n->o.fsm->install_finish(n->o.ctx, l->name.index, &l->err);
+        l->rc = n->o.fsm->install_finish(n->o.fsm_ctx, l->name.index, &l->err);
     if (l->rc == 0)
         load_done(n, l->name.index);
     else
@@ -198,7 +198,7 @@ void raft_load_start(struct raft_node *n)
 
     ASSERT(n->load == NULL);
     (void)FAILPOINT("snap.load.begin");
-    if (n->o.fsm->install_begin(n->o.ctx, name.index) < 0) {
+    if (n->o.fsm->install_begin(n->o.fsm_ctx, name.index) < 0) {
         (void)err_set(&e, ERR_INTERNAL, "the store refuses snapshot %" PRIu64, name.index);
         raft_node_fail(n, &e);
         return;
@@ -210,7 +210,7 @@ void raft_load_start(struct raft_node *n)
 int raft_load_now(struct raft_node *n, const struct raft_snapshot_meta *meta, struct err *e)
 {
     struct load *l = load_new(n, (struct snap_name){ meta->index, meta->term });
-    int rc = n->o.fsm->install_begin(n->o.ctx, meta->index);
+    int rc = n->o.fsm->install_begin(n->o.fsm_ctx, meta->index);
 
     n->load = l;
     do {
@@ -218,11 +218,11 @@ int raft_load_now(struct raft_node *n, const struct raft_snapshot_meta *meta, st
             run_load(l);
         rc = rc < 0 ? rc : l->rc;
         if (rc == 0 && l->size > 0)
-            rc = n->o.fsm->install_feed(n->o.ctx, l->mem, l->size, &l->err);
+            rc = n->o.fsm->install_feed(n->o.fsm_ctx, l->mem, l->size, &l->err);
         l->offset += l->size;
     } while (rc == 0 && l->size > 0);
     if (rc == 0)
-        rc = n->o.fsm->install_finish(n->o.ctx, meta->index, &l->err);
+        rc = n->o.fsm->install_finish(n->o.fsm_ctx, meta->index, &l->err);
     if (rc < 0)
         (void)err_set(e, (enum err_code) - rc, "load snapshot %" PRIu64 ": %s", meta->index,
                       err_message(&l->err, rc));

@@ -102,7 +102,7 @@ static bool apply_one(struct raft_node *n, const struct raft_entry *entry)
     struct err e = { 0 };
 
     if (entry->type != RAFT_ENTRY_NORMAL ||
-        n->o.fsm->apply(n->o.ctx, entry->index, entry->term, data != NULL ? data->bytes : NULL,
+        n->o.fsm->apply(n->o.fsm_ctx, entry->index, entry->term, data != NULL ? data->bytes : NULL,
                         data != NULL ? data->size : 0) == 0)
         return true;
     (void)err_set(&e, ERR_UNSUPPORTED,

@@ -10,18 +10,18 @@
 
 #include "common/flags.h"
 #include "common/identity/identity.h"
-#include "common/text.h"
 #include "common/recovery/unlock_key.h"
+#include "common/text.h"
 #include "managerd/io/raft_disk.h"
+#include "managerd/local/disk_store.h"
 #include "managerd/raft/codec.h"
-#include "managerd/offline/disk_store.h"
 
 /* clang-format off */
 static const struct flag table[] = {
     { "dump", 0, FLAG_BOOL, NULL, NULL, "Print every log entry, and every object, in one line each", NULL, false },
     { "help", 'h', FLAG_BOOL, NULL, NULL, "Print usage", NULL, false },
-    { "state-dir", 0, FLAG_STRING, "DIR", "/var/lib/skep", "Where identity and Raft data live", "@dir", false },
-    { "unlock-key-file", 0, FLAG_STRING, "FILE", NULL, "Where the unlock key is, when autolock is on", "@file", false },
+    { "state-dir", 0, FLAG_STRING, "DIR", "/var/lib/skep", "Directory for this host's identity and the Raft data", "@dir", false },
+    { "unlock-key-file", 0, FLAG_STRING, "FILE", NULL, "File that contains the unlock key, if autolock is on", "@file", false },
     { "verify", 0, FLAG_BOOL, NULL, NULL, "Print only what is wrong", NULL, false },
     { 0 },
 };

@@ -10,24 +10,24 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/recovery/backup_file.h"
 #include "common/clock.h"
 #include "common/flags.h"
 #include "common/identity/identity.h"
 #include "common/prng.h"
 #include "common/random.h"
-#include "managerd/host/address.h"
+#include "common/recovery/backup_file.h"
 #include "managerd/io/raft_node.h"
-#include "managerd/host/founder.h"
-#include "managerd/host/state.h"
+#include "managerd/local/address.h"
+#include "managerd/local/founder.h"
+#include "managerd/local/state.h"
 #include "managerd/roles/roles.h"
 
 /* clang-format off */
 static const struct flag table[] = {
-    { "advertise", 0, FLAG_STRING, "HOST:PORT", NULL, "Address at which workers look for a manager: best a former manager's", NULL, false },
+    { "advertise", 0, FLAG_STRING, "HOST:PORT", NULL, "Address at which other nodes reach this manager; use a former manager's so that workers find it", NULL, false },
     { "help", 'h', FLAG_BOOL, NULL, NULL, "Print usage", NULL, false },
-    { "listen", 0, FLAG_STRING, "HOST:PORT", NULL, "Cluster port (default: 0.0.0.0 and the advertised port)", NULL, false },
-    { "state-dir", 0, FLAG_STRING, "DIR", "/var/lib/skep", "Where identity and Raft data shall live", "@dir", false },
+    { "listen", 0, FLAG_STRING, "HOST:PORT", NULL, "Address to listen on (default: 0.0.0.0 and the advertised port)", NULL, false },
+    { "state-dir", 0, FLAG_STRING, "DIR", "/var/lib/skep", "Directory for the new identity and the Raft data", "@dir", false },
     { 0 },
 };
 /* clang-format on */

@@ -1,6 +1,6 @@
 /* Reconciles Raft's membership and the nodes' observed roles with the roles that operators want.
- * Pure; the shell (managerd/members.c) asks every MEMBERS_INTERVAL_MS on the leader and carries out
- * one change at a time; when several voters come or go, that is one change. swarmkit
+ * Pure; the shell (managerd/replica/members.c) asks every MEMBERS_INTERVAL_MS on the leader and
+ * carries out one change at a time; when several voters come or go, that is one change. swarmkit
  * manager/role_manager.go.
  *
  *   promotion   the node's role is set at once, so that its certificate is renewed; its managerd

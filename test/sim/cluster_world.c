@@ -95,7 +95,7 @@ static struct world_core *core_of(struct world *w, const void *core)
     return NULL;
 }
 
-/* As managerd/leader.c: the scheduler places what the orchestrator creates. */
+/* As managerd/replica/leader.c: the scheduler places what the orchestrator creates. */
 static void place_early(struct world *w, struct world_core *c, const struct core_env *env)
 {
     c->placed = w->scheduler != NULL && c->core == w->orch &&

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/leader.h"
+#include "managerd/replica/internal.h"
 
 enum {
     TICK_US = SIM_S,
@@ -22,7 +22,7 @@ static void carry_out(struct sim *s, uint32_t node, const struct membership_effe
 
 static void view_raft(const struct sim_node *n, struct membership_view *v)
 {
-    const struct manager *m = n->machine;
+    const struct replica *m = n->machine;
     const Skep__Node *own = store_node(m->store, n->node_id.s);
 
     v->member = raft_config_find(raft_config(n->raft), n->raft_id) != NULL;
@@ -324,7 +324,7 @@ void sim_host_address(const struct sim *s, uint32_t node, char ret[MANAGER_ADDRE
 void sim_hosts_new(struct sim *s)
 {
     s->hosts = xcalloc(SIM_NODES_MAX, sizeof(*s->hosts));
-    s->rates.roles = false; /* managerd/members.c does that here */
+    s->rates.roles = false; /* managerd/replica/members.c does that here */
     s->rates.rot_ppm = 0;
     s->rates.operator_ms = (uint32_t)prng_range(&s->member, 500, WISH_MS_MAX);
 }

@@ -1,5 +1,5 @@
-/* What hosts ask managers: joining, which managerd/calls/raft_calls.c answers, and who may send
- * Raft's messages; certificates, as ca_calls.c and calls.c do it. And operators, who promote and
+/* What hosts ask managers: joining, which managerd/replica/raft_calls.c answers, and who may send
+ * Raft's messages; certificates, as ca_calls.c and methods.c do it. And operators, who promote and
  * demote. */
 #include <stdlib.h>
 #include <string.h>
@@ -7,16 +7,13 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "managerd/ca/ca.h"
-#include "managerd/calls/calls.h"
 #include "managerd/control/control.h"
-#include "managerd/host/host.h"
 #include "managerd/io/raft_node.h"
+#include "managerd/replica/internal.h"
 #include "managerd/roles/roles.h"
 #include "proto/raft_control.pb-c.h"
 #include "test/sim/full.h"
 #include "test/sim/hosts.h"
-#include "managerd/contacts.h"
-#include "managerd/leader.h"
 
 enum { OWN_DELAY_US = 100 };
 #define SECOND_NS INT64_C(1000000000)
@@ -46,7 +43,7 @@ static void respond(struct sim *s, const struct host_call *c, int rc)
 
 /* ---- who may ---- */
 
-static bool is_manager(const struct manager *m, const struct id *id,
+static bool is_manager(const struct replica *m, const struct id *id,
                        const struct membership_certificate *c)
 {
     const struct roles_claim claim = { store_node(m->store, id->s), c->issued_ns };
@@ -94,13 +91,13 @@ bool sim_host_admits(struct sim *s, uint32_t node, const struct raft_message *me
  * configuration or have just spoken. */
 bool sim_host_reaches(struct sim *s, uint32_t node, const struct raft_member *to)
 {
-    const struct manager *m = s->nodes[node].machine;
+    const struct replica *m = s->nodes[node].machine;
     int slot = sim_slot(s, to->raft_id);
     char address[MANAGER_ADDRESS_MAX];
 
     if (slot < 0)
         return false;
-    const char *known = peers_address(m, to);
+    const char *known = replica_member_address(m, to);
 
     if (known[0] == '\0')
         sim_fail(s, "M4: node %u has no address at which to answer node %d", node, slot);
@@ -112,11 +109,11 @@ void sim_host_learn_address(struct sim *s, uint32_t node, const struct raft_mess
 {
     uint32_t from = (uint32_t)sim_slot(s, message->from);
     char address[MANAGER_ADDRESS_MAX];
-    struct incoming in = { .manager = s->nodes[node].machine, .reached_at = address };
+    struct incoming in = { .reached_at = address };
 
     sim_host_address(s, from, address);
     memcpy(in.caller.node_id, s->nodes[from].node_id.s, sizeof(in.caller.node_id));
-    raft_learn_address(&in, message);
+    raft_learn_address(s->nodes[node].machine, &in, message);
 }
 
 /* ---- answers that wait for a commit ---- */
@@ -161,7 +158,7 @@ void skep_incoming_done(struct incoming *in, int rc)
 }
 
 /* As managerd/host/activation.c asks. */
-static void join(struct sim *s, struct manager *m, const struct host_call *c)
+static void join(struct sim *s, struct replica *m, const struct host_call *c)
 {
     struct incoming *in = xcalloc(1, sizeof(*in));
     Skep__RaftJoinRequest *req = ARENA_NEW(&in->arena, Skep__RaftJoinRequest);
@@ -173,21 +170,20 @@ static void join(struct sim *s, struct manager *m, const struct host_call *c)
     req->incarnation = c->incarnation;
     req->feature_level = s->nodes[c->from].level;
     req->certificate_issued_at = c->certificate.issued_ns;
-    in->manager = m;
     in->call = (struct rpc_call *)wait_for(sim_full_current(), c);
     in->request = &req->base;
     in->caller.manager = true;
     memcpy(in->caller.node_id, s->nodes[c->from].node_id.s, sizeof(in->caller.node_id));
-    raft_join_call(in);
+    replica_join_call(m, in);
 }
 
 /* ---- certificates ---- */
 
 /* As renew_call(): the role is that of now, and the store has to know of the certificate first. */
-static void renew(struct sim *s, struct manager *m, const struct host_call *c)
+static void renew(struct sim *s, struct replica *m, const struct host_call *c)
 {
     const Skep__Node *old = store_node(m->store, s->nodes[c->from].node_id.s);
-    int64_t now_ns = ca_issue_time(old, manager_env(m).wall_ns);
+    int64_t now_ns = ca_issue_time(old, replica_env(m).wall_ns);
     struct store_tx *tx = store_tx_new();
     struct host_call answer = *c;
     Skep__Node node = *old;
@@ -201,7 +197,7 @@ static void renew(struct sim *s, struct manager *m, const struct host_call *c)
     };
     node.certificate_issued_at = now_ns;
     store_tx_update(tx, &node.base, old->meta->version, 0);
-    leader_propose(m, tx, NULL, on_stored, wait_for(sim_full_current(), &answer));
+    replica_propose(m, tx, NULL, on_stored, wait_for(sim_full_current(), &answer));
     store_tx_free(tx);
 }
 
@@ -209,7 +205,7 @@ void host_call_take(struct sim *s, const struct host_call *c)
 {
     struct sim_node *n = &s->nodes[c->to];
     struct host_call on = *c;
-    struct manager *m = n->machine;
+    struct replica *m = n->machine;
 
     if (!n->up || n->paused_until_us > s->now_us) {
         respond(s, c, -ERR_UNAVAILABLE);
@@ -243,10 +239,10 @@ static void on_wished(void *ctx, int rc, const struct err *e)
     (void)ctx, (void)rc, (void)e; /* another wish comes */
 }
 
-static void wish(struct sim *s, struct manager *m, uint32_t node)
+static void wish(struct sim *s, struct replica *m, uint32_t node)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
-    struct core_env core = manager_env(m);
+    struct core_env core = replica_env(m);
     const struct control_env env = { .core = &core, .arena = &arena };
     const Skep__Node *old = store_node(m->store, s->nodes[node].node_id.s);
     Skep__NodeUpdateRequest req = SKEP__NODE_UPDATE_REQUEST__INIT;
@@ -260,7 +256,7 @@ static void wish(struct sim *s, struct manager *m, uint32_t node)
     req.spec->desired_role = manager ? SKEP__NODE_ROLE__ROLE_WORKER : SKEP__NODE_ROLE__ROLE_MANAGER;
     if (control_node_update(&env, &req.base, tx, &subject, &e) == 0) {
         SIM_TRACE(s, "operator: host %u shall be a %s", node, manager ? "worker" : "manager");
-        leader_propose(m, tx, NULL, on_wished, NULL);
+        replica_propose(m, tx, NULL, on_wished, NULL);
     }
     store_tx_free(tx);
 }
@@ -276,7 +272,7 @@ void sim_hosts_operate(struct sim *s)
     for (uint32_t i = 0; i < s->node_count; i++) {
         struct sim_node *n = &s->nodes[i];
 
-        if (!n->up || n->paused_until_us > s->now_us || !((struct manager *)n->machine)->leading)
+        if (!n->up || n->paused_until_us > s->now_us || !((struct replica *)n->machine)->leading)
             continue;
         sim_full_enter(n->full);
         wish(s, n->machine, s->hosts->wished);

@@ -1,5 +1,6 @@
 /* Who shall be a manager, as the product brings it about: managerd/roles decides, asked on the
- * leader like managerd/members.c does, from a store in which operators write their wishes. */
+ * leader like managerd/replica/members.c does, from a store in which operators write their wishes.
+ */
 #include "managerd/roles/roles.h"
 
 #include "common/assert.h"

@@ -1,6 +1,6 @@
 /* The whole of Skep in the simulator: full nodes whose machine is a manager (store, orchestrators,
- * scheduler, dispatcher, run by managerd/leader.c), agents (session, roster and task machines of
- * agentd/worker on a simulated engine), and operators. Shared by skep_*.c.
+ * scheduler, dispatcher, run by managerd/replica/leader.c), agents (session, roster and task
+ * machines of agentd/worker on a simulated engine), and operators. Shared by skep_*.c.
  *
  * A reference store applies every entry once, when the first manager does: its events and its
  * content are what the rules O1–O3, O6, O7 and G7 are held against (cluster_rules.h). */
@@ -9,7 +9,7 @@
 
 #include "agentd/worker/roster.h"
 #include "agentd/worker/session.h"
-#include "managerd/leader.h"
+#include "managerd/replica/internal.h"
 #include "test/sim/cluster_world.h"
 #include "test/sim/full.h"
 

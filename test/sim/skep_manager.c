@@ -1,4 +1,4 @@
-/* A manager as the machine of a full node: store and cores, run by managerd/leader.c. */
+/* A manager as the machine of a full node: store and cores, run by managerd/replica/leader.c. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,11 +6,9 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "managerd/allocator/allocator.h"
-#include "managerd/calls/calls.h"
 #include "managerd/control/control.h"
 #include "managerd/dispatcher/dispatcher.h"
-#include "managerd/host/host.h"
-#include "managerd/logs/broker.h"
+#include "managerd/replica/internal.h"
 #include "managerd/scheduler/scheduler.h"
 #include "test/sim/hosts.h"
 #include "test/sim/skep.h"
@@ -104,39 +102,48 @@ void skep_manager_fill(const struct sim *s, struct store *store)
 
 /* ---- machine ---- */
 
+static void ignore(void *ctx)
+{
+    (void)ctx; /* simulated managers have no watches and no host settings */
+}
+
+static void ignore_event(void *ctx, const struct store_event *ev)
+{
+    (void)ctx, (void)ev; /* nobody reads logs */
+}
+
+static void on_step_down(void *ctx);
+
 static void *manager_create(const struct sim *s)
 {
-    struct manager *m = xcalloc(1, sizeof(*m));
+    static const struct replica_events events = {
+        .on_applied = ignore,
+        .on_snapshot = ignore,
+        .on_leader_event = ignore_event,
+        .on_step_down = on_step_down,
+    };
+    /* skep_manager_bind() sets the loop and the seed. */
+    struct replica *m = replica_new(&(struct replica_options){
+        .state_dir = "skep", .election_ms = ELECTION_MS, .events = &events });
 
-    m->host = xcalloc(1, sizeof(*m->host));
-    m->leader = xcalloc(1, sizeof(*m->leader));
-    m->contacts = xcalloc(RAFT_MEMBERS_MAX, sizeof(*m->contacts));
-    m->state_dir = (char *)"skep";
-    m->options.election_ms = ELECTION_MS;
-    m->store = store_new();
-    m->logs = log_broker_new();
+    m->ctx = m;
+    m->advertise = xcalloc(1, MANAGER_ADDRESS_MAX);
     skep_manager_fill(s, m->store);
-    leader_init(m);
     return m;
 }
 
 static void manager_destroy(void *machine)
 {
-    struct manager *m = machine;
+    struct replica *m = machine;
 
-    leader_deinit(m);
-    log_broker_free(m->logs);
-    store_free(m->store);
-    free(m->host);
-    free(m->leader);
-    free(m->contacts);
-    free(m);
+    free((char *)m->advertise);
+    replica_free(m);
 }
 
 static void manager_apply(void *machine, const struct raft_entry *e, struct sim_result *ret_result)
 {
     (void)ret_result;
-    int rc = manager_fsm.apply(machine, e->index, e->term, e->data->bytes, e->data->size);
+    int rc = replica_fsm.apply(machine, e->index, e->term, e->data->bytes, e->data->size);
 
     if (rc < 0) {
         sim_fail(sim_full_current()->s,
@@ -144,22 +151,22 @@ static void manager_apply(void *machine, const struct raft_entry *e, struct sim_
                  sim_full_current()->node, (unsigned long long)e->index);
         return;
     }
-    ASSERT(store_differs(((struct manager *)machine)->store) == 0);
+    ASSERT(store_differs(((struct replica *)machine)->store) == 0);
 }
 
 static uint8_t *manager_pack(const void *machine, size_t *ret_size)
 {
     enum { PIECE = 4096 };
-    void *m = (void *)(uintptr_t)machine, *snapshot = manager_fsm.snapshot_begin(m);
+    void *m = (void *)(uintptr_t)machine, *snapshot = replica_fsm.snapshot_begin(m);
     uint8_t *bytes = NULL;
     size_t size = 0, got;
 
     do {
         bytes = xrealloc(bytes, size + PIECE);
-        got = manager_fsm.snapshot_next(snapshot, bytes + size, PIECE);
+        got = replica_fsm.snapshot_next(snapshot, bytes + size, PIECE);
         size += got;
     } while (got > 0);
-    manager_fsm.snapshot_end(m, snapshot);
+    replica_fsm.snapshot_end(m, snapshot);
     *ret_size = size;
     return bytes;
 }
@@ -177,9 +184,9 @@ static bool manager_load(void *machine, const uint8_t *bytes, size_t size, uint6
 {
     struct err e = { 0 };
 
-    return manager_fsm.install_begin(machine, index) == 0 &&
-           manager_fsm.install_feed(machine, bytes, size, &e) == 0 &&
-           manager_fsm.install_finish(machine, index, &e) == 0;
+    return replica_fsm.install_begin(machine, index) == 0 &&
+           replica_fsm.install_feed(machine, bytes, size, &e) == 0 &&
+           replica_fsm.install_finish(machine, index, &e) == 0;
 }
 
 const struct sim_machine_ops skep_manager = {
@@ -195,7 +202,7 @@ const struct sim_machine_ops skep_manager = {
 /* ---- life ---- */
 
 /* In half of the seeds some of the first managers are of an older version, until a restart upgrades
- * them. Who joins later is new: managerd/calls/raft_calls.c refuses others. */
+ * them. Who joins later is new: managerd/replica/raft_calls.c refuses others. */
 static uint32_t level_of_program(struct sim *s, uint32_t node)
 {
     struct sim_node *n = &s->nodes[node];
@@ -211,53 +218,49 @@ static uint32_t level_of_program(struct sim *s, uint32_t node)
 
 void skep_manager_bind(struct sim *s, uint32_t node)
 {
-    struct manager *m = s->nodes[node].machine;
+    struct replica *m = s->nodes[node].machine;
 
     store_set_known_level(m->store, level_of_program(s, node));
     m->loop = s->nodes[node].full->loop;
     prng_init(&m->prng, prng_next(&s->entropy));
-    sim_host_address(s, node, m->advertise);
+    sim_host_address(s, node, (char *)m->advertise);
 }
 
-/* What is left of managerd/members.c, where the simulator's own operators change the members. */
+/* What is left of managerd/replica/members.c, where the simulator's own operators change the
+ * members. */
 static void on_levels_timer(void *ctx, uint64_t now_ms)
 {
-    struct manager *m = ctx;
+    struct replica *m = ctx;
 
-    loop_timer_set(m->loop, &m->leader->members_timer, now_ms + LEVELS_MS, on_levels_timer, m);
+    loop_timer_set(m->loop, &m->members_timer, now_ms + LEVELS_MS, on_levels_timer, m);
     if (m->leading)
         levels_follow(m);
 }
 
 void skep_manager_started(struct sim *s, uint32_t node)
 {
-    struct manager *m = s->nodes[node].machine;
+    struct replica *m = s->nodes[node].machine;
 
     m->raft = s->nodes[node].full->raft;
     if (s->hosts != NULL)
-        members_init(m);
+        replica_start(m);
     else
         on_levels_timer(m, loop_now_ms(m->loop));
 }
 
-/* As managerd/calls/raft_calls.c does. */
+/* As managerd/replica/raft_calls.c does. */
 void skep_manager_heard(struct sim *s, uint32_t node, const struct raft_message *message)
 {
     const struct incoming in = { .version = "",
                                  .level = s->nodes[sim_slot(s, message->from)].level };
 
-    manager_note_contact(s->nodes[node].machine, &in, message);
+    contacts_note(s->nodes[node].machine, &in, message);
 }
 
-/* As managerd/host/host.c does. */
+/* As managerd/host/activation.c does. */
 void skep_manager_leader(struct sim *s, uint32_t node, const struct raft_status *status)
 {
-    struct manager *m = s->nodes[node].machine;
-
-    if (status->state == RAFT_LEADER && status->established)
-        leader_start(m, status->term);
-    else if (status->state != RAFT_LEADER)
-        leader_stop(m);
+    replica_on_raft_state(s->nodes[node].machine, status);
 }
 
 static void respond(struct sim *s, const struct skep_call *c, int rc, const ProtobufCMessage *m)
@@ -280,9 +283,9 @@ static void respond(struct sim *s, const struct skep_call *c, int rc, const Prot
 }
 
 /* The answers of managerd/calls/agent_calls.c. */
-static void answer_due(struct sim *s, struct manager *m)
+static void answer_due(struct sim *s, struct replica *m)
 {
-    struct core_env env = manager_env(m);
+    struct core_env env = replica_env(m);
     struct dispatcher_due due;
 
     for (;;) {
@@ -304,7 +307,7 @@ static void answer_due(struct sim *s, struct manager *m)
 /* Before every sleep, like managerd/manager.c. When it has to wake. */
 uint64_t skep_manager_run(struct sim *s, uint32_t node)
 {
-    struct manager *m = s->nodes[node].machine;
+    struct replica *m = s->nodes[node].machine;
     uint64_t at_ms;
 
     if (m->raft == NULL)
@@ -312,21 +315,21 @@ uint64_t skep_manager_run(struct sim *s, uint32_t node)
     raft_node_set_level(m->raft, level_of_cluster(m->store));
     if (!m->leading)
         return UINT64_MAX;
-    leader_run(m);
+    replica_run(m);
     if (!m->leading)
         return UINT64_MAX;
     answer_due(s, m);
     at_ms = loop_now_ms(m->loop) + TICK_MS;
-    for (size_t i = 0; i < m->leader->core_count; i++) {
-        if (!m->leader->cores[i].in_flight)
-            at_ms = MIN(at_ms, m->leader->cores[i].wake_ms);
+    for (size_t i = 0; i < m->core_count; i++) {
+        if (!m->cores[i].in_flight)
+            at_ms = MIN(at_ms, m->cores[i].wake_ms);
     }
     return at_ms;
 }
 
 /* ---- calls of agents ---- */
 
-static int open_call(struct manager *m, const struct dispatcher_call *c,
+static int open_call(struct replica *m, const struct dispatcher_call *c,
                      const struct skep_parcel *p, ProtobufCMessage **ret_answer)
 {
     Skep__SessionRequest *req = skep__session_request__unpack(NULL, p->size, p->bytes);
@@ -341,7 +344,7 @@ static int open_call(struct manager *m, const struct dispatcher_call *c,
     return rc;
 }
 
-static int beat_call(struct manager *m, const struct dispatcher_call *c,
+static int beat_call(struct replica *m, const struct dispatcher_call *c,
                      const struct skep_parcel *p, ProtobufCMessage **ret_answer)
 {
     Skep__HeartbeatRequest *req = skep__heartbeat_request__unpack(NULL, p->size, p->bytes);
@@ -356,7 +359,7 @@ static int beat_call(struct manager *m, const struct dispatcher_call *c,
     return rc;
 }
 
-static int take_assignments_call(struct manager *m, struct dispatcher_call *c,
+static int take_assignments_call(struct replica *m, struct dispatcher_call *c,
                                  const struct skep_parcel *p, ProtobufCMessage **ret_answer)
 {
     Skep__AssignmentsRequest *req = skep__assignments_request__unpack(NULL, p->size, p->bytes);
@@ -371,7 +374,7 @@ static int take_assignments_call(struct manager *m, struct dispatcher_call *c,
     return rc;
 }
 
-static int take_report_call(struct manager *m, const struct dispatcher_call *c,
+static int take_report_call(struct replica *m, const struct dispatcher_call *c,
                             const struct skep_parcel *p)
 {
     Skep__TaskStatusRequest *req = skep__task_status_request__unpack(NULL, p->size, p->bytes);
@@ -382,7 +385,7 @@ static int take_report_call(struct manager *m, const struct dispatcher_call *c,
     return rc < 0 ? rc : DISPATCHER_PARKED;
 }
 
-static int dispatch(struct manager *m, struct dispatcher_call *c, const struct skep_parcel *p,
+static int dispatch(struct replica *m, struct dispatcher_call *c, const struct skep_parcel *p,
                     ProtobufCMessage **ret_answer)
 {
     switch (p->kind) {
@@ -404,7 +407,7 @@ static int dispatch(struct manager *m, struct dispatcher_call *c, const struct s
 
 /* As managerd/host/host.c and common/rpc do: every manager refuses the nodes that its store lists
  * as removed. */
-static bool is_removed(const struct manager *m, const char *node_id)
+static bool is_removed(const struct replica *m, const char *node_id)
 {
     const Skep__Cluster *cluster = store_cluster(m->store);
 
@@ -428,11 +431,11 @@ void skep_manager_agent_call(struct sim *s, uint32_t node, const struct skep_par
         .agent = p->who, .node = node, .life = p->life, .number = p->number, .kind = p->kind
     };
     sim_full_enter(f);
-    struct manager *m = s->nodes[node].machine;
+    struct replica *m = s->nodes[node].machine;
     if (is_removed(m, skep_agent_id(p->who, node_id))) {
         rc = -ERR_UNAUTHENTICATED;
     } else if (m->leading) {
-        struct core_env env = manager_env(m);
+        struct core_env env = replica_env(m);
         struct dispatcher_call call = {
             .env = &env, .node_id = node_id, .address = "10.1.0.1", .arena = &arena, .call = c
         };
@@ -447,12 +450,11 @@ void skep_manager_agent_call(struct sim *s, uint32_t node, const struct skep_par
     sim_full_leave(f);
 }
 
-/* ---- what leader.c calls in the rest of a manager ---- */
+/* ---- the replica's events ---- */
 
-/* Leadership is over. */
-void skep_calls_drop(struct manager *m);
-void skep_calls_drop(struct manager *m)
+static void on_step_down(void *ctx)
 {
+    struct replica *m = ctx;
     struct sim_full *f = sim_full_current();
     struct skep_call *c;
 
@@ -461,12 +463,4 @@ void skep_calls_drop(struct manager *m)
             respond(f->s, c, -ERR_NOT_LEADER, NULL);
         free(c);
     }
-}
-
-void skep_manager_fatal(const struct err *e);
-void skep_manager_fatal(const struct err *e)
-{
-    struct sim_full *f = sim_full_current();
-
-    sim_fail(f->s, "node %u cannot apply an entry: %s", f->node, e->message);
 }

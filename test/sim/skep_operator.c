@@ -369,11 +369,11 @@ static void on_looked(void *ctx, int rc, uint64_t index)
 }
 
 /* As control_calls.c: what was answered before is answered again. */
-static void change(struct manager *m, struct answer *a, const struct skep_parcel *p)
+static void change(struct replica *m, struct answer *a, const struct skep_parcel *p)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
     const uint8_t *request_id = skep_of(a->s)->operators[p->who].request_id;
-    struct core_env core = manager_env(m);
+    struct core_env core = replica_env(m);
     struct control_env env = { .core = &core, .arena = &arena };
     struct control_subject subject = { .warning_count = 0 };
     struct store_result result;
@@ -391,7 +391,7 @@ static void change(struct manager *m, struct answer *a, const struct skep_parcel
     if (rc < 0)
         on_done(a, rc, &e);
     else
-        leader_propose(m, tx, request_id, on_done, a);
+        replica_propose(m, tx, request_id, on_done, a);
     store_tx_free(tx);
     protobuf_c_message_free_unpacked(request, NULL);
 }
@@ -399,7 +399,7 @@ static void change(struct manager *m, struct answer *a, const struct skep_parcel
 void skep_operator_call(struct sim *s, uint32_t node, const struct skep_parcel *p)
 {
     struct sim_full *f = s->nodes[node].full;
-    struct manager *m = s->nodes[node].machine;
+    struct replica *m = s->nodes[node].machine;
     struct answer *a;
 
     if (p->number != skep_of(s)->operators[p->who].attempt)

@@ -1,5 +1,5 @@
 /* managerd/address and managerd's options: what people give as a manager's addresses. */
-#include "managerd/host/address.h"
+#include "managerd/local/address.h"
 
 #include <check.h>
 #include <netinet/in.h>
@@ -8,8 +8,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "managerd/manager.h"
-#include "managerd/host/state.h"
+#include "managerd/options.h"
+#include "managerd/local/state.h"
 #include "test/lib/tmpdir.h"
 
 static const struct {

@@ -8,9 +8,9 @@
 
 #include "common/clock.h"
 #include "common/identity/identity.h"
-#include "common/token.h"
 #include "common/tls/x509.h"
-#include "managerd/host/next_root.h"
+#include "common/token.h"
+#include "managerd/calls/next_root.h"
 #include "test/lib/core_rig.h"
 
 /* ---- what certificates are made with ---- */

@@ -1,6 +1,6 @@
-/* managerd/host/founder: a manager that was off for longer than its certificate lives has the CA's
+/* managerd/local/founder: a manager that was off for longer than its certificate lives has the CA's
  * key. */
-#include "managerd/host/founder.h"
+#include "managerd/local/founder.h"
 
 #include <check.h>
 #include <stdlib.h>

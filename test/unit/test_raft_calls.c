@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "managerd/calls/calls.h"
-#include "managerd/host/host.h"
+#include "managerd/peers/internal.h"
+#include "managerd/replica/internal.h"
 #include "proto/raft_control.pb-c.h"
 #include "test/lib/pki.h"
 #include "test/lib/raftcluster.h"
@@ -88,14 +88,13 @@ static void cut_off(size_t i)
 /* What the manager at i answers, which leads as far as it knows. */
 static int ask(size_t i, Skep__RaftJoinRequest *req)
 {
-    struct manager m = { .raft = c.nodes[i].node, .store = store, .leading = true };
-    struct incoming in = { .manager = &m,
-                           .request = &req->base,
+    struct replica m = { .raft = c.nodes[i].node, .store = store, .leading = true };
+    struct incoming in = { .request = &req->base,
                            .caller = { .manager = true, .node_id = NODE_ID } };
 
     req->address = (char *)"host9:2377";
     answer = OPEN;
-    raft_join_call(&in);
+    replica_join_call(&m, &in);
     ck_assert(cluster_run(&c, is_answered, NULL, 5000));
     arena_deinit(&in.arena);
     return answer;
@@ -144,7 +143,7 @@ END_TEST
 
 START_TEST(a_former_leader_refuses_no_newer_member)
 {
-    struct manager m = { .raft = c.nodes[0].node, .store = store, .leading = true };
+    struct replica m = { .raft = c.nodes[0].node, .store = store, .leading = true };
     struct raft_message message = { .type = RAFT_MSG_PRE_VOTE, .from = STRANGER };
     struct raft_status status;
     struct err e = { 0 };
@@ -162,17 +161,16 @@ END_TEST
  * demoted and promoted again. Without an address for the new id it could never catch up. */
 START_TEST(a_member_that_came_back_is_answered)
 {
-    struct host_state host = { 0 };
-    struct manager m = { .raft = c.nodes[0].node, .host = &host };
+    struct replica m = { .raft = c.nodes[0].node };
     const struct raft_member earlier = raft_node_config(m.raft)->members[1];
     const struct raft_member back = { .raft_id = STRANGER, .node_id = earlier.node_id };
 
     ck_assert_str_ne(earlier.address, "");
-    ck_assert_str_eq(peers_address(&m, &back), earlier.address); /* 0.1.0 sends none */
-    peers_learn_address(&m, back.node_id.s, earlier.address);
-    ck_assert_str_eq(peers_address(&m, &back), earlier.address);
-    peers_learn_address(&m, back.node_id.s, "moved:2377");
-    ck_assert_str_eq(peers_address(&m, &back), "moved:2377");
+    ck_assert_str_eq(replica_member_address(&m, &back), earlier.address); /* 0.1.0 sends none */
+    replica_learn_address(&m, back.node_id.s, earlier.address);
+    ck_assert_str_eq(replica_member_address(&m, &back), earlier.address);
+    replica_learn_address(&m, back.node_id.s, "moved:2377");
+    ck_assert_str_eq(replica_member_address(&m, &back), "moved:2377");
 }
 END_TEST
 
@@ -180,12 +178,12 @@ END_TEST
 START_TEST(only_members_exchange_ticket_secrets)
 {
     struct pki pki = pki_new(1);
-    struct manager m = { .raft = c.nodes[0].node,
-                         .tls = pki_context(&pki, c.nodes[0].node_id, TLS_ROLE_MANAGER) };
-    struct manager sender = { .tls = pki_context(&pki, c.nodes[1].node_id, TLS_ROLE_MANAGER) };
+    struct replica replica = { .raft = c.nodes[0].node };
+    struct peers m = { .replica = &replica,
+                       .tls = pki_context(&pki, c.nodes[0].node_id, TLS_ROLE_MANAGER) };
+    struct peers sender = { .tls = pki_context(&pki, c.nodes[1].node_id, TLS_ROLE_MANAGER) };
     struct ticket_secrets_message sent, kept;
-    struct incoming in = { .manager = &m,
-                           .request = &sent.message.base,
+    struct incoming in = { .request = &sent.message.base,
                            .caller = { .manager = true, .node_id = NODE_ID } };
 
     ticket_secrets_export(&sender, &sent);
@@ -194,7 +192,7 @@ START_TEST(only_members_exchange_ticket_secrets)
     ticket_secrets_export(&sender, &sent);
     if (_i == 1)
         memcpy(in.caller.node_id, c.nodes[1].node_id.s, sizeof(in.caller.node_id));
-    ticket_secrets_call(&in);
+    peers_ticket_secrets_call(&m, &in);
     ticket_secrets_export(&m, &kept);
     ck_assert_int_eq(answer, _i == 1 ? 0 : -ERR_PERMISSION);
     ck_assert_uint_eq(kept.secrets.count, _i);

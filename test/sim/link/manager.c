@@ -1,41 +1,12 @@
-/* What managerd/leader.c and managerd/calls/raft_calls.c call in parts of a manager that the
- * simulator does not have. */
+/* Replaces what managerd/replica calls outside of itself: replies to RPCs, and the TCP statistics
+ * of the kernel. */
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/calls/calls.h"
-#include "managerd/host/host.h"
-#include "managerd/silence.h"
+#include "managerd/incoming.h"
+#include "managerd/replica/silence.h"
 
-void skep_calls_drop(struct manager *m);
-void skep_manager_fatal(const struct err *e);
 void skep_incoming_done(struct incoming *in, int rc);
-
-void agent_calls_drop(struct manager *m)
-{
-    skep_calls_drop(m);
-}
-
-void log_calls_drop(struct manager *m)
-{
-    (void)m; /* nobody reads logs */
-}
-
-void control_watches_drop(struct manager *m)
-{
-    (void)m; /* nobody watches */
-}
-
-void host_cluster_changed(struct manager *m)
-{
-    (void)m; /* keys and addresses of a host */
-}
-
-size_t peers_addresses(const struct manager *m, struct arena *a, Skep__ManagerAddress ***ret)
-{
-    (void)m, (void)a, (void)ret; /* everybody knows all */
-    return 0;
-}
 
 void incoming_reply(struct incoming *in, const ProtobufCMessage *answer)
 {
@@ -82,10 +53,4 @@ uint64_t silence_ms(struct silence *s, const char *address, uint64_t now_ms)
 {
     (void)s, (void)address, (void)now_ms;
     return 0; /* only agents' own words count */
-}
-
-void manager_fatal(struct manager *m, const struct err *e)
-{
-    (void)m; /* whose loop runs */
-    skep_manager_fatal(e);
 }

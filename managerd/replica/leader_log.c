@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "managerd/leader.h"
+#include "managerd/replica/internal.h"
 
 static void log_network(const Skep__Network *before, const Skep__Network *after)
 {

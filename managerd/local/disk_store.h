@@ -1,7 +1,7 @@
 /* Reads the store from a stopped manager's disk: its snapshot and all of its log, committed or
  * not. */
-#ifndef SKEP_MANAGERD_OFFLINE_DISK_STORE_H
-#define SKEP_MANAGERD_OFFLINE_DISK_STORE_H
+#ifndef SKEP_MANAGERD_LOCAL_DISK_STORE_H
+#define SKEP_MANAGERD_LOCAL_DISK_STORE_H
 
 #include "managerd/io/raft_disk.h"
 #include "managerd/store/store.h"

@@ -1,4 +1,4 @@
-#include "managerd/host/next_root.h"
+#include "managerd/calls/next_root.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "managerd/silence.h"
+#include "managerd/replica/silence.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -1,4 +1,4 @@
-#include "managerd/host/founder.h"
+#include "managerd/local/founder.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -12,7 +12,7 @@
 #include "common/host_name.h"
 #include "common/identity/identity.h"
 #include "common/tls/x509.h"
-#include "managerd/offline/disk_store.h"
+#include "managerd/local/disk_store.h"
 
 static int issue(const struct founder *o, const struct buf *key, struct buf *ret_pem, struct err *e)
 {

@@ -2,43 +2,43 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "managerd/calls/calls.h"
-#include "managerd/host/host.h"
 #include "managerd/raft/codec.h"
+#include "managerd/replica/internal.h"
 #include "managerd/roles/roles.h"
 #include "proto/raft_control.pb-c.h"
 
 /* Tells whether a manager is a member of Raft's configuration. A removed manager gets no messages,
  * so it learns of its removal from the leader's refusal, and then drops its data. So a removal
  * counts only once it is committed: until then the change may fail, and the data may be needed. */
-static bool is_member(const struct manager *m, uint64_t raft_id)
+static bool is_member(const struct replica *replica, uint64_t raft_id)
 {
     struct raft_status status;
 
-    raft_node_status(m->raft, &status);
+    raft_node_status(replica->raft, &status);
     return status.config_index > status.commit_index ||
-           raft_config_find(raft_node_config(m->raft), raft_id) != NULL;
+           raft_config_find(raft_node_config(replica->raft), raft_id) != NULL;
 }
 
 /* Detects that this leader has been superseded, perhaps while frozen: the sender has an entry of a
  * later term. It then cannot tell who is a member. */
-static bool is_former_leader(const struct manager *m, const struct raft_message *message)
+static bool is_former_leader(const struct replica *replica, const struct raft_message *message)
 {
     struct raft_status status;
 
-    raft_node_status(m->raft, &status);
+    raft_node_status(replica->raft, &status);
     return message->log_term > status.term;
 }
 
-int raft_check_sender(const struct manager *m, const char *node_id,
+int raft_check_sender(const struct replica *replica, const char *node_id,
                       const struct raft_message *message, struct err *e)
 {
-    const Skep__Node *node = store_node(m->store, node_id);
+    const Skep__Node *node = store_node(replica->store, node_id);
 
     /* Managers that joined after a backup are unknown to the cluster restored from it, but may have
      * newer data. */
-    if (m->leading && !is_member(m, message->from) && !is_former_leader(m, message) &&
-        (node != NULL || message->generation == raft_node_generation(m->raft)))
+    if (replica->leading && !is_member(replica, message->from) &&
+        !is_former_leader(replica, message) &&
+        (node != NULL || message->generation == raft_node_generation(replica->raft)))
         return err_set(e, ERR_NOT_FOUND, "raft id %lx is not, or no longer, a member",
                        (unsigned long)message->from);
     return 0;
@@ -47,32 +47,32 @@ int raft_check_sender(const struct manager *m, const char *node_id,
 /* Stores the address that a manager sends with its messages: it may have moved, or lead a
  * configuration that has not arrived here. Ignores a copy of a member's disk while the original is
  * heard. */
-void raft_learn_address(const struct incoming *in, const struct raft_message *message)
+void raft_learn_address(struct replica *replica, const struct incoming *in,
+                        const struct raft_message *message)
 {
-    struct manager *m = in->manager;
-    const struct raft_member *member = raft_config_find(raft_node_config(m->raft), message->from);
+    const struct raft_member *member =
+        raft_config_find(raft_node_config(replica->raft), message->from);
 
     if (in->reached_at[0] != '\0' &&
         (member == NULL || member->incarnation == message->incarnation ||
-         !manager_hears(m, message->from)))
-        peers_learn_address(m, in->caller.node_id, in->reached_at);
+         !replica_hears(replica, message->from)))
+        replica_learn_address(replica, in->caller.node_id, in->reached_at);
 }
 
-void raft_call(struct incoming *in)
+void replica_message_call(struct replica *replica, struct incoming *in)
 {
-    struct manager *m = in->manager;
     struct raft_message *message = NULL;
     struct err e = { 0 };
     int rc = raft_message_unpack(in->raw->data, in->raw->len, &message, &e);
 
     if (rc == 0)
-        rc = raft_check_sender(m, in->caller.node_id, message, &e);
+        rc = raft_check_sender(replica, in->caller.node_id, message, &e);
     if (rc == 0) {
-        raft_learn_address(in, message);
-        rc = raft_node_receive(m->raft, in->caller.node_id, message, &e);
+        raft_learn_address(replica, in, message);
+        rc = raft_node_receive(replica->raft, in->caller.node_id, message, &e);
     }
     if (rc == 0)
-        manager_note_contact(m, in, message);
+        contacts_note(replica, in, message);
     raft_message_free(message);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
@@ -98,21 +98,27 @@ static void on_chunk_stored(void *ctx, int rc, const uint8_t *reply, size_t size
     incoming_free(in);
 }
 
-void raft_snapshot_call(struct incoming *in)
+void replica_snapshot_call(struct replica *replica, struct incoming *in)
 {
-    raft_node_receive_chunk(in->manager->raft, in->caller.node_id, in->raw->data, in->raw->len,
+    raft_node_receive_chunk(replica->raft, in->caller.node_id, in->raw->data, in->raw->len,
                             on_chunk_stored, in);
 }
 
 /* ---- membership ---- */
+
+/* Returns the replica of a join request that has waited for Raft. */
+static struct replica *replica_of(const struct incoming *in)
+{
+    return in->owner;
+}
 
 static void join_answer(struct incoming *in)
 {
     Skep__RaftJoinResponse answer = SKEP__RAFT_JOIN_RESPONSE__INIT;
 
     answer.raft_id = ((const Skep__RaftJoinRequest *)in->request)->raft_id;
-    answer.generation = raft_node_generation(in->manager->raft);
-    answer.n_managers = peers_addresses(in->manager, &in->arena, &answer.managers);
+    answer.generation = raft_node_generation(replica_of(in)->raft);
+    answer.n_managers = replica_manager_addresses(replica_of(in), &in->arena, &answer.managers);
     incoming_reply(in, &answer.base);
 }
 
@@ -131,10 +137,10 @@ static void on_joined(void *ctx, int rc, uint64_t index)
     join_answer(in);
 }
 
-static int join_check(const struct incoming *in, const Skep__RaftJoinRequest *req, struct err *e)
+static int join_check(const struct replica *replica, const struct incoming *in,
+                      const Skep__RaftJoinRequest *req, struct err *e)
 {
-    const struct manager *m = in->manager;
-    const Skep__Node *node = store_node(m->store, in->caller.node_id);
+    const Skep__Node *node = store_node(replica->store, in->caller.node_id);
 
     if (node == NULL)
         return err_set(e, ERR_PERMISSION, "node %s was removed from this cluster",
@@ -142,12 +148,13 @@ static int join_check(const struct incoming *in, const Skep__RaftJoinRequest *re
     if (node->spec->desired_role != SKEP__NODE_ROLE__ROLE_MANAGER)
         return err_set(e, ERR_PERMISSION, "node %s is not to be a manager; promote it first",
                        in->caller.node_id);
-    if (MAX(req->feature_level, (uint32_t)LEVEL_1) < level_of_cluster(m->store))
+    if (MAX(req->feature_level, (uint32_t)LEVEL_1) < level_of_cluster(replica->store))
         return err_set(
             e, ERR_PRECONDITION,
             "version %s is too old for this cluster, which has feature level %u; install "
             "the version of the other managers",
-            req->version[0] != '\0' ? req->version : LEVEL_1_VERSION, level_of_cluster(m->store));
+            req->version[0] != '\0' ? req->version : LEVEL_1_VERSION,
+            level_of_cluster(replica->store));
     if (req->raft_id == 0 && req->member_id == 0)
         return err_set(e, ERR_INVALID, "raft_id: must not be 0");
     if (!raft_address_valid(req->address) || strchr(req->address, ':') == NULL)
@@ -161,7 +168,7 @@ static int join_check(const struct incoming *in, const Skep__RaftJoinRequest *re
 static int check_promoted(const struct incoming *in, const Skep__RaftJoinRequest *req,
                           struct err *e)
 {
-    const Skep__Node *node = store_node(in->manager->store, in->caller.node_id);
+    const Skep__Node *node = store_node(replica_of(in)->store, in->caller.node_id);
     const struct roles_claim claim = { node, req->certificate_issued_at };
 
     if (node->role != SKEP__NODE_ROLE__ROLE_MANAGER)
@@ -183,7 +190,7 @@ static void on_state_confirmed(void *ctx, int rc, uint64_t index)
     if (rc < 0) {
         (void)err_set(&e, (enum err_code) - rc, "no majority confirms who is a member: %s",
                       err_str(rc));
-    } else if (is_member(in->manager, member_id)) {
+    } else if (is_member(replica_of(in), member_id)) {
         join_answer(in);
         return;
     } else {
@@ -196,34 +203,34 @@ static void on_state_confirmed(void *ctx, int rc, uint64_t index)
 /* Adds a manager with an empty log to Raft. Removes the node's former member first, if any: its log
  * is lost, so it cannot speak again. When it does speak, the caller is another host with a copy of
  * the node's identity, and is refused. */
-void raft_join_call(struct incoming *in)
+void replica_join_call(struct replica *replica, struct incoming *in)
 {
-    struct manager *m = in->manager;
     const Skep__RaftJoinRequest *req = (const Skep__RaftJoinRequest *)in->request;
-    const struct raft_member *old = peers_member(m, in->caller.node_id);
+    const struct raft_member *old = replica_member(replica, in->caller.node_id);
     struct raft_ev_config_change change = { .change = RAFT_CHANGE_ADD_LEARNER,
                                             .raft_id = req->raft_id,
                                             .incarnation = req->incarnation,
                                             .address = req->address };
     struct err e = { 0 };
-    int rc = join_check(in, req, &e);
+    int rc = join_check(replica, in, req, &e);
 
+    in->owner = replica;
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
-    if (req->member_id != 0 && !is_member(m, req->member_id)) {
-        raft_node_read(m->raft, on_state_confirmed, in);
+    if (req->member_id != 0 && !is_member(replica, req->member_id)) {
+        raft_node_read(replica->raft, on_state_confirmed, in);
         return;
     }
     if (req->member_id != 0 || (old != NULL && old->raft_id == req->raft_id)) {
         /* A follower that moved sends nothing by itself: the leader has to know its address. */
-        if (old != NULL && !manager_hears(m, old->raft_id))
-            peers_learn_address(m, in->caller.node_id, req->address);
+        if (old != NULL && !replica_hears(replica, old->raft_id))
+            replica_learn_address(replica, in->caller.node_id, req->address);
         join_answer(in);
         return;
     }
-    if (old != NULL && manager_hears(m, old->raft_id)) {
+    if (old != NULL && replica_hears(replica, old->raft_id)) {
         (void)err_set(&e, ERR_BUSY,
                       "the manager at %s has this node's identity; if this host is a copy of that "
                       "one, 'ctl swarm leave --force' here, and join",
@@ -236,7 +243,7 @@ void raft_join_call(struct incoming *in)
             (struct raft_ev_config_change){ .change = RAFT_CHANGE_REMOVE, .raft_id = old->raft_id };
         log_info("raft.rejoin", "node=%s old_raft_id=%lx", in->caller.node_id,
                  (unsigned long)old->raft_id);
-        raft_node_change_config(m->raft, &change, NULL, NULL);
+        raft_node_change_config(replica->raft, &change, NULL, NULL);
         (void)err_set(&e, ERR_BUSY, "the former membership of this node is being removed");
         incoming_fail(in, -ERR_BUSY, &e);
         return;
@@ -249,7 +256,7 @@ void raft_join_call(struct incoming *in)
     change.node_id = id_from_str(in->caller.node_id);
     log_info("raft.join", "node=%s address=%s raft_id=%lx", in->caller.node_id, req->address,
              (unsigned long)req->raft_id);
-    raft_node_change_config(m->raft, &change, on_joined, in);
+    raft_node_change_config(replica->raft, &change, on_joined, in);
 }
 
 static void on_left(void *ctx, int rc, const struct err *e)
@@ -263,10 +270,9 @@ static void on_left(void *ctx, int rc, const struct err *e)
 }
 
 /* Demotes a manager that wants to leave; members.c then removes it from Raft. */
-void raft_leave_call(struct incoming *in)
+void replica_leave_call(struct replica *replica, struct incoming *in)
 {
-    struct manager *m = in->manager;
-    const Skep__Node *old = store_node(m->store, in->caller.node_id);
+    const Skep__Node *old = store_node(replica->store, in->caller.node_id);
     struct err e = { 0 };
 
     if (old == NULL) {
@@ -277,14 +283,14 @@ void raft_leave_call(struct incoming *in)
     Skep__NodeSpec spec = *old->spec;
     struct store_tx *tx = store_tx_new();
 
-    if (roles_leaves_alone(raft_node_config(m->raft), in->caller.node_id)) {
+    if (roles_leaves_alone(raft_node_config(replica->raft), in->caller.node_id)) {
         (void)err_set(&e, ERR_PRECONDITION, "this is the last manager of the swarm");
         incoming_fail(in, -ERR_PRECONDITION, &e);
     } else {
         spec.desired_role = SKEP__NODE_ROLE__ROLE_WORKER;
         node.spec = &spec;
         store_tx_update(tx, &node.base, old->meta->version, 0);
-        leader_propose(m, tx, NULL, on_left, in);
+        replica_propose(replica, tx, NULL, on_left, in);
     }
     store_tx_free(tx);
 }

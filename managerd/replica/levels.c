@@ -4,67 +4,67 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "managerd/contacts.h"
-#include "managerd/leader.h"
+#include "managerd/replica/internal.h"
 
-size_t levels_members(const struct manager *m, struct level_member *ret)
+size_t replica_levels(const struct replica *replica, struct level_member *ret)
 {
-    const struct raft_config *config = raft_node_config(m->raft);
+    const struct raft_config *config = raft_node_config(replica->raft);
 
     for (uint32_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
-        const Skep__Node *node = store_node(m->store, member->node_id.s);
-        const struct manager_contact *c = manager_last_contact(m, member->raft_id);
+        const Skep__Node *node = store_node(replica->store, member->node_id.s);
+        const struct manager_contact *c = replica_last_contact(replica, member->raft_id);
 
         ret[i] = (struct level_member){
             .name = node != NULL && object_name(&node->base)[0] != '\0' ? object_name(&node->base)
                                                                         : member->address,
             .version = c->version,
             .level = c->level,
-            .silent = !manager_hears(m, member->raft_id),
+            .silent = !replica_hears(replica, member->raft_id),
         };
-        if (member->raft_id == raft_node_id(m->raft)) {
+        if (member->raft_id == raft_node_id(replica->raft)) {
             ret[i].version = SKEP_VERSION;
-            ret[i].level = store_known_level(m->store);
+            ret[i].level = store_known_level(replica->store);
         }
     }
     return config->member_count;
 }
 
-int levels_fit(const struct manager *m, struct store_tx *tx, struct err *e)
+int replica_fit_level(const struct replica *replica, struct store_tx *tx, struct err *e)
 {
     struct level_member members[RAFT_MEMBERS_MAX];
     struct err why = { 0 };
-    int rc = store_tx_fit(tx, level_of_cluster(m->store), &why);
+    int rc = store_tx_fit(tx, level_of_cluster(replica->store), &why);
 
     if (rc == 0)
         return 0;
     char reason[ERR_MESSAGE_BYTES_MAX / 2];
 
-    level_explain(m->store, members, levels_members(m, members), reason, sizeof(reason));
+    level_explain(replica->store, members, replica_levels(replica, members), reason,
+                  sizeof(reason));
     return err_set(e, (enum err_code)why.code, "%s: %s", why.message, reason);
 }
 
 static void on_raised(void *ctx, int rc, const struct err *e)
 {
-    struct manager *m = ctx;
+    struct replica *replica = ctx;
 
-    m->leader->raise_in_flight = false;
+    replica->raise_in_flight = false;
     if (rc < 0)
         log_debug("level.raise", "error=\"%s\" next=\"tried again\"", err_message(e, rc));
 }
 
-void levels_follow(struct manager *m)
+void levels_follow(struct replica *replica)
 {
     struct level_member members[RAFT_MEMBERS_MAX];
 
-    if (m->leader->raise_in_flight || level_of_cluster(m->store) == LEVEL_NEWEST)
+    if (replica->raise_in_flight || level_of_cluster(replica->store) == LEVEL_NEWEST)
         return;
     struct store_tx *tx = store_tx_new();
 
-    if (level_raise(m->store, members, levels_members(m, members), tx)) {
-        m->leader->raise_in_flight = true;
-        leader_propose(m, tx, NULL, on_raised, m);
+    if (level_raise(replica->store, members, replica_levels(replica, members), tx)) {
+        replica->raise_in_flight = true;
+        replica_propose(replica, tx, NULL, on_raised, replica);
     }
     store_tx_free(tx);
 }

@@ -1,4 +1,6 @@
 /* Keeps connections to the other managers, by address, and sends Raft's messages on them. */
+#include "managerd/peers/peers.h"
+
 #include <string.h>
 #include <uthash.h>
 
@@ -6,7 +8,7 @@
 #include "common/log.h"
 #include "common/message.h"
 #include "common/tls/tls.h"
-#include "managerd/host/host.h"
+#include "managerd/peers/internal.h"
 #include "managerd/raft/codec.h"
 #include "proto/raft_control.pb-c.h"
 
@@ -26,29 +28,29 @@ struct peer {
     struct rpc_client *client;
     uint32_t raft_calls;
     uint64_t used_ms;
-    struct manager *manager;
+    struct peers *peers;
     UT_hash_handle hh;
 };
 
-static void peer_free(struct manager *m, struct peer *p)
+static void peer_free(struct peers *peers, struct peer *p)
 {
-    HASH_DEL(m->host->peers, p);
+    HASH_DEL(peers->connections, p);
     rpc_client_free(p->client);
     free(p);
 }
 
 /* Closes the connection that was unused for longest: addresses change over a cluster's life. */
-static void evict_one(struct manager *m)
+static void evict_one(struct peers *peers)
 {
     struct peer *p, *next, *oldest = NULL;
 
-    HASH_ITER(hh, m->host->peers, p, next)
+    HASH_ITER(hh, peers->connections, p, next)
     {
         if (oldest == NULL || p->used_ms < oldest->used_ms)
             oldest = p;
     }
     if (oldest != NULL)
-        peer_free(m, oldest);
+        peer_free(peers, oldest);
 }
 
 /* Tells Raft when the leader's connection closes: its process may have died. The other managers'
@@ -58,114 +60,71 @@ static void on_closed(void *ctx)
     const struct peer *p = ctx;
     struct raft_status status;
 
-    if (strcmp(p->address, peers_leader_address(p->manager)) != 0)
+    if (strcmp(p->address, replica_leader_address(p->peers->replica)) != 0)
         return;
-    raft_node_status(p->manager->raft, &status);
-    raft_node_closed(p->manager->raft, status.leader);
+    raft_node_status(replica_raft(p->peers->replica), &status);
+    raft_node_closed(replica_raft(p->peers->replica), status.leader);
 }
 
-static struct peer *peer_of(struct manager *m, const char *address, struct err *e)
+static struct peer *peer_of(struct peers *peers, const char *address, struct err *e)
 {
     struct peer *p;
 
-    HASH_FIND_STR(m->host->peers, address, p);
+    HASH_FIND_STR(peers->connections, address, p);
     if (p == NULL) {
         char url[MANAGER_ADDRESS_MAX + 16];
         struct rpc_client_options o = {
-            .url = url, .tls = m->tls, .server_role = TLS_ROLE_MANAGER, .closed = on_closed
+            .url = url, .tls = peers->tls, .server_role = TLS_ROLE_MANAGER, .closed = on_closed
         };
 
-        if (HASH_COUNT(m->host->peers) >= PEERS_MAX)
-            evict_one(m);
+        if (HASH_COUNT(peers->connections) >= PEERS_MAX)
+            evict_one(peers);
         (void)snprintf(url, sizeof(url), "tls+tcp://%s", address);
         o.ctx = p = xcalloc(1, sizeof(*p));
-        p->client = rpc_client_new(m->rpc, &o, e);
+        p->client = rpc_client_new(peers->rpc, &o, e);
         if (p->client == NULL) {
             free(p);
             return NULL;
         }
-        p->manager = m;
+        p->peers = peers;
         (void)snprintf(p->address, sizeof(p->address), "%s", address);
-        HASH_ADD_STR(m->host->peers, address, p);
+        HASH_ADD_STR(peers->connections, address, p);
     }
-    p->used_ms = loop_now_ms(m->loop);
+    p->used_ms = loop_now_ms(peers->loop);
     return p;
 }
 
-struct rpc_client *peers_client(struct manager *m, const char *address, struct err *e)
+struct rpc_client *peers_client(struct peers *peers, const char *address, struct err *e)
 {
-    struct peer *p = peer_of(m, address, e);
+    struct peer *p = peer_of(peers, address, e);
 
     return p != NULL ? p->client : NULL;
 }
 
-void peers_free(struct manager *m)
+void peers_close(struct peers *peers)
 {
     struct peer *p, *next;
 
-    HASH_ITER(hh, m->host->peers, p, next)
-    peer_free(m, p);
-}
-
-const char *peers_leader_address(const struct manager *m)
-{
-    struct raft_status status;
-
-    if (m->raft == NULL)
-        return "";
-    raft_node_status(m->raft, &status);
-    const struct raft_member *leader = raft_config_find(raft_node_config(m->raft), status.leader);
-    return leader != NULL ? peers_address(m, leader) : "";
-}
-
-size_t peers_addresses(const struct manager *m, struct arena *a, Skep__ManagerAddress ***ret)
-{
-    const struct raft_config *config = raft_node_config(m->raft);
-
-    *ret = arena_array(a, config->member_count, sizeof(**ret));
-    for (uint32_t i = 0; i < config->member_count; i++) {
-        Skep__ManagerAddress *out = ARENA_NEW(a, Skep__ManagerAddress);
-
-        skep__manager_address__init(out);
-        out->node_id = arena_strdup(a, config->members[i].node_id.s);
-        out->address = arena_strdup(a, config->members[i].address);
-        (*ret)[i] = out;
-    }
-    return config->member_count;
-}
-
-void peers_learn(struct manager *m, const ProtobufCBinaryData *join_response)
-{
-    ProtobufCMessage *message = NULL;
-    struct err e = { 0 };
-
-    if (rpc_decode(join_response, &skep__raft_join_response__descriptor, &message, &e) < 0)
-        return; /* host_ask_to_join() repeats until this host is a member */
-    const Skep__RaftJoinResponse *answer = (const Skep__RaftJoinResponse *)message;
-
-    for (size_t i = 0; i < answer->n_managers; i++) {
-        if (id_valid(answer->managers[i]->node_id))
-            peers_learn_address(m, answer->managers[i]->node_id, answer->managers[i]->address);
-    }
-    message_free(message);
+    HASH_ITER(hh, peers->connections, p, next)
+    peer_free(peers, p);
 }
 
 /* ---- Raft's transport ---- */
 
 struct raft_send {
-    struct manager *manager;
+    struct peers *peers;
     char address[MANAGER_ADDRESS_MAX];
     uint64_t to;
 };
 
-static void note_refusal(struct manager *m, const char *why)
+static void note_refusal(struct peers *peers, const char *why)
 {
-    uint64_t now_ms = loop_now_ms(m->loop);
+    uint64_t now_ms = loop_now_ms(peers->loop);
 
-    if (m->host->refused.ms == 0 || now_ms - m->host->refused.ms > REFUSED_AGAIN_MS)
+    if (peers->refused.ms == 0 || now_ms - peers->refused.ms > REFUSED_AGAIN_MS)
         log_warn("raft.refused", "error=\"%s\"", why);
-    m->host->refused.ms = now_ms;
-    (void)snprintf(m->host->refused.why, sizeof(m->host->refused.why), "%s", why);
+    peers->refused.ms = now_ms;
+    (void)snprintf(peers->refused.why, sizeof(peers->refused.why), "%s", why);
 }
 
 static void on_raft_sent(void *ctx, int rc, const Skep__Response *response, const struct err *e)
@@ -173,20 +132,18 @@ static void on_raft_sent(void *ctx, int rc, const Skep__Response *response, cons
     struct raft_send *s = ctx;
     struct peer *p;
 
-    HASH_FIND_STR(s->manager->host->peers, s->address, p);
+    HASH_FIND_STR(s->peers->connections, s->address, p);
     if (p != NULL && p->raft_calls > 0)
         p->raft_calls--;
     if ((rc == -ERR_PERMISSION && response != NULL) || rc == -ERR_NOT_FOUND)
-        host_note(s->manager, &(struct membership_event){ .type = MEMBERSHIP_EV_ANSWERED,
-                                                          .rc = rc,
-                                                          .address = s->address });
+        s->peers->on_refusal(s->peers->ctx, rc, s->address);
     if (rc == -ERR_UNAUTHENTICATED)
-        note_refusal(s->manager, err_message(e, rc));
+        note_refusal(s->peers, err_message(e, rc));
     if (rc < 0) {
         log_debug("raft.send", "to=%s error=\"%s\"", s->address, err_message(e, rc));
         /* On a slow link, late messages still arrive: repeating them would fill the link. */
-        if (s->manager->raft != NULL && rc != -ERR_CANCELED && rc != -ERR_TIMEOUT)
-            raft_node_unreachable(s->manager->raft, s->to);
+        if (replica_raft(s->peers->replica) != NULL && rc != -ERR_CANCELED && rc != -ERR_TIMEOUT)
+            raft_node_unreachable(replica_raft(s->peers->replica), s->to);
     }
     free(s);
 }
@@ -194,10 +151,10 @@ static void on_raft_sent(void *ctx, int rc, const Skep__Response *response, cons
 static void send_message(void *ctx, const struct raft_member *to,
                          const struct raft_message *message)
 {
-    struct manager *m = ctx;
+    struct peers *peers = ctx;
     struct err e = { 0 };
-    const char *address = peers_address(m, to);
-    struct peer *p = address[0] != '\0' ? peer_of(m, address, &e) : NULL;
+    const char *address = replica_member_address(peers->replica, to);
+    struct peer *p = address[0] != '\0' ? peer_of(peers, address, &e) : NULL;
     CLEANUP_BUF struct buf b = BUF_INIT(RAFT_MESSAGE_BYTES_MAX);
 
     if (p == NULL || p->raft_calls >= RAFT_CALLS_IN_FLIGHT_MAX)
@@ -207,11 +164,11 @@ static void send_message(void *ctx, const struct raft_member *to,
     ProtobufCBinaryData body = { .len = b.size, .data = b.data };
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_RAFT,
                              .raw_body = &body,
-                             .address = m->advertise,
+                             .address = replica_address(peers->replica),
                              .deadline_ms = RAFT_CALL_DEADLINE_MS };
     struct raft_send *s = xcalloc(1, sizeof(*s));
 
-    s->manager = m;
+    s->peers = peers;
     s->to = to->raft_id;
     memcpy(s->address, p->address, sizeof(s->address));
     p->raft_calls++;
@@ -222,7 +179,7 @@ static void send_message(void *ctx, const struct raft_member *to,
 }
 
 struct chunk_send {
-    struct manager *manager;
+    struct peers *peers;
     uint64_t token;
 };
 
@@ -233,8 +190,9 @@ static void on_chunk_sent(void *ctx, int rc, const Skep__Response *response, con
     if (rc < 0)
         log_warn("raft.snapshot_send", "error=\"%s\" next=\"tried again later\"",
                  err_message(e, rc));
-    if (s->manager->raft != NULL && rc != -ERR_CANCELED)
-        raft_node_chunk_done(s->manager->raft, s->token, rc, rc == 0 ? response->body.data : NULL,
+    if (replica_raft(s->peers->replica) != NULL && rc != -ERR_CANCELED)
+        raft_node_chunk_done(replica_raft(s->peers->replica), s->token, rc,
+                             rc == 0 ? response->body.data : NULL,
                              rc == 0 ? response->body.len : 0);
     free(s);
 }
@@ -242,27 +200,63 @@ static void on_chunk_sent(void *ctx, int rc, const Skep__Response *response, con
 static void send_chunk(void *ctx, const struct raft_member *to, const uint8_t *chunk, size_t size,
                        uint64_t token)
 {
-    struct manager *m = ctx;
+    struct peers *peers = ctx;
     struct err e = { 0 };
-    const struct raft_member *now = raft_config_find(raft_node_config(m->raft), to->raft_id);
-    struct rpc_client *client = peers_client(m, peers_address(m, now != NULL ? now : to), &e);
+    const struct raft_member *now =
+        raft_config_find(raft_node_config(replica_raft(peers->replica)), to->raft_id);
+    struct rpc_client *client =
+        peers_client(peers, replica_member_address(peers->replica, now != NULL ? now : to), &e);
     ProtobufCBinaryData body = { .len = size, .data = (uint8_t *)chunk };
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_RAFT_SNAPSHOT,
                              .raw_body = &body,
                              .deadline_ms = CHUNK_CALL_DEADLINE_MS };
     struct chunk_send *s = xcalloc(1, sizeof(*s));
 
-    s->manager = m;
+    s->peers = peers;
     s->token = token;
     int rc = client == NULL ? -ERR_UNAVAILABLE : rpc_call_start(client, &r, on_chunk_sent, s, &e);
 
     if (rc < 0) {
         free(s);
-        raft_node_chunk_done(m->raft, token, rc, NULL, 0);
+        raft_node_chunk_done(replica_raft(peers->replica), token, rc, NULL, 0);
     }
 }
 
-const struct raft_transport_ops manager_transport = {
+const struct raft_transport_ops peers_transport = {
     .send = send_message,
     .send_chunk = send_chunk,
 };
+
+/* ---- life cycle ---- */
+
+struct peers *peers_create(struct loop *l, struct rpc *rpc, struct replica *replica,
+                           peers_refusal_fn *on_refusal, void *ctx)
+{
+    struct peers *peers = xcalloc(1, sizeof(*peers));
+
+    *peers = (struct peers){
+        .loop = l, .rpc = rpc, .replica = replica, .on_refusal = on_refusal, .ctx = ctx
+    };
+    return peers;
+}
+
+void peers_destroy(struct peers *peers)
+{
+    free(peers);
+}
+
+void peers_set_tls(struct peers *peers, struct tls_context *tls)
+{
+    tls_context_free(peers->tls);
+    peers->tls = tls;
+}
+
+const struct peers_refusal *peers_last_refusal(const struct peers *peers)
+{
+    return &peers->refused;
+}
+
+struct tls_context *peers_tls(const struct peers *peers)
+{
+    return peers->tls;
+}

@@ -1,13 +1,13 @@
 /* Keeps small files in managerd's state directory, beside the identity and Raft's data: this
  * manager's addresses, the time of the last backup, and a mark while an init is under way. */
-#ifndef SKEP_MANAGERD_HOST_STATE_H
-#define SKEP_MANAGERD_HOST_STATE_H
+#ifndef SKEP_MANAGERD_LOCAL_STATE_H
+#define SKEP_MANAGERD_LOCAL_STATE_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "common/err.h"
-#include "managerd/host/address.h"
+#include "managerd/local/address.h"
 
 /* Saves the addresses that the next start listens on and advertises. */
 int state_save_addresses(const char *state_dir, const char *listen, const char *advertise,

@@ -1,4 +1,4 @@
-#include "managerd/host/state.h"
+#include "managerd/local/state.h"
 
 #include <errno.h>
 #include <inttypes.h>

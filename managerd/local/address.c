@@ -1,4 +1,4 @@
-#include "managerd/host/address.h"
+#include "managerd/local/address.h"
 
 #include <errno.h>
 #include <ifaddrs.h>

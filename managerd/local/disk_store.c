@@ -1,4 +1,4 @@
-#include "managerd/offline/disk_store.h"
+#include "managerd/local/disk_store.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Makes the root CA that will replace the cluster's current one (ca/rotation.h), or adopts an
  * operator's. Keeps no state; takes some milliseconds. */
-#ifndef SKEP_MANAGERD_HOST_NEXT_ROOT_H
-#define SKEP_MANAGERD_HOST_NEXT_ROOT_H
+#ifndef SKEP_MANAGERD_CALLS_NEXT_ROOT_H
+#define SKEP_MANAGERD_CALLS_NEXT_ROOT_H
 
 #include "common/arena.h"
 #include "common/err.h"

@@ -1,8 +1,8 @@
 /* Chooses where a manager listens and where others reach it (HOST:PORT), from what operators type.
  * Asks the kernel for this host's interfaces and routes; never waits for a name server when an
  * address or an interface was given. */
-#ifndef SKEP_MANAGERD_HOST_ADDRESS_H
-#define SKEP_MANAGERD_HOST_ADDRESS_H
+#ifndef SKEP_MANAGERD_LOCAL_ADDRESS_H
+#define SKEP_MANAGERD_LOCAL_ADDRESS_H
 
 #include <stdbool.h>
 

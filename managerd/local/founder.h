@@ -1,8 +1,8 @@
 /* Makes a host the first manager of a cluster: its certificate and its node object. Used by swarm
  * init, --force-new-cluster and restore. Runs on the loop thread, or in a program with one thread.
  */
-#ifndef SKEP_MANAGERD_HOST_FOUNDER_H
-#define SKEP_MANAGERD_HOST_FOUNDER_H
+#ifndef SKEP_MANAGERD_LOCAL_FOUNDER_H
+#define SKEP_MANAGERD_LOCAL_FOUNDER_H
 
 #include "common/id.h"
 #include "common/identity/identity.h"

@@ -2,8 +2,8 @@
  * acknowledges what arrives however busy its host is. So a host that owes an acknowledgement and
  * sends nothing has lost its power or its network. Reads this host's TCP connections (sock_diag(7))
  * and sends no packets itself. Runs on the loop thread. */
-#ifndef SKEP_MANAGERD_SILENCE_H
-#define SKEP_MANAGERD_SILENCE_H
+#ifndef SKEP_MANAGERD_REPLICA_SILENCE_H
+#define SKEP_MANAGERD_REPLICA_SILENCE_H
 
 #include <stdint.h>
 

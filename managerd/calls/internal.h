@@ -1,0 +1,97 @@
+/* Declares what the files of managerd/calls share. Private to this folder. */
+#ifndef SKEP_MANAGERD_CALLS_INTERNAL_H
+#define SKEP_MANAGERD_CALLS_INTERNAL_H
+
+#include "managerd/calls/calls.h"
+#include "managerd/control/turns.h"
+#include "managerd/host/host.h"
+#include "managerd/incoming.h"
+#include "managerd/local/address.h"
+#include "managerd/peers/peers.h"
+#include "managerd/replica/replica.h"
+
+struct calls {
+    const char *state_dir;
+    uint32_t election_ms;
+    struct loop *loop;
+    struct worker *worker;
+    struct replica *replica;
+    struct peers *peers;
+    struct host *host;
+    struct prng prng;
+    struct log_broker *logs;
+    struct exchanges *exchanges;
+    uint64_t call_logged_ms, enrol_logged_ms, renewal_logged_ms; /* for refusal_may_log() */
+
+    struct forwarded *forwarded; /* calls that wait for the leader's answer */
+    struct incoming *redirected; /* agents' calls of a leadership that is over */
+    struct loop_timer redirected_timer;
+    struct control_turns turns;    /* operators' changes, one after another */
+    struct pending_watch *watches; /* watches that wait for news */
+    size_t watch_count;
+    uint64_t watched_version, watch_due_ms; /* when they were checked last, and will be next */
+    struct issue_job *signing;              /* certificates at the worker thread */
+    struct backups *backups;                /* being read; NULL before the first */
+    uint64_t logs_due_ms;                   /* when calls for logs are checked next */
+    struct loop_timer answers_timer;        /* when agents still wait for their answers */
+    uint64_t users_refused;                 /* certificates for users beyond CONTROL_USERS_MAX */
+};
+
+static inline struct calls *calls_of(const struct incoming *in)
+{
+    return in->owner;
+}
+
+/* Sets e to why there is no leader, which managers are missing since when, and what to do. */
+void calls_explain_no_leader(struct calls *calls, struct err *e);
+/* Tells whether this manager has no leader because the other managers refuse it, as they do after
+ * its removal. */
+bool calls_refused(const struct calls *calls);
+
+/* Handles a request, and owns it: answers and frees it, now or later. */
+typedef void handler_fn(struct incoming *in);
+
+handler_fn control_call, control_watch_call, info_call; /* control_calls.c, info.c */
+handler_fn metrics_call;                                /* metrics.c */
+/* Tells whether the request is a read that needs no majority: with --stale, or from a state that is
+ * known to do. This manager answers it from its own store, without a leader. */
+bool control_answers_now(const struct incoming *in);
+handler_fn session_call, heartbeat_call, assignments_call, networks_call, report_call,
+    network_check_call, network_check_report_call; /* agent_calls.c */
+handler_fn images_needed_call;                     /* agent_calls.c */
+handler_fn attachable_call, attach_call;           /* attach_calls.c */
+handler_fn logs_open_call, logs_read_call, log_subscriptions_call,
+    log_publish_call; /* log_calls.c */
+handler_fn exchange_open_call, exchange_keepalive_call, exchange_read_call, exchange_write_call,
+    exchange_close_call, exchange_invite_call; /* exchange_calls.c */
+handler_fn root_ca_call, enrol_call, renew_call, certificate_roots_call,
+    guest_certificate_call;     /* ca_calls.c */
+handler_fn cluster_backup_call; /* backup_calls.c */
+/* Each kind of waiting call has two functions: _run answers those that are ready (called after
+ * commits and timers), _drop answers all of them because this manager stops or lost its
+ * leadership. */
+void control_watches_run(struct calls *calls);
+void control_watches_drop(struct calls *calls);
+void control_changes_run(struct calls *calls);
+void control_changes_drop(struct calls *calls);
+void agent_calls_run(struct calls *calls);
+void agent_calls_drop(struct calls *calls);
+/* Tells in's caller who leads now, in one of the next turns of the loop: thousands of answers in
+ * one turn would keep this manager from voting. _all does it at once, before the listeners are
+ * closed. */
+void agent_calls_redirect(struct incoming *in);
+void agent_calls_redirect_all(struct calls *calls);
+void log_calls_run(struct calls *calls);
+void log_calls_drop(struct calls *calls);
+void exchange_calls_init(struct calls *calls);
+void exchange_calls_run(struct calls *calls);
+void exchange_calls_drop(struct calls *calls);
+
+void backup_calls_drop(struct calls *calls);
+void ca_calls_drop(struct calls *calls);
+
+/* Lists the managers as Raft knows them (info.c). ret has room for RAFT_MEMBERS_MAX. */
+struct control_member;
+size_t info_members(struct calls *calls, struct control_member *ret);
+
+#endif

@@ -1,0 +1,428 @@
+/* Receives every RPC: finds out who calls, checks whether they may, decodes the request, and runs
+ * its handler here or sends the call to the leader.
+ *
+ * Each method is one row of the table. Followers forward operators' calls to the leader, with the
+ * caller's identity. They redirect agents, which then call the leader themselves. */
+#include <string.h>
+#include <utlist.h>
+
+#include "common/assert.h"
+#include "common/log.h"
+#include "common/message.h"
+#include "common/tls/tls.h"
+#include "managerd/calls/internal.h"
+#include "managerd/control/control.h"
+#include "managerd/roles/roles.h"
+#include "proto/ca.pb-c.h"
+#include "proto/dispatcher.pb-c.h"
+#include "proto/exchange.pb-c.h"
+#include "proto/raft_control.pb-c.h"
+
+enum who { LOCAL = 1, OPERATOR = 2, MANAGERS = 4, AGENTS = 8, ANYONE = 16 };
+enum where { HERE, LEADER_FORWARD, LEADER_REDIRECT };
+
+struct method {
+    Skep__Method method;
+    unsigned who; /* bits of enum who */
+    enum where where;
+    const ProtobufCMessageDescriptor *request; /* NULL: the handler decodes the body */
+    handler_fn *handler;
+};
+
+/* Methods that lower parts handle. */
+#define DELEGATE(handler, function, part)                                                          \
+    static void handler(struct incoming *in)                                                       \
+    {                                                                                              \
+        function(calls_of(in)->part, in);                                                          \
+    }
+DELEGATE(swarm_init_call, host_init_call, host)
+DELEGATE(swarm_join_call, host_join_call, host)
+DELEGATE(swarm_leave_call, host_leave_call, host)
+DELEGATE(swarm_unlock_call, host_unlock_call, host)
+DELEGATE(swarm_renew_call, host_renew_call, host)
+DELEGATE(certificate_recover_call, host_recover_call, host)
+DELEGATE(raft_call, replica_message_call, replica)
+DELEGATE(raft_snapshot_call, replica_snapshot_call, replica)
+DELEGATE(raft_join_call, replica_join_call, replica)
+DELEGATE(raft_leave_call, replica_leave_call, replica)
+DELEGATE(ticket_secrets_call, peers_ticket_secrets_call, peers)
+
+/* clang-format off */
+#define M(name) SKEP__METHOD__METHOD_##name
+#define OPERATORS (LOCAL | OPERATOR)
+static const struct method methods[] = {
+    { M(WATCH),              OPERATORS, HERE,            &skep__watch_request__descriptor,              control_watch_call },
+    { M(EVENTS),             OPERATORS, HERE,            &skep__events_request__descriptor,             control_watch_call },
+    { M(INFO),               OPERATORS, HERE,            &skep__info_request__descriptor,               info_call },
+    { M(METRICS),            OPERATORS, HERE,            &skep__metrics_request__descriptor,            metrics_call },
+    { M(CLUSTER_BACKUP),     OPERATORS, HERE,            &skep__cluster_backup_request__descriptor,     cluster_backup_call },
+    { M(LOGS_OPEN),          OPERATORS, LEADER_FORWARD,  &skep__logs_open_request__descriptor,          logs_open_call },
+    { M(LOGS_READ),          OPERATORS, LEADER_FORWARD,  &skep__logs_read_request__descriptor,          logs_read_call },
+    { M(NETWORK_CHECK),      OPERATORS, LEADER_FORWARD,  &skep__network_check_request__descriptor,      network_check_call },
+    { M(SWARM_INIT),         LOCAL,     HERE,            &skep__swarm_init_request__descriptor,         swarm_init_call },
+    { M(SWARM_JOIN),         LOCAL,     HERE,            &skep__swarm_join_request__descriptor,         swarm_join_call },
+    { M(SWARM_LEAVE),        LOCAL,     HERE,            &skep__swarm_leave_request__descriptor,        swarm_leave_call },
+    { M(SWARM_UNLOCK),       LOCAL,     HERE,            &skep__swarm_unlock_request__descriptor,       swarm_unlock_call },
+    { M(SWARM_RENEW),        LOCAL,     HERE,            &skep__swarm_renew_request__descriptor,        swarm_renew_call },
+    { M(SESSION),            AGENTS,    LEADER_REDIRECT, &skep__session_request__descriptor,            session_call },
+    { M(HEARTBEAT),          AGENTS,    LEADER_REDIRECT, &skep__heartbeat_request__descriptor,          heartbeat_call },
+    { M(ASSIGNMENTS),        AGENTS,    LEADER_REDIRECT, &skep__assignments_request__descriptor,        assignments_call },
+    { M(NETWORKS),           AGENTS,    LEADER_REDIRECT, &skep__networks_request__descriptor,           networks_call },
+    { M(TASK_STATUS),        AGENTS,    LEADER_REDIRECT, &skep__task_status_request__descriptor,        report_call },
+    { M(NETWORK_CHECK_REPORT), AGENTS,  LEADER_REDIRECT, &skep__network_check_report__descriptor,       network_check_report_call },
+    { M(ATTACHABLE),         AGENTS,    LEADER_REDIRECT, &skep__attachable_request__descriptor,         attachable_call },
+    { M(ATTACH),             AGENTS,    LEADER_REDIRECT, &skep__attach_request__descriptor,             attach_call },
+    { M(IMAGES_NEEDED),      AGENTS,    LEADER_REDIRECT, &skep__images_needed_request__descriptor,      images_needed_call },
+    { M(LOG_SUBSCRIPTIONS),  AGENTS,    LEADER_REDIRECT, &skep__log_subscriptions_request__descriptor,  log_subscriptions_call },
+    { M(LOG_PUBLISH),        AGENTS,    LEADER_REDIRECT, &skep__log_publish_request__descriptor,        log_publish_call },
+    { M(CERTIFICATE_RENEW),  AGENTS,    LEADER_FORWARD,  &skep__certificate_renew_request__descriptor,  renew_call },
+    { M(CERTIFICATE_ROOTS),  MANAGERS,  LEADER_FORWARD,  &skep__certificate_roots__descriptor,          certificate_roots_call },
+    { M(GUEST_CERTIFICATE),  OPERATORS, LEADER_FORWARD,  &skep__guest_certificate_request__descriptor,  guest_certificate_call },
+    { M(EXCHANGE_OPEN),      OPERATORS, HERE,            &skep__exchange_open_request__descriptor,      exchange_open_call },
+    { M(EXCHANGE_ATTEND),    OPERATORS | AGENTS, HERE,   &skep__exchange_attend_request__descriptor,    exchange_keepalive_call },
+    { M(EXCHANGE_READ),      OPERATORS | AGENTS, HERE,   &skep__exchange_read_request__descriptor,      exchange_read_call },
+    { M(EXCHANGE_WRITE),     OPERATORS | AGENTS, HERE,   &skep__exchange_write_request__descriptor,     exchange_write_call },
+    { M(EXCHANGE_CLOSE),     OPERATORS | AGENTS, HERE,   &skep__exchange_close_request__descriptor,     exchange_close_call },
+    { M(EXCHANGE_INVITE),    MANAGERS,  LEADER_REDIRECT, &skep__exchange_invite_request__descriptor,    exchange_invite_call },
+    { M(RAFT),               MANAGERS,  HERE,            NULL,                                          raft_call },
+    { M(RAFT_SNAPSHOT),      MANAGERS,  HERE,            NULL,                                          raft_snapshot_call },
+    { M(RAFT_JOIN),          MANAGERS,  LEADER_FORWARD,  &skep__raft_join_request__descriptor,          raft_join_call },
+    { M(RAFT_LEAVE),         MANAGERS,  LEADER_FORWARD,  &skep__raft_leave_request__descriptor,         raft_leave_call },
+    { M(TICKET_SECRETS),     MANAGERS,  HERE,            &skep__ticket_secrets__descriptor,             ticket_secrets_call },
+    { M(ROOT_CA),            ANYONE,    HERE,            &skep__root_ca_request__descriptor,            root_ca_call },
+    { M(ENROL),              ANYONE,    LEADER_FORWARD,  &skep__enrol_request__descriptor,              enrol_call },
+    { M(CERTIFICATE_RECOVER), ANYONE,   HERE,            &skep__certificate_recover_request__descriptor, certificate_recover_call },
+};
+/* clang-format on */
+
+/* Finds a method in the table above, or among those of managerd/control. */
+static bool method_find(Skep__Method method, struct method *ret)
+{
+    for (size_t i = 0; i < ARRAY_LEN(methods); i++) {
+        if (methods[i].method == method) {
+            *ret = methods[i];
+            return true;
+        }
+    }
+    const struct control_method *control = control_method_find(method);
+
+    if (control != NULL)
+        *ret = (struct method){ method, OPERATORS, LEADER_FORWARD, control->request, control_call };
+    return control != NULL;
+}
+
+/* ---- who ---- */
+
+static void caller_from_peer(struct caller *c, const struct rpc_peer *peer)
+{
+    memset(c, 0, sizeof(*c));
+    c->local = peer->local;
+    c->manager = peer->identity.role == TLS_ROLE_MANAGER;
+    c->issued_ns = peer->identity.issued_ns;
+    memcpy(c->node_id, peer->identity.node.s, sizeof(c->node_id));
+    (void)snprintf(c->address, sizeof(c->address), "%s", peer->address);
+}
+
+static bool is_still_manager(const struct calls *calls, const struct method *method,
+                             const struct caller *c)
+{
+    const Skep__Node *node = store_node(replica_store(calls->replica), c->node_id);
+
+    if (node == NULL) /* a new node: common/rpc refuses the calls of removed ones */
+        return method->handler == raft_call || method->handler == raft_snapshot_call ||
+               (!replica_leading(calls->replica) && (method->who & OPERATOR) == 0);
+    const struct roles_claim claim = { node, c->issued_ns };
+
+    return roles_still_manager(&claim, raft_node_config(replica_raft(calls->replica)),
+                               replica_leading(calls->replica));
+}
+
+static void check_still_manager(const struct calls *calls, const struct method *method,
+                                struct caller *c)
+{
+    if (c->manager && method->where != LEADER_REDIRECT && replica_raft(calls->replica) != NULL &&
+        store_cluster(replica_store(calls->replica)) != NULL)
+        c->manager = is_still_manager(calls, method, c);
+}
+
+/* Replaces the caller by the one that a forwarding manager names. Only managers may do that. */
+static int caller_forwarded(struct caller *c, const Skep__Caller *on_behalf_of, struct err *e)
+{
+    if (!c->manager)
+        return err_set(e, ERR_PERMISSION, "on_behalf_of: only managers forward calls");
+    if (on_behalf_of->node_id[0] != '\0' && !id_valid(on_behalf_of->node_id))
+        return err_set(e, ERR_INVALID, "on_behalf_of.node_id: not an id");
+    c->local = on_behalf_of->local;
+    c->manager = on_behalf_of->manager;
+    c->issued_ns = 0;
+    (void)snprintf(c->node_id, sizeof(c->node_id), "%s", on_behalf_of->node_id);
+    if (on_behalf_of->address[0] != '\0')
+        (void)snprintf(c->address, sizeof(c->address), "%s", on_behalf_of->address);
+    return 0;
+}
+
+/* A request with on_behalf_of, and how it came here. */
+struct forwarder {
+    const Skep__Request *req;
+    bool certified; /* the sender has a manager's certificate */
+    bool enrol_port;
+};
+
+static int check_forwarded(const struct method *method, struct caller *c, const struct forwarder *f,
+                           struct err *e)
+{
+    if (f->enrol_port || method->where != LEADER_FORWARD)
+        return err_set(e, ERR_PERMISSION, "on_behalf_of: this call is not forwarded");
+    /* The sender was promoted and this manager does not know yet, or was demoted and does not know
+     * itself. The client tries again. */
+    if (f->certified && !c->manager)
+        return err_set(e, ERR_NOT_LEADER, "managers are changing; try again");
+    return caller_forwarded(c, f->req->on_behalf_of, e);
+}
+
+static int check_allowed(const struct method *method, const struct caller *c, bool enrol_port,
+                         struct err *e)
+{
+    unsigned who = enrol_port ? ANYONE : 0;
+
+    if (!enrol_port && c->local)
+        who = LOCAL | ANYONE;
+    else if (!enrol_port && c->node_id[0] != '\0')
+        who = AGENTS | (c->manager ? OPERATOR | MANAGERS : 0);
+    else if (!enrol_port)
+        who = ANYONE; /* forwarded from another manager's enrolment port */
+    if ((method->who & who) != 0)
+        return 0;
+    if (method->who == LOCAL)
+        return err_set(e, ERR_PERMISSION, "this call changes a host and works only on that host");
+    return err_set(e, ERR_PERMISSION, "a %s's certificate does not allow this call",
+                   c->manager ? "manager" : "worker");
+}
+
+/* ---- forwarding ---- */
+
+/* A call that was forwarded to the leader. It is answered early when the leader changes: the old
+ * leader may be cut off and never answer. */
+struct forwarded {
+    struct incoming *in; /* NULL: answered already */
+    char leader[MANAGER_ADDRESS_MAX];
+    struct forwarded *prev, *next;
+};
+
+static void on_forwarded(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    struct forwarded *f = ctx;
+    struct incoming *in = f->in;
+    struct err why = *e;
+
+    if (in == NULL) {
+        free(f);
+        return;
+    }
+    DL_DELETE(calls_of(in)->forwarded, f);
+    free(f);
+    if (response == NULL && replica_raft(calls_of(in)->replica) != NULL &&
+        replica_leader_address(calls_of(in)->replica)[0] == '\0')
+        calls_explain_no_leader(calls_of(in), &why);
+    if (response != NULL)
+        rpc_reply_raw(in->call, response);
+    else
+        call_fail(in->call, rc, &why);
+    incoming_free(in);
+}
+
+void calls_on_leader(struct calls *calls)
+{
+    const char *leader = replica_leader_address(calls->replica);
+    struct forwarded *f, *next;
+
+    DL_FOREACH_SAFE(calls->forwarded, f, next)
+    {
+        struct err e = { 0 };
+
+        if (strcmp(f->leader, leader) == 0)
+            continue;
+        DL_DELETE(calls->forwarded, f);
+        (void)err_set(&e, ERR_UNAVAILABLE, "managers are changing; try again");
+        incoming_fail(f->in, -ERR_UNAVAILABLE, &e);
+        f->in = NULL; /* on_forwarded() frees f */
+    }
+}
+
+static void forward(struct incoming *in, const Skep__Request *req)
+{
+    struct calls *calls = calls_of(in);
+    Skep__Caller on_behalf_of = SKEP__CALLER__INIT;
+    struct err e = { 0 };
+    const char *leader = replica_leader_address(calls->replica);
+
+    if (leader[0] == '\0') {
+        calls_explain_no_leader(calls, &e);
+        incoming_fail(in, -ERR_UNAVAILABLE, &e);
+        return;
+    }
+    if (req->on_behalf_of != NULL) {
+        (void)err_set(&e, ERR_NOT_LEADER, "managers are changing; try again");
+        incoming_fail(in, -ERR_NOT_LEADER, &e);
+        return;
+    }
+    on_behalf_of.local = in->caller.local;
+    on_behalf_of.manager = in->caller.manager;
+    on_behalf_of.node_id = in->caller.node_id;
+    on_behalf_of.address = in->caller.address;
+    struct rpc_client *client = peers_client(calls->peers, leader, &e);
+    struct rpc_request r = {
+        .method = req->method,
+        .raw_body = &req->body,
+        .deadline_ms = req->deadline_ms,
+        .on_behalf_of = &on_behalf_of,
+        .request_id = in->has_request_id ? in->request_id : NULL,
+    };
+    struct forwarded *f = xcalloc(1, sizeof(*f));
+    int rc = client == NULL ? -ERR_UNAVAILABLE : rpc_call_start(client, &r, on_forwarded, f, &e);
+    if (rc < 0) {
+        free(f);
+        incoming_fail(in, rc, &e);
+        return;
+    }
+    f->in = in;
+    (void)snprintf(f->leader, sizeof(f->leader), "%s", leader);
+    DL_APPEND(calls->forwarded, f);
+}
+
+/* ---- entry ---- */
+
+static int check_envelope(struct calls *calls, const Skep__Request *req, struct err *e)
+{
+    if (req->cluster_id[0] != '\0' && host_identity(calls->host) != NULL &&
+        strcmp(req->cluster_id, host_identity(calls->host)->tls.cluster.s) != 0)
+        return err_set(e, ERR_PERMISSION, "cluster_id: this manager belongs to another cluster");
+    if (req->request_id.len != 0 && req->request_id.len != 16)
+        return err_set(e, ERR_INVALID, "request_id: %zu bytes, must be 16", req->request_id.len);
+    return 0;
+}
+
+/* Refuses methods that need an active manager when this host is none; e says what it is instead. */
+static int check_active(struct calls *calls, const struct method *method, struct err *e)
+{
+    if (host_membership(calls->host)->phase == MEMBERSHIP_ACTIVE || method->handler == info_call ||
+        method->handler == metrics_call || method->who == LOCAL)
+        return 0;
+    if (replica_raft(calls->replica) != NULL &&
+        (method->handler == raft_call || method->handler == raft_snapshot_call))
+        return 0; /* a joining manager learns by these that it is a member */
+    if (host_membership(calls->host)->phase == MEMBERSHIP_JOINING)
+        return err_set(e, ERR_UNAVAILABLE,
+                       "this manager is still joining the cluster; try again in a moment");
+    if (host_membership(calls->host)->phase == MEMBERSHIP_LOCKED)
+        return err_set(e, ERR_PRECONDITION,
+                       "Swarm is encrypted and needs to be unlocked before it can be used. Please "
+                       "use \"ctl swarm unlock\" to unlock it.");
+    if (host_check_identity(calls->host, e) < 0)
+        return -ERR_PRECONDITION;
+    if (host_membership(calls->host)->retry_ms != 0)
+        return err_set(e, ERR_UNAVAILABLE, "this manager cannot take part: %s; it tries again",
+                       host_join_error(calls->host));
+    if (host_identity(calls->host) != NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "This node is not a swarm manager. Worker nodes can't be used to view or "
+                       "modify cluster state. Please run this command on a manager node or promote "
+                       "the current node to a manager.");
+    return err_set(e, ERR_PRECONDITION,
+                   "This node is not a swarm manager. Use \"ctl swarm init\" or \"ctl swarm join\" "
+                   "to connect this node to swarm and try again.");
+}
+
+/* Forwards or redirects a call to the leader. Returns false when it is answered here. */
+static bool sent_to_leader(struct incoming *in, const struct method *method,
+                           const Skep__Request *req)
+{
+    struct calls *calls = calls_of(in);
+
+    if (method->where == HERE || replica_leading(calls->replica) || control_answers_now(in))
+        return false;
+    if (method->where == LEADER_FORWARD) {
+        forward(in, req);
+        return true;
+    }
+    rpc_reply_not_leader(in->call, replica_leader_address(calls->replica));
+    incoming_free(in);
+    return true;
+}
+
+static void dispatch(struct incoming *in, const struct method *method, const Skep__Request *req)
+{
+    struct err e = { 0 };
+    int rc = check_active(calls_of(in), method, &e);
+
+    if (rc == 0 && method->request != NULL)
+        rc = rpc_decode(&req->body, method->request, &in->request, &e);
+    if (rc < 0) {
+        incoming_fail(in, rc, &e);
+        return;
+    }
+    in->raw = &req->body;
+    in->reached_at = req->address;
+    in->version = req->version[0] != '\0' ? req->version : LEVEL_1_VERSION;
+    in->level = MAX(req->feature_level, (uint32_t)LEVEL_1);
+    in->method = req->method;
+    if (!sent_to_leader(in, method, req))
+        method->handler(in);
+}
+
+static void on_request(struct calls *calls, struct rpc_call *call, const struct rpc_peer *peer,
+                       const Skep__Request *req, bool enrol_port)
+{
+    struct method found;
+    const struct method *method = method_find(req->method, &found) ? &found : NULL;
+    struct incoming *in;
+    struct caller caller;
+    struct err e = { 0 };
+    int rc = 0;
+
+    if (method == NULL) {
+        (void)err_set(&e, ERR_UNSUPPORTED, "method %d is unknown to this version",
+                      (int)req->method);
+        call_fail(call, -ERR_UNSUPPORTED, &e);
+        return;
+    }
+    caller_from_peer(&caller, peer);
+    bool certified = caller.manager;
+
+    check_still_manager(calls, method, &caller);
+    if (req->on_behalf_of != NULL)
+        rc =
+            check_forwarded(method, &caller, &(struct forwarder){ req, certified, enrol_port }, &e);
+    check_still_manager(calls, method, &caller);
+    if (rc == 0)
+        rc = check_allowed(method, &caller, enrol_port, &e);
+    if (rc == 0)
+        rc = check_envelope(calls, req, &e);
+    if (rc < 0) {
+        if (refusal_may_log(&calls->call_logged_ms, loop_now_ms(calls->loop)))
+            log_warn("call.refused", "method=%d from=%s node=%s error=\"%s\"", (int)req->method,
+                     caller.address, caller.node_id, e.message);
+        call_fail(call, rc, &e);
+        return;
+    }
+    in = xcalloc(1, sizeof(*in));
+    in->owner = calls;
+    in->call = call;
+    in->caller = caller;
+    in->has_request_id = req->request_id.len == sizeof(in->request_id);
+    if (in->has_request_id)
+        memcpy(in->request_id, req->request_id.data, sizeof(in->request_id));
+    dispatch(in, method, req);
+}
+
+void calls_on_request(struct calls *calls, struct rpc_call *call, const struct rpc_peer *peer,
+                      const Skep__Request *req)
+{
+    on_request(calls, call, peer, req, false);
+}
+
+void calls_on_enrol_request(struct calls *calls, struct rpc_call *call, const struct rpc_peer *peer,
+                            const Skep__Request *req)
+{
+    on_request(calls, call, peer, req, true);
+}

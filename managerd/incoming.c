@@ -1,0 +1,46 @@
+#include "managerd/incoming.h"
+
+#include "common/assert.h"
+#include "common/log.h"
+#include "common/message.h"
+
+enum { REFUSAL_LINE_MS = 1000 };
+
+void call_fail(struct rpc_call *call, int rc, const struct err *e)
+{
+    ASSERT(rc < 0);
+    rpc_reply_error(call, -rc, err_message(e, rc));
+}
+
+void incoming_free(struct incoming *in)
+{
+    if (in == NULL)
+        return;
+    message_free(in->request);
+    arena_deinit(&in->arena);
+    free(in);
+}
+
+void incoming_reply(struct incoming *in, const ProtobufCMessage *answer)
+{
+    if (in->call != NULL)
+        rpc_reply(in->call, answer);
+    incoming_free(in);
+}
+
+void incoming_fail(struct incoming *in, int rc, const struct err *e)
+{
+    if (in->call != NULL)
+        call_fail(in->call, rc, e);
+    else
+        log_error("call.failed", "error=\"%s\"", err_message(e, rc));
+    incoming_free(in);
+}
+
+bool refusal_may_log(uint64_t *logged_ms, uint64_t now_ms)
+{
+    if (*logged_ms != 0 && now_ms - *logged_ms < REFUSAL_LINE_MS)
+        return false;
+    *logged_ms = now_ms;
+    return true;
+}

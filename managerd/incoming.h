@@ -1,0 +1,46 @@
+/* Describes a request that has reached managerd, and answers it. A handler owns its request: it
+ * answers at once, or keeps the request and answers later. Runs on the loop thread. */
+#ifndef SKEP_MANAGERD_INCOMING_H
+#define SKEP_MANAGERD_INCOMING_H
+
+#include "common/arena.h"
+#include "common/id.h"
+#include "common/rpc/rpc.h"
+
+/* The verified caller; for forwarded calls the original one. */
+struct caller {
+    bool local;
+    bool manager;
+    char node_id[ID_CHARS + 1]; /* "" for the local socket */
+    int64_t issued_ns;          /* when its certificate was issued; 0: the call was forwarded */
+    char address[64];           /* ip:port or "" */
+};
+
+/* A decoded request with its caller, for handlers that may answer later. */
+struct incoming {
+    void *owner; /* the part whose handler has the request, for callbacks that only get `in` */
+    struct rpc_call *call; /* NULL: no client waits (answered already, or managerd's own options) */
+    struct caller caller;
+    Skep__Method method;
+    ProtobufCMessage *request;      /* decoded; freed with the incoming */
+    const ProtobufCBinaryData *raw; /* the encoded body; valid until the answer */
+    /* A manager's address and version, sent with its Raft messages; "" for other callers. Valid as
+     * long as raw. */
+    const char *reached_at, *version;
+    uint32_t level; /* at least LEVEL_1 */
+    uint8_t request_id[16];
+    bool has_request_id;
+    struct arena arena;
+    struct incoming *next; /* while it waits to be redirected */
+};
+void incoming_free(struct incoming *in);
+void incoming_reply(struct incoming *in, const ProtobufCMessage *answer); /* replies, frees in */
+void incoming_fail(struct incoming *in, int rc, const struct err *e);     /* replies, frees in */
+/* Replies to a call that has no incoming yet, or whose incoming must stay: rc and e's message. */
+void call_fail(struct rpc_call *call, int rc, const struct err *e);
+
+/* Allows one log line per second about refusals, which other hosts can cause as often as they like.
+ * *logged_ms remembers the last line. */
+bool refusal_may_log(uint64_t *logged_ms, uint64_t now_ms);
+
+#endif

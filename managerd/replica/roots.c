@@ -1,0 +1,27 @@
+/* Records which root CAs the nodes trust and use, while the root CA is being replaced. */
+#include "common/log.h"
+#include "managerd/ca/ca.h"
+#include "managerd/ca/rotation.h"
+#include "managerd/replica/internal.h"
+
+static void on_roots_stored(void *ctx, int rc, const struct err *e)
+{
+    (void)ctx, (void)e;
+    if (rc < 0)
+        log_debug("ca.roots", "error=\"%s\" next=\"the node says it again\"", err_message(e, rc));
+}
+
+void replica_note_roots(struct replica *replica, const char *node_id,
+                        const Skep__CertificateRoots *held)
+{
+    struct core_env env = replica_env(replica);
+
+    if (!ca_roots_news(replica->store, node_id, held) || !ca_may_ask(replica->ca, &env, node_id))
+        return; /* the node will send it again */
+    struct store_tx *tx = store_tx_new();
+
+    ca_roots_fill(replica->store, node_id, held, tx);
+    if (store_tx_action_count(tx) > 0)
+        replica_propose(replica, tx, NULL, on_roots_stored, replica);
+    store_tx_free(tx);
+}
