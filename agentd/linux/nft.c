@@ -23,7 +23,7 @@ struct nft {
     int ns;              /* -1: the thread's own */
     struct nft_ctx *ctx; /* kept after the last command, for at least REST_NS; NULL = none */
     uint64_t used_ns;    /* time of the last command */
-    struct nl netlink;   /* for nft_generation() */
+    struct nl netlink;   /* for nft_generation() and nft_list() */
 };
 
 static struct nft *resting; /* the only struct that has a context between two commands */
@@ -188,6 +188,11 @@ int nft_chains(struct nft *n, json_t **ret, struct err *e)
         rc = list(n, "chains", ret, e);
     n->used_ns = clock_now_ns();
     return rc;
+}
+
+int nft_list(struct nft *n, const char *table, struct nft_listing *ret, struct err *e)
+{
+    return nft_listing_read(&n->netlink, table, ret, e);
 }
 
 const char *nft_json_text(const json_t *object, const char *key)

@@ -11,6 +11,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
+#include "agentd/linux/nft_listing.h"
 #include "common/err.h"
 
 struct nft;
@@ -32,6 +33,8 @@ int nft_dump(struct nft *n, const char *table, json_t **ret, struct err *e) MUST
 int nft_dump_family(struct nft *n, const char *family, const char *table, json_t **ret,
                     struct err *e) MUST_CHECK;
 int nft_chains(struct nft *n, json_t **ret, struct err *e) MUST_CHECK;
+/* Reads a table as nft_listing_read() does. For tables that may have thousands of elements. */
+int nft_list(struct nft *n, const char *table, struct nft_listing *ret, struct err *e) MUST_CHECK;
 /* Returns a member of a listed object, or "". */
 const char *nft_json_text(const json_t *object, const char *key);
 /* Reads nftables' generation, which every transaction in the namespace raises, also those of other

@@ -1,6 +1,6 @@
 /* Describes the contents of Skep's nftables tables as values. A model is made from a plan, compared
  * with the previous model (which gives the text of one transaction), or with a listing of the
- * kernel's table (which gives differences). Pure: text and JSON only; agentd/linux/nft.c runs
+ * kernel's table (which gives differences). Pure: agentd/linux/nft.c runs
  * transactions.
  *
  * Each service or published port has a chain with a single rule that picks the next backend:
@@ -17,8 +17,7 @@
 #ifndef SKEP_AGENTD_NETWORK_NFT_MODEL_H
 #define SKEP_AGENTD_NETWORK_NFT_MODEL_H
 
-#include <jansson.h>
-
+#include "agentd/linux/nft_listing.h"
 #include "agentd/netplan/plan.h"
 #include "agentd/reconcile/reconcile.h"
 #include "common/arena.h"
@@ -107,11 +106,13 @@ int nft_model_change(const struct nft_model *was, const struct nft_model *want, 
                      struct err *e) MUST_CHECK;
 /* Names the role's table. */
 const char *nft_model_table(enum nft_role role);
-/* Reads sets and maps of a listed table (nft_dump()), so that slots and indexes survive a
+/* Reads sets and maps of a listed table (nft_list()), so that slots and indexes survive a
  * restart. */
-const struct nft_model *nft_model_parse(enum nft_role role, const json_t *objects, struct arena *a);
-/* Reports how a listed table differs from the model. objects NULL: there is no table. */
-void nft_model_compare(const struct nft_model *want, const json_t *objects, struct differences *d);
+const struct nft_model *nft_model_parse(enum nft_role role, const struct nft_listing *l,
+                                        struct arena *a);
+/* Reports how a listed table differs from the model. l NULL: there is no table. */
+void nft_model_compare(const struct nft_model *want, const struct nft_listing *l,
+                       struct differences *d);
 
 /* Compares elements by key, for qsort and bsearch. */
 int nft_element_compare(const void *a, const void *b);

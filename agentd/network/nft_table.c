@@ -54,13 +54,12 @@ const struct nft_model *nft_table_model(const struct nft_table *t)
  * them. */
 static const struct nft_model *adopt(struct nft_table *t, struct arena *a)
 {
-    const struct nft_model *m;
-    json_t *objects;
+    const struct nft_model *m = NULL; /* a missing or unreadable table is replaced */
+    struct nft_listing listing = { 0 };
 
-    if (nft_dump(t->nft, nft_model_table(t->role), &objects, NULL) < 0)
-        return NULL; /* no table, or an unreadable one: it is replaced */
-    m = nft_model_parse(t->role, objects, a);
-    json_decref(objects);
+    if (nft_list(t->nft, nft_model_table(t->role), &listing, NULL) == 0)
+        m = nft_model_parse(t->role, &listing, a);
+    nft_listing_deinit(&listing);
     return m;
 }
 
@@ -137,7 +136,7 @@ int nft_table_check(struct nft_table *t, struct differences *d, struct err *e)
 {
     uint32_t generation = 0;
     size_t before = d->count;
-    json_t *objects = NULL;
+    struct nft_listing listing = { 0 };
     int rc;
 
     if (t->model == NULL)
@@ -147,11 +146,12 @@ int nft_table_check(struct nft_table *t, struct differences *d, struct err *e)
         return rc;
     if (d->repair && t->programmed && t->verified && t->generation == generation)
         return 0;
-    rc = nft_dump(t->nft, nft_model_table(t->role), &objects, e);
+    rc = nft_list(t->nft, nft_model_table(t->role), &listing, e);
+    if (rc == 0 || rc == -ERR_NOT_FOUND)
+        nft_model_compare(t->model, rc == 0 ? &listing : NULL, d);
+    nft_listing_deinit(&listing);
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
-    nft_model_compare(t->model, objects, d);
-    json_decref(objects);
     t->verified = d->count == before;
     t->generation = generation;
     if (t->verified || !d->repair)

@@ -67,6 +67,8 @@ check "a range in host mode" create direct --network phone_default --constraint 
     -p published=10000-20000,target=10000-20000,protocol=udp,mode=host busybox udp_echo 20000
 eventually 30 "its last port answers" answers task client $w1 20000
 says "service ps shows all of it" '^\*:10000-20000->10000-20000/udp$' ctl service ps direct --format '{{.Ports}}'
+eventually 30 "the kernels are as planned with both ranges" ctl network check
+says_not "no node is down" Down ctl node ls
 check "the ranges are removed" ctl service rm phone_rtp direct
 eventually 30 "the kernels are as planned" ctl network check
 finish

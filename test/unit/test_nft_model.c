@@ -238,29 +238,27 @@ END_TEST
 START_TEST(zones_wait_for_a_new_table)
 {
     static const struct {
-        const char *listed;
+        size_t entries, rules;
         bool zones;
-    } cases[] = {
-        { "[]", true },
-        { "[{\"map\": {\"name\": \"entry\", \"elem\": [[\"02:43:c0:00:02:01\", 1]]}}]", false },
-        { "[{\"map\": {\"name\": \"entry\", \"elem\": [[\"02:43:c0:00:02:01\", 1]]}},"
-          " {\"rule\": {\"chain\": \"zones\"}}]",
-          true },
-    };
+    } cases[] = { { 0, 0, true }, { 1, 0, false }, { 1, 1, true } };
+    struct nft_listed_element entry = { .key = { { 2, 0x43, 0xc0, 0, 2, 1 }, 6 },
+                                        .value = { { 1 }, 4 } };
+    struct nft_listed_rule rule = { .chain = "zones" };
 
     preserve_sources(2);
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        json_t *listed = json_loads(cases[i].listed, 0, NULL);
+        struct nft_listed_set set = { "entry", &entry, cases[i].entries };
+        const struct nft_listing listed = {
+            .sets = &set, .set_count = 1, .rules = &rule, .rule_count = cases[i].rules
+        };
         CLEANUP_BUF struct buf text = BUF_INIT(TEXT_MAX);
         struct err e = { 0 };
 
-        ck_assert_ptr_nonnull(listed);
         ck_assert(nft_model_change(NULL,
-                                   make(NFT_ROUTER, nft_model_parse(NFT_ROUTER, listed, &memory)),
+                                   make(NFT_ROUTER, nft_model_parse(NFT_ROUTER, &listed, &memory)),
                                    &text, &e) == 0);
-        ck_assert_msg((strstr(buf_str(&text), "ct original zone") != NULL) == cases[i].zones, "%s",
-                      cases[i].listed);
-        json_decref(listed);
+        ck_assert_msg((strstr(buf_str(&text), "ct original zone") != NULL) == cases[i].zones,
+                      "case %zu", i);
     }
 }
 END_TEST
