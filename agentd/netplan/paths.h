@@ -23,7 +23,7 @@ enum {
     PATHS_PERIOD_TICKS = 4, /* between two probes of a path that answers, or that is silent */
     PATHS_MISSES = 10,      /* unanswered probes in a row that make a path silent */
     PATHS_ANSWERS = 3,      /* answers, less than a second apart, that end the silence */
-    PATHS_TEST_TRIES = 6,   /* of each size */
+    PATHS_TEST_TRIES = 10,  /* of each size; as patient as PATHS_MISSES, for busy hosts */
     PATHS_TEST_TICKS = 24,  /* a test ends after this, well before the operator's call does */
 };
 

@@ -313,3 +313,36 @@ int nettask_attach(struct nethosts *h, unsigned host, struct nettask *t, const c
 
     return net_attach(h->hosts[host - 1].net, &task_of, t->pid, e);
 }
+
+/* ---- network check ---- */
+
+static void on_tested(void *ctx)
+{
+    ((struct nethost *)ctx)->tested = true;
+}
+
+static bool is_tested(void *ctx)
+{
+    return ((struct nethost *)ctx)->tested;
+}
+
+const char *nethost_check(struct nethosts *h, unsigned number, uint32_t stall_ms)
+{
+    struct nethost *x = &h->hosts[number - 1];
+    const Skep__NetworkDifference *all[8];
+    const char *text = "";
+
+    x->tested = false;
+    net_test_paths(x->net, on_tested);
+    for (int i = 0; i < 2 && stall_ms > 0; i++) {
+        nethosts_run_ms(h, 300);
+        (void)usleep(stall_ms * 1000);
+    }
+    ASSERT(nethosts_until(h, is_tested, x));
+    size_t count = net_check(x->net, all, ARRAY_LEN(all));
+
+    for (size_t i = 0; i < MIN(count, ARRAY_LEN(all)); i++)
+        text = arena_printf(&h->arena, "%s%s %s: %.*s\n", text, all[i]->what, all[i]->object,
+                            (int)strcspn(all[i]->problem, ";"), all[i]->problem);
+    return text;
+}

@@ -16,6 +16,7 @@ struct nethost {
     char *run_dir;
     struct net *net;
     int changes; /* calls of on_change */
+    bool tested; /* its last test of the paths has ended */
 };
 
 struct nettask {
@@ -51,6 +52,9 @@ void nethosts_apply(struct nethosts *h, const char *text);
 /* Runs the loop until done() or the time is up (a bound, not an expectation). */
 bool nethosts_until(struct nethosts *h, bool (*done)(void *ctx), void *ctx);
 void nethosts_run_ms(struct nethosts *h, uint32_t ms);
+/* Tests a host's paths and compares its kernel, as `ctl network check` does. Returns a line for
+ * each finding, without the advice. The agent stalls for stall_ms after each of its first ticks. */
+const char *nethost_check(struct nethosts *h, unsigned number, uint32_t stall_ms);
 
 /* A process that waits in a namespace of its own. */
 struct nettask *nettask_start(struct nethosts *h);

@@ -23,7 +23,6 @@ static const char tasks[] = "network n1 front 10.10.1.0/24 vni=4097 mtu=1430\n"
                             "endpoint t3 web.3 s1 m3 UP n1=10.10.1.7/24\ncomplete";
 
 static struct nethosts h;
-static bool tested;
 
 static void setup(void)
 {
@@ -153,33 +152,17 @@ START_TEST(nftables_works_with_many_descriptors)
 }
 END_TEST
 
-static void on_tested(void *ctx)
-{
-    (void)ctx;
-    tested = true;
-}
-
-static bool is_tested(void *ctx)
-{
-    (void)ctx;
-    return tested;
-}
-
 static const char *check(void)
 {
-    const Skep__NetworkDifference *all[8];
-    const char *text = "";
-
-    tested = false;
-    net_test_paths(h.hosts[0].net, on_tested);
-    ck_assert(nethosts_until(&h, is_tested, NULL));
-    size_t count = net_check(h.hosts[0].net, all, ARRAY_LEN(all));
-
-    for (size_t i = 0; i < MIN(count, ARRAY_LEN(all)); i++)
-        text = arena_printf(&h.arena, "%s%s %s: %.*s\n", text, all[i]->what, all[i]->object,
-                            (int)strcspn(all[i]->problem, ";"), all[i]->problem);
-    return text;
+    return nethost_check(&h, 1, 0);
 }
+
+START_TEST(a_stalled_agent_finds_no_broken_path)
+{
+    begin(0);
+    ck_assert_str_eq(nethost_check(&h, 1, PATHS_TEST_TICKS * PATHS_TICK_MS / 2), "");
+}
+END_TEST
 
 START_TEST(a_check_names_the_host_and_what_is_lost)
 {
@@ -207,6 +190,7 @@ int main(void)
     tcase_add_test(t, a_range_of_ports_follows_silence);
     tcase_add_test(t, nftables_works_with_many_descriptors);
     tcase_add_test(t, a_check_names_the_host_and_what_is_lost);
+    tcase_add_test(t, a_stalled_agent_finds_no_broken_path);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_ENV);

@@ -155,6 +155,21 @@ START_TEST(a_test_tells_what_is_lost)
 }
 END_TEST
 
+/* A busy host answers late. What is not late enough for silence is no broken path either. */
+START_TEST(a_test_waits_for_late_answers)
+{
+    paths_test(&p);
+    for (int size = 0; size < 2; size++) {
+        nodes[0].dead = true;
+        run(PATHS_MISSES);
+        paths_answered(&p, 0);
+        run(1);
+    }
+    ck_assert_int_eq(p.items[0].test, PATH_WORKS);
+    ck_assert_uint_eq(changes, 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("paths");
@@ -169,6 +184,7 @@ int main(void)
     tcase_add_test(t, nodes_without_backends_are_not_probed);
     tcase_add_test(t, thousands_of_nodes_take_turns);
     tcase_add_loop_test(t, a_test_tells_what_is_lost, 0, 2);
+    tcase_add_test(t, a_test_waits_for_late_answers);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_ENV);

@@ -124,6 +124,29 @@ static struct capture_counts captured(struct capture *c)
 
 /* ---- cases ---- */
 
+/* The probes pass encrypted and in full size, also when the agent stalls, and find a cut path. */
+static void paths_are_probed(void)
+{
+    struct capture c;
+    const char *found;
+
+    begin_all(first_key);
+    all_reach();
+    capture_start(&c, h.underlay_ns, VNI, PORTS);
+    found = nethost_check(&h, 1, 3000);
+    EXPECT(found[0] == '\0', "%s", found);
+    (void)captured(&c);
+    EXPECT(netns_sh(h.underlay_ns, "ip link set u3 nomaster") == 0, "%s", "cut");
+    found = nethost_check(&h, 1, 0);
+    EXPECT(strcmp(found, "path to three (192.168.77.3): no answer over encrypted VXLAN\n") == 0,
+           "%s", found);
+    EXPECT(netns_sh(h.underlay_ns, "ip link set u3 master br0") == 0, "%s", "mend");
+    nethosts_run_ms(&h, 2000);
+    all_reach();
+    found = nethost_check(&h, 1, 0);
+    EXPECT(found[0] == '\0', "%s", found);
+}
+
 /* The capture sees what is not encrypted; else the other cases would prove nothing. */
 static void the_capture_sees(void)
 {
@@ -407,6 +430,7 @@ static const struct {
     void (*run)(void);
 } cases[] = {
     { "the_capture_sees", the_capture_sees },
+    { "paths_are_probed", paths_are_probed },
     { "traffic_is_encrypted", traffic_is_encrypted },
     { "without_the_keys", without_the_keys },
     { "clear_packets_do_not_come_in", clear_packets_do_not_come_in },

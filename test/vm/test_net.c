@@ -3,6 +3,7 @@
  * back. */
 #include <string.h>
 
+#include "agentd/network/net_internal.h"
 #include "test/lib/expect.h"
 #include "test/lib/nethosts.h"
 
@@ -55,6 +56,35 @@ static void everywhere(const struct nettask *a, const struct nettask *b, const c
     answer(h.hosts[0].ns, "127.0.0.1", 8080, want);
 }
 
+static bool all_paths_are(void *want)
+{
+    for (size_t i = 0; i < h.hosts[0].net->network_count; i++)
+        if (h.hosts[0].net->networks[i]->paths.items[0].silent != *(bool *)want)
+            return false;
+    return true;
+}
+
+/* A host that stops answering probes leaves IPVS, and comes back. */
+static void silence(const struct nettask *a)
+{
+    const char *found = nethost_check(&h, 1, 3000);
+
+    EXPECT(found[0] == '\0', "%s", found);
+    EXPECT(netns_sh(h.underlay_ns, "ip link set u2 nomaster") == 0, "%s", "cut");
+    EXPECT(nethosts_until(&h, all_paths_are, &(bool){ true }), "%s", "host 2 is not silent");
+    nethosts_run_ms(&h, 500);
+    EXPECT(strcmp(netns_read(&h, a->ns,
+                             "for i in 1 2 3 4; do busybox nc -w 5 10.10.1.2 80 </dev/null; done | "
+                             "grep -c one"),
+                  "4") == 0,
+           "%s", "a call went to the silent host");
+    found = nethost_check(&h, 1, 0);
+    EXPECT(strstr(found, "path to two (192.168.77.2): no answer") != NULL, "%s", found);
+    EXPECT(netns_sh(h.underlay_ns, "ip link set u2 master br0") == 0, "%s", "mend");
+    EXPECT(nethosts_until(&h, all_paths_are, &(bool){ false }), "%s", "host 2 stays silent");
+    nethosts_run_ms(&h, 500);
+}
+
 int main(void)
 {
     Skep__NodeNetwork d;
@@ -77,6 +107,7 @@ int main(void)
     nethosts_run_ms(&h, 7000); /* mended by then */
     no_difference(1);
     no_difference(2);
+    silence(a);
     everywhere(a, b, "one two ");
     nethosts_apply(&h, "removed endpoint t2");
     answer(a->ns, "10.10.1.2", 80, "one ");
