@@ -227,6 +227,25 @@ START_TEST(survives_an_engine_restart)
 }
 END_TEST
 
+/* With live-restore (_i == 1), a container that ended meanwhile was not ended by the engine. */
+START_TEST(live_restore_makes_no_eviction)
+{
+    const struct fake_rule info = { .match = "GET /info",
+                                    .body = "{\"Name\":\"h\",\"NCPU\":4,\"MemTotal\":1024,"
+                                            "\"OSType\":\"linux\",\"LiveRestoreEnabled\":true}" };
+
+    if (_i == 1)
+        fake_engine_rule(fake, &info);
+    assign_task(1);
+    UNTIL(state(1) == RUNNING);
+    fake_engine_hang_up(fake);
+    container(1)->running = false;
+    container(1)->exit_code = 4;
+    UNTIL(state(1) == FAILED);
+    ck_assert_int_eq(fake_manager_status(manager, 1)->evicted, _i == 0);
+}
+END_TEST
+
 /* An engine that accepts and never answers makes the node degraded, not dead. */
 START_TEST(hung_engine_degrades_the_node)
 {
@@ -746,6 +765,7 @@ int main(void)
     tcase_add_test(tc, leaves_containers_alone_without_managers);
     tcase_add_test(tc, reports_after_reconnecting);
     tcase_add_test(tc, survives_an_engine_restart);
+    tcase_add_loop_test(tc, live_restore_makes_no_eviction, 0, 2);
     tcase_add_test(tc, hung_engine_degrades_the_node);
     tcase_add_test(tc, flooding_engine_degrades_the_node);
     tcase_add_loop_test(tc, delivers_secrets_and_configs, 0, 2);

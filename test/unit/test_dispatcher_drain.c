@@ -207,6 +207,27 @@ START_TEST(others_are_not_delayed)
 }
 END_TEST
 
+/* An agent may start a held-back restart (_i == 0), but not while the task before it may still run
+ * (1), and not a task that is held back for another reason (2). */
+START_TEST(only_a_lone_restart_waits_for_its_delay)
+{
+    struct world *w = setup();
+    Skep__Task *t = fixture_task(&w->r.core.f, "lone2", "lone", 1);
+
+    if (_i != 1)
+        dispatcher_rig_task_state(&w->r, "lone1", STATE(FAILED));
+    t->node_id = fixture_str(&w->r.core.f, "n3");
+    t->status->state = STATE(ASSIGNED);
+    t->desired_state = STATE(READY);
+    t->cause = _i == 2 ? SKEP__TASK_CAUSE__CAUSE_EVICTED : SKEP__TASK_CAUSE__CAUSE_RESTARTED;
+    core_rig_add(&w->r.core, t);
+    dispatcher_rig_settle(&w->r);
+    ck_assert_uint_eq(w->n3->task_count, 1);
+    ck_assert_int_eq(w->n3->tasks[0].waits_for_delay, _i == 0);
+    teardown(w);
+}
+END_TEST
+
 /* web3 has never been UP; nobody sends it anything. */
 START_TEST(never_up_is_told_at_once)
 {
@@ -713,6 +734,7 @@ int main(void)
     tcase_add_test(drain, told_after_the_time_limit);
     tcase_add_test(drain, too_many_wait_their_time);
     tcase_add_test(drain, others_are_not_delayed);
+    tcase_add_loop_test(drain, only_a_lone_restart_waits_for_its_delay, 0, 3);
     tcase_add_test(drain, never_up_is_told_at_once);
     tcase_add_test(drain, ended_meanwhile);
     tcase_add_test(drain, dead_sessions_do_not_count);
