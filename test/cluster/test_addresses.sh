@@ -1,8 +1,9 @@
 #!/bin/bash
 # Hosts find their cluster again: after the manager has moved, and after all certificates have expired. The daemons
 # run on the client's host without an engine, and with libfaketime where their clock has to be in the past.
-# lab: -m 1 -w 1
-# seconds: 150
+# First, the lab's own manager works behind NAT.
+# lab: own
+# seconds: 200
 . "$(dirname "$0")/lib/test.sh"
 top=/tmp/addresses
 faketime=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
@@ -25,7 +26,7 @@ clean() {
     stop '*/*'
     on sh -c "umount $top/*/tasks 2>/dev/null; rm -rf $top"
 }
-trap clean EXIT
+trap 'lab down 2>/dev/null' EXIT
 ask() { on "${clock[@]}" ctl -H "unix://$top/$1/control.sock" "${@:2}"; }
 logs() { on grep -q "$3" "$top/$1/$2.log"; }
 id_of() { on openssl x509 -noout -subject -in "$top/$1/state/identity/node.pem" | sed 's/.*CN *= *\([a-z0-9]*\).*/\1/'; }
@@ -36,6 +37,32 @@ managers() { [ "$(ask a node ls --format '{{.ManagerStatus}}' | grep -cE 'Leader
 valid_for() { on openssl x509 -noout -checkend "$2" -in "$top/$1/state/identity/node.pem"; }
 expired() { ! valid_for "$1" 0; }
 conf() { on sh -c "mkdir -p $top; printf '$1' >$top/conf"; }
+
+# ---- a manager behind a one-to-one NAT that translates packets from outside only; the client's host is the router ----
+public=10.77.0.150 private=10.78.0.2
+serve() {
+    ctl service create -d --name "on-$1" --network nat --constraint "node.hostname==$1" --no-resolve-image busybox:latest \
+        sh -c "echo $1 >/index.html; exec httpd -f -h /"
+}
+reaches() { [ "$(lab exec m1 timeout 20 ctl exec "on-$1.1" wget -q -T 3 -O - "http://on-$2/")" = "$2" ]; }
+check "a cluster" lab up -m 1 -w 1
+for host in w1 m1; do check "$host leaves it" lab exec $host ctl swarm leave --force; done
+check "a router" on sh -ec "ip addr add $public/24 dev eth0; ip addr add 10.78.0.1/24 dev eth0
+    sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0
+    nft 'table ip router {
+        chain in { type nat hook prerouting priority dstnat; ip saddr != $private ip daddr $public dnat to $private; }
+        chain out { type nat hook postrouting priority srcnat; ip saddr $private snat to $public; }
+    }'"
+check "m1 moves behind it" lab exec m1 sh -ec "ip addr flush dev eth0; ip addr add $private/24 dev eth0
+    ip route add default via 10.78.0.1"
+check "init takes public addresses" lab exec m1 ctl swarm init --listen-addr 0.0.0.0:2377 --advertise-addr $public \
+    --data-path-addr $public
+check "a worker joins" lab exec w1 ctl swarm join --token "$(ctl swarm join-token -q worker)" $public:2377
+check "a network" ctl network create nat
+for host in m1 w1; do check "a task on $host" serve $host; done
+eventually 60 "exec works in the worker's task, which reaches the manager's" reaches w1 m1
+eventually 30 "exec works in the manager's task, which reaches the worker's" reaches m1 w1
+check "the tasks are removed" ctl service rm on-m1 on-w1
 
 # ---- configuration files ----
 conf '# a worker\njoin 127.0.0.1:1\njoin m1 m2\n'
