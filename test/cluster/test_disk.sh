@@ -6,11 +6,12 @@
 trap 'lab down 2>/dev/null' EXIT
 registry=10.77.0.250:5000 folder=/var/lib/docker/tmp
 
-# push NAME...: for each name an image of its own.
+# push NAME...: for each name an image with a layer of its own. With the containerd store, a pull that needs no layer does
+# not tell the agent that the image is new.
 push() {
     local container name
-    container=$(lab docker m1 create busybox:latest true) || return 1
     for name; do
+        container=$(lab docker m1 run -d --network none busybox:latest touch "/$name") && lab docker m1 wait "$container" || return 1
         lab docker m1 commit -m "$name" "$container" "$registry/$name:1" && lab docker m1 push "$registry/$name:1" || return 1
     done
 }
