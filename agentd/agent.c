@@ -34,7 +34,7 @@ static void retry_fired(void *ctx, uint64_t now_ms)
 
 /* Moves the timer that all task machines share to the earliest retry. When the timer fires, each
  * machine checks its own retry time. */
-static void retry_plan(struct agent *ag, const struct roster_entry *en)
+static void retry_plan(struct agent *ag, const struct task_entry *en)
 {
     uint64_t at_ms = en->task.retry_at_ms;
 
@@ -51,31 +51,31 @@ static void retry_soon(struct agent *ag)
     loop_timer_set(ag->loop, &ag->retry_timer, ag->retry_at_ms, retry_fired, ag);
 }
 
-static void entry_gone(struct agent *ag, struct roster_entry *en)
+static void entry_gone(struct agent *ag, struct task_entry *en)
 {
     bool sweep = en->assignment != NULL && en->assignment->n_networks > 0;
 
     log_info("task.gone", "task=%s container=%.12s", en->id, en->task.container.id);
-    roster_remove(&ag->roster, en);
+    task_table_remove(&ag->table, en);
     if (sweep)
         engine_networks_sweep(ag);
-    if (ag->membership.leaving && ag->roster.count == 0)
+    if (ag->membership.leaving && ag->table.count == 0)
         membership_left(ag);
 }
 
-void agent_feed(struct agent *ag, struct roster_entry *en, const struct task_event *ev)
+void agent_feed(struct agent *ag, struct task_entry *en, const struct task_event *ev)
 {
     struct task_effects fx;
     Skep__TaskState before = en->task.state;
-    bool was_leaving = roster_is_leaving(en);
+    bool was_leaving = task_entry_is_leaving(en);
     char quotable[PLAIN_QUOTABLE_MAX];
 
-    roster_before_step(&ag->roster, en, ag->link.session.phase != SESSION_LIVE);
+    task_table_before_step(&ag->table, en, ag->link.session.phase != SESSION_LIVE);
     task_step(&en->task, ev, &fx);
-    if (was_leaving && !roster_is_leaving(en))
+    if (was_leaving && !task_entry_is_leaving(en))
         retry_soon(ag); /* the task's successor may start now */
     if (fx.report) {
-        roster_touch(en, clock_wall_ns());
+        task_entry_touch(en, clock_wall_ns());
         log_info("task.state", "task=%s from=%s to=%s container=%.12s error=\"%s\"", en->id,
                  state_str(before), state_str(en->task.state), en->task.container.id,
                  plain_quotable(quotable, en->task.error));
@@ -95,7 +95,7 @@ void agent_feed(struct agent *ag, struct roster_entry *en, const struct task_eve
         executor_start(ag, en, fx.op); /* last: it may end at once, and the entry with it */
 }
 
-void agent_feed_type(struct agent *ag, struct roster_entry *en, enum task_event_type type)
+void agent_feed_type(struct agent *ag, struct task_entry *en, enum task_event_type type)
 {
     struct task_event ev = { .type = type, .now_ms = loop_now_ms(ag->loop) };
 
@@ -106,10 +106,10 @@ void agent_feed_all(struct agent *ag, enum task_event_type type)
 {
     /* Iterates backwards, since removing an entry moves only those already seen. One event can
      * remove several entries, hence the second check of the count. */
-    for (size_t i = ag->roster.count; i-- > 0;) {
-        if (i >= ag->roster.count)
+    for (size_t i = ag->table.count; i-- > 0;) {
+        if (i >= ag->table.count)
             continue;
-        agent_feed_type(ag, ag->roster.entries[i], type);
+        agent_feed_type(ag, ag->table.entries[i], type);
     }
 }
 
@@ -162,7 +162,7 @@ static const struct container_entry *found_container(const struct agent *ag, con
     return NULL;
 }
 
-static void task_added(struct agent *ag, struct roster_entry *en)
+static void task_added(struct agent *ag, struct task_entry *en)
 {
     const struct container_entry *c = found_container(ag, en->id);
     const Skep__TaskStatus *known = en->assignment->task->status;
@@ -183,7 +183,7 @@ static void task_added(struct agent *ag, struct roster_entry *en)
                  state_str(en->task.state));
 }
 
-static void tell_desired(struct agent *ag, struct roster_entry *en)
+static void tell_desired(struct agent *ag, struct task_entry *en)
 {
     struct task_event ev = { .type = TASK_EV_DESIRED,
                              .now_ms = loop_now_ms(ag->loop),
@@ -195,28 +195,28 @@ static void tell_desired(struct agent *ag, struct roster_entry *en)
 void agent_apply(struct agent *ag, const Skep__AssignmentsResponse *resp)
 {
     struct arena a = { 0 };
-    struct roster_change *changes;
+    struct task_table_change *changes;
     size_t count;
-    bool was_complete = ag->roster.complete, was_completing = ag->roster.completing;
+    bool was_complete = ag->table.complete, was_completing = ag->table.completing;
 
-    roster_apply(&ag->roster, resp, &a, &changes, &count);
+    task_table_apply(&ag->table, resp, &a, &changes, &count);
     log_debug("assignments", "complete=%d tasks=%zu removed=%zu changes=%zu", resp->complete,
               resp->n_tasks, resp->n_removed_tasks, count);
     for (size_t i = 0; i < count; i++)
-        if (changes[i].type == ROSTER_ADDED)
+        if (changes[i].type == TASK_TABLE_ADDED)
             task_added(ag, changes[i].entry);
     for (size_t i = 0; i < count; i++) {
         /* Feeding one entry never removes another that was just assigned or is yet to be fed:
          * only an unassigned entry can go, and each occurs once as GONE. */
-        if (changes[i].type == ROSTER_GONE)
+        if (changes[i].type == TASK_TABLE_GONE)
             agent_feed_type(ag, changes[i].entry, TASK_EV_UNASSIGNED);
         else
             tell_desired(ag, changes[i].entry);
     }
     arena_deinit(&a);
-    if (was_completing && !ag->roster.completing)
+    if (was_completing && !ag->table.completing)
         retry_soon(ag); /* starts were held back until the set was complete */
-    if (!was_complete && ag->roster.complete)
+    if (!was_complete && ag->table.complete)
         agent_reconcile_found(ag);
 }
 
@@ -225,10 +225,10 @@ void agent_apply(struct agent *ag, const Skep__AssignmentsResponse *resp)
 /* Stops and removes a container of this node that belongs to no task. */
 static void agent_adopt_orphan(struct agent *ag, const struct container_entry *found)
 {
-    struct roster_entry *en = roster_add_orphan(&ag->roster, found->task_id, found->name);
+    struct task_entry *en = task_table_add_orphan(&ag->table, found->task_id, found->name);
 
     if (en == NULL)
-        return; /* ROSTER_TASKS_MAX: a later list finds it again */
+        return; /* TASK_TABLE_TASKS_MAX: a later list finds it again */
     log_info("task.orphan", "task=%s container=%.12s next=remove", found->task_id, found->id);
     task_init(&en->task, NULL, CONTAINER_UNKNOWN, found->id);
     agent_feed_type(ag, en, TASK_EV_UNASSIGNED);
@@ -238,7 +238,7 @@ static bool keep_files(void *ctx, const char *task_id)
 {
     const struct agent *ag = ctx;
 
-    return roster_find(&ag->roster, task_id) != NULL || found_container(ag, task_id) != NULL ||
+    return task_table_find(&ag->table, task_id) != NULL || found_container(ag, task_id) != NULL ||
            attached_has(ag, task_id);
 }
 
@@ -246,7 +246,7 @@ void agent_reconcile_found(struct agent *ag)
 {
     const struct watch *w = &ag->watch;
 
-    if (!w->listed || !(ag->roster.complete || ag->membership.leaving))
+    if (!w->listed || !(ag->table.complete || ag->membership.leaving))
         return;
     for (size_t i = 0; i < w->found_count; i++) {
         const struct container_entry *c = &w->found[i];
@@ -255,12 +255,12 @@ void agent_reconcile_found(struct agent *ag)
             continue; /* not a task's: runs in an attachable network (attached/) */
         if (c->task_id[0] == '\0')
             log_warn("task.orphan", "container=%.12s error=\"no task id\" next=leave_alone", c->id);
-        else if (roster_find(&ag->roster, c->task_id) == NULL)
+        else if (task_table_find(&ag->table, c->task_id) == NULL)
             agent_adopt_orphan(ag, c);
     }
     files_sweep(ag->files_dir, keep_files, ag);
     networks_adopt(ag, keep_files, ag);
-    if (ag->membership.leaving && ag->roster.count == 0)
+    if (ag->membership.leaving && ag->table.count == 0)
         membership_left(ag);
 }
 
@@ -332,7 +332,7 @@ void agent_free(struct agent *ag)
     attached_stop(ag);
     executor_free(ag);
     networks_stop(ag);
-    roster_deinit(&ag->roster);
+    task_table_deinit(&ag->table);
     loop_timer_cancel(ag->loop, &ag->retry_timer);
     engine_free(ag->engine);
     rpc_free(ag->rpc);
@@ -353,9 +353,9 @@ void agent_describe(const struct agent *ag, char *ret, size_t size)
                      degraded);
     else if (s->removed)
         plain_format(ret, size, "node %s was removed from the cluster, %zu tasks", ag->node_id.s,
-                     ag->roster.count);
+                     ag->table.count);
     else
         plain_format(ret, size, "node %s, %s %s, %zu tasks%s%s", ag->node_id.s,
                      s->phase == SESSION_LIVE ? "connected to" : "looking for a manager, last",
-                     s->address, ag->roster.count, degraded[0] == '\0' ? "" : "; ", degraded);
+                     s->address, ag->table.count, degraded[0] == '\0' ? "" : "; ", degraded);
 }

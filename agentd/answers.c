@@ -85,16 +85,16 @@ static void take_beat(struct agent *ag, const Skep__HeartbeatResponse *m, struct
 static void take_report(struct agent *ag, const Skep__TaskStatusResponse *m,
                         struct session_event *ev)
 {
-    roster_report_done(&ag->roster, true);
+    task_table_report_done(&ag->table, true);
     for (size_t i = 0; i < m->n_unknown_tasks; i++) {
-        struct roster_entry *en = roster_find(&ag->roster, m->unknown_tasks[i]);
+        struct task_entry *en = task_table_find(&ag->table, m->unknown_tasks[i]);
 
         if (en != NULL && !en->task.unassigned) {
             log_info("task.unknown", "task=%s next=remove", en->id);
             agent_feed_type(ag, en, TASK_EV_UNASSIGNED);
         }
     }
-    ev->more = roster_has_reports(&ag->roster);
+    ev->more = task_table_has_reports(&ag->table);
 }
 
 void answers_take(struct agent *ag, const ProtobufCMessage *m, struct session_event *ev)

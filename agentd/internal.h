@@ -14,7 +14,7 @@
 #include "agentd/network/net.h"
 #include "agentd/worker/container.h"
 #include "agentd/worker/networks.h"
-#include "agentd/worker/roster.h"
+#include "agentd/worker/task_table.h"
 #include "agentd/worker/session.h"
 #include "common/identity/enrol.h"
 #include "common/identity/identity.h"
@@ -205,7 +205,7 @@ struct agent {
     char *files_dir;
     char *api_socket;      /* path of ctl api's socket for tasks; may not exist */
     char *host_api_socket; /* the same for the socket that shows only this host's containers */
-    struct roster roster;
+    struct task_table table;
     struct loop_timer retry_timer;
     uint64_t retry_at_ms;
     struct executor executor;
@@ -223,8 +223,8 @@ struct agent {
 /* agent.c */
 /* Feeds one event to an entry's machine and carries out what it wants; the entry may be gone
  * afterwards. */
-void agent_feed(struct agent *ag, struct roster_entry *en, const struct task_event *ev);
-void agent_feed_type(struct agent *ag, struct roster_entry *en, enum task_event_type type);
+void agent_feed(struct agent *ag, struct task_entry *en, const struct task_event *ev);
+void agent_feed_type(struct agent *ag, struct task_entry *en, enum task_event_type type);
 /* Feeds an event to every entry; entries may be removed meanwhile. */
 void agent_feed_all(struct agent *ag, enum task_event_type type);
 void agent_apply(struct agent *ag, const Skep__AssignmentsResponse *resp);
@@ -236,8 +236,8 @@ void agent_drop_all(struct agent *ag);
 void agent_node(const struct agent *ag, struct container_node *ret);
 
 /* executor/executor.c */
-void executor_start(struct agent *ag, struct roster_entry *en, enum task_op op);
-void executor_cancel(struct agent *ag, struct roster_entry *en);
+void executor_start(struct agent *ag, struct task_entry *en, enum task_op op);
+void executor_cancel(struct agent *ag, struct task_entry *en);
 void executor_free(struct agent *ag);
 
 /* Lists the paths that tasks may not mount, the engine's socket first, and returns their number
@@ -248,7 +248,7 @@ size_t mounts_guarded(const struct agent_options *o, const struct engine_paths *
 
 /* Chooses the task's named resources and sets en->resources (executor/resources.c).
  * -ERR_UNAVAILABLE: too few are free, or the engine has not reported them yet. */
-int agent_choose_resources(struct agent *ag, struct roster_entry *en, struct err *e) MUST_CHECK;
+int agent_choose_resources(struct agent *ag, struct task_entry *en, struct err *e) MUST_CHECK;
 
 /* watch.c */
 void watch_start(struct agent *ag);
@@ -304,18 +304,17 @@ void networks_leave(struct agent *ag);
 void networks_adopt(struct agent *ag, bool (*has)(void *ctx, const char *task_id), void *ctx);
 /* Connects the container of process pid to the networks of its task. -ERR_UNAVAILABLE: the networks
  * have not arrived yet; TASK_EV_NETWORKS comes when that may have changed. */
-int networks_attach(struct agent *ag, struct roster_entry *en, int32_t pid,
-                    struct err *e) MUST_CHECK;
+int networks_attach(struct agent *ag, struct task_entry *en, int32_t pid, struct err *e) MUST_CHECK;
 /* Sets those of the sysctls that belong to single interfaces, in the namespace of process pid. */
 int networks_set_sysctls(Skep__KeyValue *const *sysctls, size_t count, int32_t pid,
                          struct err *e) MUST_CHECK;
-void networks_detach(struct agent *ag, struct roster_entry *en);
+void networks_detach(struct agent *ag, struct task_entry *en);
 /* Tells agentd/network of a container that was found running, its gate long open. Call it right
  * after the engine has said that the container runs. */
-void networks_hold(struct agent *ag, struct roster_entry *en);
+void networks_hold(struct agent *ag, struct task_entry *en);
 /* Returns the name servers of a task with overlay networks. -ERR_UNAVAILABLE: the networks have not
  * arrived yet. */
-int networks_of_task(struct agent *ag, const struct roster_entry *en,
+int networks_of_task(struct agent *ag, const struct task_entry *en,
                      char ret_nameservers[NET_NAMESERVERS_MAX][IP_CHARS + 1], size_t *ret_count,
                      struct err *e) MUST_CHECK;
 
@@ -325,7 +324,7 @@ void engine_networks_sweep(struct agent *ag);
 /* relay.c */
 void relay_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp);
 /* Looks for log subscriptions to a task that may have a container to read from now. */
-void relay_task_changed(struct agent *ag, const struct roster_entry *en);
+void relay_task_changed(struct agent *ag, const struct task_entry *en);
 /* Ends all log streams: the session is over and no manager reads them. */
 void relay_drop(struct agent *ag);
 

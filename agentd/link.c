@@ -71,7 +71,7 @@ static void tell_failure(struct agent *ag, const struct link_call *call,
     int rc = ev->rc;
 
     if (kind == SESSION_CALL_REPORT) {
-        roster_report_done(&ag->roster, false);
+        task_table_report_done(&ag->table, false);
         link_step_type(ag, SESSION_EV_REPORTS);
     }
     bool expected = kind == SESSION_CALL_LOGS || rc == -ERR_CANCELED || ev->removed || s->removed ||
@@ -198,7 +198,7 @@ static int send_assignments(struct agent *ag)
     m.wait_ms = SESSION_WAIT_MS;
     m.knows_as_before = true;
     if (m.since == 0)
-        roster_expect_complete(&ag->roster);
+        task_table_expect_complete(&ag->table);
     return call_start(ag, SESSION_CALL_ASSIGNMENTS, SKEP__METHOD__METHOD_ASSIGNMENTS, &m.base,
                       SESSION_WAIT_MS + SESSION_CALL_MS);
 }
@@ -210,14 +210,14 @@ static int send_report(struct agent *ag)
     int rc = 0;
 
     m.session_id = ag->link.session.id;
-    if (roster_report(&ag->roster, &a, &m) > 0)
+    if (task_table_report(&ag->table, &a, &m) > 0)
         rc = call_start(ag, SESSION_CALL_REPORT, SKEP__METHOD__METHOD_TASK_STATUS, &m.base,
                         2 * SESSION_CALL_MS);
     else
         rc = -ERR_CANCELED; /* nothing to say: ends without a call */
     arena_deinit(&a);
     if (rc < 0)
-        roster_report_done(&ag->roster, false);
+        task_table_report_done(&ag->table, false);
     return rc;
 }
 
@@ -271,7 +271,7 @@ static void connection_close(struct connection *c)
 /* Ends the session: fails the report in flight, drops the log streams and closes the connection. */
 static void disconnect(struct agent *ag)
 {
-    roster_report_done(&ag->roster, false);
+    task_table_report_done(&ag->table, false);
     relay_drop(ag);
     connection_close(&ag->link.connection);
 }

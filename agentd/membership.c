@@ -48,7 +48,7 @@ static void take_up(struct agent *ag, struct identity *id)
     keep_identity(ag, id);
     log_info("identity", "node=%s cluster=%s managers=%zu", id->tls.node.s, id->tls.cluster.s,
              id->manager_count);
-    ag->roster.complete = false;
+    ag->table.complete = false;
     networks_take_up(ag);
     watch_restart(ag);
     link_set_managers(ag, id);

@@ -49,7 +49,7 @@ static void describe(struct agent *ag)
 
 /* ---- changes ---- */
 
-static bool wants_holding(const struct roster_entry *en)
+static bool wants_holding(const struct task_entry *en)
 {
     return !en->held && en->assignment != NULL && en->task.networks && en->task.attached &&
            en->task.op == TASK_OP_NONE && en->task.container.phase == CONTAINER_RUNNING;
@@ -64,9 +64,9 @@ static void changed_fired(void *ctx, uint64_t now_ms)
     engine_bridges_follow(ag);
     agent_feed_all(ag, TASK_EV_NETWORKS);
     attached_networks_changed(ag);
-    for (size_t i = ag->roster.count; i-- > 0;) /* as agent_feed_all() goes through them */
-        if (i < ag->roster.count && wants_holding(ag->roster.entries[i]))
-            agent_feed_type(ag, ag->roster.entries[i], TASK_EV_HINT); /* its pid may be old */
+    for (size_t i = ag->table.count; i-- > 0;) /* as agent_feed_all() goes through them */
+        if (i < ag->table.count && wants_holding(ag->table.entries[i]))
+            agent_feed_type(ag, ag->table.entries[i], TASK_EV_HINT); /* its pid may be old */
 }
 
 /* Defers the work to a timer: agentd/network calls this from inside its own functions. */
@@ -183,7 +183,7 @@ void networks_adopt(struct agent *ag, bool (*has)(void *ctx, const char *task_id
 
 /* ---- tasks ---- */
 
-static struct net_task task_of(const struct roster_entry *en, struct arena *a)
+static struct net_task task_of(const struct task_entry *en, struct arena *a)
 {
     struct net_task t = { .task_id = en->id };
     Skep__NetworkAttachment **list;
@@ -239,7 +239,7 @@ int networks_set_sysctls(Skep__KeyValue *const *sysctls, size_t count, int32_t p
     return 0;
 }
 
-int networks_attach(struct agent *ag, struct roster_entry *en, int32_t pid, struct err *e)
+int networks_attach(struct agent *ag, struct task_entry *en, int32_t pid, struct err *e)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct net_task t = task_of(en, &a);
@@ -263,7 +263,7 @@ int networks_attach(struct agent *ag, struct roster_entry *en, int32_t pid, stru
     return networks_set_sysctls(c->sysctls, c->n_sysctls, pid, e);
 }
 
-void networks_hold(struct agent *ag, struct roster_entry *en)
+void networks_hold(struct agent *ag, struct task_entry *en)
 {
     struct err e = { 0 };
     int rc;
@@ -276,14 +276,14 @@ void networks_hold(struct agent *ag, struct roster_entry *en)
                  err_message(&e, rc));
 }
 
-void networks_detach(struct agent *ag, struct roster_entry *en)
+void networks_detach(struct agent *ag, struct task_entry *en)
 {
     en->held = false;
     if (ag->networks.net != NULL)
         net_detach(ag->networks.net, en->id);
 }
 
-int networks_of_task(struct agent *ag, const struct roster_entry *en,
+int networks_of_task(struct agent *ag, const struct task_entry *en,
                      char ret_nameservers[NET_NAMESERVERS_MAX][IP_CHARS + 1], size_t *ret_count,
                      struct err *e)
 {

@@ -138,7 +138,7 @@ static void stream_end(struct stream *st)
 static void on_end(void *ctx, int rc, const struct err *why)
 {
     struct stream *st = ctx;
-    const struct roster_entry *en = roster_find(&st->ag->roster, st->task_id);
+    const struct task_entry *en = task_table_find(&st->ag->table, st->task_id);
     bool again = st->sub->m->follow && en != NULL && !task_is_terminal(en->task.state) &&
                  rc != -ERR_INTERNAL && rc != -ERR_NOT_FOUND;
 
@@ -162,7 +162,7 @@ static void on_end(void *ctx, int rc, const struct err *why)
  * changes (follow), or has nothing to tell. */
 static void stream_open(struct stream *st)
 {
-    const struct roster_entry *en = roster_find(&st->ag->roster, st->task_id);
+    const struct task_entry *en = task_table_find(&st->ag->table, st->task_id);
     const Skep__LogSubscription *m = st->sub->m;
     struct log_options o = { .follow = m->follow,
                              .no_stdout = m->no_stdout,
@@ -451,7 +451,7 @@ void relay_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp)
         subscription_add(ag, resp->subscriptions[i]);
 }
 
-void relay_task_changed(struct agent *ag, const struct roster_entry *en)
+void relay_task_changed(struct agent *ag, const struct task_entry *en)
 {
     for (struct subscription *s = ag->relay.subscriptions; s != NULL; s = s->next) {
         struct stream *st = stream_find(s, en->id);

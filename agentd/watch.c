@@ -224,8 +224,8 @@ static void hint_differences(struct agent *ag)
 {
     struct watch *w = &ag->watch;
 
-    for (size_t i = ag->roster.count; i-- > 0;) {
-        struct roster_entry *en = ag->roster.entries[i];
+    for (size_t i = ag->table.count; i-- > 0;) {
+        struct task_entry *en = ag->table.entries[i];
 
         if (en->task.op == TASK_OP_NONE && differs(&en->task.container, found_of(w, en->id)))
             agent_feed_type(ag, en, TASK_EV_HINT);
@@ -322,7 +322,7 @@ static void events_down(void *ctx, const struct err *why)
 static void events_hint(void *ctx, const char *container_id, const char *task_id)
 {
     struct agent *ag = ctx;
-    struct roster_entry *en = roster_find(&ag->roster, task_id);
+    struct task_entry *en = task_table_find(&ag->table, task_id);
     const char *known;
 
     if (en == NULL && task_id[0] == '\0')

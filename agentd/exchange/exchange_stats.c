@@ -40,8 +40,8 @@ void exchange_stats_free(struct exchange_stats *s)
 /* Returns the pid of a task's or an attached container; 0 when agentd does not manage it. */
 static int32_t process_of(const struct agent *ag, const char *container_id)
 {
-    for (size_t i = 0; i < ag->roster.count; i++) {
-        const struct container_facts *f = &ag->roster.entries[i]->task.container;
+    for (size_t i = 0; i < ag->table.count; i++) {
+        const struct container_facts *f = &ag->table.entries[i]->task.container;
 
         if (strcmp(f->id, container_id) == 0)
             return f->pid;

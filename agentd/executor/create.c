@@ -40,7 +40,7 @@ static void create_files(struct job *j)
         return;
     }
     agent_node(j->ag, &node);
-    rc = payloads_make(&j->ag->roster, j->entry->assignment, &node, &j->plan, &contents, &e);
+    rc = payloads_make(&j->ag->table, j->entry->assignment, &node, &j->plan, &contents, &e);
     if (rc < 0) {
         job_end(j, rc == -ERR_UNAVAILABLE ? TASK_RESULT_RETRY : TASK_RESULT_FATAL, e.message);
         return;

@@ -122,8 +122,8 @@ static void look(struct job *j)
 
 static bool is_turn_of_another(const struct job *j)
 {
-    for (size_t i = 0; i < j->ag->roster.count; i++) {
-        const struct job *other = j->ag->roster.entries[i]->shell;
+    for (size_t i = 0; i < j->ag->table.count; i++) {
+        const struct job *other = j->ag->table.entries[i]->shell;
 
         if (other != NULL && other->network_turn &&
             strcmp(current(other)->name, current(j)->name) == 0)
@@ -214,8 +214,8 @@ void job_start(struct job *j)
 
 static bool is_used(const struct agent *ag, const char *network_id)
 {
-    for (size_t i = 0; i < ag->roster.count; i++) {
-        const struct roster_entry *en = ag->roster.entries[i];
+    for (size_t i = 0; i < ag->table.count; i++) {
+        const struct task_entry *en = ag->table.entries[i];
 
         if (en->assignment != NULL && networks_uses_engine(en->assignment, network_id))
             return true;

@@ -117,7 +117,7 @@ static void job_free(struct job *j)
 void job_end(struct job *j, enum task_result result, const char *error)
 {
     struct agent *ag = j->ag;
-    struct roster_entry *en = j->entry;
+    struct task_entry *en = j->entry;
     enum executor_lane lane = lane_of(j->op);
     struct container_facts facts = j->facts;
     struct task_event ev = { .type = TASK_EV_DONE,
@@ -242,7 +242,7 @@ static void job_run(struct job *j)
     }
 }
 
-void executor_start(struct agent *ag, struct roster_entry *en, enum task_op op)
+void executor_start(struct agent *ag, struct task_entry *en, enum task_op op)
 {
     struct job *j = xcalloc(1, sizeof(*j));
     enum executor_lane lane = lane_of(op);
@@ -260,7 +260,7 @@ void executor_start(struct agent *ag, struct roster_entry *en, enum task_op op)
 
 /* Only pulls, and attaching before the gate was opened, are ever cancelled: everything else may
  * have taken effect. */
-void executor_cancel(struct agent *ag, struct roster_entry *en)
+void executor_cancel(struct agent *ag, struct task_entry *en)
 {
     struct job *j = en->shell;
     enum executor_lane lane;
@@ -282,8 +282,8 @@ void executor_free(struct agent *ag)
     uint64_t until_ms = clock_now_ms() + EXECUTOR_CHECK_MS_STOP;
     bool hung = ex->hung != NULL;
 
-    for (size_t i = 0; i < ag->roster.count && !hung; i++) {
-        struct job *j = ag->roster.entries[i]->shell;
+    for (size_t i = 0; i < ag->table.count && !hung; i++) {
+        struct job *j = ag->table.entries[i]->shell;
 
         hung = j != NULL && !job_check_end(j, until_ms);
     }
@@ -293,8 +293,8 @@ void executor_free(struct agent *ag)
         inbox_free(ex->inbox);
     ex->inbox = NULL;
     ex->checks = 0;
-    for (size_t i = 0; i < ag->roster.count; i++) {
-        struct job *j = ag->roster.entries[i]->shell;
+    for (size_t i = 0; i < ag->table.count; i++) {
+        struct job *j = ag->table.entries[i]->shell;
 
         if (j == NULL)
             continue;

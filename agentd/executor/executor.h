@@ -9,7 +9,7 @@
 
 struct job {
     struct agent *ag;
-    struct roster_entry *entry;
+    struct task_entry *entry;
     enum task_op op;
     struct job *next;            /* in the lane's queue, or in the pull that it waits for */
     bool running;                /* holds a place of its lane */

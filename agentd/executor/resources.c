@@ -7,14 +7,14 @@
 #include "agentd/worker/resources.h"
 
 /* Returns whether a task still has its resources: they stay its own until its process has ended. */
-static bool holds(const struct roster_entry *en)
+static bool holds(const struct task_entry *en)
 {
     return !task_is_terminal(en->task.state) || en->task.container.phase == CONTAINER_RUNNING;
 }
 
 static bool has_ended(const struct agent *ag, const struct container_entry *c)
 {
-    const struct roster_entry *en = roster_find(&ag->roster, c->task_id);
+    const struct task_entry *en = task_table_find(&ag->table, c->task_id);
 
     return en != NULL ? !holds(en) : c->phase == CONTAINER_EXITED;
 }
@@ -23,8 +23,8 @@ static bool taken(void *ctx, const char *kind, const char *name)
 {
     const struct agent *ag = ctx;
 
-    for (size_t i = 0; i < ag->roster.count; i++) {
-        const struct roster_entry *en = ag->roster.entries[i];
+    for (size_t i = 0; i < ag->table.count; i++) {
+        const struct task_entry *en = ag->table.entries[i];
 
         if (en->resources != NULL && holds(en) && resources_include(en->resources, kind, name))
             return true;
@@ -39,7 +39,7 @@ static bool taken(void *ctx, const char *kind, const char *name)
     return false;
 }
 
-int agent_choose_resources(struct agent *ag, struct roster_entry *en, struct err *e)
+int agent_choose_resources(struct agent *ag, struct task_entry *en, struct err *e)
 {
     const Skep__TaskSpec *spec = en->assignment->spec != NULL ? en->assignment->spec->task : NULL;
     const Skep__Resources *wanted =

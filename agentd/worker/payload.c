@@ -5,13 +5,13 @@
 #include "agentd/worker/build.h"
 
 struct filler {
-    const struct roster *roster;
+    const struct task_table *table;
     struct build build; /* fills in the environment's own templates */
     struct template_context context;
     struct buf text;
 };
 
-struct stored { /* borrowed from the roster */
+struct stored { /* borrowed from the task table */
     const ProtobufCBinaryData *data;
     const char *template_driver;
 };
@@ -21,10 +21,10 @@ static const char *word(bool is_secret)
     return is_secret ? "secret" : "config";
 }
 
-static bool find(const struct roster *r, bool is_secret, const char *id, struct stored *ret)
+static bool find(const struct task_table *r, bool is_secret, const char *id, struct stored *ret)
 {
-    const Skep__Secret *s = is_secret ? roster_secret(r, id) : NULL;
-    const Skep__Config *c = is_secret ? NULL : roster_config(r, id);
+    const Skep__Secret *s = is_secret ? task_table_secret(r, id) : NULL;
+    const Skep__Config *c = is_secret ? NULL : task_table_config(r, id);
 
     if (s != NULL && s->spec != NULL)
         *ret = (struct stored){ &s->spec->data, s->spec->template_driver };
@@ -73,7 +73,7 @@ static int look_up(void *ctx, enum template_source from, const char *name, struc
         const Skep__FileTarget *file = is_secret ? c->secrets[i]->file : c->configs[i]->file;
         const char *id = is_secret ? c->secrets[i]->secret_id : c->configs[i]->config_id;
 
-        found = file != NULL && strcmp(file->name, name) == 0 && find(f->roster, is_secret, id, &s);
+        found = file != NULL && strcmp(file->name, name) == 0 && find(f->table, is_secret, id, &s);
     }
     return found ? buf_append(ret, s.data->data, s.data->len)
                  : err_set(e, ERR_INVALID, "the task has no %s with that target", word(is_secret));
@@ -106,7 +106,7 @@ static int fill_all(struct filler *f, const struct container_plan *plan, struct 
     for (size_t i = 0; i < plan->file_count; i++) {
         const struct container_file *file = &plan->files[i];
 
-        if (!find(f->roster, file->is_secret, file->object_id, &s) || s.template_driver[0] == '\0')
+        if (!find(f->table, file->is_secret, file->object_id, &s) || s.template_driver[0] == '\0')
             continue;
         f->context.secret = file->is_secret;
         int rc = fill(f, &s, &list[i], &why);
@@ -120,8 +120,8 @@ static int fill_all(struct filler *f, const struct container_plan *plan, struct 
 
 /* As stored. A template may ask for any of them, so all must be here before the first is filled in.
  */
-static int take_all(const struct roster *r, const struct container_plan *plan, struct payload *list,
-                    struct err *e)
+static int take_all(const struct task_table *r, const struct container_plan *plan,
+                    struct payload *list, struct err *e)
 {
     struct stored s;
 
@@ -136,12 +136,12 @@ static int take_all(const struct roster *r, const struct container_plan *plan, s
     return 0;
 }
 
-int payloads_make(const struct roster *r, const Skep__TaskAssignment *a,
+int payloads_make(const struct task_table *r, const Skep__TaskAssignment *a,
                   const struct container_node *n, struct container_plan *plan, struct payload **ret,
                   struct err *e)
 {
     struct payload *list = xcalloc(plan->file_count + 1, sizeof(*list));
-    struct filler f = { .roster = r, .text = BUF_INIT(TASK_TEMPLATE_FILE_BYTES_MAX) };
+    struct filler f = { .table = r, .text = BUF_INIT(TASK_TEMPLATE_FILE_BYTES_MAX) };
     int rc = take_all(r, plan, list, e);
 
     if (rc == 0) {

@@ -6,10 +6,10 @@
 #define SKEP_AGENTD_WORKER_PAYLOAD_H
 
 #include "agentd/worker/container.h"
-#include "agentd/worker/roster.h"
+#include "agentd/worker/task_table.h"
 
 struct payload {
-    const void *data; /* the roster's, or own */
+    const void *data; /* the task table's, or own */
     size_t size;
     void *own; /* NULL unless it was filled in */
 };
@@ -17,7 +17,7 @@ struct payload {
 /* Makes one payload for each file of the plan, for payloads_free(). -ERR_UNAVAILABLE: an object has
  * not arrived yet; -ERR_INVALID, -ERR_TOO_BIG: a template that this task cannot fill in. The
  * message names the object. */
-int payloads_make(const struct roster *r, const Skep__TaskAssignment *a,
+int payloads_make(const struct task_table *r, const Skep__TaskAssignment *a,
                   const struct container_node *n, struct container_plan *plan, struct payload **ret,
                   struct err *e) MUST_CHECK;
 /* Overwrites what was filled in. list may be NULL. */

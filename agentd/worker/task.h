@@ -97,7 +97,7 @@ struct task {
     bool attached;        /* the gate was opened, now or before this agent's start */
     bool for_networks;    /* retry_at_ms waits for networks */
     bool cut_short;       /* it ran when the host was restarted; set as `networks` */
-    bool place_taken;     /* roster_place_taken(), set by the owner before every step */
+    bool place_taken;     /* task_table_place_taken(), set by the owner before every step */
     bool leaderless;      /* the agent has no session; set like place_taken */
     bool waits_for_delay; /* as in its assignment; set like place_taken */
     bool create_late;     /* the container needs resources that its predecessor may still have */

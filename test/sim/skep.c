@@ -275,7 +275,7 @@ static void skep_destroy(void *workload)
     struct skep *w = workload;
 
     for (uint32_t i = 0; i < SKEP_AGENTS_MAX; i++) {
-        roster_deinit(&w->agents[i].roster);
+        task_table_deinit(&w->agents[i].table);
         free(w->view.agents[i].containers);
     }
     for (uint32_t i = 0; i < SKEP_OPERATORS; i++)

@@ -1,5 +1,5 @@
 /* The whole of Skep in the simulator: full nodes whose machine is a manager (store, orchestrators,
- * scheduler, dispatcher, run by managerd/replica/leader.c), agents (session, roster and task
+ * scheduler, dispatcher, run by managerd/replica/leader.c), agents (session, task table and task
  * machines of agentd/worker on a simulated engine), and operators. Shared by skep_*.c.
  *
  * A reference store applies every entry once, when the first manager does: its events and its
@@ -7,7 +7,7 @@
 #ifndef SKEP_TEST_SIM_SKEP_H
 #define SKEP_TEST_SIM_SKEP_H
 
-#include "agentd/worker/roster.h"
+#include "agentd/worker/task_table.h"
 #include "agentd/worker/session.h"
 #include "managerd/replica/internal.h"
 #include "test/sim/cluster_world.h"
@@ -72,7 +72,7 @@ struct skep_agent {
     uint64_t life, host_life;
     struct prng prng;
     struct session session;
-    struct roster roster;
+    struct task_table table;
     uint64_t numbers[SESSION_CALL_COUNT]; /* of the calls in flight, 0: none */
     uint64_t number_last;
     int manager; /* slot it is connected to, -1 none */
@@ -125,11 +125,11 @@ void skep_agent_stop(struct skep_agent *a, bool host);
 void skep_agent_timer(struct skep_agent *a, const struct skep_parcel *p);
 void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p);
 void skep_agent_fault(struct skep *w);
-void skep_agent_feed(struct skep_agent *a, struct roster_entry *en, const struct task_event *ev);
+void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct task_event *ev);
 /* skep_engine.c */
 /* The agent has decided to start en's container again: checks that it may (G8). */
-void skep_engine_allow_restart(struct skep_agent *a, const struct roster_entry *en);
-void skep_engine_start(struct skep_agent *a, struct roster_entry *en, enum task_op op);
+void skep_engine_allow_restart(struct skep_agent *a, const struct task_entry *en);
+void skep_engine_start(struct skep_agent *a, struct task_entry *en, enum task_op op);
 void skep_engine_done(struct skep_agent *a, const struct skep_parcel *p);
 void skep_engine_exit(struct skep_agent *a, const struct skep_parcel *p);
 struct skep_container *skep_engine_find(struct skep_agent *a, const char *task_id);

@@ -1,4 +1,4 @@
-/* An agent: the session, roster and task machines of agentd/worker, wired as agentd does it
+/* An agent: the session, table and task machines of agentd/worker, wired as agentd does it
  * (agent.c, link.c), with calls that are parcels and the engine of skep_engine.c. */
 #include <stdlib.h>
 #include <string.h>
@@ -40,31 +40,31 @@ void skep_agent_timer(struct skep_agent *a, const struct skep_parcel *p)
         return;
     a->timer_us = 0;
     step_type(a, SESSION_EV_TIMER);
-    for (size_t i = a->roster.count; i-- > 0;) {
+    for (size_t i = a->table.count; i-- > 0;) {
         struct task_event ev = { .type = TASK_EV_TIMER, .now_ms = now_ms(a) };
 
-        if (i < a->roster.count)
-            skep_agent_feed(a, a->roster.entries[i], &ev);
+        if (i < a->table.count)
+            skep_agent_feed(a, a->table.entries[i], &ev);
     }
 }
 
 /* ---- tasks ---- */
 
-void skep_agent_feed(struct skep_agent *a, struct roster_entry *en, const struct task_event *event)
+void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct task_event *event)
 {
     struct task_event ev = *event;
     struct task_effects fx;
 
     Skep__TaskState before = en->task.state;
-    bool was_leaving = roster_is_leaving(en);
+    bool was_leaving = task_entry_is_leaving(en);
 
     ev.now_ms = now_ms(a);
-    roster_before_step(&a->roster, en, a->session.phase != SESSION_LIVE);
+    task_table_before_step(&a->table, en, a->session.phase != SESSION_LIVE);
     task_step(&en->task, &ev, &fx);
-    if (was_leaving && !roster_is_leaving(en))
+    if (was_leaving && !task_entry_is_leaving(en))
         arm(a, now_ms(a));
     if (fx.report) {
-        roster_touch(en, (int64_t)a->s->now_us * 1000);
+        task_entry_touch(en, (int64_t)a->s->now_us * 1000);
         SIM_TRACE(a->s, "agent %u: task %.25s is %d", a->index, en->id, (int)en->task.state);
         step_type(a, SESSION_EV_REPORTS);
     }
@@ -75,19 +75,19 @@ void skep_agent_feed(struct skep_agent *a, struct roster_entry *en, const struct
     if (en->task.op == TASK_OP_NONE && en->task.retry_at_ms != 0)
         arm(a, en->task.retry_at_ms);
     if (fx.gone)
-        roster_remove(&a->roster, en);
+        task_table_remove(&a->table, en);
     else if (fx.op != TASK_OP_NONE)
         skep_engine_start(a, en, fx.op);
 }
 
-static void feed_type(struct skep_agent *a, struct roster_entry *en, enum task_event_type type)
+static void feed_type(struct skep_agent *a, struct task_entry *en, enum task_event_type type)
 {
     struct task_event ev = { .type = type };
 
     skep_agent_feed(a, en, &ev);
 }
 
-static void added(struct skep_agent *a, struct roster_entry *en)
+static void added(struct skep_agent *a, struct task_entry *en)
 {
     bool found = skep_engine_find(a, en->id) != NULL;
 
@@ -101,11 +101,11 @@ static void reconcile(struct skep_agent *a)
 {
     for (uint32_t i = 0; i < SKEP_CONTAINERS_MAX; i++) {
         struct skep_container *c = &a->containers[i];
-        struct roster_entry *en;
+        struct task_entry *en;
 
-        if (c->phase == CONTAINER_ABSENT || roster_find(&a->roster, c->task_id) != NULL)
+        if (c->phase == CONTAINER_ABSENT || task_table_find(&a->table, c->task_id) != NULL)
             continue;
-        en = roster_add(&a->roster, c->task_id);
+        en = task_table_add(&a->table, c->task_id);
         ASSERT(en != NULL);
         task_init(&en->task, NULL, CONTAINER_UNKNOWN, "found");
         feed_type(a, en, TASK_EV_UNASSIGNED);
@@ -115,23 +115,23 @@ static void reconcile(struct skep_agent *a)
 static void take_assignments(struct skep_agent *a, const Skep__AssignmentsResponse *m)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
-    struct roster_change *changes;
-    bool was_complete = a->roster.complete;
+    struct task_table_change *changes;
+    bool was_complete = a->table.complete;
     size_t count;
 
     /* O5: no service of the simulator's operators has any. */
     if (m->n_secrets > 0 || m->n_configs > 0)
         sim_fail(a->s, "O5: agent %u is sent a secret that none of its tasks has", a->index);
-    roster_apply(&a->roster, m, &arena, &changes, &count);
+    task_table_apply(&a->table, m, &arena, &changes, &count);
     for (size_t i = 0; i < count; i++) {
-        if (changes[i].type == ROSTER_ADDED)
+        if (changes[i].type == TASK_TABLE_ADDED)
             added(a, changes[i].entry);
     }
     for (size_t i = 0; i < count; i++) {
-        struct roster_entry *en = changes[i].entry;
+        struct task_entry *en = changes[i].entry;
         struct task_event ev = { .type = TASK_EV_DESIRED };
 
-        if (changes[i].type == ROSTER_GONE) {
+        if (changes[i].type == TASK_TABLE_GONE) {
             feed_type(a, en, TASK_EV_UNASSIGNED);
             continue;
         }
@@ -140,7 +140,7 @@ static void take_assignments(struct skep_agent *a, const Skep__AssignmentsRespon
     }
     if (!m->more)
         arm(a, now_ms(a)); /* starts waited for the whole set */
-    if (!was_complete && a->roster.complete)
+    if (!was_complete && a->table.complete)
         reconcile(a);
 }
 
@@ -208,11 +208,11 @@ static void send_report(struct skep_agent *a)
     };
 
     m.session_id = a->session.id;
-    if (roster_report(&a->roster, &arena, &m) > 0) {
+    if (task_table_report(&a->table, &arena, &m) > 0) {
         call(a, SESSION_CALL_REPORT, &m.base, 2 * SESSION_CALL_MS);
         return;
     }
-    roster_report_done(&a->roster, false); /* nothing to say: ends without a call */
+    task_table_report_done(&a->table, false); /* nothing to say: ends without a call */
     step(a, &ev);
 }
 
@@ -232,7 +232,7 @@ static void send(struct skep_agent *a, enum session_call kind)
         assignments.wait_ms = SESSION_WAIT_MS;
         assignments.knows_as_before = true;
         if (assignments.since == 0)
-            roster_expect_complete(&a->roster);
+            task_table_expect_complete(&a->table);
         call(a, kind, &assignments.base, SESSION_WAIT_MS + SESSION_CALL_MS);
         break;
     case SESSION_CALL_REPORT:
@@ -254,14 +254,14 @@ static void send(struct skep_agent *a, enum session_call kind)
 static void take_report(struct skep_agent *a, const Skep__TaskStatusResponse *m,
                         struct session_event *ev)
 {
-    roster_report_done(&a->roster, true);
+    task_table_report_done(&a->table, true);
     for (size_t i = 0; i < m->n_unknown_tasks; i++) {
-        struct roster_entry *en = roster_find(&a->roster, m->unknown_tasks[i]);
+        struct task_entry *en = task_table_find(&a->table, m->unknown_tasks[i]);
 
         if (en != NULL && !en->task.unassigned)
             feed_type(a, en, TASK_EV_UNASSIGNED);
     }
-    ev->more = roster_has_reports(&a->roster);
+    ev->more = task_table_has_reports(&a->table);
 }
 
 static void take_removal(struct skep_agent *a)
@@ -334,7 +334,7 @@ void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p)
         ASSERT(m != NULL);
         take_answer(a, p->kind, m, &ev);
     } else if (p->kind == SESSION_CALL_REPORT) {
-        roster_report_done(&a->roster, false);
+        task_table_report_done(&a->table, false);
         step_type(a, SESSION_EV_REPORTS);
     }
     step(a, &ev);
@@ -368,7 +368,7 @@ static void step(struct skep_agent *a, struct session_event *ev)
     if (fx.drop) {
         memset(a->numbers, 0, sizeof(a->numbers));
         a->manager = -1;
-        roster_report_done(&a->roster, false);
+        task_table_report_done(&a->table, false);
     }
     arm(a, fx.timer_at_ms);
     for (size_t i = 0; i < SESSION_TRIES_MAX; i++)
@@ -395,7 +395,7 @@ void skep_agent_start(struct skep_agent *a)
     a->manager = -1;
     a->timer_us = 0;
     memset(&a->session, 0, sizeof(a->session));
-    memset(&a->roster, 0, sizeof(a->roster));
+    memset(&a->table, 0, sizeof(a->table));
     memset(a->numbers, 0, sizeof(a->numbers));
     memset(a->tries, 0, sizeof(a->tries));
     for (uint32_t i = 0; i < a->s->node_count; i++) {
@@ -411,8 +411,8 @@ void skep_agent_stop(struct skep_agent *a, bool host)
     SIM_TRACE(a->s, "agent %u stops%s", a->index, host ? ", and its host" : "");
     a->up = false;
     a->life++;
-    roster_deinit(&a->roster);
-    memset(&a->roster, 0, sizeof(a->roster));
+    task_table_deinit(&a->table);
+    memset(&a->table, 0, sizeof(a->table));
     if (!host)
         return;
     a->host_life++;

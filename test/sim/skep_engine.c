@@ -28,7 +28,7 @@ static int64_t seconds_of(const char *image, const char *prefix)
     return strncmp(image, prefix, size) == 0 ? strtol(image + size, NULL, 10) : -1;
 }
 
-static const char *image_of(const struct roster_entry *en)
+static const char *image_of(const struct task_entry *en)
 {
     return en->assignment != NULL ? en->assignment->spec->task->container->image : "";
 }
@@ -83,7 +83,7 @@ static const char *start(struct skep_agent *a, struct skep_container *c)
     return NULL;
 }
 
-void skep_engine_allow_restart(struct skep_agent *a, const struct roster_entry *en)
+void skep_engine_allow_restart(struct skep_agent *a, const struct task_entry *en)
 {
     const Skep__RestartPolicy *policy = en->assignment->spec->task->restart;
     struct skep_container *c = skep_engine_find(a, en->id);
@@ -153,7 +153,7 @@ struct job {
     char image[64];
 };
 
-void skep_engine_start(struct skep_agent *a, struct roster_entry *en, enum task_op op)
+void skep_engine_start(struct skep_agent *a, struct task_entry *en, enum task_op op)
 {
     struct job job = { .op = op };
     struct skep_parcel like = {
@@ -177,7 +177,7 @@ void skep_engine_start(struct skep_agent *a, struct roster_entry *en, enum task_
 
 void skep_engine_done(struct skep_agent *a, const struct skep_parcel *p)
 {
-    struct roster_entry *en;
+    struct task_entry *en;
     struct container_facts facts;
     struct task_event ev = { .type = TASK_EV_DONE, .now_ms = a->s->now_us / 1000 };
     struct job job;
@@ -191,7 +191,7 @@ void skep_engine_done(struct skep_agent *a, const struct skep_parcel *p)
         ev.error = "engine busy";
     ev.result =
         ev.error == NULL ? TASK_RESULT_OK : (job.fails ? TASK_RESULT_RETRY : TASK_RESULT_FATAL);
-    en = a->up ? roster_find(&a->roster, job.task_id) : NULL;
+    en = a->up ? task_table_find(&a->table, job.task_id) : NULL;
     if (en == NULL || (uintptr_t)en->shell != p->number || en->task.op != job.op)
         return; /* superseded, or asked by an agent of before */
     facts = facts_of(a, job.task_id);
@@ -203,13 +203,13 @@ void skep_engine_exit(struct skep_agent *a, const struct skep_parcel *p)
 {
     struct skep_container *c = &a->containers[p->container];
     struct task_event ev = { .type = TASK_EV_HINT, .now_ms = a->s->now_us / 1000 };
-    struct roster_entry *en;
+    struct task_entry *en;
 
     if (p->life != a->host_life || c->serial != p->number || c->phase != CONTAINER_RUNNING)
         return;
     c->phase = CONTAINER_EXITED;
     c->exit_code = p->rc;
-    en = a->up ? roster_find(&a->roster, c->task_id) : NULL;
+    en = a->up ? task_table_find(&a->table, c->task_id) : NULL;
     if (en != NULL)
         skep_agent_feed(a, en, &ev);
 }

@@ -209,7 +209,7 @@ START_TEST(figures_tell_of_the_networks)
 {
     static const char line[] =
         "{\"id\":\"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\"}\n";
-    struct roster_entry *en = roster_add(&agent->roster, "figures000000000000000000");
+    struct task_entry *en = task_table_add(&agent->table, "figures000000000000000000");
 
     task_init(&en->task, NULL, CONTAINER_RUNNING, "");
     en->task.op = TASK_OP_INSPECT; /* in flight: it stays as it is */
@@ -222,7 +222,7 @@ START_TEST(figures_tell_of_the_networks)
     ck_assert_int_eq(waitpid(en->task.container.pid, NULL, 0), en->task.container.pid);
     ck_assert_msg(strstr(caller.body, "\"networks\":{\"eth0\":{\"rx_bytes\":0,") != NULL, "%s",
                   caller.body);
-    roster_remove(&agent->roster, en);
+    task_table_remove(&agent->table, en);
 }
 END_TEST
 

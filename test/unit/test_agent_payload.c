@@ -14,7 +14,7 @@ static const struct container_node node = { .cluster_id = "cid",
                                             .os = "linux",
                                             .files_dir = "/run/skep/tasks/t1" };
 static struct arena arena;
-static struct roster roster;
+static struct task_table table;
 static struct container_plan plan;
 static Skep__TaskAssignment assignment;
 static struct payload *list;
@@ -57,7 +57,7 @@ static void teardown(void)
 {
     payloads_free(list, plan.file_count);
     container_plan_deinit(&plan);
-    roster_deinit(&roster);
+    task_table_deinit(&table);
     arena_deinit(&arena);
 }
 
@@ -74,7 +74,7 @@ static void arrive(const char *secret, const char *template_driver, const char *
     Skep__Config c1 = SKEP__CONFIG__INIT, c2 = SKEP__CONFIG__INIT, *configs[] = { &c1, &c2 };
     Skep__SecretSpec of_secret = SKEP__SECRET_SPEC__INIT;
     Skep__ConfigSpec of_c1 = SKEP__CONFIG_SPEC__INIT, of_c2 = SKEP__CONFIG_SPEC__INIT;
-    struct roster_change *changes;
+    struct task_table_change *changes;
     size_t count;
 
     s.id = (char *)"s1";
@@ -94,7 +94,7 @@ static void arrive(const char *secret, const char *template_driver, const char *
     }
     resp.configs = configs;
     resp.n_configs = 2;
-    roster_apply(&roster, &resp, &arena, &changes, &count);
+    task_table_apply(&table, &resp, &arena, &changes, &count);
 }
 
 static const struct payload_case {
@@ -125,7 +125,7 @@ START_TEST(templates_are_filled_in)
     const struct payload_case *c = &cases[_i];
 
     arrive("hunter2", c->driver, c->text);
-    int rc = payloads_make(&roster, &assignment, &node, &plan, &list, &e);
+    int rc = payloads_make(&table, &assignment, &node, &plan, &list, &e);
 
     ck_assert_msg(rc == (c->want != NULL ? 0 : -ERR_INVALID), "%s: %s", c->why, e.message);
     if (c->want == NULL) {
@@ -144,8 +144,7 @@ END_TEST
 START_TEST(what_has_not_arrived_is_waited_for)
 {
     arrive(NULL, "golang", "{{secret \"key\"}}");
-    ck_assert_int_eq(payloads_make(&roster, &assignment, &node, &plan, &list, &e),
-                     -ERR_UNAVAILABLE);
+    ck_assert_int_eq(payloads_make(&table, &assignment, &node, &plan, &list, &e), -ERR_UNAVAILABLE);
     ck_assert_str_eq(e.message, "secret db-key has not arrived from the managers");
 }
 END_TEST
@@ -155,13 +154,13 @@ START_TEST(errors_do_not_quote_secrets)
 {
     secret_driver = "golang";
     arrive("a\n{{join \"\" \"hunter2\" (config \"app\")}}", "", "!");
-    ck_assert_int_eq(payloads_make(&roster, &assignment, &node, &plan, &list, &e), 0);
+    ck_assert_int_eq(payloads_make(&table, &assignment, &node, &plan, &list, &e), 0);
     ck_assert_uint_eq(list[0].size, 10);
     ck_assert_mem_eq(list[0].data, "a\nhunter2!", 10);
     payloads_free(list, plan.file_count);
     list = NULL;
     arrive("a\n{{join \"\" \"hunter2\" (config \"nope\")}}", "", "!");
-    ck_assert_int_eq(payloads_make(&roster, &assignment, &node, &plan, &list, &e), -ERR_INVALID);
+    ck_assert_int_eq(payloads_make(&table, &assignment, &node, &plan, &list, &e), -ERR_INVALID);
     ck_assert_str_eq(e.message,
                      "secret db-key: template: line 2: the task has no config with that target");
 }
@@ -173,12 +172,12 @@ START_TEST(results_are_limited)
 
     memset(big, 'x', 500 << 10);
     arrive(big, "golang", "{{secret \"key\"}}{{secret \"key\"}}");
-    ck_assert_int_eq(payloads_make(&roster, &assignment, &node, &plan, &list, &e), 0);
+    ck_assert_int_eq(payloads_make(&table, &assignment, &node, &plan, &list, &e), 0);
     ck_assert_uint_eq(list[2].size, 1000 << 10);
     payloads_free(list, plan.file_count);
     list = NULL;
     arrive(big, "golang", "{{secret \"key\"}}{{secret \"key\"}}.");
-    ck_assert_int_eq(payloads_make(&roster, &assignment, &node, &plan, &list, &e), -ERR_TOO_BIG);
+    ck_assert_int_eq(payloads_make(&table, &assignment, &node, &plan, &list, &e), -ERR_TOO_BIG);
     ck_assert_str_eq(e.message,
                      "config app.conf: template: cannot evaluate 'secret \"key\"': the result is "
                      "longer than 1024000 bytes");

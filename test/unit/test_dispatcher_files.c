@@ -1,10 +1,10 @@
 /* Secrets and configs on their way to agents: managerd/dispatcher/files.c. The agent's side is the
- * real roster. What a node has is used by a task of it that is not over. */
+ * real table. What a node has is used by a task of it that is not over. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/roster.h"
+#include "agentd/worker/task_table.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "test/lib/fixture.h"
 
@@ -16,7 +16,7 @@ enum { LARGE = 900 << 10 };
 static struct fixture f;
 static struct dispatcher *d;
 static struct core_env core;
-static struct roster roster;
+static struct task_table table;
 static struct arena arena;
 static char session[ID_CHARS + 1];
 static uint64_t token;
@@ -79,9 +79,9 @@ static void teardown(void)
     while (dispatcher_take_call(d) != NULL)
         ;
     dispatcher_free(d);
-    while (roster.count > 0)
-        roster_remove(&roster, roster.entries[0]);
-    roster_deinit(&roster);
+    while (table.count > 0)
+        task_table_remove(&table, table.entries[0]);
+    task_table_deinit(&table);
     fixture_deinit(&f);
     arena_deinit(&arena);
 }
@@ -92,7 +92,7 @@ static int ask(Skep__AssignmentsResponse *ret)
 {
     struct dispatcher_call c = call_of(&token);
     Skep__AssignmentsRequest req = SKEP__ASSIGNMENTS_REQUEST__INIT;
-    struct roster_change *changes;
+    struct task_table_change *changes;
     struct err e = { 0 };
     size_t change_count;
     int answers = 0;
@@ -109,7 +109,7 @@ static int ask(Skep__AssignmentsResponse *ret)
             break;
         ck_assert_uint_lt(skep__assignments_response__get_packed_size(&answer), 4 << 20);
         token = answer.token;
-        roster_apply(&roster, &answer, &arena, &changes, &change_count);
+        task_table_apply(&table, &answer, &arena, &changes, &change_count);
         *ret = answer;
         answers++;
     }
@@ -173,13 +173,13 @@ START_TEST(comes_with_the_first_task_and_goes_with_the_last)
     add_service("web", (const char *const[]){ "key" }, 1);
     add_task(TASK("0"), "web", OTHER);
     (void)ask(&answer);
-    ck_assert_ptr_null(roster_secret(&roster, "key")); /* not this node's business */
+    ck_assert_ptr_null(task_table_secret(&table, "key")); /* not this node's business */
 
     add_task(TASK("1"), "web", NODE);
     ck_assert_int_eq(ask(&answer), 1);
     ck_assert_uint_eq(answer.n_secrets, 1);
     ck_assert_uint_eq(answer.n_tasks, 1);
-    ck_assert_int_eq(memcmp(roster_secret(&roster, "key")->spec->data.data, "abc", 3), 0);
+    ck_assert_int_eq(memcmp(task_table_secret(&table, "key")->spec->data.data, "abc", 3), 0);
 
     add_task(TASK("2"), "web", NODE);
     ck_assert_int_eq(ask(&answer), 1);
@@ -187,7 +187,7 @@ START_TEST(comes_with_the_first_task_and_goes_with_the_last)
 
     end_task(TASK("1"));
     (void)ask(&answer);
-    ck_assert_ptr_nonnull(roster_secret(&roster, "key"));
+    ck_assert_ptr_nonnull(task_table_secret(&table, "key"));
     end_task(TASK("2")); /* the agent waits: it is told at once */
     ck_assert(dispatcher_next_call(d, &core, &arena, &due));
     ck_assert_uint_eq(due.assignments.n_removed_secrets, 1);
@@ -211,8 +211,8 @@ START_TEST(a_service_is_described_once)
     for (size_t i = 0; i < answer.n_tasks; i++)
         described += answer.tasks[i]->spec != NULL;
     ck_assert_uint_eq(described, old_agent ? 3 : 2);
-    for (size_t i = 0; i < roster.count; i++) {
-        const Skep__TaskAssignment *a = roster.entries[i]->assignment;
+    for (size_t i = 0; i < table.count; i++) {
+        const Skep__TaskAssignment *a = table.entries[i]->assignment;
 
         ck_assert_str_eq(a->service_name, i < 2 ? "web" : "job");
         ck_assert_str_eq(a->spec->annotations->name, a->service_name);
@@ -233,12 +233,12 @@ START_TEST(new_session_begins_anew)
     add_task(TASK("1"), "web", NODE);
     add_task(TASK("2"), "job", NODE);
     (void)ask(&answer);
-    ck_assert_ptr_nonnull(roster_secret(&roster, "old"));
+    ck_assert_ptr_nonnull(task_table_secret(&table, "old"));
     end_task(TASK("2"));
     open_session();
     (void)ask(&answer);
-    ck_assert_ptr_nonnull(roster_secret(&roster, "key"));
-    ck_assert_ptr_null(roster_secret(&roster, "old"));
+    ck_assert_ptr_nonnull(task_table_secret(&table, "key"));
+    ck_assert_ptr_null(task_table_secret(&table, "old"));
 }
 END_TEST
 
@@ -257,8 +257,8 @@ START_TEST(large_ones_come_in_several_answers)
         ck_assert_int_eq(ask(&answer), 3);
         ck_assert_uint_eq(answer.n_tasks, 1);
         ck_assert(!answer.more);
-        ck_assert_uint_eq(roster.secret_count, ARRAY_LEN(ids));
-        ck_assert_uint_eq(roster.count, 1);
+        ck_assert_uint_eq(table.secret_count, ARRAY_LEN(ids));
+        ck_assert_uint_eq(table.count, 1);
         open_session();
     }
 }

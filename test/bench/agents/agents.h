@@ -1,12 +1,12 @@
 /* Thousands of agents in one process, for measuring what managers bear: agentd's own session,
- * roster and task machines, real identities, TLS and calls. Only the engine is missing: engine.c
+ * table and task machines, real identities, TLS and calls. Only the engine is missing: engine.c
  * has a few lines in its place. Every agent has a source address of its own, as hosts do. */
 #ifndef SKEP_TEST_BENCH_AGENTS_AGENTS_H
 #define SKEP_TEST_BENCH_AGENTS_AGENTS_H
 
 #include <uthash.h>
 
-#include "agentd/worker/roster.h"
+#include "agentd/worker/task_table.h"
 #include "agentd/worker/session.h"
 #include "common/identity/enrol.h"
 
@@ -58,7 +58,7 @@ struct agent {
     struct connection connection, tries[SESSION_TRIES_MAX];
     uint64_t epoch;
     uint32_t life; /* raised by every start: part of its boot id */
-    struct roster roster;
+    struct task_table table;
     uint64_t *records; /* digests, by number; 0: it does not have that one */
     uint32_t record_capacity;
     uint64_t digest; /* their sum */

@@ -7,7 +7,7 @@
 #include "common/clock.h"
 #include "test/bench/agents/agents.h"
 
-static void feed(struct agent *a, struct roster_entry *en, const struct task_event *event);
+static void feed(struct agent *a, struct task_entry *en, const struct task_event *event);
 
 static struct container *find(const struct agent *a, const char *task_id)
 {
@@ -37,7 +37,7 @@ static void on_end(void *ctx, uint64_t now_ms)
 {
     struct container *c = ctx;
     struct task_event ev = { .type = TASK_EV_HINT, .now_ms = now_ms };
-    struct roster_entry *en = roster_find(&c->agent->roster, c->task_id);
+    struct task_entry *en = task_table_find(&c->agent->table, c->task_id);
 
     end(c, c->exit_code);
     if (en != NULL)
@@ -63,7 +63,7 @@ static void begin(struct container *c, const char *image)
                        on_end, c);
 }
 
-static void carry_out(struct agent *a, const struct roster_entry *en, enum task_op op)
+static void carry_out(struct agent *a, const struct task_entry *en, enum task_op op)
 {
     struct container *c = find(a, en->id);
 
@@ -88,9 +88,9 @@ static void on_task_timer(void *ctx, uint64_t now_ms)
     struct task_event ev = { .type = TASK_EV_TIMER, .now_ms = now_ms };
 
     a->task_timer_ms = 0;
-    for (size_t i = a->roster.count; i-- > 0;) {
-        if (i < a->roster.count)
-            feed(a, a->roster.entries[i], &ev);
+    for (size_t i = a->table.count; i-- > 0;) {
+        if (i < a->table.count)
+            feed(a, a->table.entries[i], &ev);
     }
 }
 
@@ -103,20 +103,20 @@ static void wake_at(struct agent *a, uint64_t at_ms)
 }
 
 /* As agentd: one operation after another, until the machine waits for something. */
-static void feed(struct agent *a, struct roster_entry *en, const struct task_event *event)
+static void feed(struct agent *a, struct task_entry *en, const struct task_event *event)
 {
     struct task_event ev = *event;
     struct task_effects fx;
     struct container_facts facts;
     uint64_t now_ms = loop_now_ms(a->fleet->loop);
-    bool reports = false, was_leaving = roster_is_leaving(en);
+    bool reports = false, was_leaving = task_entry_is_leaving(en);
 
     for (;;) {
         ev.now_ms = now_ms;
-        en->task.place_taken = roster_place_taken(&a->roster, en);
+        en->task.place_taken = task_table_place_taken(&a->table, en);
         task_step(&en->task, &ev, &fx);
         if (fx.report)
-            roster_touch(en, clock_wall_ns());
+            task_entry_touch(en, clock_wall_ns());
         reports = reports || fx.report;
         if (fx.gone || fx.op == TASK_OP_NONE)
             break;
@@ -131,17 +131,17 @@ static void feed(struct agent *a, struct roster_entry *en, const struct task_eve
         ev = (struct task_event){ .type = TASK_EV_DONE, .result = TASK_RESULT_OK };
         ev.facts = fx.op == TASK_OP_PULL || fx.op == TASK_OP_REMOVE ? NULL : &facts;
     }
-    if (was_leaving && !roster_is_leaving(en))
+    if (was_leaving && !task_entry_is_leaving(en))
         wake_at(a, now_ms); /* another may wait for its place */
     if (en->task.retry_at_ms != 0)
         wake_at(a, en->task.retry_at_ms);
     if (fx.gone)
-        roster_remove(&a->roster, en);
+        task_table_remove(&a->table, en);
     if (reports)
         agent_report(a);
 }
 
-static void feed_type(struct agent *a, struct roster_entry *en, enum task_event_type type)
+static void feed_type(struct agent *a, struct task_entry *en, enum task_event_type type)
 {
     struct task_event ev = { .type = type };
 
@@ -155,7 +155,7 @@ static void reconcile(struct agent *a)
 
     HASH_ITER(hh, a->containers, c, next)
     {
-        if (roster_find(&a->roster, c->task_id) == NULL)
+        if (task_table_find(&a->table, c->task_id) == NULL)
             discard(c);
     }
 }
@@ -163,39 +163,39 @@ static void reconcile(struct agent *a)
 void engine_apply(struct agent *a, const Skep__AssignmentsResponse *m)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
-    bool was_complete = a->roster.complete;
-    struct roster_change *changes;
+    bool was_complete = a->table.complete;
+    struct task_table_change *changes;
     size_t count;
 
-    roster_apply(&a->roster, m, &arena, &changes, &count);
+    task_table_apply(&a->table, m, &arena, &changes, &count);
     for (size_t i = 0; i < count; i++) {
-        struct roster_entry *en = changes[i].entry;
+        struct task_entry *en = changes[i].entry;
         bool found = find(a, en->id) != NULL;
 
-        if (changes[i].type == ROSTER_ADDED)
+        if (changes[i].type == TASK_TABLE_ADDED)
             task_init(&en->task, en->assignment->task->status,
                       found ? CONTAINER_UNKNOWN : CONTAINER_ABSENT, found ? "found" : "");
     }
     for (size_t i = 0; i < count; i++) {
-        struct roster_entry *en = changes[i].entry;
+        struct task_entry *en = changes[i].entry;
         struct task_event ev = { .type = TASK_EV_DESIRED };
 
-        if (changes[i].type == ROSTER_GONE) {
+        if (changes[i].type == TASK_TABLE_GONE) {
             feed_type(a, en, TASK_EV_UNASSIGNED);
             continue;
         }
         ev.desired = en->assignment->task->desired_state;
         feed(a, en, &ev);
     }
-    if (!m->more && a->roster.count > 0 && (!was_complete || count > 0))
+    if (!m->more && a->table.count > 0 && (!was_complete || count > 0))
         wake_at(a, loop_now_ms(a->fleet->loop)); /* starts waited for the whole set */
-    if (!was_complete && a->roster.complete)
+    if (!was_complete && a->table.complete)
         reconcile(a);
 }
 
 void engine_unknown(struct agent *a, const char *task_id)
 {
-    struct roster_entry *en = roster_find(&a->roster, task_id);
+    struct task_entry *en = task_table_find(&a->table, task_id);
 
     if (en != NULL && !en->task.unassigned)
         feed_type(a, en, TASK_EV_UNASSIGNED);
@@ -207,7 +207,7 @@ void engine_stop(struct agent *a, bool host)
 
     loop_timer_cancel(a->fleet->loop, &a->task_timer);
     a->task_timer_ms = 0;
-    roster_deinit(&a->roster);
+    task_table_deinit(&a->table);
     HASH_ITER(hh, a->containers, c, next)
     {
         if (host)

@@ -53,11 +53,11 @@ static void take_managers(struct agent *a, Skep__ManagerAddress *const *managers
 static void take_report(struct agent *a, const Skep__TaskStatusResponse *m,
                         struct session_event *ev)
 {
-    roster_report_done(&a->roster, true);
+    task_table_report_done(&a->table, true);
     a->fleet->reported_ns = clock_wall_ns();
     for (size_t i = 0; i < m->n_unknown_tasks; i++)
         engine_unknown(a, m->unknown_tasks[i]);
-    ev->more = roster_has_reports(&a->roster);
+    ev->more = task_table_has_reports(&a->table);
 }
 
 static void take(struct agent *a, const ProtobufCMessage *m, size_t size, struct session_event *ev)
@@ -112,7 +112,7 @@ static void on_done(void *ctx, int rc, const Skep__Response *response, const str
     if (rc == 0)
         take(a, m, response->body.len, &ev);
     else if (call.kind == SESSION_CALL_REPORT)
-        roster_report_done(&a->roster, false);
+        task_table_report_done(&a->table, false);
     if (c->epoch == call.epoch)
         step(a, &ev);
     if (rc == 0 && call.kind == SESSION_CALL_OPEN)
@@ -176,10 +176,10 @@ static int send_report(struct agent *a, const struct call *like)
     int rc = -ERR_CANCELED; /* nothing to say */
 
     m.session_id = a->session.id;
-    if (roster_report(&a->roster, &arena, &m) > 0)
+    if (task_table_report(&a->table, &arena, &m) > 0)
         rc = call(a, like, SKEP__METHOD__METHOD_TASK_STATUS, &m.base);
     if (rc < 0)
-        roster_report_done(&a->roster, false);
+        task_table_report_done(&a->table, false);
     return rc;
 }
 
@@ -207,7 +207,7 @@ static int send(struct agent *a, enum session_call kind)
     if (kind == SESSION_CALL_NETWORKS)
         return call(a, &like, SKEP__METHOD__METHOD_NETWORKS, &networks.base);
     if (tasks.since == 0)
-        roster_expect_complete(&a->roster);
+        task_table_expect_complete(&a->table);
     return call(a, &like, SKEP__METHOD__METHOD_ASSIGNMENTS, &tasks.base);
 }
 
@@ -269,7 +269,7 @@ static void drop(struct agent *a)
 {
     a->fleet->live -= a->connection.client != NULL;
     a->fleet->lost += a->connection.client != NULL;
-    roster_report_done(&a->roster, false);
+    task_table_report_done(&a->table, false);
     connection_close(&a->connection);
 }
 

@@ -1,4 +1,4 @@
-#include "agentd/worker/roster.h"
+#include "agentd/worker/task_table.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 /* ---- entries ---- */
 
 /* Index of task_id, or where it would be. */
-static size_t lower_bound(const struct roster *r, const char *task_id)
+static size_t lower_bound(const struct task_table *r, const char *task_id)
 {
     size_t low = 0, high = r->count;
 
@@ -27,27 +27,27 @@ static size_t lower_bound(const struct roster *r, const char *task_id)
     return low;
 }
 
-struct roster_entry *roster_find(const struct roster *r, const char *task_id)
+struct task_entry *task_table_find(const struct task_table *r, const char *task_id)
 {
     size_t i = lower_bound(r, task_id);
 
     return i < r->count && strcmp(r->entries[i]->id, task_id) == 0 ? r->entries[i] : NULL;
 }
 
-struct roster_entry *roster_add(struct roster *r, const char *task_id)
+struct task_entry *task_table_add(struct task_table *r, const char *task_id)
 {
     size_t i = lower_bound(r, task_id);
-    struct roster_entry *en;
+    struct task_entry *en;
 
     ASSERT(id_valid(task_id));
     ASSERT(i == r->count || strcmp(r->entries[i]->id, task_id) != 0);
-    if (r->count == ROSTER_TASKS_MAX)
+    if (r->count == TASK_TABLE_TASKS_MAX)
         return NULL;
     if (r->count == r->capacity) {
         r->capacity = r->capacity == 0 ? 16 : r->capacity * 2;
-        r->entries = xrealloc_array(r->entries, r->capacity, sizeof(struct roster_entry *));
+        r->entries = xrealloc_array(r->entries, r->capacity, sizeof(struct task_entry *));
     }
-    memmove(r->entries + i + 1, r->entries + i, (r->count - i) * sizeof(struct roster_entry *));
+    memmove(r->entries + i + 1, r->entries + i, (r->count - i) * sizeof(struct task_entry *));
     en = xcalloc(1, sizeof(*en));
     memcpy(en->id, task_id, sizeof(en->id));
     r->entries[i] = en;
@@ -55,9 +55,10 @@ struct roster_entry *roster_add(struct roster *r, const char *task_id)
     return en;
 }
 
-struct roster_entry *roster_add_orphan(struct roster *r, const char *task_id, const char *name)
+struct task_entry *task_table_add_orphan(struct task_table *r, const char *task_id,
+                                         const char *name)
 {
-    struct roster_entry *en = roster_add(r, task_id);
+    struct task_entry *en = task_table_add(r, task_id);
 
     if (en != NULL) {
         en->container_name = xstrdup(name);
@@ -66,17 +67,17 @@ struct roster_entry *roster_add_orphan(struct roster *r, const char *task_id, co
     return en;
 }
 
-/* Returns the index in roster.places of the list that has all entries with a's service and slot. */
+/* Returns the index in table.places of the list that has all entries with a's service and slot. */
 static size_t place_list(const Skep__TaskAssignment *a)
 {
-    return hash_str(a->service_name, a->task->slot) % ROSTER_PLACE_LISTS;
+    return hash_str(a->service_name, a->task->slot) % TASK_TABLE_PLACE_LISTS;
 }
 
 /* Replaces en's assignment with a, which en owns from now on and which may be NULL. */
-static void entry_assign(struct roster *r, struct roster_entry *en, Skep__TaskAssignment *a)
+static void entry_assign(struct task_table *r, struct task_entry *en, Skep__TaskAssignment *a)
 {
     if (en->assignment != NULL) {
-        struct roster_entry **p = &r->places[place_list(en->assignment)];
+        struct task_entry **p = &r->places[place_list(en->assignment)];
 
         while (*p != en)
             p = &(*p)->next_place;
@@ -85,14 +86,14 @@ static void entry_assign(struct roster *r, struct roster_entry *en, Skep__TaskAs
     }
     en->assignment = a;
     if (a != NULL) {
-        struct roster_entry **list = &r->places[place_list(a)];
+        struct task_entry **list = &r->places[place_list(a)];
 
         en->next_place = *list;
         *list = en;
     }
 }
 
-static void entry_free(struct roster_entry *en)
+static void entry_free(struct task_entry *en)
 {
     task_deinit(&en->task);
     free(en->assignment);
@@ -101,12 +102,12 @@ static void entry_free(struct roster_entry *en)
     free(en);
 }
 
-void roster_remove(struct roster *r, struct roster_entry *en)
+void task_table_remove(struct task_table *r, struct task_entry *en)
 {
     size_t i = lower_bound(r, en->id);
 
     ASSERT(i < r->count && r->entries[i] == en);
-    memmove(r->entries + i, r->entries + i + 1, (r->count - i - 1) * sizeof(struct roster_entry *));
+    memmove(r->entries + i, r->entries + i + 1, (r->count - i - 1) * sizeof(struct task_entry *));
     r->count--;
     r->orphan_count -= en->container_name != NULL;
     entry_assign(r, en, NULL);
@@ -115,7 +116,7 @@ void roster_remove(struct roster *r, struct roster_entry *en)
 
 /* ---- places ---- */
 
-bool roster_is_leaving(const struct roster_entry *en)
+bool task_entry_is_leaving(const struct task_entry *en)
 {
     const struct task *t = &en->task;
 
@@ -146,15 +147,15 @@ static bool was_at(const char *name, const Skep__TaskAssignment *a)
     return strlen(name) == size && strncmp(name, own, strlen(a->service_name) + 1) == 0;
 }
 
-static bool orphan_at(const struct roster *r, const Skep__TaskAssignment *a)
+static bool orphan_at(const struct task_table *r, const Skep__TaskAssignment *a)
 {
     for (size_t i = 0; r->orphan_count > 0 && i < r->count; i++)
-        if (roster_is_leaving(r->entries[i]) && was_at(r->entries[i]->container_name, a))
+        if (task_entry_is_leaving(r->entries[i]) && was_at(r->entries[i]->container_name, a))
             return true;
     return false;
 }
 
-bool roster_place_taken(const struct roster *r, const struct roster_entry *en)
+bool task_table_place_taken(const struct task_table *r, const struct task_entry *en)
 {
     const struct task *t = &en->task;
     bool may_start = t->container.phase == CONTAINER_CREATED || t->op == TASK_OP_CREATE ||
@@ -166,23 +167,24 @@ bool roster_place_taken(const struct roster *r, const struct roster_entry *en)
         return true;
     if (en->assignment == NULL)
         return false;
-    const struct roster_entry *o = r->places[place_list(en->assignment)];
+    const struct task_entry *o = r->places[place_list(en->assignment)];
     while (o != NULL &&
-           (o == en || !roster_is_leaving(o) || !same_place(o->assignment, en->assignment)))
+           (o == en || !task_entry_is_leaving(o) || !same_place(o->assignment, en->assignment)))
         o = o->next_place;
     return o != NULL || orphan_at(r, en->assignment);
 }
 
-void roster_before_step(const struct roster *r, struct roster_entry *en, bool leaderless)
+void task_table_before_step(const struct task_table *r, struct task_entry *en, bool leaderless)
 {
-    en->task.place_taken = roster_place_taken(r, en);
+    en->task.place_taken = task_table_place_taken(r, en);
     en->task.leaderless = leaderless;
     en->task.waits_for_delay = en->assignment != NULL && en->assignment->waits_for_delay;
 }
 
 /* ---- secrets and configs: few, so plain arrays ---- */
 
-static struct roster_object *object_find(struct roster_object *list, size_t count, const char *id)
+static struct task_table_object *object_find(struct task_table_object *list, size_t count,
+                                             const char *id)
 {
     for (size_t i = 0; i < count; i++)
         if (strcmp(list[i].id, id) == 0)
@@ -190,22 +192,22 @@ static struct roster_object *object_find(struct roster_object *list, size_t coun
     return NULL;
 }
 
-const Skep__Secret *roster_secret(const struct roster *r, const char *id)
+const Skep__Secret *task_table_secret(const struct task_table *r, const char *id)
 {
-    const struct roster_object *o = object_find(r->secrets, r->secret_count, id);
+    const struct task_table_object *o = object_find(r->secrets, r->secret_count, id);
 
     return o == NULL ? NULL : o->message;
 }
 
-const Skep__Config *roster_config(const struct roster *r, const char *id)
+const Skep__Config *task_table_config(const struct task_table *r, const char *id)
 {
-    const struct roster_object *o = object_find(r->configs, r->config_count, id);
+    const struct task_table_object *o = object_find(r->configs, r->config_count, id);
 
     return o == NULL ? NULL : o->message;
 }
 
 /* Overwrites the data of a secret or config before its block is freed. */
-static void object_free(struct roster_object *o, bool is_secret)
+static void object_free(struct task_table_object *o, bool is_secret)
 {
     Skep__SecretSpec *s = is_secret ? ((Skep__Secret *)o->message)->spec : NULL;
 
@@ -214,23 +216,23 @@ static void object_free(struct roster_object *o, bool is_secret)
     free(o->message);
 }
 
-static void object_remove(struct roster_object *list, size_t *count, size_t i, bool is_secret)
+static void object_remove(struct task_table_object *list, size_t *count, size_t i, bool is_secret)
 {
     object_free(&list[i], is_secret);
     list[i] = list[--*count];
 }
 
-static void object_put(struct roster_object **list, size_t *count, struct roster_object n,
+static void object_put(struct task_table_object **list, size_t *count, struct task_table_object n,
                        bool is_secret)
 {
-    struct roster_object *old = object_find(*list, *count, n.id);
+    struct task_table_object *old = object_find(*list, *count, n.id);
 
     if (old != NULL) {
         object_free(old, is_secret);
         *old = n;
         return;
     }
-    if (*count >= ROSTER_OBJECTS_MAX) {
+    if (*count >= TASK_TABLE_OBJECTS_MAX) {
         object_free(&n, is_secret);
         return;
     }
@@ -238,29 +240,29 @@ static void object_put(struct roster_object **list, size_t *count, struct roster
     (*list)[(*count)++] = n;
 }
 
-static void apply_objects(struct roster *r, const Skep__AssignmentsResponse *resp)
+static void apply_objects(struct task_table *r, const Skep__AssignmentsResponse *resp)
 {
     for (size_t i = 0; i < resp->n_secrets; i++) {
         Skep__Secret *m = (Skep__Secret *)message_clone(&resp->secrets[i]->base);
 
-        object_put(&r->secrets, &r->secret_count, (struct roster_object){ m, m->id, r->generation },
-                   true);
+        object_put(&r->secrets, &r->secret_count,
+                   (struct task_table_object){ m, m->id, r->generation }, true);
     }
     for (size_t i = 0; i < resp->n_configs; i++) {
         Skep__Config *m = (Skep__Config *)message_clone(&resp->configs[i]->base);
 
-        object_put(&r->configs, &r->config_count, (struct roster_object){ m, m->id, r->generation },
-                   false);
+        object_put(&r->configs, &r->config_count,
+                   (struct task_table_object){ m, m->id, r->generation }, false);
     }
     for (size_t i = 0; i < resp->n_removed_secrets; i++) {
-        struct roster_object *o =
+        struct task_table_object *o =
             object_find(r->secrets, r->secret_count, resp->removed_secrets[i]);
 
         if (o != NULL)
             object_remove(r->secrets, &r->secret_count, (size_t)(o - r->secrets), true);
     }
     for (size_t i = 0; i < resp->n_removed_configs; i++) {
-        struct roster_object *o =
+        struct task_table_object *o =
             object_find(r->configs, r->config_count, resp->removed_configs[i]);
 
         if (o != NULL)
@@ -268,7 +270,7 @@ static void apply_objects(struct roster *r, const Skep__AssignmentsResponse *res
     }
 }
 
-static void sweep_objects(struct roster *r)
+static void sweep_objects(struct task_table *r)
 {
     for (size_t i = r->secret_count; i-- > 0;)
         if (r->secrets[i].generation != r->generation)
@@ -278,7 +280,7 @@ static void sweep_objects(struct roster *r)
             object_remove(r->configs, &r->config_count, i, false);
 }
 
-void roster_deinit(struct roster *r)
+void task_table_deinit(struct task_table *r)
 {
     for (size_t i = 0; i < r->count; i++)
         entry_free(r->entries[i]);
@@ -295,7 +297,7 @@ void roster_deinit(struct roster *r)
 /* ---- assignments ---- */
 
 /* Tells whether the status that the managers last recorded matches the task machine's state. */
-static bool status_known(const struct roster_entry *en, const Skep__TaskStatus *s)
+static bool status_known(const struct task_entry *en, const Skep__TaskStatus *s)
 {
     const struct task *t = &en->task;
 
@@ -306,26 +308,26 @@ static bool status_known(const struct roster_entry *en, const Skep__TaskStatus *
 }
 
 struct changes {
-    struct roster_change *list;
+    struct task_table_change *list;
     size_t count;
 };
 
-static void note(struct changes *c, enum roster_change_type type, struct roster_entry *en)
+static void note(struct changes *c, enum task_table_change_type type, struct task_entry *en)
 {
-    c->list[c->count++] = (struct roster_change){ type, en };
+    c->list[c->count++] = (struct task_table_change){ type, en };
 }
 
-static void apply_task(struct roster *r, const Skep__TaskAssignment *a, struct changes *c)
+static void apply_task(struct task_table *r, const Skep__TaskAssignment *a, struct changes *c)
 {
-    struct roster_entry *en;
+    struct task_entry *en;
     bool added;
 
     if (a->task == NULL || !id_valid(a->task->id))
         return;
-    en = roster_find(r, a->task->id);
+    en = task_table_find(r, a->task->id);
     added = en == NULL || en->assignment == NULL;
     if (en == NULL)
-        en = roster_add(r, a->task->id);
+        en = task_table_add(r, a->task->id);
     if (en == NULL || (added && en->shell != NULL))
         return; /* too many, or its container is being removed: the next complete set repeats it */
     entry_assign(r, en, (Skep__TaskAssignment *)message_clone(&a->base));
@@ -334,15 +336,16 @@ static void apply_task(struct roster *r, const Skep__TaskAssignment *a, struct c
         bool known = status_known(en, a->task->status);
 
         if (!known && en->report_seq == 0) /* adopted, and told by nobody since */
-            roster_touch(en, a->task->status != NULL ? a->task->status->timestamp : 0);
+            task_entry_touch(en, a->task->status != NULL ? a->task->status->timestamp : 0);
         en->acked_seq = known ? en->report_seq : 0;
     }
-    note(c, added ? ROSTER_ADDED : ROSTER_CHANGED, en);
+    note(c, added ? TASK_TABLE_ADDED : TASK_TABLE_CHANGED, en);
 }
 
 /* Applies the answer's tasks. Managers send what a service's tasks share only once: a task marked
  * as_before takes it from the previous one. */
-static void apply_tasks(struct roster *r, const Skep__AssignmentsResponse *resp, struct changes *c)
+static void apply_tasks(struct task_table *r, const Skep__AssignmentsResponse *resp,
+                        struct changes *c)
 {
     Skep__TaskAssignment whole = SKEP__TASK_ASSIGNMENT__INIT;
 
@@ -358,13 +361,13 @@ static void apply_tasks(struct roster *r, const Skep__AssignmentsResponse *resp,
 
 static int compare_changes(const void *a, const void *b)
 {
-    const struct roster_change *x = a, *y = b;
+    const struct task_table_change *x = a, *y = b;
 
     return x->type != y->type ? (int)x->type - (int)y->type : strcmp(x->entry->id, y->entry->id);
 }
 
-void roster_apply(struct roster *r, const Skep__AssignmentsResponse *resp, struct arena *a,
-                  struct roster_change **ret_changes, size_t *ret_count)
+void task_table_apply(struct task_table *r, const Skep__AssignmentsResponse *resp, struct arena *a,
+                      struct task_table_change **ret_changes, size_t *ret_count)
 {
     struct changes c = { NULL, 0 };
 
@@ -377,19 +380,19 @@ void roster_apply(struct roster *r, const Skep__AssignmentsResponse *resp, struc
     apply_tasks(r, resp, &c);
     apply_objects(r, resp);
     for (size_t i = 0; i < resp->n_removed_tasks; i++) {
-        struct roster_entry *en = roster_find(r, resp->removed_tasks[i]);
+        struct task_entry *en = task_table_find(r, resp->removed_tasks[i]);
 
         if (en != NULL && en->assignment != NULL && !en->task.unassigned)
-            note(&c, ROSTER_GONE, en);
+            note(&c, TASK_TABLE_GONE, en);
     }
     if (r->completing && !resp->more) {
         r->completing = false;
         r->complete = true;
         for (size_t i = 0; i < r->count; i++) {
-            struct roster_entry *en = r->entries[i];
+            struct task_entry *en = r->entries[i];
 
             if (en->assignment != NULL && en->generation != r->generation && !en->task.unassigned)
-                note(&c, ROSTER_GONE, en);
+                note(&c, TASK_TABLE_GONE, en);
         }
         sweep_objects(r);
     }
@@ -398,25 +401,25 @@ void roster_apply(struct roster *r, const Skep__AssignmentsResponse *resp, struc
     *ret_count = c.count;
 }
 
-void roster_expect_complete(struct roster *r)
+void task_table_expect_complete(struct task_table *r)
 {
     r->completing = false;
 }
 
 /* ---- reports ---- */
 
-void roster_touch(struct roster_entry *en, int64_t at_ns)
+void task_entry_touch(struct task_entry *en, int64_t at_ns)
 {
     en->status_at_ns = at_ns;
     en->report_seq++;
 }
 
-static bool wants_report(const struct roster_entry *en)
+static bool wants_report(const struct task_entry *en)
 {
     return en->assignment != NULL && !en->task.unassigned && en->acked_seq != en->report_seq;
 }
 
-bool roster_has_reports(const struct roster *r)
+bool task_table_has_reports(const struct task_table *r)
 {
     for (size_t i = 0; i < r->count; i++)
         if (wants_report(r->entries[i]) && r->entries[i]->sent_seq == 0)
@@ -426,7 +429,7 @@ bool roster_has_reports(const struct roster *r)
 
 /* Reports the service's own ports for a task with overlay networks: agentd/network translates them.
  */
-static void status_overlay_ports(const struct roster_entry *en, struct arena *a,
+static void status_overlay_ports(const struct task_entry *en, struct arena *a,
                                  Skep__TaskStatus *ret)
 {
     const Skep__EndpointSpec *ep = en->assignment->spec->endpoint;
@@ -442,7 +445,7 @@ static void status_overlay_ports(const struct roster_entry *en, struct arena *a,
 
 /* Host-mode ports of the service, each with the number the engine gave it. The engine's bindings
  * come in the order of target ports, so several of one target are taken in turn. */
-static void status_ports(const struct roster_entry *en, struct arena *a, Skep__TaskStatus *ret)
+static void status_ports(const struct task_entry *en, struct arena *a, Skep__TaskStatus *ret)
 {
     const Skep__EndpointSpec *ep =
         en->assignment->spec == NULL ? NULL : en->assignment->spec->endpoint;
@@ -480,7 +483,7 @@ static void status_ports(const struct roster_entry *en, struct arena *a, Skep__T
 }
 
 /* The status of one entry, memory in a. */
-static void roster_status(const struct roster_entry *en, struct arena *a, Skep__TaskStatus *ret)
+static void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskStatus *ret)
 {
     const struct task *t = &en->task;
 
@@ -499,12 +502,12 @@ static void roster_status(const struct roster_entry *en, struct arena *a, Skep__
     status_ports(en, a, ret);
 }
 
-size_t roster_report(struct roster *r, struct arena *a, Skep__TaskStatusRequest *req)
+size_t task_table_report(struct task_table *r, struct arena *a, Skep__TaskStatusRequest *req)
 {
-    req->updates = arena_array(a, ROSTER_REPORT_MAX, sizeof(req->updates[0]));
+    req->updates = arena_array(a, TASK_TABLE_REPORT_MAX, sizeof(req->updates[0]));
     req->n_updates = 0;
-    for (size_t i = 0; i < r->count && req->n_updates < ROSTER_REPORT_MAX; i++) {
-        struct roster_entry *en = r->entries[i];
+    for (size_t i = 0; i < r->count && req->n_updates < TASK_TABLE_REPORT_MAX; i++) {
+        struct task_entry *en = r->entries[i];
         Skep__TaskStatusUpdate *u;
 
         if (!wants_report(en) || en->sent_seq != 0)
@@ -513,17 +516,17 @@ size_t roster_report(struct roster *r, struct arena *a, Skep__TaskStatusRequest 
         skep__task_status_update__init(u);
         u->task_id = en->id;
         u->status = ARENA_NEW(a, Skep__TaskStatus);
-        roster_status(en, a, u->status);
+        task_table_status(en, a, u->status);
         en->sent_seq = en->report_seq;
         req->updates[req->n_updates++] = u;
     }
     return req->n_updates;
 }
 
-void roster_report_done(struct roster *r, bool ok)
+void task_table_report_done(struct task_table *r, bool ok)
 {
     for (size_t i = 0; i < r->count; i++) {
-        struct roster_entry *en = r->entries[i];
+        struct task_entry *en = r->entries[i];
 
         if (ok && en->sent_seq != 0)
             en->acked_seq = en->sent_seq;

@@ -1,4 +1,4 @@
-#include "agentd/worker/roster.h"
+#include "agentd/worker/task_table.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -7,9 +7,9 @@
 
 #include "common/mem.h"
 
-static struct roster r;
+static struct task_table r;
 static struct arena arena;
-static struct roster_change *changes;
+static struct task_table_change *changes;
 static size_t count;
 static char text[512];
 
@@ -21,7 +21,7 @@ static void setup(void)
 
 static void teardown(void)
 {
-    roster_deinit(&r);
+    task_table_deinit(&r);
     arena_deinit(&arena);
 }
 
@@ -63,14 +63,14 @@ static const char *apply(const char *tasks, const char *removed, bool complete, 
         resp.tasks[resp.n_tasks++] = task(*tasks, SKEP__TASK_STATE__TASK_ASSIGNED);
     for (; *removed != '\0'; removed++)
         resp.removed_tasks[resp.n_removed_tasks++] = id_of(*removed);
-    roster_apply(&r, &resp, &arena, &changes, &count);
+    task_table_apply(&r, &resp, &arena, &changes, &count);
     text[0] = '\0';
     for (size_t i = 0; i < count; i++) {
-        struct roster_entry *en = changes[i].entry;
+        struct task_entry *en = changes[i].entry;
 
-        if (changes[i].type == ROSTER_ADDED)
+        if (changes[i].type == TASK_TABLE_ADDED)
             task_init(&en->task, en->assignment->task->status, CONTAINER_ABSENT, "");
-        if (changes[i].type == ROSTER_GONE)
+        if (changes[i].type == TASK_TABLE_GONE)
             en->task.unassigned = true;
         at += (size_t)snprintf(text + at, sizeof(text) - at, "%c%c", "+~-"[changes[i].type],
                                en -> id[0]);
@@ -99,7 +99,7 @@ START_TEST(half_a_complete_set_forgets_nothing)
 {
     (void)apply("abc", "", true, false);
     ck_assert_str_eq(apply("a", "", true, true), "~a");
-    roster_expect_complete(&r);
+    task_table_expect_complete(&r);
     ck_assert_str_eq(apply("d", "", false, false), "+d");
     ck_assert_str_eq(apply("abd", "", true, false), "~a~b~d-c");
 }
@@ -117,13 +117,13 @@ START_TEST(bad_ids_are_ignored)
     resp.tasks = list;
     resp.n_tasks = 2;
     resp.complete = true;
-    roster_apply(&r, &resp, &arena, &changes, &count);
+    task_table_apply(&r, &resp, &arena, &changes, &count);
     ck_assert_uint_eq(count, 0);
     ck_assert_uint_eq(r.count, 0);
 }
 END_TEST
 
-static struct roster_entry *assign_slot(char c, uint64_t slot, uint32_t phase)
+static struct task_entry *assign_slot(char c, uint64_t slot, uint32_t phase)
 {
     Skep__AssignmentsResponse resp = SKEP__ASSIGNMENTS_RESPONSE__INIT;
     Skep__TaskAssignment *a = task(c, SKEP__TASK_STATE__TASK_ASSIGNED);
@@ -131,8 +131,8 @@ static struct roster_entry *assign_slot(char c, uint64_t slot, uint32_t phase)
     a->task->slot = slot;
     resp.tasks = &a;
     resp.n_tasks = 1;
-    roster_apply(&r, &resp, &arena, &changes, &count);
-    struct roster_entry *en = roster_find(&r, a->task->id);
+    task_table_apply(&r, &resp, &arena, &changes, &count);
+    struct task_entry *en = task_table_find(&r, a->task->id);
     en->task.container.phase = phase;
     return en;
 }
@@ -140,19 +140,19 @@ static struct roster_entry *assign_slot(char c, uint64_t slot, uint32_t phase)
 START_TEST(a_slot_has_one_container_at_a_time)
 {
     (void)apply("", "", true, false);
-    struct roster_entry *old = assign_slot('a', 1, CONTAINER_RUNNING);
-    struct roster_entry *next = assign_slot('b', 1, CONTAINER_CREATED);
+    struct task_entry *old = assign_slot('a', 1, CONTAINER_RUNNING);
+    struct task_entry *next = assign_slot('b', 1, CONTAINER_CREATED);
 
-    ck_assert(!roster_place_taken(&r, next)); /* nobody told the old one to stop: start-first */
+    ck_assert(!task_table_place_taken(&r, next)); /* nobody told the old one to stop: start-first */
     old->task.desired = SKEP__TASK_STATE__TASK_SHUTDOWN;
-    ck_assert(roster_place_taken(&r, next));
-    ck_assert(!roster_place_taken(&r, assign_slot('c', 2, CONTAINER_CREATED)));
+    ck_assert(task_table_place_taken(&r, next));
+    ck_assert(!task_table_place_taken(&r, assign_slot('c', 2, CONTAINER_CREATED)));
     next = assign_slot('b', 2, CONTAINER_CREATED); /* told anew, with another slot */
-    ck_assert(!roster_place_taken(&r, next));
+    ck_assert(!task_table_place_taken(&r, next));
     next = assign_slot('b', 1, CONTAINER_CREATED);
-    ck_assert(roster_place_taken(&r, next));
-    roster_remove(&r, old);
-    ck_assert(!roster_place_taken(&r, next));
+    ck_assert(task_table_place_taken(&r, next));
+    task_table_remove(&r, old);
+    ck_assert(!task_table_place_taken(&r, next));
 }
 END_TEST
 
@@ -173,51 +173,51 @@ START_TEST(secrets_come_and_go)
     resp.n_secrets = 1;
     resp.configs = configs;
     resp.n_configs = 1;
-    roster_apply(&r, &resp, &arena, &changes, &count);
+    task_table_apply(&r, &resp, &arena, &changes, &count);
     spec.data.data = (uint8_t *)"xyz"; /* its own copy */
-    ck_assert_int_eq(memcmp(roster_secret(&r, "s")->spec->data.data, "abc", 3), 0);
-    ck_assert_ptr_nonnull(roster_config(&r, "c"));
+    ck_assert_int_eq(memcmp(task_table_secret(&r, "s")->spec->data.data, "abc", 3), 0);
+    ck_assert_ptr_nonnull(task_table_config(&r, "c"));
     skep__assignments_response__init(&resp);
     resp.removed_secrets = removed;
     resp.n_removed_secrets = 1;
-    roster_apply(&r, &resp, &arena, &changes, &count);
-    ck_assert_ptr_null(roster_secret(&r, "s"));
+    task_table_apply(&r, &resp, &arena, &changes, &count);
+    ck_assert_ptr_null(task_table_secret(&r, "s"));
     skep__assignments_response__init(&resp);
     resp.complete = true;
-    roster_apply(&r, &resp, &arena, &changes, &count);
-    ck_assert_ptr_null(roster_config(&r, "c"));
+    task_table_apply(&r, &resp, &arena, &changes, &count);
+    ck_assert_ptr_null(task_table_config(&r, "c"));
 }
 END_TEST
 
 static size_t report(Skep__TaskStatusRequest *req)
 {
     skep__task_status_request__init(req);
-    return roster_report(&r, &arena, req);
+    return task_table_report(&r, &arena, req);
 }
 
 /* Latest wins per task; what was not acknowledged is sent again; what changed in flight as well. */
 START_TEST(reports_until_acknowledged)
 {
     Skep__TaskStatusRequest req;
-    struct roster_entry *a;
+    struct task_entry *a;
 
     (void)apply("ab", "", true, false);
-    a = roster_find(&r, id_of('a'));
-    ck_assert(!roster_has_reports(&r)); /* nothing the managers do not know */
-    roster_touch(a, 5);
-    roster_touch(a, 6);
-    ck_assert(roster_has_reports(&r));
+    a = task_table_find(&r, id_of('a'));
+    ck_assert(!task_table_has_reports(&r)); /* nothing the managers do not know */
+    task_entry_touch(a, 5);
+    task_entry_touch(a, 6);
+    ck_assert(task_table_has_reports(&r));
     ck_assert_uint_eq(report(&req), 1);
     ck_assert_str_eq(req.updates[0]->task_id, a->id);
     ck_assert_int_eq(req.updates[0]->status->timestamp, 6);
-    ck_assert(!roster_has_reports(&r));
-    roster_report_done(&r, false);
+    ck_assert(!task_table_has_reports(&r));
+    task_table_report_done(&r, false);
     ck_assert_uint_eq(report(&req), 1);
-    roster_touch(a, 7);
-    roster_report_done(&r, true);
+    task_entry_touch(a, 7);
+    task_table_report_done(&r, true);
     ck_assert_uint_eq(report(&req), 1);
     ck_assert_int_eq(req.updates[0]->status->timestamp, 7);
-    roster_report_done(&r, true);
+    task_table_report_done(&r, true);
     ck_assert_uint_eq(report(&req), 0);
 }
 END_TEST
@@ -226,14 +226,14 @@ END_TEST
 START_TEST(complete_sets_show_what_managers_missed)
 {
     Skep__TaskStatusRequest req;
-    struct roster_entry *b;
+    struct task_entry *b;
 
     (void)apply("ab", "", true, false);
-    b = roster_find(&r, id_of('b'));
+    b = task_table_find(&r, id_of('b'));
     b->task.state = SKEP__TASK_STATE__TASK_RUNNING;
-    roster_touch(b, 1);
+    task_entry_touch(b, 1);
     ck_assert_uint_eq(report(&req), 1);
-    roster_report_done(&r, true);
+    task_table_report_done(&r, true);
     (void)apply("ab", "", true, false); /* a new leader that knows b as ASSIGNED */
     ck_assert_uint_eq(report(&req), 1);
     ck_assert_str_eq(req.updates[0]->task_id, b->id);
@@ -245,7 +245,7 @@ START_TEST(unassigned_tasks_report_nothing)
     Skep__TaskStatusRequest req;
 
     (void)apply("a", "", true, false);
-    roster_touch(roster_find(&r, id_of('a')), 1);
+    task_entry_touch(task_table_find(&r, id_of('a')), 1);
     (void)apply("", "a", false, false);
     ck_assert_uint_eq(report(&req), 0);
 }
@@ -256,19 +256,19 @@ START_TEST(reports_come_in_batches)
     Skep__TaskStatusRequest req;
     char id[ID_CHARS + 1];
 
-    for (unsigned i = 0; i < ROSTER_REPORT_MAX + 10; i++) {
-        struct roster_entry *en;
+    for (unsigned i = 0; i < TASK_TABLE_REPORT_MAX + 10; i++) {
+        struct task_entry *en;
 
         (void)snprintf(id, sizeof(id), "t%024u", i);
-        en = roster_add(&r, id);
+        en = task_table_add(&r, id);
         task_init(&en->task, NULL, CONTAINER_ABSENT, "");
         en->assignment = xcalloc(1, sizeof(*en->assignment));
         skep__task_assignment__init(en->assignment);
-        roster_touch(en, 1);
+        task_entry_touch(en, 1);
     }
-    ck_assert_uint_eq(report(&req), ROSTER_REPORT_MAX);
-    ck_assert(roster_has_reports(&r));
-    roster_report_done(&r, true);
+    ck_assert_uint_eq(report(&req), TASK_TABLE_REPORT_MAX);
+    ck_assert(task_table_has_reports(&r));
+    task_table_report_done(&r, true);
     ck_assert_uint_eq(report(&req), 10);
 }
 END_TEST
@@ -277,18 +277,18 @@ START_TEST(entries_are_limited)
 {
     char id[ID_CHARS + 1];
 
-    for (unsigned i = 0; i < ROSTER_TASKS_MAX; i++) {
+    for (unsigned i = 0; i < TASK_TABLE_TASKS_MAX; i++) {
         (void)snprintf(id, sizeof(id), "t%024u", i);
-        ck_assert_ptr_nonnull(roster_add(&r, id));
+        ck_assert_ptr_nonnull(task_table_add(&r, id));
     }
-    ck_assert_ptr_null(roster_add(&r, id_of('z')));
+    ck_assert_ptr_null(task_table_add(&r, id_of('z')));
 }
 END_TEST
 
 int main(void)
 {
-    Suite *s = suite_create("agent roster");
-    TCase *tc = tcase_create("roster");
+    Suite *s = suite_create("agent table");
+    TCase *tc = tcase_create("task_table");
     SRunner *sr;
     int failed;
 
