@@ -1,289 +1,465 @@
-#include "agentd/internal.h"
+/* Creates the agent's parts, and passes the events of each on to those that they concern. No part
+ * knows this file. README.md shows the layers. */
+#include "agentd/agent.h"
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include "agentd/executor/files.h"
+#include "agentd/attached/attached.h"
+#include "agentd/description.h"
+#include "agentd/exchange/exchange.h"
+#include "agentd/executor/executor.h"
+#include "agentd/files/files.h"
+#include "agentd/images/images.h"
+#include "agentd/link/link.h"
+#include "agentd/membership.h"
+#include "agentd/networks.h"
+#include "agentd/relay.h"
+#include "agentd/tasks.h"
+#include "agentd/watch.h"
 #include "agentd/worker/plain.h"
-#include "common/assert.h"
-#include "common/clock.h"
 #include "common/lock.h"
-#include "common/log.h"
 
-/* ---- tasks ---- */
+struct agent {
+    struct loop *loop;
+    struct agent_options o;
+    int lock_fd; /* of run_dir */
+    char *files_dir;
+    struct rpc *rpc;
+    struct engine *engine;
+    struct task_table table;
+    /* The parts, in the order of their creation. Each uses only parts that come before it. */
+    struct membership *membership;
+    struct description *description;
+    struct link *link;
+    struct relay *relay;
+    struct images *images;
+    struct watch *watch;
+    struct networks *networks;
+    struct attached *attached;
+    struct executor *executor;
+    struct tasks *tasks;
+    struct exchange *exchange;
+};
 
-static const char *state_str(Skep__TaskState state)
-{
-    const ProtobufCEnumValue *v =
-        protobuf_c_enum_descriptor_get_value(&skep__task_state__descriptor, (int)state);
+/* ---- membership ---- */
 
-    return v == NULL ? "?" : v->name + (strncmp(v->name, "TASK_", 5) == 0 ? 5 : 0);
-}
-
-static void retry_fired(void *ctx, uint64_t now_ms)
+static void on_join(void *ctx, const struct identity *id)
 {
     struct agent *ag = ctx;
 
-    (void)now_ms;
-    ag->retry_at_ms = 0;
-    agent_feed_all(ag, TASK_EV_TIMER);
+    tasks_join(ag->tasks);
+    networks_join(ag->networks, id);
+    watch_restart(ag->watch);
+    link_start(ag->link);
 }
 
-/* Moves the timer that all task machines share to the earliest retry. When the timer fires, each
- * machine checks its own retry time. */
-static void retry_plan(struct agent *ag, const struct task_entry *en)
+static void on_renewed(void *ctx)
 {
-    uint64_t at_ms = en->task.retry_at_ms;
+    struct agent *ag = ctx;
 
-    if (at_ms == 0 || en->task.op != TASK_OP_NONE ||
-        (ag->retry_at_ms != 0 && ag->retry_at_ms <= at_ms))
-        return;
-    ag->retry_at_ms = at_ms;
-    loop_timer_set(ag->loop, &ag->retry_timer, at_ms, retry_fired, ag);
+    link_certificate_changed(ag->link);
 }
 
-static void retry_soon(struct agent *ag)
+static void on_leave(void *ctx)
 {
-    ag->retry_at_ms = loop_now_ms(ag->loop);
-    loop_timer_set(ag->loop, &ag->retry_timer, ag->retry_at_ms, retry_fired, ag);
+    struct agent *ag = ctx;
+
+    link_stop(ag->link);
+    exchange_drop(ag->exchange);
+    tasks_drain(ag->tasks); /* on_drained() finishes the leave */
+    watch_list(ag->watch);  /* its answer finds containers that had no task here */
+    tasks_reconcile(ag->tasks);
 }
 
-static void entry_gone(struct agent *ag, struct task_entry *en)
+static void on_poll(void *ctx, uint64_t now_ms, bool outside)
 {
-    bool sweep = en->assignment != NULL && en->assignment->n_networks > 0;
+    struct agent *ag = ctx;
 
-    log_info("task.gone", "task=%s container=%.12s", en->id, en->task.container.id);
-    task_table_remove(&ag->table, en);
-    if (sweep)
-        engine_networks_sweep(ag);
-    if (ag->membership.leaving && ag->table.count == 0)
-        membership_left(ag);
+    if (outside)
+        attached_turn_away(ag->attached);
+    link_tick(ag->link, now_ms);
 }
 
-void agent_feed(struct agent *ag, struct task_entry *en, const struct task_event *ev)
+static struct membership *new_membership(struct agent *ag)
 {
-    struct task_effects fx;
-    Skep__TaskState before = en->task.state;
-    bool was_leaving = task_entry_is_leaving(en);
-    char quotable[PLAIN_QUOTABLE_MAX];
-
-    task_table_before_step(&ag->table, en, ag->link.session.phase != SESSION_LIVE);
-    task_step(&en->task, ev, &fx);
-    if (was_leaving && !task_entry_is_leaving(en))
-        retry_soon(ag); /* the task's successor may start now */
-    if (fx.report) {
-        task_entry_touch(en, clock_wall_ns());
-        log_info("task.state", "task=%s from=%s to=%s container=%.12s error=\"%s\"", en->id,
-                 state_str(before), state_str(en->task.state), en->task.container.id,
-                 plain_quotable(quotable, en->task.error));
-        link_step_type(ag, SESSION_EV_REPORTS);
-        relay_task_changed(ag, en);
-    }
-    if (en->task.networks && task_is_terminal(en->task.state) && !task_is_terminal(before))
-        networks_detach(ag, en);
-    if (ev->type == TASK_EV_DONE && ev->facts != NULL)
-        networks_hold(ag, en);
-    if (fx.cancel)
-        executor_cancel(ag, en);
-    retry_plan(ag, en);
-    if (fx.gone)
-        entry_gone(ag, en);
-    else if (fx.op != TASK_OP_NONE)
-        executor_start(ag, en, fx.op); /* last: it may end at once, and the entry with it */
-}
-
-void agent_feed_type(struct agent *ag, struct task_entry *en, enum task_event_type type)
-{
-    struct task_event ev = { .type = type, .now_ms = loop_now_ms(ag->loop) };
-
-    agent_feed(ag, en, &ev);
-}
-
-void agent_feed_all(struct agent *ag, enum task_event_type type)
-{
-    /* Iterates backwards, since removing an entry moves only those already seen. One event can
-     * remove several entries, hence the second check of the count. */
-    for (size_t i = ag->table.count; i-- > 0;) {
-        if (i >= ag->table.count)
-            continue;
-        agent_feed_type(ag, ag->table.entries[i], type);
-    }
-}
-
-/* Lists the guarded paths that exist on this host. The engine can cover only these: it cannot make
- * a mount point in a directory that is mounted read-only. */
-static void find_stand_ins(const struct agent *ag, struct stand_in *ret)
-{
-    const char *paths[MOUNTS_GUARDED_MAX];
-    size_t count = mounts_guarded(&ag->o, &ag->watch.engine_paths, paths), hidden = 0;
-    struct stat st;
-
-    static_assert(MOUNTS_GUARDED_MAX - 1 <= STAND_IN_HIDDEN_MAX, "room for all but the socket");
-    *ret = (struct stand_in){ .engine_socket = ag->o.engine_socket, .api_socket = "" };
-    if (access(ag->api_socket, F_OK) == 0)
-        ret->api_socket = ag->api_socket;
-    if (access(ag->host_api_socket, F_OK) == 0)
-        ret->host_api_socket = ag->host_api_socket;
-    for (size_t i = 1; i < count && hidden < STAND_IN_HIDDEN_MAX; i++) {
-        if (stat(paths[i], &st) == 0)
-            ret->hidden[hidden++] = (struct stand_in_hidden){ paths[i], S_ISDIR(st.st_mode) };
-    }
-}
-
-void agent_node(const struct agent *ag, struct container_node *ret)
-{
-    const Skep__NodeDescription *d = ag->watch.description;
-
-    *ret = (struct container_node){
-        .cluster_id = ag->cluster_id.s,
-        .node_id = ag->node_id.s,
-        .hostname = d->hostname,
-        .architecture = d->platform->architecture,
-        .os = d->platform->os,
-        .engine_api = engine_version(ag->engine),
-        .files_dir = ag->files_dir,
+    const struct membership_options o = {
+        .loop = ag->loop,
+        .rpc = ag->rpc,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .join = ag->o.join,
+        .join_count = ag->o.join_count,
+        .token = ag->o.token,
+        .availability = ag->o.availability,
+        .on_join = on_join,
+        .on_renewed = on_renewed,
+        .on_leave = on_leave,
+        .on_poll = on_poll,
+        .ctx = ag,
     };
-    if (!ag->o.allow_engine_access && ag->o.task_api != AGENT_API_NONE)
-        find_stand_ins(ag, &ret->stand_in);
+
+    return membership_new(&o);
 }
 
-/* ---- assignments ---- */
+/* ---- the link to the managers ---- */
 
-static const struct container_entry *found_container(const struct agent *ag, const char *task_id)
+static void on_description(void *ctx)
 {
-    const struct watch *w = &ag->watch;
+    struct agent *ag = ctx;
 
-    for (size_t i = 0; i < w->found_count; i++)
-        if (strcmp(w->found[i].task_id, task_id) == 0)
-            return &w->found[i];
-    return NULL;
+    link_describe(ag->link);
 }
 
-static void task_added(struct agent *ag, struct task_entry *en)
+static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
 {
-    const struct container_entry *c = found_container(ag, en->id);
-    const Skep__TaskStatus *known = en->assignment->task->status;
-    /* The list is filtered by name and misses a renamed container, but the engine still knows its
-     * id. */
-    bool reported =
-        known != NULL && known->container != NULL && known->container->container_id[0] != '\0';
-    enum container_phase phase =
-        c != NULL || reported || !ag->watch.listed ? CONTAINER_UNKNOWN : CONTAINER_ABSENT;
+    struct agent *ag = ctx;
 
-    task_init(&en->task, en->assignment->task->status, phase, c == NULL ? "" : c->id);
-    task_configure(&en->task, en->assignment);
-    en->task.networks = networks_has_overlay(en->assignment);
-    en->task.cut_short = ag->link.booted && en->task.state >= SKEP__TASK_STATE__TASK_STARTING &&
-                         !task_is_terminal(en->task.state);
-    if (c != NULL)
-        log_info("task.adopted", "task=%s container=%.12s state=%s", en->id, c->id,
-                 state_str(en->task.state));
+    tasks_apply(ag->tasks, resp);
 }
 
-static void tell_desired(struct agent *ag, struct task_entry *en)
+static void on_unknown_task(void *ctx, const char *task_id)
 {
-    struct task_event ev = { .type = TASK_EV_DESIRED,
-                             .now_ms = loop_now_ms(ag->loop),
-                             .desired = en->assignment->task->desired_state };
+    struct agent *ag = ctx;
 
-    agent_feed(ag, en, &ev);
+    tasks_revoke(ag->tasks, task_id);
 }
 
-void agent_apply(struct agent *ag, const Skep__AssignmentsResponse *resp)
+static void on_subscriptions(void *ctx, const Skep__LogSubscriptionsResponse *resp)
 {
-    struct arena a = { 0 };
-    struct task_table_change *changes;
-    size_t count;
-    bool was_complete = ag->table.complete, was_completing = ag->table.completing;
+    struct agent *ag = ctx;
 
-    task_table_apply(&ag->table, resp, &a, &changes, &count);
-    log_debug("assignments", "complete=%d tasks=%zu removed=%zu changes=%zu", resp->complete,
-              resp->n_tasks, resp->n_removed_tasks, count);
-    for (size_t i = 0; i < count; i++)
-        if (changes[i].type == TASK_TABLE_ADDED)
-            task_added(ag, changes[i].entry);
-    for (size_t i = 0; i < count; i++) {
-        /* Feeding one entry never removes another that was just assigned or is yet to be fed:
-         * only an unassigned entry can go, and each occurs once as GONE. */
-        if (changes[i].type == TASK_TABLE_GONE)
-            agent_feed_type(ag, changes[i].entry, TASK_EV_UNASSIGNED);
-        else
-            tell_desired(ag, changes[i].entry);
+    relay_apply(ag->relay, resp);
+    exchange_apply(ag->exchange, resp);
+}
+
+static void on_networks(void *ctx, const Skep__NetworksResponse *resp)
+{
+    struct agent *ag = ctx;
+
+    networks_apply(ag->networks, resp);
+    attached_session(ag->attached);
+}
+
+static uint64_t on_networks_reset(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    return networks_expect_complete(ag->networks);
+}
+
+static void on_disconnect(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    relay_drop(ag->relay);
+}
+
+static void on_removed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_revoke_all(ag->tasks);
+    networks_revoke(ag->networks);
+}
+
+static struct link *new_link(struct agent *ag)
+{
+    const struct link_options o = {
+        .loop = ag->loop,
+        .membership = ag->membership,
+        .description = ag->description,
+        .table = &ag->table,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .join = ag->o.join,
+        .join_count = ag->o.join_count,
+        .on_assignments = on_assignments,
+        .on_unknown_task = on_unknown_task,
+        .on_subscriptions = on_subscriptions,
+        .on_networks = on_networks,
+        .on_networks_reset = on_networks_reset,
+        .on_disconnect = on_disconnect,
+        .on_removed = on_removed,
+        .ctx = ag,
+    };
+
+    return link_new(&o);
+}
+
+static struct relay *new_relay(struct agent *ag)
+{
+    const struct relay_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .link = ag->link,
+        .table = &ag->table,
+    };
+
+    return relay_new(&o);
+}
+
+/* ---- images ---- */
+
+static void on_disk(void *ctx, const char *why)
+{
+    struct agent *ag = ctx;
+
+    description_set_disk(ag->description, why);
+}
+
+static int call_leader(void *ctx, const struct rpc_request *r, rpc_done_fn *done, void *done_ctx,
+                       struct err *e)
+{
+    struct agent *ag = ctx;
+
+    return link_call(ag->link, r, done, done_ctx, e);
+}
+
+static struct images *new_images(struct agent *ag)
+{
+    const struct images_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .state_dir = ag->o.state_dir,
+        .keep = ag->o.keep_images,
+        .disk_changed = on_disk,
+        .call = call_leader,
+        .ctx = ag,
+    };
+
+    return images_new(&o);
+}
+
+/* ---- the engine watch ---- */
+
+static void on_ready(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_ENGINE_BACK);
+}
+
+static void on_lost(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_ENGINE_LOST);
+}
+
+static void on_stream(void *ctx, bool was_lost)
+{
+    struct agent *ag = ctx;
+
+    /* Marks the tasks again: an engine that shuts down may still have shown them running. */
+    if (was_lost) {
+        tasks_feed_all(ag->tasks, TASK_EV_ENGINE_LOST);
+        tasks_feed_all(ag->tasks, TASK_EV_HINT);
     }
-    arena_deinit(&a);
-    if (was_completing && !ag->table.completing)
-        retry_soon(ag); /* starts were held back until the set was complete */
-    if (!was_complete && ag->table.complete)
-        agent_reconcile_found(ag);
+    attached_hint(ag->attached, NULL);
 }
 
-/* ---- containers without a task ---- */
-
-/* Stops and removes a container of this node that belongs to no task. */
-static void agent_adopt_orphan(struct agent *ag, const struct container_entry *found)
+static void on_container(void *ctx, const char *container_id, const char *task_id)
 {
-    struct task_entry *en = task_table_add_orphan(&ag->table, found->task_id, found->name);
+    struct agent *ag = ctx;
 
-    if (en == NULL)
-        return; /* TASK_TABLE_TASKS_MAX: a later list finds it again */
-    log_info("task.orphan", "task=%s container=%.12s next=remove", found->task_id, found->id);
-    task_init(&en->task, NULL, CONTAINER_UNKNOWN, found->id);
-    agent_feed_type(ag, en, TASK_EV_UNASSIGNED);
+    if (task_id[0] == '\0')
+        attached_hint(ag->attached, container_id);
+    else
+        tasks_hint(ag->tasks, container_id, task_id);
 }
 
-static bool keep_files(void *ctx, const char *task_id)
+static void on_listed(void *ctx)
 {
-    const struct agent *ag = ctx;
+    struct agent *ag = ctx;
 
-    return task_table_find(&ag->table, task_id) != NULL || found_container(ag, task_id) != NULL ||
-           attached_has(ag, task_id);
+    tasks_hint_differences(ag->tasks);
+    attached_listed(ag->attached);
+    tasks_reconcile(ag->tasks);
 }
 
-void agent_reconcile_found(struct agent *ag)
+static void on_refresh(void *ctx)
 {
-    const struct watch *w = &ag->watch;
+    struct agent *ag = ctx;
 
-    if (!w->listed || !(ag->table.complete || ag->membership.leaving))
-        return;
-    for (size_t i = 0; i < w->found_count; i++) {
-        const struct container_entry *c = &w->found[i];
-
-        if (c->attached[0] != '\0')
-            continue; /* not a task's: runs in an attachable network (attached/) */
-        if (c->task_id[0] == '\0')
-            log_warn("task.orphan", "container=%.12s error=\"no task id\" next=leave_alone", c->id);
-        else if (task_table_find(&ag->table, c->task_id) == NULL)
-            agent_adopt_orphan(ag, c);
-    }
-    files_sweep(ag->files_dir, keep_files, ag);
-    networks_adopt(ag, keep_files, ag);
-    if (ag->membership.leaving && ag->table.count == 0)
-        membership_left(ag);
+    exchange_refresh_versions(ag->exchange);
 }
 
-void agent_drop_all(struct agent *ag)
+static void on_info(void *ctx, const char *info, size_t size)
 {
-    agent_feed_all(ag, TASK_EV_UNASSIGNED);
+    struct agent *ag = ctx;
+    const struct engine_paths *p = &watch_state(ag->watch)->engine_paths;
+
+    images_set_engine(ag->images, info, size, p->paths, p->count);
+}
+
+static struct watch *new_watch(struct agent *ag)
+{
+    const struct watch_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .ids = membership_ids(ag->membership),
+        .description = ag->description,
+        .ping_ms = ag->o.ping_ms,
+        .on_ready = on_ready,
+        .on_lost = on_lost,
+        .on_stream = on_stream,
+        .on_container = on_container,
+        .on_listed = on_listed,
+        .on_refresh = on_refresh,
+        .on_info = on_info,
+        .ctx = ag,
+    };
+
+    return watch_new(&o);
+}
+
+/* ---- networks ---- */
+
+static void on_networks_changed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_NETWORKS);
+    attached_networks_changed(ag->attached);
+    tasks_hint_unheld(ag->tasks);
+}
+
+static struct networks *new_networks(struct agent *ag)
+{
+    const struct networks_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .link = ag->link,
+        .description = ag->description,
+        .run_dir = ag->o.run_dir,
+        .gate = ag->o.gate,
+        .data_path = ag->o.data_path,
+        .balancer = ag->o.balancer,
+        .no_overlays = ag->o.no_overlays,
+        .on_change = on_networks_changed,
+        .ctx = ag,
+    };
+
+    return networks_new(&o);
+}
+
+static struct attached *new_attached(struct agent *ag, struct err *e)
+{
+    const struct attached_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .watch = ag->watch,
+        .link = ag->link,
+        .networks = ag->networks,
+        .ids = membership_ids(ag->membership),
+        .state_dir = ag->o.state_dir,
+    };
+
+    return attached_new(&o, e);
+}
+
+/* ---- tasks ---- */
+
+static void on_task_event(void *ctx, struct task_entry *en, const struct task_event *ev)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed(ag->tasks, en, ev);
+}
+
+static struct executor *new_executor(struct agent *ag)
+{
+    const struct executor_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .engine_state = watch_state(ag->watch),
+        .ids = membership_ids(ag->membership),
+        .table = &ag->table,
+        .description = ag->description,
+        .networks = ag->networks,
+        .images = ag->images,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .engine_socket = ag->o.engine_socket,
+        .files_dir = ag->files_dir,
+        .pull_only_missing = ag->o.pull == AGENT_PULL_MISSING,
+        .allow_engine_access = ag->o.allow_engine_access,
+        .task_api = ag->o.task_api != AGENT_API_NONE,
+        .task_api_writes = ag->o.task_api == AGENT_API_ALL,
+        .on_event = on_task_event,
+        .ctx = ag,
+    };
+
+    return executor_new(&o);
+}
+
+static void on_status(void *ctx, const struct task_entry *en)
+{
+    struct agent *ag = ctx;
+
+    link_report(ag->link);
+    relay_task_changed(ag->relay, en);
+}
+
+static void on_drained(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    attached_drop(ag->attached);
+    networks_leave(ag->networks);
+    executor_sweep_networks(ag->executor); /* while the cluster's id is still known */
+    membership_finish_leave(ag->membership);
+    watch_restart(ag->watch);
+}
+
+static struct tasks *new_tasks(struct agent *ag)
+{
+    const struct tasks_options o = {
+        .loop = ag->loop,
+        .table = &ag->table,
+        .executor = ag->executor,
+        .networks = ag->networks,
+        .link = ag->link,
+        .attached = ag->attached,
+        .engine_state = watch_state(ag->watch),
+        .files_dir = ag->files_dir,
+        .on_status = on_status,
+        .on_drained = on_drained,
+        .ctx = ag,
+    };
+
+    return tasks_new(&o);
+}
+
+/* ---- operators' calls ---- */
+
+static struct exchange *new_exchange(struct agent *ag, struct err *e)
+{
+    const struct exchange_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .membership = ag->membership,
+        .attached = ag->attached,
+        .table = &ag->table,
+        .net = networks_net(ag->networks),
+        .run_dir = ag->o.run_dir,
+        .engine_socket = ag->o.engine_socket,
+        .engine_calls = ag->o.engine_calls,
+    };
+
+    return exchange_new(&o, e);
 }
 
 /* ---- life ---- */
 
-static int agent_start(struct agent *ag, struct err *e)
+static int open_resources(struct agent *ag, struct err *e)
 {
-    int rc;
-
     if (mkdir(ag->o.state_dir, 0700) < 0 && errno != EEXIST)
         return err_errno(e, errno, "mkdir %s", ag->o.state_dir);
-    ag->api_socket =
-        xasprintf("%s/%s", ag->o.run_dir,
-                  ag->o.task_api == AGENT_API_ALL ? "docker.sock" : "docker-read-only.sock");
-    ag->host_api_socket = xasprintf("%s/%s", ag->o.run_dir,
-                                    ag->o.task_api == AGENT_API_ALL ? "docker-host.sock"
-                                                                    : "docker-read-only-host.sock");
-    rc = files_open(ag->o.run_dir, ag->o.engine_socket, &ag->files_dir, e);
+    int rc = files_open(ag->o.run_dir, ag->o.engine_socket, &ag->files_dir, e);
+
     if (rc == 0)
         rc = lock_take(ag->o.run_dir, "agentd", &ag->lock_fd, e);
     if (rc < 0)
@@ -292,15 +468,29 @@ static int agent_start(struct agent *ag, struct err *e)
     if (ag->rpc == NULL)
         return -ERR_IO;
     ag->engine = engine_new(ag->loop, ag->o.engine_socket, e);
-    if (ag->engine == NULL)
-        return -ERR_INTERNAL;
-    link_start(ag);
-    watch_start(ag);
-    networks_start(ag);
-    rc = attached_start(ag, e);
-    if (rc == 0)
-        rc = exchange_door_open(ag, e);
-    return rc == 0 ? membership_start(ag, e) : rc;
+    return ag->engine == NULL ? -ERR_INTERNAL : 0;
+}
+
+/* Only on_description() runs before all parts exist; other events wait for the loop or for
+ * membership_start(). */
+static bool create_parts(struct agent *ag, struct err *e)
+{
+    ag->membership = new_membership(ag);
+    ag->description = description_new(on_description, ag);
+    ag->link = new_link(ag);
+    ag->relay = new_relay(ag);
+    ag->images = new_images(ag);
+    ag->watch = new_watch(ag);
+    ag->networks = new_networks(ag);
+    if (networks_net(ag->networks) != NULL)
+        link_enable_networks(ag->link);
+    ag->attached = new_attached(ag, e);
+    if (ag->attached == NULL)
+        return false;
+    ag->executor = new_executor(ag);
+    ag->tasks = new_tasks(ag);
+    ag->exchange = new_exchange(ag, e);
+    return ag->exchange != NULL;
 }
 
 struct agent *agent_new(struct loop *l, const struct agent_options *o, struct err *e)
@@ -310,52 +500,57 @@ struct agent *agent_new(struct loop *l, const struct agent_options *o, struct er
     ag->loop = l;
     ag->o = *o;
     ag->lock_fd = -1;
-    if (ag->o.ping_ms == 0)
-        ag->o.ping_ms = WATCH_PING_MS;
-    if (agent_start(ag, e) < 0) {
+    if (open_resources(ag, e) < 0 || !create_parts(ag, e)) {
         agent_free(ag);
         return NULL;
     }
+    membership_start(ag->membership);
     return ag;
+}
+
+void agent_stop(struct agent *ag)
+{
+    membership_stop_loop(ag->membership);
 }
 
 void agent_free(struct agent *ag)
 {
     if (ag == NULL)
         return;
-    relay_drop(ag);
-    exchange_door_close(ag);
-    exchange_drop(ag);
-    link_stop(ag);
-    membership_stop(ag);
-    watch_stop(ag);
-    attached_stop(ag);
-    executor_free(ag);
-    networks_stop(ag);
+    exchange_destroy(ag->exchange);
+    link_close(ag->link);    /* ends the calls of other parts while these still exist */
+    images_free(ag->images); /* early, because executor_free() may exit the process */
+    tasks_destroy(ag->tasks);
+    executor_free(ag->executor);
+    attached_free(ag->attached);
+    networks_destroy(ag->networks);
+    watch_free(ag->watch);
+    relay_free(ag->relay);
+    link_free(ag->link);
+    description_free(ag->description);
+    membership_free(ag->membership);
     task_table_deinit(&ag->table);
-    loop_timer_cancel(ag->loop, &ag->retry_timer);
     engine_free(ag->engine);
     rpc_free(ag->rpc);
     free(ag->files_dir);
-    free(ag->api_socket);
-    free(ag->host_api_socket);
     mem_cleanup_close(&ag->lock_fd);
     free(ag);
 }
 
 void agent_describe(const struct agent *ag, char *ret, size_t size)
 {
-    const struct session *s = &ag->link.session;
-    const char *degraded = watch_degraded(ag);
+    const struct node_ids *ids = membership_ids(ag->membership);
+    const char *degraded = description_degraded(ag->description);
 
-    if (ag->membership.identity == NULL)
+    if (!ids->member)
         plain_format(ret, size, "waiting for an identity%s%s", degraded[0] == '\0' ? "" : "; ",
                      degraded);
-    else if (s->removed)
-        plain_format(ret, size, "node %s was removed from the cluster, %zu tasks", ag->node_id.s,
+    else if (link_is_removed(ag->link))
+        plain_format(ret, size, "node %s was removed from the cluster, %zu tasks", ids->node.s,
                      ag->table.count);
     else
-        plain_format(ret, size, "node %s, %s %s, %zu tasks%s%s", ag->node_id.s,
-                     s->phase == SESSION_LIVE ? "connected to" : "looking for a manager, last",
-                     s->address, ag->table.count, degraded[0] == '\0' ? "" : "; ", degraded);
+        plain_format(ret, size, "node %s, %s %s, %zu tasks%s%s", ids->node.s,
+                     link_is_live(ag->link) ? "connected to" : "looking for a manager, last",
+                     link_address(ag->link), ag->table.count, degraded[0] == '\0' ? "" : "; ",
+                     degraded);
 }

@@ -1,24 +1,44 @@
-/* Follows this host's identity, which managerd of the same host, an operator or this agent's own
- * enrolment may write, replace or take away:
- *
- *   none -> one          take it up: list its containers, open a session
- *   same node, renewed   new credentials for new connections
- *   another, or none     leave: stop and remove the old identity's containers, then take up the new
- *
- * Polled once a second: the files are the only interface between the two daemons. */
-#include "agentd/internal.h"
+#include "agentd/membership.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "agentd/worker/plain.h"
+#include "agentd/worker/remotes.h"
+#include "common/identity/enrol.h"
 #include "common/identity/expiry.h"
+#include "common/identity/local_manager.h"
 #include "common/log.h"
+#include "common/prng.h"
+#include "common/random.h"
 
-enum { ENROL_BACKOFF_MS_FIRST = 1000, ENROL_BACKOFF_MS_MAX = 30 * 1000 };
+enum {
+    POLL_MS = 1000,
+    LEAVE_MS_MAX = 25 * 1000, /* wait for removals at exit; systemd allows 30 s */
+    ENROL_BACKOFF_MS_FIRST = 1000,
+    ENROL_BACKOFF_MS_MAX = 30 * 1000,
+};
+
+struct membership {
+    struct membership_options o;
+    struct node_ids ids;
+    struct prng prng;
+    struct identity *identity; /* NULL: none */
+    struct tls_context *tls;
+    uint64_t stamp;
+    struct loop_timer timer, stop_timer;
+    uint64_t refused_stamp; /* of the last identity whose certificate was not usable */
+    struct expiry *expiry;
+    struct enrol *enrol;
+    uint32_t enrol_backoff_ms;
+    uint64_t enrol_at_ms;
+    bool leaving; /* the identity is gone: containers are being removed */
+    bool stops;   /* the agent exits when they are removed */
+};
 
 static void poll_fired(void *ctx, uint64_t now_ms);
 
-static int make_tls(struct agent *ag, const struct identity *id, struct err *e)
+static int make_tls(struct membership *m, const struct identity *id, struct err *e)
 {
     struct tls_context_options o = {
         .check = TLS_CHECK_CLUSTER,
@@ -26,76 +46,129 @@ static int make_tls(struct agent *ag, const struct identity *id, struct err *e)
         .node_pem = id->node_pem,
     };
 
-    if (ag->membership.tls != NULL)
-        return tls_context_update(ag->membership.tls, &o, e);
-    ag->membership.tls = tls_context_new(&o, e);
-    return ag->membership.tls == NULL ? -ERR_INVALID : 0;
+    if (m->tls != NULL)
+        return tls_context_update(m->tls, &o, e);
+    m->tls = tls_context_new(&o, e);
+    return m->tls == NULL ? -ERR_INVALID : 0;
 }
 
-/* ---- taking up and leaving ---- */
+/* ---- joining and leaving ---- */
 
-static void keep_identity(struct agent *ag, struct identity *id)
+static void keep_identity(struct membership *m, struct identity *id)
 {
-    identity_free(ag->membership.identity);
-    ag->membership.identity = id;
-    link_plan_renewal(ag, id->not_before_ns, id->tls.not_after_ns);
+    identity_free(m->identity);
+    m->identity = id;
 }
 
-static void take_up(struct agent *ag, struct identity *id)
+static void join(struct membership *m, struct identity *id)
 {
-    ag->node_id = id->tls.node;
-    ag->cluster_id = id->tls.cluster;
-    keep_identity(ag, id);
+    m->ids = (struct node_ids){ .node = id->tls.node, .cluster = id->tls.cluster, .member = true };
+    keep_identity(m, id);
     log_info("identity", "node=%s cluster=%s managers=%zu", id->tls.node.s, id->tls.cluster.s,
              id->manager_count);
-    ag->table.complete = false;
-    networks_take_up(ag);
-    watch_restart(ag);
-    link_set_managers(ag, id);
+    m->o.on_join(m->o.ctx, id);
 }
 
-static void leave(struct agent *ag)
+static void leave(struct membership *m)
 {
-    struct membership *m = &ag->membership;
+    /* Connections use both until on_leave has closed them. */
+    struct identity *id = TAKE_PTR(m->identity);
+    struct tls_context *tls = TAKE_PTR(m->tls);
 
-    log_info("identity.left", "node=%s cluster=%s next=remove_containers", ag->node_id.s,
-             ag->cluster_id.s);
+    log_info("identity.left", "node=%s cluster=%s next=remove_containers", m->ids.node.s,
+             m->ids.cluster.s);
     m->leaving = true;
-    link_step_type(ag, SESSION_EV_STOP);
-    exchange_drop(ag);
-    identity_free(m->identity);
-    m->identity = NULL;
-    tls_context_free(m->tls);
-    m->tls = NULL;
-    agent_drop_all(ag);
-    watch_list(ag); /* its answer finds containers that had no task here */
-    if (ag->watch.listed)
-        agent_reconcile_found(ag);
+    m->ids.member = false;
+    m->o.on_leave(m->o.ctx);
+    identity_free(id);
+    tls_context_free(tls);
 }
 
-void membership_left(struct agent *ag)
+void membership_finish_leave(struct membership *m)
 {
-    struct membership *m = &ag->membership;
-
-    if (!m->leaving || !ag->watch.listed)
-        return;
-    log_info("identity.gone", "node=%s", ag->node_id.s);
-    networks_leave(ag);
+    log_info("identity.gone", "node=%s", m->ids.node.s);
     m->leaving = false;
     if (m->stops)
-        loop_stop(ag->loop);
-    m->stamp = 0; /* look for another at the next poll */
-    memset(&ag->node_id, 0, sizeof(ag->node_id));
-    memset(&ag->cluster_id, 0, sizeof(ag->cluster_id));
-    watch_restart(ag);
+        loop_stop(m->o.loop);
+    m->ids = (struct node_ids){ .member = false };
+    membership_reload(m);
+}
+
+/* ---- the identity in use ---- */
+
+const struct node_ids *membership_ids(const struct membership *m)
+{
+    return &m->ids;
+}
+
+const struct identity *membership_identity(const struct membership *m)
+{
+    return m->identity;
+}
+
+void membership_reload(struct membership *m)
+{
+    m->stamp = 0;
+}
+
+struct rpc_client *membership_connect(struct membership *m, const char *address, struct err *e)
+{
+    const struct local_manager own = local_manager_read(m->o.run_dir);
+    char url[REMOTES_ADDRESS_BYTES_MAX + 16];
+    struct rpc_client_options o = { .url = url, .tls = m->tls, .server_role = TLS_ROLE_MANAGER };
+
+    plain_format(url, sizeof(url), "tls+tcp://%s",
+                 strcmp(address, own.advertised) == 0 ? own.local : address);
+    return rpc_client_new(m->o.rpc, &o, e);
+}
+
+bool membership_save_managers(struct membership *m, Skep__ManagerAddress **managers, size_t count)
+{
+    char *addresses[IDENTITY_MANAGERS_MAX];
+    struct identity *id = m->identity;
+    struct err e = { 0 };
+    size_t n = 0;
+    bool same;
+
+    for (size_t i = 0; i < count && n < IDENTITY_MANAGERS_MAX; i++)
+        if (managers[i]->address[0] != '\0' &&
+            strlen(managers[i]->address) <= IDENTITY_ADDRESS_CHARS_MAX)
+            addresses[n++] = managers[i]->address;
+    if (n == 0 || id == NULL)
+        return false;
+    same = n == id->manager_count;
+    for (size_t i = 0; i < n && same; i++)
+        same = strcmp(addresses[i], id->managers[i]) == 0;
+    if (same)
+        return false;
+    log_info("managers", "count=%zu first=%s", n, addresses[0]);
+    if (identity_save_managers(m->o.state_dir, addresses, n, &e) < 0)
+        log_warn("managers", "error=\"%s\" next=keep_in_memory", e.message);
+    for (size_t i = 0; i < id->manager_count; i++)
+        free(id->managers[i]);
+    for (size_t i = 0; i < n; i++)
+        id->managers[i] = xstrdup(addresses[i]);
+    id->manager_count = n;
+    return true;
+}
+
+void membership_save_generation(struct membership *m, uint64_t generation)
+{
+    struct identity *id = m->identity;
+    struct err e = { 0 };
+
+    if (id == NULL || id->generation >= generation)
+        return;
+    if (identity_save_generation(m->o.state_dir, generation, &e) < 0)
+        log_warn("session.generation", "error=\"%s\" next=keep_in_memory", e.message);
+    id->generation = generation;
 }
 
 /* ---- enrolment ---- */
 
 static void enrolled(void *ctx, int rc, const struct identity *id, const struct err *e)
 {
-    struct agent *ag = ctx;
-    struct membership *m = &ag->membership;
+    struct membership *m = ctx;
 
     if (rc == 0) {
         log_info("enrol.done", "node=%s", id->tls.node.s);
@@ -105,29 +178,28 @@ static void enrolled(void *ctx, int rc, const struct identity *id, const struct 
         m->enrol_backoff_ms = m->enrol_backoff_ms == 0
                                   ? ENROL_BACKOFF_MS_FIRST
                                   : MIN(2 * m->enrol_backoff_ms, (uint32_t)ENROL_BACKOFF_MS_MAX);
-        m->enrol_at_ms = loop_now_ms(ag->loop) + m->enrol_backoff_ms / 2 +
-                         prng_below(&ag->link.prng, m->enrol_backoff_ms);
+        m->enrol_at_ms = loop_now_ms(m->o.loop) + m->enrol_backoff_ms / 2 +
+                         prng_below(&m->prng, m->enrol_backoff_ms);
     }
-    loop_timer_set(ag->loop, &m->timer, loop_now_ms(ag->loop), poll_fired, ag);
+    loop_timer_set(m->o.loop, &m->timer, loop_now_ms(m->o.loop), poll_fired, m);
 }
 
-static void enrol(struct agent *ag, uint64_t now_ms)
+static void enrol(struct membership *m, uint64_t now_ms)
 {
-    struct membership *m = &ag->membership;
     struct enrol_options o = {
-        .state_dir = ag->o.state_dir,
-        .remotes = ag->o.join,
-        .remote_count = ag->o.join_count,
-        .token = ag->o.token,
-        .availability = ag->o.availability,
+        .state_dir = m->o.state_dir,
+        .remotes = m->o.join,
+        .remote_count = m->o.join_count,
+        .token = m->o.token,
+        .availability = m->o.availability,
     };
     struct err e = { 0 };
 
-    if (ag->o.join_count == 0 || ag->o.token[0] == '\0' || now_ms < m->enrol_at_ms)
+    if (m->o.join_count == 0 || m->o.token[0] == '\0' || now_ms < m->enrol_at_ms)
         return;
     enrol_cancel(m->enrol);
-    m->enrol_at_ms = now_ms + ENROL_TIMEOUT_MS * (ag->o.join_count + 1);
-    m->enrol = enrol_start(ag->rpc, ag->loop, &o, enrolled, ag, &e);
+    m->enrol_at_ms = now_ms + ENROL_TIMEOUT_MS * (m->o.join_count + 1);
+    m->enrol = enrol_start(m->o.rpc, m->o.loop, &o, enrolled, m, &e);
     if (m->enrol == NULL) {
         log_error("enrol.failed", "error=\"%s\" next=none", e.message);
         m->enrol_at_ms = UINT64_MAX;
@@ -136,12 +208,11 @@ static void enrol(struct agent *ag, uint64_t now_ms)
 
 /* ---- polling ---- */
 
-static void load(struct agent *ag)
+static void load(struct membership *m)
 {
-    struct membership *m = &ag->membership;
     struct identity *id = NULL;
     struct err e = { 0 };
-    int rc = identity_load(ag->o.state_dir, &id, &e);
+    int rc = identity_load(m->o.state_dir, &id, &e);
     bool same = rc == 0 && m->identity != NULL && id_equal(&id->tls.node, &m->identity->tls.node) &&
                 id_equal(&id->tls.cluster, &m->identity->tls.cluster);
 
@@ -151,12 +222,12 @@ static void load(struct agent *ag)
     }
     if (m->identity != NULL && !same) {
         identity_free(id);
-        leave(ag);
+        leave(m);
         return;
     }
     if (rc < 0)
         return;
-    if (make_tls(ag, id, &e) < 0) {
+    if (make_tls(m, id, &e) < 0) {
         if (m->refused_stamp != m->stamp)
             log_error("identity", "error=\"%s\" next=retry", e.message);
         identity_free(id);
@@ -167,81 +238,82 @@ static void load(struct agent *ag)
     m->enrol_at_ms = UINT64_MAX;
     enrol_cancel(TAKE_PTR(m->enrol)); /* managerd was faster */
     if (!same) {
-        take_up(ag, id);
+        join(m, id);
         return;
     }
     log_info("identity.renewed", "node=%s role=%s", id->tls.node.s,
              id->tls.role == TLS_ROLE_MANAGER ? "manager" : "worker");
-    keep_identity(ag, id);
-    link_step_type(ag, SESSION_EV_DESCRIBE); /* a rotation of the root waits to hear of it */
+    keep_identity(m, id);
+    m->o.on_renewed(m->o.ctx);
 }
 
 static void poll_fired(void *ctx, uint64_t now_ms)
 {
-    struct agent *ag = ctx;
-    struct membership *m = &ag->membership;
-    uint64_t stamp = identity_stamp(ag->o.state_dir);
+    struct membership *m = ctx;
+    uint64_t stamp = identity_stamp(m->o.state_dir);
 
-    loop_timer_set(ag->loop, &m->timer, now_ms + MEMBERSHIP_POLL_MS, poll_fired, ag);
+    loop_timer_set(m->o.loop, &m->timer, now_ms + POLL_MS, poll_fired, m);
     bool gone = stamp == 0 && m->identity != NULL;
 
     if (!m->leaving && (stamp != m->stamp || gone)) {
         m->stamp = stamp;
-        load(ag);
+        load(m);
     }
-    if (m->identity == NULL && !m->leaving && stamp == 0) {
-        enrol(ag, now_ms);
-        attached_turn_away(ag);
-    }
-    link_follow_own_manager(ag);
-    link_check_renewal(ag, now_ms);
+    bool outside = m->identity == NULL && !m->leaving && stamp == 0;
+
+    if (outside)
+        enrol(m, now_ms);
+    m->o.on_poll(m->o.ctx, now_ms, outside);
 }
 
 static void stop_fired(void *ctx, uint64_t now_ms)
 {
-    struct agent *ag = ctx;
+    struct membership *m = ctx;
 
     (void)now_ms;
     log_warn("agentd.stop", "error=\"containers of the swarm that was left do not end\" next=keep");
-    loop_stop(ag->loop);
+    loop_stop(m->o.loop);
 }
 
-void agent_stop(struct agent *ag)
+void membership_stop_loop(struct membership *m)
 {
-    struct membership *m = &ag->membership;
-    uint64_t now_ms = loop_now_ms(ag->loop);
+    uint64_t now_ms = loop_now_ms(m->o.loop);
 
-    poll_fired(ag, now_ms); /* the host may have just left the swarm */
+    poll_fired(m, now_ms); /* the host may have just left the swarm */
     if (!m->leaving || m->stops) {
-        loop_stop(ag->loop);
+        loop_stop(m->o.loop);
         return;
     }
     m->stops = true;
-    loop_timer_set(ag->loop, &m->stop_timer, now_ms + MEMBERSHIP_LEAVE_MS_MAX, stop_fired, ag);
+    loop_timer_set(m->o.loop, &m->stop_timer, now_ms + LEAVE_MS_MAX, stop_fired, m);
 }
 
-int membership_start(struct agent *ag, struct err *e)
+struct membership *membership_new(const struct membership_options *o)
 {
-    const struct expiry_options o = { ag->o.state_dir, ag->o.run_dir, ag->o.join,
-                                      ag->o.join_count };
+    struct membership *m = xcalloc(1, sizeof(*m));
 
-    (void)e;
-    ag->membership.expiry = expiry_new(ag->rpc, ag->loop, &o);
-    poll_fired(ag, loop_now_ms(ag->loop));
-    return 0;
+    m->o = *o;
+    prng_init(&m->prng, random_u64());
+    return m;
 }
 
-void membership_stop(struct agent *ag)
+void membership_start(struct membership *m)
 {
-    struct membership *m = &ag->membership;
+    const struct expiry_options o = { m->o.state_dir, m->o.run_dir, m->o.join, m->o.join_count };
 
-    loop_timer_cancel(ag->loop, &m->timer);
-    loop_timer_cancel(ag->loop, &m->stop_timer);
-    expiry_free(TAKE_PTR(m->expiry));
+    m->expiry = expiry_new(m->o.rpc, m->o.loop, &o);
+    poll_fired(m, loop_now_ms(m->o.loop));
+}
+
+void membership_free(struct membership *m)
+{
+    if (m == NULL)
+        return;
+    loop_timer_cancel(m->o.loop, &m->timer);
+    loop_timer_cancel(m->o.loop, &m->stop_timer);
+    expiry_free(m->expiry);
     enrol_cancel(m->enrol);
-    m->enrol = NULL;
     identity_free(m->identity);
-    m->identity = NULL;
     tls_context_free(m->tls);
-    m->tls = NULL;
+    free(m);
 }

@@ -1,13 +1,11 @@
-/* Links the agent to agentd/network: passes on what the managers say, reports this host's
- * capabilities to them, and wakes tasks that wait for networks. Without agentd/network (not
- * permitted, no kernel support, switched off) the agent keeps running and reports why. */
-#include "agentd/internal.h"
+#include "agentd/networks.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/engine_bridges.h"
 #include "agentd/linux/netns.h"
 #include "agentd/worker/networks.h"
 #include "agentd/worker/plain.h"
@@ -17,15 +15,26 @@
 
 enum { CHECK_REPORT_MS_MAX = 10 * 1000, CHECK_DIFFERENCES_MAX = 256 };
 
+struct networks {
+    struct networks_options o;
+    struct net *net;                 /* NULL: no overlays on this host … */
+    char why[ERR_MESSAGE_BYTES_MAX]; /* … for this reason */
+    char *gate_program;
+    Skep__NodeNetwork *description; /* NULL: switched off */
+    struct loop_timer changed_timer;
+    uint64_t checked;               /* the last check that the managers asked for */
+    bool adopted;                   /* agentd/network knows which tasks have containers */
+    struct engine_bridges *bridges; /* NULL if net is */
+};
+
 /* ---- what this host can do ---- */
 
-static void describe(struct agent *ag)
+static void describe(struct networks *n)
 {
-    struct networks *n = &ag->networks;
     Skep__NodeNetwork now = SKEP__NODE_NETWORK__INIT;
-    char text[sizeof(ag->watch.fault[0])];
+    char text[FAULT_BYTES_MAX];
 
-    if (ag->o.no_overlays)
+    if (n->o.no_overlays)
         return; /* as the operator wants it: nothing to tell, nothing wrong */
     if (n->net != NULL)
         net_describe(n->net, &now);
@@ -35,7 +44,7 @@ static void describe(struct agent *ag)
         Skep__NodeNetwork *before = n->description;
 
         n->description = (Skep__NodeNetwork *)message_clone(&now.base);
-        watch_set_network(ag, n->description);
+        description_set_network(n->o.description, n->description);
         free(before);
         log_info("node.network", "address=%s mtu=%u balancer=%s encryption=%s error=\"%s\"",
                  now.data_path_address, now.mtu, now.balancer, now.encryption, now.error);
@@ -44,12 +53,12 @@ static void describe(struct agent *ag)
         plain_format(text, sizeof(text), "networks: %s", now.error);
     else /* at most a firewall problem: tasks still run and reach each other */
         plain_format(text, sizeof(text), "%s", n->net != NULL ? net_firewall(n->net) : "");
-    watch_set_fault(ag, FAULT_NETWORK, text);
+    description_set_fault(n->o.description, FAULT_NETWORK, text);
 }
 
 /* ---- changes ---- */
 
-static bool wants_holding(const struct task_entry *en)
+bool networks_wants_holding(const struct task_entry *en)
 {
     return !en->held && en->assignment != NULL && en->task.networks && en->task.attached &&
            en->task.op == TASK_OP_NONE && en->task.container.phase == CONTAINER_RUNNING;
@@ -57,24 +66,21 @@ static bool wants_holding(const struct task_entry *en)
 
 static void changed_fired(void *ctx, uint64_t now_ms)
 {
-    struct agent *ag = ctx;
+    struct networks *n = ctx;
 
     (void)now_ms;
-    describe(ag);
-    engine_bridges_follow(ag);
-    agent_feed_all(ag, TASK_EV_NETWORKS);
-    attached_networks_changed(ag);
-    for (size_t i = ag->table.count; i-- > 0;) /* as agent_feed_all() goes through them */
-        if (i < ag->table.count && wants_holding(ag->table.entries[i]))
-            agent_feed_type(ag, ag->table.entries[i], TASK_EV_HINT); /* its pid may be old */
+    describe(n);
+    if (n->bridges != NULL)
+        engine_bridges_follow(n->bridges);
+    n->o.on_change(n->o.ctx);
 }
 
 /* Defers the work to a timer: agentd/network calls this from inside its own functions. */
 static void on_change(void *ctx)
 {
-    struct agent *ag = ctx;
+    struct networks *n = ctx;
 
-    loop_timer_set(ag->loop, &ag->networks.changed_timer, loop_now_ms(ag->loop), changed_fired, ag);
+    loop_timer_set(n->o.loop, &n->changed_timer, loop_now_ms(n->o.loop), changed_fired, n);
 }
 
 /* ---- what the managers say ---- */
@@ -89,8 +95,8 @@ static void check_reported(void *ctx, int rc, const Skep__Response *response, co
 
 static void report_check(void *ctx)
 {
-    struct agent *ag = ctx;
-    uint64_t number = ag->networks.checked;
+    struct networks *n = ctx;
+    uint64_t number = n->checked;
 
     if (number == 0)
         return; /* the session that asked has ended */
@@ -101,84 +107,86 @@ static void report_check(void *ctx)
                              .body = &m.base,
                              .deadline_ms = CHECK_REPORT_MS_MAX };
     struct err e = { 0 };
-    size_t count = net_check(ag->networks.net, differences, CHECK_DIFFERENCES_MAX);
+    size_t count = net_check(n->net, differences, CHECK_DIFFERENCES_MAX);
 
-    m.session_id = ag->link.session.id;
+    m.session_id = link_session_id(n->o.link);
     m.check = number;
     m.n_differences = MIN(count, (size_t)CHECK_DIFFERENCES_MAX);
     m.differences = (Skep__NetworkDifference **)differences;
     log_info("network.check", "number=%llu differences=%zu", (unsigned long long)number, count);
-    if (link_call(ag, &r, check_reported, ag, &e) < 0)
+    if (link_call(n->o.link, &r, check_reported, n, &e) < 0)
         log_debug("network.check", "error=\"%s\"", e.message);
     free(differences);
 }
 
-void networks_apply(struct agent *ag, const Skep__NetworksResponse *resp)
+void networks_apply(struct networks *n, const Skep__NetworksResponse *resp)
 {
-    struct networks *n = &ag->networks;
-
     log_debug("networks", "complete=%d records=%zu removed=%zu check=%llu", resp->complete,
               resp->n_records, resp->n_removed, (unsigned long long)resp->check);
     net_apply(n->net, resp);
-    attached_session(ag);
     if (resp->check == 0 || resp->check == n->checked)
         return;
     n->checked = resp->check;
     net_test_paths(n->net, report_check);
 }
 
-uint64_t networks_expect_complete(struct agent *ag)
+void networks_revoke(struct networks *n)
 {
-    ag->networks.checked = 0;
-    if (ag->networks.net == NULL)
+    Skep__NetworksResponse none = SKEP__NETWORKS_RESPONSE__INIT;
+
+    none.complete = true;
+    if (n->net != NULL)
+        net_apply(n->net, &none);
+}
+
+uint64_t networks_expect_complete(struct networks *n)
+{
+    n->checked = 0;
+    if (n->net == NULL)
         return 0;
-    net_expect_complete(ag->networks.net);
-    return net_digest(ag->networks.net);
+    net_expect_complete(n->net);
+    return net_digest(n->net);
 }
 
 /* ---- the identity ---- */
 
 /* Returns the address for traffic between nodes: agentd's own option, else what `swarm init` or
  * `join` said on this host. */
-static struct ip data_path(const struct agent *ag)
+static struct ip data_path(const struct networks *n, const struct identity *id)
 {
-    struct ip address = ag->o.data_path;
+    struct ip address = n->o.data_path;
 
-    if (address.family == 0 && ip_parse(ag->membership.identity->data_path, &address, NULL) < 0)
+    if (address.family == 0 && ip_parse(id->data_path, &address, NULL) < 0)
         address.family = 0;
     return address;
 }
 
-void networks_take_up(struct agent *ag)
+void networks_join(struct networks *n, const struct identity *id)
 {
-    const struct ip address = data_path(ag);
+    const struct ip address = data_path(n, id);
 
-    ag->networks.adopted = false;
-    if (ag->networks.net != NULL) {
-        net_set_data_path(ag->networks.net, &address);
-        net_set_identity(ag->networks.net, ag->node_id.s);
+    n->adopted = false;
+    if (n->net != NULL) {
+        net_set_data_path(n->net, &address);
+        net_set_identity(n->net, id->tls.node.s);
     }
-    describe(ag);
+    describe(n);
 }
 
-void networks_leave(struct agent *ag)
+void networks_leave(struct networks *n)
 {
-    attached_drop(ag);
-    if (ag->networks.net != NULL)
-        net_clear(ag->networks.net);
-    engine_networks_sweep(ag);
+    if (n->net != NULL)
+        net_clear(n->net);
 }
 
-void networks_adopt(struct agent *ag, bool (*has)(void *ctx, const char *task_id), void *ctx)
+bool networks_adopt(struct networks *n, bool (*has)(void *ctx, const char *task_id), void *ctx)
 {
-    struct networks *n = &ag->networks;
-
     if (n->adopted)
-        return;
+        return false;
     n->adopted = true;
     if (n->net != NULL)
         net_keep_only(n->net, has, ctx);
-    engine_networks_sweep(ag);
+    return true;
 }
 
 /* ---- tasks ---- */
@@ -239,22 +247,21 @@ int networks_set_sysctls(Skep__KeyValue *const *sysctls, size_t count, int32_t p
     return 0;
 }
 
-int networks_attach(struct agent *ag, struct task_entry *en, int32_t pid, struct err *e)
+int networks_attach(struct networks *n, struct task_entry *en, int32_t pid, struct err *e)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct net_task t = task_of(en, &a);
     int rc = 0;
 
-    if (ag->networks.net == NULL)
-        return err_set(e, ERR_UNSUPPORTED, "this node has no overlay networks: %s",
-                       ag->networks.why);
+    if (n->net == NULL)
+        return err_set(e, ERR_UNSUPPORTED, "this node has no overlay networks: %s", n->why);
     if (is_host_namespace(pid))
         return err_set(e, ERR_INVALID, "its process %d is in the host's own network", (int)pid);
     /* Refuses a task whose published port another program of the host has, as the engine does. */
     if (!en->task.attached && en->assignment->spec->endpoint != NULL)
-        rc = net_ports_free(ag->networks.net, en->assignment->spec->endpoint, e);
+        rc = net_ports_free(n->net, en->assignment->spec->endpoint, e);
     if (rc == 0)
-        rc = net_attach(ag->networks.net, &t, pid, e);
+        rc = net_attach(n->net, &t, pid, e);
     en->held = rc == 0;
     if (rc < 0 || en->task.attached)
         return rc;
@@ -263,27 +270,27 @@ int networks_attach(struct agent *ag, struct task_entry *en, int32_t pid, struct
     return networks_set_sysctls(c->sysctls, c->n_sysctls, pid, e);
 }
 
-void networks_hold(struct agent *ag, struct task_entry *en)
+void networks_hold(struct networks *n, struct task_entry *en)
 {
     struct err e = { 0 };
     int rc;
 
-    if (ag->networks.net == NULL || !wants_holding(en))
+    if (n->net == NULL || !networks_wants_holding(en))
         return;
-    rc = networks_attach(ag, en, en->task.container.pid, &e);
+    rc = networks_attach(n, en, en->task.container.pid, &e);
     if (rc < 0 && rc != -ERR_UNAVAILABLE) /* it runs: no reason to take it down */
         log_warn("task.networks", "task=%s error=\"%s\" next=leave_running", en->id,
                  err_message(&e, rc));
 }
 
-void networks_detach(struct agent *ag, struct task_entry *en)
+void networks_detach(struct networks *n, struct task_entry *en)
 {
     en->held = false;
-    if (ag->networks.net != NULL)
-        net_detach(ag->networks.net, en->id);
+    if (n->net != NULL)
+        net_detach(n->net, en->id);
 }
 
-int networks_of_task(struct agent *ag, const struct task_entry *en,
+int networks_of_task(struct networks *n, const struct task_entry *en,
                      char ret_nameservers[NET_NAMESERVERS_MAX][IP_CHARS + 1], size_t *ret_count,
                      struct err *e)
 {
@@ -291,10 +298,9 @@ int networks_of_task(struct agent *ag, const struct task_entry *en,
     struct net_task t = task_of(en, &a);
     struct ip servers[NET_NAMESERVERS_MAX];
 
-    if (ag->networks.net == NULL)
-        return err_set(e, ERR_UNSUPPORTED, "this node has no overlay networks: %s",
-                       ag->networks.why);
-    *ret_count = net_nameservers(ag->networks.net, &t, servers);
+    if (n->net == NULL)
+        return err_set(e, ERR_UNSUPPORTED, "this node has no overlay networks: %s", n->why);
+    *ret_count = net_nameservers(n->net, &t, servers);
     if (*ret_count == 0)
         return err_set(e, ERR_UNAVAILABLE, "its networks have not arrived");
     for (size_t i = 0; i < *ret_count; i++)
@@ -306,7 +312,7 @@ int networks_of_task(struct agent *ag, const struct task_entry *en,
 
 /* Finds the program skep-gate: at the configured path, else beside this program, else where it is
  * installed. */
-static char *find_gate(const struct agent_options *o)
+static char *find_gate(const struct networks_options *o)
 {
     static const char *const places[] = { "skep-gate", "../libexec/skep/skep-gate" };
     char self[4096] = "";
@@ -329,40 +335,55 @@ static char *find_gate(const struct agent_options *o)
     return NULL;
 }
 
-void networks_start(struct agent *ag)
+struct networks *networks_new(const struct networks_options *options)
 {
-    struct networks *n = &ag->networks;
+    struct networks *n = xcalloc(1, sizeof(*n));
     struct net_options o = {
-        .run_dir = ag->o.run_dir,
-        .data_path = ag->o.data_path,
-        .balancer = ag->o.balancer,
+        .run_dir = options->run_dir,
+        .data_path = options->data_path,
+        .balancer = options->balancer,
         .on_change = on_change,
-        .ctx = ag,
+        .ctx = n,
     };
     struct err e = { 0 };
 
-    if (ag->o.no_overlays)
+    n->o = *options;
+    if (n->o.no_overlays)
         (void)err_set(&e, ERR_UNSUPPORTED, "switched off by --no-overlays");
-    else if ((n->gate_program = find_gate(&ag->o)) == NULL || access(n->gate_program, X_OK) < 0)
+    else if ((n->gate_program = find_gate(&n->o)) == NULL || access(n->gate_program, X_OK) < 0)
         (void)err_set(&e, ERR_NOT_FOUND, "the program skep-gate is missing (see agentd --gate)");
     else
-        n->net = net_new(ag->loop, &o, &e);
-    ag->link.session.networks = n->net != NULL;
+        n->net = net_new(n->o.loop, &o, &e);
+    if (n->net != NULL)
+        n->bridges = engine_bridges_new(n->o.loop, n->o.engine, n->net);
     plain_format(n->why, sizeof(n->why), "%s", e.message);
-    describe(ag);
+    describe(n);
+    return n;
 }
 
-void networks_stop(struct agent *ag)
+void networks_destroy(struct networks *n)
 {
-    struct networks *n = &ag->networks;
-
-    loop_timer_cancel(ag->loop, &n->changed_timer);
-    engine_bridges_stop(ag);
-    engine_call_cancel(n->sweep_call);
-    n->sweep_call = NULL;
+    if (n == NULL)
+        return;
+    loop_timer_cancel(n->o.loop, &n->changed_timer);
+    engine_bridges_free(n->bridges);
     net_free(n->net);
-    n->net = NULL;
     free(n->gate_program);
     free(n->description);
-    n->description = NULL;
+    free(n);
+}
+
+struct net *networks_net(const struct networks *n)
+{
+    return n->net;
+}
+
+const char *networks_error(const struct networks *n)
+{
+    return n->why;
+}
+
+const char *networks_gate_program(const struct networks *n)
+{
+    return n->gate_program;
 }

@@ -1,7 +1,4 @@
-/* Ships container logs to the managers that asked: one subscription per reader, one stream per task
- * of it, one LOG_PUBLISH in flight per subscription. A slow reader (pause_ms, or a full buffer)
- * pauses the engine's streams, so that memory stays bounded and the engine waits. */
-#include "agentd/internal.h"
+#include "agentd/relay.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,10 +9,22 @@
 #include "common/message.h"
 
 enum {
+    RELAY_SUBSCRIPTIONS_MAX = 64,
+    RELAY_STREAMS_MAX = 128,
+    RELAY_BUFFER_BYTES_MAX = 256 << 10, /* per subscription; then its streams pause */
+    RELAY_BATCH_BYTES_MAX = 128 << 10,
+    RELAY_BATCH_ENTRIES_MAX = 1000,
     RELAY_GATHER_MS = 20,  /* lines gather this long before a call */
     RELAY_RETRY_MS = 1000, /* after a call that failed, or a stream that broke */
     RELAY_CALL_MS = 10000,
     RELAY_LINE_OVERHEAD = 64, /* of a line in the buffer and in the message */
+};
+
+struct relay {
+    struct relay_options o;
+    struct subscription *subscriptions;
+    uint32_t subscription_count, stream_count;
+    bool told_full; /* logged that a limit was hit */
 };
 
 struct line {
@@ -30,7 +39,7 @@ struct line {
 struct stream {
     struct stream *next;
     struct subscription *sub;
-    struct agent *ag;
+    struct relay *rl;
     char task_id[ID_CHARS + 1];
     struct log_stream *log; /* NULL: not open */
     int64_t last_ns;        /* of the newest line */
@@ -40,7 +49,7 @@ struct stream {
 
 struct subscription {
     struct subscription *next;
-    struct agent *ag;
+    struct relay *rl;
     Skep__LogSubscription *m; /* owned block */
     struct stream *streams;
     struct line *first, **last;
@@ -138,15 +147,15 @@ static void stream_end(struct stream *st)
 static void on_end(void *ctx, int rc, const struct err *why)
 {
     struct stream *st = ctx;
-    const struct task_entry *en = task_table_find(&st->ag->table, st->task_id);
+    const struct task_entry *en = task_table_find(st->rl->o.table, st->task_id);
     bool again = st->sub->m->follow && en != NULL && !task_is_terminal(en->task.state) &&
                  rc != -ERR_INTERNAL && rc != -ERR_NOT_FOUND;
 
     log_stream_free(st->log);
     st->log = NULL;
-    st->ag->relay.stream_count--;
+    st->rl->stream_count--;
     if (again) {
-        loop_timer_set(st->ag->loop, &st->reopen, loop_now_ms(st->ag->loop) + RELAY_RETRY_MS,
+        loop_timer_set(st->rl->o.loop, &st->reopen, loop_now_ms(st->rl->o.loop) + RELAY_RETRY_MS,
                        reopen_fired, st);
         return;
     }
@@ -162,7 +171,7 @@ static void on_end(void *ctx, int rc, const struct err *why)
  * changes (follow), or has nothing to tell. */
 static void stream_open(struct stream *st)
 {
-    const struct task_entry *en = task_table_find(&st->ag->table, st->task_id);
+    const struct task_entry *en = task_table_find(st->rl->o.table, st->task_id);
     const Skep__LogSubscription *m = st->sub->m;
     struct log_options o = { .follow = m->follow,
                              .no_stdout = m->no_stdout,
@@ -179,7 +188,7 @@ static void stream_open(struct stream *st)
             stream_end(st);
         return;
     }
-    if (st->ag->relay.stream_count >= RELAY_STREAMS_MAX) {
+    if (st->rl->stream_count >= RELAY_STREAMS_MAX) {
         plain_format(st->sub->error, sizeof(st->sub->error),
                      "node reads %d logs already, its limit", RELAY_STREAMS_MAX);
         stream_end(st);
@@ -193,23 +202,23 @@ static void stream_open(struct stream *st)
         o.tail = -1;
         o.since_ns = st->last_ns + 1;
     }
-    st->log = log_stream_start(st->ag->engine, &o, on_line, on_end, st);
+    st->log = log_stream_start(st->rl->o.engine, &o, on_line, on_end, st);
     if (st->log == NULL) {
-        loop_timer_set(st->ag->loop, &st->reopen, loop_now_ms(st->ag->loop) + RELAY_RETRY_MS,
+        loop_timer_set(st->rl->o.loop, &st->reopen, loop_now_ms(st->rl->o.loop) + RELAY_RETRY_MS,
                        reopen_fired, st);
         return;
     }
-    st->ag->relay.stream_count++;
+    st->rl->stream_count++;
     if (st->sub->paused)
         log_stream_pause(st->log);
 }
 
 static void stream_free(struct stream *st)
 {
-    loop_timer_cancel(st->ag->loop, &st->reopen);
+    loop_timer_cancel(st->rl->o.loop, &st->reopen);
     if (st->log != NULL) {
         log_stream_free(st->log);
-        st->ag->relay.stream_count--;
+        st->rl->stream_count--;
     }
     free(st);
 }
@@ -311,7 +320,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
     (void)now_ms;
     if (s->finished || s->sending != SIZE_MAX)
         return;
-    m.session_id = s->ag->link.session.id;
+    m.session_id = link_session_id(s->rl->o.link);
     m.subscription_id = s->m->id;
     s->sending = batch_make(s, &a, &m);
     s->error_sending = s->error[0] != '\0';
@@ -320,7 +329,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
     if (s->first == NULL && !m.done && !s->error_sending) {
         s->sending = SIZE_MAX;
         subscription_pause(s, false);
-    } else if (link_call(s->ag, &r, published, s, NULL) < 0) {
+    } else if (link_call(s->rl->o.link, &r, published, s, NULL) < 0) {
         s->sending = SIZE_MAX;
         subscription_plan(s, RELAY_RETRY_MS);
     }
@@ -329,7 +338,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
 
 static void subscription_plan(struct subscription *s, uint64_t in_ms)
 {
-    loop_timer_set(s->ag->loop, &s->flush, loop_now_ms(s->ag->loop) + in_ms, flush_fired, s);
+    loop_timer_set(s->rl->o.loop, &s->flush, loop_now_ms(s->rl->o.loop) + in_ms, flush_fired, s);
 }
 
 /* ---- subscriptions ---- */
@@ -354,7 +363,7 @@ static void subscription_extend(struct subscription *s)
             continue;
         st = xcalloc(1, sizeof(*st));
         st->sub = s;
-        st->ag = s->ag;
+        st->rl = s->rl;
         memcpy(st->task_id, id, sizeof(st->task_id));
         st->next = s->streams;
         s->streams = st;
@@ -365,25 +374,25 @@ static void subscription_extend(struct subscription *s)
 
 static void subscription_free(struct subscription *s)
 {
-    loop_timer_cancel(s->ag->loop, &s->flush);
+    loop_timer_cancel(s->rl->o.loop, &s->flush);
     subscription_finish(s);
-    s->ag->relay.subscription_count--;
+    s->rl->subscription_count--;
     free(s->m);
     free(s);
 }
 
 static void subscription_unlink(struct subscription *s)
 {
-    struct subscription **at = &s->ag->relay.subscriptions;
+    struct subscription **at = &s->rl->subscriptions;
 
     while (*at != s)
         at = &(*at)->next;
     *at = s->next;
 }
 
-static struct subscription *subscription_find(struct agent *ag, const char *id)
+static struct subscription *subscription_find(struct relay *rl, const char *id)
 {
-    struct subscription *s = ag->relay.subscriptions;
+    struct subscription *s = rl->subscriptions;
 
     while (s != NULL && (s->dropped || strcmp(s->m->id, id) != 0))
         s = s->next;
@@ -398,27 +407,27 @@ static bool is_listed(const Skep__LogSubscriptionsResponse *resp, const char *id
     return false;
 }
 
-static void subscription_add(struct agent *ag, const Skep__LogSubscription *m)
+static void subscription_add(struct relay *rl, const Skep__LogSubscription *m)
 {
-    struct subscription *s = subscription_find(ag, m->id);
+    struct subscription *s = subscription_find(rl, m->id);
 
     if (s != NULL && s->finished)
         return;
     if (s == NULL) {
-        if (ag->relay.subscription_count >= RELAY_SUBSCRIPTIONS_MAX) {
-            if (!ag->relay.told_full)
+        if (rl->subscription_count >= RELAY_SUBSCRIPTIONS_MAX) {
+            if (!rl->told_full)
                 log_warn("logs.limit", "subscriptions=%d next=ignore_more",
                          RELAY_SUBSCRIPTIONS_MAX);
-            ag->relay.told_full = true;
+            rl->told_full = true;
             return;
         }
         s = xcalloc(1, sizeof(*s));
-        s->ag = ag;
+        s->rl = rl;
         s->last = &s->first;
         s->sending = SIZE_MAX;
-        s->next = ag->relay.subscriptions;
-        ag->relay.subscriptions = s;
-        ag->relay.subscription_count++;
+        s->next = rl->subscriptions;
+        rl->subscriptions = s;
+        rl->subscription_count++;
     }
     free(s->m);
     s->m = (Skep__LogSubscription *)message_clone(&m->base);
@@ -427,9 +436,9 @@ static void subscription_add(struct agent *ag, const Skep__LogSubscription *m)
 
 /* Drops what resp does not list (NULL: everything). One with a call in flight is the call's context
  * and goes when that has ended. */
-static void relay_sweep(struct agent *ag, const Skep__LogSubscriptionsResponse *resp)
+static void relay_sweep(struct relay *rl, const Skep__LogSubscriptionsResponse *resp)
 {
-    struct subscription *s = ag->relay.subscriptions, *next;
+    struct subscription *s = rl->subscriptions, *next;
 
     for (; s != NULL; s = next) {
         next = s->next;
@@ -444,16 +453,16 @@ static void relay_sweep(struct agent *ag, const Skep__LogSubscriptionsResponse *
     }
 }
 
-void relay_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp)
+void relay_apply(struct relay *rl, const Skep__LogSubscriptionsResponse *resp)
 {
-    relay_sweep(ag, resp);
+    relay_sweep(rl, resp);
     for (size_t i = 0; i < resp->n_subscriptions; i++)
-        subscription_add(ag, resp->subscriptions[i]);
+        subscription_add(rl, resp->subscriptions[i]);
 }
 
-void relay_task_changed(struct agent *ag, const struct task_entry *en)
+void relay_task_changed(struct relay *rl, const struct task_entry *en)
 {
-    for (struct subscription *s = ag->relay.subscriptions; s != NULL; s = s->next) {
+    for (struct subscription *s = rl->subscriptions; s != NULL; s = s->next) {
         struct stream *st = stream_find(s, en->id);
 
         if (st != NULL && st->log == NULL && !loop_timer_armed(&st->reopen))
@@ -461,7 +470,23 @@ void relay_task_changed(struct agent *ag, const struct task_entry *en)
     }
 }
 
-void relay_drop(struct agent *ag)
+void relay_drop(struct relay *rl)
 {
-    relay_sweep(ag, NULL);
+    relay_sweep(rl, NULL);
+}
+
+struct relay *relay_new(const struct relay_options *o)
+{
+    struct relay *rl = xcalloc(1, sizeof(*rl));
+
+    rl->o = *o;
+    return rl;
+}
+
+void relay_free(struct relay *rl)
+{
+    if (rl == NULL)
+        return;
+    relay_drop(rl);
+    free(rl);
 }

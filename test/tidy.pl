@@ -58,6 +58,14 @@ sub below {
     return $from eq $to || !defined $floor{$to} || $everywhere{$_[1]} || $floor{$to} < ($floor{$from} // 6);
 }
 
+# A folder of agentd with an internal.h is a part: others may include only the header that has the folder's name.
+sub is_private {
+    my ($file, $inc) = @_;
+    my ($folder, $name, $header) = $inc =~ m{^(agentd/(\w+))/(.*)} or return 0;
+    return 0 if $file =~ m{^$folder/};
+    return $header =~ /(^|_)internal\.h$/ || (-e "$folder/internal.h" && $header ne "$name.h");
+}
+
 sub check_layers {
     my ($file, $n, $inc, $system) = @_;
     if ($system) {
@@ -91,6 +99,10 @@ sub check_layers {
         finding($file, $n, "agentd/reconcile knows namespaces and nothing of networks, not $inc");
     } elsif ($inc =~ m{^agentd/(network|reconcile)/(.*)} && $file !~ m{^agentd/$1/} && $2 ne ($1 eq 'network' ? 'net.h' : 'reconcile.h')) {
         finding($file, $n, "agentd/$1 has one header for others, not $inc");
+    } elsif (is_private($file, $inc)) {
+        finding($file, $n, "$inc is private to its folder");
+    } elsif ($inc eq 'agentd/agent.h' && $file !~ m{^agentd/(agent|main)\.c$}) {
+        finding($file, $n, "a part of agentd gets what it needs in its options, and does not use $inc");
     } elsif ($file =~ m{^agentd/dns/} && $inc =~ m{^agentd/(network|reconcile)/}) {
         finding($file, $n, "agentd/network uses agentd/dns, not the other way round");
     } elsif ($file =~ $core) {

@@ -2,7 +2,7 @@
  * reports which containers run, the managers assign their addresses, and each passes its entrypoint
  * gate once its interfaces exist. Everything is checked again whenever something may have changed,
  * so a restart of the agent, the engine, the host or the managers needs no special handling. */
-#include "agentd/attached/attached_create.h"
+#include "agentd/attached/internal.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -14,14 +14,14 @@
 #include <utlist.h>
 
 #include "agentd/docker/container.h"
-#include "agentd/executor/executor.h"
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 #include "agentd/worker/attached.h"
 #include "agentd/worker/gate.h"
 #include "agentd/worker/plain.h"
 #include "common/buf.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/random.h"
 
 enum {
     WAIT_MS_FIRST = 5, /* first wait for addresses, or for the program to reach the gate; doubles */
@@ -33,7 +33,7 @@ enum {
 
 struct attached_container {
     struct attached_container *prev, *next;
-    struct agent *ag;
+    struct attached *a;
     char id[ID_CHARS + 1]; /* the task id under which managers know the container */
     char container_id[CONTAINER_ID_CHARS + 1];
     char *name;
@@ -42,7 +42,7 @@ struct attached_container {
     struct attached_to to;
     bool foreign; /* not ours: the labels came from an image committed from an attached container */
     bool running, listed;
-    bool look;                /* needs an inspect: the pid is unknown or stale */
+    bool stale;               /* needs an inspect: the pid is unknown or stale */
     struct engine_call *call; /* the inspect in flight */
     int32_t pid, run;         /* process id, and a number that identifies this start */
     struct container_place place;
@@ -60,15 +60,15 @@ struct attached_fresh {
 };
 
 static void step(struct attached_container *c);
-static void tell(struct agent *ag);
+static void tell(struct attached *a);
 
 /* ---- which there are ---- */
 
-static struct attached_container *find(const struct agent *ag, const char *container_id)
+static struct attached_container *find(const struct attached *a, const char *container_id)
 {
     struct attached_container *c;
 
-    DL_FOREACH(ag->attached.containers, c)
+    DL_FOREACH(a->containers, c)
     {
         if (strcmp(c->container_id, container_id) == 0)
             return c;
@@ -78,7 +78,7 @@ static struct attached_container *find(const struct agent *ag, const char *conta
 
 static void forget_process(struct attached_container *c)
 {
-    loop_timer_cancel(c->ag->loop, &c->timer);
+    loop_timer_cancel(c->a->o.loop, &c->timer);
     free(c->place.hosts_path);
     c->place = (struct container_place){ .hosts_path = NULL };
     c->pid = 0;
@@ -87,8 +87,8 @@ static void forget_process(struct attached_container *c)
 
 static void stopped(struct attached_container *c)
 {
-    if (c->pid != 0 && c->ag->networks.net != NULL)
-        net_detach(c->ag->networks.net, c->id);
+    if (c->pid != 0 && networks_net(c->a->o.networks) != NULL)
+        net_detach(networks_net(c->a->o.networks), c->id);
     forget_process(c);
     free(c->given);
     c->given = NULL;
@@ -97,7 +97,7 @@ static void stopped(struct attached_container *c)
 
 static void container_free(struct attached_container *c)
 {
-    DL_DELETE(c->ag->attached.containers, c);
+    DL_DELETE(c->a->containers, c);
     engine_call_cancel(c->call);
     forget_process(c);
     free(c->given);
@@ -111,7 +111,7 @@ static void container_free(struct attached_container *c)
  * labels are immutable. */
 static char *changes_path(const struct attached_container *c)
 {
-    return xasprintf("%s/%s/networks", c->ag->attached.dir, c->id);
+    return xasprintf("%s/%s/networks", c->a->dir, c->id);
 }
 
 static char *read_changes(const struct attached_container *c)
@@ -151,18 +151,18 @@ static int change_label(struct attached_container *c, char *label, struct err *e
     return -e->code;
 }
 
-static struct attached_container *container_new(struct agent *ag,
+static struct attached_container *container_new(struct attached *a,
                                                 const struct container_entry *from)
 {
     struct attached_container *c = xcalloc(1, sizeof(*c));
     struct err e = { 0 };
 
-    c->ag = ag;
+    c->a = a;
     memcpy(c->id, from->attached, sizeof(c->id));
     memcpy(c->container_id, from->id, sizeof(c->container_id));
     c->name = xstrdup(from->name);
-    c->look = true;
-    DL_APPEND(ag->attached.containers, c);
+    c->stale = true;
+    DL_APPEND(a->containers, c);
     char *changed = read_changes(c);
     if (take_label(c, changed != NULL ? changed : xstrdup(from->attached_to), &e) < 0) {
         log_warn("attached", "container=%.12s error=\"%s\" next=leave_alone", c->container_id,
@@ -172,29 +172,29 @@ static struct attached_container *container_new(struct agent *ag,
     return c;
 }
 
-bool attached_has(const struct agent *ag, const char *task_id)
+bool attached_has(const struct attached *a, const char *task_id)
 {
     const struct attached_container *c;
     const struct attached_fresh *f;
 
-    DL_FOREACH(ag->attached.containers, c)
+    DL_FOREACH(a->containers, c)
     {
         if (strcmp(c->id, task_id) == 0)
             return true;
     }
-    DL_FOREACH(ag->attached.fresh, f)
+    DL_FOREACH(a->fresh, f)
     {
-        if (strcmp(f->id, task_id) == 0 && f->until_ms > loop_now_ms(ag->loop))
+        if (strcmp(f->id, task_id) == 0 && f->until_ms > loop_now_ms(a->o.loop))
             return true;
     }
     return false;
 }
 
-static struct attached_container *find_ref(const struct agent *ag, const char *ref, size_t size)
+static struct attached_container *find_ref(const struct attached *a, const char *ref, size_t size)
 {
     struct attached_container *c;
 
-    DL_FOREACH(ag->attached.containers, c)
+    DL_FOREACH(a->containers, c)
     {
         bool id = size >= ID_PREFIX_MIN && strncmp(c->container_id, ref, size) == 0;
 
@@ -204,14 +204,14 @@ static struct attached_container *find_ref(const struct agent *ag, const char *r
     return NULL;
 }
 
-bool attached_is(const struct agent *ag, const char *ref, size_t size)
+bool attached_is(const struct attached *a, const char *ref, size_t size)
 {
-    return find_ref(ag, ref, size) != NULL;
+    return find_ref(a, ref, size) != NULL;
 }
 
-int32_t attached_process(const struct agent *ag, const char *container_id)
+int32_t attached_process(const struct attached *a, const char *container_id)
 {
-    const struct attached_container *c = find(ag, container_id);
+    const struct attached_container *c = find(a, container_id);
 
     return c != NULL && c->running ? c->pid : 0;
 }
@@ -221,26 +221,26 @@ static bool keep(void *ctx, const char *task_id)
     return attached_has(ctx, task_id);
 }
 
-static void fresh_drop_old(struct agent *ag, uint64_t now_ms)
+static void fresh_drop_old(struct attached *a, uint64_t now_ms)
 {
     struct attached_fresh *f, *next;
 
-    DL_FOREACH_SAFE(ag->attached.fresh, f, next)
+    DL_FOREACH_SAFE(a->fresh, f, next)
     {
         if (f->until_ms > now_ms)
             continue;
-        DL_DELETE(ag->attached.fresh, f);
+        DL_DELETE(a->fresh, f);
         free(f);
     }
 }
 
-void attached_expect(struct agent *ag, const char *task_id)
+void attached_expect(struct attached *a, const char *task_id)
 {
     struct attached_fresh *f = xcalloc(1, sizeof(*f));
 
     plain_format(f->id, sizeof(f->id), "%s", task_id);
-    f->until_ms = loop_now_ms(ag->loop) + FRESH_MS_MAX;
-    DL_APPEND(ag->attached.fresh, f);
+    f->until_ms = loop_now_ms(a->o.loop) + FRESH_MS_MAX;
+    DL_APPEND(a->fresh, f);
 }
 
 /* ---- through the gate ---- */
@@ -254,7 +254,7 @@ static void retry_fired(void *ctx, uint64_t now_ms)
 static void retry(struct attached_container *c)
 {
     c->wait_ms = MIN(MAX(2 * c->wait_ms, (uint32_t)WAIT_MS_FIRST), (uint32_t)WAIT_MS_MAX);
-    loop_timer_set(c->ag->loop, &c->timer, loop_now_ms(c->ag->loop) + c->wait_ms, retry_fired, c);
+    loop_timer_set(c->a->o.loop, &c->timer, loop_now_ms(c->a->o.loop) + c->wait_ms, retry_fired, c);
 }
 
 /* Tells the program that waits at the gate to exit with the reason why. */
@@ -279,7 +279,7 @@ static int check_ports(const struct attached_container *c, struct err *e)
     Skep__EndpointSpec ports = SKEP__ENDPOINT_SPEC__INIT;
     const struct attached_container *o;
 
-    DL_FOREACH(c->ag->attached.containers, o)
+    DL_FOREACH(c->a->containers, o)
     {
         for (size_t i = 0; o != c && o->done && i < o->to.port_count; i++)
             for (size_t k = 0; k < c->to.port_count; k++)
@@ -291,13 +291,13 @@ static int check_ports(const struct attached_container *c, struct err *e)
     }
     ports.ports = c->to.ports;
     ports.n_ports = c->to.port_count;
-    return net_ports_free(c->ag->networks.net, &ports, e);
+    return net_ports_free(networks_net(c->a->o.networks), &ports, e);
 }
 
 static void tell_nameservers(const struct attached_container *c, const struct net_task *t)
 {
     struct ip servers[NET_NAMESERVERS_MAX];
-    size_t count = net_nameservers(c->ag->networks.net, t, servers);
+    size_t count = net_nameservers(networks_net(c->a->o.networks), t, servers);
     struct err e = { 0 };
 
     if (count > 0 && c->place.hosts_path != NULL && c->place.hosts_path[0] == '/' &&
@@ -314,13 +314,13 @@ static int join_networks(struct attached_container *c, struct err *e)
                                 .nameservers = c->to.nameservers,
                                 .nameserver_count = c->to.nameserver_count };
 
-    if (c->ag->networks.net == NULL)
+    if (networks_net(c->a->o.networks) == NULL)
         return err_set(e, ERR_UNSUPPORTED, "this node has no overlay networks: %s",
-                       c->ag->networks.why);
+                       networks_error(c->a->o.networks));
     if (c->leaves)
-        net_detach(c->ag->networks.net, c->id);
+        net_detach(networks_net(c->a->o.networks), c->id);
     c->leaves = false;
-    int rc = net_attach(c->ag->networks.net, &t, c->pid, e);
+    int rc = net_attach(networks_net(c->a->o.networks), &t, c->pid, e);
     if (rc == 0)
         tell_nameservers(c, &t);
     return rc;
@@ -330,8 +330,8 @@ static int open_gate(struct attached_container *c, int gate_fd, struct err *e)
 {
     static const char go = GATE_GO;
 
-    attach_add_hosts(&c->place, c->given->networks[0], c->id);
-    if (files_gate_mark(c->ag->attached.dir, c->id, c->run, e) < 0)
+    files_add_hosts(&c->place, c->given->networks[0], c->id);
+    if (files_gate_mark(c->a->dir, c->id, c->run, e) < 0)
         return -ERR_UNAVAILABLE;
     return write(gate_fd, &go, 1) == 1 ? 0 : -ERR_UNAVAILABLE;
 }
@@ -345,8 +345,8 @@ static void step(struct attached_container *c)
 
     if (!c->running || c->foreign || c->pid == 0 || c->done || c->given == NULL)
         return;
-    bool waits = files_gate_open(c->ag->attached.dir, c->id, &fd, &e) == 0;
-    bool passed = !waits && files_gate_marked(c->ag->attached.dir, c->id, c->run);
+    bool waits = files_gate_open(c->a->dir, c->id, &fd, &e) == 0;
+    bool passed = !waits && files_gate_marked(c->a->dir, c->id, c->run);
     if (!waits && !passed) {
         retry(c);
         return;
@@ -356,7 +356,7 @@ static void step(struct attached_container *c)
             refuse(c, fd, c->given->error);
         return;
     }
-    int rc = waits && c->ag->networks.net != NULL ? check_ports(c, &e) : 0;
+    int rc = waits && networks_net(c->a->o.networks) != NULL ? check_ports(c, &e) : 0;
     if (rc == 0)
         rc = join_networks(c, &e);
     if (rc == 0 && waits)
@@ -375,11 +375,11 @@ static void step(struct attached_container *c)
     }
 }
 
-void attached_networks_changed(struct agent *ag)
+void attached_networks_changed(struct attached *a)
 {
     struct attached_container *c;
 
-    DL_FOREACH(ag->attached.containers, c)
+    DL_FOREACH(a->containers, c)
     {
         step(c);
     }
@@ -390,7 +390,7 @@ void attached_networks_changed(struct agent *ag)
 static void inspected(void *ctx, const struct engine_response *r)
 {
     struct attached_container *c = ctx;
-    CLEANUP_FREE char *dir = xasprintf("%s/%s/" CONTAINER_GATE_DIR, c->ag->attached.dir, c->id);
+    CLEANUP_FREE char *dir = xasprintf("%s/%s/" CONTAINER_GATE_DIR, c->a->dir, c->id);
     struct container_identity identity;
     struct container_facts facts = { 0 };
     struct err e = { 0 };
@@ -403,7 +403,7 @@ static void inspected(void *ctx, const struct engine_response *r)
     free(facts.ports);
     if (facts.phase != CONTAINER_RUNNING || facts.pid <= 0)
         return; /* an engine event reports the exit */
-    c->look = false;
+    c->stale = false;
     c->foreign = !container_parse_gate(r, dir, &run);
     if (c->foreign || (c->pid == facts.pid && c->run == run))
         return;
@@ -416,41 +416,41 @@ static void inspected(void *ctx, const struct engine_response *r)
     step(c);
 }
 
-static void look(struct attached_container *c)
+static void inspect_if_stale(struct attached_container *c)
 {
     struct docker_reply to = { inspected, c };
 
-    if (c->running && c->look && c->call == NULL)
-        c->call = container_inspect(c->ag->engine, c->container_id, to, NULL);
+    if (c->running && c->stale && c->call == NULL)
+        c->call = container_inspect(c->a->o.engine, c->container_id, to, NULL);
 }
 
-void attached_listed(struct agent *ag)
+void attached_listed(struct attached *a)
 {
     struct attached_container *c, *next;
     bool changed = false;
 
-    DL_FOREACH(ag->attached.containers, c)
+    DL_FOREACH(a->containers, c)
     {
         c->listed = false;
     }
-    for (size_t i = 0; i < ag->watch.found_count; i++) {
-        const struct container_entry *from = &ag->watch.found[i];
+    for (size_t i = 0; i < a->engine_state->found_count; i++) {
+        const struct container_entry *from = &a->engine_state->found[i];
         bool running = from->phase == CONTAINER_RUNNING;
 
         if (from->attached[0] == '\0')
             continue;
-        c = find(ag, from->id);
+        c = find(a, from->id);
         if (c == NULL)
-            c = container_new(ag, from);
+            c = container_new(a, from);
         c->listed = true;
         changed = changed || c->running != running;
         if (c->running && !running)
             stopped(c);
-        c->look = c->look || (running && !c->running);
+        c->stale = c->stale || (running && !c->running);
         c->running = running;
-        look(c);
+        inspect_if_stale(c);
     }
-    DL_FOREACH_SAFE(ag->attached.containers, c, next)
+    DL_FOREACH_SAFE(a->containers, c, next)
     {
         if (c->listed)
             continue;
@@ -458,35 +458,35 @@ void attached_listed(struct agent *ag)
         stopped(c);
         container_free(c);
     }
-    fresh_drop_old(ag, loop_now_ms(ag->loop));
-    files_sweep(ag->attached.dir, keep, ag);
-    if (changed || ag->attached.owing)
-        tell(ag);
+    fresh_drop_old(a, loop_now_ms(a->o.loop));
+    files_sweep(a->dir, keep, a);
+    if (changed || a->owing)
+        tell(a);
 }
 
-void attached_learn(struct agent *ag, const struct container_entry *from)
+void attached_learn(struct attached *a, const struct container_entry *from)
 {
-    if (find(ag, from->id) == NULL)
-        (void)container_new(ag, from);
+    if (find(a, from->id) == NULL)
+        (void)container_new(a, from);
 }
 
-int attached_connect(struct agent *ag, const char *ref, const Skep__NetworkHead *h,
+int attached_connect(struct attached *a, const char *ref, const Skep__NetworkHead *h,
                      const json_t *endpoint, struct err *e)
 {
-    struct attached_container *c = find_ref(ag, ref, strlen(ref));
+    struct attached_container *c = find_ref(a, ref, strlen(ref));
     char *label = c != NULL ? attached_join(c->label, h, endpoint) : NULL;
 
     if (label == NULL)
         return err_set(e, ERR_NOT_FOUND, "No such container: %.80s", ref);
     if (change_label(c, label, e) < 0)
         return -e->code;
-    tell(ag);
+    tell(a);
     return 0;
 }
 
-int attached_disconnect(struct agent *ag, const char *ref, const char *network, struct err *e)
+int attached_disconnect(struct attached *a, const char *ref, const char *network, struct err *e)
 {
-    struct attached_container *c = find_ref(ag, ref, strlen(ref));
+    struct attached_container *c = find_ref(a, ref, strlen(ref));
     char *label = c != NULL ? attached_leave(c->label, network) : NULL;
 
     if (label == NULL)
@@ -501,19 +501,19 @@ int attached_disconnect(struct agent *ag, const char *ref, const char *network, 
     if (change_label(c, label, e) < 0)
         return -e->code;
     c->leaves = true;
-    tell(ag);
+    tell(a);
     return 0;
 }
 
-void attached_hint(struct agent *ag, const char *container_id)
+void attached_hint(struct attached *a, const char *container_id)
 {
     struct attached_container *c;
 
-    DL_FOREACH(ag->attached.containers, c)
+    DL_FOREACH(a->containers, c)
     {
-        c->look = c->look || container_id == NULL || strcmp(c->container_id, container_id) == 0;
+        c->stale = c->stale || container_id == NULL || strcmp(c->container_id, container_id) == 0;
     }
-    watch_list(ag);
+    watch_list(a->o.watch);
 }
 
 /* ---- what the managers say ---- */
@@ -524,21 +524,19 @@ static void tell_fired(void *ctx, uint64_t now_ms)
     tell(ctx);
 }
 
-static void tell_later(struct agent *ag)
+static void tell_later(struct attached *a)
 {
-    struct attached *a = &ag->attached;
-
     a->wait_ms = MIN(MAX(2 * a->wait_ms, (uint32_t)WAIT_MS_FIRST), (uint32_t)WAIT_MS_MAX);
-    loop_timer_set(ag->loop, &a->timer, loop_now_ms(ag->loop) + a->wait_ms, tell_fired, ag);
+    loop_timer_set(a->o.loop, &a->timer, loop_now_ms(a->o.loop) + a->wait_ms, tell_fired, a);
 }
 
 /* Applies the managers' status of one container. Returns true when it has no networks yet, so that
  * the managers must be asked again. */
-static bool take_status(struct agent *ag, const Skep__AttachedStatus *status)
+static bool take_status(struct attached *a, const Skep__AttachedStatus *status)
 {
     struct attached_container *c;
 
-    DL_FOREACH(ag->attached.containers, c)
+    DL_FOREACH(a->containers, c)
     {
         if (strcmp(c->id, status->task_id) != 0 || !c->running || c->foreign)
             continue;
@@ -555,8 +553,7 @@ static bool take_status(struct agent *ag, const Skep__AttachedStatus *status)
 
 static void told(void *ctx, int rc, const Skep__Response *response, const struct err *e)
 {
-    struct agent *ag = ctx;
-    struct attached *a = &ag->attached;
+    struct attached *a = ctx;
     ProtobufCMessage *m = NULL;
     bool wait = false;
 
@@ -568,19 +565,19 @@ static void told(void *ctx, int rc, const Skep__Response *response, const struct
     if (rc < 0) {
         log_debug("attached.tell", "error=\"%s\"", err_message(e, rc));
         if (rc != -ERR_UNSUPPORTED) /* older managers do not know attached containers */
-            tell_later(ag);
+            tell_later(a);
         return;
     }
     const Skep__AttachResponse *answer = (const Skep__AttachResponse *)m;
 
     for (size_t i = 0; i < answer->n_containers; i++)
-        wait = take_status(ag, answer->containers[i]) || wait;
+        wait = take_status(a, answer->containers[i]) || wait;
     a->owing = answer->n_containers > 0;
     message_free(m);
     if (a->again)
-        tell(ag);
+        tell(a);
     else if (wait)
-        tell_later(ag);
+        tell_later(a);
     else
         a->wait_ms = 0;
 }
@@ -600,9 +597,8 @@ static Skep__AttachedContainer *describe(struct attached_container *c, struct ar
     return m;
 }
 
-static void tell(struct agent *ag)
+static void tell(struct attached *a)
 {
-    struct attached *a = &ag->attached;
     Skep__AttachRequest m = SKEP__ATTACH_REQUEST__INIT;
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_ATTACH,
                              .body = &m.base,
@@ -612,9 +608,9 @@ static void tell(struct agent *ag)
     size_t count = 0;
 
     a->again = a->telling;
-    if (a->telling || !ag->watch.listed)
+    if (a->telling || !a->engine_state->listed)
         return;
-    loop_timer_cancel(ag->loop, &a->timer);
+    loop_timer_cancel(a->o.loop, &a->timer);
     DL_COUNT(a->containers, c, count);
     m.containers = arena_array(&arena, count + 1, sizeof(*m.containers));
     DL_FOREACH(a->containers, c)
@@ -622,31 +618,30 @@ static void tell(struct agent *ag)
         if (c->running && !c->foreign)
             m.containers[m.n_containers++] = describe(c, &arena);
     }
-    m.session_id = ag->link.session.id;
+    m.session_id = link_session_id(a->o.link);
     a->owing = true;
-    a->epoch = ag->link.connection.epoch;
-    a->telling = link_call(ag, &r, told, ag, NULL) == 0;
+    a->epoch = link_epoch(a->o.link);
+    a->telling = link_call(a->o.link, &r, told, a, NULL) == 0;
     if (!a->telling)
         a->epoch = 0; /* no session: the next one sends the list */
 }
 
-void attached_session(struct agent *ag)
+void attached_session(struct attached *a)
 {
-    if (ag->attached.owing && ag->attached.epoch != ag->link.connection.epoch)
-        tell(ag);
+    if (a->owing && a->epoch != link_epoch(a->o.link))
+        tell(a);
 }
 
-void attached_turn_away(struct agent *ag)
+void attached_turn_away(struct attached *a)
 {
     static const char why[] = "this host is in no swarm, so the container has no networks there";
-    DIR *d = opendir(ag->attached.dir);
+    DIR *d = opendir(a->dir);
 
     for (struct dirent *entry; d != NULL && (entry = readdir(d)) != NULL;) {
         CLEANUP_CLOSE int fd = -1;
         char text[1 + sizeof(why)];
 
-        if (!id_valid(entry->d_name) ||
-            files_gate_open(ag->attached.dir, entry->d_name, &fd, NULL) < 0)
+        if (!id_valid(entry->d_name) || files_gate_open(a->dir, entry->d_name, &fd, NULL) < 0)
             continue;
         plain_format(text, sizeof(text), "%c%s", GATE_STOP, why);
         if (write(fd, text, strlen(text)) > 0)
@@ -672,32 +667,41 @@ static bool has_any(const char *dir)
     return any;
 }
 
-int attached_start(struct agent *ag, struct err *e)
+struct attached *attached_new(const struct attached_options *o, struct err *e)
 {
-    struct attached *a = &ag->attached;
+    struct attached *a = xcalloc(1, sizeof(*a));
 
-    a->dir = xasprintf("%s/attached", ag->o.state_dir);
-    if (mkdir(a->dir, 0700) < 0 && errno != EEXIST)
-        return err_errno(e, errno, "mkdir %s", a->dir);
+    a->o = *o;
+    a->engine_state = watch_state(o->watch);
+    prng_init(&a->prng, random_u64());
+    a->dir = xasprintf("%s/attached", o->state_dir);
+    if (mkdir(a->dir, 0700) < 0 && errno != EEXIST) {
+        (void)err_errno(e, errno, "mkdir %s", a->dir);
+        attached_free(a);
+        return NULL;
+    }
     a->owing = has_any(a->dir);
-    return 0;
+    return a;
 }
 
-void attached_drop(struct agent *ag)
+void attached_drop(struct attached *a)
 {
     struct attached_container *c, *next;
 
-    DL_FOREACH_SAFE(ag->attached.containers, c, next)
+    DL_FOREACH_SAFE(a->containers, c, next)
     {
         container_free(c);
     }
-    ag->attached.owing = false;
+    a->owing = false;
 }
 
-void attached_stop(struct agent *ag)
+void attached_free(struct attached *a)
 {
-    attached_drop(ag);
-    fresh_drop_old(ag, UINT64_MAX);
-    loop_timer_cancel(ag->loop, &ag->attached.timer);
-    free(ag->attached.dir);
+    if (a == NULL)
+        return;
+    attached_drop(a);
+    fresh_drop_old(a, UINT64_MAX);
+    loop_timer_cancel(a->o.loop, &a->timer);
+    free(a->dir);
+    free(a);
 }

@@ -1,7 +1,7 @@
 /* Handles operators' POST /containers/create. A request that names an attachable network of the
  * cluster is rewritten so that the container waits at the entrypoint gate (worker/attached.h). All
  * others go to the engine unchanged. */
-#include "agentd/attached/attached_create.h"
+#include "agentd/attached/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "agentd/docker/image.h"
 #include "agentd/docker/json.h"
 #include "agentd/docker/network.h"
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 #include "agentd/worker/image.h"
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
@@ -18,7 +18,7 @@
 enum { ASK_MS_MAX = 10 * 1000 };
 
 struct attached_create {
-    struct agent *ag;
+    struct attached *a;
     struct attached_reply to;
     char *network;        /* the network to connect an existing container to */
     const char *connects; /* that container; borrowed from body; NULL for a create */
@@ -28,7 +28,7 @@ struct attached_create {
     struct buf text;
     json_t *body;
     const char *names[ATTACHED_NETWORKS_MAX]; /* borrowed from body */
-    size_t name_count, looked;
+    size_t name_count, inspected;
     struct engine_call *call;
     bool asking, dropped; /* a call to the managers is in flight; free this when it ends */
     Skep__AttachableResponse *networks;
@@ -38,7 +38,7 @@ struct attached_create {
 
 static void destroy(struct attached_create *c)
 {
-    loop_timer_cancel(c->ag->loop, &c->timer);
+    loop_timer_cancel(c->a->o.loop, &c->timer);
     engine_call_cancel(c->call);
     json_decref(c->body);
     message_free(c->networks != NULL ? &c->networks->base : NULL);
@@ -77,7 +77,7 @@ static void end_fired(void *ctx, uint64_t now_ms)
 
 static void end(struct attached_create *c)
 {
-    loop_timer_set(c->ag->loop, &c->timer, 0, end_fired, c);
+    loop_timer_set(c->a->o.loop, &c->timer, 0, end_fired, c);
 }
 
 static void fail(struct attached_create *c, int rc, const struct err *e)
@@ -92,34 +92,34 @@ static void fail(struct attached_create *c, int rc, const struct err *e)
 
 static int make_body(struct attached_create *c, const struct image_config *image, struct err *e)
 {
-    const struct id id = id_from_prng(&c->ag->link.prng);
-    CLEANUP_FREE char *gate_dir = xasprintf("%s/%s/" CONTAINER_GATE_DIR, c->ag->attached.dir, id.s);
+    const struct id id = id_from_prng(&c->a->prng);
+    CLEANUP_FREE char *gate_dir = xasprintf("%s/%s/" CONTAINER_GATE_DIR, c->a->dir, id.s);
     const char *options[NET_DNS_OPTIONS_MAX];
     const struct container_overlay overlay = {
-        .gate_program = c->ag->networks.gate_program,
+        .gate_program = networks_gate_program(c->a->o.networks),
         .entrypoint = image->entrypoint,
         .entrypoint_count = image->entrypoint_count,
         .cmd = image->cmd,
         .cmd_count = image->cmd_count,
         .dns_options = options,
-        .dns_option_count = net_dns_options(c->ag->networks.net, options),
+        .dns_option_count = net_dns_options(networks_net(c->a->o.networks), options),
     };
-    const struct attached_node n = { .cluster_id = c->ag->cluster_id.s,
-                                     .node_id = c->ag->node_id.s,
+    const struct attached_node n = { .cluster_id = c->a->o.ids->cluster.s,
+                                     .node_id = c->a->o.ids->node.s,
                                      .task_id = id.s,
                                      .gate_dir = gate_dir,
                                      .exposed = image->exposed,
                                      .exposed_count = image->exposed_count,
-                                     .chance = (uint16_t)prng_next(&c->ag->link.prng),
+                                     .chance = (uint16_t)prng_next(&c->a->prng),
                                      .overlay = &overlay };
     const struct container_plan gate = { .gate = true };
     int rc = attached_plan(c->body, c->networks, &n, e);
 
     if (rc == 0)
-        rc = files_write(c->ag->attached.dir, id.s, &gate, NULL, e);
+        rc = files_write(c->a->dir, id.s, &gate, NULL, e);
     if (rc < 0)
         return rc;
-    attached_expect(c->ag, id.s);
+    attached_expect(c->a, id.s);
     c->planned = true;
     CLEANUP_FREE char *text = json_dumps(c->body, JSON_COMPACT);
     buf_clear(&c->text);
@@ -130,7 +130,7 @@ static int make_body(struct attached_create *c, const struct image_config *image
 
 /* Rewrites the body once the image is inspected. If the image is missing, the engine gets the
  * original request and reports that: clients then pull the image and try again. */
-static void image_looked(void *ctx, const struct engine_response *r)
+static void image_inspected(void *ctx, const struct engine_response *r)
 {
     struct attached_create *c = ctx;
     struct image_config image = { 0 };
@@ -150,7 +150,7 @@ static void image_looked(void *ctx, const struct engine_response *r)
         end(c);
 }
 
-static void look_at_image(struct attached_create *c)
+static void inspect_image(struct attached_create *c)
 {
     const char *image = docker_json_str(c->body, "Image");
     char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
@@ -162,7 +162,7 @@ static void look_at_image(struct attached_create *c)
         return;
     }
     image_ref_full(image, &ref, full, sizeof(full));
-    c->call = image_inspect(c->ag->engine, full, (struct docker_reply){ image_looked, c }, &e);
+    c->call = image_inspect(c->a->o.engine, full, (struct docker_reply){ image_inspected, c }, &e);
     if (c->call == NULL)
         fail(c, -e.code, &e);
 }
@@ -172,7 +172,7 @@ static void look_at_image(struct attached_create *c)
 static void connect(struct attached_create *c)
 {
     struct err e = { 0 };
-    int rc = attached_connect(c->ag, c->connects, c->networks->networks[0],
+    int rc = attached_connect(c->a, c->connects, c->networks->networks[0],
                               json_object_get(c->body, "EndpointConfig"), &e);
 
     c->answered = true;
@@ -211,7 +211,7 @@ static void answered(void *ctx, int rc, const Skep__Response *response, const st
     else if (c->connects != NULL)
         connect(c);
     else
-        look_at_image(c);
+        inspect_image(c);
 }
 
 static void ask_managers(struct attached_create *c)
@@ -225,14 +225,14 @@ static void ask_managers(struct attached_create *c)
     m.networks = (char **)c->names;
     m.n_networks = c->name_count;
     c->asking = true;
-    int rc = link_call(c->ag, &r, answered, c, &e);
+    int rc = link_call(c->a->o.link, &r, answered, c, &e);
     if (rc < 0) {
         c->asking = false;
         fail(c, rc, &e);
     }
 }
 
-static void look_at_next(struct attached_create *c);
+static void inspect_next(struct attached_create *c);
 
 /* Returns whether a network belongs to a Docker Swarm on the same hosts, from which stacks migrate.
  * The cluster's network of the same name takes precedence; without one, the engine uses its own. */
@@ -245,7 +245,7 @@ static bool is_of_docker_swarm(const struct engine_response *r)
     return swarm;
 }
 
-static void network_looked(void *ctx, const struct engine_response *r)
+static void network_inspected(void *ctx, const struct engine_response *r)
 {
     struct attached_create *c = ctx;
 
@@ -253,21 +253,21 @@ static void network_looked(void *ctx, const struct engine_response *r)
     if (r->rc < 0)
         fail(c, r->rc, &r->err);
     else if (r->status == 404 || is_of_docker_swarm(r))
-        look_at_next(c);
+        inspect_next(c);
     else
         end(c); /* one of the engine's own networks */
 }
 
-static void look_at_next(struct attached_create *c)
+static void inspect_next(struct attached_create *c)
 {
     struct err e = { 0 };
 
-    if (c->looked == c->name_count) {
+    if (c->inspected == c->name_count) {
         ask_managers(c);
         return;
     }
-    c->call = engine_network_inspect(c->ag->engine, c->names[c->looked++],
-                                     (struct docker_reply){ network_looked, c }, &e);
+    c->call = engine_network_inspect(c->a->o.engine, c->names[c->inspected++],
+                                     (struct docker_reply){ network_inspected, c }, &e);
     if (c->call == NULL)
         fail(c, -e.code, &e);
 }
@@ -279,12 +279,12 @@ void attached_create_limit(struct attached_create *c, const struct err *refusal)
     c->refusal = *refusal;
 }
 
-static struct attached_create *start(struct agent *ag, const struct buf *body,
+static struct attached_create *start(struct attached *a, const struct buf *body,
                                      const struct attached_reply *to)
 {
     struct attached_create *c = xcalloc(1, sizeof(*c));
 
-    c->ag = ag;
+    c->a = a;
     c->to = *to;
     buf_init(&c->text, 2 * ATTACHED_BODY_BYTES_MAX);
     ASSERT(buf_append(&c->text, body->data, body->size) == 0); /* body is at most half the limit */
@@ -292,23 +292,23 @@ static struct attached_create *start(struct agent *ag, const struct buf *body,
     return c;
 }
 
-struct attached_create *attached_create_start(struct agent *ag, const struct buf *body,
+struct attached_create *attached_create_start(struct attached *a, const struct buf *body,
                                               const struct attached_reply *to)
 {
-    struct attached_create *c = start(ag, body, to);
+    struct attached_create *c = start(a, body, to);
 
     c->name_count = attached_networks(c->body, c->names);
-    if (c->name_count == 0 || ag->networks.net == NULL || ag->membership.identity == NULL)
+    if (c->name_count == 0 || networks_net(a->o.networks) == NULL || !a->o.ids->member)
         end(c);
     else
-        look_at_next(c);
+        inspect_next(c);
     return c;
 }
 
 static void disconnect(struct attached_create *c)
 {
     struct err e = { 0 };
-    int rc = attached_disconnect(c->ag, c->connects, c->network, &e);
+    int rc = attached_disconnect(c->a, c->connects, c->network, &e);
 
     c->answered = true;
     if (rc < 0)
@@ -318,7 +318,7 @@ static void disconnect(struct attached_create *c)
 }
 
 /* Learns the container from the engine: the agent may not have heard of its creation yet. */
-static void container_looked(void *ctx, const struct engine_response *r)
+static void container_inspected(void *ctx, const struct engine_response *r)
 {
     struct attached_create *c = ctx;
     struct container_entry *found = NULL;
@@ -329,28 +329,28 @@ static void container_looked(void *ctx, const struct engine_response *r)
     } else if (r->status != 200 || !container_parse_attached(r, &found)) {
         end(c); /* not an attached container: the engine handles the request */
     } else {
-        attached_learn(c->ag, found);
+        attached_learn(c->a, found);
         container_entries_free(found, 1);
         if (c->leaves)
             disconnect(c);
         else
-            look_at_next(c);
+            inspect_next(c);
     }
 }
 
-struct attached_create *attached_connect_start(struct agent *ag, const char *network, bool leave,
+struct attached_create *attached_connect_start(struct attached *a, const char *network, bool leave,
                                                const struct buf *body,
                                                const struct attached_reply *to)
 {
-    struct attached_create *c = start(ag, body, to);
+    struct attached_create *c = start(a, body, to);
     struct err e = { 0 };
 
     c->network = xstrdup(network);
     c->names[c->name_count++] = c->network;
     c->connects = docker_json_str(c->body, "Container");
     c->leaves = leave;
-    c->call = container_inspect(ag->engine, c->connects,
-                                (struct docker_reply){ container_looked, c }, &e);
+    c->call = container_inspect(a->o.engine, c->connects,
+                                (struct docker_reply){ container_inspected, c }, &e);
     if (c->call == NULL)
         fail(c, -e.code, &e);
     return c;

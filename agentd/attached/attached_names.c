@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agentd/attached/attached_create.h"
+#include "agentd/attached/internal.h"
 #include "common/ip.h"
 
 enum { RESOLV_CONF_BYTES_MAX = 64 << 10 };

@@ -1,4 +1,5 @@
-#include "agentd/attached/attached_start.h"
+/* Follows the start of a container in attachable networks, and reports whether its program runs. */
+#include "agentd/attached/internal.h"
 
 #include <errno.h>
 #include <string.h>
@@ -6,13 +7,13 @@
 #include <unistd.h>
 
 #include "agentd/docker/container.h"
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 #include "agentd/worker/gate.h"
 
 enum { START_MS_MAX = 20 * 1000 }; /* Docker's wait for a network; a later start is possible */
 
 struct attached_start {
-    struct agent *ag;
+    struct attached *a;
     const struct attached_start_ops *ops;
     void *ctx;
     struct engine_call *call;
@@ -27,9 +28,9 @@ void attached_start_free(struct attached_start *s)
     if (s == NULL)
         return;
     engine_call_cancel(s->call);
-    loop_timer_cancel(s->ag->loop, &s->timer);
+    loop_timer_cancel(s->a->o.loop, &s->timer);
     if (s->result_fd >= 0) {
-        loop_unwatch_fd(s->ag->loop, s->result_fd);
+        loop_unwatch_fd(s->a->o.loop, s->result_fd);
         (void)close(s->result_fd);
     }
     free(s);
@@ -73,14 +74,14 @@ static void result_ready(void *ctx, int fd, uint32_t events)
 
 /* Opens the gate's result pipe before the engine starts the container, so that no result is
  * missed. */
-static void looked(void *ctx, const struct engine_response *r)
+static void inspected(void *ctx, const struct engine_response *r)
 {
     struct attached_start *s = ctx;
     struct container_entry *found = NULL;
 
     s->call = NULL;
     if (r->rc == 0 && r->status == 200 && container_parse_attached(r, &found)) {
-        int rc = files_gate_result(s->ag->attached.dir, found->attached, &s->result_fd, NULL);
+        int rc = files_gate_result(s->a->dir, found->attached, &s->result_fd, NULL);
 
         (void)rc; /* without the pipe, the start does not wait for the program */
         container_entries_free(found, 1);
@@ -91,23 +92,23 @@ static void looked(void *ctx, const struct engine_response *r)
 void attached_start_wait(struct attached_start *s)
 {
     bool watched = s->result_fd >= 0 &&
-                   loop_watch_fd(s->ag->loop, s->result_fd, EPOLLIN, result_ready, s) == 0;
+                   loop_watch_fd(s->a->o.loop, s->result_fd, EPOLLIN, result_ready, s) == 0;
 
-    loop_timer_set(s->ag->loop, &s->timer, watched ? loop_now_ms(s->ag->loop) + START_MS_MAX : 0,
+    loop_timer_set(s->a->o.loop, &s->timer, watched ? loop_now_ms(s->a->o.loop) + START_MS_MAX : 0,
                    waited, s);
 }
 
-struct attached_start *attached_start_new(struct agent *ag, const char *ref,
+struct attached_start *attached_start_new(struct attached *a, const char *ref,
                                           const struct attached_start_ops *ops, void *ctx)
 {
     struct attached_start *s = xcalloc(1, sizeof(*s));
 
-    s->ag = ag;
+    s->a = a;
     s->ops = ops;
     s->ctx = ctx;
     s->result_fd = -1;
-    s->call = container_inspect(ag->engine, ref, (struct docker_reply){ looked, s }, NULL);
+    s->call = container_inspect(a->o.engine, ref, (struct docker_reply){ inspected, s }, NULL);
     if (s->call == NULL)
-        loop_timer_set(ag->loop, &s->timer, 0, ready_fired, s);
+        loop_timer_set(a->o.loop, &s->timer, 0, ready_fired, s);
     return s;
 }

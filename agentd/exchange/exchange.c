@@ -1,18 +1,19 @@
 /* Connects to the managers that carry calls to this host's engine, and polls them for calls. The
- * leader names these managers in its answers to the logs query. A connection stays open while there
- * are calls, and a while longer. */
-#include "agentd/exchange/exchange.h"
+ * leader names these managers in its answers to the long poll for logs. A connection stays open
+ * while there are calls, and a while longer. */
+#include "agentd/exchange/internal.h"
 
 #include <string.h>
 #include <utlist.h>
 
 #include "agentd/worker/plain.h"
+#include "agentd/worker/remotes.h"
 #include "common/log.h"
 #include "common/message.h"
 
 struct exchange_link {
     struct exchange_link *prev, *next;
-    struct agent *ag;
+    struct exchange *x;
     char address[REMOTES_ADDRESS_BYTES_MAX];
     struct rpc_client *client;
     struct link_item *calls;
@@ -26,17 +27,17 @@ struct link_item {
     struct exchange_call *call;
 };
 
-static void attend(struct exchange_link *l);
+static void send_keepalive(struct exchange_link *l);
 
-static void link_free(struct exchange_link *l)
+static void close_link(struct exchange_link *l)
 {
     struct link_item *i, *next;
 
-    DL_DELETE(l->ag->exchange.links, l);
+    DL_DELETE(l->x->links, l);
     DL_FOREACH_SAFE(l->calls, i, next)
     {
         exchange_call_free(i->call);
-        l->ag->exchange.call_count--;
+        l->x->call_count--;
         free(i);
     }
     rpc_client_free(l->client); /* cancels the RPCs in flight */
@@ -48,15 +49,15 @@ static void on_call_done(void *ctx)
     struct link_item *i = ctx;
 
     DL_DELETE(i->link->calls, i);
-    i->link->ag->exchange.call_count--;
-    i->link->busy_ms = loop_now_ms(i->link->ag->loop);
+    i->link->x->call_count--;
+    i->link->busy_ms = loop_now_ms(i->link->x->o.loop);
     free(i);
 }
 
 static void take_offer(struct exchange_link *l, const Skep__ExchangeOffer *o)
 {
     struct exchange_call_options co = {
-        .ag = l->ag, .client = l->client, .offer = o, .done = on_call_done
+        .x = l->x, .client = l->client, .offer = o, .done = on_call_done
     };
     struct link_item *i;
 
@@ -71,19 +72,19 @@ static void take_offer(struct exchange_link *l, const Skep__ExchangeOffer *o)
     i->link = l;
     memcpy(i->id, o->exchange_id, sizeof(i->id));
     DL_APPEND(l->calls, i);
-    l->ag->exchange.call_count++;
-    co.full = l->ag->exchange.call_count > EXCHANGE_CALLS_MAX;
+    l->x->call_count++;
+    co.full = l->x->call_count > EXCHANGE_CALLS_MAX;
     co.ctx = i;
     i->call = exchange_call_start(&co);
     log_debug("exchange", "manager=%s method=%s path=%s", l->address, o->request->method,
               o->request->path);
 }
 
-static void on_attended(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+static void on_keepalive(void *ctx, int rc, const Skep__Response *response, const struct err *e)
 {
     struct exchange_link *l = ctx;
     ProtobufCMessage *m = NULL;
-    uint64_t now_ms = loop_now_ms(l->ag->loop);
+    uint64_t now_ms = loop_now_ms(l->x->o.loop);
 
     if (rc == -ERR_CANCELED)
         return; /* l is being freed */
@@ -91,7 +92,7 @@ static void on_attended(void *ctx, int rc, const Skep__Response *response, const
         rc = rpc_decode(&response->body, &skep__exchange_attend_response__descriptor, &m, NULL);
     if (rc < 0 && rc != -ERR_STALE) {
         log_debug("exchange.attend", "manager=%s error=\"%s\"", l->address, err_message(e, rc));
-        link_free(l);
+        close_link(l);
         return;
     }
     const Skep__ExchangeAttendResponse *r = (const Skep__ExchangeAttendResponse *)m;
@@ -102,33 +103,29 @@ static void on_attended(void *ctx, int rc, const Skep__Response *response, const
     if (l->calls != NULL)
         l->busy_ms = now_ms;
     if (now_ms - l->busy_ms > EXCHANGE_IDLE_MS)
-        link_free(l);
+        close_link(l);
     else
-        attend(l);
+        send_keepalive(l);
 }
 
-static void attend(struct exchange_link *l)
+static void send_keepalive(struct exchange_link *l)
 {
     Skep__ExchangeAttendRequest m = SKEP__EXCHANGE_ATTEND_REQUEST__INIT;
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_EXCHANGE_ATTEND,
                              .body = &m.base,
-                             .deadline_ms = 2 * EXCHANGE_ATTEND_MS };
+                             .deadline_ms = 2 * EXCHANGE_KEEPALIVE_MS };
 
-    m.wait_ms = EXCHANGE_ATTEND_MS;
-    if (rpc_call_start(l->client, &r, on_attended, l, NULL) < 0)
-        link_free(l); /* the leader will name this manager again */
+    m.wait_ms = EXCHANGE_KEEPALIVE_MS;
+    if (rpc_call_start(l->client, &r, on_keepalive, l, NULL) < 0)
+        close_link(l); /* the leader will name this manager again */
 }
 
-static void link_open(struct agent *ag, const char *address)
+static void open_link(struct exchange *x, const char *address)
 {
-    char url[REMOTES_ADDRESS_BYTES_MAX + 16];
-    struct rpc_client_options o = { .url = url,
-                                    .tls = ag->membership.tls,
-                                    .server_role = TLS_ROLE_MANAGER };
     struct exchange_link *l;
     size_t count = 0;
 
-    DL_FOREACH(ag->exchange.links, l)
+    DL_FOREACH(x->links, l)
     {
         if (strcmp(l->address, address) == 0)
             return;
@@ -136,31 +133,52 @@ static void link_open(struct agent *ag, const char *address)
     }
     if (count >= EXCHANGE_LINKS_MAX || strlen(address) >= REMOTES_ADDRESS_BYTES_MAX)
         return;
-    link_url(ag, address, url, sizeof(url));
-    struct rpc_client *client = rpc_client_new(ag->rpc, &o, NULL);
+    struct rpc_client *client = membership_connect(x->o.membership, address, NULL);
     if (client == NULL)
         return; /* the leader will name this manager again */
     l = xcalloc(1, sizeof(*l));
-    l->ag = ag;
+    l->x = x;
     l->client = client;
-    l->busy_ms = loop_now_ms(ag->loop);
+    l->busy_ms = loop_now_ms(x->o.loop);
     plain_format(l->address, sizeof(l->address), "%s", address);
-    DL_APPEND(ag->exchange.links, l);
-    attend(l);
+    DL_APPEND(x->links, l);
+    send_keepalive(l);
 }
 
-void exchange_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp)
+void exchange_apply(struct exchange *x, const Skep__LogSubscriptionsResponse *resp)
 {
     for (size_t i = 0; i < resp->n_exchange_managers; i++)
-        link_open(ag, resp->exchange_managers[i]);
+        open_link(x, resp->exchange_managers[i]);
 }
 
-void exchange_drop(struct agent *ag)
+void exchange_drop(struct exchange *x)
 {
     struct exchange_link *l, *next;
 
-    DL_FOREACH_SAFE(ag->exchange.links, l, next)
+    DL_FOREACH_SAFE(x->links, l, next)
     {
-        link_free(l);
+        close_link(l);
     }
+}
+
+struct exchange *exchange_new(const struct exchange_options *o, struct err *e)
+{
+    struct exchange *x = xcalloc(1, sizeof(*x));
+
+    x->o = *o;
+    if (exchange_listener_open(x, e) < 0) {
+        exchange_destroy(x);
+        return NULL;
+    }
+    return x;
+}
+
+void exchange_destroy(struct exchange *x)
+{
+    if (x == NULL)
+        return;
+    exchange_listener_close(x);
+    exchange_drop(x);
+    engine_call_cancel(x->version_call);
+    free(x);
 }

@@ -2,52 +2,39 @@
  *
  * exchange.c connects to the managers that have such calls and hands each to exchange_engine.c,
  * which opens a connection of its own to the engine's socket for it. On a worker `ctl api` has no
- * manager to ask: its calls come through a socket of the host (exchange_door.c). Loop thread. */
+ * manager to ask: its calls come through a socket of the host (exchange_listener.c). Loop thread.
+ */
 #ifndef SKEP_AGENTD_EXCHANGE_EXCHANGE_H
 #define SKEP_AGENTD_EXCHANGE_EXCHANGE_H
 
-#include "agentd/internal.h"
-#include "common/rpc/exchange_end.h"
+#include "agentd/attached/attached.h"
+#include "agentd/docker/engine.h"
+#include "agentd/membership.h"
+#include "agentd/worker/engine_calls.h"
+#include "agentd/worker/task_table.h"
 
-enum {
-    EXCHANGE_LINKS_MAX = 16,  /* managers that carry exchanges */
-    EXCHANGE_CALLS_MAX = 512, /* concurrent calls to the engine */
-    EXCHANGE_ATTEND_MS = 3000,
-    EXCHANGE_IDLE_MS = 60 * 1000,    /* until a link without exchanges is closed */
-    EXCHANGE_ENGINE_BYTES = 1 << 20, /* buffer towards the engine: one RPC's data and a head */
-    EXCHANGE_ENGINE_READ = 64 << 10,
+struct exchange_options { /* pointers are borrowed */
+    struct loop *loop;
+    struct engine *engine;
+    struct membership *membership; /* for connections to managers */
+    struct attached *attached;
+    const struct task_table *table;
+    struct net *net; /* NULL: this host has no overlay networks */
+    const char *run_dir, *engine_socket;
+    enum engine_calls engine_calls; /* the calls that operators may make */
 };
 
-struct exchange_call_options {
-    struct agent *ag;
-    struct rpc_client *client;        /* connection to the manager, unless socket is set */
-    int socket;                       /* connection to a local program; owned; 0: none */
-    const Skep__ExchangeOffer *offer; /* borrowed */
-    bool full;                        /* too many calls are open: refuse this one */
-    void (*done)(void *ctx);          /* called when the call has ended and is freed */
-    void *ctx;
-};
-struct exchange_call;
-/* Starts the offered call to the engine. done() may run before this returns. */
-struct exchange_call *exchange_call_start(const struct exchange_call_options *o);
-/* Ends a call without done(). */
-void exchange_call_free(struct exchange_call *c);
+struct exchange;
+/* Listens on <run_dir>/agentd.sock. Returns NULL with e set if that fails. */
+struct exchange *exchange_new(const struct exchange_options *o, struct err *e);
+/* Ends all calls. NULL is allowed. */
+void exchange_destroy(struct exchange *x);
 
-/* Build the path and check the body for the API versions of this host's engine, as
- * agentd/worker/api_range.h describes (exchange_range.c). The caller frees *ret. */
-int exchange_range_path(const struct agent *ag, const Skep__ExchangeRequest *r, const char *path,
-                        char **ret, struct err *e) MUST_CHECK;
-int exchange_range_body(const struct agent *ag, struct buf *body, struct err *e) MUST_CHECK;
-/* Appends the answer for EXCHANGE_OVERLAYS_PATH (exchange_overlays.c). */
-int exchange_overlays(const struct agent *ag, struct buf *to, struct err *e) MUST_CHECK;
-
-/* Creates a filter that completes a container's stats response and writes it to end
- * (exchange_stats.c). Returns NULL when the call is not for stats. */
-struct exchange_stats *exchange_stats_new(struct agent *ag, const char *method, const char *path,
-                                          struct exchange_end *end);
-void exchange_stats_free(struct exchange_stats *s);
-void exchange_stats_feed(struct exchange_stats *s, const char *data, size_t size);
-/* Flushes the filter at the end of the response. s may be NULL. */
-void exchange_stats_finish(struct exchange_stats *s);
+/* Connects to the managers at which calls to this host's engine wait. */
+void exchange_apply(struct exchange *x, const Skep__LogSubscriptionsResponse *resp);
+/* Ends all calls that came through managers, when the identity goes. */
+void exchange_drop(struct exchange *x);
+/* Asks the engine for its oldest API version. */
+void exchange_refresh_versions(struct exchange *x);
 
 #endif

@@ -1,7 +1,7 @@
 /* Makes one call to the engine's socket: sends the request from the manager as HTTP/1.1 and returns
  * the response. A slow side stalls the other: bytes wait in two small buffers here, and then in the
  * sockets. */
-#include "agentd/exchange/exchange.h"
+#include "agentd/exchange/internal.h"
 
 #include <errno.h>
 #include <string.h>
@@ -11,8 +11,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "agentd/attached/attached_create.h"
-#include "agentd/attached/attached_start.h"
 #include "agentd/docker/http_answer.h"
 #include "agentd/worker/engine_bodies.h"
 #include "agentd/worker/engine_calls.h"
@@ -53,7 +51,7 @@ static void close_engine(struct exchange_call *c)
 {
     if (c->fd < 0)
         return;
-    loop_unwatch_fd(c->o.ag->loop, c->fd);
+    loop_unwatch_fd(c->o.x->o.loop, c->fd);
     (void)close(c->fd);
     c->fd = -1;
 }
@@ -62,7 +60,7 @@ void exchange_call_free(struct exchange_call *c)
 {
     if (c == NULL)
         return;
-    loop_timer_cancel(c->o.ag->loop, &c->start_timer);
+    loop_timer_cancel(c->o.x->o.loop, &c->start_timer);
     close_engine(c);
     attached_create_free(c->create);
     attached_start_free(c->start);
@@ -95,7 +93,7 @@ static void watch(struct exchange_call *c)
 
     if (events == c->events)
         return;
-    if (loop_watch_fd(c->o.ag->loop, c->fd, events, on_socket, c) == 0)
+    if (loop_watch_fd(c->o.x->o.loop, c->fd, events, on_socket, c) == 0)
         c->events = events;
 }
 
@@ -274,7 +272,7 @@ static const struct exchange_end_ops end_ops = { .on_read = on_read,
 static int connect_engine(struct exchange_call *c, struct err *e)
 {
     struct sockaddr_un address = { .sun_family = AF_UNIX };
-    const char *path = c->o.ag->o.engine_socket;
+    const char *path = c->o.x->o.engine_socket;
 
     if (strlen(path) >= sizeof(address.sun_path))
         return err_set(e, ERR_INVALID, "its engine's socket has too long a path");
@@ -353,7 +351,7 @@ static void collect_body(struct exchange_call *c, const Skep__ExchangeReadRespon
         exchange_end_pause(c->end, true);
         refuse_later(c);
     } else if (r->end &&
-               (!judge_body(c) || exchange_range_body(c->o.ag, &c->body, &c->refused) < 0)) {
+               (!judge_body(c) || exchange_range_body(c->o.x, &c->body, &c->refused) < 0)) {
         exchange_end_pause(c->end, true);
         refuse_later(c);
     } else if (r->end && (c->execs || c->plain)) {
@@ -361,9 +359,9 @@ static void collect_body(struct exchange_call *c, const Skep__ExchangeReadRespon
     } else if (r->end) {
         const struct attached_reply to = { on_planned, c };
 
-        c->create = c->network == NULL
-                        ? attached_create_start(c->o.ag, &c->body, &to)
-                        : attached_connect_start(c->o.ag, c->network, c->leaves, &c->body, &to);
+        c->create = c->network == NULL ? attached_create_start(c->o.x->o.attached, &c->body, &to)
+                                       : attached_connect_start(c->o.x->o.attached, c->network,
+                                                                c->leaves, &c->body, &to);
         if (c->only_attached)
             attached_create_limit(c->create, &c->refused);
     }
@@ -457,7 +455,7 @@ static void refused_fired(void *ctx, uint64_t now_ms)
 
 static void refuse_later(struct exchange_call *c)
 {
-    loop_timer_set(c->o.ag->loop, &c->start_timer, 0, refused_fired, c);
+    loop_timer_set(c->o.x->o.loop, &c->start_timer, 0, refused_fired, c);
 }
 
 /* Checks the call against the host's policy. From ENGINE_CALLS_CONTAINERS on, operators may create
@@ -465,7 +463,7 @@ static void refuse_later(struct exchange_call *c)
  * container, so its refusal is deferred. */
 static int check_policy(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
-    enum engine_calls allowed = c->o.ag->o.engine_calls;
+    enum engine_calls allowed = c->o.x->o.engine_calls;
     size_t size;
     const char *removed = engine_calls_removed(r->method, r->path, &size);
     int rc = engine_calls_check(allowed, r->method, r->path, &c->refused);
@@ -475,7 +473,9 @@ static int check_policy(struct exchange_call *c, const Skep__ExchangeRequest *r)
     if (rc != -ERR_PERMISSION || allowed < ENGINE_CALLS_CONTAINERS)
         return rc;
     c->only_attached = c->creating && !c->plain;
-    return c->only_attached || (removed != NULL && attached_is(c->o.ag, removed, size)) ? 0 : rc;
+    return c->only_attached || (removed != NULL && attached_is(c->o.x->o.attached, removed, size))
+               ? 0
+               : rc;
 }
 
 /* Notes whether the call's body has to be read here before the engine gets it. */
@@ -485,7 +485,7 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
     const char *network = engine_calls_connected(r->method, r->path, &size, &c->leaves);
 
     c->plain = strcmp(r->method, "POST") == 0 && strcmp(r->path, "/networks/create") == 0;
-    c->execs = c->o.ag->o.engine_calls < ENGINE_CALLS_ALL && engine_calls_execs(r->method, r->path);
+    c->execs = c->o.x->o.engine_calls < ENGINE_CALLS_ALL && engine_calls_execs(r->method, r->path);
     c->creating = r->has_body && (c->execs || c->plain || network != NULL ||
                                   engine_calls_creates(r->method, r->path));
     c->network = network != NULL ? xstrndup(network, size) : NULL;
@@ -494,7 +494,7 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
 /* Checks the call and writes the head of the request for the engine. */
 static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
-    CLEANUP_FREE char *allowed = engine_calls_path(c->o.ag->o.engine_calls, r->path);
+    CLEANUP_FREE char *allowed = engine_calls_path(c->o.x->o.engine_calls, r->path);
     CLEANUP_FREE char *path = NULL;
     int rc = check_policy(c, r);
 
@@ -503,7 +503,7 @@ static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
                      "%d calls to its engine are open already, its limit; try again later",
                      EXCHANGE_CALLS_MAX);
     if (rc == 0)
-        rc = exchange_range_path(c->o.ag, r, allowed, &path, &c->refused);
+        rc = exchange_range_path(c->o.x, r, allowed, &path, &c->refused);
     if (rc == 0 && put_request(c, r, path) < 0)
         rc = err_set(&c->refused, ERR_TOO_BIG, "path and headers are too long");
     return rc;
@@ -514,7 +514,7 @@ static void answer_overlays(void *ctx, uint64_t now_ms)
     struct exchange_call *c = ctx;
 
     (void)now_ms;
-    if (exchange_overlays(c->o.ag, &c->body, &c->refused) < 0) {
+    if (exchange_overlays(c->o.x, &c->body, &c->refused) < 0) {
         refuse_later(c);
         return;
     }
@@ -527,7 +527,7 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
 {
     const Skep__ExchangeRequest *r = o->offer->request;
     struct exchange_call *c = xcalloc(1, sizeof(*c));
-    struct exchange_end_options eo = { .loop = o->ag->loop,
+    struct exchange_end_options eo = { .loop = o->x->o.loop,
                                        .client = o->client,
                                        .socket = o->socket,
                                        .id = o->offer->exchange_id,
@@ -547,10 +547,10 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
     buf_init(&c->body, ATTACHED_BODY_BYTES_MAX);
     http_answer_init(&c->answer, strcmp(r->method, "HEAD") == 0, &answer_ops, c);
     c->end = exchange_end_new(&eo);
-    c->stats = exchange_stats_new(o->ag, r->method, r->path, c->end);
+    c->stats = exchange_stats_new(o->x, r->method, r->path, c->end);
     int rc = prepare(c, r);
     if (rc == 0 && o->socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0) {
-        loop_timer_set(o->ag->loop, &c->start_timer, 0, answer_overlays, c);
+        loop_timer_set(o->x->o.loop, &c->start_timer, 0, answer_overlays, c);
         return c;
     }
     started = engine_calls_started(r->method, r->path, &size);
@@ -563,7 +563,7 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
     if (started != NULL) {
         CLEANUP_FREE char *ref = xstrndup(started, size);
 
-        c->start = attached_start_new(o->ag, ref, &start_ops, c);
+        c->start = attached_start_new(o->x->o.attached, ref, &start_ops, c);
         return c;
     }
     if (c->creating) {

@@ -2,7 +2,7 @@
  * worker there is no manager to ask for them. */
 #include <string.h>
 
-#include "agentd/exchange/exchange.h"
+#include "agentd/exchange/internal.h"
 #include "agentd/netplan/tables.h"
 
 struct listing {
@@ -47,14 +47,14 @@ static void add_network(struct listing *l, const struct tables *t, const Skep__N
     }
 }
 
-int exchange_overlays(const struct agent *ag, struct buf *to, struct err *e)
+int exchange_overlays(const struct exchange *x, struct buf *to, struct err *e)
 {
-    const struct tables *t = ag->networks.net != NULL ? net_tables(ag->networks.net) : NULL;
+    const struct tables *t = x->o.net != NULL ? net_tables(x->o.net) : NULL;
     struct listing l = { .m = SKEP__NETWORKS_RESPONSE__INIT };
 
     for (const Skep__NetworkHead *h = t != NULL ? tables_network_after(t, "") : NULL; h != NULL;
          h = tables_network_after(t, h->id))
-        add_network(&l, t, h, ag->node_id.s);
+        add_network(&l, t, h, membership_ids(x->o.membership)->node.s);
     uint8_t *at = buf_reserve(to, protobuf_c_message_get_packed_size(&l.m.base) + 1);
 
     if (at != NULL)

@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "agentd/docker/json.h"
-#include "agentd/exchange/exchange.h"
+#include "agentd/exchange/internal.h"
 #include "agentd/worker/api_range.h"
 #include "common/rpc/exchange_local.h"
 
@@ -11,34 +11,34 @@ enum { VERSION_MS_MAX = 10 * 1000 };
 
 static void on_version(void *ctx, const struct engine_response *r)
 {
-    struct agent *ag = ctx;
+    struct exchange *x = ctx;
     json_t *o = r->status == 200 ? docker_json_parse(r->body, r->size, NULL) : NULL;
 
-    ag->exchange.version_call = NULL;
+    x->version_call = NULL;
     if (o != NULL)
-        ag->exchange.api_min = api_range_parse(docker_json_str(o, "MinAPIVersion"));
+        x->api_min = api_range_parse(docker_json_str(o, "MinAPIVersion"));
     json_decref(o);
 }
 
-void exchange_range_ask(struct agent *ag)
+void exchange_refresh_versions(struct exchange *x)
 {
     const struct engine_request q = { .method = "GET",
                                       .path = "/version",
                                       .deadline_ms = VERSION_MS_MAX,
                                       .done = on_version,
-                                      .ctx = ag };
+                                      .ctx = x };
     struct err e = { 0 };
 
-    if (ag->exchange.version_call == NULL)
-        ag->exchange.version_call = engine_call_start(ag->engine, &q, &e);
+    if (x->version_call == NULL)
+        x->version_call = engine_call_start(x->o.engine, &q, &e);
 }
 
-static struct api_range range_of(const struct agent *ag)
+static struct api_range range_of(const struct exchange *x)
 {
-    return (struct api_range){ ag->exchange.api_min, engine_version(ag->engine) % 100 };
+    return (struct api_range){ x->api_min, engine_version(x->o.engine) % 100 };
 }
 
-int exchange_range_path(const struct agent *ag, const Skep__ExchangeRequest *r, const char *path,
+int exchange_range_path(const struct exchange *x, const Skep__ExchangeRequest *r, const char *path,
                         char **ret, struct err *e)
 {
     unsigned asked = 0;
@@ -47,13 +47,13 @@ int exchange_range_path(const struct agent *ag, const Skep__ExchangeRequest *r, 
         if (strcasecmp(r->headers[i]->name, EXCHANGE_VERSION_HEADER) == 0)
             asked = api_range_parse(r->headers[i]->value);
     }
-    return api_range_path(range_of(ag), asked, path, ret, e);
+    return api_range_path(range_of(x), asked, path, ret, e);
 }
 
-int exchange_range_body(const struct agent *ag, struct buf *body, struct err *e)
+int exchange_range_body(const struct exchange *x, struct buf *body, struct err *e)
 {
     json_t *o = docker_json_parse(buf_str(body), body->size, NULL);
-    int rc = api_range_body(range_of(ag), o, e);
+    int rc = api_range_body(range_of(x), o, e);
     CLEANUP_FREE char *text = rc > 0 ? json_dumps(o, JSON_COMPACT) : NULL;
 
     json_decref(o);

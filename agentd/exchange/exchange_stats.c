@@ -3,19 +3,19 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "agentd/exchange/exchange.h"
+#include "agentd/exchange/internal.h"
 #include "agentd/worker/engine_calls.h"
 #include "agentd/worker/stats.h"
 
 enum { LINE_BYTES_MAX = 512 << 10, NET_DEV_BYTES_MAX = 64 << 10 };
 
 struct exchange_stats {
-    struct agent *ag;
+    struct exchange *x;
     struct exchange_end *end;
     struct buf line;
 };
 
-struct exchange_stats *exchange_stats_new(struct agent *ag, const char *method, const char *path,
+struct exchange_stats *exchange_stats_new(struct exchange *x, const char *method, const char *path,
                                           struct exchange_end *end)
 {
     struct exchange_stats *s;
@@ -23,7 +23,7 @@ struct exchange_stats *exchange_stats_new(struct agent *ag, const char *method, 
     if (!engine_calls_stats(method, path))
         return NULL;
     s = xcalloc(1, sizeof(*s));
-    s->ag = ag;
+    s->x = x;
     s->end = end;
     buf_init(&s->line, LINE_BYTES_MAX);
     return s;
@@ -38,15 +38,15 @@ void exchange_stats_free(struct exchange_stats *s)
 }
 
 /* Returns the pid of a task's or an attached container; 0 when agentd does not manage it. */
-static int32_t process_of(const struct agent *ag, const char *container_id)
+static int32_t process_of(const struct exchange *x, const char *container_id)
 {
-    for (size_t i = 0; i < ag->table.count; i++) {
-        const struct container_facts *f = &ag->table.entries[i]->task.container;
+    for (size_t i = 0; i < x->o.table->count; i++) {
+        const struct container_facts *f = &x->o.table->entries[i]->task.container;
 
         if (strcmp(f->id, container_id) == 0)
             return f->pid;
     }
-    return attached_process(ag, container_id);
+    return attached_process(x->o.attached, container_id);
 }
 
 static void pass_on(struct exchange_stats *s)
@@ -54,7 +54,7 @@ static void pass_on(struct exchange_stats *s)
     CLEANUP_BUF struct buf net_dev = BUF_INIT(NET_DEV_BYTES_MAX);
     CLEANUP_BUF struct buf out = BUF_INIT(LINE_BYTES_MAX + 4 * NET_DEV_BYTES_MAX);
     char id[CONTAINER_ID_CHARS + 1];
-    int32_t pid = stats_lacks_networks(buf_str(&s->line), id) ? process_of(s->ag, id) : 0;
+    int32_t pid = stats_lacks_networks(buf_str(&s->line), id) ? process_of(s->x, id) : 0;
 
     if (pid > 0) {
         CLEANUP_FREE char *path = xasprintf("/proc/%" PRId32 "/net/dev", pid);

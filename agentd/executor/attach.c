@@ -4,28 +4,23 @@
  * Every step may be repeated, also by an agent that was restarted in between. A mark on disk, made
  * before the gate is told to go on, records the opening. Once the pipe has no reader any more, the
  * gate has received the word. */
-#include "agentd/executor/executor.h"
+#include "agentd/executor/internal.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 #include "agentd/worker/gate.h"
 #include "agentd/worker/plain.h"
-#include "common/buf.h"
-#include "common/ip.h"
 #include "common/log.h"
 
 enum {
-    WAIT_MS_FIRST = 1, /* between looks whether the program has reached the gate; doubles */
+    WAIT_MS_FIRST = 1, /* between checks whether the program has reached the gate; doubles */
     WAIT_MS_MAX = 50,
     GATE_MS_MAX = 10 * 1000, /* to reach the gate, and then to become the real process */
-    HOSTS_BYTES_MAX = 256 << 10,
 };
 
 struct attach {
@@ -47,9 +42,9 @@ void attach_free(struct job *j)
     if (at == NULL)
         return;
     j->attach = NULL;
-    loop_timer_cancel(j->ag->loop, &at->timer);
+    loop_timer_cancel(j->ex->o.loop, &at->timer);
     if (at->result_fd >= 0) {
-        loop_unwatch_fd(j->ag->loop, at->result_fd);
+        loop_unwatch_fd(j->ex->o.loop, at->result_fd);
         (void)close(at->result_fd);
     }
     if (at->gate_fd >= 0)
@@ -70,7 +65,7 @@ static void finish(struct job *j)
     }
     plain_format(text, sizeof(text), "starting container failed: %s", j->attach->text);
     attach_free(j);
-    job_end_looking(j, TASK_RESULT_FATAL, text);
+    job_end_inspecting(j, TASK_RESULT_FATAL, text);
 }
 
 /* Reads the gate's result pipe until EOF, which comes when the gate's program has exec'ed the real
@@ -111,75 +106,23 @@ static void give_word(struct job *j)
     struct attach *at = j->attach;
     struct err e = { 0 };
 
-    if (files_gate_mark(j->ag->files_dir, j->entry->id, j->facts.pid, &e) < 0) {
+    if (files_gate_mark(j->ex->o.files_dir, j->entry->id, j->facts.pid, &e) < 0) {
         job_end(j, TASK_RESULT_RETRY, e.message);
         return;
     }
-    if (loop_watch_fd(j->ag->loop, at->result_fd, EPOLLIN, result_ready, j) < 0 ||
+    if (loop_watch_fd(j->ex->o.loop, at->result_fd, EPOLLIN, result_ready, j) < 0 ||
         write(at->gate_fd, &go, 1) != 1) {
         job_end(j, TASK_RESULT_RETRY, "gate cannot be opened");
         return;
     }
     (void)close(at->gate_fd);
     at->gate_fd = -1;
-    loop_timer_set(j->ag->loop, &at->timer, loop_now_ms(j->ag->loop) + GATE_MS_MAX, told_long_ago,
-                   j);
-    agent_feed_type(j->ag, j->entry, TASK_EV_OPENED);
+    loop_timer_set(j->ex->o.loop, &at->timer, loop_now_ms(j->ex->o.loop) + GATE_MS_MAX,
+                   told_long_ago, j);
+    job_notify(j, TASK_EV_OPENED);
 }
 
 /* ---- its own name ---- */
-
-/* Engines write a container's own name into its /etc/hosts; with NetworkMode none they have no
- * address to put there, and programs want to find themselves. */
-static int add_host_line(const struct container_place *place, const char *address, struct err *e)
-{
-    CLEANUP_CLOSE int fd =
-        open(place->hosts_path, O_RDWR | O_APPEND | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC);
-    CLEANUP_BUF struct buf content = BUF_INIT(HOSTS_BYTES_MAX);
-    CLEANUP_FREE char *line = NULL;
-    const char *dot = strchr(place->hostname, '.');
-    struct stat st;
-
-    if (fd < 0 || fstat(fd, &st) < 0)
-        return err_errno(e, errno, "open %s", place->hosts_path);
-    if (!S_ISREG(st.st_mode))
-        return err_set(e, ERR_INVALID, "%s is no file", place->hosts_path);
-    if (buf_read_all(&content, fd, e) < 0)
-        return -ERR_IO;
-    line = dot == NULL ? xasprintf("%s\t%s\n", address, place->hostname)
-                       : xasprintf("%s\t%s %.*s\n", address, place->hostname,
-                                   (int)(dot - place->hostname), place->hostname);
-    if (strstr(buf_str(&content), line) == NULL &&
-        write(fd, line, strlen(line)) != (ssize_t)strlen(line))
-        return err_errno(e, errno, "write %s", place->hosts_path);
-    return 0;
-}
-
-/* Returns whether a text is a host name that /etc/hosts can hold: a template may fill in any text,
- * and a line end in it would add a line to the file. */
-static bool is_name(const char *text)
-{
-    for (; *text != '\0'; text++)
-        if ((unsigned char)*text <= ' ' || *text == '#' || *text == 127)
-            return false;
-    return true;
-}
-
-void attach_add_hosts(const struct container_place *place, const Skep__NetworkAttachment *first,
-                      const char *task_id)
-{
-    if (place->hosts_path[0] != '/' || place->hostname[0] == '\0' || !is_name(place->hostname))
-        return;
-    for (size_t i = 0; i < first->n_addresses; i++) {
-        char text[IP_CHARS + 1];
-        struct ip_net net;
-        struct err e = { 0 };
-
-        if (ip_net_parse_host(first->addresses[i], &net, NULL) == 0 &&
-            add_host_line(place, ip_format(&net.address, text), &e) < 0)
-            log_warn("task.hosts", "task=%s error=\"%s\" next=go_on", task_id, e.message);
-    }
-}
 
 static void add_hosts(struct job *j)
 {
@@ -187,7 +130,7 @@ static void add_hosts(struct job *j)
     Skep__NetworkAttachment **list;
 
     if (networks_overlays(j->entry->assignment, &a, &list) > 0)
-        attach_add_hosts(&j->attach->place, list[0], j->entry->id);
+        files_add_hosts(&j->attach->place, list[0], j->entry->id);
 }
 
 /* ---- up to the gate ---- */
@@ -201,9 +144,9 @@ static void try_fired(void *ctx, uint64_t now_ms)
 static void nobody_there(struct job *j)
 {
     struct attach *at = j->attach;
-    uint64_t now_ms = loop_now_ms(j->ag->loop);
+    uint64_t now_ms = loop_now_ms(j->ex->o.loop);
 
-    if (files_gate_marked(j->ag->files_dir, j->entry->id, j->facts.pid)) {
+    if (files_gate_marked(j->ex->o.files_dir, j->entry->id, j->facts.pid)) {
         job_end(j, TASK_RESULT_OK, ""); /* opened by an earlier attempt */
         return;
     }
@@ -211,7 +154,7 @@ static void nobody_there(struct job *j)
         job_end(j, TASK_RESULT_RETRY, "container does not reach its gate");
         return;
     }
-    loop_timer_set(j->ag->loop, &at->timer, now_ms + at->wait_ms, try_fired, j);
+    loop_timer_set(j->ex->o.loop, &at->timer, now_ms + at->wait_ms, try_fired, j);
     at->wait_ms = MIN(2 * at->wait_ms, (uint32_t)WAIT_MS_MAX);
 }
 
@@ -222,7 +165,7 @@ static void try_gate(struct job *j)
     struct attach *at = j->attach;
     char why[TASK_ERROR_BYTES_MAX];
     struct err e = { 0 };
-    int rc = files_gate_open(j->ag->files_dir, j->entry->id, &at->gate_fd, &e);
+    int rc = files_gate_open(j->ex->o.files_dir, j->entry->id, &at->gate_fd, &e);
 
     if (rc == -ERR_UNAVAILABLE) {
         nobody_there(j);
@@ -233,7 +176,7 @@ static void try_gate(struct job *j)
         return;
     }
     if (rc == 0)
-        rc = networks_attach(j->ag, j->entry, j->facts.pid, &e);
+        rc = networks_attach(j->ex->o.networks, j->entry, j->facts.pid, &e);
     if (rc == -ERR_UNAVAILABLE) {
         j->for_networks = true;
         job_end(j, TASK_RESULT_RETRY, err_message(&e, rc));
@@ -266,11 +209,11 @@ static void inspected(void *ctx, const struct engine_response *r)
         job_end(j, TASK_RESULT_RETRY, e.message);
         return;
     }
-    if (files_gate_result(j->ag->files_dir, j->entry->id, &at->result_fd, &e) < 0) {
+    if (files_gate_result(j->ex->o.files_dir, j->entry->id, &at->result_fd, &e) < 0) {
         job_end(j, TASK_RESULT_FATAL, e.message);
         return;
     }
-    at->give_up_ms = loop_now_ms(j->ag->loop) + GATE_MS_MAX;
+    at->give_up_ms = loop_now_ms(j->ex->o.loop) + GATE_MS_MAX;
     at->wait_ms = WAIT_MS_FIRST;
     try_gate(j);
 }
@@ -281,5 +224,5 @@ void job_attach(struct job *j)
 
     j->attach = xcalloc(1, sizeof(*j->attach));
     j->attach->gate_fd = j->attach->result_fd = -1;
-    job_sent(j, container_inspect(j->ag->engine, job_ref(j), job_reply(j, inspected), &e), &e);
+    job_sent(j, container_inspect(j->ex->o.engine, job_ref(j), job_reply(j, inspected), &e), &e);
 }

@@ -1,12 +1,12 @@
 /* Creates a container in steps: plan, check of the user's mounts, files, networks of the engine,
  * volumes, the container itself. Every step may be repeated: the container's name holds the task's
  * id, so the engine keeps it unique. */
-#include "agentd/executor/executor.h"
+#include "agentd/executor/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 #include "agentd/worker/plain.h"
 #include "agentd/worker/volume.h"
 
@@ -35,19 +35,19 @@ static void create_files(struct job *j)
     struct err e = { 0 };
     int rc;
 
-    if (j->plan.file_count > 0 && !j->ag->watch.files_known) {
+    if (j->plan.file_count > 0 && !j->ex->o.engine_state->files_known) {
         job_end(j, TASK_RESULT_RETRY, "the engine has not described itself yet");
         return;
     }
-    agent_node(j->ag, &node);
-    rc = payloads_make(&j->ag->table, j->entry->assignment, &node, &j->plan, &contents, &e);
+    executor_node(j->ex, &node);
+    rc = payloads_make(j->ex->o.table, j->entry->assignment, &node, &j->plan, &contents, &e);
     if (rc < 0) {
         job_end(j, rc == -ERR_UNAVAILABLE ? TASK_RESULT_RETRY : TASK_RESULT_FATAL, e.message);
         return;
     }
-    rc = map_ids(&j->plan, &j->ag->watch.files, &e);
+    rc = map_ids(&j->plan, &j->ex->o.engine_state->files, &e);
     if (rc == 0)
-        rc = files_write(j->ag->files_dir, j->entry->id, &j->plan, contents, &e);
+        rc = files_write(j->ex->o.files_dir, j->entry->id, &j->plan, contents, &e);
     payloads_free(contents, j->plan.file_count);
     if (rc < 0)
         job_end(j, TASK_RESULT_FATAL, e.message);
@@ -87,7 +87,7 @@ void job_create_volumes(struct job *j)
         return;
     }
     job_sent(j,
-             volume_create(j->ag->engine, j->plan.volumes[j->volumes_done],
+             volume_create(j->ex->o.engine, j->plan.volumes[j->volumes_done],
                            job_reply(j, volume_created), &e),
              &e);
 }
@@ -96,7 +96,7 @@ void job_create_volumes(struct job *j)
 
 /* Checks whose container has this task's name. The container is the task's own if the answer to an
  * earlier create was lost. */
-static void name_looked(void *ctx, const struct engine_response *r)
+static void name_inspected(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
     struct err e = { 0 };
@@ -122,7 +122,8 @@ static void created(void *ctx, const struct engine_response *r)
     if (!job_answered(j, r))
         return;
     if (r->status == 409) {
-        job_sent(j, container_inspect(j->ag->engine, j->plan.name, job_reply(j, name_looked), &e),
+        job_sent(j,
+                 container_inspect(j->ex->o.engine, j->plan.name, job_reply(j, name_inspected), &e),
                  &e);
         return;
     }
@@ -143,26 +144,26 @@ static void create_container(struct job *j)
 {
     struct err e = { 0 };
 
-    job_sent(j,
-             container_create(j->ag->engine, j->plan.name, j->plan.body, job_reply(j, created), &e),
-             &e);
+    job_sent(
+        j, container_create(j->ex->o.engine, j->plan.name, j->plan.body, job_reply(j, created), &e),
+        &e);
 }
 
 /* ---- the plan ---- */
 
 static void create_planned(struct job *j, const struct container_overlay *overlay)
 {
-    CLEANUP_FREE char *dir = files_task_dir(j->ag->files_dir, j->entry->id);
+    CLEANUP_FREE char *dir = files_task_dir(j->ex->o.files_dir, j->entry->id);
     struct container_node node;
     struct err e = { 0 };
 
     if (!job_guard_ready(j))
         return;
-    if (agent_choose_resources(j->ag, j->entry, &e) < 0) {
+    if (executor_choose_resources(j->ex, j->entry, &e) < 0) {
         job_end(j, TASK_RESULT_RETRY, e.message);
         return;
     }
-    agent_node(j->ag, &node);
+    executor_node(j->ex, &node);
     node.files_dir = dir;
     node.resources = j->entry->resources;
     node.overlay = overlay;
@@ -177,7 +178,7 @@ static void create_with_overlay(struct job *j)
     char servers[NET_NAMESERVERS_MAX][IP_CHARS + 1];
     const char *list[NET_NAMESERVERS_MAX], *options[NET_DNS_OPTIONS_MAX];
     struct container_overlay overlay = {
-        .gate_program = j->ag->networks.gate_program,
+        .gate_program = networks_gate_program(j->ex->o.networks),
         .entrypoint = j->image.entrypoint,
         .entrypoint_count = j->image.entrypoint_count,
         .cmd = j->image.cmd,
@@ -186,7 +187,7 @@ static void create_with_overlay(struct job *j)
         .dns_options = options,
     };
     struct err e = { 0 };
-    int rc = networks_of_task(j->ag, j->entry, servers, &overlay.nameserver_count, &e);
+    int rc = networks_of_task(j->ex->o.networks, j->entry, servers, &overlay.nameserver_count, &e);
 
     if (rc < 0) {
         j->for_networks = true;
@@ -195,11 +196,11 @@ static void create_with_overlay(struct job *j)
     }
     for (size_t i = 0; i < overlay.nameserver_count; i++)
         list[i] = servers[i];
-    overlay.dns_option_count = net_dns_options(j->ag->networks.net, options);
+    overlay.dns_option_count = net_dns_options(networks_net(j->ex->o.networks), options);
     create_planned(j, &overlay);
 }
 
-static void image_looked(void *ctx, const struct engine_response *r)
+static void image_inspected(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
     struct err e = { 0 };
@@ -233,5 +234,5 @@ void job_create(struct job *j)
         return;
     }
     image_ref_full(a->spec->task->container->image, &ref, full, sizeof(full));
-    job_sent(j, image_inspect(j->ag->engine, full, job_reply(j, image_looked), &e), &e);
+    job_sent(j, image_inspect(j->ex->o.engine, full, job_reply(j, image_inspected), &e), &e);
 }

@@ -1,7 +1,7 @@
 /* Manages the cluster's networks that the engine itself provides on this host: creates each before
  * the first container that needs it, connects containers before they start, and removes it after
  * the last. Only networks with Skep's labels are ever used or removed. */
-#include "agentd/executor/executor.h"
+#include "agentd/executor/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +15,7 @@
 
 enum { TURN_WAIT_MS = 10 };
 
-static void look(struct job *j);
+static void inspect(struct job *j);
 
 static const struct container_network *current(const struct job *j)
 {
@@ -31,7 +31,7 @@ static void created(void *ctx, const struct engine_response *r)
         return;
     if (r->status == 409 && !j->network_again) { /* an earlier request has succeeded after all */
         j->network_again = true;
-        look(j);
+        inspect(j);
         return;
     }
     if (r->status >= 400) {
@@ -48,10 +48,10 @@ static void create(struct job *j, const char *body)
 {
     struct err e = { 0 };
 
-    job_sent(j, engine_network_create(j->ag->engine, body, job_reply(j, created), &e), &e);
+    job_sent(j, engine_network_create(j->ex->o.engine, body, job_reply(j, created), &e), &e);
 }
 
-static void config_looked(void *ctx, const struct engine_response *r)
+static void config_inspected(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
     const struct container_network *n = current(j);
@@ -76,7 +76,7 @@ static void config_looked(void *ctx, const struct engine_response *r)
     job_end(j, TASK_RESULT_FATAL, text);
 }
 
-static void looked(void *ctx, const struct engine_response *r)
+static void inspected(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
     const struct container_network *n = current(j);
@@ -87,10 +87,10 @@ static void looked(void *ctx, const struct engine_response *r)
     if (!job_answered(j, r))
         return;
     if (r->status == 404 && n->config_from != NULL) {
-        job_sent(
-            j,
-            engine_network_inspect(j->ag->engine, n->config_from, job_reply(j, config_looked), &e),
-            &e);
+        job_sent(j,
+                 engine_network_inspect(j->ex->o.engine, n->config_from,
+                                        job_reply(j, config_inspected), &e),
+                 &e);
         return;
     }
     if (r->status == 404) {
@@ -102,7 +102,7 @@ static void looked(void *ctx, const struct engine_response *r)
         return;
     }
     if (strcmp(found.network_id, n->id) != 0 ||
-        strcmp(found.cluster_id, j->ag->cluster_id.s) != 0) {
+        strcmp(found.cluster_id, j->ex->o.ids->cluster.s) != 0) {
         plain_format(text, sizeof(text),
                      "network %s: this node's engine has another network of that name", n->name);
         job_end(j, TASK_RESULT_FATAL, text);
@@ -112,18 +112,19 @@ static void looked(void *ctx, const struct engine_response *r)
     job_make_networks(j);
 }
 
-static void look(struct job *j)
+static void inspect(struct job *j)
 {
     struct err e = { 0 };
 
-    job_sent(j, engine_network_inspect(j->ag->engine, current(j)->name, job_reply(j, looked), &e),
+    job_sent(j,
+             engine_network_inspect(j->ex->o.engine, current(j)->name, job_reply(j, inspected), &e),
              &e);
 }
 
 static bool is_turn_of_another(const struct job *j)
 {
-    for (size_t i = 0; i < j->ag->table.count; i++) {
-        const struct job *other = j->ag->table.entries[i]->shell;
+    for (size_t i = 0; i < j->ex->o.table->count; i++) {
+        const struct job *other = j->ex->o.table->entries[i]->shell;
 
         if (other != NULL && other->network_turn &&
             strcmp(current(other)->name, current(j)->name) == 0)
@@ -139,11 +140,11 @@ static void take_turn(void *ctx, uint64_t now_ms)
     struct job *j = ctx;
 
     if (is_turn_of_another(j)) {
-        loop_timer_set(j->ag->loop, &j->check_timer, now_ms + TURN_WAIT_MS, take_turn, j);
+        loop_timer_set(j->ex->o.loop, &j->check_timer, now_ms + TURN_WAIT_MS, take_turn, j);
         return;
     }
     j->network_turn = true;
-    look(j);
+    inspect(j);
 }
 
 void job_make_networks(struct job *j)
@@ -154,7 +155,7 @@ void job_make_networks(struct job *j)
     if (j->networks_done == j->plan.network_count)
         job_create_volumes(j);
     else
-        take_turn(j, loop_now_ms(j->ag->loop));
+        take_turn(j, loop_now_ms(j->ex->o.loop));
 }
 
 /* ---- before it is started ---- */
@@ -188,7 +189,7 @@ static void connect_next(struct job *j)
         return;
     }
     job_sent(j,
-             engine_network_connect(j->ag->engine, current(j)->name, job_ref(j),
+             engine_network_connect(j->ex->o.engine, current(j)->name, job_ref(j),
                                     current(j)->connect_body, job_reply(j, connected), &e),
              &e);
 }
@@ -202,7 +203,7 @@ void job_start(struct job *j)
 
     if (!job_guard_ready(j))
         return;
-    agent_node(j->ag, &node);
+    executor_node(j->ex, &node);
     if (j->entry->assignment == NULL ||
         container_plan_start(j->entry->assignment, &node, &j->plan, &e) < 0)
         job_start_container(j); /* the plan was possible when it was created */
@@ -212,10 +213,10 @@ void job_start(struct job *j)
 
 /* ---- after the last ---- */
 
-static bool is_used(const struct agent *ag, const char *network_id)
+static bool is_used(const struct executor *ex, const char *network_id)
 {
-    for (size_t i = 0; i < ag->table.count; i++) {
-        const struct task_entry *en = ag->table.entries[i];
+    for (size_t i = 0; i < ex->o.table->count; i++) {
+        const struct task_entry *en = ex->o.table->entries[i];
 
         if (en->assignment != NULL && networks_uses_engine(en->assignment, network_id))
             return true;
@@ -232,39 +233,36 @@ static void removed(void *ctx, const struct engine_response *r)
 
 static void listed(void *ctx, const struct engine_response *r)
 {
-    struct agent *ag = ctx;
-    struct networks *n = &ag->networks;
-    const char *cluster = n->sweep_cluster.s;
+    struct executor *ex = ctx;
+    const char *cluster = ex->sweep_cluster.s;
     struct network_entry *list;
     struct err e = { 0 };
     size_t count;
 
-    n->sweep_call = NULL;
-    if (n->sweep_again)
-        engine_networks_sweep(ag); /* its answer is the newer one */
+    ex->sweep_call = NULL;
+    if (ex->sweep_again)
+        executor_sweep_networks(ex); /* its answer is the newer one */
     if (r->rc < 0 || r->status != 200 || network_parse_list(r, &list, &count, NULL) < 0)
         return; /* the next removal or list of containers comes here again */
     for (size_t i = 0; i < count; i++) {
         /* the filter asked for these; believe the labels only */
         if (list[i].network_id[0] == '\0' || strcmp(list[i].cluster_id, cluster) != 0 ||
-            is_used(ag, list[i].network_id))
+            is_used(ex, list[i].network_id))
             continue;
         log_info("network.unused", "network=%s next=remove", list[i].network_id);
-        if (engine_network_remove(ag->engine, list[i].id, (struct docker_reply){ removed, ag },
+        if (engine_network_remove(ex->o.engine, list[i].id, (struct docker_reply){ removed, ex },
                                   &e) == NULL)
             log_debug("network.remove", "error=\"%s\" next=later", e.message);
     }
     free(list);
 }
 
-void engine_networks_sweep(struct agent *ag)
+void executor_sweep_networks(struct executor *ex)
 {
-    struct networks *n = &ag->networks;
-
-    n->sweep_again = n->sweep_call != NULL; /* that one may have been answered already */
-    if (n->sweep_again || ag->cluster_id.s[0] == '\0')
+    ex->sweep_again = ex->sweep_call != NULL; /* that one may have been answered already */
+    if (ex->sweep_again || ex->o.ids->cluster.s[0] == '\0')
         return;
-    n->sweep_cluster = ag->cluster_id;
-    n->sweep_call = engine_network_list(ag->engine, ag->cluster_id.s,
-                                        (struct docker_reply){ listed, ag }, NULL);
+    ex->sweep_cluster = ex->o.ids->cluster;
+    ex->sweep_call = engine_network_list(ex->o.engine, ex->o.ids->cluster.s,
+                                         (struct docker_reply){ listed, ex }, NULL);
 }

@@ -1,13 +1,12 @@
 /* Runs the operations that task machines ask for. A job is one operation of one task, at most one
  * per task; jobs wait in the queue of their lane for a place. Every step of a job ends in
  * job_end(), which tells the machine. */
-#include "agentd/executor/executor.h"
+#include "agentd/executor/internal.h"
 
 #include <unistd.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/internal.h"
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
 #include "common/clock.h"
@@ -35,7 +34,7 @@ static enum executor_lane lane_of(enum task_op op)
     case TASK_OP_INSPECT:
     case TASK_OP_NONE:
     default:
-        return LANE_LOOK;
+        return LANE_INSPECT;
     }
 }
 
@@ -43,7 +42,7 @@ static uint32_t lane_limit(enum executor_lane lane)
 {
     static const uint32_t limits[LANE_COUNT] = {
         [LANE_PULL] = EXECUTOR_PULL_MAX,     [LANE_BUILD] = EXECUTOR_BUILD_MAX,
-        [LANE_ATTACH] = EXECUTOR_ATTACH_MAX, [LANE_LOOK] = EXECUTOR_LOOK_MAX,
+        [LANE_ATTACH] = EXECUTOR_ATTACH_MAX, [LANE_INSPECT] = EXECUTOR_INSPECT_MAX,
         [LANE_STOP] = EXECUTOR_STOP_MAX,     [LANE_REMOVE] = EXECUTOR_REMOVE_MAX,
     };
 
@@ -82,10 +81,8 @@ static void queue_take(struct job_list *q, struct job *wanted)
         q->last = before;
 }
 
-static void lane_fill(struct agent *ag, enum executor_lane lane)
+static void lane_fill(struct executor *ex, enum executor_lane lane)
 {
-    struct executor *ex = &ag->executor;
-
     /* A job that ends at once comes back here; the loop below goes on instead of the stack. */
     if (ex->filling[lane])
         return;
@@ -110,18 +107,18 @@ static void job_free(struct job *j)
     image_config_deinit(&j->image);
     container_plan_deinit(&j->plan);
     free(j->facts.ports);
-    loop_timer_cancel(j->ag->loop, &j->check_timer);
+    loop_timer_cancel(j->ex->o.loop, &j->check_timer);
     free(j);
 }
 
 void job_end(struct job *j, enum task_result result, const char *error)
 {
-    struct agent *ag = j->ag;
+    struct executor *ex = j->ex;
     struct task_entry *en = j->entry;
     enum executor_lane lane = lane_of(j->op);
     struct container_facts facts = j->facts;
     struct task_event ev = { .type = TASK_EV_DONE,
-                             .now_ms = loop_now_ms(ag->loop),
+                             .now_ms = loop_now_ms(ex->o.loop),
                              .result = result,
                              .for_networks = j->for_networks && result == TASK_RESULT_RETRY,
                              .facts = j->has_facts ? &facts : NULL };
@@ -135,14 +132,21 @@ void job_end(struct job *j, enum task_result result, const char *error)
                  result == TASK_RESULT_RETRY ? "retry" : "fatal", plain_quotable(quotable, text));
     else
         log_debug("task.op", "task=%s op=%s took_ms=%llu", en->id, task_op_str(j->op),
-                  (unsigned long long)(loop_now_ms(ag->loop) - j->started_ms));
+                  (unsigned long long)(loop_now_ms(ex->o.loop) - j->started_ms));
     if (j->running)
-        ag->executor.running[lane]--;
+        ex->running[lane]--;
     j->facts.ports = NULL; /* moved to facts */
     job_free(j);
-    agent_feed(ag, en, &ev);
+    ex->o.on_event(ex->o.ctx, en, &ev);
     free(facts.ports);
-    lane_fill(ag, lane);
+    lane_fill(ex, lane);
+}
+
+void job_notify(struct job *j, enum task_event_type type)
+{
+    const struct task_event ev = { .type = type, .now_ms = loop_now_ms(j->ex->o.loop) };
+
+    j->ex->o.on_event(j->ex->o.ctx, j->entry, &ev);
 }
 
 void job_leave_place(struct job *j)
@@ -151,8 +155,8 @@ void job_leave_place(struct job *j)
 
     ASSERT(j->running);
     j->running = false;
-    j->ag->executor.running[lane]--;
-    lane_fill(j->ag, lane);
+    j->ex->running[lane]--;
+    lane_fill(j->ex, lane);
 }
 
 void job_take_place(struct job *j, void (*then)(struct job *j))
@@ -164,14 +168,14 @@ void job_take_place(struct job *j, void (*then)(struct job *j))
         return;
     }
     j->then = then;
-    queue_add(&j->ag->executor.queue[lane], j);
-    lane_fill(j->ag, lane);
+    queue_add(&j->ex->queue[lane], j);
+    lane_fill(j->ex, lane);
 }
 
 static void job_end_unreachable(struct job *j, const struct err *e)
 {
     if (e->code == ERR_TIMEOUT)
-        watch_set_fault(j->ag, FAULT_OPERATION, "engine unresponsive");
+        description_set_fault(j->ex->o.description, FAULT_OPERATION, "engine unresponsive");
     job_end(j, TASK_RESULT_RETRY, err_message(e, -ERR_UNAVAILABLE));
 }
 
@@ -195,7 +199,7 @@ bool job_answered(struct job *j, const struct engine_response *r)
         job_end_unreachable(j, &r->err);
         return false;
     }
-    watch_set_fault(j->ag, FAULT_OPERATION, "");
+    description_set_fault(j->ex->o.description, FAULT_OPERATION, "");
     return true;
 }
 
@@ -212,7 +216,7 @@ static void job_run(struct job *j)
         j->then(j);
         return;
     }
-    j->started_ms = loop_now_ms(j->ag->loop);
+    j->started_ms = loop_now_ms(j->ex->o.loop);
     switch (j->op) {
     case TASK_OP_PULL:
         job_pull(j);
@@ -242,25 +246,25 @@ static void job_run(struct job *j)
     }
 }
 
-void executor_start(struct agent *ag, struct task_entry *en, enum task_op op)
+void executor_start(struct executor *ex, struct task_entry *en, enum task_op op)
 {
     struct job *j = xcalloc(1, sizeof(*j));
     enum executor_lane lane = lane_of(op);
 
     ASSERT(en->shell == NULL);
-    j->ag = ag;
+    j->ex = ex;
     j->entry = en;
     j->op = op;
     if (en->assignment != NULL)
         container_name(en->assignment, j->name, sizeof(j->name));
     en->shell = j;
-    queue_add(&ag->executor.queue[lane], j);
-    lane_fill(ag, lane);
+    queue_add(&ex->queue[lane], j);
+    lane_fill(ex, lane);
 }
 
 /* Only pulls, and attaching before the gate was opened, are ever cancelled: everything else may
  * have taken effect. */
-void executor_cancel(struct agent *ag, struct task_entry *en)
+void executor_cancel(struct executor *ex, struct task_entry *en)
 {
     struct job *j = en->shell;
     enum executor_lane lane;
@@ -270,20 +274,32 @@ void executor_cancel(struct agent *ag, struct task_entry *en)
     engine_call_cancel(j->call);
     pull_leave(j);
     if (j->running)
-        ag->executor.running[lane]--;
+        ex->running[lane]--;
     else
-        queue_take(&ag->executor.queue[lane], j);
+        queue_take(&ex->queue[lane], j);
     job_free(j);
 }
 
-void executor_free(struct agent *ag)
+struct executor *executor_new(const struct executor_options *o)
 {
-    struct executor *ex = &ag->executor;
+    struct executor *ex = xcalloc(1, sizeof(*ex));
+    const char *name = o->task_api_writes ? "docker" : "docker-read-only";
+
+    ex->o = *o;
+    ex->api_socket = xasprintf("%s/%s.sock", o->run_dir, name);
+    ex->host_api_socket = xasprintf("%s/%s-host.sock", o->run_dir, name);
+    return ex;
+}
+
+void executor_free(struct executor *ex)
+{
+    if (ex == NULL)
+        return;
     uint64_t until_ms = clock_now_ms() + EXECUTOR_CHECK_MS_STOP;
     bool hung = ex->hung != NULL;
 
-    for (size_t i = 0; i < ag->table.count && !hung; i++) {
-        struct job *j = ag->table.entries[i]->shell;
+    for (size_t i = 0; i < ex->o.table->count && !hung; i++) {
+        struct job *j = ex->o.table->entries[i]->shell;
 
         hung = j != NULL && !job_check_end(j, until_ms);
     }
@@ -291,10 +307,8 @@ void executor_free(struct agent *ag)
         _exit(EXIT_SUCCESS); /* that thread may never end; nothing here needs an orderly end */
     if (ex->inbox != NULL)
         inbox_free(ex->inbox);
-    ex->inbox = NULL;
-    ex->checks = 0;
-    for (size_t i = 0; i < ag->table.count; i++) {
-        struct job *j = ag->table.entries[i]->shell;
+    for (size_t i = 0; i < ex->o.table->count; i++) {
+        struct job *j = ex->o.table->entries[i]->shell;
 
         if (j == NULL)
             continue;
@@ -302,7 +316,9 @@ void executor_free(struct agent *ag)
         pull_leave(j);
         job_free(j);
     }
-    pulls_free(ag);
-    memset(ex->queue, 0, sizeof(ex->queue));
-    memset(ex->running, 0, sizeof(ex->running));
+    pulls_free(ex);
+    engine_call_cancel(ex->sweep_call);
+    free(ex->api_socket);
+    free(ex->host_api_socket);
+    free(ex);
 }

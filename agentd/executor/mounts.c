@@ -3,7 +3,7 @@
  * volumes; before the start, since a symlink or a volume may have changed; and afterwards, since
  * only the actual mounts are conclusive. Checks run on their own threads: a dead network file
  * system must not stop heartbeats. */
-#include "agentd/executor/executor.h"
+#include "agentd/executor/internal.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 #include "agentd/executor/guard.h"
 #include "agentd/worker/plain.h"
 #include "agentd/worker/volume.h"
@@ -25,17 +25,17 @@ enum { CHECK_NAP_MS = 5 };
 struct bind_check {
     struct job *job;         /* NULL: it waits no longer */
     struct bind_check *next; /* of those that hang */
-    atomic_size_t at;        /* the one that is looked at */
+    atomic_size_t at;        /* the one that is being checked */
     atomic_bool ended;
     struct worker *worker;
     struct container_bind *binds;
     size_t bind_count;
-    const struct agent_options *o;
+    const struct executor_options *o;
     struct engine_paths engine_paths; /* a copy: the loop thread replaces the agent's */
     char error[TASK_ERROR_BYTES_MAX];
 };
 
-size_t mounts_guarded(const struct agent_options *o, const struct engine_paths *engine,
+size_t mounts_guarded(const struct executor_options *o, const struct engine_paths *engine,
                       const char *ret[MOUNTS_GUARDED_MAX])
 {
     const char *const own[] = { o->engine_socket, o->state_dir, o->run_dir };
@@ -48,7 +48,7 @@ size_t mounts_guarded(const struct agent_options *o, const struct engine_paths *
     return count;
 }
 
-static struct guard *guard_of(const struct agent_options *o, const struct engine_paths *engine)
+static struct guard *guard_of(const struct executor_options *o, const struct engine_paths *engine)
 {
     const char *paths[MOUNTS_GUARDED_MAX];
     size_t count = mounts_guarded(o, engine, paths);
@@ -66,7 +66,7 @@ static bool has_mounts(const struct job *j)
 
 bool job_guard_ready(struct job *j)
 {
-    if (j->ag->watch.files_known || j->ag->o.allow_engine_access || !has_mounts(j))
+    if (j->ex->o.engine_state->files_known || j->ex->o.allow_engine_access || !has_mounts(j))
         return true;
     job_end(j, TASK_RESULT_RETRY, "the engine has not described itself yet");
     return false;
@@ -135,8 +135,8 @@ static struct bind_check *check_new(struct job *j)
     struct bind_check *c = xcalloc(1, sizeof(*c));
 
     c->job = j;
-    c->o = &j->ag->o;
-    engine_paths_copy(&j->ag->watch.engine_paths, &c->engine_paths);
+    c->o = &j->ex->o;
+    engine_paths_copy(&j->ex->o.engine_state->engine_paths, &c->engine_paths);
     c->bind_count = j->plan.bind_count;
     c->binds = xcalloc(c->bind_count, sizeof(*c->binds));
     for (size_t i = 0; i < c->bind_count; i++) {
@@ -159,20 +159,20 @@ static void check_free(void *job)
 
 static void check_done(void *ctx, void *job)
 {
-    struct agent *ag = ctx;
+    struct executor *ex = ctx;
     struct bind_check *c = job;
     struct job *j = c->job;
 
     worker_free(c->worker);
-    ag->executor.checks--;
+    ex->checks--;
     if (j == NULL) {
-        struct bind_check **at = &ag->executor.hung;
+        struct bind_check **at = &ex->hung;
 
         while (*at != c)
             at = &(*at)->next;
         *at = c->next;
     } else {
-        loop_timer_cancel(ag->loop, &j->check_timer);
+        loop_timer_cancel(ex->o.loop, &j->check_timer);
         j->check = NULL;
         if (c->error[0] != '\0')
             job_end(j, TASK_RESULT_FATAL, c->error);
@@ -188,8 +188,8 @@ static void check_overdue(void *ctx, uint64_t now_ms)
 
     (void)now_ms;
     j->check->job = NULL;
-    j->check->next = j->ag->executor.hung;
-    j->ag->executor.hung = j->check;
+    j->check->next = j->ex->hung;
+    j->ex->hung = j->check;
     j->check = NULL;
     job_end(j, TASK_RESULT_FATAL, "a mount's host path does not answer");
 }
@@ -207,26 +207,24 @@ bool job_check_end(struct job *j, uint64_t until_ms)
 }
 
 /* Starts a check on its own thread, so that a check that hangs holds up no other. */
-static int check_start(struct agent *ag, struct bind_check *c, struct err *e)
+static int check_start(struct executor *ex, struct bind_check *c, struct err *e)
 {
-    struct executor *ex = &ag->executor;
-
     if (ex->checks == EXECUTOR_CHECKS_MAX)
         return err_set(e, ERR_BUSY, "too many host paths of mounts do not answer");
     if (ex->inbox == NULL)
-        ex->inbox = inbox_new(ag->loop, EXECUTOR_CHECKS_MAX + 1, e);
+        ex->inbox = inbox_new(ex->o.loop, EXECUTOR_CHECKS_MAX + 1, e);
     c->worker = ex->inbox != NULL ? worker_new("agent-path", ex->inbox, 1, e) : NULL;
     if (c->worker == NULL)
         return -ERR_IO;
     worker_set_drop(c->worker, check_free);
     ex->checks++;
-    return worker_submit(c->worker, check_run, check_done, ag, c); /* the first always fits */
+    return worker_submit(c->worker, check_run, check_done, ex, c); /* the first always fits */
 }
 
 /* Returns whether an earlier check still hangs at one of this job's paths. */
 static bool hangs(const struct job *j)
 {
-    for (const struct bind_check *c = j->ag->executor.hung; c != NULL; c = c->next)
+    for (const struct bind_check *c = j->ex->hung; c != NULL; c = c->next)
         for (size_t i = 0; i < j->plan.bind_count; i++)
             if (strcmp(c->binds[c->at].source, j->plan.binds[i].source) == 0)
                 return true;
@@ -238,7 +236,7 @@ static void check_slow(void *ctx, uint64_t now_ms)
 {
     struct job *j = ctx;
 
-    loop_timer_set(j->ag->loop, &j->check_timer,
+    loop_timer_set(j->ex->o.loop, &j->check_timer,
                    now_ms + EXECUTOR_CHECK_MS_MAX - EXECUTOR_CHECK_MS_SLOW, check_overdue, j);
     job_leave_place(j);
 }
@@ -256,7 +254,7 @@ static void check_paths(struct job *j)
         return;
     }
     struct bind_check *c = check_new(j);
-    int rc = check_start(j->ag, c, &e);
+    int rc = check_start(j->ex, c, &e);
 
     if (rc < 0) {
         check_free(c);
@@ -264,13 +262,13 @@ static void check_paths(struct job *j)
         return;
     }
     j->check = c;
-    loop_timer_set(j->ag->loop, &j->check_timer, loop_now_ms(j->ag->loop) + EXECUTOR_CHECK_MS_SLOW,
-                   check_slow, j);
+    loop_timer_set(j->ex->o.loop, &j->check_timer,
+                   loop_now_ms(j->ex->o.loop) + EXECUTOR_CHECK_MS_SLOW, check_slow, j);
 }
 
 /* ---- volumes that exist already ---- */
 
-static void look_at_volume(struct job *j);
+static void inspect_volume(struct job *j);
 
 static void add_path(void *ctx, const char *path)
 {
@@ -279,7 +277,7 @@ static void add_path(void *ctx, const char *path)
 
 /* Adds the host paths that an existing volume mounts by its own options; the service's options do
  * not apply to an existing volume. */
-static void volume_looked(void *ctx, const struct engine_response *r)
+static void volume_inspected(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
     struct volume_entry v;
@@ -299,28 +297,28 @@ static void volume_looked(void *ctx, const struct engine_response *r)
             add_path(&j->plan, v.mountpoint);
         json_decref(v.json);
     }
-    j->volumes_looked++;
-    look_at_volume(j);
+    j->volumes_inspected++;
+    inspect_volume(j);
 }
 
-static void look_at_volume(struct job *j)
+static void inspect_volume(struct job *j)
 {
     struct err e = { 0 };
 
-    if (j->volumes_looked == j->plan.volume_name_count || j->ag->o.allow_engine_access) {
+    if (j->volumes_inspected == j->plan.volume_name_count || j->ex->o.allow_engine_access) {
         check_paths(j);
         return;
     }
     job_sent(j,
-             volume_inspect(j->ag->engine, j->plan.volume_names[j->volumes_looked],
-                            job_reply(j, volume_looked), &e),
+             volume_inspect(j->ex->o.engine, j->plan.volume_names[j->volumes_inspected],
+                            job_reply(j, volume_inspected), &e),
              &e);
 }
 
 void job_check_mounts(struct job *j, void (*then)(struct job *j))
 {
     j->checked = then;
-    look_at_volume(j);
+    inspect_volume(j);
 }
 
 /* ---- what the engine has mounted ---- */
@@ -330,13 +328,13 @@ bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX])
     struct guard *g = NULL;
 
     if (has_mounts(j) && j->facts.phase == CONTAINER_RUNNING)
-        g = guard_of(&j->ag->o, &j->ag->watch.engine_paths);
+        g = guard_of(&j->ex->o, &j->ex->o.engine_state->engine_paths);
     if (g == NULL)
         return false;
-    CLEANUP_FREE char *own = files_task_dir(j->ag->files_dir, j->entry->id);
+    CLEANUP_FREE char *own = files_task_dir(j->ex->o.files_dir, j->entry->id);
     /* The gate is the agent's own mount, and looks exposed if it lies on an overlayfs. */
-    const char *const allowed[] = { own, j->ag->api_socket, j->ag->host_api_socket,
-                                    j->ag->networks.gate_program, NULL };
+    const char *const allowed[] = { own, j->ex->api_socket, j->ex->host_api_socket,
+                                    networks_gate_program(j->ex->o.networks), NULL };
     CLEANUP_FREE char *found = guard_find(g, j->facts.pid, allowed);
     guard_free(g);
     if (found != NULL)

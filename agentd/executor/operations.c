@@ -1,11 +1,11 @@
 /* Starts, inspects, stops, kills and removes containers. Each operation ends with the container's
  * facts, inspected afterwards, so that a task machine never acts on an assumption. */
-#include "agentd/executor/executor.h"
+#include "agentd/executor/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 #include "agentd/worker/plain.h"
 
 /* ---- facts ---- */
@@ -24,7 +24,7 @@ int job_take_facts(struct job *j, const struct engine_response *r, const char *r
     if (rc < 0)
         return rc;
     if (facts.phase != CONTAINER_ABSENT && (strcmp(who.task_id, j->entry->id) != 0 ||
-                                            strcmp(who.cluster_id, j->ag->cluster_id.s) != 0)) {
+                                            strcmp(who.cluster_id, j->ex->o.ids->cluster.s) != 0)) {
         *ret_foreign = true;
         free(facts.ports);
         facts = (struct container_facts){ .phase = CONTAINER_ABSENT };
@@ -43,7 +43,7 @@ static void refused(void *ctx, const struct engine_response *r)
     (void)r; /* the inspect that follows shows whether the kill worked */
     j->call = NULL;
     plain_format(why, sizeof(why), "%s", j->error);
-    job_end_looking(j, TASK_RESULT_FATAL, why);
+    job_end_inspecting(j, TASK_RESULT_FATAL, why);
 }
 
 /* Kills a container that has just started with a mount that it may not have. Containers with
@@ -55,7 +55,7 @@ static bool refuse_mounts(struct job *j)
     if (j->op != TASK_OP_START || j->result_after != TASK_RESULT_OK || j->entry->task.networks ||
         !job_mounts_refused(j, j->error))
         return false;
-    job_sent(j, container_kill(j->ag->engine, job_ref(j), job_reply(j, refused), &e), &e);
+    job_sent(j, container_kill(j->ex->o.engine, job_ref(j), job_reply(j, refused), &e), &e);
     return true;
 }
 
@@ -65,7 +65,7 @@ static void listening_checked(void *ctx, const struct engine_response *r)
 
     j->call = NULL;
     if (r->rc == -ERR_UNAVAILABLE)
-        agent_feed_type(j->ag, j->entry, TASK_EV_ENGINE_LOST);
+        job_notify(j, TASK_EV_ENGINE_LOST);
     job_end(j, TASK_RESULT_OK, "");
 }
 
@@ -85,13 +85,13 @@ static bool check_listening(struct job *j)
 
     if (j->op != TASK_OP_INSPECT || j->facts.phase != CONTAINER_EXITED || t->unassigned ||
         task_is_terminal(t->state) || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
-        j->ag->watch.live_restore)
+        j->ex->o.engine_state->live_restore)
         return false;
-    j->call = engine_call_start(j->ag->engine, &q, NULL);
+    j->call = engine_call_start(j->ex->o.engine, &q, NULL);
     return j->call != NULL;
 }
 
-static void looked(void *ctx, const struct engine_response *r)
+static void inspected(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
     struct err e = { 0 };
@@ -99,7 +99,7 @@ static void looked(void *ctx, const struct engine_response *r)
     int rc;
 
     if (r->rc < 0 && j->op != TASK_OP_INSPECT && j->result_after == TASK_RESULT_FATAL) {
-        j->call = NULL; /* the deed has failed for good: say so rather than that looking failed */
+        j->call = NULL; /* report the failed operation rather than the failed inspect */
         job_end(j, TASK_RESULT_FATAL, j->error);
         return;
     }
@@ -112,13 +112,13 @@ static void looked(void *ctx, const struct engine_response *r)
         job_end(j, j->result_after, j->error);
 }
 
-void job_end_looking(struct job *j, enum task_result result, const char *error)
+void job_end_inspecting(struct job *j, enum task_result result, const char *error)
 {
     struct err e = { 0 };
 
     j->result_after = result;
     plain_format(j->error, sizeof(j->error), "%s", error);
-    job_sent(j, container_inspect(j->ag->engine, job_ref(j), job_reply(j, looked), &e), &e);
+    job_sent(j, container_inspect(j->ex->o.engine, job_ref(j), job_reply(j, inspected), &e), &e);
 }
 
 void job_inspect(struct job *j)
@@ -129,7 +129,7 @@ void job_inspect(struct job *j)
         job_end(j, TASK_RESULT_OK, "");
         return;
     }
-    job_end_looking(j, TASK_RESULT_OK, "");
+    job_end_inspecting(j, TASK_RESULT_OK, "");
 }
 
 /* ---- start ---- */
@@ -143,30 +143,30 @@ static void started(void *ctx, const struct engine_response *r)
         /* The engine may still start the container: fails the task, and the container is stopped if
          * it does start. */
         j->call = NULL;
-        watch_set_fault(j->ag, FAULT_OPERATION, "engine unresponsive");
+        description_set_fault(j->ex->o.description, FAULT_OPERATION, "engine unresponsive");
         job_end(j, TASK_RESULT_FATAL, "starting container failed: engine did not answer in time");
         return;
     }
     if (!job_answered(j, r))
         return;
     if (r->status < 400) {
-        job_end_looking(j, TASK_RESULT_OK, "");
+        job_end_inspecting(j, TASK_RESULT_OK, "");
         return;
     }
     plain_format(text, sizeof(text), "starting container failed: %s", r->err.message);
-    job_end_looking(j, TASK_RESULT_FATAL, text);
+    job_end_inspecting(j, TASK_RESULT_FATAL, text);
 }
 
 static void start_now(struct job *j)
 {
     struct err e = { 0 };
 
-    job_sent(j, container_start(j->ag->engine, job_ref(j), job_reply(j, started), &e), &e);
+    job_sent(j, container_start(j->ex->o.engine, job_ref(j), job_reply(j, started), &e), &e);
 }
 
 /* Gives the container's files the SELinux label that the engine chose when it made the container,
  * then starts it. */
-static void label_looked(void *ctx, const struct engine_response *r)
+static void label_inspected(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
     struct container_place place = { 0 };
@@ -179,7 +179,7 @@ static void label_looked(void *ctx, const struct engine_response *r)
         rc = container_parse_place(r, &place, &e);
     free(place.hosts_path);
     if (rc == 0)
-        rc = files_label(j->ag->files_dir, j->entry->id, place.label, &e);
+        rc = files_label(j->ex->o.files_dir, j->entry->id, place.label, &e);
     if (rc < 0)
         job_end(j, TASK_RESULT_FATAL, e.message);
     else
@@ -188,17 +188,18 @@ static void label_looked(void *ctx, const struct engine_response *r)
 
 void job_start_container(struct job *j)
 {
-    const struct watch *w = &j->ag->watch;
+    const struct engine_state *state = j->ex->o.engine_state;
     struct err e = { 0 };
 
     if (j->plan.file_count == 0 && !j->entry->task.networks)
         start_now(j);
-    else if (!w->files_known)
+    else if (!state->files_known)
         job_end(j, TASK_RESULT_RETRY, "the engine has not described itself yet");
-    else if (!w->files.labels)
+    else if (!state->files.labels)
         start_now(j);
     else
-        job_sent(j, container_inspect(j->ag->engine, job_ref(j), job_reply(j, label_looked), &e),
+        job_sent(j,
+                 container_inspect(j->ex->o.engine, job_ref(j), job_reply(j, label_inspected), &e),
                  &e);
 }
 
@@ -231,15 +232,15 @@ static void stopped(void *ctx, const struct engine_response *r)
     if (!job_answered(j, r))
         return;
     if (stop_succeeded(r->status))
-        job_end_looking(j, TASK_RESULT_OK, "");
+        job_end_inspecting(j, TASK_RESULT_OK, "");
     else
-        job_end_looking(j, TASK_RESULT_RETRY, r->err.message);
+        job_end_inspecting(j, TASK_RESULT_RETRY, r->err.message);
 }
 
 static void waited(void *ctx, const struct engine_response *r)
 {
     (void)r; /* over time or not: the container's facts tell */
-    job_end_looking(ctx, TASK_RESULT_OK, "");
+    job_end_inspecting(ctx, TASK_RESULT_OK, "");
 }
 
 static void killed(void *ctx, const struct engine_response *r)
@@ -250,15 +251,15 @@ static void killed(void *ctx, const struct engine_response *r)
     if (!job_answered(j, r))
         return;
     if (!stop_succeeded(r->status)) {
-        job_end_looking(j, TASK_RESULT_RETRY, r->err.message);
+        job_end_inspecting(j, TASK_RESULT_RETRY, r->err.message);
         return;
     }
-    job_sent(j, container_wait(j->ag->engine, job_ref(j), job_reply(j, waited), &e), &e);
+    job_sent(j, container_wait(j->ex->o.engine, job_ref(j), job_reply(j, waited), &e), &e);
 }
 
 void job_stop(struct job *j)
 {
-    struct engine *en = j->ag->engine;
+    struct engine *en = j->ex->o.engine;
     struct err e = { 0 };
 
     if (j->op == TASK_OP_KILL)
@@ -271,8 +272,8 @@ void job_stop(struct job *j)
 
 static void forget(struct job *j)
 {
-    networks_detach(j->ag, j->entry);
-    files_wipe(j->ag->files_dir, j->entry->id);
+    networks_detach(j->ex->o.networks, j->entry);
+    files_wipe(j->ex->o.files_dir, j->entry->id);
 }
 
 static void removed(void *ctx, const struct engine_response *r)
@@ -298,5 +299,5 @@ void job_remove(struct job *j)
         job_end(j, TASK_RESULT_OK, "");
         return;
     }
-    job_sent(j, container_remove(j->ag->engine, job_ref(j), job_reply(j, removed), &e), &e);
+    job_sent(j, container_remove(j->ex->o.engine, job_ref(j), job_reply(j, removed), &e), &e);
 }

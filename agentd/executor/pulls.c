@@ -4,7 +4,7 @@
  *
  * DEVIATION: a registry that does not answer is forgiven likewise. It may have gone down with the
  * host whose tasks start here now. */
-#include "agentd/executor/executor.h"
+#include "agentd/executor/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +16,7 @@
 
 struct pull {
     struct pull *next;
-    struct agent *ag;
+    struct executor *ex;
     char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
     char *auth;
     struct image_pull *call; /* NULL: ended */
@@ -36,12 +36,12 @@ static const char *auth_of(const struct job *j)
 
 static void pull_free(struct pull *p)
 {
-    struct pull **at = &p->ag->executor.pulls;
+    struct pull **at = &p->ex->pulls;
 
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
-    loop_timer_cancel(p->ag->loop, &p->silence);
+    loop_timer_cancel(p->ex->o.loop, &p->silence);
     image_pull_cancel(p->call);
     xfree_secret(p->auth, strlen(p->auth));
     free(p);
@@ -123,15 +123,15 @@ static void pull_ended(void *ctx, int rc, const struct err *why)
 {
     struct pull *p = ctx;
 
-    loop_timer_cancel(p->ag->loop, &p->silence);
+    loop_timer_cancel(p->ex->o.loop, &p->silence);
     p->facts.downloaded = image_pull_downloaded(p->call);
     p->call = NULL;
     p->rc = rc;
     p->why = *why;
-    p->ended_ms = loop_now_ms(p->ag->loop);
+    p->ended_ms = loop_now_ms(p->ex->o.loop);
     if (rc == 0) {
         log_info("image.pulled", "image=%s", p->full);
-        images_note_pull(p->ag->images, &p->facts);
+        images_note_pull(p->ex->o.images, &p->facts);
     }
     while (p->waiting != NULL) {
         struct job *j = p->waiting;
@@ -189,17 +189,17 @@ void pull_leave(struct job *j)
         pull_free(p);
 }
 
-void pulls_free(struct agent *ag)
+void pulls_free(struct executor *ex)
 {
-    while (ag->executor.pulls != NULL)
-        pull_free(ag->executor.pulls);
+    while (ex->pulls != NULL)
+        pull_free(ex->pulls);
 }
 
 /* Finds the pull of this image that is under way or has just ended; forgets older results. */
 static struct pull *pull_find(struct job *j, const char *full)
 {
-    uint64_t now_ms = loop_now_ms(j->ag->loop);
-    struct pull *p = j->ag->executor.pulls, *next, *found = NULL;
+    uint64_t now_ms = loop_now_ms(j->ex->o.loop);
+    struct pull *p = j->ex->pulls, *next, *found = NULL;
 
     for (; p != NULL; p = next) {
         next = p->next;
@@ -223,22 +223,22 @@ static void job_join_pull(struct job *j, const struct image_ref *ref, const char
     }
     if (p == NULL) {
         p = xcalloc(1, sizeof(*p));
-        p->ag = j->ag;
+        p->ex = j->ex;
         p->auth = xstrdup(auth_of(j));
         plain_format(p->full, sizeof(p->full), "%s", full);
         p->facts = (struct images_pull){ .reference = p->full,
                                          .by_digest = ref->by_digest,
                                          .was_present = is_present(j) };
-        p->next = j->ag->executor.pulls;
-        j->ag->executor.pulls = p;
-        p->call = image_pull_start(j->ag->engine, ref, p->auth, pull_ended, p, &e);
+        p->next = j->ex->pulls;
+        j->ex->pulls = p;
+        p->call = image_pull_start(j->ex->o.engine, ref, p->auth, pull_ended, p, &e);
         if (p->call == NULL) {
             pull_free(p);
             job_end(j, e.code == ERR_INVALID ? TASK_RESULT_FATAL : TASK_RESULT_RETRY, e.message);
             return;
         }
-        loop_timer_set(p->ag->loop, &p->silence, loop_now_ms(p->ag->loop) + EXECUTOR_PULL_SILENT_MS,
-                       on_silence, p);
+        loop_timer_set(p->ex->o.loop, &p->silence,
+                       loop_now_ms(p->ex->o.loop) + EXECUTOR_PULL_SILENT_MS, on_silence, p);
     }
     j->pull = p;
     j->next = p->waiting;
@@ -247,7 +247,7 @@ static void job_join_pull(struct job *j, const struct image_ref *ref, const char
 
 /* Decides whether the image has to be pulled. Sets j->error to the message for a failed pull; ""
  * when the image is present. */
-static void image_looked(void *ctx, const struct engine_response *r)
+static void image_inspected(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
     const char *image = j->entry->assignment->spec->task->container->image;
@@ -264,7 +264,7 @@ static void image_looked(void *ctx, const struct engine_response *r)
         job_end(j, TASK_RESULT_RETRY, r->err.message);
         return;
     }
-    if (present && (ref.by_digest || j->ag->o.pull == AGENT_PULL_MISSING)) {
+    if (present && (ref.by_digest || j->ex->o.pull_only_missing)) {
         job_end(j, TASK_RESULT_OK, "");
         return;
     }
@@ -292,6 +292,6 @@ void job_pull(struct job *j)
         return;
     }
     image_ref_full(a->spec->task->container->image, &ref, full, sizeof(full));
-    images_note_task(j->ag->images);
-    job_sent(j, image_inspect(j->ag->engine, full, job_reply(j, image_looked), &e), &e);
+    images_note_task(j->ex->o.images);
+    job_sent(j, image_inspect(j->ex->o.engine, full, job_reply(j, image_inspected), &e), &e);
 }

@@ -20,8 +20,8 @@
 #include "managerd/store/core.h"
 
 enum {
-    SCHEDULER_NODE_TASKS_MAX = 10000,    /* active tasks; agents keep twice as many (roster.h) */
-    SCHEDULER_FAILURES_MIN = 5,          /* of one service version on one node … */
+    SCHEDULER_NODE_TASKS_MAX = 10000, /* active tasks; agents keep twice as many (task_table.h) */
+    SCHEDULER_FAILURES_MIN = 5,       /* of one service version on one node … */
     SCHEDULER_FAILURE_WINDOW_S = 5 * 60, /* … within this time make the node unattractive */
     SCHEDULER_RETRY_MS = 50,             /* waiting groups are tried at most this often */
     SCHEDULER_EXPLAIN_MS = 5000,         /* and their explanations renewed at most this often, those

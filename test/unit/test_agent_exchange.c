@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/attached/attached_create.h"
+#include "agentd/worker/attached.h"
 #include "agentd/worker/gate.h"
 #include "common/rpc/exchange_local.h"
 #include "test/lib/agent_rig.h"
@@ -205,24 +205,22 @@ static pid_t start_task(void)
 }
 
 /* The engine does not know the interfaces that the agent made. */
-START_TEST(figures_tell_of_the_networks)
+START_TEST(stats_include_the_networks)
 {
-    static const char line[] =
-        "{\"id\":\"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\"}\n";
-    struct task_entry *en = task_table_add(&agent->table, "figures000000000000000000");
+    pid_t pid = start_task();
 
-    task_init(&en->task, NULL, CONTAINER_RUNNING, "");
-    en->task.op = TASK_OP_INSPECT; /* in flight: it stays as it is */
-    memcpy(en->task.container.id, line + 7, CONTAINER_ID_CHARS);
-    en->task.container.pid = start_task();
+    fake_engine_pid(fake, pid);
+    assign_task(1);
+    UNTIL(state(1) == SKEP__TASK_STATE__TASK_RUNNING);
+    CLEANUP_FREE char *line = xasprintf("{\"id\":\"%s\"}\n", container(1)->id);
+
     rule("GET /containers/x/stats", FAKE_ANSWER, 0, line);
     call("GET", "/v1.41/containers/x/stats?stream=false", NULL);
     UNTIL(caller.ended);
-    ck_assert_int_eq(kill(en->task.container.pid, SIGKILL), 0);
-    ck_assert_int_eq(waitpid(en->task.container.pid, NULL, 0), en->task.container.pid);
+    ck_assert_int_eq(kill(pid, SIGKILL), 0);
+    ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
     ck_assert_msg(strstr(caller.body, "\"networks\":{\"eth0\":{\"rx_bytes\":0,") != NULL, "%s",
                   caller.body);
-    task_table_remove(&agent->table, en);
 }
 END_TEST
 
@@ -427,7 +425,15 @@ static const struct {
 } starts[] = { { "exec: \"nosuch\": executable file not found in $PATH", 0 }, { "", 204 } };
 START_TEST(a_start_tells_of_the_program)
 {
-    attached_expect(agent, TASK);
+    agent_crash(); /* the next agent keeps the gate's files, because it finds their container */
+    rule("GET /containers/json", FAKE_ANSWER, 0,
+         "[{\"Id\":\"0123456789012345678901234567890123456789012345678901234567890123\","
+         "\"Names\":[\"/look\"],\"State\":\"created\",\"Labels\":{\"" LABEL_ATTACHED "\":\"" TASK
+         "\",\"" LABEL_ATTACHED_TO "\":\"{}\"}}]");
+    size_t lists = fake_engine_count(fake, "GET /containers/json");
+
+    agent_start();
+    UNTIL(fake_engine_count(fake, "GET /containers/json") > lists);
     int fd = open_pipe(GATE_RESULT_FIFO);
 
     rule("GET /containers/look/json", FAKE_ANSWER, 0,
@@ -476,7 +482,7 @@ int main(void)
     tcase_add_test(t, a_body_passes);
     tcase_add_test(t, a_pull_carries_no_form);
     tcase_add_loop_test(t, a_connection_serves_one_request, 0, 2);
-    tcase_add_test(t, figures_tell_of_the_networks);
+    tcase_add_test(t, stats_include_the_networks);
     tcase_add_test(t, a_slow_caller_stops_the_engine);
     tcase_add_test(t, who_goes_leaves_nothing);
     tcase_add_loop_test(t, an_engines_faults_are_told, 0, ARRAY_LEN(faults));

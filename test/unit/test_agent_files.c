@@ -1,5 +1,5 @@
 /* Secret and config files on disk, and the text that goes to managers. */
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 
 #include <check.h>
 #include <fcntl.h>

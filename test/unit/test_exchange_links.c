@@ -1,6 +1,6 @@
 /* agentd/exchange/exchange.c: to which managers the agent goes for operators' calls, and what it
  * takes up there. This file plays the managers and the calls. */
-#include "agentd/exchange/exchange.h"
+#include "agentd/exchange/internal.h"
 
 #include <check.h>
 #include <stdlib.h>
@@ -58,7 +58,7 @@ int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_f
 }
 
 /* ids: of exchanges that wait there. */
-static void attended(struct rpc_client *c, const char *const *ids, size_t count)
+static void offer(struct rpc_client *c, const char *const *ids, size_t count)
 {
     Skep__ExchangeAttendResponse m = SKEP__EXCHANGE_ATTEND_RESPONSE__INIT;
     Skep__ExchangeRequest request = SKEP__EXCHANGE_REQUEST__INIT;
@@ -80,7 +80,7 @@ static void attended(struct rpc_client *c, const char *const *ids, size_t count)
     done(c->ctx, 0, &response, NULL);
 }
 
-static void attend_fails(struct rpc_client *c, enum err_code code)
+static void keepalive_fails(struct rpc_client *c, enum err_code code)
 {
     struct err e = { 0 };
     rpc_done_fn *done = c->done;
@@ -126,7 +126,7 @@ static void finish(struct exchange_call *c)
 #define ID1 "exchange00000000000000001"
 #define ID2 "exchange00000000000000002"
 
-static struct agent *ag;
+static struct exchange *exchange;
 
 static void setup(void)
 {
@@ -134,19 +134,22 @@ static void setup(void)
 
     refuse = 0;
     started = ended = refused = 0;
-    ag = xcalloc(1, sizeof(*ag));
-    ag->loop = loop_new(&e);
-    ck_assert_ptr_nonnull(ag->loop);
+    exchange = xcalloc(1, sizeof(*exchange));
+    exchange->o.loop = loop_new(&e);
+    ck_assert_ptr_nonnull(exchange->o.loop);
+    exchange->o.membership = membership_new(
+        &(struct membership_options){ .loop = exchange->o.loop, .run_dir = "/nonexistent" });
 }
 
 static void teardown(void)
 {
-    exchange_drop(ag);
+    exchange_drop(exchange);
     ck_assert_ptr_null(clients);
     ck_assert_uint_eq(started, ended);
-    ck_assert_uint_eq(ag->exchange.call_count, 0);
-    loop_free(ag->loop);
-    free(ag);
+    ck_assert_uint_eq(exchange->call_count, 0);
+    membership_free(exchange->o.membership);
+    loop_free(exchange->o.loop);
+    free(exchange);
 }
 
 static void invite(const char *address)
@@ -156,7 +159,7 @@ static void invite(const char *address)
 
     m.exchange_managers = addresses;
     m.n_exchange_managers = 1;
-    exchange_apply(ag, &m);
+    exchange_apply(exchange, &m);
 }
 
 static size_t link_count(void)
@@ -190,13 +193,13 @@ START_TEST(what_is_offered_again_is_taken_once)
     static const char *const ids[] = { ID1, ID1, "no id" };
 
     invite("10.0.0.1:2377");
-    attended(clients, ids, 3);
-    attended(clients, ids, 1);
+    offer(clients, ids, 3);
+    offer(clients, ids, 1);
     ck_assert_uint_eq(started, 1);
-    ck_assert_uint_eq(ag->exchange.call_count, 1);
+    ck_assert_uint_eq(exchange->call_count, 1);
     finish(last);
-    ck_assert_uint_eq(ag->exchange.call_count, 0);
-    attended(clients, ids, 1); /* over: it is another one */
+    ck_assert_uint_eq(exchange->call_count, 0);
+    offer(clients, ids, 1); /* over: it is another one */
     ck_assert_uint_eq(started, 2);
 }
 END_TEST
@@ -206,11 +209,11 @@ START_TEST(too_many_are_told_so)
     static const char *const ids[] = { ID1, ID2 };
 
     invite("10.0.0.1:2377");
-    ag->exchange.call_count = EXCHANGE_CALLS_MAX - 1; /* of other managers */
-    attended(clients, ids, 2);
+    exchange->call_count = EXCHANGE_CALLS_MAX - 1; /* of other managers */
+    offer(clients, ids, 2);
     ck_assert_uint_eq(started, 2);
     ck_assert_uint_eq(refused, 1);
-    ag->exchange.call_count -= EXCHANGE_CALLS_MAX - 1;
+    exchange->call_count -= EXCHANGE_CALLS_MAX - 1;
 }
 END_TEST
 
@@ -220,16 +223,16 @@ START_TEST(calls_end_with_their_manager)
     static const char *const ids[] = { ID1, ID2 };
 
     invite("10.0.0.2:2377");
-    attended(clients, ids + 1, 1);
+    offer(clients, ids + 1, 1);
     invite("10.0.0.1:2377");
-    attended(clients, ids, 1);
-    attend_fails(clients, ERR_UNAVAILABLE);
+    offer(clients, ids, 1);
+    keepalive_fails(clients, ERR_UNAVAILABLE);
     ck_assert_uint_eq(ended, 1);
     ck_assert_uint_eq(link_count(), 1);
-    attend_fails(clients, ERR_STALE); /* another call of ours has replaced this one */
+    keepalive_fails(clients, ERR_STALE); /* another call of ours has replaced this one */
     ck_assert_uint_eq(link_count(), 1);
     refuse = 1;
-    attended(clients, NULL, 0);
+    offer(clients, NULL, 0);
     ck_assert_uint_eq(link_count(), 0);
     ck_assert_uint_eq(ended, 2);
 }

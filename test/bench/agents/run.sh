@@ -1,6 +1,6 @@
 #!/bin/bash
 # MANAGERS managers (default 3) and AGENTS agents (default 2000, at most 20000) on this machine: agentd's own session,
-# roster and task machines with real TLS, on an engine of a few lines (agents.h). Prints figures.
+# task table and task machines with real TLS, on an engine of a few lines (agents.h). Prints figures.
 # Agents and managers share the processors, so real managers are faster.
 #
 # PARTS, in this order (default: join connect tasks leader):

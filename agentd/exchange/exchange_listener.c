@@ -10,15 +10,15 @@
 #include <unistd.h>
 #include <utlist.h>
 
-#include "agentd/exchange/exchange.h"
+#include "agentd/exchange/internal.h"
 #include "common/rpc/exchange_local.h"
 #include "common/message.h"
 
 enum { BACKLOG = 128, REQUEST_MS_MAX = 5000 };
 
-struct door_call {
-    struct door_call *prev, *next;
-    struct agent *ag;
+struct local_call {
+    struct local_call *prev, *next;
+    struct exchange *x;
     int fd;         /* owned here until the request has arrived */
     struct buf in;  /* the request's frame, and nothing after it */
     size_t missing; /* bytes of the frame still to read */
@@ -26,13 +26,13 @@ struct door_call {
     struct exchange_call *call;
 };
 
-static void call_free(struct door_call *d)
+static void call_free(struct local_call *d)
 {
-    DL_DELETE(d->ag->exchange.door_calls, d);
-    d->ag->exchange.call_count--;
-    loop_timer_cancel(d->ag->loop, &d->timer);
+    DL_DELETE(d->x->local_calls, d);
+    d->x->call_count--;
+    loop_timer_cancel(d->x->o.loop, &d->timer);
     if (d->fd > 0) {
-        loop_unwatch_fd(d->ag->loop, d->fd);
+        loop_unwatch_fd(d->x->o.loop, d->fd);
         (void)close(d->fd);
     }
     buf_deinit(&d->in);
@@ -48,31 +48,31 @@ static void on_late(void *ctx, uint64_t now_ms)
 
 static void on_call_done(void *ctx)
 {
-    struct door_call *d = ctx;
+    struct local_call *d = ctx;
 
     d->call = NULL; /* the call frees itself */
     call_free(d);
 }
 
-static void begin(struct door_call *d, Skep__ExchangeRequest *request)
+static void begin(struct local_call *d, Skep__ExchangeRequest *request)
 {
     Skep__ExchangeOffer offer = SKEP__EXCHANGE_OFFER__INIT;
-    struct exchange_call_options o = { .ag = d->ag,
+    struct exchange_call_options o = { .x = d->x,
                                        .socket = d->fd,
                                        .offer = &offer,
-                                       .full = d->ag->exchange.call_count > EXCHANGE_CALLS_MAX,
+                                       .full = d->x->call_count > EXCHANGE_CALLS_MAX,
                                        .done = on_call_done,
                                        .ctx = d };
 
     offer.request = request;
-    loop_timer_cancel(d->ag->loop, &d->timer);
-    loop_unwatch_fd(d->ag->loop, d->fd);
+    loop_timer_cancel(d->x->o.loop, &d->timer);
+    loop_unwatch_fd(d->x->o.loop, d->fd);
     d->fd = 0;
     d->call = exchange_call_start(&o);
 }
 
 /* Decodes the first frame and starts its call. Returns false when the frame holds no request. */
-static bool take_request(struct door_call *d)
+static bool take_request(struct local_call *d)
 {
     ProtobufCBinaryData body = { d->in.size - EXCHANGE_FRAME_HEAD_BYTES,
                                  d->in.data + EXCHANGE_FRAME_HEAD_BYTES };
@@ -92,7 +92,7 @@ static bool take_request(struct door_call *d)
 /* Reads exactly the first frame: later bytes belong to the call itself. */
 static void on_readable(void *ctx, int fd, uint32_t events)
 {
-    struct door_call *d = ctx;
+    struct local_call *d = ctx;
     uint8_t *at = buf_reserve(&d->in, d->missing);
     ssize_t n = at != NULL ? recv(fd, at, d->missing, 0) : 0;
     bool ok = n > 0;
@@ -114,55 +114,53 @@ static void on_readable(void *ctx, int fd, uint32_t events)
 
 static void on_connection(void *ctx, int fd, uint32_t events)
 {
-    struct agent *ag = ctx;
+    struct exchange *x = ctx;
     int own = accept4(fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
     (void)events;
     if (own < 0)
         return;
-    struct door_call *d = xcalloc(1, sizeof(*d));
+    struct local_call *d = xcalloc(1, sizeof(*d));
 
-    d->ag = ag;
+    d->x = x;
     d->fd = own;
     d->missing = EXCHANGE_FRAME_HEAD_BYTES;
     buf_init(&d->in, EXCHANGE_FRAME_HEAD_BYTES + EXCHANGE_FRAME_BYTES_MAX);
-    DL_APPEND(ag->exchange.door_calls, d);
-    ag->exchange.call_count++;
-    loop_timer_set(ag->loop, &d->timer, loop_now_ms(ag->loop) + REQUEST_MS_MAX, on_late, d);
-    if (loop_watch_fd(ag->loop, own, EPOLLIN, on_readable, d) < 0)
+    DL_APPEND(x->local_calls, d);
+    x->call_count++;
+    loop_timer_set(x->o.loop, &d->timer, loop_now_ms(x->o.loop) + REQUEST_MS_MAX, on_late, d);
+    if (loop_watch_fd(x->o.loop, own, EPOLLIN, on_readable, d) < 0)
         call_free(d);
 }
 
-int exchange_door_open(struct agent *ag, struct err *e)
+int exchange_listener_open(struct exchange *x, struct err *e)
 {
-    struct exchange_links *x = &ag->exchange;
     struct sockaddr_un address = { .sun_family = AF_UNIX };
 
-    x->door_path = xasprintf("%s/agentd.sock", ag->o.run_dir);
-    if (strlen(x->door_path) >= sizeof(address.sun_path))
-        return err_set(e, ERR_INVALID, "%s: too long for a socket", x->door_path);
-    memcpy(address.sun_path, x->door_path, strlen(x->door_path) + 1);
-    x->door_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (x->door_fd < 0 || (unlink(x->door_path) < 0 && errno != ENOENT) ||
-        bind(x->door_fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
-        chmod(x->door_path, 0600) < 0 || listen(x->door_fd, BACKLOG) < 0)
-        return err_errno(e, errno, "listen at %s", x->door_path);
-    return loop_watch_fd(ag->loop, x->door_fd, EPOLLIN, on_connection, ag);
+    x->listener_path = xasprintf("%s/agentd.sock", x->o.run_dir);
+    if (strlen(x->listener_path) >= sizeof(address.sun_path))
+        return err_set(e, ERR_INVALID, "%s: too long for a socket", x->listener_path);
+    memcpy(address.sun_path, x->listener_path, strlen(x->listener_path) + 1);
+    x->listener_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (x->listener_fd < 0 || (unlink(x->listener_path) < 0 && errno != ENOENT) ||
+        bind(x->listener_fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
+        chmod(x->listener_path, 0600) < 0 || listen(x->listener_fd, BACKLOG) < 0)
+        return err_errno(e, errno, "listen at %s", x->listener_path);
+    return loop_watch_fd(x->o.loop, x->listener_fd, EPOLLIN, on_connection, x);
 }
 
-void exchange_door_close(struct agent *ag)
+void exchange_listener_close(struct exchange *x)
 {
-    struct exchange_links *x = &ag->exchange;
-    struct door_call *d, *next;
+    struct local_call *d, *next;
 
-    DL_FOREACH_SAFE(x->door_calls, d, next)
+    DL_FOREACH_SAFE(x->local_calls, d, next)
     {
         call_free(d);
     }
-    if (x->door_fd > 0) {
-        loop_unwatch_fd(ag->loop, x->door_fd);
-        (void)close(x->door_fd);
-        (void)unlink(x->door_path);
+    if (x->listener_fd > 0) {
+        loop_unwatch_fd(x->o.loop, x->listener_fd);
+        (void)close(x->listener_fd);
+        (void)unlink(x->listener_path);
     }
-    free(x->door_path);
+    free(x->listener_path);
 }

@@ -1,12 +1,13 @@
 /* Keeps the secret and config files of tasks: a directory per task below one tmpfs of this node,
  * root only, each file mounted read-only into the container by the engine. Their data never reaches
  * a disk. Loop thread: the writes are small and go to memory. */
-#ifndef SKEP_AGENTD_EXECUTOR_FILES_H
-#define SKEP_AGENTD_EXECUTOR_FILES_H
+#ifndef SKEP_AGENTD_FILES_FILES_H
+#define SKEP_AGENTD_FILES_FILES_H
 
 #include <stdint.h>
 #include <stdbool.h>
 
+#include "agentd/docker/container.h"
 #include "agentd/worker/container.h"
 #include "agentd/worker/payload.h"
 #include "common/err.h"
@@ -41,6 +42,11 @@ int files_gate_result(const char *dir, const char *task_id, int *ret_fd, struct 
  * restarted agent knows what has happened. */
 int files_gate_mark(const char *dir, const char *task_id, int32_t pid, struct err *e) MUST_CHECK;
 bool files_gate_marked(const char *dir, const char *task_id, int32_t pid);
+
+/* Writes a container's name and its addresses in its first network into its /etc/hosts. A failure
+ * does not keep the container from running. */
+void files_add_hosts(const struct container_place *place, const Skep__NetworkAttachment *first,
+                     const char *task_id);
 
 /* Overwrites and removes a task's files; nothing there is success. */
 void files_wipe(const char *dir, const char *task_id);

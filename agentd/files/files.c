@@ -1,4 +1,4 @@
-#include "agentd/executor/files.h"
+#include "agentd/files/files.h"
 
 #include <inttypes.h>
 #include <dirent.h>

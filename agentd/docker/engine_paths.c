@@ -1,4 +1,4 @@
-#include "agentd/executor/engine_paths.h"
+#include "agentd/docker/engine_paths.h"
 
 #include <dirent.h>
 #include <fcntl.h>

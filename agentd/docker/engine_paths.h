@@ -1,7 +1,7 @@
 /* Finds where the engine and its containerd keep their private data and sockets on this host. The
- * mount guard (guard.h) keeps these paths out of tasks. */
-#ifndef SKEP_AGENTD_EXECUTOR_ENGINE_PATHS_H
-#define SKEP_AGENTD_EXECUTOR_ENGINE_PATHS_H
+ * mount guard (executor/guard.h) keeps these paths out of tasks. */
+#ifndef SKEP_AGENTD_DOCKER_ENGINE_PATHS_H
+#define SKEP_AGENTD_DOCKER_ENGINE_PATHS_H
 
 #include <stddef.h>
 

@@ -1,0 +1,64 @@
+/* Declares what the files of this folder share. */
+#ifndef SKEP_AGENTD_EXCHANGE_INTERNAL_H
+#define SKEP_AGENTD_EXCHANGE_INTERNAL_H
+
+#include "agentd/exchange/exchange.h"
+#include "common/rpc/exchange_end.h"
+
+enum {
+    EXCHANGE_LINKS_MAX = 16,  /* managers that carry exchanges */
+    EXCHANGE_CALLS_MAX = 512, /* concurrent calls to the engine */
+    EXCHANGE_KEEPALIVE_MS = 3000,
+    EXCHANGE_IDLE_MS = 60 * 1000,    /* until a link without exchanges is closed */
+    EXCHANGE_ENGINE_BYTES = 1 << 20, /* buffer towards the engine: one RPC's data and a head */
+    EXCHANGE_ENGINE_READ = 64 << 10,
+};
+
+struct exchange {
+    struct exchange_options o;
+    struct exchange_link *links; /* connections to managers that carry calls */
+    uint32_t call_count;
+    int listener_fd; /* listening socket for local programs; 0: closed */
+    char *listener_path;
+    struct local_call *local_calls;
+    unsigned api_min; /* the engine's oldest API version, as a minor number; 0: not known */
+    struct engine_call *version_call;
+};
+
+/* exchange_listener.c */
+int exchange_listener_open(struct exchange *x, struct err *e) MUST_CHECK;
+void exchange_listener_close(struct exchange *x);
+
+struct exchange_call_options {
+    struct exchange *x;
+    struct rpc_client *client;        /* connection to the manager, unless socket is set */
+    int socket;                       /* connection to a local program; owned; 0: none */
+    const Skep__ExchangeOffer *offer; /* borrowed */
+    bool full;                        /* too many calls are open: refuse this one */
+    void (*done)(void *ctx);          /* called when the call has ended and is freed */
+    void *ctx;
+};
+struct exchange_call;
+/* Starts the offered call to the engine. done() may run before this returns. */
+struct exchange_call *exchange_call_start(const struct exchange_call_options *o);
+/* Ends a call without done(). */
+void exchange_call_free(struct exchange_call *c);
+
+/* Build the path and check the body for the API versions of this host's engine, as
+ * agentd/worker/api_range.h describes (exchange_range.c). The caller frees *ret. */
+int exchange_range_path(const struct exchange *x, const Skep__ExchangeRequest *r, const char *path,
+                        char **ret, struct err *e) MUST_CHECK;
+int exchange_range_body(const struct exchange *x, struct buf *body, struct err *e) MUST_CHECK;
+/* Appends the answer for EXCHANGE_OVERLAYS_PATH (exchange_overlays.c). */
+int exchange_overlays(const struct exchange *x, struct buf *to, struct err *e) MUST_CHECK;
+
+/* Creates a filter that completes a container's stats response and writes it to end
+ * (exchange_stats.c). Returns NULL when the call is not for stats. */
+struct exchange_stats *exchange_stats_new(struct exchange *x, const char *method, const char *path,
+                                          struct exchange_end *end);
+void exchange_stats_free(struct exchange_stats *s);
+void exchange_stats_feed(struct exchange_stats *s, const char *data, size_t size);
+/* Flushes the filter at the end of the response. s may be NULL. */
+void exchange_stats_finish(struct exchange_stats *s);
+
+#endif
