@@ -22,7 +22,7 @@
 
 enum {
     FLAGS_EXIT_USAGE = 125,    /* exit status for an option that does not parse */
-    FLAGS_PER_TABLE_MAX = 128, /* flags of one command */
+    FLAGS_PER_TABLE_MAX = 256, /* flags of one command */
     FLAGS_LIST_MAX = 4096,     /* values of one repeated flag */
     FLAGS_FILE_BYTES_MAX = 1 << 20,
 };

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "ctl/flag_tables.h"
+#include "ctl/model/specs.h"
 
 /* clang-format off */
 static const struct flag global_flags[] = {

@@ -30,12 +30,9 @@
     }
 
 #define NS_UNITS "(ns|us|ms|s|m|h)"
-#define MS_UNITS "(ms|s|m|h)"
 
 #define FLAG_DETACH                                                                                \
     BOOL("detach", 'd', "Exit immediately instead of waiting for the service to converge")
-#define FLAG_RESOLVE                                                                               \
-    BOOL("no-resolve-image", 0, "Do not ask the registry which image a tag stands for")
 #define FLAG_QUIET BOOL("quiet", 'q', "Suppress progress output")
 #define FLAG_WAIT                                                                                  \
     OPT("wait-timeout", FLAG_DURATION, NULL,                                                       \
@@ -43,7 +40,5 @@
 
 /* container_flags.c */
 extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[], top_flags[];
-/* service_flags.c */
-extern const struct flag service_create_flags[], service_update_flags[];
 
 #endif

@@ -21,15 +21,15 @@ my %only = (
 );
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
-my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|roles|membership)|agentd/worker|agentd/netplan)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
-my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert buf err hash host_name id ip level map mem message prng ps_args ports record_digest task_features task_name
+my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|roles|membership)|agentd/worker|agentd/netplan|ctl/model)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
+my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert buf err flags hash host_name id ip level map mem message prng ps_args ports record_digest task_features task_name
     template/task_template text timer tls/x509 token tree recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdbool.h
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);
 
 # Folders of one program use those below them.
 my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
-    'ctl/parse' => 1, 'ctl/json' => 2, 'ctl/client' => 2, 'ctl/spec' => 3, 'ctl/show' => 3, 'ctl/cli' => 4, 'ctl/ops' => 4,
+    'ctl/parse' => 1, 'ctl/model' => 1.5, 'ctl/json' => 2, 'ctl/client' => 2, 'ctl/spec' => 3, 'ctl/show' => 3, 'ctl/cli' => 4, 'ctl/ops' => 4,
     'ctl/stack' => 5, 'ctl/cmd' => 6, 'ctl' => 7);
 my %everywhere = map { $_ => 1 } qw(ctl/cli/cli.h);
 
@@ -112,6 +112,7 @@ sub check_layers {
         # Cores meet in the store, or in the agent's tables: these folders hold the contracts between them.
         finding($file, $n, "a pure core uses common/, its own folder, managerd/store and agentd/netplan, not $inc")
             if $folder ne $own && $to ne 'common' && $folder !~ m{^(managerd/store|agentd/netplan)$}
+            && "$own <- $folder" ne 'ctl/model <- ctl/parse'
             && "$own <- $inc" ne 'managerd/roles <- managerd/raft/raft.h'; # what it decides is a membership
     }
 }

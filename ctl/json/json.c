@@ -6,6 +6,7 @@
 #include "common/level.h"
 #include "common/mem.h"
 #include "common/text.h"
+#include "ctl/model/specs.h"
 
 static void set_time(json_t *o, const char *key, int64_t ns)
 {
@@ -173,17 +174,12 @@ static json_t *description_json(const Skep__NodeDescription *d)
 json_t *json_node(const Skep__Node *n)
 {
     json_t *o = json_object_head(n->id, n->meta);
-    json_t *spec = json_object();
     json_t *status = json_object();
-    const Skep__Annotations *a = n->spec != NULL ? n->spec->annotations : NULL;
+    Skep__NodeSpec none = SKEP__NODE_SPEC__INIT;
 
-    json_set_string(spec, "Name", a != NULL ? a->name : "");
-    (void)json_object_set_new(spec, "Labels",
-                              a != NULL ? json_map(a->n_labels, a->labels) : json_object());
-    json_set_string(spec, "Role", text_role(n->spec != NULL ? n->spec->desired_role : n->role));
-    json_set_string(spec, "Availability",
-                    text_availability(n->spec != NULL ? n->spec->availability : 0));
-    (void)json_object_set_new(o, "Spec", spec);
+    none.desired_role = n->role;
+    (void)json_object_set_new(
+        o, "Spec", fields_json(node_spec_fields, n->spec != NULL ? &n->spec->base : &none.base));
     (void)json_object_set_new(o, "Description", description_json(n->description));
     if (n->status != NULL) {
         json_set_string(status, "State", text_node_state(n->status->state));

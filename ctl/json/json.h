@@ -10,6 +10,8 @@
 
 #include "common/arena.h"
 #include "common/err.h"
+#include "ctl/model/members.h"
+#include "ctl/model/words.h"
 #include "proto/control.pb-c.h"
 #include "proto/objects.pb-c.h"
 
@@ -42,21 +44,7 @@ json_t *json_tls_info(const Skep__RootCa *root);
 /* Returns resources as a JSON object, which is empty when r is NULL. */
 json_t *json_resources(const Skep__Resources *r);
 
-/* Finds a member case-insensitively, as Go does: docker-py writes "replicated". */
-json_t *json_member(const json_t *o, const char *key);
-
-/* members.c: refuses what a reader would drop. */
-/* Tells whether a value holds more than null, false, zero and empty strings, at any depth. */
-bool json_is_set(const json_t *value);
-/* Refuses o's member `name` if it is set and json_member(o, key) does not find it. key is NULL for
- * a member that the reader does not know. */
-int json_check_member(const json_t *o, const char *name, const char *key, struct err *e) MUST_CHECK;
-/* Refuses every member of o that is set and not among keys, which are separated by spaces. o may be
- * NULL or null. */
-int json_check_members(const json_t *o, const char *keys, struct err *e) MUST_CHECK;
-/* Works like json_check_members() on o's member `part`, and names that in the error. */
-int json_check_part(const json_t *o, const char *part, const char *keys, struct err *e) MUST_CHECK;
-/* Refuse the members of a whole spec that Skep does not apply. */
+/* members.c: refuse the members of a whole spec that Skep does not apply. */
 int json_check_network_spec(const json_t *o, struct err *e) MUST_CHECK;
 int json_check_file_spec(const json_t *o, struct err *e) MUST_CHECK; /* of a secret or config */
 int json_check_node_spec(const json_t *o, struct err *e) MUST_CHECK;
@@ -67,36 +55,7 @@ int json_check_cluster_spec(const json_t *o, struct err *e) MUST_CHECK;
  * clients before API 1.25 put them at the top level. */
 void json_move_networks(json_t *spec);
 
-/* Members that are left out when they are empty, and those that never are. */
-void json_set_string(json_t *o, const char *key, const char *value);
-void json_set_integer(json_t *o, const char *key, int64_t value);
-void json_set_true(json_t *o, const char *key, bool value);
-void json_set_strings(json_t *o, const char *key, size_t count, char *const *items);
-void json_set_map(json_t *o, const char *key, size_t count, Skep__KeyValue *const *items);
-json_t *json_map(size_t count, Skep__KeyValue *const *items);
-/* Takes list; leaves an empty one out. */
-void json_set_list(json_t *o, const char *key, json_t *list);
 /* ID, Version, CreatedAt, UpdatedAt. */
 json_t *json_object_head(const char *id, const Skep__Meta *meta);
-
-/* Enum texts, lower case, as docker writes them. Never NULL. */
-const char *text_task_state(Skep__TaskState state);
-const char *text_node_state(Skep__NodeState state);
-const char *text_availability(Skep__NodeAvailability availability);
-const char *text_role(Skep__NodeRole role);
-const char *text_reachability(Skep__Reachability reachability);
-const char *text_update_state(Skep__UpdateStatus__State state);
-const char *text_failure_action(Skep__UpdateFailureAction action);
-const char *text_order(Skep__UpdateOrder order);
-const char *text_restart_condition(Skep__RestartCondition condition);
-const char *text_protocol(Skep__Protocol protocol);
-const char *text_publish_mode(Skep__PublishMode mode);
-const char *text_source(Skep__SourcePolicy source);
-const char *text_endpoint_mode(Skep__EndpointMode mode);
-const char *text_mount_type(Skep__Mount__Type type);
-/* The reverse for what people type; false when text is none of them. */
-bool availability_parse(const char *text, Skep__NodeAvailability *ret);
-bool role_parse(const char *text, Skep__NodeRole *ret);
-bool task_state_parse(const char *text, Skep__TaskState *ret);
 
 #endif

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "ctl/json/fields.h"
+#include "ctl/model/specs.h"
 
 static json_t *ipam_json(const Skep__Network *n)
 {
@@ -110,37 +110,5 @@ void json_describe_network(json_t *to, const Skep__Network *n)
 
 int json_read_network_spec(struct arena *a, const json_t *o, Skep__NetworkSpec *s, struct err *e)
 {
-    static const struct field subnet_fields[] = { FIELD("Subnet", "subnet"),
-                                                  FIELD("IPRange", "range"),
-                                                  FIELD("Gateway", "gateway"),
-                                                  FIELD("AuxiliaryAddresses", "reserved"),
-                                                  { 0 } };
-    static const struct field ipam_fields[] = {
-        FIELD("Config", "ipam", .fields = subnet_fields),
-        /* The engine applies these to a host's network; json_check_network_spec() checks them for
-           the cluster's. */
-        FIELD("Driver", NULL, .read = fields_skip),
-        FIELD("Options", NULL, .read = fields_skip),
-        { 0 }
-    };
-    static const struct field from_fields[] = { FIELD("Network", "config_from"), { 0 } };
-    static const struct field fields[] = { FIELD("Scope", "scope"),
-                                           FIELD("EnableIPv6", "ipv6"),
-                                           FIELD("IPAM", NULL, .fields = ipam_fields),
-                                           FIELD("Internal", "internal"),
-                                           FIELD("Attachable", "attachable"),
-                                           FIELD("Ingress", "ingress"),
-                                           FIELD("ConfigFrom", NULL, .fields = from_fields),
-                                           FIELD("ConfigOnly", "config_only"),
-                                           { 0 } };
-    static const struct field driver_fields[] = { FIELD("Driver", "name"),
-                                                  FIELD("Options", "options"),
-                                                  { 0 } };
-    int rc = json_read_annotations(a, o, &s->annotations, e);
-
-    s->driver = ARENA_NEW(a, Skep__Driver);
-    skep__driver__init(s->driver);
-    if (rc == 0)
-        rc = fields_read_part(a, o, driver_fields, &s->driver->base, e);
-    return rc < 0 ? rc : fields_read_part(a, o, fields, &s->base, e);
+    return fields_read_part(a, o, network_spec_fields, &s->base, e);
 }

@@ -7,13 +7,14 @@
 
 #include "common/assert.h"
 #include "common/text.h"
+#include "ctl/model/specs.h"
 #include "ctl/parse/base64.h"
 #include "ctl/show/output.h"
 
 /* Describes the structs of docker's API 1.41, by name. A field is NAME[=JSON KEY][:KIND], and a
  * string when it has no kind. Kinds are i: integer, b: boolean, d: duration, t: time, y: bytes, or
  * a struct's name. Prefixes are []: list, {}: map, *: pointer (nil when missing), +: embedded
- * struct. */
+ * struct. In a row of a spec, the kind s is the struct of the rows below it. */
 static const struct structure {
     const char *name, *fields;
 } structures[] = {
@@ -35,60 +36,18 @@ static const struct structure {
     { "Annotations", "Name Labels:{}" },
     { "Driver", "Name Options:{}" },
 
-    { "ServiceSpec", "Annotations:+Annotations TaskTemplate:TaskSpec Mode:ServiceMode "
-                     "UpdateConfig:*UpdateConfig RollbackConfig:*UpdateConfig "
-                     "Networks:[]NetworkTarget EndpointSpec:*EndpointSpec" },
-    { "ServiceMode", "Replicated:*Replicated Global:*Nothing ReplicatedJob:*ReplicatedJob "
-                     "GlobalJob:*Nothing" },
-    { "Replicated", "Replicas:*i" },
-    { "ReplicatedJob", "MaxConcurrent:*i TotalCompletions:*i" },
     { "Nothing", "" },
-    { "UpdateConfig", "Parallelism:i Delay:d FailureAction Monitor:d MaxFailureRatio:i Order" },
     { "UpdateStatus", "State StartedAt:*t CompletedAt:*t Message" },
     { "ServiceStatus", "RunningTasks:i DesiredTasks:i CompletedTasks:i" },
     { "JobStatus", "JobIteration:Version LastExecution:t" },
     { "Endpoint", "Spec:EndpointSpec Ports:[]Port VirtualIPs:[]VirtualIP" },
-    { "EndpointSpec", "Mode Ports:[]Port" },
-    { "Port", "Name Protocol TargetPort:i PublishedPort:i PublishMode" },
     { "VirtualIP", "NetworkID Addr" },
-    { "NetworkTarget", "Target Aliases:[] DriverOpts:{}" },
 
-    { "TaskSpec", "ContainerSpec:*ContainerSpec PluginSpec:*Nothing NetworkAttachmentSpec:*Nothing "
-                  "Resources:*Requirements RestartPolicy:*RestartPolicy Placement:*Placement "
-                  "Networks:[]NetworkTarget LogDriver:*Driver ForceUpdate:i Runtime" },
-    { "ContainerSpec",
-      "Image Labels:{} Command:[] Args:[] Hostname Env:[] Dir User Groups:[] "
-      "Privileges:*Privileges "
-      "Init:*b StopSignal TTY:b OpenStdin:b ReadOnly:b Mounts:[]Mount StopGracePeriod:*d "
-      "Healthcheck:*Healthcheck Hosts:[] DNSConfig:*DNSConfig Secrets:[]SecretReference "
-      "Configs:[]FileReference Isolation Sysctls:{} CapabilityAdd:[] CapabilityDrop:[] "
-      "Ulimits:[]Ulimit OomScoreAdj:i" },
-    { "Privileges", "CredentialSpec:*Nothing SELinuxContext:*SELinuxContext Seccomp:*Seccomp "
-                    "AppArmor:*AppArmor NoNewPrivileges:b" },
-    { "SELinuxContext", "Disable:b User Role Type Level" },
-    { "Seccomp", "Mode Profile:y" },
-    { "AppArmor", "Mode" },
-    { "Mount", "Type Source Target ReadOnly:b Consistency BindOptions:*BindOptions "
-               "VolumeOptions:*VolumeOptions ImageOptions:*Nothing TmpfsOptions:*TmpfsOptions "
-               "ClusterOptions:*Nothing" },
-    { "BindOptions", "Propagation NonRecursive:b CreateMountpoint:b ReadOnlyNonRecursive:b "
-                     "ReadOnlyForceRecursive:b" },
-    { "VolumeOptions", "NoCopy:b Labels:{} Subpath DriverConfig:*Driver" },
-    { "TmpfsOptions", "SizeBytes:i Mode:i Options:[]" },
-    { "Healthcheck", "Test:[] Interval:d Timeout:d StartPeriod:d StartInterval:d Retries:i" },
-    { "DNSConfig", "Nameservers:[] Search:[] Options:[]" },
-    { "SecretReference", "File:*File SecretID SecretName" },
-    { "FileReference", "File:*File Runtime:*Nothing ConfigID ConfigName" },
-    { "File", "Name UID GID Mode:i" },
     { "Ulimit", "Name Hard:i Soft:i" },
-    { "Requirements", "Limits:*Limits Reservations:*Resources SwapBytes:*i MemorySwappiness:*i" },
-    { "Limits", "NanoCPUs:i MemoryBytes:i Pids:i" },
     { "Resources", "NanoCPUs:i MemoryBytes:i GenericResources:[]GenericResource" },
     { "GenericResource", "NamedResourceSpec:*Named DiscreteResourceSpec:*Discrete" },
     { "Named", "Kind Value" },
     { "Discrete", "Kind Value:i" },
-    { "RestartPolicy", "Condition Delay:*d MaxAttempts:*i Window:*d" },
-    { "Placement", "Constraints:[] Preferences:[]Preference MaxReplicas:i Platforms:[]Platform" },
     { "Preference", "Spread:*Spread" },
     { "Spread", "SpreadDescriptor" },
     { "Platform", "Architecture OS" },
@@ -100,7 +59,6 @@ static const struct structure {
     { "Attachment", "Network:NetworkObject Addresses:[]" },
     { "NetworkObject", "ID Meta:+Meta Spec:{} DriverState:Driver IPAMOptions:*Nothing" },
 
-    { "NodeSpec", "Annotations:+Annotations Role Availability" },
     { "NodeDescription",
       "Hostname Platform:Platform Resources:Resources Engine:Engine TLSInfo:TLSInfo "
       "CSIInfo:[]" },
@@ -129,24 +87,27 @@ static const struct structure {
     { "Manager", "NodeID Addr" },
     { "Cluster", "ID Meta:+Meta Spec:ClusterSpec TLSInfo:TLSInfo RootRotationInProgress:b "
                  "DefaultAddrPool:[] SubnetSize:i DataPathPort:i" },
-    { "ClusterSpec",
-      "Annotations:+Annotations Orchestration:Orchestration Raft:Raft Dispatcher:Dispatcher "
-      "CAConfig:CAConfig TaskDefaults:TaskDefaults EncryptionConfig:Encryption" },
-    { "Orchestration", "TaskHistoryRetentionLimit:*i" },
-    { "Raft", "SnapshotInterval:i KeepOldSnapshots:*i LogEntriesForSlowFollowers:i ElectionTick:i "
-              "HeartbeatTick:i" },
-    { "Dispatcher", "HeartbeatPeriod:d" },
-    { "CAConfig", "NodeCertExpiry:d ExternalCAs:[] SigningCACert SigningCAKey ForceRotate:i" },
-    { "TaskDefaults", "LogDriver:*Driver" },
-    { "Encryption", "AutoLockManagers:b" },
+};
 
-    { "SecretSpec", "Annotations:+Annotations Data:y Driver:*Driver Templating:*Driver" },
-    { "ConfigSpec", "Annotations:+Annotations Data:y Templating:*Driver" },
+/* The structs that are derived from the rows of a spec. */
+static const struct rows {
+    const char *name;
+    const struct field *fields;
+    const ProtobufCMessageDescriptor *type;
+} specs[] = {
+    { "ServiceSpec", service_spec_fields, &skep__service_spec__descriptor },
+    { "TaskSpec", task_spec_fields, &skep__task_spec__descriptor },
+    { "EndpointSpec", endpoint_spec_fields, &skep__endpoint_spec__descriptor },
+    { "Port", port_fields, &skep__port_config__descriptor },
+    { "NodeSpec", node_spec_fields, &skep__node_spec__descriptor },
+    { "ClusterSpec", cluster_spec_fields, &skep__cluster_spec__descriptor },
+    { "SecretSpec", secret_spec_fields, &skep__secret_spec__descriptor },
+    { "ConfigSpec", config_spec_fields, &skep__config_spec__descriptor },
 };
 
 enum { NAME_SIZE = 48 };
 
-struct field {
+struct member {
     char name[NAME_SIZE], key[NAME_SIZE], kind[NAME_SIZE];
 };
 
@@ -161,7 +122,7 @@ static const struct structure *find(const char *name)
 }
 
 /* Parses the next field of *fields. Returns false at the end. */
-static bool next_field(const char **fields, struct field *ret)
+static bool next_field(const char **fields, struct member *ret)
 {
     size_t size = strcspn(*fields, " "), name = strcspn(*fields, "=: "), colon;
 
@@ -243,52 +204,107 @@ static json_t *bytes(json_t *v)
 
 /* ---- structures ---- */
 
-static json_t *typed(const char *kind, json_t *v);
+static json_t *typed(const char *kind, const struct rows *rows, json_t *v);
 
-static json_t *typed_structure(const struct structure *s, json_t *v)
+/* Completes the struct o, whose first `count` members are those of Docker's struct. */
+static json_t *finish_structure(json_t *o, json_int_t count, json_t *v)
 {
-    json_t *o = json_object(), *value;
-    const char *fields = s->fields, *key;
-    json_int_t count = 0;
-    struct field f;
+    const char *key;
+    json_t *value;
 
-    for (; next_field(&fields, &f); count++)
-        set(o, f.name,
-            f.kind[0] == '+' ? typed_structure(find(f.kind + 1), v)
-                             : typed(f.kind, json_object_get(v, f.key)));
-    for (fields = s->fields; next_field(&fields, &f);)
-        if (f.kind[0] == '+')
-            (void)json_object_update_missing(o, json_object_get(o, f.name));
     json_object_foreach(v, key, value) /* adds Skep's own members and the JSON key names */
         if (json_object_get(o, key) == NULL) set(o, key, json_incref(value));
     set(o, "_fields", json_integer(count));
     set(o, "_json", v != NULL ? json_incref(v) : json_object());
+    return o;
+}
+
+static const char *kind_of(const struct field *f, const ProtobufCFieldDescriptor *d)
+{
+    if (f->type != NULL)
+        return f->type;
+    if (d != NULL && d->label == PROTOBUF_C_LABEL_REPEATED)
+        return field_is_map(d) ? "{}" : f->fields != NULL ? "[]s" : "[]";
+    if (f->fields != NULL)
+        return "*s";
+    if (d == NULL || d->type == PROTOBUF_C_TYPE_STRING || d->type == PROTOBUF_C_TYPE_ENUM)
+        return "";
+    if (d->descriptor == &skep__optional_int__descriptor)
+        return "*i";
+    if (d->type == PROTOBUF_C_TYPE_BYTES)
+        return "y";
+    return d->type == PROTOBUF_C_TYPE_BOOL ? "b" : f->flag.kind == FLAG_DURATION ? "d" : "i";
+}
+
+static json_t *typed_rows(const struct rows *rows, json_t *v)
+{
+    json_t *o = json_object(), *more = json_object();
+
+    for (const struct field *f = rows->fields; f->key != NULL; f++) {
+        const ProtobufCFieldDescriptor *d = field_descriptor(f, rows->type);
+        const struct rows below = { f->key, f->fields, d != NULL ? d->descriptor : rows->type };
+
+        if ((f->flags & FIELD_INLINE) != 0) {
+            set(o, f->key, typed_rows(&below, v));
+            (void)json_object_update_missing(more, json_object_get(o, f->key));
+        } else if (f->key[0] != '\0') {
+            set((f->flags & FIELD_EXTENSION) != 0 ? more : o, f->key,
+                typed(kind_of(f, d), &below, json_object_get(v, f->key)));
+        }
+    }
+    json_int_t count = (json_int_t)json_object_size(o);
+
+    (void)json_object_update_missing(o, more);
+    json_decref(more);
+    return finish_structure(o, count, v);
+}
+
+static json_t *typed_structure(const struct structure *s, json_t *v)
+{
+    json_t *o = json_object();
+    const char *fields = s->fields;
+    json_int_t count = 0;
+    struct member f;
+
+    for (; next_field(&fields, &f); count++)
+        set(o, f.name,
+            f.kind[0] == '+' ? typed_structure(find(f.kind + 1), v)
+                             : typed(f.kind, NULL, json_object_get(v, f.key)));
+    for (fields = s->fields; next_field(&fields, &f);)
+        if (f.kind[0] == '+')
+            (void)json_object_update_missing(o, json_object_get(o, f.name));
+    (void)finish_structure(o, count, v);
     if (strcmp(s->name, "Version") == 0)
         set(o, "_text",
             json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(json_object_get(v, "Index"))));
     return o;
 }
 
-static json_t *typed_members(const char *kind, json_t *v, bool is_map)
+static json_t *typed_members(const char *kind, const struct rows *rows, json_t *v, bool is_map)
 {
     json_t *to = is_map ? json_object() : json_array(), *value;
     const char *key;
 
     for (size_t i = 0; i < json_array_size(v); i++)
-        (void)json_array_append_new(to, typed(kind, json_array_get(v, i)));
-    json_object_foreach(v, key, value) set(to, key, typed(kind, value));
+        (void)json_array_append_new(to, typed(kind, rows, json_array_get(v, i)));
+    json_object_foreach(v, key, value) set(to, key, typed(kind, rows, value));
     return to;
 }
 
 /* Converts v, which may be NULL, to a value of the given kind. */
-static json_t *typed(const char *kind, json_t *v)
+static json_t *typed(const char *kind, const struct rows *rows, json_t *v)
 {
     if (json_is_null(v))
         v = NULL;
     if (kind[0] == '*')
-        return v != NULL ? typed(kind + 1, v) : json_null();
+        return v != NULL ? typed(kind + 1, rows, v) : json_null();
     if (strncmp(kind, "[]", 2) == 0 || strncmp(kind, "{}", 2) == 0)
-        return typed_members(kind + 2, v, kind[0] == '{');
+        return typed_members(kind + 2, rows, v, kind[0] == '{');
+    if (kind[0] == 's')
+        return typed_rows(rows, v);
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++)
+        if (strcmp(specs[i].name, kind) == 0)
+            return typed_rows(&specs[i], v);
     if (kind[0] >= 'A' && kind[0] <= 'Z')
         return typed_structure(find(kind), v);
     if (kind[0] == 'd')

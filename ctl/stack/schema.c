@@ -2,7 +2,10 @@
 
 #include <string.h>
 
-enum { NAME_CHARS_MAX = 48, NEAR_MAX = 3 };
+#include "common/assert.h"
+#include "ctl/model/specs.h"
+
+enum { NAME_CHARS_MAX = 48, NEAR_MAX = 3, RECORD_KEYS_MAX = 192 };
 
 /* clang-format off */
 #define TEXT(n, f)       { .name = (n), .shape = SHAPE_TEXT, .flag = (f) }
@@ -19,57 +22,29 @@ enum { NAME_CHARS_MAX = 48, NEAR_MAX = 3 };
 #define LIMITS "limits belong to the cluster's scheduler here: write deploy.resources"
 #define END { .name = NULL }
 
-/* ---- deploy ---- */
+/* ---- services ---- */
 
-#define UPDATE_KEYS(prefix)                                                                        \
-    NUMBER("parallelism", prefix "-parallelism"), TEXT("delay", prefix "-delay"),                  \
-    TEXT("failure_action", prefix "-failure-action"), TEXT("monitor", prefix "-monitor"),          \
-    NUMBER("max_failure_ratio", prefix "-max-failure-ratio"), TEXT("order", prefix "-order"), END
-static const struct key update_keys[] = { UPDATE_KEYS("update") };
-static const struct key rollback_keys[] = { UPDATE_KEYS("rollback") };
+/* These tables have only the keys with a syntax of their own, which service.c converts, and those
+ * without a field. All others are derived from the rows in ctl/model/service_fields.c. */
 
-static const struct key limit_keys[] = {
-    TEXT("cpus", "limit-cpu"), TEXT("memory", "limit-memory"), NUMBER("pids", "limit-pids"), END,
-};
 static const struct key discrete_keys[] = { TEXT("kind", NULL), NUMBER("value", NULL), END };
 static const struct key generic_keys[] = { RECORD("discrete_resource_spec", discrete_keys), END };
 static const struct key reservation_keys[] = {
-    TEXT("cpus", "reserve-cpu"), TEXT("memory", "reserve-memory"),
     { .name = "generic_resources", .shape = SHAPE_RECORDS, .keys = generic_keys }, END,
 };
 static const struct key resources_keys[] = {
-    RECORD("limits", limit_keys), RECORD("reservations", reservation_keys),
-    { .name = "memswap_limit", .shape = SHAPE_SIZE, .flag = "memory-swap" },
-    NUMBER("mem_swappiness", "memory-swappiness"), END,
-};
-static const struct key restart_keys[] = {
-    TEXT("condition", "restart-condition"), TEXT("delay", "restart-delay"),
-    NUMBER("max_attempts", "restart-max-attempts"), TEXT("window", "restart-window"), END,
+    RECORD("reservations", reservation_keys),
+    { .name = "memswap_limit", .shape = SHAPE_SIZE, .flag = "memory-swap" }, END,
 };
 static const struct key preference_keys[] = { TEXT("spread", NULL), END };
 static const struct key placement_keys[] = {
-    TEXTS("constraints", "constraint"),
-    { .name = "preferences", .shape = SHAPE_RECORDS, .keys = preference_keys },
-    NUMBER("max_replicas_per_node", "replicas-max-per-node"), END,
+    { .name = "preferences", .shape = SHAPE_RECORDS, .keys = preference_keys }, END,
 };
 static const struct key deploy_keys[] = {
-    TEXT("mode", "mode"), NUMBER("replicas", "replicas"), TEXT("endpoint_mode", "endpoint-mode"),
-    PAIRS("labels", "label"),
-    RECORD("update_config", update_keys), RECORD("rollback_config", rollback_keys),
-    RECORD("resources", resources_keys), RECORD("restart_policy", restart_keys),
-    RECORD("placement", placement_keys), END,
+    RECORD("resources", resources_keys), RECORD("placement", placement_keys), END,
 };
-
-/* ---- services ---- */
-
 static const struct key health_keys[] = {
-    { .name = "test", .shape = SHAPE_TEST }, BOOL("disable", NULL),
-    TEXT("interval", "health-interval"), TEXT("timeout", "health-timeout"),
-    NUMBER("retries", "health-retries"), TEXT("start_period", "health-start-period"),
-    TEXT("start_interval", "health-start-interval"), END,
-};
-static const struct key logging_keys[] = {
-    TEXT("driver", "log-driver"), PAIRS("options", "log-opt"), END,
+    { .name = "test", .shape = SHAPE_TEST }, BOOL("disable", NULL), END,
 };
 static const struct key attachment_keys[] = {
     { .name = "aliases", .shape = SHAPE_NAMES }, PAIRS("driver_opts", NULL),
@@ -104,34 +79,25 @@ static const struct key service_keys[] = {
     TEXT("image", NULL),
     { .name = "command", .shape = SHAPE_WORDS },
     { .name = "entrypoint", .shape = SHAPE_WORDS },
-    TEXTS("cap_add", "cap-add"), TEXTS("cap_drop", "cap-drop"),
     { .name = "configs", .shape = SHAPE_RECORDS, .keys = file_keys, .complete = short_file,
       .same_by = "source" },
     RECORD("deploy", deploy_keys),
-    TEXTS("dns", "dns"), TEXTS("dns_opt", "dns-option"), TEXTS("dns_search", "dns-search"),
     { .name = "env_file", .shape = SHAPE_PATHS },
     { .name = "environment", .shape = SHAPE_VARS, .flag = "env" },
     { .name = "extra_hosts", .shape = SHAPE_HOSTS, .flag = "host" },
-    TEXTS("group_add", "group"),
     RECORD("healthcheck", health_keys),
-    TEXT("hostname", "hostname"), BOOL("init", "init"), PAIRS("labels", "container-label"),
-    { .name = "logging", .shape = SHAPE_RECORD, .keys = logging_keys, .same_by = "driver" },
+    { .name = "logging", .shape = SHAPE_RECORD, .same_by = "driver" },
     { .name = "networks", .shape = SHAPE_NAMED, .keys = attachment_keys,
       .complete = short_network },
-    NUMBER("oom_score_adj", "oom-score-adj"),
     { .name = "ports", .shape = SHAPE_RECORDS, .keys = port_keys, .complete = short_port,
       .same_by = "published protocol=tcp" },
-    BOOL("read_only", "read-only"), TEXT("restart", NULL),
+    TEXT("restart", NULL),
     { .name = "secrets", .shape = SHAPE_RECORDS, .keys = file_keys, .complete = short_file,
       .same_by = "source" },
-    BOOL("stdin_open", NULL), TEXT("stop_grace_period", "stop-grace-period"),
-    TEXT("stop_signal", "stop-signal"), PAIRS("sysctls", "sysctl"), TEXTS("tmpfs", NULL),
-    BOOL("tty", "tty"),
+    BOOL("stdin_open", NULL), TEXTS("tmpfs", NULL),
     { .name = "ulimits", .shape = SHAPE_NAMED, .keys = ulimit_keys, .complete = short_ulimit },
-    TEXT("user", "user"),
     { .name = "volumes", .shape = SHAPE_RECORDS, .keys = mount_keys, .complete = short_volume,
       .same_by = "target" },
-    TEXT("working_dir", "workdir"),
 
     /* DEVIATION: docker stack refuses these. */
     MOVED("cpus", SHAPE_TEXT, "limits.cpus"), MOVED("mem_limit", SHAPE_TEXT, "limits.memory"),
@@ -143,7 +109,7 @@ static const struct key service_keys[] = {
     { .name = "depends_on", .shape = SHAPE_NAMES, .fate = FATE_UNSUPPORTED },
     UNSUPPORTED("devices"),
     UNSUPPORTED("domainname"), UNSUPPORTED("external_links"), UNSUPPORTED("ipc"),
-    UNSUPPORTED("isolation"), UNSUPPORTED("links"), UNSUPPORTED("mac_address"),
+    UNSUPPORTED("links"), UNSUPPORTED("mac_address"),
     UNSUPPORTED("network_mode"),
     UNSUPPORTED("pid"),
     UNKNOWN("platform"), 
@@ -189,7 +155,7 @@ static const struct key top_file_keys[] = {
 };
 
 #define TOP(n, k, c) { .name = n, .shape = SHAPE_NAMED, .keys = k, .complete = c }
-static const struct key root_keys[] = {
+static struct key root_keys[] = {
     TEXT("version", NULL), UNKNOWN("name"),
     { .name = "services", .shape = SHAPE_NAMED, .keys = service_keys },
     TOP("networks", network_keys, short_external),
@@ -199,8 +165,77 @@ static const struct key root_keys[] = {
 };
 /* clang-format on */
 
+/* ---- the keys of the rows ---- */
+
+struct key_list {
+    struct arena *arena;
+    const char *prefix; /* the record's path in a service: "" or "deploy." */
+    const struct key *own;
+    size_t count;
+    struct key items[RECORD_KEYS_MAX];
+};
+
+static void add_key(struct key_list *l, struct key key)
+{
+    ASSERT(l->count + 1 < RECORD_KEYS_MAX);
+    l->items[l->count++] = key;
+}
+
+static struct key key_of(const struct field *f, const char *name)
+{
+    struct key key = { .name = name, .shape = SHAPE_TEXT, .flag = f->flag.name };
+
+    if ((f->flags & FIELD_NOT_IN_STACK) != 0)
+        return (struct key)UNSUPPORTED(name);
+    ASSERT(key.flag != NULL); /* a key without an option needs an entry above */
+    if (f->flag.kind == FLAG_LIST)
+        key.shape = (f->flags & FIELD_PAIRS) != 0 ? SHAPE_PAIRS : SHAPE_TEXTS;
+    else if (f->flag.kind == FLAG_BOOL)
+        key.shape = SHAPE_BOOL;
+    else if (f->flag.kind == FLAG_U64 || f->flag.kind == FLAG_I64 || f->flag.kind == FLAG_RATIO)
+        key.shape = SHAPE_NUMBER;
+    return key;
+}
+
+static void add_rows(struct key_list *l, const struct field *fields)
+{
+    for (const struct field *f = fields; f->key != NULL; f++) {
+        if (f->fields != NULL)
+            add_rows(l, f->fields);
+        if (f->compose == NULL || strncmp(f->compose, l->prefix, strlen(l->prefix)) != 0)
+            continue;
+        char *rest = arena_strdup(l->arena, f->compose + strlen(l->prefix));
+        const char *name = strsep(&rest, ".");
+
+        if (schema_find(l->own, name) == NULL && schema_find(l->items, name) == NULL)
+            add_key(l, rest != NULL ? (struct key)RECORD(name, NULL) : key_of(f, name));
+    }
+}
+
+/* Returns all keys of a record in a service: those of the rows, and own, which may be NULL. */
+static const struct key *derive_keys(struct arena *a, const struct key *own, const char *prefix)
+{
+    static const struct key none[] = { END };
+    struct key_list l = { .arena = a, .prefix = prefix, .own = own != NULL ? own : none };
+
+    add_rows(&l, service_spec_fields);
+    for (const struct key *key = l.own; key->name != NULL; key++)
+        add_key(&l, *key);
+    for (struct key *key = l.items; key->name != NULL; key++) {
+        if (key->shape == SHAPE_RECORD)
+            key->keys = derive_keys(a, key->keys, arena_printf(a, "%s%s.", prefix, key->name));
+    }
+    return arena_dup(a, l.items, (l.count + 1) * sizeof(*l.items));
+}
+
 const struct key *schema_root(void)
 {
+    static struct arena arena; /* lives as long as the process */
+
+    for (struct key *key = root_keys; key->name != NULL; key++) {
+        if (key->keys == service_keys)
+            key->keys = derive_keys(&arena, service_keys, "");
+    }
     return root_keys;
 }
 

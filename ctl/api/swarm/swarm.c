@@ -4,8 +4,8 @@
 
 #include "common/text.h"
 #include "ctl/api/swarm/change.h"
-#include "ctl/json/fields.h"
 #include "ctl/json/json.h"
+#include "ctl/model/specs.h"
 
 enum { WAIT_JOIN_MS = 20000, WAIT_AGENT_MS = 3000, POLL_AGENT_MS = 50, DOCKER_SUBNET_SIZE = 24 };
 
@@ -56,9 +56,6 @@ static void read_number(const json_t *spec, const char *part, const char *key, i
 static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpec **ret,
                      struct err *e)
 {
-    static const struct field driver_fields[] = { FIELD("Name", "name"),
-                                                  FIELD("Options", "options"),
-                                                  { 0 } };
     const json_t *history =
         json_member(json_member(spec, "Orchestration"), "TaskHistoryRetentionLimit");
     const json_t *driver = json_member(json_member(spec, "TaskDefaults"), "LogDriver");

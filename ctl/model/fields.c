@@ -1,31 +1,47 @@
-#include "ctl/json/fields.h"
+#include "ctl/model/fields.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "common/assert.h"
-#include "ctl/json/json.h"
+#include "ctl/model/members.h"
+#include "ctl/parse/base64.h"
 #include "ctl/parse/parse.h"
 
-static const ProtobufCFieldDescriptor *descriptor(const struct field *f, const ProtobufCMessage *m)
+const ProtobufCFieldDescriptor *field_descriptor(const struct field *f,
+                                                 const ProtobufCMessageDescriptor *type)
 {
+    if (f->name == NULL)
+        return NULL;
     const ProtobufCFieldDescriptor *d =
-        protobuf_c_message_descriptor_get_field_by_name(m->descriptor, f->name);
+        protobuf_c_message_descriptor_get_field_by_name(type, f->name);
 
     ASSERT(d != NULL);
     return d;
 }
 
-static void *member(const ProtobufCMessage *m, unsigned offset)
+void *field_member(const ProtobufCMessage *m, unsigned offset)
 {
     return (char *)(uintptr_t)m + offset;
 }
 
-static bool is_map(const ProtobufCFieldDescriptor *d)
+bool field_is_map(const ProtobufCFieldDescriptor *d)
 {
-    return d->label == PROTOBUF_C_LABEL_REPEATED && d->type == PROTOBUF_C_TYPE_MESSAGE &&
-           d->descriptor == &skep__key_value__descriptor;
+    return d->label == PROTOBUF_C_LABEL_REPEATED && d->descriptor == &skep__key_value__descriptor;
+}
+
+ProtobufCMessage *fields_new_message(struct arena *a, const ProtobufCMessageDescriptor *type)
+{
+    ProtobufCMessage *m = arena_alloc(a, type->sizeof_message);
+
+    protobuf_c_message_init(type, m);
+    return m;
+}
+
+static bool is_in_json(const struct field *f)
+{
+    return f->key[0] != '\0' && f->refused == NULL;
 }
 
 /* ---- writing ---- */
@@ -33,13 +49,13 @@ static bool is_map(const ProtobufCFieldDescriptor *d)
 static void write_repeated(json_t *o, const struct field *f, const ProtobufCFieldDescriptor *d,
                            const ProtobufCMessage *m)
 {
-    size_t count = *(size_t *)member(m, d->quantifier_offset);
-    void *const *items = *(void **)member(m, d->offset);
+    size_t count = *(size_t *)field_member(m, d->quantifier_offset);
+    void *const *items = *(void **)field_member(m, d->offset);
     json_t *list;
 
     if (count == 0 && (f->flags & FIELD_ALWAYS) == 0)
         return;
-    if (is_map(d)) {
+    if (field_is_map(d)) {
         (void)json_object_set_new(o, f->key, json_map(count, (Skep__KeyValue *const *)items));
         return;
     }
@@ -66,14 +82,30 @@ static void write_enum(json_t *o, const struct field *f, int value)
 
 static void write_number(json_t *o, const struct field *f, json_int_t value)
 {
+    if (value == 0)
+        value = f->shown_for_zero;
     if (value != 0 || (f->flags & FIELD_ALWAYS) != 0)
         (void)json_object_set_new(o, f->key, json_integer(value));
+}
+
+static void write_message(json_t *o, const struct field *f, const ProtobufCFieldDescriptor *d,
+                          const ProtobufCMessage *inner)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    if ((f->flags & FIELD_INLINE) != 0)
+        fields_write(o, f->fields, inner != NULL ? inner : fields_new_message(&a, d->descriptor));
+    else if (inner != NULL && d->descriptor == &skep__optional_int__descriptor)
+        (void)json_object_set_new(o, f->key,
+                                  json_integer(((const Skep__OptionalInt *)inner)->value));
+    else if (inner != NULL || (f->flags & FIELD_ALWAYS) != 0)
+        (void)json_object_set_new(o, f->key, fields_json(f->fields, inner));
 }
 
 static void write_single(json_t *o, const struct field *f, const ProtobufCFieldDescriptor *d,
                          const ProtobufCMessage *m)
 {
-    const void *at = member(m, d->offset);
+    const void *at = field_member(m, d->offset);
 
     if (d->type == PROTOBUF_C_TYPE_STRING) {
         const char *text = *(char *const *)at;
@@ -81,13 +113,15 @@ static void write_single(json_t *o, const struct field *f, const ProtobufCFieldD
         if (text[0] != '\0' || (f->flags & FIELD_ALWAYS) != 0)
             (void)json_object_set_new(o, f->key, json_string(text));
     } else if (d->type == PROTOBUF_C_TYPE_MESSAGE) {
-        const ProtobufCMessage *inner = *(ProtobufCMessage *const *)at;
-        json_t *part = inner != NULL || (f->flags & FIELD_ALWAYS) != 0 ? json_object() : NULL;
+        write_message(o, f, d, *(ProtobufCMessage *const *)at);
+    } else if (d->type == PROTOBUF_C_TYPE_BYTES) {
+        CLEANUP_ARENA struct arena a = { 0 };
+        const ProtobufCBinaryData *bytes = at;
 
-        if (inner != NULL)
-            fields_write(part, f->fields, inner);
-        if (part != NULL)
-            (void)json_object_set_new(o, f->key, part);
+        if (bytes->len > 0 || (f->flags & FIELD_ALWAYS) != 0)
+            (void)json_object_set_new(
+                o, f->key,
+                json_string(base64_encode(&a, bytes->data, bytes->len, BASE64_STANDARD)));
     } else if (d->type == PROTOBUF_C_TYPE_BOOL) {
         if (*(const protobuf_c_boolean *)at || (f->flags & FIELD_ALWAYS) != 0)
             (void)json_object_set_new(o, f->key, json_boolean(*(const protobuf_c_boolean *)at));
@@ -101,31 +135,40 @@ static void write_single(json_t *o, const struct field *f, const ProtobufCFieldD
     }
 }
 
+static void write_field(json_t *o, const struct field *f, const ProtobufCMessage *m)
+{
+    const ProtobufCFieldDescriptor *d = field_descriptor(f, m->descriptor);
+
+    if (f->write != NULL) {
+        f->write(o, f, m);
+    } else if (d != NULL) {
+        (d->label == PROTOBUF_C_LABEL_REPEATED ? write_repeated : write_single)(o, f, d, m);
+    } else if (f->fields != NULL) {
+        json_t *part = fields_json(f->fields, m);
+
+        if (json_object_size(part) > 0 || (f->flags & FIELD_ALWAYS) != 0)
+            (void)json_object_set(o, f->key, part);
+        json_decref(part);
+    } else {
+        write_number(o, f, 0);
+    }
+}
+
 void fields_write(json_t *o, const struct field *fields, const ProtobufCMessage *m)
 {
     for (const struct field *f = fields; f->key != NULL; f++) {
-        const ProtobufCFieldDescriptor *d;
-        json_t *part;
-
-        if (f->write != NULL || f->read != NULL) {
-            if (f->write != NULL)
-                f->write(o, f->key, m);
-            continue;
-        }
-        if (f->name == NULL) {
-            part = json_object();
-            fields_write(part, f->fields, m);
-            if (json_object_size(part) > 0 || (f->flags & FIELD_ALWAYS) != 0)
-                (void)json_object_set(o, f->key, part);
-            json_decref(part);
-            continue;
-        }
-        d = descriptor(f, m);
-        if (d->label == PROTOBUF_C_LABEL_REPEATED)
-            write_repeated(o, f, d, m);
-        else
-            write_single(o, f, d, m);
+        if (is_in_json(f))
+            write_field(o, f, m);
     }
+}
+
+json_t *fields_json(const struct field *fields, const ProtobufCMessage *m)
+{
+    json_t *o = json_object();
+
+    if (m != NULL)
+        fields_write(o, fields, m);
+    return o;
 }
 
 /* ---- reading ---- */
@@ -139,13 +182,12 @@ static int read_message(struct arena *a, const json_t *value, const struct field
                         const ProtobufCMessageDescriptor *type, ProtobufCMessage **ret,
                         struct err *e)
 {
-    ProtobufCMessage *inner = arena_alloc(a, type->sizeof_message);
-
-    if (!json_is_object(value))
-        return wrong("an object", e);
-    protobuf_c_message_init(type, inner);
-    *ret = inner;
-    return fields_read(a, value, f->fields, inner, e);
+    if (type == &skep__optional_int__descriptor) {
+        *ret = &optional_int_new(a, json_integer_value(value))->base;
+        return json_is_integer(value) ? 0 : wrong("an integer", e);
+    }
+    *ret = fields_new_message(a, type);
+    return fields_read(a, value, f->fields, *ret, e);
 }
 
 static int compare_keys(const void *a, const void *b)
@@ -180,13 +222,13 @@ static int read_map(struct arena *a, const json_t *value, size_t *count, Skep__K
 static int read_repeated(struct arena *a, const json_t *value, const struct field *f,
                          const ProtobufCFieldDescriptor *d, ProtobufCMessage *m, struct err *e)
 {
-    size_t *count = member(m, d->quantifier_offset);
+    size_t *count = field_member(m, d->quantifier_offset);
     size_t size = json_array_size(value), empty = 0;
     void **items;
 
     *count = 0;
-    if (is_map(d))
-        return read_map(a, value, count, member(m, d->offset), e);
+    if (field_is_map(d))
+        return read_map(a, value, count, field_member(m, d->offset), e);
     if (!json_is_array(value))
         return wrong("a list", e);
     items = arena_array(a, size + 1, sizeof(*items));
@@ -206,7 +248,7 @@ static int read_repeated(struct arena *a, const json_t *value, const struct fiel
             protobuf_c_message_get_packed_size(items[i]) == 0 && ++empty > FIELD_EMPTY_ENTRIES_MAX)
             return err_set(e, ERR_INVALID, "has too many entries that are empty");
     }
-    *(void ***)member(m, d->offset) = items;
+    *(void ***)field_member(m, d->offset) = items;
     *count = size;
     return 0;
 }
@@ -251,7 +293,7 @@ static int read_number(const json_t *value, const ProtobufCFieldDescriptor *d, v
 static int read_single(struct arena *a, const json_t *value, const struct field *f,
                        const ProtobufCFieldDescriptor *d, ProtobufCMessage *m, struct err *e)
 {
-    void *at = member(m, d->offset);
+    void *at = field_member(m, d->offset);
 
     if (d->type == PROTOBUF_C_TYPE_MESSAGE)
         return read_message(a, value, f, d->descriptor, at, e);
@@ -262,6 +304,13 @@ static int read_single(struct arena *a, const json_t *value, const struct field 
             return wrong("a string", e);
         *(char **)at = arena_strdup(a, json_string_value(value));
         return 0;
+    }
+    if (d->type == PROTOBUF_C_TYPE_BYTES) {
+        ProtobufCBinaryData *bytes = at;
+
+        if (json_is_string(value))
+            bytes->data = (uint8_t *)base64_decode(a, json_string_value(value), &bytes->len);
+        return bytes->data != NULL ? 0 : wrong("base64", e);
     }
     if (d->type != PROTOBUF_C_TYPE_BOOL)
         return read_number(value, d, at, e);
@@ -274,48 +323,18 @@ static int read_single(struct arena *a, const json_t *value, const struct field 
 static int read_field(struct arena *a, const json_t *value, const struct field *f,
                       ProtobufCMessage *m, struct err *e)
 {
-    const ProtobufCFieldDescriptor *d;
+    const ProtobufCFieldDescriptor *d = field_descriptor(f, m->descriptor);
 
     if (json_array_size(value) > FIELD_LIST_ENTRIES_MAX ||
         json_object_size(value) > FIELD_MAP_ENTRIES_MAX)
         return err_set(e, ERR_INVALID, "has too many entries (%zu)",
                        json_array_size(value) + json_object_size(value));
-    if (f->write != NULL || f->read != NULL)
-        return f->read != NULL ? f->read(a, value, m, e) : 0;
-    if (f->name == NULL)
-        return json_is_object(value) ? fields_read(a, value, f->fields, m, e)
-                                     : wrong("an object", e);
-    d = descriptor(f, m);
+    if (f->read != NULL)
+        return f->read(a, value, m, e);
+    if (d == NULL)
+        return f->fields != NULL ? fields_read(a, value, f->fields, m, e) : 0;
     return d->label == PROTOBUF_C_LABEL_REPEATED ? read_repeated(a, value, f, d, m, e)
                                                  : read_single(a, value, f, d, m, e);
-}
-
-json_t *json_member(const json_t *o, const char *key)
-{
-    json_t *value = json_object_get(o, key), *item;
-    const char *name;
-
-    if (value != NULL || !json_is_object(o))
-        return value;
-    json_object_foreach((json_t *)(uintptr_t)o, name, item)
-    {
-        if (strcasecmp(name, key) == 0)
-            return item;
-    }
-    return NULL;
-}
-
-int fields_read_part(struct arena *a, const json_t *o, const struct field *fields,
-                     ProtobufCMessage *m, struct err *e)
-{
-    for (const struct field *f = fields; f->key != NULL; f++) {
-        const json_t *value = json_member(o, f->key);
-        int rc = value == NULL || json_is_null(value) ? 0 : read_field(a, value, f, m, e);
-
-        if (rc < 0)
-            return err_wrap(e, rc, "%s", f->key);
-    }
-    return 0;
 }
 
 int fields_skip(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e)
@@ -324,23 +343,72 @@ int fields_skip(struct arena *a, const json_t *value, ProtobufCMessage *m, struc
     return 0;
 }
 
-int fields_read(struct arena *a, const json_t *o, const struct field *fields, ProtobufCMessage *m,
-                struct err *e)
+static int read_inline(struct arena *a, const json_t *o, const struct field *f, ProtobufCMessage *m,
+                       struct err *e)
+{
+    const ProtobufCFieldDescriptor *d = field_descriptor(f, m->descriptor);
+    ProtobufCMessage **inner = field_member(m, d->offset);
+
+    *inner = fields_new_message(a, d->descriptor);
+    return fields_read_part(a, o, f->fields, *inner, e);
+}
+
+int fields_read_part(struct arena *a, const json_t *o, const struct field *fields,
+                     ProtobufCMessage *m, struct err *e)
+{
+    int rc = 0;
+
+    for (const struct field *f = fields; rc == 0 && f->key != NULL; f++) {
+        const json_t *value = is_in_json(f) ? json_member(o, f->key) : NULL;
+
+        if ((f->flags & FIELD_INLINE) != 0)
+            rc = read_inline(a, o, f, m, e);
+        else if (value != NULL && !json_is_null(value) && (rc = read_field(a, value, f, m, e)) < 0)
+            rc = err_wrap(e, rc, "%s", f->key);
+    }
+    return rc;
+}
+
+/* Returns the row of a JSON member, or NULL. */
+static const struct field *find_row(const struct field *fields, const char *name)
+{
+    const struct field *found = NULL;
+
+    for (const struct field *f = fields; found == NULL && f->key != NULL; f++) {
+        if ((f->flags & FIELD_INLINE) != 0)
+            found = find_row(f->fields, name);
+        else if (f->key[0] != '\0' && strcasecmp(f->key, name) == 0)
+            found = f;
+    }
+    return found;
+}
+
+int fields_check(const json_t *o, const struct field *fields, const char *more, struct err *e)
 {
     const char *name;
     json_t *value;
 
-    if (!json_is_object(o))
+    if (!json_is_object(o) && json_is_set(o))
         return wrong("an object", e);
     json_object_foreach((json_t *)(uintptr_t)o, name, value)
     {
-        const struct field *f = fields;
+        const struct field *f = find_row(fields, name);
+        int rc =
+            f != NULL ? json_check_member(o, name, f->key, e) : json_check_listed(o, name, more, e);
 
-        while (f->key != NULL && strcasecmp(f->key, name) != 0)
-            f++;
-        int rc = json_check_member(o, name, f->key, e);
+        if (f != NULL && f->refused != NULL && json_is_set(value))
+            return err_set(e, ERR_INVALID, "%s is not supported; leave it out (%s)", f->key,
+                           f->refused);
         if (rc < 0)
             return rc;
     }
-    return fields_read_part(a, o, fields, m, e);
+    return 0;
+}
+
+int fields_read(struct arena *a, const json_t *o, const struct field *fields, ProtobufCMessage *m,
+                struct err *e)
+{
+    int rc = json_is_object(o) ? fields_check(o, fields, "", e) : wrong("an object", e);
+
+    return rc < 0 ? rc : fields_read_part(a, o, fields, m, e);
 }

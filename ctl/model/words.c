@@ -1,10 +1,9 @@
-/* Lists, for each enum, the names that docker's API and CLI give its values. */
+#include "ctl/model/words.h"
+
 #include <string.h>
 #include <strings.h>
 
 #include "common/mem.h"
-#include "ctl/json/fields.h"
-#include "ctl/json/json.h"
 
 static const char *find(const struct word *words, int value)
 {
@@ -74,7 +73,7 @@ const char *text_node_state(Skep__NodeState state)
     return FIND(words, state);
 }
 
-static const struct word availabilities[] = {
+const struct word words_availabilities[] = {
     { SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, "active" },
     { SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE, "pause" },
     { SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN, "drain" },
@@ -83,20 +82,20 @@ static const struct word availabilities[] = {
 
 const char *text_availability(Skep__NodeAvailability availability)
 {
-    return FIND(availabilities, availability);
+    return FIND(words_availabilities, availability);
 }
 
 bool availability_parse(const char *text, Skep__NodeAvailability *ret)
 {
     int value;
 
-    if (!parse(availabilities, text, &value))
+    if (!parse(words_availabilities, text, &value))
         return false;
     *ret = (Skep__NodeAvailability)value;
     return true;
 }
 
-static const struct word roles[] = {
+const struct word words_roles[] = {
     { SKEP__NODE_ROLE__ROLE_WORKER, "worker" },
     { SKEP__NODE_ROLE__ROLE_MANAGER, "manager" },
     { 0, NULL },
@@ -104,14 +103,14 @@ static const struct word roles[] = {
 
 const char *text_role(Skep__NodeRole role)
 {
-    return FIND(roles, role);
+    return FIND(words_roles, role);
 }
 
 bool role_parse(const char *text, Skep__NodeRole *ret)
 {
     int value;
 
-    if (!parse(roles, text, &value))
+    if (!parse(words_roles, text, &value))
         return false;
     *ret = (Skep__NodeRole)value;
     return true;
@@ -224,3 +223,16 @@ const char *text_mount_type(Skep__Mount__Type type)
 {
     return FIND(words_mount_types, type);
 }
+
+const struct word words_seccomp_modes[] = {
+    { SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_DEFAULT, "default" },
+    { SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_UNCONFINED, "unconfined" },
+    { SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_CUSTOM, "custom" },
+    { 0 },
+};
+
+const struct word words_apparmor_modes[] = {
+    { SKEP__CONTAINER_SPEC__APP_ARMOR__APPARMOR_DEFAULT, "default" },
+    { SKEP__CONTAINER_SPEC__APP_ARMOR__APPARMOR_DISABLED, "disabled" },
+    { 0 },
+};

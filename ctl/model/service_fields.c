@@ -1,0 +1,435 @@
+/* Has one row for each field of a service's spec, in the order of Docker's JSON. The options of
+ * `service create` and `service update`, the JSON reader and writer, the types of --format and the
+ * Compose keys are derived from these rows. CONTRIBUTING.md says how to add one. */
+#include "ctl/model/convert.h"
+#include "ctl/model/edit.h"
+#include "ctl/model/specs.h"
+
+#define NS_UNITS " (ns|us|ms|s|m|h)"
+#define MS_UNITS " (ms|s|m|h)"
+
+/* clang-format off */
+/* ---- mounts ---- */
+
+static const struct field bind_fields[] = {
+    FIELD("Propagation", "propagation", .write = write_propagation, .read = read_propagation),
+    FIELD("NonRecursive", "bind_nonrecursive"),
+    FIELD("CreateMountpoint", "bind_create"),
+    FIELD("ReadOnlyNonRecursive", "bind_read_only_nonrecursive"),
+    FIELD("ReadOnlyForceRecursive", "bind_read_only_force_recursive"),
+    { 0 },
+};
+static const struct field volume_fields[] = {
+    FIELD("NoCopy", "volume_nocopy"),
+    FIELD("Labels", "volume_labels"),
+    FIELD("Subpath", "volume_subpath"),
+    FIELD("DriverConfig", "volume_driver", .fields = driver_fields),
+    { 0 },
+};
+static const struct field tmpfs_fields[] = {
+    FIELD("SizeBytes", "tmpfs_size_bytes"),
+    FIELD("Mode", "tmpfs_mode"),
+    FIELD("Options", "tmpfs_options", .write = write_tmpfs_options, .read = read_tmpfs_options),
+    { 0 },
+};
+static const struct field mount_fields[] = {
+    FIELD("Type", "type", .words = words_mount_types),
+    FIELD("Source", "source"),
+    FIELD("Target", "target"),
+    FIELD("ReadOnly", "read_only"),
+    FIELD("Consistency", NULL, .read = fields_skip), /* every mount on Linux is consistent */
+    FIELD("BindOptions", NULL, .fields = bind_fields),
+    FIELD("VolumeOptions", NULL, .fields = volume_fields),
+    REFUSED_FIELD("ImageOptions", "*Nothing", "images cannot be mounted"),
+    FIELD("TmpfsOptions", NULL, .fields = tmpfs_fields),
+    REFUSED_FIELD("ClusterOptions", "*Nothing", "there are no cluster volumes"),
+    { 0 },
+};
+
+/* ---- privileges ---- */
+
+static const struct field selinux_fields[] = {
+    FIELD("Disable", "selinux_disable"),
+    FIELD("User", "selinux_user"),
+    FIELD("Role", "selinux_role"),
+    FIELD("Type", "selinux_type"),
+    FIELD("Level", "selinux_level"),
+    { 0 },
+};
+static const struct field seccomp_fields[] = {
+    FIELD("Mode", "seccomp", .words = words_seccomp_modes),
+    FIELD("Profile", "seccomp_profile", .write = write_profile, .read = read_profile, .type = "y"),
+    { 0 },
+};
+static const struct field apparmor_fields[] = {
+    FIELD("Mode", "apparmor", .words = words_apparmor_modes),
+    { 0 },
+};
+/* These are fields of the container, so the empty object that docker always sends stores nothing. */
+static const struct field privileges_fields[] = {
+    REFUSED_FIELD("CredentialSpec", "*Nothing", "it is for Windows"),
+    FIELD("SELinuxContext", NULL, .fields = selinux_fields),
+    FIELD("Seccomp", NULL, .fields = seccomp_fields),
+    FIELD("AppArmor", NULL, .fields = apparmor_fields),
+    FIELD("NoNewPrivileges", "no_new_privileges"),
+    { 0 },
+};
+
+/* ---- container ---- */
+
+static const struct field health_fields[] = {
+    FIELD("Test", "test", .compose = "healthcheck.test", .apply = apply_health_command,
+          OPTION("health-cmd", FLAG_STRING, "Command to run to check health")),
+    FIELD("Interval", "interval", .compose = "healthcheck.interval",
+          OPTION("health-interval", FLAG_DURATION, "Time between health checks" MS_UNITS)),
+    FIELD("Timeout", "timeout", .compose = "healthcheck.timeout",
+          OPTION("health-timeout", FLAG_DURATION, "Maximum time to allow one check to run" MS_UNITS)),
+    FIELD("StartPeriod", "start_period", .compose = "healthcheck.start_period",
+          OPTION("health-start-period", FLAG_DURATION,
+                 "Time after the start during which failed health checks do not count" MS_UNITS)),
+    FIELD("StartInterval", "start_interval", .compose = "healthcheck.start_interval",
+          OPTION("health-start-interval", FLAG_DURATION, "Time between health checks during the start period" MS_UNITS)),
+    FIELD("Retries", "retries", .compose = "healthcheck.retries",
+          OPTION("health-retries", FLAG_U64, "Consecutive failures needed to report unhealthy")),
+    { 0 },
+};
+
+static const struct field dns_fields[] = {
+    FIELD("Nameservers", "dns_nameservers", .compose = "dns", .parse = parse_dns,
+          LIST_OPTION("dns", "Set custom DNS servers", "Add or update a custom DNS server", "Remove a custom DNS server")),
+    FIELD("Search", "dns_search", .compose = "dns_search",
+          LIST_OPTION("dns-search", "Set custom DNS search domains", "Add or update a custom DNS search domain",
+                      "Remove a DNS search domain")),
+    FIELD("Options", "dns_options", .compose = "dns_opt",
+          LIST_OPTION("dns-option", "Set DNS options", "Add or update a DNS option", "Remove a DNS option")),
+    { 0 },
+};
+
+static const struct field file_fields[] = {
+    FIELD("Name", "name", .flags = FIELD_ALWAYS),
+    FIELD("UID", "uid", .flags = FIELD_ALWAYS),
+    FIELD("GID", "gid", .flags = FIELD_ALWAYS),
+    FIELD("Mode", "mode", .flags = FIELD_ALWAYS),
+    { 0 },
+};
+static const struct field secret_fields[] = {
+    FIELD("File", "file", .fields = file_fields, .flags = FIELD_ALWAYS),
+    FIELD("SecretID", "secret_id"),
+    FIELD("SecretName", "secret_name"),
+    { 0 },
+};
+static const struct field config_fields[] = {
+    FIELD("File", "file", .fields = file_fields, .flags = FIELD_ALWAYS),
+    REFUSED_FIELD("Runtime", "*Nothing", "it is for Windows"),
+    FIELD("ConfigID", "config_id"),
+    FIELD("ConfigName", "config_name"),
+    { 0 },
+};
+
+static const struct field container_fields[] = {
+    /* `service create` takes the image and the arguments after its options. */
+    FIELD("Image", "image", .compose = "image", .apply = apply_image, .flags = FIELD_UPDATE_ONLY,
+          OPTION("image", FLAG_STRING, "Image for the service's containers")),
+    FIELD("Labels", "labels", .compose = "labels", .flags = FIELD_PAIRS,
+          LIST_OPTION("container-label", "Container labels", "Add or update a container label",
+                      "Remove a container label by its key")),
+    FIELD("Command", "command", .compose = "entrypoint", .apply = apply_words, .flag.value_name = "command",
+          OPTION("entrypoint", FLAG_STRING, "Overwrite the default ENTRYPOINT of the image")),
+    FIELD("Args", "args", .compose = "command", .apply = apply_words, .flags = FIELD_UPDATE_ONLY,
+          OPTION("args", FLAG_STRING, "Arguments of the service's command"), .flag.value_name = "command"),
+    FIELD("Hostname", "hostname", .compose = "hostname",
+          OPTION("hostname", FLAG_STRING, "Container hostname")),
+    FIELD("Env", "env", .compose = "environment", .apply = apply_env, .also = "env-file", .flag.letter = 'e',
+          LIST_OPTION("env", "Set environment variables", "Add or update an environment variable",
+                      "Remove an environment variable")),
+    NO_FIELD(.compose = "env_file", .apply = apply_nothing, .flags = FIELD_CREATE_ONLY,
+             OPTION("env-file", FLAG_LIST, "Read environment variables from a file"), .flag.choices = "@file"),
+    FIELD("Dir", "dir", .compose = "working_dir", .flag.letter = 'w',
+          OPTION("workdir", FLAG_STRING, "Working directory inside the container")),
+    FIELD("User", "user", .compose = "user", .flag.letter = 'u',
+          OPTION("user", FLAG_STRING, "Username or UID (format: <name|uid>[:<group|gid>])")),
+    FIELD("Groups", "groups", .compose = "group_add",
+          LIST_OPTION("group", "Set one or more supplementary user groups for the container",
+                      "Add a supplementary user group to the container",
+                      "Remove a supplementary user group from the container")),
+    FIELD("Privileges", NULL, .fields = privileges_fields),
+    FIELD("Init", "init", .compose = "init", .write = write_init, .read = read_init, .type = "*b", .apply = apply_init,
+          OPTION("init", FLAG_BOOL, "Use an init inside each service container to forward signals and reap processes")),
+    FIELD("StopSignal", "stop_signal", .compose = "stop_signal",
+          OPTION("stop-signal", FLAG_STRING, "Signal to stop the container")),
+    FIELD("TTY", "tty", .compose = "tty", .flag.letter = 't',
+          OPTION("tty", FLAG_BOOL, "Allocate a pseudo-TTY")),
+    FIELD("OpenStdin", "open_stdin", .compose = "stdin_open"),
+    FIELD("ReadOnly", "read_only", .compose = "read_only",
+          OPTION("read-only", FLAG_BOOL, "Mount the container's root filesystem as read only")),
+    FIELD("Mounts", "mounts", .fields = mount_fields, .compose = "volumes", .apply = apply_mounts,
+          LIST_OPTION("mount", "Attach a filesystem mount to the service", "Add or update a mount on a service",
+                      "Remove a mount by its target path"), .flag.value_name = "mount"),
+    FIELD("StopGracePeriod", "stop_grace_period", .compose = "stop_grace_period",
+          .write = write_grace, .read = read_grace, .type = "*d", .apply = apply_grace,
+          OPTION("stop-grace-period", FLAG_DURATION, "Time to wait before force killing a container" NS_UNITS " (default 10s)"),
+          .update_help = "Time to wait before force killing a container" NS_UNITS),
+    FIELD("Healthcheck", "healthcheck", .fields = health_fields, .compose = "healthcheck.disable", .apply = apply_health,
+          OPTION("no-healthcheck", FLAG_BOOL, "Disable the image's HEALTHCHECK")),
+    FIELD("Hosts", "hosts", .compose = "extra_hosts", .parse = parse_host, .apply = apply_hosts,
+          LIST_OPTION("host", "Set one or more custom host-to-IP mappings (host:ip)",
+                      "Add a custom host-to-IP mapping (\"host:ip\")", "Remove a custom host-to-IP mapping (\"host:ip\")")),
+    FIELD("DNSConfig", NULL, .fields = dns_fields, .flags = FIELD_ALWAYS),
+    FIELD("Secrets", "secrets", .fields = secret_fields, .compose = "secrets", .apply = apply_secrets,
+          LIST_OPTION("secret", "Secrets to expose to the service", "Add or update a secret on a service", "Remove a secret"),
+          .flag.value_name = "secret", .flag.choices = "@secret"),
+    FIELD("Configs", "configs", .fields = config_fields, .compose = "configs", .apply = apply_configs,
+          LIST_OPTION("config", "Configs to expose to the service", "Add or update a config on a service", "Remove a config"),
+          .flag.value_name = "config", .flag.choices = "@config"),
+    FIELD("Isolation", NULL, .compose = "isolation", .flags = FIELD_NOT_IN_STACK,
+          .write = write_isolation, .read = read_isolation, .apply = apply_isolation,
+          OPTION("isolation", FLAG_STRING, "Service container isolation mode"), .flag.choices = "default"),
+    FIELD("Sysctls", "sysctls", .compose = "sysctls", .flags = FIELD_PAIRS,
+          LIST_OPTION("sysctl", "Set kernel parameters (sysctl)", "Add or update a kernel parameter (sysctl)",
+                      "Remove a kernel parameter (sysctl)")),
+    FIELD("CapabilityAdd", "cap_add", .compose = "cap_add", .apply = apply_capabilities, .also = "cap-drop",
+          OPTION("cap-add", FLAG_LIST, "Add Linux capabilities")),
+    FIELD("CapabilityDrop", "cap_drop", .compose = "cap_drop", .apply = apply_nothing,
+          OPTION("cap-drop", FLAG_LIST, "Drop Linux capabilities")),
+    FIELD("Ulimits", "ulimits", .compose = "ulimits", .write = write_ulimits, .read = read_ulimits, .type = "[]Ulimit",
+          LIST_OPTION("ulimit", "Set process limits (ulimit)", "Add or update a process limit (ulimit)",
+                      "Remove a process limit (ulimit)"), .flag.value_name = "ulimit", .parse = parse_ulimit, .until = '='),
+    FIELD("OomScoreAdj", "oom_score_adj", .compose = "oom_score_adj",
+          OPTION("oom-score-adj", FLAG_I64, "Adjust the container's out-of-memory score (-1000 to 1000)")),
+    FIELD("", "registry_auth", .internal = "it is a credential, which clients send as a header", .apply = apply_registry_auth,
+          OPTION("with-registry-auth", FLAG_BOOL, "Send registry authentication details to swarm agents")),
+    { 0 },
+};
+
+/* ---- resources ---- */
+
+static const struct field generic_fields[] = {
+    INTERNAL_FIELD("kind", "write_generic() converts it"),
+    INTERNAL_FIELD("value", "write_generic() converts it"),
+    INTERNAL_FIELD("names", "write_generic() converts it"),
+    { 0 },
+};
+#define GENERIC_JSON .fields = generic_fields, .write = write_generic, .read = read_generic, .type = "[]GenericResource"
+
+static const struct field limit_fields[] = {
+    FIELD("NanoCPUs", "nano_cpus", .compose = "deploy.resources.limits.cpus",
+          OPTION("limit-cpu", FLAG_CPUS, "Limit CPUs")),
+    FIELD("MemoryBytes", "memory_bytes", .compose = "deploy.resources.limits.memory",
+          OPTION("limit-memory", FLAG_BYTES, "Limit memory")),
+    FIELD("Pids", "pids", .compose = "deploy.resources.limits.pids", .apply = apply_pids,
+          OPTION("limit-pids", FLAG_I64, "Limit the number of processes (default 0 = unlimited)")),
+    FIELD("GenericResources", "generic", GENERIC_JSON, .flags = FIELD_EXTENSION),
+    { 0 },
+};
+const struct field reservation_fields[] = {
+    FIELD("NanoCPUs", "nano_cpus", .compose = "deploy.resources.reservations.cpus",
+          OPTION("reserve-cpu", FLAG_CPUS, "Reserve CPUs")),
+    FIELD("MemoryBytes", "memory_bytes", .compose = "deploy.resources.reservations.memory",
+          OPTION("reserve-memory", FLAG_BYTES, "Reserve memory")),
+    FIELD("Pids", "pids", .flags = FIELD_EXTENSION),
+    FIELD("GenericResources", "generic", GENERIC_JSON, .apply = apply_generic,
+          .compose = "deploy.resources.reservations.generic_resources",
+          LIST_OPTION("generic-resource", "Reserve user-defined resources", "Reserve a user-defined resource",
+                      "Remove the reservation of a user-defined resource")),
+    { 0 },
+};
+static const struct field resources_fields[] = {
+    FIELD("Limits", "limits", .fields = limit_fields, .flags = FIELD_ALWAYS, .apply = apply_limits),
+    FIELD("Reservations", "reservations", .fields = reservation_fields, .flags = FIELD_ALWAYS),
+    FIELD("SwapBytes", "swap_bytes", .compose = "deploy.resources.memswap_limit", .apply = apply_swap,
+          OPTION("memory-swap", FLAG_STRING, "Swap in addition to the memory limit (-1 for unlimited)"),
+          .flag.value_name = "bytes"),
+    FIELD("MemorySwappiness", "swappiness", .compose = "deploy.resources.mem_swappiness",
+          .read = read_swappiness, .apply = apply_swappiness,
+          OPTION("memory-swappiness", FLAG_I64, "Tune memory swappiness (0-100), -1 to reset to default")),
+    { 0 },
+};
+
+/* ---- task ---- */
+
+const struct field restart_fields[] = {
+    FIELD("Condition", "condition", .words = words_restart_conditions, .compose = "deploy.restart_policy.condition",
+          OPTION("restart-condition", FLAG_STRING,
+                 "Restart when condition is met (\"none\", \"on-failure\", \"any\") (default \"any\")"),
+          .flag.choices = "none|on-failure|any", .apply = edit_word),
+    FIELD("Delay", "delay", .flags = FIELD_ALWAYS, .type = "*d", .compose = "deploy.restart_policy.delay",
+          OPTION("restart-delay", FLAG_DURATION, "Delay between restart attempts" NS_UNITS " (default 5s)")),
+    FIELD("MaxAttempts", "max_attempts", .flags = FIELD_ALWAYS, .type = "*i", .compose = "deploy.restart_policy.max_attempts",
+          OPTION("restart-max-attempts", FLAG_U64, "Maximum number of restarts before giving up")),
+    FIELD("Window", "window", .type = "*d", .compose = "deploy.restart_policy.window",
+          OPTION("restart-window", FLAG_DURATION, "Window used to evaluate the restart policy" NS_UNITS)),
+    { 0 },
+};
+
+static const struct field constraint_fields[] = {
+    INTERNAL_FIELD("key", "it is a part of the constraint's text"),
+    INTERNAL_FIELD("not_equal", "it is a part of the constraint's text"),
+    INTERNAL_FIELD("value", "it is a part of the constraint's text"),
+    INTERNAL_FIELD("spaced", "it is a part of the constraint's text"),
+    { 0 },
+};
+static const struct field preference_fields[] = {
+    INTERNAL_FIELD("descriptor", "write_preferences() converts it"),
+    { 0 },
+};
+static const struct field platform_fields[] = {
+    FIELD("Architecture", "architecture"),
+    FIELD("OS", "os"),
+    { 0 },
+};
+static const struct field placement_fields[] = {
+    FIELD("Constraints", "constraints", .fields = constraint_fields, .compose = "deploy.placement.constraints",
+          .write = write_constraints, .read = read_constraints, .type = "[]", .apply = apply_constraints,
+          LIST_OPTION("constraint", "Placement constraints", "Add or update a placement constraint", "Remove a constraint")),
+    FIELD("Preferences", "preferences", .fields = preference_fields, .compose = "deploy.placement.preferences",
+          .write = write_preferences, .read = read_preferences, .type = "[]Preference", .apply = apply_preferences,
+          LIST_OPTION("placement-pref", "Add a placement preference", NULL, "Remove a placement preference"),
+          .flag.value_name = "pref", .remove_value = "pref"),
+    FIELD("MaxReplicas", "max_replicas", .compose = "deploy.placement.max_replicas_per_node",
+          OPTION("replicas-max-per-node", FLAG_U64, "Maximum number of tasks per node (default 0 = unlimited)")),
+    FIELD("Platforms", "platforms", .fields = platform_fields),
+    { 0 },
+};
+
+static const struct field attachment_fields[] = {
+    FIELD("Target", "target"),
+    FIELD("Aliases", "aliases"),
+    FIELD("DriverOpts", "driver_options"),
+    FIELD("IPv4Address", "ipv4_address", .flags = FIELD_EXTENSION),
+    { 0 },
+};
+
+static const struct field log_fields[] = {
+    FIELD("Name", "name", .compose = "logging.driver",
+          OPTION("log-driver", FLAG_STRING, "Logging driver for the service"),
+          .flag.choices = "none|local|json-file|syslog|journald|gelf|fluentd|awslogs|splunk"),
+    FIELD("Options", "options", .compose = "logging.options", .flags = FIELD_PAIRS,
+          OPTION("log-opt", FLAG_LIST, "Logging driver options")),
+    { 0 },
+};
+
+const struct field task_spec_fields[] = {
+    FIELD("ContainerSpec", "container", .fields = container_fields),
+    REFUSED_FIELD("PluginSpec", "*Nothing", "services run only containers"),
+    REFUSED_FIELD("NetworkAttachmentSpec", "*Nothing", "services run only containers"),
+    FIELD("Resources", "resources", .fields = resources_fields),
+    FIELD("RestartPolicy", "restart", .fields = restart_fields, .read = read_restart,
+          .apply = apply_restart),
+    FIELD("Placement", "placement", .fields = placement_fields),
+    FIELD("Networks", "networks", .fields = attachment_fields, .compose = "networks", .apply = apply_networks,
+          LIST_OPTION("network", "Networks to attach the service to", "Add a network", "Remove a network"),
+          .flag.value_name = "network", .flag.choices = "@network"),
+    FIELD("LogDriver", "log_driver", .fields = log_fields, .apply = apply_log_driver),
+    FIELD("ForceUpdate", "force_update", .flags = FIELD_ALWAYS | FIELD_UPDATE_ONLY, .apply = apply_force,
+          OPTION("force", FLAG_BOOL, "Force update even if no changes require it")),
+    FIELD("Runtime", NULL, .read = fields_skip), /* json_read_service_spec() checks it */
+    { 0 },
+};
+
+/* ---- service ---- */
+
+static const struct field no_fields[] = { { 0 } };
+static const struct field replicated_fields[] = {
+    FIELD("Replicas", "replicas", .type = "*i", .compose = "deploy.replicas",
+          OPTION("replicas", FLAG_U64, "Number of tasks")),
+    { 0 },
+};
+static const struct field job_fields[] = {
+    FIELD("MaxConcurrent", "max_concurrent", .type = "*i",
+          OPTION("max-concurrent", FLAG_U64, "Number of job tasks to run concurrently (default equal to --replicas)")),
+    FIELD("TotalCompletions", "total_completions", .type = "*i"), /* --replicas sets it */
+    { 0 },
+};
+const struct field mode_fields[] = {
+    FIELD("Replicated", "replicated", .fields = replicated_fields),
+    FIELD("Global", "global", .fields = no_fields),
+    FIELD("ReplicatedJob", "replicated_job", .fields = job_fields),
+    FIELD("GlobalJob", "global_job", .fields = no_fields),
+    { 0 },
+};
+
+/* what is "update" or "rollback"; one is the same with its article. */
+#define UPDATE_FIELDS(what, one, actions, quoted_actions)                                          \
+    FIELD("Parallelism", "parallelism", .flags = FIELD_ALWAYS, .compose = "deploy." what "_config.parallelism", \
+          OPTION(what "-parallelism", FLAG_U64,                                                    \
+                 "Maximum number of tasks that " one " replaces at once (0 for all) (default 1)")), \
+    FIELD("Delay", "delay", .compose = "deploy." what "_config.delay",                             \
+          OPTION(what "-delay", FLAG_DURATION, "Delay between task " what "s" NS_UNITS " (default 0s)")), \
+    FIELD("FailureAction", "failure_action", .words = words_failure_actions, .flag.choices = actions, \
+          .compose = "deploy." what "_config.failure_action",                                      \
+          OPTION(what "-failure-action", FLAG_STRING,                                              \
+                 "Action on " what " failure (" quoted_actions ") (default \"pause\")")),          \
+    FIELD("Monitor", "monitor", .compose = "deploy." what "_config.monitor",                       \
+          OPTION(what "-monitor", FLAG_DURATION,                                                   \
+                 "Duration after each task " what " to monitor for failure" NS_UNITS " (default 5s)")), \
+    FIELD("MaxFailureRatio", "max_failure_ratio_ppm", .write = write_ratio, .read = read_ratio,    \
+          .compose = "deploy." what "_config.max_failure_ratio",                                   \
+          OPTION(what "-max-failure-ratio", FLAG_RATIO, "Failure rate to tolerate during " one " (default 0)")), \
+    FIELD("Order", "order", .words = words_orders, .flag.choices = "start-first|stop-first",       \
+          .compose = "deploy." what "_config.order",                                               \
+          OPTION(what "-order", FLAG_STRING,                                                       \
+                 "Order of " one " (\"start-first\", \"stop-first\") (default \"stop-first\")"))
+static const struct field update_fields[] = {
+    UPDATE_FIELDS("update", "an update", "pause|continue|rollback", "\"pause\", \"continue\", \"rollback\""),
+    { 0 },
+};
+static const struct field rollback_fields[] = {
+    UPDATE_FIELDS("rollback", "a rollback", "pause|continue", "\"pause\", \"continue\""),
+    { 0 },
+};
+
+const struct field port_fields[] = {
+    FIELD("Name", "name"),
+    FIELD("Protocol", "protocol", .words = words_protocols),
+    FIELD("TargetPort", "target_port"),
+    FIELD("PublishedPort", "published_port"),
+    FIELD("PublishMode", "publish_mode", .words = words_publish_modes),
+    FIELD("HostIP", "host_ip", .flags = FIELD_EXTENSION),
+    FIELD("Source", "source", .words = words_sources, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION),
+    { 0 },
+};
+const struct field endpoint_spec_fields[] = {
+    FIELD("Mode", "mode", .words = words_endpoint_modes, .compose = "deploy.endpoint_mode", .flags = FIELD_ANY_CASE,
+          OPTION("endpoint-mode", FLAG_STRING, "Endpoint mode (vip or dnsrr)"),
+          .flag.default_text = "vip", .flag.choices = "vip|dnsrr"),
+    FIELD("Ports", "ports", .fields = port_fields, .compose = "ports", .apply = apply_ports,
+          LIST_OPTION("publish", "Publish a port as a node port", "Add or update a published port",
+                      "Remove a published port by its target port"),
+          .flag.letter = 'p', .flag.value_name = "port", .remove_value = "port"),
+    { 0 },
+};
+
+static const struct field service_annotation_fields[] = {
+    FIELD("Name", "name", .apply = apply_name, .flags = FIELD_CREATE_ONLY,
+          OPTION("name", FLAG_STRING, "Service name")),
+    FIELD("Labels", "labels", .compose = "deploy.labels", .flags = FIELD_ALWAYS | FIELD_PAIRS, .flag.letter = 'l',
+          LIST_OPTION("label", "Service labels", "Add or update a service label", "Remove a label by its key")),
+    { 0 },
+};
+
+const struct field service_spec_fields[] = {
+    FIELD("Annotations", "annotations", .fields = service_annotation_fields, .flags = FIELD_INLINE),
+    FIELD("TaskTemplate", "task", .fields = task_spec_fields, .flags = FIELD_ALWAYS, .type = "s"),
+    FIELD("Mode", NULL, .fields = mode_fields, .compose = "deploy.mode", .flags = FIELD_CREATE_ONLY,
+          .write = write_mode, .read = read_mode, .type = "s", .apply = apply_mode,
+          OPTION("mode", FLAG_STRING, "Service mode (\"replicated\", \"global\", \"replicated-job\", \"global-job\")"),
+          .flag.default_text = "replicated", .flag.choices = "replicated|global|replicated-job|global-job"),
+    FIELD("UpdateConfig", "update", .fields = update_fields, .apply = apply_update_config),
+    FIELD("RollbackConfig", "rollback", .fields = rollback_fields, .apply = apply_update_config),
+    FIELD("Networks", NULL, .read = fields_skip, .type = "[]"), /* see json_move_networks() */
+    FIELD("EndpointSpec", "endpoint", .fields = endpoint_spec_fields),
+    INTERNAL_FIELD("form", "it records how a client wrote the spec (ctl/json/form.h)"),
+
+    /* The commands read these options themselves. */
+    NO_FIELD(.apply = apply_nothing, .flag.letter = 'd',
+             OPTION("detach", FLAG_BOOL, "Exit immediately instead of waiting for the service to converge")),
+    NO_FIELD(.apply = apply_nothing, .flag.letter = 'q', OPTION("quiet", FLAG_BOOL, "Suppress progress output")),
+    NO_FIELD(.apply = apply_nothing,
+             OPTION("no-resolve-image", FLAG_BOOL, "Do not query the registry for the image's digest and platforms")),
+    NO_FIELD(.apply = apply_nothing, .flags = FIELD_UPDATE_ONLY,
+             OPTION("rollback", FLAG_BOOL, "Roll back to the previous specification")),
+    NO_FIELD(.apply = apply_nothing,
+             OPTION("wait-timeout", FLAG_DURATION, "Exit with 1 if the service has not converged after this time" NS_UNITS)),
+    { 0 },
+};
+/* clang-format on */

@@ -1,0 +1,18 @@
+/* Declares the rows of every spec (fields.h). test_spec_rows fails for a field without a row. */
+#ifndef SKEP_CTL_MODEL_SPECS_H
+#define SKEP_CTL_MODEL_SPECS_H
+
+#include "ctl/model/fields.h"
+
+/* service_fields.c */
+extern const struct field service_spec_fields[], task_spec_fields[], endpoint_spec_fields[],
+    port_fields[], reservation_fields[], restart_fields[], mode_fields[];
+/* spec_fields.c */
+extern const struct field annotation_fields[], driver_fields[], network_spec_fields[],
+    secret_spec_fields[], config_spec_fields[], node_spec_fields[], cluster_spec_fields[];
+
+/* options.c: the options of `service create` and `service update`, sorted by name. They are derived
+ * from the rows before main() runs. */
+extern struct flag service_create_flags[], service_update_flags[];
+
+#endif

@@ -1,0 +1,40 @@
+/* Names the values of enums as Docker's API and client do. Pure. */
+#ifndef SKEP_CTL_MODEL_WORDS_H
+#define SKEP_CTL_MODEL_WORDS_H
+
+#include <stdbool.h>
+
+#include "proto/specs.pb-c.h"
+
+/* The text of an enum value; a list ends with a NULL text. */
+struct word {
+    int value;
+    const char *text;
+};
+
+extern const struct word words_mount_types[], words_restart_conditions[], words_failure_actions[],
+    words_orders[], words_protocols[], words_publish_modes[], words_sources[],
+    words_endpoint_modes[], words_seccomp_modes[], words_apparmor_modes[], words_roles[],
+    words_availabilities[];
+
+/* Enum texts, lower case, as docker writes them. Never NULL. */
+const char *text_task_state(Skep__TaskState state);
+const char *text_node_state(Skep__NodeState state);
+const char *text_availability(Skep__NodeAvailability availability);
+const char *text_role(Skep__NodeRole role);
+const char *text_reachability(Skep__Reachability reachability);
+const char *text_update_state(Skep__UpdateStatus__State state);
+const char *text_failure_action(Skep__UpdateFailureAction action);
+const char *text_order(Skep__UpdateOrder order);
+const char *text_restart_condition(Skep__RestartCondition condition);
+const char *text_protocol(Skep__Protocol protocol);
+const char *text_publish_mode(Skep__PublishMode mode);
+const char *text_source(Skep__SourcePolicy source);
+const char *text_endpoint_mode(Skep__EndpointMode mode);
+const char *text_mount_type(Skep__Mount__Type type);
+/* The reverse for what people type; false when text is none of them. */
+bool availability_parse(const char *text, Skep__NodeAvailability *ret);
+bool role_parse(const char *text, Skep__NodeRole *ret);
+bool task_state_parse(const char *text, Skep__TaskState *ret);
+
+#endif

@@ -1,0 +1,116 @@
+/* Checks that every field of every spec has a row in ctl/model, and that the rows agree with the
+ * Compose schema. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/buf.h"
+#include "ctl/model/specs.h"
+#include "ctl/stack/schema.h"
+
+static struct arena arena;
+static struct strings messages; /* those that were checked */
+
+static bool has_row(const struct field *rows, const char *name)
+{
+    for (const struct field *f = rows; f->key != NULL; f++) {
+        if (f->name != NULL ? strcmp(f->name, name) == 0
+                            : f->fields != NULL && has_row(f->fields, name))
+            return true;
+    }
+    return false;
+}
+
+static void check_message(const struct field *rows, const ProtobufCMessageDescriptor *type);
+
+static void check_rows(const struct field *rows, const ProtobufCMessageDescriptor *type)
+{
+    for (const struct field *f = rows; f->key != NULL; f++) {
+        const ProtobufCFieldDescriptor *d = field_descriptor(f, type);
+
+        if (d == NULL && f->fields != NULL)
+            check_rows(f->fields, type);
+        if (d == NULL)
+            continue;
+        ck_assert_msg(f->key[0] != '\0' || f->internal != NULL,
+                      "%s.%s needs a JSON name or a reason", type->name, f->name);
+        if (d->type != PROTOBUF_C_TYPE_MESSAGE || field_is_map(d) ||
+            d->descriptor == &skep__optional_int__descriptor)
+            continue;
+        ck_assert_msg(f->fields != NULL, "the fields of %s.%s have no rows", type->name, f->name);
+        check_message(f->fields, d->descriptor);
+    }
+}
+
+static void check_message(const struct field *rows, const ProtobufCMessageDescriptor *type)
+{
+    strings_add(&arena, &messages, type->short_name);
+    for (unsigned i = 0; i < type->n_fields; i++)
+        ck_assert_msg(has_row(rows, type->fields[i].name), "%s.%s has no row in ctl/model",
+                      type->name, type->fields[i].name);
+    check_rows(rows, type);
+}
+
+START_TEST(every_field_has_a_row)
+{
+    CLEANUP_BUF struct buf proto = BUF_INIT(1 << 20);
+
+    check_message(service_spec_fields, &skep__service_spec__descriptor);
+    check_message(network_spec_fields, &skep__network_spec__descriptor);
+    check_message(secret_spec_fields, &skep__secret_spec__descriptor);
+    check_message(config_spec_fields, &skep__config_spec__descriptor);
+    check_message(node_spec_fields, &skep__node_spec__descriptor);
+    check_message(cluster_spec_fields, &skep__cluster_spec__descriptor);
+
+    ck_assert_int_eq(buf_read_file(&proto, "proto/specs.proto", NULL), 0);
+    for (const char *p = buf_str(&proto); (p = strstr(p, "\nmessage ")) != NULL;) {
+        p += strlen("\nmessage ");
+        const char *name = arena_printf(&arena, "%.*s", (int)strcspn(p, " "), p);
+
+        ck_assert_msg(strings_has(&messages, name), "message %s has no rows in ctl/model", name);
+    }
+    arena_deinit(&arena);
+}
+END_TEST
+
+static void check_keys(const struct field *rows)
+{
+    for (const struct field *f = rows; f->key != NULL; f++) {
+        const struct key *key = schema_find(schema_root(), "services");
+
+        if (f->fields != NULL)
+            check_keys(f->fields);
+        if (f->compose == NULL)
+            continue;
+        for (char *rest = arena_strdup(&arena, f->compose); rest != NULL;) {
+            key = schema_find(key->keys, strsep(&rest, "."));
+            ck_assert_msg(key != NULL, "the schema lacks %s", f->compose);
+        }
+        ck_assert_int_eq(key->fate,
+                         (f->flags & FIELD_NOT_IN_STACK) != 0 ? FATE_UNSUPPORTED : FATE_USED);
+        if (key->flag != NULL)
+            ck_assert_str_eq(key->flag, f->flag.name);
+    }
+}
+
+START_TEST(compose_keys_are_in_the_schema)
+{
+    check_keys(service_spec_fields);
+    arena_deinit(&arena);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("spec_rows");
+    TCase *t = tcase_create("spec_rows");
+    SRunner *r = srunner_create(s);
+
+    tcase_add_test(t, every_field_has_a_row);
+    tcase_add_test(t, compose_keys_are_in_the_schema);
+    suite_add_tcase(s, t);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
