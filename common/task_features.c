@@ -45,6 +45,7 @@ static void add_container(struct task_features *f, const Skep__ContainerSpec *c)
                c->selinux_disable || c->selinux_user[0] != '\0' || c->selinux_role[0] != '\0' ||
                    c->selinux_type[0] != '\0' || c->selinux_level[0] != '\0',
                LEVEL_4, "an SELinux context");
+    need_agent(f, c->shm_size != 0, LEVEL_4, "--shm-size");
     for (size_t i = 0; i < c->n_mounts; i++)
         add_mount(f, c->mounts[i]);
 }

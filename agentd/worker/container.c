@@ -304,6 +304,7 @@ static void add_host_config(struct build *b, json_t *body)
     build_strings_if(b, host, "CapDrop", c->cap_drop, c->n_cap_drop);
     build_sysctls(b, host);
     build_int_if(b, host, "OomScoreAdj", c->oom_score_adj);
+    build_int_if(b, host, "ShmSize", (int64_t)c->shm_size);
     add_privileges(b, host);
     add_hosts(b, host);
     add_ulimits(b, host);

@@ -196,6 +196,9 @@ static const struct field container_fields[] = {
                       "Remove a process limit (ulimit)"), .flag.value_name = "ulimit", .parse = parse_ulimit, .until = '='),
     FIELD("OomScoreAdj", "oom_score_adj", .compose = "oom_score_adj",
           OPTION("oom-score-adj", FLAG_I64, "Adjust the container's out-of-memory score (-1000 to 1000)")),
+    /* `ctl stack` ignores the key, as `docker stack` does. */
+    FIELD("ShmSize", "shm_size", .compose = "shm_size", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK,
+          OPTION("shm-size", FLAG_BYTES, "Size of /dev/shm (0 for the engine's default)")),
     FIELD("", "registry_auth", .internal = "it is a credential, which clients send as a header", .apply = apply_registry_auth,
           OPTION("with-registry-auth", FLAG_BOOL, "Send registry authentication details to swarm agents")),
     { 0 },

@@ -36,6 +36,7 @@ static const struct level_rule rules[] = {
     { FIELD(container_spec, "selinux_role"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "an SELinux context" },
     { FIELD(container_spec, "selinux_type"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "an SELinux context" },
     { FIELD(container_spec, "selinux_level"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "an SELinux context" },
+    { FIELD(container_spec, "shm_size"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--shm-size" },
     { FIELD(mount, "volume_subpath"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "a volume subpath" },
     { FIELD(mount, "bind_read_only_nonrecursive"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "bind-recursive=writable" },
     { FIELD(mount, "bind_read_only_force_recursive"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "bind-recursive=readonly" },

@@ -104,6 +104,7 @@ static const struct {
     { CONTAINER("'Privileges':{'SELinuxContext':{'User':'u','Role':'r','Type':'t','Level':'l'}}"),
       "'User':'u','Role':'r','Type':'t','Level':'l'",
       "['label=user:u','label=role:r','label=type:t','label=level:l']", 141 },
+    { CONTAINER("'ShmSize':1048576"), "'ShmSize':1048576", "'ShmSize':1048576", 141 },
     { VOLUME("'VolumeOptions':{'Subpath':'a/b'}"), "'Subpath':'a/b'",
       "'VolumeOptions':{'Subpath':'a/b'}", 145 },
     { BIND("'ReadOnly':true,'BindOptions':{'ReadOnlyNonRecursive':true}"),
