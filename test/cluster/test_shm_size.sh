@@ -6,7 +6,7 @@
 
 has_kib() { ctl exec shm.1 grep -q " /dev/shm .*size=$1k" /proc/mounts; }
 
-ctl service create -d --name shm --shm-size 5m --stop-grace-period 0s busybox sleep 600 >/dev/null
+ctl service create -d --no-resolve-image --name shm --shm-size 5m --stop-grace-period 0s busybox sleep 600 >/dev/null
 eventually 60 "/dev/shm has the size from create" has_kib 5120
 ctl service update -d --shm-size 7m shm >/dev/null
 eventually 60 "/dev/shm has the size from update" has_kib 7168
