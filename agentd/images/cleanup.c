@@ -146,11 +146,6 @@ void cleanup_start(struct images *im, uint64_t now_ms)
     im->cleaning = im->call != NULL;
 }
 
-void images_note_task(struct images *im)
-{
-    im->task_came = true;
-}
-
 void cleanup_stop(struct images *im)
 {
     engine_call_cancel(im->call);

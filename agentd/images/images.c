@@ -7,7 +7,7 @@
 #include "agentd/worker/plain.h"
 #include "common/log.h"
 
-enum { TICK_MS = 2000, RESULT_MS = 50 };
+enum { TICK_MS = 2000, RESULT_MS = 20 };
 
 static void forget_folders(struct images *im)
 {
@@ -81,6 +81,14 @@ static void on_tick(void *ctx, uint64_t now_ms)
     }
     tracking_tick(im, now_ms);
     loop_timer_set(im->o.loop, &im->timer, now_ms + wait_ms, on_tick, im);
+}
+
+void images_note_task(struct images *im)
+{
+    im->task_came = true;
+    /* If the disk has just filled up, the leader should know before it replaces this task. */
+    if (im->measurement == NULL)
+        loop_timer_set(im->o.loop, &im->timer, loop_now_ms(im->o.loop), on_tick, im);
 }
 
 struct images *images_new(const struct images_options *o)
