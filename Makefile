@@ -28,6 +28,7 @@ FOLDERS := $(filter-out agentd/gate,$(patsubst %/,%,$(sort $(dir $(wildcard comm
              managerd/*.c managerd/*/*.c agentd/*.c agentd/*/*.c ctl/*.c ctl/*/*.c ctl/*/*/*.c \
              test/lib/*.c test/sim/*.c)))))
 GATE := $(B)/skep-gate
+API := $(B)/skep-api
 PACKAGES := libprotobuf-c jansson libmnl libnftables libcurl libsystemd yaml-0.1 libmicrohttpd
 PKG_CFLAGS := $(shell pkg-config --cflags $(PACKAGES) 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(PACKAGES) 2>/dev/null)
@@ -65,7 +66,7 @@ SIM := $(if $(wildcard test/sim/main.c),$(B)/sim)
 all: programs $(LIBS)
 
 # What is installed; tests need more packages.
-programs: $(PROGRAMS:%=$(B)/%) $(GATE)
+programs: $(PROGRAMS:%=$(B)/%) $(GATE) $(API)
 
 # ---- building ------------------------------------------------------------------------------------
 
@@ -102,16 +103,22 @@ $(B)/version $(B)/sources: FORCE
 $(patsubst %.c,$(B)/obj/%.o,$(shell grep -rl --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit)): $(B)/version
 
 LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
-       -Wl,--end-group $(LDLIBS)
+       -Wl,--end-group -Wl,--as-needed $(LDLIBS)
 
 # Its own folders, common/ and proto/: nothing of another program.
-libs_of_program = $(filter $(B)/lib/$(1)%.a $(B)/lib/common%.a $(B)/lib/proto.a,$(LIBS))
+libs_of_program = $(filter $(B)/lib/$(1)%.a $(B)/lib/common%.a $(B)/lib/proto.a,$(filter-out $(B)/lib/ctl-api%,$(LIBS)))
 define program
 $(B)/$(1): $(B)/obj/$(1)/main.o $(call libs_of_program,$(1))
 	@$(if $(V),,echo "  LINK $$@")
 	$$(LINK)
 endef
 $(foreach p,$(PROGRAMS),$(eval $(call program,$(p))))
+
+# The server that `ctl api` executes. It is linked without the command line's folders.
+API_LIBS := $(addprefix $(B)/lib/,ctl-api%.a ctl-ops.a ctl-client.a ctl-json.a ctl-model.a ctl-parse.a common%.a proto.a)
+$(API): $(B)/obj/ctl/api/main.o $(filter $(API_LIBS),$(LIBS))
+	@$(if $(V),,echo "  LINK $@")
+	$(LINK)
 
 # Runs in every kind of image, so it brings all of itself; never sanitized: those need the C library's
 # shared objects.

@@ -1,9 +1,8 @@
 /* Lists all commands and their options in one table (CONTRIBUTING.md). Options are sorted by name,
  * as docker prints them; a unit test checks that. */
-#include "ctl/cli/cli.h"
+#include "ctl/commands.h"
 
-#include <string.h>
-
+#include "ctl/cmd/cmd.h"
 #include "ctl/flag_tables.h"
 #include "ctl/model/specs.h"
 
@@ -328,7 +327,7 @@ static const struct flag format_flags[] = {
 
 static const struct flag user_create_flags[] = {
     STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir"),
-    BOOL("read-only", 0, "May look, not change"),
+    BOOL("read-only", 0, "Allow only requests that change nothing"),
     END,
 };
 
@@ -342,8 +341,8 @@ static const struct flag api_flags[] = {
     STR("agent", 0, "path", "/run/skep/agentd.sock", "On a worker: the socket of its agent, which answers for its containers", "@file"),
     { .name = "engine", .kind = FLAG_STRING, .help = "Not used any more: the agent knows its engine", .hidden = true },
     LIST("listen", 0, "address", "Where to listen: unix:///PATH, or tcp://ADDRESS:PORT for clients with a certificate "
-                                 "(none: the sockets that systemd gives)", NULL),
-    LIST("listen-read-only", 0, "address", "The same for requests that change nothing", NULL),
+                                 "(default: the sockets that systemd passes)", NULL),
+    LIST("listen-read-only", 0, "address", "Like --listen, but allow only requests that change nothing", NULL),
     LIST("tls-name", 0, "name", "Another name or address of this host that clients use", NULL),
     END,
 };
@@ -568,7 +567,7 @@ static const struct cmd cmds[] = {
 
     { "run", NULL, 1, CMD_ARGS_ANY, CMD_ARGS_LAST, container_run, run_flags,
       "IMAGE [COMMAND] [ARG...]", "Run a container beside the services, in attachable networks",
-      "'ctl run --rm -it --network back busybox sh' is a look from inside. In an attachable network it finds services and tasks "
+      "'ctl run --rm -it --network back busybox sh' opens a shell inside a network. In an attachable network it finds services and tasks "
       "by name, and they find it.", NULL, false },
 
     { "stats", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, task_stats, stats_flags, "[TASK...]",
@@ -586,7 +585,7 @@ static const struct cmd cmds[] = {
     { "user ls", "user list", 0, 0, CMD_MIXED, user_ls, user_ls_flags, "", "List who has a certificate for Docker's API over TCP",
       NULL, NULL, false },
     { "user rm", "user remove", 1, CMD_ARGS_ANY, CMD_MIXED, user_rm, no_flags, "NAME [NAME...]",
-      "Take back the certificates of one or more users",
+      "Revoke the certificates of one or more users",
       "No endpoint lets them in any more, and what they have open there is cut. A certificate that is made for the same name "
       "later is good.", NULL, false },
 
@@ -612,12 +611,12 @@ static const struct cmd cmds[] = {
       "inspect $(docker service ls -q); } | ctl import -", NULL, false },
     { "api", NULL, 0, 0, CMD_MIXED, api_serve, api_flags, "",
       "Serve the Docker Engine API for the whole cluster",
-      "docker, Portainer, Traefik, Prometheus and whatever else speaks Docker's API work with it: "
-      "docker -H unix:///run/skep/docker.sock service ls. Who reaches the socket may do everything in the cluster, as "
-      "with Docker's own; what comes through --listen-read-only may only look, and sees no join tokens or keys. "
-      "systemctl enable --now skep-api.socket starts it when it is first asked.", NULL, false },
+      "docker, Portainer, Traefik, Prometheus and other clients of Docker's API work with it: "
+      "docker -H unix:///run/skep/docker.sock service ls. Anyone who can open the socket has full access to the cluster, as "
+      "with Docker's own; clients of --listen-read-only can only read, and see no join tokens or keys. "
+      "systemctl enable --now skep-api.socket starts it on the first request.", NULL, false },
     { "metrics", NULL, 0, 0, CMD_MIXED, system_metrics, metrics_flags, "",
-      "Show a manager's figures in Prometheus' format",
+      "Show a manager's metrics in Prometheus' format",
       "Every manager answers for itself, also when the cluster has no leader. What it says of its log, its "
       "connections and Raft (skep_log_, skep_rpc_, skep_raft_) counts from its start. Nodes, tasks and "
       "objects (skep_nodes, skep_tasks, skep_objects) are those of the whole cluster: look at one manager's, "
@@ -634,9 +633,7 @@ static const struct cmd cmds[] = {
     { 0 },
 };
 
-static const struct {
-    const char *word, *summary;
-} groups[] = {
+static const struct cmd_group groups[] = {
     { "cluster", "Manage the cluster's state" },
     { "config", "Manage Swarm configs" },
     { "network", "Manage networks" },
@@ -646,30 +643,13 @@ static const struct {
     { "stack", "Manage Swarm stacks" },
     { "swarm", "Manage Swarm" },
     { "task", "Manage Swarm tasks" },
-    { "user", "Manage who uses the cluster from outside" },
+    { "user", "Manage the client certificates of users" },
 };
 /* clang-format on */
 
-const struct cmd *cmd_table(void)
+void commands_register(void)
 {
-    return cmds;
-}
+    static const struct cmd_registry registry = { cmds, global_flags, groups, ARRAY_LEN(groups) };
 
-const struct flag *cmd_global_flags(void)
-{
-    return global_flags;
-}
-
-const char *cmd_group(size_t index)
-{
-    return index < ARRAY_LEN(groups) ? groups[index].word : NULL;
-}
-
-const char *cmd_group_summary(const char *word)
-{
-    for (size_t i = 0; i < ARRAY_LEN(groups); i++) {
-        if (strcmp(groups[i].word, word) == 0)
-            return groups[i].summary;
-    }
-    return NULL;
+    cmd_register(&registry);
 }

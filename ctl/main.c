@@ -8,6 +8,7 @@
 #include "common/clock.h"
 #include "ctl/cli/cli.h"
 #include "ctl/show/terminal.h"
+#include "ctl/commands.h"
 
 /* Columns of the terminal, else $COLUMNS, else 0 (unknown). */
 static size_t terminal_columns(const struct winsize *w)
@@ -46,6 +47,7 @@ int main(int argc, char **argv)
     if (c.err_terminal != NULL)
         c.err = terminal_stream(stderr);
     (void)signal(SIGPIPE, SIG_DFL); /* `ctl … | head` ends quietly */
+    commands_register();
     int status = cmd_main(&c, argc - 1, args + 1);
 
     if (c.out_terminal != NULL)

@@ -23,6 +23,8 @@ for p in managerd agentd ctl; do
     check "$p runs from there" "$tree/usr/bin/$p" --version
 done
 check "the kernel's limits are installed" test -s "$tree/usr/lib/sysctl.d/60-skep.conf"
+check "ctl finds the installed API server" sh -c "'$tree/usr/bin/ctl' api 2>&1 | grep -q 'nowhere to listen'"
+check "ctl loads no HTTP server" sh -c "! ldd '$tree/usr/bin/ctl' | grep -q microhttpd"
 check "the gate is installed" test -x "$tree/usr/libexec/skep/skep-gate"
 check "the gate needs nothing of an image" sh -c "! ldd '$tree/usr/libexec/skep/skep-gate' >/dev/null 2>&1"
 for page in man1/ctl.1 man8/managerd.8 man8/agentd.8; do
@@ -81,6 +83,6 @@ edited() {
 check "an upgrade keeps what was set for the one service that had all sockets" test "$(edited Sockets=skep-api.socket)" = override.conf
 check "one from there on does not" test -z "$(edited Type=notify)"
 check "nothing unexpected is installed" sh -c "! find $tree/usr -type f | grep -vE \
-    '/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-gate\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls)\.service\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
+    '/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls)\.service\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
 echo "$passed passed, $failed failed"
 [ $failed -eq 0 ]

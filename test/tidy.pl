@@ -29,9 +29,9 @@ my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limit
 
 # Folders of one program use those below them.
 my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
-    'ctl/parse' => 1, 'ctl/model' => 1.5, 'ctl/json' => 2, 'ctl/client' => 2, 'ctl/spec' => 3, 'ctl/show' => 3, 'ctl/cli' => 4, 'ctl/ops' => 4,
-    'ctl/stack' => 5, 'ctl/cmd' => 6, 'ctl' => 7);
-my %everywhere = map { $_ => 1 } qw(ctl/cli/cli.h);
+    'ctl/parse' => 1, 'ctl/model' => 2, 'ctl/json' => 3, 'ctl/client' => 3, 'ctl/ops' => 4, 'ctl/cli' => 5, 'ctl/spec' => 6, 'ctl/show' => 6,
+    'ctl/stack' => 7, 'ctl/cmd' => 8, 'ctl' => 9,
+    'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/api' => 8);
 
 my ($clean, $dirty, $bad) = (0, 0, 0);
 
@@ -55,7 +55,7 @@ sub blank {
 
 sub below {
     my ($from, $to) = map { m{^(.*)/} } @_;
-    return $from eq $to || !defined $floor{$to} || $everywhere{$_[1]} || $floor{$to} < ($floor{$from} // 6);
+    return $from eq $to || !defined $floor{$to} || $floor{$to} < $floor{$from};
 }
 
 # A folder of agentd with an internal.h is a part: others may include only the header that has the folder's name.
@@ -93,6 +93,10 @@ sub check_layers {
         finding($file, $n, "its folder does not use that of $inc (\%floor in test/tidy.pl)");
     } elsif ($inc =~ m{^managerd/(calls|host|offline|peers|replica)/(?!\1\.h$)} && index($file, "managerd/$1/") != 0) {
         finding($file, $n, "$inc is private to its folder");
+    } elsif ($file =~ m{^ctl/api/} && $inc =~ m{^ctl/(cli|cmd|show|spec|stack)/}) {
+        finding($file, $n, "the API server uses no code of the command line, not $inc");
+    } elsif ($inc =~ m{^ctl/api/} && $file !~ m{^ctl/api/}) {
+        finding($file, $n, "the API server is a program of its own: ctl does not use $inc");
     } elsif ($file =~ m{^agentd/linux/} && $inc !~ m{^(agentd/linux|common)/}) {
         finding($file, $n, "agentd/linux knows the kernel and nothing of Skep, not $inc");
     } elsif ($file =~ m{^agentd/reconcile/} && $inc !~ m{^(agentd/(reconcile|linux)|common)/}) {

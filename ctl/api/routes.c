@@ -1,5 +1,4 @@
-/* Routes requests to their handlers. */
-#include "ctl/api/http/api.h"
+#include "ctl/api/routes.h"
 
 #include <string.h>
 
@@ -7,6 +6,8 @@
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/host_engine.h"
 #include "ctl/api/cache/response_cache.h"
+#include "ctl/api/engine/handlers.h"
+#include "ctl/api/swarm/handlers.h"
 
 enum route_flags {
     READS = 1 << 0,  /* changes nothing, shows no secret: allowed on read-only sockets */
@@ -128,10 +129,10 @@ static bool matches(struct api_request *r, const char *route)
             const char *name = r->path.items[at++];
 
             while (r->path.count - at > left)
-                name = arena_printf(&r->c->arena, "%s/%s", name, r->path.items[at++]);
-            strings_add(&r->c->arena, &r->names, name);
+                name = arena_printf(r->c->arena, "%s/%s", name, r->path.items[at++]);
+            strings_add(r->c->arena, &r->names, name);
         } else if (size == 1 && route[0] == '*') {
-            strings_add(&r->c->arena, &r->names, r->path.items[at++]);
+            strings_add(r->c->arena, &r->names, r->path.items[at++]);
         } else if (strlen(r->path.items[at]) != size ||
                    strncmp(r->path.items[at++], route, size) != 0) {
             return false;
@@ -171,7 +172,7 @@ static bool restrict_ps(struct api_request *r)
     CLEANUP_FREE char *tail = ps_args_restrict(r->tail);
 
     if (tail != NULL)
-        r->tail = arena_strdup(&r->c->arena, tail);
+        r->tail = arena_strdup(r->c->arena, tail);
     return tail != NULL;
 }
 
@@ -227,7 +228,7 @@ static int open_stream(struct api_request *r, struct api_answer *a, const struct
                        struct err *e)
 {
     struct exchange_header *headers =
-        arena_array(&r->c->arena, r->header_count + 1, sizeof(*headers));
+        arena_array(r->c->arena, r->header_count + 1, sizeof(*headers));
     size_t count = 0;
 
     for (size_t i = 0; i < r->header_count; i++) {
@@ -238,7 +239,7 @@ static int open_stream(struct api_request *r, struct api_answer *a, const struct
     if (r->has_body)
         headers[count++] =
             (struct exchange_header){ "Content-Length",
-                                      arena_printf(&r->c->arena, "%zu", r->body_size) };
+                                      arena_printf(r->c->arena, "%zu", r->body_size) };
     r->headers = headers;
     r->header_count = count;
     r->upgrade = true;
@@ -266,7 +267,7 @@ bool api_begin_request(struct api_request *r, struct api_answer *a)
         return false;
     rc = open_engine(r, a, route, &e);
     if (rc < 0)
-        api_answer_error(a, &r->c->arena, rc, &e);
+        api_answer_error(a, r->c->arena, rc, &e);
     r->needs_no_manager |= r->exchange != NULL && route->finish == NULL;
     return true;
 }
@@ -285,7 +286,7 @@ void api_answer_request(struct api_request *r, struct api_answer *a)
     if (route == NULL)
         return;
     if ((route->flags & STORE) != 0 && r->kept != NULL) {
-        rc = kept_answer(r, a, route->handler, &e);
+        rc = response_cache_answer(r, a, route->handler, &e);
     } else if ((route->flags & CALLS) != 0) {
         r->of_host = stays_here(r, route);
         rc = route->handler(r, a, &e);
@@ -303,12 +304,5 @@ void api_answer_request(struct api_request *r, struct api_answer *a)
         }
     }
     if (rc < 0)
-        api_answer_error(a, &r->c->arena, rc, &e);
-}
-
-void api_request_deinit(struct api_request *r)
-{
-    if (r->exchange != NULL)
-        exchange_free(r->exchange);
-    r->exchange = NULL;
+        api_answer_error(a, r->c->arena, rc, &e);
 }

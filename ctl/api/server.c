@@ -1,13 +1,10 @@
 #include "ctl/api/server.h"
 
 #include <errno.h>
-#include <malloc.h>
 #include <microhttpd.h>
 #include <poll.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include "common/buf.h"
@@ -15,40 +12,17 @@
 #include "common/log.h"
 #include "ctl/api/http/api.h"
 #include "ctl/api/clients.h"
-#include "ctl/api/http/listeners.h"
-#include "ctl/api/http/tls_terminator.h"
 #include "ctl/api/http/hangup.h"
 #include "ctl/api/cache/response_cache.h"
 #include "ctl/api/http/limits.h"
 #include "ctl/api/http/splice.h"
 #include "ctl/api/cache/json_cache.h"
 #include "ctl/api/http/idle_tracker.h"
-
-struct server {
-    struct ctl *c;
-    const struct client_options *managers;
-    const char *agent_socket;
-    struct texts *texts;
-    struct kept *kept;
-    struct clients *clients;
-};
-
-/* An HTTP server for a listening socket, or for the connections that a TLS front accepts. */
-struct listener {
-    struct server *server;
-    bool read_only, host_only;
-    struct MHD_Daemon *daemon;
-};
-
-struct place {
-    struct listener listeners[2]; /* the second serves read-only clients of a TLS front */
-    struct front *front;          /* NULL without TLS, and until there is a certificate */
-    bool waits;                   /* the wait for a certificate was logged */
-};
+#include "ctl/api/routes.h"
 
 /* The state of a request, from its request line to the last byte of the response. */
-struct work {
-    struct listener *listener;
+struct http_call {
+    struct http_server *listener;
     struct MHD_Connection *connection;
     char *uri;
     bool begun;
@@ -58,14 +32,15 @@ struct work {
     size_t unwanted; /* body bytes that were discarded */
     bool failed;     /* the manager connection may be in the middle of a call */
     struct buf body;
-    struct ctl c;
+    struct arena arena;
+    struct context c;
     struct api_request request;
     struct api_answer answer;
     struct exchange_header headers[SERVER_HEADERS_MAX];
     struct hangup *hangup; /* set while an answer is streamed */
 };
 
-static struct visit *visit_of(struct MHD_Connection *connection)
+static struct idle_entry *idle_entry_of(struct MHD_Connection *connection)
 {
     const union MHD_ConnectionInfo *i =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
@@ -73,9 +48,9 @@ static struct visit *visit_of(struct MHD_Connection *connection)
     return i != NULL ? i->socket_context : NULL;
 }
 
-static void *work_new(void *cls, const char *uri, struct MHD_Connection *connection)
+static void *call_new(void *cls, const char *uri, struct MHD_Connection *connection)
 {
-    struct work *w = xcalloc(1, sizeof(*w));
+    struct http_call *w = xcalloc(1, sizeof(*w));
 
     w->listener = cls;
     w->connection = connection;
@@ -86,22 +61,19 @@ static void *work_new(void *cls, const char *uri, struct MHD_Connection *connect
 
 /* Releases the manager connection and the request's memory once the answer is known: sending it to
  * a slow client may take long. */
-static void work_release(struct work *w)
+static void call_release(struct http_call *w)
 {
     if (w->c.client != NULL)
         clients_give(w->listener->server->clients, w->c.client, w->failed);
     w->c.client = NULL;
-    if (w->c.flags != NULL)
-        flags_free(w->c.flags);
-    w->c.flags = NULL;
     buf_deinit(&w->body);
-    arena_deinit(&w->c.arena);
+    arena_deinit(&w->arena);
 }
 
-static void work_free(void *cls, struct MHD_Connection *connection, void **context,
+static void call_free(void *cls, struct MHD_Connection *connection, void **context,
                       enum MHD_RequestTerminationCode why)
 {
-    struct work *w = *context;
+    struct http_call *w = *context;
 
     (void)cls;
     (void)why;
@@ -110,18 +82,18 @@ static void work_free(void *cls, struct MHD_Connection *connection, void **conte
     if (w->untimed && !w->answer.upgraded)
         (void)MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT,
                                         (unsigned)SERVER_SILENCE_S);
-    if (visit_of(connection) != NULL)
-        visit_waits(visit_of(connection), clock_wall_ns());
+    if (idle_entry_of(connection) != NULL)
+        idle_entry_waits(idle_entry_of(connection), clock_wall_ns());
     hangup_end(w->hangup);
     api_answer_deinit(&w->answer);
     api_request_deinit(&w->request);
-    work_release(w);
+    call_release(w);
     free(w->uri);
     free(w);
     *context = NULL;
 }
 
-static void lift_timeout(struct work *w)
+static void lift_timeout(struct http_call *w)
 {
     w->untimed = true;
     (void)MHD_set_connection_option(w->connection, MHD_CONNECTION_OPTION_TIMEOUT, 0u);
@@ -137,13 +109,13 @@ static int fd_of(struct MHD_Connection *connection)
     return i != NULL ? i->connect_fd : -1;
 }
 
-static int connection_fd(const struct work *w)
+static int connection_fd(const struct http_call *w)
 {
     return fd_of(w->connection);
 }
 
 /* Tells whether the client has disconnected. A half-closed client still reads. */
-static bool reader_gone(const struct work *w)
+static bool reader_gone(const struct http_call *w)
 {
     struct pollfd p = { .fd = connection_fd(w), .events = 0 };
 
@@ -152,7 +124,7 @@ static bool reader_gone(const struct work *w)
 
 static ssize_t read_stream(void *cls, uint64_t at, char *data, size_t size)
 {
-    struct work *w = cls;
+    struct http_call *w = cls;
     ssize_t got;
 
     (void)at;
@@ -167,7 +139,7 @@ static ssize_t read_stream(void *cls, uint64_t at, char *data, size_t size)
 
 static void on_gone(void *ctx)
 {
-    struct work *w = ctx;
+    struct http_call *w = ctx;
 
     w->answer.stream->cancel(w->answer.stream);
 }
@@ -177,7 +149,7 @@ static void on_upgrade(void *ctx, struct MHD_Connection *connection, void *conte
                        const char *early, size_t size, MHD_socket fd,
                        struct MHD_UpgradeResponseHandle *handle)
 {
-    struct work *w = context;
+    struct http_call *w = context;
 
     (void)ctx;
     (void)connection;
@@ -185,7 +157,7 @@ static void on_upgrade(void *ctx, struct MHD_Connection *connection, void *conte
     (void)MHD_upgrade_action(handle, MHD_UPGRADE_ACTION_CLOSE);
 }
 
-static struct MHD_Response *make_response(struct work *w, const char **ret_type)
+static struct MHD_Response *make_response(struct http_call *w, const char **ret_type)
 {
     struct api_answer *a = &w->answer;
     char *text;
@@ -232,7 +204,7 @@ static struct MHD_Response *make_response(struct work *w, const char **ret_type)
                         : NULL;
 }
 
-static const char *header(const struct work *w, const char *name)
+static const char *header(const struct http_call *w, const char *name)
 {
     const char *value = MHD_lookup_connection_value(w->connection, MHD_HEADER_KIND, name);
 
@@ -241,7 +213,7 @@ static const char *header(const struct work *w, const char *name)
 
 /* Sends a raw stream after a plain 200 response to a client that did not ask for an upgrade, as
  * dockerd does, then closes the connection. libmicrohttpd supports raw streams only as upgrades. */
-static enum MHD_Result stream_plainly(struct work *w)
+static enum MHD_Result stream_plainly(struct http_call *w)
 {
     const struct api_answer *a = &w->answer;
     const char *type = "application/vnd.docker.raw-stream";
@@ -252,14 +224,14 @@ static enum MHD_Result stream_plainly(struct work *w)
     }
     CLEANUP_FREE char *head = xasprintf("HTTP/1.1 200 OK\r\nContent-Type: %s\r\n\r\n", type);
 
-    work_release(w);
+    call_release(w);
     if (send(connection_fd(w), head, strlen(head), MSG_NOSIGNAL) == (ssize_t)strlen(head))
         splice_both(connection_fd(w), NULL, 0, TAKE_PTR(w->request.exchange));
     return MHD_NO;
 }
 
 /* Returns the protocol of an upgraded connection, which the agent has asked the engine for. */
-static const char *new_protocol(const struct work *w)
+static const char *new_protocol(const struct http_call *w)
 {
     const char *asked = header(w, "Upgrade");
 
@@ -268,7 +240,7 @@ static const char *new_protocol(const struct work *w)
                                                  : "tcp";
 }
 
-static enum MHD_Result send_answer(struct work *w)
+static enum MHD_Result send_answer(struct http_call *w)
 {
     if (w->answer.upgraded && header(w, "Upgrade")[0] == '\0')
         return stream_plainly(w);
@@ -294,7 +266,7 @@ static enum MHD_Result send_answer(struct work *w)
     result = MHD_queue_response(w->connection, (unsigned)w->answer.status, response);
     MHD_destroy_response(response);
     if (w->answer.stream == NULL || w->answer.stream->cancel != NULL)
-        work_release(w); /* an engine's answer needs no manager connection */
+        call_release(w); /* an engine's answer needs no manager connection */
     return result;
 }
 
@@ -303,7 +275,7 @@ static enum MHD_Result send_answer(struct work *w)
 static enum MHD_Result add_header(void *ctx, enum MHD_ValueKind kind, const char *name,
                                   const char *value)
 {
-    struct work *w = ctx;
+    struct http_call *w = ctx;
 
     (void)kind;
     if (w->request.header_count == SERVER_HEADERS_MAX)
@@ -313,16 +285,14 @@ static enum MHD_Result add_header(void *ctx, enum MHD_ValueKind kind, const char
     return MHD_YES;
 }
 
-static void prepare(struct work *w, const char *method)
+static void init_request(struct http_call *w, const char *method)
 {
     struct server *s = w->listener->server;
 
-    w->c = (struct ctl){
-        .out = s->c->out,
-        .err = s->c->err,
+    w->c = (struct context){
+        .arena = &w->arena,
+        .warnings = stderr,
         .now_ns = clock_wall_ns(),
-        .globals = s->c->globals,
-        .flags = flags_new(api_request_flags, NULL),
     };
     w->request = (struct api_request){
         .c = &w->c,
@@ -344,7 +314,7 @@ static void prepare(struct work *w, const char *method)
     (void)MHD_get_connection_values(w->connection, MHD_HEADER_KIND, add_header, w);
 }
 
-static int take_client(struct work *w, struct err *e)
+static int take_client(struct http_call *w, struct err *e)
 {
     w->c.client = clients_take(w->listener->server->clients, e);
     return w->c.client != NULL ? 0 : -e->code;
@@ -352,18 +322,18 @@ static int take_client(struct work *w, struct err *e)
 
 /* Starts a request once its headers have arrived. A request that a manager answers borrows no
  * manager connection yet: its body may be slow, and other requests need the connections. */
-static void begin(struct work *w, const char *method)
+static void begin_request(struct http_call *w, const char *method)
 {
-    struct visit *v = visit_of(w->connection);
+    struct idle_entry *v = idle_entry_of(w->connection);
     struct err e = { 0 };
     int rc;
 
-    prepare(w, method);
+    init_request(w, method);
     rc = api_request_parse(&w->request, w->uri, &e);
     if (rc == 0 && api_asks_first(&w->request))
         rc = take_client(w, &e);
     if (rc < 0)
-        api_answer_error(&w->answer, &w->c.arena, rc, &e);
+        api_answer_error(&w->answer, &w->arena, rc, &e);
     if (MHD_get_connection_values(w->connection, MHD_HEADER_KIND, NULL, NULL) >
         SERVER_HEADERS_MAX) {
         limit_reached(LIMIT_HEADERS);
@@ -373,7 +343,7 @@ static void begin(struct work *w, const char *method)
     }
     w->streamed = rc < 0 || api_begin_request(&w->request, &w->answer);
     if (w->request.exchange != NULL && v != NULL)
-        visit_served(v);
+        idle_entry_served(v);
     /* An upload may pause for as long as the program that writes it needs. */
     if (w->request.exchange != NULL && w->request.has_body && !w->request.read_only)
         lift_timeout(w);
@@ -388,7 +358,7 @@ static void on_gone_early(void *ctx)
 }
 
 /* Builds the answer once the body has arrived, or as much of it as will be read. */
-static void make_answer(struct work *w)
+static void make_answer(struct http_call *w)
 {
     struct err e = { 0 };
 
@@ -400,7 +370,7 @@ static void make_answer(struct work *w)
                                  API_BODY_BYTES_MAX);
     } else if (w->answer.status == 0 && w->c.client == NULL && !w->request.needs_no_manager &&
                take_client(w, &e) < 0) {
-        api_answer_error(&w->answer, &w->c.arena, -e.code, &e);
+        api_answer_error(&w->answer, &w->arena, -e.code, &e);
     } else if (w->answer.status == 0) {
         struct exchange *x = w->request.exchange;
         struct hangup *h = x != NULL ? hangup_watch(connection_fd(w), on_gone_early, x) : NULL;
@@ -411,19 +381,19 @@ static void make_answer(struct work *w)
     w->failed = w->answer.status >= 500;
 }
 
-static enum MHD_Result answer(struct work *w)
+static enum MHD_Result answer(struct http_call *w)
 {
-    struct visit *v = visit_of(w->connection);
+    struct idle_entry *v = idle_entry_of(w->connection);
 
     if (v != NULL)
-        visit_served(v);
+        idle_entry_served(v);
     make_answer(w);
     return send_answer(w);
 }
 
 /* Sends the error response in the middle of an endless body, which libmicrohttpd cannot do, and
  * closes the connection. */
-static enum MHD_Result interrupt(struct work *w)
+static enum MHD_Result abort_upload(struct http_call *w)
 {
     make_answer(w);
     CLEANUP_FREE char *body =
@@ -438,7 +408,7 @@ static enum MHD_Result interrupt(struct work *w)
 }
 
 /* Forwards or buffers a piece of the body. Returns false when the piece is discarded. */
-static bool take_body(struct work *w, const char *data, size_t size)
+static bool take_body(struct http_call *w, const char *data, size_t size)
 {
     if (w->streamed)
         return w->answer.status == 0 && api_send_body(&w->request, data, size);
@@ -450,7 +420,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection, 
                                   const char *method, const char *version, const char *data,
                                   size_t *size, void **context)
 {
-    struct work *w = *context;
+    struct http_call *w = *context;
 
     (void)ctx; /* w knows its listener */
     (void)connection;
@@ -458,31 +428,29 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection, 
     (void)version;
     if (!w->begun) {
         w->begun = true;
-        begin(w, method);
+        begin_request(w, method);
         return MHD_YES;
     }
     if (*size == 0)
         return answer(w);
     w->unwanted += take_body(w, data, *size) ? 0 : *size;
     *size = 0;
-    return w->unwanted > SERVER_UNWANTED_BYTES_MAX ? interrupt(w) : MHD_YES;
+    return w->unwanted > SERVER_UNWANTED_BYTES_MAX ? abort_upload(w) : MHD_YES;
 }
 
-/* ---- the process ---- */
-
-enum { LOOK_S = 10, LOOKS_PER_RENEWAL = 6 };
+/* ---- connections ---- */
 
 /* Tracks connections, and closes an idle one near the limit: libmicrohttpd silently closes new
  * connections beyond its limit. */
 static void on_connection(void *ctx, struct MHD_Connection *connection, void **visit,
                           enum MHD_ConnectionNotificationCode what)
 {
-    struct listener *l = ctx;
+    struct http_server *l = ctx;
     const union MHD_DaemonInfo *open;
 
     if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
-        visit_free(*visit);
-        kept_forget_asker(l->server->kept, connection);
+        idle_entry_free(*visit);
+        response_cache_forget_asker(l->server->kept, connection);
     }
     if (what != MHD_CONNECTION_NOTIFY_STARTED)
         return;
@@ -490,13 +458,12 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **v
                              : NULL;
     if (open != NULL && open->num_connections >= SERVER_CONNECTIONS_MAX - SERVER_SPARE) {
         limit_reached(LIMIT_CONNECTIONS);
-        (void)visits_make_room(l);
+        (void)idle_tracker_make_room(l);
     }
-    *visit = visit_new(l, fd_of(connection), clock_wall_ns());
+    *visit = idle_entry_new(l, fd_of(connection), clock_wall_ns());
 }
 
-/* Starts an HTTP server. fd is a listening socket, or -1 when connections are handed over. */
-static int start(struct listener *l, int fd, struct err *e)
+int http_server_start(struct http_server *l, int fd, struct err *e)
 {
     struct MHD_OptionItem listen_at[] = { { MHD_OPTION_LISTEN_SOCKET, fd, NULL },
                                           { MHD_OPTION_END, 0, NULL } };
@@ -504,8 +471,8 @@ static int start(struct listener *l, int fd, struct err *e)
     l->daemon = MHD_start_daemon(
         MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |
             MHD_USE_ITC | MHD_ALLOW_UPGRADE | (fd < 0 ? MHD_USE_NO_LISTEN_SOCKET : 0),
-        0, NULL, NULL, on_request, l, MHD_OPTION_URI_LOG_CALLBACK, work_new, l,
-        MHD_OPTION_NOTIFY_COMPLETED, work_free, l, MHD_OPTION_NOTIFY_CONNECTION, on_connection, l,
+        0, NULL, NULL, on_request, l, MHD_OPTION_URI_LOG_CALLBACK, call_new, l,
+        MHD_OPTION_NOTIFY_COMPLETED, call_free, l, MHD_OPTION_NOTIFY_CONNECTION, on_connection, l,
         MHD_OPTION_CONNECTION_LIMIT, (unsigned)SERVER_CONNECTIONS_MAX,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)SERVER_SILENCE_S,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)SERVER_HEAD_BYTES_MAX,
@@ -514,151 +481,10 @@ static int start(struct listener *l, int fd, struct err *e)
     return l->daemon != NULL ? 0 : err_set(e, ERR_IO, "cannot serve HTTP");
 }
 
-static void take_connection(void *ctx, int fd, bool read_only)
+void http_server_add(struct http_server *l, int fd)
 {
-    struct place *p = ctx;
     const struct sockaddr from = { .sa_family = AF_UNIX };
 
     /* libmicrohttpd closes fd on failure. */
-    (void)MHD_add_connection(p->listeners[read_only].daemon, fd, &from, sizeof(from));
-}
-
-/* Starts the TLS front of a socket. The manager may be down or locked, or have no leader; clients
- * are then turned away, and the caller tries again. Returns an error only for invalid options. */
-static int open_front(struct place *p, struct server *s, const struct door *d, struct err *e)
-{
-    const struct front_options o = {
-        .fd = d->fd, .take = take_connection, .ctx = p, .managers = s->managers
-    };
-
-    if (s->c->client == NULL)
-        s->c->client = client_open(s->managers, e);
-    if (s->c->client != NULL)
-        p->front = front_new(s->c, &o, e);
-    if (p->front != NULL && p->waits)
-        log_info("api.certificate", "at=%s", d->name);
-    if (p->front != NULL)
-        return 0;
-    if (!p->waits)
-        log_warn("api.certificate", "at=%s error=\"%s\" next=\"trying again every second\"",
-                 d->name, e->message);
-    p->waits = true;
-    door_turn_away(d);
-    return e->code == ERR_INVALID ? -ERR_INVALID : 0;
-}
-
-/* Tries again to start the fronts that have no certificate. Returns whether all fronts run. */
-static bool open_late_fronts(struct place *places, struct server *s, const struct door *doors,
-                             size_t count)
-{
-    bool all = true;
-
-    for (size_t i = 0; i < count; i++) {
-        struct err e = { 0 };
-
-        if (!doors[i].tls || places[i].front != NULL)
-            continue;
-        arena_reset(&s->c->arena);
-        all &= open_front(&places[i], s, &doors[i], &e) == 0 && places[i].front != NULL;
-    }
-    return all;
-}
-
-static int open_place(struct place *p, struct server *s, const struct door *d, struct err *e)
-{
-    int rc;
-
-    p->listeners[0] =
-        (struct listener){ .server = s, .read_only = d->read_only, .host_only = d->host_only };
-    p->listeners[1] = (struct listener){ .server = s, .read_only = true };
-    rc = start(&p->listeners[0], d->tls ? -1 : d->fd, e);
-    if (rc == 0 && d->tls)
-        rc = start(&p->listeners[1], -1, e);
-    if (rc == 0 && d->tls)
-        rc = open_front(p, s, d, e);
-    if (rc < 0)
-        return err_wrap(e, rc, "%s", d->name);
-    log_info("api.listen", "at=%s read_only=%d tls=%d", d->name, d->read_only, d->tls);
-    return 0;
-}
-
-/* Waits for SIGTERM or SIGINT. Returns false when a signal arrived. */
-static bool wait_for_end(time_t seconds)
-{
-    struct timespec look = { .tv_sec = seconds };
-    sigset_t set;
-
-    (void)sigemptyset(&set);
-    (void)sigaddset(&set, SIGTERM);
-    (void)sigaddset(&set, SIGINT);
-    return sigtimedwait(&set, NULL, &look) < 0;
-}
-
-/* Blocks the signals before any thread starts, so that all threads inherit the mask. */
-static void block_signals(void)
-{
-    sigset_t set;
-
-    (void)signal(SIGPIPE, SIG_IGN);
-    (void)sigemptyset(&set);
-    (void)sigaddset(&set, SIGTERM);
-    (void)sigaddset(&set, SIGINT);
-    (void)sigprocmask(SIG_BLOCK, &set, NULL);
-}
-
-/* Makes all threads share one malloc arena. A per-thread arena grows a page at a time, which takes
- * most of the time of a large answer. */
-static void share_heap(void)
-{
-    (void)mallopt(M_ARENA_MAX, 1);
-    (void)mallopt(M_TOP_PAD, SERVER_HEAP_STEP_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, 4 * SERVER_HEAP_STEP_BYTES);
-    /* Sets the mmap threshold, which glibc no longer adapts after the calls above. */
-    (void)mallopt(M_MMAP_THRESHOLD, SERVER_HEAP_STEP_BYTES);
-}
-
-int api_serve(struct ctl *c)
-{
-    struct client_options o = {
-        .host = flags_string(c->globals, "host"),
-        .identity_dir = flags_string(c->globals, "identity"),
-        .timeout_ns = flags_duration(c->globals, "timeout"),
-    };
-    struct door doors[DOORS_MAX];
-    static struct place places[DOORS_MAX];
-    struct server s = { .c = c,
-                        .managers = &o,
-                        .agent_socket = flags_string(c->flags, "agent"),
-                        .texts = texts_new(),
-                        .kept = kept_new() };
-    struct err e = { 0 };
-    size_t count = 0;
-    int rc = doors_open(c, doors, &count, &e);
-
-    share_heap();
-    block_signals();
-    s.clients = clients_new(&o);
-    for (size_t i = 0; i < count && rc == 0; i++)
-        rc = open_place(&places[i], &s, &doors[i], &e);
-    if (rc < 0) {
-        doors_close(doors, count);
-        (void)ctl_error(c, rc, &e);
-        _exit(CMD_EXIT_FAILED);
-    }
-    (void)sd_notify(0, "READY=1");
-    for (unsigned looks = 1; wait_for_end(open_late_fronts(places, &s, doors, count) ? LOOK_S : 1);
-         looks++) {
-        for (size_t late = visits_end_late(clock_wall_ns()); late > 0; late--)
-            limit_reached(LIMIT_REQUEST_TIME);
-        for (size_t i = 0; i < count && looks % LOOKS_PER_RENEWAL == 0; i++) {
-            arena_reset(&c->arena); /* frees the previous round's data */
-            if (places[i].front != NULL)
-                front_renew(places[i].front, c);
-        }
-    }
-    /* Exits without waiting for connections: sessions may last for days, and no state needs
-     * saving. */
-    doors_close(doors, count);
-    (void)fflush(NULL);
-    _exit(0);
+    (void)MHD_add_connection(l->daemon, fd, &from, sizeof(from));
 }

@@ -1,9 +1,11 @@
-/* Serves `ctl api`: HTTP/1.1 with libmicrohttpd, a thread per connection, on every listening socket
- * until SIGTERM. A request is read here and costs the managers nothing until it is complete. */
+/* Serves HTTP/1.1 with libmicrohttpd and a thread per connection, and takes each request from its
+ * first line to the end of its response. A request costs the managers nothing until it is complete.
+ */
 #ifndef SKEP_CTL_API_SERVER_H
 #define SKEP_CTL_API_SERVER_H
 
-#include "ctl/cli/cli.h"
+#include "common/err.h"
+#include "ctl/client/client.h"
 
 enum {
     SERVER_CONNECTIONS_MAX = 512,         /* per socket; more are closed at once */
@@ -13,10 +15,28 @@ enum {
     SERVER_UNWANTED_BYTES_MAX = 16 << 20, /* discarded body, read only for the client's sake */
     SERVER_SILENCE_S = 30,                /* idle timeout, within or between requests */
     SERVER_STACK_BYTES = 1 << 20,
-    SERVER_HEAP_STEP_BYTES = 4 << 20,
     SERVER_BLOCK_BYTES = 128 << 10, /* block size of a streamed answer */
 };
 
-/* cmd.h declares the entry point, api_serve(). */
+/* What all requests share. */
+struct server {
+    const struct client_options *managers;
+    const char *agent_socket;
+    struct json_cache *texts;
+    struct response_cache *kept;
+    struct clients *clients;
+};
+
+/* An HTTP server for a listening socket, or for the connections that a TLS terminator accepts. */
+struct http_server {
+    struct server *server;
+    bool read_only, host_only;
+    struct MHD_Daemon *daemon;
+};
+
+/* Starts an HTTP server. fd is a listening socket, or -1 when connections are handed over. */
+int http_server_start(struct http_server *l, int fd, struct err *e) MUST_CHECK;
+/* Hands over a connected socket, which the server then owns. */
+void http_server_add(struct http_server *l, int fd);
 
 #endif

@@ -104,6 +104,24 @@ struct client *ctl_client(struct ctl *c)
     return c->client;
 }
 
+struct context *ctl_context(struct ctl *c)
+{
+    bool has_filter = c->flags != NULL && flags_exists(c->flags, "filter");
+
+    c->context = (struct context){
+        .client = c->client,
+        .arena = &c->arena,
+        .now_ns = c->now_ns,
+        .warnings = c->err,
+        /* Commands without the option change something, and read what the majority has. */
+        .stale =
+            c->flags != NULL && flags_exists(c->flags, "stale") && flags_bool(c->flags, "stale"),
+    };
+    for (size_t i = 0; has_filter && i < flags_list_count(c->flags, "filter"); i++)
+        strings_add(&c->arena, &c->context.filters, flags_list_at(c->flags, "filter", i));
+    return &c->context;
+}
+
 /* ---- dispatch ---- */
 
 /* docker's words for a wrong number of arguments. False when it is right. */

@@ -14,6 +14,7 @@
 #include "common/arena.h"
 #include "common/err.h"
 #include "common/flags.h"
+#include "ctl/client/context.h"
 
 struct client;
 struct cmd;
@@ -30,11 +31,10 @@ struct ctl {
     struct flags *globals;
     struct flags *flags; /* of the command, with globals as parent */
     const struct cmd *cmd;
-    const char *bad_flag;  /* the error is about this option's value, */
-    const char *bad_value; /* which does not parse; NULL otherwise */
-    struct client *client; /* see ctl_client() */
-    uint64_t at_least;     /* oldest store version that reads accept; 0: the newest */
-    uint32_t kinds_read;   /* set of 1 << Skep__Kind; KIND_NONE: data outside the store */
+    const char *bad_flag;   /* the error is about this option's value, */
+    const char *bad_value;  /* which does not parse; NULL otherwise */
+    struct client *client;  /* see ctl_client() */
+    struct context context; /* see ctl_context() */
     struct arena arena;
 };
 
@@ -57,6 +57,19 @@ struct cmd {
     bool hidden;
 };
 
+struct cmd_group {
+    const char *word, *summary;
+};
+
+struct cmd_registry {
+    const struct cmd *cmds;
+    const struct flag *global_flags;
+    const struct cmd_group *groups;
+    size_t group_count;
+};
+
+/* Sets the tables that the functions below read. r must live as long as the process. */
+void cmd_register(const struct cmd_registry *r);
 /* The whole table in the order of help; ends with an entry whose name is NULL. */
 const struct cmd *cmd_table(void);
 /* Options before the command. */
@@ -72,6 +85,9 @@ int cmd_main(struct ctl *c, int count, char *const args[]);
 
 /* The manager named by --host; opened on first use. NULL after printing why not. */
 struct client *ctl_client(struct ctl *c);
+/* Returns the context in which this command calls ctl/client and ctl/ops: its client and arena,
+ * its --stale and --filter options, and c->err for warnings. */
+struct context *ctl_context(struct ctl *c);
 /* Prints e's message, and what to do about it when the client knows, to c->err. Returns
  * CMD_EXIT_FAILED; FLAGS_EXIT_USAGE for an option's value. */
 int ctl_error(struct ctl *c, int rc, const struct err *e);
@@ -88,66 +104,7 @@ void cmd_print_help(struct ctl *c, FILE *out, const struct cmd *cmd);
 void cmd_print_group_help(struct ctl *c, FILE *out, const char *group);
 void cmd_print_main_help(struct ctl *c, FILE *out);
 
-/* Run the commands, in one file per object; each returns the exit status. */
-int api_serve(struct ctl *c); /* api/server.c */
-int service_create(struct ctl *c);
-int service_inspect(struct ctl *c);
-int service_logs(struct ctl *c);
-int service_ls(struct ctl *c);
-int service_ps(struct ctl *c);
-int service_rm(struct ctl *c);
-int service_rollback(struct ctl *c);
-int service_scale(struct ctl *c);
-int service_update(struct ctl *c);
-int cluster_backup(struct ctl *c);
-int cluster_upgrade(struct ctl *c);
-int file_create(struct ctl *c); /* secret.c: secrets and configs */
-int file_inspect(struct ctl *c);
-int file_ls(struct ctl *c);
-int file_rm(struct ctl *c);
-int node_demote(struct ctl *c);
-int node_inspect(struct ctl *c);
-int node_ls(struct ctl *c);
-int node_promote(struct ctl *c);
-int node_ps(struct ctl *c);
-int node_rm(struct ctl *c);
-int node_update(struct ctl *c);
-int network_check(struct ctl *c);
-int network_create(struct ctl *c);
-int network_inspect(struct ctl *c);
-int network_ls(struct ctl *c);
-int network_prune(struct ctl *c);
-int network_rm(struct ctl *c);
-int stack_config(struct ctl *c);
-int stack_deploy(struct ctl *c);
-int stack_ls(struct ctl *c);
-int stack_ps(struct ctl *c);
-int stack_rm(struct ctl *c);
-int stack_services(struct ctl *c);
-int swarm_ca(struct ctl *c);
-int swarm_init(struct ctl *c);
-int swarm_join(struct ctl *c);
-int swarm_join_token(struct ctl *c);
-int swarm_leave(struct ctl *c);
-int swarm_renew(struct ctl *c);
-int swarm_unlock(struct ctl *c);
-int swarm_unlock_key(struct ctl *c);
-int swarm_update(struct ctl *c);
-int container_run(struct ctl *c);
-int task_copy(struct ctl *c);
-int task_exec(struct ctl *c);
-int task_inspect(struct ctl *c);
-int task_stats(struct ctl *c);
-int task_top(struct ctl *c);
-int any_inspect(struct ctl *c);
-int import_run(struct ctl *c);
-int system_events(struct ctl *c); /* events.c */
-int system_info(struct ctl *c);
-int system_metrics(struct ctl *c);
-int system_version(struct ctl *c);
-int user_create(struct ctl *c);
-int user_ls(struct ctl *c);
-int user_rm(struct ctl *c);
+/* The commands that describe ctl itself. */
 int completion_print(struct ctl *c);
 int man_generate(struct ctl *c);
 

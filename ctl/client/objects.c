@@ -6,26 +6,22 @@
 
 #include "ctl/parse/parse.h"
 
-static void note_read(struct ctl *c, Skep__Kind kind)
+static void note_read(struct context *c, Skep__Kind kind)
 {
     c->kinds_read |= 1u << kind;
 }
 
-int ctl_call(struct ctl *c, const struct client_request *r, ProtobufCMessage **ret, struct err *e)
+int context_call(struct context *c, const struct client_request *r, ProtobufCMessage **ret,
+                 struct err *e)
 {
     if (r->method != SKEP__METHOD__METHOD_OBJECT_GET &&
         r->method != SKEP__METHOD__METHOD_OBJECT_LIST)
         note_read(c, SKEP__KIND__KIND_NONE);
-    return client_call(c->client, r, &c->arena, ret, e);
+    return client_call(c->client, r, c->arena, ret, e);
 }
 
-/* Commands without the option change something, and read what the majority has. */
-static bool stale_asked(const struct ctl *c)
-{
-    return flags_exists(c->flags, "stale") && flags_bool(c->flags, "stale");
-}
-
-int object_get(struct ctl *c, Skep__Kind kind, const char *ref, Skep__Object **ret, struct err *e)
+int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object **ret,
+               struct err *e)
 {
     Skep__ObjectGetRequest body = SKEP__OBJECT_GET_REQUEST__INIT;
     struct client_request r = {
@@ -37,13 +33,13 @@ int object_get(struct ctl *c, Skep__Kind kind, const char *ref, Skep__Object **r
     int rc;
 
     body.kind = kind;
-    body.ref = arena_strdup(&c->arena, ref);
-    body.stale = stale_asked(c);
+    body.ref = arena_strdup(c->arena, ref);
+    body.stale = c->stale;
     body.at_least = c->at_least;
     note_read(c, kind);
     if (kind == SKEP__KIND__KIND_TASK) /* its desired state depends on its node */
         note_read(c, SKEP__KIND__KIND_NODE);
-    rc = ctl_call(c, &r, &m, e);
+    rc = context_call(c, &r, &m, e);
     if (rc < 0)
         return rc;
     *ret = ((Skep__ObjectGetResponse *)m)->object;
@@ -52,7 +48,7 @@ int object_get(struct ctl *c, Skep__Kind kind, const char *ref, Skep__Object **r
     return 0;
 }
 
-static int list_page(struct ctl *c, Skep__ObjectListRequest *body, struct objects *ret,
+static int list_page(struct context *c, Skep__ObjectListRequest *body, struct objects *ret,
                      bool *ret_more, struct err *e)
 {
     struct client_request r = {
@@ -62,15 +58,15 @@ static int list_page(struct ctl *c, Skep__ObjectListRequest *body, struct object
     };
     ProtobufCMessage *m = NULL;
     const Skep__ObjectListResponse *page;
-    int rc = ctl_call(c, &r, &m, e);
+    int rc = context_call(c, &r, &m, e);
 
     if (rc < 0)
         return rc;
     page = (const Skep__ObjectListResponse *)m;
     for (size_t i = 0; i < page->n_objects; i++)
-        LIST_ADD(&c->arena, ret->count, ret->items, page->objects[i]);
+        LIST_ADD(c->arena, ret->count, ret->items, page->objects[i]);
     for (size_t i = 0; i < page->n_statuses; i++)
-        LIST_ADD(&c->arena, ret->status_count, ret->statuses, page->statuses[i]);
+        LIST_ADD(c->arena, ret->status_count, ret->statuses, page->statuses[i]);
     ret->version = page->version;
     *ret_more = page->more && page->n_objects > 0;
     return 0;
@@ -102,7 +98,7 @@ static char *object_id(const Skep__Object *o)
     return NULL;
 }
 
-int object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
+int object_list(struct context *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
                 struct objects *ret, struct err *e)
 {
     Skep__ObjectListRequest body = SKEP__OBJECT_LIST_REQUEST__INIT;
@@ -112,7 +108,7 @@ int object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter
     body.kind = kind;
     body.filter = (Skep__ObjectFilter *)(uintptr_t)filter; /* only read: packed */
     body.service_status = kind == SKEP__KIND__KIND_SERVICE;
-    body.stale = stale_asked(c);
+    body.stale = c->stale;
     body.at_least = c->at_least;
     note_read(c, kind);
     if (kind == SKEP__KIND__KIND_SERVICE) { /* its status depends on tasks and their nodes */
@@ -135,7 +131,7 @@ int object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter
     }
     if (kind == SKEP__KIND__KIND_SERVICE || kind == SKEP__KIND__KIND_NODE ||
         kind == SKEP__KIND__KIND_NETWORK)
-        objects_index(&c->arena, ret);
+        objects_index(c->arena, ret);
     return 0;
 }
 
@@ -145,7 +141,7 @@ static int not_found(int rc, const char *what, const char *ref, struct err *e)
     return rc == -ERR_NOT_FOUND ? err_set(e, ERR_NOT_FOUND, "no such %s: %.80s", what, ref) : rc;
 }
 
-int service_get(struct ctl *c, const char *ref, Skep__Service **ret, struct err *e)
+int service_get(struct context *c, const char *ref, Skep__Service **ret, struct err *e)
 {
     Skep__Object *o = NULL;
     int rc = object_get(c, SKEP__KIND__KIND_SERVICE, ref, &o, e);
@@ -158,7 +154,7 @@ int service_get(struct ctl *c, const char *ref, Skep__Service **ret, struct err 
     return 0;
 }
 
-int manager_info(struct ctl *c, Skep__InfoResponse **ret, struct err *e)
+int manager_info(struct context *c, Skep__InfoResponse **ret, struct err *e)
 {
     Skep__InfoRequest body = SKEP__INFO_REQUEST__INIT;
     struct client_request r = {
@@ -167,14 +163,14 @@ int manager_info(struct ctl *c, Skep__InfoResponse **ret, struct err *e)
         .answer = &skep__info_response__descriptor,
     };
     ProtobufCMessage *m = NULL;
-    int rc = ctl_call(c, &r, &m, e);
+    int rc = context_call(c, &r, &m, e);
 
     if (rc == 0)
         *ret = (Skep__InfoResponse *)m;
     return rc;
 }
 
-int changes_get(struct ctl *c, const Skep__Changes **ret, struct err *e)
+int changes_get(struct context *c, const Skep__Changes **ret, struct err *e)
 {
     Skep__ObjectGetRequest body = SKEP__OBJECT_GET_REQUEST__INIT;
     struct client_request r = {
@@ -187,14 +183,14 @@ int changes_get(struct ctl *c, const Skep__Changes **ret, struct err *e)
 
     body.kind = SKEP__KIND__KIND_CLUSTER;
     body.changes = true;
-    rc = ctl_call(c, &r, &m, e);
+    rc = context_call(c, &r, &m, e);
     if (rc < 0)
         return rc;
     *ret = ((const Skep__ObjectGetResponse *)m)->changes;
     return *ret != NULL ? 0 : err_set(e, ERR_UNSUPPORTED, "managerd does not tell changes yet");
 }
 
-int node_get(struct ctl *c, const char *ref, Skep__Node **ret, struct err *e)
+int node_get(struct context *c, const char *ref, Skep__Node **ret, struct err *e)
 {
     Skep__InfoResponse *info = NULL;
     Skep__Object *o = NULL;
@@ -215,7 +211,7 @@ int node_get(struct ctl *c, const char *ref, Skep__Node **ret, struct err *e)
     return 0;
 }
 
-int cluster_get(struct ctl *c, Skep__Cluster **ret, struct err *e)
+int cluster_get(struct context *c, Skep__Cluster **ret, struct err *e)
 {
     Skep__Object *o = NULL;
     int rc = object_get(c, SKEP__KIND__KIND_CLUSTER, "", &o, e);

@@ -4,6 +4,7 @@
 #include "common/recovery/backup_file.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
+#include "ctl/cmd/cmd.h"
 
 struct backup {
     struct backup_writer *writer;

@@ -17,6 +17,7 @@
 #include "ctl/cli/cli.h"
 #include "ctl/cmd/copy_plan.h"
 #include "ctl/client/engine.h"
+#include "ctl/cmd/cmd.h"
 
 enum { PIECE_BYTES = 1 << 20, LINKS_MAX = 32 };
 

@@ -10,6 +10,8 @@
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/filter.h"
 
 enum {
     EVENTS_WAIT_MS = 30 * 1000,
@@ -53,19 +55,6 @@ static void print_line(struct ctl *c, const Skep__Event *event)
         (void)fprintf(c->out, "%s%s=%s", i == 0 ? " (" : ", ", event->attributes[i]->key,
                       terminal_line(&c->arena, event->attributes[i]->value));
     (void)fprintf(c->out, "%s\n", event->n_attributes > 0 ? ")" : "");
-}
-
-json_t *event_json(const Skep__Event *event)
-{
-    json_t *attributes = json_object();
-
-    for (size_t i = 0; i < event->n_attributes; i++)
-        (void)json_object_set_new(attributes, event->attributes[i]->key,
-                                  json_string(event->attributes[i]->value));
-    return json_pack("{s:s, s:s, s:{s:s, s:o}, s:s, s:I, s:I}", "Type", event->type, "Action",
-                     event->action, "Actor", "ID", event->actor_id, "Attributes", attributes,
-                     "scope", "swarm", "time", (json_int_t)(event->time_ns / TEXT_NS_PER_S),
-                     "timeNano", (json_int_t)event->time_ns);
 }
 
 /* Prints an event, using a temporary arena so that memory does not grow. Returns the exit

@@ -7,8 +7,9 @@
 #include "ctl/cli/cli.h"
 #include "ctl/client/engine.h"
 #include "ctl/parse/parse.h"
-#include "ctl/client/session.h"
+#include "ctl/cmd/session.h"
 #include "ctl/spec/spec.h"
+#include "ctl/cmd/cmd.h"
 
 static int add_env(struct ctl *c, json_t *config, struct err *e)
 {

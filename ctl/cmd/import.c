@@ -6,10 +6,13 @@
 
 #include "common/buf.h"
 #include "ctl/parse/base64.h"
-#include "ctl/client/file_object.h"
+#include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/saved_text.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/network.h"
+#include "ctl/ops/service.h"
 
 enum { INPUT_BYTES_MAX = 64 << 20 };
 
@@ -145,7 +148,7 @@ static int find_network(struct import *im, const char *target, const char **ret,
     *ret = "";
     if (name == NULL)
         name = target; /* very old services store names instead of ids */
-    rc = network_get(im->c, name, &n, e);
+    rc = network_get(ctl_context(im->c), name, &n, e);
     if (rc == 0)
         *ret = n->id;
     if (rc != -ERR_NOT_FOUND)
@@ -186,8 +189,9 @@ static int put_files(struct import *im, json_t *task, enum kind kind, struct err
     {
         const char *name = text_of(file, secret ? "SecretName" : "ConfigName");
         struct file_object f = { .id = "" };
-        int rc = file_object_get(im->c, secret ? SKEP__KIND__KIND_SECRET : SKEP__KIND__KIND_CONFIG,
-                                 name, &f, e);
+        int rc = file_object_get(ctl_context(im->c),
+                                 secret ? SKEP__KIND__KIND_SECRET : SKEP__KIND__KIND_CONFIG, name,
+                                 &f, e);
 
         if (rc == -ERR_NOT_FOUND && (secret || !im->dry || !comes_too(im, kind, name)))
             return err_set(e, ERR_NOT_FOUND, "%s %.120s is not here: ctl %s create %.120s FILE",
@@ -221,7 +225,7 @@ static int make_network(struct import *im, json_t *o, struct err *e)
 
     if (rc == 0)
         rc = json_check_network_spec(o, e);
-    return rc < 0 || im->dry ? rc : network_send_create(im->c, &spec, &n, e);
+    return rc < 0 || im->dry ? rc : network_send_create(ctl_context(im->c), &spec, &n, e);
 }
 
 static int make_config(struct import *im, json_t *o, struct err *e)
@@ -239,7 +243,7 @@ static int make_config(struct import *im, json_t *o, struct err *e)
 
     if (rc == 0)
         rc = json_check_file_spec(spec, e);
-    return rc < 0 || im->dry ? rc : file_object_create(im->c, &f, &id, e);
+    return rc < 0 || im->dry ? rc : file_object_create(ctl_context(im->c), &f, &id, e);
 }
 
 static int make_service(struct import *im, json_t *o, struct err *e)
@@ -258,7 +262,7 @@ static int make_service(struct import *im, json_t *o, struct err *e)
     skep__service_spec__init(&s);
     if (rc == 0)
         rc = json_read_service_spec(&im->c->arena, spec, &s, e);
-    return rc < 0 || im->dry ? rc : service_send_create(im->c, &s, &made, e);
+    return rc < 0 || im->dry ? rc : service_send_create(ctl_context(im->c), &s, &made, e);
 }
 
 /* Looks for an object of exactly this name: the getters also match the start of an id. */
@@ -271,12 +275,13 @@ static int look_up(struct import *im, enum kind kind, const char *name, struct e
     int rc;
 
     if (kind == NETWORK)
-        rc = network_get(im->c, name, &n, e);
+        rc = network_get(ctl_context(im->c), name, &n, e);
     else if (kind == SERVICE)
-        rc = service_get(im->c, name, &s, e);
+        rc = service_get(ctl_context(im->c), name, &s, e);
     else
-        rc = file_object_get(
-            im->c, kind == SECRET ? SKEP__KIND__KIND_SECRET : SKEP__KIND__KIND_CONFIG, name, &f, e);
+        rc = file_object_get(ctl_context(im->c),
+                             kind == SECRET ? SKEP__KIND__KIND_SECRET : SKEP__KIND__KIND_CONFIG,
+                             name, &f, e);
     if (rc < 0)
         return rc;
     found = n != NULL ? n->spec->annotations : s != NULL ? s->spec->annotations : f.annotations;
@@ -336,7 +341,7 @@ static int import_labels(struct import *im, const json_t *o)
 
     if (json_object_size(labels) == 0)
         return 0;
-    rc = im->dry ? node_get(c, name, &n, &e) : node_add_labels(c, name, labels, &e);
+    rc = im->dry ? node_get(ctl_context(c), name, &n, &e) : node_add_labels(c, name, labels, &e);
     if (rc == -ERR_NOT_FOUND)
         return ctl_fail(c, "node %s is not here: its labels can come when it has joined", name);
     if (rc < 0)

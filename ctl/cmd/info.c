@@ -9,107 +9,10 @@
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
-
-static const char *const states[] = { "inactive", "pending", "active", "error", "locked" };
-
-static const char *state_text(const Skep__InfoResponse *info)
-{
-    return (size_t)info->state < ARRAY_LEN(states) ? states[info->state] : "unknown";
-}
-
-/* This node's address as docker shows it: without the port. */
-static const char *node_address(struct arena *a, const Skep__InfoResponse *info)
-{
-    const char *text = info->address;
-    const char *colon = strrchr(text, ':');
-    int brackets = text[0] == '[';
-
-    if (colon == NULL)
-        return text;
-    return arena_printf(a, "%.*s", (int)(colon - text) - 2 * brackets, text + brackets);
-}
-
-/* Returns the cluster's feature level; old managers report none, which means level 1. */
-static uint32_t cluster_level(const Skep__InfoResponse *info)
-{
-    return MAX(info->feature_level, (uint32_t)LEVEL_1);
-}
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/cluster.h"
 
 /* ---- json ---- */
-
-static json_t *member_json(const Skep__ManagerInfo *m)
-{
-    json_t *o = json_object();
-
-    json_set_string(o, "NodeID", m->node_id);
-    json_set_string(o, "Hostname", m->hostname);
-    json_set_string(o, "Addr", m->address);
-    json_object_set_new(o, "Leader", json_boolean(m->leader));
-    json_object_set_new(o, "Voter", json_boolean(m->voter));
-    json_set_string(o, "Reachability", text_reachability(m->reachability));
-    json_object_set_new(o, "LastContactMs", json_integer(m->last_contact_ms));
-    json_set_integer(o, "EntriesBehind", m->entries_behind);
-    json_set_string(o, "Version", m->version);
-    json_set_integer(o, "FeatureLevel", m->feature_level);
-    return o;
-}
-
-static void set_host(json_t *o, const Skep__HostDescription *host)
-{
-    if (host == NULL) /* older managers do not send it */
-        return;
-    json_set_integer(o, "NCPU", host->cpus);
-    json_set_integer(o, "MemTotal", host->memory_bytes);
-    json_set_string(o, "OSType", host->os);
-    json_set_string(o, "Architecture", host->architecture);
-    json_set_string(o, "KernelVersion", host->kernel_version);
-    json_set_string(o, "OperatingSystem", host->operating_system);
-}
-
-json_t *system_info_json(struct ctl *c, const Skep__InfoResponse *info)
-{
-    json_t *swarm = json_object();
-    json_t *managers = json_array();
-    char time[TEXT_TIME_MAX];
-    json_t *all;
-
-    json_object_set_new(swarm, "NodeID", json_string(info->node_id));
-    json_object_set_new(swarm, "NodeAddr", json_string(node_address(&c->arena, info)));
-    json_object_set_new(swarm, "LocalNodeState", json_string(state_text(info)));
-    json_object_set_new(swarm, "ControlAvailable", json_boolean(info->is_manager));
-    json_object_set_new(swarm, "Error", json_string(info->error));
-    for (size_t i = 0; i < info->n_members; i++)
-        json_array_append_new(managers, member_json(info->members[i]));
-    for (size_t i = 0; info->n_members == 0 && i < info->n_manager_addresses; i++) /* on a worker */
-        json_array_append_new(
-            managers, json_pack("{ssss}", "NodeID", "", "Addr", info->manager_addresses[i]));
-    json_object_set_new(swarm, "RemoteManagers", managers);
-    json_set_integer(swarm, "Nodes", info->nodes);
-    json_set_integer(swarm, "Managers", info->managers);
-    json_object_set_new(swarm, "Quorum", json_boolean(info->quorum));
-    json_set_string(swarm, "LeaderID", info->leader_id);
-    json_object_set_new(swarm, "Raft",
-                        json_pack("{sIsI}", "Term", (json_int_t)info->raft_term, "Index",
-                                  (json_int_t)info->raft_index));
-    if (info->network != NULL)
-        json_object_set_new(swarm, "Network", json_node_network(info->network));
-    if (info->cluster_id[0] != '\0') {
-        json_t *cluster = info->swarm != NULL ? json_cluster(info->swarm) : json_object();
-
-        json_set_string(cluster, "ID", info->cluster_id);
-        json_set_string(cluster, "CreatedAt", text_format_time(time, info->created_at));
-        json_set_string(cluster, "RootDigest", info->root_digest);
-        json_object_set_new(cluster, "RootRotationInProgress",
-                            json_boolean(info->root_rotation != NULL));
-        json_set_integer(cluster, "FeatureLevel", cluster_level(info));
-        json_set_string(cluster, "FeatureLevelWaits", info->feature_level_waits);
-        json_object_set_new(swarm, "Cluster", cluster);
-    }
-    all = json_pack("{ssssssso}", "Name", info->hostname, "ClientVersion", SKEP_VERSION,
-                    "ServerVersion", info->version, "Swarm", swarm);
-    set_host(all, info->host);
-    return all;
-}
 
 /* ---- text ---- */
 
@@ -184,7 +87,7 @@ static void print_info(struct ctl *c, const Skep__InfoResponse *info)
     info = (const Skep__InfoResponse *)terminal_lines(&c->arena, &info->base);
     (void)fprintf(out, "Client:\n Version:    %s\n\nServer:\n Server Version: %s\n", SKEP_VERSION,
                   info->version);
-    (void)fprintf(out, " Swarm: %s\n", state_text(info));
+    (void)fprintf(out, " Swarm: %s\n", info_state_text(info));
     if (info->node_id[0] != '\0')
         (void)fprintf(out, "  NodeID: %s\n", info->node_id);
     if (info->error[0] != '\0')
@@ -201,14 +104,14 @@ static void print_info(struct ctl *c, const Skep__InfoResponse *info)
         if (info->cluster != NULL)
             print_settings(out, info->cluster);
         print_rotation(out, info->root_rotation);
-        (void)fprintf(out, "  Feature Level: %" PRIu32 "\n", cluster_level(info));
+        (void)fprintf(out, "  Feature Level: %" PRIu32 "\n", info_cluster_level(info));
         if (info->feature_level_waits[0] != '\0')
             (void)fprintf(out, "   Waits: %s\n", info->feature_level_waits);
     }
     if (info->network != NULL)
         print_network(out, info->network);
     if (info->address[0] != '\0')
-        (void)fprintf(out, "  Node Address: %s\n", node_address(&c->arena, info));
+        (void)fprintf(out, "  Node Address: %s\n", info_node_address(&c->arena, info));
     if (info->n_members > 0)
         (void)fprintf(out, "  Manager Addresses:\n");
     for (size_t i = 0; i < info->n_members; i++)
@@ -243,11 +146,11 @@ int system_info(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = manager_info(c, &info, &e);
+    rc = manager_info(ctl_context(c), &info, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (flags_given(c->flags, "format"))
-        return output_object(c, system_info_json(c, info));
+        return output_object(c, system_info_json(ctl_context(c), info));
     print_info(c, info);
     print_host(c->out, info);
     if (info->is_manager && !info->quorum && info->state != SKEP__INFO_RESPONSE__STATE__INACTIVE) {
@@ -256,13 +159,6 @@ int system_info(struct ctl *c)
                       client_explain(&c->arena, info));
     }
     return 0;
-}
-
-const char *system_architecture(const char *machine)
-{
-    return strcmp(machine, "x86_64") == 0    ? "amd64"
-           : strcmp(machine, "aarch64") == 0 ? "arm64"
-                                             : machine;
 }
 
 /* Builds a component's version JSON; host may be NULL. */
@@ -295,7 +191,7 @@ int system_version(struct ctl *c)
         (void)fprintf(c->out, "Client: Skep\n Version:           %s\n", SKEP_VERSION);
     (void)fflush(c->out);
     if (ctl_client(c) != NULL) {
-        rc = manager_info(c, &info, &e);
+        rc = manager_info(ctl_context(c), &info, &e);
         if (rc < 0)
             (void)ctl_error(c, rc, &e);
     }

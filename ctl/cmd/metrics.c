@@ -4,6 +4,7 @@
 #include "ctl/client/client.h"
 #include "ctl/cli/cli.h"
 #include "ctl/client/http.h"
+#include "ctl/cmd/cmd.h"
 
 /* In the command's arena; NULL after printing why not. */
 static const char *ask(struct ctl *c)

@@ -9,8 +9,8 @@
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
-
-#define PREDEFINED "com.docker.swarm.predefined"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/network.h"
 
 static const struct column network_columns[] = {
     { "ID", "NETWORK ID" },     { "Name", "NAME" },
@@ -26,133 +26,7 @@ static const struct listing network_listing = {
     .raw = "network_id: {{.ID}}\nname: {{.Name}}\ndriver: {{.Driver}}\nscope: {{.Scope}}\n",
 };
 
-bool network_is_predefined(const Skep__Network *n)
-{
-    const Skep__Annotations *a = n->spec->annotations;
-
-    return kv_get(a->n_labels, a->labels, PREDEFINED) != NULL;
-}
-
-int network_get(struct ctl *c, const char *ref, Skep__Network **ret, struct err *e)
-{
-    Skep__Object *o = NULL;
-    int rc = object_get(c, SKEP__KIND__KIND_NETWORK, ref, &o, e);
-
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(e, ERR_NOT_FOUND, "network %.80s not found", ref);
-    if (rc < 0)
-        return rc;
-    if (o->object_case != SKEP__OBJECT__OBJECT_NETWORK || o->network->spec == NULL ||
-        o->network->spec->annotations == NULL)
-        return err_set(e, ERR_PROTO, "managerd answered with something else than a network");
-    *ret = o->network;
-    return 0;
-}
-
-static const char *driver_of(const Skep__Network *n)
-{
-    return n->spec->driver != NULL ? n->spec->driver->name : "";
-}
-
-static const char *scope_of(const Skep__Network *n)
-{
-    return n->spec->scope[0] != '\0' ? n->spec->scope : "swarm";
-}
-
 /* ---- ls ---- */
-
-/* Filters that managerd does not know are applied here: names that are expressions (scripts write
- * name=^web$), driver, scope, type, dangling. */
-struct local_filter {
-    struct strings names, drivers, scopes;
-    const char *type;     /* "custom", "builtin" or NULL */
-    const char *dangling; /* "true", "false" or NULL */
-};
-
-static int ls_filter(struct ctl *c, Skep__ObjectFilter *f, struct local_filter *l, struct err *e)
-{
-    static const char *const keys[] = { "driver", "id",   "label",    "name",
-                                        "scope",  "type", "dangling", NULL };
-
-    for (size_t i = 0; i < flags_list_count(c->flags, "filter"); i++) {
-        const char *key, *value;
-        int rc =
-            filter_parse(&c->arena, flags_list_at(c->flags, "filter", i), keys, &key, &value, e);
-
-        if (rc < 0)
-            return rc;
-        if (strcmp(key, "id") == 0)
-            LIST_ADD(&c->arena, f->n_ids, f->ids, arena_strdup(&c->arena, value));
-        else if (strcmp(key, "name") == 0)
-            strings_add(&c->arena, &l->names, value);
-        else if (strcmp(key, "label") == 0)
-            rc = parse_label(&c->arena, value, &f->n_labels, &f->labels, e);
-        else if (strcmp(key, "driver") == 0)
-            strings_add(&c->arena, &l->drivers, value);
-        else if (strcmp(key, "scope") == 0)
-            strings_add(&c->arena, &l->scopes, value);
-        else if (strcmp(key, "type") == 0)
-            l->type = value;
-        else
-            l->dangling = value;
-        if (l->type != NULL && strcmp(l->type, "custom") != 0 && strcmp(l->type, "builtin") != 0)
-            rc = err_set(e, ERR_INVALID, "invalid filter: 'type=%.40s'; use custom or builtin",
-                         value);
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
-}
-
-json_t *networks_in_use(const struct objects *services, bool addresses)
-{
-    json_t *used = json_object();
-
-    for (size_t i = 0; i < services->count; i++) {
-        const Skep__Service *s = services->items[i]->service;
-
-        for (size_t k = 0; s->spec->task != NULL && k < s->spec->task->n_networks; k++)
-            (void)json_object_set_new(used, s->spec->task->networks[k]->target, json_true());
-        for (size_t k = 0; addresses && s->endpoint != NULL && k < s->endpoint->n_virtual_ips; k++)
-            (void)json_object_set_new(used, s->endpoint->virtual_ips[k]->network_id, json_true());
-    }
-    return used;
-}
-
-/* Contains what one of the expressions means; one that is none means itself. */
-static bool name_matches(const char *name, const struct strings *expressions)
-{
-    bool found = expressions->count == 0;
-
-    for (size_t i = 0; i < expressions->count && !found; i++) {
-        regex_t re;
-
-        found = strcmp(expressions->items[i], name) == 0;
-        if (found || regcomp(&re, expressions->items[i], REG_EXTENDED | REG_NOSUB) != 0)
-            continue;
-        found = regexec(&re, name, 0, NULL, 0) == 0;
-        regfree(&re);
-    }
-    return found;
-}
-
-static bool matches(const Skep__Network *n, const struct local_filter *l, const json_t *used)
-{
-    bool builtin = network_is_predefined(n);
-
-    if (!name_matches(n->spec->annotations->name, &l->names))
-        return false;
-    if (l->drivers.count > 0 && !strings_has(&l->drivers, driver_of(n)))
-        return false;
-    if (l->scopes.count > 0 && !strings_has(&l->scopes, scope_of(n)))
-        return false;
-    if (l->type != NULL && (strcmp(l->type, "builtin") == 0) != builtin)
-        return false;
-    if (l->dangling == NULL)
-        return true;
-    return (strcmp(l->dangling, "true") == 0) ==
-           (!n->spec->ingress && !builtin && json_object_get(used, n->id) == NULL);
-}
 
 static json_t *network_row(struct ctl *c, const Skep__Network *n)
 {
@@ -162,8 +36,8 @@ static json_t *network_row(struct ctl *c, const Skep__Network *n)
 
     json_set_string(o, "ID", flags_bool(c->flags, "no-trunc") ? n->id : id_short(&c->arena, n->id));
     json_set_string(o, "Name", a->name);
-    (void)json_object_set_new(o, "Driver", json_string(driver_of(n)));
-    json_set_string(o, "Scope", scope_of(n));
+    (void)json_object_set_new(o, "Driver", json_string(network_driver_name(n)));
+    json_set_string(o, "Scope", network_scope_name(n));
     (void)json_object_set_new(o, "IPv4", json_string("true"));
     (void)json_object_set_new(o, "IPv6", json_string(n->spec->ipv6 ? "true" : "false"));
     (void)json_object_set_new(o, "Internal", json_string(n->spec->internal ? "true" : "false"));
@@ -175,42 +49,6 @@ static json_t *network_row(struct ctl *c, const Skep__Network *n)
     return o;
 }
 
-static int compare_networks(const void *a, const void *b)
-{
-    const Skep__Network *x = (*(Skep__Object *const *)a)->network;
-    const Skep__Network *y = (*(Skep__Object *const *)b)->network;
-    int order = text_compare_natural(x->spec->annotations->name, y->spec->annotations->name);
-
-    return order != 0 ? order : strcmp(x->id, y->id);
-}
-
-int networks_list(struct ctl *c, struct objects *ret, struct err *e)
-{
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-    struct local_filter local = { 0 };
-    struct objects services = { 0 };
-    size_t count = 0;
-    int rc = ls_filter(c, &f, &local, e);
-
-    if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_NETWORK, &f, ret, e);
-    if (rc == 0 && local.dangling != NULL)
-        rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
-    if (rc < 0)
-        return rc;
-    json_t *used = networks_in_use(&services, true);
-
-    for (size_t i = 0; i < ret->count; i++) {
-        if (matches(ret->items[i]->network, &local, used))
-            ret->items[count++] = ret->items[i];
-    }
-    json_decref(used);
-    ret->count = count;
-    if (count > 1)
-        qsort(ret->items, count, sizeof(*ret->items), compare_networks);
-    return 0;
-}
-
 int network_ls(struct ctl *c)
 {
     struct objects networks;
@@ -219,7 +57,7 @@ int network_ls(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = networks_list(c, &networks, &e);
+    int rc = networks_list(ctl_context(c), &networks, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     rows = json_array();
@@ -230,199 +68,16 @@ int network_ls(struct ctl *c)
 
 /* ---- inspect ---- */
 
-static json_t *service_ports_json(struct ctl *c, const Skep__Service *s)
-{
-    json_t *list = json_array();
-
-    for (size_t i = 0; s->endpoint != NULL && i < s->endpoint->n_ports; i++) {
-        const Skep__PortConfig *p = s->endpoint->ports[i];
-
-        (void)json_array_append_new(list,
-                                    json_string(arena_printf(&c->arena, "Target: %u, Publish: %u",
-                                                             p->target_port, p->published_port)));
-    }
-    return list;
-}
-
-static const char *bare_address(struct ctl *c, const char *cidr)
-{
-    return arena_printf(&c->arena, "%.*s", (int)strcspn(cidr, "/"), cidr);
-}
-
-static const char *vip_of(struct ctl *c, const Skep__Service *s, const char *network_id)
-{
-    for (size_t i = 0; s->endpoint != NULL && i < s->endpoint->n_virtual_ips; i++)
-        if (strcmp(s->endpoint->virtual_ips[i]->network_id, network_id) == 0)
-            return bare_address(c, s->endpoint->virtual_ips[i]->address);
-    return "";
-}
-
-static const Skep__NetworkAttachment *attachment_of(const Skep__Task *t, const char *network_id)
-{
-    for (size_t i = 0; i < t->n_networks; i++)
-        if (strcmp(t->networks[i]->network_id, network_id) == 0 && t->networks[i]->n_addresses > 0)
-            return t->networks[i];
-    return NULL;
-}
-
-struct verbose {
-    const Skep__Network *network;
-    struct objects services, tasks, nodes;
-};
-
-static json_t *task_entry_json(struct ctl *c, const struct verbose *v, const Skep__Task *t,
-                               const Skep__Service *s)
-{
-    const Skep__NetworkAttachment *at = attachment_of(t, v->network->id);
-    const Skep__Node *node = objects_node(&v->nodes, t->node_id);
-    json_t *o = json_object();
-    json_t *info = json_object();
-    char name[TASK_NAME_CHARS + 1];
-
-    task_name(t, service_name(s), name);
-    (void)json_object_set_new(o, "Name", json_string(name));
-    (void)json_object_set_new(o, "EndpointID", json_string(t->id));
-    (void)json_object_set_new(o, "EndpointIP", json_string(bare_address(c, at->addresses[0])));
-    (void)json_object_set_new(
-        info, "Host IP",
-        json_string(node != NULL && node->status != NULL ? node->status->address : ""));
-    (void)json_object_set_new(info, "Host", json_string(node != NULL ? node_name(node) : ""));
-    (void)json_object_set_new(
-        info, "State",
-        json_string(
-            text_task_state(t->status != NULL ? t->status->state : SKEP__TASK_STATE__TASK_NEW)));
-    (void)json_object_set_new(o, "Info", info);
-    return o;
-}
-
-static bool occupies(const Skep__Task *t)
-{
-    return t->status == NULL || t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
-}
-
-/* Groups the network's tasks: {"service id": [task, …]}. */
-static json_t *tasks_by_service(struct ctl *c, const struct verbose *v)
-{
-    json_t *groups = json_object();
-
-    for (size_t i = 0; i < v->tasks.count; i++) {
-        const Skep__Task *t = v->tasks.items[i]->task;
-        const Skep__Service *s = objects_service(&v->services, t->service_id);
-
-        if (s == NULL || !occupies(t) || attachment_of(t, v->network->id) == NULL)
-            continue;
-        if (json_object_get(groups, s->id) == NULL)
-            (void)json_object_set_new(groups, s->id, json_array());
-        (void)json_array_append_new(json_object_get(groups, s->id), task_entry_json(c, v, t, s));
-    }
-    return groups;
-}
-
-static json_t *services_json(struct ctl *c, const struct verbose *v)
-{
-    json_t *all = json_object(), *groups = tasks_by_service(c, v);
-
-    for (size_t i = 0; i < v->services.count; i++) {
-        const Skep__Service *s = v->services.items[i]->service;
-        const char *vip = vip_of(c, s, v->network->id);
-        json_t *tasks = json_object_get(groups, s->id);
-
-        if (vip[0] == '\0' && tasks == NULL)
-            continue;
-        tasks = tasks != NULL ? json_incref(tasks) : json_array();
-        (void)json_object_set_new(all, service_name(s),
-                                  json_pack("{sssosiso}", "VIP", vip, "Ports",
-                                            service_ports_json(c, s), "LocalLBIndex", 0, "Tasks",
-                                            tasks));
-    }
-    json_decref(groups);
-    return all;
-}
-
-/* Nodes that have a task in the network. */
-static json_t *peers_json(const struct verbose *v)
-{
-    json_t *list = json_array(), *used = json_object();
-
-    for (size_t i = 0; i < v->tasks.count; i++) {
-        const Skep__Task *t = v->tasks.items[i]->task;
-
-        if (occupies(t) && attachment_of(t, v->network->id) != NULL)
-            (void)json_object_set_new(used, t->node_id, json_true());
-    }
-    for (size_t i = 0; i < v->nodes.count; i++) {
-        const Skep__Node *n = v->nodes.items[i]->node;
-
-        if (v->network->spec->ingress || json_object_get(used, n->id) != NULL)
-            (void)json_array_append_new(list,
-                                        json_pack("{ssss}", "Name", node_name(n), "IP",
-                                                  n->status != NULL ? n->status->address : ""));
-    }
-    json_decref(used);
-    return list;
-}
-
-/* Lists the containers that run in attachable networks, as tasks without a service. */
-static int attached_list(struct ctl *c, struct objects *ret, struct err *e)
-{
-    static char *none[] = { (char *)"" };
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-
-    f.attached = true;
-    f.service_ids = none; /* attached containers have no service */
-    f.n_service_ids = 1;
-    return object_list(c, SKEP__KIND__KIND_TASK, &f, ret, e);
-}
-
-int network_add_containers(struct ctl *c, const Skep__Network *n, json_t *o, struct err *e)
-{
-    struct objects attached = { 0 };
-    int rc = n->spec->attachable ? attached_list(c, &attached, e) : 0;
-    json_t *all = json_object();
-
-    for (size_t i = 0; i < attached.count; i++) {
-        const Skep__Task *t = attached.items[i]->task;
-        const Skep__NetworkAttachment *at = attachment_of(t, n->id);
-
-        if (at != NULL && t->status->container != NULL)
-            (void)json_object_set_new(all, t->status->container->container_id,
-                                      json_pack("{ss,ss,ss,ss,ss}", "Name", t->container_name,
-                                                "EndpointID", t->id, "MacAddress", "",
-                                                "IPv4Address", at->addresses[0], "IPv6Address",
-                                                at->n_addresses > 1 ? at->addresses[1] : ""));
-    }
-    if (json_object_size(all) > 0)
-        (void)json_object_set(o, "Containers", all);
-    json_decref(all);
-    return rc;
-}
-
-int network_add_users(struct ctl *c, const Skep__Network *n, json_t *o, struct err *e)
-{
-    struct verbose v = { .network = n };
-    int rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &v.services, e);
-
-    if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_TASK, NULL, &v.tasks, e);
-    if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &v.nodes, e);
-    if (rc < 0)
-        return rc;
-    (void)json_object_set_new(o, "Peers", peers_json(&v));
-    (void)json_object_set_new(o, "Services", services_json(c, &v));
-    return 0;
-}
-
 static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err *e)
 {
     Skep__Network *n = NULL;
-    int rc = network_get(c, ref, &n, e);
+    int rc = network_get(ctl_context(c), ref, &n, e);
     json_t *o = rc == 0 ? json_network(n) : NULL;
 
     if (rc == 0)
-        rc = network_add_containers(c, n, o, e);
+        rc = network_add_containers(ctl_context(c), n, o, e);
     if (rc == 0 && flags_bool(c->flags, "verbose"))
-        rc = network_add_users(c, n, o, e);
+        rc = network_add_users(ctl_context(c), n, o, e);
     if (rc == 0)
         (void)json_array_append(objects, o);
     json_decref(o);

@@ -8,6 +8,10 @@
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/node.h"
+#include "ctl/ops/task.h"
+#include "ctl/show/pretty.h"
 
 enum { CONFLICT_RETRIES = 5 };
 
@@ -37,50 +41,6 @@ static const struct listing node_listing = {
 };
 
 /* ---- ls ---- */
-
-int nodes_filter(struct ctl *c, Skep__ObjectFilter *f, bool *ret_none, struct err *e)
-{
-    static const char *const keys[] = { "id",   "label", "node.label", "membership",
-                                        "name", "role",  NULL };
-
-    for (size_t i = 0; i < flags_list_count(c->flags, "filter"); i++) {
-        const char *key;
-        const char *value;
-        Skep__NodeRole role;
-        Skep__NodeRole *roles;
-        int rc =
-            filter_parse(&c->arena, flags_list_at(c->flags, "filter", i), keys, &key, &value, e);
-
-        if (rc < 0)
-            return rc;
-        if (strcmp(key, "id") == 0) {
-            LIST_ADD(&c->arena, f->n_ids, f->ids, arena_strdup(&c->arena, value));
-        } else if (strcmp(key, "name") == 0) {
-            LIST_ADD(&c->arena, f->n_names, f->names, arena_strdup(&c->arena, value));
-        } else if (strcmp(key, "label") == 0) {
-            rc = parse_label(&c->arena, value, &f->n_labels, &f->labels, e);
-        } else if (strcmp(key, "node.label") == 0) {
-            rc = parse_label(&c->arena, value, &f->n_node_labels, &f->node_labels, e);
-        } else if (strcmp(key, "membership") == 0) {
-            *ret_none |= strcasecmp(value, "accepted") != 0; /* every listed node is accepted */
-            if (strcasecmp(value, "accepted") != 0 && strcasecmp(value, "pending") != 0)
-                rc = err_set(e, ERR_INVALID,
-                             "invalid membership filter: '%.40s'; use accepted or pending", value);
-        } else if (!role_parse(value, &role)) {
-            rc = err_set(e, ERR_INVALID, "invalid role filter: '%.40s'; use worker or manager",
-                         value);
-        } else {
-            roles = arena_array(&c->arena, f->n_roles + 1, sizeof(*roles));
-            for (size_t k = 0; k < f->n_roles; k++)
-                roles[k] = f->roles[k];
-            roles[f->n_roles++] = role;
-            f->roles = roles;
-        }
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
-}
 
 static const char *manager_status(struct ctl *c, const Skep__Node *n)
 {
@@ -150,15 +110,15 @@ int node_ls(struct ctl *c)
     struct err e = { 0 };
     bool none = false;
     json_t *rows;
-    int rc = nodes_filter(c, &f, &none, &e);
+    int rc = nodes_filter(ctl_context(c), &f, &none, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = manager_info(c, &info, &e);
+    rc = manager_info(ctl_context(c), &info, &e);
     if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_NODE, &f, &list, &e);
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, &f, &list, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (list.count > 1)
@@ -185,13 +145,13 @@ int node_ps(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = tasks_filter(c, &f, false, &e);
+    rc = tasks_filter(ctl_context(c), &f, false, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     for (int i = 0; i < MAX(count, 1); i++) {
         Skep__Node *n = NULL;
 
-        rc = node_get(c, count > 0 ? flags_arg(c->flags, i) : "self", &n, &e);
+        rc = node_get(ctl_context(c), count > 0 ? flags_arg(c->flags, i) : "self", &n, &e);
         if (rc < 0)
             status = ctl_error(c, rc, &e);
         else
@@ -199,9 +159,9 @@ int node_ps(struct ctl *c)
     }
     if (f.n_node_ids == 0)
         return status;
-    rc = object_list(c, SKEP__KIND__KIND_TASK, &f, &tasks, &e);
+    rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, &f, &tasks, &e);
     if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, &e);
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &services, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     return tasks_print(c, &tasks, &services) | status;
@@ -209,45 +169,17 @@ int node_ps(struct ctl *c)
 
 /* ---- inspect ---- */
 
-/* Returns the root CA that signed a node's certificate; during a rotation this may be the next
- * root. */
-static const Skep__RootCa *root_of(const Skep__Node *n, const Skep__Cluster *cluster)
-{
-    const char *signer = n->certificate_roots != NULL ? n->certificate_roots->signer : "";
-
-    return cluster->next_root_ca != NULL && strcmp(cluster->next_root_ca->digest, signer) == 0
-               ? cluster->next_root_ca
-               : cluster->root_ca;
-}
-
-json_t *node_json_in(const Skep__Node *n, const Skep__Cluster *cluster)
-{
-    json_t *o = json_node(n);
-
-    if (cluster != NULL)
-        (void)json_object_set_new(json_object_get(o, "Description"), "TLSInfo",
-                                  json_tls_info(root_of(n, cluster)));
-    return o;
-}
-
-json_t *node_json(struct ctl *c, const Skep__Node *n)
-{
-    Skep__Cluster *cluster = NULL;
-
-    return node_json_in(n, cluster_get(c, &cluster, NULL) == 0 ? cluster : NULL);
-}
-
 static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err *e)
 {
     Skep__Node *n = NULL;
-    int rc = node_get(c, ref, &n, e);
+    int rc = node_get(ctl_context(c), ref, &n, e);
 
     if (rc < 0)
         return rc;
     if (flags_bool(c->flags, "pretty"))
         pretty_node(c, c->out, n);
     else
-        json_array_append_new(objects, node_json(c, n));
+        json_array_append_new(objects, node_json(ctl_context(c), n));
     return 0;
 }
 
@@ -274,7 +206,7 @@ static int node_change(struct ctl *c, const char *ref, node_change_fn *change, c
             .mutation = true,
         };
         Skep__Node *n = NULL;
-        int rc = node_get(c, ref, &n, e);
+        int rc = node_get(ctl_context(c), ref, &n, e);
 
         if (rc < 0)
             return rc;
@@ -288,7 +220,7 @@ static int node_change(struct ctl *c, const char *ref, node_change_fn *change, c
         rc = change(c, body.spec, ctx, e);
         if (rc != 0)
             return rc;
-        rc = ctl_call(c, &r, NULL, e);
+        rc = context_call(ctl_context(c), &r, NULL, e);
         if (rc != -ERR_CONFLICT || attempt == CONFLICT_RETRIES)
             return rc;
     }
@@ -419,30 +351,9 @@ int node_demote(struct ctl *c)
     return ctl_each(c, demote_one, NULL);
 }
 
-/* Removes a node, retrying on conflicts: concurrent removals all write the list of revoked
- * certificates. */
-int node_send_remove(struct ctl *c, const char *ref, bool force, struct err *e)
-{
-    int rc = -ERR_CONFLICT;
-
-    for (int attempt = 0; rc == -ERR_CONFLICT && attempt <= CONFLICT_RETRIES; attempt++) {
-        Skep__NodeRemoveRequest body = SKEP__NODE_REMOVE_REQUEST__INIT;
-        struct client_request r = {
-            .method = SKEP__METHOD__METHOD_NODE_REMOVE,
-            .body = &body.base,
-            .mutation = true,
-        };
-
-        body.ref = arena_strdup(&c->arena, ref);
-        body.force = force;
-        rc = ctl_call(c, &r, NULL, e);
-    }
-    return rc;
-}
-
 static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
-    int rc = node_send_remove(c, ref, flags_bool(c->flags, "force"), e);
+    int rc = node_send_remove(ctl_context(c), ref, flags_bool(c->flags, "force"), e);
 
     (void)ctx; /* has none */
     if (rc == 0)

@@ -13,8 +13,9 @@
 #include "ctl/client/engine.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
-#include "ctl/client/session.h"
+#include "ctl/cmd/session.h"
 #include "ctl/spec/spec.h"
+#include "ctl/cmd/cmd.h"
 
 enum { EXIT_NOT_RUN = 125, EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127 }; /* as in docker */
 
@@ -246,7 +247,7 @@ static int choose_node(struct run *r, struct err *e)
 {
     const char *name = flags_string(r->s.c->flags, "node");
     Skep__Node *node = NULL;
-    int rc = node_get(r->s.c, name[0] != '\0' ? name : "self", &node, e);
+    int rc = node_get(ctl_context(r->s.c), name[0] != '\0' ? name : "self", &node, e);
 
     if (rc == 0)
         (void)snprintf(r->s.node_id, sizeof(r->s.node_id), "%s", node->id);

@@ -5,11 +5,12 @@
 #include "common/buf.h"
 #include "common/text.h"
 #include "ctl/parse/base64.h"
-#include "ctl/client/file_object.h"
+#include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
+#include "ctl/cmd/cmd.h"
 
 /* More than managers take, so that they say what is too much. */
 enum { DATA_BYTES_MAX = 2 << 20 };
@@ -55,7 +56,7 @@ int file_create(struct ctl *c)
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     new.data = (ProtobufCBinaryData){ data.size, data.data };
-    rc = file_object_create(c, &new, &id, &e);
+    rc = file_object_create(ctl_context(c), &new, &id, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "%s\n", id);
@@ -86,27 +87,6 @@ static const struct listing config_listing = {
     .raw = "id: {{.ID}}\nname: {{.Name}}\ncreated: {{.CreatedAt}}\nupdated: {{.UpdatedAt}}\n",
 };
 
-int file_object_filter(struct ctl *c, Skep__ObjectFilter *f, struct err *e)
-{
-    static const char *const keys[] = { "id", "label", "name", "names", NULL };
-    int rc = 0;
-
-    for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "filter"); i++) {
-        const char *key, *value;
-
-        rc = filter_parse(&c->arena, flags_list_at(c->flags, "filter", i), keys, &key, &value, e);
-        if (rc < 0)
-            return rc;
-        if (strcmp(key, "id") == 0)
-            LIST_ADD(&c->arena, f->n_ids, f->ids, arena_strdup(&c->arena, value));
-        else if (strcmp(key, "label") == 0)
-            rc = parse_label(&c->arena, value, &f->n_labels, &f->labels, e);
-        else
-            LIST_ADD(&c->arena, f->n_names, f->names, arena_strdup(&c->arena, value));
-    }
-    return rc;
-}
-
 static json_t *ago(const struct ctl *c, int64_t at)
 {
     char age[TEXT_SHORT_MAX];
@@ -133,13 +113,13 @@ int file_ls(struct ctl *c)
     size_t count = 0;
     struct err e = { 0 };
     json_t *rows;
-    int rc = file_object_filter(c, &f, &e);
+    int rc = file_object_filter(ctl_context(c), &f, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = file_object_list(c, kind_of(c), &f, &list, &count, &e);
+    rc = file_object_list(ctl_context(c), kind_of(c), &f, &list, &count, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     rows = json_array();
@@ -150,25 +130,6 @@ int file_ls(struct ctl *c)
 }
 
 /* ---- inspect ---- */
-
-json_t *file_object_json(struct ctl *c, const struct file_object *f)
-{
-    json_t *o = json_object_head(f->id, f->meta);
-    json_t *spec = json_object();
-
-    (void)json_object_set_new(spec, "Name", json_string(f->annotations->name));
-    (void)json_object_set_new(spec, "Labels",
-                              json_map(f->annotations->n_labels, f->annotations->labels));
-    if (f->kind == SKEP__KIND__KIND_CONFIG)
-        (void)json_object_set_new(
-            spec, "Data",
-            json_string(base64_encode(&c->arena, f->data.data, f->data.len, BASE64_STANDARD)));
-    if (f->template_driver[0] != '\0')
-        (void)json_object_set_new(spec, "Templating",
-                                  json_pack("{ss}", "Name", f->template_driver));
-    (void)json_object_set_new(o, "Spec", spec);
-    return o;
-}
 
 static void print_pretty(struct ctl *c, const struct file_object *f)
 {
@@ -201,14 +162,14 @@ static void print_pretty(struct ctl *c, const struct file_object *f)
 static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err *e)
 {
     struct file_object f;
-    int rc = file_object_get(c, kind_of(c), ref, &f, e);
+    int rc = file_object_get(ctl_context(c), kind_of(c), ref, &f, e);
 
     if (rc < 0)
         return rc;
     if (flags_bool(c->flags, "pretty"))
         print_pretty(c, &f);
     else
-        (void)json_array_append_new(objects, file_object_json(c, &f));
+        (void)json_array_append_new(objects, file_object_json(ctl_context(c), &f));
     return 0;
 }
 
@@ -221,7 +182,7 @@ int file_inspect(struct ctl *c)
 
 static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
-    int rc = file_object_remove(c, kind_of(c), ref, e);
+    int rc = file_object_remove(ctl_context(c), kind_of(c), ref, e);
 
     (void)ctx; /* has none */
     if (rc == 0)

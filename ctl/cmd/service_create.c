@@ -9,75 +9,12 @@
 #include "ctl/client/objects.h"
 #include "ctl/show/progress.h"
 #include "ctl/spec/spec.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/service.h"
 
-enum { CONFLICT_RETRIES = 10, NAME_RETRIES = 5 };
-
-static void print_warnings(struct ctl *c, size_t count, char *const *warnings)
-{
-    for (size_t i = 0; i < count; i++)
-        (void)fprintf(c->err, "%s\n", warnings[i]);
-}
+enum { CONFLICT_RETRIES = 10 };
 
 /* ---- create ---- */
-
-/* Tells whether spec is a job that must not run yet. Refuses it while a manager may be too old to
- * know that, because such a manager would run the job. */
-static int check_no_completions(struct ctl *c, const Skep__ServiceSpec *spec,
-                                protobuf_c_boolean *ret, struct err *e)
-{
-    Skep__Cluster *cluster = NULL;
-
-    if (spec == NULL || spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
-        spec->replicated_job->total_completions != 0)
-        return 0;
-    int rc = cluster_get(c, &cluster, e);
-
-    if (rc < 0)
-        return rc;
-    if (cluster->feature_level < LEVEL_4)
-        return err_set(e, ERR_PRECONDITION,
-                       "a job with 0 replicas needs feature level %d; 'ctl info' says why the "
-                       "cluster does not have it yet",
-                       LEVEL_4);
-    *ret = true;
-    return 0;
-}
-
-int service_send_create(struct ctl *c, Skep__ServiceSpec *spec, Skep__Service **ret, struct err *e)
-{
-    Skep__ServiceCreateRequest body = SKEP__SERVICE_CREATE_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SERVICE_CREATE,
-        .body = &body.base,
-        .answer = &skep__service_create_response__descriptor,
-        .mutation = true,
-    };
-    bool named = spec->annotations->name[0] != '\0';
-    int rc = check_no_completions(c, spec, &body.no_completions, e);
-
-    if (rc < 0)
-        return rc;
-    rc = -ERR_EXISTS;
-    body.spec = spec;
-    for (int attempt = 0; attempt < NAME_RETRIES && rc == -ERR_EXISTS; attempt++) {
-        ProtobufCMessage *m = NULL;
-        const Skep__ServiceCreateResponse *answer;
-
-        if (!named)
-            spec->annotations->name = arena_strdup(&c->arena, name_random(&c->arena));
-        rc = ctl_call(c, &r, &m, e);
-        if (rc == 0) {
-            answer = (const Skep__ServiceCreateResponse *)m;
-            if (answer->service == NULL)
-                return err_set(e, ERR_PROTO, "managerd answered without the service");
-            print_warnings(c, answer->n_warnings, answer->warnings);
-            *ret = answer->service;
-        }
-        if (named)
-            break;
-    }
-    return rc;
-}
 
 int service_create(struct ctl *c)
 {
@@ -98,7 +35,7 @@ int service_create(struct ctl *c)
         image = image_resolve(&images, c, spec->task->container);
     if (image != NULL)
         image_put(image, &c->arena, spec->task);
-    rc = service_send_create(c, spec, &service, &e);
+    rc = service_send_create(ctl_context(c), spec, &service, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "%s\n", service->id);
@@ -110,31 +47,6 @@ int service_create(struct ctl *c)
 }
 
 /* ---- update ---- */
-
-int service_send_update(struct ctl *c, const Skep__ServiceUpdateRequest *body, Skep__Service **ret,
-                        struct err *e)
-{
-    Skep__ServiceUpdateRequest sent = *body;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SERVICE_UPDATE,
-        .body = &sent.base,
-        .answer = &skep__service_update_response__descriptor,
-        .mutation = true,
-    };
-    ProtobufCMessage *m = NULL;
-    const Skep__ServiceUpdateResponse *answer;
-    int rc = check_no_completions(c, body->spec, &sent.no_completions, e);
-
-    if (rc == 0)
-        rc = ctl_call(c, &r, &m, e);
-    if (rc < 0)
-        return rc;
-    answer = (const Skep__ServiceUpdateResponse *)m;
-    print_warnings(c, answer->n_warnings, answer->warnings);
-    if (ret != NULL)
-        *ret = answer->service;
-    return 0;
-}
 
 /* Changes a spec that was just read. */
 typedef int spec_change_fn(struct ctl *c, Skep__ServiceSpec *spec, const void *arg, struct err *e);
@@ -148,7 +60,7 @@ static int change_service(struct ctl *c, const char *ref, spec_change_fn *change
 
     for (int attempt = 0;; attempt++) {
         Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
-        int rc = service_get(c, ref, ret, &e);
+        int rc = service_get(ctl_context(c), ref, ret, &e);
 
         if (rc == 0)
             rc = change(c, (*ret)->spec, arg, &e);
@@ -157,7 +69,7 @@ static int change_service(struct ctl *c, const char *ref, spec_change_fn *change
             body.spec_version = (*ret)->meta != NULL ? (*ret)->meta->spec_version : 0;
             body.spec = (*ret)->spec;
             body.keep_registry_auth = (*ret)->spec->task->container->registry_auth[0] == '\0';
-            rc = service_send_update(c, &body, NULL, &e);
+            rc = service_send_update(ctl_context(c), &body, NULL, &e);
         }
         if (rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES)
             continue;
@@ -169,13 +81,13 @@ static int roll_back(struct ctl *c, const char *ref, Skep__Service **ret)
 {
     Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
     struct err e = { 0 };
-    int rc = service_get(c, ref, ret, &e);
+    int rc = service_get(ctl_context(c), ref, ret, &e);
 
     if (rc == 0) {
         body.id = (*ret)->id;
         body.spec_version = (*ret)->meta != NULL ? (*ret)->meta->spec_version : 0;
         body.rollback = true;
-        rc = service_send_update(c, &body, NULL, &e);
+        rc = service_send_update(ctl_context(c), &body, NULL, &e);
     }
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
@@ -202,7 +114,7 @@ static const struct image *new_image(struct ctl *c)
 
     if (!flags_given(c->flags, "image") || flags_bool(c->flags, "no-resolve-image") ||
         parse_image(&c->arena, flags_string(c->flags, "image"), &image, &e) < 0 ||
-        service_get(c, flags_arg(c->flags, 0), &service, &e) < 0)
+        service_get(ctl_context(c), flags_arg(c->flags, 0), &service, &e) < 0)
         return NULL; /* change_service() reports the error */
     k.image = arena_strdup(&c->arena, image);
     return image_resolve(&images, c, &k);

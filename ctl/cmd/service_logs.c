@@ -10,6 +10,8 @@
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/task.h"
 
 enum { READ_WAIT_MS = 10 * 1000 };
 
@@ -36,7 +38,8 @@ static const char *node_label(struct logs *l, const char *node_id)
 
     if (flags_bool(l->c->flags, "no-resolve"))
         return node_id;
-    if (l->nodes.count == 0 && object_list(l->c, SKEP__KIND__KIND_NODE, NULL, &l->nodes, NULL) < 0)
+    if (l->nodes.count == 0 &&
+        object_list(ctl_context(l->c), SKEP__KIND__KIND_NODE, NULL, &l->nodes, NULL) < 0)
         return node_id;
     n = objects_node(&l->nodes, node_id);
     return n != NULL ? node_name(n) : node_id;
@@ -89,7 +92,7 @@ static struct source *source_of(struct logs *l, const Skep__LogMessage *m)
 
     if (known != NULL)
         return known;
-    if (object_get(l->c, SKEP__KIND__KIND_TASK, m->task_id, &o, NULL) == 0 &&
+    if (object_get(ctl_context(l->c), SKEP__KIND__KIND_TASK, m->task_id, &o, NULL) == 0 &&
         o->object_case == SKEP__OBJECT__OBJECT_TASK)
         origin.slot = o->task->slot;
     return add_source(l, &origin);
@@ -191,16 +194,16 @@ static int find_target(struct logs *l, const char *ref, struct err *e)
 {
     Skep__Service *s = NULL;
     Skep__Task *t = NULL;
-    int rc = service_get(l->c, ref, &s, e);
+    int rc = service_get(ctl_context(l->c), ref, &s, e);
 
     if (rc == -ERR_NOT_FOUND) {
-        rc = task_get(l->c, ref, &t, e);
+        rc = task_get(ctl_context(l->c), ref, &t, e);
         if (rc == -ERR_NOT_FOUND)
             return err_set(e, ERR_NOT_FOUND, "no such task or service: %.80s", ref);
         if (rc < 0)
             return rc;
         l->task = t;
-        if (service_get(l->c, l->task->service_id, &s, NULL) < 0)
+        if (service_get(ctl_context(l->c), l->task->service_id, &s, NULL) < 0)
             s = NULL;
     } else if (rc < 0) {
         return rc;
@@ -225,7 +228,7 @@ static void guess_width(struct logs *l)
     ids[0] = l->service->id;
     f.service_ids = ids;
     f.n_service_ids = 1;
-    if (object_list(l->c, SKEP__KIND__KIND_TASK, &f, &tasks, NULL) < 0)
+    if (object_list(ctl_context(l->c), SKEP__KIND__KIND_TASK, &f, &tasks, NULL) < 0)
         return;
     for (size_t i = 0; i < tasks.count; i++) {
         const Skep__Task *t = tasks.items[i]->task;

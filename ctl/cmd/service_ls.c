@@ -7,6 +7,10 @@
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/service.h"
+#include "ctl/ops/task.h"
+#include "ctl/show/pretty.h"
 
 static const struct column service_columns[] = {
     { "ID", "ID" },       { "Name", "NAME" },   { "Mode", "MODE" }, { "Replicas", "REPLICAS" },
@@ -100,32 +104,6 @@ static int compare_services(const void *a, const void *b)
     return text_compare_natural(service_name(x->service), service_name(y->service));
 }
 
-int services_filter(struct ctl *c, Skep__ObjectFilter *f, struct err *e)
-{
-    static const char *const keys[] = { "id", "label", "mode", "name", NULL };
-
-    for (size_t i = 0; i < flags_list_count(c->flags, "filter"); i++) {
-        const char *key;
-        const char *value;
-        int rc =
-            filter_parse(&c->arena, flags_list_at(c->flags, "filter", i), keys, &key, &value, e);
-
-        if (rc < 0)
-            return rc;
-        if (strcmp(key, "id") == 0)
-            LIST_ADD(&c->arena, f->n_ids, f->ids, arena_strdup(&c->arena, value));
-        else if (strcmp(key, "name") == 0)
-            LIST_ADD(&c->arena, f->n_names, f->names, arena_strdup(&c->arena, value));
-        else if (strcmp(key, "mode") == 0)
-            LIST_ADD(&c->arena, f->n_modes, f->modes, arena_strdup(&c->arena, value));
-        else
-            rc = parse_label(&c->arena, value, &f->n_labels, &f->labels, e);
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
-}
-
 int services_print(struct ctl *c, const struct objects *list)
 {
     json_t *rows = json_array();
@@ -144,13 +122,13 @@ int service_ls(struct ctl *c)
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     struct objects list;
     struct err e = { 0 };
-    int rc = services_filter(c, &f, &e);
+    int rc = services_filter(ctl_context(c), &f, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = object_list(c, SKEP__KIND__KIND_SERVICE, &f, &list, &e);
+    rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, &f, &list, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : services_print(c, &list);
 }
 
@@ -168,11 +146,11 @@ int service_ps(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = tasks_filter(c, &f, true, &e);
+    rc = tasks_filter(ctl_context(c), &f, true, &e);
     for (int i = 0; i < flags_arg_count(c->flags) && rc == 0; i++) {
         Skep__Object *o = NULL;
 
-        rc = object_get(c, SKEP__KIND__KIND_SERVICE, flags_arg(c->flags, i), &o, &e);
+        rc = object_get(ctl_context(c), SKEP__KIND__KIND_SERVICE, flags_arg(c->flags, i), &o, &e);
         if (rc == -ERR_NOT_FOUND) {
             strings_add(&c->arena, &missing, flags_arg(c->flags, i));
             rc = 0;
@@ -187,7 +165,7 @@ int service_ps(struct ctl *c)
         return ctl_error(c, rc, &e);
     status = missing.count > 0 ? CMD_EXIT_FAILED : 0;
     if (services.count > 0) {
-        rc = object_list(c, SKEP__KIND__KIND_TASK, &f, &tasks, &e);
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, &f, &tasks, &e);
         if (rc < 0)
             return ctl_error(c, rc, &e);
         objects_index(&c->arena, &services);
@@ -203,7 +181,7 @@ int service_ps(struct ctl *c)
 static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err *e)
 {
     Skep__Service *s = NULL;
-    int rc = service_get(c, ref, &s, e);
+    int rc = service_get(ctl_context(c), ref, &s, e);
 
     if (rc < 0)
         return rc;
@@ -221,22 +199,9 @@ int service_inspect(struct ctl *c)
 
 /* ---- rm ---- */
 
-int service_send_remove(struct ctl *c, const char *ref, struct err *e)
-{
-    Skep__ServiceRemoveRequest body = SKEP__SERVICE_REMOVE_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SERVICE_REMOVE,
-        .body = &body.base,
-        .mutation = true,
-    };
-
-    body.ref = arena_strdup(&c->arena, ref);
-    return ctl_call(c, &r, NULL, e);
-}
-
 static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
-    int rc = service_send_remove(c, ref, e);
+    int rc = service_send_remove(ctl_context(c), ref, e);
 
     (void)ctx; /* has none */
     if (rc == 0)

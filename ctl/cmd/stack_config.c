@@ -4,6 +4,7 @@
 
 #include "ctl/stack/compose.h"
 #include "ctl/stack/stack.h"
+#include "ctl/cmd/cmd.h"
 
 /* Returns a port in the short form "[ADDRESS]:PUBLISHED:TARGET/PROTOCOL", because docker's long
  * form has no address. Returns NULL when the port has no address or does not fit the short form. */

@@ -9,6 +9,9 @@
 #include "ctl/show/progress.h"
 #include "ctl/stack/compose.h"
 #include "ctl/stack/stack.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/network.h"
+#include "ctl/ops/service.h"
 
 enum { CONFLICT_RETRIES = 10 };
 
@@ -42,7 +45,7 @@ static int check_external(struct deployment *d, Skep__Kind kind, int missing, st
         if (!stack_find(&d->plan.stack, section, key, &external) || !external.external ||
             !stack_uses(&d->plan.stack, section, key))
             continue;
-        rc = object_get(c, kind, external.name, &o, &why);
+        rc = object_get(ctl_context(c), kind, external.name, &o, &why);
         if (rc == 0)
             continue;
         if (missing < 0)
@@ -129,7 +132,7 @@ static int prune(struct deployment *d, struct err *e)
         if (is_planned(d, service))
             continue;
         (void)fprintf(c->out, "Removing service %s\n", service_name(service));
-        rc = service_send_remove(c, service->id, e);
+        rc = service_send_remove(ctl_context(c), service->id, e);
         if (rc == -ERR_NOT_FOUND)
             rc = 0;
     }
@@ -149,7 +152,7 @@ static int make_networks(struct deployment *d, struct err *e)
         if (network_there(d, name) != NULL)
             continue;
         (void)fprintf(c->out, "Creating network %s\n", name);
-        rc = network_send_create(c, d->plan.networks.items[i], &made, e);
+        rc = network_send_create(ctl_context(c), d->plan.networks.items[i], &made, e);
         if (rc < 0)
             return err_wrap(e, rc, "failed to create network %s", name);
     }
@@ -162,19 +165,19 @@ static int make_file(struct ctl *c, struct file_object *new, struct err *e)
     const char *word = file_object_word(new->kind);
     const char *name = new->annotations->name;
     struct file_object there;
-    int rc = file_object_get(c, new->kind, name, &there, e);
+    int rc = file_object_get(ctl_context(c), new->kind, name, &there, e);
 
     if (rc == 0 && strcasecmp(there.annotations->name, name) != 0)
         rc = -ERR_NOT_FOUND; /* another's id begins like this name */
     if (rc == 0) {
         new->id = there.id;
-        rc = file_object_update(c, new, e);
+        rc = file_object_update(ctl_context(c), new, e);
         return rc < 0 ? err_wrap(e, rc, "failed to update %s %s", word, name) : 0;
     }
     if (rc != -ERR_NOT_FOUND)
         return rc;
     (void)fprintf(c->out, "Creating %s %s\n", word, name);
-    rc = file_object_create(c, new, &new->id, e);
+    rc = file_object_create(ctl_context(c), new, &new->id, e);
     return rc < 0 ? err_wrap(e, rc, "failed to create %s %s", word, name) : 0;
 }
 
@@ -223,13 +226,13 @@ static int update_service(struct ctl *c, Skep__Service *there, Skep__ServiceSpec
     body.keep_registry_auth = spec->task->container->registry_auth[0] == '\0';
     body.only_changes = true;
     for (int attempt = 0; rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES; attempt++) {
-        rc = attempt > 0 ? service_get(c, there->id, &there, e) : 0;
+        rc = attempt > 0 ? service_get(ctl_context(c), there->id, &there, e) : 0;
         if (rc < 0)
             break;
         before = there->meta != NULL ? there->meta->spec_version : 0;
         body.spec_version = before;
         spec->task->force_update = there->spec->task->force_update;
-        rc = service_send_update(c, &body, &after, e);
+        rc = service_send_update(ctl_context(c), &body, &after, e);
     }
     if (rc < 0)
         return err_wrap(e, rc, "failed to update service %s", spec->annotations->name);
@@ -259,7 +262,7 @@ static int make_service(struct deployment *d, Skep__ServiceSpec *spec, const cha
     }
     choose_image(d, NULL, spec);
     (void)fprintf(c->out, "Creating service %s\n", spec->annotations->name);
-    rc = service_send_create(c, spec, &made, e);
+    rc = service_send_create(ctl_context(c), spec, &made, e);
     if (rc < 0)
         return err_wrap(e, rc, "failed to create service %s", spec->annotations->name);
     *ret_id = made->id;

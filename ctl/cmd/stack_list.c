@@ -5,47 +5,9 @@
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/stack/stack.h"
-
-static void want_stack(struct ctl *c, Skep__ObjectFilter *f, const char *stack)
-{
-    kv_set(&c->arena, &f->n_labels, &f->labels, STACK_LABEL, stack != NULL ? stack : "");
-}
-
-const char *stack_network_name(const Skep__Object *o)
-{
-    const Skep__NetworkSpec *spec =
-        o->object_case == SKEP__OBJECT__OBJECT_NETWORK ? o->network->spec : NULL;
-
-    return spec != NULL && spec->annotations != NULL ? spec->annotations->name : "";
-}
-
-static const char *name_of(const Skep__Object *o)
-{
-    struct file_object file;
-
-    if (o->object_case == SKEP__OBJECT__OBJECT_SERVICE)
-        return service_name(o->service);
-    return file_object_from(o, &file) ? file.annotations->name : stack_network_name(o);
-}
-
-static int compare_names(const void *a, const void *b)
-{
-    return text_compare_natural(name_of(*(Skep__Object *const *)a),
-                                name_of(*(Skep__Object *const *)b));
-}
-
-int stack_list(struct ctl *c, Skep__Kind kind, const char *stack, struct objects *ret,
-               struct err *e)
-{
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-
-    want_stack(c, &f, stack);
-    int rc = object_list(c, kind, &f, ret, e);
-
-    if (rc == 0 && ret->count > 1)
-        qsort(ret->items, ret->count, sizeof(*ret->items), compare_names);
-    return rc;
-}
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/service.h"
+#include "ctl/ops/task.h"
 
 /* ---- ls ---- */
 
@@ -113,13 +75,13 @@ int stack_services(struct ctl *c)
     int rc = stack_check_name(stack, &e);
 
     if (rc == 0)
-        rc = services_filter(c, &f, &e);
-    want_stack(c, &f, stack);
+        rc = services_filter(ctl_context(c), &f, &e);
+    stack_filter(c, &f, stack);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = object_list(c, SKEP__KIND__KIND_SERVICE, &f, &services, &e);
+    rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, &f, &services, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (services.count > 0)
@@ -140,7 +102,7 @@ int stack_ps(struct ctl *c)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = tasks_filter(c, &f, true, &e);
+    rc = tasks_filter(ctl_context(c), &f, true, &e);
     if (rc == 0)
         rc = stack_list(c, SKEP__KIND__KIND_SERVICE, stack, &services, &e);
     if (rc < 0)
@@ -149,6 +111,6 @@ int stack_ps(struct ctl *c)
         return ctl_fail(c, "nothing found in stack: %s", stack);
     for (size_t i = 0; i < services.count; i++)
         LIST_ADD(&c->arena, f.n_service_ids, f.service_ids, services.items[i]->service->id);
-    rc = object_list(c, SKEP__KIND__KIND_TASK, &f, &tasks, &e);
+    rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, &f, &tasks, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : tasks_print(c, &tasks, &services);
 }

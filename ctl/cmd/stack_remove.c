@@ -5,6 +5,9 @@
 #include "common/text.h"
 #include "ctl/parse/parse.h"
 #include "ctl/stack/stack.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/network.h"
+#include "ctl/ops/service.h"
 
 enum { LOOK_AGAIN_MS = 500 };
 
@@ -17,16 +20,16 @@ static int remove_object(struct ctl *c, const Skep__Object *o, struct err *e)
 
     if (o->object_case == SKEP__OBJECT__OBJECT_SERVICE) {
         (void)fprintf(c->out, "Removing service %s\n", service_name(o->service));
-        return service_send_remove(c, o->service->id, e);
+        return service_send_remove(ctl_context(c), o->service->id, e);
     }
     if (o->object_case == SKEP__OBJECT__OBJECT_NETWORK) {
         (void)fprintf(c->out, "Removing network %s\n", stack_network_name(o));
-        return network_send_remove(c, o->network->id, e);
+        return network_send_remove(ctl_context(c), o->network->id, e);
     }
     if (!file_object_from(o, &file))
         return 0;
     (void)fprintf(c->out, "Removing %s %s\n", file_object_word(file.kind), file.annotations->name);
-    return file_object_remove(c, file.kind, file.id, e);
+    return file_object_remove(ctl_context(c), file.kind, file.id, e);
 }
 
 /* Until no task of the services that were removed is left. */
@@ -39,7 +42,7 @@ static int wait_for_tasks(struct ctl *c, const struct objects *services, struct 
     for (size_t i = 0; i < services->count; i++)
         LIST_ADD(&c->arena, f.n_service_ids, f.service_ids, services->items[i]->service->id);
     while (rc == 0 && services->count > 0) {
-        rc = object_list(c, SKEP__KIND__KIND_TASK, &f, &tasks, e);
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, &f, &tasks, e);
         if (rc < 0 || tasks.count == 0)
             break;
         rc = client_sleep(c->client, LOOK_AGAIN_MS, e);

@@ -9,6 +9,7 @@
 #include "ctl/client/engine.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
+#include "ctl/cmd/cmd.h"
 
 enum { TOGETHER_MAX = 128 }; /* concurrent requests to engines */
 
@@ -208,10 +209,10 @@ static int by_name(const void *a, const void *b)
 static int find_all(struct ctl *c, struct wanted **ret, size_t *ret_count, struct err *e)
 {
     struct objects tasks = { 0 }, services = { 0 };
-    int rc = object_list(c, SKEP__KIND__KIND_TASK, NULL, &tasks, e);
+    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, NULL, &tasks, e);
 
     if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &services, e);
     *ret = arena_array(&c->arena, tasks.count, sizeof(**ret));
     *ret_count = 0;
     for (size_t i = 0; rc == 0 && i < tasks.count; i++) {

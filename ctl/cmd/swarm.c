@@ -7,6 +7,8 @@
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
 #include "proto/ca.pb-c.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/cluster.h"
 
 enum { CONFLICT_RETRIES = 5, WAIT_JOIN_MS = 20000, TOKEN_FILE_BYTES_MAX = 4096 };
 
@@ -70,22 +72,6 @@ static char *given_string(struct ctl *c, const char *flag)
     return arena_strdup(&c->arena, flags_given(c->flags, flag) ? flags_string(c->flags, flag) : "");
 }
 
-/* Defaults of the settings that the wire cannot leave unset. */
-Skep__ClusterSpec *cluster_spec_default(struct ctl *c)
-{
-    Skep__ClusterSpec *s = ARENA_NEW(&c->arena, Skep__ClusterSpec);
-
-    skep__cluster_spec__init(s);
-    s->annotations = ARENA_NEW(&c->arena, Skep__Annotations);
-    skep__annotations__init(s->annotations);
-    s->annotations->name = arena_strdup(&c->arena, "default");
-    s->task_history_limit = 5;
-    s->heartbeat_period = 5 * TEXT_NS_PER_S;
-    s->certificate_expiry = INT64_C(2160) * 3600 * TEXT_NS_PER_S;
-    s->snapshot_interval = 10000;
-    return s;
-}
-
 static bool any_given(struct ctl *c, const char *const names[], size_t count)
 {
     bool any = false;
@@ -106,7 +92,7 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
         "feature-level",     "max-snapshots",
         "fast-failover",
     };
-    Skep__ClusterSpec *s = cluster_spec_default(c);
+    Skep__ClusterSpec *s = cluster_spec_default(ctl_context(c));
     uint64_t port = flags_u64(c->flags, "data-path-port");
     uint64_t mask = flags_u64(c->flags, "default-addr-pool-mask-length");
     int rc = apply_cluster_flags(c, s, e);
@@ -151,7 +137,7 @@ int swarm_init(struct ctl *c)
     body.force_new_cluster = flags_bool(c->flags, "force-new-cluster");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = ctl_call(c, &r, &m, &e);
+    rc = context_call(ctl_context(c), &r, &m, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     answer = (const Skep__SwarmInitResponse *)m;
@@ -220,7 +206,7 @@ int swarm_join(struct ctl *c)
     body.data_path_addr = given_string(c, "data-path-addr");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = ctl_call(c, &r, &m, &e);
+    rc = context_call(ctl_context(c), &r, &m, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "This node joined a swarm as a %s.\n",
@@ -229,27 +215,6 @@ int swarm_join(struct ctl *c)
 }
 
 /* ---- settings ---- */
-
-int cluster_update(struct ctl *c, Skep__ClusterUpdateRequest *body, Skep__Cluster **ret,
-                   struct err *e)
-{
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_CLUSTER_UPDATE,
-        .body = &body->base,
-        .answer = &skep__cluster_update_response__descriptor,
-        .mutation = true,
-    };
-    ProtobufCMessage *m = NULL;
-    int rc = ctl_call(c, &r, &m, e);
-
-    if (rc == 0)
-        *ret = ((Skep__ClusterUpdateResponse *)m)->cluster;
-    for (size_t i = 0; rc == 0 && i < ((Skep__ClusterUpdateResponse *)m)->n_warnings; i++)
-        (void)fprintf(c->err, "WARNING: %s\n", ((Skep__ClusterUpdateResponse *)m)->warnings[i]);
-    if (rc == 0 && *ret == NULL)
-        return err_set(e, ERR_PROTO, "managerd answered without the cluster");
-    return rc;
-}
 
 static int rotate_token(struct ctl *c, bool manager, Skep__Cluster **cluster, struct err *e)
 {
@@ -260,10 +225,10 @@ static int rotate_token(struct ctl *c, bool manager, Skep__Cluster **cluster, st
         body.spec_version = (*cluster)->meta != NULL ? (*cluster)->meta->spec_version : 0;
         body.rotate_manager_token = manager;
         body.rotate_worker_token = !manager;
-        rc = cluster_update(c, &body, cluster, e);
+        rc = cluster_update(ctl_context(c), &body, cluster, e);
         if (rc != -ERR_CONFLICT || attempt == CONFLICT_RETRIES)
             return rc;
-        rc = cluster_get(c, cluster, e);
+        rc = cluster_get(ctl_context(c), cluster, e);
         if (rc < 0)
             return rc;
     }
@@ -274,7 +239,7 @@ static const char *join_address(struct ctl *c)
 {
     Skep__InfoResponse *info = NULL;
 
-    if (manager_info(c, &info, NULL) < 0 || info->address[0] == '\0')
+    if (manager_info(ctl_context(c), &info, NULL) < 0 || info->address[0] == '\0')
         return "HOST:2377";
     return strchr(info->address, ':') != NULL
                ? info->address
@@ -295,7 +260,7 @@ int swarm_join_token(struct ctl *c)
         return ctl_fail(c, "unknown role %s: use worker or manager", role);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = cluster_get(c, &cluster, &e);
+    rc = cluster_get(ctl_context(c), &cluster, &e);
     if (rc == 0 && flags_bool(c->flags, "rotate"))
         rc = rotate_token(c, manager, &cluster, &e);
     if (rc < 0)
@@ -328,7 +293,7 @@ int swarm_leave(struct ctl *c)
     body.force = flags_bool(c->flags, "force");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = ctl_call(c, &r, NULL, &e);
+    rc = context_call(ctl_context(c), &r, NULL, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "Node left the swarm.\n");
@@ -347,7 +312,7 @@ int swarm_renew(struct ctl *c)
     body.duration = flags_duration(c->flags, "duration");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = ctl_call(c, &r, NULL, &e);
+    int rc = context_call(ctl_context(c), &r, NULL, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
@@ -399,7 +364,7 @@ int swarm_update(struct ctl *c)
     for (int attempt = 0;; attempt++) {
         Skep__ClusterUpdateRequest body = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
         Skep__Cluster *cluster = NULL;
-        int rc = cluster_get(c, &cluster, &e);
+        int rc = cluster_get(ctl_context(c), &cluster, &e);
         bool was_locked = rc == 0 && cluster->spec->autolock;
 
         if (rc == 0)
@@ -410,7 +375,7 @@ int swarm_update(struct ctl *c)
             return ctl_error(c, rc, &e);
         body.spec_version = cluster->meta != NULL ? cluster->meta->spec_version : 0;
         body.spec = cluster->spec;
-        rc = cluster_update(c, &body, &cluster, &e);
+        rc = cluster_update(ctl_context(c), &body, &cluster, &e);
         if (rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES)
             continue;
         if (rc < 0)

@@ -7,6 +7,8 @@
 #include "common/tls/x509.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/screen.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/cluster.h"
 
 enum { CONFLICT_RETRIES = 5, LOOK_MS = 500, OUTAGE_MS = 60 * 1000 };
 
@@ -15,7 +17,7 @@ static int print_root(struct ctl *c)
     Skep__Cluster *cluster = NULL;
     const ProtobufCBinaryData *pem;
     struct err e = { 0 };
-    int rc = cluster_get(c, &cluster, &e);
+    int rc = cluster_get(ctl_context(c), &cluster, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
@@ -67,7 +69,7 @@ static int start(struct ctl *c, const struct own_root *own, Skep__Cluster **clus
 {
     for (int attempt = 0;; attempt++) {
         Skep__ClusterUpdateRequest body = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
-        int rc = cluster_get(c, cluster, e);
+        int rc = cluster_get(ctl_context(c), cluster, e);
 
         if (rc < 0)
             return rc;
@@ -80,7 +82,7 @@ static int start(struct ctl *c, const struct own_root *own, Skep__Cluster **clus
         body.root_certificate_pem =
             (ProtobufCBinaryData){ own->certificate.size, own->certificate.data };
         body.root_key_pem = (ProtobufCBinaryData){ own->key.size, own->key.data };
-        rc = cluster_update(c, &body, cluster, e);
+        rc = cluster_update(ctl_context(c), &body, cluster, e);
         if (rc != -ERR_CONFLICT || attempt == CONFLICT_RETRIES)
             return rc;
     }
@@ -125,7 +127,7 @@ static int follow(struct ctl *c, struct screen *s, const char *old, struct err *
         bool done = false;
 
         c->arena = (struct arena){ 0 };
-        int rc = manager_info(c, &info, e);
+        int rc = manager_info(ctl_context(c), &info, e);
         /* A manager that is a moment behind has not heard of the rotation yet. */
         if (rc == 0 && (info->root_rotation != NULL || strcmp(info->root_digest, old) != 0)) {
             done = info->root_rotation == NULL && info->root_digest[0] != '\0';

@@ -5,26 +5,14 @@
 
 #include "common/recovery/unlock_key.h"
 #include "ctl/client/objects.h"
-
-int unlock_key_get(struct ctl *c, const char **ret, struct err *e)
-{
-    Skep__UnlockKeyRequest body = SKEP__UNLOCK_KEY_REQUEST__INIT;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_UNLOCK_KEY,
-                                .body = &body.base,
-                                .answer = &skep__unlock_key_response__descriptor };
-    ProtobufCMessage *m = NULL;
-    int rc = ctl_call(c, &r, &m, e);
-
-    if (rc == 0)
-        *ret = ((const Skep__UnlockKeyResponse *)m)->key;
-    return rc;
-}
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/cluster.h"
 
 int swarm_print_unlock_key(struct ctl *c)
 {
     const char *key = "";
     struct err e = { 0 };
-    int rc = unlock_key_get(c, &key, &e);
+    int rc = unlock_key_get(ctl_context(c), &key, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
@@ -50,7 +38,7 @@ int swarm_unlock_key(struct ctl *c)
         return CMD_EXIT_FAILED;
     if (flags_bool(c->flags, "rotate")) {
         body.rotate_unlock_key = true;
-        rc = cluster_update(c, &body, &cluster, &e);
+        rc = cluster_update(ctl_context(c), &body, &cluster, &e);
         if (rc < 0)
             return ctl_error(c, rc, &e);
         if (!quiet)
@@ -58,7 +46,7 @@ int swarm_unlock_key(struct ctl *c)
     }
     if (!quiet)
         return swarm_print_unlock_key(c);
-    rc = unlock_key_get(c, &key, &e);
+    rc = unlock_key_get(ctl_context(c), &key, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "%s\n", key);
@@ -98,7 +86,7 @@ int swarm_unlock(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = manager_info(c, &info, &e);
+    rc = manager_info(ctl_context(c), &info, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (info->state == SKEP__INFO_RESPONSE__STATE__INACTIVE)
@@ -110,7 +98,7 @@ int swarm_unlock(struct ctl *c)
     if (!read_secret_line(c, "Enter unlock key: ", key, sizeof(key)))
         return ctl_fail(c, "no unlock key on standard input");
     body.key = key;
-    rc = ctl_call(c, &r, NULL, &e);
+    rc = context_call(ctl_context(c), &r, NULL, &e);
     explicit_bzero(key, sizeof(key));
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }

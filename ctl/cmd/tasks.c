@@ -9,8 +9,10 @@
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/task.h"
 
-enum { ERROR_CHARS_MAX = 30, REASONS_MAX = 5, REVISION_BUCKETS = 8192, CLOSED_PORTS_MAX = 10 };
+enum { ERROR_CHARS_MAX = 30, REASONS_MAX = 5, CLOSED_PORTS_MAX = 10 };
 
 static const struct column task_columns[] = {
     { "ID", "ID" },
@@ -127,20 +129,6 @@ struct row {
     const char *name, *ports;
 };
 
-int task_compare_age(const Skep__Task *a, const Skep__Task *b)
-{
-    int64_t made_a = a->meta != NULL ? a->meta->created_at : 0;
-    int64_t made_b = b->meta != NULL ? b->meta->created_at : 0;
-
-    /* Compares attempts first: leaders' clocks differ, so times alone may misorder a task and its
-     * successor. */
-    if (a->attempt != b->attempt && strcmp(a->service_id, b->service_id) == 0)
-        return a->attempt > b->attempt ? -1 : 1;
-    if (made_a != made_b)
-        return made_a > made_b ? -1 : 1;
-    return strcmp(a->id, b->id);
-}
-
 static int compare_rows(const void *a, const void *b)
 {
     const struct row *x = a;
@@ -163,56 +151,10 @@ static const char *task_name(struct ctl *c, const Skep__Task *t, const struct ob
     return arena_printf(&c->arena, "%s.%s", service, t->node_id[0] != '\0' ? t->node_id : t->id);
 }
 
-const Skep__ServiceSpec *task_spec(struct ctl *c, const Skep__Task *t, const Skep__Service *service)
-{
-    Skep__Object *o = NULL;
-
-    if (service != NULL && service->meta != NULL && service->meta->spec_version == t->spec_version)
-        return service->spec;
-    if (object_get(c, SKEP__KIND__KIND_REVISION,
-                   arena_printf(&c->arena, "%s.%" PRIu64, t->service_id, t->spec_version), &o,
-                   NULL) < 0 ||
-        o->object_case != SKEP__OBJECT__OBJECT_REVISION)
-        return NULL;
-    return o->revision->spec;
-}
-
-/* Old revisions repeat in a history: ask for each once. */
-struct revision {
-    struct revision *next;  /* in its bucket */
-    const Skep__Task *task; /* one that was made from it */
-    const Skep__ServiceSpec *spec;
-};
-
-const Skep__ServiceSpec *revisions_find(struct ctl *c, struct revisions *known, const Skep__Task *t,
-                                        const Skep__Service *service)
-{
-    if (service != NULL && service->meta != NULL && service->meta->spec_version == t->spec_version)
-        return service->spec;
-    if (known->buckets == NULL)
-        known->buckets = arena_array(&c->arena, REVISION_BUCKETS, sizeof(*known->buckets));
-    struct revision **bucket =
-                        &known
-                             ->buckets[hash_str(t->service_id, t->spec_version) % REVISION_BUCKETS],
-                    *r;
-
-    for (r = *bucket; r != NULL; r = r->next) {
-        if (r->task->spec_version == t->spec_version &&
-            strcmp(r->task->service_id, t->service_id) == 0)
-            return r->spec;
-    }
-    r = ARENA_NEW(&c->arena, struct revision);
-    r->task = t;
-    r->spec = task_spec(c, t, service);
-    r->next = *bucket;
-    *bucket = r;
-    return r->spec;
-}
-
 static const char *task_image(struct ctl *c, const Skep__Task *t, const Skep__Service *service,
                               struct revisions *known)
 {
-    const Skep__ServiceSpec *spec = revisions_find(c, known, t, service);
+    const Skep__ServiceSpec *spec = revisions_find(ctl_context(c), known, t, service);
     const char *image;
 
     if (spec == NULL || spec->task == NULL || spec->task->container == NULL)
@@ -227,7 +169,7 @@ static const char *task_ports(struct ctl *c, const Skep__Task *t, const Skep__Se
 {
     const Skep__TaskStatus *s = t->status;
     const Skep__ServiceSpec *spec = s != NULL && s->n_host_ports >= PORTS_LEVEL_3_MAX
-                                        ? revisions_find(c, known, t, service)
+                                        ? revisions_find(ctl_context(c), known, t, service)
                                         : NULL;
 
     if (spec != NULL && spec->endpoint != NULL)
@@ -353,7 +295,7 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
     }
     qsort(rows, count, sizeof(*rows), compare_rows);
     if (!flags_bool(c->flags, "no-resolve") && !flags_bool(c->flags, "quiet") && count > 0)
-        rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &nodes, &e);
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, &e);
     if (rc < 0) {
         json_decref(list);
         return ctl_error(c, rc, &e);
@@ -383,52 +325,3 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
 }
 
 /* ---- filters ---- */
-
-static int filter_state(struct ctl *c, Skep__ObjectFilter *f, const char *value, struct err *e)
-{
-    Skep__TaskState *states;
-    Skep__TaskState state;
-
-    if (!task_state_parse(value, &state))
-        return err_set(e, ERR_INVALID,
-                       "invalid filter 'desired-state=%.40s': use running, shutdown, accepted, "
-                       "ready, complete or remove",
-                       value);
-    states = arena_array(&c->arena, f->n_desired_states + 1, sizeof(*states));
-    for (size_t i = 0; i < f->n_desired_states; i++)
-        states[i] = f->desired_states[i];
-    states[f->n_desired_states++] = state;
-    f->desired_states = states;
-    return 0;
-}
-
-int tasks_filter(struct ctl *c, Skep__ObjectFilter *f, bool with_node, struct err *e)
-{
-    static const char *const keys_service[] = { "id", "name", "node", "desired-state", NULL };
-    static const char *const keys_node[] = { "id", "name", "desired-state", NULL };
-
-    for (size_t i = 0; i < flags_list_count(c->flags, "filter"); i++) {
-        const char *key;
-        const char *value;
-        Skep__Node *node = NULL;
-        int rc = filter_parse(&c->arena, flags_list_at(c->flags, "filter", i),
-                              with_node ? keys_service : keys_node, &key, &value, e);
-
-        if (rc < 0)
-            return rc;
-        if (strcmp(key, "id") == 0) {
-            LIST_ADD(&c->arena, f->n_ids, f->ids, arena_strdup(&c->arena, value));
-        } else if (strcmp(key, "name") == 0) {
-            LIST_ADD(&c->arena, f->n_names, f->names, arena_strdup(&c->arena, value));
-        } else if (strcmp(key, "node") == 0) {
-            rc = node_get(c, value, &node, e);
-            if (rc == 0)
-                LIST_ADD(&c->arena, f->n_node_ids, f->node_ids, node->id);
-        } else {
-            rc = filter_state(c, f, value, e);
-        }
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
-}

@@ -4,6 +4,7 @@
 #include "common/text.h"
 #include "ctl/cli/cli.h"
 #include "ctl/client/engine.h"
+#include "ctl/cmd/cmd.h"
 
 enum { CELL_MIN = 20, CELL_PADDING = 3 }; /* docker's tabwriter settings for top */
 

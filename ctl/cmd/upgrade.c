@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
+#include "ctl/cmd/cmd.h"
 
 enum {
     BATCHES = 10,      /* batches of workers */
@@ -211,9 +212,9 @@ int cluster_upgrade(struct ctl *c)
                            "order that 'ctl cluster upgrade --plan' shows");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = manager_info(c, &info, &e);
+    int rc = manager_info(ctl_context(c), &info, &e);
     if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &nodes, &e);
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (nodes.count > 1)

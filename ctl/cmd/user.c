@@ -9,10 +9,11 @@
 #include "ctl/ops/certificate.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
+#include "ctl/cmd/cmd.h"
 
 enum { API_PORT = 2376 };
 
-static int write_folder(const char *path, const struct guest_certificate *g, struct err *e)
+static int write_folder(const char *path, const struct issued_certificate *g, struct err *e)
 {
     int rc = 0;
 
@@ -28,19 +29,19 @@ int user_create(struct ctl *c)
 {
     const char *name = flags_arg(c->flags, 0), *given = flags_string(c->flags, "output");
     const char *path = given[0] != '\0' ? given : name;
-    struct guest_options o = { .name = name, .read_only = flags_bool(c->flags, "read-only") };
+    struct certificate_options o = { .name = name, .read_only = flags_bool(c->flags, "read-only") };
     CLEANUP_FREE char *whole = NULL;
-    struct guest_certificate g;
+    struct issued_certificate g;
     Skep__InfoResponse *info = NULL;
     char time[TEXT_TIME_MAX];
     struct err e = { 0 };
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    guest_certificate_init(&g);
-    int rc = manager_info(c, &info, &e);
+    issued_certificate_init(&g);
+    int rc = manager_info(ctl_context(c), &info, &e);
     if (rc == 0)
-        rc = guest_certificate_get(c, &o, &g, &e);
+        rc = issued_certificate_get(ctl_context(c), &o, &g, &e);
     if (rc == 0)
         rc = write_folder(path, &g, &e);
     if (rc == 0) {
@@ -53,7 +54,7 @@ int user_create(struct ctl *c)
             text_format_time(time, g.expires_at_ns),
             o.read_only ? "see the cluster's objects" : "do in the cluster what root may");
     }
-    guest_certificate_deinit(&g);
+    issued_certificate_deinit(&g);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
 
@@ -96,7 +97,7 @@ int user_ls(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = cluster_get(c, &cluster, &e);
+    int rc = cluster_get(ctl_context(c), &cluster, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     qsort(cluster->users, cluster->n_users, sizeof(*cluster->users), compare_users);
@@ -121,7 +122,7 @@ static int remove_one(struct ctl *c, const char *name, void *ctx, struct err *e)
 
     (void)ctx;
     body.name = arena_strdup(&c->arena, name);
-    int rc = ctl_call(c, &r, NULL, e);
+    int rc = context_call(ctl_context(c), &r, NULL, e);
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", name);
     return rc;

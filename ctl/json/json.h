@@ -37,7 +37,7 @@ json_t *json_network(const Skep__Network *n);
 /* Adds n's details to `to`, the network of a task's attachment, which has only the id. */
 void json_describe_network(json_t *to, const Skep__Network *n);
 json_t *json_cluster(const Skep__Cluster *c);
-/* Returns an event as dockerd sends it. events.c */
+/* Returns an event as dockerd sends it. */
 json_t *event_json(const Skep__Event *event);
 /* Returns the TLSInfo of a node or of the cluster for its root CA. */
 json_t *json_tls_info(const Skep__RootCa *root);

@@ -46,3 +46,16 @@ json_t *json_cluster(const Skep__Cluster *c)
     }
     return o;
 }
+
+json_t *event_json(const Skep__Event *event)
+{
+    json_t *attributes = json_object();
+
+    for (size_t i = 0; i < event->n_attributes; i++)
+        (void)json_object_set_new(attributes, event->attributes[i]->key,
+                                  json_string(event->attributes[i]->value));
+    return json_pack("{s:s, s:s, s:{s:s, s:o}, s:s, s:I, s:I}", "Type", event->type, "Action",
+                     event->action, "Actor", "ID", event->actor_id, "Attributes", attributes,
+                     "scope", "swarm", "time", (json_int_t)(event->time_ns / TEXT_NS_PER_S),
+                     "timeNano", (json_int_t)event->time_ns);
+}

@@ -4,7 +4,7 @@
 #include "ctl/client/objects.h"
 #include "proto/ca.pb-c.h"
 
-void guest_certificate_init(struct guest_certificate *g)
+void issued_certificate_init(struct issued_certificate *g)
 {
     buf_init(&g->key, X509_PEM_BYTES_MAX);
     buf_init(&g->chain, X509_PEM_BYTES_MAX);
@@ -12,7 +12,7 @@ void guest_certificate_init(struct guest_certificate *g)
     g->expires_at_ns = 0;
 }
 
-void guest_certificate_deinit(struct guest_certificate *g)
+void issued_certificate_deinit(struct issued_certificate *g)
 {
     buf_deinit(&g->key);
     buf_deinit(&g->chain);
@@ -25,8 +25,8 @@ static int take(struct buf *b, const ProtobufCBinaryData *pem)
     return buf_append(b, pem->data, pem->len);
 }
 
-int guest_certificate_get(struct ctl *c, const struct guest_options *o,
-                          struct guest_certificate *ret, struct err *e)
+int issued_certificate_get(struct context *c, const struct certificate_options *o,
+                           struct issued_certificate *ret, struct err *e)
 {
     CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX);
     Skep__GuestCertificateRequest body = SKEP__GUEST_CERTIFICATE_REQUEST__INIT;
@@ -42,11 +42,11 @@ int guest_certificate_get(struct ctl *c, const struct guest_options *o,
     if (rc < 0)
         return rc;
     body.csr_pem = (ProtobufCBinaryData){ .len = csr.size, .data = csr.data };
-    body.name = arena_strdup(&c->arena, o->name != NULL ? o->name : "");
+    body.name = arena_strdup(c->arena, o->name != NULL ? o->name : "");
     body.read_only = o->read_only;
     body.n_server_names = o->server_name_count;
     body.server_names = o->server_names;
-    rc = ctl_call(c, &r, &m, e);
+    rc = context_call(c, &r, &m, e);
     if (rc == -ERR_UNSUPPORTED)
         return err_set(e, ERR_UNAVAILABLE, "the leading manager is too old for this; upgrade it");
     if (rc < 0)

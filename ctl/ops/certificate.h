@@ -4,23 +4,23 @@
 #define SKEP_CTL_OPS_CERTIFICATE_H
 
 #include "common/buf.h"
-#include "ctl/cli/cli.h"
+#include "ctl/client/context.h"
 
-struct guest_certificate {
+struct issued_certificate {
     struct buf key, chain, roots; /* PEM */
     int64_t expires_at_ns;
 };
-void guest_certificate_init(struct guest_certificate *g);
-void guest_certificate_deinit(struct guest_certificate *g);
+void issued_certificate_init(struct issued_certificate *g);
+void issued_certificate_deinit(struct issued_certificate *g);
 
-struct guest_options {
+struct certificate_options {
     const char *name; /* the user's name */
     bool read_only;
     char **server_names; /* for a server certificate, which has no `name` */
     size_t server_name_count;
 };
 /* Generates a key and has the cluster's CA issue its certificate. c's client must be open. */
-int guest_certificate_get(struct ctl *c, const struct guest_options *o,
-                          struct guest_certificate *ret, struct err *e) MUST_CHECK;
+int issued_certificate_get(struct context *c, const struct certificate_options *o,
+                           struct issued_certificate *ret, struct err *e) MUST_CHECK;
 
 #endif

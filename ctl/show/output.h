@@ -49,8 +49,4 @@ json_t *output_typed(json_t *object);
  * or, when asked to be `pretty`, prints it. Returns the exit status. */
 int output_inspected(struct ctl *c, ctl_one_fn *one);
 
-/* "key=value" of --filter. keys ends with NULL. -ERR_INVALID "invalid filter …". In a. */
-int filter_parse(struct arena *a, const char *text, const char *const keys[], const char **ret_key,
-                 const char **ret_value, struct err *e) MUST_CHECK;
-
 #endif

@@ -1,4 +1,6 @@
 /* Prints services and nodes in docker's layouts for `inspect --pretty`. */
+#include "ctl/show/pretty.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -7,6 +9,8 @@
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
+#include "ctl/ops/node.h"
+#include "ctl/cli/cli.h"
 
 static void lines(FILE *out, const char *title, size_t count, char *const *items)
 {
@@ -238,7 +242,7 @@ static void pretty_task(struct ctl *c, FILE *out, const Skep__TaskSpec *t)
         Skep__Object *o = NULL;
         const char *name = t->networks[i]->target;
 
-        if (object_get(c, SKEP__KIND__KIND_NETWORK, name, &o, NULL) == 0 &&
+        if (object_get(ctl_context(c), SKEP__KIND__KIND_NETWORK, name, &o, NULL) == 0 &&
             o->object_case == SKEP__OBJECT__OBJECT_NETWORK && o->network->spec != NULL &&
             o->network->spec->annotations != NULL)
             name = o->network->spec->annotations->name;
@@ -391,6 +395,6 @@ void pretty_node(struct ctl *c, FILE *out, const Skep__Node *n)
                       n->manager->feature_level);
     if (n->description != NULL)
         pretty_description(c, out, n->description);
-    pretty_tls(out, node_json(c, n));
+    pretty_tls(out, node_json(ctl_context(c), n));
     (void)fputc('\n', out);
 }

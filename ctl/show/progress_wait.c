@@ -12,6 +12,9 @@
 #include "ctl/show/progress.h"
 #include "ctl/show/screen.h"
 #include "ctl/show/terminal.h"
+#include "ctl/ops/service.h"
+#include "ctl/ops/task.h"
+#include "ctl/cli/cli.h"
 
 enum {
     WATCH_MS = 30 * 1000,
@@ -144,42 +147,6 @@ static void set_node(struct wait *w, const Skep__Node *n, bool gone)
 
 /* ---- which tasks are of the newest spec ---- */
 
-static bool same_message(const ProtobufCMessage *a, const ProtobufCMessage *b)
-{
-    size_t size = a != NULL ? protobuf_c_message_get_packed_size(a) : 0;
-    bool same = size == (b != NULL ? protobuf_c_message_get_packed_size(b) : 0);
-    uint8_t *x;
-    uint8_t *y;
-
-    if (!same || size == 0)
-        return same;
-    x = xmalloc(size);
-    y = xmalloc(size);
-    (void)protobuf_c_message_pack(a, x);
-    (void)protobuf_c_message_pack(b, y);
-    same = memcmp(x, y, size) == 0;
-    free(x);
-    free(y);
-    return same;
-}
-
-/* Compares specs like the updater's dirty test: a change of placement, labels, replicas or update
- * settings replaces no task. */
-bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
-{
-    Skep__TaskSpec x;
-    Skep__TaskSpec y;
-
-    if (a->task == NULL || b->task == NULL)
-        return false;
-    x = *a->task;
-    y = *b->task;
-    x.placement = NULL;
-    y.placement = NULL;
-    return same_message(&x.base, &y.base) && same_message((const ProtobufCMessage *)a->endpoint,
-                                                          (const ProtobufCMessage *)b->endpoint);
-}
-
 static bool is_current(struct wait *w, const struct tracked_task *t)
 {
     struct arena kept = w->c->arena;
@@ -196,7 +163,7 @@ static bool is_current(struct wait *w, const struct tracked_task *t)
     named.service_id = (char *)(uintptr_t)w->o->service_id;
     named.spec_version = t->spec_version;
     w->c->arena = (struct arena){ 0 };
-    spec = task_spec(w->c, &named, NULL);
+    spec = task_spec(ctl_context(w->c), &named, NULL);
     current = spec != NULL && specs_agree(spec, w->service->spec);
     arena_deinit(&w->c->arena);
     w->c->arena = kept;
@@ -260,11 +227,11 @@ static int read_all(struct wait *w, struct err *e)
     w->c->arena = (struct arena){ 0 };
     rc = watch(w, 0, 0, &w->c->arena, &now, e);
     if (rc == 0)
-        rc = service_get(w->c, w->o->service_id, &service, e);
+        rc = service_get(ctl_context(w->c), w->o->service_id, &service, e);
     if (rc == 0)
-        rc = object_list(w->c, SKEP__KIND__KIND_TASK, &f, &tasks, e);
+        rc = object_list(ctl_context(w->c), SKEP__KIND__KIND_TASK, &f, &tasks, e);
     if (rc == 0)
-        rc = object_list(w->c, SKEP__KIND__KIND_NODE, NULL, &nodes, e);
+        rc = object_list(ctl_context(w->c), SKEP__KIND__KIND_NODE, NULL, &nodes, e);
     if (rc == 0) {
         w->version = now->version;
         w->task_count = 0;

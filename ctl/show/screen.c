@@ -5,6 +5,7 @@
 
 #include "common/text.h"
 #include "ctl/json/json.h"
+#include "ctl/cli/cli.h"
 
 enum { BAR_WIDTH = 50 };
 

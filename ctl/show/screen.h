@@ -3,6 +3,7 @@
 #define SKEP_CTL_SHOW_SCREEN_H
 
 #include "ctl/show/progress.h"
+#include "ctl/cli/cli.h"
 
 enum { SCREEN_LINES_MAX = 32 };
 

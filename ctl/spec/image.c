@@ -11,6 +11,7 @@
 #include "common/buf.h"
 #include "ctl/parse/parse.h"
 #include "ctl/spec/spec.h"
+#include "ctl/cli/cli.h"
 
 #define ENGINE_SOCKET "/var/run/docker.sock"
 #define UNIX_PREFIX "unix://"

@@ -6,6 +6,7 @@
 #include "common/buf.h"
 #include "ctl/parse/base64.h"
 #include "ctl/spec/spec.h"
+#include "ctl/cli/cli.h"
 
 enum { CONFIG_BYTES_MAX = 1 << 20 };
 

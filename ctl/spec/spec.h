@@ -31,7 +31,4 @@ int credential_helper_get(struct arena *a, const char *name, const char *server,
 int registry_auth_read(struct ctl *c, const char *image, const char **ret,
                        struct err *e) MUST_CHECK;
 
-/* names.c: a random name of two words, for services that got none. */
-const char *name_random(struct arena *a);
-
 #endif

@@ -7,6 +7,7 @@
 #include "ctl/client/objects.h"
 #include "ctl/stack/options.h"
 #include "ctl/stack/stack.h"
+#include "ctl/spec/network_spec.h"
 
 static int make_spec(struct ctl *c, void *ctx, struct err *e)
 {

@@ -6,9 +6,10 @@
 #ifndef SKEP_CTL_STACK_STACK_H
 #define SKEP_CTL_STACK_STACK_H
 
-#include "ctl/client/file_object.h"
+#include "ctl/ops/file_object.h"
 #include "ctl/client/objects.h"
 #include "ctl/stack/value.h"
+#include "ctl/cli/cli.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 #define STACK_LABEL_IMAGE "com.docker.stack.image" /* as the file has it, without a digest */
@@ -73,7 +74,9 @@ int stack_file_object(const struct stack *s, Skep__Kind kind, const struct defin
 int stack_mount_text(const struct stack *s, const struct member *volume, const char *where,
                      const char **ret, struct err *e) MUST_CHECK;
 
-/* list.c: objects of one kind that belong to a stack; with NULL, to any. */
+/* Restricts f to the objects of a stack; with NULL, of any stack. */
+void stack_filter(struct ctl *c, Skep__ObjectFilter *f, const char *stack);
+/* Lists the objects of one kind that belong to a stack; with NULL, to any. */
 int stack_list(struct ctl *c, Skep__Kind kind, const char *stack, struct objects *ret,
                struct err *e) MUST_CHECK;
 /* Never NULL. */

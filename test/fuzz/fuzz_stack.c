@@ -6,6 +6,8 @@
 #include "common/assert.h"
 #include "ctl/stack/compose.h"
 #include "ctl/stack/stack.h"
+#include "ctl/commands.h"
+#include "ctl/cli/cli.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -75,6 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct ctl ctl = { .out = stdout, .err = stderr };
     struct compose c = compose_new(&ctl.arena);
 
+    commands_register();
     ctl.globals = flags_new(cmd_global_flags(), NULL);
     if (compose_add(&c, "f", (const char *)data, size, NULL) == 0) {
         (void)again(&ctl.arena, c.root);

@@ -8,6 +8,7 @@
 #include "ctl/cli/cli.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
+#include "ctl/commands.h"
 
 static void answer(struct client_flight *f, const ProtobufCMessage *m)
 {
@@ -602,6 +603,7 @@ struct result fake_run(struct fake *k, const char *const args[])
     c.client = k != NULL ? fake_client(k) : NULL;
     while (args[count] != NULL)
         count++;
+    commands_register();
     r.status = cmd_main(&c, count, (char *const *)(uintptr_t)args);
     if (k != NULL && k->terminal) {
         (void)fclose(c.out);

@@ -10,12 +10,14 @@
 #include "ctl/api/cache/response_cache.h"
 #include "ctl/json/json.h"
 #include "test/lib/ctl_fake.h"
+#include "ctl/api/routes.h"
 
 static struct fake k;
 static struct api_request r;
 static struct api_answer a;
-static struct ctl c;
-static struct kept *kept; /* NULL: every answer is a new one */
+static struct arena arena;
+static struct context c;
+static struct response_cache *kept; /* NULL: every answer is a new one */
 
 /* ---- an engine somewhere, in place of ctl/client/exchange.c ---- */
 
@@ -148,10 +150,8 @@ static void forget(void)
     api_request_deinit(&r);
     if (c.client != NULL)
         client_close(c.client);
-    if (c.flags != NULL)
-        flags_free(c.flags);
-    arena_deinit(&c.arena);
-    c = (struct ctl){ 0 };
+    arena_deinit(&arena);
+    c = (struct context){ 0 };
 }
 
 static void teardown(void)
@@ -168,11 +168,9 @@ static void ask(const char *method, const char *uri, const char *body)
     struct err e = { 0 };
 
     forget();
-    c = (struct ctl){ .out = stdout,
-                      .err = stderr,
-                      .now_ns = FAKE_NOW_NS,
-                      .client = fake_client(&k),
-                      .flags = flags_new(api_request_flags, NULL) };
+    c = (struct context){
+        .arena = &arena, .warnings = stderr, .now_ns = FAKE_NOW_NS, .client = fake_client(&k)
+    };
     r = (struct api_request){ .c = &c,
                               .method = method,
                               .registry_auth = "",
@@ -185,7 +183,7 @@ static void ask(const char *method, const char *uri, const char *body)
     int rc = api_request_parse(&r, uri, &e);
     r.has_body = body[0] != '\0';
     if (rc < 0)
-        api_answer_error(&a, &c.arena, rc, &e);
+        api_answer_error(&a, &arena, rc, &e);
     else if (api_begin_request(&r, &a) && r.has_body)
         (void)api_send_body(&r, body, strlen(body));
     if (a.status == 0)
@@ -277,7 +275,7 @@ START_TEST(an_answer_stays_while_its_objects_do)
     changes.kinds = kinds;
     changes.n_kinds = ARRAY_LEN(kinds);
     k.changes = &changes;
-    kept = kept_new();
+    kept = response_cache_new();
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 1);
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 0);
     ck_assert_int_gt(reads_for("/services?status=true", 200, "\"RunningTasks\":1"), 0);
@@ -291,12 +289,12 @@ START_TEST(an_answer_stays_while_its_objects_do)
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 1);
     ck_assert_int_eq(reads_for("/services/later", 404, "not found"), 1);
     ck_assert_int_eq(reads_for("/services/later", 404, "not found"), 1);
-    kept_free(kept);
-    kept = kept_new();
+    response_cache_free(kept);
+    kept = response_cache_new();
     k.changes = NULL;
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 1);
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 1);
-    kept_free(kept);
+    response_cache_free(kept);
     kept = NULL;
 }
 END_TEST

@@ -51,13 +51,14 @@ static uint64_t now_ms(void *ctx)
 static void *request(void *asker)
 {
     const struct client_transport t = { .start = start, .now_ms = now_ms, .name = "fake" };
-    struct ctl c = { .client = client_new(&t, 1000) };
+    struct arena arena = { 0 };
+    struct context c = { .arena = &arena, .client = client_new(&t, 1000) };
     struct changes now = { 0 };
     struct err e = { 0 };
 
     ck_assert_int_eq(confirm_changes(f, &c, asker, &now, &e), 0);
     client_close(c.client);
-    arena_deinit(&c.arena);
+    arena_deinit(c.arena);
     return (void *)(uintptr_t)now.version;
 }
 

@@ -11,13 +11,14 @@
 
 enum { READERS = 8 };
 
-static struct kept *kept;
+static struct response_cache *kept;
 static _Atomic int builds;
 
 struct reader {
     pthread_t thread;
     struct fake fake;
-    struct ctl c;
+    struct arena arena;
+    struct context c;
     struct api_answer answer;
     int rc;
 };
@@ -25,12 +26,12 @@ struct reader {
 /* Makes a list that is too long for the cache, slowly enough for all readers to arrive. */
 static int long_list(struct api_request *r, struct api_answer *a, struct err *e)
 {
-    const size_t size = KEPT_BYTES_MAX / 4;
+    const size_t size = RESPONSE_CACHE_BYTES_MAX / 4;
 
     (void)r;
     (void)e;
     builds++;
-    while (kept_waiting(kept) + (size_t)builds < READERS)
+    while (response_cache_waiting(kept) + (size_t)builds < READERS)
         (void)usleep(1000);
     a->status = 200;
     a->list.size_max = API_LIST_BYTES_MAX;
@@ -45,7 +46,7 @@ static void *ask(void *ctx)
     struct api_request r = { .c = &reader->c, .tail = "/tasks", .kept = kept, .asker = reader };
     struct err e = { 0 };
 
-    reader->rc = kept_answer(&r, &reader->answer, long_list, &e);
+    reader->rc = response_cache_answer(&r, &reader->answer, long_list, &e);
     return NULL;
 }
 
@@ -54,10 +55,11 @@ START_TEST(concurrent_readers_share_one_answer)
     static struct reader readers[READERS];
     Skep__Changes changes = SKEP__CHANGES__INIT;
 
-    kept = kept_new();
+    kept = response_cache_new();
     for (size_t i = 0; i < READERS; i++) {
         fake_fill(&readers[i].fake);
         readers[i].fake.changes = &changes;
+        readers[i].c.arena = &readers[i].arena;
         readers[i].c.client = fake_client(&readers[i].fake);
         ck_assert_int_eq(pthread_create(&readers[i].thread, NULL, ask, &readers[i]), 0);
     }
@@ -71,10 +73,10 @@ START_TEST(concurrent_readers_share_one_answer)
         ck_assert_ptr_eq(readers[i].answer.shared, readers[0].answer.shared);
         api_answer_deinit(&readers[i].answer);
         client_close(readers[i].c.client);
-        arena_deinit(&readers[i].c.arena);
+        arena_deinit(readers[i].c.arena);
         fake_deinit(&readers[i].fake);
     }
-    kept_free(kept);
+    response_cache_free(kept);
 }
 END_TEST
 

@@ -6,32 +6,32 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct texts *t;
+static struct json_cache *t;
 static struct buf b;
 
 static void setup(void)
 {
-    t = texts_new();
+    t = json_cache_new();
     buf_init(&b, 1 << 20);
 }
 
 static void teardown(void)
 {
-    texts_free(t);
+    json_cache_free(t);
     buf_deinit(&b);
 }
 
 START_TEST(only_of_that_version)
 {
-    ck_assert(!texts_get(t, "a", 1, &b));
-    texts_put(t, "a", 1, "one", 3);
-    texts_put(t, "b", 1, "other", 5);
-    ck_assert(texts_get(t, "a", 1, &b));
-    ck_assert(!texts_get(t, "a", 2, &b));
-    texts_put(t, "a", 2, "two", 3);
-    ck_assert(!texts_get(t, "a", 1, &b));
-    ck_assert(texts_get(t, "a", 2, &b));
-    ck_assert(texts_get(t, "b", 1, &b));
+    ck_assert(!json_cache_get(t, "a", 1, &b));
+    json_cache_put(t, "a", 1, "one", 3);
+    json_cache_put(t, "b", 1, "other", 5);
+    ck_assert(json_cache_get(t, "a", 1, &b));
+    ck_assert(!json_cache_get(t, "a", 2, &b));
+    json_cache_put(t, "a", 2, "two", 3);
+    ck_assert(!json_cache_get(t, "a", 1, &b));
+    ck_assert(json_cache_get(t, "a", 2, &b));
+    ck_assert(json_cache_get(t, "b", 1, &b));
     ck_assert_str_eq(buf_str(&b), "onetwoother");
 }
 END_TEST
@@ -41,13 +41,13 @@ START_TEST(memory_is_bounded)
     enum { BYTES = 1 << 20 };
     char *large = calloc(1, BYTES), id[16];
 
-    for (int i = 0; i < TEXTS_BYTES_MAX / BYTES + 1; i++) {
+    for (int i = 0; i < JSON_CACHE_BYTES_MAX / BYTES + 1; i++) {
         (void)snprintf(id, sizeof(id), "s%d", i);
-        texts_put(t, id, 1, large, BYTES - 1);
+        json_cache_put(t, id, 1, large, BYTES - 1);
     }
-    texts_put(t, "small", 1, "x", 1);
-    ck_assert(!texts_get(t, "s0", 1, &b));
-    ck_assert(texts_get(t, "small", 1, &b));
+    json_cache_put(t, "small", 1, "x", 1);
+    ck_assert(!json_cache_get(t, "s0", 1, &b));
+    ck_assert(json_cache_get(t, "small", 1, &b));
     free(large);
 }
 END_TEST

@@ -22,21 +22,21 @@ START_TEST(only_late_ones_are_ended)
 {
     enum { LATE, SERVED, FRESH, COUNT };
     int64_t end = NOW + VISITS_REQUEST_S_MAX * TEXT_NS_PER_S;
-    struct visit *visits[COUNT];
+    struct idle_entry *visits[COUNT];
     int pairs[COUNT][2];
 
     for (int i = 0; i < COUNT; i++) {
         ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, pairs[i]), 0);
-        visits[i] = visit_new(NULL, pairs[i][0], NOW);
+        visits[i] = idle_entry_new(NULL, pairs[i][0], NOW);
     }
-    visit_served(visits[SERVED]);
-    visit_waits(visits[FRESH], NOW + 1);
-    ck_assert_uint_eq(visits_end_late(end - 1), 0);
-    ck_assert_uint_eq(visits_end_late(end), 1);
-    ck_assert_uint_eq(visits_end_late(end), 0); /* counted once */
+    idle_entry_served(visits[SERVED]);
+    idle_entry_waits(visits[FRESH], NOW + 1);
+    ck_assert_uint_eq(idle_tracker_end_late(end - 1), 0);
+    ck_assert_uint_eq(idle_tracker_end_late(end), 1);
+    ck_assert_uint_eq(idle_tracker_end_late(end), 0); /* counted once */
     for (int i = 0; i < COUNT; i++) {
         ck_assert_int_eq(is_open(pairs[i][1]), i != LATE);
-        visit_free(visits[i]);
+        idle_entry_free(visits[i]);
         (void)close(pairs[i][0]);
         (void)close(pairs[i][1]);
     }
@@ -47,22 +47,22 @@ START_TEST(a_full_door_sends_away_who_has_waited_longest)
 {
     enum { SERVED, OLD, NEW, ELSEWHERE, COUNT };
     static const char door;
-    struct visit *visits[COUNT];
+    struct idle_entry *visits[COUNT];
     int pairs[COUNT][2];
 
     for (int i = 0; i < COUNT; i++) {
         ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, pairs[i]), 0);
-        visits[i] =
-            visit_new(i == ELSEWHERE ? NULL : &door, pairs[i][0], i == ELSEWHERE ? 1 : NOW + i);
+        visits[i] = idle_entry_new(i == ELSEWHERE ? NULL : &door, pairs[i][0],
+                                   i == ELSEWHERE ? 1 : NOW + i);
     }
-    visit_served(visits[SERVED]);
-    ck_assert(visits_make_room(&door));
+    idle_entry_served(visits[SERVED]);
+    ck_assert(idle_tracker_make_room(&door));
     for (int i = 0; i < COUNT; i++)
         ck_assert_int_eq(is_open(pairs[i][1]), i != OLD);
-    ck_assert(visits_make_room(&door));
-    ck_assert(!visits_make_room(&door));
+    ck_assert(idle_tracker_make_room(&door));
+    ck_assert(!idle_tracker_make_room(&door));
     for (int i = 0; i < COUNT; i++) {
-        visit_free(visits[i]);
+        idle_entry_free(visits[i]);
         (void)close(pairs[i][0]);
         (void)close(pairs[i][1]);
     }

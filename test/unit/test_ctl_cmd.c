@@ -11,6 +11,8 @@
 #include "ctl/client/client.h"
 #include "ctl/show/output.h"
 #include "test/lib/ctl_fake.h"
+#include "ctl/commands.h"
+#include "ctl/ops/filter.h"
 
 #define WEB FAKE_WEB
 #define API FAKE_API
@@ -21,6 +23,7 @@
 
 START_TEST(the_table_is_in_order)
 {
+    commands_register();
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
         ck_assert_msg(cmd->run != NULL && cmd->summary[0] != '\0', "%s", cmd->name);
         ck_assert_msg(cmd->summary[strlen(cmd->summary) - 1] != '.', "%s: no full stop", cmd->name);

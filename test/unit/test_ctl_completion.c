@@ -7,6 +7,7 @@
 #include "ctl/cli/cli.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
+#include "ctl/commands.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
 
@@ -18,6 +19,7 @@ START_TEST(completion_knows_every_command)
         struct result r = RUN(NULL, "completion", shells[i]);
 
         ck_assert_int_eq(r.status, 0);
+        commands_register();
         for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
             const char *word = strrchr(cmd->name, ' ');
 

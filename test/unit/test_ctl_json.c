@@ -14,6 +14,10 @@
 #include "ctl/show/output.h"
 #include "ctl/spec/spec.h"
 #include "test/lib/spec_text.h"
+#include "ctl/ops/names.h"
+#include "ctl/ops/task.h"
+#include "ctl/show/pretty.h"
+#include "ctl/cli/cli.h"
 
 static struct arena arena;
 

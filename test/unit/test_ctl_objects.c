@@ -5,6 +5,9 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "ctl/ops/task.h"
+#include "ctl/cli/cli.h"
+
 enum { COUNT = 200000 };
 
 START_TEST(each_task_finds_its_service_and_spec)
@@ -33,7 +36,8 @@ START_TEST(each_task_finds_its_service_and_spec)
         *t = (Skep__Task){ .service_id = list.items[i]->service->id };
         const Skep__Service *s = objects_service(&list, t->service_id);
 
-        found += s == list.items[i]->service && revisions_find(&c, &known, t, s) == &spec;
+        found +=
+            s == list.items[i]->service && revisions_find(ctl_context(&c), &known, t, s) == &spec;
     }
     ck_assert_uint_eq(found, COUNT);
     ck_assert_ptr_null(objects_service(&list, "other"));

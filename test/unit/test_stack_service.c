@@ -13,6 +13,8 @@
 #include "ctl/stack/compose.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
+#include "ctl/commands.h"
+#include "ctl/cli/cli.h"
 
 #define DATA "test/data/stack/"
 
@@ -41,6 +43,7 @@ struct rig {
 static void rig_init(struct rig *r)
 {
     *r = (struct rig){ .ctl = { .out = stdout, .err = stderr } };
+    commands_register();
     r->ctl.globals = flags_new(cmd_global_flags(), NULL);
     r->files = (struct compose){ .arena = &r->ctl.arena,
                                  .dir = "/here",

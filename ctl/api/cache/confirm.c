@@ -112,7 +112,7 @@ static void keep(struct changes *to, const Skep__Changes *from)
         to->kinds[i] = from->kinds[i];
 }
 
-static void ask(struct confirm *f, struct ctl *c)
+static void ask(struct confirm *f, struct context *c)
 {
     const Skep__Changes *found = NULL;
     struct err e = { 0 };
@@ -136,7 +136,7 @@ static void ask(struct confirm *f, struct ctl *c)
     (void)pthread_cond_broadcast(&f->answered);
 }
 
-int confirm_changes(struct confirm *f, struct ctl *c, const void *asker, struct changes *ret,
+int confirm_changes(struct confirm *f, struct context *c, const void *asker, struct changes *ret,
                     struct err *e)
 {
     uint64_t mine;

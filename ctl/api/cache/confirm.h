@@ -35,7 +35,7 @@ struct confirm *confirm_new(void);
 void confirm_free(struct confirm *f);
 /* Gets the store's versions from a query sent after this call began. asker identifies the request's
  * connection. Returns -ERR_UNSUPPORTED when the managers are too old. */
-int confirm_changes(struct confirm *f, struct ctl *c, const void *asker, struct changes *ret,
+int confirm_changes(struct confirm *f, struct context *c, const void *asker, struct changes *ret,
                     struct err *e) MUST_CHECK;
 /* Returns the number of requests that wait for the next query. */
 size_t confirm_waiting(struct confirm *f);

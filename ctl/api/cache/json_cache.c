@@ -14,15 +14,15 @@ struct text {
     char *data;
 };
 
-struct texts {
+struct json_cache {
     pthread_mutex_t lock;
     struct map by_id;
     size_t bytes;
 };
 
-struct texts *texts_new(void)
+struct json_cache *json_cache_new(void)
 {
-    struct texts *t = xcalloc(1, sizeof(*t));
+    struct json_cache *t = xcalloc(1, sizeof(*t));
 
     (void)pthread_mutex_init(&t->lock, NULL);
     return t;
@@ -35,7 +35,7 @@ static void text_free(struct text *x)
     free(x);
 }
 
-static void forget_all(struct texts *t)
+static void forget_all(struct json_cache *t)
 {
     struct text *x;
     size_t at = 0;
@@ -47,7 +47,7 @@ static void forget_all(struct texts *t)
     t->bytes = 0;
 }
 
-void texts_free(struct texts *t)
+void json_cache_free(struct json_cache *t)
 {
     forget_all(t);
     (void)pthread_mutex_destroy(&t->lock);
@@ -59,7 +59,7 @@ static bool has_id(const void *value, const void *key)
     return strcmp(((const struct text *)value)->id, key) == 0;
 }
 
-bool texts_get(struct texts *t, const char *id, uint64_t version, struct buf *ret)
+bool json_cache_get(struct json_cache *t, const char *id, uint64_t version, struct buf *ret)
 {
     const struct text *x;
     bool found;
@@ -71,13 +71,14 @@ bool texts_get(struct texts *t, const char *id, uint64_t version, struct buf *re
     return found;
 }
 
-void texts_put(struct texts *t, const char *id, uint64_t version, const char *text, size_t size)
+void json_cache_put(struct json_cache *t, const char *id, uint64_t version, const char *text,
+                    size_t size)
 {
     uint64_t hash = hash_str(id, 0);
     struct text *x;
 
     (void)pthread_mutex_lock(&t->lock);
-    if (t->bytes + size > TEXTS_BYTES_MAX)
+    if (t->bytes + size > JSON_CACHE_BYTES_MAX)
         forget_all(t);
     x = map_find(&t->by_id, hash, has_id, id);
     if (x == NULL) {

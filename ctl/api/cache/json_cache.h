@@ -10,15 +10,16 @@
 
 #include "common/buf.h"
 
-enum { TEXTS_BYTES_MAX = 32 << 20 }; /* the cache is emptied at this size */
+enum { JSON_CACHE_BYTES_MAX = 32 << 20 }; /* the cache is emptied at this size */
 
-struct texts;
+struct json_cache;
 
-struct texts *texts_new(void);
-void texts_free(struct texts *t);
+struct json_cache *json_cache_new(void);
+void json_cache_free(struct json_cache *t);
 /* Appends the cached text of this id and version to ret. Returns false on a miss, or when ret is
  * full. */
-bool texts_get(struct texts *t, const char *id, uint64_t version, struct buf *ret);
-void texts_put(struct texts *t, const char *id, uint64_t version, const char *text, size_t size);
+bool json_cache_get(struct json_cache *t, const char *id, uint64_t version, struct buf *ret);
+void json_cache_put(struct json_cache *t, const char *id, uint64_t version, const char *text,
+                    size_t size);
 
 #endif

@@ -27,7 +27,7 @@ struct build {
     struct build *next;
 };
 
-struct kept {
+struct response_cache {
     struct confirm *confirm;
     pthread_mutex_t lock;
     pthread_cond_t built;
@@ -37,9 +37,9 @@ struct kept {
     struct changes newest; /* what the last request saw; not the highest, as a restore goes back */
 };
 
-struct kept *kept_new(void)
+struct response_cache *response_cache_new(void)
 {
-    struct kept *k = xcalloc(1, sizeof(*k));
+    struct response_cache *k = xcalloc(1, sizeof(*k));
 
     (void)pthread_mutex_init(&k->lock, NULL);
     (void)pthread_cond_init(&k->built, NULL);
@@ -54,7 +54,7 @@ static void page_free(struct page *p)
     free(p);
 }
 
-static void forget_all(struct kept *k)
+static void forget_all(struct response_cache *k)
 {
     struct page *p;
     size_t at = 0;
@@ -66,7 +66,7 @@ static void forget_all(struct kept *k)
     k->bytes = 0;
 }
 
-void kept_free(struct kept *k)
+void response_cache_free(struct response_cache *k)
 {
     forget_all(k);
     confirm_free(k->confirm);
@@ -75,12 +75,12 @@ void kept_free(struct kept *k)
     free(k);
 }
 
-void kept_forget_asker(struct kept *k, const void *asker)
+void response_cache_forget_asker(struct response_cache *k, const void *asker)
 {
     confirm_forget(k->confirm, asker);
 }
 
-size_t kept_waiting(struct kept *k)
+size_t response_cache_waiting(struct response_cache *k)
 {
     size_t count = 0;
 
@@ -114,7 +114,8 @@ static bool serve(const struct page *p, const struct changes *now, struct api_an
 
     a->status = 200;
     a->list.size_max = API_LIST_BYTES_MAX;
-    if (text->size > KEPT_COPY_BYTES_MAX || buf_append(&a->list, text->data, text->size - 1) < 0) {
+    if (text->size > RESPONSE_CACHE_COPY_BYTES_MAX ||
+        buf_append(&a->list, text->data, text->size - 1) < 0) {
         a->shared = p->shared;
         a->shared->refs++;
     }
@@ -127,14 +128,14 @@ static size_t page_bytes(const struct page *p)
 }
 
 /* Stores a copy of a page in the cache. Needs the lock. */
-static void put(struct kept *k, const struct page *from)
+static void put(struct response_cache *k, const struct page *from)
 {
     struct page *new = xmemdup(from, sizeof(*from)), *old;
     uint64_t hash = hash_str(from->key, 0);
 
     new->key = xstrdup(from->key);
     new->shared->refs++;
-    if (k->bytes + page_bytes(new) > KEPT_BYTES_MAX)
+    if (k->bytes + page_bytes(new) > RESPONSE_CACHE_BYTES_MAX)
         forget_all(k);
     old = map_find(&k->by_key, hash, has_key, new->key);
     if (old != NULL) {
@@ -156,7 +157,8 @@ static void build_leave(struct build *b)
 }
 
 /* Answers from the cache, or with what another thread is building. Needs the lock. */
-static bool find(struct kept *k, const char *key, const struct changes *now, struct api_answer *a)
+static bool find(struct response_cache *k, const char *key, const struct changes *now,
+                 struct api_answer *a)
 {
     bool found = serve(map_find(&k->by_key, hash_str(key, 0), has_key, key), now, a);
 
@@ -178,7 +180,8 @@ static bool find(struct kept *k, const char *key, const struct changes *now, str
 }
 
 /* Begins an answer that is new enough for all requests that have arrived. Needs the lock. */
-static struct build *build_begin(struct kept *k, const char *key, const struct changes *now)
+static struct build *build_begin(struct response_cache *k, const char *key,
+                                 const struct changes *now)
 {
     const struct changes *base = k->newest.version > now->version ? &k->newest : now;
     struct build *b = xcalloc(1, sizeof(*b));
@@ -196,7 +199,7 @@ static struct api_shared *share(struct api_answer *a)
 
     s->refs = 1;
     buf_init(&s->text, API_LIST_BYTES_MAX);
-    if (a->list.size > KEPT_COPY_BYTES_MAX) {
+    if (a->list.size > RESPONSE_CACHE_COPY_BYTES_MAX) {
         s->text = a->list;
         a->list = (struct buf){ 0 };
         a->shared = s;
@@ -209,10 +212,10 @@ static struct api_shared *share(struct api_answer *a)
     return s;
 }
 
-static void build_end(struct kept *k, struct build *b)
+static void build_end(struct response_cache *k, struct build *b)
 {
     (void)pthread_mutex_lock(&k->lock);
-    if (b->page.shared != NULL && b->page.shared->text.size < KEPT_BYTES_MAX / 4)
+    if (b->page.shared != NULL && b->page.shared->text.size < RESPONSE_CACHE_BYTES_MAX / 4)
         put(k, &b->page);
     LL_DELETE(k->builds, b);
     b->done = true;
@@ -234,9 +237,10 @@ static int write_json(struct api_answer *a)
     return buf_append_str(&a->list, text);
 }
 
-int kept_answer(struct api_request *r, struct api_answer *a, api_handler *handler, struct err *e)
+int response_cache_answer(struct api_request *r, struct api_answer *a, api_handler *handler,
+                          struct err *e)
 {
-    const char *key = arena_printf(&r->c->arena, "%u%s", r->version, r->tail);
+    const char *key = arena_printf(r->c->arena, "%u%s", r->version, r->tail);
     struct changes now;
     int rc = confirm_changes(r->kept->confirm, r->c, r->asker, &now, e);
 

@@ -8,21 +8,22 @@
 #include "ctl/api/cache/confirm.h"
 
 enum {
-    KEPT_BYTES_MAX = 32 << 20,      /* the cache is emptied at this size */
-    KEPT_COPY_BYTES_MAX = 64 << 10, /* longer answers are lent (api_answer.shared), not copied */
+    RESPONSE_CACHE_BYTES_MAX = 32 << 20, /* the cache is emptied at this size */
+    RESPONSE_CACHE_COPY_BYTES_MAX =
+        64 << 10, /* longer answers are lent (api_answer.shared), not copied */
 };
 
-struct kept;
+struct response_cache;
 
-struct kept *kept_new(void);
-void kept_free(struct kept *k);
+struct response_cache *response_cache_new(void);
+void response_cache_free(struct response_cache *k);
 /* Answers r from the cache, or else calls handler. Caches the handler's answer if it was made from
  * the store alone. */
-int kept_answer(struct api_request *r, struct api_answer *a, api_handler *handler,
-                struct err *e) MUST_CHECK;
+int response_cache_answer(struct api_request *r, struct api_answer *a, api_handler *handler,
+                          struct err *e) MUST_CHECK;
 /* Returns the number of requests that wait for another one's answer. */
-size_t kept_waiting(struct kept *k);
+size_t response_cache_waiting(struct response_cache *k);
 /* Forgets a connection that has closed. */
-void kept_forget_asker(struct kept *k, const void *asker);
+void response_cache_forget_asker(struct response_cache *k, const void *asker);
 
 #endif

@@ -6,6 +6,7 @@
 #include "common/task_name.h"
 #include "ctl/api/engine/host_overlays.h"
 #include "ctl/json/json.h"
+#include "ctl/ops/network.h"
 
 #define GATE_FOLDER "/.skep/"
 #define LABEL_SERVICE "com.docker.swarm.service.id"
@@ -59,7 +60,7 @@ static json_t *endpoint_json(const char *network_id, const Skep__Task *t)
     return o;
 }
 
-static const char *name_of(struct ctl *c, const json_t *asked, const char *network_id)
+static const char *name_of(struct context *c, const json_t *asked, const char *network_id)
 {
     const json_t *item;
     Skep__Network *n = NULL;
@@ -68,7 +69,7 @@ static const char *name_of(struct ctl *c, const json_t *asked, const char *netwo
     json_array_foreach((json_t *)asked, i, item)
     {
         if (strcmp(text_of(item, "id"), network_id) == 0)
-            return arena_strdup(&c->arena, text_of(item, "name"));
+            return arena_strdup(c->arena, text_of(item, "name"));
     }
     return network_get(c, network_id, &n, NULL) == 0 ? n->spec->annotations->name : network_id;
 }
@@ -83,7 +84,7 @@ static void add_network(json_t *all, const char *name, json_t *endpoint, const c
 
 /* Lists the networks that a container has or, while it does not run, has asked for. names: of all
  * networks, as in struct known; NULL: the managers are asked for each. */
-static json_t *attached_json(struct ctl *c, const char *label, const char *container_id,
+static json_t *attached_json(struct context *c, const char *label, const char *container_id,
                              const Skep__Task *t, const json_t *names)
 {
     json_t *to = json_loads(label, 0, NULL), *all = json_object(), *item;
@@ -155,18 +156,18 @@ static void list_ports(json_t *container, const char *label)
 }
 
 /* Sets "NetworkSettings.Ports": {"80/tcp": [{"HostIp": …, "HostPort": …}]}. */
-static void inspect_ports(struct ctl *c, json_t *container, const char *label)
+static void inspect_ports(struct context *c, json_t *container, const char *label)
 {
     json_t *to = json_loads(label, 0, NULL), *all = json_object(), *port;
     size_t i;
 
     json_array_foreach((json_t *)ports_of(to), i, port)
     {
-        const char *key = arena_printf(&c->arena, "%d/%s",
+        const char *key = arena_printf(c->arena, "%d/%s",
                                        (int)json_integer_value(json_object_get(port, "target")),
                                        text_of(port, "protocol"));
         const char *published = arena_printf(
-            &c->arena, "%d", (int)json_integer_value(json_object_get(port, "published")));
+            c->arena, "%d", (int)json_integer_value(json_object_get(port, "published")));
 
         if (json_object_get(all, key) == NULL)
             (void)json_object_set_new(all, key, json_array());
@@ -241,7 +242,7 @@ static void ask_agent(struct api_request *r, struct known *k)
 
 /* Asks for the tasks of the services that the containers belong to; standalone containers have the
  * service "". Leaves k empty when the managers do not answer: the list is of use all the same. */
-static void ask_managers(struct ctl *c, const json_t *list, struct known *k)
+static void ask_managers(struct context *c, const json_t *list, struct known *k)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     struct objects networks = { 0 };
@@ -249,7 +250,7 @@ static void ask_managers(struct ctl *c, const json_t *list, struct known *k)
     size_t i;
 
     f.attached = true;
-    f.service_ids = arena_array(&c->arena, json_array_size(list) + 1, sizeof(char *));
+    f.service_ids = arena_array(c->arena, json_array_size(list) + 1, sizeof(char *));
     json_array_foreach((json_t *)list, i, container)
     {
         const char *id = text_of(json_object_get(container, "Labels"), LABEL_SERVICE);
@@ -265,7 +266,7 @@ static void ask_managers(struct ctl *c, const json_t *list, struct known *k)
     index_known(k, &networks);
 }
 
-static void show_listed(struct ctl *c, json_t *o, const struct known *k)
+static void show_listed(struct context *c, json_t *o, const struct known *k)
 {
     const json_t *labels = json_object_get(o, "Labels");
     const char *to = text_of(labels, LABEL_ATTACHED_TO);

@@ -5,12 +5,13 @@
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
 #include "ctl/client/engine.h"
+#include "ctl/api/engine/handlers.h"
 
 #define ONLY_ONE_NETWORK "Container cannot be connected to network endpoints"
 
 static int connect_all(struct api_request *r, const char *id, json_t *endpoints, struct err *e)
 {
-    struct arena *a = &r->c->arena;
+    struct arena *a = r->c->arena;
     const char *network;
     json_t *endpoint;
 
@@ -39,7 +40,7 @@ static int create_in_steps(struct api_request *r, json_t *body, json_t **ret, st
     const char *first = json_text(json_object_get(body, "HostConfig"), "NetworkMode");
 
     if (json_object_get(others, first) == NULL)
-        first = arena_strdup(&r->c->arena, json_object_iter_key(json_object_iter(others)));
+        first = arena_strdup(r->c->arena, json_object_iter_key(json_object_iter(others)));
     (void)json_object_set_new(config, "EndpointsConfig",
                               json_pack("{sO}", first, json_object_get(others, first)));
     (void)json_object_del(others, first);
@@ -51,8 +52,7 @@ static int create_in_steps(struct api_request *r, json_t *body, json_t **ret, st
         rc = connect_all(r, id, others, e);
     if (rc < 0 && id[0] != '\0') {
         const struct subrequest q = { .method = "DELETE",
-                                      .path =
-                                          arena_printf(&r->c->arena, "/containers/%s?v=1", id) };
+                                      .path = arena_printf(r->c->arena, "/containers/%s?v=1", id) };
         struct err why = { 0 };
 
         if (subrequest_send(r, &q, NULL, &why) < 0)

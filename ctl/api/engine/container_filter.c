@@ -60,7 +60,7 @@ static bool add(struct arena *a, struct container_filter *f, const char *filter)
 
 int container_filter_parse(const struct api_request *r, struct container_filter *ret, struct err *e)
 {
-    struct arena *a = &r->c->arena;
+    struct arena *a = r->c->arena;
     struct strings all = { 0 };
     int rc = api_filters(r, NULL, &all, NULL, e);
 

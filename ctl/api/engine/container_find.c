@@ -6,17 +6,18 @@
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
 #include "ctl/client/engine.h"
+#include "ctl/api/engine/handlers.h"
 
 /* Returns the path with "{container}" in place of the name, which is `size` bytes long. */
 static const char *path_of_container(struct api_request *r, const char *name, size_t size)
 {
-    return arena_printf(&r->c->arena, "%.*s{container}%s", (int)(name - r->tail), r->tail,
+    return arena_printf(r->c->arena, "%.*s{container}%s", (int)(name - r->tail), r->tail,
                         name + size);
 }
 
 static const char *inspect_path(struct api_request *r, const char *name)
 {
-    return arena_printf(&r->c->arena, "/containers/%s/json", engine_quote(&r->c->arena, name));
+    return arena_printf(r->c->arena, "/containers/%s/json", engine_quote(r->c->arena, name));
 }
 
 /* Tells whether ref has the form of a task's name or id, or of a container id. Other names go to

@@ -4,6 +4,7 @@
 
 #include "ctl/api/engine/attached.h"
 #include "ctl/api/engine/engine.h"
+#include "ctl/api/engine/handlers.h"
 
 #define GATE "/.skep/gate"
 #define GATE_ARGUMENT "/.skep/task"

@@ -7,6 +7,7 @@
 #include "ctl/api/engine/container_filter.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
+#include "ctl/api/engine/handlers.h"
 
 enum { INSPECTS_MAX = 128 }; /* per second whose containers must be put in order */
 
@@ -50,7 +51,7 @@ static void refine(struct listing *l, int64_t at_ns)
             continue;
         const struct subrequest q = { .node = en->node_id,
                                       .method = "GET",
-                                      .path = arena_printf(&l->r->c->arena, "/containers/%s/json",
+                                      .path = arena_printf(l->r->c->arena, "/containers/%s/json",
                                                            json_text(en->container, "Id")),
                                       .limit_ms = ENGINE_LIMIT_MS };
         json_t *o = NULL;
@@ -116,7 +117,7 @@ static int collect(struct listing *l, const struct host_replies *hosts,
             rc = err_set(e, (enum err_code) - h->rc, "%s", h->error);
     }
     containers_show(l->r, all);
-    l->entries = arena_array(&l->r->c->arena, json_array_size(all) + 1, sizeof(*l->entries));
+    l->entries = arena_array(l->r->c->arena, json_array_size(all) + 1, sizeof(*l->entries));
     json_decref(all);
     for (const struct host_reply *h = hosts->items; h < hosts->items + hosts->count; h++) {
         json_array_foreach(h->json, i, container)
@@ -145,7 +146,7 @@ static const char *path_for_engines(struct api_request *r, const struct containe
 
     if (!f->any)
         return r->tail;
-    return arena_printf(&r->c->arena, "%s&all=%d",
+    return arena_printf(r->c->arena, "%s&all=%d",
                         subrequest_path(r, "/containers/json", &f->for_engines, omit),
                         limit > 0 || api_param_true(r, "all"));
 }

@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "ctl/api/http/hangup.h"
 #include "ctl/api/http/limits.h"
+#include "ctl/api/engine/handlers.h"
 
 /* ---- where to ---- */
 
@@ -25,11 +26,11 @@ int engine_start(struct api_request *r, const struct exchange_request *q, struct
                  struct err *e)
 {
     struct exchange_header *headers =
-        arena_array(&r->c->arena, q->header_count + 1, sizeof(*headers));
+        arena_array(r->c->arena, q->header_count + 1, sizeof(*headers));
     struct exchange_request versioned = *q;
 
     headers[0] = (struct exchange_header){ EXCHANGE_VERSION_HEADER,
-                                           arena_printf(&r->c->arena, "1.%" PRIu32, r->version) };
+                                           arena_printf(r->c->arena, "1.%" PRIu32, r->version) };
     versioned.headers = headers;
     versioned.header_count = 1;
     for (size_t i = 0; i < q->header_count; i++) {
@@ -224,7 +225,7 @@ int api_exec(struct api_request *r, struct api_answer *a, struct err *e)
     if (r->node != NULL || strlen(id) <= ENGINE_EXEC_ID_CHARS)
         return api_engine(r, a, e);
     return engine_open_for(r, id + ENGINE_EXEC_ID_CHARS, NULL,
-                           arena_printf(&r->c->arena, "/exec/%.*s%s", ENGINE_EXEC_ID_CHARS, id,
+                           arena_printf(r->c->arena, "/exec/%.*s%s", ENGINE_EXEC_ID_CHARS, id,
                                         rest + strcspn(rest, "/?")),
                            e);
 }

@@ -26,7 +26,7 @@ struct host {
 };
 
 struct host_events {
-    struct ctl *c;
+    struct context *c;
     uint32_t version; /* the client's API version */
     void (*heard)(void *ctx);
     void *ctx;
@@ -60,10 +60,10 @@ static char *only_containers(const char *filters)
     return text;
 }
 
-static int open_stream(struct host_events *h, struct host *host, struct ctl *c,
+static int open_stream(struct host_events *h, struct host *host, struct context *c,
                        struct exchange **ret, struct err *e)
 {
-    struct arena *a = &c->arena;
+    struct arena *a = c->arena;
     const char *since = h->since;
     struct exchange_request q = { .node = host->id, .method = "GET" };
 
@@ -109,7 +109,7 @@ static void close_stream(struct host *host)
 }
 
 /* Opens a host's event stream. host_events_follow() retries a host that is unreachable. */
-static int start(struct host_events *h, struct host *host, struct ctl *c, struct err *e)
+static int start(struct host_events *h, struct host *host, struct context *c, struct err *e)
 {
     const struct exchange_answer *head = NULL;
     struct exchange *x = NULL;
@@ -140,7 +140,7 @@ static int start(struct host_events *h, struct host *host, struct ctl *c, struct
     return 0;
 }
 
-static void start_again(struct host_events *h, struct host *host, struct ctl *c)
+static void start_again(struct host_events *h, struct host *host, struct context *c)
 {
     struct err e = { 0 };
 
@@ -157,12 +157,13 @@ static void start_again(struct host_events *h, struct host *host, struct ctl *c)
 void host_events_follow(struct host_events *h)
 {
     int64_t now_ns = clock_wall_ns();
-    struct ctl c = *h->c; /* uses a temporary arena: a client may stay for days */
+    struct arena arena = { 0 };
+    struct context c = *h->c; /* uses a temporary arena: a client may stay for days */
     struct objects nodes = { 0 };
 
     if (now_ns - h->looked_ns < HOST_EVENTS_LOOK_S * TEXT_NS_PER_S)
         return;
-    c.arena = (struct arena){ 0 };
+    c.arena = &arena;
     if (object_list(&c, SKEP__KIND__KIND_NODE, NULL, &nodes, NULL) < 0)
         nodes.count = 0;
     for (size_t i = 0; i < nodes.count; i++) {
@@ -173,7 +174,7 @@ void host_events_follow(struct host_events *h)
             continue;
         start_again(h, host != NULL ? host : add(h, n->id, node_name(n), false), &c);
     }
-    arena_deinit(&c.arena);
+    arena_deinit(c.arena);
     h->looked_ns = now_ns;
 }
 

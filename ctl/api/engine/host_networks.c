@@ -6,6 +6,7 @@
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
 #include "ctl/client/engine.h"
+#include "ctl/ops/network.h"
 
 /* Tells whether a network is host-local: an engine in a Docker Swarm lists that swarm's too. */
 static bool is_local(const json_t *network)
@@ -25,7 +26,7 @@ static int ask(struct api_request *r, const char *method, const char *path, json
 static int ask_for(struct api_request *r, const char *name, json_t **ret)
 {
     const char *path =
-        arena_printf(&r->c->arena, "/networks/%s?scope=local", engine_quote(&r->c->arena, name));
+        arena_printf(r->c->arena, "/networks/%s?scope=local", engine_quote(r->c->arena, name));
     json_t *found = NULL;
 
     if (strchr(name, '/') != NULL || ask(r, "GET", path, &found, NULL) < 0 || !is_local(found)) {

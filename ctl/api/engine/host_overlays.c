@@ -7,11 +7,12 @@
 #include "ctl/api/engine/engine.h"
 #include "ctl/json/json.h"
 #include "proto/dispatcher.pb-c.h"
+#include "ctl/api/engine/handlers.h"
 
 static Skep__NetworksResponse *ask_agent(struct api_request *r)
 {
     const struct exchange_request q = { .method = "GET", .path = EXCHANGE_OVERLAYS_PATH };
-    ProtobufCAllocator allocator = message_arena_allocator(&r->c->arena);
+    ProtobufCAllocator allocator = message_arena_allocator(r->c->arena);
     CLEANUP_BUF struct buf b = BUF_INIT(ENGINE_LIST_BYTES_MAX);
     const struct exchange_answer *head = NULL;
     struct exchange *x = NULL;
@@ -69,7 +70,7 @@ static Skep__Task *task_of(struct arena *a, const Skep__NetworkEndpoint *endpoin
 void host_overlays_get(struct api_request *r, struct objects *ret_networks,
                        struct objects *ret_tasks)
 {
-    struct arena *a = &r->c->arena;
+    struct arena *a = r->c->arena;
     const Skep__NetworksResponse *m = ask_agent(r);
     size_t count = m != NULL ? m->n_records : 0;
 

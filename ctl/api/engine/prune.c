@@ -4,6 +4,7 @@
 
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
+#include "ctl/api/engine/handlers.h"
 
 /* From this API version on, a prune spares named volumes unless it has the filter all=true. */
 enum { API_SPARES_NAMED = 42, ANONYMOUS_NAME_CHARS = 64 };
@@ -92,7 +93,7 @@ static int prune_anonymous(struct api_request *r, const struct strings *labels,
         rc = subrequest_send(
             r,
             &(struct subrequest){ .method = "DELETE",
-                                  .path = arena_printf(&r->c->arena, "/volumes/%s", name) },
+                                  .path = arena_printf(r->c->arena, "/volumes/%s", name) },
             NULL, e);
         if (rc == 0) {
             (void)json_array_append_new(deleted, json_string(name));
@@ -148,7 +149,7 @@ int api_volumes_prune(struct api_request *r, struct api_answer *a, struct err *e
     if (!all && !spares)
         return prune_anonymous(r, &filters, a, e);
     if (all && spares)
-        strings_add(&r->c->arena, &filters, "all=true");
+        strings_add(r->c->arena, &filters, "all=true");
     r->version = MAX(r->version, (uint32_t)API_SPARES_NAMED); /* the filter alone decides */
     r->tail = subrequest_path(r, "/volumes/prune", &filters, NULL);
     return engine_pass(r, a, e);

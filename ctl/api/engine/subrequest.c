@@ -104,7 +104,7 @@ static int list_hosts(struct api_request *r, struct host_replies *ret, struct er
 
     if (rc < 0)
         return rc;
-    *ret = (struct host_replies){ .items = arena_array(&r->c->arena, nodes.count + 1,
+    *ret = (struct host_replies){ .items = arena_array(r->c->arena, nodes.count + 1,
                                                        sizeof(*ret->items)) };
     if (r->of_host) /* the local engine answers without managerd too */
         ret->items[ret->count++] = (struct host_reply){
@@ -123,7 +123,7 @@ static int list_hosts(struct api_request *r, struct host_replies *ret, struct er
 static void note_result(struct api_request *r, struct host_reply *h, int rc, const struct err *e)
 {
     h->rc = rc;
-    h->error = rc < 0 ? arena_strdup(&r->c->arena, err_message(e, rc)) : "";
+    h->error = rc < 0 ? arena_strdup(r->c->arena, err_message(e, rc)) : "";
 }
 
 int subrequest_send_all(struct api_request *r, const struct subrequest *q, struct host_replies *ret,
@@ -133,7 +133,7 @@ int subrequest_send_all(struct api_request *r, const struct subrequest *q, struc
 
     if (rc < 0)
         return rc;
-    struct exchange **open = arena_array(&r->c->arena, ret->count + 1, sizeof(*open));
+    struct exchange **open = arena_array(r->c->arena, ret->count + 1, sizeof(*open));
 
     for (size_t i = 0; i < ret->count; i++) {
         struct err why = { 0 };
@@ -159,7 +159,7 @@ void host_replies_deinit(struct host_replies *replies)
 const char *subrequest_path(struct api_request *r, const char *path, const struct strings *filters,
                             const char *const omit[])
 {
-    struct arena *a = &r->c->arena;
+    struct arena *a = r->c->arena;
     json_t *all = json_object();
 
     for (size_t i = 0; i < filters->count; i++) {

@@ -131,3 +131,10 @@ void api_answer_deinit(struct api_answer *a)
         a->stream->free(a->stream);
     a->stream = NULL;
 }
+
+void api_request_deinit(struct api_request *r)
+{
+    if (r->exchange != NULL)
+        exchange_free(r->exchange);
+    r->exchange = NULL;
+}

@@ -2,7 +2,7 @@
  * the whole cluster. Handlers talk to managers through ctl/client/client.h as every command does,
  * and know nothing of the HTTP transport: server.c has that (libmicrohttpd, a thread per
  * connection), and tests call api_answer_request() as server.c does. A request's data lives in the
- * arena of its struct ctl.
+ * arena of its struct context.
  *
  * Paths, bodies, filters, statuses and error texts are those of dockerd (API 1.24 to 1.51). */
 #ifndef SKEP_CTL_API_HTTP_API_H
@@ -16,7 +16,6 @@
 
 #include "common/buf.h"
 #include "common/err.h"
-#include "ctl/cli/cli.h"
 #include "ctl/client/exchange.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
@@ -36,7 +35,7 @@ struct api_param {
 
 /* A parsed HTTP request. */
 struct api_request {
-    struct ctl *c;
+    struct context *c;
     const char *method;
     uint32_t version;     /* minor API version; API_VERSION_MAX when the path names none */
     struct strings path;  /* decoded segments after the version */
@@ -47,12 +46,12 @@ struct api_request {
     const char *registry_auth; /* X-Registry-Auth header; "" when absent */
     const void *body;
     size_t body_size;
-    bool read_only;           /* arrived on a read-only socket */
-    bool host_only;           /* arrived on a socket that shows only this host's containers */
-    struct texts *texts;      /* cache of serialized services, or NULL */
-    struct kept *kept;        /* cache of answers, or NULL */
-    const void *asker;        /* identifies the client's connection */
-    const char *agent_socket; /* the local agent's socket, used on workers; or NULL */
+    bool read_only;              /* arrived on a read-only socket */
+    bool host_only;              /* arrived on a socket that shows only this host's containers */
+    struct json_cache *texts;    /* cache of serialized services, or NULL */
+    struct response_cache *kept; /* cache of answers, or NULL */
+    const void *asker;           /* identifies the client's connection */
+    const char *agent_socket;    /* the local agent's socket, used on workers; or NULL */
 
     /* For requests that an engine answers (engine.h): */
     const char *node; /* the node of a path like /node/w3/containers/json, or NULL */
@@ -123,18 +122,6 @@ int api_body(const struct api_request *r, json_t **ret, struct err *e) MUST_CHEC
 int api_param_version(const struct api_request *r, const char *what, uint64_t *ret,
                       struct err *e) MUST_CHECK;
 
-/* routes.c: tells whether api_begin_request() needs a manager connection, which it does when the
- * body may be streamed to an engine. */
-bool api_asks_first(struct api_request *r);
-/* Routes a request once its headers have arrived. Returns true when the body is to be streamed to
- * an engine with api_send_body(), or when a already holds the answer; false when the caller must
- * collect the body first. */
-bool api_begin_request(struct api_request *r, struct api_answer *a);
-/* Sends a piece of the body to the engine. Returns false when sending more is useless; the answer
- * then says why. */
-bool api_send_body(struct api_request *r, const void *data, size_t size);
-/* Answers r once its body is complete. Always fills a, also on errors. */
-void api_answer_request(struct api_request *r, struct api_answer *a);
 /* Free what the request and the answer still own. */
 void api_request_deinit(struct api_request *r);
 void api_answer_deinit(struct api_answer *a);
@@ -159,40 +146,11 @@ void api_answer_header(struct api_answer *a, const char *name, const char *value
 /* Handles a route's requests. Returns 0 with a filled in, or -ERR_* with e set. */
 typedef int api_handler(struct api_request *r, struct api_answer *a, struct err *e);
 
-/* filters.c: the flags of a request's struct ctl, from which ctl's own functions read filters. */
-extern const struct flag api_request_flags[];
 /* Parses the parameter `filters`, {"k":{"v":true}} or {"k":["v"]}, into a list of "k=v". Filters
  * whose key is in `own` (NULL-terminated; may be NULL) go to *ret_own instead. */
 int api_filters(const struct api_request *r, const char *const own[], struct strings *ret,
                 struct strings *ret_own, struct err *e) MUST_CHECK;
-/* Sets each filter as a --filter flag of r->c, where ctl's own filter functions read it. */
-int api_filters_as_flags(struct api_request *r, const struct strings *filters,
-                         struct err *e) MUST_CHECK;
 
-/* The handlers, one file per kind of object. */
-api_handler api_ping, api_options, api_version, api_info;
 api_handler api_metrics; /* limits.c */
-api_handler api_services, api_service;
-api_handler api_tasks, api_task;
-api_handler api_nodes, api_node;
-api_handler api_networks, api_network;
-api_handler api_files, api_file; /* secrets and configs */
-api_handler api_logs, api_events;
-api_handler api_containers, api_container_create;
-api_handler api_volumes_prune;
-/* These handlers only open r->exchange. */
-api_handler api_engine, api_container, api_commit, api_exec;
-/* These handlers build the answer after the body has been sent to the engine. */
-api_handler api_exec_created;
-api_handler api_container_inspected, api_containers_listed, api_images_shown;
-api_handler api_host_network_shown, api_host_networks_listed;
-api_handler api_swarm, api_swarm_key, api_swarm_update;
-api_handler api_swarm_init, api_swarm_join, api_swarm_leave, api_swarm_unlock;
-api_handler api_service_create, api_service_update, api_service_remove;
-api_handler api_node_update, api_node_remove;
-api_handler api_network_create, api_network_remove, api_network_connect, api_networks_prune;
-api_handler api_file_create, api_file_update, api_file_remove;
-/* Tells whether the path is about secrets or configs. */
-Skep__Kind api_file_kind(const struct api_request *r);
 
 #endif

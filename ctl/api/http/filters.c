@@ -1,12 +1,7 @@
-/* Translates the query parameter `filters` into ctl's --filter flags. */
+/* Translates the query parameter `filters` into a list of "key=value". */
 #include "ctl/api/http/api.h"
 
 #include <string.h>
-
-const struct flag api_request_flags[] = {
-    { "filter", 0, FLAG_LIST, NULL, NULL, "", NULL, true },
-    { 0 },
-};
 
 static bool is_own(const char *const own[], const char *key)
 {
@@ -21,7 +16,7 @@ static bool is_own(const char *const own[], const char *key)
 static int add_values(const struct api_request *r, const char *key, json_t *values,
                       struct strings *to)
 {
-    struct arena *a = &r->c->arena;
+    struct arena *a = r->c->arena;
     const char *value;
     json_t *item;
     size_t i;
@@ -61,15 +56,4 @@ int api_filters(const struct api_request *r, const char *const own[], struct str
     }
     json_decref(filters);
     return rc < 0 ? err_set(e, ERR_INVALID, "invalid filter") : 0;
-}
-
-int api_filters_as_flags(struct api_request *r, const struct strings *filters, struct err *e)
-{
-    for (size_t i = 0; i < filters->count; i++) {
-        int rc = flags_set(r->c->flags, "filter", filters->items[i], e);
-
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
 }

@@ -7,28 +7,28 @@
 #include "common/mem.h"
 #include "common/text.h"
 
-struct visit {
-    struct visit *prev, *next;
+struct idle_entry {
+    struct idle_entry *prev, *next;
     const void *door;
     int fd;
     int64_t since_ns; /* when the wait for a request began; 0: a request is being served */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct visit *visits; /* the lock protects the list and its entries */
+static struct idle_entry *visits; /* the lock protects the list and its entries */
 
-struct visit *visit_new(const void *door, int fd, int64_t now_ns)
+struct idle_entry *idle_entry_new(const void *door, int fd, int64_t now_ns)
 {
-    struct visit *v = xcalloc(1, sizeof(*v));
+    struct idle_entry *v = xcalloc(1, sizeof(*v));
 
-    *v = (struct visit){ .door = door, .fd = fd, .since_ns = now_ns };
+    *v = (struct idle_entry){ .door = door, .fd = fd, .since_ns = now_ns };
     (void)pthread_mutex_lock(&lock);
     DL_APPEND(visits, v);
     (void)pthread_mutex_unlock(&lock);
     return v;
 }
 
-void visit_free(struct visit *v)
+void idle_entry_free(struct idle_entry *v)
 {
     (void)pthread_mutex_lock(&lock);
     DL_DELETE(visits, v);
@@ -36,12 +36,12 @@ void visit_free(struct visit *v)
     free(v);
 }
 
-void visit_served(struct visit *v)
+void idle_entry_served(struct idle_entry *v)
 {
-    visit_waits(v, 0);
+    idle_entry_waits(v, 0);
 }
 
-void visit_waits(struct visit *v, int64_t now_ns)
+void idle_entry_waits(struct idle_entry *v, int64_t now_ns)
 {
     (void)pthread_mutex_lock(&lock);
     v->since_ns = now_ns;
@@ -49,15 +49,15 @@ void visit_waits(struct visit *v, int64_t now_ns)
 }
 
 /* Under the lock. */
-static void end(struct visit *v)
+static void end(struct idle_entry *v)
 {
     (void)shutdown(v->fd, SHUT_RDWR); /* the connection's thread cleans up */
     v->since_ns = 0;
 }
 
-bool visits_make_room(const void *door)
+bool idle_tracker_make_room(const void *door)
 {
-    struct visit *v, *longest = NULL;
+    struct idle_entry *v, *longest = NULL;
 
     (void)pthread_mutex_lock(&lock);
     DL_FOREACH(visits, v)
@@ -72,9 +72,9 @@ bool visits_make_room(const void *door)
     return longest != NULL;
 }
 
-size_t visits_end_late(int64_t now_ns)
+size_t idle_tracker_end_late(int64_t now_ns)
 {
-    struct visit *v;
+    struct idle_entry *v;
     size_t count = 0;
 
     (void)pthread_mutex_lock(&lock);

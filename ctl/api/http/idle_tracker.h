@@ -10,22 +10,22 @@
 
 enum { VISITS_REQUEST_S_MAX = 60 }; /* to receive a request for a manager, with its body */
 
-struct visit;
+struct idle_entry;
 
 /* Registers a connection that the listener `door` accepted. fd must stay open until
- * visit_free(). */
-struct visit *visit_new(const void *door, int fd, int64_t now_ns);
-void visit_free(struct visit *v);
+ * idle_entry_free(). */
+struct idle_entry *idle_entry_new(const void *door, int fd, int64_t now_ns);
+void idle_entry_free(struct idle_entry *v);
 /* Stops the connection's timer: its request is complete, or goes to an engine, which may be
  * slow. */
-void visit_served(struct visit *v);
+void idle_entry_served(struct idle_entry *v);
 /* Restarts the connection's timer after an answer: the next request may begin. */
-void visit_waits(struct visit *v, int64_t now_ns);
+void idle_entry_waits(struct idle_entry *v, int64_t now_ns);
 /* Closes the connection of a full listener that has waited longest for a request, so that slow or
  * idle clients lock nobody out. Returns false when all connections are being served. */
-bool visits_make_room(const void *door);
+bool idle_tracker_make_room(const void *door);
 /* Closes the connections that have waited VISITS_REQUEST_S_MAX for a request. Returns their
  * number. */
-size_t visits_end_late(int64_t now_ns);
+size_t idle_tracker_end_late(int64_t now_ns);
 
 #endif

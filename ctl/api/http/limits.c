@@ -31,7 +31,7 @@ int api_metrics(struct api_request *r, struct api_answer *a, struct err *e)
     (void)e;
     for (size_t i = 0; i < LIMITS; i++)
         text =
-            arena_printf(&r->c->arena, "%sskep_api_limit_reached_total{limit=\"%s\"} %" PRIu64 "\n",
+            arena_printf(r->c->arena, "%sskep_api_limit_reached_total{limit=\"%s\"} %" PRIu64 "\n",
                          text, names[i], atomic_load(&counts[i]));
     a->status = 200;
     a->text = text;

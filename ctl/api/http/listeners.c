@@ -126,9 +126,9 @@ static int listen_tcp(const char *host_port, int *ret, struct err *e)
     return rc;
 }
 
-static int open_named(struct door *d, const char *name, bool read_only, struct err *e)
+static int open_named(struct listener *d, const char *name, bool read_only, struct err *e)
 {
-    *d = (struct door){ .fd = -1, .read_only = read_only };
+    *d = (struct listener){ .fd = -1, .read_only = read_only };
     (void)snprintf(d->name, sizeof(d->name), "%s", name);
     if (strncmp(name, "unix://", 7) == 0)
         return listen_unix(name + 7, &d->fd, e);
@@ -141,25 +141,25 @@ static int open_named(struct door *d, const char *name, bool read_only, struct e
 
 /* Opens a socket, and before it the one for per-host agents if it is a socket for tasks: an agent
  * that finds the one must find the other too. */
-static int open_with_host(struct door *doors, size_t *count, const char *name, bool read_only,
-                          struct err *e)
+static int open_with_host(struct listener *listeners, size_t *count, const char *name,
+                          bool read_only, struct err *e)
 {
     const char *file = strncmp(name, "unix://", 7) == 0 ? strrchr(name, '/') : "";
     int rc = 0;
 
-    if (*count + 2 > DOORS_MAX)
-        return err_set(e, ERR_TOO_BIG, "more than %d addresses to listen at", DOORS_MAX - 1);
+    if (*count + 2 > LISTENERS_MAX)
+        return err_set(e, ERR_TOO_BIG, "more than %d addresses to listen at", LISTENERS_MAX - 1);
     for (size_t i = 0; i < ARRAY_LEN(task_sockets); i++) {
         if (strcmp(file, task_sockets[i].cluster) != 0)
             continue;
         CLEANUP_FREE char *host =
             xasprintf("%.*s%s", (int)(file - name), name, task_sockets[i].host);
 
-        rc = open_named(&doors[*count], host, read_only, e);
+        rc = open_named(&listeners[*count], host, read_only, e);
         *count += rc == 0;
     }
     if (rc == 0)
-        rc = open_named(&doors[*count], name, read_only, e);
+        rc = open_named(&listeners[*count], name, read_only, e);
     *count += rc == 0;
     return rc;
 }
@@ -168,20 +168,21 @@ static int open_with_host(struct door *doors, size_t *count, const char *name, b
 
 /* Takes the sockets that systemd passes. A socket is read-only when its name (FileDescriptorName=)
  * ends with "-read-only". */
-static int take_given(struct door *ret, size_t *ret_count, struct err *e)
+static int take_given(struct listener *ret, size_t *ret_count, struct err *e)
 {
     char **names = NULL;
     int count = sd_listen_fds_with_names(1, &names);
 
     if (count < 0)
         return err_errno(e, -count, "sockets from systemd");
-    if (count > DOORS_MAX)
-        return err_set(e, ERR_TOO_BIG, "systemd gives %d sockets, more than %d", count, DOORS_MAX);
+    if (count > LISTENERS_MAX)
+        return err_set(e, ERR_TOO_BIG, "systemd gives %d sockets, more than %d", count,
+                       LISTENERS_MAX);
     for (int i = 0; i < count; i++) {
-        struct door *d = &ret[i];
+        struct listener *d = &ret[i];
         size_t size = strlen(names[i]);
 
-        *d = (struct door){ .fd = SD_LISTEN_FDS_START + i };
+        *d = (struct listener){ .fd = SD_LISTEN_FDS_START + i };
         (void)snprintf(d->name, sizeof(d->name), "systemd:%s", names[i]);
         d->tls = sd_is_socket(d->fd, AF_UNIX, SOCK_STREAM, 1) <= 0;
         d->read_only = size > 10 && strcmp(names[i] + size - 10, "-read-only") == 0;
@@ -192,15 +193,15 @@ static int take_given(struct door *ret, size_t *ret_count, struct err *e)
     return 0;
 }
 
-int doors_open(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e)
+int listeners_open(const struct strings addresses[2], struct listener *ret, size_t *ret_count,
+                   struct err *e)
 {
-    static const char *const options[] = { "listen", "listen-read-only" };
     size_t count = 0;
     int rc = 0;
 
-    for (size_t k = 0; k < ARRAY_LEN(options); k++) {
-        for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, options[k]); i++)
-            rc = open_with_host(ret, &count, flags_list_at(c->flags, options[k], i), k == 1, e);
+    for (size_t k = 0; k < 2; k++) {
+        for (size_t i = 0; rc == 0 && i < addresses[k].count; i++)
+            rc = open_with_host(ret, &count, addresses[k].items[i], k == 1, e);
     }
     if (rc == 0 && count == 0)
         rc = take_given(ret, &count, e);
@@ -217,7 +218,7 @@ int doors_open(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e
     return rc;
 }
 
-void door_turn_away(const struct door *d)
+void listener_turn_away(const struct listener *d)
 {
     struct pollfd p = { .fd = d->fd, .events = POLLIN };
 
@@ -228,10 +229,10 @@ void door_turn_away(const struct door *d)
     }
 }
 
-void doors_close(struct door *doors, size_t count)
+void listeners_close(struct listener *listeners, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (strncmp(doors[i].name, "unix://", 7) == 0)
-            (void)unlink(doors[i].name + 7);
+        if (strncmp(listeners[i].name, "unix://", 7) == 0)
+            (void)unlink(listeners[i].name + 7);
     }
 }

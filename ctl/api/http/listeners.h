@@ -1,4 +1,4 @@
-/* Opens the listening sockets ("doors") of `ctl api`: passed by systemd, or named by --listen. Used
+/* Opens the listening sockets of `ctl api`: passed by systemd, or named by --listen. Used
  * by one thread, at startup. */
 #ifndef SKEP_CTL_API_HTTP_LISTENERS_H
 #define SKEP_CTL_API_HTTP_LISTENERS_H
@@ -6,25 +6,26 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "ctl/cli/cli.h"
+#include "ctl/parse/parse.h"
 
-enum { DOORS_MAX = 32, DOOR_NAME_BYTES = 288 };
+enum { LISTENERS_MAX = 32, LISTENER_NAME_BYTES = 288 };
 
-struct door {
+struct listener {
     int fd; /* listening socket */
     bool tls;
     bool read_only;
-    bool host_only;             /* shows only this host's containers */
-    char name[DOOR_NAME_BYTES]; /* "unix:///run/skep/docker.sock" */
+    bool host_only;                 /* shows only this host's containers */
+    char name[LISTENER_NAME_BYTES]; /* "unix:///run/skep/docker.sock" */
 };
 
-/* Opens the sockets that the options name, or else takes systemd's. ret must have room for
- * DOORS_MAX entries. */
-int doors_open(struct ctl *c, struct door *ret, size_t *ret_count, struct err *e) MUST_CHECK;
+/* Opens the sockets at the addresses (the second list is read-only), or else takes systemd's. ret
+ * must have room for LISTENERS_MAX entries. */
+int listeners_open(const struct strings addresses[2], struct listener *ret, size_t *ret_count,
+                   struct err *e) MUST_CHECK;
 /* Closes the connections that wait at a socket which nobody serves yet, so that their clients get
  * an error in place of a long wait. */
-void door_turn_away(const struct door *d);
-/* Removes the sockets that doors_open() made. */
-void doors_close(struct door *doors, size_t count);
+void listener_turn_away(const struct listener *d);
+/* Removes the sockets that listeners_open() made. */
+void listeners_close(struct listener *listeners, size_t count);
 
 #endif

@@ -80,7 +80,7 @@ static int parse_path(struct api_request *r, const char *path, size_t size, stru
         const char *slash = memchr(path, '/', (size_t)(end - path));
         size_t length = (size_t)((slash != NULL ? slash : end) - path);
         char *segment = NULL;
-        int rc = decode(&r->c->arena, path, length, false, &segment, e);
+        int rc = decode(r->c->arena, path, length, false, &segment, e);
 
         if (rc < 0)
             return rc;
@@ -89,7 +89,7 @@ static int parse_path(struct api_request *r, const char *path, size_t size, stru
         if (r->path.count == API_SEGMENTS_MAX)
             return err_set(e, ERR_INVALID, "invalid path: more than %d parts", API_SEGMENTS_MAX);
         if (segment[0] != '\0')
-            strings_add(&r->c->arena, &r->path, segment);
+            strings_add(r->c->arena, &r->path, segment);
         path += length + 1;
     }
     return 0;
@@ -97,16 +97,16 @@ static int parse_path(struct api_request *r, const char *path, size_t size, stru
 
 static int parse_params(struct api_request *r, const char *text, struct err *e)
 {
-    r->params = arena_array(&r->c->arena, API_PARAMS_MAX, sizeof(*r->params));
+    r->params = arena_array(r->c->arena, API_PARAMS_MAX, sizeof(*r->params));
     while (text[0] != '\0') {
         size_t size = strcspn(text, "&");
         const char *equals = memchr(text, '=', size);
         size_t name_size = equals != NULL ? (size_t)(equals - text) : size;
         char *name = NULL, *value = NULL;
-        int rc = decode(&r->c->arena, text, name_size, true, &name, e);
+        int rc = decode(r->c->arena, text, name_size, true, &name, e);
 
         if (rc == 0 && equals != NULL)
-            rc = decode(&r->c->arena, equals + 1, size - name_size - 1, true, &value, e);
+            rc = decode(r->c->arena, equals + 1, size - name_size - 1, true, &value, e);
         if (rc < 0)
             return rc;
         if (r->param_count == API_PARAMS_MAX)
@@ -129,7 +129,7 @@ static int take_node(struct api_request *r, const char **uri, struct err *e)
     if (strncmp(*uri, "/node/", strlen("/node/")) != 0)
         return 0;
     size = strcspn(name, "/?#");
-    rc = decode(&r->c->arena, name, size, false, &node, e);
+    rc = decode(r->c->arena, name, size, false, &node, e);
     if (rc == 0 && (node[0] == '\0' || name[size] != '/'))
         return err_set(e, ERR_INVALID, "invalid path: write /node/NAME/ and what is asked of it");
     r->node = node;
@@ -165,7 +165,7 @@ int api_request_parse(struct api_request *r, const char *uri, struct err *e)
         return err_set(e, ERR_INVALID, "invalid path: write \"#\" as %%23");
     params = uri[path_size] == '?' ? uri + path_size + 1 : "";
     slash = memchr(uri + 1, '/', path_size - 1);
-    r->tail = arena_strdup(&r->c->arena, uri);
+    r->tail = arena_strdup(r->c->arena, uri);
     if (slash != NULL && parse_version(uri + 1, (size_t)(slash - uri) - 1, &minor)) {
         rc = check_version(minor, e);
         r->tail += slash - uri;

@@ -56,7 +56,7 @@ bool users_allowed(struct users *u, const char *name, int64_t issued_ns)
 
 /* Waits for the next change of the cluster object. With *since 0, only fetches the current
  * version. */
-static int watch(struct ctl *c, uint64_t *since, struct err *e)
+static int watch(struct context *c, uint64_t *since, struct err *e)
 {
     Skep__Kind kind = SKEP__KIND__KIND_CLUSTER;
     Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
@@ -73,13 +73,13 @@ static int watch(struct ctl *c, uint64_t *since, struct err *e)
     body.kinds = &kind;
     body.n_kinds = 1;
     body.wait_ms = r.wait_ms;
-    rc = client_call(c->client, &r, &c->arena, &m, e);
+    rc = client_call(c->client, &r, c->arena, &m, e);
     if (rc == 0)
         *since = ((const Skep__WatchResponse *)m)->version;
     return rc;
 }
 
-static void follow(struct users *u, struct ctl *c)
+static void follow(struct users *u, struct context *c)
 {
     Skep__Cluster *cluster;
     struct err e = { 0 };
@@ -89,7 +89,7 @@ static void follow(struct users *u, struct ctl *c)
         take(u, cluster);
         if (u->changed(u->ctx, c, cluster, &e) < 0)
             break;
-        arena_reset(&c->arena);
+        arena_reset(c->arena);
     }
     log_debug("api.users", "error=\"%s\" next=\"asked again\"", e.message);
 }
@@ -99,19 +99,20 @@ static void *run(void *ctx)
     struct users *u = ctx;
 
     for (;;) {
-        struct ctl c = { .client = client_open(&u->options, NULL) };
+        struct arena arena = { 0 };
+        struct context c = { .arena = &arena, .client = client_open(&u->options, NULL) };
 
         if (c.client != NULL)
             follow(u, &c);
         client_close(c.client);
-        arena_deinit(&c.arena);
+        arena_deinit(c.arena);
         (void)usleep(USERS_RETRY_MS * 1000);
     }
     return NULL;
 }
 
-struct users *users_new(struct ctl *c, const struct client_options *o, users_changed_fn *changed,
-                        void *ctx, struct err *e)
+struct users *users_new(struct context *c, const struct client_options *o,
+                        users_changed_fn *changed, void *ctx, struct err *e)
 {
     struct users *u = xcalloc(1, sizeof(*u));
     Skep__Cluster *cluster = NULL;

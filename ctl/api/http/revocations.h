@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "ctl/client/client.h"
-#include "ctl/cli/cli.h"
+#include "ctl/client/context.h"
 
 enum {
     USERS_WAIT_MS = 30000, /* longest wait for a change in one call */
@@ -18,12 +18,13 @@ struct users;
 
 /* Receives the cluster object after each change, with the thread's own c. After an error it is
  * called again soon. */
-typedef int users_changed_fn(void *ctx, struct ctl *c, const Skep__Cluster *cluster, struct err *e);
+typedef int users_changed_fn(void *ctx, struct context *c, const Skep__Cluster *cluster,
+                             struct err *e);
 
 /* Reads the revocations with c's client, then follows them in a thread with its own client until
  * the process ends. That thread calls changed(). Returns NULL with e set on failure. */
-struct users *users_new(struct ctl *c, const struct client_options *o, users_changed_fn *changed,
-                        void *ctx, struct err *e);
+struct users *users_new(struct context *c, const struct client_options *o,
+                        users_changed_fn *changed, void *ctx, struct err *e);
 /* Tells whether the certificate with this name and issue time is not revoked. Thread safe. */
 bool users_allowed(struct users *u, const char *name, int64_t issued_ns);
 

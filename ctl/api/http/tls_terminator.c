@@ -19,14 +19,14 @@
 
 enum { HOST_NAME_BYTES_MAX = 256, ACCEPT_PAUSE_US = 100000 };
 
-struct front {
+struct tls_terminator {
     int fd;
     void (*take)(void *ctx, int fd, bool read_only);
     void *ctx;
     struct users *users;
-    struct flags *flags;  /* of `ctl api` */
-    pthread_mutex_t lock; /* protects links and both roots */
-    struct link *links;
+    const struct strings *names; /* of --tls-name */
+    pthread_mutex_t lock;        /* protects connections and both roots */
+    struct tls_connection *connections;
     /* Digests of the root CA that tls trusts, and of the cluster's newest one. Nobody is served
      * while they differ: a rotation ends users' certificates when it begins. */
     char root[TOKEN_DIGEST_CHARS + 1], newest_root[TOKEN_DIGEST_CHARS + 1];
@@ -38,13 +38,14 @@ struct front {
 
 /* ---- our certificate ---- */
 
-static void add_name(struct ctl *c, struct strings *names, const char *name)
+static void add_name(struct context *c, struct strings *names, const char *name)
 {
     if (name[0] != '\0' && names->count < X509_GUEST_NAMES_MAX && !strings_has(names, name))
-        strings_add(&c->arena, names, name);
+        strings_add(c->arena, names, name);
 }
 
-static int names_of_host(const struct front *f, struct ctl *c, struct strings *names, struct err *e)
+static int names_of_host(const struct tls_terminator *f, struct context *c, struct strings *names,
+                         struct err *e)
 {
     char host[HOST_NAME_BYTES_MAX] = "";
     Skep__InfoResponse *info = NULL;
@@ -53,8 +54,8 @@ static int names_of_host(const struct front *f, struct ctl *c, struct strings *n
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < flags_list_count(f->flags, "tls-name"); i++)
-        add_name(c, names, flags_list_at(f->flags, "tls-name", i));
+    for (size_t i = 0; i < f->names->count; i++)
+        add_name(c, names, f->names->items[i]);
     (void)gethostname(host, sizeof(host) - 1);
     add_name(c, names, host);
     add_name(c, names, info->hostname);
@@ -63,7 +64,7 @@ static int names_of_host(const struct front *f, struct ctl *c, struct strings *n
         int brackets = info->address[0] == '[';
 
         add_name(c, names,
-                 arena_printf(&c->arena, "%.*s", (int)(colon - info->address) - 2 * brackets,
+                 arena_printf(c->arena, "%.*s", (int)(colon - info->address) - 2 * brackets,
                               info->address + brackets));
     }
     add_name(c, names, "localhost");
@@ -80,8 +81,8 @@ static const Skep__RootCa *newest_root(const Skep__Cluster *cluster)
                                          : &none;
 }
 
-static int use(struct front *f, const struct guest_certificate *g, const Skep__RootCa *root,
-               struct err *e)
+static int install_certificate(struct tls_terminator *f, const struct issued_certificate *g,
+                               const Skep__RootCa *root, struct err *e)
 {
     CLEANUP_FREE char *root_pem =
         xasprintf("%.*s", (int)root->certificate_pem.len, (const char *)root->certificate_pem.data);
@@ -106,27 +107,28 @@ static int use(struct front *f, const struct guest_certificate *g, const Skep__R
     return 0;
 }
 
-static int certify(struct front *f, struct ctl *c, struct err *e)
+static int certify(struct tls_terminator *f, struct context *c, struct err *e)
 {
-    struct guest_certificate g;
+    struct issued_certificate g;
     struct strings names = { 0 };
     Skep__Cluster *cluster = NULL;
     int rc = names_of_host(f, c, &names, e);
-    struct guest_options o = { .server_names = names.items, .server_name_count = names.count };
+    struct certificate_options o = { .server_names = names.items,
+                                     .server_name_count = names.count };
 
-    guest_certificate_init(&g);
+    issued_certificate_init(&g);
     if (rc == 0)
-        rc = guest_certificate_get(c, &o, &g, e);
+        rc = issued_certificate_get(c, &o, &g, e);
     if (rc == 0)
         rc = cluster_get(c, &cluster, e);
     if (rc == 0)
-        rc = use(f, &g, newest_root(cluster), e);
-    guest_certificate_deinit(&g);
+        rc = install_certificate(f, &g, newest_root(cluster), e);
+    issued_certificate_deinit(&g);
     return rc;
 }
 
 /* Replaces the certificate when half of its time is over, or it is not of this root (NULL: any). */
-static int renew(struct front *f, struct ctl *c, const char *root, struct err *e)
+static int renew(struct tls_terminator *f, struct context *c, const char *root, struct err *e)
 {
     (void)pthread_mutex_lock(&f->renewal);
     bool due = clock_wall_ns() >= f->renew_at_ns || (root != NULL && strcmp(root, f->root) != 0);
@@ -138,7 +140,7 @@ static int renew(struct front *f, struct ctl *c, const char *root, struct err *e
     return rc;
 }
 
-void front_renew(struct front *f, struct ctl *c)
+void tls_terminator_renew(struct tls_terminator *f, struct context *c)
 {
     struct err e = { 0 };
 
@@ -147,32 +149,32 @@ void front_renew(struct front *f, struct ctl *c)
 
 /* ---- a connection ---- */
 
-struct link {
-    struct front *front;
+struct tls_connection {
+    struct tls_terminator *terminator;
     int outer, inner;                  /* sockets to the client and to the HTTP server */
     struct tls_user peer;              /* valid after the handshake */
-    char root[TOKEN_DIGEST_CHARS + 1]; /* the front's, when the handshake began */
-    struct link *prev, *next;
+    char root[TOKEN_DIGEST_CHARS + 1]; /* the terminator's, when the handshake began */
+    struct tls_connection *prev, *next;
 };
 
-/* Needs the front's lock. */
-static bool is_allowed(const struct link *l)
+/* Needs the terminator's lock. */
+static bool is_allowed(const struct tls_connection *l)
 {
-    return strcmp(l->root, l->front->newest_root) == 0 &&
-           users_allowed(l->front->users, l->peer.name, l->peer.issued_ns);
+    return strcmp(l->root, l->terminator->newest_root) == 0 &&
+           users_allowed(l->terminator->users, l->peer.name, l->peer.issued_ns);
 }
 
 /* Shuts down the connections whose certificates were revoked or are of a former root; their threads
  * clean up. Then follows the new root, if there is one. */
-static int on_cluster(void *ctx, struct ctl *c, const Skep__Cluster *cluster, struct err *e)
+static int on_cluster(void *ctx, struct context *c, const Skep__Cluster *cluster, struct err *e)
 {
     const char *root = newest_root(cluster)->digest;
-    struct front *f = ctx;
-    struct link *l;
+    struct tls_terminator *f = ctx;
+    struct tls_connection *l;
 
     (void)pthread_mutex_lock(&f->lock);
     (void)snprintf(f->newest_root, sizeof(f->newest_root), "%s", root);
-    DL_FOREACH(f->links, l)
+    DL_FOREACH(f->connections, l)
     {
         if (is_allowed(l))
             continue;
@@ -186,72 +188,73 @@ static int on_cluster(void *ctx, struct ctl *c, const Skep__Cluster *cluster, st
 
 /* Registers a connection, then checks its certificate. In this order no revocation is missed: a
  * later revocation cuts the connection, and an earlier one is found here. */
-static bool enter(struct link *l)
+static bool register_connection(struct tls_connection *l)
 {
-    struct front *f = l->front;
+    struct tls_terminator *f = l->terminator;
 
     (void)pthread_mutex_lock(&f->lock);
-    DL_APPEND(f->links, l);
+    DL_APPEND(f->connections, l);
     bool allowed = is_allowed(l);
 
     (void)pthread_mutex_unlock(&f->lock);
     return allowed;
 }
 
-static void leave(struct link *l)
+static void unregister_connection(struct tls_connection *l)
 {
-    (void)pthread_mutex_lock(&l->front->lock);
-    DL_DELETE(l->front->links, l);
-    (void)pthread_mutex_unlock(&l->front->lock);
+    (void)pthread_mutex_lock(&l->terminator->lock);
+    DL_DELETE(l->terminator->connections, l);
+    (void)pthread_mutex_unlock(&l->terminator->lock);
 }
 
 static void *serve(void *ctx)
 {
-    struct link *l = ctx;
-    struct tls_conn *tls = tls_socket_accept(l->front->tls, l->outer, FRONT_HANDSHAKE_MS_MAX);
+    struct tls_connection *l = ctx;
+    struct tls_conn *tls =
+        tls_socket_accept(l->terminator->tls, l->outer, TLS_TERMINATOR_HANDSHAKE_MS_MAX);
     int pair[2];
 
     if (tls != NULL && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0) {
         l->inner = pair[0];
         l->peer = tls_conn_user(tls);
-        if (enter(l)) {
-            l->front->take(l->front->ctx, pair[1], l->peer.read_only);
+        if (register_connection(l)) {
+            l->terminator->take(l->terminator->ctx, pair[1], l->peer.read_only);
             tls_socket_relay(tls, l->outer, l->inner);
         } else {
             (void)close(pair[1]);
             tls_socket_refuse(tls, l->outer);
         }
-        leave(l);
+        unregister_connection(l);
         (void)close(l->inner);
     }
     tls_conn_free(tls);
     (void)close(l->outer);
-    atomic_fetch_sub(&l->front->count, 1);
+    atomic_fetch_sub(&l->terminator->count, 1);
     free(l);
     return NULL;
 }
 
 static void *listen_on(void *ctx)
 {
-    struct front *f = ctx;
+    struct tls_terminator *f = ctx;
 
     for (;;) {
         int fd = accept4(f->fd, NULL, NULL, SOCK_CLOEXEC);
-        struct link *l;
+        struct tls_connection *l;
         pthread_t thread;
 
         if (fd < 0) {
             (void)usleep(ACCEPT_PAUSE_US); /* most likely out of file descriptors */
             continue;
         }
-        if (atomic_fetch_add(&f->count, 1) >= FRONT_CONNECTIONS_MAX) {
+        if (atomic_fetch_add(&f->count, 1) >= TLS_TERMINATOR_CONNECTIONS_MAX) {
             limit_reached(LIMIT_TLS_CONNECTIONS);
             atomic_fetch_sub(&f->count, 1);
             (void)close(fd);
             continue;
         }
         l = xcalloc(1, sizeof(*l));
-        *l = (struct link){ .front = f, .outer = fd, .inner = -1 };
+        *l = (struct tls_connection){ .terminator = f, .outer = fd, .inner = -1 };
         (void)pthread_mutex_lock(&f->lock);
         memcpy(l->root, f->root, sizeof(l->root));
         (void)pthread_mutex_unlock(&f->lock);
@@ -266,9 +269,10 @@ static void *listen_on(void *ctx)
     return NULL;
 }
 
-struct front *front_new(struct ctl *c, const struct front_options *o, struct err *e)
+struct tls_terminator *tls_terminator_new(struct context *c, const struct tls_terminator_options *o,
+                                          struct err *e)
 {
-    struct front *f = xcalloc(1, sizeof(*f));
+    struct tls_terminator *f = xcalloc(1, sizeof(*f));
     pthread_t thread;
     int rc;
 
@@ -277,7 +281,7 @@ struct front *front_new(struct ctl *c, const struct front_options *o, struct err
     f->ctx = o->ctx;
     (void)pthread_mutex_init(&f->lock, NULL);
     (void)pthread_mutex_init(&f->renewal, NULL);
-    f->flags = c->flags;
+    f->names = o->names;
     rc = certify(f, c, e);
     if (rc == 0) {
         memcpy(f->newest_root, f->root, sizeof(f->root));

@@ -8,29 +8,31 @@
 #include <stdbool.h>
 
 #include "ctl/client/client.h"
-#include "ctl/cli/cli.h"
+#include "ctl/client/context.h"
 
 enum {
-    FRONT_CONNECTIONS_MAX = 512, /* more are closed at once */
-    FRONT_HANDSHAKE_MS_MAX = 5000,
+    TLS_TERMINATOR_CONNECTIONS_MAX = 512, /* more are closed at once */
+    TLS_TERMINATOR_HANDSHAKE_MS_MAX = 5000,
 };
 
-struct front;
+struct tls_terminator;
 
-struct front_options {
+struct tls_terminator_options {
     int fd; /* listening socket */
     /* Receives a plain socket, which it then owns, and whether the client may only read. */
     void (*take)(void *ctx, int fd, bool read_only);
     void *ctx;
+    const struct strings *names;           /* more names for the certificate; must stay valid */
     const struct client_options *managers; /* used to follow certificate revocations */
 };
 
-/* Starts the TLS front, which serves until the process ends. Gets a certificate for the host's
+/* Starts the TLS terminator, which serves until the process ends. Gets a certificate for the host's
  * name, the manager's address and the names of --tls-name. c's client is used only here and in
- * front_renew(). Returns NULL with e set on failure. */
-struct front *front_new(struct ctl *c, const struct front_options *o, struct err *e);
+ * tls_terminator_renew(). Returns NULL with e set on failure. */
+struct tls_terminator *tls_terminator_new(struct context *c, const struct tls_terminator_options *o,
+                                          struct err *e);
 /* Renews the certificate when half of its lifetime is over or the cluster has a new root CA. Call
  * this periodically. */
-void front_renew(struct front *f, struct ctl *c);
+void tls_terminator_renew(struct tls_terminator *f, struct context *c);
 
 #endif

@@ -4,19 +4,19 @@
 
 #include "common/assert.h"
 
-void warnings_catch(struct warnings *w, struct ctl *c)
+void warnings_catch(struct warnings *w, struct context *c)
 {
-    *w = (struct warnings){ .before = c->err };
-    c->err = open_memstream(&w->text, &w->size);
-    ASSERT(c->err != NULL);
+    *w = (struct warnings){ .before = c->warnings };
+    c->warnings = open_memstream(&w->text, &w->size);
+    ASSERT(c->warnings != NULL);
 }
 
-json_t *warnings_end(struct warnings *w, struct ctl *c)
+json_t *warnings_end(struct warnings *w, struct context *c)
 {
     json_t *list = json_array();
 
-    (void)fclose(c->err);
-    c->err = w->before;
+    (void)fclose(c->warnings);
+    c->warnings = w->before;
     for (const char *line = w->text; line[0] != '\0';) {
         size_t size = strcspn(line, "\n");
         size_t skip = strncmp(line, "WARNING: ", 9) == 0 ? 9 : 0;

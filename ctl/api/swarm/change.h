@@ -11,9 +11,9 @@ struct warnings {
     char *text;
     size_t size;
 };
-void warnings_catch(struct warnings *w, struct ctl *c);
+void warnings_catch(struct warnings *w, struct context *c);
 /* Returns the warnings as a JSON array, or JSON null when there are none. The caller owns it. */
-json_t *warnings_end(struct warnings *w, struct ctl *c);
+json_t *warnings_end(struct warnings *w, struct context *c);
 
 /* Checks the version `read` at which a client read the object. Later status changes are accepted; a
  * later change of the spec gives -ERR_CONFLICT. *ret is the version for the manager to compare. */

@@ -4,8 +4,9 @@
 
 #include "ctl/api/swarm/change.h"
 #include "ctl/parse/base64.h"
-#include "ctl/client/file_object.h"
+#include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
+#include "ctl/api/swarm/handlers.h"
 
 Skep__Kind api_file_kind(const struct api_request *r)
 {
@@ -39,9 +40,9 @@ static int read_file(struct api_request *r, struct file_object *f, struct err *e
     if (rc < 0)
         return rc;
     *f = (struct file_object){ .kind = api_file_kind(r) };
-    rc = json_read_annotations(&r->c->arena, body, &f->annotations, e);
+    rc = json_read_annotations(r->c->arena, body, &f->annotations, e);
     if (rc == 0)
-        rc = read_data(&r->c->arena, body, f, e);
+        rc = read_data(r->c->arena, body, f, e);
     if (rc == 0)
         rc = json_check_file_spec(body, e);
     json_decref(body);

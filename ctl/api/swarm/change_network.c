@@ -9,6 +9,8 @@
 #include "ctl/api/engine/host_networks.h"
 #include "ctl/client/engine.h"
 #include "ctl/json/json.h"
+#include "ctl/api/swarm/handlers.h"
+#include "ctl/ops/network.h"
 
 enum { NETWORK_WAIT_MS = 3000, NETWORK_RETRY_MS = 50 };
 
@@ -45,7 +47,7 @@ int api_network_create(struct api_request *r, struct api_answer *a, struct err *
     if (rc < 0)
         return rc;
     skep__network_spec__init(&spec);
-    rc = json_read_network_spec(&r->c->arena, body, &spec, e);
+    rc = json_read_network_spec(r->c->arena, body, &spec, e);
     bool of_host = strcmp(spec.driver->name, "overlay") != 0 && strcmp(spec.scope, "swarm") != 0 &&
                    !spec.config_only;
     if (rc == 0 && !of_host)
@@ -59,7 +61,7 @@ int api_network_create(struct api_request *r, struct api_answer *a, struct err *
     if (of_host)
         return engine_pass(r, a, e);
     if (spec.scope[0] == '\0')
-        spec.scope = arena_strdup(&r->c->arena, "swarm");
+        spec.scope = arena_strdup(r->c->arena, "swarm");
     rc = network_send_create(r->c, &spec, &n, e);
     if (rc == 0 && n != NULL && strcmp(spec.driver->name, "overlay") == 0 && !spec.config_only)
         wait_for_subnet(r, n->id);
@@ -103,10 +105,9 @@ int api_networks_prune(struct api_request *r, struct api_answer *a, struct err *
     json_t *names = json_array();
     int rc = api_filters(r, NULL, &filters, NULL, e);
 
+    r->c->filters = filters;
     if (rc == 0)
-        rc = api_filters_as_flags(r, &filters, e);
-    if (rc == 0)
-        rc = networks_prune(r->c, &deleted, NULL, e);
+        rc = networks_prune(r->c, &deleted, NULL, NULL, e);
     for (size_t i = 0; i < deleted.count; i++)
         (void)json_array_append_new(names, json_string(deleted.items[i]));
     if (rc == 0)

@@ -3,6 +3,8 @@
 
 #include "ctl/api/swarm/change.h"
 #include "ctl/json/json.h"
+#include "ctl/api/swarm/handlers.h"
+#include "ctl/ops/node.h"
 
 static int read_spec(struct api_request *r, Skep__NodeSpec *s, struct err *e)
 {
@@ -21,7 +23,7 @@ static int read_spec(struct api_request *r, Skep__NodeSpec *s, struct err *e)
         rc = err_set(e, ERR_INVALID, "invalid Availability: \"%.40s\"",
                      availability != NULL ? availability : "");
     else
-        rc = json_read_annotations(&r->c->arena, body, &s->annotations, e);
+        rc = json_read_annotations(r->c->arena, body, &s->annotations, e);
     if (rc == 0)
         rc = json_check_node_spec(body, e);
     json_decref(body);
@@ -62,7 +64,7 @@ int api_node_update(struct api_request *r, struct api_answer *a, struct err *e)
     body.id = o->node->id;
     body.spec = &spec;
     a->status = 200;
-    return ctl_call(r->c, &call, NULL, e);
+    return context_call(r->c, &call, NULL, e);
 }
 
 int api_node_remove(struct api_request *r, struct api_answer *a, struct err *e)

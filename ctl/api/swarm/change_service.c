@@ -4,6 +4,9 @@
 #include "ctl/api/swarm/change.h"
 #include "ctl/json/form.h"
 #include "ctl/json/json.h"
+#include "ctl/api/swarm/handlers.h"
+#include "ctl/ops/network.h"
+#include "ctl/ops/service.h"
 
 /* Replaces the names of networks by ids, so that the form can record their order. The manager
  * reports a network that does not exist. */
@@ -29,11 +32,11 @@ static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
         return rc;
     json_move_networks(body);
     skep__service_spec__init(s);
-    rc = json_read_service_spec(&r->c->arena, body, s, e);
+    rc = json_read_service_spec(r->c->arena, body, s, e);
     if (rc == 0) {
         resolve_networks(r, s->task);
-        s->form = form_record(&r->c->arena, body, s);
-        s->task->container->registry_auth = arena_strdup(&r->c->arena, r->registry_auth);
+        s->form = form_record(r->c->arena, body, s);
+        s->task->container->registry_auth = arena_strdup(r->c->arena, r->registry_auth);
     }
     json_decref(body);
     return rc;

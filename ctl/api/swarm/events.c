@@ -10,6 +10,7 @@
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/host_events.h"
 #include "ctl/json/json.h"
+#include "ctl/api/swarm/handlers.h"
 
 enum {
     EVENTS_WAIT_MS = 2000, /* interval of checks that the client is still connected */
@@ -27,7 +28,7 @@ struct bell {
 
 struct events {
     struct api_stream stream;
-    struct ctl *c;
+    struct context *c;
     struct host_events *hosts;
     Skep__EventsRequest body;
     bool begun;        /* body.since holds a store version */
@@ -244,7 +245,7 @@ static void add_filter(struct events *v, char *text)
 {
     static const char *const keys[] = { "config", "event",  "label",   "network", "node",
                                         "scope",  "secret", "service", "type" };
-    struct arena *a = &v->c->arena;
+    struct arena *a = v->c->arena;
     char *equals = strchr(text, '=');
     Skep__KeyValue *pair = ARENA_NEW(a, Skep__KeyValue);
 

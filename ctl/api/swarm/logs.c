@@ -9,6 +9,8 @@
 #include "ctl/api/http/api.h"
 #include "ctl/client/log_details.h"
 #include "ctl/client/log_reader.h"
+#include "ctl/api/swarm/handlers.h"
+#include "ctl/ops/task.h"
 
 enum {
     READ_WAIT_MS = 2000, /* interval of checks that the client is still connected */

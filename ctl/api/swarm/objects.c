@@ -12,9 +12,14 @@
 #include "ctl/api/engine/attached.h"
 #include "ctl/api/engine/host_networks.h"
 #include "ctl/api/cache/json_cache.h"
-#include "ctl/client/file_object.h"
+#include "ctl/ops/file_object.h"
 #include "ctl/json/form.h"
 #include "ctl/json/json.h"
+#include "ctl/api/swarm/handlers.h"
+#include "ctl/ops/network.h"
+#include "ctl/ops/node.h"
+#include "ctl/ops/service.h"
+#include "ctl/ops/task.h"
 
 /* Reads the parameter `filters` into the flags that ctl's filter functions look at. */
 static int read_filters(struct api_request *r, const char *const own[], struct strings *ret_own,
@@ -23,7 +28,8 @@ static int read_filters(struct api_request *r, const char *const own[], struct s
     struct strings filters = { 0 };
     int rc = api_filters(r, own, &filters, ret_own, e);
 
-    return rc < 0 ? rc : api_filters_as_flags(r, &filters, e);
+    r->c->filters = filters;
+    return rc;
 }
 
 /* Rewords -ERR_NOT_FOUND as dockerd does: "service X not found". */
@@ -41,7 +47,7 @@ static int add_service_text(const struct api_request *r, struct buf *to, const S
     json_t *o;
     char *text;
 
-    if (r->texts != NULL && version != 0 && texts_get(r->texts, s->id, version, to))
+    if (r->texts != NULL && version != 0 && json_cache_get(r->texts, s->id, version, to))
         return 0;
     o = form_service_json(s, false);
     text = json_dumps(o, JSON_COMPACT);
@@ -49,7 +55,7 @@ static int add_service_text(const struct api_request *r, struct buf *to, const S
     if (text == NULL) /* the service contains invalid UTF-8 */
         text = xstrdup("{}");
     if (r->texts != NULL && version != 0)
-        texts_put(r->texts, s->id, version, text, strlen(text));
+        json_cache_put(r->texts, s->id, version, text, strlen(text));
     int rc = buf_append_str(to, text);
 
     free(text);
@@ -134,8 +140,8 @@ static int add_service(struct api_request *r, Skep__ObjectFilter *f, struct task
 
     if (rc < 0)
         return not_found(rc, "service", name, e);
-    LIST_ADD(&r->c->arena, f->n_service_ids, f->service_ids, o->service->id);
-    LIST_ADD(&r->c->arena, l->services.count, l->services.items, o);
+    LIST_ADD(r->c->arena, f->n_service_ids, f->service_ids, o->service->id);
+    LIST_ADD(r->c->arena, l->services.count, l->services.items, o);
     return 0;
 }
 
@@ -151,7 +157,7 @@ static int own_filters(struct api_request *r, const struct strings *own, Skep__O
         if (strncmp(own->items[i], "_up", 3) == 0)
             l->current_only = true;
         else if (strncmp(own->items[i], "label", 5) == 0)
-            rc = parse_label(&r->c->arena, value, &f->n_labels, &f->labels, e);
+            rc = parse_label(r->c->arena, value, &f->n_labels, &f->labels, e);
         else if (strncmp(own->items[i], "service", 7) == 0)
             rc = add_service(r, f, l, value, e);
     }
@@ -187,7 +193,7 @@ static int read_tasks(struct api_request *r, struct task_list *l, struct err *e)
         rc = tasks_filter(r->c, &f, true, e);
     if (rc == 0)
         rc = own_filters(r, &given, &f, l, e);
-    objects_index(&r->c->arena, &l->services);
+    objects_index(r->c->arena, &l->services);
     if (rc == 0)
         rc = object_list(r->c, SKEP__KIND__KIND_TASK, &f, &l->tasks, e);
     if (rc == 0 && f.n_service_ids == 0 && l->tasks.count > 0)

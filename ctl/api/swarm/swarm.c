@@ -6,6 +6,8 @@
 #include "ctl/api/swarm/change.h"
 #include "ctl/json/json.h"
 #include "ctl/model/specs.h"
+#include "ctl/api/swarm/handlers.h"
+#include "ctl/ops/cluster.h"
 
 enum { WAIT_JOIN_MS = 20000, WAIT_AGENT_MS = 3000, POLL_AGENT_MS = 50, DOCKER_SUBNET_SIZE = 24 };
 
@@ -61,12 +63,12 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
     const json_t *driver = json_member(json_member(spec, "TaskDefaults"), "LogDriver");
     Skep__ClusterSpec *s = cluster_spec_default(r->c);
     int64_t interval = (int64_t)s->snapshot_interval, old_snapshots = 0, entries = 0, rotation = 0;
-    int rc = json_read_annotations(&r->c->arena, spec, &s->annotations, e);
+    int rc = json_read_annotations(r->c->arena, spec, &s->annotations, e);
 
     if (json_array_size(json_member(json_member(spec, "CAConfig"), "ExternalCAs")) > 0)
         return err_set(e, ERR_UNSUPPORTED, "external CAs are not supported");
     if (s->annotations->name[0] == '\0')
-        s->annotations->name = arena_strdup(&r->c->arena, "default");
+        s->annotations->name = arena_strdup(r->c->arena, "default");
     if (json_is_integer(history))
         s->task_history_limit = json_integer_value(history);
     read_number(spec, "Raft", "SnapshotInterval", &interval);
@@ -84,9 +86,9 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
     if (rc == 0 && s->certificate_expiry < 3600 * TEXT_NS_PER_S)
         rc = err_set(e, ERR_INVALID, "minimum certificate expiry time is 1h0m0s");
     if (rc == 0 && json_is_object(driver)) {
-        s->log_driver = ARENA_NEW(&r->c->arena, Skep__Driver);
+        s->log_driver = ARENA_NEW(r->c->arena, Skep__Driver);
         skep__driver__init(s->log_driver);
-        rc = fields_read(&r->c->arena, driver, driver_fields, &s->log_driver->base, e);
+        rc = fields_read(r->c->arena, driver, driver_fields, &s->log_driver->base, e);
     }
     *ret = s;
     return rc < 0 ? rc : json_check_cluster_spec(spec, e);
@@ -101,11 +103,11 @@ static void read_rotation(struct api_request *r, const json_t *spec, Skep__Clust
 
     if (certificate != NULL && certificate[0] != '\0') {
         u->rotate_root_ca = true;
-        u->root_certificate_pem.data = (uint8_t *)arena_strdup(&r->c->arena, certificate);
+        u->root_certificate_pem.data = (uint8_t *)arena_strdup(r->c->arena, certificate);
         u->root_certificate_pem.len = strlen(certificate);
     }
     if (key != NULL && key[0] != '\0') {
-        u->root_key_pem.data = (uint8_t *)arena_strdup(&r->c->arena, key);
+        u->root_key_pem.data = (uint8_t *)arena_strdup(r->c->arena, key);
         u->root_key_pem.len = strlen(key);
     }
 }
@@ -158,7 +160,7 @@ static char *text_of(struct api_request *r, const json_t *o, const char *key)
 {
     const char *text = json_string_value(json_member(o, key));
 
-    return arena_strdup(&r->c->arena, text != NULL ? text : "");
+    return arena_strdup(r->c->arena, text != NULL ? text : "");
 }
 
 /* The options that init and join share. */
@@ -175,7 +177,7 @@ static int read_host(struct api_request *r, const json_t *o, struct host *h, str
     h->listen = text_of(r, o, "ListenAddr");
     h->data_path = text_of(r, o, "DataPathAddr");
     if (strcmp(h->listen, LISTEN_DEFAULT) == 0)
-        h->listen = arena_strdup(&r->c->arena, ""); /* managerd's own options decide */
+        h->listen = arena_strdup(r->c->arena, ""); /* managerd's own options decide */
     if (availability[0] != '\0' && !availability_parse(availability, &h->availability))
         return err_set(e, ERR_INVALID, "invalid Availability: \"%.40s\"", availability);
     return 0;
@@ -189,7 +191,7 @@ static int join_call(struct api_request *r, Skep__Method method, const ProtobufC
         .method = method, .body = body, .answer = answer, .wait_ms = WAIT_JOIN_MS
     };
 
-    return ctl_call(r->c, &call, ret, e);
+    return context_call(r->c, &call, ret, e);
 }
 
 static bool is_member(struct api_request *r, struct api_answer *a)
@@ -255,8 +257,8 @@ int api_swarm_init(struct api_request *r, struct api_answer *a, struct err *e)
         body.spec->autolock |= json_is_true(json_member(o, "AutoLockManagers"));
         body.spec->data_path_port = (uint32_t)json_integer_value(json_member(o, "DataPathPort"));
         json_array_foreach(json_member(o, "DefaultAddrPool"), i, pool) LIST_ADD(
-            &r->c->arena, body.spec->n_address_pools, body.spec->address_pools,
-            arena_strdup(&r->c->arena, json_is_string(pool) ? json_string_value(pool) : ""));
+            r->c->arena, body.spec->n_address_pools, body.spec->address_pools,
+            arena_strdup(r->c->arena, json_is_string(pool) ? json_string_value(pool) : ""));
         json_int_t size = json_integer_value(json_member(o, "SubnetSize"));
 
         if (size == 0)
@@ -296,8 +298,8 @@ int api_swarm_join(struct api_request *r, struct api_answer *a, struct err *e)
         rc = json_check_members(
             o, "ListenAddr AdvertiseAddr DataPathAddr RemoteAddrs JoinToken Availability", e);
     json_array_foreach(json_member(o, "RemoteAddrs"), i, remote) LIST_ADD(
-        &r->c->arena, body.n_remotes, body.remotes,
-        arena_strdup(&r->c->arena, json_is_string(remote) ? json_string_value(remote) : ""));
+        r->c->arena, body.n_remotes, body.remotes,
+        arena_strdup(r->c->arena, json_is_string(remote) ? json_string_value(remote) : ""));
     body.token = text_of(r, o, "JoinToken");
     json_decref(o);
     if (rc < 0 || is_member(r, a))
@@ -337,7 +339,7 @@ int api_swarm_leave(struct api_request *r, struct api_answer *a, struct err *e)
             "You are attempting to leave the swarm on a node that is participating as a manager. "
             "Removing the last manager erases all current state of the swarm. Use `--force` to "
             "ignore this message. ");
-    api_answer_error(a, &r->c->arena, rc, e);
+    api_answer_error(a, r->c->arena, rc, e);
     a->status = 503; /* dockerd's status for every refusal to leave */
     return 0;
 }
@@ -355,5 +357,5 @@ int api_swarm_unlock(struct api_request *r, struct api_answer *a, struct err *e)
     body.key = text_of(r, o, "UnlockKey");
     json_decref(o);
     a->status = 200;
-    return ctl_call(r->c, &call, NULL, e);
+    return context_call(r->c, &call, NULL, e);
 }

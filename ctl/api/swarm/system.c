@@ -7,6 +7,8 @@
 #include "ctl/api/engine/host_engine.h"
 #include "ctl/api/engine/subrequest.h"
 #include "ctl/json/json.h"
+#include "ctl/api/swarm/handlers.h"
+#include "ctl/ops/cluster.h"
 
 /* Returns the Swarm header of /_ping: this host's state and role. */
 static const char *swarm_header(const Skep__InfoResponse *info)
@@ -60,7 +62,7 @@ static const char *engine_version_of(struct api_request *r, const Skep__InfoResp
         o->node->description != NULL && o->node->description->engine != NULL)
         return o->node->description->engine->version;
     json_t *answer = r->agent_socket != NULL ? host_engine_describe(r, "/version") : NULL;
-    const char *version = arena_strdup(&r->c->arena, json_text(answer, "Version"));
+    const char *version = arena_strdup(r->c->arena, json_text(answer, "Version"));
 
     json_decref(answer);
     return version;
@@ -79,8 +81,8 @@ int api_version(struct api_request *r, struct api_answer *a, struct err *e)
     const char *own = info->version[0] != '\0' ? info->version : SKEP_VERSION;
     const char *engine = engine_version_of(r, info), *version = engine[0] != '\0' ? engine : own;
     json_t *details = json_pack(
-        "{ssssssssssssssss}", "ApiVersion", arena_printf(&r->c->arena, "1.%d", API_VERSION_MAX),
-        "MinAPIVersion", arena_printf(&r->c->arena, "1.%d", API_VERSION_MIN), "GitCommit", "",
+        "{ssssssssssssssss}", "ApiVersion", arena_printf(r->c->arena, "1.%d", API_VERSION_MAX),
+        "MinAPIVersion", arena_printf(r->c->arena, "1.%d", API_VERSION_MIN), "GitCommit", "",
         "GoVersion", "", "Os", host != NULL ? host->os : "linux", "Arch",
         host != NULL ? system_architecture(host->architecture) : "amd64", "KernelVersion",
         host != NULL ? host->kernel_version : "", "BuildTime", "");

@@ -1,9 +1,13 @@
-#include "ctl/client/file_object.h"
+#include "ctl/ops/file_object.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/text.h"
+#include "ctl/json/json.h"
+#include "ctl/parse/base64.h"
+#include "ctl/parse/parse.h"
+#include "ctl/ops/filter.h"
 
 const char *file_object_word(Skep__Kind kind)
 {
@@ -35,7 +39,7 @@ bool file_object_from(const Skep__Object *o, struct file_object *ret)
     return ret->annotations != NULL;
 }
 
-int file_object_get(struct ctl *c, Skep__Kind kind, const char *ref, struct file_object *ret,
+int file_object_get(struct context *c, Skep__Kind kind, const char *ref, struct file_object *ret,
                     struct err *e)
 {
     Skep__Object *o = NULL;
@@ -54,7 +58,7 @@ static int compare_names(const void *a, const void *b)
     return text_compare_natural(x->annotations->name, y->annotations->name);
 }
 
-int file_object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
+int file_object_list(struct context *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
                      struct file_object **ret, size_t *ret_count, struct err *e)
 {
     struct objects list;
@@ -62,7 +66,7 @@ int file_object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *f
 
     if (rc < 0)
         return rc;
-    *ret = arena_array(&c->arena, list.count, sizeof(**ret));
+    *ret = arena_array(c->arena, list.count, sizeof(**ret));
     *ret_count = 0;
     for (size_t i = 0; i < list.count; i++)
         *ret_count += file_object_from(list.items[i], &(*ret)[*ret_count]);
@@ -96,14 +100,14 @@ static Skep__ConfigSpec config_spec(const struct file_object *f)
 }
 
 /* answer NULL: nothing to decode. */
-static int change(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
+static int change(struct context *c, Skep__Method method, const ProtobufCMessage *body,
                   const ProtobufCMessageDescriptor *answer, ProtobufCMessage **ret, struct err *e)
 {
     struct client_request r = {
         .method = method, .body = body, .answer = answer, .mutation = true
     };
 
-    return ctl_call(c, &r, ret, e);
+    return context_call(c, &r, ret, e);
 }
 
 static int no_answer(Skep__Kind kind, struct err *e)
@@ -111,7 +115,7 @@ static int no_answer(Skep__Kind kind, struct err *e)
     return err_set(e, ERR_PROTO, "managerd answered without the new %s", file_object_word(kind));
 }
 
-static int create_secret(struct ctl *c, const struct file_object *new, const char **ret_id,
+static int create_secret(struct context *c, const struct file_object *new, const char **ret_id,
                          struct err *e)
 {
     Skep__SecretCreateRequest body = SKEP__SECRET_CREATE_REQUEST__INIT;
@@ -131,7 +135,7 @@ static int create_secret(struct ctl *c, const struct file_object *new, const cha
     return 0;
 }
 
-static int create_config(struct ctl *c, const struct file_object *new, const char **ret_id,
+static int create_config(struct context *c, const struct file_object *new, const char **ret_id,
                          struct err *e)
 {
     Skep__ConfigCreateRequest body = SKEP__CONFIG_CREATE_REQUEST__INIT;
@@ -151,21 +155,21 @@ static int create_config(struct ctl *c, const struct file_object *new, const cha
     return 0;
 }
 
-int file_object_create(struct ctl *c, const struct file_object *new, const char **ret_id,
+int file_object_create(struct context *c, const struct file_object *new, const char **ret_id,
                        struct err *e)
 {
     return new->kind == SKEP__KIND__KIND_SECRET ? create_secret(c, new, ret_id, e)
                                                 : create_config(c, new, ret_id, e);
 }
 
-int file_object_update(struct ctl *c, const struct file_object *new, struct err *e)
+int file_object_update(struct context *c, const struct file_object *new, struct err *e)
 {
     Skep__SecretUpdateRequest secret = SKEP__SECRET_UPDATE_REQUEST__INIT;
     Skep__ConfigUpdateRequest config = SKEP__CONFIG_UPDATE_REQUEST__INIT;
     Skep__SecretSpec of_secret = secret_spec(new);
     Skep__ConfigSpec of_config = config_spec(new);
 
-    secret.id = config.id = arena_strdup(&c->arena, new->id);
+    secret.id = config.id = arena_strdup(c->arena, new->id);
     secret.spec_version = config.spec_version = new->meta != NULL ? new->meta->spec_version : 0;
     secret.spec = &of_secret;
     config.spec = &of_config;
@@ -174,15 +178,55 @@ int file_object_update(struct ctl *c, const struct file_object *new, struct err 
                : change(c, SKEP__METHOD__METHOD_CONFIG_UPDATE, &config.base, NULL, NULL, e);
 }
 
-int file_object_remove(struct ctl *c, Skep__Kind kind, const char *ref, struct err *e)
+int file_object_remove(struct context *c, Skep__Kind kind, const char *ref, struct err *e)
 {
     Skep__SecretRemoveRequest secret = SKEP__SECRET_REMOVE_REQUEST__INIT;
     Skep__ConfigRemoveRequest config = SKEP__CONFIG_REMOVE_REQUEST__INIT;
 
-    secret.ref = config.ref = arena_strdup(&c->arena, ref);
+    secret.ref = config.ref = arena_strdup(c->arena, ref);
     int rc = kind == SKEP__KIND__KIND_SECRET
                  ? change(c, SKEP__METHOD__METHOD_SECRET_REMOVE, &secret.base, NULL, NULL, e)
                  : change(c, SKEP__METHOD__METHOD_CONFIG_REMOVE, &config.base, NULL, NULL, e);
 
     return not_found(rc, kind, ref, e);
+}
+
+int file_object_filter(struct context *c, Skep__ObjectFilter *f, struct err *e)
+{
+    static const char *const keys[] = { "id", "label", "name", "names", NULL };
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < c->filters.count; i++) {
+        const char *key, *value;
+
+        rc = filter_parse(c->arena, c->filters.items[i], keys, &key, &value, e);
+        if (rc < 0)
+            return rc;
+        if (strcmp(key, "id") == 0)
+            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
+        else if (strcmp(key, "label") == 0)
+            rc = parse_label(c->arena, value, &f->n_labels, &f->labels, e);
+        else
+            LIST_ADD(c->arena, f->n_names, f->names, arena_strdup(c->arena, value));
+    }
+    return rc;
+}
+
+json_t *file_object_json(struct context *c, const struct file_object *f)
+{
+    json_t *o = json_object_head(f->id, f->meta);
+    json_t *spec = json_object();
+
+    (void)json_object_set_new(spec, "Name", json_string(f->annotations->name));
+    (void)json_object_set_new(spec, "Labels",
+                              json_map(f->annotations->n_labels, f->annotations->labels));
+    if (f->kind == SKEP__KIND__KIND_CONFIG)
+        (void)json_object_set_new(
+            spec, "Data",
+            json_string(base64_encode(c->arena, f->data.data, f->data.len, BASE64_STANDARD)));
+    if (f->template_driver[0] != '\0')
+        (void)json_object_set_new(spec, "Templating",
+                                  json_pack("{ss}", "Name", f->template_driver));
+    (void)json_object_set_new(o, "Spec", spec);
+    return o;
 }

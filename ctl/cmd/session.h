@@ -1,7 +1,7 @@
 /* Connects this command's standard streams and terminal size to a process in a container. One
  * thread sends standard input, another the size. */
-#ifndef SKEP_CTL_CLIENT_SESSION_H
-#define SKEP_CTL_CLIENT_SESSION_H
+#ifndef SKEP_CTL_CMD_SESSION_H
+#define SKEP_CTL_CMD_SESSION_H
 
 #include <signal.h>
 #include <stdbool.h>

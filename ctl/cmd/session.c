@@ -1,4 +1,4 @@
-#include "ctl/client/session.h"
+#include "ctl/cmd/session.h"
 
 #include <errno.h>
 #include <poll.h>

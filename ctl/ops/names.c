@@ -1,6 +1,7 @@
-/* Generates names for unnamed services, from words for a walk past a bee garden. */
+#include "ctl/ops/names.h"
+
+#include "common/mem.h"
 #include "common/random.h"
-#include "ctl/spec/spec.h"
 
 static const char *const firsts[] = {
     "amber",  "basking", "brisk",  "bright",  "busy",    "calm",    "clever", "cosy",    "dewy",

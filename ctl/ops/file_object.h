@@ -1,7 +1,7 @@
 /* Gives one view of secrets and configs, which both become files in containers, and declares the
- * calls that create, change and remove them. Everything lives in the command's arena. */
-#ifndef SKEP_CTL_CLIENT_FILE_OBJECT_H
-#define SKEP_CTL_CLIENT_FILE_OBJECT_H
+ * calls that create, change and remove them. Everything lives in the context's arena. */
+#ifndef SKEP_CTL_OPS_FILE_OBJECT_H
+#define SKEP_CTL_OPS_FILE_OBJECT_H
 
 #include <jansson.h>
 
@@ -20,24 +20,25 @@ struct file_object {
 const char *file_object_word(Skep__Kind kind);
 /* False when o is something else or has no spec. */
 bool file_object_from(const Skep__Object *o, struct file_object *ret);
-/* Returns a secret's or config's JSON as `inspect` shows it; the caller owns it. secret.c */
-json_t *file_object_json(struct ctl *c, const struct file_object *f);
+/* Returns a secret's or config's JSON as `inspect` shows it; the caller owns it. */
+json_t *file_object_json(struct context *c, const struct file_object *f);
 /* Fetches a secret or config by id, name or unique id prefix. */
-int file_object_get(struct ctl *c, Skep__Kind kind, const char *ref, struct file_object *ret,
+int file_object_get(struct context *c, Skep__Kind kind, const char *ref, struct file_object *ret,
                     struct err *e) MUST_CHECK;
-/* Fills f from the command's --filter flags: id, label, name. secret.c */
-int file_object_filter(struct ctl *c, Skep__ObjectFilter *f, struct err *e) MUST_CHECK;
+/* Fills f from c->filters: id, label, name. */
+int file_object_filter(struct context *c, Skep__ObjectFilter *f, struct err *e) MUST_CHECK;
 /* Lists the secrets or configs that match filter (NULL: all), sorted by name. */
-int file_object_list(struct ctl *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
+int file_object_list(struct context *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
                      struct file_object **ret, size_t *ret_count, struct err *e) MUST_CHECK;
 
 /* Makes one of kind, annotations, data and template_driver. -ERR_EXISTS when the name is taken. */
-int file_object_create(struct ctl *c, const struct file_object *new, const char **ret_id,
+int file_object_create(struct context *c, const struct file_object *new, const char **ret_id,
                        struct err *e) MUST_CHECK;
 /* Changes the labels of the one with new's id; the rest must be as it is stored, or empty:
  * -ERR_INVALID when it differs. */
-int file_object_update(struct ctl *c, const struct file_object *new, struct err *e) MUST_CHECK;
+int file_object_update(struct context *c, const struct file_object *new, struct err *e) MUST_CHECK;
 /* -ERR_PRECONDITION while services use it; the message names them. */
-int file_object_remove(struct ctl *c, Skep__Kind kind, const char *ref, struct err *e) MUST_CHECK;
+int file_object_remove(struct context *c, Skep__Kind kind, const char *ref,
+                       struct err *e) MUST_CHECK;
 
 #endif

@@ -1,0 +1,159 @@
+/* Starts skep-api, the server of Docker's API. `ctl api` executes it and passes every option, so
+ * the defaults and the help are in ctl/commands.c. */
+#include <malloc.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <systemd/sd-daemon.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+#include "common/flags.h"
+#include "common/log.h"
+#include "ctl/api/cache/json_cache.h"
+#include "ctl/api/cache/response_cache.h"
+#include "ctl/api/clients.h"
+#include "ctl/api/endpoint.h"
+#include "ctl/api/http/idle_tracker.h"
+#include "ctl/api/http/limits.h"
+#include "ctl/api/http/tls_terminator.h"
+
+enum { CHECK_S = 10, CHECKS_PER_RENEWAL = 6, HEAP_STEP_BYTES = 4 << 20 };
+
+static const struct flag options[] = {
+    { .name = "agent", .kind = FLAG_STRING, .help = "" },
+    { .name = "host", .kind = FLAG_STRING, .help = "" },
+    { .name = "identity", .kind = FLAG_STRING, .help = "" },
+    { .name = "listen", .kind = FLAG_LIST, .help = "" },
+    { .name = "listen-read-only", .kind = FLAG_LIST, .help = "" },
+    { .name = "log-level", .kind = FLAG_STRING, .help = "" },
+    { .name = "timeout", .kind = FLAG_DURATION, .help = "" },
+    { .name = "tls-name", .kind = FLAG_LIST, .help = "" },
+    { 0 },
+};
+
+/* Waits for SIGTERM or SIGINT. Returns false when a signal arrived. */
+static bool wait_for_end(time_t seconds)
+{
+    struct timespec timeout = { .tv_sec = seconds };
+    sigset_t set;
+
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, SIGTERM);
+    (void)sigaddset(&set, SIGINT);
+    return sigtimedwait(&set, NULL, &timeout) < 0;
+}
+
+/* Blocks the signals before any thread starts, so that all threads inherit the mask. */
+static void block_signals(void)
+{
+    sigset_t set;
+
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, SIGTERM);
+    (void)sigaddset(&set, SIGINT);
+    (void)sigprocmask(SIG_BLOCK, &set, NULL);
+}
+
+/* Makes all threads share one malloc arena. A per-thread arena grows a page at a time, which takes
+ * most of the time of a large answer. */
+static void share_heap(void)
+{
+    (void)mallopt(M_ARENA_MAX, 1);
+    (void)mallopt(M_TOP_PAD, HEAP_STEP_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 4 * HEAP_STEP_BYTES);
+    /* Sets the mmap threshold, which glibc no longer adapts after the calls above. */
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_STEP_BYTES);
+}
+
+static struct strings list_option(struct arena *a, const struct flags *f, const char *name)
+{
+    struct strings list = { 0 };
+
+    for (size_t i = 0; i < flags_list_count(f, name); i++)
+        strings_add(a, &list, flags_list_at(f, name, i));
+    return list;
+}
+
+/* Closes slow connections and renews certificates until a signal ends the process. */
+static void maintain(struct endpoint *endpoints, size_t count, struct context *c)
+{
+    for (unsigned checks = 1;; checks++) {
+        bool all_serve = true;
+
+        for (size_t i = 0; i < count; i++)
+            all_serve &= endpoint_retry(&endpoints[i], c);
+        if (!wait_for_end(all_serve ? CHECK_S : 1))
+            return;
+        for (size_t late = idle_tracker_end_late(clock_wall_ns()); late > 0; late--)
+            limit_reached(LIMIT_REQUEST_TIME);
+        for (size_t i = 0; i < count && checks % CHECKS_PER_RENEWAL == 0; i++) {
+            arena_reset(c->arena); /* frees the previous round's data */
+            if (endpoints[i].terminator != NULL)
+                tls_terminator_renew(endpoints[i].terminator, c);
+        }
+    }
+}
+
+static void serve(const struct flags *f)
+{
+    static struct endpoint endpoints[LISTENERS_MAX];
+    struct listener listeners[LISTENERS_MAX];
+    struct arena lists = { 0 }, scratch = { 0 };
+    struct context c = { .arena = &scratch, .warnings = stderr };
+    const struct strings addresses[] = { list_option(&lists, f, "listen"),
+                                         list_option(&lists, f, "listen-read-only") };
+    const struct strings tls_names = list_option(&lists, f, "tls-name");
+    const struct client_options o = {
+        .host = flags_string(f, "host"),
+        .identity_dir = flags_string(f, "identity"),
+        .timeout_ns = flags_duration(f, "timeout"),
+    };
+    struct server s = { .managers = &o,
+                        .agent_socket = flags_string(f, "agent"),
+                        .texts = json_cache_new(),
+                        .kept = response_cache_new() };
+    struct err e = { 0 };
+    size_t count = 0;
+    int rc = listeners_open(addresses, listeners, &count, &e);
+
+    share_heap();
+    block_signals();
+    s.clients = clients_new(&o);
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        endpoints[i] =
+            (struct endpoint){ .server = &s, .listener = &listeners[i], .tls_names = &tls_names };
+        rc = endpoint_open(&endpoints[i], &c, &e);
+    }
+    if (rc == 0) {
+        (void)sd_notify(0, "READY=1");
+        maintain(endpoints, count, &c);
+    } else {
+        (void)fprintf(stderr, "%s\n%s", err_message(&e, rc),
+                      c.client != NULL ? client_advice(c.client) : "");
+    }
+    /* Exits without waiting for connections: sessions may last for days, and no state needs
+     * saving. */
+    listeners_close(listeners, count);
+    (void)fflush(NULL);
+    _exit(rc < 0);
+}
+
+int main(int argc, char **argv)
+{
+    struct flags *f = flags_new(options, NULL);
+    struct err e = { 0 };
+    enum log_level level;
+
+    /* Disables core dumps: the server handles keys, tokens and secrets. */
+    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+    (void)setvbuf(stderr, NULL, _IOLBF, 0); /* a line of the log is one write */
+    if (flags_parse(f, argc - 1, argv + 1, FLAGS_MIXED, &e) == 0 &&
+        log_level_parse(flags_string(f, "log-level"), &level) == 0) {
+        log_set_level(level);
+        serve(f);
+    }
+    (void)fprintf(stderr, "skep-api is started by 'ctl api'.\nSee 'ctl api --help'.\n");
+    flags_free(f);
+    return FLAGS_EXIT_USAGE;
+}

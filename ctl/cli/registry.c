@@ -1,0 +1,35 @@
+/* Holds the tables of commands for dispatch, help, man pages and completion. */
+#include "ctl/cli/cli.h"
+
+#include <string.h>
+
+static const struct cmd_registry *registry;
+
+void cmd_register(const struct cmd_registry *r)
+{
+    registry = r;
+}
+
+const struct cmd *cmd_table(void)
+{
+    return registry->cmds;
+}
+
+const struct flag *cmd_global_flags(void)
+{
+    return registry->global_flags;
+}
+
+const char *cmd_group(size_t index)
+{
+    return index < registry->group_count ? registry->groups[index].word : NULL;
+}
+
+const char *cmd_group_summary(const char *word)
+{
+    for (size_t i = 0; i < registry->group_count; i++) {
+        if (strcmp(registry->groups[i].word, word) == 0)
+            return registry->groups[i].summary;
+    }
+    return NULL;
+}

@@ -1,0 +1,24 @@
+/* Defines what the functions of ctl/client and ctl/ops need from their caller, which is a command
+ * or a request to the API server. One thread uses a context at a time. */
+#ifndef SKEP_CTL_CLIENT_CONTEXT_H
+#define SKEP_CTL_CLIENT_CONTEXT_H
+
+#include <stdio.h>
+
+#include "common/arena.h"
+#include "ctl/parse/parse.h"
+
+struct client;
+
+struct context {
+    struct client *client;
+    struct arena *arena;    /* holds all results */
+    int64_t now_ns;         /* wall clock when the command or request started */
+    FILE *warnings;         /* receives the managers' warnings, one per line */
+    struct strings filters; /* "key=value", for the functions that filter objects */
+    bool stale;             /* reads may be answered without a leader */
+    uint64_t at_least;      /* oldest store version that reads accept; 0: the newest */
+    uint32_t kinds_read;    /* set of 1 << Skep__Kind; KIND_NONE: data outside the store */
+};
+
+#endif

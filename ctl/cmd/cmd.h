@@ -1,0 +1,87 @@
+/* Declares the commands, and the few functions that they share. */
+#ifndef SKEP_CTL_CMD_CMD_H
+#define SKEP_CTL_CMD_CMD_H
+
+#include <jansson.h>
+
+#include "ctl/cli/cli.h"
+#include "ctl/client/objects.h"
+
+/* Run the commands, in one file per object; each returns the exit status. */
+int api_serve(struct ctl *c);
+int service_create(struct ctl *c);
+int service_inspect(struct ctl *c);
+int service_logs(struct ctl *c);
+int service_ls(struct ctl *c);
+int service_ps(struct ctl *c);
+int service_rm(struct ctl *c);
+int service_rollback(struct ctl *c);
+int service_scale(struct ctl *c);
+int service_update(struct ctl *c);
+int cluster_backup(struct ctl *c);
+int cluster_upgrade(struct ctl *c);
+int file_create(struct ctl *c); /* secret.c: secrets and configs */
+int file_inspect(struct ctl *c);
+int file_ls(struct ctl *c);
+int file_rm(struct ctl *c);
+int node_demote(struct ctl *c);
+int node_inspect(struct ctl *c);
+int node_ls(struct ctl *c);
+int node_promote(struct ctl *c);
+int node_ps(struct ctl *c);
+int node_rm(struct ctl *c);
+int node_update(struct ctl *c);
+int network_check(struct ctl *c);
+int network_create(struct ctl *c);
+int network_inspect(struct ctl *c);
+int network_ls(struct ctl *c);
+int network_prune(struct ctl *c);
+int network_rm(struct ctl *c);
+int stack_config(struct ctl *c);
+int stack_deploy(struct ctl *c);
+int stack_ls(struct ctl *c);
+int stack_ps(struct ctl *c);
+int stack_rm(struct ctl *c);
+int stack_services(struct ctl *c);
+int swarm_ca(struct ctl *c);
+int swarm_init(struct ctl *c);
+int swarm_join(struct ctl *c);
+int swarm_join_token(struct ctl *c);
+int swarm_leave(struct ctl *c);
+int swarm_renew(struct ctl *c);
+int swarm_unlock(struct ctl *c);
+int swarm_unlock_key(struct ctl *c);
+int swarm_update(struct ctl *c);
+int container_run(struct ctl *c);
+int task_copy(struct ctl *c);
+int task_exec(struct ctl *c);
+int task_inspect(struct ctl *c);
+int task_stats(struct ctl *c);
+int task_top(struct ctl *c);
+int any_inspect(struct ctl *c);
+int import_run(struct ctl *c);
+int system_events(struct ctl *c); /* events.c */
+int system_info(struct ctl *c);
+int system_metrics(struct ctl *c);
+int system_version(struct ctl *c);
+int user_create(struct ctl *c);
+int user_ls(struct ctl *c);
+int user_rm(struct ctl *c);
+
+/* "To unlock a swarm manager …" with the key. Returns the exit status. */
+int swarm_print_unlock_key(struct ctl *c);
+/* Reads one line from standard input, without its newline. On a terminal, prints prompt and turns
+ * echo off. Returns false when there is no line. */
+bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size);
+/* Prints services as `service ls` does. Returns the exit status. */
+int services_print(struct ctl *c, const struct objects *list);
+/* Adds the labels of a JSON object that the node lacks. Returns 1 when it already had them all, 0
+ * when labels were added, or -ERR_*. */
+int node_add_labels(struct ctl *c, const char *ref, const json_t *labels, struct err *e) MUST_CHECK;
+/* Prints tasks as `service ps` and `node ps` do. Returns the exit status. */
+int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects *services);
+/* "*:8080->80/tcp, *:90-92->90-92/tcp": published ports of one mode, as docker folds them. Pure. */
+const char *ports_text(struct arena *a, size_t count, Skep__PortConfig *const *ports,
+                       Skep__PublishMode mode);
+
+#endif

@@ -1,0 +1,104 @@
+#include "ctl/ops/node.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "common/level.h"
+#include "common/text.h"
+#include "ctl/json/json.h"
+#include "ctl/parse/parse.h"
+#include "ctl/ops/filter.h"
+
+enum { CONFLICT_RETRIES = 5 };
+
+int nodes_filter(struct context *c, Skep__ObjectFilter *f, bool *ret_none, struct err *e)
+{
+    static const char *const keys[] = { "id",   "label", "node.label", "membership",
+                                        "name", "role",  NULL };
+
+    for (size_t i = 0; i < c->filters.count; i++) {
+        const char *key;
+        const char *value;
+        Skep__NodeRole role;
+        Skep__NodeRole *roles;
+        int rc = filter_parse(c->arena, c->filters.items[i], keys, &key, &value, e);
+
+        if (rc < 0)
+            return rc;
+        if (strcmp(key, "id") == 0) {
+            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
+        } else if (strcmp(key, "name") == 0) {
+            LIST_ADD(c->arena, f->n_names, f->names, arena_strdup(c->arena, value));
+        } else if (strcmp(key, "label") == 0) {
+            rc = parse_label(c->arena, value, &f->n_labels, &f->labels, e);
+        } else if (strcmp(key, "node.label") == 0) {
+            rc = parse_label(c->arena, value, &f->n_node_labels, &f->node_labels, e);
+        } else if (strcmp(key, "membership") == 0) {
+            *ret_none |= strcasecmp(value, "accepted") != 0; /* every listed node is accepted */
+            if (strcasecmp(value, "accepted") != 0 && strcasecmp(value, "pending") != 0)
+                rc = err_set(e, ERR_INVALID,
+                             "invalid membership filter: '%.40s'; use accepted or pending", value);
+        } else if (!role_parse(value, &role)) {
+            rc = err_set(e, ERR_INVALID, "invalid role filter: '%.40s'; use worker or manager",
+                         value);
+        } else {
+            roles = arena_array(c->arena, f->n_roles + 1, sizeof(*roles));
+            for (size_t k = 0; k < f->n_roles; k++)
+                roles[k] = f->roles[k];
+            roles[f->n_roles++] = role;
+            f->roles = roles;
+        }
+        if (rc < 0)
+            return rc;
+    }
+    return 0;
+}
+
+/* Returns the root CA that signed a node's certificate; during a rotation this may be the next
+ * root. */
+static const Skep__RootCa *root_of(const Skep__Node *n, const Skep__Cluster *cluster)
+{
+    const char *signer = n->certificate_roots != NULL ? n->certificate_roots->signer : "";
+
+    return cluster->next_root_ca != NULL && strcmp(cluster->next_root_ca->digest, signer) == 0
+               ? cluster->next_root_ca
+               : cluster->root_ca;
+}
+
+json_t *node_json_in(const Skep__Node *n, const Skep__Cluster *cluster)
+{
+    json_t *o = json_node(n);
+
+    if (cluster != NULL)
+        (void)json_object_set_new(json_object_get(o, "Description"), "TLSInfo",
+                                  json_tls_info(root_of(n, cluster)));
+    return o;
+}
+
+json_t *node_json(struct context *c, const Skep__Node *n)
+{
+    Skep__Cluster *cluster = NULL;
+
+    return node_json_in(n, cluster_get(c, &cluster, NULL) == 0 ? cluster : NULL);
+}
+
+/* Removes a node, retrying on conflicts: concurrent removals all write the list of revoked
+ * certificates. */
+int node_send_remove(struct context *c, const char *ref, bool force, struct err *e)
+{
+    int rc = -ERR_CONFLICT;
+
+    for (int attempt = 0; rc == -ERR_CONFLICT && attempt <= CONFLICT_RETRIES; attempt++) {
+        Skep__NodeRemoveRequest body = SKEP__NODE_REMOVE_REQUEST__INIT;
+        struct client_request r = {
+            .method = SKEP__METHOD__METHOD_NODE_REMOVE,
+            .body = &body.base,
+            .mutation = true,
+        };
+
+        body.ref = arena_strdup(c->arena, ref);
+        body.force = force;
+        rc = context_call(c, &r, NULL, e);
+    }
+    return rc;
+}

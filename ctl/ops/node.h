@@ -1,0 +1,19 @@
+/* Filters, describes and removes nodes. */
+#ifndef SKEP_CTL_OPS_NODE_H
+#define SKEP_CTL_OPS_NODE_H
+
+#include <jansson.h>
+
+#include "ctl/client/objects.h"
+
+/* Returns a node's JSON as `inspect` shows it, with its root CA; the caller owns it. */
+json_t *node_json(struct context *c, const Skep__Node *n);
+/* Works like node_json() with a given cluster; omits the root CA when cluster is NULL. */
+json_t *node_json_in(const Skep__Node *n, const Skep__Cluster *cluster);
+int node_send_remove(struct context *c, const char *ref, bool force, struct err *e) MUST_CHECK;
+/* Fills f from c->filters: id, label, membership, name, node.label, role.
+ * *ret_none: no node can match. */
+int nodes_filter(struct context *c, Skep__ObjectFilter *f, bool *ret_none,
+                 struct err *e) MUST_CHECK;
+
+#endif

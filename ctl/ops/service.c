@@ -1,0 +1,181 @@
+#include "ctl/ops/service.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/id.h"
+#include "common/level.h"
+#include "common/message.h"
+#include "common/text.h"
+#include "ctl/json/json.h"
+#include "ctl/parse/parse.h"
+#include "ctl/ops/names.h"
+#include "ctl/ops/filter.h"
+
+enum { NAME_RETRIES = 5 };
+
+static void print_warnings(struct context *c, size_t count, char *const *warnings)
+{
+    for (size_t i = 0; i < count; i++)
+        (void)fprintf(c->warnings, "%s\n", warnings[i]);
+}
+
+/* Tells whether spec is a job that must not run yet. Refuses it while a manager may be too old to
+ * know that, because such a manager would run the job. */
+static int check_no_completions(struct context *c, const Skep__ServiceSpec *spec,
+                                protobuf_c_boolean *ret, struct err *e)
+{
+    Skep__Cluster *cluster = NULL;
+
+    if (spec == NULL || spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
+        spec->replicated_job->total_completions != 0)
+        return 0;
+    int rc = cluster_get(c, &cluster, e);
+
+    if (rc < 0)
+        return rc;
+    if (cluster->feature_level < LEVEL_4)
+        return err_set(e, ERR_PRECONDITION,
+                       "a job with 0 replicas needs feature level %d; 'ctl info' says why the "
+                       "cluster does not have it yet",
+                       LEVEL_4);
+    *ret = true;
+    return 0;
+}
+
+int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Service **ret,
+                        struct err *e)
+{
+    Skep__ServiceCreateRequest body = SKEP__SERVICE_CREATE_REQUEST__INIT;
+    struct client_request r = {
+        .method = SKEP__METHOD__METHOD_SERVICE_CREATE,
+        .body = &body.base,
+        .answer = &skep__service_create_response__descriptor,
+        .mutation = true,
+    };
+    bool named = spec->annotations->name[0] != '\0';
+    int rc = check_no_completions(c, spec, &body.no_completions, e);
+
+    if (rc < 0)
+        return rc;
+    rc = -ERR_EXISTS;
+    body.spec = spec;
+    for (int attempt = 0; attempt < NAME_RETRIES && rc == -ERR_EXISTS; attempt++) {
+        ProtobufCMessage *m = NULL;
+        const Skep__ServiceCreateResponse *answer;
+
+        if (!named)
+            spec->annotations->name = arena_strdup(c->arena, name_random(c->arena));
+        rc = context_call(c, &r, &m, e);
+        if (rc == 0) {
+            answer = (const Skep__ServiceCreateResponse *)m;
+            if (answer->service == NULL)
+                return err_set(e, ERR_PROTO, "managerd answered without the service");
+            print_warnings(c, answer->n_warnings, answer->warnings);
+            *ret = answer->service;
+        }
+        if (named)
+            break;
+    }
+    return rc;
+}
+
+int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *body,
+                        Skep__Service **ret, struct err *e)
+{
+    Skep__ServiceUpdateRequest sent = *body;
+    struct client_request r = {
+        .method = SKEP__METHOD__METHOD_SERVICE_UPDATE,
+        .body = &sent.base,
+        .answer = &skep__service_update_response__descriptor,
+        .mutation = true,
+    };
+    ProtobufCMessage *m = NULL;
+    const Skep__ServiceUpdateResponse *answer;
+    int rc = check_no_completions(c, body->spec, &sent.no_completions, e);
+
+    if (rc == 0)
+        rc = context_call(c, &r, &m, e);
+    if (rc < 0)
+        return rc;
+    answer = (const Skep__ServiceUpdateResponse *)m;
+    print_warnings(c, answer->n_warnings, answer->warnings);
+    if (ret != NULL)
+        *ret = answer->service;
+    return 0;
+}
+
+int services_filter(struct context *c, Skep__ObjectFilter *f, struct err *e)
+{
+    static const char *const keys[] = { "id", "label", "mode", "name", NULL };
+
+    for (size_t i = 0; i < c->filters.count; i++) {
+        const char *key;
+        const char *value;
+        int rc = filter_parse(c->arena, c->filters.items[i], keys, &key, &value, e);
+
+        if (rc < 0)
+            return rc;
+        if (strcmp(key, "id") == 0)
+            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
+        else if (strcmp(key, "name") == 0)
+            LIST_ADD(c->arena, f->n_names, f->names, arena_strdup(c->arena, value));
+        else if (strcmp(key, "mode") == 0)
+            LIST_ADD(c->arena, f->n_modes, f->modes, arena_strdup(c->arena, value));
+        else
+            rc = parse_label(c->arena, value, &f->n_labels, &f->labels, e);
+        if (rc < 0)
+            return rc;
+    }
+    return 0;
+}
+
+int service_send_remove(struct context *c, const char *ref, struct err *e)
+{
+    Skep__ServiceRemoveRequest body = SKEP__SERVICE_REMOVE_REQUEST__INIT;
+    struct client_request r = {
+        .method = SKEP__METHOD__METHOD_SERVICE_REMOVE,
+        .body = &body.base,
+        .mutation = true,
+    };
+
+    body.ref = arena_strdup(c->arena, ref);
+    return context_call(c, &r, NULL, e);
+}
+
+static bool same_message(const ProtobufCMessage *a, const ProtobufCMessage *b)
+{
+    size_t size = a != NULL ? protobuf_c_message_get_packed_size(a) : 0;
+    bool same = size == (b != NULL ? protobuf_c_message_get_packed_size(b) : 0);
+    uint8_t *x;
+    uint8_t *y;
+
+    if (!same || size == 0)
+        return same;
+    x = xmalloc(size);
+    y = xmalloc(size);
+    (void)protobuf_c_message_pack(a, x);
+    (void)protobuf_c_message_pack(b, y);
+    same = memcmp(x, y, size) == 0;
+    free(x);
+    free(y);
+    return same;
+}
+
+/* Compares specs like the updater's dirty test: a change of placement, labels, replicas or update
+ * settings replaces no task. */
+bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
+{
+    Skep__TaskSpec x;
+    Skep__TaskSpec y;
+
+    if (a->task == NULL || b->task == NULL)
+        return false;
+    x = *a->task;
+    y = *b->task;
+    x.placement = NULL;
+    y.placement = NULL;
+    return same_message(&x.base, &y.base) && same_message((const ProtobufCMessage *)a->endpoint,
+                                                          (const ProtobufCMessage *)b->endpoint);
+}

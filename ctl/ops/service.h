@@ -1,0 +1,22 @@
+/* Creates, updates, removes and filters services. */
+#ifndef SKEP_CTL_OPS_SERVICE_H
+#define SKEP_CTL_OPS_SERVICE_H
+
+#include <jansson.h>
+
+#include "ctl/client/objects.h"
+
+/* Changes: one call each, warnings printed. */
+int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Service **ret,
+                        struct err *e) MUST_CHECK;
+/* *ret is the service afterwards, NULL when the manager did not send it; ret may be NULL. */
+int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *body,
+                        Skep__Service **ret, struct err *e) MUST_CHECK;
+int service_send_remove(struct context *c, const char *ref, struct err *e) MUST_CHECK;
+/* Fills f from c->filters: id, label, mode, name. */
+int services_filter(struct context *c, Skep__ObjectFilter *f, struct err *e) MUST_CHECK;
+/* Tells whether a task of spec `a` may stay under spec `b`: no difference requires its replacement.
+ */
+bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
+
+#endif
