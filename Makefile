@@ -102,7 +102,7 @@ $(B)/version $(B)/sources: FORCE
 	@echo '$(now)' | cmp -s - $@ || echo '$(now)' >$@
 $(patsubst %.c,$(B)/obj/%.o,$(shell grep -rl --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit)): $(B)/version
 
-LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
+LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LINK_FIRST) -Wl,--start-group $(filter %.a,$^) \
        -Wl,--end-group -Wl,--as-needed $(LDLIBS)
 
 # Its own folders, common/ and proto/: nothing of another program.
@@ -141,6 +141,13 @@ $(B)/obj/test/sim/main.o: $(B)/gen/sim_revision.h
 SIM_LINK := $(patsubst %.c,$(B)/obj/%.o,$(wildcard test/sim/link/*.c))
 $(B)/sim: $(B)/obj/test/sim/main.o $(SIM_LINK) $(LIBS)
 	$(LINK) -Wl,--wrap=raft_step -Wl,--wrap=clock_wall_ns
+
+# ctl and the daemons have functions of the same name, so tests of ctl search its libraries first.
+CTL_FIRST = -Wl,--start-group $(filter $(B)/lib/ctl%.a $(B)/lib/test-lib.a,$^) -Wl,--end-group
+$(B)/unit/test_ctl%: LINK_FIRST = $(CTL_FIRST)
+$(B)/unit/test_stack%: LINK_FIRST = $(CTL_FIRST)
+$(B)/unit/test_spec%: LINK_FIRST = $(CTL_FIRST)
+$(B)/fuzz/fuzz_stack $(B)/fuzz/fuzz_ctl: LINK_FIRST = $(CTL_FIRST)
 
 $(B)/unit/%: $(B)/obj/test/unit/%.o $(LIBS)
 	@mkdir -p $(dir $@)

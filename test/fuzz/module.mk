@@ -10,4 +10,4 @@ fuzzers: $(FUZZERS)
 
 $(B)/fuzz/%: $(B)/obj/test/fuzz/%.o $(FUZZ_LIBS)
 	@mkdir -p $(dir $@)
-	$(Q)$(CC) -fsanitize=fuzzer,address,undefined -o $@ $< -Wl,--start-group $(FUZZ_LIBS) -Wl,--end-group $(LDLIBS)
+	$(Q)$(CC) -fsanitize=fuzzer,address,undefined -o $@ $< $(LINK_FIRST) -Wl,--start-group $(FUZZ_LIBS) -Wl,--end-group $(LDLIBS)
