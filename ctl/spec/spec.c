@@ -78,7 +78,8 @@ static int find_network(void *ctx, const char *ref, const char **ret_id, struct 
 {
     struct ctl *c = ctx;
     Skep__Object *o = NULL;
-    int rc = c->client != NULL ? object_get(ctl_context(c), SKEP__KIND__KIND_NETWORK, ref, &o, e) : 0;
+    int rc =
+        c->client != NULL ? object_get(ctl_context(c), SKEP__KIND__KIND_NETWORK, ref, &o, e) : 0;
 
     if (rc == 0 && o != NULL && o->object_case == SKEP__OBJECT__OBJECT_NETWORK)
         *ret_id = o->network->id;
