@@ -205,9 +205,3 @@ void log_on_crash(void)
         if (sigaction(numbers[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL) /* no sanitizer */
             (void)sigaction(numbers[i], &action, NULL);
 }
-
-_Noreturn void assert_fail(const char *expression, const char *file, int line)
-{
-    (void)dprintf(STDERR_FILENO, "assertion failed: %s at %s:%d\n", expression, file, line);
-    abort();
-}
