@@ -240,10 +240,11 @@ static const struct field resources_fields[] = {
     FIELD("Limits", "limits", .fields = limit_fields, .flags = FIELD_ALWAYS, .apply = apply_limits),
     FIELD("Reservations", "reservations", .fields = reservation_fields, .flags = FIELD_ALWAYS),
     FIELD("SwapBytes", "swap_bytes", .compose = "deploy.resources.memswap_limit", .apply = apply_swap,
+          .flags = FIELD_EXTENSION,
           OPTION("memory-swap", FLAG_STRING, "Swap in addition to the memory limit (-1 for unlimited)"),
           .flag.value_name = "bytes"),
     FIELD("MemorySwappiness", "swappiness", .compose = "deploy.resources.mem_swappiness",
-          .read = read_swappiness, .apply = apply_swappiness,
+          .read = read_swappiness, .apply = apply_swappiness, .flags = FIELD_EXTENSION,
           OPTION("memory-swappiness", FLAG_I64, "Tune memory swappiness (0-100), -1 to reset to default")),
     { 0 },
 };

@@ -29,7 +29,7 @@ flags() {
             line = ""
         }
         /^ +-/ { say(); line = $0; next }
-        /^ {12,}[^ ]/ { if (line != "") line = line " " $0; gsub(/  +/, " ", line); next }
+        /^            / { if (line != "") line = line " " $0; gsub(/  +/, " ", line); next }
         { say() }
         END { say() }'
 }
