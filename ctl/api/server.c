@@ -10,6 +10,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "ctl/api/http/api.h"
 #include "ctl/api/clients.h"
 #include "ctl/api/http/hangup.h"
@@ -28,7 +29,6 @@ struct http_call {
     bool begun;
     bool streamed; /* the body is streamed to an engine, or dropped if already answered */
     bool too_big;
-    bool untimed;    /* the idle timeout is lifted for this request */
     size_t unwanted; /* body bytes that were discarded */
     bool failed;     /* the manager connection may be in the middle of a call */
     struct buf body;
@@ -79,9 +79,6 @@ static void call_free(void *cls, struct MHD_Connection *connection, void **conte
     (void)why;
     if (w == NULL)
         return;
-    if (w->untimed && !w->answer.upgraded)
-        (void)MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT,
-                                        (unsigned)SERVER_SILENCE_S);
     if (idle_entry_of(connection) != NULL)
         idle_entry_waits(idle_entry_of(connection), clock_wall_ns());
     hangup_end(w->hangup);
@@ -91,12 +88,6 @@ static void call_free(void *cls, struct MHD_Connection *connection, void **conte
     free(w->uri);
     free(w);
     *context = NULL;
-}
-
-static void lift_timeout(struct http_call *w)
-{
-    w->untimed = true;
-    (void)MHD_set_connection_option(w->connection, MHD_CONNECTION_OPTION_TIMEOUT, 0u);
 }
 
 /* ---- answers ---- */
@@ -157,14 +148,25 @@ static void on_upgrade(void *ctx, struct MHD_Connection *connection, void *conte
     (void)MHD_upgrade_action(handle, MHD_UPGRADE_ACTION_CLOSE);
 }
 
+/* Limits how long a client may take to read a buffered answer. Streams have no limit, because logs
+ * and events may be silent for days. */
+static struct MHD_Response *respond_with(struct http_call *w, void *data, size_t size,
+                                         enum MHD_ResponseMemoryMode mode)
+{
+    struct idle_entry *idle = idle_entry_of(w->connection);
+    int64_t extra_ns = (int64_t)(size / SERVER_READ_RATE_MIN) * TEXT_NS_PER_S;
+
+    if (idle != NULL)
+        idle_entry_waits(idle, clock_wall_ns() + extra_ns);
+    return MHD_create_response_from_buffer(size, data, mode);
+}
+
 static struct MHD_Response *make_response(struct http_call *w, const char **ret_type)
 {
     struct api_answer *a = &w->answer;
     char *text;
 
     *ret_type = NULL;
-    if (a->upgraded || a->stream != NULL) /* logs and events may be silent for days */
-        lift_timeout(w);
     if (a->upgraded)
         return MHD_create_response_for_upgrade(on_upgrade, NULL);
     if (a->stream != NULL) {
@@ -176,8 +178,7 @@ static struct MHD_Response *make_response(struct http_call *w, const char **ret_
     }
     if (a->shared != NULL) { /* the answer keeps its reference until the request has ended */
         *ret_type = "application/json";
-        return MHD_create_response_from_buffer(a->shared->text.size, a->shared->text.data,
-                                               MHD_RESPMEM_PERSISTENT);
+        return respond_with(w, a->shared->text.data, a->shared->text.size, MHD_RESPMEM_PERSISTENT);
     }
     if (a->list.size > 0) {
         struct MHD_Response *response;
@@ -185,8 +186,7 @@ static struct MHD_Response *make_response(struct http_call *w, const char **ret_
         *ret_type = "application/json";
         if (buf_append_str(&a->list, "\n") < 0)
             return NULL;
-        response =
-            MHD_create_response_from_buffer(a->list.size, a->list.data, MHD_RESPMEM_MUST_FREE);
+        response = respond_with(w, a->list.data, a->list.size, MHD_RESPMEM_MUST_FREE);
         a->list = (struct buf){ 0 };
         return response;
     }
@@ -200,8 +200,7 @@ static struct MHD_Response *make_response(struct http_call *w, const char **ret_
         json_decref(a->json);
         a->json = NULL;
     }
-    return text != NULL ? MHD_create_response_from_buffer(strlen(text), text, MHD_RESPMEM_MUST_FREE)
-                        : NULL;
+    return text != NULL ? respond_with(w, text, strlen(text), MHD_RESPMEM_MUST_FREE) : NULL;
 }
 
 static const char *header(const struct http_call *w, const char *name)
@@ -342,11 +341,9 @@ static void begin_request(struct http_call *w, const char *method)
                                  SERVER_HEADERS_MAX);
     }
     w->streamed = rc < 0 || api_begin_request(&w->request, &w->answer);
-    if (w->request.exchange != NULL && v != NULL)
-        idle_entry_served(v);
     /* An upload may pause for as long as the program that writes it needs. */
-    if (w->request.exchange != NULL && w->request.has_body && !w->request.read_only)
-        lift_timeout(w);
+    if (w->request.exchange != NULL && !w->request.read_only && v != NULL)
+        idle_entry_served(v);
     /* Returns the manager connection to the pool early: an engine may take for ever. */
     if (w->request.needs_no_manager && w->c.client != NULL)
         clients_give(w->listener->server->clients, TAKE_PTR(w->c.client), false);
@@ -463,6 +460,8 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **v
     *visit = idle_entry_new(l, fd_of(connection), clock_wall_ns());
 }
 
+/* The idle tracker closes slow connections. libmicrohttpd's own timeout stays off, because version
+ * 1.0 cannot lift it for a single connection that has its own thread. */
 int http_server_start(struct http_server *l, int fd, struct err *e)
 {
     struct MHD_OptionItem listen_at[] = { { MHD_OPTION_LISTEN_SOCKET, fd, NULL },
@@ -474,7 +473,6 @@ int http_server_start(struct http_server *l, int fd, struct err *e)
         0, NULL, NULL, on_request, l, MHD_OPTION_URI_LOG_CALLBACK, call_new, l,
         MHD_OPTION_NOTIFY_COMPLETED, call_free, l, MHD_OPTION_NOTIFY_CONNECTION, on_connection, l,
         MHD_OPTION_CONNECTION_LIMIT, (unsigned)SERVER_CONNECTIONS_MAX,
-        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)SERVER_SILENCE_S,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)SERVER_HEAD_BYTES_MAX,
         MHD_OPTION_THREAD_STACK_SIZE, (size_t)SERVER_STACK_BYTES, MHD_OPTION_ARRAY,
         fd < 0 ? listen_at + 1 : listen_at, MHD_OPTION_END);

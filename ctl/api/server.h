@@ -13,7 +13,7 @@ enum {
     SERVER_HEAD_BYTES_MAX = 64 << 10,     /* request head, with libmicrohttpd's bookkeeping */
     SERVER_HEADERS_MAX = 64,              /* request headers that are passed to an engine */
     SERVER_UNWANTED_BYTES_MAX = 16 << 20, /* discarded body, read only for the client's sake */
-    SERVER_SILENCE_S = 30,                /* idle timeout, within or between requests */
+    SERVER_READ_RATE_MIN = 16 << 10,      /* bytes per second at which a client reads an answer */
     SERVER_STACK_BYTES = 1 << 20,
     SERVER_BLOCK_BYTES = 128 << 10, /* block size of a streamed answer */
 };

@@ -19,9 +19,10 @@ engine_api=$(lab docker m1 version -f '{{.Server.APIVersion}}')
 
 check "a plain container on the worker" lab docker w1 run -d --name plain --network none --health-cmd "printf 'a\\0b'" \
     --health-interval 5s --health-timeout 1m busybox sh -c "echo started; $forever"
-# The pause is longer than the endpoint's idle timeout; the other checks run meanwhile.
+# The engine locks a container during an upload, so the upload has its own. The other checks run during the pause.
+check "a container for an upload" lab docker w1 run -d --name uploads --network none busybox sh -c "$forever"
 echo paused >"$scratch/late" && tar -C "$scratch" -c late >"$scratch/late.tar"
-{ head -c 512 "$scratch/late.tar" && sleep 33 && tail -c +513 "$scratch/late.tar"; } | dk cp - plain:/ >"$scratch/upload" 2>&1 &
+{ head -c 512 "$scratch/late.tar" && sleep 33 && tail -c +513 "$scratch/late.tar"; } | dk cp - uploads:/ >"$scratch/upload" 2>&1 &
 upload=$!
 
 # ---- API versions
@@ -111,7 +112,7 @@ same "removes its container" "" "$(names -a -f status=created)"
 
 # ---- transfers
 wait $upload
-same "an upload may pause" "0 paused" "$? $(lab docker w1 exec plain cat /late)"
+same "an upload may pause" "0 paused" "$? $(lab docker w1 exec uploads cat /late && lab docker w1 rm -f uploads >/dev/null)"
 check "a file that is larger than all buffers" eval "lab docker w1 exec plain truncate -s 64M /large &&
     lab docker w1 exec $task truncate -s 64M /large"
 readers=()

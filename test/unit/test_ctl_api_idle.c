@@ -21,7 +21,7 @@ static bool is_open(int fd)
 START_TEST(only_late_ones_are_ended)
 {
     enum { LATE, SERVED, FRESH, COUNT };
-    int64_t end = NOW + VISITS_REQUEST_S_MAX * TEXT_NS_PER_S;
+    int64_t end = NOW + IDLE_REQUEST_S_MAX * TEXT_NS_PER_S;
     struct idle_entry *visits[COUNT];
     int pairs[COUNT][2];
 

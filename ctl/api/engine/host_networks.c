@@ -42,7 +42,8 @@ static bool is_called(const Skep__Network *n, const char *name)
     return strcmp(n->id, name) == 0 || strcmp(n->spec->annotations->name, name) == 0;
 }
 
-int network_find(struct api_request *r, const char *name, struct network_found *ret, struct err *e)
+int api_network_find(struct api_request *r, const char *name, struct network_found *ret,
+                     struct err *e)
 {
     const char *scope = api_param(r, "scope");
     Skep__Network *n = NULL;

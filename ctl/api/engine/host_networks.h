@@ -14,8 +14,8 @@ struct network_found {
 
 /* Finds a network by name, id or id prefix, within the parameter `scope`. Returns -ERR_NOT_FOUND
  * when there is none. */
-int network_find(struct api_request *r, const char *name, struct network_found *ret,
-                 struct err *e) MUST_CHECK;
+int api_network_find(struct api_request *r, const char *name, struct network_found *ret,
+                     struct err *e) MUST_CHECK;
 /* Appends the host's networks that match the request's filters; none when there is no engine. */
 void host_networks_add(struct api_request *r, struct api_answer *a);
 /* Removes the host's unused networks that match the request's filters, and appends their names to

@@ -9,21 +9,21 @@
 
 struct idle_entry {
     struct idle_entry *prev, *next;
-    const void *door;
+    const void *listener;
     int fd;
     int64_t since_ns; /* when the wait for a request began; 0: a request is being served */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct idle_entry *visits; /* the lock protects the list and its entries */
+static struct idle_entry *entries; /* the lock protects the list and its entries */
 
-struct idle_entry *idle_entry_new(const void *door, int fd, int64_t now_ns)
+struct idle_entry *idle_entry_new(const void *listener, int fd, int64_t now_ns)
 {
     struct idle_entry *v = xcalloc(1, sizeof(*v));
 
-    *v = (struct idle_entry){ .door = door, .fd = fd, .since_ns = now_ns };
+    *v = (struct idle_entry){ .listener = listener, .fd = fd, .since_ns = now_ns };
     (void)pthread_mutex_lock(&lock);
-    DL_APPEND(visits, v);
+    DL_APPEND(entries, v);
     (void)pthread_mutex_unlock(&lock);
     return v;
 }
@@ -31,7 +31,7 @@ struct idle_entry *idle_entry_new(const void *door, int fd, int64_t now_ns)
 void idle_entry_free(struct idle_entry *v)
 {
     (void)pthread_mutex_lock(&lock);
-    DL_DELETE(visits, v);
+    DL_DELETE(entries, v);
     (void)pthread_mutex_unlock(&lock);
     free(v);
 }
@@ -55,14 +55,14 @@ static void end(struct idle_entry *v)
     v->since_ns = 0;
 }
 
-bool idle_tracker_make_room(const void *door)
+bool idle_tracker_make_room(const void *listener)
 {
     struct idle_entry *v, *longest = NULL;
 
     (void)pthread_mutex_lock(&lock);
-    DL_FOREACH(visits, v)
+    DL_FOREACH(entries, v)
     {
-        if (v->door == door && v->since_ns != 0 &&
+        if (v->listener == listener && v->since_ns != 0 &&
             (longest == NULL || v->since_ns < longest->since_ns))
             longest = v;
     }
@@ -78,9 +78,9 @@ size_t idle_tracker_end_late(int64_t now_ns)
     size_t count = 0;
 
     (void)pthread_mutex_lock(&lock);
-    DL_FOREACH(visits, v)
+    DL_FOREACH(entries, v)
     {
-        if (v->since_ns == 0 || now_ns - v->since_ns < VISITS_REQUEST_S_MAX * TEXT_NS_PER_S)
+        if (v->since_ns == 0 || now_ns - v->since_ns < IDLE_REQUEST_S_MAX * TEXT_NS_PER_S)
             continue;
         end(v);
         count++;

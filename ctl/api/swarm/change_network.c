@@ -86,7 +86,7 @@ static int remove_network(struct api_request *r, struct err *e)
 int api_network_remove(struct api_request *r, struct api_answer *a, struct err *e)
 {
     struct network_found found;
-    int rc = network_find(r, r->names.items[0], &found, e);
+    int rc = api_network_find(r, r->names.items[0], &found, e);
 
     json_decref(found.of_host);
     if (rc == 0 && found.of_host != NULL)

@@ -302,7 +302,7 @@ static void drop_chosen_mtu(const Skep__Network *n, json_t *o)
 int api_network(struct api_request *r, struct api_answer *a, struct err *e)
 {
     struct network_found found;
-    int rc = network_find(r, r->names.items[0], &found, e);
+    int rc = api_network_find(r, r->names.items[0], &found, e);
     const Skep__Network *n = found.of_cluster;
     json_t *o;
 
