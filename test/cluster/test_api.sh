@@ -109,5 +109,5 @@ same "streams both ways begin as Ruby's and Java's libraries want them" "$(strea
 check "the Docker Swarm goes" lab docker m1 swarm leave --force
 
 says "what is read through the socket for reading" 200 http /run/skep/docker-read-only.sock http://d/services
-says "tokens are not" '"Worker":""' lab exec m1 curl -s --unix-socket /run/skep/docker-read-only.sock http://d/swarm
+says "tokens are not" '"Worker":"hidden-from-read-only-clients"' lab exec m1 curl -s --unix-socket /run/skep/docker-read-only.sock http://d/swarm
 finish

@@ -178,7 +178,7 @@ static int on_cluster(void *ctx, struct context *c, const Skep__Cluster *cluster
     {
         if (is_allowed(l))
             continue;
-        log_info("api.refused", "user=%s reason=\"certificate taken back\"", l->peer.name);
+        log_info("api.refused", "user=%s reason=\"certificate revoked\"", l->peer.name);
         (void)shutdown(l->outer, SHUT_RDWR);
         (void)shutdown(l->inner, SHUT_RDWR);
     }
