@@ -4,7 +4,7 @@
 #   shell   shellcheck at every severity on new lines; `make tidy` checks all scripts for warnings and errors
 #   Python  flake8 on new files, and mypy --strict on new files outside test/
 # A C file that had no finding is checked again only when what the compiler sees of it has changed (build/analyze).
-#   test/analyze.sh [FILE...]     only these files     BASE=COMMIT JOBS=N
+#   test/analyze.sh [FILE...]     only these files     BASE=COMMIT JOBS=N NODES=N
 set -u
 cd "$(dirname "$0")/.." || exit 2
 base=${BASE:-a46f1a8} jobs=${JOBS:-$(nproc)} clean=build/analyze
@@ -17,6 +17,8 @@ checks+=',-bugprone-narrowing-conversions'       # char arithmetic, all of it
 checks+=',-bugprone-implicit-widening-of-multiplication-result,-bugprone-sizeof-expression' # enums; arrays of pointers
 checks+=',-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling' # wants memcpy_s
 flags=(-x c -std=gnu11 -I. -Ibuild/release/gen -D_GNU_SOURCE '-DSKEP_VERSION="0"' -w)
+# The steps that the analyzer explores per function. With clang's default of 225000, a large change takes half an hour.
+flags+=(-Xclang -analyzer-config -Xclang "max-nodes=${NODES:-12000}")
 
 for program in clang clang-tidy shellcheck flake8 mypy; do
     command -v $program >/dev/null || { echo "$program is missing (make deps)" && exit 1; }
@@ -68,7 +70,7 @@ analyze_c() {
     common/err.[ch] | common/pairs.[ch] | test/analyze.h) ;; # these define what analyze.h replaces
     *) flags+=(-include test/analyze.h) ;;
     esac
-    key=$clean/$( (echo "$checks $lines" && clang "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
+    key=$clean/$( (echo "$checks ${flags[*]} $lines" && clang "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
     [ ! -e "$key" ] || return 0
     out=$(clang-tidy --quiet -checks="$checks" -line-filter="[{\"name\":\"$1\",\"lines\":[$lines]}]" "$1" -- \
         "${flags[@]}" 2>/dev/null)
