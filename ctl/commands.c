@@ -470,7 +470,7 @@ static const struct cmd cmds[] = {
       "memory only, and no command shows it. It cannot be changed: create another secret and give that "
       "to the services (service update --secret-rm OLD --secret-add source=NEW,target=OLD)." TEMPLATES,
       "file", false },
-    { "secret ls", "secret list", 0, 0, CMD_MIXED, file_ls, ls_flags, "", "List secrets",
+    { "secret ls", "secret list", 0, 0, CMD_MIXED, plain_ls, ls_flags, "", "List secrets",
       "Filters: id, label, name.", NULL, false },
     { "secret inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, file_inspect, inspect_flags,
       "SECRET [SECRET...]", "Display detailed information on one or more secrets", OBJECTS, "secret",
@@ -484,7 +484,7 @@ static const struct cmd cmds[] = {
       "At most 1000 KiB. The content cannot be changed: create another config and give that to the "
       "services (service update --config-rm OLD --config-add source=NEW,target=PATH)." TEMPLATES, "file",
       false },
-    { "config ls", "config list", 0, 0, CMD_MIXED, file_ls, ls_flags, "", "List configs",
+    { "config ls", "config list", 0, 0, CMD_MIXED, plain_ls, ls_flags, "", "List configs",
       "Filters: id, label, name.", NULL, false },
     { "config inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, file_inspect, inspect_flags,
       "CONFIG [CONFIG...]", "Display detailed information on one or more configs", OBJECTS, "config",

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "ctl/cli/cli.h"
+#include "ctl/model/kinds.h"
 
 /* ---- pieces for every shell ---- */
 
@@ -12,23 +13,22 @@
 #define PLAIN " 2>/dev/null | grep -x '[[:alnum:]][[:alnum:]_.-]*'"
 
 /* The command that prints the candidates for an argument or an option's value; "" when none. */
-static const char *lister(const char *what)
+static const char *lister(struct ctl *c, const char *what)
 {
     static const struct {
         const char *what, *command;
     } listers[] = {
-        { "service", "ctl service ls --format '{{.Name}}'" PLAIN },
         { "stack", "ctl stack ls --format '{{.Name}}'" PLAIN },
-        { "network", "ctl network ls --format '{{.Name}}'" PLAIN },
-        { "secret", "ctl secret ls --format '{{.Name}}'" PLAIN },
-        { "config", "ctl config ls --format '{{.Name}}'" PLAIN },
         { "node", "ctl node ls --format '{{.Hostname}}'" PLAIN "; echo self" },
         { "task",
           "ctl service ls -q 2>/dev/null | xargs -r ctl service ps -q --no-trunc 2>/dev/null" },
         { "role", "echo worker; echo manager" },
         { "shell", "echo bash; echo zsh; echo fish" },
     };
+    const struct kind_row *k = what != NULL ? kind_row_named(what) : NULL;
 
+    if (k != NULL && (k->flags & ROW_NAMED) != 0)
+        return arena_printf(&c->arena, "ctl %s ls --format '{{.Name}}'" PLAIN, k->name);
     for (size_t i = 0; what != NULL && i < ARRAY_LEN(listers); i++) {
         if (strcmp(listers[i].what, what) == 0)
             return listers[i].command;
@@ -98,7 +98,7 @@ static void bash_values(struct ctl *c, const struct cmd *cmd)
     const char *any = strchr(cmd->name, ' ') == NULL ? "*" : "";
 
     for (const struct flag *f = cmd->flags; f->name != NULL; f++) {
-        const char *words = choice_words(c, f), *list = lister(value_kind(f));
+        const char *words = choice_words(c, f), *list = lister(c, value_kind(f));
 
         if (f->hidden || !needs_value(f))
             continue;
@@ -117,7 +117,7 @@ static void bash_values(struct ctl *c, const struct cmd *cmd)
 static void bash_commands(struct ctl *c)
 {
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        const char *list = lister(cmd->complete);
+        const char *list = lister(c, cmd->complete);
 
         if (cmd->hidden)
             continue;
@@ -230,7 +230,7 @@ static void zsh_lister(FILE *out, const char *list)
 
 static void zsh_flag(struct ctl *c, const struct flag *f, const char *spelling)
 {
-    const char *words = choice_words(c, f), *list = lister(value_kind(f));
+    const char *words = choice_words(c, f), *list = lister(c, value_kind(f));
 
     (void)fprintf(c->out, " \\\n                '%s%s[", f->kind == FLAG_LIST ? "*" : "", spelling);
     zsh_quote(c->out, f->help);
@@ -245,7 +245,7 @@ static void zsh_flag(struct ctl *c, const struct flag *f, const char *spelling)
 
 static void zsh_command(struct ctl *c, const struct cmd *cmd)
 {
-    const char *list = lister(cmd->complete);
+    const char *list = lister(c, cmd->complete);
 
     (void)fprintf(c->out, "            '%s') _arguments '--help[Print usage]'", cmd->name);
     for (const struct flag *f = cmd->flags; f->name != NULL; f++) {
@@ -349,7 +349,7 @@ static void fish_lister(struct ctl *c, const char *list)
 
 static void fish_flag(struct ctl *c, const char *condition, const struct flag *f)
 {
-    const char *words = choice_words(c, f), *list = lister(value_kind(f));
+    const char *words = choice_words(c, f), *list = lister(c, value_kind(f));
 
     (void)fprintf(c->out, "complete -c ctl -n ");
     fish_quote(c->out, condition);
@@ -372,7 +372,7 @@ static void fish_command(struct ctl *c, const struct cmd *cmd)
     const char *space = strchr(cmd->name, ' ');
     size_t size = space != NULL ? (size_t)(space - cmd->name) : strlen(cmd->name);
     const char *first = arena_printf(&c->arena, "%.*s", (int)size, cmd->name);
-    const char *list = lister(cmd->complete);
+    const char *list = lister(c, cmd->complete);
     const char *inside = space == NULL
                              ? arena_printf(&c->arena, "__fish_seen_subcommand_from %s", first)
                              : arena_printf(&c->arena,

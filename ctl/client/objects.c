@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "ctl/parse/parse.h"
+#include "ctl/model/kinds.h"
 
 static void note_read(struct context *c, Skep__Kind kind)
 {
@@ -37,8 +38,7 @@ int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object
     body.stale = c->stale;
     body.at_least = c->at_least;
     note_read(c, kind);
-    if (kind == SKEP__KIND__KIND_TASK) /* its desired state depends on its node */
-        note_read(c, SKEP__KIND__KIND_NODE);
+    c->kinds_read |= kind_row(kind)->get_reads;
     rc = context_call(c, &r, &m, e);
     if (rc < 0)
         return rc;
@@ -72,32 +72,6 @@ static int list_page(struct context *c, Skep__ObjectListRequest *body, struct ob
     return 0;
 }
 
-static char *object_id(const Skep__Object *o)
-{
-    switch (o->object_case) {
-    case SKEP__OBJECT__OBJECT_NODE:
-        return o->node->id;
-    case SKEP__OBJECT__OBJECT_SERVICE:
-        return o->service->id;
-    case SKEP__OBJECT__OBJECT_TASK:
-        return o->task->id;
-    case SKEP__OBJECT__OBJECT_NETWORK:
-        return o->network->id;
-    case SKEP__OBJECT__OBJECT_CLUSTER:
-        return o->cluster->id;
-    case SKEP__OBJECT__OBJECT_SECRET:
-        return o->secret->id;
-    case SKEP__OBJECT__OBJECT_CONFIG:
-        return o->config->id;
-    case SKEP__OBJECT__OBJECT_REVISION:
-        return o->revision->id;
-    case SKEP__OBJECT__OBJECT__NOT_SET:
-    case _SKEP__OBJECT__OBJECT__CASE_IS_INT_SIZE:
-        break;
-    }
-    return NULL;
-}
-
 int object_list(struct context *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
                 struct objects *ret, struct err *e)
 {
@@ -111,26 +85,18 @@ int object_list(struct context *c, Skep__Kind kind, const Skep__ObjectFilter *fi
     body.stale = c->stale;
     body.at_least = c->at_least;
     note_read(c, kind);
-    if (kind == SKEP__KIND__KIND_SERVICE) { /* its status depends on tasks and their nodes */
-        note_read(c, SKEP__KIND__KIND_TASK);
-        note_read(c, SKEP__KIND__KIND_NODE);
-    }
-    if (kind == SKEP__KIND__KIND_TASK) { /* task filters read services and nodes */
-        note_read(c, SKEP__KIND__KIND_SERVICE);
-        note_read(c, SKEP__KIND__KIND_NODE);
-    }
+    c->kinds_read |= kind_row(kind)->list_reads;
     while (more) {
         int rc = list_page(c, &body, ret, &more, e);
 
         if (rc < 0)
             return rc;
         if (more)
-            body.after_id = object_id(ret->items[ret->count - 1]);
+            body.after_id = object_parts_id(ret->items[ret->count - 1]);
         if (more && body.after_id == NULL)
             return err_set(e, ERR_PROTO, "managerd listed an object without an id");
     }
-    if (kind == SKEP__KIND__KIND_SERVICE || kind == SKEP__KIND__KIND_NODE ||
-        kind == SKEP__KIND__KIND_NETWORK)
+    if ((kind_row(kind)->flags & ROW_INDEXED) != 0)
         objects_index(c->arena, ret);
     return 0;
 }
@@ -257,14 +223,14 @@ const char *node_name(const Skep__Node *n)
 
 static int compare_id(const void *id, const void *item)
 {
-    const char *own = object_id(*(Skep__Object *const *)item);
+    const char *own = object_parts_id(*(Skep__Object *const *)item);
 
     return strcmp(id, own != NULL ? own : "");
 }
 
 static int compare_items(const void *a, const void *b)
 {
-    const char *id = object_id(*(Skep__Object *const *)a);
+    const char *id = object_parts_id(*(Skep__Object *const *)a);
 
     return compare_id(id != NULL ? id : "", b);
 }

@@ -6,6 +6,7 @@
 
 #include "ctl/cli/cli.h"
 #include "ctl/client/objects.h"
+#include "ctl/model/kinds.h"
 
 /* Run the commands, in one file per object; each returns the exit status. */
 int api_serve(struct ctl *c);
@@ -22,7 +23,6 @@ int cluster_backup(struct ctl *c);
 int cluster_upgrade(struct ctl *c);
 int file_create(struct ctl *c); /* secret.c: secrets and configs */
 int file_inspect(struct ctl *c);
-int file_ls(struct ctl *c);
 int file_rm(struct ctl *c);
 int node_demote(struct ctl *c);
 int node_inspect(struct ctl *c);
@@ -37,6 +37,8 @@ int network_inspect(struct ctl *c);
 int network_ls(struct ctl *c);
 int network_prune(struct ctl *c);
 int network_rm(struct ctl *c);
+int plain_inspect(struct ctl *c); /* plain.c: any kind with ROW_PLAIN */
+int plain_ls(struct ctl *c);
 int stack_config(struct ctl *c);
 int stack_deploy(struct ctl *c);
 int stack_ls(struct ctl *c);
@@ -68,6 +70,8 @@ int user_create(struct ctl *c);
 int user_ls(struct ctl *c);
 int user_rm(struct ctl *c);
 
+/* Returns the kind that the first word of the running command names. */
+const struct kind_row *command_kind(struct ctl *c);
 /* "To unlock a swarm manager …" with the key. Returns the exit status. */
 int swarm_print_unlock_key(struct ctl *c);
 /* Reads one line from standard input, without its newline. On a terminal, prints prompt and turns

@@ -78,9 +78,8 @@ static int print_event(struct ctl *c, const Skep__Event *event)
 
 static int parse_filters(struct events *v, struct err *e)
 {
-    static const char *const keys[] = { "config", "event",  "label",   "network", "node",
-                                        "scope",  "secret", "service", "type",    NULL };
     struct arena *a = &v->c->arena;
+    const char *const *keys = (const char *const *)kind_rows_event_filters(a).items;
     size_t count = flags_list_count(v->c->flags, "filter");
 
     v->body.filters = arena_array(a, count, sizeof(*v->body.filters));

@@ -12,20 +12,6 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/network.h"
 
-static const struct column network_columns[] = {
-    { "ID", "NETWORK ID" },     { "Name", "NAME" },
-    { "Driver", "DRIVER" },     { "Scope", "SCOPE" },
-    { "IPv4", "IPV4" },         { "IPv6", "IPV6" },
-    { "Internal", "INTERNAL" }, { "CreatedAt", "CREATED AT" },
-    { "Labels", "LABELS" },     { NULL, NULL },
-};
-
-static const struct listing network_listing = {
-    .columns = network_columns,
-    .table = "{{.ID}}\t{{.Name}}\t{{.Driver}}\t{{.Scope}}",
-    .raw = "network_id: {{.ID}}\nname: {{.Name}}\ndriver: {{.Driver}}\nscope: {{.Scope}}\n",
-};
-
 /* ---- ls ---- */
 
 static json_t *network_row(struct ctl *c, const Skep__Network *n)
@@ -63,7 +49,7 @@ int network_ls(struct ctl *c)
     rows = json_array();
     for (size_t i = 0; i < networks.count; i++)
         (void)json_array_append_new(rows, network_row(c, networks.items[i]->network));
-    return output_rows(c, &network_listing, rows);
+    return output_rows(c, kind_row(SKEP__KIND__KIND_NETWORK)->listing, rows);
 }
 
 /* ---- inspect ---- */

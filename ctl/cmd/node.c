@@ -15,31 +15,6 @@
 
 enum { CONFLICT_RETRIES = 5 };
 
-static const struct column node_columns[] = {
-    { "ID", "ID" },
-    { "Self", "" },
-    { "Hostname", "HOSTNAME" },
-    { "Status", "STATUS" },
-    { "Availability", "AVAILABILITY" },
-    { "ManagerStatus", "MANAGER STATUS" },
-    { "EngineVersion", "ENGINE VERSION" },
-    { "TLSStatus", "TLS STATUS" },
-    { "AgentVersion", "AGENT VERSION" },
-    { "ManagerVersion", "MANAGER VERSION" },
-    { "FeatureLevel", "FEATURE LEVEL" },
-    { "DiskFull", "DISK FULL" },
-    { NULL, NULL },
-};
-
-static const struct listing node_listing = {
-    .columns = node_columns,
-    .table = "{{.ID}} {{if eq .Self true}}*{{else}} {{end}}\t{{.Hostname}}\t{{.Status}}"
-             "{{if eq .DiskFull true}} (disk full){{end}}\t"
-             "{{.Availability}}\t{{.ManagerStatus}}\t{{.EngineVersion}}",
-    .raw = "node_id: {{.ID}}\nhostname: {{.Hostname}}\nstatus: {{.Status}}\n"
-           "availability: {{.Availability}}\nmanager_status: {{.ManagerStatus}}\n",
-};
-
 /* ---- ls ---- */
 
 static const char *manager_status(struct ctl *c, const Skep__Node *n)
@@ -128,7 +103,7 @@ int node_ls(struct ctl *c)
         if (list.items[i]->node->spec != NULL)
             json_array_append_new(rows, node_row(c, list.items[i]->node, info->node_id));
     }
-    return output_rows(c, &node_listing, rows);
+    return output_rows(c, kind_row(SKEP__KIND__KIND_NODE)->listing, rows);
 }
 
 /* ---- ps ---- */

@@ -1,4 +1,4 @@
-/* Implements create, ls, inspect and rm for both secrets and configs. */
+/* Implements create, inspect and rm for both secrets and configs. */
 #include <string.h>
 #include <unistd.h>
 
@@ -16,10 +16,9 @@
 enum { DATA_BYTES_MAX = 2 << 20 };
 
 /* Which of the two the command is about. */
-static Skep__Kind kind_of(const struct ctl *c)
+static Skep__Kind kind_of(struct ctl *c)
 {
-    return strncmp(c->cmd->name, "secret ", 7) == 0 ? SKEP__KIND__KIND_SECRET
-                                                    : SKEP__KIND__KIND_CONFIG;
+    return command_kind(c)->kind;
 }
 
 /* ---- create ---- */
@@ -63,72 +62,6 @@ int file_create(struct ctl *c)
     return 0;
 }
 
-/* ---- ls ---- */
-
-static const struct column columns[] = {
-    { "ID", "ID" },
-    { "Name", "NAME" },
-    { "Driver", "DRIVER" },
-    { "CreatedAt", "CREATED" },
-    { "UpdatedAt", "UPDATED" },
-    { "Labels", "LABELS" },
-    { NULL, NULL },
-};
-
-static const struct listing secret_listing = {
-    .columns = columns,
-    .table = "{{.ID}}\t{{.Name}}\t{{.Driver}}\t{{.CreatedAt}}\t{{.UpdatedAt}}",
-    .raw = "id: {{.ID}}\nname: {{.Name}}\ncreated: {{.CreatedAt}}\nupdated: {{.UpdatedAt}}\n",
-};
-
-static const struct listing config_listing = {
-    .columns = columns,
-    .table = "{{.ID}}\t{{.Name}}\t{{.CreatedAt}}\t{{.UpdatedAt}}",
-    .raw = "id: {{.ID}}\nname: {{.Name}}\ncreated: {{.CreatedAt}}\nupdated: {{.UpdatedAt}}\n",
-};
-
-static json_t *ago(const struct ctl *c, int64_t at)
-{
-    char age[TEXT_SHORT_MAX];
-
-    return json_sprintf("%s ago", text_format_age(age, c->now_ns - at));
-}
-
-static json_t *row(struct ctl *c, const struct file_object *f)
-{
-    const Skep__Annotations *a = f->annotations;
-    json_t *o = json_pack("{ssssss}", "ID", f->id, "Name", a->name, "Driver", "");
-
-    (void)json_object_set_new(o, "CreatedAt", ago(c, f->meta != NULL ? f->meta->created_at : 0));
-    (void)json_object_set_new(o, "UpdatedAt", ago(c, f->meta != NULL ? f->meta->updated_at : 0));
-    (void)json_object_set_new(o, "Labels", json_string(kv_text(&c->arena, a->n_labels, a->labels)));
-    (void)json_object_set_new(o, "_Label", json_map(a->n_labels, a->labels));
-    return o;
-}
-
-int file_ls(struct ctl *c)
-{
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-    struct file_object *list = NULL;
-    size_t count = 0;
-    struct err e = { 0 };
-    json_t *rows;
-    int rc = file_object_filter(ctl_context(c), &f, &e);
-
-    if (rc < 0)
-        return ctl_error(c, rc, &e);
-    if (ctl_client(c) == NULL)
-        return CMD_EXIT_FAILED;
-    rc = file_object_list(ctl_context(c), kind_of(c), &f, &list, &count, &e);
-    if (rc < 0)
-        return ctl_error(c, rc, &e);
-    rows = json_array();
-    for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(rows, row(c, &list[i]));
-    return output_rows(c, kind_of(c) == SKEP__KIND__KIND_SECRET ? &secret_listing : &config_listing,
-                       rows);
-}
-
 /* ---- inspect ---- */
 
 static void print_pretty(struct ctl *c, const struct file_object *f)
@@ -159,23 +92,20 @@ static void print_pretty(struct ctl *c, const struct file_object *f)
     (void)fputc('\n', out);
 }
 
-static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err *e)
+static int print_one(struct ctl *c, const char *ref, void *objects, struct err *e)
 {
     struct file_object f;
     int rc = file_object_get(ctl_context(c), kind_of(c), ref, &f, e);
 
-    if (rc < 0)
-        return rc;
-    if (flags_bool(c->flags, "pretty"))
+    (void)objects;
+    if (rc == 0)
         print_pretty(c, &f);
-    else
-        (void)json_array_append_new(objects, file_object_json(ctl_context(c), &f));
-    return 0;
+    return rc;
 }
 
 int file_inspect(struct ctl *c)
 {
-    return output_inspected(c, inspect_one);
+    return flags_bool(c->flags, "pretty") ? output_inspected(c, print_one) : plain_inspect(c);
 }
 
 /* ---- rm ---- */

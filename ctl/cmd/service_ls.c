@@ -12,18 +12,6 @@
 #include "ctl/ops/task.h"
 #include "ctl/show/pretty.h"
 
-static const struct column service_columns[] = {
-    { "ID", "ID" },       { "Name", "NAME" },   { "Mode", "MODE" }, { "Replicas", "REPLICAS" },
-    { "Image", "IMAGE" }, { "Ports", "PORTS" }, { NULL, NULL },
-};
-
-static const struct listing service_listing = {
-    .columns = service_columns,
-    .table = "{{.ID}}\t{{.Name}}\t{{.Mode}}\t{{.Replicas}}\t{{.Image}}\t{{.Ports}}",
-    .raw = "id: {{.ID}}\nname: {{.Name}}\nmode: {{.Mode}}\nreplicas: {{.Replicas}}\n"
-           "image: {{.Image}}\nports: {{.Ports}}\n",
-};
-
 /* ---- ls ---- */
 
 static const char *mode_text(const Skep__ServiceSpec *s)
@@ -114,7 +102,7 @@ int services_print(struct ctl *c, const struct objects *list)
         if (list->items[i]->service->spec != NULL)
             json_array_append_new(rows, service_row(c, list->items[i]->service, list));
     }
-    return output_rows(c, &service_listing, rows);
+    return output_rows(c, kind_row(SKEP__KIND__KIND_SERVICE)->listing, rows);
 }
 
 int service_ls(struct ctl *c)

@@ -14,27 +14,6 @@
 
 enum { ERROR_CHARS_MAX = 30, REASONS_MAX = 5, CLOSED_PORTS_MAX = 10 };
 
-static const struct column task_columns[] = {
-    { "ID", "ID" },
-    { "Name", "NAME" },
-    { "Image", "IMAGE" },
-    { "Node", "NODE" },
-    { "DesiredState", "DESIRED STATE" },
-    { "CurrentState", "CURRENT STATE" },
-    { "Error", "ERROR" },
-    { "Ports", "PORTS" },
-    { NULL, NULL },
-};
-
-static const struct listing task_listing = {
-    .columns = task_columns,
-    .table = "{{.ID}}\t{{.Name}}\t{{.Image}}\t{{.Node}}\t{{.DesiredState}}\t{{.CurrentState}}\t"
-             "{{.Error}}\t{{.Ports}}",
-    .raw = "id: {{.ID}}\nname: {{.Name}}\nimage: {{.Image}}\nnode: {{.Node}}\n"
-           "desired_state: {{.DesiredState}}\ncurrent_state: {{.CurrentState}}\n"
-           "error: {{.Error}}\nports: {{.Ports}}\n",
-};
-
 /* ---- ports ---- */
 
 static int compare_ports(const void *a, const void *b)
@@ -316,7 +295,7 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
         json_array_append_new(
             list, row_json(c, &rows[i], name, image, n != NULL ? node_name(n) : t->node_id));
     }
-    rc = output_rows(c, &task_listing, list);
+    rc = output_rows(c, kind_row(SKEP__KIND__KIND_TASK)->listing, list);
     if (rc == 0)
         print_reasons(c, rows, count);
     if (rc == 0 && format[0] == '\0')

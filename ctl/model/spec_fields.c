@@ -8,7 +8,6 @@ const struct field annotation_fields[] = {
     FIELD("Labels", "labels", .flags = FIELD_ALWAYS),
     { 0 },
 };
-#define ANNOTATIONS FIELD("Annotations", "annotations", .fields = annotation_fields, .flags = FIELD_INLINE)
 
 const struct field driver_fields[] = {
     FIELD("Name", "name"),

@@ -10,6 +10,9 @@ extern const struct field service_spec_fields[], task_spec_fields[], endpoint_sp
 /* spec_fields.c */
 extern const struct field annotation_fields[], driver_fields[], network_spec_fields[],
     secret_spec_fields[], config_spec_fields[], node_spec_fields[], cluster_spec_fields[];
+/* The name and labels, which are the first row of a spec. */
+#define ANNOTATIONS                                                                                \
+    FIELD("Annotations", "annotations", .fields = annotation_fields, .flags = FIELD_INLINE)
 
 /* options.c: the options of `service create` and `service update`, sorted by name. They are derived
  * from the rows before main() runs. */

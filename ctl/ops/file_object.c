@@ -1,17 +1,10 @@
 #include "ctl/ops/file_object.h"
 
-#include <stdlib.h>
-#include <string.h>
-
-#include "common/text.h"
-#include "ctl/json/json.h"
-#include "ctl/parse/base64.h"
-#include "ctl/parse/parse.h"
-#include "ctl/ops/filter.h"
+#include "ctl/model/kinds.h"
 
 const char *file_object_word(Skep__Kind kind)
 {
-    return kind == SKEP__KIND__KIND_SECRET ? "secret" : "config";
+    return kind_row(kind)->name;
 }
 
 /* docker's words for a reference that names nothing. */
@@ -49,30 +42,6 @@ int file_object_get(struct context *c, Skep__Kind kind, const char *ref, struct 
         return err_set(e, ERR_PROTO, "managerd answered with something else than a %s",
                        file_object_word(kind));
     return not_found(rc, kind, ref, e);
-}
-
-static int compare_names(const void *a, const void *b)
-{
-    const struct file_object *x = a, *y = b;
-
-    return text_compare_natural(x->annotations->name, y->annotations->name);
-}
-
-int file_object_list(struct context *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
-                     struct file_object **ret, size_t *ret_count, struct err *e)
-{
-    struct objects list;
-    int rc = object_list(c, kind, filter, &list, e);
-
-    if (rc < 0)
-        return rc;
-    *ret = arena_array(c->arena, list.count, sizeof(**ret));
-    *ret_count = 0;
-    for (size_t i = 0; i < list.count; i++)
-        *ret_count += file_object_from(list.items[i], &(*ret)[*ret_count]);
-    if (*ret_count > 1)
-        qsort(*ret, *ret_count, sizeof(**ret), compare_names);
-    return 0;
 }
 
 /* ---- changing ---- */
@@ -189,44 +158,4 @@ int file_object_remove(struct context *c, Skep__Kind kind, const char *ref, stru
                  : change(c, SKEP__METHOD__METHOD_CONFIG_REMOVE, &config.base, NULL, NULL, e);
 
     return not_found(rc, kind, ref, e);
-}
-
-int file_object_filter(struct context *c, Skep__ObjectFilter *f, struct err *e)
-{
-    static const char *const keys[] = { "id", "label", "name", "names", NULL };
-    int rc = 0;
-
-    for (size_t i = 0; rc == 0 && i < c->filters.count; i++) {
-        const char *key, *value;
-
-        rc = filter_parse(c->arena, c->filters.items[i], keys, &key, &value, e);
-        if (rc < 0)
-            return rc;
-        if (strcmp(key, "id") == 0)
-            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
-        else if (strcmp(key, "label") == 0)
-            rc = parse_label(c->arena, value, &f->n_labels, &f->labels, e);
-        else
-            LIST_ADD(c->arena, f->n_names, f->names, arena_strdup(c->arena, value));
-    }
-    return rc;
-}
-
-json_t *file_object_json(struct context *c, const struct file_object *f)
-{
-    json_t *o = json_object_head(f->id, f->meta);
-    json_t *spec = json_object();
-
-    (void)json_object_set_new(spec, "Name", json_string(f->annotations->name));
-    (void)json_object_set_new(spec, "Labels",
-                              json_map(f->annotations->n_labels, f->annotations->labels));
-    if (f->kind == SKEP__KIND__KIND_CONFIG)
-        (void)json_object_set_new(
-            spec, "Data",
-            json_string(base64_encode(c->arena, f->data.data, f->data.len, BASE64_STANDARD)));
-    if (f->template_driver[0] != '\0')
-        (void)json_object_set_new(spec, "Templating",
-                                  json_pack("{ss}", "Name", f->template_driver));
-    (void)json_object_set_new(o, "Spec", spec);
-    return o;
 }

@@ -3,8 +3,6 @@
 #ifndef SKEP_CTL_OPS_FILE_OBJECT_H
 #define SKEP_CTL_OPS_FILE_OBJECT_H
 
-#include <jansson.h>
-
 #include "ctl/client/objects.h"
 
 struct file_object {
@@ -20,16 +18,9 @@ struct file_object {
 const char *file_object_word(Skep__Kind kind);
 /* False when o is something else or has no spec. */
 bool file_object_from(const Skep__Object *o, struct file_object *ret);
-/* Returns a secret's or config's JSON as `inspect` shows it; the caller owns it. */
-json_t *file_object_json(struct context *c, const struct file_object *f);
 /* Fetches a secret or config by id, name or unique id prefix. */
 int file_object_get(struct context *c, Skep__Kind kind, const char *ref, struct file_object *ret,
                     struct err *e) MUST_CHECK;
-/* Fills f from c->filters: id, label, name. */
-int file_object_filter(struct context *c, Skep__ObjectFilter *f, struct err *e) MUST_CHECK;
-/* Lists the secrets or configs that match filter (NULL: all), sorted by name. */
-int file_object_list(struct context *c, Skep__Kind kind, const Skep__ObjectFilter *filter,
-                     struct file_object **ret, size_t *ret_count, struct err *e) MUST_CHECK;
 
 /* Makes one of kind, annotations, data and template_driver. -ERR_EXISTS when the name is taken. */
 int file_object_create(struct context *c, const struct file_object *new, const char **ret_id,

@@ -9,19 +9,9 @@
 
 #include "common/template/template.h"
 #include "ctl/cli/cli.h"
+#include "ctl/model/kinds.h"
 
 enum { OUTPUT_CELL_MIN = 10, OUTPUT_CELL_PADDING = 3 }; /* docker's tabwriter */
-
-struct column {
-    const char *field;
-    const char *header;
-};
-
-struct listing {
-    const struct column *columns; /* every field; ends with a NULL field */
-    const char *table;            /* template of a default row, cells between \t */
-    const char *raw;              /* template of --format raw */
-};
 
 /* Lays out lines of cells between tabs: every cell but a line's last is padded to its column's
  * width (at least OUTPUT_CELL_MIN with OUTPUT_CELL_PADDING blanks behind the text). Pure. */

@@ -1,12 +1,14 @@
 /* Converts an object's JSON into what docker's inspect templates see. Those run over Go structs,
  * which unlike JSON have every field, a field order, durations and times.
  * common/template/template.h says how such values are represented. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
 
 #include "common/assert.h"
 #include "common/text.h"
+#include "ctl/model/convert.h"
 #include "ctl/model/specs.h"
 #include "ctl/parse/base64.h"
 #include "ctl/show/output.h"
@@ -28,8 +30,6 @@ static const struct structure {
     { "Network", "Name ID=Id Created:t Scope Driver EnableIPv4:b EnableIPv6:b IPAM:IPAM Internal:b "
                  "Attachable:b Ingress:b ConfigFrom:ConfigReference ConfigOnly:b Containers:{} "
                  "Options:{} Labels:{} Peers:[]Peer Services:{}NetworkService" },
-    { "Secret", "ID Meta:+Meta Spec:SecretSpec" },
-    { "Config", "ID Meta:+Meta Spec:ConfigSpec" },
 
     { "Meta", "Version:Version CreatedAt:t UpdatedAt:t" },
     { "Version", "Index:i" },
@@ -89,20 +89,15 @@ static const struct structure {
                  "DefaultAddrPool:[] SubnetSize:i DataPathPort:i" },
 };
 
-/* The structs that are derived from the rows of a spec. */
+/* The structs that are derived from rows, besides the specs of ctl/model/kinds.c. */
 static const struct rows {
     const char *name;
     const struct field *fields;
     const ProtobufCMessageDescriptor *type;
 } specs[] = {
-    { "ServiceSpec", service_spec_fields, &skep__service_spec__descriptor },
     { "TaskSpec", task_spec_fields, &skep__task_spec__descriptor },
     { "EndpointSpec", endpoint_spec_fields, &skep__endpoint_spec__descriptor },
     { "Port", port_fields, &skep__port_config__descriptor },
-    { "NodeSpec", node_spec_fields, &skep__node_spec__descriptor },
-    { "ClusterSpec", cluster_spec_fields, &skep__cluster_spec__descriptor },
-    { "SecretSpec", secret_spec_fields, &skep__secret_spec__descriptor },
-    { "ConfigSpec", config_spec_fields, &skep__config_spec__descriptor },
 };
 
 enum { NAME_SIZE = 48 };
@@ -305,6 +300,13 @@ static json_t *typed(const char *kind, const struct rows *rows, json_t *v)
     for (size_t i = 0; i < ARRAY_LEN(specs); i++)
         if (strcmp(specs[i].name, kind) == 0)
             return typed_rows(&specs[i], v);
+    for (const struct kind_row *k = kind_rows; isupper((unsigned char)kind[0]) && k->name != NULL;
+         k++) {
+        const ProtobufCMessageDescriptor *type = kind_row_spec_type(k);
+
+        if (type != NULL && strcmp(type->short_name, kind) == 0)
+            return typed_rows(&(struct rows){ kind, k->fields, type }, v);
+    }
     if (kind[0] >= 'A' && kind[0] <= 'Z')
         return typed_structure(find(kind), v);
     if (kind[0] == 'd')
@@ -317,6 +319,37 @@ static json_t *typed(const char *kind, const struct rows *rows, json_t *v)
            : kind[0] == 'i' ? json_integer(0)
            : kind[0] == 'b' ? json_false()
                             : json_string("");
+}
+
+/* Counts the members of spec that these rows write. */
+static size_t count_written(const struct field *fields, const json_t *spec)
+{
+    size_t count = 0;
+
+    for (const struct field *f = fields; f->key != NULL; f++) {
+        if ((f->flags & FIELD_INLINE) != 0)
+            count += count_written(f->fields, spec);
+        else
+            count += f->write != write_nothing && json_object_get(spec, f->key) != NULL;
+    }
+    return count;
+}
+
+/* Converts an object as the first plain kind that explains the most members of its spec. */
+static json_t *typed_plain(json_t *object, const json_t *spec)
+{
+    const struct kind_row *best = NULL;
+    char fields[2 * NAME_SIZE];
+
+    for (const struct kind_row *k = kind_rows; k->name != NULL; k++) {
+        if ((k->flags & ROW_PLAIN) != 0 &&
+            (best == NULL || count_written(k->fields, spec) > count_written(best->fields, spec)))
+            best = k;
+    }
+    ASSERT(best != NULL);
+    (void)snprintf(fields, sizeof(fields), "ID Meta:+Meta Spec:%s",
+                   kind_row_spec_type(best)->short_name);
+    return typed_structure(&(struct structure){ best->name, fields }, object);
 }
 
 json_t *output_typed(json_t *object)
@@ -334,8 +367,7 @@ json_t *output_typed(json_t *object)
             return typed_structure(find(signs[i].structure), object);
     if (json_object_get(object, "ID") == NULL || spec == NULL)
         return NULL;
-    return typed_structure(find(json_object_get(spec, "Data") != NULL ? "Config" : "Secret"),
-                           object);
+    return typed_plain(object, spec);
 }
 
 /* ---- methods ---- */

@@ -7,6 +7,7 @@
 #include "common/buf.h"
 #include "ctl/model/specs.h"
 #include "ctl/stack/schema.h"
+#include "ctl/model/kinds.h"
 
 static struct arena arena;
 static struct strings messages; /* those that were checked */
@@ -55,12 +56,10 @@ START_TEST(every_field_has_a_row)
 {
     CLEANUP_BUF struct buf proto = BUF_INIT(1 << 20);
 
-    check_message(service_spec_fields, &skep__service_spec__descriptor);
-    check_message(network_spec_fields, &skep__network_spec__descriptor);
-    check_message(secret_spec_fields, &skep__secret_spec__descriptor);
-    check_message(config_spec_fields, &skep__config_spec__descriptor);
-    check_message(node_spec_fields, &skep__node_spec__descriptor);
-    check_message(cluster_spec_fields, &skep__cluster_spec__descriptor);
+    for (const struct kind_row *k = kind_rows; k->name != NULL; k++) {
+        if (k->fields != NULL)
+            check_message(k->fields, kind_row_spec_type(k));
+    }
 
     ck_assert_int_eq(buf_read_file(&proto, "proto/specs.proto", NULL), 0);
     for (const char *p = buf_str(&proto); (p = strstr(p, "\nmessage ")) != NULL;) {

@@ -7,11 +7,11 @@
 #include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
+#include "ctl/model/kinds.h"
 
 Skep__Kind api_file_kind(const struct api_request *r)
 {
-    return strcmp(r->path.items[0], "secrets") == 0 ? SKEP__KIND__KIND_SECRET
-                                                    : SKEP__KIND__KIND_CONFIG;
+    return kind_row_at_url(r->path.items[0])->kind;
 }
 
 static int read_data(struct arena *a, const json_t *body, struct file_object *f, struct err *e)

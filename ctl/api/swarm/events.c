@@ -11,6 +11,7 @@
 #include "ctl/api/engine/host_events.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
+#include "ctl/model/kinds.h"
 
 enum {
     EVENTS_WAIT_MS = 2000, /* interval of checks that the client is still connected */
@@ -243,16 +244,13 @@ static void free_stream(struct api_stream *s)
 /* Adds a filter for the managers' events. A key that only engines know matches none of these. */
 static void add_filter(struct events *v, char *text)
 {
-    static const char *const keys[] = { "config", "event",  "label",   "network", "node",
-                                        "scope",  "secret", "service", "type" };
     struct arena *a = v->c->arena;
+    struct strings keys = kind_rows_event_filters(a);
     char *equals = strchr(text, '=');
     Skep__KeyValue *pair = ARENA_NEW(a, Skep__KeyValue);
 
     *equals = '\0';
-    v->none = true;
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-        v->none &= strcmp(keys[i], text) != 0;
+    v->none = !strings_has(&keys, text);
     skep__key_value__init(pair);
     pair->key = text;
     pair->value = equals + 1;

@@ -12,7 +12,7 @@
 #include "ctl/api/engine/attached.h"
 #include "ctl/api/engine/host_networks.h"
 #include "ctl/api/cache/json_cache.h"
-#include "ctl/ops/file_object.h"
+#include "ctl/ops/plain_object.h"
 #include "ctl/json/form.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
@@ -328,26 +328,26 @@ int api_network(struct api_request *r, struct api_answer *a, struct err *e)
 int api_files(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-    struct file_object *list = NULL;
-    size_t count = 0;
+    struct plain_objects list = { 0 };
     int rc = read_filters(r, NULL, NULL, e);
 
     if (rc == 0)
-        rc = file_object_filter(r->c, &f, e);
+        rc = plain_object_filter(r->c, &f, e);
     if (rc == 0)
-        rc = file_object_list(r->c, api_file_kind(r), &f, &list, &count, e);
+        rc = plain_object_list(r->c, kind_row_at_url(r->path.items[0]), &f, &list, e);
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < count; i++)
-        api_list_add(a, file_object_json(r->c, &list[i]));
+    for (size_t i = 0; i < list.count; i++)
+        api_list_add(a, plain_object_json(&list.items[i]));
     return api_list_end(a);
 }
 
 int api_file(struct api_request *r, struct api_answer *a, struct err *e)
 {
-    struct file_object f;
-    int rc = file_object_get(r->c, api_file_kind(r), r->names.items[0], &f, e);
+    const struct kind_row *k = kind_row_at_url(r->path.items[0]);
+    struct object_parts o;
+    int rc = plain_object_get(r->c, k, r->names.items[0], &o, e);
 
-    return rc < 0 ? not_found(rc, file_object_word(api_file_kind(r)), r->names.items[0], e)
-                  : api_answer_json(a, 200, file_object_json(r->c, &f));
+    return rc < 0 ? not_found(rc, k->name, r->names.items[0], e)
+                  : api_answer_json(a, 200, plain_object_json(&o));
 }
