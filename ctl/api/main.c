@@ -111,8 +111,8 @@ static void serve(const struct flags *f)
     };
     struct server s = { .managers = &o,
                         .agent_socket = flags_string(f, "agent"),
-                        .texts = json_cache_new(),
-                        .kept = response_cache_new() };
+                        .json_cache = json_cache_new(),
+                        .responses = response_cache_new() };
     struct err e = { 0 };
     size_t count = 0;
     int rc = listeners_open(addresses, listeners, &count, &e);

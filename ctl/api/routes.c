@@ -285,7 +285,7 @@ void api_answer_request(struct api_request *r, struct api_answer *a)
 
     if (route == NULL)
         return;
-    if ((route->flags & STORE) != 0 && r->kept != NULL) {
+    if ((route->flags & STORE) != 0 && r->responses != NULL) {
         rc = response_cache_answer(r, a, route->handler, &e);
     } else if ((route->flags & CALLS) != 0) {
         r->of_host = stays_here(r, route);

@@ -300,9 +300,9 @@ static void init_request(struct http_call *w, const char *method)
         .read_only = w->listener->read_only,
         .host_only = w->listener->host_only,
         .agent_socket = s->agent_socket,
-        .texts = s->texts,
-        .kept = s->kept,
-        .asker = w->connection,
+        .json_cache = s->json_cache,
+        .responses = s->responses,
+        .requester = w->connection,
         .headers = w->headers,
         .fd = connection_fd(w),
         .upgrade = header(w, "Upgrade")[0] != '\0',
@@ -439,15 +439,15 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection, 
 
 /* Tracks connections, and closes an idle one near the limit: libmicrohttpd silently closes new
  * connections beyond its limit. */
-static void on_connection(void *ctx, struct MHD_Connection *connection, void **visit,
+static void on_connection(void *ctx, struct MHD_Connection *connection, void **idle,
                           enum MHD_ConnectionNotificationCode what)
 {
     struct http_server *l = ctx;
     const union MHD_DaemonInfo *open;
 
     if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
-        idle_entry_free(*visit);
-        response_cache_forget_asker(l->server->kept, connection);
+        idle_entry_free(*idle);
+        response_cache_forget_requester(l->server->responses, connection);
     }
     if (what != MHD_CONNECTION_NOTIFY_STARTED)
         return;
@@ -457,7 +457,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **v
         limit_reached(LIMIT_CONNECTIONS);
         (void)idle_tracker_make_room(l);
     }
-    *visit = idle_entry_new(l, fd_of(connection), clock_wall_ns());
+    *idle = idle_entry_new(l, fd_of(connection), clock_wall_ns());
 }
 
 /* The idle tracker closes slow connections. libmicrohttpd's own timeout stays off, because version

@@ -22,8 +22,8 @@ enum {
 struct server {
     const struct client_options *managers;
     const char *agent_socket;
-    struct json_cache *texts;
-    struct response_cache *kept;
+    struct json_cache *json_cache;
+    struct response_cache *responses;
     struct clients *clients;
 };
 

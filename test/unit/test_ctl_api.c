@@ -17,7 +17,7 @@ static struct api_request r;
 static struct api_answer a;
 static struct arena arena;
 static struct context c;
-static struct response_cache *kept; /* NULL: every answer is a new one */
+static struct response_cache *responses; /* NULL: every answer is a new one */
 
 /* ---- an engine somewhere, in place of ctl/client/exchange.c ---- */
 
@@ -178,7 +178,7 @@ static void ask(const char *method, const char *uri, const char *body)
                               .body_size = strlen(body),
                               .agent_socket = "/agent",
                               .read_only = read_only,
-                              .kept = kept };
+                              .responses = responses };
     a = (struct api_answer){ 0 };
     int rc = api_request_parse(&r, uri, &e);
     r.has_body = body[0] != '\0';
@@ -275,7 +275,7 @@ START_TEST(an_answer_stays_while_its_objects_do)
     changes.kinds = kinds;
     changes.n_kinds = ARRAY_LEN(kinds);
     k.changes = &changes;
-    kept = response_cache_new();
+    responses = response_cache_new();
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 1);
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 0);
     ck_assert_int_gt(reads_for("/services?status=true", 200, "\"RunningTasks\":1"), 0);
@@ -289,13 +289,13 @@ START_TEST(an_answer_stays_while_its_objects_do)
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 1);
     ck_assert_int_eq(reads_for("/services/later", 404, "not found"), 1);
     ck_assert_int_eq(reads_for("/services/later", 404, "not found"), 1);
-    response_cache_free(kept);
-    kept = response_cache_new();
+    response_cache_free(responses);
+    responses = response_cache_new();
     k.changes = NULL;
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 1);
     ck_assert_int_eq(reads_for("/services/api9", 200, "nginx:1"), 1);
-    response_cache_free(kept);
-    kept = NULL;
+    response_cache_free(responses);
+    responses = NULL;
 }
 END_TEST
 

@@ -48,7 +48,7 @@ static uint64_t now_ms(void *ctx)
 }
 
 /* A request: returns the version that it may answer from. */
-static void *request(void *asker)
+static void *request(void *requester)
 {
     const struct client_transport t = { .start = start, .now_ms = now_ms, .name = "fake" };
     struct arena arena = { 0 };
@@ -56,7 +56,7 @@ static void *request(void *asker)
     struct changes now = { 0 };
     struct err e = { 0 };
 
-    ck_assert_int_eq(confirm_changes(f, &c, asker, &now, &e), 0);
+    ck_assert_int_eq(confirm_changes(f, &c, requester, &now, &e), 0);
     client_close(c.client);
     arena_deinit(c.arena);
     return (void *)(uintptr_t)now.version;

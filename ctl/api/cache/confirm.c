@@ -7,7 +7,7 @@
 #include "common/clock.h"
 #include "common/mem.h"
 
-struct asker {
+struct requester {
     const void *id; /* NULL: free */
     uint64_t at_ms; /* time of the connection's last request */
 };
@@ -15,7 +15,7 @@ struct asker {
 struct confirm {
     pthread_mutex_t lock;
     pthread_cond_t came, answered;
-    struct asker askers[CONFIRM_ASKERS];
+    struct requester requesters[CONFIRM_REQUESTERS];
     size_t waiting;       /* requests that wait for the next query */
     bool asking;          /* a thread is gathering requests or querying */
     uint64_t begun, done; /* counts of queries */
@@ -45,12 +45,12 @@ void confirm_free(struct confirm *f)
 }
 
 /* Records that a connection asked. A new connection replaces the least recently used entry. */
-static void note_asker(struct confirm *f, const void *id)
+static void note_requester(struct confirm *f, const void *id)
 {
-    struct asker *mine = &f->askers[0];
+    struct requester *mine = &f->requesters[0];
 
-    for (size_t i = 0; i < CONFIRM_ASKERS; i++) {
-        struct asker *a = &f->askers[i];
+    for (size_t i = 0; i < CONFIRM_REQUESTERS; i++) {
+        struct requester *a = &f->requesters[i];
 
         if (a->id == id) {
             mine = a;
@@ -59,15 +59,15 @@ static void note_asker(struct confirm *f, const void *id)
         if (a->at_ms < mine->at_ms)
             mine = a;
     }
-    *mine = (struct asker){ id, clock_now_ms() };
+    *mine = (struct requester){ id, clock_now_ms() };
 }
 
-void confirm_forget(struct confirm *f, const void *asker)
+void confirm_forget(struct confirm *f, const void *requester)
 {
     (void)pthread_mutex_lock(&f->lock);
-    for (size_t i = 0; i < CONFIRM_ASKERS; i++) {
-        if (f->askers[i].id == asker)
-            f->askers[i] = (struct asker){ 0 };
+    for (size_t i = 0; i < CONFIRM_REQUESTERS; i++) {
+        if (f->requesters[i].id == requester)
+            f->requesters[i] = (struct requester){ 0 };
     }
     (void)pthread_cond_signal(&f->came);
     (void)pthread_mutex_unlock(&f->lock);
@@ -89,8 +89,9 @@ static bool all_here(const struct confirm *f)
     uint64_t now_ms = clock_now_ms();
     size_t lately = 0;
 
-    for (size_t i = 0; i < CONFIRM_ASKERS; i++)
-        lately += f->askers[i].id != NULL && f->askers[i].at_ms + CONFIRM_LATELY_MS > now_ms;
+    for (size_t i = 0; i < CONFIRM_REQUESTERS; i++)
+        lately +=
+            f->requesters[i].id != NULL && f->requesters[i].at_ms + CONFIRM_LATELY_MS > now_ms;
     return lately < CONFIRM_CROWD || f->waiting >= lately;
 }
 
@@ -136,8 +137,8 @@ static void ask(struct confirm *f, struct context *c)
     (void)pthread_cond_broadcast(&f->answered);
 }
 
-int confirm_changes(struct confirm *f, struct context *c, const void *asker, struct changes *ret,
-                    struct err *e)
+int confirm_changes(struct confirm *f, struct context *c, const void *requester,
+                    struct changes *ret, struct err *e)
 {
     uint64_t mine;
     int rc;
@@ -147,7 +148,7 @@ int confirm_changes(struct confirm *f, struct context *c, const void *asker, str
         (void)pthread_mutex_unlock(&f->lock);
         return err_set(e, ERR_UNSUPPORTED, "the managers are too old");
     }
-    note_asker(f, asker);
+    note_requester(f, requester);
     mine = f->begun + 1; /* the query in flight may return an older state */
     f->waiting++;
     (void)pthread_cond_signal(&f->came);

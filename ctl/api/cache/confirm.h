@@ -16,7 +16,7 @@ enum {
     CONFIRM_GATHER_MS = 20,
     CONFIRM_CROWD = 4,
     CONFIRM_LATELY_MS = 250, /* a connection counts as polling this long after a request */
-    CONFIRM_ASKERS = 64,     /* connections that are remembered */
+    CONFIRM_REQUESTERS = 64, /* connections that are remembered */
     CONFIRM_KINDS_MAX = 16,
     /* Time until a manager that does not support the query is asked again. */
     CONFIRM_OLD_MS = 60000,
@@ -33,13 +33,13 @@ struct confirm;
 
 struct confirm *confirm_new(void);
 void confirm_free(struct confirm *f);
-/* Gets the store's versions from a query sent after this call began. asker identifies the request's
- * connection. Returns -ERR_UNSUPPORTED when the managers are too old. */
-int confirm_changes(struct confirm *f, struct context *c, const void *asker, struct changes *ret,
-                    struct err *e) MUST_CHECK;
+/* Gets the store's versions from a query sent after this call began. requester identifies the
+ * request's connection. Returns -ERR_UNSUPPORTED when the managers are too old. */
+int confirm_changes(struct confirm *f, struct context *c, const void *requester,
+                    struct changes *ret, struct err *e) MUST_CHECK;
 /* Returns the number of requests that wait for the next query. */
 size_t confirm_waiting(struct confirm *f);
 /* Forgets a connection, so that queries no longer wait for it. */
-void confirm_forget(struct confirm *f, const void *asker);
+void confirm_forget(struct confirm *f, const void *requester);
 
 #endif

@@ -75,9 +75,9 @@ void response_cache_free(struct response_cache *k)
     free(k);
 }
 
-void response_cache_forget_asker(struct response_cache *k, const void *asker)
+void response_cache_forget_requester(struct response_cache *k, const void *requester)
 {
-    confirm_forget(k->confirm, asker);
+    confirm_forget(k->confirm, requester);
 }
 
 size_t response_cache_waiting(struct response_cache *k)
@@ -242,17 +242,18 @@ int response_cache_answer(struct api_request *r, struct api_answer *a, api_handl
 {
     const char *key = arena_printf(r->c->arena, "%u%s", r->version, r->tail);
     struct changes now;
-    int rc = confirm_changes(r->kept->confirm, r->c, r->asker, &now, e);
+    int rc = confirm_changes(r->responses->confirm, r->c, r->requester, &now, e);
 
     if (rc == -ERR_UNSUPPORTED)
         return handler(r, a, e);
     if (rc < 0)
         return rc;
-    (void)pthread_mutex_lock(&r->kept->lock);
-    r->kept->newest = now;
-    struct build *b = find(r->kept, key, &now, a) ? NULL : build_begin(r->kept, key, &now);
+    (void)pthread_mutex_lock(&r->responses->lock);
+    r->responses->newest = now;
+    struct build *b =
+        find(r->responses, key, &now, a) ? NULL : build_begin(r->responses, key, &now);
 
-    (void)pthread_mutex_unlock(&r->kept->lock);
+    (void)pthread_mutex_unlock(&r->responses->lock);
     if (b == NULL)
         return 0;
     r->c->at_least = b->page.version;
@@ -262,6 +263,6 @@ int response_cache_answer(struct api_request *r, struct api_answer *a, api_handl
     if (rc == 0 && a->status == 200 && (a->list.size > 0 || write_json(a) == 0) &&
         (b->page.kinds & 1u << SKEP__KIND__KIND_NONE) == 0)
         b->page.shared = share(a);
-    build_end(r->kept, b);
+    build_end(r->responses, b);
     return rc;
 }

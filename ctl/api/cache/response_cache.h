@@ -24,6 +24,6 @@ int response_cache_answer(struct api_request *r, struct api_answer *a, api_handl
 /* Returns the number of requests that wait for another one's answer. */
 size_t response_cache_waiting(struct response_cache *k);
 /* Forgets a connection that has closed. */
-void response_cache_forget_asker(struct response_cache *k, const void *asker);
+void response_cache_forget_requester(struct response_cache *k, const void *requester);
 
 #endif

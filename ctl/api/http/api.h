@@ -46,12 +46,12 @@ struct api_request {
     const char *registry_auth; /* X-Registry-Auth header; "" when absent */
     const void *body;
     size_t body_size;
-    bool read_only;              /* arrived on a read-only socket */
-    bool host_only;              /* arrived on a socket that shows only this host's containers */
-    struct json_cache *texts;    /* cache of serialized services, or NULL */
-    struct response_cache *kept; /* cache of answers, or NULL */
-    const void *asker;           /* identifies the client's connection */
-    const char *agent_socket;    /* the local agent's socket, used on workers; or NULL */
+    bool read_only;                /* arrived on a read-only socket */
+    bool host_only;                /* arrived on a socket that shows only this host's containers */
+    struct json_cache *json_cache; /* cache of serialized services, or NULL */
+    struct response_cache *responses; /* cache of answers, or NULL */
+    const void *requester;            /* identifies the client's connection */
+    const char *agent_socket;         /* the local agent's socket, used on workers; or NULL */
 
     /* For requests that an engine answers (engine.h): */
     const char *node; /* the node of a path like /node/w3/containers/json, or NULL */

@@ -37,8 +37,8 @@ struct events {
     int64_t until_ns;  /* 0: no end */
     int64_t latest_ns; /* deadline for the engines' events up to until_ns */
     bool past;         /* until_ns is in the past: events are collected and sorted */
-    pthread_t asker;
-    bool asks; /* the asker thread is running */
+    pthread_t poller;
+    bool polling; /* the poller thread is running */
     struct bell bell;
     pthread_mutex_t lock;
     pthread_cond_t drained;
@@ -131,7 +131,7 @@ static bool drained(struct events *v)
 }
 
 /* Polls the manager for events in a thread that has sole use of the manager connection. */
-static void *ask_on(void *ctx)
+static void *long_poll(void *ctx)
 {
     struct events *v = ctx;
     struct err e = { 0 };
@@ -228,8 +228,8 @@ static void free_stream(struct api_stream *s)
     v->ends = true;
     (void)pthread_cond_signal(&v->drained);
     (void)pthread_mutex_unlock(&v->lock);
-    if (v->asks)
-        (void)pthread_join(v->asker, NULL);
+    if (v->polling)
+        (void)pthread_join(v->poller, NULL);
     host_events_free(v->hosts);
     (void)pthread_mutex_destroy(&v->lock);
     (void)pthread_cond_destroy(&v->drained);
@@ -299,7 +299,7 @@ int api_events(struct api_request *r, struct api_answer *a, struct err *e)
     if (rc == 0 && !v->none)
         rc = ask(v, e);
     if (rc == 0 && !v->past)
-        v->asks = pthread_create(&v->asker, NULL, ask_on, v) == 0;
+        v->polling = pthread_create(&v->poller, NULL, long_poll, v) == 0;
     if (rc < 0) {
         free_stream(&v->stream);
         return rc;

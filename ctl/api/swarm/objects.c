@@ -47,15 +47,15 @@ static int add_service_text(const struct api_request *r, struct buf *to, const S
     json_t *o;
     char *text;
 
-    if (r->texts != NULL && version != 0 && json_cache_get(r->texts, s->id, version, to))
+    if (r->json_cache != NULL && version != 0 && json_cache_get(r->json_cache, s->id, version, to))
         return 0;
     o = form_service_json(s, false);
     text = json_dumps(o, JSON_COMPACT);
     json_decref(o);
     if (text == NULL) /* the service contains invalid UTF-8 */
         text = xstrdup("{}");
-    if (r->texts != NULL && version != 0)
-        json_cache_put(r->texts, s->id, version, text, strlen(text));
+    if (r->json_cache != NULL && version != 0)
+        json_cache_put(r->json_cache, s->id, version, text, strlen(text));
     int rc = buf_append_str(to, text);
 
     free(text);

@@ -11,7 +11,7 @@
 
 enum { READERS = 8 };
 
-static struct response_cache *kept;
+static struct response_cache *responses;
 static _Atomic int builds;
 
 struct reader {
@@ -31,7 +31,7 @@ static int long_list(struct api_request *r, struct api_answer *a, struct err *e)
     (void)r;
     (void)e;
     builds++;
-    while (response_cache_waiting(kept) + (size_t)builds < READERS)
+    while (response_cache_waiting(responses) + (size_t)builds < READERS)
         (void)usleep(1000);
     a->status = 200;
     a->list.size_max = API_LIST_BYTES_MAX;
@@ -43,7 +43,9 @@ static int long_list(struct api_request *r, struct api_answer *a, struct err *e)
 static void *ask(void *ctx)
 {
     struct reader *reader = ctx;
-    struct api_request r = { .c = &reader->c, .tail = "/tasks", .kept = kept, .asker = reader };
+    struct api_request r = {
+        .c = &reader->c, .tail = "/tasks", .responses = responses, .requester = reader
+    };
     struct err e = { 0 };
 
     reader->rc = response_cache_answer(&r, &reader->answer, long_list, &e);
@@ -55,7 +57,7 @@ START_TEST(concurrent_readers_share_one_answer)
     static struct reader readers[READERS];
     Skep__Changes changes = SKEP__CHANGES__INIT;
 
-    kept = response_cache_new();
+    responses = response_cache_new();
     for (size_t i = 0; i < READERS; i++) {
         fake_fill(&readers[i].fake);
         readers[i].fake.changes = &changes;
@@ -76,14 +78,14 @@ START_TEST(concurrent_readers_share_one_answer)
         arena_deinit(readers[i].c.arena);
         fake_deinit(&readers[i].fake);
     }
-    response_cache_free(kept);
+    response_cache_free(responses);
 }
 END_TEST
 
 int main(void)
 {
     Suite *s = suite_create("ctl_api_kept");
-    TCase *t = tcase_create("kept");
+    TCase *t = tcase_create("responses");
 
     tcase_set_timeout(t, 60);
     tcase_add_test(t, concurrent_readers_share_one_answer);
