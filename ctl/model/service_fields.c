@@ -359,7 +359,7 @@ const struct field mode_fields[] = {
                  "Maximum number of tasks that " one " replaces at once (0 for all) (default 1)")), \
     FIELD("Delay", "delay", .compose = "deploy." what "_config.delay",                             \
           OPTION(what "-delay", FLAG_DURATION, "Delay between task " what "s" NS_UNITS " (default 0s)")), \
-    FIELD("FailureAction", "failure_action", .words = words_failure_actions, .flag.choices = actions, \
+    FIELD("FailureAction", "failure_action", .words = words_failure_actions, .flag.choices = (actions), \
           .compose = "deploy." what "_config.failure_action",                                      \
           OPTION(what "-failure-action", FLAG_STRING,                                              \
                  "Action on " what " failure (" quoted_actions ") (default \"pause\")")),          \

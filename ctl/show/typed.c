@@ -235,6 +235,7 @@ static json_t *typed_rows(const struct rows *rows, json_t *v)
 {
     json_t *o = json_object(), *more = json_object();
 
+    ASSERT(rows != NULL);
     for (const struct field *f = rows->fields; f->key != NULL; f++) {
         const ProtobufCFieldDescriptor *d = field_descriptor(f, rows->type);
         const struct rows below = { f->key, f->fields, d != NULL ? d->descriptor : rows->type };

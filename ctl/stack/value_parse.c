@@ -5,6 +5,7 @@
 
 #include "ctl/parse/saved_text.h"
 #include "ctl/stack/value.h"
+#include "common/assert.h"
 
 /* A list or mapping that has not ended yet. */
 struct open_value {
@@ -230,6 +231,8 @@ static int merge(struct reader *r, const struct open_value *o, struct err *e)
 static int on_end(struct reader *r, struct err *e)
 {
     const struct open_value *o = &r->open[--r->depth];
+
+    ASSERT(o->value != NULL); /* libyaml ends only what it began */
     int rc = merge(r, o, e);
 
     if (rc < 0)
