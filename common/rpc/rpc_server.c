@@ -542,9 +542,12 @@ static int link_on_ready(void *ctx, struct err *e)
 static void link_on_closed(void *ctx, const struct err *why)
 {
     struct link *l = ctx;
+    struct tls_peer peer;
+    /* Every client has an outdated ticket after this server was restarted. */
+    bool returns = rpc_conn_peer(l->conn, &peer) && peer.try_again;
 
     /* Does not report an established connection that simply closed. */
-    if (!rpc_conn_ready(l->conn) || why->code != ERR_UNAVAILABLE)
+    if (!returns && (!rpc_conn_ready(l->conn) || why->code != ERR_UNAVAILABLE))
         report(l, why);
     link_close(l);
 }

@@ -19,8 +19,7 @@ struct tls_peer {
     bool resumed;
     bool has_identity; /* false where no node's certificate is asked for */
     bool closed;       /* the peer has said that it sends no more; it may still read */
-    bool try_again;    /* the server refused our ticket, which is now dropped; a new connection may
-                          pass */
+    bool try_again;    /* the server refused the client's ticket; the client connects without it */
     struct tls_identity identity;
     struct err why; /* why the handshake failed, if it did; code 0 otherwise */
 };

@@ -206,6 +206,7 @@ static int fail(struct tls_state *s, int mbed_rc)
         s->conn.peer.try_again = !s->server && s->resumed_leaf != NULL;
     } else if (why->code == 0) {
         (void)mbed_err(why, ERR_UNAUTHENTICATED, mbed_rc, "TLS handshake");
+        s->conn.peer.try_again = s->ticket_refused && s->verified == NULL;
     }
     return give_up(s, s->server && (no_certificate || s->faults != 0));
 }

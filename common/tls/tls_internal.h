@@ -48,6 +48,7 @@ struct tls_state {
     char session_of[TLS_ADDRESS_CHARS_MAX]; /* the address whose session is offered */
     _Atomic int64_t session_expires_ns;     /* of a client's session; 0: it has none */
     mbedtls_x509_crt *resumed_leaf;         /* the peer's, which TLS 1.3 does not send again */
+    bool ticket_refused;                    /* by this server, with TLS 1.3 */
 };
 
 static inline struct tls_state *tls_state_of(const struct tls_conn *conn)

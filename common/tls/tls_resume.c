@@ -151,6 +151,7 @@ static int on_psk(void *ctx, mbedtls_ssl_context *ssl, const unsigned char *iden
     if (s->resumed_leaf != NULL)
         return -1;
     s->resumed_leaf = open_ticket(s, KIND_PSK, (struct span){ identity, size }, &content, &psk);
+    s->ticket_refused = s->resumed_leaf == NULL;
     return s->resumed_leaf != NULL ? mbedtls_ssl_set_hs_psk(ssl, psk.p, psk.size) : -1;
 }
 #endif
