@@ -3,6 +3,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "common/assert.h"
 #include "common/message.h"
 
 struct message {
@@ -579,6 +580,7 @@ static void on_task(struct log_broker *b, const Skep__Task *before, const Skep__
 {
     struct subscription *s, *next;
 
+    ASSERT(before != NULL || after != NULL);
     if (before != NULL && after != NULL && strcmp(before->node_id, after->node_id) == 0)
         return;
     HASH_ITER(hh, b->subscriptions, s, next)

@@ -3,8 +3,8 @@
 
   released.py COMPAT CTL OLD-LAB NEW-LAB MIXED-LAB
 
-COMPAT is the release's copy of this folder and CTL is its ctl. OLD-LAB runs the release, and the other two labs run this
-version; the release's ctl is used in MIXED-LAB. test/cluster/test_interface_values.sh makes the labs.
+COMPAT is the release's copy of this folder and CTL is its ctl. OLD-LAB runs the release, and the other two labs run
+this version; the release's ctl is used in MIXED-LAB. test/cluster/test_interface_values.sh makes the labs.
 This version may print more JSON keys and more lines. Every other difference needs a row in corrected-values.txt.
 """
 import collections
