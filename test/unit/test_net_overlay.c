@@ -693,12 +693,14 @@ START_TEST(names_are_waited_for)
 }
 END_TEST
 
-static size_t servers_for(const char *network, const char *asker)
+static bool is_isolated(const char *network, const char *address)
 {
-    struct ip ip, servers[DNS_SERVERS_MAX];
+    struct dns_asker asker = { 0 };
+    struct ip ip;
 
-    ck_assert_int_eq(ip_parse(asker, &ip, NULL), 0);
-    return tasks_nameservers(h.hosts[0].net, networks_id(&h.arena, network), &ip, servers);
+    ck_assert_int_eq(ip_parse(address, &ip, NULL), 0);
+    tasks_find_asker(h.hosts[0].net, networks_id(&h.arena, network), &ip, &asker);
+    return asker.isolated;
 }
 
 /* Whoever has internal networks only could send anything out in the names that he asks for. */
@@ -711,11 +713,11 @@ START_TEST(names_are_no_way_out_of_internal_networks)
                        "endpoint t2 b - m1 UP n2=10.10.2.6/24 n1=10.10.1.6/24\ncomplete");
     (void)start(1, "t1", "n2=10.10.2.5/24");
     (void)start(1, "t2", "n2=10.10.2.6/24 n1=10.10.1.6/24");
-    ck_assert_uint_eq(servers_for("n2", "10.10.2.5"), DNS_SERVERS_NONE);
-    ck_assert_uint_eq(servers_for("n2", "10.10.2.6"), 0);
-    ck_assert_uint_eq(servers_for("n1", "10.10.1.6"), 0);
-    ck_assert_uint_eq(servers_for("n2", "10.10.2.77"), DNS_SERVERS_NONE); /* nobody's address */
-    ck_assert_uint_eq(servers_for("n1", "10.10.1.77"), 0);
+    ck_assert(is_isolated("n2", "10.10.2.5"));
+    ck_assert(!is_isolated("n2", "10.10.2.6"));
+    ck_assert(!is_isolated("n1", "10.10.1.6"));
+    ck_assert(is_isolated("n2", "10.10.2.77")); /* nobody's address */
+    ck_assert(!is_isolated("n1", "10.10.1.77"));
 }
 END_TEST
 
