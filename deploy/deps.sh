@@ -11,6 +11,8 @@ if [ "$(id -u)" -ne 0 ]; then
     echo "missing packages:$missing; run 'make deps' as root" >&2
     exit 1
 fi
+# apt fails at once if another apt runs, and parts of `make check` install packages at the same time.
+exec 9>/var/lib/apt/skep-deps.lock && flock 9
 echo "installing:$missing"
 # A package's service must not start here: policy-rc.d answers 101 = "not allowed" while we install.
 policy=/usr/sbin/policy-rc.d
@@ -20,7 +22,7 @@ if [ ! -e $policy ]; then
 fi
 export DEBIAN_FRONTEND=noninteractive
 # shellcheck disable=SC2086
-{ apt-get update -q && apt-get install -q -y --no-remove --no-install-recommends $missing; } >/tmp/skep-deps.log 2>&1 || {
+{ apt-get update -q && apt-get install -q -y --no-remove --no-install-recommends $missing; } >/tmp/skep-deps.log 2>&1 9>&- || {
     tail -n 20 /tmp/skep-deps.log >&2
     echo "installing failed; the whole log is /tmp/skep-deps.log" >&2
     exit 1
