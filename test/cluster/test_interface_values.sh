@@ -4,11 +4,7 @@
 # seconds: 300
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
-if ! old=$(release_build "$LATEST_RELEASE" 2>&1); then
-    echo "skipped: $old"
-    finish
-    exit
-fi
+needs_release "$LATEST_RELEASE"
 root=$(cd "$here/../.." && pwd)
 new=${SKEP_BUILD:-$root/build/release}
 base=${SKEP_LAB_DIR:-/run/skep-lab}

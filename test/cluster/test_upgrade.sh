@@ -6,11 +6,7 @@
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
 RELEASE=d892eec # 0.1.0
-if ! old=$(release_build $RELEASE 2>&1); then
-    echo "skipped: $old"
-    finish
-    exit
-fi
+needs_release $RELEASE
 new=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release}
 [ -x "$new/torture/client" ] || make -s -C "$here/../.." torture >/dev/null
 record=$(mktemp -d)

@@ -1,5 +1,20 @@
 # Binaries of earlier releases, built from the history of this repository. Sourced.
 LATEST_RELEASE=a46f1a8 # 0.2.0
+RELEASE_CFLAGS='-std=gnu11 -w -fPIE $(PKG_CFLAGS)' # Without optimization a release builds in a third of the time.
+
+# needs_release COMMIT: sets `old` to the folder with the release's binaries, or ends the test. Only a clone whose history is
+# too short skips the test; a build that fails is a failure.
+needs_release() {
+    if ! git -C "$here" cat-file -e "$1^{commit}" 2>/dev/null; then
+        echo "skipped: the history does not reach back to $1"
+    elif old=$(release_build "$1" 2>&1); then
+        return
+    else
+        report 1 "the release $1 builds: $old"
+    fi
+    finish
+    exit
+}
 
 # release_build COMMIT: prints the folder with its binaries, built once per clone. Fails, and says why, where the
 # history is too short. The releases up to 0.2.0 compile on Debian 12 only, so other systems build them in a Debian 12
@@ -27,7 +42,8 @@ release_build_locked() {
         git -C "$root" cat-file -e "$1^{commit}" 2>/dev/null || { echo "the history does not reach back to $1" >&2 && return 1; }
         rm -rf "$dir" && mkdir -p "$dir" && git -C "$root" archive "$1" | tar x -C "$dir" &&
             make -s -C "$dir" deps DEB_TEST= >/dev/null &&
-            make -s -C "$dir" -j"$(nproc)" build/release/{managerd,agentd,ctl,skep-gate} >/dev/null || return 1
+            make -s -C "$dir" -j"$(nproc)" CFLAGS="$RELEASE_CFLAGS" build/release/{managerd,agentd,ctl,skep-gate} >/dev/null ||
+            return 1
     fi
     echo "$dir/build/release"
 }
