@@ -206,7 +206,7 @@ demo:
 
 # ---- installing ----------------------------------------------------------------------------------
 
-DEB_BUILD := gcc make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev \
+DEB_BUILD := gcc libc6-dev make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev \
              protobuf-c-compiler libjansson-dev libmnl-dev libcurl4-openssl-dev libsystemd-dev \
              libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev
 DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-dev shellcheck docker.io docker-compose \

@@ -33,7 +33,7 @@ release_build_locked() {
         dir=$root/build/debian12/released/$1/bundle
         # shellcheck disable=SC2016
         [ -d "$dir" ] || said=$("$root/deploy/debian_root.sh" debian12 bash -c 'here=$PWD/test/cluster
-            . "$here/lib/releases.sh" && deploy/deps.sh git && built=$(release_build "$1") &&
+            . "$here/lib/releases.sh" && deploy/deps.sh git libc6-dev && built=$(release_build "$1") &&
             test/platforms/bundle.sh "$built" "build/released/$1/bundle"' - "$1" 2>&1) || { echo "$said" >&2 && return 1; }
         echo "$dir"
         return
