@@ -56,7 +56,7 @@ starts() { on "$1" "journalctl -u skep-managerd | grep -c Starting"; }
 touch "$SKEP_BUILD/ctl"
 check "a later build" make -s -C "$root" deb
 leader=$(on m1 "ctl node ls --format '{{.Hostname}} {{.ManagerStatus}}'" | sed -n 's/ Leader//p')
-refuses "the first manager that does not come back ends it" "NO MORE HOSTS LEFT" play -e '{"skep_managerd_options": {"raft-election": "soon"}}'
+refuses "the first manager that does not come back ends it" "^m[123] .* failed=1" play -e '{"skep_managerd_options": {"raft-election": "soon"}}'
 same "managerd of the leader was left alone" 1 "$(starts "$leader")"
 same "and one other, too" 1 "$(for h in m1 m2 m3; do [ "$h" = "$leader" ] || starts $h; done | grep -cx 1)"
 

@@ -8,7 +8,7 @@ socket=/run/skep/docker.sock
 forever='trap exit TERM; sleep 9999 & wait'
 dk() { lab exec m1 "${DOCKER:-docker}" -H "unix://$socket" "$@"; }
 ask() { lab exec "$1" curl -s --unix-socket $socket -H Content-Type:application/json "http://d$2" "${@:3}"; } # HOST PATH CURL-ARGS
-names() { dk ps --format '{{.Names}}' "$@" | cut -d. -f1 | paste -sd ' '; }
+names() { dk ps --format '{{.Names}}' "$@" | cut -d. -f1 | grep -vx uploads | paste -sd ' '; }
 container() { lab docker "$1" ps -q --no-trunc -f "label=com.docker.swarm.service.name=$2"; }
 scratch=$(mktemp -d)
 

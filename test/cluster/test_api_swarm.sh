@@ -65,7 +65,8 @@ check "a secret" lab exec m1 sh -c 'echo hidden | ctl secret create key -'
 check "goes to a path outside /run/secrets" ctl service create -d --no-resolve-image --name reader --mode replicated-job \
     --secret source=key,target=../key busybox grep hidden /run/key
 eventually 60 "where the task finds it" completed reader 1
-labels() { jq -cn '{Labels: ([range(60000) | {key: "k\(.)", value: ""}] | from_entries)}' | api /services/create -w '%{http_code}' -d @- | tr -d '\n'; }
+labels() { jq -cn '{TaskTemplate: {ContainerSpec: {Image: "busybox"}}, Labels: ([range(60000) | {key: "k\(.)", value: ""}] | from_entries)}' |
+    api /services/create -w '%{http_code}' -d @- | tr -d '\n'; }
 says "too many labels are refused by name" "Labels: has too many entries.*400" labels
 
 # ---- the swarm ----

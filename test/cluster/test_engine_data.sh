@@ -44,13 +44,13 @@ check "the engine moves to that disk" restart_engine \
     ". + {\"data-root\": \"$disk/engine\", containerd: \"/run/containerd/containerd.sock\"}"
 private=("$disk/engine/network" "$disk/layers")
 case $(lab docker m1 info -f '{{.Driver}}') in
-overlay2) private+=("$disk/engine/image/overlay2/"{imagedb,layerdb/sha256} "$disk/engine/overlay2")
-    refused "$disk/engine/image/overlay2/layerdb/mounts" # readable only within a read-only mount of more
-    ;;
+overlay2) private+=("$disk/engine/image/overlay2/"{imagedb,layerdb/sha256} "$disk/engine/overlay2") ;;
 overlayfs) private+=("$disk/engine/rootfs") ;;
 esac
 mounts logs "source=$disk/engine/containers,readonly"
 eventually 30 "a task may read the containers' logs" is logs ^Running
+# This folder exists from the first container on. It is readable only within a read-only mount of more.
+[ "$(lab docker m1 info -f '{{.Driver}}')" != overlay2 ] || refused "$disk/engine/image/overlay2/layerdb/mounts"
 for path in $disk "${private[@]}" "$disk/layers/io.containerd.metadata.v1.bolt" /run/containerd/containerd.sock; do
     refused "$path"
 done
@@ -66,5 +66,7 @@ check "the engine changes to the storage driver vfs" restart_engine \
     ". + {\"data-root\": \"$disk/plain\", \"storage-driver\": \"vfs\", features: {\"containerd-snapshotter\": false}}"
 mounts logs "source=$disk/plain/containers,readonly"
 eventually 30 "a task with a harmless mount runs" is logs ^Running
+# This folder exists from the first container on. It is readable only within a read-only mount of more.
+[ "$(lab docker m1 info -f '{{.Driver}}')" != overlay2 ] || refused "$disk/engine/image/overlay2/layerdb/mounts"
 refused "$disk/plain/vfs"
 finish

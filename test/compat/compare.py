@@ -131,12 +131,21 @@ class Side:
         return text
 
 
+def client_is_too_old(text):
+    """Tells whether the line ends in `# needs docker N` and the docker client is older."""
+    needed = re.search(r"# needs docker (\d+)$", text.strip())
+    if needed is None:
+        return False
+    version = subprocess.run([PROGRAMS["docker"], "--version"], capture_output=True, check=True).stdout.decode()
+    return int(re.search(r"\d+", version)[0]) < int(needed[1])
+
+
 def parse(path):
     lines = []
     with open(path) as f:
         for number, text in enumerate(f, 1):
             words = shlex.split(text, comments=True)
-            if words:
+            if words and not client_is_too_old(text):
                 lines.append(Line(os.path.basename(path), number, text.strip(), tuple(words)))
     return lines
 
