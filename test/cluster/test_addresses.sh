@@ -89,7 +89,9 @@ eventually 30 "a worker finds it by a name in join" sessions 2
 clean
 
 # ---- a cluster of a hundred days ago ----
-clock=(env "LD_PRELOAD=$faketime" FAKETIME=-100d FAKETIME_DONT_FAKE_MONOTONIC=1 ASAN_OPTIONS=verify_asan_link_order=0)
+# Files keep their real times, because a manager takes data with another time of creation for a copy.
+clock=(env "LD_PRELOAD=$faketime" FAKETIME=-100d FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1
+    ASAN_OPTIONS=verify_asan_link_order=0)
 start a managerd --listen 127.0.0.1:4377 --init
 eventually 20 "a cluster" managers 1
 token=$(ask a swarm join-token -q manager)

@@ -79,6 +79,8 @@ def compare_shapes(real, skep):
         if call not in calls or (call, place.rpartition(".")[0]) not in ours:
             continue  # said already
         mine = ours.get((call, place), "missing")
+        if (place.split(".")[-1], kind, mine) == ("Volumes", "NoneType", "missing"):
+            continue  # newer engines list a task's cluster volumes, which Skep does not have
         if mine != kind and not (kind == "NoneType" and mine in ("list", "dict")):  # clients take both for an empty one
             yield f"{call}: {place}", kind, mine
 
