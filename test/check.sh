@@ -10,6 +10,8 @@ idle=(nice -n 19)
 
 # Everything in build/release is built here, so that no two parts write to it at the same time.
 part build make -s -j"$jobs" all vm-tests benches sim torture
+# Several cluster tests need the releases, and would hold their places while one of them builds at a fraction of a core.
+part releases bash -c 'here=$PWD/test/cluster && . "$here/lib/releases.sh" && build_releases'
 
 part "unit build" "${idle[@]}" make -s -j"$jobs" unit-programs >"$logs/aside.1" 2>&1 &
 unit_build=$!

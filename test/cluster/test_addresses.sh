@@ -5,7 +5,7 @@
 # lab: own
 # seconds: 200
 . "$(dirname "$0")/lib/test.sh"
-top=/tmp/addresses
+top=/run/addresses # The client's own /run goes with the lab, so no run finds another one's data.
 faketime=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
 clock=()
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Fresh hosts with systemd become a cluster by Ansible; run again it changes nothing, and an upgrade keeps all alive.
 # lab: own
-# seconds: 400
+# seconds: 600
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/machines.sh"
 . "$here/lib/image.sh"

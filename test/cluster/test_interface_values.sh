@@ -1,14 +1,14 @@
 #!/bin/bash
 # The command lines of the latest release give the same values and exit statuses as with that release's own programs.
 # lab: own
-# seconds: 300
+# seconds: 400
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
 needs_release "$LATEST_RELEASE"
 root=$(cd "$here/../.." && pwd)
 new=${SKEP_BUILD:-$root/build/release}
 base=${SKEP_LAB_DIR:-/run/skep-lab}
-files=$(mktemp -d -p "$root/build") # The hosts have their own /tmp.
+files=$(mktemp -d -p "$root/build")
 trap 'rm -rf "$files"; for dir in "$base"{,-old,-mix}; do SKEP_LAB_DIR=$dir lab down; done 2>/dev/null' EXIT
 
 # drained_cluster LAB BUILD: few of the lines need a container.

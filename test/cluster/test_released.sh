@@ -47,7 +47,7 @@ kept() {
     lab docker m1 ps -q
 }
 upgrade() { lab stop m1 agentd && lab stop m1 managerd && lab start m1 managerd && lab start m1 agentd; }
-if old=$(release_build a46f1a8 2>&1); then
+if old=$(release_build "$LATEST_RELEASE" 2>&1); then
     check "a host with 0.2.0" env SKEP_BUILD="$old" lab up -m 1 -w 0
     SKEP_BUILD=$old check "deploys a stack" deploy
     eventually 60 "which runs" settled

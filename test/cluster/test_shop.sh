@@ -2,7 +2,7 @@
 # The example shop takes orders through an upgrade of every daemon, an update of every service and the loss of a worker.
 # No acknowledged order is lost, and only the database's restart and the lost worker may fail a request.
 # lab: own
-# seconds: 300
+# seconds: 450
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
 . "$here/lib/shop.sh"

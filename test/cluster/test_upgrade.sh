@@ -5,15 +5,14 @@
 # seconds: 400
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
-RELEASE=d892eec # 0.1.0
-needs_release $RELEASE
+needs_release "$FIRST_RELEASE"
 new=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release}
 [ -x "$new/torture/client" ] || make -s -C "$here/../.." torture >/dev/null
 record=$(mktemp -d)
 trap 'rm -rf "$record"; lab down' EXIT
 MANAGERS='m1 m2 m3' HOSTS='m1 m2 m3 w1 w2'
 
-check "a cluster of $RELEASE" env SKEP_BUILD="$old" lab up -m 3 -w 2
+check "a cluster of $FIRST_RELEASE" env SKEP_BUILD="$old" lab up -m 3 -w 2
 export SKEP_BUILD=$new # asks through today's ctl from here on
 echo swordfish >"$record/secret"
 check "a secret" ctl secret create key - <"$record/secret"

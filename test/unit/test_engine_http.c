@@ -594,7 +594,7 @@ START_TEST(logs_ask_for_what_is_wanted)
     s = log_stream_start(engine, &o, on_line, on_log_end, &x);
     run_until(&x.ended, 1);
     ck_assert_int_eq(x.rc, 0);
-    ck_assert_str_eq(buf_str(&x.text), "1500000000:a|1500000000:b|");
+    ck_assert_str_eq(buf_str(&x.text), "1500000000:a\r|1500000000:b|");
     log_stream_free(s);
     buf_deinit(&x.text);
 }

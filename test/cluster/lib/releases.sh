@@ -1,6 +1,15 @@
 # Binaries of earlier releases, built from the history of this repository. Sourced.
+FIRST_RELEASE=d892eec  # 0.1.0
 LATEST_RELEASE=a46f1a8 # 0.2.0
 RELEASE_CFLAGS='-std=gnu11 -w -fPIE $(PKG_CFLAGS)' # Without optimization a release builds in a third of the time.
+
+# build_releases: builds every release that the history has.
+build_releases() {
+    local release
+    for release in $FIRST_RELEASE $LATEST_RELEASE; do
+        ! git -C "$here" cat-file -e "$release^{commit}" 2>/dev/null || release_build "$release" || return
+    done
+}
 
 # needs_release COMMIT: sets `old` to the folder with the release's binaries, or ends the test. Only a clone whose history is
 # too short skips the test; a build that fails is a failure.
