@@ -20,7 +20,8 @@ import compare
 
 TABLE = os.path.join(compare.HERE, "../data/interface/corrected-values.txt")
 # Values that differ between any two clusters or versions.
-VOLATILE = re.compile(r"(Version\.Index|JobIteration\.Index|vxlanid_list|FeatureLevel|RootDigest|\.PID|ContainerID)$")
+VOLATILE = re.compile(r"(\.Index|Raft\.\w+|vxlanid_list|FeatureLevel|RootDigest|\.PID|ContainerID)$")
+NAME_KEYS = {"Tasks": "Name", "Networks": "Target", "VirtualIPs": "NetworkID"}
 MIXED_FILES = ("nodes.txt", "objects.txt", "output.txt", "tasks.txt")  # The others differ only inside ctl.
 
 Cluster = collections.namedtuple("Cluster", "lab ctl folder")
@@ -50,20 +51,22 @@ class Side(compare.Side):
         return answer.status, self.plain(answer.out), json.loads(self.plain(json.dumps(service)))
 
 
-def tasks_by_name(value, key=""):
-    """Sorts the tasks of a network, which are listed by their random IDs."""
+def by_name(value, key=""):
+    """Sorts the lists that Skep orders by random IDs. The address in the ingress network stays where it is."""
     if isinstance(value, dict):
-        return {k: tasks_by_name(v, k) for k, v in value.items()}
+        return {k: by_name(v, k) for k, v in value.items()}
     if isinstance(value, list):
-        value = [tasks_by_name(v) for v in value]
-        return sorted(value, key=lambda task: task["Name"]) if key == "Tasks" else value
+        value = [by_name(v) for v in value]
+        if key in NAME_KEYS and all(isinstance(item, dict) for item in value):
+            first = 1 if value and value[0].get("NetworkID") == "<ingress>" else 0
+            value[first:] = sorted(value[first:], key=lambda item: item.get(NAME_KEYS[key], ""))
     return value
 
 
 def lost_values(old, new):
     """Yields each value of the release that is missing or different now."""
-    now = dict(compare.leaves(tasks_by_name(new)))
-    for place, value in compare.leaves(tasks_by_name(old)):
+    now = dict(compare.leaves(by_name(new)))
+    for place, value in compare.leaves(by_name(old)):
         has_grown = value in ("{}", "[]") and any(p.startswith((place + ".", place + "[")) for p in now)
         if now.get(place) != value and not has_grown and not VOLATILE.search(place):
             yield place, value, now.get(place, "absent")
