@@ -6,6 +6,7 @@
 . "$(dirname "$0")/lib/test.sh"
 cd "$(dirname "$0")/../.." || exit 1
 trap - EXIT
+raise_session_priority
 
 # The managers listen on fixed loopback addresses, so each run needs a network namespace of its own.
 apart() { unshare --net sh -c 'ip link set lo up && exec "$@"' sh "$@"; }

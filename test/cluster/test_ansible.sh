@@ -3,6 +3,7 @@
 # lab: own
 # seconds: 600
 . "$(dirname "$0")/lib/test.sh"
+raise_session_priority
 . "$here/lib/machines.sh"
 . "$here/lib/image.sh"
 root=$here/../..

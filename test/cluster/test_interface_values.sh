@@ -4,6 +4,7 @@
 # seconds: 400
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
+raise_session_priority
 needs_release "$LATEST_RELEASE"
 root=$(cd "$here/../.." && pwd)
 new=${SKEP_BUILD:-$root/build/release}

@@ -9,6 +9,12 @@ PATH=$here:$PATH
 passed=0 failed=0
 PATIENCE=3
 
+# raise_session_priority: for a test that does all its work in the session that the runner made for it. The kernel may share
+# the processors out by session, and each of the other tests' daemons has its own.
+raise_session_priority() {
+    [ "$(ps -o sid= -p $$)" -ne "$PPID" ] || { echo -10 >/proc/self/autogroup; } 2>/dev/null
+}
+
 # report STATUS WHY: counts one statement.
 report() {
     if [ "$1" -eq 0 ]; then
