@@ -29,12 +29,13 @@ static int inspect_as(struct ctl *c, const struct kind_row *k, const char *ref, 
     Skep__Object *o = NULL;
     Skep__Task *t = NULL;
     /* A task also has names that the managers do not know, such as web.1. */
-    int rc = k->kind == SKEP__KIND__KIND_TASK ? task_get(ctl_context(c), ref, &t, e)
-                                              : object_get(ctl_context(c), k->kind, ref, &o, e);
+    bool is_task = k->kind == SKEP__KIND__KIND_TASK;
+    int rc = is_task ? task_get(ctl_context(c), ref, &t, e)
+                     : object_get(ctl_context(c), k->kind, ref, &o, e);
 
     if (rc == 0)
         (void)json_array_append_new(objects,
-                                    t != NULL ? task_json(ctl_context(c), t) : object_json(c, o));
+                                    is_task ? task_json(ctl_context(c), t) : object_json(c, o));
     return rc;
 }
 

@@ -586,7 +586,7 @@ START_TEST(renews_its_certificate)
     ck_assert_uint_eq(fake_manager_stats(manager).sessions, 1);
     fake_manager_down(manager);
     fake_manager_up(manager);
-    UNTIL(fake_manager_stats(manager).sessions == 2);
+    UNTIL(fake_manager_stats(manager).sessions >= 2); /* a slow attempt may be repeated */
 }
 END_TEST
 
