@@ -635,6 +635,7 @@ static const struct cmd cmds[] = {
 
 static const struct cmd_group groups[] = {
     { "cluster", "Manage the cluster's state" },
+    { "compose", "Run Compose projects on the cluster" },
     { "config", "Manage Swarm configs" },
     { "network", "Manage networks" },
     { "node", "Manage Swarm nodes" },
@@ -645,11 +646,14 @@ static const struct cmd_group groups[] = {
     { "task", "Manage Swarm tasks" },
     { "user", "Manage the client certificates of users" },
 };
+
+static const struct cmd_group_flags group_flags[] = { { "compose", compose_flags }, { 0 } };
 /* clang-format on */
 
 void commands_register(void)
 {
-    static const struct cmd_registry registry = { cmds, global_flags, groups, ARRAY_LEN(groups) };
+    static const struct cmd_registry registry = { cmds, global_flags, groups, ARRAY_LEN(groups),
+                                                  group_flags };
 
     cmd_register(&registry);
 }

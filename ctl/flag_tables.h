@@ -38,6 +38,9 @@
     OPT("wait-timeout", FLAG_DURATION, NULL,                                                       \
         "Stop waiting for the service to converge after this time, exit with 1 " NS_UNITS)
 
+/* compose_flags.c */
+extern const struct flag compose_flags[];
+
 /* container_flags.c */
 extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[], top_flags[];
 

@@ -174,11 +174,10 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
 /* Tells whether word is a docker command for a single host's containers, images or volumes. */
 static bool is_dockers(const char *word)
 {
-    static const char words[] =
-        " attach build commit compose container context diff export history "
-        "image images kill load login logout logs pause port ps pull push "
-        "rename restart rm rmi save search start stop system tag unpause "
-        "update volume wait ";
+    static const char words[] = " attach build commit container context diff export history "
+                                "image images kill load login logout logs pause port ps pull push "
+                                "rename restart rm rmi save search start stop system tag unpause "
+                                "update volume wait ";
     char padded[16];
 
     return snprintf(padded, sizeof(padded), " %s ", word) < (int)sizeof(padded) &&
@@ -272,13 +271,48 @@ static int no_cmd(struct ctl *c, int count, char *const args[])
     return 0;
 }
 
+static int find_and_run(struct ctl *c, struct flags *parent, int count, char *const args[])
+{
+    int words = 0;
+
+    c->cmd = find_cmd(count, args, &words);
+    if (c->cmd == NULL)
+        return flags_bool(c->globals, "help") && cmd_group_summary(args[0]) == NULL
+                   ? (cmd_print_main_help(c, c->out), 0)
+                   : no_cmd(c, count, args);
+    c->flags = flags_new(c->cmd->flags, parent);
+    int status = run_cmd(c, count - words, args + words);
+
+    flags_free(c->flags);
+    c->flags = NULL;
+    return status;
+}
+
+/* Takes a group's options out from between the two words of a command, and runs the command. */
+static int run_in_group(struct ctl *c, const struct flag *table, int count, char *args[])
+{
+    struct flags *group = flags_new(table, c->globals);
+    struct err e = { 0 };
+    int status = FLAGS_EXIT_USAGE;
+
+    if (flags_parse(group, count - 1, args + 1, FLAGS_ARGS_LAST, &e) < 0) {
+        (void)fprintf(c->err, "%s\nSee 'ctl %s --help'.\n", e.message, args[0]);
+    } else {
+        int rest = flags_arg_count(group);
+
+        args[count - rest - 1] = args[0];
+        status = find_and_run(c, group, rest + 1, args + count - rest - 1);
+    }
+    flags_free(group);
+    return status;
+}
+
 static int dispatch(struct ctl *c)
 {
     enum log_level level;
     int count = flags_arg_count(c->globals);
     char **args = arena_array(&c->arena, (size_t)count + 1, sizeof(*args));
     int words = 0;
-    int status;
 
     for (int i = 0; i < count; i++)
         args[i] = arena_strdup(&c->arena, flags_arg(c->globals, i));
@@ -300,16 +334,9 @@ static int dispatch(struct ctl *c)
             cmd_print_main_help(c, c->out);
         return 0;
     }
-    c->cmd = find_cmd(count, args, &words);
-    if (c->cmd == NULL)
-        return flags_bool(c->globals, "help") && cmd_group_summary(args[0]) == NULL
-                   ? (cmd_print_main_help(c, c->out), 0)
-                   : no_cmd(c, count, args);
-    c->flags = flags_new(c->cmd->flags, c->globals);
-    status = run_cmd(c, count - words, args + words);
-    flags_free(c->flags);
-    c->flags = NULL;
-    return status;
+    if (cmd_group_summary(args[0]) != NULL && cmd_group_flags(args[0]) != NULL)
+        return run_in_group(c, cmd_group_flags(args[0]), count, args);
+    return find_and_run(c, c->globals, count, args);
 }
 
 /* Reads only the listed environment variables: others, such as SKEP_VERSION, belong to other

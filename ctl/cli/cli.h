@@ -29,7 +29,7 @@ struct ctl {
     size_t rows;
     int64_t now_ns; /* wall clock when the command started: for ages */
     struct flags *globals;
-    struct flags *flags; /* of the command, with globals as parent */
+    struct flags *flags; /* of the command; its parents are the group's and the globals */
     const struct cmd *cmd;
     const char *bad_flag;   /* the error is about this option's value, */
     const char *bad_value;  /* which does not parse; NULL otherwise */
@@ -61,11 +61,19 @@ struct cmd_group {
     const char *word, *summary;
 };
 
+/* Options that all commands of a group have. They may stand before or after the command's second
+ * word; after it, the command's own options take precedence. */
+struct cmd_group_flags {
+    const char *word;
+    const struct flag *flags;
+};
+
 struct cmd_registry {
     const struct cmd *cmds;
     const struct flag *global_flags;
     const struct cmd_group *groups;
     size_t group_count;
+    const struct cmd_group_flags *group_flags; /* ends with an entry whose word is NULL */
 };
 
 /* Sets the tables that the functions below read. r must live as long as the process. */
@@ -77,6 +85,9 @@ const struct flag *cmd_global_flags(void);
 /* Returns a command group's summary ("Manage Swarm services"), or NULL when word is a command
  * itself. */
 const char *cmd_group_summary(const char *word);
+/* Returns the options of the group that the first word of name belongs to; NULL when it has none.
+ */
+const struct flag *cmd_group_flags(const char *name);
 /* Returns the name of the command group at index; NULL past the last group. */
 const char *cmd_group(size_t index);
 

@@ -25,17 +25,22 @@ void cmd_print_help(struct ctl *c, FILE *out, const struct cmd *cmd)
     if (cmd->alias != NULL)
         (void)fprintf(out, "\nAliases:\n  ctl %s, ctl %s\n", cmd->name, cmd->alias);
     flags_print_options(out, "Options", cmd->flags, help_columns(c));
+    if (cmd_group_flags(cmd->name) != NULL)
+        flags_print_options(out, "Global Options", cmd_group_flags(cmd->name), help_columns(c));
 }
 
 void cmd_print_group_help(struct ctl *c, FILE *out, const char *group)
 {
-    (void)c;
-    (void)fprintf(out, "Usage:  ctl %s COMMAND\n\n%s\n\nCommands:\n", group,
-                  cmd_group_summary(group));
+    const struct flag *flags = cmd_group_flags(group);
+
+    (void)fprintf(out, "Usage:  ctl %s%s COMMAND\n\n%s\n\nCommands:\n", group,
+                  flags != NULL ? " [OPTIONS]" : "", cmd_group_summary(group));
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
         if (!cmd->hidden && in_group(cmd, group))
             (void)fprintf(out, "  %-11s %s\n", cmd->name + strlen(group) + 1, cmd->summary);
     }
+    if (flags != NULL)
+        flags_print_options(out, "Options", flags, help_columns(c));
     (void)fprintf(out, "\nRun 'ctl %s COMMAND --help' for more information on a command.\n", group);
 }
 

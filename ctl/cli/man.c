@@ -102,6 +102,7 @@ static int cmd_page(struct ctl *c, const struct cmd *cmd)
             arena_printf(&c->arena, "%s.%s%s", cmd->summary, cmd->details != NULL ? "\n\n" : "",
                          cmd->details != NULL ? cmd->details : ""),
         .table = cmd->flags,
+        .global = cmd_group_flags(cmd->name),
         .see_also = "ctl(1)",
     };
     FILE *out;

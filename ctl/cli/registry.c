@@ -33,3 +33,14 @@ const char *cmd_group_summary(const char *word)
     }
     return NULL;
 }
+
+const struct flag *cmd_group_flags(const char *name)
+{
+    size_t size = strcspn(name, " ");
+
+    for (const struct cmd_group_flags *g = registry->group_flags; g->word != NULL; g++) {
+        if (strlen(g->word) == size && strncmp(g->word, name, size) == 0)
+            return g->flags;
+    }
+    return NULL;
+}
