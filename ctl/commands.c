@@ -645,6 +645,7 @@ static const struct cmd_group groups[] = {
     { "swarm", "Manage Swarm" },
     { "task", "Manage Swarm tasks" },
     { "user", "Manage the client certificates of users" },
+    { "volume", "Manage the local volumes of all nodes" },
 };
 
 static const struct cmd_group_flags group_flags[] = { { "compose", compose_flags }, { 0 } };

@@ -113,6 +113,7 @@ const struct kind_row kind_rows[] = {
     ROW(NODE,     "node",     "nodes",    node_spec_fields,    &node_listing,    ROW_INSPECT | ROW_EVENTS | ROW_INDEXED),
     ROW(SECRET,   "secret",   "secrets",  secret_spec_fields,  &secret_listing,  USER_NAMED | ROW_PLAIN),
     ROW(CONFIG,   "config",   "configs",  config_spec_fields,  &config_listing,  USER_NAMED | ROW_PLAIN),
+    ROW(VOLUME,   "volume",   NULL,       volume_spec_fields,  .flags = 0),
     ROW(CLUSTER,  "cluster",  "swarm",    cluster_spec_fields, .flags = 0),
     ROW(REVISION, "revision", .flags = 0),
     { 0 },

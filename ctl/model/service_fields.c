@@ -24,6 +24,8 @@ static const struct field volume_fields[] = {
     FIELD("Labels", "volume_labels"),
     FIELD("Subpath", "volume_subpath"),
     FIELD("DriverConfig", "volume_driver", .fields = driver_fields),
+    FIELD("Policy", "volume_policy", .words = words_volume_policies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION),
+    FIELD("Standby", "volume_standby", .flags = FIELD_EXTENSION),
     { 0 },
 };
 static const struct field tmpfs_fields[] = {
@@ -326,6 +328,9 @@ const struct field task_spec_fields[] = {
     FIELD("LogDriver", "log_driver", .fields = log_fields, .apply = apply_log_driver),
     FIELD("ForceUpdate", "force_update", .flags = FIELD_ALWAYS | FIELD_UPDATE_ONLY, .apply = apply_force,
           OPTION("force", FLAG_BOOL, "Force update even if no changes require it")),
+    FIELD("StopAfterDisconnect", "stop_after_disconnect", .flags = FIELD_EXTENSION,
+          OPTION("stop-after-disconnect", FLAG_DURATION,
+                 "Stop a task whose node has reached no manager for this time, before it is replaced (0 for never)")),
     FIELD("Runtime", NULL, .read = fields_skip), /* json_read_service_spec() checks it */
     { 0 },
 };
@@ -422,6 +427,13 @@ const struct field service_spec_fields[] = {
     FIELD("RollbackConfig", "rollback", .fields = rollback_fields, .apply = apply_update_config),
     FIELD("Networks", NULL, .read = fields_skip, .type = "[]"), /* see json_move_networks() */
     FIELD("EndpointSpec", "endpoint", .fields = endpoint_spec_fields),
+    FIELD("VolumePolicy", "volume_policy", .words = words_volume_policies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
+          OPTION("volume-policy", FLAG_STRING,
+                 "What a task does when the node with its local volume is unavailable (\"wait\", \"fresh\", \"failover\", \"default\")"),
+          .flag.choices = "wait|fresh|failover|default"),
+    FIELD("VolumeStandby", "volume_standby", .flags = FIELD_EXTENSION,
+          OPTION("volume-standby", FLAG_DURATION,
+                 "Keep a copy of each local volume on a second node, refreshed at this interval (0 for none)")),
     INTERNAL_FIELD("form", "it records how a client wrote the spec (ctl/json/form.h)"),
 
     /* The commands read these options themselves. */

@@ -75,6 +75,10 @@ const struct field config_spec_fields[] = {
     { 0 },
 };
 
+/* ---- volumes ---- */
+
+const struct field volume_spec_fields[] = { ANNOTATIONS, { 0 } };
+
 /* ---- nodes ---- */
 
 const struct field node_spec_fields[] = {
@@ -134,6 +138,7 @@ const struct field cluster_spec_fields[] = {
     INTERNAL_FIELD("data_path_port", "Docker shows it beside the spec, as DataPathPort"),
     INTERNAL_FIELD("feature_level_max", "only `ctl swarm update` sets it"),
     INTERNAL_FIELD("no_fast_failover", "only `ctl swarm` sets it"),
+    INTERNAL_FIELD("volume_policy", "only `ctl swarm` sets it"),
     { 0 },
 };
 /* clang-format on */

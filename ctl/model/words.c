@@ -236,3 +236,26 @@ const struct word words_apparmor_modes[] = {
     { SKEP__CONTAINER_SPEC__APP_ARMOR__APPARMOR_DISABLED, "disabled" },
     { 0 },
 };
+
+const struct word words_volume_policies[] = {
+    { SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET, "default" },
+    { SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT, "wait" },
+    { SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH, "fresh" },
+    { SKEP__VOLUME_POLICY__VOLUME_POLICY_FAILOVER, "failover" },
+    { 0 },
+};
+
+const char *text_volume_policy(Skep__VolumePolicy policy)
+{
+    return FIND(words_volume_policies, policy);
+}
+
+bool volume_policy_parse(const char *text, Skep__VolumePolicy *ret)
+{
+    int value;
+
+    if (!parse(words_volume_policies, text, &value))
+        return false;
+    *ret = (Skep__VolumePolicy)value;
+    return true;
+}

@@ -15,7 +15,7 @@ struct word {
 extern const struct word words_mount_types[], words_restart_conditions[], words_failure_actions[],
     words_orders[], words_protocols[], words_publish_modes[], words_sources[],
     words_endpoint_modes[], words_seccomp_modes[], words_apparmor_modes[], words_roles[],
-    words_availabilities[];
+    words_availabilities[], words_volume_policies[];
 
 /* Enum texts, lower case, as docker writes them. Never NULL. */
 const char *text_task_state(Skep__TaskState state);
@@ -32,9 +32,11 @@ const char *text_publish_mode(Skep__PublishMode mode);
 const char *text_source(Skep__SourcePolicy source);
 const char *text_endpoint_mode(Skep__EndpointMode mode);
 const char *text_mount_type(Skep__Mount__Type type);
+const char *text_volume_policy(Skep__VolumePolicy policy);
 /* The reverse for what people type; false when text is none of them. */
 bool availability_parse(const char *text, Skep__NodeAvailability *ret);
 bool role_parse(const char *text, Skep__NodeRole *ret);
+bool volume_policy_parse(const char *text, Skep__VolumePolicy *ret);
 bool task_state_parse(const char *text, Skep__TaskState *ret);
 
 #endif

@@ -142,6 +142,20 @@ static Skep__Driver *mount_driver(struct mount_state *s)
     return s->mount->volume_driver;
 }
 
+static int mount_policy(Skep__Mount *m, const char *value, struct err *e)
+{
+    static const char *const policies[] = { "default", "wait", "fresh", "failover" };
+
+    for (size_t i = 0; i < ARRAY_LEN(policies); i++) {
+        if (strcasecmp(policies[i], value) == 0) {
+            m->volume_policy = (Skep__VolumePolicy)i;
+            return 0;
+        }
+    }
+    return err_set(e, ERR_INVALID, "invalid volume-policy \"%.40s\"; use wait, fresh or failover",
+                   value);
+}
+
 static int mount_volume_field(struct mount_state *s, const struct field *f, struct err *e)
 {
     s->volume_options = true;
@@ -155,6 +169,13 @@ static int mount_volume_field(struct mount_state *s, const struct field *f, stru
     if (key_is(f, "volume-subpath")) {
         s->mount->volume_subpath = arena_strdup(s->arena, f->value);
         return 0;
+    }
+    if (key_is(f, "volume-policy"))
+        return mount_policy(s->mount, f->value, e);
+    if (key_is(f, "volume-standby")) {
+        int rc = text_parse_duration(f->value, &s->mount->volume_standby, e);
+
+        return rc < 0 ? err_wrap(e, rc, "invalid value for volume-standby") : 0;
     }
     if (key_is(f, "volume-driver")) {
         mount_driver(s)->name = arena_strdup(s->arena, f->value);

@@ -88,6 +88,7 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     warn_of_preferences(env, service.spec, subject);
     service.id = id.s;
     service.endpoint = &endpoint;
+    service.waits_by_default = true;
     store_tx_create(tx, &service.base);
     subject->id = id;
     return 0;

@@ -29,6 +29,7 @@ union any_copy {
     Skep__Secret secret;
     Skep__Config config;
     Skep__Revision revision;
+    Skep__Volume volume;
 };
 
 /* ---- changing ---- */

@@ -1,0 +1,402 @@
+#include "managerd/store/volume_use.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/crc32c.h"
+#include "common/template/task_template.h"
+#include "managerd/store/spec.h"
+
+/* ---- from a service to names ---- */
+
+static bool is_named_and_local(const Skep__Mount *m)
+{
+    const Skep__Driver *d = m->volume_driver;
+
+    if (m->type != SKEP__MOUNT__TYPE__VOLUME || m->source[0] == '\0')
+        return false;
+    if (d != NULL && d->name[0] != '\0' && strcmp(d->name, "local") != 0)
+        return false;
+    for (size_t i = 0; d != NULL && i < d->n_options; i++) {
+        if (strcmp(d->options[i]->key, "type") == 0 || strcmp(d->options[i]->key, "device") == 0)
+            return false;
+    }
+    return true;
+}
+
+bool volume_spec_may_bind(const Skep__ServiceSpec *spec)
+{
+    const Skep__ContainerSpec *c = spec->task != NULL ? spec->task->container : NULL;
+
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        if (is_named_and_local(c->mounts[i]))
+            return true;
+    }
+    return false;
+}
+
+/* Expands a name as an agent would, with `other` for all that depends on the node or the task's id.
+ * Returns NULL when the result can be no volume's name. */
+static const char *expand(struct arena *a, const Skep__Service *service, const char *text,
+                          uint64_t slot, const char *other)
+{
+    const Skep__Annotations *named = service->spec->annotations;
+    CLEANUP_BUF struct buf out = BUF_INIT(VOLUME_NAME_CHARS + 1);
+    struct template_context c = {
+        .service_id = service->id,
+        .service_name = named->name,
+        .service_labels = named->labels,
+        .service_label_count = named->n_labels,
+        .node_id = other,
+        .node_hostname = other,
+        .node_architecture = other,
+        .node_os = other,
+        .task_id = other,
+        .task_name = other,
+        .task_slot = slot != 0 ? arena_printf(a, "%" PRIu64, slot) : other,
+    };
+    struct err e = { 0 };
+
+    if (template_expand(text, strlen(text), &c, &out, &e) < 0 || buf_str(&out)[0] == '\0')
+        return NULL;
+    return arena_strdup(a, buf_str(&out));
+}
+
+static bool same_text(const char *a, const char *b)
+{
+    return a != NULL && b != NULL && strcmp(a, b) == 0;
+}
+
+/* Sets the name of a mount's volume. Returns false when the mount is not node-bound. */
+static bool find_name(struct arena *a, const Skep__Service *service, uint64_t slot,
+                      struct volume_use *use)
+{
+    const char *text = use->mount->source;
+
+    use->name = text;
+    if (!is_named_and_local(use->mount))
+        return false;
+    if (strstr(text, "{{") == NULL)
+        return strlen(text) <= VOLUME_NAME_CHARS;
+    use->name = expand(a, service, text, slot, "a");
+    use->per_slot = !same_text(use->name, expand(a, service, text, slot + 1, "a"));
+    return same_text(use->name, expand(a, service, text, slot, "b"));
+}
+
+static bool has_one_task(const Skep__ServiceSpec *spec)
+{
+    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)
+        return spec->replicated_job->max_concurrent <= 1;
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+           spec->replicated->replicas <= 1;
+}
+
+static Skep__VolumePolicy policy_of(const struct store *s, const Skep__Service *service,
+                                    const struct volume_use *use)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+
+    if (use->mount->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
+        return use->mount->volume_policy;
+    if (service->spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
+        return service->spec->volume_policy;
+    if (use->standby_ns > 0) /* who pays for a copy does not want an empty volume */
+        return SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT;
+    if (cluster != NULL && cluster->spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
+        return cluster->spec->volume_policy;
+    return service->waits_by_default && (use->per_slot || has_one_task(service->spec))
+               ? SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT
+               : SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+}
+
+static int strictness(Skep__VolumePolicy policy)
+{
+    return policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FAILOVER ? 3
+           : policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT   ? 2
+           : policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH  ? 1
+                                                                 : 0;
+}
+
+static void merge_settings(const struct volume_use *from, Skep__VolumePolicy *policy,
+                           int64_t *standby_ns)
+{
+    if (strictness(from->policy) > strictness(*policy))
+        *policy = from->policy;
+    if (from->standby_ns > 0 && (*standby_ns == 0 || from->standby_ns < *standby_ns))
+        *standby_ns = from->standby_ns;
+}
+
+static struct volume_use *find_use(const struct volume_uses *uses, const char *name)
+{
+    for (size_t i = 0; i < uses->count; i++) {
+        if (strcmp(uses->items[i].name, name) == 0)
+            return &uses->items[i];
+    }
+    return NULL;
+}
+
+static struct volume_uses uses_of(struct arena *a, const struct store *s,
+                                  const Skep__Service *service, const Skep__ServiceSpec *spec,
+                                  uint64_t slot)
+{
+    struct volume_uses uses = { 0 };
+
+    if (!volume_spec_may_bind(spec))
+        return uses;
+    const Skep__ContainerSpec *c = spec->task->container;
+
+    uses.items = arena_array(a, c->n_mounts, sizeof(*uses.items));
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        const Skep__Mount *m = c->mounts[i];
+        struct volume_use use = { .mount = m, .writes = !m->read_only };
+
+        if (!find_name(a, service, slot, &use))
+            continue;
+        use.standby_ns = m->volume_standby > 0 ? m->volume_standby : service->spec->volume_standby;
+        use.policy = policy_of(s, service, &use);
+        struct volume_use *same = find_use(&uses, use.name);
+
+        if (same == NULL) {
+            uses.items[uses.count++] = use;
+            continue;
+        }
+        same->writes |= use.writes;
+        merge_settings(&use, &same->policy, &same->standby_ns);
+    }
+    return uses;
+}
+
+struct volume_uses volume_uses_of_slot(struct arena *a, const struct store *s,
+                                       const Skep__Service *service, uint64_t slot)
+{
+    return uses_of(a, s, service, service->spec, slot);
+}
+
+struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, const Skep__Task *t)
+{
+    const Skep__Revision *r = store_task_revision(s, t);
+    const Skep__Service *service = store_service(s, t->service_id);
+    Skep__Service removed = SKEP__SERVICE__INIT;
+
+    if (r == NULL)
+        return (struct volume_uses){ 0 };
+    removed.id = t->service_id;
+    removed.spec = r->spec;
+    return uses_of(a, s, service != NULL ? service : &removed, r->spec, t->slot);
+}
+
+bool volume_single_writer(const struct store *s, const Skep__Service *service)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    if (service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        return false;
+    struct volume_uses uses = volume_uses_of_slot(&a, s, service, 1);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        const struct volume_use *use = &uses.items[i];
+
+        if (use->writes && use->policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
+            (use->per_slot || has_one_task(service->spec)))
+            return true;
+    }
+    return false;
+}
+
+/* ---- from names to objects ---- */
+
+enum { PREFIX_CHARS = 6 }; /* leaves half of a short id to tell volumes of one name apart */
+
+static void write_prefix(const char *name, char *ret)
+{
+    static const char digits[] = "0123456789abcdefghijklmnopqrstuvwxyz";
+    uint32_t hash = crc32c(0, name, strlen(name));
+
+    for (size_t i = 0; i < PREFIX_CHARS; i++, hash /= 36)
+        ret[i] = digits[hash % 36];
+}
+
+struct id volume_new_id(const char *name, struct prng *prng)
+{
+    struct id id = id_from_prng(prng);
+
+    write_prefix(name, id.s);
+    return id;
+}
+
+const Skep__Volume *store_volume(const struct store *s, const char *id)
+{
+    return (const Skep__Volume *)store_get(s, SKEP__KIND__KIND_VOLUME, id);
+}
+
+const char *volume_name(const Skep__Volume *v)
+{
+    return object_name(&v->base);
+}
+
+static const Skep__Volume *skip_to_name(const struct store *s, const ProtobufCMessage *o,
+                                        const char *prefix, const char *name)
+{
+    for (; o != NULL && strncmp(object_id(o), prefix, PREFIX_CHARS) == 0; o = store_next(s, o)) {
+        if (strcmp(object_name(o), name) == 0)
+            return (const Skep__Volume *)o;
+    }
+    return NULL;
+}
+
+const Skep__Volume *volume_first_named(const struct store *s, const char *name)
+{
+    char prefix[PREFIX_CHARS + 1] = "";
+
+    write_prefix(name, prefix);
+    return skip_to_name(s, store_after(s, SKEP__KIND__KIND_VOLUME, prefix), prefix, name);
+}
+
+const Skep__Volume *volume_next_named(const struct store *s, const Skep__Volume *v)
+{
+    return skip_to_name(s, store_next(s, &v->base), v->id, volume_name(v));
+}
+
+const Skep__Volume *volume_on_node(const struct store *s, const char *name, const char *node_id)
+{
+    const Skep__Volume *v = volume_first_named(s, name);
+
+    while (v != NULL && strcmp(v->holder->node_id, node_id) != 0)
+        v = volume_next_named(s, v);
+    return v;
+}
+
+/* node: a hostname, or the beginning of a node's id; NULL matches every node. */
+static bool is_held_by(const Skep__Volume *v, const char *node)
+{
+    return node == NULL || strcasecmp(v->holder->hostname, node) == 0 ||
+           (strlen(node) >= PREFIX_CHARS && strncmp(v->holder->node_id, node, strlen(node)) == 0);
+}
+
+int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **ret, struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    char *node = arena_strdup(&a, ref);
+    const char *name = strsep(&node, "@");
+    const Skep__Volume *any = NULL, *claimed = NULL;
+    size_t count = 0, claimed_count = 0;
+
+    for (const Skep__Volume *v = volume_first_named(s, name); v != NULL;
+         v = volume_next_named(s, v)) {
+        if (!is_held_by(v, node))
+            continue;
+        any = v;
+        count++;
+        claimed = v->n_claims > 0 ? v : claimed;
+        claimed_count += v->n_claims > 0;
+    }
+    if (count > 1 && claimed_count != 1)
+        return err_set(
+            e, ERR_INVALID,
+            "volume %.100s exists on %zu nodes; name one as in %.100s@%s, or give its ID "
+            "('ctl volume ls' shows them)",
+            name, count, name, any->holder->hostname);
+    if (count > 0) {
+        *ret = claimed != NULL ? claimed : any;
+        return 0;
+    }
+    /* A short name of a volume that is gone must not match the id of another one. */
+    if (strlen(ref) <= PREFIX_CHARS)
+        return err_set(e, ERR_NOT_FOUND, "volume %s not found", ref);
+    const ProtobufCMessage *found;
+    int rc = store_resolve(s, SKEP__KIND__KIND_VOLUME, ref, &found, e);
+
+    if (rc == 0)
+        *ret = (const Skep__Volume *)found;
+    return rc;
+}
+
+Skep__VolumeHost volume_host_of(const Skep__Node *node)
+{
+    Skep__VolumeHost host = SKEP__VOLUME_HOST__INIT;
+
+    host.node_id = node->id;
+    if (node->description != NULL) {
+        host.hostname = node->description->hostname;
+        host.host_id = node->description->host_id;
+    }
+    return host;
+}
+
+/* ---- claims ---- */
+
+uint64_t volume_claim_slot(const Skep__Service *service, const struct volume_use *use,
+                           uint64_t slot)
+{
+    return service_spec_is_job(service->spec) && !use->per_slot ? 0 : slot;
+}
+
+bool volume_has_claim(const Skep__Volume *v, const char *service_name, uint64_t claim_slot)
+{
+    for (size_t i = 0; i < v->n_claims; i++) {
+        if (v->claims[i]->slot == claim_slot && strcmp(v->claims[i]->service, service_name) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool volume_holds_tasks(const Skep__Volume *v)
+{
+    return v->operation != NULL && v->operation->holds_tasks;
+}
+
+/* ---- from an object to its users ---- */
+
+static bool task_mounts(const struct store *s, const Skep__Task *t, const char *name)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    if (t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+        return false;
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    return find_use(&uses, name) != NULL;
+}
+
+struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, const char *name,
+                                    const char *node_id)
+{
+    struct volume_tasks tasks = { 0 };
+    struct store_iter it;
+    size_t count = 0;
+
+    for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
+         t = store_iter_next(&it))
+        count++;
+    tasks.items = arena_array(a, count + 1, sizeof(const Skep__Task *));
+    for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (task_mounts(s, t, name))
+            tasks.items[tasks.count++] = t;
+    }
+    return tasks;
+}
+
+struct volume_settings volume_settings_of(const struct store *s, const Skep__Volume *v)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct volume_settings settings = { 0 };
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = (const Skep__Service *)store_find_name(
+            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+
+        if (service == NULL)
+            continue;
+        struct volume_uses uses = volume_uses_of_slot(&a, s, service, v->claims[i]->slot);
+        const struct volume_use *use = find_use(&uses, volume_name(v));
+
+        if (use == NULL)
+            continue;
+        settings.in_use = true;
+        merge_settings(use, &settings.policy, &settings.standby_ns);
+    }
+    return settings;
+}

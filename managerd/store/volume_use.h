@@ -1,0 +1,89 @@
+/* Relates services and tasks to Volume objects, for all cores. Pure.
+ *
+ * A mount is "node-bound" when it names a volume whose data is on one host's disk. These are not:
+ * anonymous volumes, volumes of other drivers, local volumes with a type or device option (NFS,
+ * CIFS, tmpfs, a bound folder), and volumes whose name depends on the node or on the task's id. */
+#ifndef SKEP_MANAGERD_STORE_VOLUME_USE_H
+#define SKEP_MANAGERD_STORE_VOLUME_USE_H
+
+#include "common/arena.h"
+#include "common/prng.h"
+#include "managerd/store/store.h"
+
+enum { VOLUME_NAME_CHARS = 255 };
+
+/* ---- from a service to names ---- */
+
+struct volume_use {
+    const char *name; /* with templates expanded */
+    const Skep__Mount *mount;
+    Skep__VolumePolicy policy; /* never UNSET */
+    int64_t standby_ns;        /* 0: no standby copy */
+    bool per_slot;             /* the name depends on the slot */
+    bool writes;
+};
+struct volume_uses {
+    struct volume_use *items;
+    size_t count;
+};
+
+/* Tells quickly whether the spec may have node-bound mounts; false is certain. */
+bool volume_spec_may_bind(const Skep__ServiceSpec *spec);
+/* Return the node-bound volumes of a slot under the service's current spec, or of a task under its
+ * own revision; each name once. The service's current spec decides the policy in both cases. */
+struct volume_uses volume_uses_of_slot(struct arena *a, const struct store *s,
+                                       const Skep__Service *service, uint64_t slot);
+struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, const Skep__Task *t);
+/* Tells whether each slot of a replicated service writes to a node-bound volume that no other slot
+ * uses, and whose policy is not fresh. Two tasks of such a slot must never run at once. */
+bool volume_single_writer(const struct store *s, const Skep__Service *service);
+
+/* ---- from names to objects ---- */
+
+/* Returns an id for a new Volume. Every Volume must have such an id: it begins with a hash of the
+ * name, so that the store's order by id also finds volumes by name. */
+struct id volume_new_id(const char *name, struct prng *prng);
+const Skep__Volume *store_volume(const struct store *s, const char *id);
+const char *volume_name(const Skep__Volume *v);
+/* Iterate over the volumes that have one name, in O(log n) per step. */
+const Skep__Volume *volume_first_named(const struct store *s, const char *name);
+const Skep__Volume *volume_next_named(const struct store *s, const Skep__Volume *v);
+/* Returns the volume of this name that the node holds, or NULL. */
+const Skep__Volume *volume_on_node(const struct store *s, const char *name, const char *node_id);
+/* Finds a volume by id, NAME, NAME@NODE or id prefix. Of several volumes with one name, NAME means
+ * the only one that is claimed. -ERR_NOT_FOUND, or -ERR_INVALID when ref is ambiguous. */
+int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **ret,
+                   struct err *e) MUST_CHECK;
+/* Describes a node as a holder. The strings are the node's. */
+Skep__VolumeHost volume_host_of(const Skep__Node *node);
+
+/* ---- claims ---- */
+
+/* Returns the slot under which a task claims a volume. It is 0 for global services, and for jobs
+ * unless the name depends on the slot: their slots are not reused. */
+uint64_t volume_claim_slot(const Skep__Service *service, const struct volume_use *use,
+                           uint64_t slot);
+bool volume_has_claim(const Skep__Volume *v, const char *service_name, uint64_t claim_slot);
+/* Tells whether an operation keeps the volume's tasks from running. */
+bool volume_holds_tasks(const Skep__Volume *v);
+
+/* ---- from an object to its users ---- */
+
+struct volume_tasks {
+    const Skep__Task **items;
+    size_t count;
+};
+/* Returns the tasks on a node that mount a volume of this name and have not ended, whatever their
+ * desired state. A Volume's tasks are those on v->holder->node_id. */
+struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, const char *name,
+                                    const char *node_id);
+
+/* What the existing services that claim a volume ask for. */
+struct volume_settings {
+    bool in_use;               /* such a service exists and still mounts the volume */
+    Skep__VolumePolicy policy; /* failover before wait before fresh; UNSET unless in_use */
+    int64_t standby_ns;        /* the shortest; 0: none */
+};
+struct volume_settings volume_settings_of(const struct store *s, const Skep__Volume *v);
+
+#endif
