@@ -65,5 +65,7 @@ field_apply_fn apply_force, apply_grace, apply_health, apply_health_command, app
 field_apply_fn apply_capabilities, apply_configs, apply_constraints, apply_env, apply_generic,
     apply_hosts, apply_mounts, apply_networks, apply_ports, apply_preferences, apply_secrets;
 field_parse_fn parse_dns;
+/* edit_order.c */
+field_apply_fn apply_dependencies, apply_restart_mode;
 
 #endif

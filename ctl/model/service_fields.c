@@ -254,6 +254,11 @@ static const struct field resources_fields[] = {
 /* ---- task ---- */
 
 const struct field restart_fields[] = {
+    /* This row is first, so that the options below refine what --restart has set. */
+    FIELD("MayExit", "may_exit", .flags = FIELD_EXTENSION, .apply = apply_restart_mode, .also = "restart-condition",
+          OPTION("restart", FLAG_STRING,
+                 "Restart policy as in Compose (\"no\", \"on-failure[:N]\", \"always\", \"unless-stopped\")"),
+          .flag.choices = "no|on-failure|always|unless-stopped"),
     FIELD("Condition", "condition", .words = words_restart_conditions, .compose = "deploy.restart_policy.condition",
           OPTION("restart-condition", FLAG_STRING,
                  "Restart when condition is met (\"none\", \"on-failure\", \"any\") (default \"any\")"),
@@ -325,6 +330,9 @@ const struct field task_spec_fields[] = {
     FIELD("Networks", "networks", .fields = attachment_fields, .compose = "networks", .apply = apply_networks,
           LIST_OPTION("network", "Networks to attach the service to", "Add a network", "Remove a network"),
           .flag.value_name = "network", .flag.choices = "@network"),
+    FIELD("NetworkOf", "network_of", .flags = FIELD_EXTENSION,
+          OPTION("network-of", FLAG_STRING, "Run in the network namespace of another service's task"),
+          .flag.value_name = "service", .flag.choices = "@service"),
     FIELD("LogDriver", "log_driver", .fields = log_fields, .apply = apply_log_driver),
     FIELD("ForceUpdate", "force_update", .flags = FIELD_ALWAYS | FIELD_UPDATE_ONLY, .apply = apply_force,
           OPTION("force", FLAG_BOOL, "Force update even if no changes require it")),
@@ -416,6 +424,13 @@ static const struct field service_annotation_fields[] = {
     { 0 },
 };
 
+static const struct field dependency_fields[] = {
+    FIELD("Service", "service"),
+    FIELD("Condition", "condition", .words = words_dependency_conditions),
+    FIELD("Optional", "optional"),
+    { 0 },
+};
+
 const struct field service_spec_fields[] = {
     FIELD("Annotations", "annotations", .fields = service_annotation_fields, .flags = FIELD_INLINE),
     FIELD("TaskTemplate", "task", .fields = task_spec_fields, .flags = FIELD_ALWAYS, .type = "s"),
@@ -434,6 +449,11 @@ const struct field service_spec_fields[] = {
     FIELD("VolumeStandby", "volume_standby", .flags = FIELD_EXTENSION,
           OPTION("volume-standby", FLAG_DURATION,
                  "Keep a copy of each local volume on a second node, refreshed at this interval (0 for none)")),
+    FIELD("DependsOn", "depends_on", .fields = dependency_fields, .flags = FIELD_EXTENSION, .apply = apply_dependencies,
+          LIST_OPTION("depends-on", "Start after another service (NAME[:started|healthy|completed][:optional])",
+                      "Add or update a dependency (NAME[:started|healthy|completed][:optional])",
+                      "Remove a dependency by its service's name"),
+          .flag.value_name = "service", .flag.choices = "@service"),
     INTERNAL_FIELD("form", "it records how a client wrote the spec (ctl/json/form.h)"),
 
     /* The commands read these options themselves. */

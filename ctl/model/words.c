@@ -176,6 +176,18 @@ const char *text_restart_condition(Skep__RestartCondition condition)
     return FIND(words_restart_conditions, condition);
 }
 
+const struct word words_dependency_conditions[] = {
+    { SKEP__DEPENDENCY__CONDITION__STARTED, "started" },
+    { SKEP__DEPENDENCY__CONDITION__HEALTHY, "healthy" },
+    { SKEP__DEPENDENCY__CONDITION__COMPLETED, "completed" },
+    { 0, NULL },
+};
+
+const char *text_dependency_condition(Skep__Dependency__Condition condition)
+{
+    return FIND(words_dependency_conditions, condition);
+}
+
 const struct word words_protocols[] = { { SKEP__PROTOCOL__PROTOCOL_TCP, "tcp" },
                                         { SKEP__PROTOCOL__PROTOCOL_UDP, "udp" },
                                         { SKEP__PROTOCOL__PROTOCOL_SCTP, "sctp" },

@@ -16,6 +16,7 @@ extern const struct word words_mount_types[], words_restart_conditions[], words_
     words_orders[], words_protocols[], words_publish_modes[], words_sources[],
     words_endpoint_modes[], words_seccomp_modes[], words_apparmor_modes[], words_roles[],
     words_availabilities[], words_volume_policies[];
+extern const struct word words_dependency_conditions[];
 
 /* Enum texts, lower case, as docker writes them. Never NULL. */
 const char *text_task_state(Skep__TaskState state);
@@ -27,6 +28,7 @@ const char *text_update_state(Skep__UpdateStatus__State state);
 const char *text_failure_action(Skep__UpdateFailureAction action);
 const char *text_order(Skep__UpdateOrder order);
 const char *text_restart_condition(Skep__RestartCondition condition);
+const char *text_dependency_condition(Skep__Dependency__Condition condition);
 const char *text_protocol(Skep__Protocol protocol);
 const char *text_publish_mode(Skep__PublishMode mode);
 const char *text_source(Skep__SourcePolicy source);

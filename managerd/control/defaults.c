@@ -55,6 +55,12 @@ static int compare_configs(const void *a, const void *b)
                   (*(Skep__ConfigReference *const *)b)->file->name);
 }
 
+static int compare_dependencies(const void *a, const void *b)
+{
+    return strcmp((*(Skep__Dependency *const *)a)->service,
+                  (*(Skep__Dependency *const *)b)->service);
+}
+
 static int compare_u32(uint32_t a, uint32_t b)
 {
     return (a > b) - (a < b);
@@ -235,4 +241,5 @@ void defaults_fill_service(Skep__ServiceSpec *spec, struct arena *a)
     }
     FILL(a, spec->endpoint, Skep__EndpointSpec, skep__endpoint_spec__init);
     sort(spec->endpoint->ports, spec->endpoint->n_ports, compare_ports);
+    sort(spec->depends_on, spec->n_depends_on, compare_dependencies);
 }

@@ -84,6 +84,19 @@ static const struct update_case {
     { "restart",
       { "--restart-max-attempts", "3" },
       "\"RestartPolicy\":{\"Condition\":\"any\",\"Delay\":5000000000,\"MaxAttempts\":3}" },
+    { "restart as in Compose",
+      { "--restart", "on-failure:3" },
+      "\"RestartPolicy\":{\"MayExit\":true,\"Condition\":\"on-failure\",\"Delay\":5000000000,"
+      "\"MaxAttempts\":3}" },
+    { "no restart", { "--restart", "no" }, "{\"MayExit\":true,\"Condition\":\"none\"," },
+    { "always restart", { "--restart", "unless-stopped" }, "!MayExit" },
+    { "dependencies by name",
+      { "--depends-on-add", "db", "--depends-on-add", "db:healthy", "--depends-on-add",
+        "m:completed:optional", "--depends-on-add", "c:optional" },
+      "\"DependsOn\":[{\"Service\":\"db\",\"Condition\":\"healthy\"},{\"Service\":\"m\","
+      "\"Condition\":\"completed\",\"Optional\":true},{\"Service\":\"c\",\"Condition\":"
+      "\"started\",\"Optional\":true}]" },
+    { "another service's network", { "--network-of", "vpn" }, "\"NetworkOf\":\"vpn\"" },
     { "update settings",
       { "--update-order", "start-first", "--update-max-failure-ratio", "0.25" },
       "\"UpdateConfig\":{\"Parallelism\":1,\"FailureAction\":\"pause\",\"Monitor\":5000000000,"
