@@ -1,0 +1,83 @@
+/* Works on the local volumes of this host's engine: serves them to other nodes, fetches copies,
+ * and turns copies into volumes and back. A copy is a folder on the file system of the engine's
+ * volumes that the engine does not know.
+ *
+ * All functions and callbacks run on the loop thread, and no callback runs inside a function of
+ * this header. The work is done by threads and by rsync. Jobs on one copy run in the order in which
+ * they were started. */
+#ifndef SKEP_AGENTD_VOLUMES_VOLUMES_H
+#define SKEP_AGENTD_VOLUMES_VOLUMES_H
+
+#include "agentd/transfer/transfer.h"
+#include "proto/volume_steps.pb-c.h"
+
+/* Copies whose id begins with this are removed when the agent starts. */
+#define VOLUMES_TEMPORARY "tmp-"
+
+enum { VOLUMES_STEPS_MAX = 1024 }; /* further steps of a list are ignored */
+
+struct volumes;
+struct volumes_job;
+
+struct volumes_options { /* strings are borrowed for the life of the part */
+    struct loop *loop;
+    struct transfer *transfer;
+    const char *engine_socket;
+    const char *state_dir;
+    const char *rsync; /* the program's path; NULL = /usr/bin/rsync */
+    uint32_t pause_ms; /* the longest pause of a container; 0 = 5 min */
+    /* A step has ended, or has made progress (at most once a second). May be NULL. */
+    void (*on_status)(void *ctx, const Skep__VolumeStepStatus *status);
+    /* A job has created or removed a volume of the engine. May be NULL. */
+    void (*on_change)(void *ctx);
+    void *ctx;
+};
+
+/* Also resumes the containers that an earlier agent left paused. */
+struct volumes *volumes_new(const struct volumes_options *o, struct err *e);
+/* Cancels all jobs and waits for them. No callback follows. NULL is allowed. */
+void volumes_free(struct volumes *v);
+
+/* ---- the leader's steps ---- */
+
+/* Replaces the list of steps, which is copied. Starts those with a new id, and cancels and forgets
+ * those that are no longer listed. A step that has ended keeps its status and does not run again.
+ */
+void volumes_set_steps(struct volumes *v, Skep__VolumeStep *const *steps, size_t count);
+/* Returns the status of the n-th listed step, or NULL after the last, for a report to a new leader.
+ * It is valid until the loop goes on or the list changes. */
+const Skep__VolumeStepStatus *volumes_status(const struct volumes *v, size_t n);
+
+/* ---- jobs without a step ---- */
+
+enum volumes_action {
+    VOLUMES_SNAPSHOT, /* copies the volume: a live pass, then the difference during a pause */
+    VOLUMES_NEW_COPY, /* makes an empty copy to fill; refuses if `volume` has data on this host */
+    VOLUMES_ACTIVATE, /* syncs the copy to disk and turns it into `volume` */
+    VOLUMES_REMOVE_COPY,
+};
+
+struct volumes_result { /* borrowed */
+    int rc;
+    struct err err;
+    const char *path;        /* SNAPSHOT and NEW_COPY: the folder with the copy's files */
+    const char *description; /* SNAPSHOT: {"Labels": {...}, "DriverOpts": {...}} */
+    uint64_t size_bytes;     /* SNAPSHOT */
+    int64_t taken_at_ns;     /* SNAPSHOT */
+};
+
+struct volumes_request { /* copied */
+    enum volumes_action action;
+    const char *volume; /* not for REMOVE_COPY */
+    const char *copy_id;
+    const char *description; /* ACTIVATE: replaces the copy's own; may be NULL */
+    void (*done)(void *ctx, const struct volumes_result *r); /* may be NULL */
+    void *ctx;
+};
+
+/* Starts a job. Every failure is reported through done, after which the job is gone. */
+struct volumes_job *volumes_start(struct volumes *v, const struct volumes_request *q);
+/* No callback follows. The copy stays until a REMOVE_COPY, which may be started at once. */
+void volumes_cancel(struct volumes_job *job);
+
+#endif
