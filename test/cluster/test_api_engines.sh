@@ -92,6 +92,7 @@ fi
 # ---- the merged list
 healthy() { [ "$(dk inspect -f '{{.State.Health.Status}}' plain)" = healthy ]; }
 eventually 20 "another host's plain container is found, with a NUL byte from its health check" healthy
+sleep "0.$(printf %06d $((999999 - 10#${EPOCHREALTIME#*.})))" # Lists have whole seconds, so start at the beginning of one.
 check "a container on each host, at nearly the same time" eval 'lab docker m1 create --name older busybox && lab docker w1 create --name newer busybox'
 same "-l names one container" newer "$(names -l)"
 same "-n counts all hosts" "newer older" "$(names -n 2)"

@@ -9,7 +9,7 @@
 #include "ctl/api/engine/subrequest.h"
 #include "ctl/api/engine/handlers.h"
 
-enum { INSPECTS_MAX = 128 }; /* per second whose containers must be put in order */
+enum { INSPECTS_MAX = 128 }; /* that one request may spend on the order of its containers */
 
 struct entry {
     json_t *container; /* borrowed */
@@ -21,7 +21,7 @@ struct entry {
 struct listing {
     struct api_request *r;
     struct entry *entries;
-    size_t count;
+    size_t count, inspects;
 };
 
 /* Orders containers newest first, as Docker does. */
@@ -43,9 +43,7 @@ static void sort(struct listing *l)
  * Lists have whole seconds only, and `docker rm $(docker ps -lq)` must name the right container. */
 static void refine(struct listing *l, int64_t at_ns)
 {
-    size_t inspects = 0;
-
-    for (struct entry *en = l->entries; en < l->entries + l->count && inspects < INSPECTS_MAX;
+    for (struct entry *en = l->entries; en < l->entries + l->count && l->inspects < INSPECTS_MAX;
          en++) {
         if (en->created_ns != at_ns - at_ns % TEXT_NS_PER_S)
             continue;
@@ -61,7 +59,7 @@ static void refine(struct listing *l, int64_t at_ns)
         if (rc == 0)
             rc = text_parse_time(json_text(o, "Created"), &en->created_ns, NULL);
         json_decref(o);
-        inspects = rc == -ERR_TIMEOUT ? INSPECTS_MAX : inspects + 1;
+        l->inspects = rc == -ERR_TIMEOUT ? INSPECTS_MAX : l->inspects + 1;
     }
 }
 
@@ -89,15 +87,23 @@ static int keep_beside(struct listing *l, const struct strings *names, bool befo
     return 0;
 }
 
+/* Keeps the newest containers, in their exact order: the first of `docker ps -n 2` is the newest.
+ */
 static void keep_newest(struct listing *l, uint64_t limit)
 {
-    if (limit == 0 || limit >= l->count)
+    if (limit == 0 || l->count == 0)
         return;
-    if (l->entries[limit - 1].created_ns == l->entries[limit].created_ns) {
-        refine(l, l->entries[limit].created_ns);
-        sort(l);
+    size_t last = (size_t)MIN(limit, (uint64_t)l->count - 1);
+
+    /* The second at the limit comes first, because it decides which containers are listed. */
+    for (size_t i = last; i > 0; i--) {
+        const struct entry *en = &l->entries[i], *newer = en - 1;
+
+        if (newer->created_ns == en->created_ns && (i == limit || newer->node_id != en->node_id))
+            refine(l, en->created_ns);
     }
-    l->count = limit;
+    sort(l);
+    l->count = (size_t)MIN(limit, (uint64_t)l->count);
 }
 
 /* Collects the containers that pass the filter. A host that fails is left out without an error
