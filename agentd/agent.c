@@ -301,6 +301,7 @@ static struct watch *new_watch(struct agent *ag)
         .engine = ag->engine,
         .ids = membership_ids(ag->membership),
         .description = ag->description,
+        .policy = &ag->o.policy,
         .ping_ms = ag->o.ping_ms,
         .on_ready = on_ready,
         .on_lost = on_lost,

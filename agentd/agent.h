@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agentd/host_policy.h"
 #include "agentd/network/net.h"
 #include "agentd/worker/engine_calls.h"
 #include "common/err.h"
@@ -40,6 +41,7 @@ struct agent_options {         /* strings are borrowed for the life of the agent
     const char *gate; /* path of skep-gate; NULL or "": beside this program, or where installed */
     bool no_overlays; /* leaves this host's network alone; tasks with networks go elsewhere */
     enum engine_calls engine_calls; /* the calls that operators may make through managers */
+    struct host_policy policy;      /* the devices and privileges that tasks may use */
     enum agent_task_api task_api;
     bool allow_engine_access; /* tasks may mount the engine's socket and the agent's directories */
 };

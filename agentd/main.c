@@ -17,6 +17,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/flags.h"
+#include "common/host_access.h"
 #include "common/identity/join_flags.h"
 #include "common/log.h"
 #include "common/trim.h"
@@ -91,6 +92,16 @@ static const struct flag table[] = {
       .kind = FLAG_BOOL,
       .help = "Allow tasks to mount paths that contain the engine's socket, the engine's data or "
               "the agent's files" },
+    { .name = "allow",
+      .kind = FLAG_LIST,
+      .value_name = "PERMISSION",
+      .help = "Allow tasks a privilege or device of this host, such as privileged, host-pid or "
+              "device=/dev/ttyUSB0" },
+    { .name = "deny",
+      .kind = FLAG_LIST,
+      .value_name = "PERMISSION",
+      .help = "Withdraw a permission that tasks have by default, such as gpus or "
+              "device=/dev/kvm" },
     { .name = "engine-calls",
       .kind = FLAG_STRING,
       .default_text = "all",
@@ -176,6 +187,21 @@ static int settings_networks(struct settings *s, const struct flags *f, struct e
     return rc;
 }
 
+static int take_permissions(const struct flags *f, const char *flag, const char **ret,
+                            size_t *ret_count, struct err *e)
+{
+    *ret_count = flags_list_count(f, flag);
+    if (*ret_count > HOST_POLICY_LINES_MAX)
+        return err_set(e, ERR_INVALID, "--%s may be given %d times; use a pattern for devices",
+                       flag, HOST_POLICY_LINES_MAX);
+    for (size_t i = 0; i < *ret_count; i++) {
+        ret[i] = flags_list_at(f, flag, i);
+        if (host_access_check_permission(ret[i], e) < 0)
+            return flags_locate(f, flag, i, err_wrap(e, -ERR_INVALID, "--%s", flag), e);
+    }
+    return 0;
+}
+
 static int settings_take(struct settings *s, const struct flags *f, struct err *e)
 {
     static const char *const availabilities[] = { "active", "pause", "drain", NULL };
@@ -209,6 +235,10 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     if (rc == 0)
         rc = pick(f, "task-api", apis, &api, e);
     s->agent.task_api = (enum agent_task_api)api;
+    if (rc == 0)
+        rc = take_permissions(f, "allow", s->agent.policy.allow, &s->agent.policy.allow_count, e);
+    if (rc == 0)
+        rc = take_permissions(f, "deny", s->agent.policy.deny, &s->agent.policy.deny_count, e);
     if (rc == 0)
         rc = settings_networks(s, f, e);
     if (rc == 0)
@@ -356,6 +386,13 @@ static const char man_sections[] =
     "This check prevents accidents, such as mounting /var/lib into an image that changes the "
     "owner of every file. It is not a security boundary. A user who can create services can give "
     "them every capability (\\-\\-cap\\-add ALL), /etc or a disk, and so controls the host.\n"
+    ".SH DEVICES AND PRIVILEGES\n"
+    "A task runs on this host only if the host allows what the task uses of it. \\-\\-allow adds a "
+    "permission: privileged, host\\-pid, host\\-ipc, host\\-uts, host\\-userns, host\\-cgroupns, "
+    "cgroup\\-parent, device\\-cgroup\\-rules, system\\-paths, gpus, device=PATH or runtime=NAME. "
+    "A PATH covers the devices below it, and may end with *. The permission privileged includes "
+    "all others but runtimes. ctl node inspect lists the host's permissions, with those that it "
+    "has by default, in Description.Allowed.\n"
     ".SH ENGINE CALLS\n"
     "\\-\\-engine\\-calls limits the calls that reach this host's engine through ctl and the "
     "Docker API. Each level includes the previous ones.\n"

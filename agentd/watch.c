@@ -80,6 +80,7 @@ static void info_done(void *ctx, const struct engine_response *r)
     w->o.on_info(w->o.ctx, r->body, r->size);
     if (w->plugins != NULL)
         info_add_plugins(w->plugins, strlen(w->plugins), &a, d);
+    d->host_access = host_policy_describe(w->o.policy, r->body, r->size, "", &a);
     description_set_engine(w->o.description, &a, d);
     if (w->state.files_known)
         return;

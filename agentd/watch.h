@@ -5,6 +5,7 @@
 #define SKEP_AGENTD_WATCH_H
 
 #include "agentd/description.h"
+#include "agentd/host_policy.h"
 #include "agentd/docker/container.h"
 #include "agentd/docker/engine.h"
 #include "agentd/docker/engine_paths.h"
@@ -29,6 +30,7 @@ struct watch_options { /* pointers are borrowed */
     struct engine *engine;
     const struct node_ids *ids;
     struct description *description;
+    const struct host_policy *policy;
     uint32_t ping_ms; /* 0 = 5000 */
     /* The engine answers again, or has described itself for the first time since then. */
     void (*on_ready)(void *ctx);

@@ -2,6 +2,7 @@
 
 #include <stdbool.h>
 
+#include "common/host_access.h"
 #include "common/level.h"
 
 static void need_agent(struct task_features *f, bool used, uint32_t level, const char *reason)
@@ -45,6 +46,12 @@ static void add_container(struct task_features *f, const Skep__ContainerSpec *c)
                c->selinux_disable || c->selinux_user[0] != '\0' || c->selinux_role[0] != '\0' ||
                    c->selinux_type[0] != '\0' || c->selinux_level[0] != '\0',
                LEVEL_4, "an SELinux context");
+    need_agent(f, c->apparmor_profile[0] != '\0', LEVEL_4, "an AppArmor profile");
+    need_agent(f, host_access_used(c), LEVEL_4, "a device or privilege of the host");
+    for (size_t i = 0; i < c->n_devices; i++) {
+        if (host_access_is_cdi(c->devices[i]))
+            need_engine(f, 25, 144, "a CDI device");
+    }
     need_agent(f, c->shm_size != 0, LEVEL_4, "--shm-size");
     for (size_t i = 0; i < c->n_mounts; i++)
         add_mount(f, c->mounts[i]);

@@ -16,7 +16,7 @@
  * host. */
 static int map_ids(struct container_plan *p, const struct info_files *engine, struct err *e)
 {
-    for (size_t i = 0; i < p->file_count; i++) {
+    for (size_t i = 0; !p->host_users && i < p->file_count; i++) {
         struct container_file *f = &p->files[i];
 
         if (f->uid >= UINT32_MAX - engine->uid || f->gid >= UINT32_MAX - engine->gid)

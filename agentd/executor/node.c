@@ -35,6 +35,7 @@ void executor_node(const struct executor *ex, struct container_node *ret)
         .hostname = d->hostname,
         .architecture = d->platform->architecture,
         .os = d->platform->os,
+        .host_access = d->host_access,
         .engine_api = engine_version(ex->o.engine),
         .files_dir = ex->o.files_dir,
     };

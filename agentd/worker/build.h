@@ -49,6 +49,9 @@ void build_append_str(struct build *b, json_t *list, const char *value);
 /* HostConfig.Mounts with the plan's volumes, binds and files (mounts.c). */
 void build_mounts(struct build *b, json_t *host);
 
+/* Security options, devices and namespaces; fails if the host denies one (privileges.c). */
+void build_privileges(struct build *b, json_t *host);
+
 /* NetworkMode, NetworkingConfig and the plan's networks (networks.c). */
 void build_networks(struct build *b, json_t *body, json_t *host);
 /* Set the entrypoint, command and mounts (build_gate) and Dns, DnsOptions (build_overlay_dns) of

@@ -119,37 +119,6 @@ static void add_resources(struct build *b, json_t *host)
     build_int_if(b, host, "PidsLimit", r->limits->pids);
 }
 
-static void add_security_option(struct build *b, json_t *host, const char *prefix,
-                                const char *value)
-{
-    if (value[0] == '\0')
-        return;
-    CLEANUP_FREE char *text = xasprintf("%s%s", prefix, value);
-    json_t *list = json_object_get(host, "SecurityOpt");
-
-    build_append_str(b, list != NULL ? list : build_array(b, host, "SecurityOpt"), text);
-}
-
-static void add_privileges(struct build *b, json_t *host)
-{
-    const Skep__ContainerSpec *c = b->spec;
-
-    if (c->selinux_disable)
-        add_security_option(b, host, "label=", "disable");
-    add_security_option(b, host, "label=user:", c->selinux_user);
-    add_security_option(b, host, "label=role:", c->selinux_role);
-    add_security_option(b, host, "label=type:", c->selinux_type);
-    add_security_option(b, host, "label=level:", c->selinux_level);
-    if (c->seccomp == SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_UNCONFINED)
-        add_security_option(b, host, "seccomp=", "unconfined");
-    if (c->seccomp == SKEP__CONTAINER_SPEC__SECCOMP__SECCOMP_CUSTOM)
-        add_security_option(b, host, "seccomp=", c->seccomp_profile);
-    if (c->apparmor == SKEP__CONTAINER_SPEC__APP_ARMOR__APPARMOR_DISABLED)
-        add_security_option(b, host, "apparmor=", "unconfined");
-    if (c->no_new_privileges)
-        add_security_option(b, host, "no-new-privileges=", "true");
-}
-
 static void add_log_driver(struct build *b, json_t *host)
 {
     const Skep__Driver *d = b->assignment->spec->task->log_driver;
@@ -305,7 +274,7 @@ static void add_host_config(struct build *b, json_t *body)
     build_sysctls(b, host);
     build_int_if(b, host, "OomScoreAdj", c->oom_score_adj);
     build_int_if(b, host, "ShmSize", (int64_t)c->shm_size);
-    add_privileges(b, host);
+    build_privileges(b, host);
     add_hosts(b, host);
     add_ulimits(b, host);
     add_resources(b, host);

@@ -42,6 +42,7 @@ struct container_node { /* what the agent knows about itself; borrowed strings *
     const char *files_dir; /* holds this task's secret and config files; absolute */
     const char *resources; /* the task's named resources (resources.h); NULL: none */
     const struct container_overlay *overlay; /* NULL: this node has no overlays */
+    const Skep__HostAccess *host_access;     /* NULL: tasks may use nothing of the host */
     struct stand_in stand_in;
 };
 
@@ -80,6 +81,7 @@ struct container_plan { /* owns all: assignments change while it is carried out 
     size_t file_count;
     struct container_network *networks;
     size_t network_count;
+    bool host_users; /* it uses the host's user ids, even if the engine remaps them */
     bool host_ports; /* the bound ports are part of the status */
     bool gate;       /* it starts at the entrypoint gate (gate.h), whose pipes must be made first */
 };

@@ -164,6 +164,10 @@ static json_t *description_json(const Skep__NodeDescription *d)
         json_set_string(o, "AgentVersion", d->agent_version);
         json_set_integer(o, "FeatureLevel", MAX(d->feature_level, (uint32_t)LEVEL_1));
         json_set_string(o, "Degraded", d->degraded);
+        if (d->host_access != NULL) {
+            json_set_strings(o, "Allowed", d->host_access->n_allowed, d->host_access->allowed);
+            json_set_strings(o, "Devices", d->host_access->n_devices, d->host_access->devices);
+        }
         json_set_string(o, "DiskFull", d->disk_full);
         if (d->network != NULL)
             (void)json_object_set_new(o, "Network", json_node_network(d->network));

@@ -29,6 +29,8 @@ struct edit {
     /* Finds a network's id; leaves *ret_id unchanged on failure. */
     int (*find_network)(void *ctx, const char *ref, const char **ret_id, struct err *e);
     int (*read_registry_auth)(void *ctx, const char *image, const char **ret, struct err *e);
+    /* Returns the JSON in a file as compact text. */
+    int (*read_json_file)(void *ctx, const char *path, const char **ret, struct err *e);
     void (*warn)(void *ctx, const char *text);
 };
 
@@ -65,6 +67,9 @@ field_apply_fn apply_force, apply_grace, apply_health, apply_health_command, app
 field_apply_fn apply_capabilities, apply_configs, apply_constraints, apply_env, apply_generic,
     apply_hosts, apply_mounts, apply_networks, apply_ports, apply_preferences, apply_secrets;
 field_parse_fn parse_dns;
+/* edit_privileges.c */
+field_apply_fn apply_gpus, apply_security_options;
+field_parse_fn parse_device;
 /* edit_order.c */
 field_apply_fn apply_dependencies, apply_restart_mode;
 

@@ -64,6 +64,7 @@ static const struct field seccomp_fields[] = {
     { 0 },
 };
 static const struct field apparmor_fields[] = {
+    FIELD("Profile", "apparmor_profile", .flags = FIELD_EXTENSION),
     FIELD("Mode", "apparmor", .words = words_apparmor_modes),
     { 0 },
 };
@@ -74,8 +75,20 @@ static const struct field privileges_fields[] = {
     FIELD("Seccomp", NULL, .fields = seccomp_fields),
     FIELD("AppArmor", NULL, .fields = apparmor_fields),
     FIELD("NoNewPrivileges", "no_new_privileges"),
+    FIELD("UnmaskSystemPaths", "unmask_system_paths", .flags = FIELD_EXTENSION),
     { 0 },
 };
+
+static const struct field device_request_fields[] = {
+    FIELD("Driver", "driver"),
+    FIELD("Count", "count"),
+    FIELD("DeviceIDs", "device_ids"),
+    FIELD("Capabilities", "capabilities"),
+    FIELD("Options", "options"),
+    { 0 },
+};
+/* Docker's services have none of these settings, so `ctl stack` ignores their keys. */
+#define HOST_ACCESS(compose_) .compose = (compose_), .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK
 
 /* ---- container ---- */
 
@@ -198,6 +211,29 @@ static const struct field container_fields[] = {
                       "Remove a process limit (ulimit)"), .flag.value_name = "ulimit", .parse = parse_ulimit, .until = '='),
     FIELD("OomScoreAdj", "oom_score_adj", .compose = "oom_score_adj",
           OPTION("oom-score-adj", FLAG_I64, "Adjust the container's out-of-memory score (-1000 to 1000)")),
+    FIELD("Devices", "devices", HOST_ACCESS("devices"), .parse = parse_device, .until = ':',
+          LIST_OPTION("device", "Add a device of the host (HOST_PATH[:CONTAINER_PATH][:rwm])", "Add or update a device of the host",
+                      "Remove a device by its path on the host")),
+    FIELD("DeviceCgroupRules", "device_cgroup_rules", HOST_ACCESS("device_cgroup_rules"),
+          LIST_OPTION("device-cgroup-rule", "Add a rule to the list of allowed devices", "Add a rule to the list of allowed devices",
+                      "Remove a rule from the list of allowed devices")),
+    FIELD("DeviceRequests", "device_requests", .fields = device_request_fields, HOST_ACCESS("gpus"), .apply = apply_gpus,
+          OPTION("gpus", FLAG_LIST, "GPUs for each task (\"all\", a count, \"device=ID\" or \"none\")")),
+    FIELD("Privileged", "privileged", HOST_ACCESS("privileged"),
+          OPTION("privileged", FLAG_BOOL, "Give the container all capabilities and devices of its host")),
+    FIELD("PidMode", "pid_mode", HOST_ACCESS("pid"), OPTION("pid", FLAG_STRING, "PID namespace to use"), .flag.choices = "host"),
+    FIELD("IpcMode", "ipc_mode", HOST_ACCESS("ipc"), OPTION("ipc", FLAG_STRING, "IPC mode to use"),
+          .flag.choices = "host|private|shareable|none"),
+    FIELD("UTSMode", "uts_mode", HOST_ACCESS("uts"), OPTION("uts", FLAG_STRING, "UTS namespace to use"), .flag.choices = "host"),
+    FIELD("UsernsMode", "userns_mode", HOST_ACCESS("userns_mode"), OPTION("userns", FLAG_STRING, "User namespace to use"),
+          .flag.choices = "host"),
+    FIELD("CgroupnsMode", "cgroupns_mode", HOST_ACCESS("cgroup"), OPTION("cgroupns", FLAG_STRING, "Cgroup namespace to use"),
+          .flag.choices = "host|private"),
+    FIELD("CgroupParent", "cgroup_parent", HOST_ACCESS("cgroup_parent"),
+          OPTION("cgroup-parent", FLAG_STRING, "Parent cgroup of the container")),
+    FIELD("Runtime", "runtime", HOST_ACCESS("runtime"), OPTION("runtime", FLAG_STRING, "Runtime to use for the container")),
+    NO_FIELD(.compose = "security_opt", .flags = FIELD_NOT_IN_STACK, .apply = apply_security_options,
+             OPTION("security-opt", FLAG_LIST, "Security options, as in docker run; NAME= restores a default")),
     /* `ctl stack` ignores the key, as `docker stack` does. */
     FIELD("ShmSize", "shm_size", .compose = "shm_size", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK,
           OPTION("shm-size", FLAG_BYTES, "Size of /dev/shm (0 for the engine's default)")),

@@ -91,6 +91,25 @@ static int read_registry_auth(void *ctx, const char *image, const char **ret, st
     return registry_auth_read(ctx, image, ret, e);
 }
 
+enum { JSON_FILE_BYTES_MAX = 1 << 20 };
+
+static int read_json_file(void *ctx, const char *path, const char **ret, struct err *e)
+{
+    struct buf text = BUF_INIT(JSON_FILE_BYTES_MAX);
+    json_error_t error;
+    int rc = buf_read_file(&text, path, e);
+    json_t *o = rc == 0 ? json_loadb((const char *)text.data, text.size, 0, &error) : NULL;
+
+    buf_deinit(&text);
+    if (o == NULL)
+        return rc < 0 ? rc : err_set(e, ERR_INVALID, "%s:%d: %s", path, error.line, error.text);
+    CLEANUP_FREE char *compact = json_dumps(o, JSON_COMPACT);
+
+    json_decref(o);
+    *ret = arena_strdup(&((struct ctl *)ctx)->arena, compact);
+    return 0;
+}
+
 static void warn(void *ctx, const char *text)
 {
     (void)fprintf(((struct ctl *)ctx)->err, "Warning: %s\n", text);
@@ -139,6 +158,7 @@ static int apply_options(struct ctl *c, Skep__ServiceSpec *s, bool update, struc
                          .read_env = read_env,
                          .find_network = find_network,
                          .read_registry_auth = read_registry_auth,
+                         .read_json_file = read_json_file,
                          .warn = warn };
     int rc = edit_fields(&edit, service_spec_fields, &s->base, e);
 

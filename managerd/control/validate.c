@@ -479,6 +479,8 @@ int control_validate_description(const Skep__NodeDescription *d, struct err *e)
             rc = validate_line("platform.os", d->platform->os, 64, e);
     }
     if (rc == 0)
+        rc = validate_offered_access(d->host_access, e);
+    if (rc == 0)
         rc = check_capacity(d->resources, e);
     if (rc == 0)
         rc = check_node_network(d->network, e);

@@ -503,9 +503,19 @@ typedef int check_fn(const Skep__ContainerSpec *c, struct err *e);
 int validate_container(const Skep__ContainerSpec *c, struct err *e)
 {
     static check_fn *const checks[] = {
-        check_env,     check_identity, check_groups,        check_mounts,
-        check_secrets, check_configs,  check_hosts,         check_dns,
-        check_sysctls, check_ulimits,  check_registry_auth, check_privileges,
+        check_env,
+        check_identity,
+        check_groups,
+        check_mounts,
+        check_secrets,
+        check_configs,
+        check_hosts,
+        check_dns,
+        check_sysctls,
+        check_ulimits,
+        check_registry_auth,
+        check_privileges,
+        validate_host_access,
     };
     int rc = check_image(c->image, e);
 

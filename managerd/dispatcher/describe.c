@@ -103,6 +103,7 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
     if (new->engine == NULL && old != NULL && old->engine != NULL) {
         d->engine = old->engine;
         d->resources = old->resources;
+        d->host_access = old->host_access;
     }
     if (new->disk_unknown &&
         old != NULL) /* or a full node would get tasks whenever its agent starts */

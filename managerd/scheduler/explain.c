@@ -20,6 +20,8 @@ static const struct {
     [SCHEDULER_PLATFORM] = { "unsupported platform on ", "" },
     [SCHEDULER_AGENT] = { "agent too old on ", "" },
     [SCHEDULER_ENGINE] = { "Docker Engine too old on ", "" },
+    [SCHEDULER_DENIED] = { "not allowed on ", "" },
+    [SCHEDULER_DEVICE] = { "missing device on ", "" },
     [SCHEDULER_NETWORK] = { "no overlay networks on ", "" },
     [SCHEDULER_DISK] = { "disk full on ", "" },
     [SCHEDULER_HOST_PORT] = { "host-mode port already in use on ", "" },
@@ -35,7 +37,7 @@ static void append(char *text, const char *piece)
 }
 
 static void append_filter(char *text, enum scheduler_filter filter, size_t count,
-                          const struct needs *needs, const char *network_error)
+                          const struct needs *needs, const char *detail)
 {
     const struct task_features *f = &needs->features;
     char nodes[32], reason[128] = "";
@@ -52,25 +54,25 @@ static void append_filter(char *text, enum scheduler_filter filter, size_t count
         (void)snprintf(reason, sizeof(reason), ": %s needs version %u or newer", f->engine_reason,
                        f->engine_release);
     append(text, reason);
-    if (filter == SCHEDULER_NETWORK && network_error != NULL && network_error[0] != '\0') {
+    if (detail != NULL) {
         append(text, ": ");
-        append(text, network_error);
+        append(text, detail);
     }
 }
 
-char *explain_one(enum scheduler_filter filter, const struct needs *needs,
-                  const char *network_error)
+char *explain_one(enum scheduler_filter filter, const struct needs *needs, const Skep__Node *node)
 {
+    CLEANUP_FREE char *detail = filter_detail(needs, filter, node);
     char *text = xcalloc(1, TEXT_BYTES_MAX);
 
     ASSERT(filter > SCHEDULER_PASS && filter < SCHEDULER_FILTER_COUNT);
-    append_filter(text, filter, 1, needs, network_error);
+    append_filter(text, filter, 1, needs, detail);
     return text;
 }
 
 /* Parts in order of decreasing count; equal counts in the order of the filters. */
 char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const struct needs *needs,
-                   const char *network_error, const char *unmet)
+                   char *const details[SCHEDULER_FILTER_COUNT], const char *unmet)
 {
     char *text = xcalloc(1, TEXT_BYTES_MAX);
     size_t left[SCHEDULER_FILTER_COUNT], parts = 0;
@@ -87,7 +89,7 @@ char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const struct need
         if (most == SCHEDULER_PASS)
             break;
         append(text, parts++ == 0 ? " (" : "; ");
-        append_filter(text, (enum scheduler_filter)most, left[most], needs, network_error);
+        append_filter(text, (enum scheduler_filter)most, left[most], needs, details[most]);
         left[most] = 0;
     }
     if (parts > 0)

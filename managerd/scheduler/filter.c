@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/host_access.h"
 #include "managerd/scheduler/internal.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -84,7 +85,7 @@ static bool engine_fits(const struct needs *needs, const Skep__Node *node)
     return release == 0 || release >= needs->features.engine_release;
 }
 
-const char *network_error(const struct needs *needs, const Skep__Node *node)
+static const char *network_error(const struct needs *needs, const Skep__Node *node)
 {
     const Skep__NodeNetwork *n = node->description != NULL ? node->description->network : NULL;
 
@@ -97,6 +98,28 @@ const char *network_error(const struct needs *needs, const Skep__Node *node)
     if (needs->encrypted && n->encryption[0] == '\0')
         return "the kernel has neither WireGuard nor ESP for encrypted ones";
     return NULL;
+}
+
+char *filter_detail(const struct needs *needs, enum scheduler_filter filter, const Skep__Node *node)
+{
+    const Skep__HostAccess *host =
+        node->description != NULL ? node->description->host_access : NULL;
+
+    if (filter == SCHEDULER_DENIED)
+        return host_access_denied(needs->of_host, host);
+    if (filter == SCHEDULER_DEVICE)
+        return host_access_missing(needs->of_host, host);
+    const char *error = filter == SCHEDULER_NETWORK ? network_error(needs, node) : NULL;
+
+    return error != NULL ? xstrdup(error) : NULL;
+}
+
+static bool host_refuses(const struct needs *needs, enum scheduler_filter filter,
+                         const Skep__Node *node)
+{
+    CLEANUP_FREE char *why = needs->of_host != NULL ? filter_detail(needs, filter, node) : NULL;
+
+    return why != NULL;
 }
 
 static enum scheduler_filter ask_static(const struct scheduler *s, const struct group *g,
@@ -114,6 +137,10 @@ static enum scheduler_filter ask_static(const struct scheduler *s, const struct 
         return SCHEDULER_AGENT;
     if (!engine_fits(&g->needs, n->object))
         return SCHEDULER_ENGINE;
+    if (host_refuses(&g->needs, SCHEDULER_DENIED, n->object))
+        return SCHEDULER_DENIED;
+    if (host_refuses(&g->needs, SCHEDULER_DEVICE, n->object))
+        return SCHEDULER_DEVICE;
     if (network_error(&g->needs, n->object) != NULL)
         return SCHEDULER_NETWORK;
     return node_disk_full(n->object) ? SCHEDULER_DISK : SCHEDULER_PASS;
@@ -243,15 +270,19 @@ enum scheduler_filter filter_all(const struct scheduler *s, const struct group *
     return MIN(fixed, use); /* the enum is in the order of asking */
 }
 
-const char *filter_network_error(const struct scheduler *s, const struct group *g)
+void filter_details(const struct scheduler *s, const struct group *g,
+                    char *ret_details[SCHEDULER_FILTER_COUNT])
 {
-    for (size_t i = 0; i < s->nodes.capacity; i++) {
+    for (size_t i = 0; i < SCHEDULER_FILTER_COUNT; i++)
+        ret_details[i] = NULL;
+    for (size_t i = 0; (g->needs.overlay || g->needs.of_host != NULL) && i < s->nodes.capacity;
+         i++) {
         const struct snode *n = s->nodes.nodes[i];
+        enum scheduler_filter filter = n != NULL ? ask_static(s, g, n) : SCHEDULER_PASS;
 
-        if (n != NULL && ask_static(s, g, n) == SCHEDULER_NETWORK)
-            return network_error(&g->needs, n->object);
+        if (filter != SCHEDULER_PASS && ret_details[filter] == NULL)
+            ret_details[filter] = filter_detail(&g->needs, filter, n->object);
     }
-    return "";
 }
 
 void filter_count(const struct scheduler *s, const struct group *g,

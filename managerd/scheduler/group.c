@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/hash.h"
+#include "common/host_access.h"
 #include "managerd/scheduler/internal.h"
 #include "managerd/store/spec.h"
 
@@ -140,6 +141,8 @@ static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const st
         learn_resources(n, task->resources);
         learn_volumes(n, task->container);
         n->features = task_features_find(task);
+        if (task->container != NULL && host_access_used(task->container))
+            n->of_host = task->container;
         if (task->log_driver != NULL)
             n->log_driver = task->log_driver->name;
     }

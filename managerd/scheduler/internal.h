@@ -123,6 +123,7 @@ struct needs {
     struct node_rule *rules;
     const Skep__Placement *placement;
     struct task_features features;
+    const Skep__ContainerSpec *of_host; /* NULL: it asks for no device or privilege */
     uint32_t max_replicas;
     const char *log_driver; /* "": the cluster's */
     size_t volume_driver_count;
@@ -224,6 +225,8 @@ enum scheduler_filter {
     SCHEDULER_PLATFORM,
     SCHEDULER_AGENT,
     SCHEDULER_ENGINE,
+    SCHEDULER_DENIED,
+    SCHEDULER_DEVICE,
     SCHEDULER_NETWORK,
     SCHEDULER_DISK,
     SCHEDULER_HOST_PORT,
@@ -313,19 +316,21 @@ const Skep__Task *predecessor_in_the_way(const struct scheduler *s, const struct
 
 #define SCHEDULER_ASSIGNED "scheduler assigned task to node"
 
-/* Why the node cannot take part in the networks that g needs; NULL when it can. */
-const char *network_error(const struct needs *needs, const Skep__Node *node);
-/* The first such reason of a node that only its networks keep out; "" when there is none. */
-const char *filter_network_error(const struct scheduler *s, const struct group *g);
+/* Returns a malloc'ed text that says why the node fails this filter; NULL if the filter's name
+ * says it all. */
+char *filter_detail(const struct needs *needs, enum scheduler_filter filter,
+                    const Skep__Node *node);
+/* Sets the detail of each filter, from the first node that fails it and has one. */
+void filter_details(const struct scheduler *s, const struct group *g,
+                    char *ret_details[SCHEDULER_FILTER_COUNT]);
 /* unmet.c: returns a malloc'ed text that names what g needs and no node has; NULL if each need is
  * met by some node. nodes: from filter_count(). */
 char *unmet_find(const struct scheduler *s, const struct group *g,
                  const size_t nodes[SCHEDULER_FILTER_COUNT]);
 /* Returns the malloc'ed text "no suitable node (…)". unmet may be NULL. */
 char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const struct needs *needs,
-                   const char *network_error, const char *unmet);
+                   char *const details[SCHEDULER_FILTER_COUNT], const char *unmet);
 /* Without the frame, for a task whose node is given. */
-char *explain_one(enum scheduler_filter filter, const struct needs *needs,
-                  const char *network_error);
+char *explain_one(enum scheduler_filter filter, const struct needs *needs, const Skep__Node *node);
 
 #endif

@@ -402,8 +402,7 @@ static void verify(const struct round *r, struct item *item)
         return;
     }
     item->group->blocked_by_use |= full;
-    char *why =
-        explain_one(filter, &item->group->needs, network_error(&item->group->needs, n->object));
+    char *why = explain_one(filter, &item->group->needs, n->object);
     if (hash_str(why, 0) != item->text_hash)
         explain(r, item, why);
     free(why);
@@ -436,8 +435,13 @@ static void explain_group(const struct round *r, struct group *g)
     filter_count(r->s, g, nodes);
     r->s->asked_count += r->s->nodes.count;
     CLEANUP_FREE char *unmet = unmet_find(r->s, g, nodes);
-    char *why = explain_text(
-        nodes, &g->needs, nodes[SCHEDULER_NETWORK] > 0 ? filter_network_error(r->s, g) : "", unmet);
+    char *details[SCHEDULER_FILTER_COUNT];
+
+    filter_details(r->s, g, details);
+    char *why = explain_text(nodes, &g->needs, details, unmet);
+
+    for (size_t i = 0; i < SCHEDULER_FILTER_COUNT; i++)
+        free(details[i]);
     uint64_t hash = hash_str(why, 0);
     g->explain_at_ms = CORE_NEVER;
     for (struct list *l = g->waiting.next; l != &g->waiting; l = l->next) {

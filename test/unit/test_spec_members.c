@@ -13,10 +13,12 @@
 
 static struct arena arena;
 static struct err e;
+static bool host_allows = true;
 
 static void teardown(void)
 {
     arena_deinit(&arena);
+    host_allows = true;
 }
 
 /* Parses JSON that is written with single quotes. */
@@ -56,7 +58,11 @@ static int read_spec(const char *text, Skep__ServiceSpec **ret)
 
 static int plan_on(Skep__ServiceSpec *s, unsigned engine_api, const char **ret_body)
 {
+    static char privileged[] = "privileged", runtime[] = "runtime=runsc";
+    char *allowed[] = { privileged, runtime };
+    const Skep__HostAccess access = { .n_allowed = host_allows ? 2 : 0, .allowed = allowed };
     const struct container_node node = { .cluster_id = "c",
+                                         .host_access = &access,
                                          .node_id = "n",
                                          .hostname = "h",
                                          .architecture = "x86_64",
@@ -105,6 +111,26 @@ static const struct {
       "'User':'u','Role':'r','Type':'t','Level':'l'",
       "['label=user:u','label=role:r','label=type:t','label=level:l']", 141 },
     { CONTAINER("'ShmSize':1048576"), "'ShmSize':1048576", "'ShmSize':1048576", 141 },
+    { CONTAINER("'Privileged':true"), "'Privileged':true", "'Privileged':true", 141 },
+    { CONTAINER("'Devices':['/dev/a:/dev/b:r']"), "['/dev/a:/dev/b:r']",
+      "[{'CgroupPermissions':'r','PathInContainer':'/dev/b','PathOnHost':'/dev/a'}]", 141 },
+    { CONTAINER("'Devices':['nvidia.com/gpu=all']"), "['nvidia.com/gpu=all']",
+      "[{'DeviceIDs':['nvidia.com/gpu=all'],'Driver':'cdi'}]", 144 },
+    { CONTAINER("'DeviceRequests':[{'Count':-1,'Capabilities':['gpu','video']}]"), "'Count':-1",
+      "{'Capabilities':[['gpu','video']],'Count':-1", 141 },
+    { CONTAINER("'DeviceCgroupRules':['c 1:* r']"), "['c 1:* r']",
+      "'DeviceCgroupRules':['c 1:* r']", 141 },
+    { CONTAINER("'PidMode':'host'"), "'PidMode':'host'", "'PidMode':'host'", 141 },
+    { CONTAINER("'IpcMode':'none'"), "'IpcMode':'none'", "'IpcMode':'none'", 141 },
+    { CONTAINER("'UTSMode':'host'"), "'UTSMode':'host'", "'UTSMode':'host'", 141 },
+    { CONTAINER("'UsernsMode':'host'"), "'UsernsMode':'host'", "'UsernsMode':'host'", 141 },
+    { CONTAINER("'CgroupnsMode':'host'"), "'CgroupnsMode':'host'", "'CgroupnsMode':'host'", 141 },
+    { CONTAINER("'CgroupParent':'/a'"), "'CgroupParent':'/a'", "'CgroupParent':'/a'", 141 },
+    { CONTAINER("'Runtime':'runsc'"), "'Runtime':'runsc'", "'Runtime':'runsc'", 141 },
+    { CONTAINER("'Privileges':{'AppArmor':{'Profile':'p'}}"), "'Profile':'p'", "['apparmor=p']",
+      141 },
+    { CONTAINER("'Privileges':{'UnmaskSystemPaths':true}"), "'UnmaskSystemPaths':true",
+      "'MaskedPaths':[]", 141 },
     { VOLUME("'VolumeOptions':{'Subpath':'a/b'}"), "'Subpath':'a/b'",
       "'VolumeOptions':{'Subpath':'a/b'}", 145 },
     { BIND("'ReadOnly':true,'BindOptions':{'ReadOnlyNonRecursive':true}"),
@@ -136,6 +162,18 @@ START_TEST(members_reach_the_engine)
     ck_assert_msg(strstr(body, applied[_i].sent) != NULL, "%s", body);
     ck_assert_uint_eq(level_needed(&s->base), LEVEL_4);
     ck_assert_uint_eq(task_features_find(s->task).agent_level, LEVEL_4);
+}
+END_TEST
+
+START_TEST(the_agent_checks_its_own_policy)
+{
+    Skep__ServiceSpec *s = NULL;
+    const char *body = "";
+
+    host_allows = false;
+    ck_assert_int_eq(read_spec(CONTAINER("'PidMode':'host'"), &s), 0);
+    ck_assert_int_eq(plan_on(s, 141, &body), -ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(e.message, "add the line \"allow host-pid\""));
 }
 END_TEST
 
@@ -194,7 +232,16 @@ static const struct {
     { TASK("'Resources':{'SwapBytes':5}"), "needs a memory limit" },
     { TASK("'Resources':{" MEMORY ",'SwapBytes':9223372036854775807}"), "must be a size" },
     { TASK("'Resources':{'MemorySwappiness':101}"), "between 0 and 100" },
-    { CONTAINER("'Privileged':true"), "TaskTemplate: ContainerSpec: Privileged is not" },
+    { CONTAINER("'AutoRemove':true"), "TaskTemplate: ContainerSpec: AutoRemove is not" },
+    { CONTAINER("'Devices':['/dev/dri/../sda']"), "must be /dev/NAME" },
+    { CONTAINER("'Devices':['/etc/shadow']"), "must be /dev/NAME" },
+    { CONTAINER("'Devices':['/dev/a:/dev/a:x']"), "must be /dev/NAME" },
+    { CONTAINER("'PidMode':'container:abc'"), "use one of: host" },
+    { CONTAINER("'IpcMode':'ost'"), "use one of: host, private" },
+    { CONTAINER("'UTSMode':'host','Hostname':'h'"), "cannot set a hostname" },
+    { CONTAINER("'DeviceCgroupRules':['all']"), "must look like" },
+    { CONTAINER("'DeviceRequests':[{'Driver':'cdi','Count':1}]"), "with --device" },
+    { CONTAINER("'DeviceRequests':[{'Count':1,'DeviceIDs':['0']}]"), "either a count" },
     { CONTAINER("'Isolation':'hyperv'"), "Isolation: Linux" },
     { CONTAINER("'ReadOnly':false,'readonly':true"), "ReadOnly is given twice" },
     { CONTAINER("'Ulimits':[{'Name':'nofile','Max':2}]"), "Ulimits: Max is not" },
@@ -287,6 +334,7 @@ int main(void)
 
     tcase_add_checked_fixture(t, NULL, teardown);
     tcase_add_loop_test(t, members_reach_the_engine, 0, ARRAY_LEN(applied));
+    tcase_add_test(t, the_agent_checks_its_own_policy);
     tcase_add_test(t, an_old_engine_does_not_get_the_task);
     tcase_add_loop_test(t, what_clients_send_needs_no_new_level, 0, ARRAY_LEN(accepted));
     tcase_add_loop_test(t, other_members_are_refused_by_name, 0, ARRAY_LEN(refused));

@@ -1,0 +1,24 @@
+/* Builds the part of the node's description that says what tasks may use of this host
+ * (common/host_access.h): the permissions, and the allowed devices that exist now. */
+#ifndef SKEP_AGENTD_HOST_POLICY_H
+#define SKEP_AGENTD_HOST_POLICY_H
+
+#include <stddef.h>
+
+#include "common/arena.h"
+#include "proto/types.pb-c.h"
+
+enum { HOST_POLICY_LINES_MAX = 64 };
+
+/* The operator's permissions; borrowed. `deny` withdraws permissions that a host has by default. */
+struct host_policy {
+    const char *allow[HOST_POLICY_LINES_MAX], *deny[HOST_POLICY_LINES_MAX];
+    size_t allow_count, deny_count;
+};
+
+/* info is the body of the engine's GET /info. root is "", or a directory that stands for / in
+ * tests. The result lives in a. */
+Skep__HostAccess *host_policy_describe(const struct host_policy *p, const char *info, size_t size,
+                                       const char *root, struct arena *a);
+
+#endif
