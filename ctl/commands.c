@@ -325,6 +325,18 @@ static const struct flag format_flags[] = {
     END,
 };
 
+#define FLAGS_VOLUME_MOVE                                                                          \
+    BOOL("detach", 'd', "Exit immediately instead of waiting for the end"),                        \
+    BOOL("quiet", 'q', "Suppress progress output")
+
+static const struct flag volume_failover_flags[] = { FLAGS_VOLUME_MOVE, END };
+
+static const struct flag volume_move_flags[] = {
+    BOOL("cancel", 0, "Give up the move or failover that is under way"),
+    FLAGS_VOLUME_MOVE,
+    END,
+};
+
 static const struct flag user_create_flags[] = {
     STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir"),
     BOOL("read-only", 0, "Allow only requests that change nothing"),
@@ -588,6 +600,16 @@ static const struct cmd cmds[] = {
       "Revoke the certificates of one or more users",
       "No endpoint lets them in any more, and what they have open there is cut. A certificate that is made for the same name "
       "later is good.", NULL, false },
+
+    { "volume failover", NULL, 1, 1, CMD_MIXED, volume_failover, volume_failover_flags, "VOLUME",
+      "Start a lost volume's tasks on its standby copy",
+      "The volume's node must be down. Writes after the time of the copy are lost to the tasks. When that node is back, it "
+      "keeps its data aside until `ctl volume prune`.", "volume", false },
+    { "volume move", NULL, 1, 2, CMD_MIXED, volume_move, volume_move_flags, "VOLUME NODE",
+      "Move a volume and its tasks to another node",
+      "Copies the data while the tasks run, stops them, copies and verifies the last changes, and starts them on NODE. Other "
+      "volumes of these tasks move too. The managers finish the move if this command ends. After a failure the tasks run on "
+      "their former node.", "volume", false },
 
     { "inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, any_inspect, any_inspect_flags,
       "NAME|ID [NAME|ID...]", "Return low-level information on objects of the cluster",

@@ -21,7 +21,7 @@ my %only = (
 );
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
-my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|roles|membership)|agentd/worker|agentd/netplan|ctl/model)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
+my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|volumes|roles|membership)|agentd/worker|agentd/netplan|ctl/model)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
 my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert buf crc32c err flags hash host_access host_name id ip level map mem message prng ps_args ports record_digest task_features task_name
     template/task_template text timer tls/x509 token tree recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdbool.h
@@ -116,6 +116,7 @@ sub check_layers {
         # Cores meet in the store, or in the agent's tables: these folders hold the contracts between them.
         finding($file, $n, "a pure core uses common/, its own folder, managerd/store and agentd/netplan, not $inc")
             if $folder ne $own && $to ne 'common' && $folder !~ m{^(managerd/store|agentd/netplan)$}
+            && "$own <- $inc" ne 'managerd/control <- managerd/volumes/plan.h'
             && "$own <- $folder" ne 'ctl/model <- ctl/parse'
             && "$own <- $inc" ne 'managerd/roles <- managerd/raft/raft.h'; # what it decides is a membership
     }

@@ -66,6 +66,8 @@ int system_events(struct ctl *c); /* events.c */
 int system_info(struct ctl *c);
 int system_metrics(struct ctl *c);
 int system_version(struct ctl *c);
+int volume_failover(struct ctl *c); /* volume_move.c */
+int volume_move(struct ctl *c);
 int user_create(struct ctl *c);
 int user_ls(struct ctl *c);
 int user_rm(struct ctl *c);

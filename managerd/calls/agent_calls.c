@@ -202,10 +202,12 @@ void assignments_call(struct incoming *in)
     struct err e = { 0 };
 
     begin(&a, in, req->wait_ms);
-    finish(
-        in,
-        dispatcher_assignments(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e),
-        &answer.base, &e);
+    int rc =
+        dispatcher_assignments(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e);
+
+    if (rc == 0)
+        volume_steps_attach(in, &answer);
+    finish(in, rc, &answer.base, &e);
 }
 
 void networks_call(struct incoming *in)
@@ -303,6 +305,7 @@ void agent_calls_run(struct calls *calls)
     struct core_env env = replica_env(calls->replica);
     struct dispatcher_due due;
 
+    volume_steps_announce(calls);
     dispatcher_gather(replica_dispatcher(calls->replica), replica_in_batch(calls->replica));
     for (int i = 0;; i++) {
         CLEANUP_ARENA struct arena arena = { 0 };
@@ -321,6 +324,8 @@ void agent_calls_run(struct calls *calls)
             (void)err_set(&e, ERR_STALE, "session invalid: register again");
             incoming_fail(in, due.rc, &e);
         } else {
+            if (due.kind == DISPATCHER_ASSIGNMENTS)
+                volume_steps_attach(in, &due.assignments);
             incoming_reply(in, due_answer(&due));
         }
     }

@@ -87,6 +87,13 @@ void exchange_calls_init(struct calls *calls);
 void exchange_calls_run(struct calls *calls);
 void exchange_calls_drop(struct calls *calls);
 
+/* volume_move_calls.c */
+handler_fn volume_step_report_call, volume_progress_call;
+/* Adds the caller's steps to an answer. */
+void volume_steps_attach(struct incoming *in, Skep__AssignmentsResponse *answer);
+/* Makes answers due for the nodes whose steps have changed. */
+void volume_steps_announce(struct calls *calls);
+
 void backup_calls_drop(struct calls *calls);
 void ca_calls_drop(struct calls *calls);
 

@@ -11,6 +11,7 @@
 #include "managerd/store/core.h"
 #include "proto/control.pb-c.h"
 #include "proto/rpc.pb-c.h"
+#include "proto/volume_moves.pb-c.h"
 
 enum {
     CONTROL_LIST_OBJECTS_MAX = 2000,  /* per page */
@@ -90,6 +91,8 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(NODE_UPDATE,    node_update,    control_node_update,    control_node_updated) \
     X(NODE_REMOVE,    node_remove,    control_node_remove,    NULL) \
     X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
+    X(VOLUME_MOVE,    volume_move,    control_volume_move,    control_volume_moving) \
+    X(VOLUME_FAILOVER, volume_failover, control_volume_failover, control_volume_moving) \
     X(CLUSTER_UPDATE, cluster_update, control_cluster_update, control_cluster_updated) \
     X(UNLOCK_KEY,     unlock_key,     NULL,                   control_unlock_key) \
     X(NETWORK_CREATE, network_create, control_network_create, control_network_created) \
@@ -110,6 +113,9 @@ control_answer_fn control_service_created, control_service_updated;
 /* node.c */
 control_change_fn control_node_update, control_node_remove;
 control_answer_fn control_node_updated;
+/* volume_move.c */
+control_change_fn control_volume_move, control_volume_failover;
+control_answer_fn control_volume_moving;
 /* user.c */
 control_change_fn control_user_remove;
 /* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */

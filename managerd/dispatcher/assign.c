@@ -63,6 +63,17 @@ void assign_want_beat(struct dispatcher *d, struct session *s)
         session_queue(d, s);
 }
 
+void dispatcher_nudge(struct dispatcher *d, const char *node_id)
+{
+    struct session *s = session_find(d, node_id);
+
+    if (s == NULL || s->closed)
+        return;
+    s->nudged = true;
+    if (s->parked != NULL)
+        session_queue(d, s);
+}
+
 void assign_note_role(struct dispatcher *d, const Skep__Node *before, const Skep__Node *after)
 {
     struct session *s;
@@ -82,7 +93,7 @@ void assign_nothing(Skep__AssignmentsResponse *ret)
 
 static bool assign_pending(const struct session *s)
 {
-    return s->incomplete || s->dirty != NULL || s->files_stale || s->beat_due;
+    return s->incomplete || s->dirty != NULL || s->files_stale || s->beat_due || s->nudged;
 }
 
 void assign_forget(struct session *s)
@@ -299,7 +310,7 @@ void assign_answer(const struct dispatcher *d, struct session *s, const struct c
     if (ret->n_tasks > 0 && !ret->more && d->open_count > DISPATCHER_GATHER_NODES)
         ret->gather_ms = DISPATCHER_GATHER_MS;
     ret->beat = s->beat_due;
-    s->beat_due = false;
+    s->beat_due = s->nudged = false;
     ret->token = ++s->token;
 }
 

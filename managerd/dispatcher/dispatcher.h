@@ -112,6 +112,10 @@ int dispatcher_assignments(struct dispatcher *d, const struct dispatcher_call *c
                            const Skep__AssignmentsRequest *req, Skep__AssignmentsResponse *ret,
                            struct err *e) MUST_CHECK;
 
+/* Makes an answer about the node's assignments due, because the caller has something to add to it.
+ */
+void dispatcher_nudge(struct dispatcher *d, const char *node_id);
+
 /* Takes reports in; the call is given back by dispatcher_next_call() once they are committed.
  * -ERR_BUSY when DISPATCHER_REPORTS_MAX are waiting. */
 int dispatcher_report(struct dispatcher *d, const struct dispatcher_call *c,

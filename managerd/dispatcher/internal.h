@@ -59,6 +59,7 @@ struct session {
     struct known_id *configs;
     bool files_stale;       /* a task has ended: the agent may have some that it needs no more */
     bool beat_due;          /* its next heartbeat shall come now */
+    bool nudged;            /* an answer is due, even if no task has changed */
     uint64_t managers_told; /* dispatcher.managers_version in the last heartbeat answer */
 
     void *parked; /* assignments call that waits */

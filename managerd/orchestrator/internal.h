@@ -61,6 +61,7 @@ struct orchestrator {
     char turn[ID_CHARS + 1]; /* the service that was looked at last */
     uint64_t nodes_next_ms;  /* earliest time to look at changed nodes */
     uint64_t ran_ms;
+    size_t unsettled_count; /* volumes for which volume_is_unsettled() holds */
     bool all_due, globals_due;
 };
 
@@ -174,7 +175,10 @@ static inline bool task_lacks_address(const Skep__Task *t)
 bool node_usable(const Skep__Node *node);
 /* Tells whether t is assigned to a DISCONNECTED node that cannot have received it. */
 bool task_undelivered(const struct pass *p, const Skep__Task *t);
-/* Tells whether t's node is removed, DOWN or drained, or never received t. */
+/* Tells whether t has to stop because its volume moves, or has failed over. */
+bool task_follows_volume(const struct pass *p, const Skep__Task *t);
+/* Tells whether t's node is removed, DOWN or drained, never received t, or loses t's volume. On a
+ * drained node, t is not lost while its volume is yet to be copied. */
 bool task_lost(const struct pass *p, const Skep__Task *t);
 /* Fills p->slots with the service's tasks, by slot number or by node. */
 void slots_gather(struct pass *p, bool by_node);

@@ -8,6 +8,7 @@
 #include "common/message.h"
 #include "managerd/orchestrator/internal.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_moves.h"
 
 enum {
     /* Rate-limits passes for node changes to this many tasks per millisecond: thousands of nodes
@@ -277,6 +278,18 @@ static void on_node(struct orchestrator *o, const struct store_event *ev)
     o->globals_due = true;
 }
 
+/* A volume decides whether the tasks on its node may stay there. */
+static void on_volume(struct orchestrator *o, const struct store_event *ev)
+{
+    const Skep__Volume *from = (const Skep__Volume *)ev->before;
+
+    o->unsettled_count += volume_is_unsettled((const Skep__Volume *)ev->after);
+    o->unsettled_count -= volume_is_unsettled(from);
+    if (from != NULL && (volume_is_unsettled((const Skep__Volume *)ev->after) ||
+                         !orchestrator_node_well(o, from->holder->node_id)))
+        orchestrator_touch_node(o, from->holder->node_id);
+}
+
 static void core_on_event(void *core, const struct store_event *ev)
 {
     struct orchestrator *o = core;
@@ -289,6 +302,8 @@ static void core_on_event(void *core, const struct store_event *ev)
         on_task(o, ev);
     } else if (ev->kind == SKEP__KIND__KIND_NODE) {
         on_node(o, ev);
+    } else if (ev->kind == SKEP__KIND__KIND_VOLUME) {
+        on_volume(o, ev);
     } else if (ev->kind == SKEP__KIND__KIND_CLUSTER) {
         o->all_due = true; /* the history limit */
     }
@@ -512,6 +527,10 @@ static void core_start(void *core, const struct core_env *env)
     core_stop(o);
     o->stamps = xcalloc(STAMP_CACHE_SIZE, sizeof(*o->stamps));
     o->start_ms = env->now_ms;
+    o->unsettled_count = 0;
+    for (const ProtobufCMessage *v = store_first(env->store, SKEP__KIND__KIND_VOLUME); v != NULL;
+         v = store_next(env->store, v))
+        o->unsettled_count += volume_is_unsettled((const Skep__Volume *)v);
     taskinit_watch_all(o, env->store);
 }
 

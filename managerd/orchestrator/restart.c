@@ -190,7 +190,10 @@ void restart_slot(struct pass *p, struct slot *s)
                    (s->stale_count > 0 && failed != NULL &&
                     ((!update_starts_first(p->service) && !handover_enabled(p)) ||
                      service_task_stale(p, failed) || outlived(p, s, failed)));
-    if (failed != NULL && !covered && restart_allowed(p, s, failed))
+    /* A move ends with a start, whatever the restart policy says. */
+    bool moves = failed != NULL && !task_dead(failed) && task_follows_volume(p, failed);
+
+    if (failed != NULL && !covered && (moves || restart_allowed(p, s, failed)))
         replace(p, s, failed);
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];

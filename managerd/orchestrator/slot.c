@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "managerd/orchestrator/internal.h"
+#include "managerd/store/volume_moves.h"
+#include "managerd/store/volume_use.h"
 
 /* A host whose agent has never spoken runs nothing: a dedicated manager, or a node just enrolled.
  */
@@ -30,10 +32,27 @@ bool task_undelivered(const struct pass *p, const Skep__Task *t)
            t->status->timestamp >= node->status->since;
 }
 
+bool task_follows_volume(const struct pass *p, const Skep__Task *t)
+{
+    if (p->o->unsettled_count == 0 ||
+        (p->service != NULL && t->spec_version == p->service->meta->spec_version &&
+         !volume_spec_may_bind(p->service->spec)))
+        return false;
+    return !task_unassigned(t) && volume_evicts_task(p->env->store, t);
+}
+
 bool task_lost(const struct pass *p, const Skep__Task *t)
 {
-    return t->node_id[0] != '\0' && !orchestrator_node_well(p->o, t->node_id) &&
-           (!node_usable(store_node(p->env->store, t->node_id)) || task_undelivered(p, t));
+    const struct store *s = p->env->store;
+
+    if (t->node_id[0] == '\0')
+        return false;
+    if (task_follows_volume(p, t))
+        return true;
+    if (orchestrator_node_well(p->o, t->node_id))
+        return false;
+    return task_undelivered(p, t) ||
+           (!node_usable(store_node(s, t->node_id)) && !volume_keeps_task(s, t));
 }
 
 /* ---- gathering ---- */

@@ -19,6 +19,7 @@
 #include "managerd/replica/silence.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/levels.h"
+#include "managerd/volumes/mover.h"
 
 enum {
     CORE_RETRY_MS = 500,
@@ -239,6 +240,7 @@ void leader_init(struct replica *replica)
     replica->scheduler = scheduler_new();
     replica->dispatcher = dispatcher_new();
     replica->rotation = ca_rotation_new();
+    replica->mover = mover_new();
     scheduler_listen(replica->scheduler);
     /* Cores see a commit in this order: orchestrator (tasks), allocator (addresses), scheduler
      * (nodes), dispatcher (agents). */
@@ -247,6 +249,7 @@ void leader_init(struct replica *replica)
     add_core(replica, &scheduler_ops, replica->scheduler);
     add_core(replica, &dispatcher_ops, replica->dispatcher);
     add_core(replica, &ca_rotation_ops, replica->rotation);
+    add_core(replica, &mover_ops, replica->mover);
 }
 
 void leader_deinit(struct replica *replica)
@@ -260,6 +263,7 @@ void leader_deinit(struct replica *replica)
         scheduler_free(replica->scheduler);
         dispatcher_free(replica->dispatcher);
         ca_rotation_free(replica->rotation);
+        mover_free(replica->mover);
     }
     replica->core_count = 0;
     silence_free(TAKE_PTR(replica->silence));
@@ -271,6 +275,11 @@ static uint64_t host_silent_ms(void *ctx, const char *address, uint64_t now_ms)
     return silence_ms(ctx, address, now_ms);
 }
 
+static char *misfit(void *ctx, const Skep__Service *service, const Skep__Node *node)
+{
+    return scheduler_misfit(ctx, service, node->id);
+}
+
 struct core_env replica_env(struct replica *replica)
 {
     return (struct core_env){ .store = replica->store,
@@ -279,7 +288,9 @@ struct core_env replica_env(struct replica *replica)
                               .prng = &replica->prng,
                               .random = random_bytes,
                               .host_silent_ms = host_silent_ms,
-                              .host_ctx = replica->silence };
+                              .host_ctx = replica->silence,
+                              .misfit = misfit,
+                              .misfit_ctx = replica->scheduler };
 }
 
 static void leader_start(struct replica *replica, uint64_t term)

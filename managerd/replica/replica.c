@@ -95,6 +95,11 @@ struct scheduler *replica_scheduler(const struct replica *replica)
     return replica->scheduler;
 }
 
+struct mover *replica_mover(const struct replica *replica)
+{
+    return replica->mover;
+}
+
 struct dispatcher *replica_dispatcher(const struct replica *replica)
 {
     return replica->dispatcher;

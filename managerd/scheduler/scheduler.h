@@ -46,6 +46,10 @@ void scheduler_listen(struct scheduler *s);
 /* Records that the node has opened a session. */
 void scheduler_hear(struct scheduler *s, const char *node_id);
 
+/* Returns why the node cannot take one more task of the service (malloc'ed), or NULL. Leaves the
+ * node's state and the service's volumes aside. */
+char *scheduler_misfit(struct scheduler *s, const Skep__Service *service, const char *node_id);
+
 /* Gives nodes to the tasks that another core is about to create with tx, if tx does nothing else.
  * When it returns true, the scheduler may run again only after the result of tx is known. */
 bool scheduler_place(struct scheduler *s, const struct core_env *env, struct store_tx *tx);

@@ -29,6 +29,10 @@ struct core_env {
      * answers, or that is unknown. A NULL function counts as always 0. */
     uint64_t (*host_silent_ms)(void *ctx, const char *address, uint64_t now_ms);
     void *host_ctx;
+    /* Returns why the scheduler would not place a task of the service on the node (malloc'ed), or
+     * NULL. A NULL function counts as always NULL. */
+    char *(*misfit)(void *ctx, const Skep__Service *service, const Skep__Node *node);
+    void *misfit_ctx;
 };
 
 void core_random(const struct core_env *env, void *mem, size_t size);

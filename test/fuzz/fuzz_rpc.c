@@ -14,6 +14,7 @@
 #include "proto/objects.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "proto/raft_control.pb-c.h"
+#include "proto/volume_moves.pb-c.h"
 
 static const ProtobufCMessageDescriptor *const types[] = {
     &skep__root_ca_request__descriptor,
@@ -123,6 +124,12 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__attachable_response__descriptor,
     &skep__attach_request__descriptor,
     &skep__attach_response__descriptor,
+    &skep__volume_move_request__descriptor,
+    &skep__volume_failover_request__descriptor,
+    &skep__volume_move_response__descriptor,
+    &skep__volume_progress_request__descriptor,
+    &skep__volume_progress_response__descriptor,
+    &skep__volume_step_report__descriptor,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

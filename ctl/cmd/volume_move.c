@@ -1,0 +1,237 @@
+/* Implements `volume move` and `volume failover`: asks the leader to begin, and follows its work.
+ */
+#include <string.h>
+
+#include "common/text.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/show/screen.h"
+#include "proto/volume_moves.pb-c.h"
+
+#define PHASE(name) SKEP__VOLUME_OPERATION__PHASE__##name
+
+enum { LOOK_MS = 200, OUTAGE_MS = 60 * 1000, BAR_STEPS = 20 };
+
+struct follower {
+    struct ctl *c;
+    struct screen screen;
+    const Skep__Volume *volume;             /* as it was at the start */
+    const Skep__VolumeOperation *operation; /* likewise */
+    bool ended;
+    const char *error; /* of the operation, once it has ended */
+};
+
+static const char *name_of(const Skep__Volume *v)
+{
+    return v->spec != NULL && v->spec->annotations != NULL ? v->spec->annotations->name : v->id;
+}
+
+static const char *host_of(const Skep__VolumeHost *host)
+{
+    return host != NULL ? host->hostname : "";
+}
+
+static bool is_failover(const Skep__VolumeOperation *op)
+{
+    return op->type == SKEP__VOLUME_OPERATION__TYPE__FAILOVER;
+}
+
+static const char *phase_text(const Skep__VolumeOperation *op)
+{
+    if (op->phase == PHASE(COPYING))
+        return "copying";
+    if (op->phase == PHASE(STOPPING))
+        return is_failover(op) ? "waiting until the lost node has stopped its tasks"
+                               : "stopping tasks";
+    return op->phase == PHASE(SYNCING) ? "copying and verifying the last changes" : "switching";
+}
+
+static void show(struct follower *f, const Skep__VolumeProgressResponse *p)
+{
+    const Skep__VolumeOperation *op = p->volume->operation;
+    struct progress_line l = { .steps = 0 };
+    char total[TEXT_SHORT_MAX];
+
+    (void)snprintf(l.id, sizeof(l.id), "%.39s", name_of(f->volume));
+    if (op->phase == PHASE(COPYING) && p->bytes_total > 0) {
+        /* Whole steps keep a log short. */
+        l.steps = BAR_STEPS;
+        l.step = (uint32_t)((double)MIN(p->bytes_done, p->bytes_total) * BAR_STEPS /
+                            (double)p->bytes_total);
+        (void)snprintf(l.text, sizeof(l.text), "copying, %u%% of %s", l.step * 100 / BAR_STEPS,
+                       text_format_bytes(total, (int64_t)p->bytes_total));
+    } else {
+        (void)snprintf(l.text, sizeof(l.text), "%s", phase_text(op));
+    }
+    screen_set(&f->screen, &l);
+    if (p->retry_error[0] != '\0')
+        screen_say(&f->screen, "trying again after", "%s", p->retry_error);
+}
+
+static bool is_ours(const struct follower *f, const Skep__VolumeOperation *op)
+{
+    return op != NULL && strcmp(op->id, f->operation->id) == 0;
+}
+
+static int look(struct follower *f, struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__VolumeProgressRequest body = SKEP__VOLUME_PROGRESS_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_PROGRESS,
+                                      .body = &body.base,
+                                      .answer = &skep__volume_progress_response__descriptor,
+                                      .is_new = true };
+    ProtobufCMessage *answer = NULL;
+
+    body.id = f->volume->id;
+    int rc = client_call(f->c->client, &r, &a, &answer, e);
+
+    if (rc < 0)
+        return rc;
+    const Skep__VolumeProgressResponse *p = (const Skep__VolumeProgressResponse *)answer;
+
+    if (p->volume == NULL)
+        return err_set(e, ERR_PROTO, "the manager's answer has no volume");
+    if (is_ours(f, p->volume->operation)) {
+        show(f, p);
+        return 0;
+    }
+    f->ended = true;
+    if (is_ours(f, p->volume->last_move))
+        f->error = arena_strdup(&f->c->arena, p->volume->last_move->error);
+    else if (strcmp(host_of(p->volume->holder), host_of(f->operation->target)) != 0)
+        f->error = "another move has followed it";
+    return 0;
+}
+
+/* Waits for the end of the operation, through changes of the leader. */
+static int follow(struct follower *f, struct err *e)
+{
+    struct client *client = f->c->client;
+    uint64_t heard_ms = client_now_ms(client);
+
+    (void)fflush(f->c->out);
+    client_catch_interrupt(client, false);
+    for (;;) {
+        int rc = look(f, e);
+
+        if (f->ended)
+            return 0;
+        if (rc == 0)
+            heard_ms = client_now_ms(client);
+        else if (rc == -ERR_CANCELED || rc == -ERR_NOT_FOUND ||
+                 client_now_ms(client) - heard_ms > OUTAGE_MS)
+            return rc;
+        rc = client_sleep(client, LOOK_MS, e);
+        if (rc < 0)
+            return rc;
+    }
+}
+
+static void announce(struct ctl *c, const Skep__VolumeMoveResponse *started)
+{
+    const Skep__VolumeOperation *op = started->volume->operation;
+    char age[TEXT_SHORT_MAX], time[TEXT_TIME_MAX];
+
+    for (size_t i = 0; i < started->n_together; i++)
+        (void)fprintf(c->err, "Volume %s moves too, because the same tasks use it.\n",
+                      started->together[i]);
+    if (is_failover(op))
+        (void)fprintf(c->err,
+                      "The standby copy on %s was taken %s (%.19sZ). Later writes are not in it.\n",
+                      host_of(op->target), text_format_ago(age, c->now_ns - op->taken_at),
+                      text_format_time(time, op->taken_at));
+}
+
+static int conclude(const struct follower *f, bool cancelled)
+{
+    const Skep__VolumeOperation *op = f->operation;
+    const char *name = name_of(f->volume);
+
+    if (f->error[0] != '\0' && !cancelled)
+        return ctl_fail(f->c, "the %s of volume %s failed: %s\nThe volume stays on node %s.",
+                        is_failover(op) ? "failover" : "move", name, f->error, host_of(op->source));
+    if (f->screen.quiet)
+        return 0;
+    if (f->error[0] != '\0')
+        (void)fprintf(f->c->out, "Volume %s stays on node %s.\n", name, host_of(op->source));
+    else
+        (void)fprintf(
+            f->c->out,
+            "Volume %s is now on node %s. Node %s keeps its former data until 'ctl volume "
+            "prune'.\n",
+            name, host_of(op->target), host_of(op->source));
+    return 0;
+}
+
+/* Handles an answer without an operation: there was nothing to do, or it has ended already. */
+static int conclude_at_once(const struct follower *f, const Skep__VolumeMoveResponse *answer)
+{
+    if (answer->error[0] != '\0')
+        return ctl_fail(f->c, "volume %s stays on node %s: %s", name_of(f->volume),
+                        host_of(f->volume->holder), answer->error);
+    if (!f->screen.quiet)
+        (void)fprintf(f->c->out, "Volume %s is on node %s.\n", name_of(f->volume),
+                      host_of(f->volume->holder));
+    return 0;
+}
+
+static int run(struct ctl *c, Skep__Method method, const ProtobufCMessage *body, bool cancel)
+{
+    const struct client_request r = { .method = method,
+                                      .body = body,
+                                      .answer = &skep__volume_move_response__descriptor,
+                                      .mutation = true,
+                                      .is_new = true };
+    struct follower f = { .c = c,
+                          .error = "",
+                          .screen = screen_of(c, flags_bool(c->flags, "quiet")) };
+    ProtobufCMessage *answer = NULL;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = context_call(ctl_context(c), &r, &answer, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    f.volume = ((const Skep__VolumeMoveResponse *)answer)->volume;
+    if (f.volume == NULL)
+        return ctl_fail(c, "the manager's answer has no volume");
+    f.operation = f.volume->operation;
+    if (f.operation == NULL || f.operation->type == SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+        return conclude_at_once(&f, (const Skep__VolumeMoveResponse *)answer);
+    if (!cancel)
+        announce(c, (const Skep__VolumeMoveResponse *)answer);
+    if (flags_bool(c->flags, "detach"))
+        return 0;
+    rc = follow(&f, &e);
+    if (rc == 0)
+        return conclude(&f, cancel);
+    (void)fprintf(c->out,
+                  "Operation continuing in background.\n"
+                  "Use `ctl volume inspect %s` to check progress.\n",
+                  name_of(f.volume));
+    return rc == -ERR_CANCELED ? CMD_EXIT_FAILED : ctl_error(c, rc, &e);
+}
+
+int volume_move(struct ctl *c)
+{
+    Skep__VolumeMoveRequest body = SKEP__VOLUME_MOVE_REQUEST__INIT;
+
+    body.cancel = flags_bool(c->flags, "cancel");
+    if (flags_arg_count(c->flags) != (body.cancel ? 1 : 2))
+        return ctl_fail(c, body.cancel ? "--cancel takes only the volume"
+                                       : "name the volume and the node that it shall move to");
+    body.ref = arena_strdup(&c->arena, flags_arg(c->flags, 0));
+    if (!body.cancel)
+        body.node = arena_strdup(&c->arena, flags_arg(c->flags, 1));
+    return run(c, SKEP__METHOD__METHOD_VOLUME_MOVE, &body.base, body.cancel);
+}
+
+int volume_failover(struct ctl *c)
+{
+    Skep__VolumeFailoverRequest body = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+
+    body.ref = arena_strdup(&c->arena, flags_arg(c->flags, 0));
+    return run(c, SKEP__METHOD__METHOD_VOLUME_FAILOVER, &body.base, false);
+}

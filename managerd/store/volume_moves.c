@@ -1,0 +1,84 @@
+#include "managerd/store/volume_moves.h"
+
+#include <string.h>
+
+#include "managerd/store/volume_use.h"
+
+bool volume_follows_drain(const struct store *s, const Skep__Volume *v)
+{
+    const struct volume_settings settings = volume_settings_of(s, v);
+    bool replicated = false;
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = (const Skep__Service *)store_find_name(
+            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+
+        replicated |= service != NULL &&
+                      service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
+                      service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+    }
+    if (!settings.in_use || !replicated)
+        return false;
+    if (settings.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH)
+        return true;
+    for (const Skep__Volume *other = volume_first_named(s, volume_name(v)); other != NULL;
+         other = volume_next_named(s, other)) {
+        if (other != v && other->n_claims > 0)
+            return false;
+    }
+    return true;
+}
+
+bool volume_keeps_task(const struct store *s, const Skep__Task *t)
+{
+    const Skep__Node *node = store_node(s, t->node_id);
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    if (store_count(s, SKEP__KIND__KIND_VOLUME) == 0 || node == NULL || node->status == NULL ||
+        node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+        return false;
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *v = volume_on_node(s, uses.items[i].name, t->node_id);
+
+        if (v != NULL && v->drain_error[0] == '\0' && volume_follows_drain(s, v))
+            return true;
+    }
+    return false;
+}
+
+bool volume_is_unsettled(const Skep__Volume *v)
+{
+    for (size_t i = 0; v != NULL && i < v->n_copies; i++) {
+        if (v->copies[i]->in_engine)
+            return true;
+    }
+    return v != NULL && volume_holds_tasks(v);
+}
+
+static bool leaves(const Skep__Volume *v, const char *node_id)
+{
+    if (strcmp(v->holder->node_id, node_id) == 0)
+        return volume_holds_tasks(v);
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->in_engine && strcmp(v->copies[i]->host->node_id, node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool volume_evicts_task(const struct store *s, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        for (const Skep__Volume *v = volume_first_named(s, uses.items[i].name); v != NULL;
+             v = volume_next_named(s, v)) {
+            if (leaves(v, t->node_id))
+                return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,17 @@
+/* Tells what moves and failovers of volumes (managerd/volumes) mean for tasks. Pure. */
+#ifndef SKEP_MANAGERD_STORE_VOLUME_MOVES_H
+#define SKEP_MANAGERD_STORE_VOLUME_MOVES_H
+
+#include "managerd/store/store.h"
+
+/* Tells whether a drain of v's node moves v. It does not move the volumes of global services, nor
+ * those with policy fresh that a service has on several nodes. */
+bool volume_follows_drain(const struct store *s, const Skep__Volume *v);
+/* Tells whether t keeps running on its drained node until a volume of its is copied. */
+bool volume_keeps_task(const struct store *s, const Skep__Task *t);
+/* Tells whether v, which may be NULL, can make volume_evicts_task() true for any task. */
+bool volume_is_unsettled(const Skep__Volume *v);
+/* Tells whether t has to stop because a volume of its is leaving its node, or has left it. */
+bool volume_evicts_task(const struct store *s, const Skep__Task *t);
+
+#endif

@@ -1,0 +1,261 @@
+/* Begins the operations that no operator asks for: moves off drained nodes, failovers by policy,
+ * and refreshes of standby copies. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "managerd/store/levels.h"
+#include "managerd/store/volume_moves.h"
+#include "managerd/volumes/internal.h"
+
+enum {
+    LOOK_AGAIN_MS = 10 * 1000,    /* for a node, when none fitted: tasks may have made room */
+    FAILURES_UNTIL_ELSEWHERE = 3, /* refreshes of an existing copy, before another node is tried */
+};
+
+/* An operation that this run has begun. */
+struct begun {
+    const char *source;
+    Skep__VolumeOperation__Type type;
+};
+
+struct wanted_refresh {
+    const Skep__Volume *volume;
+    int64_t taken_at;
+};
+
+struct round {
+    struct run *r;
+    struct begun *begun;
+    size_t begun_count;
+    struct wanted_refresh *refreshes;
+    size_t refresh_count;
+};
+
+static bool source_has_room(const struct round *o, const Skep__Volume *v,
+                            Skep__VolumeOperation__Type type)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < o->r->busy_count; i++) {
+        const Skep__VolumeOperation *op = o->r->busy[i]->operation;
+
+        count += op->type == type && strcmp(op->source->node_id, v->holder->node_id) == 0;
+    }
+    for (size_t i = 0; i < o->begun_count; i++)
+        count += o->begun[i].type == type && strcmp(o->begun[i].source, v->holder->node_id) == 0;
+    return count < MOVER_PER_NODE;
+}
+
+static void begin(struct round *o, const struct plan *p, Skep__VolumeOperation__Type type)
+{
+    const Skep__VolumeOperation *last = p->volumes[0]->last_move;
+    Skep__VolumeOperation like = SKEP__VOLUME_OPERATION__INIT;
+
+    like.type = type;
+    like.automatic = true;
+    if (last != NULL && last->type == type && last->automatic && last->error[0] != '\0')
+        like.failures = last->failures + 1;
+    if (run_begin(o->r, p, &like))
+        o->begun[o->begun_count++] = (struct begun){ p->volumes[0]->holder->node_id, type };
+}
+
+static void set_errors(struct run *r, const Skep__Volume *v, const char *standby, const char *drain)
+{
+    if ((strcmp(v->standby_error, standby) == 0 && strcmp(v->drain_error, drain) == 0) ||
+        !run_may_change(r, &v, 1))
+        return;
+    Skep__Volume *draft = draft_of(&r->arena, v);
+
+    draft->standby_error = (char *)standby;
+    draft->drain_error = (char *)drain;
+    run_commit(r, draft);
+}
+
+/* Tells whether wait_ns have passed since a stored time. A time in the future is from another
+ * clock, and is not waited for. */
+static bool has_passed(struct run *r, int64_t since_ns, int64_t wait_ns)
+{
+    int64_t age_ns = r->env->wall_ns - since_ns;
+
+    return age_ns < 0 || age_ns >= wait_ns ||
+           run_reached(r, r->env->now_ms + (uint64_t)((wait_ns - age_ns) / NS_PER_MS) + 1);
+}
+
+static bool retry_is_due(struct run *r, const Skep__Volume *v, Skep__VolumeOperation__Type type)
+{
+    const Skep__VolumeOperation *last = v->last_move;
+
+    return last == NULL || last->type != type || !last->automatic || last->error[0] == '\0' ||
+           has_passed(r, last->ended_at, (int64_t)run_retry_ms(last->failures + 1) * NS_PER_MS);
+}
+
+/* ---- drains and failovers ---- */
+
+static void leave_drained_node(struct round *o, const Skep__Volume *v)
+{
+    struct run *r = o->r;
+    const Skep__VolumeOperation *last = v->last_move;
+    const char *avoid = last != NULL && last->error[0] != '\0' ? last->target->node_id : "";
+    struct plan p = plan_gather(r->env, &r->arena, v);
+    const Skep__Node *target = NULL;
+    struct err e = { 0 };
+
+    if (plan_choose(&p, avoid, &target, &e) < 0 || plan_move(&p, target, &e) < 0) {
+        set_errors(r, v, v->standby_error, e.message);
+        (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
+    } else if (retry_is_due(r, v, VOLUME_TYPE(MOVE)) && source_has_room(o, v, VOLUME_TYPE(MOVE))) {
+        begin(o, &p, VOLUME_TYPE(MOVE));
+    }
+}
+
+static void fail_over(struct round *o, const Skep__Volume *v)
+{
+    struct run *r = o->r;
+    struct plan p = plan_gather(r->env, &r->arena, v);
+    struct err e = { 0 };
+
+    if (!run_fenced(r, &p, MOVER_FAILOVER_MS) || !retry_is_due(r, v, VOLUME_TYPE(FAILOVER)))
+        return;
+    if (plan_failover(&p, &e) == 0) {
+        begin(o, &p, VOLUME_TYPE(FAILOVER));
+        return;
+    }
+    set_errors(r, v, arena_printf(&r->arena, "no failover: %s", e.message), v->drain_error);
+    (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
+}
+
+/* ---- standby copies ---- */
+
+static void drop_standby(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeCopy *copy = volume_standby(v);
+
+    if (copy == NULL) {
+        set_errors(r, v, "", v->drain_error);
+    } else if (run_may_change(r, &v, 1)) {
+        Skep__Volume *draft = draft_of(&r->arena, v);
+
+        copy_find(draft, copy->id)->removing = true;
+        run_commit(r, draft);
+    }
+}
+
+/* Tells whether the volume has data yet. The engine creates it with the first container. */
+static bool has_data(struct run *r, const Skep__Volume *v)
+{
+    if (v->size_bytes > 0 || v->n_copies > 0)
+        return true;
+    struct volume_tasks tasks =
+        volume_tasks_on(&r->arena, r->env->store, volume_name(v), v->holder->node_id);
+
+    for (size_t i = 0; i < tasks.count; i++) {
+        if (tasks.items[i]->status->state == SKEP__TASK_STATE__TASK_RUNNING)
+            return true;
+    }
+    r->m->watches_tasks = true;
+    return false;
+}
+
+static void note_refresh(struct round *o, const Skep__Volume *v, int64_t interval_ns)
+{
+    const Skep__VolumeCopy *copy = volume_standby(v);
+
+    if (!has_data(o->r, v) || !run_reached(o->r, run_memo(o->r, v)->retry_ms) ||
+        (copy != NULL && !has_passed(o->r, copy->taken_at, interval_ns)))
+        return;
+    o->refreshes[o->refresh_count++] =
+        (struct wanted_refresh){ v, copy != NULL ? copy->taken_at : 0 };
+}
+
+static int choose_standby(struct run *r, struct plan *p, struct err *e)
+{
+    const Skep__Volume *v = p->volumes[0];
+    const Skep__VolumeCopy *copy = volume_standby(v);
+    const Skep__Node *present =
+        copy != NULL ? store_node(r->env->store, copy->host->node_id) : NULL;
+    const struct memo *memo = run_memo(r, v);
+    bool elsewhere = memo->failures >= (copy != NULL ? FAILURES_UNTIL_ELSEWHERE : 1U);
+
+    if (level_of_node(store_node(r->env->store, v->holder->node_id)) < LEVEL_4)
+        return err_set(e, ERR_PRECONDITION, "the agent of node %s is too old; upgrade it",
+                       v->holder->hostname);
+    int rc = plan_choose(p, elsewhere ? memo->failed_on.s : "", &p->target, e);
+
+    /* A fresh copy on a node that cannot run the service for now is better than an old one. */
+    if (rc < 0 && node_is_ready(present)) {
+        p->target = present;
+        return 0;
+    }
+    if (rc == 0 && v->n_copies >= PLAN_COPIES_MAX && p->target != present)
+        return err_set(e, ERR_TOO_BIG, "the volume has too many copies; run 'ctl volume prune'");
+    return rc;
+}
+
+static void refresh(struct round *o, const Skep__Volume *v)
+{
+    struct run *r = o->r;
+    struct err e = { 0 };
+
+    if (!source_has_room(o, v, VOLUME_TYPE(REFRESH)))
+        return;
+    struct plan p = plan_gather(r->env, &r->arena, v);
+
+    if (choose_standby(r, &p, &e) < 0) {
+        set_errors(r, v, e.message, v->drain_error);
+        (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
+        return;
+    }
+    p.volume_count = 1; /* the others have their own intervals */
+    begin(o, &p, VOLUME_TYPE(REFRESH));
+}
+
+static int oldest_first(const void *a, const void *b)
+{
+    const struct wanted_refresh *x = a, *y = b;
+
+    if (x->taken_at != y->taken_at)
+        return x->taken_at < y->taken_at ? -1 : 1;
+    return strcmp(x->volume->id, y->volume->id);
+}
+
+/* ---- all volumes ---- */
+
+static void look_at(struct round *o, const Skep__Volume *v)
+{
+    struct run *r = o->r;
+    const struct store *s = r->env->store;
+    const Skep__Node *holder = store_node(s, v->holder->node_id);
+    const struct volume_settings settings = volume_settings_of(s, v);
+
+    if (!node_is_drained(holder) || !volume_follows_drain(s, v))
+        set_errors(r, v, v->standby_error, "");
+    else if (node_is_ready(holder))
+        leave_drained_node(o, v);
+    if (v->operation != NULL || !settings.in_use)
+        return;
+    if (node_is_lost(holder)) {
+        if (settings.policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FAILOVER)
+            fail_over(o, v);
+    } else if (settings.standby_ns == 0) {
+        drop_standby(r, v);
+    } else if (node_is_ready(holder)) {
+        note_refresh(o, v, settings.standby_ns);
+    }
+}
+
+void automatic_run(struct run *r)
+{
+    struct round o = {
+        .r = r,
+        .begun = arena_array(&r->arena, r->volume_count + 1, sizeof(struct begun)),
+        .refreshes = arena_array(&r->arena, r->volume_count + 1, sizeof(struct wanted_refresh)),
+    };
+
+    for (size_t i = 0; i < r->volume_count; i++) {
+        if (volume_moving(r->volumes[i]) == NULL)
+            look_at(&o, r->volumes[i]);
+    }
+    qsort(o.refreshes, o.refresh_count, sizeof(*o.refreshes), oldest_first);
+    for (size_t i = 0; i < o.refresh_count; i++)
+        refresh(&o, o.refreshes[i].volume);
+}

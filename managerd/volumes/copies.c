@@ -1,0 +1,64 @@
+/* Cleans up after operations: sets aside data that must no longer be a volume, and removes copies.
+ * A node that is down does both when it is back. */
+#include <string.h>
+
+#include "managerd/volumes/internal.h"
+
+static char *key_of(struct run *r, const Skep__VolumeCopy *c)
+{
+    return arena_printf(&r->arena, "%s-%s", c->id, c->in_engine ? "aside" : "remove");
+}
+
+/* Tells whether the engine's volume that was to be set aside has found a new user meanwhile. */
+static bool is_claimed_there(const struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    const Skep__Volume *there = volume_on_node(r->env->store, volume_name(v), c->host->node_id);
+
+    return there != NULL && (there == v || there->n_claims > 0);
+}
+
+void copies_want_steps(struct run *r, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *c = v->copies[i];
+        Skep__VolumeStep step = SKEP__VOLUME_STEP__INIT;
+
+        if ((!c->in_engine && !c->removing) ||
+            node_is_lost(store_node(r->env->store, c->host->node_id)))
+            continue;
+        if (c->in_engine && (is_claimed_there(r, v, c) || run_in_use(r, v, c->host->node_id)))
+            continue;
+        step.id = key_of(r, c);
+        step.action = c->in_engine ? STEP_ACTION(SET_ASIDE) : STEP_ACTION(REMOVE_COPY);
+        step.volume = (char *)volume_name(v);
+        step.copy_id = c->id;
+        steps_want(r->m->steps, c->host->node_id, &step);
+    }
+}
+
+void copies_advance(struct run *r, const Skep__Volume *v)
+{
+    Skep__Volume *draft = NULL;
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *c = v->copies[i];
+
+        if (!c->in_engine && !c->removing)
+            continue;
+        bool done = steps_result(r->m->steps, key_of(r, c))->done;
+        bool aside = c->in_engine && (done || is_claimed_there(r, v, c));
+        bool gone = c->removing && ((!c->in_engine && done) ||
+                                    store_node(r->env->store, c->host->node_id) == NULL);
+
+        if (!aside && !gone)
+            continue;
+        if (draft == NULL)
+            draft = draft_of(&r->arena, v);
+        if (gone)
+            draft_drop_copy(draft, c->id);
+        else
+            copy_find(draft, c->id)->in_engine = false;
+    }
+    if (draft != NULL && run_may_change(r, &v, 1))
+        run_commit(r, draft);
+}

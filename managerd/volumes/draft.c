@@ -1,0 +1,69 @@
+#include "managerd/volumes/draft.h"
+
+#include <string.h>
+
+#include "common/message.h"
+
+Skep__Volume *draft_of(struct arena *a, const Skep__Volume *v)
+{
+    return (Skep__Volume *)message_clone_arena(a, &v->base);
+}
+
+void draft_commit(struct store_tx *tx, const Skep__Volume *draft)
+{
+    store_tx_update(tx, &draft->base, draft->meta->version, 0);
+}
+
+Skep__VolumeCopy *draft_add_copy(const struct core_env *env, struct arena *a, Skep__Volume *draft,
+                                 const Skep__VolumeHost *host)
+{
+    Skep__VolumeCopy *copy = ARENA_NEW(a, Skep__VolumeCopy);
+    Skep__VolumeCopy **all = arena_array(a, draft->n_copies + 1, sizeof(Skep__VolumeCopy *));
+    const struct id id = id_from_prng(env->prng);
+
+    skep__volume_copy__init(copy);
+    copy->id = arena_strdup(a, id.s);
+    copy->host = arena_dup(a, host, sizeof(*host));
+    for (size_t i = 0; i < draft->n_copies; i++)
+        all[i] = draft->copies[i];
+    all[draft->n_copies++] = copy;
+    draft->copies = all;
+    return copy;
+}
+
+void draft_drop_copy(Skep__Volume *draft, const char *copy_id)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < draft->n_copies; i++) {
+        if (strcmp(draft->copies[i]->id, copy_id) != 0)
+            draft->copies[kept++] = draft->copies[i];
+    }
+    draft->n_copies = kept;
+}
+
+Skep__VolumeCopy *copy_find(const Skep__Volume *v, const char *copy_id)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (strcmp(v->copies[i]->id, copy_id) == 0)
+            return v->copies[i];
+    }
+    return NULL;
+}
+
+bool node_is_ready(const Skep__Node *node)
+{
+    return node != NULL && node->status != NULL &&
+           node->status->state == SKEP__NODE_STATE__NODE_READY;
+}
+
+bool node_is_lost(const Skep__Node *node)
+{
+    return node == NULL ||
+           (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN);
+}
+
+bool node_is_drained(const Skep__Node *node)
+{
+    return node != NULL && node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+}

@@ -1,0 +1,298 @@
+/* Takes an operation through its phases (mover.h). */
+#include <stdio.h>
+#include <string.h>
+
+#include "managerd/store/spec.h"
+#include "managerd/volumes/internal.h"
+
+/* ---- steps ---- */
+
+struct key {
+    char s[2 * ID_CHARS + 24];
+};
+
+static struct key key_of(const Skep__VolumeOperation *op, const char *side)
+{
+    struct key key;
+
+    (void)snprintf(key.s, sizeof(key.s), "%.25s-%.25s-%d%.4s", op->id, op->copy_id, (int)op->phase,
+                   side);
+    return key;
+}
+
+static const struct step_result *result_of(const struct mover *m, const Skep__Volume *v,
+                                           const char *side)
+{
+    const struct key key = key_of(v->operation, side);
+
+    return steps_result(m->steps, key.s);
+}
+
+const struct step_result *operation_result(const struct mover *m, const Skep__Volume *v)
+{
+    return result_of(m, v, "to");
+}
+
+/* Tells whether the target has yet to set aside older data that has the volume's name. */
+static bool target_is_occupied(const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->in_engine &&
+            strcmp(v->copies[i]->host->node_id, v->operation->target->node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void want_transfer(struct run *r, const Skep__Volume *v, Skep__VolumeStep step)
+{
+    const Skep__VolumeOperation *op = v->operation;
+    const Skep__Node *source = store_node(r->env->store, op->source->node_id);
+    struct key from = key_of(op, "from"), to = key_of(op, "to");
+    Skep__TransferGrant grant = SKEP__TRANSFER_GRANT__INIT;
+
+    if (source == NULL || source->status == NULL)
+        return;
+    grant.id = from.s;
+    grant.source_node_id = source->id;
+    grant.source_address = source->status->address;
+    grant.target_node_id = op->target->node_id;
+    step.grant = &grant;
+    step.consistency = op->type == VOLUME_TYPE(REFRESH) ? SKEP__VOLUME_STEP__CONSISTENCY__PAUSED
+                       : op->phase == VOLUME_PHASE(SYNCING)
+                           ? SKEP__VOLUME_STEP__CONSISTENCY__STOPPED
+                           : SKEP__VOLUME_STEP__CONSISTENCY__LIVE;
+    step.id = from.s;
+    step.action = STEP_ACTION(SERVE);
+    steps_want(r->m->steps, source->id, &step);
+    step.id = to.s;
+    step.action = STEP_ACTION(FETCH);
+    steps_want(r->m->steps, op->target->node_id, &step);
+}
+
+void operation_want_steps(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *op = v->operation;
+    Skep__VolumeStep step = SKEP__VOLUME_STEP__INIT;
+    struct key key = key_of(op, "to");
+
+    step.volume = (char *)volume_name(v);
+    step.copy_id = op->copy_id;
+    if (op->phase == VOLUME_PHASE(STOPPING) || target_is_occupied(v))
+        return;
+    if (op->phase == VOLUME_PHASE(ACTIVATING)) {
+        step.id = key.s;
+        step.action = STEP_ACTION(ACTIVATE);
+        steps_want(r->m->steps, op->target->node_id, &step);
+        return;
+    }
+    /* A task that was being placed when the hold began may be visible only now. */
+    if (op->phase == VOLUME_PHASE(COPYING) || !run_in_use(r, v, op->source->node_id))
+        want_transfer(r, v, step);
+}
+
+/* ---- reasons to give up ---- */
+
+static const char *node_trouble(struct run *r, const Skep__VolumeOperation *op)
+{
+    const Skep__Node *source = store_node(r->env->store, op->source->node_id);
+    const Skep__Node *target = store_node(r->env->store, op->target->node_id);
+    bool move = op->type == VOLUME_TYPE(MOVE);
+
+    /* While the tasks are down, a silent target is not waited for: they can run on the source. */
+    if (node_is_lost(target) || (move && op->holds_tasks && !node_is_ready(target)))
+        return arena_printf(&r->arena, "node %s was lost", op->target->hostname);
+    if (op->phase == VOLUME_PHASE(ACTIVATING))
+        return NULL;
+    if (op->type == VOLUME_TYPE(FAILOVER))
+        return node_is_lost(source) ? NULL
+                                    : arena_printf(&r->arena, "node %s is back, with newer data",
+                                                   op->source->hostname);
+    if (node_is_lost(source))
+        return arena_printf(&r->arena, "node %s was lost", op->source->hostname);
+    if (move && op->automatic && !op->holds_tasks && !node_is_drained(source))
+        return arena_printf(&r->arena, "node %s is no longer drained", op->source->hostname);
+    return NULL;
+}
+
+static const char *volume_trouble(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *op = v->operation;
+    const Skep__VolumeCopy *copy = copy_find(v, op->copy_id);
+    const struct step_result *from = result_of(r->m, v, "from"), *to = result_of(r->m, v, "to");
+
+    if (op->error[0] != '\0')
+        return op->error;
+    if (copy == NULL || copy->removing)
+        return "the copy was removed";
+    if (strcmp(v->holder->node_id, op->source->node_id) != 0)
+        return arena_printf(&r->arena, "node %s has joined again", op->source->hostname);
+    if (from->failed)
+        return arena_printf(&r->arena, "node %s: %s", op->source->hostname, from->error);
+    if (to->failed)
+        return arena_printf(&r->arena, "node %s: %s", op->target->hostname, to->error);
+    return NULL;
+}
+
+/* Checks, before the tasks are stopped, that they can still start on the target. */
+static const char *plan_trouble(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *op = v->operation;
+    const struct store *s = r->env->store;
+    struct plan p = plan_gather(r->env, &r->arena, v);
+    struct err e = { 0 };
+
+    if (plan_check_target(&p, store_node(s, op->target->node_id), &e) < 0)
+        return arena_strdup(&r->arena, e.message);
+    for (size_t i = 0; i < p.volume_count; i++) {
+        const Skep__VolumeOperation *other = volume_moving(p.volumes[i]);
+
+        if ((other == NULL || strcmp(other->id, op->id) != 0) &&
+            volume_settings_of(s, p.volumes[i]).policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH)
+            return arena_printf(&r->arena, "a service has begun to use volume %s too",
+                                volume_name(p.volumes[i]));
+    }
+    return NULL;
+}
+
+/* ---- changes ---- */
+
+static void end(struct run *r, Skep__Volume *draft, const char *error)
+{
+    Skep__VolumeOperation *op = TAKE_PTR(draft->operation);
+    struct memo *memo = run_memo(r, draft);
+
+    memo->failures = error[0] != '\0' && op->type == VOLUME_TYPE(REFRESH) ? memo->failures + 1 : 0;
+    memo->retry_ms = memo->failures > 0 ? r->env->now_ms + run_retry_ms(memo->failures) : 0;
+    (void)snprintf(memo->failed_on.s, sizeof(memo->failed_on.s), "%s", op->target->node_id);
+    if (op->type == VOLUME_TYPE(REFRESH)) {
+        draft->standby_error = (char *)error;
+        return;
+    }
+    op->phase = VOLUME_PHASE(ENDED);
+    op->holds_tasks = false;
+    op->ended_at = r->env->wall_ns;
+    op->error = (char *)error;
+    draft->last_move = op;
+}
+
+static void give_up(struct run *r, Skep__Volume *draft, const char *error)
+{
+    Skep__VolumeCopy *copy = copy_find(draft, draft->operation->copy_id);
+
+    if (copy != NULL) {
+        copy->in_engine |= draft->operation->phase == VOLUME_PHASE(ACTIVATING);
+        copy->removing |= copy->role == VOLUME_ROLE(INCOMING);
+    }
+    end(r, draft, error);
+}
+
+static void finish_refresh(struct run *r, Skep__Volume *draft)
+{
+    const struct step_result *result = operation_result(r->m, draft);
+    Skep__VolumeCopy *copy = copy_find(draft, draft->operation->copy_id);
+
+    for (size_t i = 0; i < draft->n_copies; i++) {
+        if (draft->copies[i]->role == VOLUME_ROLE(STANDBY) && draft->copies[i] != copy)
+            draft->copies[i]->removing = true;
+    }
+    copy->role = VOLUME_ROLE(STANDBY);
+    copy->size_bytes = result->bytes_total;
+    /* The source's clock may be wrong. */
+    copy->taken_at = MIN(MAX(result->taken_at, draft->operation->started_at), r->env->wall_ns);
+    end(r, draft, "");
+}
+
+static void switch_holder(struct run *r, Skep__Volume *draft)
+{
+    const Skep__VolumeOperation *op = draft->operation;
+    const Skep__Node *source = store_node(r->env->store, op->source->node_id);
+    bool move = op->type == VOLUME_TYPE(MOVE);
+
+    draft_drop_copy(draft, op->copy_id);
+    for (size_t i = 0; move && i < draft->n_copies; i++) {
+        Skep__VolumeCopy *older = draft->copies[i];
+
+        older->removing |= older->role == VOLUME_ROLE(MOVED_AWAY) &&
+                           strcmp(older->host->node_id, op->source->node_id) == 0;
+    }
+    Skep__VolumeCopy *left = draft_add_copy(r->env, &r->arena, draft, op->source);
+
+    left->role = move ? VOLUME_ROLE(MOVED_AWAY) : VOLUME_ROLE(SUPERSEDED);
+    left->in_engine = true;
+    left->size_bytes = draft->size_bytes;
+    left->taken_at =
+        !move && source != NULL && node_is_lost(source) ? source->status->since : r->env->wall_ns;
+    draft->holder = op->target;
+    draft->standby_error = (char *)"";
+    end(r, draft, "");
+}
+
+static void enter_next_phase(struct run *r, Skep__Volume *draft)
+{
+    Skep__VolumeOperation *op = draft->operation;
+
+    if (op->type == VOLUME_TYPE(REFRESH)) {
+        finish_refresh(r, draft);
+        return;
+    }
+    if (op->phase == VOLUME_PHASE(ACTIVATING)) {
+        switch_holder(r, draft);
+        return;
+    }
+    if (op->phase == VOLUME_PHASE(SYNCING))
+        draft->size_bytes = operation_result(r->m, draft)->bytes_total;
+    op->holds_tasks = true;
+    op->phase = op->phase == VOLUME_PHASE(COPYING) ? VOLUME_PHASE(STOPPING)
+                : op->phase == VOLUME_PHASE(STOPPING) && op->type == VOLUME_TYPE(MOVE)
+                    ? VOLUME_PHASE(SYNCING)
+                    : VOLUME_PHASE(ACTIVATING);
+}
+
+/* ---- deciding ---- */
+
+static bool phase_is_done(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *op = v->operation;
+
+    if (op->phase != VOLUME_PHASE(STOPPING))
+        return operation_result(r->m, v)->done;
+    if (op->type == VOLUME_TYPE(MOVE))
+        return !run_in_use(r, v, op->source->node_id);
+    const struct plan p = plan_gather(r->env, &r->arena, v);
+
+    return !target_is_occupied(v) && run_fenced(r, &p, 0);
+}
+
+void operation_advance(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *op = v->operation;
+    const Skep__Volume *members[PLAN_VOLUMES_MAX];
+    size_t count = 0;
+    const char *error = NULL;
+    bool done = true;
+
+    for (size_t i = 0; i < r->busy_count && count < PLAN_VOLUMES_MAX; i++) {
+        if (strcmp(r->busy[i]->operation->id, op->id) == 0)
+            members[count++] = r->busy[i];
+    }
+    if (count == 0 || members[0] != v || !run_may_change(r, members, count))
+        return;
+    for (size_t i = 0; i < count && error == NULL; i++) {
+        error = volume_trouble(r, members[i]);
+        done = phase_is_done(r, members[i]) && done;
+    }
+    if (error == NULL)
+        error = node_trouble(r, op);
+    if (error == NULL && done && op->type == VOLUME_TYPE(MOVE) && !op->holds_tasks)
+        error = plan_trouble(r, v);
+    for (size_t i = 0; i < count && (done || error != NULL); i++) {
+        Skep__Volume *draft = draft_of(&r->arena, members[i]);
+
+        if (error != NULL)
+            give_up(r, draft, error);
+        else
+            enter_next_phase(r, draft);
+        run_commit(r, draft);
+    }
+}

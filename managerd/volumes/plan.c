@@ -1,0 +1,397 @@
+#include "managerd/volumes/plan.h"
+
+#include <string.h>
+
+#include "managerd/store/constraint.h"
+#include "managerd/store/levels.h"
+#include "managerd/store/spec.h"
+#include "managerd/volumes/draft.h"
+
+enum { REASONS_MAX = 2 }; /* nodes that an error names when none fits */
+
+const Skep__VolumeOperation *volume_moving(const Skep__Volume *v)
+{
+    return v->operation != NULL && v->operation->type != VOLUME_TYPE(REFRESH) ? v->operation : NULL;
+}
+
+static const Skep__VolumeCopy *find_role(const Skep__Volume *v, Skep__VolumeCopy__Role role,
+                                         const char *node_id)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *c = v->copies[i];
+
+        if (c->role == role && !c->removing &&
+            (node_id == NULL || strcmp(c->host->node_id, node_id) == 0))
+            return c;
+    }
+    return NULL;
+}
+
+const Skep__VolumeCopy *volume_standby(const Skep__Volume *v)
+{
+    return find_role(v, VOLUME_ROLE(STANDBY), NULL);
+}
+
+/* ---- what belongs together ---- */
+
+static void add_volume(struct plan *p, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < p->volume_count; i++) {
+        if (p->volumes[i] == v)
+            return;
+    }
+    if (p->volume_count < PLAN_VOLUMES_MAX)
+        p->volumes[p->volume_count++] = v;
+    else
+        p->too_many = true;
+}
+
+static void add_service(struct plan *p, const Skep__Service *service)
+{
+    for (size_t i = 0; i < p->service_count; i++) {
+        if (p->services[i] == service)
+            return;
+    }
+    p->services[p->service_count++] = service;
+}
+
+/* Adds a slot's service and volumes, if the slot mounts v. */
+static void add_user(struct plan *p, const Skep__Volume *v, const Skep__Service *service,
+                     struct volume_uses uses)
+{
+    bool mounts = false;
+
+    for (size_t i = 0; i < uses.count; i++)
+        mounts = mounts || strcmp(uses.items[i].name, volume_name(v)) == 0;
+    if (!mounts)
+        return;
+    add_service(p, service);
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *other =
+            volume_on_node(p->env->store, uses.items[i].name, v->holder->node_id);
+
+        if (other != NULL)
+            add_volume(p, other);
+    }
+}
+
+static void add_users(struct plan *p, const Skep__Volume *v)
+{
+    const struct store *s = p->env->store;
+    struct volume_tasks tasks = volume_tasks_on(p->arena, s, volume_name(v), v->holder->node_id);
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = (const Skep__Service *)store_find_name(
+            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+
+        if (service != NULL)
+            add_user(p, v, service, volume_uses_of_slot(p->arena, s, service, v->claims[i]->slot));
+    }
+    for (size_t i = 0; i < tasks.count; i++) {
+        const Skep__Service *service = store_service(s, tasks.items[i]->service_id);
+
+        if (service != NULL)
+            add_user(p, v, service, volume_uses_of_task(p->arena, s, tasks.items[i]));
+    }
+}
+
+struct plan plan_gather(const struct core_env *env, struct arena *a, const Skep__Volume *v)
+{
+    struct plan p = { .env = env, .arena = a, .volumes = { v }, .volume_count = 1 };
+
+    p.services = arena_array(a, store_count(env->store, SKEP__KIND__KIND_SERVICE) + 1,
+                             sizeof(const Skep__Service *));
+    for (size_t i = 0; i < p.volume_count; i++)
+        add_users(&p, p.volumes[i]);
+    return p;
+}
+
+/* ---- checks ---- */
+
+static bool may_stay_behind(const struct plan *p, size_t i)
+{
+    return i > 0 && volume_settings_of(p->env->store, p->volumes[i]).policy ==
+                        SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+}
+
+static bool name_is_taken(const struct plan *p, size_t i, const Skep__Node *node)
+{
+    return volume_on_node(p->env->store, volume_name(p->volumes[i]), node->id) != NULL;
+}
+
+static int check_agent(const Skep__Node *node, struct err *e)
+{
+    if (!node_is_ready(node))
+        return err_set(e, ERR_PRECONDITION, "node %s is not ready", object_name(&node->base));
+    if (level_of_node(node) < LEVEL_4)
+        return err_set(e, ERR_PRECONDITION,
+                       "the agent of node %s is too old to transfer volumes; upgrade it",
+                       object_name(&node->base));
+    return 0;
+}
+
+static int check_service(const struct plan *p, const Skep__Service *service, const Skep__Node *node,
+                         struct err *e)
+{
+    const struct core_env *env = p->env;
+    CLEANUP_FREE char *why =
+        env->misfit != NULL ? env->misfit(env->misfit_ctx, service, node) : NULL;
+
+    if (!node_constraints_match(service->spec->task->placement, node))
+        return err_set(e, ERR_PRECONDITION, "the constraints of service %s exclude node %s",
+                       object_name(&service->base), object_name(&node->base));
+    if (why != NULL)
+        return err_set(e, ERR_PRECONDITION, "service %s cannot run on node %s (%s)",
+                       object_name(&service->base), object_name(&node->base), why);
+    return 0;
+}
+
+int plan_check_target(const struct plan *p, const Skep__Node *node, struct err *e)
+{
+    const char *host = object_name(&node->base);
+    int rc = check_agent(node, e);
+
+    if (rc < 0)
+        return rc;
+    if (node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
+        return err_set(e, ERR_PRECONDITION, "node %s is %s", host,
+                       node_is_drained(node) ? "drained" : "paused");
+    if (node_disk_full(node))
+        return err_set(e, ERR_PRECONDITION, "the disk of node %s is full", host);
+    for (size_t i = 0; i < p->volume_count; i++) {
+        const char *name = volume_name(p->volumes[i]);
+
+        if (name_is_taken(p, i, node) && !may_stay_behind(p, i))
+            return err_set(e, ERR_EXISTS,
+                           "node %s has another volume named %s; remove it with 'ctl volume rm "
+                           "%s@%s'",
+                           host, name, name, host);
+    }
+    for (size_t i = 0; i < p->service_count && rc == 0; i++)
+        rc = check_service(p, p->services[i], node, e);
+    return rc;
+}
+
+static int check_idle(const struct plan *p, struct err *e)
+{
+    if (p->too_many)
+        return err_set(e, ERR_TOO_BIG,
+                       "volume %s shares its services with more than %d volumes, which would all "
+                       "have to move; remove some of the services first",
+                       volume_name(p->volumes[0]), PLAN_VOLUMES_MAX - 1);
+    for (size_t i = 0; i < p->volume_count; i++) {
+        const Skep__VolumeOperation *op = volume_moving(p->volumes[i]);
+        const char *name = volume_name(p->volumes[i]);
+
+        if (op != NULL)
+            return err_set(e, ERR_PRECONDITION,
+                           "volume %s is already moving to node %s; wait for that, or run 'ctl "
+                           "volume move --cancel %s'",
+                           name, op->target->hostname, name);
+    }
+    return 0;
+}
+
+static int check_movable(const struct plan *p, struct err *e)
+{
+    const Skep__Volume *v = p->volumes[0];
+    const Skep__Node *source = store_node(p->env->store, v->holder->node_id);
+
+    if (node_is_lost(source))
+        return err_set(e, ERR_PRECONDITION, "volume %s is on node %s, which is down; %s",
+                       volume_name(v), v->holder->hostname,
+                       volume_standby(v) != NULL
+                           ? "start that node, or use the standby copy with 'ctl volume failover'"
+                           : "start that node, or restore a backup");
+    for (size_t i = 0; i < p->service_count; i++) {
+        const Skep__ServiceSpec *spec = p->services[i]->spec;
+
+        if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL)
+            return err_set(e, ERR_PRECONDITION,
+                           "volume %s cannot move: the global service %s needs its data on node %s",
+                           volume_name(v), spec->annotations->name, v->holder->hostname);
+    }
+    for (size_t i = 0; i < p->volume_count; i++) {
+        if (p->volumes[i]->n_copies + 2 > PLAN_COPIES_MAX)
+            return err_set(e, ERR_TOO_BIG, "volume %s has too many copies; run 'ctl volume prune'",
+                           volume_name(p->volumes[i]));
+    }
+    return check_agent(source, e);
+}
+
+static void drop_volume(struct plan *p, size_t i)
+{
+    p->volumes[i] = p->volumes[--p->volume_count];
+}
+
+int plan_move(struct plan *p, const Skep__Node *target, struct err *e)
+{
+    int rc = check_idle(p, e);
+
+    if (rc == 0)
+        rc = check_movable(p, e);
+    if (rc == 0)
+        rc = plan_check_target(p, target, e);
+    if (rc < 0)
+        return rc;
+    for (size_t i = p->volume_count; i-- > 1;) {
+        if (name_is_taken(p, i, target))
+            drop_volume(p, i);
+    }
+    p->target = target;
+    return 0;
+}
+
+int plan_failover(struct plan *p, struct err *e)
+{
+    const Skep__Volume *v = p->volumes[0];
+    const Skep__VolumeCopy *copy = volume_standby(v);
+    int rc = check_idle(p, e);
+
+    if (rc < 0)
+        return rc;
+    if (!node_is_lost(store_node(p->env->store, v->holder->node_id)))
+        return err_set(
+            e, ERR_PRECONDITION,
+            "volume %s is on node %s, which is not down; 'ctl volume move' loses no data",
+            volume_name(v), v->holder->hostname);
+    if (copy == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %s has no standby copy; start node %s, or restore a backup",
+                       volume_name(v), v->holder->hostname);
+    const Skep__Node *target = store_node(p->env->store, copy->host->node_id);
+
+    if (node_is_lost(target))
+        return err_set(e, ERR_PRECONDITION,
+                       "the standby copy of volume %s is on node %s, which is down too",
+                       volume_name(v), copy->host->hostname);
+    for (size_t i = p->volume_count; i-- > 1;) {
+        if (find_role(p->volumes[i], VOLUME_ROLE(STANDBY), target->id) != NULL)
+            continue;
+        if (!may_stay_behind(p, i))
+            return err_set(e, ERR_PRECONDITION,
+                           "volume %s is used together with %s, which has no standby copy on node "
+                           "%s; give that one up with 'ctl volume release'",
+                           volume_name(v), volume_name(p->volumes[i]), copy->host->hostname);
+        drop_volume(p, i);
+    }
+    p->target = target;
+    return plan_check_target(p, target, e);
+}
+
+/* ---- choosing a node ---- */
+
+/* Returns the node that has or is getting a standby copy of the plan's volume with the lowest id,
+ * so that all of these volumes agree on one node; "" when there is none. */
+static const char *standby_node(const struct plan *p)
+{
+    const char *node_id = "", *lowest = NULL;
+
+    for (size_t i = 0; i < p->volume_count; i++) {
+        const Skep__Volume *v = p->volumes[i];
+        const Skep__VolumeCopy *copy = volume_standby(v);
+        const Skep__VolumeHost *host = v->operation != NULL ? v->operation->target
+                                       : copy != NULL       ? copy->host
+                                                            : NULL;
+
+        if (host != NULL && (lowest == NULL || strcmp(v->id, lowest) < 0)) {
+            node_id = host->node_id;
+            lowest = v->id;
+        }
+    }
+    return node_id;
+}
+
+static size_t count_tasks(const struct store *s, const char *node_id)
+{
+    struct store_iter it;
+    size_t count = 0;
+
+    for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
+         t = store_iter_next(&it))
+        count += t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
+    return count;
+}
+
+int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret, struct err *e)
+{
+    const struct store *s = p->env->store;
+    const char *preferred = standby_node(p), *reasons = "";
+    const Skep__Node *best = NULL;
+    size_t best_cost = 0, refused = 0;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+        struct err why = { 0 };
+
+        if (strcmp(node->id, p->volumes[0]->holder->node_id) == 0)
+            continue;
+        if (plan_check_target(p, node, &why) < 0) {
+            if (refused++ < REASONS_MAX)
+                reasons = arena_printf(p->arena, "%s; %s", reasons, why.message);
+            continue;
+        }
+        size_t cost = strcmp(node->id, avoid) == 0       ? SIZE_MAX
+                      : strcmp(node->id, preferred) == 0 ? 0
+                                                         : 1 + count_tasks(s, node->id);
+
+        if (best == NULL || cost < best_cost) {
+            best = node;
+            best_cost = cost;
+        }
+    }
+    if (best == NULL)
+        return err_set(e, ERR_PRECONDITION, "no other node can take the volume%s", reasons);
+    *ret = best;
+    return 0;
+}
+
+/* ---- beginning ---- */
+
+/* Returns the target's copy that the operation fills or activates. Older data of the volume makes
+ * the transfer short, and stays usable until the transfer is complete. A SUPERSEDED copy is never
+ * used: it has writes that exist nowhere else. */
+static const Skep__VolumeCopy *take_copy(const struct plan *p, Skep__Volume *draft,
+                                         const Skep__VolumeOperation *op)
+{
+    const Skep__VolumeCopy *copy = find_role(draft, VOLUME_ROLE(STANDBY), p->target->id);
+
+    if (copy == NULL && op->type == VOLUME_TYPE(MOVE))
+        copy = find_role(draft, VOLUME_ROLE(MOVED_AWAY), p->target->id);
+    if (copy == NULL)
+        copy = find_role(draft, VOLUME_ROLE(INCOMING), p->target->id);
+    if (copy == NULL)
+        copy = draft_add_copy(p->env, p->arena, draft, op->target);
+    for (size_t i = 0; i < draft->n_copies; i++) {
+        if (draft->copies[i]->role == VOLUME_ROLE(INCOMING) && draft->copies[i] != copy)
+            draft->copies[i]->removing = true;
+    }
+    return copy;
+}
+
+void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct store_tx *tx)
+{
+    Skep__VolumeHost target = volume_host_of(p->target);
+    struct id id = id_from_prng(p->env->prng);
+
+    for (size_t i = 0; i < p->volume_count; i++) {
+        Skep__Volume *draft = draft_of(p->arena, p->volumes[i]);
+        Skep__VolumeOperation op = *like;
+
+        op.id = id.s;
+        op.source = draft->holder;
+        op.target = &target;
+        op.started_at = p->env->wall_ns;
+        const Skep__VolumeCopy *copy = take_copy(p, draft, &op);
+
+        op.copy_id = copy->id;
+        if (op.type == VOLUME_TYPE(FAILOVER)) {
+            op.phase = VOLUME_PHASE(STOPPING);
+            op.taken_at = copy->taken_at;
+        }
+        draft->operation = &op;
+        draft->drain_error = (char *)"";
+        draft_commit(tx, draft);
+    }
+}

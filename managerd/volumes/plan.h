@@ -1,0 +1,53 @@
+/* Decides whether a volume can move or fail over, and where to, and begins the operation.
+ * Operators' requests and the mover's own decisions both go through here. Pure. */
+#ifndef SKEP_MANAGERD_VOLUMES_PLAN_H
+#define SKEP_MANAGERD_VOLUMES_PLAN_H
+
+#include "managerd/store/core.h"
+#include "managerd/store/volume_use.h"
+
+#define VOLUME_TYPE(name) SKEP__VOLUME_OPERATION__TYPE__##name
+#define VOLUME_PHASE(name) SKEP__VOLUME_OPERATION__PHASE__##name
+#define VOLUME_ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
+
+enum {
+    PLAN_VOLUMES_MAX = 64, /* volumes that move together */
+    PLAN_COPIES_MAX = 64,  /* copies of one volume */
+};
+
+/* A volume with all that must be on the same node: the services that mount it, their other volumes,
+ * the services that mount those, and so on. */
+struct plan {
+    const struct core_env *env;
+    struct arena *arena;
+    const Skep__Volume *volumes[PLAN_VOLUMES_MAX]; /* the first is the one that was asked for */
+    size_t volume_count;
+    const Skep__Service **services;
+    size_t service_count;
+    bool too_many; /* `volumes` is incomplete */
+    const Skep__Node *target;
+};
+
+struct plan plan_gather(const struct core_env *env, struct arena *a, const Skep__Volume *v);
+
+/* Set the target if the operation is possible, and drop the volumes that stay behind: those with
+ * policy fresh that cannot come along. */
+int plan_move(struct plan *p, const Skep__Node *target, struct err *e) MUST_CHECK;
+int plan_failover(struct plan *p, struct err *e) MUST_CHECK;
+/* Checks only that the node can take the volumes and run their services. */
+int plan_check_target(const struct plan *p, const Skep__Node *node, struct err *e) MUST_CHECK;
+/* Chooses a node that passes plan_check_target(): the one with the standby copies, or else the one
+ * with the fewest tasks. The node `avoid` is the last choice. */
+int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
+                struct err *e) MUST_CHECK;
+
+/* Adds the start of an operation on all of the plan's volumes to tx. It replaces a refresh that is
+ * under way. `like` gives type, automatic and failures. */
+void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct store_tx *tx);
+
+/* Returns the move or failover that is under way, or NULL. */
+const Skep__VolumeOperation *volume_moving(const Skep__Volume *v);
+/* Returns the complete standby copy, or NULL. */
+const Skep__VolumeCopy *volume_standby(const Skep__Volume *v);
+
+#endif
