@@ -10,6 +10,7 @@
 #include "agentd/description.h"
 #include "agentd/exchange/exchange.h"
 #include "agentd/executor/executor.h"
+#include "agentd/fence.h"
 #include "agentd/files/files.h"
 #include "agentd/images/images.h"
 #include "agentd/link/link.h"
@@ -39,6 +40,7 @@ struct agent {
     struct networks *networks;
     struct attached *attached;
     struct executor *executor;
+    struct fence *fence;
     struct tasks *tasks;
     struct exchange *exchange;
 };
@@ -396,6 +398,28 @@ static struct executor *new_executor(struct agent *ag)
     return executor_new(&o);
 }
 
+static void on_leases(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_TIMER);
+}
+
+static struct fence *new_fence(struct agent *ag)
+{
+    const struct fence_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .link = ag->link,
+        .table = &ag->table,
+        .run_dir = ag->o.run_dir,
+        .on_change = on_leases,
+        .ctx = ag,
+    };
+
+    return fence_new(&o);
+}
+
 static void on_status(void *ctx, const struct task_entry *en)
 {
     struct agent *ag = ctx;
@@ -421,6 +445,7 @@ static struct tasks *new_tasks(struct agent *ag)
         .loop = ag->loop,
         .table = &ag->table,
         .executor = ag->executor,
+        .fence = ag->fence,
         .networks = ag->networks,
         .link = ag->link,
         .attached = ag->attached,
@@ -489,6 +514,7 @@ static bool create_parts(struct agent *ag, struct err *e)
     if (ag->attached == NULL)
         return false;
     ag->executor = new_executor(ag);
+    ag->fence = new_fence(ag);
     ag->tasks = new_tasks(ag);
     ag->exchange = new_exchange(ag, e);
     return ag->exchange != NULL;
@@ -522,6 +548,7 @@ void agent_free(struct agent *ag)
     link_close(ag->link);    /* ends the calls of other parts while these still exist */
     images_free(ag->images); /* early, because executor_free() may exit the process */
     tasks_destroy(ag->tasks);
+    fence_free(ag->fence);
     executor_free(ag->executor);
     attached_free(ag->attached);
     networks_destroy(ag->networks);

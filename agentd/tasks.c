@@ -81,7 +81,9 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
     char quotable[PLAIN_QUOTABLE_MAX];
 
     task_table_before_step(t->o.table, en, !link_is_live(t->o.link));
+    fence_track(t->o.fence, en);
     task_step(&en->task, ev, &fx);
+    fence_track(t->o.fence, en);
     if (was_leaving && !task_entry_is_leaving(en))
         retry_soon(t); /* the task's successor may start now */
     if (fx.report) {

@@ -9,6 +9,7 @@
 
 #include "agentd/attached/attached.h"
 #include "agentd/executor/executor.h"
+#include "agentd/fence.h"
 #include "agentd/link/link.h"
 #include "agentd/networks.h"
 #include "agentd/watch.h"
@@ -18,6 +19,7 @@ struct tasks_options { /* pointers are borrowed */
     struct loop *loop;
     struct task_table *table; /* only this part adds and removes entries */
     struct executor *executor;
+    struct fence *fence;
     struct networks *networks;
     const struct link *link;
     const struct attached *attached; /* their networks are not leftovers of tasks */

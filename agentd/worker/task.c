@@ -174,15 +174,20 @@ static enum task_op next_when_unassigned(const struct task *t)
     return t->container.phase == CONTAINER_RUNNING ? op_stop(t) : TASK_OP_REMOVE;
 }
 
-/* Desired SHUTDOWN, or terminal while the engine has it running (a start that answered too late,
- * or a task that the managers gave up while this node was away). */
+/* Desired SHUTDOWN, an expired lease, or terminal while the engine has it running (a start that
+ * answered too late, or a task that the managers gave up while this node was away). */
 static enum task_op next_when_unwanted(struct task *t)
 {
     if (t->container.phase == CONTAINER_UNKNOWN)
         return TASK_OP_INSPECT;
     if (t->container.phase == CONTAINER_RUNNING)
         return op_stop(t);
-    if (!task_is_terminal(t->state)) {
+    if (task_is_terminal(t->state))
+        return TASK_OP_NONE;
+    if (t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN) {
+        t->evicted = true;
+        fail(t, "stopped by --stop-after-disconnect: the node had no contact with the managers");
+    } else {
         t->error[0] = '\0';
         move_to(t, SKEP__TASK_STATE__TASK_SHUTDOWN);
     }
@@ -234,7 +239,8 @@ static enum task_op next_when_created(struct task *t)
         fail(t, "container is not running although it was started");
         return TASK_OP_NONE;
     }
-    if (t->desired < SKEP__TASK_STATE__TASK_RUNNING || t->place_taken)
+    if (t->desired < SKEP__TASK_STATE__TASK_RUNNING || t->place_taken ||
+        t->lease == TASK_LEASE_AWAITED)
         return TASK_OP_NONE;
     if (t->state == SKEP__TASK_STATE__TASK_READY)
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
@@ -286,7 +292,8 @@ static enum task_op task_next_op(struct task *t)
 
     if (t->unassigned)
         return next_when_unassigned(t);
-    if (task_is_terminal(t->state) || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN)
+    if (task_is_terminal(t->state) || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
+        t->lease == TASK_LEASE_EXPIRED)
         return next_when_unwanted(t);
     if (t->state < SKEP__TASK_STATE__TASK_READY)
         op = next_before_ready(t);
@@ -301,7 +308,7 @@ static enum task_op task_next_op(struct task *t)
  * gossip. */
 static enum task_op linger(struct task *t, enum task_op op, uint64_t now_ms)
 {
-    if (op != TASK_OP_STOP || !t->networks || t->unhealthy ||
+    if (op != TASK_OP_STOP || !t->networks || t->unhealthy || t->lease == TASK_LEASE_EXPIRED ||
         t->state != SKEP__TASK_STATE__TASK_RUNNING)
         return op;
     if (t->stop_at_ms == 0)
@@ -326,7 +333,9 @@ static uint64_t own_start_ms(const struct task *t)
 {
     const struct restart_end end = end_of(t);
 
-    if (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN)
+    /* The managers may have heard that a task with a lease ended, and started its successor. */
+    if (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
+        t->lease != TASK_LEASE_NONE)
         return 0;
     if (t->desired < SKEP__TASK_STATE__TASK_RUNNING)
         return t->waits_for_delay && t->state == SKEP__TASK_STATE__TASK_READY && t->ready_ms != 0

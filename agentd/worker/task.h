@@ -54,6 +54,14 @@ const char *task_op_str(enum task_op op);
 
 enum task_result { TASK_RESULT_OK, TASK_RESULT_RETRY, TASK_RESULT_FATAL };
 
+/* The state of a task's lease (lease.h). */
+enum task_lease {
+    TASK_LEASE_NONE,    /* the task needs none */
+    TASK_LEASE_AWAITED, /* the task may not start yet */
+    TASK_LEASE_HELD,
+    TASK_LEASE_EXPIRED, /* the task is stopped, and then fails as evicted */
+};
+
 enum task_event_type {
     TASK_EV_DESIRED,     /* the managers want this state */
     TASK_EV_UNASSIGNED,  /* the task is no longer this node's: stop, remove, forget */
@@ -106,6 +114,7 @@ struct task {
     bool restarting;      /* the container that ended is to be started again */
     bool restart_planned; /* retry_at_ms waits for a start without a leader */
     struct restart restart;
+    enum task_lease lease;       /* set by leases_track() before every step */
     uint64_t ready_ms, ended_ms; /* when this machine became READY, and terminal; 0 = not yet */
     bool unassigned;
     bool unhealthy;   /* the health check failed: being stopped for that */

@@ -72,6 +72,7 @@ static const struct method methods[] = {
     { M(NETWORK_CHECK_REPORT), AGENTS,  LEADER_REDIRECT, &skep__network_check_report__descriptor,       network_check_report_call },
     { M(ATTACHABLE),         AGENTS,    LEADER_REDIRECT, &skep__attachable_request__descriptor,         attachable_call },
     { M(ATTACH),             AGENTS,    LEADER_REDIRECT, &skep__attach_request__descriptor,             attach_call },
+    { M(TASK_LEASES),        AGENTS,    LEADER_REDIRECT, &skep__task_leases_request__descriptor,        task_leases_call },
     { M(IMAGES_NEEDED),      AGENTS,    LEADER_REDIRECT, &skep__images_needed_request__descriptor,      images_needed_call },
     { M(LOG_SUBSCRIPTIONS),  AGENTS,    LEADER_REDIRECT, &skep__log_subscriptions_request__descriptor,  log_subscriptions_call },
     { M(LOG_PUBLISH),        AGENTS,    LEADER_REDIRECT, &skep__log_publish_request__descriptor,        log_publish_call },

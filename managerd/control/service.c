@@ -8,6 +8,7 @@
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/constraint.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/writer.h"
 
 static int name_is_free(const struct store *s, const char *name, struct err *e)
 {
@@ -42,6 +43,21 @@ static void keep_no_completions(const Skep__ServiceSpec *sent, Skep__ServiceSpec
 {
     if (has_no_completions(sent))
         *spec->replicated_job = *sent->replicated_job;
+}
+
+static void warn_of_start_first(const struct control_env *env, const Skep__Service *service,
+                                struct control_subject *subject)
+{
+    const Skep__UpdateConfig *u = service->spec->update;
+
+    if (u != NULL && u->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST &&
+        subject->warning_count < CONTROL_WARNINGS_MAX &&
+        writer_is_single(env->core->store, service))
+        subject->warnings[subject->warning_count++] = arena_printf(
+            env->arena,
+            "service %s is updated stop-first, not start-first: it is the only writer of its data, "
+            "so two of its tasks must not run at once",
+            service->spec->annotations->name);
 }
 
 /* Warns of spread preferences that the scheduler ignores, as SwarmKit's does. */
@@ -86,6 +102,7 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     if (req->no_completions)
         keep_no_completions(req->spec, service.spec);
     warn_of_preferences(env, service.spec, subject);
+    warn_of_start_first(env, &service, subject);
     service.id = id.s;
     service.endpoint = &endpoint;
     service.waits_by_default = true;
@@ -281,6 +298,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     if (req->only_changes && is_in_place(old, service.spec))
         return 0;
     warn_of_preferences(env, service.spec, subject);
+    warn_of_start_first(env, &service, subject);
     if (service_spec_is_job(service.spec)) {
         service.job_iteration = old->job_iteration + 1;
         service.update_status = NULL; /* jobs have no updater that would complete it */

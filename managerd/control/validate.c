@@ -7,6 +7,7 @@
 #include "common/ip.h"
 #include "common/message.h"
 #include "common/ports.h"
+#include "common/task_lease.h"
 #include "common/text.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/validate_internal.h"
@@ -285,6 +286,18 @@ static int check_networks(const Skep__TaskSpec *t, struct err *e)
     return rc;
 }
 
+static int check_lease(int64_t ns, struct err *e)
+{
+    const int64_t second_ns = 1000000000;
+
+    if (ns == 0 || (ns >= TASK_LEASE_S_MIN * second_ns && ns <= TASK_LEASE_S_MAX * second_ns))
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "task.stop_after_disconnect: --stop-after-disconnect must be between %ds and "
+                   "%dh, or 0 for never",
+                   TASK_LEASE_S_MIN, TASK_LEASE_S_MAX / 3600);
+}
+
 static int check_task(const Skep__TaskSpec *t, struct err *e)
 {
     if (t->container == NULL)
@@ -294,6 +307,8 @@ static int check_task(const Skep__TaskSpec *t, struct err *e)
         rc = check_requirements(t->resources, e);
     if (rc == 0)
         rc = check_restart(t->restart, e);
+    if (rc == 0)
+        rc = check_lease(t->stop_after_disconnect, e);
     if (rc == 0)
         rc = validate_placement(t->placement, e);
     if (rc == 0)

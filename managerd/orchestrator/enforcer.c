@@ -137,6 +137,22 @@ static bool shares_reservation(const struct core_env *env, const Skep__Task *t)
     return false;
 }
 
+/* Asks a single writer to stop instead of rejecting it: a rejected task counts as ended while its
+ * container still runs. Returns false for other tasks. */
+static bool stop_writer(const struct core_env *env, struct store_tx *tx, const Skep__Task *t)
+{
+    const Skep__Service *service = store_service(env->store, t->service_id);
+    Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
+
+    if (service == NULL || service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+        t->desired_state <= SKEP__TASK_STATE__TASK_READY || !writer_is_single(env->store, service))
+        return false;
+    d.task_id = t->id;
+    d.desired_state = SKEP__TASK_STATE__TASK_SHUTDOWN;
+    store_tx_task(tx, &d);
+    return true;
+}
+
 /* Rejects the tasks that no longer fit the node. Running tasks are checked first, so that the
  * others make way. */
 static bool reject_misfits(const struct core_env *env, struct store_tx *tx, const Skep__Node *node,
@@ -159,6 +175,8 @@ static bool reject_misfits(const struct core_env *env, struct store_tx *tx, cons
         }
         if (!room(tx))
             return false;
+        if (stop_writer(env, tx, t))
+            continue;
         status.state = SKEP__TASK_STATE__TASK_REJECTED;
         status.evicted = true;
         status.message = (char *)"task rejected by constraint enforcer";

@@ -65,8 +65,11 @@ bool handover_waits_for_data(struct pass *p, const Skep__Task *t)
     const Skep__Node *node = store_node(p->env->store, t->node_id);
 
     if (cluster == NULL || node == NULL || node->status == NULL ||
-        node->status->state != SKEP__NODE_STATE__NODE_DOWN ||
-        strcmp(node->status->message, NODE_LEFT_TEXT) == 0 || !writes_volume(spec_of(p, t)))
+        node->status->state != SKEP__NODE_STATE__NODE_DOWN)
+        return false;
+    if (writer_lease_runs(p, t))
+        return true;
+    if (strcmp(node->status->message, NODE_LEFT_TEXT) == 0 || !writes_volume(spec_of(p, t)))
         return false;
     /* The limit only keeps the products below from overflowing. */
     int64_t period = MIN(cluster->spec->heartbeat_period, INT64_MAX / 16);
@@ -173,7 +176,7 @@ bool handover_to(struct pass *p, struct slot *s, const Skep__Task *t)
         return true;
     if (t != s->clean)
         return false; /* t is outdated too, and the update replaces it */
-    bool start_first = update_starts_first(p->service);
+    bool start_first = update_starts_first(p);
     /* The old task may have the only address that t can get, and t gets no node without one. */
     bool needs_address = !start_first && task_lacks_address(t);
 

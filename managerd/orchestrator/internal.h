@@ -7,6 +7,7 @@
 #include "common/timer.h"
 #include "common/tree.h"
 #include "managerd/orchestrator/orchestrator.h"
+#include "managerd/store/writer.h"
 
 enum {
     SLOT_ACTIONS_MAX = 64, /* room that must be left before a slot is worked on */
@@ -44,7 +45,8 @@ struct stamp {
 
 /* A node as the last event left it. */
 struct known_node {
-    bool usable; /* node_usable() and connected */
+    bool usable;      /* node_usable() and connected */
+    uint64_t down_ms; /* orchestrator_down_since_ms(); UINT64_MAX: not set */
     char id[ID_CHARS + 1];
 };
 
@@ -103,6 +105,7 @@ struct pass {
     size_t diff_count;
     uint64_t wake_ms;
     bool changed, full;
+    bool single_writer;          /* writer_is_single() */
     size_t started_count;        /* tasks created for more replicas, and wanted RUNNING at once */
     bool update_paused;          /* by update_judge() */
     const struct update *update; /* set by update_slots() for update_end() */
@@ -197,6 +200,8 @@ bool restart_allowed(const struct pass *p, const struct slot *s, const Skep__Tas
 bool restart_finished(struct pass *p, const struct slot *s, const Skep__Task *t);
 /* t's delayed start is over; else the service is looked at again. */
 bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t);
+/* Tells whether t's host is lost, so that waiting for t to end would mean waiting for the host. */
+bool restart_host_lost(struct pass *p, const Skep__Task *t);
 /* A task of s that was told to stop may still run. */
 bool restart_stopping(struct pass *p, const struct slot *s);
 /* Replaces what died or lost its node, lets held-back tasks start. */
@@ -209,7 +214,7 @@ bool handover_enabled(const struct pass *p);
 /* Tells whether t was started on a host that is down now and may come back with it. */
 bool handover_may_return(const struct pass *p, const Skep__Task *t);
 /* Tells whether t has a writable volume on a host that is down, and Swarm would not have given that
- * host up yet. The service is looked at again when it would. */
+ * host up yet, or t's lease still runs. The service is looked at again when it would. */
 bool handover_waits_for_data(struct pass *p, const Skep__Task *t);
 /* Tells whether t is the slot's unreachable task and stays wanted for now. */
 bool handover_keeps(struct pass *p, const struct slot *s, const Skep__Task *t);
@@ -222,6 +227,14 @@ const Skep__Task *handover_serving(const struct pass *p, const struct slot *s);
 /* Tells whether the old task lets the held-back task t start; stops the old task when it is time.
  */
 bool handover_to(struct pass *p, struct slot *s, const Skep__Task *t);
+
+/* ---- writer.c ---- */
+
+/* Tells whether t has --stop-after-disconnect and may still hold its lease. The service is looked
+ * at again when the lease has run out. */
+bool writer_lease_runs(struct pass *p, const Skep__Task *t);
+/* Tells whether the service is a single writer, and a task may still run in the place of s. */
+bool writer_must_wait(struct pass *p, const struct slot *s);
 
 /* ---- progress.c ---- */
 
@@ -248,7 +261,7 @@ struct progress slot_progress(struct pass *p, const struct rollout *r, const str
 
 /* Whether an update, or the rollback that is under way, leaves the old task until the new one runs.
  */
-bool update_starts_first(const Skep__Service *service);
+bool update_starts_first(const struct pass *p);
 /* Tells whether a new task beside an outdated one is held back until handover_to() lets it start.
  */
 bool update_holds_back(const struct pass *p);
@@ -291,6 +304,9 @@ struct watched *orchestrator_watch(struct orchestrator *o, const char *service_i
 /* Tells whether the node exists, is usable and is connected. Reads less memory than the store's
  * node takes, which counts when a pass asks for each of thousands of tasks. */
 bool orchestrator_node_well(const struct orchestrator *o, const char *node_id);
+/* Returns when this leader first noticed that a node is Down, as it is now. Stored times would not
+ * do: they depend on wall clocks, and precede the commit that ends the renewal of leases. */
+uint64_t orchestrator_down_since_ms(struct orchestrator *o, const char *node_id, uint64_t now_ms);
 void orchestrator_know_node(struct orchestrator *o, const Skep__Node *node);
 void orchestrator_touch_node(struct orchestrator *o, const char *node_id);
 

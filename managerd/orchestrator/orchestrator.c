@@ -137,8 +137,11 @@ void orchestrator_know_node(struct orchestrator *o, const Skep__Node *node)
     if (k == NULL) {
         k = xcalloc(1, sizeof(*k));
         copy_id(k->id, node->id);
+        k->down_ms = UINT64_MAX;
         map_add(&o->known, hash, k);
     }
+    if (node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN)
+        k->down_ms = UINT64_MAX;
     k->usable = node_usable(node) && (node->status == NULL ||
                                       node->status->state != SKEP__NODE_STATE__NODE_DISCONNECTED);
 }
@@ -148,6 +151,16 @@ bool orchestrator_node_well(const struct orchestrator *o, const char *node_id)
     const struct known_node *k = map_find(&o->known, hash_str(node_id, 0), known_match, node_id);
 
     return k != NULL && k->usable;
+}
+
+uint64_t orchestrator_down_since_ms(struct orchestrator *o, const char *node_id, uint64_t now_ms)
+{
+    struct known_node *k = map_find(&o->known, hash_str(node_id, 0), known_match, node_id);
+
+    if (k == NULL)
+        return now_ms;
+    k->down_ms = MIN(k->down_ms, now_ms);
+    return k->down_ms;
 }
 
 static void unknow_node(struct orchestrator *o, const char *node_id)
@@ -359,6 +372,7 @@ static bool run_nodes(struct orchestrator *o, const struct core_env *env, struct
 
 static void run_mode(struct pass *p)
 {
+    p->single_writer = writer_is_single(p->env->store, p->service);
     switch (p->service->spec->mode_case) {
     case SKEP__SERVICE_SPEC__MODE_REPLICATED:
         replicated_pass(p);

@@ -74,6 +74,8 @@ void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired)
 
 void pass_remove(struct pass *p, const Skep__Task *t)
 {
+    if (p->single_writer && writer_lease_runs(p, t))
+        return; /* its successor has to see it */
     store_tx_remove(p->tx, SKEP__KIND__KIND_TASK, t->id, 0);
     p->changed = true;
 }

@@ -75,8 +75,7 @@ bool restart_finished(struct pass *p, const struct slot *s, const Skep__Task *t)
 
 /* ---- held-back starts ---- */
 
-/* Tells whether t's host is lost, so that waiting for t to end would mean waiting for the host. */
-static bool host_lost(struct pass *p, const Skep__Task *t)
+bool restart_host_lost(struct pass *p, const Skep__Task *t)
 {
     const Skep__Node *node = store_node(p->env->store, t->node_id);
 
@@ -88,7 +87,8 @@ static bool host_lost(struct pass *p, const Skep__Task *t)
 /* Tells whether an older task was told to stop and may still run; its replacement waits for it. */
 static bool still_stopping(struct pass *p, const Skep__Task *old)
 {
-    return !task_wanted(old) && !task_dead(old) && !task_unassigned(old) && !host_lost(p, old);
+    return !task_wanted(old) && !task_dead(old) && !task_unassigned(old) &&
+           !restart_host_lost(p, old);
 }
 
 bool restart_stopping(struct pass *p, const struct slot *s)
@@ -156,7 +156,7 @@ static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
     bool alone = s->unreachable == NULL && (s->stale_count == 0 || !update_holds_back(p));
 
     if ((!own || policy(p)->delay == 0) && alone && !restart_stopping(p, s) &&
-        (task_dead(failed) || host_lost(p, failed)))
+        (task_dead(failed) || restart_host_lost(p, failed)))
         plan.desired = service_goal(p->service);
     service_add_task(p, s, &plan);
 }
@@ -188,7 +188,7 @@ void restart_slot(struct pass *p, struct slot *s)
      * of the two, of an update that was taken back. */
     bool covered = s->clean != NULL || s->parked != NULL ||
                    (s->stale_count > 0 && failed != NULL &&
-                    ((!update_starts_first(p->service) && !handover_enabled(p)) ||
+                    ((!update_starts_first(p) && !handover_enabled(p)) ||
                      service_task_stale(p, failed) || outlived(p, s, failed)));
     /* A move ends with a start, whatever the restart policy says. */
     bool moves = failed != NULL && !task_dead(failed) && task_follows_volume(p, failed);
@@ -201,7 +201,7 @@ void restart_slot(struct pass *p, struct slot *s)
         if (t->desired_state != SKEP__TASK_STATE__TASK_READY || task_dead(t) || task_lost(p, t) ||
             (s->clean != NULL && t != s->clean))
             continue;
-        if (restart_hold_over(p, s, t) && handover_to(p, s, t)) {
+        if (restart_hold_over(p, s, t) && handover_to(p, s, t) && !writer_must_wait(p, s)) {
             pass_desire(p, t, service_goal(p->service));
             s->touched = true;
         }

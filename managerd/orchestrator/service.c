@@ -117,6 +117,8 @@ void service_add_task(struct pass *p, struct slot *s, const struct task_plan *pl
     if (s->node_id != NULL)
         t.node_id = (char *)s->node_id;
     t.desired_state = plan->desired;
+    if (writer_must_wait(p, s))
+        t.desired_state = SKEP__TASK_STATE__TASK_READY;
     t.status = &status;
     t.job_iteration = p->service->job_iteration;
     t.attempt = (newest != NULL ? newest->attempt : s->attempts_before) + 1;
@@ -125,6 +127,6 @@ void service_add_task(struct pass *p, struct slot *s, const struct task_plan *pl
     store_tx_create(p->tx, &t.base);
     p->changed = true;
     p->started_count += newest == NULL && plan->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
-                        plan->desired == SKEP__TASK_STATE__TASK_RUNNING;
+                        t.desired_state == SKEP__TASK_STATE__TASK_RUNNING;
     s->touched = true;
 }

@@ -61,14 +61,15 @@ static const Skep__UpdateConfig *config_of(const Skep__Service *service)
     return c != NULL ? c : &fallback;
 }
 
-bool update_starts_first(const Skep__Service *service)
+bool update_starts_first(const struct pass *p)
 {
-    return config_of(service)->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST;
+    return !p->single_writer &&
+           config_of(p->service)->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST;
 }
 
 bool update_holds_back(const struct pass *p)
 {
-    return !update_starts_first(p->service) ||
+    return !update_starts_first(p) ||
            (handover_enabled(p) && handover_may_collide(p->service->spec));
 }
 
@@ -219,9 +220,9 @@ static void prepare_successor(struct pass *p, struct slot *s, const Skep__Task *
     service_add_task(p, s, &plan);
 }
 
-static void replace_slot(struct pass *p, const struct update *u, struct slot *s)
+static void replace_slot(struct pass *p, struct slot *s)
 {
-    bool start_first = u->rollout.config->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST;
+    bool start_first = update_starts_first(p);
     struct task_plan plan = {
         .cause = SKEP__TASK_CAUSE__CAUSE_UPDATED,
         .desired = SKEP__TASK_STATE__TASK_RUNNING,
@@ -255,7 +256,7 @@ static void start_some(struct pass *p, const struct update *u, struct slot **slo
                 continue;
             if (!pass_room(p))
                 return;
-            replace_slot(p, u, slots[i]);
+            replace_slot(p, slots[i]);
             used++;
         }
     }

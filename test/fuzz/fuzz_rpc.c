@@ -130,6 +130,8 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__volume_progress_request__descriptor,
     &skep__volume_progress_response__descriptor,
     &skep__volume_step_report__descriptor,
+    &skep__task_leases_request__descriptor,
+    &skep__task_leases_response__descriptor,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -214,6 +214,13 @@ static void skep_event(struct sim *s, struct sim_event *e)
         skep_agent_fault(w);
         fault_later(w);
         break;
+    case SKEP_LEASE_REQUEST:
+        if (here)
+            skep_lease_call(s, e->node, p);
+        break;
+    case SKEP_LEASE_RESPONSE:
+        skep_lease_response(&w->agents[p->who], p);
+        break;
     case SKEP_OPERATOR_WAKE:
         skep_operator_wake(w, p);
         break;
@@ -276,6 +283,7 @@ static void skep_destroy(void *workload)
 
     for (uint32_t i = 0; i < SKEP_AGENTS_MAX; i++) {
         task_table_deinit(&w->agents[i].table);
+        skep_lease_stop(&w->agents[i], true);
         free(w->view.agents[i].containers);
     }
     for (uint32_t i = 0; i < SKEP_OPERATORS; i++)

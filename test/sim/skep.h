@@ -7,6 +7,7 @@
 #ifndef SKEP_TEST_SIM_SKEP_H
 #define SKEP_TEST_SIM_SKEP_H
 
+#include "agentd/worker/lease.h"
 #include "agentd/worker/task_table.h"
 #include "agentd/worker/session.h"
 #include "managerd/replica/internal.h"
@@ -30,6 +31,8 @@ enum skep_what {
     SKEP_ENGINE_DONE,    /* an operation has ended */
     SKEP_ENGINE_EXIT,    /* a process has */
     SKEP_AGENT_FAULT,
+    SKEP_LEASE_REQUEST,  /* at a node */
+    SKEP_LEASE_RESPONSE, /* at an agent */
     SKEP_OPERATOR_WAKE,
     SKEP_OPERATOR_REQUEST, /* at a node */
     SKEP_OPERATOR_RESPONSE,
@@ -58,6 +61,7 @@ struct skep_parcel *skep_parcel_pack(const struct skep_parcel *like, const Proto
 struct skep_container { /* what the engine has; index is its name */
     char task_id[ID_CHARS + 1];
     char image[64];
+    char place[32];             /* service and slot of a task with a lease; else "" */
     enum container_phase phase; /* ABSENT: free */
     int32_t exit_code;
     uint32_t starts;
@@ -73,6 +77,8 @@ struct skep_agent {
     struct prng prng;
     struct session session;
     struct task_table table;
+    struct leases leases;
+    char *saved_leases;                   /* the file in the run directory; NULL: none */
     uint64_t numbers[SESSION_CALL_COUNT]; /* of the calls in flight, 0: none */
     uint64_t number_last;
     int manager; /* slot it is connected to, -1 none */
@@ -126,6 +132,17 @@ void skep_agent_timer(struct skep_agent *a, const struct skep_parcel *p);
 void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p);
 void skep_agent_fault(struct skep *w);
 void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct task_event *ev);
+uint64_t skep_agent_now_ms(const struct skep_agent *a);
+void skep_agent_arm(struct skep_agent *a, uint64_t at_ms);
+/* skep_lease.c */
+void skep_lease_start(struct skep_agent *a);
+void skep_lease_stop(struct skep_agent *a, bool host);
+void skep_lease_track(struct skep_agent *a, struct task_entry *en);
+void skep_lease_timer(struct skep_agent *a);
+void skep_lease_call(struct sim *s, uint32_t node, const struct skep_parcel *p);
+void skep_lease_response(struct skep_agent *a, const struct skep_parcel *p);
+void skep_lease_name_place(struct skep_container *c, const struct task_entry *en);
+void skep_lease_check_start(struct skep_agent *a, const struct skep_container *c);
 /* skep_engine.c */
 /* The agent has decided to start en's container again: checks that it may (G8). */
 void skep_engine_allow_restart(struct skep_agent *a, const struct task_entry *en);

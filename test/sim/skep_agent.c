@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/level.h"
 #include "test/sim/skep.h"
 
 static void step(struct skep_agent *a, struct session_event *ev);
@@ -34,12 +35,23 @@ static void arm(struct skep_agent *a, uint64_t at_ms)
     skep_post(a->s, delay, -1, skep_parcel_new(&like, NULL, 0));
 }
 
+uint64_t skep_agent_now_ms(const struct skep_agent *a)
+{
+    return now_ms(a);
+}
+
+void skep_agent_arm(struct skep_agent *a, uint64_t at_ms)
+{
+    arm(a, at_ms);
+}
+
 void skep_agent_timer(struct skep_agent *a, const struct skep_parcel *p)
 {
     if (!a->up || p->life != a->life || p->number != a->timer_us)
         return;
     a->timer_us = 0;
     step_type(a, SESSION_EV_TIMER);
+    skep_lease_timer(a);
     for (size_t i = a->table.count; i-- > 0;) {
         struct task_event ev = { .type = TASK_EV_TIMER, .now_ms = now_ms(a) };
 
@@ -60,7 +72,9 @@ void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct t
 
     ev.now_ms = now_ms(a);
     task_table_before_step(&a->table, en, a->session.phase != SESSION_LIVE);
+    skep_lease_track(a, en);
     task_step(&en->task, &ev, &fx);
+    skep_lease_track(a, en);
     if (was_leaving && !task_entry_is_leaving(en))
         arm(a, now_ms(a));
     if (fx.report) {
@@ -191,6 +205,7 @@ static void send_open(struct skep_agent *a, size_t try)
     network.data_path_address = address;
     description.network = &network;
     description.hostname = a->node_id;
+    description.feature_level = LEVEL_NEWEST;
     description.resources = &resources;
     m.description = &description;
     m.boot_id = boot;
@@ -404,6 +419,7 @@ void skep_agent_start(struct skep_agent *a)
     }
     SIM_TRACE(a->s, "agent %u starts", a->index);
     step(a, &ev);
+    skep_lease_start(a);
 }
 
 void skep_agent_stop(struct skep_agent *a, bool host)
@@ -413,6 +429,7 @@ void skep_agent_stop(struct skep_agent *a, bool host)
     a->life++;
     task_table_deinit(&a->table);
     memset(&a->table, 0, sizeof(a->table));
+    skep_lease_stop(a, host);
     if (!host)
         return;
     a->host_life++;

@@ -78,6 +78,8 @@ static const char *start(struct skep_agent *a, struct skep_container *c)
         return "starting container failed: as its name says";
     if (++c->starts > 1)
         sim_fail(a->s, "G7: agent %u starts the container of task %s twice", a->index, c->task_id);
+    skep_lease_name_place(c, task_table_find(&a->table, c->task_id));
+    skep_lease_check_start(a, c);
     c->phase = CONTAINER_RUNNING;
     plan_exit(a, c);
     return NULL;

@@ -66,6 +66,10 @@ static const char *random_edit(struct skep *w, bool job)
                             "%s task.placement.constraints[0].key=node.labels.zone "
                             "task.placement.constraints[0].value=%s",
                             edit, PICK(w, "x", "y"));
+    if (roll(w, 2) == 0)
+        edit =
+            arena_printf(a, "%s task.stop_after_disconnect=%s task.container.stop_grace_period=%s",
+                         edit, PICK(w, "5s", "25s", "40s"), PICK(w, "1s", "10s"));
     if (job)
         return edit;
     return arena_printf(a,

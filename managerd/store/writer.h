@@ -1,0 +1,14 @@
+/* Defines which services are single writers. Pure. */
+#ifndef SKEP_MANAGERD_STORE_WRITER_H
+#define SKEP_MANAGERD_STORE_WRITER_H
+
+#include "common/task_lease.h"
+#include "managerd/store/volume_use.h"
+
+/* Tells whether two tasks of one slot of the service must never run at once. */
+static inline bool writer_is_single(const struct store *s, const Skep__Service *service)
+{
+    return task_lease_terms(service->spec).stop_ms != 0 || volume_single_writer(s, service);
+}
+
+#endif
