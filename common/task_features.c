@@ -3,6 +3,7 @@
 #include <stdbool.h>
 
 #include "common/host_access.h"
+#include "common/image_name.h"
 #include "common/level.h"
 
 static void need_agent(struct task_features *f, bool used, uint32_t level, const char *reason)
@@ -52,6 +53,7 @@ static void add_container(struct task_features *f, const Skep__ContainerSpec *c)
         if (host_access_is_cdi(c->devices[i]))
             need_engine(f, 25, 144, "a CDI device");
     }
+    need_agent(f, image_name_is_cluster(c->image), LEVEL_4, "an image of the cluster");
     need_agent(f, c->shm_size != 0, LEVEL_4, "--shm-size");
     for (size_t i = 0; i < c->n_mounts; i++)
         add_mount(f, c->mounts[i]);

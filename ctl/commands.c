@@ -343,6 +343,19 @@ static const struct flag user_create_flags[] = {
     END,
 };
 
+static const struct flag image_ls_flags[] = {
+    FLAG_FORMAT(""),
+    BOOL("no-trunc", 0, "Do not truncate the output"),
+    BOOL("quiet", 'q', "Only display the references that services use"),
+    END,
+};
+
+static const struct flag image_prune_flags[] = {
+    BOOL("all", 'a', "Remove all unused images, not just earlier versions"),
+    BOOL("force", 'f', "Do not prompt for confirmation"),
+    END,
+};
+
 static const struct flag user_ls_flags[] = {
     STR("format", 0, NULL, NULL, "Format output using a custom template: 'table', 'table TEMPLATE', 'json' or a Go template", "json"),
     BOOL("quiet", 'q', "Only display names"),
@@ -451,6 +464,17 @@ static const struct cmd cmds[] = {
       "manager runs the new version (ctl info shows the feature level); until then every host can go one version back.",
       NULL, false },
 
+    { "image ls", "image list", 0, 0, CMD_MIXED, image_ls, image_ls_flags, "",
+      "List the cluster's images and the nodes that hold them",
+      "Images of registries are not listed.", NULL, false },
+    { "image push", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, image_push_run, no_flags, "IMAGE [IMAGE...]",
+      "Bring images of the local engine into the cluster",
+      "Returns when two nodes hold the image, and prints its reference. From then on service create, service update "
+      "--image and stack deploy take this image for its name, and not a registry's. Services that name it without a "
+      "digest are updated to it at once.", NULL, false },
+    { "image prune", NULL, 0, 0, CMD_MIXED, image_prune, image_prune_flags, "",
+      "Remove unused images of the cluster from all nodes",
+      "An image stays while a service, its rollback or a task in its history names it.", NULL, false },
     { "network create", NULL, 1, 1, CMD_MIXED, network_create, network_create_flags,
       "NETWORK", "Create a network",
       "Overlay networks connect the tasks of services on all hosts. Without --subnet one is taken from "
@@ -659,6 +683,7 @@ static const struct cmd_group groups[] = {
     { "cluster", "Manage the cluster's state" },
     { "compose", "Run Compose projects on the cluster" },
     { "config", "Manage Swarm configs" },
+    { "image", "Manage the images that were built in the cluster or pushed into it" },
     { "network", "Manage networks" },
     { "node", "Manage Swarm nodes" },
     { "secret", "Manage Swarm secrets" },

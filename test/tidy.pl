@@ -22,13 +22,13 @@ my %only = (
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
 my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|volumes|roles|membership)|agentd/worker|agentd/netplan|ctl/model)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
-my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert buf crc32c err flags hash host_access host_name id ip level map mem message prng ps_args ports record_digest task_features task_lease task_name
+my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert buf crc32c err flags hash host_access host_name id image_name ip level map mem message prng ps_args ports record_digest task_features task_lease task_name
     template/task_template text timer tls/x509 token tree recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdbool.h
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);
 
 # Folders of one program use those below them.
-my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
+my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/image' => 2, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
     'ctl/parse' => 1, 'ctl/model' => 2, 'ctl/json' => 3, 'ctl/client' => 3, 'ctl/ops' => 4, 'ctl/cli' => 5, 'ctl/spec' => 6, 'ctl/show' => 6,
     'ctl/stack' => 7, 'ctl/cmd' => 8, 'ctl' => 9,
     'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/api' => 8);

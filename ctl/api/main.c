@@ -26,6 +26,7 @@ static const struct flag options[] = {
     { .name = "listen", .kind = FLAG_LIST, .help = "" },
     { .name = "listen-read-only", .kind = FLAG_LIST, .help = "" },
     { .name = "log-level", .kind = FLAG_STRING, .help = "" },
+    { .name = "node", .kind = FLAG_STRING, .help = "" }, /* ctl/ops/image_docker.c */
     { .name = "timeout", .kind = FLAG_DURATION, .help = "" },
     { .name = "tls-name", .kind = FLAG_LIST, .help = "" },
     { 0 },
@@ -111,6 +112,7 @@ static void serve(const struct flags *f)
     };
     struct server s = { .managers = &o,
                         .agent_socket = flags_string(f, "agent"),
+                        .node = flags_given(f, "node") ? flags_string(f, "node") : NULL,
                         .json_cache = json_cache_new(),
                         .responses = response_cache_new() };
     struct err e = { 0 };
@@ -120,6 +122,8 @@ static void serve(const struct flags *f)
     share_heap();
     block_signals();
     s.clients = clients_new(&o);
+    if (s.node != NULL) /* it serves one command of ctl, and must not outlive it */
+        (void)prctl(PR_SET_PDEATHSIG, SIGTERM, 0, 0, 0);
     for (size_t i = 0; i < count && rc == 0; i++) {
         endpoints[i] =
             (struct endpoint){ .server = &s, .listener = &listeners[i], .tls_names = &tls_names };

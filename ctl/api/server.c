@@ -328,6 +328,7 @@ static void begin_request(struct http_call *w, const char *method)
     int rc;
 
     init_request(w, method);
+    w->request.node = w->listener->server->node;
     rc = api_request_parse(&w->request, w->uri, &e);
     if (rc == 0 && api_asks_first(&w->request))
         rc = take_client(w, &e);

@@ -22,6 +22,7 @@ enum {
 struct server {
     const struct client_options *managers;
     const char *agent_socket;
+    const char *node; /* requests go to this node's engine, as with /node/NAME; or NULL */
     struct json_cache *json_cache;
     struct response_cache *responses;
     struct clients *clients;

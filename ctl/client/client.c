@@ -51,6 +51,13 @@ uint64_t client_now_ms(const struct client *c)
     return c->t.now_ms(c->t.ctx);
 }
 
+struct client_options client_options_of(const struct client *c)
+{
+    return (struct client_options){ .host = c->t.name,
+                                    .identity_dir = c->t.identity_dir,
+                                    .timeout_ns = (int64_t)c->timeout_ms * 1000000 };
+}
+
 const char *client_name(const struct client *c)
 {
     return c->t.name;

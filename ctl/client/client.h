@@ -63,6 +63,7 @@ struct client_transport {
     uint64_t (*now_ms)(void *ctx);
     void *ctx;
     const char *name; /* "unix:///run/skep/control.sock", for messages; lives as long as ctx */
+    const char *identity_dir; /* as in client_options, or NULL; lives as long as ctx */
 };
 
 struct client_options {
@@ -98,6 +99,8 @@ const char *client_advice(const struct client *c);
 void client_catch_interrupt(struct client *c, bool all);
 /* Returns the manager's address as --host gave it; the string lives as long as c. */
 const char *client_name(const struct client *c);
+/* Returns the options with which another process reaches the same manager. */
+struct client_options client_options_of(const struct client *c);
 /* Opens another connection to c's manager, for another thread's loop. Returns NULL with e set on
  * failure. */
 struct rpc_client *client_connect(const struct client *c, struct rpc *rpc, struct err *e);

@@ -355,5 +355,6 @@ struct client *client_open(const struct client_options *o, struct err *e)
         return NULL;
     }
     ops.name = arena_strdup(&t->arena, o->host);
+    ops.identity_dir = o->identity_dir != NULL ? arena_strdup(&t->arena, o->identity_dir) : NULL;
     return client_new(&ops, (uint32_t)MIN(MAX(o->timeout_ns / 1000000, 1), RPC_DEADLINE_MS_MAX));
 }

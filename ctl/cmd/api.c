@@ -4,29 +4,10 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
-/* Looks beside ctl, as in the build tree, and then where `make install` puts the server. */
-static int find_server(struct arena *a, const char **ret, struct err *e)
-{
-    static const char *const places[] = { "skep-api", "../libexec/skep/skep-api" };
-    char self[PATH_MAX] = "";
-
-    if (readlink("/proc/self/exe", self, sizeof(self) - 1) < 0)
-        return err_errno(e, errno, "read /proc/self/exe");
-    *strrchr(self, '/') = '\0';
-    for (size_t i = 0; i < ARRAY_LEN(places); i++) {
-        *ret = arena_printf(a, "%s/%s", self, places[i]);
-        if (access(*ret, X_OK) == 0)
-            return 0;
-    }
-    return err_set(e, ERR_NOT_FOUND,
-                   "the API server skep-api is neither in %.80s nor in %.80s/../libexec/skep; "
-                   "install it with ctl",
-                   self, self);
-}
+#include "ctl/ops/api_program.h"
 
 static void add_option(struct ctl *c, struct strings *args, const char *name, const char *value)
 {
@@ -41,7 +22,7 @@ int api_serve(struct ctl *c)
     struct strings args = { 0 };
     const char *server = "";
     struct err e = { 0 };
-    int rc = find_server(&c->arena, &server, &e);
+    int rc = api_program_find(&c->arena, &server, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);

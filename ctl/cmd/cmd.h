@@ -90,4 +90,9 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
 const char *ports_text(struct arena *a, size_t count, Skep__PortConfig *const *ports,
                        Skep__PublishMode mode);
 
+/* image.c */
+int image_ls(struct ctl *c);
+int image_push_run(struct ctl *c);
+int image_prune(struct ctl *c);
+
 #endif

@@ -115,6 +115,7 @@ const struct kind_row kind_rows[] = {
     ROW(CONFIG,   "config",   "configs",  config_spec_fields,  &config_listing,  USER_NAMED | ROW_PLAIN),
     ROW(VOLUME,   "volume",   NULL,       volume_spec_fields,  .flags = 0),
     ROW(CLUSTER,  "cluster",  "swarm",    cluster_spec_fields, .flags = 0),
+    ROW(IMAGE,    "image",    .flags = 0),
     ROW(REVISION, "revision", .flags = 0),
     { 0 },
 };

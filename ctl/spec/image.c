@@ -9,6 +9,7 @@
 #include <curl/curl.h>
 
 #include "common/buf.h"
+#include "ctl/ops/image.h"
 #include "ctl/parse/parse.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cli/cli.h"
@@ -145,6 +146,19 @@ static void say_unresolved(const struct ctl *c, const char *image, const char *r
         (void)fprintf(c->err, "The lookup used no credentials: %s\n", credentials_error->message);
 }
 
+/* Fills in name and platforms if the image was built in the cluster or pushed into it. */
+static bool ask_cluster(struct ctl *c, struct image *to)
+{
+    struct cluster_image found;
+
+    if (c->client == NULL || image_find(ctl_context(c), to->asked, &found, NULL) < 0)
+        return false;
+    to->name = found.reference;
+    to->platforms = arena_dup(&c->arena, &found.platform, sizeof(Skep__Platform *));
+    to->platform_count = 1;
+    return true;
+}
+
 const struct image *image_resolve(struct images *known, struct ctl *c, const Skep__ContainerSpec *k)
 {
     struct image *image = known->first;
@@ -157,6 +171,8 @@ const struct image *image_resolve(struct images *known, struct ctl *c, const Ske
         image = ARENA_NEW(&c->arena, struct image);
         *image = (struct image){ .next = known->first, .asked = k->image, .name = "" };
         known->first = image;
+        if (ask_cluster(c, image))
+            return image;
         if (strchr(k->image, '@') != NULL)
             image->name = k->image;
         else if (!ask_engine(&c->arena, credentials(c, k, &e), image, &reason))

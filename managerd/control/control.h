@@ -97,6 +97,8 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(UNLOCK_KEY,     unlock_key,     NULL,                   control_unlock_key) \
     X(NETWORK_CREATE, network_create, control_network_create, control_network_created) \
     X(NETWORK_REMOVE, network_remove, control_network_remove, NULL) \
+    X(IMAGE_PUT,      image_put,      control_image_put,      NULL) \
+    X(IMAGE_PRUNE,    image_prune,    control_image_prune,    control_image_pruned) \
     X(SECRET_CREATE,  secret_create,  control_secret_create,  control_secret_created) \
     X(SECRET_UPDATE,  secret_update,  control_secret_update,  NULL) \
     X(SECRET_REMOVE,  secret_remove,  control_secret_remove,  NULL) \
@@ -128,6 +130,9 @@ int control_user_certified(const struct control_env *env, const Skep__User *new,
 /* network.c */
 control_change_fn control_network_create, control_network_remove;
 control_answer_fn control_network_created;
+/* image.c */
+control_change_fn control_image_put, control_image_prune;
+control_answer_fn control_image_pruned;
 /* secret.c */
 control_change_fn control_secret_create, control_secret_update, control_secret_remove;
 control_change_fn control_config_create, control_config_update, control_config_remove;

@@ -175,6 +175,18 @@ static const struct level_rule rules[] = {
     { FIELD(volume, "last_move"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(volume, "standby_error"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(volume, "drain_error"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(object, "image"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "building or pushing an image" },
+    { VALUE(kind, "KIND_IMAGE"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "building or pushing an image" },
+    /* The rules above refuse the object that has these fields. */
+    { FIELD(image, "id"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(image, "meta"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(image, "name"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(image, "reference"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(image, "platform"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(image, "size_bytes"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(image, "keepers"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(image, "tagged_at"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(image, "pushed"), .level = LEVEL_4, .below = LEVEL_KEEP },
     /* Managers only show these fields. */
     { FIELD(node_network, "closed_ports"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(closed_ports, "service_id"), .level = LEVEL_4, .below = LEVEL_KEEP },

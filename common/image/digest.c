@@ -1,0 +1,56 @@
+#include "common/image/digest.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/assert.h"
+#include "common/tls/crypto.h"
+
+static json_t *either(const json_t *o, const char *inspected, const char *in_file)
+{
+    json_t *value = json_object_get(o, inspected);
+
+    return value != NULL ? value : json_object_get(o, in_file);
+}
+
+const json_t *image_layers(const json_t *image)
+{
+    return either(either(image, "RootFS", "rootfs"), "Layers", "diff_ids");
+}
+
+/* Leaves out empty values, which engines write in different ways or not at all. */
+static void put(json_t *to, const char *key, const json_t *value)
+{
+    if (json_string_length(value) > 0 || json_array_size(value) > 0 ||
+        json_object_size(value) > 0 || json_integer_value(value) != 0)
+        (void)json_object_set_new(to, key, json_deep_copy(value));
+}
+
+void image_digest(const json_t *image, char ret_hex[IMAGE_HEX_CHARS + 1])
+{
+    static const char *const settings[] = { "Cmd",    "Entrypoint", "Env",       "ExposedPorts",
+                                            "Labels", "OnBuild",    "Shell",     "StopSignal",
+                                            "User",   "Volumes",    "WorkingDir" };
+    /* StartInterval is missing, because engines before 25 do not show it. */
+    static const char *const health[] = { "Test", "Interval", "Timeout", "StartPeriod", "Retries" };
+    const json_t *config = either(image, "Config", "config");
+    json_t *content = json_object();
+    uint8_t digest[SHA256_BYTES];
+
+    put(content, "Architecture", either(image, "Architecture", "architecture"));
+    put(content, "Os", either(image, "Os", "os"));
+    put(content, "Layers", image_layers(image));
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++)
+        put(content, settings[i], json_object_get(config, settings[i]));
+    for (size_t i = 0; i < ARRAY_LEN(health); i++)
+        put(content, health[i], json_object_get(json_object_get(config, "Healthcheck"), health[i]));
+    char *text = json_dumps(content, JSON_COMPACT | JSON_SORT_KEYS);
+
+    ASSERT(text != NULL);
+    sha256_of(text, strlen(text), digest);
+    for (size_t i = 0; i < SHA256_BYTES; i++)
+        (void)snprintf(ret_hex + 2 * i, 3, "%02x", digest[i]);
+    free(text);
+    json_decref(content);
+}

@@ -1,0 +1,19 @@
+/* Computes the digest that identifies an image of the cluster on every engine.
+ *
+ * An engine's own image id is of no use for that: the classic image store hashes the configuration,
+ * and containerd's store hashes the manifest. This digest covers what decides how a container runs:
+ * the platform, the digests of the uncompressed layers and the settings. It leaves out times and
+ * history. Services store it, so the computation must never change. */
+#ifndef SKEP_COMMON_IMAGE_DIGEST_H
+#define SKEP_COMMON_IMAGE_DIGEST_H
+
+#include <jansson.h>
+
+#include "common/image_name.h"
+
+/* Takes an engine's answer to an inspection, or an image's configuration file. */
+void image_digest(const json_t *image, char ret_hex[IMAGE_HEX_CHARS + 1]);
+/* Returns the array of the layers' digests in either form, lowest first, or NULL. */
+const json_t *image_layers(const json_t *image);
+
+#endif

@@ -1,0 +1,168 @@
+/* Implements `image ls`, `push` and `prune`. */
+#include <string.h>
+
+#include "common/image_name.h"
+#include "common/text.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/image.h"
+#include "ctl/ops/service.h"
+#include "ctl/show/output.h"
+
+enum { SHORT_DIGITS = 12 };
+
+/* ---- ls ---- */
+
+static const struct column columns[] = {
+    { "Name", "NAME" },         { "Digest", "DIGEST" },
+    { "Current", "CURRENT" },   { "Platform", "PLATFORM" },
+    { "Size", "SIZE" },         { "Source", "SOURCE" },
+    { "CreatedAt", "CREATED" }, { "Reference", "REFERENCE" },
+    { "Nodes", "NODES" },       { 0 },
+};
+static const struct listing listing = {
+    .columns = columns,
+    .table = "{{.Name}}\t{{.Digest}}\t{{.Current}}\t{{.Platform}}\t{{.Size}}\t{{.Source}}\t"
+             "{{.CreatedAt}}\t{{.Nodes}}",
+    .raw = "name: {{.Name}}\nreference: {{.Reference}}\nnodes: {{.Nodes}}\n",
+};
+
+/* Formats a size as `docker images` does. */
+static json_t *size_text(uint64_t bytes)
+{
+    static const char *const units[] = { "B", "kB", "MB", "GB", "TB" };
+    double value = (double)bytes;
+    size_t unit = 0;
+
+    for (; value >= 999.5 && unit + 1 < ARRAY_LEN(units); unit++)
+        value /= 1000;
+    return json_sprintf("%.3g%s", value, units[unit]);
+}
+
+static json_t *row(struct ctl *c, const struct image_inventory *all, size_t index)
+{
+    const Skep__Image *m = all->images[index];
+    bool current = index == 0 || strcmp(all->images[index - 1]->name, m->name) != 0;
+    char age[TEXT_SHORT_MAX], tag[IMAGE_LOCAL_BYTES_MAX];
+    const char *hex = image_name_hex(m->reference);
+    struct strings nodes = { 0 };
+
+    image_name_local(m->reference, tag);
+    for (size_t i = 0; i < all->copy_count; i++) {
+        if (strcmp(all->copies[i]->tag, tag) == 0)
+            strings_add(&c->arena, &nodes, all->copies[i]->node);
+    }
+    return json_pack("{sssssssosssososssoss}", "ID", m->reference, "Reference", m->reference,
+                     "Name", m->name, "Digest",
+                     flags_bool(c->flags, "no-trunc") ? json_sprintf("sha256:%s", hex)
+                                                      : json_stringn(hex, SHORT_DIGITS),
+                     "Current", current ? "yes" : "no", "Platform",
+                     json_sprintf("%s/%s", m->platform->os, m->platform->architecture), "Size",
+                     size_text(m->size_bytes), "Source", m->pushed ? "push" : "build", "CreatedAt",
+                     json_sprintf("%s ago", text_format_age(age, c->now_ns - m->tagged_at)),
+                     "Nodes", strings_join(&c->arena, &nodes, ","));
+}
+
+int image_ls(struct ctl *c)
+{
+    struct image_inventory all;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = images_list(ctl_context(c), &all, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    json_t *rows = json_array();
+
+    for (size_t i = 0; i < all.image_count; i++)
+        (void)json_array_append_new(rows, row(c, &all, i));
+    return output_rows(c, &listing, rows);
+}
+
+/* ---- push ---- */
+
+/* Updates a service that names the image by its tag alone. One that is pinned to other content
+ * keeps it, as it does after a push to a registry. */
+static int offer(struct ctl *c, const struct cluster_image *image, Skep__Service *s, struct err *e)
+{
+    Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+    const char *name = image->record->name, *used = s->spec->task->container->image;
+    const char *shown = image_familiar(&c->arena, used);
+
+    if (parse_image(&c->arena, used, &used, NULL) < 0 || strcmp(used, image->reference) == 0)
+        return 0;
+    if (strcmp(used, name) != 0) {
+        if (strcmp(shown, name) == 0 ||
+            strcmp(shown, image_familiar(&c->arena, image->reference)) == 0)
+            (void)fprintf(c->err,
+                          "Service %s keeps its version until 'ctl service update --image %s %s' "
+                          "or the next deploy.\n",
+                          service_name(s), name, service_name(s));
+        return 0;
+    }
+    (void)fprintf(c->err, "Updating service %s\n", service_name(s));
+    image_pin(ctl_context(c), image, s->spec->task);
+    body.id = s->id;
+    body.spec = s->spec;
+    body.keep_registry_auth = true;
+    body.spec_version = s->meta->spec_version;
+    return service_send_update(ctl_context(c), &body, NULL, e);
+}
+
+static int push_one(struct ctl *c, const char *name, void *ctx, struct err *e)
+{
+    struct cluster_image image;
+    struct objects services = { 0 };
+    int rc = image_push(ctl_context(c), name, &image, e);
+
+    (void)ctx;
+    if (rc == 0)
+        rc = image_replicate(ctl_context(c), &image, e);
+    if (rc < 0)
+        return rc;
+    (void)fprintf(c->out, "%s\n", image.reference);
+    rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+    for (size_t i = 0; rc == 0 && i < services.count; i++)
+        rc = offer(c, &image, services.items[i]->service, e);
+    return rc;
+}
+
+int image_push_run(struct ctl *c)
+{
+    return ctl_each(c, push_one, NULL);
+}
+
+/* ---- prune ---- */
+
+static bool confirmed(struct ctl *c, bool all)
+{
+    char answer[16];
+
+    (void)fprintf(c->out,
+                  "WARNING! This will remove %s that no service needs, from all nodes.\n"
+                  "Are you sure you want to continue? [y/N] ",
+                  all ? "all images of the cluster" : "earlier versions of the cluster's images");
+    (void)fflush(c->out);
+    return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
+}
+
+int image_prune(struct ctl *c)
+{
+    bool all = flags_bool(c->flags, "all");
+    struct image_inventory gone;
+    struct err e = { 0 };
+
+    if (!flags_bool(c->flags, "force") && !confirmed(c, all))
+        return 0;
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = images_prune(ctl_context(c), all, &gone, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    for (size_t i = 0; i < gone.image_count; i++)
+        (void)fprintf(c->out, "Deleted %s\n", gone.images[i]->reference);
+    (void)fprintf(c->out, "Copies removed from nodes: %zu\n", gone.copy_count);
+    return 0;
+}

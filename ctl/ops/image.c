@@ -1,0 +1,220 @@
+#include "ctl/ops/image_internal.h"
+
+#include <string.h>
+
+#include "common/buf.h"
+#include "common/image/digest.h"
+#include "common/image/loaded.h"
+
+enum { LOAD_ANSWER_BYTES_MAX = 1 << 20 };
+
+static char *member(struct arena *a, const json_t *o, const char *key)
+{
+    const char *text = json_string_value(json_object_get(o, key));
+
+    return arena_strdup(a, text != NULL ? text : "");
+}
+
+static struct cluster_image describe(struct context *c, const Skep__Image *record, const char *node)
+{
+    Skep__Platform *platform = arena_dup(c->arena, record->platform, sizeof(*platform));
+
+    /* An image for "arm" runs on several architectures, whose names differ. */
+    if (strcmp(platform->architecture, "arm") == 0)
+        platform->architecture = arena_strdup(c->arena, "");
+    return (struct cluster_image){ record->reference, platform, node, record };
+}
+
+int image_find(struct context *c, const char *name, struct cluster_image *ret, struct err *e)
+{
+    const Skep__Image *record = NULL;
+    Skep__Node *node = NULL;
+    int rc = image_records_find(c, name, &record, e);
+
+    if (rc == 0)
+        *ret = describe(c, record,
+                        node_get(c, record->keepers[0], &node, NULL) == 0 ? node_name(node)
+                                                                          : record->keepers[0]);
+    return rc;
+}
+
+void image_pin(struct context *c, const struct cluster_image *image, Skep__TaskSpec *task)
+{
+    if (task->placement == NULL) {
+        task->placement = ARENA_NEW(c->arena, Skep__Placement);
+        skep__placement__init(task->placement);
+    }
+    task->container->image = arena_strdup(c->arena, image->reference);
+    task->placement->platforms = arena_dup(c->arena, &image->platform, sizeof(Skep__Platform *));
+    task->placement->n_platforms = 1;
+}
+
+/* ---- recording ---- */
+
+/* An image that has arrived on a node's engine. */
+struct arrival {
+    const char *name;
+    const Skep__Node *node;
+    const char *id; /* the engine's */
+    bool pushed;
+};
+
+static Skep__Image *make_record(struct context *c, const struct arrival *in, const json_t *image)
+{
+    Skep__Image *m = ARENA_NEW(c->arena, Skep__Image);
+    const Skep__Image *known = NULL;
+    struct strings keepers = { 0 };
+    char hex[IMAGE_HEX_CHARS + 1];
+
+    skep__image__init(m);
+    image_digest(image, hex);
+    m->name = arena_strdup(c->arena, in->name);
+    m->reference = image_name_reference(c->arena, in->name, hex);
+    m->platform = ARENA_NEW(c->arena, Skep__Platform);
+    skep__platform__init(m->platform);
+    m->platform->os = member(c->arena, image, "Os");
+    m->platform->architecture = member(c->arena, image, "Architecture");
+    m->size_bytes = (uint64_t)MAX(json_integer_value(json_object_get(image, "Size")), 0);
+    m->pushed = in->pushed;
+    strings_add(c->arena, &keepers, in->node->id);
+    if (image_records_find(c, m->reference, &known, NULL) == 0) {
+        for (size_t i = 0; i < known->n_keepers && keepers.count < 2; i++) {
+            if (!strings_has(&keepers, known->keepers[i]))
+                strings_add(c->arena, &keepers, known->keepers[i]);
+        }
+    }
+    m->keepers = keepers.items;
+    m->n_keepers = keepers.count;
+    return m;
+}
+
+static int record(struct context *c, const struct arrival *in, struct cluster_image *ret,
+                  struct err *e)
+{
+    char tag[IMAGE_LOCAL_BYTES_MAX];
+    json_t *image = NULL;
+    int rc = image_inspect_on(c, in->node, in->id, &image, e);
+
+    if (rc < 0)
+        return err_wrap(e, rc, "node %s", node_name(in->node));
+    Skep__Image *m = make_record(c, in, image);
+
+    json_decref(image);
+    image_name_local(m->reference, tag);
+    const struct engine_request q = {
+        .node = in->node->id,
+        .method = "POST",
+        .path = arena_printf(c->arena, "/images/%s/tag?repo=%.*s&tag=%s",
+                             engine_quote(c->arena, in->id), (int)strcspn(tag, ":"), tag,
+                             image_name_hex(m->reference)),
+        .limit_ms = IMAGE_CALL_MS,
+    };
+
+    rc = image_records_put(c, m, false, e); /* first, or a prune could remove the tag */
+    if (rc == 0)
+        rc = engine_json(c->client, &q, NULL, e);
+    if (rc == 0)
+        *ret = describe(c, m, node_name(in->node));
+    return rc;
+}
+
+static int parse_name(struct context *c, const char *text, const char **ret, struct err *e)
+{
+    int rc = parse_image(c->arena, text, ret, e);
+
+    if (rc == 0 && (strchr(*ret, '@') != NULL ||
+                    strncmp(*ret, IMAGE_NAME_PREFIX, strlen(IMAGE_NAME_PREFIX)) == 0))
+        return err_set(e, ERR_INVALID,
+                       "%.100s cannot be an image's name; use a name without a digest and without "
+                       "\"" IMAGE_NAME_PREFIX "\"",
+                       text);
+    return rc;
+}
+
+int image_build(struct context *c, const struct image_build *b, struct cluster_image *ret,
+                struct err *e)
+{
+    struct arrival in = { 0 };
+    int rc = parse_name(c, b->name, &in.name, e);
+
+    if (rc == 0)
+        rc = image_nodes_choose(c, &(struct image_choice){ in.name, b->node, b->platform },
+                                &in.node, e);
+    if (rc == 0)
+        rc = image_docker_build(c, b, in.node, &in.id, e);
+    return rc < 0 ? rc : record(c, &in, ret, e);
+}
+
+/* ---- push ---- */
+
+static int read_loaded(struct context *c, struct exchange *x, const char **ret_id, struct err *e)
+{
+    CLEANUP_BUF struct buf answer = BUF_INIT(LOAD_ANSWER_BYTES_MAX);
+    char data[4096], id[IMAGE_LOADED_BYTES_MAX];
+    ssize_t n;
+
+    while ((n = exchange_read(x, data, sizeof(data), e)) > 0) {
+        if (buf_append(&answer, data, (size_t)n) < 0)
+            return err_set(e, ERR_TOO_BIG, "the engine's answer is too long");
+    }
+    int rc = n < 0 ? (int)n : image_loaded(buf_str(&answer), id, e);
+
+    if (rc == 0)
+        *ret_id = arena_strdup(c->arena, id);
+    return rc;
+}
+
+static int upload(struct context *c, struct arrival *in, struct err *e)
+{
+    const struct exchange_header type = { "Content-Type", "application/x-tar" };
+    const struct exchange_request q = { .node = in->node->id,
+                                        .method = "POST",
+                                        .path = "/images/load?quiet=1",
+                                        .headers = &type,
+                                        .header_count = 1,
+                                        .has_body = true };
+    struct exchange *x = NULL;
+    int rc = exchange_open(c->client, &q, &x, e);
+
+    if (rc == 0)
+        rc = image_docker_save(c, in->id, x, e);
+    if (rc == 0)
+        rc = exchange_end(x, e);
+    if (rc == 0)
+        rc = engine_check(x, e);
+    if (rc == 0)
+        rc = read_loaded(c, x, &in->id, e);
+    exchange_free(x);
+    return rc < 0 ? err_wrap(e, rc, "load on node %s", node_name(in->node)) : 0;
+}
+
+/* Returns whether the engine of the manager's own node has the image, which saves the upload. */
+static bool is_on_own_node(struct context *c, struct arrival *in)
+{
+    const struct image_choice self = { in->name, "self", NULL };
+
+    return image_nodes_choose(c, &self, &in->node, NULL) == 0 &&
+           image_inspect_on(c, in->node, in->id, NULL, NULL) == 0;
+}
+
+int image_push(struct context *c, const char *name, struct cluster_image *ret, struct err *e)
+{
+    struct arrival in = { .pushed = true };
+    json_t *local = NULL;
+    int rc = parse_name(c, name, &in.name, e);
+
+    if (rc == 0)
+        rc = image_docker_inspect(c, in.name, &local, e);
+    if (rc < 0)
+        return rc;
+    const struct image_choice any = { in.name, NULL, member(c->arena, local, "Architecture") };
+
+    in.id = member(c->arena, local, "Id");
+    json_decref(local);
+    if (!is_on_own_node(c, &in)) {
+        rc = image_nodes_choose(c, &any, &in.node, e);
+        if (rc == 0 && image_inspect_on(c, in.node, in.id, NULL, NULL) < 0)
+            rc = upload(c, &in, e);
+    }
+    return rc < 0 ? rc : record(c, &in, ret, e);
+}

@@ -1,0 +1,362 @@
+/* Runs this host's docker client, to read images of the local engine and to build on a node.
+ *
+ * BuildKit needs a client that serves the context, secrets and registry logins while it builds. For
+ * the time of a build, a private skep-api connects the client to the node's engine. */
+#include "ctl/ops/image_internal.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "ctl/ops/api_program.h"
+#include "ctl/ops/program.h"
+
+enum {
+    TAIL_BYTES = 16 << 10,
+    SERVER_WAIT_MS = 30 * 1000,
+    SERVER_POLL_MS = 4,
+    FIRST_WITHOUT_BUILDKIT = 23, /* from this version on, the client needs the buildx plugin */
+};
+
+/* Where a client's output goes. */
+struct sink {
+    struct buf output, tail; /* tail: the end of its messages */
+    FILE *show;
+    struct exchange *exchange;
+};
+#define SINK(...)                                                                                  \
+    {                                                                                              \
+        BUF_INIT(ENGINE_JSON_BYTES_MAX), BUF_INIT(2 * TAIL_BYTES), __VA_ARGS__                     \
+    }
+
+static void sink_deinit(struct sink *s)
+{
+    buf_deinit(&s->output);
+    buf_deinit(&s->tail);
+}
+
+static int take_output(void *ctx, const char *data, size_t size, struct err *e)
+{
+    struct sink *s = ctx;
+
+    if (s->exchange != NULL)
+        return exchange_write(s->exchange, data, size, e);
+    return buf_append(&s->output, data, size) < 0
+               ? err_set(e, ERR_TOO_BIG, "docker has printed too much")
+               : 0;
+}
+
+static int take_messages(void *ctx, const char *data, size_t size, struct err *e)
+{
+    struct sink *s = ctx;
+    size_t kept = MIN(size, (size_t)TAIL_BYTES);
+
+    (void)e;
+    if (s->show != NULL) {
+        (void)fwrite(data, 1, size, s->show);
+        (void)fflush(s->show);
+    }
+    if (s->tail.size > TAIL_BYTES)
+        buf_consume(&s->tail, s->tail.size - TAIL_BYTES);
+    return buf_append(&s->tail, data + size - kept, kept);
+}
+
+static const char *last_line(struct arena *a, const struct sink *s)
+{
+    char *text = parse_trimmed(a, buf_str(&s->tail), s->tail.size), *line = strrchr(text, '\n');
+
+    return line != NULL ? line + 1 : text[0] != '\0' ? text : "docker gave no reason";
+}
+
+static char **terminated(struct arena *a, const struct strings *s)
+{
+    char **list = arena_array(a, s->count + 1, sizeof(*list));
+
+    memcpy(list, s->items, s->count * sizeof(*list));
+    return list;
+}
+
+static void add_all(struct arena *a, struct strings *to, const char *prefix,
+                    const char *const *values)
+{
+    for (; values != NULL && *values != NULL; values++)
+        strings_add(a, to, arena_printf(a, "%s%s", prefix, *values));
+}
+
+static int no_client(struct err *e)
+{
+    return err_set(e, ERR_NOT_FOUND,
+                   "the docker client is not installed on this host; building and pushing images "
+                   "need it, with its buildx plugin");
+}
+
+static int run(struct arena *a, const char *const *args, struct sink *s, struct err *e)
+{
+    struct strings argv = { 0 };
+
+    add_all(a, &argv, "", args);
+    const struct program p = { terminated(a, &argv), NULL, take_output, take_messages, s };
+    int rc = program_run(&p, e);
+
+    if (rc == -ERR_NOT_FOUND && s->exchange == NULL)
+        return no_client(e);
+    return rc > 0 ? err_set(e, ERR_IO, "%s", last_line(a, s)) : rc;
+}
+
+int image_docker_inspect(struct context *c, const char *name, json_t **ret, struct err *e)
+{
+    const char *const args[] = { "docker", "image", "inspect", "--", name, NULL };
+    struct sink s = SINK(NULL, NULL);
+    int rc = run(c->arena, args, &s, e);
+    json_t *list = rc == 0 ? json_loads(buf_str(&s.output), JSON_ALLOW_NUL, NULL) : NULL;
+
+    if (rc == 0 && !json_is_object(json_array_get(list, 0)))
+        rc = err_set(e, ERR_PROTO, "docker did not describe the image %.100s", name);
+    if (rc == 0)
+        *ret = json_incref(json_array_get(list, 0));
+    json_decref(list);
+    sink_deinit(&s);
+    return rc;
+}
+
+int image_docker_save(struct context *c, const char *id, struct exchange *to, struct err *e)
+{
+    const char *const args[] = { "docker", "image", "save", "--", id, NULL };
+    struct sink s = SINK(NULL, to);
+    int rc = run(c->arena, args, &s, e);
+
+    sink_deinit(&s);
+    return rc;
+}
+
+/* ---- choosing the client ---- */
+
+static bool has_buildkit(struct arena *a, const char *docker)
+{
+    const char *const version[] = { docker, "--version", NULL };
+    const char *const buildx[] = { docker, "buildx", "version", NULL };
+    struct sink s = SINK(NULL, NULL);
+    const char *number =
+        run(a, version, &s, NULL) == 0 ? strpbrk(buf_str(&s.output), "0123456789") : NULL;
+    bool has = number != NULL &&
+               (strtol(number, NULL, 10) < FIRST_WITHOUT_BUILDKIT || run(a, buildx, &s, NULL) == 0);
+
+    sink_deinit(&s);
+    return has;
+}
+
+/* Returns the first client in PATH that can use BuildKit, else the first at all, else NULL. */
+static const char *find_client(struct context *c, bool *ret_buildkit)
+{
+    const char *path = getenv("PATH"), *wish = getenv("DOCKER_BUILDKIT"), *first = NULL;
+    char *folders = arena_strdup(c->arena, path != NULL ? path : "/usr/local/bin:/usr/bin");
+    char *rest = NULL;
+
+    *ret_buildkit = false;
+    for (const char *folder = strtok_r(folders, ":", &rest); folder != NULL;
+         folder = strtok_r(NULL, ":", &rest)) {
+        const char *docker = arena_printf(c->arena, "%s/docker", folder);
+
+        if (access(docker, X_OK) < 0)
+            continue;
+        if (wish != NULL && strcmp(wish, "0") == 0)
+            return docker;
+        *ret_buildkit = has_buildkit(c->arena, docker);
+        if (*ret_buildkit)
+            return docker;
+        first = first != NULL ? first : docker;
+    }
+    if (first != NULL)
+        (void)fprintf(c->warnings,
+                      "Warning: docker's buildx plugin is not installed, so the legacy builder is "
+                      "used. It does not know RUN --mount or here-documents.\n");
+    return first;
+}
+
+/* ---- building ---- */
+
+struct build {
+    struct context *c;
+    const struct image_build *b;
+    const Skep__Node *node;
+    const char *docker;
+    bool buildkit;
+    char *folder, *socket, *id_file, *inline_file; /* the folder is private and temporary */
+};
+
+static bool is_set(const char *text)
+{
+    return text != NULL && text[0] != '\0';
+}
+
+static int wait_for_server(const struct build *w, struct err *e)
+{
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+
+    memcpy(address.sun_path, w->socket, strlen(w->socket) + 1);
+    for (unsigned waited_ms = 0; waited_ms < SERVER_WAIT_MS; waited_ms += SERVER_POLL_MS) {
+        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        bool listens = fd >= 0 && connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
+
+        mem_cleanup_close(&fd);
+        if (listens)
+            return 0;
+        (void)usleep(SERVER_POLL_MS * 1000);
+    }
+    return err_set(e, ERR_TIMEOUT, "skep-api has not started to listen on %s", w->socket);
+}
+
+static int start_server(const struct build *w, pid_t *ret, struct err *e)
+{
+    struct arena *a = w->c->arena;
+    const struct client_options o = client_options_of(w->c->client);
+    const char *program = "";
+    struct strings argv = { 0 };
+    int rc = api_program_find(a, &program, e);
+    const char *const args[] = {
+        program,
+        "--log-level=error",
+        arena_printf(a, "--node=%s", w->node->id),
+        arena_printf(a, "--listen=unix://%s", w->socket),
+        arena_printf(a, "--host=%s", o.host),
+        arena_printf(a, "--identity=%s", o.identity_dir != NULL ? o.identity_dir : ""),
+        arena_printf(a, "--timeout=%" PRId64 "ns", o.timeout_ns),
+        NULL,
+    };
+
+    add_all(a, &argv, "", args);
+    return rc < 0 ? rc : program_start(terminated(a, &argv), ret, e);
+}
+
+/* Replaces the variables that would lead the client to another engine or builder. */
+static char **environment(const struct build *w)
+{
+    static const char *const dropped[] = { "DOCKER_HOST",        "DOCKER_CONTEXT",
+                                           "DOCKER_TLS",         "DOCKER_TLS_VERIFY",
+                                           "DOCKER_BUILDKIT",    "BUILDX_BUILDER",
+                                           "DOCKER_API_VERSION", "DOCKER_CERT_PATH" };
+    struct arena *a = w->c->arena;
+    struct strings env = { 0 };
+
+    add_all(a, &env, "", (const char *const *)environ);
+    for (size_t i = 0; i < ARRAY_LEN(dropped); i++)
+        env_remove(&env, dropped[i]);
+    strings_add(a, &env, arena_printf(a, "DOCKER_HOST=unix://%s", w->socket));
+    strings_add(a, &env, w->buildkit ? "DOCKER_BUILDKIT=1" : "DOCKER_BUILDKIT=0");
+    strings_add(a, &env, "BUILDX_NO_DEFAULT_ATTESTATIONS=1");
+    return terminated(a, &env);
+}
+
+static const char *dockerfile(const struct build *w)
+{
+    const struct image_build *b = w->b;
+
+    if (is_set(b->dockerfile_inline))
+        return w->inline_file;
+    if (!is_set(b->dockerfile) || b->dockerfile[0] == '/' || !is_set(b->context) ||
+        access(b->context, F_OK) < 0) /* in a Git repository, docker takes it as relative */
+        return b->dockerfile;
+    return arena_printf(w->c->arena, "%s/%s", b->context, b->dockerfile);
+}
+
+static char **arguments(const struct build *w)
+{
+    const struct image_build *b = w->b;
+    const struct {
+        const char *option, *value;
+    } texts[] = { { "tag", b->name },
+                  { "iidfile", w->id_file },
+                  { "file", dockerfile(w) },
+                  { "target", b->target },
+                  { "platform", b->platform },
+                  { "network", b->network },
+                  { "pull", b->pull ? "true" : NULL },
+                  { "no-cache", b->no_cache ? "true" : NULL },
+                  { w->buildkit ? "progress" : "force-rm", w->buildkit ? "plain" : "true" } };
+    struct arena *a = w->c->arena;
+    struct strings argv = { 0 };
+
+    strings_add(a, &argv, w->docker);
+    strings_add(a, &argv, "build");
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        if (is_set(texts[i].value))
+            strings_add(a, &argv, arena_printf(a, "--%s=%s", texts[i].option, texts[i].value));
+    }
+    add_all(a, &argv, "--build-arg=", b->args);
+    add_all(a, &argv, "--label=", b->labels);
+    add_all(a, &argv, "", b->options);
+    strings_add(a, &argv, "--");
+    strings_add(a, &argv, is_set(b->context) ? b->context : ".");
+    return terminated(a, &argv);
+}
+
+static int run_build(const struct build *w, const char **ret_id, struct err *e)
+{
+    CLEANUP_BUF struct buf id = BUF_INIT(1024);
+    struct sink s = SINK(w->b->output, NULL);
+    const struct program p = { arguments(w), environment(w), take_messages, take_messages, &s };
+    int rc = program_run(&p, e);
+
+    if (rc > 0 && s.show == NULL)
+        (void)fputs(buf_str(&s.tail), w->c->warnings);
+    if (rc > 0)
+        rc = err_set(e, ERR_PRECONDITION, "the build of %.60s on node %.40s failed: %s", w->b->name,
+                     node_name(w->node), last_line(w->c->arena, &s));
+    if (rc == 0)
+        rc = buf_read_file(&id, w->id_file, e);
+    if (rc == 0)
+        *ret_id = parse_trimmed(w->c->arena, buf_str(&id), id.size);
+    sink_deinit(&s);
+    return rc;
+}
+
+static int build_in_folder(struct build *w, const char **ret_id, struct err *e)
+{
+    pid_t server = 0;
+    int rc = 0;
+
+    w->socket = arena_printf(w->c->arena, "%s/docker.sock", w->folder);
+    w->id_file = arena_printf(w->c->arena, "%s/id", w->folder);
+    w->inline_file = arena_printf(w->c->arena, "%s/Dockerfile", w->folder);
+    if (is_set(w->b->dockerfile_inline))
+        rc = buf_replace_file(w->folder, "Dockerfile", w->b->dockerfile_inline, e);
+    if (rc == 0)
+        rc = start_server(w, &server, e);
+    if (rc == 0) {
+        rc = wait_for_server(w, e);
+        if (rc == 0)
+            rc = run_build(w, ret_id, e);
+        program_stop(server);
+    }
+    (void)unlink(w->socket);
+    (void)unlink(w->id_file);
+    (void)unlink(w->inline_file);
+    (void)rmdir(w->folder);
+    return rc;
+}
+
+int image_docker_build(struct context *c, const struct image_build *b, const Skep__Node *node,
+                       const char **ret_id, struct err *e)
+{
+    enum { PARENT_BYTES_MAX = 64 }; /* the path of a socket is short */
+    const char *parent = getenv("TMPDIR");
+    struct build w = { .c = c, .b = b, .node = node };
+
+    w.docker = find_client(c, &w.buildkit);
+    if (w.docker == NULL)
+        return no_client(e);
+    if (parent == NULL || parent[0] != '/' || strlen(parent) > PARENT_BYTES_MAX)
+        parent = "/tmp";
+    w.folder = arena_printf(c->arena, "%s/skep-build-XXXXXX", parent);
+    program_hold_signals();
+    int rc = mkdtemp(w.folder) == NULL ? err_errno(e, errno, "make a folder in %s", parent)
+                                       : build_in_folder(&w, ret_id, e);
+
+    program_release_signals();
+    return rc;
+}

@@ -1,0 +1,57 @@
+/* Declares what the files behind image.h share. */
+#ifndef SKEP_CTL_OPS_IMAGE_INTERNAL_H
+#define SKEP_CTL_OPS_IMAGE_INTERNAL_H
+
+#include "ctl/client/engine.h"
+#include "ctl/client/objects.h"
+#include "ctl/ops/image.h"
+
+enum { IMAGE_CALL_MS = 30 * 1000 };
+
+/* ---- image_nodes.c ---- */
+
+struct image_nodes {
+    const Skep__Node **items;
+    size_t count;
+    size_t cluster_size; /* counts the other nodes too */
+};
+/* Lists the ready nodes that can hold images of the cluster. The keepers of `like`, which may be
+ * NULL, come first, then the node of the manager that answers, and drained or full nodes last. */
+int image_nodes_list(struct context *c, const Skep__Image *like, struct image_nodes *ret,
+                     struct err *e) MUST_CHECK;
+
+struct image_choice {
+    const char *name;     /* the image's */
+    const char *node;     /* the operator's choice, or NULL or "" */
+    const char *platform; /* nodes of this platform are preferred; or NULL or "" */
+};
+/* Chooses the node on which an image enters the cluster. */
+int image_nodes_choose(struct context *c, const struct image_choice *want, const Skep__Node **ret,
+                       struct err *e) MUST_CHECK;
+/* Inspects an image on a node's engine. The caller owns *ret, and ret may be NULL. */
+int image_inspect_on(struct context *c, const Skep__Node *node, const char *image, json_t **ret,
+                     struct err *e) MUST_CHECK;
+
+/* ---- image_records.c ---- */
+
+/* Lists the records in the order of struct image_inventory. */
+int image_records_list(struct context *c, struct image_inventory *ret, struct err *e) MUST_CHECK;
+/* Finds a record as image_find() does. */
+int image_records_find(struct context *c, const char *name, const Skep__Image **ret,
+                       struct err *e) MUST_CHECK;
+int image_records_put(struct context *c, Skep__Image *image, bool only_keepers,
+                      struct err *e) MUST_CHECK;
+
+/* ---- image_docker.c: runs this host's docker client ---- */
+
+/* Builds on a node's engine, and returns that engine's id of the image. */
+int image_docker_build(struct context *c, const struct image_build *b, const Skep__Node *node,
+                       const char **ret_id, struct err *e) MUST_CHECK;
+/* Inspects an image of the local engine. The caller owns *ret. */
+int image_docker_inspect(struct context *c, const char *name, json_t **ret,
+                         struct err *e) MUST_CHECK;
+/* Writes an image of the local engine to an exchange, as an archive. */
+int image_docker_save(struct context *c, const char *id, struct exchange *to,
+                      struct err *e) MUST_CHECK;
+
+#endif

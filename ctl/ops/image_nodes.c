@@ -1,0 +1,253 @@
+/* Chooses the nodes that build and keep images, and has them fetch their copies. */
+#include "ctl/ops/image_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/image_name.h"
+#include "common/level.h"
+
+enum { COPIES = 2, FAILURES_MAX = 3, LOOKED_AT_MAX = 8 };
+
+static bool is_able(const Skep__Node *n)
+{
+    return n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_READY &&
+           n->description != NULL && n->description->engine != NULL &&
+           !n->description->engine_down && n->description->feature_level >= LEVEL_4;
+}
+
+struct preference {
+    const Skep__Image *like;
+    const char *self;
+};
+
+static size_t rank(const Skep__Node *n, const struct preference *p)
+{
+    enum { SELF = 100, OTHER, DRAINED = 200, FULL = 400 };
+    size_t place = strcmp(n->id, p->self) == 0 ? SELF : OTHER;
+
+    for (size_t i = 0; p->like != NULL && i < p->like->n_keepers; i++) {
+        if (strcmp(p->like->keepers[i], n->id) == 0)
+            place = MIN(place, i);
+    }
+    if (n->spec != NULL && n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)
+        place += DRAINED;
+    return n->description->disk_full[0] != '\0' ? place + FULL : place;
+}
+
+static int compare_nodes(const void *a, const void *b, void *preference)
+{
+    const Skep__Node *x = *(const Skep__Node *const *)a, *y = *(const Skep__Node *const *)b;
+    size_t first = rank(x, preference), second = rank(y, preference);
+
+    return first != second ? (first > second) - (first < second)
+                           : strcmp(node_name(x), node_name(y));
+}
+
+int image_nodes_list(struct context *c, const Skep__Image *like, struct image_nodes *ret,
+                     struct err *e)
+{
+    Skep__InfoResponse *info = NULL;
+    struct objects all;
+    int rc = manager_info(c, &info, e);
+
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &all, e);
+    if (rc < 0)
+        return rc;
+    struct preference p = { like, info->node_id };
+
+    *ret = (struct image_nodes){ .items = arena_array(c->arena, all.count + 1, sizeof(void *)),
+                                 .cluster_size = all.count };
+    for (size_t i = 0; i < all.count; i++) {
+        if (is_able(all.items[i]->node))
+            ret->items[ret->count++] = all.items[i]->node;
+    }
+    qsort_r(ret->items, ret->count, sizeof(void *), compare_nodes, &p);
+    return 0;
+}
+
+int image_inspect_on(struct context *c, const Skep__Node *node, const char *image, json_t **ret,
+                     struct err *e)
+{
+    const struct engine_request q = {
+        .node = node->id,
+        .method = "GET",
+        .path = arena_printf(c->arena, "/images/%s/json", engine_quote(c->arena, image)),
+        .limit_ms = IMAGE_CALL_MS,
+    };
+
+    return engine_json(c->client, &q, ret, e);
+}
+
+/* Has a node's agent fetch an image, unless it has it. With "", this only shows whether the host's
+ * policy lets operators bring images. The agent ends a transfer that stalls. */
+static int fetch_on(struct context *c, const Skep__Node *node, const char *reference, struct err *e)
+{
+    const struct engine_request q = {
+        .node = node->id,
+        .method = "POST",
+        .path = arena_printf(c->arena, IMAGE_FETCH_PATH "%s", reference),
+        .limit_ms = reference[0] == '\0' ? IMAGE_CALL_MS : 0,
+    };
+
+    return engine_json(c->client, &q, NULL, e);
+}
+
+/* ---- the first node ---- */
+
+static bool has_platform(const Skep__Node *n, const char *platform)
+{
+    const char *arch =
+        n->description->platform != NULL ? n->description->platform->architecture : "";
+
+    if (strcmp(arch, "x86_64") == 0)
+        arch = "amd64";
+    else if (strcmp(arch, "aarch64") == 0)
+        arch = "arm64";
+    return platform == NULL || platform[0] == '\0' || strstr(platform, arch) != NULL;
+}
+
+static int check_level(struct context *c, struct err *e)
+{
+    Skep__Cluster *cluster = NULL;
+    int rc = cluster_get(c, &cluster, e);
+
+    if (rc == 0 && cluster->feature_level < LEVEL_4)
+        return err_set(e, ERR_PRECONDITION,
+                       "building or pushing an image needs feature level %d; the cluster has %u, "
+                       "and 'ctl info' says why",
+                       LEVEL_4, MAX(cluster->feature_level, 1u));
+    return rc;
+}
+
+static int take_named(struct context *c, const char *name, const Skep__Node **ret, struct err *e)
+{
+    Skep__Node *node = NULL;
+    int rc = node_get(c, name, &node, e);
+
+    if (rc == 0 && !is_able(node))
+        return err_set(e, ERR_PRECONDITION,
+                       "node %.64s cannot build: it must be ready, with an engine and agentd 0.3.0 "
+                       "or later",
+                       name);
+    *ret = node;
+    return rc < 0 ? rc : fetch_on(c, node, "", e);
+}
+
+int image_nodes_choose(struct context *c, const struct image_choice *want, const Skep__Node **ret,
+                       struct err *e)
+{
+    const Skep__Image *last = NULL;
+    struct image_nodes nodes = { 0 };
+    int rc = check_level(c, e);
+
+    if (rc < 0)
+        return rc;
+    if (want->node != NULL && want->node[0] != '\0')
+        return take_named(c, want->node, ret, e);
+    rc = image_records_find(c, want->name, &last, e);
+    if (rc == 0 || rc == -ERR_NOT_FOUND)
+        rc = image_nodes_list(c, last, &nodes, e);
+    if (rc < 0)
+        return rc;
+    rc = err_set(e, ERR_UNAVAILABLE, "none is ready, with an engine and agentd 0.3.0 or later");
+    for (size_t i = 0; i < 2 * nodes.count; i++) { /* the second round takes other platforms */
+        *ret = nodes.items[i % nodes.count];
+        if (has_platform(*ret, want->platform) != (i < nodes.count))
+            continue;
+        rc = fetch_on(c, *ret, "", e);
+        if (rc == 0)
+            return 0;
+    }
+    return err_wrap(e, rc, "no node can take the image");
+}
+
+/* ---- the second node ---- */
+
+/* Moves the first few nodes that have the image to the front, and returns their number. */
+static size_t holders_first(struct context *c, struct image_nodes *nodes, const char *reference)
+{
+    char tag[IMAGE_LOCAL_BYTES_MAX];
+    size_t found = 0;
+
+    image_name_local(reference, tag);
+    for (size_t i = 0; i < MIN(nodes->count, (size_t)LOOKED_AT_MAX) && found < COPIES; i++) {
+        const Skep__Node *n = nodes->items[i];
+
+        if (image_inspect_on(c, n, tag, NULL, NULL) < 0)
+            continue;
+        memmove(nodes->items + found + 1, nodes->items + found, (i - found) * sizeof(void *));
+        nodes->items[found++] = n;
+    }
+    return found;
+}
+
+static int set_keepers(struct context *c, Skep__Image *record, const struct strings *keepers,
+                       struct err *e)
+{
+    bool same = keepers->count == record->n_keepers;
+
+    for (size_t i = 0; same && i < keepers->count; i++)
+        same = strcmp(keepers->items[i], record->keepers[i]) == 0;
+    record->keepers = arena_dup(c->arena, keepers->items, keepers->count * sizeof(char *));
+    record->n_keepers = keepers->count;
+    return same ? 0 : image_records_put(c, record, true, e);
+}
+
+/* Lists a node as a keeper, which entitles it to the image, and has it fetch a copy. The former
+ * keepers stay listed meanwhile, because they are the sources. */
+static int add_keeper(struct context *c, Skep__Image *record, const struct strings *former,
+                      const Skep__Node *node, struct err *e)
+{
+    struct strings keepers = { 0 };
+
+    for (size_t i = 0; i < former->count; i++)
+        strings_add(c->arena, &keepers, former->items[i]);
+    if (!strings_has(&keepers, node->id))
+        strings_add(c->arena, &keepers, node->id);
+    int rc = set_keepers(c, record, &keepers, e);
+
+    return rc < 0 ? rc : fetch_on(c, node, record->reference, e);
+}
+
+int image_replicate(struct context *c, const struct cluster_image *image, struct err *e)
+{
+    Skep__Image record = *image->record;
+    struct strings held = { 0 }, sources = { 0 };
+    struct image_nodes nodes;
+    int failure = 0, rc = image_nodes_list(c, &record, &nodes, e);
+
+    if (rc < 0)
+        return rc;
+    size_t present = holders_first(c, &nodes, record.reference);
+
+    for (size_t i = 0; i < MIN(record.n_keepers, (size_t)COPIES + 1); i++)
+        strings_add(c->arena, &sources, record.keepers[i]);
+    for (size_t i = 0, failures = 0;
+         i < nodes.count && held.count < COPIES && failures < FAILURES_MAX; i++) {
+        const Skep__Node *n = nodes.items[i];
+        struct err why = { 0 };
+
+        rc = i < present ? 0 : add_keeper(c, &record, &sources, n, &why);
+        if (rc == 0)
+            strings_add(c->arena, &held, n->id);
+        if (rc == 0 && !strings_has(&sources, n->id))
+            strings_add(c->arena, &sources, n->id);
+        if (rc == -ERR_CANCELED)
+            return err_set(e, ERR_CANCELED, "%s", why.message);
+        if (rc < 0 && rc != -ERR_PERMISSION && failures++ == 0)
+            failure = err_set(e, -rc, "cannot copy %.60s: %s", record.name, why.message);
+    }
+    rc = set_keepers(c, &record, held.count == COPIES ? &held : &sources, failure < 0 ? NULL : e);
+    if (held.count < COPIES && failure < 0)
+        return failure;
+    if (held.count == 0)
+        return err_set(e, ERR_UNAVAILABLE, "no ready node has the image %.80s", record.name);
+    if (held.count < COPIES && nodes.cluster_size > 1)
+        (void)fprintf(c->warnings,
+                      "Warning: only one node holds the image %s. The others are not ready, too "
+                      "old, or restrict engine-calls.\n",
+                      record.name);
+    return rc;
+}

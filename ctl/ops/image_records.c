@@ -1,0 +1,190 @@
+/* Reads and writes the managers' records of images, and lists and prunes the engines' copies. */
+#include "ctl/ops/image_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/image_name.h"
+
+static int compare_records(const void *a, const void *b)
+{
+    const Skep__Image *x = *(Skep__Image *const *)a, *y = *(Skep__Image *const *)b;
+    int order = strcmp(x->name, y->name);
+
+    return order != 0 ? order : (x->tagged_at < y->tagged_at) - (x->tagged_at > y->tagged_at);
+}
+
+int image_records_list(struct context *c, struct image_inventory *ret, struct err *e)
+{
+    struct objects list;
+    int rc = object_list(c, SKEP__KIND__KIND_IMAGE, NULL, &list, e);
+
+    if (rc == -ERR_INVALID) /* the manager does not know the kind */
+        return err_set(e, ERR_UNSUPPORTED,
+                       "the managers are too old to keep images; upgrade them to 0.3.0");
+    if (rc < 0)
+        return rc;
+    *ret = (struct image_inventory){ .images = arena_array(c->arena, list.count + 1,
+                                                           sizeof(Skep__Image *)) };
+    for (size_t i = 0; i < list.count; i++) {
+        const Skep__Object *o = list.items[i];
+
+        if (o->object_case == SKEP__OBJECT__OBJECT_IMAGE && o->image->platform != NULL &&
+            o->image->n_keepers > 0 && image_name_is_cluster(o->image->reference))
+            ret->images[ret->image_count++] = o->image;
+    }
+    qsort(ret->images, ret->image_count, sizeof(Skep__Image *), compare_records);
+    return 0;
+}
+
+/* Also takes a reference without its digest, which is how lists of services show it. */
+static bool is_called(const Skep__Image *m, const char *name)
+{
+    size_t size = strlen(name);
+
+    return strcmp(m->name, name) == 0 ||
+           (strncmp(m->reference, name, size) == 0 &&
+            (m->reference[size] == '\0' || m->reference[size] == '@'));
+}
+
+int image_records_find(struct context *c, const char *name, const Skep__Image **ret, struct err *e)
+{
+    struct image_inventory all = { 0 };
+    int rc = parse_image(c->arena, name, &name, e);
+
+    if (rc == 0)
+        rc = image_records_list(c, &all, e);
+    if (rc < 0 && rc != -ERR_UNSUPPORTED)
+        return rc;
+    for (size_t i = 0; i < all.image_count; i++) {
+        if (is_called(all.images[i], name)) {
+            *ret = all.images[i];
+            return 0;
+        }
+    }
+    return err_set(e, ERR_NOT_FOUND, "the cluster has no image %.150s", name);
+}
+
+int image_records_put(struct context *c, Skep__Image *image, bool only_keepers, struct err *e)
+{
+    Skep__ImagePutRequest body = SKEP__IMAGE_PUT_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_IMAGE_PUT,
+                                      .body = &body.base,
+                                      .mutation = true,
+                                      .is_new = true };
+
+    body.image = image;
+    body.only_keepers = only_keepers;
+    return context_call(c, &r, NULL, e);
+}
+
+/* ---- copies ---- */
+
+static void add_copies(struct context *c, const Skep__Node *node, const json_t *image,
+                       struct image_inventory *to)
+{
+    const json_t *tags = json_object_get(image, "RepoTags");
+
+    for (size_t i = 0; i < json_array_size(tags); i++) {
+        const char *tag = json_string_value(json_array_get(tags, i));
+
+        if (tag == NULL || image_name_local_hex(tag) == NULL)
+            continue;
+        struct image_copy *copy = ARENA_NEW(c->arena, struct image_copy);
+
+        copy->node_id = node->id;
+        copy->node = node_name(node);
+        copy->tag = arena_strdup(c->arena, tag);
+        copy->hex = image_name_local_hex(copy->tag);
+        LIST_ADD(c->arena, to->copy_count, to->copies, copy);
+    }
+}
+
+static int compare_copies(const void *a, const void *b)
+{
+    return strcmp((*(struct image_copy *const *)a)->node, (*(struct image_copy *const *)b)->node);
+}
+
+int images_list(struct context *c, struct image_inventory *ret, struct err *e)
+{
+    struct image_nodes nodes = { 0 };
+    int rc = image_records_list(c, ret, e);
+
+    if (rc == 0)
+        rc = image_nodes_list(c, NULL, &nodes, e);
+    for (size_t i = 0; rc == 0 && i < nodes.count; i++) {
+        const struct engine_request q = { .node = nodes.items[i]->id,
+                                          .method = "GET",
+                                          .path = "/images/json",
+                                          .limit_ms = IMAGE_CALL_MS };
+        struct err why = { 0 };
+        json_t *list = NULL;
+
+        if (engine_json(c->client, &q, &list, &why) < 0)
+            (void)fprintf(c->warnings, "Warning: the images of node %s are left out: %s\n",
+                          node_name(nodes.items[i]), why.message);
+        for (size_t k = 0; k < json_array_size(list); k++)
+            add_copies(c, nodes.items[i], json_array_get(list, k), ret);
+        json_decref(list);
+    }
+    if (rc == 0 && ret->copy_count > 0)
+        qsort(ret->copies, ret->copy_count, sizeof(struct image_copy *), compare_copies);
+    return rc;
+}
+
+/* Never forces, so the engine keeps an image that a container uses. */
+static bool remove_copy(struct context *c, const struct image_copy *copy)
+{
+    const struct engine_request q = {
+        .node = copy->node_id,
+        .method = "DELETE",
+        .path = arena_printf(c->arena, "/images/%s", engine_quote(c->arena, copy->tag)),
+        .limit_ms = IMAGE_CALL_MS,
+    };
+    struct err why = { 0 };
+    int rc = engine_json(c->client, &q, NULL, &why);
+
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
+        (void)fprintf(c->warnings, "Warning: node %s keeps %s: %s\n", copy->node, copy->tag,
+                      why.message);
+    return rc == 0;
+}
+
+int images_prune(struct context *c, bool all, struct image_inventory *ret, struct err *e)
+{
+    Skep__ImagePruneRequest body = SKEP__IMAGE_PRUNE_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_IMAGE_PRUNE,
+                                      .body = &body.base,
+                                      .answer = &skep__image_prune_response__descriptor,
+                                      .mutation = true,
+                                      .is_new = true };
+    struct image_inventory before = { 0 }, after = { 0 };
+    struct strings remaining = { 0 };
+    ProtobufCMessage *m = NULL;
+    /* Copies are listed first. An image is recorded before it is tagged, so the managers' answer
+     * covers every copy of a build that runs meanwhile. */
+    int rc = images_list(c, &before, e);
+
+    body.all = all;
+    if (rc == 0)
+        rc = context_call(c, &r, &m, e);
+    if (rc == 0)
+        rc = image_records_list(c, &after, e);
+    if (rc < 0)
+        return rc;
+    const Skep__ImagePruneResponse *answer = (const Skep__ImagePruneResponse *)m;
+    const struct strings kept = { answer->n_kept, answer->kept };
+
+    *ret = (struct image_inventory){ 0 };
+    for (size_t i = 0; i < after.image_count; i++)
+        strings_add(c->arena, &remaining, after.images[i]->id);
+    for (size_t i = 0; i < before.image_count; i++) {
+        if (!strings_has(&remaining, before.images[i]->id))
+            LIST_ADD(c->arena, ret->image_count, ret->images, before.images[i]);
+    }
+    for (size_t i = 0; i < before.copy_count; i++) {
+        if (!strings_has(&kept, before.copies[i]->hex) && remove_copy(c, before.copies[i]))
+            LIST_ADD(c->arena, ret->copy_count, ret->copies, before.copies[i]);
+    }
+    return 0;
+}
