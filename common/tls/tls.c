@@ -327,8 +327,6 @@ static int check_node(const struct tls_credentials *c, const mbedtls_x509_crt *l
     if (c->check == TLS_CHECK_CLUSTER && !id_equal(&identity.cluster, &c->own.cluster))
         return err_set(e, ERR_UNAUTHENTICATED, "node %s belongs to another cluster",
                        identity.node.s);
-    if (!server_side && identity.role != TLS_ROLE_MANAGER)
-        return err_set(e, ERR_UNAUTHENTICATED, "node %s is not a manager", identity.node.s);
     if (leaf->ext_key_usage.buf.p == NULL ||
         mbedtls_x509_crt_check_extended_key_usage(leaf, usage,
                                                   MBEDTLS_OID_SIZE(MBEDTLS_OID_CLIENT_AUTH)) != 0)
@@ -346,9 +344,34 @@ int tls_check_peer(const struct tls_credentials *c, const mbedtls_x509_crt *leaf
                    struct tls_identity *ret, struct err *e)
 {
     struct tls_user user;
+    struct tls_identity identity = { 0 };
 
-    return c->check == TLS_CHECK_USERS ? x509_crt_user(leaf, &user, e)
-                                       : check_node(c, leaf, server_side, ret, e);
+    if (c->check == TLS_CHECK_USERS)
+        return x509_crt_user(leaf, &user, e);
+    int rc = check_node(c, leaf, server_side, &identity, e);
+    if (rc < 0)
+        return rc;
+    if (!server_side && identity.role != TLS_ROLE_MANAGER)
+        return err_set(e, ERR_UNAUTHENTICATED, "node %s is not a manager", identity.node.s);
+    *ret = identity;
+    return 0;
+}
+
+int tls_check_leaf(const struct tls_state *s, const mbedtls_x509_crt *leaf,
+                   struct tls_identity *ret, struct err *e)
+{
+    struct tls_identity identity = { 0 };
+
+    if (!tls_wants_node(s))
+        return tls_check_peer(s->credentials, leaf, s->server, ret, e);
+    int rc = check_node(s->credentials, leaf, false, &identity, e);
+    if (rc < 0)
+        return rc;
+    if (!id_equal(&identity.node, &s->wanted_node))
+        return err_set(e, ERR_UNAUTHENTICATED, "it is node %s, not node %s", identity.node.s,
+                       s->wanted_node.s);
+    *ret = identity;
+    return 0;
 }
 
 void tls_context_count(struct tls_context *t, const struct tls_peer *peer)

@@ -158,12 +158,14 @@ static void configure(struct tls_state *s)
     tls_handshake_configure(s);
 }
 
-struct tls_conn *tls_conn_new(struct tls_context *t, bool server, const char *address)
+static struct tls_conn *conn_new(struct tls_context *t, bool server, const char *address,
+                                 struct id wanted_node)
 {
     struct tls_state *s = xcalloc(1, sizeof(*s));
     struct tls_session session = { 0 };
 
     s->server = server;
+    s->wanted_node = wanted_node;
     buf_init(&s->conn.in, TLS_WIRE_BYTES_MAX);
     buf_init(&s->conn.out, TLS_WIRE_BYTES_MAX);
     (void)snprintf(s->address, sizeof(s->address), "%s", address); /* a cache key */
@@ -173,11 +175,25 @@ struct tls_conn *tls_conn_new(struct tls_context *t, bool server, const char *ad
     mbedtls_ssl_init(&s->ssl);
     ASSERT(mbedtls_ssl_setup(&s->ssl, &s->config) == 0);
     mbedtls_ssl_set_bio(&s->ssl, s, net_send, net_recv, NULL);
-    if (!server) /* managers carry their role as a SAN, so that mbedTLS checks a server name too */
+    if (tls_wants_node(s)) /* tls_check_leaf() compares the node's id instead of a name */
+        ASSERT(mbedtls_ssl_set_hostname(&s->ssl, NULL) == 0);
+    else if (!server) /* managers carry their role as a SAN, so that mbedTLS checks a server name
+                         too */
         ASSERT(mbedtls_ssl_set_hostname(&s->ssl, tls_role_str(TLS_ROLE_MANAGER)) == 0);
     tls_resume_offer(s, &session);
     buf_deinit(&session.data);
     return &s->conn;
+}
+
+struct tls_conn *tls_conn_new(struct tls_context *t, bool server, const char *address)
+{
+    return conn_new(t, server, address, (struct id){ 0 });
+}
+
+struct tls_conn *tls_conn_new_to_node(struct tls_context *t, struct id node)
+{
+    ASSERT(id_valid(node.s));
+    return conn_new(t, false, "", node);
 }
 
 void tls_conn_free(struct tls_conn *conn)

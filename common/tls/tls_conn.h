@@ -33,6 +33,9 @@ struct tls_conn {
 
 /* address names the server that a client connects to: its sessions are kept under it. */
 struct tls_conn *tls_conn_new(struct tls_context *t, bool server, const char *address);
+/* Makes a client that accepts only this node as its server, whatever its role. It neither resumes
+ * nor keeps a session, because a resumed session does not prove which node answers. */
+struct tls_conn *tls_conn_new_to_node(struct tls_context *t, struct id node);
 void tls_conn_free(struct tls_conn *conn);
 /* Takes from `in` and advances the handshake. Returns 1 once it is done, 0 while more has to
  * arrive, or a negative code: then peer.why has the reason. After refusing a client, a server goes

@@ -57,7 +57,7 @@ static void judge(struct tls_state *s, const mbedtls_x509_crt *crt, int depth, u
     if (*flags & MBEDTLS_X509_BADCERT_NOT_TRUSTED) /* said of the last that was found */
         (void)err_set(why, ERR_UNAUTHENTICATED, "its certificate is not signed by our root CA");
     if (depth == 0 && why->code == 0)
-        *flags |= fault_of(tls_check_peer(s->credentials, crt, s->server, &identity, why), *flags);
+        *flags |= fault_of(tls_check_leaf(s, crt, &identity, why), *flags);
 }
 
 /* Called for every certificate of the chain, the root first, the leaf last (depth 0). */
@@ -104,7 +104,7 @@ static int check_peer(struct tls_state *s)
         return -peer->why.code;
     if (s->faults != 0 || leaf == NULL)
         return err_set(&peer->why, ERR_UNAUTHENTICATED, "its certificate is not valid");
-    int rc = tls_check_peer(s->credentials, leaf, s->server, &peer->identity, &peer->why);
+    int rc = tls_check_leaf(s, leaf, &peer->identity, &peer->why);
     s->faults = fault_of(rc, 0);
     return rc;
 }

@@ -27,6 +27,7 @@ struct tls_state {
     struct tls_conn conn; /* first, so that a pointer to it is a pointer to the whole */
     struct tls_credentials *credentials;
     bool server;
+    struct id wanted_node; /* the server that a client accepts; "": any manager */
     /* Each connection has its own configuration, because the library passes only the
      * configuration's context to ticket callbacks, and keeps a client's pre-shared key there. */
     mbedtls_ssl_config config;
@@ -56,6 +57,11 @@ static inline struct tls_state *tls_state_of(const struct tls_conn *conn)
     return (struct tls_state *)conn;
 }
 
+static inline bool tls_wants_node(const struct tls_state *s)
+{
+    return s->wanted_node.s[0] != '\0';
+}
+
 /* ---- tls.c ---- */
 
 extern const mbedtls_x509_crt_profile tls_profile;
@@ -69,6 +75,9 @@ struct tls_sessions *tls_context_sessions(struct tls_context *t);
 void tls_context_count(struct tls_context *t, const struct tls_peer *peer);
 /* The rules for a peer's leaf, apart from its chain. server_side: this end is the server. */
 int tls_check_peer(const struct tls_credentials *c, const mbedtls_x509_crt *leaf, bool server_side,
+                   struct tls_identity *ret, struct err *e) MUST_CHECK;
+/* Applies those rules to the peer of a connection, which may have to be one particular node. */
+int tls_check_leaf(const struct tls_state *s, const mbedtls_x509_crt *leaf,
                    struct tls_identity *ret, struct err *e) MUST_CHECK;
 /* 0, or the MBEDTLS_X509_BADCERT_* flag that says how now is outside of a validity. */
 uint32_t tls_check_time(const struct tls_credentials *c, const mbedtls_x509_crt *crt);

@@ -225,7 +225,7 @@ void tls_resume_configure(struct tls_state *s, struct tls_session *session)
 {
     if (s->server)
         configure_server(s);
-    else
+    else if (!tls_wants_node(s))
         configure_client(s, session);
 }
 
@@ -254,6 +254,8 @@ static bool put_own_session(struct buf *b, const struct tls_state *s)
 
 void tls_resume_keep(struct tls_state *s, const uint8_t *grant, size_t size)
 {
+    if (tls_wants_node(s))
+        return; /* a worker would offer this session to a manager */
     struct tls_context *t = s->credentials->context;
     /* Sessions expire at different times, so that their full handshakes are spread over hours. */
     int64_t life_ns = TLS_SESSION_LIFE_NS - (int64_t)(random_u64() % (TLS_SESSION_LIFE_NS / 3));
