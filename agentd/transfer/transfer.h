@@ -17,7 +17,7 @@
 #include "proto/transfer.pb-c.h"
 
 enum {
-    TRANSFER_PORT_DEFAULT = 4781,
+    TRANSFER_PORT_DEFAULT = 4782,
     TRANSFER_GRANT_CHARS_MAX = 128,
     TRANSFER_STREAMS_MAX = 16, /* in each direction; further ones wait or are refused */
 };
