@@ -18,6 +18,8 @@
 #include "agentd/networks.h"
 #include "agentd/relay.h"
 #include "agentd/tasks.h"
+#include "agentd/transfer/transfer.h"
+#include "agentd/volumes/volumes.h"
 #include "agentd/watch.h"
 #include "agentd/worker/plain.h"
 #include "common/lock.h"
@@ -35,6 +37,8 @@ struct agent {
     struct description *description;
     struct link *link;
     struct relay *relay;
+    struct transfer *transfer;
+    struct volumes *volumes;
     struct images *images;
     struct watch *watch;
     struct networks *networks;
@@ -51,6 +55,7 @@ static void on_join(void *ctx, const struct identity *id)
 {
     struct agent *ag = ctx;
 
+    transfer_set_tls(ag->transfer, membership_tls(ag->membership));
     tasks_join(ag->tasks);
     networks_join(ag->networks, id);
     watch_restart(ag->watch);
@@ -70,6 +75,8 @@ static void on_leave(void *ctx)
 
     link_stop(ag->link);
     exchange_drop(ag->exchange);
+    volumes_set_steps(ag->volumes, NULL, 0);
+    transfer_set_tls(ag->transfer, NULL);
     tasks_drain(ag->tasks); /* on_drained() finishes the leave */
     watch_list(ag->watch);  /* its answer finds containers that had no task here */
     tasks_reconcile(ag->tasks);
@@ -200,6 +207,28 @@ static struct relay *new_relay(struct agent *ag)
     };
 
     return relay_new(&o);
+}
+
+/* ---- transfers and volumes ---- */
+
+static struct transfer *new_transfer(struct agent *ag)
+{
+    const struct transfer_options o = { .loop = ag->loop, .port = ag->o.transfer_port };
+
+    return transfer_new(&o);
+}
+
+static struct volumes *new_volumes(struct agent *ag, struct err *e)
+{
+    const struct volumes_options o = {
+        .loop = ag->loop,
+        .transfer = ag->transfer,
+        .engine_socket = ag->o.engine_socket,
+        .state_dir = ag->o.state_dir,
+        .ctx = ag,
+    };
+
+    return volumes_new(&o, e);
 }
 
 /* ---- images ---- */
@@ -505,6 +534,10 @@ static bool create_parts(struct agent *ag, struct err *e)
     ag->description = description_new(on_description, ag);
     ag->link = new_link(ag);
     ag->relay = new_relay(ag);
+    ag->transfer = new_transfer(ag);
+    ag->volumes = new_volumes(ag, e);
+    if (ag->volumes == NULL)
+        return false;
     ag->images = new_images(ag);
     ag->watch = new_watch(ag);
     ag->networks = new_networks(ag);
@@ -547,6 +580,8 @@ void agent_free(struct agent *ag)
     exchange_destroy(ag->exchange);
     link_close(ag->link);    /* ends the calls of other parts while these still exist */
     images_free(ag->images); /* early, because executor_free() may exit the process */
+    volumes_free(ag->volumes);
+    transfer_free(ag->transfer);
     tasks_destroy(ag->tasks);
     fence_free(ag->fence);
     executor_free(ag->executor);

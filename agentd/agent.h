@@ -34,9 +34,10 @@ struct agent_options {         /* strings are borrowed for the life of the agent
     const char *token;                   /* "" without */
     Skep__NodeAvailability availability; /* of a new node */
     enum agent_pull pull;
-    bool keep_images;    /* also when the disk is short of space */
-    uint32_t ping_ms;    /* how often, and how long the engine may take to answer; 0 = 5000 */
-    struct ip data_path; /* family 0: as the managers see this node */
+    bool keep_images;       /* also when the disk is short of space */
+    uint32_t ping_ms;       /* how often, and how long the engine may take to answer; 0 = 5000 */
+    struct ip data_path;    /* family 0: as the managers see this node */
+    uint16_t transfer_port; /* 0 = TRANSFER_PORT_DEFAULT */
     enum net_balancer balancer;
     const char *gate; /* path of skep-gate; NULL or "": beside this program, or where installed */
     bool no_overlays; /* leaves this host's network alone; tasks with networks go elsewhere */

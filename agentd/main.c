@@ -74,6 +74,12 @@ static const struct flag table[] = {
       .value_name = "IP",
       .help = "Address to which other hosts send overlay traffic; behind NAT, the public address "
               "(default: the address that the managers see)" },
+    { .name = "transfer-port",
+      .kind = FLAG_U64,
+      .default_text = "4782",
+      .value_name = "PORT",
+      .help =
+          "TCP port on which hosts send volumes and images to each other; the same on all hosts" },
     { .name = "balancer",
       .kind = FLAG_STRING,
       .default_text = "auto",
@@ -174,11 +180,16 @@ static int settings_networks(struct settings *s, const struct flags *f, struct e
 {
     static const char *const balancers[] = { "auto", "ipvs", "nftables", NULL };
     const char *address = flags_string(f, "data-path-addr");
+    uint64_t port = flags_u64(f, "transfer-port");
     int balancer = 0, rc = pick(f, "balancer", balancers, &balancer, e);
 
     s->agent.balancer = (enum net_balancer)balancer;
     s->agent.gate = flags_string(f, "gate");
     s->agent.no_overlays = flags_bool(f, "no-overlays");
+    s->agent.transfer_port = (uint16_t)port;
+    if (rc == 0 && (port == 0 || port > UINT16_MAX))
+        rc = flags_locate(f, "transfer-port", 0,
+                          err_set(e, ERR_INVALID, "--transfer-port must be from 1 to 65535"), e);
     if (rc == 0 && address[0] != '\0')
         rc = flags_locate(f, "data-path-addr", 0, parse_data_path(address, &s->agent.data_path, e),
                           e);

@@ -111,6 +111,11 @@ void membership_reload(struct membership *m)
     m->stamp = 0;
 }
 
+struct tls_context *membership_tls(const struct membership *m)
+{
+    return m->tls;
+}
+
 struct rpc_client *membership_connect(struct membership *m, const char *address, struct err *e)
 {
     const struct local_manager own = local_manager_read(m->o.run_dir);

@@ -46,6 +46,8 @@ void membership_free(struct membership *m);
 const struct node_ids *membership_ids(const struct membership *m);
 /* Returns NULL without an identity. The result is valid until the next poll. */
 const struct identity *membership_identity(const struct membership *m);
+/* Returns the credentials of that identity, which follow its renewals; NULL without one. */
+struct tls_context *membership_tls(const struct membership *m);
 /* Opens a connection to a manager as this node. This host's own manager is reached locally. */
 struct rpc_client *membership_connect(struct membership *m, const char *address, struct err *e);
 

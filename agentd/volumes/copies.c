@@ -1,0 +1,335 @@
+/* Keeps the copies, and turns them into the engine's volumes and back:
+ *
+ *   <engine's data>/skep-copies/<id>/whole/    a consistent state
+ *                                   /partial/  the state that a fetch is working on
+ *
+ * Each state has its files in _data, next to DESCRIPTION_FILE and STAMPS_FILE. Data changes its
+ * place by one rename, so after a crash it is in exactly one place, and the job can run again. */
+#include "agentd/volumes/internal.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+
+/* Lies next to the _data of an activated volume, and names the copy that it was. */
+#define ORIGIN_FILE "skep-origin"
+
+enum { COPY_ID_CHARS_MAX = 64, DESCRIPTION_BYTES_MAX = 1 << 20 };
+
+/* ---- paths ---- */
+
+static bool same_mount(const char *a, const char *b)
+{
+    struct statx x, y;
+
+    if (statx(AT_FDCWD, a, 0, STATX_MNT_ID, &x) < 0 || statx(AT_FDCWD, b, 0, STATX_MNT_ID, &y) < 0)
+        return true;
+    return x.stx_mnt_id == y.stx_mnt_id && x.stx_dev_major == y.stx_dev_major &&
+           x.stx_dev_minor == y.stx_dev_minor;
+}
+
+static const char *copies_dir(struct volumes_job *job, struct err *e)
+{
+    struct volumes *v = job->v;
+
+    (void)pthread_mutex_lock(&v->root_lock);
+    const char *dir = v->copies_dir;
+    (void)pthread_mutex_unlock(&v->root_lock);
+    if (dir != NULL)
+        return dir;
+    CLEANUP_FREE char *root = engine_root(job, e);
+    if (root == NULL)
+        return NULL;
+    CLEANUP_FREE char *volumes = xasprintf("%s/volumes", root);
+    /* The engine lists every folder in volumes/ as a volume, so that place is the second choice. */
+    const char *name = same_mount(root, volumes) ? "skep-copies" : "volumes/.skep-copies";
+
+    (void)pthread_mutex_lock(&v->root_lock);
+    if (v->copies_dir == NULL)
+        v->copies_dir = xasprintf("%s/%s", root, name);
+    dir = v->copies_dir;
+    (void)pthread_mutex_unlock(&v->root_lock);
+    return dir;
+}
+
+static char *parent_of(const char *path)
+{
+    CLEANUP_FREE char *scratch = xstrdup(path);
+
+    return xstrdup(dirname(scratch));
+}
+
+static int sync_parent(const char *path, struct err *e)
+{
+    CLEANUP_FREE char *parent = parent_of(path);
+
+    return sync_folder(parent, e);
+}
+
+int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
+{
+    const char *id = job->copy_id;
+    bool valid = id[0] != '\0' && strlen(id) <= COPY_ID_CHARS_MAX;
+
+    for (const char *c = id; valid && *c != '\0'; c++)
+        valid = isalnum((unsigned char)*c) || *c == '-' || *c == '_';
+    if (!valid)
+        return err_set(e, ERR_INVALID, "\"%.64s\" is not a valid id of a copy", id);
+    const char *copies = copies_dir(job, e);
+    if (copies == NULL)
+        return -e->code;
+    ret->dir = xasprintf("%s/%s", copies, id);
+    ret->whole = xasprintf("%s/whole", ret->dir);
+    ret->whole_data = xasprintf("%s/_data", ret->whole);
+    ret->partial = xasprintf("%s/partial", ret->dir);
+    ret->partial_data = xasprintf("%s/_data", ret->partial);
+    if (folder_exists(copies))
+        return 0;
+    int rc = make_folder(copies, 0700, e);
+    return rc < 0 ? rc : sync_parent(copies, e);
+}
+
+void copy_deinit(struct copy *c)
+{
+    free(c->dir);
+    free(c->whole);
+    free(c->whole_data);
+    free(c->partial);
+    free(c->partial_data);
+}
+
+int copy_commit(const struct copy *c, struct err *e)
+{
+    unsigned flags = folder_exists(c->whole) ? RENAME_EXCHANGE : 0;
+
+    if (renameat2(AT_FDCWD, c->partial, AT_FDCWD, c->whole, flags) < 0)
+        return err_errno(e, errno, "rename %s", c->partial);
+    return sync_folder(c->dir, e);
+}
+
+/* ---- removing ---- */
+
+static int remove_copy(struct volumes_job *job, const struct copy *c, struct err *e)
+{
+    CLEANUP_FREE char *removed = xasprintf("%s/removed", c->dir);
+    CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c->partial);
+    int rc = remove_tree(job, removed, e);
+
+    /* An interrupted removal must not leave something that looks whole. */
+    if (rc == 0 && rename(c->whole, removed) == 0)
+        rc = sync_folder(c->dir, e);
+    (void)unlink(stamps); /* or rm reports why not */
+    return rc < 0 ? rc : remove_tree(job, c->dir, e);
+}
+
+int copy_remove(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    return rc < 0 ? rc : remove_copy(job, &c, e);
+}
+
+int copy_remove_rest(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    /* An earlier job in the queue may have put data under this id again. */
+    return rc < 0 || folder_exists(c.whole_data) ? rc : remove_copy(job, &c, e);
+}
+
+int copy_remove_temporary(struct volumes_job *job, struct err *e)
+{
+    enum { ENGINE_RETRY_MS = 1000 };
+    const char *copies = NULL;
+    int rc = 0;
+
+    while (rc == 0 && (copies = copies_dir(job, e)) == NULL)
+        rc = job_wait(job, -1, 0, ENGINE_RETRY_MS, e);
+    DIR *dir = copies != NULL ? opendir(copies) : NULL;
+    if (dir == NULL)
+        return rc;
+    for (const struct dirent *d; rc == 0 && (d = readdir(dir)) != NULL;) {
+        CLEANUP_FREE char *path = xasprintf("%s/%s", copies, d->d_name);
+
+        if (strncmp(d->d_name, VOLUMES_TEMPORARY, strlen(VOLUMES_TEMPORARY)) == 0)
+            rc = remove_tree(job, path, e);
+    }
+    (void)closedir(dir);
+    return rc;
+}
+
+/* ---- from a copy to a volume ---- */
+
+static int check_no_data(const struct volumes_job *job, const struct engine_volume *volume,
+                         struct err *e)
+{
+    if (!volume->exists || (volume->plain && !folder_has_entries(volume->path)))
+        return 0;
+    return err_set(e, ERR_EXISTS,
+                   "the receiving host already has a volume %s with other data; remove that volume "
+                   "or choose another node",
+                   job->volume);
+}
+
+int copy_check_name(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_VOLUME struct engine_volume volume = { 0 };
+    int rc = engine_volume_get(job, &volume, e);
+
+    return rc < 0 ? rc : check_no_data(job, &volume, e);
+}
+
+/* Creates the folder of the whole state, durably and without its _data. */
+static int make_whole(const struct copy *c, const char *description, struct err *e)
+{
+    CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c->whole);
+    int rc = make_folder(c->dir, 0700, e);
+
+    if (rc == 0)
+        rc = make_folder(c->whole, 0700, e);
+    if (rc == 0 && unlink(stamps) < 0 && errno != ENOENT)
+        rc = err_errno(e, errno, "remove %s", stamps);
+    if (rc == 0)
+        rc = buf_replace_file(c->whole, DESCRIPTION_FILE, description, e);
+    if (rc == 0)
+        rc = sync_folder(c->dir, e);
+    return rc < 0 ? rc : sync_parent(c->dir, e);
+}
+
+int copy_new(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    if (rc == 0)
+        rc = copy_check_name(job, e);
+    if (rc == 0)
+        rc = remove_copy(job, &c, e);
+    if (rc == 0)
+        rc = make_whole(&c, "{}", e);
+    if (rc < 0)
+        return rc;
+    job->path = xstrdup(c.whole_data);
+    return make_folder(c.whole_data, 0755, e);
+}
+
+/* Identifies a copy's folder, also after it has been renamed. */
+static char *origin_of(const struct volumes_job *job, const char *data_path)
+{
+    struct stat st = { 0 };
+
+    (void)stat(data_path, &st); /* no folder has inode 0 */
+    return xasprintf("%s %llu\n", job->copy_id, (unsigned long long)st.st_ino);
+}
+
+static bool is_activated(const struct volumes_job *job, const struct engine_volume *volume)
+{
+    CLEANUP_BUF struct buf recorded = BUF_INIT(DESCRIPTION_BYTES_MAX);
+
+    if (!volume->plain)
+        return false;
+    CLEANUP_FREE char *path = xasprintf("%s/../" ORIGIN_FILE, volume->path);
+    CLEANUP_FREE char *origin = origin_of(job, volume->path);
+
+    return buf_read_file(&recorded, path, NULL) == 0 && strcmp(buf_str(&recorded), origin) == 0;
+}
+
+/* Leaves an empty volume with the copy's labels and options. */
+static int create_volume(struct volumes_job *job, const struct copy *c,
+                         struct engine_volume *volume, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("%s/" DESCRIPTION_FILE, c->whole);
+    CLEANUP_BUF struct buf stored = BUF_INIT(DESCRIPTION_BYTES_MAX);
+    int rc = check_no_data(job, volume, e);
+
+    if (rc == 0 && job->description == NULL)
+        rc = buf_read_file(&stored, path, e);
+    if (rc == 0 && volume->exists)
+        rc = engine_check_unused(job, false, e);
+    if (rc == 0 && volume->exists)
+        rc = engine_volume_remove(job, e); /* the engine cannot change a volume's labels */
+    if (rc == 0)
+        rc = engine_volume_create(
+            job, job->description != NULL ? job->description : buf_str(&stored), e);
+    return rc < 0 ? rc : engine_volume_need(job, volume, e);
+}
+
+int copy_activate(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    CLEANUP_VOLUME struct engine_volume volume = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    if (rc == 0)
+        rc = engine_volume_get(job, &volume, e);
+    if (rc < 0)
+        return rc;
+    if (!folder_exists(c.whole_data) && is_activated(job, &volume))
+        return sync_parent(volume.path, e);
+    if (!folder_exists(c.whole_data))
+        return err_set(e, ERR_NOT_FOUND, "the host has no complete copy %s of volume %s",
+                       job->copy_id, job->volume);
+    CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c.whole);
+    if (access(stamps, F_OK) < 0) /* a fetch syncs its files, and leaves stamps */
+        rc = tree_sync(c.whole_data, e);
+    if (rc == 0)
+        rc = create_volume(job, &c, &volume, e);
+    if (rc < 0)
+        return rc;
+    CLEANUP_FREE char *volume_dir = parent_of(volume.path);
+    CLEANUP_FREE char *origin = origin_of(job, c.whole_data);
+
+    rc = buf_replace_file(volume_dir, ORIGIN_FILE, origin, e);
+    /* The kernel replaces a folder only if it is empty. */
+    if (rc == 0 && rename(c.whole_data, volume.path) < 0)
+        rc = err_errno(e, errno, "cannot move the copy into volume %s", job->volume);
+    if (rc == 0)
+        rc = sync_folder(volume_dir, e);
+    return rc < 0 ? rc : sync_parent(volume_dir, e);
+}
+
+/* ---- from a volume to a copy ---- */
+
+static int move_aside(const struct volumes_job *job, const struct copy *c,
+                      const struct engine_volume *volume, struct err *e)
+{
+    if (folder_exists(c->whole_data) && folder_has_entries(volume->path))
+        return err_set(e, ERR_EXISTS, "cannot set volume %s aside: copy %s has other data",
+                       job->volume, job->copy_id);
+    if (folder_exists(c->whole_data) || !folder_exists(volume->path))
+        return 0;
+    int rc = make_whole(c, volume->description, e);
+    if (rc == 0 && rename(volume->path, c->whole_data) < 0)
+        return err_errno(e, errno, "cannot set volume %s aside", job->volume);
+    return rc < 0 ? rc : sync_folder(c->whole, e);
+}
+
+int copy_set_aside(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    CLEANUP_VOLUME struct engine_volume volume = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    if (rc < 0)
+        return rc;
+    rc = engine_volume_need(job, &volume, e);
+    if (rc < 0)
+        return rc == -ERR_NOT_FOUND ? 0 : rc;
+    rc = engine_check_unused(job, false, e);
+    if (rc == 0)
+        rc = move_aside(job, &c, &volume, e);
+    /* If a stopped container that is no task refers to the volume, the engine keeps it, empty. */
+    if (rc == 0)
+        rc = make_folder(volume.path, 0755, e);
+    if (rc == 0)
+        rc = engine_remove_ended_tasks(job, e);
+    return rc < 0 ? rc : engine_volume_remove(job, e);
+}

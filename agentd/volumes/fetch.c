@@ -1,0 +1,324 @@
+/* Makes a copy equal to a volume, in one or two passes. The volume is on another node, or on this
+ * one; then a second thread serves it through a socket pair.
+ *
+ * A pass receives the source's listing, marks the files that may have changed, and runs rsync,
+ * which checks each file that it writes against a checksum of the whole file. A consistent pass
+ * then compares the whole tree with the source's digest. */
+#include "agentd/volumes/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "agentd/volumes/stamps.h"
+#include "common/buf.h"
+#include "common/clock.h"
+#include "common/text.h"
+
+enum { WAIT_MS = 200 };
+
+struct pass {
+    struct volumes_job *job;
+    const struct copy *copy;
+    Skep__VolumeStep__Consistency kind;
+    struct stamps *stamps;
+    Skep__VolumeListing *summary; /* the last listing */
+    uint64_t began_ms;
+
+    int fd;
+    struct transfer_stream *stream; /* NULL if the source is this node */
+    struct volumes_job server;      /* otherwise */
+    int server_fd;
+};
+
+/* ---- the source ---- */
+
+static void *server_main(void *arg)
+{
+    struct pass *p = arg;
+    bool told = false;
+
+    p->server.result.rc = serve_pass(&p->server, p->server_fd, &told, &p->server.result.err);
+    (void)shutdown(p->server_fd, SHUT_RDWR);
+    return NULL;
+}
+
+static int source_open(struct pass *p, struct err *e)
+{
+    struct volumes_job *job = p->job;
+    int pair[2];
+
+    if (job->grant != NULL) {
+        p->stream = transfer_open(job->v->o.transfer, job->grant, e);
+        p->fd = p->stream != NULL ? transfer_fd(p->stream) : -1;
+        return p->stream != NULL ? 0 : -e->code;
+    }
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+        return err_errno(e, errno, "socketpair");
+    p->fd = pair[0];
+    p->server_fd = pair[1];
+    p->server.v = job->v;
+    p->server.volume = job->volume;
+    p->server.consistency = job->consistency;
+    p->server.cancel_fd = job->cancel_fd;
+    int failure = pthread_create(&p->server.thread, NULL, server_main, p);
+    if (failure == 0)
+        return 0;
+    (void)close(pair[0]);
+    (void)close(pair[1]);
+    return err_errno(e, failure, "cannot start a thread");
+}
+
+/* Closes the connection. Returns the source's failure, which a broken stream may stand for. */
+static int source_close(struct pass *p, struct err *e)
+{
+    if (p->stream != NULL) {
+        int rc = transfer_error(p->stream, e);
+
+        transfer_close(TAKE_PTR(p->stream));
+        return rc;
+    }
+    (void)shutdown(p->fd, SHUT_RDWR);
+    (void)pthread_join(p->server.thread, NULL);
+    (void)close(p->fd);
+    (void)close(p->server_fd);
+    *e = p->server.result.err;
+    return p->server.result.rc;
+}
+
+/* Waits for the end of the stream, after which the source's result is known. */
+static int source_wait(struct pass *p, struct err *e)
+{
+    char byte;
+    int rc = 0;
+
+    while (rc == 0)
+        rc = job_wait(p->job, p->fd, POLLIN, WAIT_MS, e);
+    if (rc > 0 && recv(p->fd, &byte, 1, MSG_DONTWAIT) > 0)
+        return err_set(e, ERR_PROTO, "the source sent data after the end of the copy");
+    return MIN(rc, 0);
+}
+
+static int receive_listings(struct pass *p, struct err *e)
+{
+    Skep__VolumePass request = SKEP__VOLUME_PASS__INIT;
+
+    request.consistency = p->kind;
+    int rc = job_send(p->job, p->fd, &request.base, e);
+    while (rc == 0 && p->summary == NULL) {
+        Skep__VolumeListing *l =
+            (Skep__VolumeListing *)job_receive(p->job, p->fd, &skep__volume_listing__descriptor, e);
+
+        if (l == NULL)
+            return -e->code;
+        if (l->error_code != 0)
+            rc = err_set(e, (enum err_code)MIN(l->error_code, (uint32_t)ERR_INTERNAL), "%s%s",
+                         p->stream != NULL ? "on the source: " : "", l->error);
+        for (size_t i = 0; rc == 0 && i + 1 < l->n_stamps; i += 2)
+            rc = stamps_add(p->stamps, l->stamps[i], l->stamps[i + 1], e);
+        if (rc == 0 && l->last)
+            p->summary = l;
+        else
+            skep__volume_listing__free_unpacked(l, NULL);
+    }
+    return rc;
+}
+
+/* ---- the copy ---- */
+
+/* Fails unless the partial state can grow to size_bytes. */
+static int check_room(struct volumes_job *job, const struct copy *c, uint64_t size_bytes,
+                      struct err *e)
+{
+    char needed[TEXT_SHORT_MAX], available[TEXT_SHORT_MAX];
+    struct tree_walk present = { 0 };
+    struct statvfs fs;
+
+    if (statvfs(c->partial_data, &fs) < 0)
+        return err_errno(e, errno, "statvfs %s", c->partial_data);
+    uint64_t free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
+    if (size_bytes <= free_bytes)
+        return 0;
+    int rc = tree_walk(job, c->partial_data, &present, e);
+    if (rc < 0 || size_bytes <= free_bytes + present.size_bytes)
+        return rc;
+    return err_set(e, ERR_NO_SPACE,
+                   "not enough space for volume %s: the copy needs %s more, and %s is free in the "
+                   "engine's data folder on the receiving host",
+                   job->volume,
+                   text_format_bytes(needed, (int64_t)(size_bytes - present.size_bytes)),
+                   text_format_bytes(available, (int64_t)free_bytes));
+}
+
+/* Gives a file that may have changed a time that no file has, so that rsync compares it. */
+static int mark_file(void *ctx, const struct tree_file *f, struct err *e)
+{
+    static const struct timespec times[] = { { .tv_nsec = UTIME_OMIT }, { 86413, 271828183 } };
+    struct stat st;
+
+    if (stamps_unchanged(ctx, f->path_hash))
+        return 0;
+    int rc = fstatat(f->dir_fd, f->name, &st, AT_SYMLINK_NOFOLLOW);
+    /* rsync writes in place, which would also change names that the source no longer links. */
+    if (rc == 0)
+        rc = st.st_nlink > 1 ? unlinkat(f->dir_fd, f->name, 0)
+                             : utimensat(f->dir_fd, f->name, times, AT_SYMLINK_NOFOLLOW);
+    return rc == 0 ? 0 : err_errno(e, errno, "cannot update %s in the copy", f->name);
+}
+
+static int receive_files(struct pass *p, struct err *e)
+{
+    struct tree_walk marks = { .names_only = true, .on_file = mark_file, .ctx = p->stamps };
+    const struct rsync_run run = { .to = p->copy->partial_data,
+                                   .peer_fd = p->fd,
+                                   .sparse = p->summary->sparse,
+                                   .live = p->kind == CONSISTENCY_LIVE,
+                                   .stream = p->stream };
+    int rc = check_room(p->job, p->copy, p->summary->size_bytes, e);
+
+    p->job->bytes_total = p->summary->size_bytes;
+    if (rc == 0)
+        rc = tree_walk(p->job, run.to, &marks, e);
+    if (rc == 0)
+        rc = rsync_run(p->job, &run, e);
+    return rc == 0 ? source_wait(p, e) : rc;
+}
+
+/* Runs the part of a pass that needs the source. */
+static int receive(struct pass *p, struct err *e)
+{
+    struct err source_err = { 0 };
+    int rc = source_open(p, e);
+
+    if (rc < 0)
+        return rc;
+    p->began_ms = clock_now_ms();
+    rc = receive_listings(p, e);
+    if (rc == 0)
+        rc = receive_files(p, e);
+    int source_rc = source_close(p, &source_err);
+    /* Of the errors on this side, only "unavailable" can be a consequence of the source's. */
+    if (source_rc == 0 || (rc < 0 && rc != -ERR_UNAVAILABLE))
+        return rc;
+    if (p->kind == CONSISTENCY_PAUSED && p->summary != NULL &&
+        clock_now_ms() - p->began_ms >= p->summary->pause_ms)
+        return job_pause_expired(p->summary->pause_ms, e);
+    *e = source_err;
+    if (rc == 0 && p->job->grant != NULL)
+        return err_wrap(e, source_rc, "the source did not confirm that the volume stayed unused");
+    return source_rc;
+}
+
+static int verify(struct pass *p, struct err *e)
+{
+    struct tree_walk walk = { 0 };
+    int rc = tree_walk(p->job, p->copy->partial_data, &walk, e);
+
+    if (rc == 0 && walk.digest != p->summary->digest)
+        return err_set(e, ERR_CONFLICT,
+                       "the copy differs from volume %s; a process outside its containers may be "
+                       "writing to it",
+                       p->job->volume);
+    return rc;
+}
+
+static int finish(struct pass *p, struct err *e)
+{
+    struct volumes_job *job = p->job;
+    int rc = p->kind == CONSISTENCY_LIVE ? 0 : verify(p, e);
+
+    if (rc == 0)
+        rc = tree_sync(p->copy->partial_data, e);
+    if (rc == 0)
+        rc = stamps_commit(p->stamps, e);
+    if (rc == 0 && p->kind != CONSISTENCY_LIVE)
+        rc = buf_replace_file(p->copy->partial, DESCRIPTION_FILE, p->summary->description, e);
+    free(job->description);
+    job->description = xstrdup(p->summary->description);
+    job->result.size_bytes = p->summary->size_bytes;
+    job->result.taken_at_ns = p->summary->taken_at;
+    return rc;
+}
+
+static int run_pass(struct volumes_job *job, const struct copy *c,
+                    Skep__VolumeStep__Consistency kind, struct err *e)
+{
+    CLEANUP_FREE char *stamps_path = xasprintf("%s/" STAMPS_FILE, c->partial);
+    struct pass p = { .job = job, .copy = c, .kind = kind, .stamps = stamps_open(stamps_path, e) };
+    int rc = p.stamps != NULL ? receive(&p, e) : -e->code;
+
+    if (rc == 0)
+        rc = finish(&p, e);
+    stamps_free(p.stamps);
+    if (p.summary != NULL)
+        skep__volume_listing__free_unpacked(p.summary, NULL);
+    return rc;
+}
+
+/* Fills a new partial state from the whole one, so that only the difference has to travel. */
+static int seed(struct volumes_job *job, const struct copy *c, struct err *e)
+{
+    CLEANUP_FREE char *from = xasprintf("%s/" STAMPS_FILE, c->whole);
+    CLEANUP_FREE char *to = xasprintf("%s/" STAMPS_FILE, c->partial);
+    struct rsync_run run = { .from = c->whole_data, .to = c->partial_data, .peer_fd = -1 };
+    struct tree_walk walk = { 0 };
+    int rc = tree_walk(job, c->whole_data, &walk, e);
+
+    run.sparse = walk.sparse;
+    if (rc == 0)
+        rc = check_room(job, c, walk.size_bytes, e);
+    if (rc == 0)
+        rc = rsync_run(job, &run, e);
+    if (rc == 0)
+        rc = tree_sync(c->partial_data, e);
+    if (rc == 0 && link(from, to) < 0 && errno != ENOENT && errno != EEXIST)
+        return err_errno(e, errno, "cannot create %s", to);
+    return rc;
+}
+
+static int fetch(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = rsync_check(job->v, e);
+
+    if (rc == 0)
+        rc = copy_locate(job, &c, e);
+    if (rc < 0)
+        return rc;
+    bool needs_seed = folder_exists(c.whole_data) && !folder_exists(c.partial_data);
+    const char *const folders[] = { c.dir, c.partial, c.partial_data };
+
+    for (size_t i = 0; rc == 0 && i < ARRAY_LEN(folders); i++)
+        rc = make_folder(folders[i], 0700, e);
+    if (rc == 0 && needs_seed)
+        rc = seed(job, &c, e);
+    if (rc == 0 && job->consistency != CONSISTENCY_STOPPED)
+        rc = run_pass(job, &c, CONSISTENCY_LIVE, e);
+    if (rc == 0 && job->consistency != CONSISTENCY_LIVE)
+        rc = run_pass(job, &c, job->consistency, e);
+    if (rc == 0 && job->consistency != CONSISTENCY_LIVE)
+        rc = copy_commit(&c, e);
+    /* What was copied in vain must not keep the disk full for the host's tasks. */
+    if (rc == -ERR_NO_SPACE && remove_tree(job, c.partial, NULL) < 0)
+        return rc;
+    job->path = xstrdup(c.whole_data);
+    return rc;
+}
+
+int fetch_remote(struct volumes_job *job, struct err *e)
+{
+    if (job->grant == NULL)
+        return err_set(e, ERR_INVALID, "a fetch needs a grant");
+    int rc = copy_check_name(job, e);
+    return rc < 0 ? rc : fetch(job, e);
+}
+
+int fetch_local(struct volumes_job *job, struct err *e)
+{
+    job->consistency = CONSISTENCY_PAUSED;
+    return fetch(job, e);
+}

@@ -1,0 +1,131 @@
+/* Serves one pass of a copy: lists the volume's files, and then gives the stream to rsync. The peer
+ * chooses only the kind of pass. */
+#include "agentd/volumes/internal.h"
+
+#include "agentd/volumes/stamps.h"
+#include "agentd/worker/plain.h"
+#include "common/clock.h"
+#include "common/log.h"
+
+enum { NUMBERS_PER_LISTING = 4096 };
+
+struct pass {
+    struct volumes_job *job;
+    int fd;
+    Skep__VolumeStep__Consistency kind;
+    struct engine_volume volume;
+    int64_t since_ns;
+    bool listed; /* the stream now belongs to rsync */
+    Skep__VolumeListing listing;
+    uint64_t numbers[NUMBERS_PER_LISTING];
+};
+
+static int on_file(void *ctx, const struct tree_file *f, struct err *e)
+{
+    struct pass *p = ctx;
+
+    p->numbers[p->listing.n_stamps++] = f->path_hash;
+    p->numbers[p->listing.n_stamps++] = stamp_of(f->st, p->since_ns);
+    if (p->listing.n_stamps < NUMBERS_PER_LISTING)
+        return 0;
+    int rc = job_send(p->job, p->fd, &p->listing.base, e);
+    p->listing.n_stamps = 0;
+    return rc;
+}
+
+static int send_volume(struct pass *p, struct err *e)
+{
+    struct tree_walk walk = { .on_file = on_file, .ctx = p };
+    const struct rsync_run run = { .from = p->volume.path,
+                                   .peer_fd = p->fd,
+                                   .live = p->kind == CONSISTENCY_LIVE };
+    int64_t taken_at_ns = clock_wall_ns();
+    int rc = tree_walk(p->job, p->volume.path, &walk, e);
+
+    if (rc < 0)
+        return rc;
+    p->listing.last = true;
+    p->listing.digest = walk.digest;
+    p->listing.size_bytes = walk.size_bytes;
+    p->listing.sparse = walk.sparse;
+    p->listing.taken_at = taken_at_ns;
+    p->listing.description = p->volume.description;
+    p->listing.pause_ms = p->job->v->o.pause_ms;
+    p->listed = true;
+    rc = job_send(p->job, p->fd, &p->listing.base, e);
+    if (rc == 0)
+        rc = rsync_run(p->job, &run, e);
+    if (rc == 0 && p->kind != CONSISTENCY_LIVE) /* a container may have started meanwhile */
+        rc = engine_check_unused(p->job, p->kind == CONSISTENCY_PAUSED, e);
+    return rc;
+}
+
+static int serve(struct pass *p, struct err *e)
+{
+    struct volumes_job *job = p->job;
+
+    if (p->kind != CONSISTENCY_LIVE && p->kind != CONSISTENCY_STOPPED &&
+        (p->kind != CONSISTENCY_PAUSED || job->consistency != CONSISTENCY_PAUSED))
+        return err_set(e, ERR_PERMISSION, "this transfer may not pause the containers of volume %s",
+                       job->volume);
+    int rc = rsync_check(job->v, e);
+    if (rc == 0)
+        rc = engine_volume_need(job, &p->volume, e);
+    if (rc < 0)
+        return rc;
+    p->since_ns = clock_wall_ns();
+    /* A write through mmap changes a file's times only if the page was clean. After the sync all
+     * pages are, so every later write shows in the stamps. */
+    rc = p->kind == CONSISTENCY_STOPPED ? engine_check_unused(job, false, e)
+                                        : tree_sync(p->volume.path, e);
+    if (rc == 0 && p->kind == CONSISTENCY_PAUSED)
+        rc = pause_begin(job, e);
+    if (rc < 0)
+        return rc;
+    rc = send_volume(p, e);
+    if (p->kind == CONSISTENCY_PAUSED)
+        pause_end(job);
+    return rc;
+}
+
+int serve_pass(struct volumes_job *job, int fd, bool *ret_told, struct err *e)
+{
+    ProtobufCMessage *request = job_receive(job, fd, &skep__volume_pass__descriptor, e);
+    Skep__VolumeListing failure = SKEP__VOLUME_LISTING__INIT;
+
+    *ret_told = false;
+    if (request == NULL)
+        return -e->code;
+    CLEANUP_FREE struct pass *p = xcalloc(1, sizeof(*p));
+
+    p->job = job;
+    p->fd = fd;
+    p->kind = ((Skep__VolumePass *)request)->consistency;
+    skep__volume_listing__init(&p->listing);
+    p->listing.stamps = p->numbers;
+    protobuf_c_message_free_unpacked(request, NULL);
+    int rc = serve(p, e);
+    engine_volume_deinit(&p->volume);
+    if (rc < 0 && !p->listed) {
+        failure.error_code = (uint32_t)-rc;
+        failure.error = e->message;
+        *ret_told = job_send(job, fd, &failure.base, NULL) == 0;
+    }
+    return rc;
+}
+
+int serve_stream(struct volumes_job *job, struct err *e)
+{
+    char quoted[PLAIN_QUOTABLE_MAX];
+    bool told = false;
+    int rc = serve_pass(job, transfer_fd(job->stream), &told, e);
+
+    if (rc < 0)
+        log_warn("volume.serve", "volume=%s error=\"%s\"", job->volume,
+                 plain_quotable(quoted, e->message));
+    /* The target takes an orderly end as the confirmation that its copy is consistent. */
+    if (rc < 0 && !told)
+        transfer_abort(job->stream);
+    transfer_close(TAKE_PTR(job->stream));
+    return rc;
+}

@@ -1,0 +1,162 @@
+/* Walks folders, and computes the digest by which two hosts compare them. Agents of different
+ * versions compare digests, so its definition must not change. */
+#include "agentd/volumes/internal.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/hash.h"
+
+enum {
+    DEPTH_MAX = 256, /* each level holds a descriptor and a buffer */
+    ENTRIES_PER_CHECK = 256,
+    BLOCK_BYTES = 512,
+    HOLE_BYTES_MIN = 4096,
+};
+
+struct walker {
+    struct volumes_job *job;
+    struct tree_walk *w;
+    const char *path;
+    unsigned depth, entries;
+};
+
+static void add_to_totals(struct tree_walk *w, const struct stat *st, uint64_t path_hash)
+{
+    /* Folders' sizes and fractions of seconds depend on the file system. */
+    const uint64_t values[] = {
+        st->st_mode,
+        st->st_uid,
+        st->st_gid,
+        (uint64_t)st->st_mtim.tv_sec,
+        S_ISREG(st->st_mode) || S_ISLNK(st->st_mode) ? (uint64_t)st->st_size : 0,
+    };
+    uint64_t hash = path_hash, used_bytes = (uint64_t)st->st_blocks * BLOCK_BYTES;
+
+    for (size_t i = 0; i < ARRAY_LEN(values); i++)
+        hash = hash_u64(values[i], hash);
+    w->digest += hash; /* a sum, because the order of entries differs between hosts */
+    w->size_bytes += S_ISDIR(st->st_mode) ? used_bytes : used_bytes / MAX(st->st_nlink, 1);
+    w->sparse |= S_ISREG(st->st_mode) && used_bytes + HOLE_BYTES_MIN <= (uint64_t)st->st_size;
+}
+
+static int walk_folder(struct walker *k, int fd, uint64_t path_hash, struct err *e);
+
+static int walk_entry(struct walker *k, int dir_fd, const struct dirent *d, uint64_t dir_hash,
+                      struct err *e)
+{
+    struct tree_file f = { dir_fd, d->d_name, hash_str(d->d_name, dir_hash), NULL };
+    struct stat st = { .st_mode = DTTOIF(d->d_type) };
+
+    if ((!k->w->names_only || d->d_type == DT_UNKNOWN) &&
+        fstatat(dir_fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "%s in %s", d->d_name, k->path);
+    if (!k->w->names_only) {
+        f.st = &st;
+        add_to_totals(k->w, &st, f.path_hash);
+    }
+    if (S_ISREG(st.st_mode) && k->w->on_file != NULL)
+        return k->w->on_file(k->w->ctx, &f, e);
+    if (!S_ISDIR(st.st_mode))
+        return 0;
+    if (k->depth == DEPTH_MAX)
+        return err_set(e, ERR_TOO_BIG, "%s has folders that are nested more than %d deep", k->path,
+                       DEPTH_MAX);
+    int fd = openat(dir_fd, d->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0)
+        return walk_folder(k, fd, f.path_hash, e);
+    if (errno == ENOENT || errno == ENOTDIR || errno == ELOOP)
+        return 0;
+    return err_errno(e, errno, "%s in %s", d->d_name, k->path);
+}
+
+static bool is_dots(const char *name)
+{
+    return strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
+}
+
+/* Closes fd. */
+static int walk_folder(struct walker *k, int fd, uint64_t path_hash, struct err *e)
+{
+    DIR *dir = fdopendir(fd);
+    int rc = 0;
+
+    if (dir == NULL) {
+        rc = err_errno(e, errno, "read a folder in %s", k->path);
+        (void)close(fd);
+        return rc;
+    }
+    k->depth++;
+    while (rc == 0) {
+        errno = 0;
+        const struct dirent *d = readdir(dir);
+
+        if (d == NULL) {
+            rc = errno == 0 ? 0 : err_errno(e, errno, "read a folder in %s", k->path);
+            break;
+        }
+        if (++k->entries % ENTRIES_PER_CHECK == 0)
+            rc = job_check(k->job, e);
+        if (rc == 0 && !is_dots(d->d_name))
+            rc = walk_entry(k, fd, d, path_hash, e);
+    }
+    k->depth--;
+    (void)closedir(dir);
+    return rc;
+}
+
+int tree_walk(struct volumes_job *job, const char *path, struct tree_walk *w, struct err *e)
+{
+    struct walker k = { .job = job, .w = w, .path = path };
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st) < 0)
+        return err_errno(e, errno, "open %s", path);
+    add_to_totals(w, &st, 0);
+    return walk_folder(&k, TAKE_FD(fd), 0, e);
+}
+
+int tree_sync(const char *path, struct err *e)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    return fd >= 0 && syncfs(fd) == 0 ? 0 : err_errno(e, errno, "write %s to disk", path);
+}
+
+int sync_folder(const char *path, struct err *e)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    return fd >= 0 && fsync(fd) == 0 ? 0 : err_errno(e, errno, "write %s to disk", path);
+}
+
+int make_folder(const char *path, mode_t mode, struct err *e)
+{
+    if (mkdir(path, mode) == 0 ? chmod(path, mode) == 0 : errno == EEXIST)
+        return 0;
+    return err_errno(e, errno, "cannot create %s", path);
+}
+
+bool folder_exists(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+bool folder_has_entries(const char *path)
+{
+    DIR *dir = opendir(path);
+    bool found = false;
+
+    if (dir == NULL)
+        return errno != ENOENT;
+    for (const struct dirent *d; !found && (d = readdir(dir)) != NULL;)
+        found = !is_dots(d->d_name);
+    (void)closedir(dir);
+    return found;
+}
