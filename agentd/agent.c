@@ -17,6 +17,7 @@
 #include "agentd/membership.h"
 #include "agentd/networks.h"
 #include "agentd/relay.h"
+#include "agentd/step_reports.h"
 #include "agentd/tasks.h"
 #include "agentd/transfer/transfer.h"
 #include "agentd/volumes/volumes.h"
@@ -39,6 +40,7 @@ struct agent {
     struct relay *relay;
     struct transfer *transfer;
     struct volumes *volumes;
+    struct step_reports *step_reports;
     struct images *images;
     struct watch *watch;
     struct networks *networks;
@@ -126,6 +128,9 @@ static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
     struct agent *ag = ctx;
 
     tasks_apply(ag->tasks, resp);
+    volumes_set_steps(ag->volumes, resp->volume_steps, resp->n_volume_steps);
+    if (resp->complete) /* a new session */
+        step_reports_due(ag->step_reports);
 }
 
 static void on_unknown_task(void *ctx, const char *task_id)
@@ -170,6 +175,7 @@ static void on_removed(void *ctx)
     struct agent *ag = ctx;
 
     tasks_revoke_all(ag->tasks);
+    volumes_set_steps(ag->volumes, NULL, 0);
     networks_revoke(ag->networks);
 }
 
@@ -218,6 +224,14 @@ static struct transfer *new_transfer(struct agent *ag)
     return transfer_new(&o);
 }
 
+static void on_step_status(void *ctx, const Skep__VolumeStepStatus *status)
+{
+    struct agent *ag = ctx;
+
+    (void)status; /* every report has all statuses */
+    step_reports_due(ag->step_reports);
+}
+
 static struct volumes *new_volumes(struct agent *ag, struct err *e)
 {
     const struct volumes_options o = {
@@ -225,6 +239,7 @@ static struct volumes *new_volumes(struct agent *ag, struct err *e)
         .transfer = ag->transfer,
         .engine_socket = ag->o.engine_socket,
         .state_dir = ag->o.state_dir,
+        .on_status = on_step_status,
         .ctx = ag,
     };
 
@@ -538,6 +553,7 @@ static bool create_parts(struct agent *ag, struct err *e)
     ag->volumes = new_volumes(ag, e);
     if (ag->volumes == NULL)
         return false;
+    ag->step_reports = step_reports_new(ag->loop, ag->link, ag->volumes);
     ag->images = new_images(ag);
     ag->watch = new_watch(ag);
     ag->networks = new_networks(ag);
@@ -580,6 +596,7 @@ void agent_free(struct agent *ag)
     exchange_destroy(ag->exchange);
     link_close(ag->link);    /* ends the calls of other parts while these still exist */
     images_free(ag->images); /* early, because executor_free() may exit the process */
+    step_reports_free(ag->step_reports);
     volumes_free(ag->volumes);
     transfer_free(ag->transfer);
     tasks_destroy(ag->tasks);

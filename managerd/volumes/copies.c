@@ -9,6 +9,11 @@ static char *key_of(struct run *r, const Skep__VolumeCopy *c)
     return arena_printf(&r->arena, "%s-%s", c->id, c->in_engine ? "aside" : "remove");
 }
 
+const struct step_result *copies_result(struct run *r, const Skep__VolumeCopy *c)
+{
+    return steps_result(r->m->steps, key_of(r, c));
+}
+
 /* Tells whether the engine's volume that was to be set aside has found a new user meanwhile. */
 static bool is_claimed_there(const struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c)
 {
@@ -45,9 +50,10 @@ void copies_advance(struct run *r, const Skep__Volume *v)
 
         if (!c->in_engine && !c->removing)
             continue;
-        bool done = steps_result(r->m->steps, key_of(r, c))->done;
-        bool aside = c->in_engine && (done || is_claimed_there(r, v, c));
-        bool gone = c->removing && ((!c->in_engine && done) ||
+        const struct step_result *result = copies_result(r, c);
+        /* What the agent refuses to set aside is other data, and stays a volume of its own. */
+        bool aside = c->in_engine && (result->done || result->refused || is_claimed_there(r, v, c));
+        bool gone = c->removing && ((!c->in_engine && result->done) ||
                                     store_node(r->env->store, c->host->node_id) == NULL);
 
         if (!aside && !gone)

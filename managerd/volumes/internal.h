@@ -76,6 +76,7 @@ const struct step_result *operation_result(const struct mover *m, const Skep__Vo
 
 void copies_want_steps(struct run *r, const Skep__Volume *v);
 void copies_advance(struct run *r, const Skep__Volume *v);
+const struct step_result *copies_result(struct run *r, const Skep__VolumeCopy *c);
 
 /* ---- automatic.c: begins what no operator asks for ---- */
 

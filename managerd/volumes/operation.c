@@ -33,15 +33,15 @@ const struct step_result *operation_result(const struct mover *m, const Skep__Vo
     return result_of(m, v, "to");
 }
 
-/* Tells whether the target has yet to set aside older data that has the volume's name. */
-static bool target_is_occupied(const Skep__Volume *v)
+/* Returns older data of the volume that the target has yet to set aside, or NULL. */
+static const Skep__VolumeCopy *in_the_way(const Skep__Volume *v)
 {
     for (size_t i = 0; i < v->n_copies; i++) {
         if (v->copies[i]->in_engine &&
             strcmp(v->copies[i]->host->node_id, v->operation->target->node_id) == 0)
-            return true;
+            return v->copies[i];
     }
-    return false;
+    return NULL;
 }
 
 static void want_transfer(struct run *r, const Skep__Volume *v, Skep__VolumeStep step)
@@ -78,7 +78,7 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
 
     step.volume = (char *)volume_name(v);
     step.copy_id = op->copy_id;
-    if (op->phase == VOLUME_PHASE(STOPPING) || target_is_occupied(v))
+    if (op->phase == VOLUME_PHASE(STOPPING) || in_the_way(v) != NULL)
         return;
     if (op->phase == VOLUME_PHASE(ACTIVATING)) {
         step.id = key.s;
@@ -127,6 +127,8 @@ static const char *volume_trouble(struct run *r, const Skep__Volume *v)
         return "the copy was removed";
     if (strcmp(v->holder->node_id, op->source->node_id) != 0)
         return arena_printf(&r->arena, "node %s has joined again", op->source->hostname);
+    if (in_the_way(v) != NULL)
+        to = copies_result(r, in_the_way(v));
     if (from->failed)
         return arena_printf(&r->arena, "node %s: %s", op->source->hostname, from->error);
     if (to->failed)
@@ -261,7 +263,7 @@ static bool phase_is_done(struct run *r, const Skep__Volume *v)
         return !run_in_use(r, v, op->source->node_id);
     const struct plan p = plan_gather(r->env, &r->arena, v);
 
-    return !target_is_occupied(v) && run_fenced(r, &p, 0);
+    return in_the_way(v) == NULL && run_fenced(r, &p, 0);
 }
 
 void operation_advance(struct run *r, const Skep__Volume *v)

@@ -114,9 +114,12 @@ static bool may_stay_behind(const struct plan *p, size_t i)
                         SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
 }
 
+/* An empty volume, which is recorded as one byte, makes way. The agent checks that it still is. */
 static bool name_is_taken(const struct plan *p, size_t i, const Skep__Node *node)
 {
-    return volume_on_node(p->env->store, volume_name(p->volumes[i]), node->id) != NULL;
+    const Skep__Volume *there = volume_on_node(p->env->store, volume_name(p->volumes[i]), node->id);
+
+    return there != NULL && (there->n_claims > 0 || there->size_bytes != 1);
 }
 
 static int check_agent(const Skep__Node *node, struct err *e)

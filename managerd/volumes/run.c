@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "managerd/store/spec.h"
+#include "common/task_lease.h"
 #include "managerd/volumes/internal.h"
 
 /* Keeps a transaction far below the store's limits, although plans add several volumes at once. */
@@ -68,26 +68,23 @@ uint64_t run_retry_ms(uint32_t failures)
                (uint64_t)MOVER_RETRY_MS_MAX);
 }
 
-static uint64_t fence_ms(const struct store *s, const Skep__ServiceSpec *spec)
-{
-    (void)s;
-    return (uint64_t)(spec->task->stop_after_disconnect / NS_PER_MS);
-}
-
 bool run_fenced(struct run *r, const struct plan *p, uint64_t wait_ms)
 {
     const struct store *s = r->env->store;
     const struct memo *memo = run_memo(r, p->volumes[0]);
 
     for (size_t i = 0; i < p->service_count; i++)
-        wait_ms = MAX(wait_ms, fence_ms(s, p->services[i]->spec));
+        wait_ms = MAX(wait_ms, task_lease_terms(p->services[i]->spec).replace_ms);
     for (size_t i = 0; i < p->volume_count; i++) {
         const Skep__Volume *v = p->volumes[i];
         struct volume_tasks tasks =
             volume_tasks_on(&r->arena, s, volume_name(v), v->holder->node_id);
 
-        for (size_t k = 0; k < tasks.count; k++)
-            wait_ms = MAX(wait_ms, fence_ms(s, store_task_revision(s, tasks.items[k])->spec));
+        for (size_t k = 0; k < tasks.count; k++) {
+            const Skep__Revision *revision = store_task_revision(s, tasks.items[k]);
+
+            wait_ms = MAX(wait_ms, task_lease_terms(revision->spec).replace_ms);
+        }
     }
     return memo->lost && run_reached(r, memo->lost_ms + wait_ms);
 }

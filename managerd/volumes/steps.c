@@ -102,7 +102,7 @@ static void start_attempt(struct steps *s, struct step *step, const char *node_i
         note_change(s, &step->node);
     free(step->listed);
     step->listed = (Skep__VolumeStep *)message_clone(&listed.base);
-    step->ended = step->result.done = step->result.failed = false;
+    step->ended = step->result.done = step->result.failed = step->result.refused = false;
     step->retry_ms = 0;
     (void)snprintf(step->node.s, sizeof(step->node.s), "%s", node_id);
     note_change(s, &step->node);
@@ -192,6 +192,7 @@ bool steps_report(struct steps *s, const char *node_id, const Skep__VolumeStepSt
     step->ended = r->done || status->state == SKEP__VOLUME_STEP_STATUS__STATE__FAILED;
     if (step->ended && !r->done) {
         r->failed = !status->retry || step->attempt >= STEP_ATTEMPTS;
+        r->refused = !status->retry && step->attempt >= STEP_ATTEMPTS;
         keep_error(r, status->error);
     }
     return step->ended;

@@ -17,7 +17,8 @@ enum {
 
 struct step_result {
     bool done;
-    bool failed; /* another attempt is not expected to help */
+    bool failed;  /* another attempt is not expected to help */
+    bool refused; /* all attempts are used up, and the cause does not pass by itself */
     uint64_t bytes_done, bytes_total;
     int64_t taken_at;
     char error[STEP_ERROR_BYTES_MAX]; /* of the last attempt that failed */
