@@ -66,6 +66,7 @@ struct task_features task_features_find(const Skep__TaskSpec *t)
     if (t->container != NULL)
         add_container(&f, t->container);
     need_agent(&f, t->stop_after_disconnect != 0, LEVEL_4, "--stop-after-disconnect");
+    need_agent(&f, t->network_of[0] != '\0', LEVEL_4, "--network-of");
     if (t->resources != NULL) {
         need_agent(&f, t->resources->swap_bytes != NULL, LEVEL_4, "--memory-swap");
         need_agent(&f, t->resources->swappiness != NULL, LEVEL_4, "--memory-swappiness");

@@ -189,12 +189,31 @@ static bool is_alone(const char *name)
     return strcmp(name, "host") == 0 || strcmp(name, "none") == 0;
 }
 
+/* The engine also gives the container the owner's hostname, /etc/hosts and /etc/resolv.conf. */
+static void share_network(struct build *b, json_t *host)
+{
+    const Skep__NetworkOwner *owner = b->assignment->task->network_owner;
+
+    if (owner == NULL || owner->container_id[0] == '\0') {
+        build_fail(b, "service %s has no container whose network this task could join",
+                   b->assignment->spec->task->network_of);
+        return;
+    }
+    CLEANUP_FREE char *mode = xasprintf("container:%s", owner->container_id);
+
+    build_str(b, host, "NetworkMode", mode);
+}
+
 void build_networks(struct build *b, json_t *body, json_t *host)
 {
     const Skep__TaskSpec *t = b->assignment->spec->task;
     struct container_plan *p = b->plan;
     bool overlay = networks_has_overlay(b->assignment);
 
+    if (t->network_of[0] != '\0') {
+        share_network(b, host);
+        return;
+    }
     if (t->n_networks > NETWORKS_MAX || b->assignment->task->n_networks > NETWORKS_MAX) {
         build_fail(b, "more than %d networks", NETWORKS_MAX);
         return;

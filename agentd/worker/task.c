@@ -546,6 +546,14 @@ static void on_event(struct task *t, const struct task_event *ev)
     }
 }
 
+/* Tells whether the process runs and has yet to become healthy. The managers are told of that,
+ * since other services may wait only for its start. */
+static bool awaits_health(const struct task *t)
+{
+    return t->state == SKEP__TASK_STATE__TASK_STARTING && t->container.phase == CONTAINER_RUNNING &&
+           t->container.health == HEALTH_STARTING && !waits_at_gate(t);
+}
+
 void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx)
 {
     struct task_effects fx = { .op = TASK_OP_NONE };
@@ -568,6 +576,8 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
     plan_own_start(t, before, ev->now_ms);
     fx.gone = t->unassigned && t->removed;
     fx.report = !t->unassigned && (t->state != before || strcmp(t->error, error_before) != 0);
+    if (!t->unassigned && awaits_health(t) && !t->start_reported)
+        fx.report = t->start_reported = true;
     ASSERT(t->state >= before || t->restarting);
     ASSERT(task_invariants(t));
     *ret_fx = fx;

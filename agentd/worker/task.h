@@ -117,9 +117,10 @@ struct task {
     enum task_lease lease;       /* set by leases_track() before every step */
     uint64_t ready_ms, ended_ms; /* when this machine became READY, and terminal; 0 = not yet */
     bool unassigned;
-    bool unhealthy;   /* the health check failed: being stopped for that */
-    bool stop_failed; /* the next stop is a kill */
-    bool stale;       /* a hint came during an operation */
+    bool unhealthy;      /* the health check failed: being stopped for that */
+    bool stop_failed;    /* the next stop is a kill */
+    bool stale;          /* a hint came during an operation */
+    bool start_reported; /* the managers were told that it runs before it was healthy */
     bool removed;
 };
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/awaited.h"
 #include "common/hash.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
@@ -253,6 +254,18 @@ static void print_closed_ports(struct ctl *c, const struct objects *nodes,
                       count - CLOSED_PORTS_MAX);
 }
 
+/* Says which updates wait for another service. They have no task yet that could say it. */
+static void print_waiting_updates(struct ctl *c, const struct objects *services)
+{
+    for (size_t i = 0; i < services->count; i++) {
+        const Skep__Service *s = services->items[i]->service;
+
+        if (s->update_status != NULL && awaited_is(s->update_status->message))
+            (void)fprintf(c->err, "The update of %s is %s\n", service_name(s),
+                          terminal_line(&c->arena, s->update_status->message));
+    }
+}
+
 int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects *services)
 {
     struct row *rows = arena_array(&c->arena, tasks->count + 1, sizeof(*rows));
@@ -300,6 +313,8 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
         print_reasons(c, rows, count);
     if (rc == 0 && format[0] == '\0')
         print_closed_ports(c, &nodes, services);
+    if (rc == 0 && format[0] == '\0' && !flags_bool(c->flags, "quiet"))
+        print_waiting_updates(c, services);
     return rc;
 }
 

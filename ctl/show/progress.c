@@ -54,6 +54,12 @@ static bool is_running(const struct progress_task *t)
     return !is_terminal(t->desired) && t->state == SKEP__TASK_STATE__TASK_RUNNING && !t->node_down;
 }
 
+static void count_task(struct progress *p, const struct progress_task *t)
+{
+    p->running += is_running(t) || t->done;
+    p->done += t->done;
+}
+
 void progress_deinit(struct progress *p)
 {
     free(p->seen);
@@ -143,6 +149,8 @@ static const struct progress_task *best_of(const struct progress_task *a,
     uint32_t desired_a = a != NULL ? state_number(a->desired) : UINT32_MAX;
     uint32_t desired_b = state_number(b->desired);
 
+    if (a != NULL && a->done != b->done)
+        return a->done ? a : b;
     if (desired_a != desired_b)
         return desired_a < desired_b ? a : b;
     return state_number(a->state) <= state_number(b->state) ? a : b;
@@ -175,7 +183,7 @@ static const struct progress_task **by_slot(const struct progress_task *tasks, s
     size_t kept = 0;
 
     for (size_t i = 0; i < count; i++) {
-        if (counts(&tasks[i]) && !tasks[i].node_down)
+        if (counts(&tasks[i]) && (!tasks[i].node_down || tasks[i].done))
             list[used++] = &tasks[i];
     }
     qsort(list, used, sizeof(*list), compare_slots);
@@ -198,7 +206,7 @@ static void update_replicated(struct progress *p, uint64_t replicas,
     p->running = 0;
     p->wanted = replicas;
     for (size_t i = 0; i < slots; i++) {
-        p->running += is_running(list[i]) ? 1 : 0;
+        count_task(p, list[i]);
         if (replicas <= PROGRESS_BARS_MAX)
             add_seen(p, list[i]->slot, "");
     }
@@ -240,7 +248,7 @@ static struct place place_of(const struct progress_task *const *tasks, size_t co
     struct place place = { 0 };
 
     for (size_t i = 0; i < count; i++) {
-        place.wanted |= !is_terminal(tasks[i]->desired);
+        place.wanted |= !is_terminal(tasks[i]->desired) || tasks[i]->done;
         if (counts(tasks[i]))
             place.best = best_of(place.best, tasks[i]);
     }
@@ -294,7 +302,8 @@ static void update_global(struct progress *p, const struct progress_task *tasks,
         end = run_end(list, used, at);
         place = place_of(list + at, end - at);
         p->wanted += place.wanted ? 1 : 0;
-        p->running += place.wanted && place.best != NULL && is_running(place.best) ? 1 : 0;
+        if (place.wanted && place.best != NULL)
+            count_task(p, place.best);
         if (place.wanted && p->wanted <= PROGRESS_BARS_MAX)
             add_seen(p, 0, list[at]->node_id);
     }
@@ -415,6 +424,7 @@ void progress_update(struct progress *p, const Skep__ServiceSpec *spec, uint64_t
 {
     p->line_count = 0;
     p->converged = false;
+    p->done = 0;
     switch (spec->mode_case) {
     case SKEP__SERVICE_SPEC__MODE_REPLICATED:
         update_replicated(p, spec->replicated->replicas, tasks, count);

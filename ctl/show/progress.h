@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/text.h"
 #include "ctl/cli/cli.h"
 #include "proto/objects.pb-c.h"
 
@@ -32,6 +33,7 @@ struct progress_task {
     bool current;
     bool node_down;
     uint64_t job_iteration;
+    bool done; /* it has completed, its service may exit, and it is the last task of its slot */
 };
 
 struct progress_line {
@@ -54,7 +56,8 @@ struct progress {
     /* result of the last update; valid until the next */
     struct progress_line lines[PROGRESS_BARS_MAX + 2];
     size_t line_count;
-    uint64_t running;
+    uint64_t running; /* includes the tasks that are done */
+    uint64_t done;
     uint64_t wanted;
     bool converged;
     bool
@@ -76,8 +79,11 @@ struct progress_options {
     bool rollback_asked; /* a rollback is what was asked for, so it is no failure */
     int64_t timeout_ns;  /* 0 = as long as it takes */
     uint64_t changed_ms; /* when it was, with others that were waited for before; 0 = just now */
+    struct strings *reported; /* tasks whose last lines an earlier wait has printed; may be NULL */
 };
-/* Shows the progress until the service has converged and stayed so. Returns the exit status. */
+/* Shows the progress until the service has converged and stayed so, or has completed if it runs
+ * once. Prints the last lines of a one-shot service or a dependency that failed. Returns the exit
+ * status. */
 int progress_wait(struct ctl *c, const struct progress_options *o);
 
 #endif

@@ -2,13 +2,16 @@
  * and the lines of progress.h on a terminal (redrawn) or in a log (each change a line). */
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
+#include "common/awaited.h"
 #include "common/clock.h"
 #include "common/id.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
+#include "ctl/show/last_lines.h"
 #include "ctl/show/progress.h"
 #include "ctl/show/screen.h"
 #include "ctl/show/terminal.h"
@@ -64,6 +67,9 @@ struct wait {
     uint64_t started_ms;
     uint64_t converged_ms; /* 0 = not converged */
     uint64_t idle_ms;      /* 0 = something is on its way */
+    bool one_shot;         /* another service waits for this one to complete */
+    bool told_awaited;     /* the screen has a line that says what the update waits for */
+    struct id culprit;     /* the failed task of a dependency */
 };
 
 static struct id id_of(const char *text)
@@ -174,6 +180,31 @@ static bool is_current(struct wait *w, const struct tracked_task *t)
 
 /* ---- reading ---- */
 
+static bool may_exit(const struct wait *w)
+{
+    const Skep__TaskSpec *t = w->service != NULL ? w->service->spec->task : NULL;
+
+    return t != NULL && t->restart != NULL && t->restart->may_exit;
+}
+
+/* Finds out whether the service is meant to complete. Its own spec does not tell: a server without
+ * a restart policy has the same. */
+static int read_one_shot(struct wait *w, struct err *e)
+{
+    struct objects services = { 0 };
+    int rc = object_list(ctl_context(w->c), SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+
+    for (size_t i = 0; rc == 0 && i < services.count; i++) {
+        const Skep__ServiceSpec *spec = services.items[i]->service->spec;
+
+        for (size_t k = 0; spec != NULL && k < spec->n_depends_on; k++)
+            w->one_shot |=
+                spec->depends_on[k]->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED &&
+                strcasecmp(spec->depends_on[k]->service, service_name(w->service)) == 0;
+    }
+    return rc;
+}
+
 static void set_object(struct wait *w, const Skep__Object *o, bool gone)
 {
     if (o->object_case == SKEP__OBJECT__OBJECT_TASK)
@@ -242,6 +273,8 @@ static int read_all(struct wait *w, struct err *e)
         for (size_t i = 0; i < nodes.count; i++)
             set_object(w, nodes.items[i], false);
     }
+    if (rc == 0 && may_exit(w))
+        rc = read_one_shot(w, e);
     arena_deinit(&w->c->arena);
     w->c->arena = kept;
     return rc;
@@ -277,6 +310,41 @@ static int read_changes(struct wait *w, uint32_t wait_ms, struct err *e)
 
 /* ---- deciding ---- */
 
+static bool is_global(const struct wait *w)
+{
+    return w->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+           w->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+}
+
+/* A slot, or a node of a global service. */
+static bool same_place(const struct wait *w, const struct tracked_task *a,
+                       const struct tracked_task *b)
+{
+    return is_global(w) ? strcmp(a->node_id.s, b->node_id.s) == 0 : a->slot == b->slot;
+}
+
+/* The last task that was made for t's place, or the last with an error; NULL = none. */
+static const struct tracked_task *last_in_place(const struct wait *w, const struct tracked_task *t,
+                                                bool with_error)
+{
+    const struct tracked_task *last = NULL;
+
+    for (size_t i = 0; i < w->task_count; i++) {
+        const struct tracked_task *o = &w->tasks[i];
+
+        if (same_place(w, t, o) && (!with_error || o->error[0] != '\0') &&
+            (last == NULL || o->attempt > last->attempt))
+            last = o;
+    }
+    return last;
+}
+
+static bool is_done(struct wait *w, const struct tracked_task *t)
+{
+    return may_exit(w) && t->state == SKEP__TASK_STATE__TASK_COMPLETE && is_current(w, t) &&
+           t->desired < SKEP__TASK_STATE__TASK_REMOVE && t == last_in_place(w, t, false);
+}
+
 static void update_model(struct wait *w)
 {
     struct progress_task *tasks = xmalloc((w->task_count + 1) * sizeof(*tasks));
@@ -294,6 +362,7 @@ static void update_model(struct wait *w)
             .current = is_current(w, t),
             .node_down = t->node_id.s[0] != '\0' && is_down(w, t->node_id.s),
             .job_iteration = t->job_iteration,
+            .done = is_done(w, t),
         };
     }
     progress_update(&w->progress, w->service->spec, w->service->job_iteration, tasks,
@@ -362,6 +431,11 @@ static uint64_t converged_since(const struct wait *w, uint64_t now)
     return since;
 }
 
+static bool is_all_done(const struct wait *w)
+{
+    return w->progress.done > 0 && w->progress.done == w->progress.wanted;
+}
+
 /* An update that was undone by itself did not do what was asked: scripts must see it.
  * DEVIATION: docker exits with 0 here. */
 static int converged_status(struct wait *w)
@@ -370,7 +444,8 @@ static int converged_status(struct wait *w)
     bool rolled_back = u != NULL && (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED ||
                                      u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED);
 
-    screen_say(&w->screen, "verify", "Service %s converged", w->o->service_id);
+    screen_say(&w->screen, "verify", "Service %s %s", w->o->service_id,
+               is_all_done(w) ? "completed" : "converged");
     if (!rolled_back)
         return 0;
     if (w->o->rollback_asked) {
@@ -379,35 +454,6 @@ static int converged_status(struct wait *w)
         return 0;
     }
     return ctl_fail(w->c, "service rolled back: %s", u->message);
-}
-
-static bool is_global(const struct wait *w)
-{
-    return w->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-           w->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
-}
-
-/* A slot, or a node of a global service. */
-static bool same_place(const struct wait *w, const struct tracked_task *a,
-                       const struct tracked_task *b)
-{
-    return is_global(w) ? strcmp(a->node_id.s, b->node_id.s) == 0 : a->slot == b->slot;
-}
-
-/* The last task that was made for t's place, or the last with an error; NULL = none. */
-static const struct tracked_task *last_in_place(const struct wait *w, const struct tracked_task *t,
-                                                bool with_error)
-{
-    const struct tracked_task *last = NULL;
-
-    for (size_t i = 0; i < w->task_count; i++) {
-        const struct tracked_task *o = &w->tasks[i];
-
-        if (same_place(w, t, o) && (!with_error || o->error[0] != '\0') &&
-            (last == NULL || o->attempt > last->attempt))
-            last = o;
-    }
-    return last;
 }
 
 /* The last task of every place that is not as it should be, and the last error there. */
@@ -452,6 +498,57 @@ static int ended_status(struct wait *w)
     return CMD_EXIT_FAILED;
 }
 
+/* Returns what the service's update or its tasks wait for, or NULL. Shows that of an update: tasks
+ * have their own lines. */
+static const char *show_awaited(struct wait *w)
+{
+    const Skep__UpdateStatus *u = w->service->update_status;
+
+    if (u != NULL && awaited_is(u->message)) {
+        const char *failure = awaited_failure(u->message);
+
+        screen_say(&w->screen, "update", "%.*s",
+                   (int)(failure != NULL ? (size_t)(failure - u->message) : strlen(u->message)),
+                   u->message);
+        w->told_awaited = true;
+        return u->message;
+    }
+    if (w->told_awaited)
+        screen_say(&w->screen, "update", "dependencies are ready");
+    for (size_t i = 0; i < w->task_count; i++) {
+        if (w->tasks[i].desired <= SKEP__TASK_STATE__TASK_READY && awaited_is(w->tasks[i].error))
+            return w->tasks[i].error;
+    }
+    return NULL;
+}
+
+/* Ends the wait because a dependency has failed. The service itself goes on waiting. */
+static int blocked_status(struct wait *w, const char *awaited)
+{
+    const char *task = strstr(awaited, AWAITED_TASK);
+
+    if (task != NULL)
+        w->culprit =
+            id_of(arena_printf(&w->c->arena, "%.*s", ID_CHARS, task + strlen(AWAITED_TASK)));
+    return ctl_fail(w->c, "service %s is %s; it goes on once that service works", w->o->ref,
+                    terminal_line(&w->c->arena, awaited));
+}
+
+/* Handles a service of which nothing is on its way, as look() does. */
+static bool look_idle(struct wait *w, const char *awaited, uint32_t *ret_wait_ms, int *ret_status)
+{
+    uint64_t now = client_now_ms(w->c->client);
+
+    w->converged_ms = 0;
+    w->idle_ms = w->idle_ms != 0 ? w->idle_ms : now;
+    if (now - w->idle_ms >= IDLE_MS) {
+        *ret_status = awaited != NULL ? blocked_status(w, awaited) : ended_status(w);
+        return true;
+    }
+    *ret_wait_ms = (uint32_t)(IDLE_MS - (now - w->idle_ms));
+    return false;
+}
+
 /* Shows where things stand. True when the wait is over with *ret_status; else *ret_wait_ms is how
  * long nothing needs to be done unless something changes. */
 static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
@@ -466,18 +563,12 @@ static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
     update_model(w);
     for (size_t i = 0; i < w->progress.line_count; i++)
         screen_set(&w->screen, &w->progress.lines[i]);
-    if (w->progress.idle) {
-        w->converged_ms = 0;
-        w->idle_ms = w->idle_ms != 0 ? w->idle_ms : now;
-        if (now - w->idle_ms >= IDLE_MS) {
-            *ret_status = ended_status(w);
-            return true;
-        }
-        *ret_wait_ms = (uint32_t)(IDLE_MS - (now - w->idle_ms));
-        return false;
-    }
+    const char *awaited = show_awaited(w);
+
+    if (awaited != NULL ? awaited_failure(awaited) != NULL : w->progress.idle)
+        return look_idle(w, awaited, ret_wait_ms, ret_status);
     w->idle_ms = 0;
-    if (!w->progress.converged) {
+    if (!w->progress.converged || awaited != NULL) {
         if (w->converged_ms != 0)
             screen_say(&w->screen, "verify", "Detected task failure");
         w->converged_ms = 0;
@@ -489,10 +580,14 @@ static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
         *ret_status = 0;
         return true;
     }
+    if (w->one_shot && w->progress.done < w->progress.wanted) {
+        screen_say(&w->screen, "verify", "Waiting for the tasks to complete...");
+        return false;
+    }
     if (w->converged_ms == 0)
         w->converged_ms = converged_since(w, now);
     passed = now - w->converged_ms;
-    if (passed >= monitor_ms(w)) {
+    if (passed >= monitor_ms(w) || is_all_done(w)) {
         *ret_status = converged_status(w);
         return true;
     }
@@ -509,7 +604,15 @@ static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
 static int timed_out(struct wait *w)
 {
     char text[TEXT_SHORT_MAX];
+    const char *awaited = show_awaited(w);
 
+    if (awaited != NULL)
+        return ctl_fail(w->c, "service %s did not converge within %s: it is %s", w->o->ref,
+                        text_format_duration(text, w->o->timeout_ns),
+                        terminal_line(&w->c->arena, awaited));
+    if (w->one_shot && w->progress.converged)
+        return ctl_fail(w->c, "service %s did not complete within %s", w->o->ref,
+                        text_format_duration(text, w->o->timeout_ns));
     (void)ctl_fail(
         w->c, "service %s did not converge within %s: %" PRIu64 " out of %" PRIu64 " tasks %s%s",
         w->o->ref, text_format_duration(text, w->o->timeout_ns), w->progress.running,
@@ -580,6 +683,40 @@ static int run(struct wait *w, struct err *e)
     }
 }
 
+/* Returns the task whose failure has ended the wait, or "". Under Swarm's restart policies that is
+ * only a dependency's task. */
+static const char *find_culprit(struct wait *w)
+{
+    const struct tracked_task *last = NULL;
+
+    if (w->culprit.s[0] != '\0' || !may_exit(w))
+        return w->culprit.s;
+    const Skep__UpdateStatus *u = w->service->update_status;
+
+    for (size_t i = 0; i < w->task_count; i++) {
+        const struct tracked_task *t = &w->tasks[i];
+        bool recent = t->spec_version == w->service->meta->spec_version ||
+                      (u != NULL && t->since >= u->started_at);
+
+        if (t->state == SKEP__TASK_STATE__TASK_FAILED && recent &&
+            (last == NULL || t->since > last->since))
+            last = t;
+    }
+    return last != NULL ? last->id.s : "";
+}
+
+static void report_culprit(struct wait *w)
+{
+    const char *id = find_culprit(w);
+    struct strings *reported = w->o->reported;
+
+    if (id[0] == '\0' || (reported != NULL && strings_has(reported, id)))
+        return;
+    if (reported != NULL)
+        strings_add(&w->c->arena, reported, id);
+    last_lines_print(w->c, id);
+}
+
 int progress_wait(struct ctl *c, const struct progress_options *o)
 {
     struct wait w = { .c = c, .o = o };
@@ -591,6 +728,8 @@ int progress_wait(struct ctl *c, const struct progress_options *o)
     client_catch_interrupt(c->client, false);
     w.started_ms = o->changed_ms != 0 ? o->changed_ms : client_now_ms(c->client);
     status = run(&w, &e);
+    if (status != 0)
+        report_culprit(&w);
     progress_deinit(&w.progress);
     arena_deinit(&w.service_arena);
     free(w.tasks);

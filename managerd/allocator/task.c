@@ -24,7 +24,7 @@ static bool task_holds(const Skep__Task *t)
 static bool is_waiting(const Skep__Task *t)
 {
     return t != NULL && t->status->state == SKEP__TASK_STATE__TASK_NEW &&
-           t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE &&
+           t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE && !task_is_placeholder(t) &&
            (t->service_id[0] != '\0' || task_is_attached(t));
 }
 

@@ -4,6 +4,7 @@
 #include "common/message.h"
 #include "managerd/control/control.h"
 #include "managerd/control/filter.h"
+#include "managerd/control/order.h"
 #include "managerd/control/validate.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/constraint.h"
@@ -103,6 +104,7 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         keep_no_completions(req->spec, service.spec);
     warn_of_preferences(env, service.spec, subject);
     warn_of_start_first(env, &service, subject);
+    order_warn(env, service.spec, subject);
     service.id = id.s;
     service.endpoint = &endpoint;
     service.waits_by_default = true;
@@ -292,13 +294,16 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     }
     if (rc < 0)
         return rc;
-    if (!req->rollback && !begins_update(old, service.spec))
+    bool retries = order_has_failed(env->core->store, old);
+
+    if (!req->rollback && !retries && !begins_update(old, service.spec))
         service.update_status = NULL;
     subject->id = id_from_str(old->id);
-    if (req->only_changes && is_in_place(old, service.spec))
+    if (req->only_changes && !retries && is_in_place(old, service.spec))
         return 0;
     warn_of_preferences(env, service.spec, subject);
     warn_of_start_first(env, &service, subject);
+    order_warn(env, service.spec, subject);
     if (service_spec_is_job(service.spec)) {
         service.job_iteration = old->job_iteration + 1;
         service.update_status = NULL; /* jobs have no updater that would complete it */

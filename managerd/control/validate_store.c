@@ -4,6 +4,7 @@
 
 #include "common/ports.h"
 #include "managerd/control/defaults.h"
+#include "managerd/control/order.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -265,6 +266,8 @@ int control_validate_service_in(Skep__ServiceSpec *spec, const struct store *s,
 {
     int rc = resolve_networks(spec, s, e);
 
+    if (rc == 0)
+        rc = order_validate(spec, s, e);
     if (rc == 0)
         rc = check_chosen_ports(spec, s, e);
     if (rc == 0)

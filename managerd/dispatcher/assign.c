@@ -197,7 +197,7 @@ static bool waits_for_delay(const struct store *s, const Skep__Task *t)
 {
     struct store_iter it;
 
-    if (t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED ||
+    if (t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED || t->awaits_dependencies ||
         t->desired_state != SKEP__TASK_STATE__TASK_READY)
         return false;
     const Skep__Service *service = store_service(s, t->service_id);

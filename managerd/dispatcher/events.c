@@ -305,6 +305,7 @@ static void on_service(struct dispatcher *d, const Skep__Service *before,
             list_add(&l, index_net_get(&d->index, after->endpoint->virtual_ips[i]->network_id));
     }
     bool changed = service_changed((const Skep__Service *)r->object, after);
+    shared_names_note(&d->index, r, after);
     index_set_object(r, after != NULL ? &after->base : NULL);
     index_record_sync(&d->index, r, l.nets, l.count, changed);
     index_record_put(&d->index, r);

@@ -360,5 +360,6 @@ void index_clear(struct index *x)
         }
     }
     free(x->ingress);
+    free(x->sharing);
     *x = (struct index){ 0 };
 }

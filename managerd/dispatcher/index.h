@@ -109,9 +109,18 @@ struct index {
     struct record *records[INDEX_KINDS];
     struct net **ingress; /* ingress networks: present on every node once they are used */
     size_t ingress_count;
-    struct net *woken; /* networks that changed since their sessions were last woken */
+    struct net *woken;             /* networks that changed since their sessions were last woken */
+    const struct record **sharing; /* services that share another's network */
+    size_t sharing_count;
     uint32_t data_path_port;
 };
+
+/* shared_names.c */
+/* Notes whose network a service shares. Call it before the service's record gets the new object. */
+void shared_names_note(struct index *x, const struct record *r, const Skep__Service *after);
+/* Adds the names of the services that share owner's network to its aliases. */
+void shared_names_add(const struct index *x, const Skep__Service *owner, struct arena *arena,
+                      Skep__NetworkServiceAliases *to);
 
 /* index.c */
 struct net *index_net(struct index *x, const char *id);

@@ -99,15 +99,18 @@ static void build_aliases(const struct builder *b, const struct record *r,
     for (size_t i = 0; i < task->n_networks; i++) {
         const Skep__NetworkAttachmentConfig *c = task->networks[i];
 
-        if (!visible_in(b, r, c->target) || (c->n_aliases == 0 && !service_is_dnsrr(s)))
-            continue; /* without a virtual address, only this tells where its name is known */
+        if (!visible_in(b, r, c->target))
+            continue;
         Skep__NetworkServiceAliases *a = ARENA_NEW(b->arena, Skep__NetworkServiceAliases);
 
         skep__network_service_aliases__init(a);
         a->network_id = c->target;
         a->n_aliases = c->n_aliases;
         a->aliases = c->aliases;
-        out->aliases[out->n_aliases++] = a;
+        shared_names_add(b->index, s, b->arena, a);
+        /* Without a virtual address, only this tells where the service's name is known. */
+        if (a->n_aliases > 0 || service_is_dnsrr(s))
+            out->aliases[out->n_aliases++] = a;
     }
 }
 

@@ -23,6 +23,8 @@ struct watched {
     bool due;
     bool global;
     bool updating; /* an update waits for its tasks to run */
+    bool awaited;  /* another service waits for changes of its tasks */
+    bool watching; /* it waits for changes of other services */
     bool gone;     /* no such service any more: tasks are cleaned up */
     bool sweep;    /* all tasks have to be looked at */
     bool sweeping; /* a sweep is under way and continues at `slot` */
@@ -65,6 +67,8 @@ struct orchestrator {
     uint64_t ran_ms;
     size_t unsettled_count; /* volumes for which volume_is_unsettled() holds */
     bool all_due, globals_due;
+    size_t watching_count;
+    bool watching_due; /* something changed that the watching services may wait for */
 };
 
 /* Tasks of one replica or one node, and what they amount to. */
@@ -109,6 +113,10 @@ struct pass {
     size_t started_count;        /* tasks created for more replicas, and wanted RUNNING at once */
     bool update_paused;          /* by update_judge() */
     const struct update *update; /* set by update_slots() for update_end() */
+    /* Set by order_begin(): */
+    const char *awaited; /* why no task may start yet; NULL: they may */
+    bool frozen;         /* an update waits, and `service` is a copy with the version that runs */
+    bool watches_others;
 };
 
 /* ---- pass.c: room, time, changes ---- */
@@ -132,8 +140,12 @@ void pass_discard_slot(struct pass *p, struct slot *s);
 
 /* Tells whether t's spec differs from the service's current one (swarmkit IsTaskDirty). */
 bool service_task_stale(struct pass *p, const Skep__Task *t);
+/* Tells whether t's spec is the current one, apart from placement and registry credentials. */
+bool service_task_same_body(struct pass *p, const Skep__Task *t);
 /* Every constraint holds and a platform fits. */
 bool service_fits_node(const Skep__ServiceSpec *spec, const Skep__Node *node);
+/* Tells whether the service has a slot per node: it is global, or a global job. */
+bool service_per_node(const Skep__Service *service);
 /* Desired state of a task that is not held back. */
 Skep__TaskState service_goal(const Skep__Service *service);
 struct task_plan {
@@ -181,7 +193,8 @@ bool task_undelivered(const struct pass *p, const Skep__Task *t);
 /* Tells whether t has to stop because its volume moves, or has failed over. */
 bool task_follows_volume(const struct pass *p, const Skep__Task *t);
 /* Tells whether t's node is removed, DOWN or drained, never received t, or loses t's volume. On a
- * drained node, t is not lost while its volume is yet to be copied. */
+ * drained node, t is not lost while its volume is yet to be copied. A task that shares another's
+ * network is also lost with that task. */
 bool task_lost(const struct pass *p, const Skep__Task *t);
 /* Fills p->slots with the service's tasks, by slot number or by node. */
 void slots_gather(struct pass *p, bool by_node);
@@ -301,6 +314,8 @@ bool enforcer_overbooked(const struct core_env *env, const char *node_id);
 /* Watches all services and all tasks without one. */
 void taskinit_watch_all(struct orchestrator *o, const struct store *s);
 struct watched *orchestrator_watch(struct orchestrator *o, const char *service_id);
+/* Makes the next change of this service's tasks wake the services that watch others. */
+void orchestrator_await(struct orchestrator *o, const char *service_id);
 /* Tells whether the node exists, is usable and is connected. Reads less memory than the store's
  * node takes, which counts when a pass asks for each of thousands of tasks. */
 bool orchestrator_node_well(const struct orchestrator *o, const char *node_id);

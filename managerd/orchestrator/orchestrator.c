@@ -6,7 +6,7 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/order.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"
 
@@ -98,10 +98,19 @@ struct watched *orchestrator_watch(struct orchestrator *o, const char *service_i
     return w;
 }
 
+void orchestrator_await(struct orchestrator *o, const char *service_id)
+{
+    struct watched *w = find(o, service_id);
+
+    if (w != NULL)
+        w->awaited = true;
+}
+
 static void forget(struct orchestrator *o, struct watched *w)
 {
     if (w->due)
         set_done(o, w);
+    o->watching_count -= w->watching;
     timer_cancel(&o->timers, &w->timer);
     tree_remove(&o->services, &w->by_id);
     free(w);
@@ -203,6 +212,7 @@ static void on_service(struct orchestrator *o, const struct store_event *ev)
     const Skep__Service *before = (const Skep__Service *)ev->before;
 
     (void)orchestrator_watch(o, ev->after != NULL ? object_id(ev->after) : before->id);
+    o->watching_due = true;
 }
 
 /* Tells whether a held-back task has come to a point at which the old task may be stopped. */
@@ -227,6 +237,8 @@ static bool task_matters(const struct watched *w, const struct store_event *ev)
         return true;
     if (from->desired_state != to->desired_state || successor_advanced(from, to))
         return true;
+    if (to->awaits_dependencies && to->status->state == SKEP__TASK_STATE__TASK_READY)
+        return true; /* its agent's report has replaced the text that says what it waits for */
     if (task_dead(to))
         return !task_dead(from) || from->status->state != to->status->state;
     return (w->updating || to->cause != SKEP__TASK_CAUSE__CAUSE_CREATED) &&
@@ -251,6 +263,10 @@ static void on_task(struct orchestrator *o, const struct store_event *ev)
     if (task_is_attached(t))
         return; /* the agent of its node manages the task */
     check_assignment(o, ev);
+    if (w != NULL && w->awaited) {
+        w->awaited = false;
+        o->watching_due = true;
+    }
     if (w == NULL) { /* created while its service was removed */
         if (ev->after != NULL)
             (void)orchestrator_watch(o, t->service_id);
@@ -288,7 +304,7 @@ static void on_node(struct orchestrator *o, const struct store_event *ev)
     if (!node_matters(ev))
         return;
     orchestrator_touch_node(o, object_id(ev->after != NULL ? ev->after : ev->before));
-    o->globals_due = true;
+    o->globals_due = o->watching_due = true;
 }
 
 /* A volume decides whether the tasks on its node may stay there. */
@@ -333,6 +349,18 @@ static void mark_services(struct orchestrator *o)
             set_due(o, w);
     }
     o->all_due = o->globals_due = false;
+}
+
+static void mark_watching(struct orchestrator *o)
+{
+    for (struct tree_node *n = o->watching_count > 0 ? tree_first(&o->services) : NULL; n != NULL;
+         n = tree_next(n)) {
+        struct watched *w = CONTAINER_OF(n, struct watched, by_id);
+
+        if (w->watching)
+            set_due(o, w);
+    }
+    o->watching_due = false;
 }
 
 /* The services whose tasks are on a node that changed. */
@@ -390,12 +418,6 @@ static void run_mode(struct pass *p)
     case _SKEP__SERVICE_SPEC__MODE__CASE_IS_INT_SIZE:
         break;
     }
-}
-
-static bool is_global(const Skep__Service *service)
-{
-    return service != NULL && (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-                               service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB);
 }
 
 /* Returns the next due service, round-robin, so that a big service does not starve the others. */
@@ -463,15 +485,19 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
 
     arena_reset(&o->scratch);
     o->pass_count++;
-    w->global = is_global(p.service);
+    w->global = p.service != NULL && service_per_node(p.service);
     w->updating = p.service != NULL && service_is_updating(p.service);
     if (!pass_room(&p))
         return false;
     copy_id(o->turn, w->id);
     if (p.service == NULL)
         return run_gone(o, &p, w);
-    if (p.service->spec->task != NULL)
+    if (p.service->spec->task != NULL && order_begin(&p)) {
         run_mode(&p);
+        order_end(&p);
+    }
+    o->watching_count = o->watching_count - w->watching + p.watches_others;
+    w->watching = p.watches_others;
     /* Revisits a small changed service right after the result, and a big one later: its new tasks
      * are still on their way to their nodes. */
     bool big = store_service_task_count(env->store, w->id) >= SERVICE_TASKS_PER_MS;
@@ -498,6 +524,8 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     bool changed = o->nodes.count > 0 && env->now_ms >= o->nodes_next_ms;
     if (o->all_due || (o->globals_due && changed))
         mark_services(o);
+    if (o->watching_due)
+        mark_watching(o);
     bool room = !changed || run_nodes(o, env, tx);
     /* Each at most once, and no more tasks than a loop iteration should take. */
     for (size_t left = o->due.count; left > 0 && room && seen < ORCHESTRATOR_RUN_TASKS; left--) {

@@ -3,6 +3,7 @@
 
 #include "common/hash.h"
 #include "managerd/orchestrator/internal.h"
+#include "managerd/store/spec.h"
 
 #define NS_PER_MS INT64_C(1000000)
 
@@ -67,7 +68,8 @@ void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired)
     if (t->desired_state >= desired)
         return;
     d.task_id = t->id;
-    d.desired_state = desired;
+    /* A placeholder is of no interest as history. */
+    d.desired_state = task_is_placeholder(t) ? SKEP__TASK_STATE__TASK_REMOVE : desired;
     store_tx_task(p->tx, &d);
     p->changed = true;
 }

@@ -8,6 +8,8 @@
  * for without end, but shows nothing either. */
 #include "managerd/orchestrator/internal.h"
 
+#include "managerd/store/spec.h"
+
 #define UNPLACED_NS ((int64_t)ORCHESTRATOR_UNPLACED_MS * 1000000)
 
 static bool ended_early(const struct rollout *r, const Skep__Task *t)
@@ -72,8 +74,10 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
 
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
+        bool done = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
+                    service_spec_may_exit(p->service->spec);
 
-        if (of_version(p, t) && ended_early(r, t) &&
+        if (of_version(p, t) && !done && ended_early(r, t) &&
             (r->whole || (updated != NULL && t->attempt >= updated->attempt)))
             failure = t;
     }

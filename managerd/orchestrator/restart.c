@@ -4,7 +4,9 @@
  *
  * DEVIATION: only a task's own end uses up an attempt or is followed by the delay. SwarmKit also
  * counts drains, lost nodes and restarts of the engine. */
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/order.h"
+
+#include <string.h>
 
 #include "managerd/store/spec.h"
 
@@ -40,12 +42,31 @@ static uint64_t restarts_within(const struct pass *p, const struct slot *s, cons
     return count;
 }
 
+/* Tells whether t ended although its process did not exit by itself. Compose would have left such a
+ * container running, so a service with `restart: "no"` gets another. */
+static bool interrupted(const Skep__Task *t)
+{
+    if (!task_ended_itself(t))
+        return true;
+    /* A replacement that could not be prepared, e.g. during an outage of the registry. */
+    if (t->status->state == SKEP__TASK_STATE__TASK_REJECTED)
+        return t->cause == SKEP__TASK_CAUSE__CAUSE_EVICTED ||
+               t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED;
+    return t->running_at != 0 && strstr(t->status->error, "unhealthy container") != NULL;
+}
+
 static bool allowed(const struct pass *p, const struct slot *s, const Skep__Task *t,
                     uint64_t version)
 {
     const Skep__RestartPolicy *r = policy(p);
     bool completed = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
 
+    /* The task never ran, and the network that it was to join has changed. */
+    if (task_is_placeholder(t) ||
+        (t->running_at == 0 && !completed && task_wanted(t) && shared_network_changed(p, t)))
+        return true;
+    if (r->condition == SKEP__RESTART_CONDITION__RESTART_NONE && r->may_exit)
+        return interrupted(t);
     /* "none" promises that a replica is started at most once. A node of a global service gets a
      * task whenever it becomes usable. */
     if (r->condition == SKEP__RESTART_CONDITION__RESTART_NONE)
@@ -195,7 +216,7 @@ void restart_slot(struct pass *p, struct slot *s)
 
     if (failed != NULL && !covered && (moves || restart_allowed(p, s, failed)))
         replace(p, s, failed);
-    for (size_t i = 0; i < s->task_count; i++) {
+    for (size_t i = 0; p->awaited == NULL && i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
         if (t->desired_state != SKEP__TASK_STATE__TASK_READY || task_dead(t) || task_lost(p, t) ||

@@ -1,5 +1,5 @@
 /* Finds a task's spec, compares it with the service's current spec, and creates new tasks. */
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/order.h"
 
 #include <string.h>
 
@@ -18,6 +18,12 @@ Skep__TaskState service_goal(const Skep__Service *service)
 {
     return service_spec_is_job(service->spec) ? SKEP__TASK_STATE__TASK_COMPLETE
                                               : SKEP__TASK_STATE__TASK_RUNNING;
+}
+
+bool service_per_node(const Skep__Service *service)
+{
+    return service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+           service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
 }
 
 /* ---- differences ---- */
@@ -79,6 +85,12 @@ static const struct spec_diff *diff_of(struct pass *p, uint64_t version)
     return &p->diffs[at];
 }
 
+bool service_task_same_body(struct pass *p, const Skep__Task *t)
+{
+    return t->spec_version == p->service->meta->spec_version ||
+           diff_of(p, t->spec_version)->body_equal;
+}
+
 bool service_task_stale(struct pass *p, const Skep__Task *t)
 {
     if (t->spec_version == p->service->meta->spec_version)
@@ -87,6 +99,10 @@ bool service_task_stale(struct pass *p, const Skep__Task *t)
     bool pulled = t->status->state >= SKEP__TASK_STATE__TASK_READY &&
                   t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
 
+    /* A one-shot task does not run again for new credentials or another node. */
+    if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
+        service_spec_may_exit(p->service->spec))
+        return !d->body_equal;
     if (!d->body_equal || (!d->auth_equal && !pulled))
         return true;
     if (d->placement_equal)
@@ -124,6 +140,7 @@ void service_add_task(struct pass *p, struct slot *s, const struct task_plan *pl
     t.attempt = (newest != NULL ? newest->attempt : s->attempts_before) + 1;
     t.restarts = plan->restarts;
     t.cause = plan->cause;
+    order_fit_task(p, &t);
     store_tx_create(p->tx, &t.base);
     p->changed = true;
     p->started_count += newest == NULL && plan->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/order.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
 
@@ -45,6 +45,8 @@ bool task_lost(const struct pass *p, const Skep__Task *t)
 {
     const struct store *s = p->env->store;
 
+    if (t->network_owner != NULL && shared_network_changed(p, t))
+        return true;
     if (t->node_id[0] == '\0')
         return false;
     if (task_follows_volume(p, t))

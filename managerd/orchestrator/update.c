@@ -335,7 +335,7 @@ void update_slots(struct pass *p, struct slot **slots, size_t n)
         if (!slots[i]->away)
             tidy(p, slots[i]);
     }
-    if (!pass_room(p) || p->update_paused || paused(state_of(p->service)))
+    if (!pass_room(p) || p->update_paused || p->frozen || paused(state_of(p->service)))
         return;
     const struct update *u = survey(p, slots, n);
     p->update = u;

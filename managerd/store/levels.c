@@ -83,6 +83,11 @@ static const struct level_rule rules[] = {
     { VALUE(dependency__condition, "COMPLETED"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(restart_policy, "may_exit"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--restart no or on-failure" },
     { FIELD(task_spec, "network_of"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--network-of" },
+    { FIELD(task, "awaits_dependencies"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(task, "network_owner"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(network_owner, "task_id"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(network_owner, "container_id"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(network_owner, "local_restarts"), .level = LEVEL_4, .below = LEVEL_OMIT },
     /* managerd/control/user.c checks the level itself. */
     { FIELD(cluster, "users"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "name"), .level = LEVEL_2, .below = LEVEL_OMIT },

@@ -107,6 +107,22 @@ bool service_is_updating(const Skep__Service *service)
                               status->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED);
 }
 
+bool service_spec_may_exit(const Skep__ServiceSpec *spec)
+{
+    return spec->task != NULL && spec->task->restart != NULL && spec->task->restart->may_exit;
+}
+
+bool task_is_placeholder(const Skep__Task *t)
+{
+    return t->network_owner != NULL && t->network_owner->task_id[0] == '\0';
+}
+
+bool service_rolled_back(const Skep__Service *service)
+{
+    return service->update_status != NULL && service->previous_spec == NULL &&
+           service->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+}
+
 bool service_update_brought_spec(const struct store *s, const Skep__Service *service)
 {
     const Skep__Revision *r = store_revision(s, service->id, service->meta->spec_version);

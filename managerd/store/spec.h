@@ -35,6 +35,10 @@ bool node_disk_full(const Skep__Node *node);
 /* Some port is published through the ingress network; NULL has none. */
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint);
 bool service_spec_is_job(const Skep__ServiceSpec *spec);
+/* Tells whether the service has Compose's restart policy "no" or "on-failure". */
+bool service_spec_may_exit(const Skep__ServiceSpec *spec);
+/* Tells whether t only waits for the task whose network it would join. It never gets a node. */
+bool task_is_placeholder(const Skep__Task *t);
 
 /* Returns the fixed address that the service asks for in this network (NULL: in any), or NULL. */
 const char *service_spec_address(const Skep__ServiceSpec *spec, const char *network_id);
@@ -51,6 +55,8 @@ Skep__TaskState task_shown_desired(const struct store *s, const Skep__Task *t);
 
 /* Tells whether an update or a rollback is under way: neither paused nor over. */
 bool service_is_updating(const Skep__Service *service);
+/* Tells whether the service's last update failed and was rolled back automatically. */
+bool service_rolled_back(const Skep__Service *service);
 /* Tells whether the update or rollback in the service's status began with its current spec. If not,
  * the orchestrator found an outdated task later, e.g. on a node that came back. */
 bool service_update_brought_spec(const struct store *s, const Skep__Service *service);

@@ -7,9 +7,11 @@
 #include <strings.h>
 
 #include "common/assert.h"
+#include "common/awaited.h"
 #include "common/level.h"
 #include "common/message.h"
 #include "common/text.h"
+#include "managerd/store/spec.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_world.h"
 
@@ -103,12 +105,14 @@ static const char *image_of(struct script *s, const Skep__Task *t)
 /* Ids in messages become names. */
 static const char *named(struct script *s, const char *message)
 {
-    const char *at = strstr(message, "of task ");
-    const Skep__Task *t = at != NULL ? store_task(s->world.store, at + 8) : NULL;
+    const char *at = strstr(message, "task ");
+    const char *id = at != NULL ? arena_printf(&s->arena, "%.*s", ID_CHARS, at + 5) : "";
+    const Skep__Task *t = store_task(s->world.store, id);
 
     if (t == NULL)
         return message;
-    return arena_printf(&s->arena, "%.*s%s", (int)(at + 8 - message), message, task_name(s, t));
+    return arena_printf(&s->arena, "%.*s%s%s", (int)(at + 5 - message), message, task_name(s, t),
+                        at + 5 + strlen(id));
 }
 
 /* ---- what happens ---- */
@@ -127,6 +131,10 @@ static void task_changed(struct script *s, const Skep__Task *from, const Skep__T
     if (from->desired_state != to->desired_state) {
         print_time(s);
         print(s, "%s wanted %s\n", task_name(s, to), state_text(s, to->desired_state));
+    }
+    if (awaited_is(to->status->error) && strcmp(from->status->error, to->status->error) != 0) {
+        print_time(s);
+        print(s, "%s %s\n", task_name(s, to), named(s, to->status->error));
     }
     if (was != is && is >= SKEP__TASK_STATE__TASK_RUNNING) {
         print_time(s);
@@ -153,7 +161,9 @@ static void task_created(struct script *s, const Skep__Task *t)
     print_time(s);
     print(s, "%s %s %s%s\n", task_name(s, t),
           enum_text(s, &skep__task_cause__descriptor, (int)t->cause, "CAUSE_"), image_of(s, t),
-          t->desired_state == SKEP__TASK_STATE__TASK_READY ? ", held back" : "");
+          t->desired_state == SKEP__TASK_STATE__TASK_READY ? ", held back"
+          : task_is_placeholder(t)                         ? ", placeholder"
+                                                           : "");
 }
 
 static void on_event(void *ctx, const struct store_event *ev)
@@ -203,7 +213,8 @@ static int service_command(struct script *s, const char *verb, char *rest)
     Skep__ServiceSpec *spec =
         (Skep__ServiceSpec *)message_clone_arena(&s->arena, &service->spec->base);
     spec_set_all(&spec->base, &s->arena, rest != NULL ? rest : "");
-    return world_service_update(&s->world, name, spec);
+    return strcmp(verb, "deploy") == 0 ? world_service_deploy(&s->world, spec)
+                                       : world_service_update(&s->world, name, spec);
 }
 
 static bool node_command(struct world *w, const char *verb, char *rest)
@@ -324,7 +335,7 @@ static void command(struct script *s, char *line)
 {
     char *rest = line;
     const char *verb = strsep(&rest, " ");
-    static const char *const service_verbs[] = { "create", "update", "rollback", "rm" };
+    static const char *const service_verbs[] = { "create", "update", "deploy", "rollback", "rm" };
 
     if (store_cluster(s->world.store)->feature_level == 0) {
         bool given = strcmp(verb, "level") == 0;

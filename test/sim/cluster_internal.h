@@ -16,5 +16,7 @@ void world_networks_restart(struct world *w); /* another leader */
 void world_networks_deinit(struct world *w);
 /* Each agent's network records are what the store says. */
 int world_networks_converged(const struct world *w, struct err *e) MUST_CHECK;
+/* cluster_order.c: checks one change against the rules O13 and O14. */
+int cluster_rules_order(const struct world *w, const struct store_event *ev, struct err *e);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "common/level.h"
 #include "common/message.h"
+#include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_internal.h"
 #include "test/sim/cluster_rules.h"
@@ -30,6 +31,7 @@ struct life {
     struct random_stats stats;
     uint32_t chance[8]; /* in parts per million per tick, drawn from the seed */
     uint32_t next_node;
+    bool ordered; /* services depend on each other */
     bool check_due;
     bool given; /* somebody may have got or lost an address or a port */
     FILE *trace;
@@ -71,6 +73,8 @@ static void on_event(void *ctx, const struct store_event *ev)
     l->stats.tasks_created += ev->kind == SKEP__KIND__KIND_TASK && ev->action == STORE_CREATE;
     if (l->rc == 0)
         l->rc = cluster_rules_change(&l->world, ev, &l->e);
+    if (l->rc == 0)
+        l->rc = cluster_rules_order(&l->world, ev, &l->e);
 }
 
 static void check(void *ctx)
@@ -148,6 +152,25 @@ static void random_networks(struct life *l, Skep__ServiceSpec *spec)
     spec_set_all(&spec->base, &l->arena, ports);
 }
 
+/* Cycles, and a shared network beside networks of the service's own, are refused. */
+static void random_order(struct life *l, Skep__ServiceSpec *spec)
+{
+    if (!l->ordered)
+        return;
+    const char *other = arena_printf(&l->arena, "s%" PRIu64, roll(l, SERVICES_MAX));
+    const char *condition = PICK(l, "STARTED", "HEALTHY", "COMPLETED");
+
+    spec->n_depends_on = 0;
+    spec->task->network_of = (char *)(roll(l, 5) == 0 ? other : "");
+    spec->task->restart->may_exit = roll(l, 2) == 0;
+    if (roll(l, 3) != 0)
+        spec_set_all(&spec->base, &l->arena,
+                     arena_printf(&l->arena,
+                                  "depends_on[0].service=%s depends_on[0].condition=%s "
+                                  "depends_on[0].optional=%s",
+                                  other, condition, PICK(l, "false", "false", "true")));
+}
+
 static const char *random_mode(struct life *l, const Skep__Service *old)
 {
     uint64_t mode = old == NULL
@@ -187,6 +210,7 @@ static void edit_service(struct life *l)
 
         spec_set_all(&spec->base, &l->arena, random_edit(l, job));
         random_networks(l, spec);
+        random_order(l, spec);
         l->stats.services_created++;
         (void)world_service_create(&l->world, spec);
         return;
@@ -197,6 +221,8 @@ static void edit_service(struct life *l)
         spec_set_all(&spec->base, &l->arena, random_edit(l, job));
     if (roll(l, 3) == 0)
         random_networks(l, spec);
+    if (l->ordered && roll(l, 3) == 0)
+        random_order(l, spec);
     (void)world_service_update(&l->world, name, spec);
 }
 
@@ -316,6 +342,12 @@ static void repair_service(struct life *l, const char *name)
     bool job = s->spec->mode_case > SKEP__SERVICE_SPEC__MODE_GLOBAL;
     Skep__ServiceSpec *spec = (Skep__ServiceSpec *)message_clone_arena(&l->arena, &s->spec->base);
     spec->task->placement->n_constraints = 0;
+    spec->task->network_of = (char *)"";
+    for (size_t i = 0; i < spec->n_depends_on; i++) {
+        spec->depends_on[i]->condition = SKEP__DEPENDENCY__CONDITION__STARTED;
+        spec->depends_on[i]->optional =
+            world_service(&l->world, spec->depends_on[i]->service) == NULL;
+    }
     if (l->world.allocator != NULL) { /* room for all */
         spec->task->n_networks = spec->endpoint->n_ports = 0;
         spec_set_all(&spec->base, &l->arena,
@@ -395,7 +427,8 @@ static int calm(struct life *l)
 {
     int rc = -ERR_INTERNAL;
 
-    if (roll(l, 20) == 0 && end_updates(l) < 0) /* takes longer than all the rest */
+    /* This takes longer than all the rest. An update may wait for a dependency without end. */
+    if (roll(l, 20) == 0 && !l->ordered && end_updates(l) < 0)
         return l->rc;
     repair_services(l);
     world_run_ms(&l->world, roll(l, CALM_STEP_MS));
@@ -430,6 +463,7 @@ int cluster_random_run(uint64_t seed, FILE *trace, struct random_stats *ret_stat
     prng_init(&l->dice, seed ^ 0x5eed);
     if (roll(l, 5) != 0)
         world_raise_level(&l->world, LEVEL_NEWEST);
+    l->ordered = seed % 3 == 0 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->world.watch = on_event;
     l->world.check = check;
     l->world.watch_ctx = l;

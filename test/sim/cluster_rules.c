@@ -87,6 +87,8 @@ static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
     const Skep__Task *waiting = NULL;
     struct store_iter it;
 
+    if (t->network_owner != NULL)
+        return 0; /* it is stopped with the task whose network it shares */
     if (w->orch == NULL || w->flight_ticks_max > 0 || level_of_cluster(w->store) < LEVEL_4 ||
         node == NULL || node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
         return 0;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/level.h"
 #include "managerd/control/control.h"
 #include "test/sim/cluster_internal.h"
 
@@ -261,7 +262,8 @@ static void schedule(struct world *w)
         bool wanted = t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE;
 
         world_copy_id(id, t->id);
-        if (t->status->state == SKEP__TASK_STATE__TASK_NEW && wanted && w->allocator == NULL) {
+        if (t->status->state == SKEP__TASK_STATE__TASK_NEW && wanted && w->allocator == NULL &&
+            t->desired_state != SKEP__TASK_STATE__TASK_NEW) {
             delta_state(w, t, SKEP__TASK_STATE__TASK_PENDING, "pending task scheduling", "");
         } else if (t->status->state == SKEP__TASK_STATE__TASK_PENDING && wanted &&
                    w->scheduler == NULL) {
@@ -344,6 +346,7 @@ void world_node_add(struct world *w, const char *id)
     node.status = &status;
     description.hostname = (char *)id;
     description.network = &network;
+    description.feature_level = LEVEL_NEWEST;
     node.description = &description;
     store_tx_create(w->tx, &node.base);
     flush(w);
@@ -469,6 +472,16 @@ int world_service_update(struct world *w, const char *name, Skep__ServiceSpec *s
     request.id = (char *)name;
     request.spec = spec;
     request.rollback = spec == NULL;
+    return change(w, control_service_update, &request.base);
+}
+
+int world_service_deploy(struct world *w, Skep__ServiceSpec *spec)
+{
+    Skep__ServiceUpdateRequest request = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+
+    request.id = spec->annotations->name;
+    request.spec = spec;
+    request.only_changes = true;
     return change(w, control_service_update, &request.base);
 }
 

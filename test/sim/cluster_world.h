@@ -121,6 +121,8 @@ void world_node_memory(struct world *w, const char *id, int64_t bytes);
 int world_service_create(struct world *w, Skep__ServiceSpec *spec);
 /* spec NULL: rollback. */
 int world_service_update(struct world *w, const char *name, Skep__ServiceSpec *spec);
+/* Updates a service as `stack deploy` does: a spec that is in place changes nothing. */
+int world_service_deploy(struct world *w, Skep__ServiceSpec *spec);
 int world_service_remove(struct world *w, const char *name);
 /* A running container ends with this state. */
 bool world_task_end(struct world *w, const char *task_id, Skep__TaskState state);

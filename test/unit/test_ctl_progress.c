@@ -371,6 +371,29 @@ START_TEST(idle_when_nothing_is_restarted)
 }
 END_TEST
 
+START_TEST(completed_tasks_count_if_the_service_may_exit)
+{
+    Skep__ReplicatedMode mode = SKEP__REPLICATED_MODE__INIT;
+    Skep__ServiceSpec spec = SKEP__SERVICE_SPEC__INIT;
+    struct progress_task tasks[] = { TASK("a", 1, "n1", SHUTDOWN, SHUTDOWN),
+                                     TASK("b", 1, "n1", COMPLETE, SHUTDOWN),
+                                     TASK("c", 2, "n2", RUNNING, RUNNING) };
+    struct progress p = { 0 };
+
+    mode.replicas = 2;
+    spec.replicated = &mode;
+    spec.mode_case =
+        _i == 0 ? SKEP__SERVICE_SPEC__MODE_REPLICATED : SKEP__SERVICE_SPEC__MODE_GLOBAL;
+    tasks[1].done = true;
+    progress_update(&p, &spec, 0, tasks, ARRAY_LEN(tasks));
+    ck_assert(p.converged);
+    ck_assert_uint_eq(p.done, 1);
+    ck_assert_str_eq(p.lines[0].text, "2 out of 2 tasks");
+    ck_assert_str_eq(p.lines[1].text, "complete ");
+    progress_deinit(&p);
+}
+END_TEST
+
 START_TEST(bars)
 {
     char bar[32];
@@ -403,6 +426,7 @@ int main(void)
     tcase_add_test(t, jobs);
     tcase_add_test(t, idle_when_nothing_is_restarted);
     tcase_add_test(t, bars);
+    tcase_add_loop_test(t, completed_tasks_count_if_the_service_may_exit, 0, 2);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
     int failed = srunner_ntests_failed(r);

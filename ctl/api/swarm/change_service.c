@@ -42,6 +42,33 @@ static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
     return rc;
 }
 
+/* Docker's clients drop the members that they do not know. A service therefore keeps its
+ * dependencies, its shared network and Compose's restart rules, unless the body names them or
+ * replaces them with Docker's own settings. */
+static int keep_order_settings(struct api_request *r, const Skep__ServiceSpec *old,
+                               Skep__ServiceSpec *s, struct err *e)
+{
+    Skep__RestartPolicy *was = old->task->restart, *is = s->task->restart;
+    json_t *body = NULL;
+    int rc = api_body(r, &body, e);
+
+    if (rc < 0)
+        return rc;
+    const json_t *task = json_member(body, "TaskTemplate");
+
+    if (json_member(body, "DependsOn") == NULL) {
+        s->depends_on = old->depends_on;
+        s->n_depends_on = old->n_depends_on;
+    }
+    if (json_member(task, "NetworkOf") == NULL && s->task->n_networks == 0)
+        s->task->network_of = old->task->network_of;
+    if (json_member(json_member(task, "RestartPolicy"), "MayExit") == NULL && was != NULL &&
+        is != NULL && was->condition == is->condition)
+        is->may_exit = was->may_exit;
+    json_decref(body);
+    return 0;
+}
+
 int api_service_create(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__ServiceSpec spec;
@@ -85,6 +112,8 @@ int api_service_update(struct api_request *r, struct api_answer *a, struct err *
         rc = service_get(r->c, r->names.items[0], &s, e);
     if (rc == -ERR_NOT_FOUND)
         return err_set(e, ERR_NOT_FOUND, "service %.120s not found", r->names.items[0]);
+    if (rc == 0 && s->spec->task != NULL)
+        rc = keep_order_settings(r, s->spec, &spec, e);
     if (rc == 0)
         rc = change_version(s->meta, read, &body.spec_version, e);
     if (rc < 0)
