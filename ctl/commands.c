@@ -590,6 +590,11 @@ static const struct cmd cmds[] = {
       "refuses what it refuses. Docker takes the output too. No manager is asked; a missing file of a secret "
       "or config is only told.", NULL, false },
 
+    { "compose config", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_config, compose_config_flags,
+      "[SERVICE...]", "Print a project with its files merged and its variables replaced",
+      "Prints the same model as 'docker compose config', and warns of what 'ctl compose up' would refuse. No manager "
+      "is asked.", NULL, false },
+
     { "task inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, task_inspect, task_inspect_flags,
       "TASK [TASK...]", "Display detailed information on one or more tasks", TASKS, "task", false },
 

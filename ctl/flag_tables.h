@@ -40,6 +40,7 @@
 
 /* compose_flags.c */
 extern const struct flag compose_flags[];
+extern const struct flag compose_config_flags[];
 
 /* container_flags.c */
 extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[], top_flags[];

@@ -39,6 +39,7 @@ int network_prune(struct ctl *c);
 int network_rm(struct ctl *c);
 int plain_inspect(struct ctl *c); /* plain.c: any kind with ROW_PLAIN */
 int plain_ls(struct ctl *c);
+int compose_config(struct ctl *c);
 int stack_config(struct ctl *c);
 int stack_deploy(struct ctl *c);
 int stack_ls(struct ctl *c);

@@ -130,7 +130,10 @@ static int add_text(struct compose *c, const struct reading *r, const struct mem
     struct member text = { .at = m->at };
 
     if (m->value->kind != VALUE_TEXT)
-        return compose_refuse(m, r->where, e, "must be a list of texts");
+        return compose_refuse(m, r->where, e, "must be a list of texts%s",
+                              r->key->shape == SHAPE_PATHS && m->value->kind == VALUE_MAP
+                                  ? "; `ctl compose up` takes the long form"
+                                  : "");
     text.value = read_single(c, m->value, r->key->shape);
     value_add(c->arena, to, &text);
     return 0;
@@ -228,11 +231,14 @@ static int read_pairs(struct compose *c, const struct reading *r, const struct v
 
 /* ---- records ---- */
 
-static int unknown_key(const struct reading *r, const struct member *m, struct err *e)
+static int unknown_key(const struct compose *c, const struct reading *r, const struct member *m,
+                       struct err *e)
 {
     const char *nearest = schema_nearest(r->key->keys, m->key);
     const char *hint = saved_text_hint(m->key, strlen(m->key));
 
+    if (c->variables.scope == NULL && schema_is_compose_key(m->key))
+        hint = "; it is for Compose projects, which `ctl compose up` deploys";
     if (hint[0] != '\0')
         return compose_refuse(m, r->where, e, "unknown key \"%.60s\"%s", m->key, hint);
     if (nearest != NULL)
@@ -263,7 +269,7 @@ static int read_member(struct compose *c, const struct reading *r, const struct 
         return 0;
     }
     if (key == NULL)
-        return unknown_key(r, &m, e);
+        return unknown_key(c, r, &m, e);
     below.where = arena_printf(c->arena, "%s%s%s", r->where, r->where[0] != '\0' ? "." : "", m.key);
     if (key->fate == FATE_REFUSED)
         return compose_refuse(&m, below.where, e, "%s", key->why);
@@ -273,7 +279,20 @@ static int read_member(struct compose *c, const struct reading *r, const struct 
         compose_note(c, &c->deprecated, arena_printf(c->arena, "%s: %s", key->name, key->why));
     if (key->fate == FATE_UNKNOWN)
         return 0;
-    int rc = read_value(c, &below, &m.value, e);
+    if (key->expand != NULL && m.value->kind != VALUE_NULL) {
+        if (c->verbatim && strchr(m.value->text, '$') != NULL) {
+            value_add(c->arena, to, &m);
+            return 0;
+        }
+        int rc = key->expand(c, from, &m.value, e);
+        if (rc < 0)
+            return compose_blame(from, below.where, rc, e);
+        below.from = &m;
+    }
+    const struct value *value = NULL;
+    int rc = read_value(c, &below, &value, e);
+
+    m.value = value;
     if (rc == 0)
         value_add(c->arena, to, &m);
     return rc;
@@ -403,7 +422,15 @@ static int read_value(struct compose *c, const struct reading *r, const struct v
     return 0;
 }
 
-/* ---- files ---- */
+int compose_read(struct compose *c, const struct key *keys, const struct member *m,
+                 const struct value **ret, struct err *e)
+{
+    const struct key top = { .name = "", .shape = SHAPE_RECORD, .keys = keys };
+
+    return read_record(c, &(struct reading){ .key = &top, .from = m, .where = "" }, ret, e);
+}
+
+/* ---- stack files ---- */
 
 /* Files without a version are of the newest; those of version 1 and 2 were never for clusters. */
 static int check_version(const struct value *root, struct err *e)
@@ -413,7 +440,9 @@ static int check_version(const struct value *root, struct err *e)
     if (m == NULL || m->value->kind == VALUE_NULL || m->value->text[0] == '3')
         return 0;
     return compose_refuse(
-        m, "version", e, "\"%.20s\" is not supported; write \"3\" or leave it out", m->value->text);
+        m, "version", e,
+        "\"%.20s\" is not supported; write \"3\" or leave it out, or deploy with `ctl compose up`",
+        m->value->text);
 }
 
 /* Fragments (x-…) are replaced where they are used. */
@@ -481,9 +510,7 @@ static int apply_tags(struct compose *c, const struct value *tagged, struct err 
 static int add_file(struct compose *c, const char *name, const char *text, size_t size,
                     struct err *e)
 {
-    const struct key top = { .name = "", .shape = SHAPE_RECORD, .keys = schema_root() };
     struct member file = { .at = { arena_strdup(c->arena, name), 1 } };
-    struct reading r = { .key = &top, .from = &file, .where = "" };
     const struct value *root = NULL, *tagged = NULL;
     unsigned more = 0;
     int rc = value_parse(c->arena, name, text, size, &file.value, &more, e);
@@ -503,7 +530,7 @@ static int add_file(struct compose *c, const char *name, const char *text, size_
     if (rc == 0 && !c->verbatim)
         rc = interpolate_file(c, &file.value, e);
     if (rc == 0)
-        rc = read_record(c, &r, &root, e);
+        rc = compose_read(c, schema_root(), &file, &root, e);
     if (rc < 0 || c->errors.count > 0)
         return rc;
     if (tagged->has_tags)

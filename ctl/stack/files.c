@@ -71,6 +71,16 @@ static void tell_ignored(struct ctl *c, const struct compose *files)
                       files->deprecated.items[i]);
     if (files->deprecated.count > 0)
         (void)fprintf(c->err, "\n");
+    if (unsupported.count > 0 || files->deprecated.count > 0)
+        (void)fprintf(c->err, "To give these options the meaning that they have in Compose, deploy "
+                              "with `ctl compose up`.\n");
+}
+
+/* Tells the user who expects Compose's behaviour why variables have no value. */
+static void tell_of_env_file(struct ctl *c, const struct compose *files)
+{
+    if (files->variables.missed && access(compose_path(files, ".env"), F_OK) == 0)
+        (void)fprintf(c->err, "`ctl stack` does not read .env; `ctl compose up` does.\n");
 }
 
 int stack_read(struct ctl *c, bool verbatim, const struct value **ret, struct err *e)
@@ -92,6 +102,7 @@ int stack_read(struct ctl *c, bool verbatim, const struct value **ret, struct er
         files.dir = folder_of(c, names.items[0]);
     for (size_t i = 0; rc == 0 && i < names.count; i++)
         rc = add_file(&files, names.items[i], e);
+    tell_of_env_file(c, &files);
     for (size_t i = 1; i < files.errors.count; i++) { /* the caller prints the last one */
         (void)fprintf(c->err, "%s\n", files.errors.items[i - 1]);
         rc = err_set(e, ERR_INVALID, "%s", files.errors.items[i]);

@@ -1,11 +1,36 @@
 #include "ctl/stack/interpolate.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/buf.h"
 
 #define INVALID "invalid interpolation format \"%.60s\"; a dollar sign itself is written $$"
+
+static int compare_name(const void *name, const void *item)
+{
+    return strcmp(name, (*(Skep__KeyValue *const *)item)->key);
+}
+
+const char *scope_get(const struct scope *s, const char *name)
+{
+    const char *value = s->first != NULL ? scope_get(s->first, name) : NULL;
+
+    if (value != NULL || s->count == 0)
+        return value;
+    Skep__KeyValue **found = bsearch(name, s->items, s->count, sizeof(*s->items), compare_name);
+
+    return found != NULL ? (*found)->value : NULL;
+}
+
+static const char *lookup(struct variables *v, const char *name)
+{
+    const char *value = v->scope != NULL ? scope_get(v->scope, name) : v->get(name);
+
+    v->missed |= value == NULL;
+    return value;
+}
 
 static size_t name_size(const char *p)
 {
@@ -29,6 +54,22 @@ static const char *closing(const char *p)
     return NULL;
 }
 
+/* Works like closing(), but as Compose does: all braces nest, and if they are unbalanced, the last
+ * one ends the expression. */
+static const char *closing_nested(const char *p)
+{
+    const char *last = NULL;
+
+    for (int open = 0; *p != '\0'; p++) {
+        open += *p == '{';
+        if (*p == '}' && open-- == 0)
+            return p;
+        if (*p == '}')
+            last = p;
+    }
+    return last;
+}
+
 static int substitute(struct arena *a, const char *text, struct variables *v, int depth,
                       struct buf *to, struct err *e);
 
@@ -46,7 +87,7 @@ static int put(struct buf *to, const char *text, size_t size, struct err *e)
 static int put_variable(struct variables *v, struct arena *a, const char *name, struct buf *to,
                         struct err *e)
 {
-    const char *value = v->get(name);
+    const char *value = lookup(v, name);
 
     if (value == NULL && v->unset.count < INTERPOLATE_UNSET_MAX && !strings_has(&v->unset, name))
         strings_add(a, &v->unset, name);
@@ -69,7 +110,7 @@ static int put_braced(struct arena *a, char *inside, struct variables *v, int de
     *rest = '\0';
     if (op == '\0')
         return put_variable(v, a, inside, to, e);
-    value = v->get(inside);
+    value = lookup(v, inside);
     if (value != NULL && colon && value[0] == '\0')
         value = NULL;
     if (op == '+')
@@ -100,8 +141,9 @@ static int substitute(struct arena *a, const char *text, struct variables *v, in
         if (rc < 0 || *text == '\0')
             break;
         name = name_size(text + 1);
-        end = text[1] == '{' ? closing(text + 2) : NULL;
-        if (text[1] != '{' && depth > 0) { /* docker takes a default as it is written */
+        end = text[1] == '{' ? (v->scope != NULL ? closing_nested : closing)(text + 2) : NULL;
+        if (text[1] != '{' && depth > 0 &&
+            v->scope == NULL) { /* docker takes a default as it is written */
             rc = put(to, text, text[1] == '$' ? 2 : 1, e);
             text += text[1] == '$' ? 2 : 1;
         } else if (text[1] == '$') {
@@ -114,6 +156,8 @@ static int substitute(struct arena *a, const char *text, struct variables *v, in
             rc = put_braced(a, arena_printf(a, "%.*s", (int)(end - text - 2), text + 2), v, depth,
                             to, e);
             text = end + 1;
+        } else if (text[1] != '{' && v->scope != NULL) {
+            rc = put(to, text++, 1, e);
         } else {
             rc = err_set(e, ERR_INVALID, INVALID, text);
         }
@@ -150,7 +194,13 @@ int interpolate_tree(struct arena *a, const struct member *m, struct variables *
         rc = interpolate_text(a, copy->text, v, &copy->text, e);
         if (rc == 0)
             rc = parse_check_memory(a, e);
-        return rc < 0 ? err_wrap(e, rc, "%s:%u", m->at.file, m->at.line) : 0;
+        if (rc < 0)
+            rc = err_wrap(e, rc, "%s:%u", m->at.file, m->at.line);
+        if (rc != -ERR_INVALID || v->errors == NULL || v->errors->count >= INTERPOLATE_ERRORS_MAX)
+            return rc;
+        if (!strings_has(v->errors, e->message))
+            strings_add(a, v->errors, e->message);
+        return 0;
     }
     for (size_t i = 0; rc == 0 && i < copy->count; i++)
         rc = interpolate_tree(a, &copy->members[i], v, &copy->members[i].value, e);
@@ -174,4 +224,39 @@ const struct value *interpolate_escape(struct arena *a, const struct value *n)
         }
     }
     return copy;
+}
+
+/* Notes the variable whose name begins at p; braced tells whether "${" comes before it. */
+static void add_use(struct arena *a, const char *p, bool braced, struct variable_uses *to)
+{
+    enum { WORD_CHARS_MAX = 1024 };
+    size_t size = name_size(p), i = 0;
+
+    while (i < to->count &&
+           (strncmp(to->items[i]->name, p, size) != 0 || to->items[i]->name[size] != '\0'))
+        i++;
+    if (size == 0 || i < to->count || to->count == INTERPOLATE_USES_MAX)
+        return;
+    const char *op = p + size + (p[size] == ':');
+    const char *end = braced && *op != '\0' && *op != '}' ? closing_nested(op + 1) : NULL;
+    const char *word =
+        end != NULL ? arena_printf(a, "%.*s", (int)MIN(end - op - 1, WORD_CHARS_MAX), op + 1) : "";
+    const struct variable_use use = { .name = arena_printf(a, "%.*s", (int)size, p),
+                                      .standard = *op == '-' ? word : "",
+                                      .alternate = *op == '+' ? word : "",
+                                      .required = end != NULL && *op == '?' };
+
+    LIST_ADD(a, to->count, to->items, arena_dup(a, &use, sizeof(use)));
+}
+
+void interpolate_find_uses(struct arena *a, const struct value *v, struct variable_uses *to)
+{
+    for (const char *p = strchr(v->text, '$'); p != NULL; p = strchr(p + 1, '$')) {
+        if (p[1] == '$')
+            p++;
+        else
+            add_use(a, p + 1 + (p[1] == '{'), p[1] == '{', to);
+    }
+    for (size_t i = 0; i < v->count; i++)
+        interpolate_find_uses(a, v->members[i].value, to);
 }

@@ -71,15 +71,16 @@ static const struct value *merge_list(struct arena *a, const struct key *key,
     return to;
 }
 
-static const struct value *merge_pairs(struct arena *a, const struct value *base,
-                                       const struct value *over)
+static const struct value *merge_pairs(struct arena *a, const struct key *key,
+                                       const struct value *base, const struct value *over)
 {
     struct value *to = value_copy(a, base);
 
     for (size_t i = 0; i < over->count; i++) {
         const struct member *m = &over->members[i];
 
-        if (m->value->kind != VALUE_NULL || value_get(base, m->key) == NULL)
+        if (m->value->kind != VALUE_NULL || (key->flags & KEY_NULL_WINS) != 0 ||
+            value_get(base, m->key) == NULL)
             value_set(a, to, m);
     }
     return to;
@@ -94,7 +95,7 @@ static const struct value *merge_named(struct arena *a, const struct key *key,
         struct member m = over->members[i];
         const struct value *there = value_get(base, m.key);
 
-        if (there != NULL && m.value->kind == VALUE_MAP)
+        if (there != NULL && there->kind == VALUE_MAP && m.value->kind == VALUE_MAP)
             m.value = merge_records(a, key->keys, there, m.value);
         if (there == NULL || m.value->kind != VALUE_NULL)
             value_set(a, to, &m);
@@ -118,6 +119,8 @@ static const struct value *merge_record(struct arena *a, const struct key *key,
 static const struct value *merge_value(struct arena *a, const struct key *key,
                                        const struct value *base, const struct value *over)
 {
+    if (base->kind != over->kind) /* one has a variable that was not replaced */
+        return over;
     switch (key->shape) {
     case SHAPE_TEXTS:
     case SHAPE_PATHS:
@@ -125,7 +128,7 @@ static const struct value *merge_value(struct arena *a, const struct key *key,
         return merge_texts(a, base, over);
     case SHAPE_PAIRS:
     case SHAPE_VARS:
-        return merge_pairs(a, base, over);
+        return merge_pairs(a, key, base, over);
     case SHAPE_RECORD:
         return merge_record(a, key, base, over);
     case SHAPE_RECORDS:
@@ -157,6 +160,8 @@ const struct value *merge_records(struct arena *a, const struct key *keys, const
         const struct key *key = schema_find(keys, m.key); /* NULL: an extension key */
         const struct value *there = value_get(base, m.key);
 
+        if (key != NULL && (key->flags & KEY_REPLACED) != 0)
+            there = NULL;
         if (m.value->kind == VALUE_NULL && there != NULL)
             continue; /* a key without a value says nothing */
         if (there != NULL && key != NULL)

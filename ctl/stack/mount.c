@@ -55,6 +55,8 @@ int stack_mount_text(const struct stack *s, const struct member *volume, const c
     const char *source = value_get_text(v, "source");
     const struct value *tmpfs = value_get(v, "tmpfs");
     const char *mode = tmpfs != NULL ? value_get_text(tmpfs, "mode") : "";
+    const struct value *options = value_get(v, "volume");
+    struct strings parts = { 0 };
     const char *text = NULL;
     uint64_t number;
     int rc = 0;
@@ -76,6 +78,9 @@ int stack_mount_text(const struct stack *s, const struct member *volume, const c
         text = options_field(a, text, "source", source);
     if (rc < 0)
         return compose_blame(volume, where, rc, e);
-    *ret = text;
+    strings_add(a, &parts, text != NULL ? text : "");
+    if (options != NULL)
+        options_add_pairs(a, &parts, "volume-label", value_get(options, "labels"));
+    *ret = strings_join(a, &parts, ",");
     return 0;
 }

@@ -67,11 +67,11 @@ static bool has_fixed_address(const Skep__ServiceSpec *spec)
     return false;
 }
 
-/* Moves services with fixed addresses to the front, so that no other is given one of those first.
- */
-static void put_fixed_first(Skep__ServiceSpec **specs, size_t count)
+void stack_put_fixed_first(struct stack_plan *p)
 {
-    for (size_t i = 0, front = 0; i < count; i++) {
+    Skep__ServiceSpec **specs = p->services.items;
+
+    for (size_t i = 0, front = 0; i < p->services.count; i++) {
         Skep__ServiceSpec *spec = specs[i];
 
         if (!has_fixed_address(spec))
@@ -94,7 +94,7 @@ static int plan_services(struct stack_plan *p, struct err *e)
         if (rc == 0)
             LIST_ADD(&p->stack.ctl->arena, p->services.count, p->services.items, spec);
     }
-    put_fixed_first(p->services.items, p->services.count);
+    stack_put_fixed_first(p);
     return rc;
 }
 

@@ -11,6 +11,7 @@
 #define SKEP_CTL_STACK_PROJECT_H
 
 #include "ctl/parse/parse.h"
+#include "ctl/stack/compose.h"
 #include "ctl/stack/stack.h"
 
 /* Compose's labels, which every service and container of a project has. */
@@ -32,6 +33,7 @@ struct project_options {
     bool quiet;   /* prints no warnings: for commands that do not deploy */
     /* The options of `compose config` with these names. Such a model cannot be planned. */
     bool no_interpolate, no_normalize, no_path_resolution, no_env_resolution, no_consistency;
+    compose_read_fn *read_file; /* reads Compose files and env files; NULL: the file system */
 };
 
 /* A service's `build` section. */
@@ -73,6 +75,7 @@ struct project_service {
     const struct project_build *build; /* NULL without that section */
     const char *pull_policy;           /* "" when the file has none */
     const char *platform;              /* "linux/arm64"; "" when the file has none */
+    const struct value *mounts;        /* its `volumes`, and those that `volumes_from` adds */
     size_t bind_count;
     struct project_bind *binds;
     /* Changeable: */
@@ -120,5 +123,12 @@ void project_add_option(struct project *p, struct project_service *s, const char
  * It may be called more than once: first to find errors before anything is built, and again when
  * images and binds are known. Only the first call prints warnings. */
 int project_plan(struct project *p, struct stack_plan *ret, struct err *e) MUST_CHECK;
+
+/* Returns the model as `compose config` prints it: the selected services, and the networks,
+ * volumes, secrets and configs that they use or, with all_resources, all of them. It has no
+ * secret's value. */
+const struct value *project_printed(const struct project *p, bool all_resources);
+/* Writes a model as JSON in the form that Compose gives it. */
+int project_print_json(const struct value *model, FILE *out, struct err *e) MUST_CHECK;
 
 #endif

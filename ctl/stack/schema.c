@@ -19,7 +19,8 @@ enum { NAME_CHARS_MAX = 48, NEAR_MAX = 3, RECORD_KEYS_MAX = 192 };
 #define DEPRECATED(n, w) { .name = (n), .shape = SHAPE_ANY, .fate = FATE_DEPRECATED, .why = (w) }
 #define REFUSED(n, w)    { .name = (n), .shape = SHAPE_ANY, .fate = FATE_REFUSED, .why = (w) }
 #define MOVED(n, s, to)  { .name = (n), .shape = (s), .moves_to = "deploy.resources." to }
-#define LIMITS "limits belong to the cluster's scheduler here: write deploy.resources"
+#define OR_COMPOSE ", or deploy with `ctl compose up`"
+#define LIMITS "limits belong to the cluster's scheduler here: write deploy.resources" OR_COMPOSE
 #define END { .name = NULL }
 
 /* ---- services ---- */
@@ -122,9 +123,9 @@ static const struct key service_keys[] = {
 
     REFUSED("cpu_quota", LIMITS), REFUSED("cpu_shares", LIMITS), REFUSED("cpuset", LIMITS),
     REFUSED("memswap_limit", LIMITS), REFUSED("mem_swappiness", LIMITS),
-    REFUSED("extends", "one service cannot extend another; use an anchor and <<"),
+    REFUSED("extends", "one service cannot extend another; use an anchor and <<" OR_COMPOSE),
     REFUSED("volume_driver", "name the driver in the top-level volumes"),
-    REFUSED("volumes_from", "define a volume in the top-level volumes and mount it in both services"),
+    REFUSED("volumes_from", "define a volume in the top-level volumes and mount it in both services" OR_COMPOSE),
     END,
 };
 
@@ -246,6 +247,25 @@ const struct key *schema_find(const struct key *keys, const char *name)
             return keys;
     }
     return NULL;
+}
+
+bool schema_is_compose_key(const char *name)
+{
+    /* clang-format off */
+    static const char *const names[] = {
+        "annotations", "attach", "blkio_config", "content", "cpu_count", "cpu_percent", "cpu_period",
+        "cpu_rt_period", "cpu_rt_runtime", "develop", "devices", "enable_ipv4", "environment", "gw_priority",
+        "include", "interface_name", "label_file", "link_local_ips", "models", "oom_kill_disable", "post_start",
+        "pre_start", "pre_stop", "profiles", "provider", "pull_refresh_after", "scale", "storage_opt",
+        "use_api_socket",
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (strcmp(names[i], name) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* Characters to add, drop or change to get from a to b (Levenshtein); a and b are short. */

@@ -41,12 +41,30 @@ enum fate {
 typedef int schema_complete_fn(struct compose *c, const struct member *m, struct value *to,
                                struct err *e);
 
+/* Replaces m's value, which is not null, with its long form, before the key's shape is applied. */
+typedef int schema_expand_fn(struct compose *c, const struct member *m, const struct value **ret,
+                             struct err *e);
+
+/* Only the keys of a project have these. */
+enum key_flags {
+    KEY_REPLACED = 1 << 0,     /* a later file's value replaces the earlier one, even if null */
+    KEY_NULL_WINS = 1 << 1,    /* a later file's name without a value replaces the earlier value */
+    KEY_UNIQUE = 1 << 2,       /* of list items with the same identity, the last one counts */
+    KEY_KEEPS_EMPTY = 1 << 3,  /* the model keeps 0, false and an empty list or mapping */
+    KEY_OMITS_ZERO = 1 << 4,   /* the model omits the texts "0" and "0s" */
+    KEY_DEFAULT_TRUE = 1 << 5, /* the model omits true and keeps false */
+    KEY_IN_JSON = 1 << 6,      /* JSON has the key even when the model omits it */
+    KEY_NO_ZERO_IN_JSON = 1 << 7,
+};
+
 struct key {
     const char *name;
     enum shape shape;
     const char *flag; /* gets the value, or each of them; NULL: conversion has code for it */
     const struct key *keys;
     schema_complete_fn *complete; /* may be NULL */
+    schema_expand_fn *expand;     /* may be NULL */
+    unsigned flags;
     /* The members that identify a record when files are merged ("a b=default"). Of two records that
      * differ in these, a list keeps both, and a key keeps the later. */
     const char *same_by;
@@ -58,10 +76,18 @@ struct key {
 /* The keys of a file; they end with one whose name is NULL. */
 const struct key *schema_root(void);
 
+/* compose.c: returns the normal form of m, a mapping with these keys. Invalid
+ * values are left out and added to c->errors. Fails only when reading cannot go on. */
+int compose_read(struct compose *c, const struct key *keys, const struct member *m,
+                 const struct value **ret, struct err *e) MUST_CHECK;
+
 /* NULL when there is none. */
 const struct key *schema_find(const struct key *keys, const char *name);
 /* Returns the key that an unknown name probably meant; NULL when no key is similar. */
 const char *schema_nearest(const struct key *keys, const char *name);
+
+/* Tells whether a key that stack files lack is one of the Compose specification. */
+bool schema_is_compose_key(const char *name);
 
 /* short.c: short forms */
 schema_complete_fn short_port, short_volume, short_file, short_network, short_ulimit,

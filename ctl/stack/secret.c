@@ -16,15 +16,19 @@ int stack_file_object(const struct stack *s, Skep__Kind kind, const struct defin
     struct arena *a = &s->ctl->arena;
     const char *where = arena_printf(a, "%ss.%s", file_object_word(kind), d->from->key);
     const char *path = value_get_text(d->from->value, "file");
+    const struct value *content = value_get(d->from->value, "content");
     const char *driver = value_get_text(d->from->value, "template_driver");
     const struct value *labels = value_get(d->from->value, "labels");
     Skep__Annotations *annotations = ARENA_NEW(a, Skep__Annotations);
-    int rc;
+    int rc = 0;
 
-    if (path[0] == '\0')
+    if (path[0] == '\0' && content == NULL)
         return compose_refuse(d->from, where, e,
                               "has no data; name a file, or say external: true if it exists");
-    rc = buf_read_file(&data, path, e);
+    if (content == NULL)
+        rc = buf_read_file(&data, path, e);
+    else if (buf_append_str(&data, content->text) < 0)
+        rc = err_set(e, ERR_TOO_BIG, "the content is longer than %d bytes", DATA_BYTES_MAX);
     if (rc < 0)
         return compose_blame(d->from, where, rc, e);
     skep__annotations__init(annotations);

@@ -11,6 +11,7 @@ struct service {
     const struct stack *stack;
     const struct member *from;
     const char *where; /* "services.web" */
+    const struct stack_additions *more;
     struct options options;
     Skep__ServiceSpec *spec;
 };
@@ -272,6 +273,8 @@ static int put_networks(struct service *s, struct err *e)
                                .at = s->from->at };
     int rc = 0;
 
+    if (s->more->no_network)
+        return 0;
     if (networks == NULL || networks->count == 0)
         return put_network(s, arena_dup(&s->stack->ctl->arena, &standard, sizeof(standard)), e);
     for (size_t i = 0; rc == 0 && i < networks->count; i++)
@@ -405,7 +408,10 @@ static int put_command(struct service *s, struct err *e)
 
     if (image[0] == '\0')
         return compose_refuse(s->from, s->where, e,
-                              "has no image; build one, push it to a registry and name it here");
+                              "has no image; build one, push it to a registry and name it here%s",
+                              value_find(s->from->value, "build") != NULL
+                                  ? ", or let `ctl compose up` build it"
+                                  : "");
     strings_add(a, &args, image);
     for (size_t i = 0; command != NULL && i < command->count; i++)
         strings_add(a, &args, command->members[i].value->text);
@@ -438,8 +444,10 @@ static int put_all(struct service *s, struct err *e)
 
     if (rc == 0)
         rc = put(s, "name",
-                 arena_printf(&s->stack->ctl->arena, "%s_%s", s->stack->name, s->from->key), NULL,
-                 e);
+                 s->more->name != NULL
+                     ? s->more->name
+                     : arena_printf(&s->stack->ctl->arena, "%s_%s", s->stack->name, s->from->key),
+                 NULL, e);
     if (rc == 0)
         rc = options_put_record(&s->options, keys, service, s->where, e);
     if (rc == 0 && s->stack->with_registry_auth)
@@ -464,7 +472,11 @@ static int put_all(struct service *s, struct err *e)
         rc = put_ulimits(s, e);
     if (rc == 0)
         rc = put_generic(s, e);
-    return rc == 0 ? put_preferences(s, e) : rc;
+    if (rc == 0)
+        rc = put_preferences(s, e);
+    for (size_t i = 0; rc == 0 && i < s->more->count; i++)
+        rc = options_put(&s->options, s->more->options[i], e);
+    return rc;
 }
 
 /* ---- what has no option ---- */
@@ -536,7 +548,15 @@ static int make_spec(struct ctl *c, void *ctx, struct err *e)
 int stack_service_spec(const struct stack *s, const struct member *from, Skep__ServiceSpec **ret,
                        struct err *e)
 {
+    return stack_service_spec_with(s, from, &(struct stack_additions){ 0 }, ret, e);
+}
+
+int stack_service_spec_with(const struct stack *s, const struct member *from,
+                            const struct stack_additions *more, Skep__ServiceSpec **ret,
+                            struct err *e)
+{
     struct service service = { .stack = s,
+                               .more = more,
                                .from = from,
                                .where = arena_printf(&s->ctl->arena, "services.%s", from->key) };
     const struct origin whole = { .where = service.where, .from = from };

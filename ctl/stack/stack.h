@@ -14,6 +14,8 @@
 #define STACK_LABEL "com.docker.stack.namespace"
 #define STACK_LABEL_IMAGE "com.docker.stack.image" /* as the file has it, without a digest */
 
+struct origin;
+
 struct stack {
     struct ctl *ctl;
     const char *name;
@@ -54,6 +56,9 @@ struct stack_plan {
     } services;
 };
 int stack_plan(struct stack_plan *p, struct err *e) MUST_CHECK;
+/* Moves services with fixed addresses to the front, so that no other is given one of those first.
+ */
+void stack_put_fixed_first(struct stack_plan *p);
 
 /* files.c: the files that --compose-file names, merged. What has no effect is told on stderr. */
 int stack_read(struct ctl *c, bool verbatim, const struct value **ret, struct err *e) MUST_CHECK;
@@ -61,13 +66,23 @@ int stack_read(struct ctl *c, bool verbatim, const struct value **ret, struct er
 /* service.c, network.c */
 int stack_service_spec(const struct stack *s, const struct member *from, Skep__ServiceSpec **ret,
                        struct err *e) MUST_CHECK;
+/* What a project adds to the keys of a service. */
+struct stack_additions {
+    const char *name; /* in the cluster; NULL: STACK_KEY */
+    bool no_network;  /* the service does not join the default network */
+    size_t count;
+    struct origin **options;
+};
+int stack_service_spec_with(const struct stack *s, const struct member *from,
+                            const struct stack_additions *more, Skep__ServiceSpec **ret,
+                            struct err *e) MUST_CHECK;
 int stack_network_spec(const struct stack *s, const struct defined *network,
                        Skep__NetworkSpec **ret, struct err *e) MUST_CHECK;
 /* Lists the settings in which the existing network differs from the file ("internal, subnet"); ""
  * when the network satisfies the file. */
 const char *stack_network_differs(struct arena *a, const Skep__Network *there,
                                   const Skep__NetworkSpec *spec);
-/* secret.c: kind is KIND_SECRET or KIND_CONFIG. Reads the file with the data. */
+/* secret.c: kind is KIND_SECRET or KIND_CONFIG. The data is `content`, or is read from `file`. */
 int stack_file_object(const struct stack *s, Skep__Kind kind, const struct defined *d,
                       struct file_object *ret, struct err *e) MUST_CHECK;
 /* mount.c: the value of --mount for a volume of a service. */

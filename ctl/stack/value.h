@@ -59,6 +59,9 @@ struct value {
  * Unless ret_more is NULL, *ret_more is the line where a second document begins, or 0. */
 int value_parse(struct arena *a, const char *name, const char *text, size_t size,
                 const struct value **ret, unsigned *ret_more, struct err *e) MUST_CHECK;
+/* Parses all documents of a file into a list. The limits hold for the file as a whole. */
+int value_parse_all(struct arena *a, const char *name, const char *text, size_t size,
+                    const struct value **ret, struct err *e) MUST_CHECK;
 /* Writes n as YAML that parses to the same tree, here and in YAML 1.1 and 1.2 parsers. Plain texts
  * stay unquoted; other texts are quoted if any parser would see a number, a boolean, a date or
  * null. */

@@ -36,8 +36,9 @@ struct reader {
     size_t bytes;    /* of all keys and texts so far, aliases written out */
     size_t repeated; /* values that aliases have repeated, also those that a merge drops */
     const struct value *root;
-    bool ended;    /* the first document has ended */
-    unsigned more; /* the line where the second document begins */
+    struct value *documents; /* gets each document; NULL: only the first is read */
+    bool ended;              /* the first document has ended */
+    unsigned more;           /* the line where the second document begins */
 };
 
 static int refuse(const struct reader *r, enum err_code code, const char *why, struct err *e)
@@ -242,16 +243,24 @@ static int on_end(struct reader *r, struct err *e)
     return add_value(r, o->value, false, e);
 }
 
+static int add_document(struct reader *r, struct err *e)
+{
+    if (r->documents->weight + r->root->weight > VALUE_WEIGHT_MAX)
+        return refuse_limit(r, "values, with what aliases repeat", VALUE_WEIGHT_MAX, e);
+    value_add(r->arena, r->documents, &(struct member){ .value = r->root, .at = { r->file, 1 } });
+    return 0;
+}
+
 static int on_event(struct reader *r, const yaml_event_t *ev, struct err *e)
 {
     r->line = (unsigned)ev->start_mark.line + 1;
     switch (ev->type) {
     case YAML_DOCUMENT_START_EVENT:
-        r->more = r->ended ? r->line : 0;
+        r->more = r->ended && r->documents == NULL ? r->line : 0;
         return 0;
     case YAML_DOCUMENT_END_EVENT:
         r->ended = true;
-        return 0;
+        return r->documents != NULL ? add_document(r, e) : 0;
     case YAML_ALIAS_EVENT:
         return on_alias(r, ev, e);
     case YAML_SCALAR_EVENT:
@@ -291,12 +300,9 @@ static int refuse_syntax(const char *name, const yaml_parser_t *p, const char *t
                    p->context != NULL ? p->context : "", hint, where);
 }
 
-int value_parse(struct arena *a, const char *name, const char *text, size_t size,
-                const struct value **ret, unsigned *ret_more, struct err *e)
+static int parse(struct reader *r, const char *text, size_t size, struct err *e)
 {
-    struct reader r = { .arena = a,
-                        .file = arena_strdup(a, name),
-                        .root = value_new(a, VALUE_NULL) };
+    const char *name = r->file;
     yaml_parser_t p;
     yaml_event_t ev;
     bool last = false;
@@ -312,14 +318,39 @@ int value_parse(struct arena *a, const char *name, const char *text, size_t size
             rc = refuse_syntax(name, &p, text, size, e);
             break;
         }
-        rc = on_event(&r, &ev, e);
-        last = ev.type == YAML_STREAM_END_EVENT || r.more > 0;
+        rc = on_event(r, &ev, e);
+        last = ev.type == YAML_STREAM_END_EVENT || r->more > 0;
         yaml_event_delete(&ev);
     }
     yaml_parser_delete(&p);
+    return rc;
+}
+
+int value_parse(struct arena *a, const char *name, const char *text, size_t size,
+                const struct value **ret, unsigned *ret_more, struct err *e)
+{
+    struct reader r = { .arena = a,
+                        .file = arena_strdup(a, name),
+                        .root = value_new(a, VALUE_NULL) };
+    int rc = parse(&r, text, size, e);
+
     if (rc == 0)
         *ret = r.root;
     if (ret_more != NULL)
         *ret_more = r.more;
+    return rc;
+}
+
+int value_parse_all(struct arena *a, const char *name, const char *text, size_t size,
+                    const struct value **ret, struct err *e)
+{
+    struct reader r = { .arena = a,
+                        .file = arena_strdup(a, name),
+                        .root = value_new(a, VALUE_NULL),
+                        .documents = value_new(a, VALUE_LIST) };
+    int rc = parse(&r, text, size, e);
+
+    if (rc == 0)
+        *ret = r.documents;
     return rc;
 }

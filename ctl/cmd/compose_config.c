@@ -1,0 +1,163 @@
+/* Implements `compose config`: prints a project's model, or a list of its parts, as Compose does.
+ */
+#include <errno.h>
+#include <string.h>
+
+#include "ctl/cmd/cmd.h"
+#include "ctl/stack/project.h"
+
+static struct strings list_of(struct ctl *c, const char *flag)
+{
+    struct strings list = { 0 };
+
+    for (size_t i = 0; i < flags_list_count(c->flags, flag); i++)
+        strings_add(&c->arena, &list, flags_list_at(c->flags, flag, i));
+    return list;
+}
+
+static struct project_options options_of(struct ctl *c)
+{
+    struct project_options o = {
+        .files = list_of(c, "file"),
+        .name = flags_string(c->flags, "project-name"),
+        .dir = flags_string(c->flags, "project-directory"),
+        .env_files = list_of(c, "env-file"),
+        .profiles = list_of(c, "profile"),
+    };
+
+    for (int i = 0; i < flags_arg_count(c->flags); i++)
+        strings_add(&c->arena, &o.services, flags_arg(c->flags, i));
+    o.no_interpolate = flags_bool(c->flags, "no-interpolate") || flags_bool(c->flags, "variables");
+    o.no_normalize = flags_bool(c->flags, "no-normalize");
+    o.no_path_resolution = flags_bool(c->flags, "no-path-resolution");
+    o.no_env_resolution = flags_bool(c->flags, "no-env-resolution");
+    o.no_consistency = flags_bool(c->flags, "no-consistency");
+    return o;
+}
+
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void print_lines(FILE *out, const struct strings *lines)
+{
+    for (size_t i = 0; i < lines->count; i++)
+        (void)fprintf(out, "%s\n", lines->items[i]);
+}
+
+static void print_variables(struct ctl *c, const struct project *p, FILE *out)
+{
+    static const char format[] = "%-*s   %-8s   %-*s   %s\n";
+    struct variable_uses uses = { 0 };
+    int name = (int)strlen("NAME"), standard = (int)strlen("DEFAULT VALUE");
+
+    interpolate_find_uses(&c->arena, p->model, &uses);
+    for (size_t i = 0; i < uses.count; i++) {
+        name = MAX(name, (int)strlen(uses.items[i]->name));
+        standard = MAX(standard, (int)strlen(uses.items[i]->standard));
+    }
+    (void)fprintf(out, format, name, "NAME", "REQUIRED", standard, "DEFAULT VALUE",
+                  "ALTERNATE VALUE");
+    for (size_t i = 0; i < uses.count; i++) {
+        const struct variable_use *u = uses.items[i];
+
+        (void)fprintf(out, format, name, u->name, u->required ? "true" : "false", standard,
+                      u->standard, u->alternate);
+    }
+}
+
+/* Prints the list that an option asks for. Returns false if none does. */
+static bool print_list(struct ctl *c, struct project *p, const struct value *model, FILE *out)
+{
+    static const char *const sections[] = { "networks", "volumes", "models" };
+    bool images = flags_bool(c->flags, "images");
+
+    for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
+        const struct value *section = value_get(model, sections[i]);
+
+        if (!flags_bool(c->flags, sections[i]))
+            continue;
+        for (size_t k = 0; section != NULL && k < section->count; k++)
+            (void)fprintf(out, "%s\n", section->members[k].key);
+        return true;
+    }
+    if (images || flags_bool(c->flags, "services")) {
+        for (size_t i = 0; i < p->service_count; i++) {
+            if (p->services[i].selected)
+                (void)fprintf(out, "%s\n", images ? p->services[i].image : p->services[i].name);
+        }
+    } else if (flags_bool(c->flags, "profiles")) {
+        if (p->profiles.count > 1)
+            qsort(p->profiles.items, p->profiles.count, sizeof(char *), compare_texts);
+        print_lines(out, &p->profiles);
+    } else if (flags_bool(c->flags, "environment")) {
+        print_lines(out, &p->variables);
+    } else if (flags_bool(c->flags, "variables")) {
+        print_variables(c, p, out);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* Returns what `up` would refuse. A model that was not fully resolved is not checked. */
+static int check_plan(struct project *p, const struct project_options *o, struct err *e)
+{
+    struct stack_plan plan = { .dry = true };
+
+    if (o->no_interpolate || o->no_normalize || o->no_path_resolution || o->no_env_resolution ||
+        o->no_consistency)
+        return 0;
+    return project_plan(p, &plan, e);
+}
+
+static int print(struct ctl *c, struct project *p, const struct project_options *o, FILE *out,
+                 struct err *e)
+{
+    const struct value *model = project_printed(p, flags_bool(c->flags, "all-resources"));
+    struct err refusal = { 0 };
+
+    if (print_list(c, p, model, out))
+        return 0;
+    if (check_plan(p, o, &refusal) < 0)
+        (void)fprintf(c->err, "%s\nThe project is valid, but `ctl compose up` will refuse it.\n",
+                      refusal.message);
+    if (!o->no_interpolate)
+        model = interpolate_escape(&c->arena, model);
+    return strcmp(flags_string(c->flags, "format"), "json") == 0 ? project_print_json(model, out, e)
+                                                                 : value_print(model, out, e);
+}
+
+static int print_to_file(struct ctl *c, struct project *p, const struct project_options *o,
+                         struct err *e)
+{
+    const char *path = flags_string(c->flags, "output");
+    FILE *out = fopen(path, "we");
+
+    if (out == NULL)
+        return err_errno(e, errno, "cannot write %s", path);
+    int rc = print(c, p, o, out, e);
+
+    return fclose(out) != 0 && rc == 0 ? err_errno(e, errno, "cannot write %s", path) : rc;
+}
+
+int compose_config(struct ctl *c)
+{
+    const char *format = flags_string(c->flags, "format");
+    const struct project_options o = options_of(c);
+    struct project p;
+    struct err e = { 0 };
+
+    if (strcmp(format, "yaml") != 0 && strcmp(format, "json") != 0)
+        return ctl_fail(c, "unsupported format \"%.40s\"; use yaml or json", format);
+    int rc = project_load(c, &o, &p, &e);
+
+    if (rc == 0 && flags_bool(c->flags, "quiet"))
+        rc = check_plan(&p, &o, &e);
+    else if (rc == 0 && flags_string(c->flags, "output")[0] != '\0')
+        rc = print_to_file(c, &p, &o, &e);
+    else if (rc == 0)
+        rc = print(c, &p, &o, c->out, &e);
+    return rc < 0 ? ctl_error(c, rc, &e) : 0;
+}

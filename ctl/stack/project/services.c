@@ -1,0 +1,218 @@
+/* Describes the services of a project's model for the commands: their order, builds and mounts. */
+#include "ctl/stack/project/internal.h"
+
+#include <string.h>
+
+const char *project_cluster_name(struct arena *a, const char *project, const char *service)
+{
+    char *name = arena_printf(a, "%s_%s", project, service);
+
+    for (char *dot = strchr(name, '.'); dot != NULL; dot = strchr(dot, '.'))
+        *dot = '-';
+    return name;
+}
+
+struct project_service *project_find(const struct project *p, const char *name)
+{
+    for (size_t i = 0; i < p->service_count; i++) {
+        if (strcmp(p->services[i].name, name) == 0)
+            return &p->services[i];
+    }
+    return NULL;
+}
+
+void project_add_option(struct project *p, struct project_service *s, const char *flag,
+                        const char *text)
+{
+    struct arena *a = &p->ctl->arena;
+    const struct project_option option = { arena_strdup(a, flag), arena_strdup(a, text) };
+
+    LIST_ADD(a, s->option_count, s->options, arena_dup(a, &option, sizeof(option)));
+}
+
+static struct strings strings_of(struct arena *a, const struct value *v)
+{
+    struct strings all = { 0 };
+
+    for (size_t i = 0; i < v->count; i++) {
+        const struct member *m = &v->members[i];
+
+        if (m->value->kind == VALUE_TEXT)
+            strings_add(a, &all,
+                        m->key != NULL ? arena_printf(a, "%s=%s", m->key, m->value->text)
+                                       : m->value->text);
+    }
+    return all;
+}
+
+static const struct project_build *describe_build(struct arena *a, const struct member *m)
+{
+    if (m == NULL)
+        return NULL;
+    const struct project_build build = {
+        .from = m,
+        .context = value_get_text(m->value, "context"),
+        .dockerfile = value_get_text(m->value, "dockerfile"),
+        .dockerfile_inline = value_get_text(m->value, "dockerfile_inline"),
+        .target = value_get_text(m->value, "target"),
+        .args = strings_of(a, tree_at(m->value, "args")),
+        .labels = strings_of(a, tree_at(m->value, "labels")),
+        .tags = strings_of(a, tree_at(m->value, "tags")),
+    };
+
+    return arena_dup(a, &build, sizeof(build));
+}
+
+/* ---- mounts ---- */
+
+static bool has_target(const struct value *mounts, const char *target)
+{
+    for (size_t i = 0; i < mounts->count; i++) {
+        if (tree_is(mounts->members[i].value, "target", target))
+            return true;
+    }
+    return false;
+}
+
+/* Adds the volumes and binds of the service that an entry of volumes_from names: SERVICE[:ro]. */
+static void inherit_mounts(struct loader *l, const struct project *p, const struct member *entry,
+                           struct value *to)
+{
+    char *mode = arena_strdup(l->arena, entry->value->text);
+    const struct project_service *owner = project_find(p, strsep(&mode, ":"));
+
+    for (size_t i = 0; owner != NULL && i < owner->mounts->count; i++) {
+        const struct value *mount = owner->mounts->members[i].value;
+
+        if (!loader_spend(l, entry, 4 * to->count))
+            return;
+        if (tree_is(mount, "type", "tmpfs") || has_target(to, value_get_text(mount, "target")))
+            continue;
+        struct value *copy = tree_open(l->arena, mount);
+
+        if (mode != NULL && strcmp(mode, "ro") == 0)
+            tree_set(l->arena, copy, "read_only", value_plain(l->arena, "true"), entry);
+        tree_append(l->arena, to, copy, entry);
+    }
+}
+
+static void describe_mounts(struct loader *l, const struct project *p, struct project_service *s)
+{
+    const struct value *from = tree_at(s->from->value, "volumes_from");
+    struct value *mounts = value_copy(l->arena, tree_at(s->from->value, "volumes"));
+
+    mounts->kind = VALUE_LIST;
+    for (size_t i = 0; i < from->count; i++)
+        inherit_mounts(l, p, &from->members[i], mounts);
+    s->mounts = mounts;
+    s->binds = arena_array(l->arena, mounts->count + 1, sizeof(*s->binds));
+    for (size_t i = 0; i < mounts->count && loader_spend(l, s->from, mounts->count); i++) {
+        const struct value *mount = mounts->members[i].value, *bind = value_get(mount, "bind");
+        const char *source = value_get_text(mount, "source");
+        const char *volume = value_get_text(tree_at(tree_at(p->model, "volumes"), source), "name");
+
+        if (tree_is(mount, "type", "volume") && volume[0] != '\0' &&
+            !strings_has(&s->volumes, volume))
+            strings_add(l->arena, &s->volumes, volume);
+        if (tree_is(mount, "type", "bind"))
+            s->binds[s->bind_count++] = (struct project_bind){
+                .from = &mounts->members[i],
+                .target = value_get_text(mount, "target"),
+                .read_only = tree_is(mount, "read_only", "true"),
+                .in_project = path_is_within(parse_absolute_path(l->arena, "/", source), p->dir),
+                .source = source,
+                .create = bind != NULL && !tree_is(bind, "create_host_path", "false"),
+            };
+    }
+}
+
+static void describe(struct loader *l, struct project *p, const struct member *m)
+{
+    struct project_service s = {
+        .name = m->key,
+        .cluster_name = project_cluster_name(l->arena, p->name, m->key),
+        .from = m,
+        .selected = l->options->services.count == 0 || strings_has(&l->options->services, m->key),
+        .build = describe_build(l->arena, value_find(m->value, "build")),
+        .pull_policy = value_get_text(m->value, "pull_policy"),
+        .platform = value_get_text(m->value, "platform"),
+        .image = value_get_text(m->value, "image"),
+    };
+    const struct value *dependencies = tree_at(m->value, "depends_on");
+
+    if (s.image[0] == '\0')
+        s.image = arena_printf(l->arena, "%s-%s", p->name, m->key);
+    for (size_t i = 0; i < dependencies->count; i++) {
+        if (project_find(p, dependencies->members[i].key) != NULL)
+            strings_add(l->arena, &s.depends_on, dependencies->members[i].key);
+    }
+    describe_mounts(l, p, &s);
+    p->services[p->service_count++] = s;
+}
+
+/* ---- order ---- */
+
+/* A depth-first search through the dependencies. */
+struct search {
+    struct loader *loader;
+    struct project *project;
+    const struct value *services;
+    bool *seen;          /* by index in services */
+    struct strings path; /* the services that are being visited */
+};
+
+static void report_cycle(struct search *s, const struct member *dependency)
+{
+    struct strings cycle = s->path;
+
+    while (strcmp(cycle.items[0], dependency->key) != 0) {
+        cycle.items++;
+        cycle.count--;
+    }
+    loader_error(s->loader, dependency, "depends_on",
+                 "this is a cycle: %.600s -> %.100s; remove one of these dependencies",
+                 strings_join(s->loader->arena, &cycle, " -> "), dependency->key);
+}
+
+/* Describes a service after its dependencies. PROJECT_SERVICES_MAX limits the recursion. */
+static void visit(struct search *s, const struct member *m)
+{
+    const struct value *dependencies = tree_at(m->value, "depends_on");
+    struct loader *l = s->loader;
+
+    if (s->seen[m - s->services->members])
+        return;
+    s->seen[m - s->services->members] = true;
+    s->path.items[s->path.count++] = arena_strdup(l->arena, m->key);
+    for (size_t i = 0; i < dependencies->count && loader_spend(l, m, 3 * s->services->count); i++) {
+        const struct member *next = value_find(s->services, dependencies->members[i].key);
+
+        if (next != NULL && !strings_has(&s->path, next->key))
+            visit(s, next);
+        else if (next != NULL && !l->options->no_consistency)
+            report_cycle(s, &dependencies->members[i]);
+    }
+    s->path.count--;
+    if (!l->stopped)
+        describe(l, s->project, m);
+}
+
+void services_describe(struct loader *l, struct project *p)
+{
+    const struct value *services = tree_at(p->model, "services");
+    struct search s = { .loader = l,
+                        .project = p,
+                        .services = services,
+                        .seen = arena_array(l->arena, services->count + 1, sizeof(bool)),
+                        .path.items = arena_array(l->arena, services->count + 1, sizeof(char *)) };
+
+    p->services = arena_array(l->arena, services->count + 1, sizeof(*p->services));
+    for (size_t i = 0; i < services->count; i++)
+        visit(&s, &services->members[i]);
+    for (size_t i = p->service_count; !l->options->no_deps && i-- > 0;) {
+        const struct project_service *service = &p->services[i];
+
+        for (size_t k = 0; service->selected && k < service->depends_on.count; k++)
+            project_find(p, service->depends_on.items[k])->selected = true;
+    }
+}
