@@ -156,7 +156,7 @@ static bool skep_settled(struct sim *s, struct err *e)
         return sim_hosts_settled(s, w->view.store, e);
     view_agents(w);
     w->view.now_ms = s->now_us / 1000;
-    if (w->repairs < SKEP_SERVICES + SKEP_AGENTS_MAX) {
+    if (w->repairs < SKEP_SERVICES + SKEP_AGENTS_MAX || !w->outage_over) {
         (void)err_set(e, ERR_INTERNAL, "O7: operators do not get through");
         return false;
     }
@@ -167,11 +167,19 @@ static bool skep_settled(struct sim *s, struct err *e)
 
 static void calm(struct skep *w)
 {
-    for (uint32_t i = 0; i < w->agent_count; i++) {
+    const struct skep_parcel like = { .what = SKEP_AGENT_FAULT };
+
+    for (uint32_t i = 0; i < w->agent_count && !w->healed; i++) {
         w->agents[i].cut = false;
         if (!w->agents[i].up)
             skep_agent_start(&w->agents[i]);
     }
+    uint64_t next_us = skep_lease_outage(w);
+
+    w->healed = true;
+    w->outage_over = next_us == 0;
+    if (next_us != 0)
+        skep_post(w->s, next_us, -1, skep_parcel_new(&like, NULL, 0));
 }
 
 static void fault_later(struct skep *w)

@@ -114,6 +114,9 @@ struct skep {
     struct skep_operator operators[SKEP_OPERATORS];
     struct world view; /* of the reference store, for the rules */
     bool check_due;
+    bool healed;           /* the calm has brought all agents back */
+    uint32_t outage_steps; /* taken by skep_lease_outage() */
+    bool outage_over;
     uint64_t repairs; /* services repaired so far, in the calm */
     uint32_t agent_fault_us, agent_crash_ppm, agent_cut_ppm, task_end_ppm;
     uint64_t requests;
@@ -135,6 +138,9 @@ void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct t
 uint64_t skep_agent_now_ms(const struct skep_agent *a);
 void skep_agent_arm(struct skep_agent *a, uint64_t at_ms);
 /* skep_lease.c */
+/* Takes the next step of a long outage in the calm. Returns the time until the next; 0: it is over.
+ */
+uint64_t skep_lease_outage(struct skep *w);
 void skep_lease_start(struct skep_agent *a);
 void skep_lease_stop(struct skep_agent *a, bool host);
 void skep_lease_track(struct skep_agent *a, struct task_entry *en);

@@ -133,6 +133,49 @@ void skep_lease_call(struct sim *s, uint32_t node, const struct skep_parcel *p)
     sim_full_leave(f);
 }
 
+/* ---- a long outage ---- */
+
+static bool runs_leased_task(const struct skep_agent *a)
+{
+    for (uint32_t k = 0; k < SKEP_CONTAINERS_MAX; k++) {
+        if (a->containers[k].phase == CONTAINER_RUNNING && a->containers[k].place[0] != '\0')
+            return true;
+    }
+    return false;
+}
+
+/* The random faults are mostly over before a lease ends. So an agent with such a task is cut off
+ * once more when the cluster has recovered, and may restart in the middle of that. */
+uint64_t skep_lease_outage(struct skep *w)
+{
+    enum { RECOVERY_S = 5, HALF_S_MAX = 45 };
+
+    if (w->s->hosts != NULL)
+        return 0;
+    if (w->repairs < SKEP_SERVICES + SKEP_AGENTS_MAX)
+        return SIM_S;
+    uint32_t step = w->outage_steps++;
+
+    if (step == 0)
+        return (uint64_t)RECOVERY_S * SIM_S;
+    for (uint32_t i = 0; i < w->agent_count && step <= 2; i++) {
+        struct skep_agent *a = &w->agents[i];
+
+        if (step == 1 ? !runs_leased_task(a) : !a->cut)
+            continue;
+        SIM_TRACE(w->s, "agent %u is cut off for long", a->index);
+        a->cut = true;
+        if (step == 2 && prng_below(&w->agent_prng, 2) == 0) {
+            skep_agent_stop(a, false);
+            skep_agent_start(a);
+        }
+        return prng_range(&w->agent_prng, SIM_S, (uint64_t)HALF_S_MAX * SIM_S);
+    }
+    for (uint32_t i = 0; i < w->agent_count; i++)
+        w->agents[i].cut = false;
+    return 0;
+}
+
 /* ---- W1 ---- */
 
 void skep_lease_name_place(struct skep_container *c, const struct task_entry *en)
