@@ -29,7 +29,8 @@ FOLDERS := $(filter-out agentd/gate,$(patsubst %/,%,$(sort $(dir $(wildcard comm
              test/lib/*.c test/sim/*.c)))))
 GATE := $(B)/skep-gate
 API := $(B)/skep-api
-PACKAGES := libprotobuf-c jansson libmnl libnftables libcurl libsystemd yaml-0.1 libmicrohttpd
+TAR := $(B)/skep-tar
+PACKAGES := libprotobuf-c jansson libmnl libnftables libcurl libsystemd yaml-0.1 libmicrohttpd libarchive
 PKG_CFLAGS := $(shell pkg-config --cflags $(PACKAGES) 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(PACKAGES) 2>/dev/null)
 
@@ -66,7 +67,7 @@ SIM := $(if $(wildcard test/sim/main.c),$(B)/sim)
 all: programs $(LIBS)
 
 # What is installed; tests need more packages.
-programs: $(PROGRAMS:%=$(B)/%) $(GATE) $(API)
+programs: $(PROGRAMS:%=$(B)/%) $(GATE) $(API) $(TAR)
 
 # ---- building ------------------------------------------------------------------------------------
 
@@ -117,6 +118,11 @@ $(foreach p,$(PROGRAMS),$(eval $(call program,$(p))))
 # The server that `ctl api` executes. It is linked without the command line's folders.
 API_LIBS := $(addprefix $(B)/lib/,ctl-api%.a ctl-ops.a ctl-client.a ctl-json.a ctl-model.a ctl-parse.a common%.a proto.a)
 $(API): $(B)/obj/ctl/api/main.o $(filter $(API_LIBS),$(LIBS))
+	@$(if $(V),,echo "  LINK $@")
+	$(LINK)
+
+# Packs and unpacks the backups of volumes. As a program of its own, it keeps libarchive out of agentd.
+$(TAR): $(B)/obj/agentd/tar/main.o $(B)/lib/agentd-tar.a $(B)/lib/common.a $(B)/lib/proto.a
 	@$(if $(V),,echo "  LINK $@")
 	$(LINK)
 
@@ -208,12 +214,12 @@ demo:
 
 DEB_BUILD := gcc libc6-dev make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev \
              protobuf-c-compiler libjansson-dev libmnl-dev libcurl4-openssl-dev libsystemd-dev \
-             libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev
+             libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev libarchive-dev
 DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-dev shellcheck docker.io docker-compose \
             docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
             procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
             systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
-            flake8 mypy python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr
+            flake8 mypy python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
 

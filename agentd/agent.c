@@ -512,6 +512,7 @@ static struct exchange *new_exchange(struct agent *ag, struct err *e)
         .engine = ag->engine,
         .membership = ag->membership,
         .attached = ag->attached,
+        .volumes = ag->volumes,
         .table = &ag->table,
         .net = networks_net(ag->networks),
         .run_dir = ag->o.run_dir,

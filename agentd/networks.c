@@ -7,6 +7,7 @@
 
 #include "agentd/engine_bridges.h"
 #include "agentd/linux/netns.h"
+#include "agentd/programs.h"
 #include "agentd/worker/networks.h"
 #include "agentd/worker/plain.h"
 #include "common/arena.h"
@@ -314,25 +315,8 @@ int networks_of_task(struct networks *n, const struct task_entry *en,
  * installed. */
 static char *find_gate(const struct networks_options *o)
 {
-    static const char *const places[] = { "skep-gate", "../libexec/skep/skep-gate" };
-    char self[4096] = "";
-    char *slash;
-
-    if (o->gate != NULL && o->gate[0] != '\0')
-        return realpath(o->gate, NULL);
-    if (readlink("/proc/self/exe", self, sizeof(self) - 1) < 0)
-        return NULL;
-    slash = strrchr(self, '/');
-    if (slash == NULL)
-        return NULL;
-    *slash = '\0';
-    for (size_t i = 0; i < ARRAY_LEN(places); i++) {
-        CLEANUP_FREE char *path = xasprintf("%s/%s", self, places[i]);
-
-        if (access(path, X_OK) == 0)
-            return realpath(path, NULL);
-    }
-    return NULL;
+    return o->gate != NULL && o->gate[0] != '\0' ? realpath(o->gate, NULL)
+                                                 : programs_find("skep-gate");
 }
 
 struct networks *networks_new(const struct networks_options *options)

@@ -325,6 +325,18 @@ static const struct flag format_flags[] = {
     END,
 };
 
+static const struct flag volume_backup_flags[] = {
+    STR("exec", 0, "command", NULL, "Run this shell command in the volume's task first, such as a checkpoint", NULL),
+    STR("user", 'u', "string", NULL, "User that runs the --exec command (format: <name|uid>[:<group|gid>])", NULL),
+    END,
+};
+
+static const struct flag volume_restore_flags[] = {
+    STR("node", 0, "node", NULL, "Node to restore on (default: the volume's node, or else this manager's)", "@node"),
+    BOOL("replace", 0, "Give the restored data to the tasks that use another node's volume of this name"),
+    END,
+};
+
 #define FLAGS_VOLUME_MOVE                                                                          \
     BOOL("detach", 'd', "Exit immediately instead of waiting for the end"),                        \
     BOOL("quiet", 'q', "Suppress progress output")
@@ -630,6 +642,11 @@ static const struct cmd cmds[] = {
       "No endpoint lets them in any more, and what they have open there is cut. A certificate that is made for the same name "
       "later is good.", NULL, false },
 
+    { "volume backup", NULL, 2, 2, CMD_MIXED, volume_backup, volume_backup_flags, "VOLUME FILE|-",
+      "Write a volume's data to a tar archive",
+      "The archive shows the volume at one moment, as after a power cut. The volume's node copies it while its tasks run, "
+      "and pauses them only for the last difference, so it needs room for that copy. FILE appears only when it is complete. "
+      "With - the archive goes to standard output; use `set -o pipefail` to notice a failure in a pipe.", "volume", false },
     { "volume failover", NULL, 1, 1, CMD_MIXED, volume_failover, volume_failover_flags, "VOLUME",
       "Start a lost volume's tasks on its standby copy",
       "The volume's node must be down. Writes after the time of the copy are lost to the tasks. When that node is back, it "
@@ -639,6 +656,11 @@ static const struct cmd cmds[] = {
       "Copies the data while the tasks run, stops them, copies and verifies the last changes, and starts them on NODE. Other "
       "volumes of these tasks move too. The managers finish the move if this command ends. After a failure the tasks run on "
       "their former node.", "volume", false },
+    { "volume restore", NULL, 2, 2, CMD_MIXED, volume_restore, volume_restore_flags, "VOLUME FILE|-",
+      "Create a volume from an archive of `ctl volume backup`",
+      "The volume appears only when the whole archive has been verified, and tasks that mount it are then placed on its "
+      "node. Existing data is never overwritten: with --replace, the other node keeps its volume until `ctl volume rm`.",
+      "volume", false },
 
     { "inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, any_inspect, any_inspect_flags,
       "NAME|ID [NAME|ID...]", "Return low-level information on objects of the cluster",

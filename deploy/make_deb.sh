@@ -6,7 +6,7 @@ version=$1 arch=$2 build=$3 output=$4
 eval "$(dpkg-architecture -a "$arch" -s 2>/dev/null)" # for dpkg-shlibdeps and the name of strip
 # A later build of the same version is an upgrade too, or apt would not install it. So is a build for a later
 # release of Debian, whose name comes first in the version.
-built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" deploy/systemd "$0" -type f -printf '%Ts\n' |
+built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" "$build/skep-tar" deploy/systemd "$0" -type f -printf '%Ts\n' |
     sort -n | tail -n 1)
 export SOURCE_DATE_EPOCH="$built" # the same build gives the same package
 tree=$(mktemp -d)
@@ -14,13 +14,13 @@ trap 'rm -rf "$tree"' EXIT
 chmod 0755 "$tree"
 make -s install DESTDIR="$tree" PREFIX=/usr ARCH="$arch"
 mv "$tree/usr/share/zsh/site-functions" "$tree/usr/share/zsh/vendor-completions" # where Debian's zsh looks
-"$DEB_HOST_GNU_TYPE-strip" --strip-unneeded "$tree"/usr/bin/* "$tree/usr/libexec/skep/skep-api"
+"$DEB_HOST_GNU_TYPE-strip" --strip-unneeded "$tree"/usr/bin/* "$tree/usr/libexec/skep/skep-api" "$tree/usr/libexec/skep/skep-tar"
 gzip -9n "$tree"/usr/share/man/man*/*
 
 # dpkg-shlibdeps reads a source package's control file; an empty one will do.
 mkdir -p "$tree/debian" "$tree/DEBIAN"
 touch "$tree/debian/control"
-needs=$(cd "$tree" && dpkg-shlibdeps -O usr/bin/managerd usr/bin/agentd usr/bin/ctl usr/libexec/skep/skep-api 2>/dev/null |
+needs=$(cd "$tree" && dpkg-shlibdeps -O usr/bin/managerd usr/bin/agentd usr/bin/ctl usr/libexec/skep/skep-api usr/libexec/skep/skep-tar 2>/dev/null |
     sed -n 's/^shlibs:Depends=//p')
 rm -r "$tree/debian"
 [ -n "$needs" ]

@@ -9,7 +9,7 @@ UNITS := $(patsubst deploy/systemd/%.in,%,$(wildcard deploy/systemd/*.in))
 install: programs
 	install -d $(DESTDIR)$(BINDIR) $(DESTDIR)$(UNITDIR) $(DESTDIR)$(LIBEXECDIR)
 	install -m 0755 $(PROGRAMS:%=$(B)/%) $(DESTDIR)$(BINDIR)
-	install -m 0755 $(GATE) $(API) $(DESTDIR)$(LIBEXECDIR)
+	install -m 0755 $(GATE) $(API) $(TAR) $(DESTDIR)$(LIBEXECDIR)
 	for u in $(UNITS); do sed 's,@BINDIR@,$(BINDIR),' deploy/systemd/$$u.in >$(DESTDIR)$(UNITDIR)/$$u && \
 	    chmod 0644 $(DESTDIR)$(UNITDIR)/$$u || exit 1; done
 	# A service for each socket: one for all would open those that nobody enabled.

@@ -25,6 +25,8 @@ done
 check "the kernel's limits are installed" test -s "$tree/usr/lib/sysctl.d/60-skep.conf"
 check "ctl finds the installed API server" sh -c "'$tree/usr/bin/ctl' api 2>&1 | grep -q 'nowhere to listen'"
 check "ctl loads no HTTP server" sh -c "! ldd '$tree/usr/bin/ctl' | grep -q microhttpd"
+check "skep-tar is installed" test -x "$tree/usr/libexec/skep/skep-tar"
+check "agentd loads no libarchive" sh -c "! ldd '$tree/usr/bin/agentd' | grep -q libarchive"
 check "the gate is installed" test -x "$tree/usr/libexec/skep/skep-gate"
 check "the gate needs nothing of an image" sh -c "! ldd '$tree/usr/libexec/skep/skep-gate' >/dev/null 2>&1"
 for page in man1/ctl.1 man8/managerd.8 man8/agentd.8; do

@@ -24,7 +24,8 @@ struct link_item {
     struct link_item *prev, *next;
     struct exchange_link *link;
     char id[ID_CHARS + 1];
-    struct exchange_call *call;
+    struct exchange_call *call; /* one of these two */
+    struct exchange_backup *backup;
 };
 
 static void send_keepalive(struct exchange_link *l);
@@ -37,6 +38,7 @@ static void close_link(struct exchange_link *l)
     DL_FOREACH_SAFE(l->calls, i, next)
     {
         exchange_call_free(i->call);
+        exchange_backup_free(i->backup);
         l->x->call_count--;
         free(i);
     }
@@ -75,7 +77,10 @@ static void take_offer(struct exchange_link *l, const Skep__ExchangeOffer *o)
     l->x->call_count++;
     co.full = l->x->call_count > EXCHANGE_CALLS_MAX;
     co.ctx = i;
-    i->call = exchange_call_start(&co);
+    if (o->request->archive != NULL)
+        i->backup = exchange_backup_start(&co);
+    else
+        i->call = exchange_call_start(&co);
     log_debug("exchange", "manager=%s method=%s path=%s", l->address, o->request->method,
               o->request->path);
 }
@@ -179,6 +184,7 @@ void exchange_destroy(struct exchange *x)
         return;
     exchange_listener_close(x);
     exchange_drop(x);
+    exchange_backups_reap(x);
     engine_call_cancel(x->version_call);
     free(x);
 }

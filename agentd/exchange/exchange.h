@@ -10,6 +10,7 @@
 #include "agentd/attached/attached.h"
 #include "agentd/docker/engine.h"
 #include "agentd/membership.h"
+#include "agentd/volumes/volumes.h"
 #include "agentd/worker/engine_calls.h"
 #include "agentd/worker/task_table.h"
 
@@ -18,6 +19,7 @@ struct exchange_options { /* pointers are borrowed */
     struct engine *engine;
     struct membership *membership; /* for connections to managers */
     struct attached *attached;
+    struct volumes *volumes;
     const struct task_table *table;
     struct net *net; /* NULL: this host has no overlay networks */
     const char *run_dir, *engine_socket;

@@ -21,6 +21,7 @@ struct exchange {
     int listener_fd; /* listening socket for local programs; 0: closed */
     char *listener_path;
     struct local_call *local_calls;
+    struct exchange_backup *backups;
     unsigned api_min; /* the engine's oldest API version, as a minor number; 0: not known */
     struct engine_call *version_call;
 };
@@ -43,6 +44,13 @@ struct exchange_call;
 struct exchange_call *exchange_call_start(const struct exchange_call_options *o);
 /* Ends a call without done(). */
 void exchange_call_free(struct exchange_call *c);
+
+/* Start and end a call whose request has `archive`, like the two functions above
+ * (exchange_backup.c). Such calls come only through managers. */
+struct exchange_backup *exchange_backup_start(const struct exchange_call_options *o);
+void exchange_backup_free(struct exchange_backup *b);
+/* Waits for the programs of the calls that were ended. */
+void exchange_backups_reap(struct exchange *x);
 
 /* Build the path and check the body for the API versions of this host's engine, as
  * agentd/worker/api_range.h describes (exchange_range.c). The caller frees *ret. */

@@ -216,6 +216,7 @@ static void fill(Skep__ExchangeRequest *to, const struct exchange_request *r, st
     to->path = (char *)r->path;
     to->has_body = r->has_body;
     to->upgrade = r->upgrade;
+    to->archive = (Skep__ExchangeArchive *)r->archive;
     to->headers = arena_array(a, r->header_count, sizeof(*to->headers));
     to->n_headers = r->header_count;
     for (size_t i = 0; i < r->header_count; i++) {

@@ -10,6 +10,7 @@
 #include <sys/types.h>
 
 #include "common/err.h"
+#include "proto/exchange.pb-c.h"
 
 struct client;
 struct exchange;
@@ -30,6 +31,7 @@ struct exchange_request {
     /* Asks for a raw stream (exec start, attach). With has_body and a Content-Length, the caller
      * writes the body, calls exchange_answer(), then uses the stream. */
     bool upgrade;
+    const Skep__ExchangeArchive *archive; /* NULL: the request is for the engine */
 };
 struct exchange_answer {
     int status;

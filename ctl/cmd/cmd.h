@@ -67,6 +67,8 @@ int system_events(struct ctl *c); /* events.c */
 int system_info(struct ctl *c);
 int system_metrics(struct ctl *c);
 int system_version(struct ctl *c);
+int volume_backup(struct ctl *c); /* volume_backup.c */
+int volume_restore(struct ctl *c);
 int volume_failover(struct ctl *c); /* volume_move.c */
 int volume_move(struct ctl *c);
 int user_create(struct ctl *c);

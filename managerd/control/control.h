@@ -99,6 +99,8 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(NETWORK_REMOVE, network_remove, control_network_remove, NULL) \
     X(IMAGE_PUT,      image_put,      control_image_put,      NULL) \
     X(IMAGE_PRUNE,    image_prune,    control_image_prune,    control_image_pruned) \
+    X(VOLUME_BACKUP,  volume_backup,  control_volume_backup,  control_volume_backed_up) \
+    X(VOLUME_RESTORE, volume_restore, control_volume_restore, NULL) \
     X(SECRET_CREATE,  secret_create,  control_secret_create,  control_secret_created) \
     X(SECRET_UPDATE,  secret_update,  control_secret_update,  NULL) \
     X(SECRET_REMOVE,  secret_remove,  control_secret_remove,  NULL) \
@@ -133,6 +135,9 @@ control_answer_fn control_network_created;
 /* image.c */
 control_change_fn control_image_put, control_image_prune;
 control_answer_fn control_image_pruned;
+/* volume_backup.c */
+control_change_fn control_volume_backup, control_volume_restore;
+control_answer_fn control_volume_backed_up;
 /* secret.c */
 control_change_fn control_secret_create, control_secret_update, control_secret_remove;
 control_change_fn control_config_create, control_config_update, control_config_remove;

@@ -132,6 +132,9 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__volume_step_report__descriptor,
     &skep__task_leases_request__descriptor,
     &skep__task_leases_response__descriptor,
+    &skep__volume_backup_request__descriptor,
+    &skep__volume_backup_response__descriptor,
+    &skep__volume_restore_request__descriptor,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,0 +1,416 @@
+/* Serves `ctl volume backup` and `restore`: streams an archive between an exchange and skep-tar.
+ *
+ * A backup archives a consistent copy of the volume, so a slow client does not prolong the pause.
+ * A restore fills an empty copy, which becomes the volume only when the archive has proved whole.
+ * The answer's head is sent when the copy is ready. A restore's answer has the volume's size as
+ * its body, in JSON. Any failure closes the exchange with its reason. */
+#include "agentd/exchange/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "agentd/programs.h"
+#include "agentd/worker/plain.h"
+#include "common/log.h"
+#include "common/random.h"
+
+enum { BACKUPS_MAX = 8, REPORT_BYTES_MAX = 128 << 10 };
+
+struct exchange_backup {
+    struct exchange_backup *prev, *next;
+    struct exchange_call_options o; /* o.offer is NULL */
+    struct exchange_end *end;       /* NULL: the call is over, and only skep-tar has yet to exit */
+    bool restore;
+    char *volume;
+    char copy_id[sizeof(VOLUMES_TEMPORARY) + ID_CHARS]; /* "": there is no copy */
+    struct volumes_job *job;
+    pid_t pid;         /* of skep-tar; 0: it does not run */
+    int data_fd;       /* its standard input or output; -1: closed */
+    int report_fd;     /* its standard error, whose end means that it exits; -1: closed */
+    struct buf report; /* what it wrote there */
+    struct buf input;  /* restore: bytes that it has yet to take */
+    size_t sent;       /* of `input` */
+    bool input_ended;
+    bool complete; /* the whole answer is written to the exchange */
+    struct loop_timer refusal_timer;
+    struct err refusal;
+};
+
+/* ---- the end of a call ---- */
+
+static void close_fd(struct exchange_backup *b, int *fd)
+{
+    if (*fd >= 0)
+        loop_unwatch_fd(b->o.x->o.loop, *fd);
+    mem_cleanup_close(fd);
+    *fd = -1;
+}
+
+/* Returns whether skep-tar succeeded. */
+static bool reap(struct exchange_backup *b)
+{
+    int status = -1;
+
+    while (b->pid != 0 && waitpid(b->pid, &status, 0) < 0 && errno == EINTR)
+        continue;
+    b->pid = 0;
+    close_fd(b, &b->report_fd);
+    return status == 0;
+}
+
+static void destroy(struct exchange_backup *b)
+{
+    const struct volumes_request removal = { .action = VOLUMES_REMOVE_COPY, .copy_id = b->copy_id };
+
+    if (b->copy_id[0] != '\0')
+        (void)volumes_start(b->o.x->o.volumes, &removal);
+    DL_DELETE(b->o.x->backups, b);
+    buf_deinit(&b->report);
+    buf_deinit(&b->input);
+    free(b->volume);
+    free(b);
+}
+
+/* Ends the call. A killed skep-tar may hang on a slow disk, so b waits for it in the background. */
+static void end_call(struct exchange_backup *b, int rc, const char *why)
+{
+    if (rc < 0)
+        log_warn("volume.archive", "volume=%.100s direction=%s error=\"%s\"", b->volume,
+                 b->restore ? "restore" : "backup",
+                 plain_quotable((char[PLAIN_QUOTABLE_MAX]){ 0 }, why));
+    loop_timer_cancel(b->o.x->o.loop, &b->refusal_timer);
+    exchange_end_close(TAKE_PTR(b->end), rc, why);
+    if (b->job != NULL)
+        volumes_cancel(TAKE_PTR(b->job));
+    close_fd(b, &b->data_fd);
+    if (b->pid != 0)
+        (void)kill(b->pid, SIGKILL); /* our own child, not yet reaped */
+    else
+        destroy(b);
+}
+
+static void finish(struct exchange_backup *b, int rc, const struct err *why)
+{
+    struct exchange_call_options o = b->o;
+
+    end_call(b, rc, rc < 0 ? err_message(why, rc) : "");
+    o.done(o.ctx);
+}
+
+void exchange_backup_free(struct exchange_backup *b)
+{
+    if (b != NULL)
+        end_call(b, -ERR_CANCELED, "the agent has ended the call");
+}
+
+void exchange_backups_reap(struct exchange *x)
+{
+    struct exchange_backup *b, *next;
+
+    DL_FOREACH_SAFE(x->backups, b, next)
+    {
+        (void)reap(b);
+        destroy(b);
+    }
+}
+
+static void complete(struct exchange_backup *b)
+{
+    b->complete = true;
+    exchange_end_finish(b->end); /* on_sent() ends the call */
+}
+
+/* ---- the archive's bytes ---- */
+
+static void on_data(void *ctx, int fd, uint32_t events);
+
+/* Unwatches a socket that is not wanted, because its hang-up would be reported again and again. */
+static void watch_data(struct exchange_backup *b)
+{
+    if (b->data_fd < 0)
+        return;
+    bool wanted =
+        b->restore ? b->sent < b->input.size : exchange_end_unsent(b->end) < EXCHANGE_END_BYTES;
+    struct err e = { 0 };
+
+    if (!wanted)
+        loop_unwatch_fd(b->o.x->o.loop, b->data_fd);
+    else if (loop_watch_fd(b->o.x->o.loop, b->data_fd, b->restore ? EPOLLOUT : EPOLLIN, on_data,
+                           b) < 0)
+        finish(b, err_set(&e, ERR_IO, "cannot wait for skep-tar"), &e);
+}
+
+static void send_input(struct exchange_backup *b)
+{
+    while (b->sent < b->input.size) {
+        ssize_t n = send(b->data_fd, b->input.data + b->sent, b->input.size - b->sent,
+                         MSG_NOSIGNAL | MSG_DONTWAIT);
+
+        if (n < 0 && (errno == EAGAIN || errno == EINTR))
+            return;
+        if (n < 0) {
+            close_fd(b, &b->data_fd); /* skep-tar has failed, and its report says why */
+            return;
+        }
+        b->sent += (size_t)n;
+    }
+    buf_clear(&b->input);
+    b->sent = 0;
+    if (b->input_ended)
+        close_fd(b, &b->data_fd);
+    else
+        exchange_end_pause(b->end, false);
+}
+
+static void receive_output(struct exchange_backup *b)
+{
+    char data[EXCHANGE_ENGINE_READ];
+    ssize_t n = recv(b->data_fd, data, sizeof(data), MSG_DONTWAIT);
+
+    if (n > 0) {
+        exchange_end_write(b->end, data, (size_t)n);
+    } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
+        close_fd(b, &b->data_fd);
+        if (b->pid == 0)
+            complete(b);
+    }
+}
+
+static void on_data(void *ctx, int fd, uint32_t events)
+{
+    struct exchange_backup *b = ctx;
+
+    (void)fd, (void)events;
+    if (b->restore)
+        send_input(b);
+    else
+        receive_output(b);
+    watch_data(b);
+}
+
+static void on_read(void *ctx, const Skep__ExchangeReadResponse *r)
+{
+    struct exchange_backup *b = ctx;
+    struct err e = { 0 };
+
+    if (!b->restore || (r->data.len == 0 && !r->end))
+        return;
+    if (buf_append(&b->input, r->data.data, r->data.len) < 0) {
+        finish(b, err_set(&e, ERR_PROTO, "the manager sent too much at once"), &e);
+        return;
+    }
+    b->input_ended = r->end;
+    exchange_end_pause(b->end, true);
+    if (b->data_fd >= 0)
+        on_data(b, b->data_fd, 0);
+}
+
+static void on_sent(void *ctx)
+{
+    struct exchange_backup *b = ctx;
+
+    if (b->complete && exchange_end_settled(b->end))
+        finish(b, 0, NULL);
+    else
+        watch_data(b);
+}
+
+static void on_failed(void *ctx, int rc, const struct err *why)
+{
+    finish(ctx, rc, why);
+}
+
+static const struct exchange_end_ops end_ops = { .on_read = on_read,
+                                                 .on_sent = on_sent,
+                                                 .on_failed = on_failed };
+
+/* ---- skep-tar ---- */
+
+static void on_activated(void *ctx, const struct volumes_result *r)
+{
+    struct exchange_backup *b = ctx;
+
+    b->job = NULL;
+    if (r->rc < 0) {
+        finish(b, r->rc, &r->err);
+        return;
+    }
+    exchange_end_write(b->end, b->report.data, b->report.size);
+    complete(b);
+}
+
+static void on_exit_of_tar(struct exchange_backup *b)
+{
+    bool ok = reap(b);
+    const char *report = buf_str(&b->report);
+    struct err e = { 0 };
+
+    if (b->end == NULL) {
+        destroy(b);
+    } else if (!ok) {
+        report = report[0] != '\0' ? report : "skep-tar was killed";
+        finish(b, err_set(&e, ERR_IO, "%.*s", (int)strcspn(report, "\n"), report), &e);
+    } else if (b->restore) {
+        const struct volumes_request q = { .action = VOLUMES_ACTIVATE,
+                                           .volume = b->volume,
+                                           .copy_id = b->copy_id,
+                                           .description = report,
+                                           .done = on_activated,
+                                           .ctx = b };
+
+        b->job = volumes_start(b->o.x->o.volumes, &q);
+    } else if (b->data_fd < 0) {
+        complete(b);
+    }
+}
+
+static void on_report(void *ctx, int fd, uint32_t events)
+{
+    struct exchange_backup *b = ctx;
+    char data[4096];
+    ssize_t n = recv(fd, data, sizeof(data), MSG_DONTWAIT);
+
+    (void)events;
+    if (n > 0 && buf_append(&b->report, data, (size_t)n) < 0)
+        (void)kill(b->pid, SIGKILL);
+    else if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
+        on_exit_of_tar(b);
+}
+
+static int open_channel(int *ret_ours, int *ret_theirs, struct err *e)
+{
+    int pair[2];
+
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+        return err_errno(e, errno, "socketpair");
+    *ret_ours = pair[0];
+    *ret_theirs = pair[1];
+    return 0;
+}
+
+static int spawn_tar(struct exchange_backup *b, const struct volumes_result *copy, struct err *e)
+{
+    CLEANUP_FREE char *program = programs_find("skep-tar");
+    CLEANUP_CLOSE int data = -1;
+    CLEANUP_CLOSE int report = -1;
+    const char *const args[] = { "skep-tar", b->restore ? "unpack" : "pack", copy->path,
+                                 b->restore ? NULL : copy->description, NULL };
+    posix_spawn_file_actions_t actions;
+    pid_t pid = 0;
+
+    if (program == NULL)
+        return err_set(e, ERR_NOT_FOUND, "the program skep-tar is missing; reinstall Skep there");
+    if (open_channel(&b->data_fd, &data, e) < 0 || open_channel(&b->report_fd, &report, e) < 0 ||
+        loop_watch_fd(b->o.x->o.loop, b->report_fd, EPOLLIN, on_report, b) < 0)
+        return -ERR_IO;
+    int code = posix_spawn_file_actions_init(&actions);
+
+    if (code != 0)
+        return err_errno(e, code, "cannot run %s", program);
+    code =
+        posix_spawn_file_actions_adddup2(&actions, data, b->restore ? STDIN_FILENO : STDOUT_FILENO);
+    if (code == 0)
+        code = posix_spawn_file_actions_adddup2(&actions, report, STDERR_FILENO);
+    if (code == 0)
+        code = posix_spawn(&pid, program, &actions, NULL, (char *const *)args, environ);
+    (void)posix_spawn_file_actions_destroy(&actions);
+    b->pid = code == 0 ? pid : 0;
+    return code == 0 ? 0 : err_errno(e, code, "cannot run %s", program);
+}
+
+static void on_copy(void *ctx, const struct volumes_result *r)
+{
+    struct exchange_backup *b = ctx;
+    Skep__ExchangeAnswer head = SKEP__EXCHANGE_ANSWER__INIT;
+    struct err e = r->err;
+    int rc = r->rc < 0 ? r->rc : spawn_tar(b, r, &e);
+
+    b->job = NULL;
+    if (rc < 0) {
+        close_fd(b, &b->report_fd);
+        finish(b, rc, &e);
+        return;
+    }
+    head.status = 200;
+    exchange_end_answer(b->end, &head);
+    watch_data(b);
+}
+
+/* ---- the start of a call ---- */
+
+/* A backup reads files, as `docker cp` does. A restore creates a volume. */
+static int check_allowed(const struct exchange_backup *b, struct err *e)
+{
+    enum engine_calls needed = b->restore ? ENGINE_CALLS_ALL : ENGINE_CALLS_EXEC;
+    enum engine_calls allowed = b->o.x->o.engine_calls;
+    const struct exchange_backup *other;
+    int count;
+
+    if (allowed < needed)
+        return err_set(e, ERR_PERMISSION,
+                       "a volume's %s is not allowed on this host: its agentd.conf would need "
+                       "\"engine-calls %s\", and has \"%s\"",
+                       b->restore ? "restore" : "backup", engine_calls_names[needed],
+                       engine_calls_names[allowed]);
+    DL_COUNT(b->o.x->backups, other, count);
+    if (count > BACKUPS_MAX || b->o.full)
+        return err_set(e, ERR_BUSY,
+                       "too many backups and restores are running on it (at most %d); try again "
+                       "later",
+                       BACKUPS_MAX);
+    return 0;
+}
+
+static void on_refusal(void *ctx, uint64_t now_ms)
+{
+    struct exchange_backup *b = ctx;
+    struct err why = b->refusal;
+
+    (void)now_ms;
+    finish(b, -why.code, &why);
+}
+
+struct exchange_backup *exchange_backup_start(const struct exchange_call_options *o)
+{
+    const Skep__ExchangeArchive *archive = o->offer->request->archive;
+    struct exchange_backup *b = xcalloc(1, sizeof(*b));
+    const struct exchange_end_options eo = { .loop = o->x->o.loop,
+                                             .client = o->client,
+                                             .id = o->offer->exchange_id,
+                                             .agent = true,
+                                             .ops = &end_ops,
+                                             .ctx = b };
+    struct prng prng;
+
+    b->o = *o;
+    b->o.offer = NULL;
+    b->restore = archive->restore;
+    b->volume = xstrdup(archive->volume);
+    b->data_fd = b->report_fd = -1;
+    buf_init(&b->report, REPORT_BYTES_MAX);
+    buf_init(&b->input, EXCHANGE_ENGINE_BYTES);
+    DL_APPEND(o->x->backups, b);
+    b->end = exchange_end_new(&eo);
+    if (check_allowed(b, &b->refusal) < 0) {
+        loop_timer_set(o->x->o.loop, &b->refusal_timer, 0, on_refusal, b);
+        return b;
+    }
+    prng_init(&prng, random_u64());
+    plain_format(b->copy_id, sizeof(b->copy_id), VOLUMES_TEMPORARY "%s", id_from_prng(&prng).s);
+    const struct volumes_request q = { .action = b->restore ? VOLUMES_NEW_COPY : VOLUMES_SNAPSHOT,
+                                       .volume = b->volume,
+                                       .copy_id = b->copy_id,
+                                       .done = on_copy,
+                                       .ctx = b };
+
+    b->job = volumes_start(o->x->o.volumes, &q);
+    return b;
+}

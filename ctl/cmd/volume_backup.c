@@ -1,0 +1,314 @@
+/* Implements `ctl volume backup` and `ctl volume restore`. Each asks the leader whether it may go
+ * ahead, streams the archive through an exchange with the node's agent, and records the result. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ctl/cli/cli.h"
+#include "ctl/client/engine.h"
+#include "ctl/client/objects.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/cmd/whole_file.h"
+
+enum { CHUNK_BYTES = 256 << 10, FRAME_HEAD_BYTES = 8, RECORD_TRIES = 5 };
+
+/* Repeats a call that lost against another change of the volume, such as its measured size. */
+static int call_leader(struct ctl *c, const struct client_request *r, ProtobufCMessage **ret,
+                       struct err *e)
+{
+    int rc = -ERR_CONFLICT;
+
+    for (int i = 0; i < RECORD_TRIES && rc == -ERR_CONFLICT; i++)
+        rc = context_call(ctl_context(c), r, ret, e);
+    return rc;
+}
+
+/* Returns when the agent is ready to send or take the archive. The caller frees *ret in any case.
+ */
+static int open_archive(struct ctl *c, const char *node_id, const Skep__ExchangeArchive *archive,
+                        struct exchange **ret, struct err *e)
+{
+    const struct exchange_request r = { .node = node_id,
+                                        .method = "POST",
+                                        .path = "/skep/volume-archive",
+                                        .has_body = archive->restore,
+                                        .archive = archive };
+    int rc = exchange_open(c->client, &r, ret, e);
+
+    return rc < 0 ? rc : engine_check(*ret, e);
+}
+
+/* ---- the command before a backup ---- */
+
+/* Copies a command's output to standard error, because standard output may carry the archive. The
+ * engine sends it in frames, whose head ends with their size. */
+static int show_output(struct ctl *c, struct exchange *x, struct err *e)
+{
+    uint8_t data[4096];
+    size_t head_size = 0;
+    uint32_t left = 0;
+    ssize_t n;
+
+    while ((n = exchange_read(x, data, sizeof(data), e)) > 0) {
+        for (size_t i = 0; i < (size_t)n;) {
+            if (head_size < FRAME_HEAD_BYTES) {
+                left = left << 8 | data[i++];
+                head_size++;
+            } else {
+                size_t size = MIN((size_t)left, (size_t)n - i);
+
+                (void)fwrite(data + i, 1, size, c->err);
+                i += size;
+                left -= (uint32_t)size;
+            }
+            if (head_size == FRAME_HEAD_BYTES && left == 0)
+                head_size = 0;
+        }
+    }
+    return (int)n;
+}
+
+static int run_exec(struct ctl *c, const char *node_id, const char *exec_id, struct err *e)
+{
+    struct engine_request r = { .node = node_id,
+                                .method = "POST",
+                                .path = arena_printf(&c->arena, "/exec/%s/start", exec_id),
+                                .body = json_pack("{sb}", "Detach", false) };
+    struct exchange *x = NULL;
+    json_t *state = NULL;
+    int rc = engine_open(c->client, &r, true, &x, e);
+
+    if (rc == 0)
+        rc = show_output(c, x, e);
+    exchange_free(x);
+    r = (struct engine_request){ .node = node_id,
+                                 .method = "GET",
+                                 .path = arena_printf(&c->arena, "/exec/%s/json", exec_id) };
+    if (rc == 0)
+        rc = engine_json(c->client, &r, &state, e);
+    const json_t *status = json_object_get(state, "ExitCode");
+
+    if (rc == 0 && !json_is_integer(status))
+        rc = err_set(e, ERR_IO, "its connection ended before it did");
+    else if (rc == 0 && json_integer_value(status) != 0)
+        rc = err_set(e, ERR_PRECONDITION, "it exited with status %d",
+                     (int)json_integer_value(status));
+    json_decref(state);
+    return rc;
+}
+
+static int run_command(struct ctl *c, const Skep__VolumeBackupResponse *plan, struct err *e)
+{
+    const char *command = flags_string(c->flags, "exec");
+    json_t *created = NULL;
+
+    if (command[0] == '\0')
+        return 0;
+    if (plan->task_id[0] == '\0')
+        return err_set(e, ERR_PRECONDITION,
+                       "no running task uses the volume, so --exec has nowhere to run; leave it "
+                       "out to back up the volume as it is");
+    const struct engine_request r = {
+        .container = plan->task_id,
+        .method = "POST",
+        .path = "/containers/{container}/exec",
+        .body = json_pack("{sb,sb,ss,s[sss]}", "AttachStdout", true, "AttachStderr", true, "User",
+                          flags_string(c->flags, "user"), "Cmd", "/bin/sh", "-c", command),
+    };
+    int rc = engine_json(c->client, &r, &created, e);
+    const char *id = json_string_value(json_object_get(created, "Id"));
+
+    if (rc == 0)
+        rc = id != NULL ? run_exec(c, plan->volume->holder->node_id, id, e)
+                        : err_set(e, ERR_PROTO, "the engine gave it no id");
+    json_decref(created);
+    return rc < 0 ? err_wrap(e, rc, "no backup was made, because the --exec command failed") : 0;
+}
+
+/* ---- backup ---- */
+
+static int call_backup(struct ctl *c, const char *ref, bool check_only,
+                       Skep__VolumeBackupResponse **ret, struct err *e)
+{
+    Skep__VolumeBackupRequest m = SKEP__VOLUME_BACKUP_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_BACKUP,
+                                      .body = &m.base,
+                                      .answer = &skep__volume_backup_response__descriptor,
+                                      .mutation = true,
+                                      .is_new = true };
+    ProtobufCMessage *answer = NULL;
+
+    m.ref = (char *)ref;
+    m.check_only = check_only;
+    int rc = call_leader(c, &r, &answer, e);
+
+    if (rc < 0)
+        return rc;
+    *ret = (Skep__VolumeBackupResponse *)answer;
+    const Skep__Volume *v = (*ret)->volume;
+
+    if (v != NULL && v->holder != NULL && v->spec != NULL && v->spec->annotations != NULL)
+        return 0;
+    (void)err_set(e, ERR_PROTO, "the manager's answer lacks the volume");
+    return -ERR_PROTO;
+}
+
+static int download(struct ctl *c, const Skep__Volume *v, struct whole_file *to, struct err *e)
+{
+    Skep__ExchangeArchive archive = SKEP__EXCHANGE_ARCHIVE__INIT;
+    char *data = arena_alloc(&c->arena, CHUNK_BYTES);
+    struct exchange *x = NULL;
+
+    archive.volume = v->spec->annotations->name;
+    int rc = open_archive(c, v->holder->node_id, &archive, &x, e);
+
+    while (rc == 0) {
+        ssize_t n = exchange_read(x, data, CHUNK_BYTES, e);
+
+        rc = n > 0 ? whole_file_write(to, data, (size_t)n, e) : (int)n;
+        if (n == 0)
+            break;
+    }
+    exchange_free(x);
+    return rc < 0 ? err_wrap(e, rc, "the backup failed") : 0;
+}
+
+int volume_backup(struct ctl *c)
+{
+    Skep__VolumeBackupResponse *plan = NULL, *recorded;
+    struct whole_file file;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = whole_file_open(&c->arena, flags_arg(c->flags, 1), &file, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    rc = call_backup(c, flags_arg(c->flags, 0), true, &plan, &e);
+    if (rc == 0)
+        rc = run_command(c, plan, &e);
+    if (rc == 0)
+        rc = download(c, plan->volume, &file, &e);
+    rc = whole_file_close(&file, rc, &e);
+    if (rc < 0 || plan == NULL)
+        return ctl_error(c, rc, &e);
+    if (call_backup(c, plan->volume->id, false, &recorded, &e) < 0)
+        (void)fprintf(c->err,
+                      "Warning: the backup is complete, but its time was not recorded: %s\n",
+                      e.message);
+    return 0;
+}
+
+/* ---- restore ---- */
+
+/* Chooses --node, else the only node that has a volume of this name, else the manager's own. */
+static int choose_node(struct ctl *c, const char *name, Skep__Node **ret, struct err *e)
+{
+    const char *ref = flags_string(c->flags, "node");
+    struct objects volumes = { 0 };
+    size_t count = 0;
+
+    if (ref[0] != '\0')
+        return node_get(ctl_context(c), ref, ret, e);
+    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &volumes, e);
+
+    ref = "self";
+    for (size_t i = 0; rc == 0 && i < volumes.count; i++) {
+        const Skep__Volume *v = volumes.items[i]->volume;
+
+        if (strcmp(v->spec->annotations->name, name) == 0) {
+            ref = v->holder->node_id;
+            count++;
+        }
+    }
+    if (rc == 0 && count > 1)
+        rc =
+            err_set(e, ERR_INVALID, "several nodes have a volume %s; choose one with --node", name);
+    return rc < 0 ? rc : node_get(ctl_context(c), ref, ret, e);
+}
+
+static int send_file(struct ctl *c, int fd, struct exchange *x, struct err *e)
+{
+    char *data = arena_alloc(&c->arena, CHUNK_BYTES);
+
+    for (;;) {
+        ssize_t n = read(fd, data, CHUNK_BYTES);
+
+        if (n == 0)
+            return exchange_end(x, e);
+        if (n < 0 && errno != EINTR)
+            return err_errno(e, errno, "cannot read the archive");
+        int rc = n > 0 ? exchange_write(x, data, (size_t)n, e) : 0;
+
+        if (rc < 0)
+            return rc;
+    }
+}
+
+static int upload(struct ctl *c, int fd, Skep__VolumeRestoreRequest *m, struct err *e)
+{
+    Skep__ExchangeArchive archive = SKEP__EXCHANGE_ARCHIVE__INIT;
+    struct exchange *x = NULL;
+    json_t *result = NULL;
+
+    archive.volume = m->name;
+    archive.restore = true;
+    int rc = open_archive(c, m->node_id, &archive, &x, e);
+
+    if (rc == 0)
+        rc = send_file(c, fd, x, e);
+    if (rc == 0)
+        rc = engine_take_json(TAKE_PTR(x), &result, e);
+    exchange_free(x);
+    m->size_bytes = (uint64_t)json_integer_value(json_object_get(result, "Size"));
+    json_decref(result);
+    return rc < 0 ? err_wrap(e, rc, "the restore failed") : 0;
+}
+
+int volume_restore(struct ctl *c)
+{
+    const char *path = flags_arg(c->flags, 1);
+    CLEANUP_CLOSE int fd = strcmp(path, "-") == 0 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+                                                  : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    Skep__VolumeRestoreRequest m = SKEP__VOLUME_RESTORE_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_RESTORE,
+                                      .body = &m.base,
+                                      .mutation = true,
+                                      .is_new = true };
+    Skep__Node *node = NULL;
+    struct err e = { 0 };
+
+    if (fd < 0)
+        return ctl_fail(c, "cannot read %s: %s", path, strerror(errno));
+    if (isatty(fd) == 1)
+        return ctl_fail(c,
+                        "refusing to read an archive from a terminal; name a file, or use a pipe");
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    m.name = (char *)flags_arg(c->flags, 0);
+    m.replace = flags_bool(c->flags, "replace");
+    int rc = choose_node(c, m.name, &node, &e);
+
+    if (rc < 0 || node == NULL)
+        return ctl_error(c, rc, &e);
+    m.node_id = node->id;
+    m.check_only = true;
+    rc = call_leader(c, &r, NULL, &e);
+    if (rc == 0)
+        rc = upload(c, fd, &m, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    m.check_only = false;
+    rc = call_leader(c, &r, NULL, &e);
+    if (rc < 0) {
+        (void)ctl_error(c, rc, &e);
+        return ctl_fail(
+            c,
+            "The data is restored as %s@%s, but no task was directed to it; see 'ctl volume ls'.",
+            m.name, node_name(node));
+    }
+    (void)fprintf(c->out, "%s@%s\n", m.name, node_name(node));
+    return 0;
+}

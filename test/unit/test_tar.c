@@ -1,0 +1,218 @@
+/* The backups of volumes: what survives them, and which archives are refused. */
+#include <archive.h>
+#include <archive_entry.h>
+#include <check.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agentd/tar/tar.h"
+#include "common/mem.h"
+#include "test/lib/tmpdir.h"
+
+static char *top;
+static int archive_fd;
+static struct err e;
+
+/* Runs a script in the test's directory. */
+static void sh(const char *script)
+{
+    const char *const args[] = { "bash", "-ec", script, NULL };
+    int status = -1;
+    pid_t pid;
+
+    ck_assert_int_eq(chdir(top), 0);
+    ck_assert_int_eq(posix_spawnp(&pid, "bash", NULL, NULL, (char *const *)args, environ), 0);
+    ck_assert_int_eq(waitpid(pid, &status, 0), pid);
+    ck_assert_msg(status == 0, "failed: %s", script);
+}
+
+static void setup(void)
+{
+    CLEANUP_FREE char *path = tmpdir_new();
+
+    top = realpath(path, NULL);
+    archive_fd = memfd_create("archive", MFD_CLOEXEC);
+    sh("mkdir from to outside; echo kept >outside/file");
+}
+
+static void teardown(void)
+{
+    sh("[ \"$(ls outside)\" = file ]; [ \"$(cat outside/file)\" = kept ]; "
+       "[ \"$(stat -c %h outside/file)\" = 1 ]; rm -rf from to outside");
+    (void)close(archive_fd);
+    tmpdir_remove(top);
+}
+
+static off_t pack(void)
+{
+    json_t *labels = json_pack("{ss}", "team", "shop");
+
+    ck_assert_int_eq(chdir(top), 0);
+    ck_assert_msg(tar_pack("from", labels, archive_fd, &e) == 0, "%s", e.message);
+    json_decref(labels);
+    return lseek(archive_fd, 0, SEEK_END);
+}
+
+static int unpack(const char *directory)
+{
+    struct tar_summary s;
+
+    ck_assert_int_eq(chdir(top), 0);
+    ck_assert_int_eq(lseek(archive_fd, 0, SEEK_SET), 0);
+    int rc = tar_unpack(directory, archive_fd, &s, &e);
+
+    if (rc == 0) {
+        ck_assert_str_eq(json_string_value(json_object_get(s.labels, "team")), "shop");
+        json_decref(s.labels);
+    }
+    return rc;
+}
+
+static void expect_refusal(const char *directory, const char *text)
+{
+    ck_assert_int_lt(unpack(directory), 0);
+    ck_assert_msg(strstr(e.message, text) != NULL, "\"%s\" lacks \"%s\"", e.message, text);
+}
+
+START_TEST(everything_about_a_file_survives)
+{
+    sh("cd from; mkdir -p dir/deep shut; echo one >dir/file; ln dir/file hard; : >empty; "
+       "ln -s /nowhere/else absolute; ln -s dir/file relative; mkfifo fifo; mknod null c 1 3; "
+       "echo x >$'caf\\xc3\\xa9'; echo y >$'cafe\\xcc\\x81'; echo z >$'\\xff\\xfe'; echo >..dots; "
+       "ln -s $'\\xff\\xfe' odd; echo >dir/deep/$(printf %0250d 0); echo >shut/in; "
+       "truncate -s 1G sparse holes; echo middle | dd of=sparse bs=1M seek=500 conv=notrunc "
+       "status=none; echo >setuid; chown -h 3000000:70 . dir/file setuid relative shut; "
+       "chmod 6755 setuid; chmod 2750 .; chmod 0 shut; chmod 1777 dir/deep; "
+       "setfattr -n user.note -v 0x00ff00 dir/file dir .; setfattr -n trusted.x -v y empty; "
+       "setfacl -m u:1234:rw,g::-,m::r dir/file; setfacl -m g:55:rx,d:u:1234:rwx dir .; "
+       "touch -h -d '2001-02-03 04:05:06.123456789' . dir dir/file relative sparse");
+    ck_assert_int_lt(pack(), 1 << 20);
+    ck_assert_msg(unpack("to") == 0, "%s", e.message);
+    sh("show() { cd $1; find . -print0 | sort -z >../names; "
+       "xargs -0 stat -c '%N %F %a %u:%g %h %y %t:%T' <../names; xargs -0 getfacl -Pn <../names; "
+       "xargs -0 getfattr -hd -m - <../names; find . -type f -printf '%p %s\\n' | sort; "
+       "find . -type f -size -2048k -print0 | sort -z | xargs -0 cksum; "
+       "dd if=sparse bs=1M skip=500 count=1 status=none | cksum; }; "
+       "(show from) >a; (show to) >b; diff -a a b >&2; [ $(du -sk to | cut -f1) -lt 2048 ]");
+}
+END_TEST
+
+START_TEST(an_archive_is_refused_wherever_it_is_cut)
+{
+    sh("cd from; mkdir dir; seq 1000 >dir/a; echo b >b");
+    for (off_t size = pack() - 256; size >= 512; size -= 256) {
+        ck_assert_int_eq(ftruncate(archive_fd, size), 0);
+        expect_refusal(NULL, size > 1024 ? "truncated" : "the archive");
+    }
+    ck_assert_int_eq(ftruncate(archive_fd, 0), 0);
+    expect_refusal("to", "empty");
+}
+END_TEST
+
+START_TEST(damage_is_found)
+{
+    sh("seq 200000 >from/a");
+    off_t size = pack();
+
+    ck_assert_int_eq(unpack(NULL), 0);
+    ck_assert_int_eq(pwrite(archive_fd, "x", 1, size), 1);
+    expect_refusal(NULL, "more data follows");
+    ck_assert_int_eq(ftruncate(archive_fd, size), 0);
+    ck_assert_int_eq(pwrite(archive_fd, "x", 1, size / 2), 1);
+    expect_refusal("to", "checksum");
+}
+END_TEST
+
+START_TEST(a_full_disk_is_named)
+{
+    sh("seq 200000 >from/a");
+    (void)pack();
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
+    sh("mount --make-rprivate /; mount -t tmpfs -o size=64k none to");
+    expect_refusal("to", "the disk is full");
+    sh("umount to");
+}
+END_TEST
+
+struct made {
+    const char *name, *symlink, *hardlink, *text;
+};
+#define FIRST                                                                                      \
+    {                                                                                              \
+        TAR_FIRST_ENTRY, .text = "{\"Format\":1}"                                                  \
+    }
+
+static const struct {
+    struct made entries[4];
+    const char *error;
+} hostile[] = {
+    { { { "data/file", .text = "x" } }, "not made by" },
+    { { { TAR_FIRST_ENTRY, .text = "[" } }, "not made by" },
+    { { { TAR_FIRST_ENTRY, .text = "{\"Format\":2}" } }, "newer version" },
+    { { FIRST, { "../outside/new", .text = "x" } }, "leads out" },
+    { { FIRST, { "data/../outside/new", .text = "x" } }, "leads out" },
+    { { FIRST, { "database", .text = "x" } }, "leads out" },
+    { { FIRST, { "data/x", .hardlink = "data/../outside/file" } }, "leads out" },
+    { { FIRST, { "data/l", .symlink = "../outside" }, { "data/l/new", .text = "x" } }, "symlink" },
+    { { FIRST, { "data/l", .symlink = "../outside" }, { "data/x", .hardlink = "data/l/file" } },
+      "symlink" },
+    { { FIRST, { "data/l", .symlink = "../outside/file" }, { "data/l", .text = "x" } }, "twice" },
+    { { FIRST, { "data", .symlink = "../outside" } }, "twice" },
+};
+
+START_TEST(foreign_archives_and_ways_out_are_refused)
+{
+    struct archive *out = archive_write_new();
+
+    ck_assert_int_eq(archive_write_set_format_pax(out), ARCHIVE_OK);
+    ck_assert_int_eq(archive_write_open_fd(out, archive_fd), ARCHIVE_OK);
+    for (const struct made *m = hostile[_i].entries; m->name != NULL; m++) {
+        struct archive_entry *entry = archive_entry_new();
+        size_t size = m->text != NULL ? strlen(m->text) : 0;
+
+        archive_entry_set_pathname(entry, m->name);
+        archive_entry_set_mode(entry, (m->symlink != NULL ? AE_IFLNK : AE_IFREG) | 0644);
+        if (m->symlink != NULL)
+            archive_entry_set_symlink(entry, m->symlink);
+        if (m->hardlink != NULL)
+            archive_entry_set_hardlink(entry, m->hardlink);
+        archive_entry_set_size(entry, (la_int64_t)size);
+        ck_assert_int_eq(archive_write_header(out, entry), ARCHIVE_OK);
+        if (size > 0)
+            ck_assert_int_eq(archive_write_data(out, m->text, size), (la_ssize_t)size);
+        archive_entry_free(entry);
+    }
+    ck_assert_int_eq(archive_write_free(out), ARCHIVE_OK);
+    expect_refusal("to", hostile[_i].error);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("tar");
+    TCase *tc = tcase_create("tar");
+
+    tcase_set_timeout(tc, 300);
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_add_test(tc, everything_about_a_file_survives);
+    tcase_add_test(tc, an_archive_is_refused_wherever_it_is_cut);
+    tcase_add_test(tc, damage_is_found);
+    tcase_add_test(tc, a_full_disk_is_named);
+    tcase_add_loop_test(tc, foreign_archives_and_ways_out_are_refused, 0, (int)ARRAY_LEN(hostile));
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+
+    srunner_free(runner);
+    return failed != 0;
+}
