@@ -13,6 +13,7 @@
 #include "agentd/fence.h"
 #include "agentd/files/files.h"
 #include "agentd/images/images.h"
+#include "agentd/inventory.h"
 #include "agentd/link/link.h"
 #include "agentd/membership.h"
 #include "agentd/networks.h"
@@ -41,6 +42,7 @@ struct agent {
     struct transfer *transfer;
     struct volumes *volumes;
     struct step_reports *step_reports;
+    struct inventory *inventory;
     struct images *images;
     struct watch *watch;
     struct networks *networks;
@@ -76,6 +78,7 @@ static void on_leave(void *ctx)
     struct agent *ag = ctx;
 
     link_stop(ag->link);
+    inventory_stop(ag->inventory);
     exchange_drop(ag->exchange);
     volumes_set_steps(ag->volumes, NULL, 0);
     transfer_set_tls(ag->transfer, NULL);
@@ -131,6 +134,7 @@ static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
     volumes_set_steps(ag->volumes, resp->volume_steps, resp->n_volume_steps);
     if (resp->complete) /* a new session */
         step_reports_due(ag->step_reports);
+    inventory_start(ag->inventory);
 }
 
 static void on_unknown_task(void *ctx, const char *task_id)
@@ -555,6 +559,7 @@ static bool create_parts(struct agent *ag, struct err *e)
     if (ag->volumes == NULL)
         return false;
     ag->step_reports = step_reports_new(ag->loop, ag->link, ag->volumes);
+    ag->inventory = inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link });
     ag->images = new_images(ag);
     ag->watch = new_watch(ag);
     ag->networks = new_networks(ag);
@@ -606,6 +611,7 @@ void agent_free(struct agent *ag)
     attached_free(ag->attached);
     networks_destroy(ag->networks);
     watch_free(ag->watch);
+    inventory_free(ag->inventory);
     relay_free(ag->relay);
     link_free(ag->link);
     description_free(ag->description);

@@ -227,6 +227,9 @@ static const struct flag force_flags[] = {
         "Highest feature level that the managers may go to by themselves (default auto)", "auto")
 #define FLAG_FAST_FAILOVER                                                                         \
     BOOL("fast-failover", 0, "Give up a host that is silent altogether after one heartbeat period, not three (default true)")
+#define FLAG_VOLUME_POLICY                                                                         \
+    STR("volume-policy", 0, "policy", NULL,                                                        \
+        "Volume policy of all services that set none (\"wait\", \"fresh\"); with \"default\" it depends on the service", "wait|fresh|default")
 #define FLAG_CERT_EXPIRY                                                                           \
     OPT("cert-expiry", FLAG_DURATION, NULL,                                                        \
         "Validity period for node certificates " NS_UNITS " (default 2160h0m0s)")
@@ -249,6 +252,7 @@ static const struct flag swarm_init_flags[] = {
     STR("listen-addr", 0, "node-addr", NULL, "Listen address (format: \"<ip|interface>[:port]\"; default: managerd's, 0.0.0.0:2377)", NULL),
     FLAG_MAX_SNAPSHOTS,
     FLAGS_CLUSTER,
+    FLAG_VOLUME_POLICY,
     END,
 };
 
@@ -304,6 +308,7 @@ static const struct flag swarm_update_flags[] = {
     LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),
     FLAG_MAX_SNAPSHOTS,
     FLAGS_CLUSTER,
+    FLAG_VOLUME_POLICY,
     END,
 };
 
@@ -371,6 +376,18 @@ static const struct flag image_prune_flags[] = {
 static const struct flag user_ls_flags[] = {
     STR("format", 0, NULL, NULL, "Format output using a custom template: 'table', 'table TEMPLATE', 'json' or a Go template", "json"),
     BOOL("quiet", 'q', "Only display names"),
+    END,
+};
+
+static const struct flag volume_ls_flags[] = {
+    LIST("filter", 'f', "filter", "Filter output by name, node or service (e.g. \"node=host1\")", NULL),
+    FLAG_FORMAT(""),
+    BOOL("quiet", 'q', "Only display IDs"),
+    END,
+};
+
+static const struct flag volume_rm_flags[] = {
+    BOOL("force", 'f', "Forget a volume whose node cannot be reached; do not error if it does not exist"),
     END,
 };
 
@@ -661,6 +678,18 @@ static const struct cmd cmds[] = {
       "The volume appears only when the whole archive has been verified, and tasks that mount it are then placed on its "
       "node. Existing data is never overwritten: with --replace, the other node keeps its volume until `ctl volume rm`.",
       "volume", false },
+    { "volume ls", "volume list", 0, 0, CMD_MIXED, volume_ls, volume_ls_flags, "", "List the named local volumes of all nodes",
+      NULL, NULL, false },
+    { "volume inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, volume_inspect, format_flags, "VOLUME [VOLUME...]",
+      "Display detailed information on one or more volumes",
+      "VOLUME is a name, NAME@NODE or an ID.", "volume", false },
+    { "volume release", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, volume_release, no_flags, "VOLUME [VOLUME...]",
+      "Let tasks start without the data of one or more volumes",
+      "Ends all claims on the volume. Its data stays on its node, and running tasks keep using it. The next task may "
+      "start on any node, with an empty volume.", "volume", false },
+    { "volume rm", "volume remove", 1, CMD_ARGS_ANY, CMD_MIXED, volume_rm, volume_rm_flags, "VOLUME [VOLUME...]",
+      "Remove one or more volumes with their data",
+      "A volume that a service or a container uses cannot be removed.", "volume", false },
 
     { "inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, any_inspect, any_inspect_flags,
       "NAME|ID [NAME|ID...]", "Return low-level information on objects of the cluster",

@@ -223,6 +223,7 @@ int info_parse(const char *body, size_t size, struct arena *a, Skep__NodeDescrip
     d->hostname = arena_strdup(a, docker_json_str(o, "Name"));
     d->agent_version = arena_strdup(a, SKEP_VERSION);
     d->feature_level = LEVEL_NEWEST;
+    d->host_id = arena_printf(a, "%.128s", docker_json_str(o, "ID"));
     d->platform = ARENA_NEW(a, Skep__Platform);
     skep__platform__init(d->platform);
     d->platform->architecture = arena_strdup(a, docker_json_str(o, "Architecture"));

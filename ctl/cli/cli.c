@@ -177,7 +177,7 @@ static bool is_dockers(const char *word)
     static const char words[] = " attach build commit container context diff export history "
                                 "image images kill load login logout logs pause port ps pull push "
                                 "rename restart rm rmi save search start stop system tag unpause "
-                                "update volume wait ";
+                                "update wait ";
     char padded[16];
 
     return snprintf(padded, sizeof(padded), " %s ", word) < (int)sizeof(padded) &&

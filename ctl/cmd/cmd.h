@@ -74,6 +74,10 @@ int volume_move(struct ctl *c);
 int user_create(struct ctl *c);
 int user_ls(struct ctl *c);
 int user_rm(struct ctl *c);
+int volume_ls(struct ctl *c); /* volume.c */
+int volume_inspect(struct ctl *c);
+int volume_release(struct ctl *c);
+int volume_rm(struct ctl *c);
 
 /* Returns the kind that the first word of the running command names. */
 const struct kind_row *command_kind(struct ctl *c);

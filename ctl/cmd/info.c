@@ -56,6 +56,8 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s)
         (void)fprintf(out, "   Fast Failover: false\n");
     (void)fprintf(out, "  CA Configuration:\n   Expiry Duration: %s\n",
                   text_format_duration(text, s->certificate_expiry));
+    if (s->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
+        (void)fprintf(out, "  Volume Policy: %s\n", text_volume_policy(s->volume_policy));
     (void)fprintf(out, "  Autolock Managers: %s\n", s->autolock ? "true" : "false");
 }
 
@@ -138,6 +140,23 @@ static void print_host(FILE *out, const Skep__InfoResponse *info)
                   host->cpus, text_format_bytes(memory, host->memory_bytes), info->hostname);
 }
 
+static void warn_of_fresh(struct ctl *c, const Skep__InfoResponse *info)
+{
+    const struct strings names = { .items = info->fresh_services, .count = info->n_fresh_services };
+
+    if (info->n_fresh_services == 0 || info->feature_level < LEVEL_4)
+        return;
+    (void)fflush(c->out);
+    (void)fprintf(c->err,
+                  "\nWARNING: These services start on an empty volume if their node fails: %s",
+                  strings_join(&c->arena, &names, ", "));
+    if (info->fresh_service_count > info->n_fresh_services)
+        (void)fprintf(c->err, " and %zu more", info->fresh_service_count - info->n_fresh_services);
+    (void)fprintf(c->err,
+                  "\nThey are older than volume policies. To make one wait for its data, run\n"
+                  "'ctl service update --volume-policy wait NAME'; 'fresh' keeps it as it is.\n");
+}
+
 int system_info(struct ctl *c)
 {
     Skep__InfoResponse *info = NULL;
@@ -153,6 +172,7 @@ int system_info(struct ctl *c)
         return output_object(c, system_info_json(ctl_context(c), info));
     print_info(c, info);
     print_host(c->out, info);
+    warn_of_fresh(c, info);
     if (info->is_manager && !info->quorum && info->state != SKEP__INFO_RESPONSE__STATE__INACTIVE) {
         (void)fflush(c->out);
         (void)fprintf(c->err, "\nWARNING: The swarm does not have a leader.\n%s",

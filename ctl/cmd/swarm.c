@@ -52,6 +52,9 @@ static int apply_cluster_flags(struct ctl *c, Skep__ClusterSpec *s, struct err *
         return err_set(e, ERR_INVALID, "--dispatcher-heartbeat must not be negative");
     if (flags_given(c->flags, "fast-failover"))
         s->no_fast_failover = !flags_bool(c->flags, "fast-failover");
+    if (flags_given(c->flags, "volume-policy") &&
+        !volume_policy_parse(flags_string(c->flags, "volume-policy"), &s->volume_policy))
+        return err_set(e, ERR_INVALID, "--volume-policy must be wait, fresh or default");
     if (flags_given(c->flags, "snapshot-interval"))
         s->snapshot_interval = flags_u64(c->flags, "snapshot-interval");
     if (flags_given(c->flags, "max-snapshots"))
@@ -90,7 +93,7 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
         "data-path-port",    "default-addr-pool-mask-length",
         "default-addr-pool", "autolock",
         "feature-level",     "max-snapshots",
-        "fast-failover",
+        "fast-failover",     "volume-policy",
     };
     Skep__ClusterSpec *s = cluster_spec_default(ctl_context(c));
     uint64_t port = flags_u64(c->flags, "data-path-port");

@@ -165,6 +165,17 @@ static bool is_cut(struct ctl *c, const char *error)
     return !flags_bool(c->flags, "no-trunc") && text_width(error) > ERROR_CHARS_MAX;
 }
 
+/* A task without an error may still have to tell that it lacks its data. */
+static const char *error_of(struct ctl *c, const Skep__Task *t)
+{
+    const char *error = t->status != NULL ? t->status->error : "";
+
+    if (error[0] != '\0' || t->left_volume == NULL)
+        return error;
+    return arena_printf(&c->arena, "started without its data: volume %s was on %s",
+                        t->left_volume->name, t->left_volume->hostname);
+}
+
 static const char *error_text(struct ctl *c, const char *error)
 {
     if (error[0] == '\0')
@@ -198,7 +209,7 @@ static json_t *row_json(struct ctl *c, const struct row *r, const char *name, co
             text_title(&c->arena,
                        text_task_state(s != NULL ? s->state : SKEP__TASK_STATE__TASK_NEW)),
             text_format_ago(age, c->now_ns - (s != NULL ? s->timestamp : 0)))));
-    json_object_set_new(o, "Error", json_string(error_text(c, s != NULL ? s->error : "")));
+    json_object_set_new(o, "Error", json_string(error_text(c, error_of(c, r->task))));
     json_object_set_new(o, "Ports", json_string(r->ports));
     return o;
 }
@@ -214,17 +225,17 @@ static void print_reasons(struct ctl *c, const struct row rows[], size_t count)
         flags_string(c->flags, "format")[0] != '\0')
         return;
     for (size_t i = 0; i < count && said_count < REASONS_MAX; i++) {
-        const Skep__TaskStatus *s = rows[i].task->status;
-        bool known = s == NULL || !is_cut(c, s->error) || strcmp(rows[i].name, name) == 0;
+        const char *error = error_of(c, rows[i].task);
+        bool known = !is_cut(c, error) || strcmp(rows[i].name, name) == 0;
 
         for (size_t k = 0; k < said_count && !known; k++)
-            known = strcmp(said[k], s->error) == 0;
+            known = strcmp(said[k], error) == 0;
         if (known)
             continue;
         name = rows[i].name;
         fprintf(c->out, "%s%s: %s\n", said_count == 0 ? "\n" : "", name,
-                terminal_line(&c->arena, s->error));
-        said[said_count++] = s->error;
+                terminal_line(&c->arena, error));
+        said[said_count++] = error;
     }
 }
 

@@ -22,6 +22,30 @@ static const struct {
     { "tmpfs", "size", "tmpfs-size" },
 };
 
+/* Adds the settings under a top-level volume's x-skep. */
+static int add_settings(struct arena *a, const struct value *volume, const char **text,
+                        struct err *e)
+{
+    const struct value *settings = value_get(volume, "x-skep");
+
+    if (settings == NULL || settings->kind == VALUE_NULL)
+        return 0;
+    if (settings->kind != VALUE_MAP)
+        return err_set(e, ERR_INVALID,
+                       "x-skep of its volume must be a mapping with policy or standby");
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct member *m = &settings->members[i];
+
+        if (strcmp(m->key, "policy") != 0 && strcmp(m->key, "standby") != 0)
+            return err_set(
+                e, ERR_INVALID,
+                "x-skep of its volume has the unknown key \"%.60s\"; use policy or standby",
+                m->key);
+        *text = options_field(a, *text, arena_printf(a, "volume-%s", m->key), m->value->text);
+    }
+    return 0;
+}
+
 /* A volume of the top level: its name, and how an engine that lacks it makes it. */
 static int add_volume(const struct stack *s, const char *source, const char **text, struct err *e)
 {
@@ -34,9 +58,11 @@ static int add_volume(const struct stack *s, const char *source, const char **te
         return err_set(e, ERR_INVALID,
                        "volume \"%.60s\" is not defined; add it to the top-level volumes", source);
     *text = options_field(a, *text, "source", d.name);
-    if (d.external)
-        return 0;
     volume = d.from->value;
+    int rc = add_settings(a, volume, text, e);
+
+    if (rc < 0 || d.external)
+        return rc;
     if (value_get(volume, "driver") != NULL)
         *text = options_field(a, *text, "volume-driver", value_get_text(volume, "driver"));
     strings_add(a, &parts, *text);

@@ -61,6 +61,7 @@ handler_fn session_call, heartbeat_call, assignments_call, networks_call, report
 handler_fn images_needed_call;                     /* agent_calls.c */
 handler_fn attachable_call, attach_call;           /* attach_calls.c */
 handler_fn task_leases_call;                       /* lease_calls.c */
+handler_fn volume_inventory_call;                  /* inventory_calls.c */
 handler_fn logs_open_call, logs_read_call, log_subscriptions_call,
     log_publish_call; /* log_calls.c */
 handler_fn exchange_open_call, exchange_keepalive_call, exchange_read_call, exchange_write_call,

@@ -93,6 +93,8 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
     X(VOLUME_MOVE,    volume_move,    control_volume_move,    control_volume_moving) \
     X(VOLUME_FAILOVER, volume_failover, control_volume_failover, control_volume_moving) \
+    X(VOLUME_RELEASE, volume_release, control_volume_release, NULL) \
+    X(VOLUME_REMOVE,  volume_remove,  control_volume_remove,  NULL) \
     X(CLUSTER_UPDATE, cluster_update, control_cluster_update, control_cluster_updated) \
     X(UNLOCK_KEY,     unlock_key,     NULL,                   control_unlock_key) \
     X(NETWORK_CREATE, network_create, control_network_create, control_network_created) \
@@ -129,6 +131,10 @@ const Skep__User *control_user_find(const struct store *s, const char *name);
 /* Records a certificate that is about to be issued. -ERR_TOO_BIG at CONTROL_USERS_MAX users. */
 int control_user_certified(const struct control_env *env, const Skep__User *new,
                            struct store_tx *tx, struct err *e) MUST_CHECK;
+/* volume.c */
+control_change_fn control_volume_release, control_volume_remove;
+/* Fills in the services whose volume policy is fresh only because of their age. */
+void control_volume_info(const struct store *s, struct arena *a, Skep__InfoResponse *info);
 /* network.c */
 control_change_fn control_network_create, control_network_remove;
 control_answer_fn control_network_created;

@@ -121,6 +121,39 @@ static Skep__Event *make(struct arena *a, const struct store_event *ev)
     return m.event;
 }
 
+static struct maker volume_event(struct arena *a, const struct store_event *ev, const char *action,
+                                 const char *name)
+{
+    struct maker m = { .arena = a, .event = ARENA_NEW(a, Skep__Event) };
+
+    skep__event__init(m.event);
+    m.event->type = (char *)"volume";
+    m.event->action = arena_strdup(a, action);
+    m.event->actor_id = arena_strdup(a, name); /* as in the engines' events */
+    m.event->attributes = arena_array(a, ATTRIBUTES_MAX, sizeof(*m.event->attributes));
+    m.event->time_ns = ev->wall_ns;
+    add(&m, "name", name);
+    return m;
+}
+
+/* Returns the event for a task that was placed without its data, or NULL for any other change. */
+static Skep__Event *make_fresh(const struct control_env *env, const struct store_event *ev)
+{
+    const Skep__Task *before = (const Skep__Task *)ev->before, *t = (const Skep__Task *)ev->after;
+
+    if (before == NULL || t == NULL || t->left_volume == NULL || before->left_volume != NULL)
+        return NULL;
+    const Skep__Node *node = store_node(env->core->store, t->node_id);
+    const Skep__Service *service = store_service(env->core->store, t->service_id);
+    struct maker m = volume_event(env->arena, ev, "fresh", t->left_volume->name);
+
+    add(&m, "node.old", t->left_volume->hostname);
+    add(&m, "node.new", node != NULL ? object_name(&node->base) : t->node_id);
+    add(&m, "service", service != NULL ? object_name(&service->base) : t->service_id);
+    add(&m, "task", t->id);
+    return m.event;
+}
+
 /* ---- filters: moby daemon/events/filter.go ---- */
 
 static const char *attribute(const Skep__Event *event, const char *key, size_t size)
@@ -226,10 +259,12 @@ static void collect(void *ctx, const struct store_event *ev)
     if (c->full)
         return;
     c->ret->version = ev->version;
-    if (!kind_has(ev->kind, KIND_EVENTS) || (c->req->since == 0 && ev->wall_ns < c->req->since_ns))
+    if (c->req->since == 0 && ev->wall_ns < c->req->since_ns)
         return;
-    Skep__Event *event = make(c->env->arena, ev);
-    if (matches(c->req, event))
+    Skep__Event *event = ev->kind == SKEP__KIND__KIND_TASK ? make_fresh(c->env, ev)
+                         : kind_has(ev->kind, KIND_EVENTS) ? make(c->env->arena, ev)
+                                                           : NULL;
+    if (event != NULL && matches(c->req, event))
         push(c, event);
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/hash.h"
 #include "managerd/control/filter.h"
+#include "managerd/store/volume_use.h"
 
 /* Hashes the data that reads add from outside the store (node_completed() in redact.c). */
 static uint64_t view_of(const struct control_env *env)
@@ -56,6 +57,13 @@ int control_object_get(const struct control_env *env, const ProtobufCMessage *re
         if (cluster == NULL)
             return err_set(e, ERR_NOT_FOUND, "no cluster yet");
         object = &cluster->base;
+    } else if (req->kind == SKEP__KIND__KIND_VOLUME) {
+        const Skep__Volume *volume = NULL;
+        int rc = volume_resolve(env->core->store, req->ref, &volume, e);
+
+        if (rc < 0)
+            return rc;
+        object = &volume->base;
     } else {
         int rc = store_resolve(env->core->store, req->kind, req->ref, &object, e);
 

@@ -357,6 +357,8 @@ int control_validate_service(const Skep__ServiceSpec *in, struct arena *a,
     if (rc == 0)
         rc = validate_templates(spec, e);
     if (rc == 0)
+        rc = validate_volumes(spec, e);
+    if (rc == 0)
         rc = check_mode(spec, e);
     if (rc == 0)
         rc = check_endpoint(spec, e);
@@ -488,6 +490,8 @@ int control_validate_description(const Skep__NodeDescription *d, struct err *e)
         rc = validate_line("degraded", d->degraded, 4096, e);
     if (rc == 0)
         rc = validate_line("disk_full", d->disk_full, 256, e);
+    if (rc == 0)
+        rc = validate_line("host_id", d->host_id, 128, e);
     if (rc == 0 && d->platform != NULL) {
         rc = validate_line("platform.architecture", d->platform->architecture, 64, e);
         if (rc == 0)

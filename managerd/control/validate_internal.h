@@ -50,6 +50,8 @@ int validate_container(const Skep__ContainerSpec *c, struct err *e) MUST_CHECK;
 /* What a container asks of its host, and what a node offers (validate_host_access.c). */
 int validate_host_access(const Skep__ContainerSpec *c, struct err *e) MUST_CHECK;
 int validate_offered_access(const Skep__HostAccess *h, struct err *e) MUST_CHECK;
+/* Volume policies and standby intervals (validate_volumes.c). */
+int validate_volumes(const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
 /* Every template can be filled in (validate_template.c). The rest of spec is valid. */
 int validate_templates(const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
 

@@ -129,6 +129,10 @@ int control_validate_cluster(const Skep__ClusterSpec *in, struct arena *a,
         rc = err_set(e, ERR_INVALID,
                      "feature_level_max: this version of managerd knows levels up to %d, not %u",
                      LEVEL_NEWEST, spec->feature_level_max);
+    if (rc == 0 && (unsigned)spec->volume_policy > SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH)
+        rc = err_set(e, ERR_INVALID,
+                     "volume_policy: the cluster's default can be wait or fresh; set failover on a "
+                     "service that has a standby copy");
     if (rc == 0)
         rc = check_pools(spec, e);
     if (rc == 0)

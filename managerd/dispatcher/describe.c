@@ -104,6 +104,7 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
         d->engine = old->engine;
         d->resources = old->resources;
         d->host_access = old->host_access;
+        d->host_id = old->host_id;
     }
     if (new->disk_unknown &&
         old != NULL) /* or a full node would get tasks whenever its agent starts */

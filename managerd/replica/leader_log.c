@@ -62,10 +62,19 @@ static void log_node(const Skep__Node *before, const Skep__Node *after)
     }
 }
 
+static void log_task(const Skep__Task *before, const Skep__Task *after)
+{
+    if (after->left_volume != NULL && before->left_volume == NULL)
+        log_warn("volume.fresh", "volume=%s host=%s task=%s node=%s", after->left_volume->name,
+                 after->left_volume->hostname, after->id, after->node_id);
+}
+
 void leader_log_event(const struct store_event *ev)
 {
     if (ev->after == NULL)
         return;
+    if (ev->kind == SKEP__KIND__KIND_TASK && ev->before != NULL)
+        log_task((const Skep__Task *)ev->before, (const Skep__Task *)ev->after);
     if (ev->kind == SKEP__KIND__KIND_NETWORK)
         log_network((const Skep__Network *)ev->before, (const Skep__Network *)ev->after);
     if (ev->kind == SKEP__KIND__KIND_CLUSTER && ev->before != NULL)

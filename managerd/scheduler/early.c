@@ -4,7 +4,7 @@
  * scheduler before it knows the result of that transaction. */
 #include <string.h>
 
-#include "managerd/scheduler/internal.h"
+#include "managerd/scheduler/volumes.h"
 
 /* The tasks of one service version, which are consecutive in tx. */
 struct batch {
@@ -93,7 +93,7 @@ bool scheduler_place(struct scheduler *s, const struct core_env *env, struct sto
 
         alike = count_alike(tx, first);
         g->refs++;
-        size_t got = g->waiting_count > 0 || group_stays_in_place(s, g)
+        size_t got = g->waiting_count > 0 || group_stays_in_place(s, g) || volumes_matter(s, g)
                          ? 0
                          : place(&(struct batch){ s, env, tx, first, alike }, g, &nodes[placed]);
         for (size_t i = 0; i < got; i++, g->refs++)

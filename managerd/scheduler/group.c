@@ -6,6 +6,7 @@
 #include "common/host_access.h"
 #include "managerd/scheduler/internal.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_use.h"
 
 enum { ITEMS_PER_BLOCK = 256 };
 
@@ -135,6 +136,7 @@ static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const st
 
     n->log_driver = "";
     learn_ports(n, spec->endpoint);
+    n->volumes = volume_spec_may_bind(spec);
     learn_networks(n, spec, s);
     if (task != NULL) {
         learn_placement(n, task->placement);

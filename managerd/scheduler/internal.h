@@ -2,8 +2,8 @@
  * nodeset.c keeps nodes and what is used on them, group.c the groups and their waiting tasks,
  * filter.c judges one node for one group, spread.c chooses among the nodes that pass, few.c does so
  * for a few tasks, predecessor.c finds room where an update's old task is, explain.c puts refusals
- * into words, early.c places tasks while they are created, scheduler.c is the core that drives
- * them. */
+ * into words, early.c places tasks while they are created, volumes.h keeps tasks with their data,
+ * and scheduler.c is the core that drives them. */
 #ifndef SKEP_MANAGERD_SCHEDULER_INTERNAL_H
 #define SKEP_MANAGERD_SCHEDULER_INTERNAL_H
 
@@ -45,6 +45,7 @@ struct snode {
     uint64_t rank;                   /* of the id, for ordering: its first 8 characters */
     bool heard;                      /* in this leadership */
     bool ready;                      /* READY, ACTIVE and heard */
+    bool permitted;                  /* see scheduler.restricted */
     bool stale;                      /* usage is counted anew by the next run */
     int64_t nano_cpus, memory_bytes; /* reserved */
     uint32_t task_count;             /* active ones */
@@ -109,6 +110,7 @@ struct item {
     uint64_t slot;
     uint32_t flight; /* 1 + place in scheduler.flight; 0: not in flight */
     bool preassigned;
+    bool by_volume; /* it waits for a volume, and has an explanation of its own */
     char id[ID_CHARS + 1];
 };
 
@@ -135,6 +137,7 @@ struct needs {
     } preferences[PREFERENCES_MAX];
     bool overlay, encrypted;      /* networks that the node's agent has to program */
     bool bridge, macvlan, ipvlan; /* that its engine has to make */
+    bool volumes;                 /* it may mount volumes that are bound to a node */
     bool bounded;                 /* a node may be full: needs something that runs out */
 };
 
@@ -152,7 +155,8 @@ struct group {
     /* when it last fitted nowhere */
     bool blocked;
     bool blocked_by_use; /* at least one node was only full */
-    uint64_t node_epoch, use_epoch;
+    uint64_t node_epoch, use_epoch, volume_epoch;
+    uint64_t retry_at_ms;   /* it is tried again then in any case; 0: not */
     uint64_t explained_ms;  /* last renewal */
     uint64_t explain_at_ms; /* explanations that are still to be written; CORE_NEVER: none */
 };
@@ -177,7 +181,16 @@ struct scheduler {
     size_t stale_count;  /* nodes */
     size_t asked_count;  /* how often this run has asked a node */
     struct spread *spread;
+    bool restricted;       /* only nodes that are marked as permitted may be chosen */
+    uint64_t volume_epoch; /* rises with every change that may matter to a task with volumes */
+    struct claims *claims;
+    struct upkeep *upkeep;
 };
+
+static inline bool snode_permitted(const struct scheduler *s, const struct snode *n)
+{
+    return n != NULL && (!s->restricted || n->permitted);
+}
 
 void list_init(struct list *l);
 bool list_empty(const struct list *l);
@@ -242,6 +255,12 @@ enum scheduler_filter filter_use(const struct group *g, const struct snode *n, u
 /* All of them, in order. */
 enum scheduler_filter filter_all(const struct scheduler *s, const struct group *g,
                                  const struct snode *n, uint32_t allowance);
+/* Tells whether the filter refuses a node only for what other tasks use there. */
+static inline bool filter_is_use(enum scheduler_filter f)
+{
+    return f == SCHEDULER_FULL || f == SCHEDULER_RESOURCE || f == SCHEDULER_HOST_PORT ||
+           f == SCHEDULER_MAX_REPLICAS;
+}
 struct plugin {
     const char *type, *name; /* e.g. "Volume", "nfs"; "": no plugin is needed */
 };
@@ -271,6 +290,19 @@ struct snode *spread_take(struct spread *sp);
  * quickly. */
 bool few_suits(const struct scheduler *s, const struct group *g, size_t count);
 struct snode *few_take(struct scheduler *s, struct group *g, int64_t now_ns);
+
+/* The context of one scheduler run. */
+struct round {
+    struct scheduler *s;
+    const struct core_env *env;
+    struct store_tx *tx;
+};
+
+/* place.c: decides all that can be decided for g in this transaction; false: it is full. */
+bool place_group(const struct round *r, struct group *g);
+/* Writes the group's explanation on those waiting tasks that do not carry it yet. */
+void explain_group(const struct round *r, struct group *g);
+void place_write_status(const struct round *r, const char *task_id, const Skep__TaskStatus *status);
 
 /* ---- rolling updates that start first ---- */
 
@@ -311,6 +343,11 @@ struct snode *predecessor_beside(const struct scheduler *s, const struct item *i
  * orchestrator stops the predecessor; else the predecessor has to stop first. */
 const Skep__Task *predecessor_in_the_way(const struct scheduler *s, const struct item *item,
                                          const char *node_id, bool *ret_beside);
+
+/* Tells whether the full node n has room for item beside its predecessor, or will have once that or
+ * another task has stopped. */
+bool predecessor_may_yield(const struct scheduler *s, const struct item *item,
+                           const struct snode *n);
 
 /* ---- words ---- */
 

@@ -204,3 +204,22 @@ const Skep__Task *predecessor_in_the_way(const struct scheduler *s, const struct
     }
     return NULL;
 }
+
+bool predecessor_may_yield(const struct scheduler *s, const struct item *item,
+                           const struct snode *n)
+{
+    const struct group *g = item->group;
+    struct store_iter it;
+
+    if (predecessor_beside(s, item) == n)
+        return true;
+    for (const Skep__Task *t = store_node_tasks(s->store, n->object->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (task_uses_node(t) && !task_is_active(t))
+            return true;
+        if (t->slot == item->slot && is_predecessor(g, t) && group_replaces(s, g) &&
+            fits_without(s, g, t, is_outdated))
+            return true;
+    }
+    return false;
+}

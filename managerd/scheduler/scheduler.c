@@ -4,15 +4,8 @@
 
 #include "common/assert.h"
 #include "common/hash.h"
-#include "managerd/scheduler/internal.h"
+#include "managerd/scheduler/volumes.h"
 #include "managerd/store/spec.h"
-
-/* The context of one scheduler run. */
-struct round {
-    struct scheduler *s;
-    const struct core_env *env;
-    struct store_tx *tx;
-};
 
 struct scheduler *scheduler_new(void)
 {
@@ -21,6 +14,8 @@ struct scheduler *scheduler_new(void)
     list_init(&s->fresh);
     list_init(&s->blocked);
     s->spread = spread_new();
+    s->claims = claims_new();
+    s->upkeep = upkeep_new();
     return s;
 }
 
@@ -51,6 +46,8 @@ void scheduler_free(struct scheduler *s)
         return;
     scheduler_stop(s);
     spread_free(s->spread);
+    claims_free(s->claims);
+    upkeep_free(s->upkeep);
     free(s->flight);
     free(s->stopped);
     free(s);
@@ -290,6 +287,9 @@ static void scheduler_on_event(void *core, const struct store_event *ev)
 
     if (s->store == NULL)
         return; /* not leading: start() reads everything */
+    upkeep_on_event(s->upkeep, s->store, ev);
+    s->volume_epoch += ev->kind == SKEP__KIND__KIND_VOLUME ||
+                       ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_CLUSTER;
     if (ev->kind == SKEP__KIND__KIND_TASK)
         on_task(s, (const Skep__Task *)ev->before, (const Skep__Task *)ev->after);
     else if (ev->kind == SKEP__KIND__KIND_NODE)
@@ -312,261 +312,17 @@ static void scheduler_start(void *core, const struct core_env *env)
     for (o = store_first(s->store, SKEP__KIND__KIND_TASK); o != NULL; o = store_next(s->store, o))
         on_task(s, NULL, (const Skep__Task *)o);
     s->retried_ms = 0;
+    upkeep_restart(s->upkeep);
 }
 
-/* ---- deciding ---- */
-
-/* Casts const away from a string, for protobuf messages that only borrow it. */
-static char *text(const char *constant)
-{
-    return (char *)(uintptr_t)constant;
-}
-
-static void write_status(const struct round *r, const char *task_id, const char *node_id,
-                         const Skep__TaskStatus *status)
-{
-    Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
-    Skep__TaskStatus stamped = *status;
-
-    stamped.timestamp = r->env->wall_ns;
-    d.task_id = text(task_id);
-    d.node_id = text(node_id);
-    d.status = &stamped;
-    store_tx_task(r->tx, &d);
-}
-
-/* n is booked. */
-static void assign(const struct round *r, struct item *item, struct snode *n)
-{
-    struct scheduler *s = r->s;
-    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
-
-    item_unwait(item);
-    if (s->flight_count == s->flight_capacity) {
-        s->flight_capacity = MAX(s->flight_capacity * 2, (size_t)64);
-        s->flight = xrealloc_array(s->flight, s->flight_capacity, sizeof(struct item *));
-    }
-    s->flight[s->flight_count++] = item;
-    item->flight = (uint32_t)s->flight_count;
-    item->node = n;
-    status.state = SKEP__TASK_STATE__TASK_ASSIGNED;
-    status.message = text(item->preassigned ? "scheduler confirmed task can run on preassigned node"
-                                            : SCHEDULER_ASSIGNED);
-    write_status(r, item->id, item->preassigned ? "" : n->object->id, &status);
-}
-
-/* Says on the task why it waits. Known to be new. */
-static void explain(const struct round *r, const struct item *item, char *why)
-{
-    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
-
-    status.state = SKEP__TASK_STATE__TASK_PENDING;
-    status.message = text("pending task scheduling");
-    status.error = why;
-    write_status(r, item->id, "", &status);
-}
-
-/* Finds room for item where the task is that it replaces. Returns that task's node, not booked yet,
- * if item can pull its image there meanwhile. Else it may stop that task; item is tried again
- * afterwards. */
-static struct snode *make_room(const struct round *r, const struct item *item, const char *node_id)
-{
-    bool beside;
-    const Skep__Task *old = predecessor_in_the_way(r->s, item, node_id, &beside);
-    Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
-
-    if (old == NULL)
-        return NULL;
-    if (beside)
-        return nodeset_find(&r->s->nodes, old->node_id);
-    d.task_id = old->id;
-    d.desired_state = SKEP__TASK_STATE__TASK_SHUTDOWN;
-    store_tx_task(r->tx, &d);
-    return NULL;
-}
-
-/* A task whose node is given: only checked. */
-static void verify(const struct round *r, struct item *item)
-{
-    const Skep__Task *t = store_task(r->s->store, item->id);
-    struct snode *n = t != NULL ? nodeset_find(&r->s->nodes, t->node_id) : NULL;
-
-    if (n == NULL)
-        return;
-    enum scheduler_filter filter = filter_all(r->s, item->group, n, 0);
-    bool full = filter == SCHEDULER_FULL || filter == SCHEDULER_RESOURCE ||
-                filter == SCHEDULER_HOST_PORT || filter == SCHEDULER_MAX_REPLICAS;
-    if (filter == SCHEDULER_PASS || (full && make_room(r, item, n->object->id) != NULL)) {
-        snode_use(n, item->group, true);
-        assign(r, item, n);
-        return;
-    }
-    item->group->blocked_by_use |= full;
-    char *why = explain_one(filter, &item->group->needs, n->object);
-    if (hash_str(why, 0) != item->text_hash)
-        explain(r, item, why);
-    free(why);
-}
-
-static bool has_untold(const struct group *g)
-{
-    for (const struct list *l = g->waiting.next; l != &g->waiting; l = l->next) {
-        const struct item *item = CONTAINER_OF(l, struct item, link);
-
-        if (item->text_hash == 0 && !item->preassigned)
-            return true;
-    }
-    return false;
-}
-
-/* Writes the group's explanation on those waiting tasks that do not carry it yet. */
-static void explain_group(const struct round *r, struct group *g)
-{
-    uint64_t now = r->env->now_ms;
-    uint64_t next =
-        g->explained_ms + SCHEDULER_EXPLAIN_MS * (1 + g->waiting_count / SCHEDULER_EXPLAIN_TASKS);
-    bool renew = g->explained_ms == 0 || now >= next;
-    size_t nodes[SCHEDULER_FILTER_COUNT];
-
-    if (!renew && !has_untold(g)) { /* to find out why costs a look at every node */
-        g->explain_at_ms = next;
-        return;
-    }
-    filter_count(r->s, g, nodes);
-    r->s->asked_count += r->s->nodes.count;
-    CLEANUP_FREE char *unmet = unmet_find(r->s, g, nodes);
-    char *details[SCHEDULER_FILTER_COUNT];
-
-    filter_details(r->s, g, details);
-    char *why = explain_text(nodes, &g->needs, details, unmet);
-
-    for (size_t i = 0; i < SCHEDULER_FILTER_COUNT; i++)
-        free(details[i]);
-    uint64_t hash = hash_str(why, 0);
-    g->explain_at_ms = CORE_NEVER;
-    for (struct list *l = g->waiting.next; l != &g->waiting; l = l->next) {
-        const struct item *item = CONTAINER_OF(l, struct item, link);
-
-        if (item->text_hash == hash || item->preassigned)
-            continue;
-        if (item->text_hash != 0 && !renew) {
-            g->explain_at_ms = next;
-            continue;
-        }
-        if (store_tx_full(r->tx)) {
-            g->explain_at_ms = now;
-            break;
-        }
-        explain(r, item, why);
-    }
-    if (renew && g->explain_at_ms == CORE_NEVER)
-        g->explained_ms = now;
-    free(why);
-}
-
-/* How nodes are found for one group in one run. */
-enum choosing {
-    CHOOSE_FEW,    /* among the least loaded nodes */
-    CHOOSE_BEGIN,  /* all nodes have to be asked */
-    CHOOSE_SPREAD, /* they have been */
-    CHOOSE_NONE,   /* all are full */
-};
-
-/* A node, already booked, for one task that is not bound to one. */
-static struct snode *choose(const struct round *r, struct item *item, enum choosing *how)
-{
-    struct group *g = item->group;
-    struct snode *n = group_stays_in_place(r->s, g) ? predecessor_beside(r->s, item) : NULL;
-
-    if (n != NULL) {
-        snode_use(n, g, true);
-        if (*how == CHOOSE_SPREAD)
-            *how = CHOOSE_BEGIN; /* its order of nodes is out of date */
-        return n;
-    }
-    if (*how == CHOOSE_FEW) {
-        n = few_take(r->s, g, r->env->wall_ns);
-        if (n == NULL)
-            *how = CHOOSE_BEGIN;
-    }
-    if (*how == CHOOSE_BEGIN) {
-        spread_begin(r->s->spread, r->s, g, r->env->wall_ns);
-        r->s->asked_count += r->s->nodes.count;
-        *how = CHOOSE_SPREAD;
-    }
-    if (*how == CHOOSE_SPREAD) {
-        n = spread_take(r->s->spread);
-        if (n == NULL)
-            *how = CHOOSE_NONE;
-    }
-    if (n != NULL || !g->needs.bounded)
-        return n;
-    n = predecessor_beside(r->s, item);
-    if (n == NULL)
-        n = make_room(r, item, "");
-    if (n != NULL)
-        snode_use(n, g, true);
-    return n;
-}
-
-/* Assigns nodes to all waiting tasks of g that fit. Returns false when the transaction is full. */
-static bool place_waiting(const struct round *r, struct group *g)
-{
-    enum choosing how = few_suits(r->s, g, g->waiting_count) ? CHOOSE_FEW : CHOOSE_BEGIN;
-    bool replaces = group_replaces(r->s, g);
-
-    for (struct list *l = g->waiting.next, *next; l != &g->waiting; l = next) {
-        struct item *item = CONTAINER_OF(l, struct item, link);
-
-        next = l->next;
-        __builtin_prefetch(next);
-        __builtin_prefetch((const uint8_t *)next + 64);
-        if (store_tx_full(r->tx))
-            return false;
-        if (item->preassigned) {
-            verify(r, item);
-            continue;
-        }
-        struct snode *n = choose(r, item, &how);
-        if (n != NULL)
-            assign(r, item, n);
-        else if (g->needs.max_replicas == 0 && !replaces)
-            break; /* the group's other tasks do not fit either */
-    }
-    return true;
-}
-
-/* Decides all that can be decided in this transaction; false: it is full. */
-static bool place_group(const struct round *r, struct group *g)
-{
-    bool updating = group_is_updating(r->s, g), all;
-
-    for (struct list *l = g->waiting.next; updating && l != &g->waiting; l = l->next) {
-        const struct item *item = CONTAINER_OF(l, struct item, link);
-
-        if (!item->preassigned)
-            predecessors_leave(r->s, g, item->slot);
-    }
-    all = place_waiting(r, g);
-    if (updating)
-        predecessors_stay(r->s);
-    if (!all) {
-        group_queue(r->s, g, false);
-        return false;
-    }
-    if (g->waiting_count == 0)
-        return true;
-    g->node_epoch = r->s->node_epoch;
-    g->use_epoch = r->s->use_epoch;
-    group_queue(r->s, g, true);
-    explain_group(r, g);
-    return g->explain_at_ms > r->env->now_ms;
-}
+/* ---- running ---- */
 
 /* Something happened that may let the group in. */
-static bool has_hope(const struct scheduler *s, const struct group *g)
+static bool has_hope(const struct scheduler *s, const struct group *g, uint64_t now_ms)
 {
-    return g->node_epoch != s->node_epoch || (g->blocked_by_use && g->use_epoch != s->use_epoch);
+    return g->node_epoch != s->node_epoch || (g->blocked_by_use && g->use_epoch != s->use_epoch) ||
+           (g->needs.volumes && g->volume_epoch != s->volume_epoch) ||
+           (g->retry_at_ms != 0 && g->retry_at_ms <= now_ms);
 }
 
 /* Returns when to come back to this group. */
@@ -575,7 +331,7 @@ static uint64_t retry_group(const struct round *r, struct group *g, bool *tried)
     struct scheduler *s = r->s;
     uint64_t now = r->env->now_ms, due = s->retried_ms + SCHEDULER_RETRY_MS;
 
-    if (has_hope(s, g)) {
+    if (has_hope(s, g, now)) {
         if (s->retried_ms != 0 && now < due)
             return due; /* with its explanation, if that is due earlier */
         *tried = true;
@@ -584,7 +340,9 @@ static uint64_t retry_group(const struct round *r, struct group *g, bool *tried)
     } else if (g->explain_at_ms <= now) {
         explain_group(r, g);
     }
-    return g->waiting_count > 0 ? g->explain_at_ms : CORE_NEVER;
+    if (g->waiting_count == 0)
+        return CORE_NEVER;
+    return g->retry_at_ms != 0 ? MIN(g->retry_at_ms, g->explain_at_ms) : g->explain_at_ms;
 }
 
 /* Tries blocked groups again. Returns when to come back. */
@@ -647,8 +405,8 @@ static bool end_stopped(const struct round *r)
             continue;
         }
         status.state = SKEP__TASK_STATE__TASK_SHUTDOWN;
-        status.message = text("task stopped before it was assigned to a node");
-        write_status(r, id, "", &status);
+        status.message = (char *)"task stopped before it was assigned to a node";
+        place_write_status(r, id, &status);
         s->stopped[s->stopped_sent++] = id;
     }
     bool all = seen == s->stopped_count;
@@ -668,7 +426,8 @@ static uint64_t scheduler_run(void *core, const struct core_env *env, struct sto
     s->store = env->store;
     s->asked_count = 0;
     rebuild_stale(s);
-    if (!end_stopped(&r))
+    claims_begin(s->claims, env, tx);
+    if (!upkeep_run(s->upkeep, &r) || !end_stopped(&r))
         return env->now_ms;
     if (!heard_enough(s, env->now_ms))
         return s->start_ms + SCHEDULER_SETTLE_MS;
@@ -684,6 +443,7 @@ static void scheduler_on_result(void *core, int rc)
 {
     struct scheduler *s = core;
 
+    upkeep_on_result(s->upkeep, rc);
     for (size_t i = 0; i < s->flight_count; i++) {
         struct item *item = s->flight[i];
 

@@ -232,7 +232,7 @@ void spread_begin(struct spread *sp, struct scheduler *s, struct group *g, int64
 
         if (n == NULL)
             continue;
-        bool able = filter_static(s, g, n) == SCHEDULER_PASS;
+        bool able = snode_permitted(s, n) && filter_static(s, g, n) == SCHEDULER_PASS;
         bool fits = able && filter_use(g, n, 0) == SCHEDULER_PASS;
         if (able && !fits)
             g->blocked_by_use = true;

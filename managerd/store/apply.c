@@ -5,6 +5,7 @@
 #include "common/assert.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/volume_use.h"
 
 /* One transaction being applied. Changes go straight into the tables, so that later actions see
  * earlier ones; the first refusal undoes them from the list of changes. */
@@ -237,6 +238,17 @@ static int check_task_spec(const struct apply *a, const Skep__Task *t)
                    (unsigned long)t->spec_version, t->service_id);
 }
 
+/* Several parts of the leader record volumes, each from a state that lacks the others' changes. */
+static int check_new_volume(const struct apply *a, const Skep__Volume *v)
+{
+    if (v->holder == NULL)
+        return err_set(a->e, ERR_INVALID, "volume %s has no holder", v->id);
+    if (volume_on_node(a->s, volume_name(v), v->holder->node_id) == NULL)
+        return 0;
+    return err_set(a->e, ERR_EXISTS, "volume %.100s already exists on node %s", volume_name(v),
+                   v->holder->hostname);
+}
+
 static int apply_create(struct apply *a, const Skep__StoreAction *action)
 {
     const ProtobufCMessage *object;
@@ -255,6 +267,8 @@ static int apply_create(struct apply *a, const Skep__StoreAction *action)
     rc = check_name(a, kind, object, NULL);
     if (rc == 0 && kind == SKEP__KIND__KIND_TASK)
         rc = check_task_spec(a, (const Skep__Task *)object);
+    if (rc == 0 && kind == SKEP__KIND__KIND_VOLUME)
+        rc = check_new_volume(a, (const Skep__Volume *)object);
     if (rc < 0)
         return rc;
     Skep__Meta meta = SKEP__META__INIT;
@@ -356,8 +370,10 @@ static int apply_task(struct apply *a, const Skep__StoreAction *action,
         task.desired_state = d->desired_state;
         changed = true;
     }
-    if (binds)
+    if (binds) {
         task.node_id = d->node_id;
+        task.left_volume = d->left_volume;
+    }
     /* Every replica skips an unknown state that a leader took from an agent of another version. */
     if (d->status != NULL && d->status->state >= task.status->state &&
         state_known(d->status->state)) {

@@ -9,9 +9,17 @@
 #include "common/template/task_template.h"
 #include "managerd/store/spec.h"
 
+#define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+bool volume_name_valid(const char *name)
+{
+    return strspn(name, ALNUM) > 0 && name[strspn(name, ALNUM "_.-")] == '\0' &&
+           strlen(name) <= VOLUME_NAME_CHARS;
+}
+
 /* ---- from a service to names ---- */
 
-static bool is_named_and_local(const Skep__Mount *m)
+bool volume_mount_may_bind(const Skep__Mount *m)
 {
     const Skep__Driver *d = m->volume_driver;
 
@@ -31,7 +39,7 @@ bool volume_spec_may_bind(const Skep__ServiceSpec *spec)
     const Skep__ContainerSpec *c = spec->task != NULL ? spec->task->container : NULL;
 
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
-        if (is_named_and_local(c->mounts[i]))
+        if (volume_mount_may_bind(c->mounts[i]))
             return true;
     }
     return false;
@@ -59,7 +67,7 @@ static const char *expand(struct arena *a, const Skep__Service *service, const c
     };
     struct err e = { 0 };
 
-    if (template_expand(text, strlen(text), &c, &out, &e) < 0 || buf_str(&out)[0] == '\0')
+    if (template_expand(text, strlen(text), &c, &out, &e) < 0 || !volume_name_valid(buf_str(&out)))
         return NULL;
     return arena_strdup(a, buf_str(&out));
 }
@@ -76,10 +84,10 @@ static bool find_name(struct arena *a, const Skep__Service *service, uint64_t sl
     const char *text = use->mount->source;
 
     use->name = text;
-    if (!is_named_and_local(use->mount))
+    if (!volume_mount_may_bind(use->mount))
         return false;
     if (strstr(text, "{{") == NULL)
-        return strlen(text) <= VOLUME_NAME_CHARS;
+        return volume_name_valid(text);
     use->name = expand(a, service, text, slot, "a");
     use->per_slot = !same_text(use->name, expand(a, service, text, slot + 1, "a"));
     return same_text(use->name, expand(a, service, text, slot, "b"));
@@ -91,6 +99,11 @@ static bool has_one_task(const Skep__ServiceSpec *spec)
         return spec->replicated_job->max_concurrent <= 1;
     return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
            spec->replicated->replicas <= 1;
+}
+
+bool volume_use_is_exclusive(const Skep__Service *service, const struct volume_use *use)
+{
+    return use->per_slot || has_one_task(service->spec);
 }
 
 static Skep__VolumePolicy policy_of(const struct store *s, const Skep__Service *service,
@@ -106,7 +119,7 @@ static Skep__VolumePolicy policy_of(const struct store *s, const Skep__Service *
         return SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT;
     if (cluster != NULL && cluster->spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
         return cluster->spec->volume_policy;
-    return service->waits_by_default && (use->per_slot || has_one_task(service->spec))
+    return service->waits_by_default && volume_use_is_exclusive(service, use)
                ? SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT
                : SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
 }
@@ -187,6 +200,24 @@ struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, c
     return uses_of(a, s, service != NULL ? service : &removed, r->spec, t->slot);
 }
 
+bool volume_fresh_by_age(const struct store *s, const Skep__Service *service)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__Service as_new = *service;
+
+    if (service->waits_by_default)
+        return false;
+    as_new.waits_by_default = true;
+    struct volume_uses is = volume_uses_of_slot(&a, s, service, 1);
+    struct volume_uses would = volume_uses_of_slot(&a, s, &as_new, 1);
+
+    for (size_t i = 0; i < is.count; i++) {
+        if (is.items[i].policy != would.items[i].policy)
+            return true;
+    }
+    return false;
+}
+
 bool volume_single_writer(const struct store *s, const Skep__Service *service)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -199,7 +230,7 @@ bool volume_single_writer(const struct store *s, const Skep__Service *service)
         const struct volume_use *use = &uses.items[i];
 
         if (use->writes && use->policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
-            (use->per_slot || has_one_task(service->spec)))
+            volume_use_is_exclusive(service, use))
             return true;
     }
     return false;
@@ -325,6 +356,35 @@ Skep__VolumeHost volume_host_of(const Skep__Node *node)
     return host;
 }
 
+bool volume_is_missing(const Skep__Volume *v)
+{
+    return v->missing && strcmp(v->seen_on, v->holder->node_id) == 0;
+}
+
+/* Cloned machines share an engine's id, and unrelated ones may share a hostname. */
+bool volume_host_is_back(const struct store *s, const Skep__VolumeHost *host,
+                         const Skep__Node *node, bool has_data)
+{
+    const Skep__VolumeHost now = volume_host_of(node);
+    bool same_id = now.host_id[0] != '\0' && strcmp(host->host_id, now.host_id) == 0;
+    bool same_name = now.hostname[0] != '\0' && strcmp(host->hostname, now.hostname) == 0;
+
+    if ((!same_id && !same_name) || strcmp(host->node_id, node->id) == 0)
+        return false;
+    const Skep__Node *former = store_node(s, host->node_id);
+
+    if (former != NULL &&
+        (former->status == NULL || former->status->state != SKEP__NODE_STATE__NODE_DOWN))
+        return false;
+    bool gone = former == NULL || strcmp(former->status->message, NODE_LEFT_TEXT) == 0;
+
+    /* A host that came back under another name joined after the former node left; a clone did not.
+     */
+    bool joined_later = former != NULL && node->meta->created_at >= former->status->since;
+
+    return (same_id && same_name) || (gone && has_data && (same_name || joined_later));
+}
+
 /* ---- claims ---- */
 
 uint64_t volume_claim_slot(const Skep__Service *service, const struct volume_use *use,
@@ -377,6 +437,20 @@ struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, cons
             tasks.items[tasks.count++] = t;
     }
     return tasks;
+}
+
+const Skep__Service *volume_claimant(const struct store *s, const Skep__Volume *v,
+                                     const Skep__VolumeClaim *claim)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Service *service =
+        (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, claim->service);
+
+    if (service == NULL)
+        return NULL;
+    struct volume_uses uses = volume_uses_of_slot(&a, s, service, claim->slot);
+
+    return find_use(&uses, volume_name(v)) != NULL ? service : NULL;
 }
 
 struct volume_settings volume_settings_of(const struct store *s, const Skep__Volume *v)

@@ -12,6 +12,9 @@
 
 enum { VOLUME_NAME_CHARS = 255 };
 
+/* Tells whether the engine would accept this as a volume's name. */
+bool volume_name_valid(const char *name);
+
 /* ---- from a service to names ---- */
 
 struct volume_use {
@@ -27,13 +30,18 @@ struct volume_uses {
     size_t count;
 };
 
-/* Tells quickly whether the spec may have node-bound mounts; false is certain. */
+/* Tell quickly whether a mount, or any mount of a spec, may be node-bound; false is certain. */
+bool volume_mount_may_bind(const Skep__Mount *m);
 bool volume_spec_may_bind(const Skep__ServiceSpec *spec);
 /* Return the node-bound volumes of a slot under the service's current spec, or of a task under its
  * own revision; each name once. The service's current spec decides the policy in both cases. */
 struct volume_uses volume_uses_of_slot(struct arena *a, const struct store *s,
                                        const Skep__Service *service, uint64_t slot);
 struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, const Skep__Task *t);
+/* Tells whether no two tasks that the service wants at one time use this volume's name. */
+bool volume_use_is_exclusive(const Skep__Service *service, const struct volume_use *use);
+/* Tells whether one of the service's volumes would have the policy wait if the service were new. */
+bool volume_fresh_by_age(const struct store *s, const Skep__Service *service);
 /* Tells whether each slot of a replicated service writes to a node-bound volume that no other slot
  * uses, and whose policy is not fresh. Two tasks of such a slot must never run at once. */
 bool volume_single_writer(const struct store *s, const Skep__Service *service);
@@ -57,6 +65,13 @@ int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **
 /* Describes a node as a holder. The strings are the node's. */
 Skep__VolumeHost volume_host_of(const Skep__Node *node);
 
+/* Tells whether the holder has listed the volume once, and lists it no longer. */
+bool volume_is_missing(const Skep__Volume *v);
+/* Tells whether a host was recorded under an earlier id of `node`: it left and joined again.
+ * has_data: the node has a volume of the name in question, so that less evidence is needed. */
+bool volume_host_is_back(const struct store *s, const Skep__VolumeHost *host,
+                         const Skep__Node *node, bool has_data);
+
 /* ---- claims ---- */
 
 /* Returns the slot under which a task claims a volume. It is 0 for global services, and for jobs
@@ -77,6 +92,10 @@ struct volume_tasks {
  * desired state. A Volume's tasks are those on v->holder->node_id. */
 struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, const char *name,
                                     const char *node_id);
+
+/* Returns the service that made this claim on v, if it exists and still mounts v; else NULL. */
+const Skep__Service *volume_claimant(const struct store *s, const Skep__Volume *v,
+                                     const Skep__VolumeClaim *claim);
 
 /* What the existing services that claim a volume ask for. */
 struct volume_settings {

@@ -3,13 +3,13 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/level.h"
 #include "common/message.h"
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_internal.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/cluster_trace.h"
+#include "test/sim/cluster_volumes.h"
 
 enum {
     SERVICES_MAX = 5,
@@ -29,6 +29,7 @@ struct life {
     struct arena arena; /* one step */
     struct prng dice;
     struct random_stats stats;
+    struct volume_model volumes;
     uint32_t chance[8]; /* in parts per million per tick, drawn from the seed */
     uint32_t next_node;
     bool ordered; /* services depend on each other */
@@ -75,6 +76,8 @@ static void on_event(void *ctx, const struct store_event *ev)
         l->rc = cluster_rules_change(&l->world, ev, &l->e);
     if (l->rc == 0)
         l->rc = cluster_rules_order(&l->world, ev, &l->e);
+    if (l->rc == 0)
+        l->rc = cluster_volumes_change(&l->volumes, l->world.store, ev, &l->e);
 }
 
 static void check(void *ctx)
@@ -211,6 +214,8 @@ static void edit_service(struct life *l)
         spec_set_all(&spec->base, &l->arena, random_edit(l, job));
         random_networks(l, spec);
         random_order(l, spec);
+        if (l->world.scheduler != NULL && level_of_cluster(l->world.store) >= LEVEL_4)
+            cluster_volumes_mount(spec, &l->dice, &l->arena);
         l->stats.services_created++;
         (void)world_service_create(&l->world, spec);
         return;
@@ -348,6 +353,7 @@ static void repair_service(struct life *l, const char *name)
         spec->depends_on[i]->optional =
             world_service(&l->world, spec->depends_on[i]->service) == NULL;
     }
+    cluster_volumes_repair(spec);
     if (l->world.allocator != NULL) { /* room for all */
         spec->task->n_networks = spec->endpoint->n_ports = 0;
         spec_set_all(&spec->base, &l->arena,

@@ -86,7 +86,8 @@ static void on_change(void *ctx, const struct store_event *ev)
                              after->status->state == SKEP__TASK_STATE__TASK_COMPLETE));
     if (w->s->trace)
         cluster_trace_event(stdout, &w->view, ev);
-    if (cluster_rules_change(&w->view, ev, &e) < 0)
+    if (cluster_rules_change(&w->view, ev, &e) < 0 ||
+        cluster_volumes_change(&w->volumes, w->view.store, ev, &e) < 0)
         sim_fail(w->s, "%s", e.message);
 }
 

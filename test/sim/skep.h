@@ -11,6 +11,7 @@
 #include "agentd/worker/task_table.h"
 #include "agentd/worker/session.h"
 #include "managerd/replica/internal.h"
+#include "test/sim/cluster_volumes.h"
 #include "test/sim/cluster_world.h"
 #include "test/sim/full.h"
 
@@ -113,6 +114,7 @@ struct skep {
     uint32_t agent_count;
     struct skep_operator operators[SKEP_OPERATORS];
     struct world view; /* of the reference store, for the rules */
+    struct volume_model volumes;
     bool check_due;
     bool healed;           /* the calm has brought all agents back */
     uint32_t outage_steps; /* taken by skep_lease_outage() */

@@ -8,6 +8,7 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "managerd/control/control.h"
+#include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/skep.h"
 
@@ -153,6 +154,8 @@ static enum operation ask_service(struct skep *w, ProtobufCMessage **ret_request
         create->spec = spec_service(&w->arena, name, mode);
         spec_set_all(&create->spec->base, &w->arena, random_edit(w, job));
         random_networks(w, create->spec);
+        if (level_of_cluster(w->view.store) >= LEVEL_4)
+            cluster_volumes_mount(create->spec, &w->prng, &w->arena);
         *ret_request = &create->base;
         return CREATE;
     }
@@ -234,6 +237,7 @@ static enum operation ask_repair(struct skep *w, ProtobufCMessage **ret_request)
         update->id = name;
         update->spec = (Skep__ServiceSpec *)message_clone_arena(&w->arena, &s->spec->base);
         update->spec->task->placement->n_constraints = 0;
+        cluster_volumes_repair(update->spec);
         update->spec->task->n_networks = update->spec->endpoint->n_ports = 0;
         /* What fails before all nodes are back is tried again, not taken back. */
         spec_set_all(&update->spec->base, &w->arena,

@@ -88,6 +88,49 @@ int api_service_create(struct api_request *r, struct api_answer *a, struct err *
     return rc;
 }
 
+static void keep_mount_settings(const json_t *sent, const Skep__ContainerSpec *old, Skep__Mount *m)
+{
+    const json_t *options = json_member(sent, "VolumeOptions");
+
+    for (size_t i = 0; old != NULL && i < old->n_mounts; i++) {
+        const Skep__Mount *was = old->mounts[i];
+
+        if (was->type != m->type || strcmp(was->source, m->source) != 0 ||
+            strcmp(was->target, m->target) != 0)
+            continue;
+        if (json_member(options, "Policy") == NULL)
+            m->volume_policy = was->volume_policy;
+        if (json_member(options, "Standby") == NULL)
+            m->volume_standby = was->volume_standby;
+    }
+}
+
+/* Docker's clients drop the members that they do not know. The settings that protect a service's
+ * data therefore stay unless the body names them. */
+static int keep_volume_settings(struct api_request *r, const Skep__ServiceSpec *old,
+                                Skep__ServiceSpec *s, struct err *e)
+{
+    json_t *body = NULL;
+    int rc = api_body(r, &body, e);
+
+    if (rc < 0)
+        return rc;
+    const json_t *task = json_member(body, "TaskTemplate");
+    const json_t *mounts = json_member(json_member(task, "ContainerSpec"), "Mounts");
+
+    if (json_member(body, "VolumePolicy") == NULL)
+        s->volume_policy = old->volume_policy;
+    if (json_member(body, "VolumeStandby") == NULL)
+        s->volume_standby = old->volume_standby;
+    if (json_member(task, "StopAfterDisconnect") == NULL)
+        s->task->stop_after_disconnect = old->task->stop_after_disconnect;
+    for (size_t i = 0; i < s->task->container->n_mounts; i++)
+        keep_mount_settings(json_array_get(mounts, i), old->task->container,
+                            s->task->container->mounts[i]);
+    json_decref(body);
+    return 0;
+}
+
 int api_service_update(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
@@ -116,6 +159,8 @@ int api_service_update(struct api_request *r, struct api_answer *a, struct err *
         rc = keep_order_settings(r, s->spec, &spec, e);
     if (rc == 0)
         rc = change_version(s->meta, read, &body.spec_version, e);
+    if (rc == 0)
+        rc = keep_volume_settings(r, s->spec, &spec, e);
     if (rc < 0)
         return rc;
     body.id = s->id;

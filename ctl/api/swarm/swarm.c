@@ -142,6 +142,8 @@ int api_swarm_update(struct api_request *r, struct api_answer *a, struct err *e)
     body.spec->subnet_size = c->spec->subnet_size;
     body.spec->data_path_port = c->spec->data_path_port;
     body.spec->feature_level_max = c->spec->feature_level_max;
+    body.spec->no_fast_failover = c->spec->no_fast_failover;
+    body.spec->volume_policy = c->spec->volume_policy;
     body.rotate_worker_token = api_param_true(r, "rotateWorkerToken");
     body.rotate_manager_token = api_param_true(r, "rotateManagerToken");
     body.rotate_unlock_key = api_param_true(r, "rotateManagerUnlockKey");

@@ -1,0 +1,88 @@
+#include "agentd/docker/volume_list.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { ANONYMOUS_CHARS = 64 };
+
+static bool is_wanted(const json_t *volume)
+{
+    const char *name = docker_json_str(volume, "Name");
+    const json_t *options = docker_json_get(volume, "Options");
+    size_t chars = strlen(name);
+
+    if (chars == ANONYMOUS_CHARS && strspn(name, "0123456789abcdef") == chars)
+        return false;
+    return chars > 0 && chars <= VOLUME_LIST_NAME_CHARS &&
+           strcmp(docker_json_str(volume, "Driver"), "local") == 0 &&
+           docker_json_get(options, "type") == NULL && docker_json_get(options, "device") == NULL;
+}
+
+static uint64_t size_of(const json_t *volume)
+{
+    const json_t *size = docker_json_get(docker_json_get(volume, "UsageData"), "Size");
+    int64_t bytes = json_is_integer(size) ? json_integer_value(size) : -1;
+
+    return bytes < 0 ? 0 : (uint64_t)MAX(bytes, 1);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(((const struct listed_volume *)a)->name, ((const struct listed_volume *)b)->name);
+}
+
+int volume_list_parse(const char *body, size_t size, struct volume_list *ret, struct err *e)
+{
+    json_t *o = docker_json_parse(body, size, e);
+    const json_t *volumes = json_object_get(o, "Volumes");
+    struct volume_list list = { 0 };
+
+    if (!json_is_array(volumes) && !json_is_null(volumes)) {
+        json_decref(o);
+        return err_set(e, ERR_PROTO, "the engine's answer has no list of volumes");
+    }
+    list.items =
+        xcalloc(MIN(json_array_size(volumes), (size_t)VOLUME_LIST_MAX) + 1, sizeof(*list.items));
+    for (size_t i = 0; i < json_array_size(volumes) && !list.truncated; i++) {
+        const json_t *v = json_array_get(volumes, i);
+
+        if (!is_wanted(v))
+            continue;
+        list.truncated = list.count == VOLUME_LIST_MAX;
+        if (!list.truncated)
+            list.items[list.count++] =
+                (struct listed_volume){ xstrdup(docker_json_str(v, "Name")), size_of(v) };
+    }
+    json_decref(o);
+    qsort(list.items, list.count, sizeof(*list.items), compare_names);
+    *ret = list;
+    return 0;
+}
+
+void volume_list_deinit(struct volume_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        free(list->items[i].name);
+    free(list->items);
+    *list = (struct volume_list){ 0 };
+}
+
+uint64_t volume_list_size(const struct volume_list *list, const char *name)
+{
+    const struct listed_volume key = { .name = (char *)name };
+    const struct listed_volume *found =
+        list->count > 0 ? bsearch(&key, list->items, list->count, sizeof(key), compare_names)
+                        : NULL;
+
+    return found != NULL ? found->size_bytes : 0;
+}
+
+bool volume_list_equal(const struct volume_list *a, const struct volume_list *b)
+{
+    for (size_t i = 0; i < a->count && a->count == b->count; i++) {
+        if (compare_names(&a->items[i], &b->items[i]) != 0 ||
+            a->items[i].size_bytes != b->items[i].size_bytes)
+            return false;
+    }
+    return a->count == b->count;
+}

@@ -1,0 +1,274 @@
+#include "agentd/inventory.h"
+
+#include <stdlib.h>
+
+#include "agentd/docker/volume_list.h"
+#include "common/message.h"
+
+enum {
+    SOON_MS = 20, /* lets a burst of events end */
+    AGAIN_MS_MAX = 30 * 1000,
+    PERIOD_MS = 5 * 60 * 1000,
+    CALL_MS = 30 * 1000,
+    LIST_BYTES_MAX = 8 << 20,
+    /* New volumes fill quickly, so the time between measurements starts low and doubles. */
+    MEASURE_MS_MIN = 2000,
+    MEASURE_CALL_MS = 30 * 60 * 1000,
+    MEASURE_REST = 100, /* the engine rests so many times as long as it has measured */
+    MEASURE_API = 142,  /* older engines would also measure all images and containers */
+};
+
+struct inventory {
+    struct inventory_options o;
+    bool started;
+    bool busy, changed; /* a list is on its way; and it may be outdated already */
+    uint32_t again_ms;
+    uint64_t version, listed_after; /* of the leader's store */
+    struct engine_call *events, *list, *measure;
+    struct loop_timer list_timer, measure_timer;
+    struct volume_list sizes;
+    uint32_t measure_ms;
+    uint64_t measure_began_ms, rested_ms;
+};
+
+static void list_now(void *ctx, uint64_t now_ms);
+static void measure_now(void *ctx, uint64_t now_ms);
+
+static void list_in(struct inventory *in, uint64_t ms)
+{
+    loop_timer_set(in->o.loop, &in->list_timer, loop_now_ms(in->o.loop) + ms, list_now, in);
+}
+
+static void note_change(struct inventory *in)
+{
+    if (!in->changed && !in->busy) {
+        in->again_ms = SOON_MS;
+        list_in(in, SOON_MS);
+    }
+    in->changed = true;
+}
+
+/* ---- sizes ---- */
+
+static void measure_later(struct inventory *in)
+{
+    uint64_t at = MAX(loop_now_ms(in->o.loop) + in->measure_ms, in->rested_ms);
+
+    if (in->measure == NULL && !loop_timer_armed(&in->measure_timer))
+        loop_timer_set(in->o.loop, &in->measure_timer, at, measure_now, in);
+}
+
+static void on_measured(void *ctx, const struct engine_response *r)
+{
+    struct inventory *in = ctx;
+    uint64_t now_ms = loop_now_ms(in->o.loop);
+    struct volume_list sizes;
+
+    in->measure = NULL;
+    in->rested_ms = now_ms + MEASURE_REST * (now_ms - in->measure_began_ms);
+    in->measure_ms = MIN(2 * in->measure_ms, (uint32_t)PERIOD_MS);
+    measure_later(in);
+    if (r->status != 200 || volume_list_parse(r->body, r->size, &sizes, NULL) < 0)
+        return;
+    if (!volume_list_equal(&sizes, &in->sizes))
+        note_change(in);
+    volume_list_deinit(&in->sizes);
+    in->sizes = sizes;
+}
+
+static void measure_now(void *ctx, uint64_t now_ms)
+{
+    struct inventory *in = ctx;
+    const struct engine_request q = { .method = "GET",
+                                      .path = "/system/df?type=volume",
+                                      .deadline_ms = MEASURE_CALL_MS,
+                                      .body_bytes_max = LIST_BYTES_MAX,
+                                      .done = on_measured,
+                                      .ctx = in };
+
+    in->measure_began_ms = now_ms;
+    if (engine_version(in->o.engine) >= MEASURE_API)
+        in->measure = engine_call_start(in->o.engine, &q, NULL);
+}
+
+/* ---- the engine's events ---- */
+
+static void on_events_open(void *ctx)
+{
+    note_change(ctx); /* events may have been missed */
+}
+
+static int on_events(void *ctx, const char *data, size_t size)
+{
+    struct inventory *in = ctx;
+
+    (void)data, (void)size; /* every event is a reason to list */
+    if (in->measure_ms > MEASURE_MS_MIN)
+        loop_timer_cancel(in->o.loop, &in->measure_timer);
+    in->measure_ms = MEASURE_MS_MIN;
+    note_change(in);
+    return 0;
+}
+
+static void on_events_end(void *ctx, const struct engine_response *r)
+{
+    struct inventory *in = ctx;
+
+    (void)r; /* the next list connects again */
+    in->events = NULL;
+    if (!in->busy && !in->changed)
+        list_in(in, r->status == 200 || r->rc < 0 ? 1000 : AGAIN_MS_MAX);
+}
+
+static void follow_events(struct inventory *in)
+{
+    /* {"type":["volume"],"event":["create","destroy"]} */
+    const struct engine_request q = { .method = "GET",
+                                      .path =
+                                          "/events?filters=%7B%22type%22%3A%5B%22volume%22%5D%2C"
+                                          "%22event%22%3A%5B%22create%22%2C%22destroy%22%5D%7D",
+                                      .once = true,
+                                      .on_head = on_events_open,
+                                      .on_data = on_events,
+                                      .done = on_events_end,
+                                      .ctx = in };
+
+    if (in->events == NULL)
+        in->events = engine_call_start(in->o.engine, &q, NULL);
+}
+
+/* ---- listing and sending ---- */
+
+static void finish(struct inventory *in, bool again)
+{
+    in->busy = false;
+    if (!in->started)
+        return;
+    in->again_ms = again ? MIN(2 * in->again_ms, (uint32_t)AGAIN_MS_MAX) : SOON_MS;
+    if (again || in->changed)
+        list_in(in, in->again_ms);
+    else
+        list_in(in, in->events != NULL ? PERIOD_MS : AGAIN_MS_MAX);
+}
+
+static void on_sent(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    struct inventory *in = ctx;
+    ProtobufCMessage *m = NULL;
+
+    (void)e; /* the link reports trouble with the managers */
+    if (rc == 0)
+        rc = rpc_decode(&response->body, &skep__volume_inventory_response__descriptor, &m, NULL);
+    const Skep__VolumeInventoryResponse *answer = (const Skep__VolumeInventoryResponse *)m;
+
+    if (rc == 0)
+        in->version = answer->version;
+    if (rc == -ERR_UNSUPPORTED) /* the managers are older */
+        in->again_ms = AGAIN_MS_MAX;
+    finish(in, rc < 0 || answer->again);
+    message_free(m);
+}
+
+static int send_list(struct inventory *in, const struct volume_list *list)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__VolumeInventoryRequest req = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
+    const struct rpc_request r = { .method = SKEP__METHOD__METHOD_VOLUME_INVENTORY,
+                                   .body = &req.base,
+                                   .deadline_ms = CALL_MS };
+
+    req.since = in->listed_after;
+    req.truncated = list->truncated;
+    req.volumes = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
+    for (size_t i = 0; i < list->count; i++) {
+        Skep__InventoryVolume *v = ARENA_NEW(&a, Skep__InventoryVolume);
+
+        skep__inventory_volume__init(v);
+        v->name = list->items[i].name;
+        v->size_bytes = volume_list_size(&in->sizes, v->name);
+        req.volumes[req.n_volumes++] = v;
+    }
+    return link_call(in->o.link, &r, on_sent, in, NULL);
+}
+
+static void on_listed(void *ctx, const struct engine_response *r)
+{
+    struct inventory *in = ctx;
+    struct volume_list list;
+
+    in->list = NULL;
+    if (r->status != 200 || volume_list_parse(r->body, r->size, &list, NULL) < 0) {
+        finish(in, true);
+        return;
+    }
+    if (list.count > 0)
+        measure_later(in);
+    else
+        loop_timer_cancel(in->o.loop, &in->measure_timer);
+    if (send_list(in, &list) < 0)
+        finish(in, true);
+    volume_list_deinit(&list);
+}
+
+static void list_now(void *ctx, uint64_t now_ms)
+{
+    struct inventory *in = ctx;
+    const struct engine_request q = { .method = "GET",
+                                      .path = "/volumes",
+                                      .deadline_ms = CALL_MS,
+                                      .body_bytes_max = LIST_BYTES_MAX,
+                                      .done = on_listed,
+                                      .ctx = in };
+
+    (void)now_ms;
+    if (in->busy)
+        return;
+    follow_events(in);
+    in->busy = true;
+    in->changed = false;
+    in->listed_after = in->version;
+    in->list = engine_call_start(in->o.engine, &q, NULL);
+    if (in->list == NULL)
+        finish(in, true);
+}
+
+/* ---- life ---- */
+
+struct inventory *inventory_new(const struct inventory_options *o)
+{
+    struct inventory *in = xcalloc(1, sizeof(*in));
+
+    in->o = *o;
+    return in;
+}
+
+void inventory_start(struct inventory *in)
+{
+    if (in->started)
+        return;
+    in->started = true;
+    in->version = 0;
+    in->changed = false;
+    in->measure_ms = MEASURE_MS_MIN;
+    note_change(in);
+}
+
+void inventory_stop(struct inventory *in)
+{
+    in->started = false;
+    in->busy = in->busy && in->list == NULL;
+    engine_call_cancel(TAKE_PTR(in->events));
+    engine_call_cancel(TAKE_PTR(in->list));
+    engine_call_cancel(TAKE_PTR(in->measure));
+    loop_timer_cancel(in->o.loop, &in->list_timer);
+    loop_timer_cancel(in->o.loop, &in->measure_timer);
+    volume_list_deinit(&in->sizes);
+}
+
+void inventory_free(struct inventory *in)
+{
+    if (in == NULL)
+        return;
+    inventory_stop(in);
+    free(in);
+}

@@ -1,0 +1,338 @@
+/* Implements `volume ls`, `inspect`, `release` and `rm`. */
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/level.h"
+#include "common/text.h"
+#include "ctl/client/engine.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/volume_view.h"
+#include "ctl/ops/filter.h"
+#include "ctl/show/output.h"
+
+enum {
+    REMOVE_MS = 10 * 60 * 1000,
+    /* An agent needs a moment to remove the containers of a service that was just removed. */
+    IN_USE_TRIES = 60,
+    IN_USE_PAUSE_MS = 250,
+};
+
+static int fetch_volume(struct ctl *c, const char *ref, Skep__Volume **ret, struct err *e)
+{
+    Skep__Object *o = NULL;
+    int rc = object_get(ctl_context(c), SKEP__KIND__KIND_VOLUME, ref, &o, e);
+
+    if (rc == -ERR_NOT_FOUND)
+        return err_set(e, ERR_NOT_FOUND, "no such volume: %.200s", ref);
+    if (rc < 0)
+        return rc;
+    if (!volume_is_whole(o))
+        return err_set(e, ERR_PROTO, "managerd answered with something else than a volume");
+    *ret = o->volume;
+    return 0;
+}
+
+/* Older managers know no volumes, and would answer that there are none. */
+static int check_level(struct ctl *c, struct err *e)
+{
+    Skep__Cluster *cluster = NULL;
+    int rc = cluster_get(ctl_context(c), &cluster, e);
+
+    if (rc == 0 && cluster->feature_level < LEVEL_4)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "managing volumes needs feature level %d; the cluster has %u (see 'ctl info')", LEVEL_4,
+            MAX(cluster->feature_level, 1u));
+    return rc;
+}
+
+/* Fetches the nodes and services that volumes refer to. */
+static int fetch_view(struct ctl *c, struct volume_view *ret, struct err *e)
+{
+    int rc = check_level(c, e);
+
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &ret->nodes, e);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &ret->services, e);
+    return rc;
+}
+
+/* ---- ls ---- */
+
+static const struct column columns[] = {
+    { "ID", "ID" },
+    { "Name", "NAME" },
+    { "Node", "NODE" },
+    { "Size", "SIZE" },
+    { "Status", "STATUS" },
+    { "Users", "USED BY" },
+    { "Backup", "LAST BACKUP" },
+    { "Standby", "STANDBY" },
+    { 0 },
+};
+static const struct listing listing = {
+    .columns = columns,
+    .table = "{{.Name}}\t{{.Node}}\t{{.Size}}\t{{.Status}}\t{{.Users}}\t{{.Backup}}\t{{.Standby}}",
+    .raw = "id: {{.ID}}\nname: {{.Name}}\nnode: {{.Node}}\nsize: {{.Size}}\nstatus: {{.Status}}\n"
+           "users: {{.Users}}\nbackup: {{.Backup}}\nstandby: {{.Standby}}\n",
+};
+
+static const char *ago(struct ctl *c, int64_t at)
+{
+    char age[TEXT_SHORT_MAX];
+
+    return at != 0 ? arena_strdup(&c->arena, text_format_ago(age, c->now_ns - at)) : "";
+}
+
+static const char *standby_text(struct ctl *c, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *copy = v->copies[i];
+
+        if (copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY && copy->host != NULL &&
+            copy->taken_at != 0)
+            return arena_printf(&c->arena, "%s, %s%s", copy->host->hostname, ago(c, copy->taken_at),
+                                v->standby_error[0] != '\0' ? " (failing)" : "");
+    }
+    return v->standby_error[0] != '\0' ? "none (failing)" : "";
+}
+
+static const char *users_text(struct ctl *c, const struct volume_view *view, const Skep__Volume *v)
+{
+    struct strings names = { 0 };
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const char *name = v->claims[i]->service;
+
+        if (!volume_view_has_service(view, name))
+            name = arena_printf(&c->arena, "%s (removed)", name);
+        if (!strings_has(&names, name))
+            strings_add(&c->arena, &names, name);
+    }
+    return strings_join(&c->arena, &names, ", ");
+}
+
+static json_t *row(struct ctl *c, const struct volume_view *view, const Skep__Volume *v)
+{
+    char size[TEXT_SHORT_MAX] = "";
+
+    if (v->size_bytes > 0) /* an empty volume is recorded as one byte */
+        (void)text_format_bytes(
+            size, v->size_bytes > 1 ? (int64_t)MIN(v->size_bytes, (uint64_t)INT64_MAX) : 0);
+    return json_pack("{ssssssssssssssss}", "ID", v->id, "Name", v->spec->annotations->name, "Node",
+                     v->holder->hostname, "Size", size, "Status", volume_view_status(view, v),
+                     "Users", users_text(c, view, v), "Backup", ago(c, v->backed_up_at), "Standby",
+                     standby_text(c, v));
+}
+
+static bool matches(const Skep__Volume *v, const char *key, const char *value)
+{
+    if (strcmp(key, "name") == 0)
+        return strstr(v->spec->annotations->name, value) != NULL;
+    if (strcmp(key, "node") == 0)
+        return strcmp(v->holder->hostname, value) == 0 || strcmp(v->holder->node_id, value) == 0;
+    for (size_t i = 0; i < v->n_claims; i++) {
+        if (strcmp(v->claims[i]->service, value) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A volume must match one value of each key. v may be NULL, to check only the filters' syntax. */
+static int apply_filters(struct ctl *c, const Skep__Volume *v, bool *ret_passes, struct err *e)
+{
+    static const char *const keys[] = { "name", "node", "service", NULL };
+    const struct context *x = ctl_context(c);
+    unsigned asked = 0, met = 0;
+
+    for (size_t i = 0; i < x->filters.count; i++) {
+        const char *key, *value;
+        int rc = filter_parse(&c->arena, x->filters.items[i], keys, &key, &value, e);
+
+        if (rc < 0)
+            return rc;
+        for (unsigned k = 0; keys[k] != NULL; k++) {
+            unsigned bit = strcmp(keys[k], key) == 0 ? 1u << k : 0;
+
+            asked |= bit;
+            met |= v != NULL && matches(v, key, value) ? bit : 0;
+        }
+    }
+    *ret_passes = asked == met;
+    return 0;
+}
+
+static int compare_volumes(const void *a, const void *b)
+{
+    const Skep__Volume *x = *(const Skep__Volume *const *)a, *y = *(const Skep__Volume *const *)b;
+    int order = text_compare_natural(x->spec->annotations->name, y->spec->annotations->name);
+
+    return order != 0 ? order : text_compare_natural(x->holder->hostname, y->holder->hostname);
+}
+
+int volume_ls(struct ctl *c)
+{
+    struct volume_view view;
+    struct objects list = { 0 };
+    struct err e = { 0 };
+    size_t count = 0;
+    bool passes;
+    int rc = apply_filters(c, NULL, &passes, &e);
+
+    if (rc == 0 && ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    if (rc == 0)
+        rc = fetch_view(c, &view, &e);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &list, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    const Skep__Volume **volumes = arena_array(&c->arena, list.count + 1, sizeof(Skep__Volume *));
+    json_t *rows = json_array();
+
+    for (size_t i = 0; i < list.count; i++) {
+        if (volume_is_whole(list.items[i]) &&
+            apply_filters(c, list.items[i]->volume, &passes, &e) == 0 && passes)
+            volumes[count++] = list.items[i]->volume;
+    }
+    qsort(volumes, count, sizeof(Skep__Volume *), compare_volumes);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(rows, row(c, &view, volumes[i]));
+    return output_rows(c, &listing, rows);
+}
+
+/* ---- inspect ---- */
+
+static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err *e)
+{
+    struct volume_view view;
+    Skep__Volume *v = NULL;
+    int rc = fetch_view(c, &view, e);
+
+    if (rc == 0)
+        rc = fetch_volume(c, ref, &v, e);
+    if (rc == 0)
+        (void)json_array_append_new(objects, volume_view_json(&view, v));
+    return rc;
+}
+
+int volume_inspect(struct ctl *c)
+{
+    return output_inspected(c, inspect_one);
+}
+
+/* ---- release ---- */
+
+static int release_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
+{
+    Skep__VolumeReleaseRequest body = SKEP__VOLUME_RELEASE_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_RELEASE,
+                                      .body = &body.base,
+                                      .mutation = true,
+                                      .is_new = true };
+    Skep__Volume *v = NULL;
+    int rc = check_level(c, e);
+
+    (void)ctx;
+    if (rc == 0)
+        rc = fetch_volume(c, ref, &v, e);
+    if (rc < 0)
+        return rc;
+    body.ref = v->id;
+    rc = context_call(ctl_context(c), &r, NULL, e);
+    if (rc == 0)
+        (void)fprintf(c->out, "%s\n", ref);
+    return rc;
+}
+
+int volume_release(struct ctl *c)
+{
+    return ctl_each(c, release_one, NULL);
+}
+
+/* ---- rm ---- */
+
+static int call_remove(struct ctl *c, const Skep__Volume *v, bool check_only, struct err *e)
+{
+    Skep__VolumeRemoveRequest body = SKEP__VOLUME_REMOVE_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_REMOVE,
+                                      .body = &body.base,
+                                      .mutation = true,
+                                      .is_new = true };
+
+    body.ref = v->id;
+    body.check_only = check_only;
+    return context_call(ctl_context(c), &r, NULL, e);
+}
+
+static int remove_data(struct ctl *c, const Skep__Volume *v, struct err *e)
+{
+    const char *name = v->spec->annotations->name;
+    const struct engine_request r = {
+        .node = v->holder->node_id,
+        .method = "DELETE",
+        .path = arena_printf(&c->arena, "/volumes/%s", engine_quote(&c->arena, name)),
+        .limit_ms = REMOVE_MS,
+    };
+    const struct timespec pause = { .tv_nsec = IN_USE_PAUSE_MS * 1000000L };
+    int rc = engine_json(ctl_client(c), &r, NULL, e);
+
+    for (int i = 0;
+         i < IN_USE_TRIES && v->n_claims > 0 && rc < 0 && strstr(e->message, "in use") != NULL;
+         i++) {
+        (void)nanosleep(&pause, NULL);
+        rc = engine_json(ctl_client(c), &r, NULL, e);
+    }
+    if (rc == -ERR_NOT_FOUND)
+        return 0;
+    return rc < 0 ? err_wrap(e, rc, "volume %.100s on node %s", name, v->holder->hostname) : 0;
+}
+
+static int remove_volume(struct ctl *c, const Skep__Volume *v, struct err *e)
+{
+    const char *name = v->spec->annotations->name, *host = v->holder->hostname;
+    Skep__Node *node = NULL;
+    int rc = call_remove(c, v, true, e);
+
+    if (rc == 0)
+        rc = node_get(ctl_context(c), v->holder->node_id, &node, e);
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
+        return rc;
+    if (node != NULL && node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY)
+        rc = remove_data(c, v, e);
+    else if (!flags_bool(c->flags, "force"))
+        rc =
+            err_set(e, ERR_PRECONDITION,
+                    "volume %.100s is on node %s, which cannot be reached; with --force the volume "
+                    "is forgotten, and its data stays on that host",
+                    name, host);
+    else
+        rc = 0;
+    if (rc == 0)
+        rc = call_remove(c, v, false, e);
+    return rc == -ERR_NOT_FOUND ? 0 : rc; /* the node's agent has reported the removal first */
+}
+
+static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
+{
+    Skep__Volume *v = NULL;
+    int rc = check_level(c, e);
+
+    (void)ctx;
+    if (rc == 0)
+        rc = fetch_volume(c, ref, &v, e);
+    if (rc == -ERR_NOT_FOUND && flags_bool(c->flags, "force"))
+        return 0;
+    if (rc == 0)
+        rc = remove_volume(c, v, e);
+    if (rc == 0)
+        (void)fprintf(c->out, "%s\n", ref);
+    return rc;
+}
+
+int volume_rm(struct ctl *c)
+{
+    return ctl_each(c, remove_one, NULL);
+}

@@ -1,0 +1,128 @@
+#include "ctl/ops/volume_view.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "common/text.h"
+#include "ctl/json/json.h"
+
+bool volume_is_whole(const Skep__Object *o)
+{
+    return o->object_case == SKEP__OBJECT__OBJECT_VOLUME && o->volume->holder != NULL &&
+           o->volume->spec != NULL && o->volume->spec->annotations != NULL;
+}
+
+bool volume_view_has_service(const struct volume_view *view, const char *name)
+{
+    for (size_t i = 0; i < view->services.count; i++) {
+        if (strcmp(service_name(view->services.items[i]->service), name) == 0)
+            return true;
+    }
+    return false;
+}
+
+const char *volume_view_status(const struct volume_view *view, const Skep__Volume *v)
+{
+    const Skep__Node *node = objects_node(&view->nodes, v->holder->node_id);
+
+    if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+        return v->operation->type == SKEP__VOLUME_OPERATION__TYPE__MOVE ? "moving" : "failing over";
+    if (node == NULL)
+        return "node removed";
+    if (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+        return "node down";
+    if (v->missing && strcmp(v->seen_on, node->id) == 0)
+        return "missing";
+    for (size_t i = 0; i < v->n_claims; i++) {
+        if (volume_view_has_service(view, v->claims[i]->service))
+            return "claimed";
+    }
+    return v->released ? "released" : "unused";
+}
+
+/* The members below are left out when they are 0 or empty. */
+static void set_time(json_t *o, const char *key, int64_t ns)
+{
+    char time[TEXT_TIME_MAX];
+
+    if (ns != 0)
+        (void)json_object_set_new(o, key, json_string(text_format_time(time, ns)));
+}
+
+static void set_text(json_t *o, const char *key, const char *text)
+{
+    if (text[0] != '\0')
+        (void)json_object_set_new(o, key, json_string(text));
+}
+
+static void set_size(json_t *o, uint64_t bytes)
+{
+    if (bytes > 0) /* an empty volume is recorded as one byte */
+        (void)json_object_set_new(o, "Size", json_integer(bytes > 1 ? (json_int_t)bytes : 0));
+}
+
+/* Writes MOVED_AWAY as "moved-away". */
+static void set_enum(json_t *o, const char *key, const ProtobufCEnumDescriptor *type, int value)
+{
+    const ProtobufCEnumValue *known = protobuf_c_enum_descriptor_get_value(type, value);
+    CLEANUP_FREE char *text = xstrdup(known != NULL ? known->name : "unknown");
+
+    for (char *p = text; *p != '\0'; p++)
+        *p = (char)(*p == '_' ? '-' : tolower((unsigned char)*p));
+    set_text(o, key, text);
+}
+
+static json_t *copy_json(const Skep__VolumeCopy *copy)
+{
+    json_t *o = json_pack("{ss}", "ID", copy->id);
+
+    set_enum(o, "Role", &skep__volume_copy__role__descriptor, (int)copy->role);
+    if (copy->host != NULL) {
+        set_text(o, "Node", copy->host->hostname);
+        set_text(o, "NodeID", copy->host->node_id);
+    }
+    set_time(o, "TakenAt", copy->taken_at);
+    set_size(o, copy->size_bytes);
+    return o;
+}
+
+static void set_operation(json_t *to, const char *key, const Skep__VolumeOperation *op)
+{
+    if (op == NULL)
+        return;
+    json_t *o = json_object();
+
+    set_enum(o, "Type", &skep__volume_operation__type__descriptor, (int)op->type);
+    set_enum(o, "Phase", &skep__volume_operation__phase__descriptor, (int)op->phase);
+    set_text(o, "From", op->source != NULL ? op->source->hostname : "");
+    set_text(o, "To", op->target != NULL ? op->target->hostname : "");
+    set_time(o, "StartedAt", op->started_at);
+    set_time(o, "EndedAt", op->ended_at);
+    set_time(o, "CopyTakenAt", op->taken_at);
+    set_text(o, "Error", op->error);
+    (void)json_object_set_new(to, key, o);
+}
+
+json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
+{
+    json_t *o = json_object_head(v->id, v->meta), *claims = json_array(), *copies = json_array();
+
+    set_text(o, "Name", v->spec->annotations->name);
+    set_text(o, "Node", v->holder->hostname);
+    set_text(o, "NodeID", v->holder->node_id);
+    set_text(o, "Status", volume_view_status(view, v));
+    set_size(o, v->size_bytes);
+    for (size_t i = 0; i < v->n_claims; i++)
+        (void)json_array_append_new(claims, json_pack("{sssI}", "Service", v->claims[i]->service,
+                                                      "Slot", (json_int_t)v->claims[i]->slot));
+    (void)json_object_set_new(o, "Claims", claims);
+    for (size_t i = 0; i < v->n_copies; i++)
+        (void)json_array_append_new(copies, copy_json(v->copies[i]));
+    (void)json_object_set_new(o, "Copies", copies);
+    set_time(o, "BackedUpAt", v->backed_up_at);
+    set_operation(o, "Operation", v->operation);
+    set_operation(o, "LastMove", v->last_move);
+    set_text(o, "StandbyError", v->standby_error);
+    set_text(o, "DrainError", v->drain_error);
+    return o;
+}

@@ -1,0 +1,21 @@
+/* Describes volumes to operators, together with the state of their nodes and services. */
+#ifndef SKEP_CTL_OPS_VOLUME_VIEW_H
+#define SKEP_CTL_OPS_VOLUME_VIEW_H
+
+#include <jansson.h>
+
+#include "ctl/client/objects.h"
+
+struct volume_view {
+    struct objects nodes, services;
+};
+
+/* Tells whether o is a volume with a name and a holder; the functions below need both. */
+bool volume_is_whole(const Skep__Object *o);
+bool volume_view_has_service(const struct volume_view *view, const char *name);
+/* Returns a word or two, such as "in use" or "node down". */
+const char *volume_view_status(const struct volume_view *view, const Skep__Volume *v);
+/* Returns what `volume inspect` shows; the caller owns it. */
+json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v);
+
+#endif

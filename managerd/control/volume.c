@@ -1,0 +1,72 @@
+/* Implements volume release and rm. */
+#include "managerd/control/control.h"
+#include "managerd/store/volume_use.h"
+
+enum { INFO_SERVICES_MAX = 10 };
+
+static int find_idle(const struct store *s, const char *ref, const Skep__Volume **ret,
+                     struct err *e)
+{
+    int rc = volume_resolve(s, ref, ret, e);
+
+    if (rc == 0 && (*ret)->operation != NULL &&
+        (*ret)->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %.100s is being moved; wait until that has ended",
+                       volume_name(*ret));
+    return rc;
+}
+
+int control_volume_release(const struct control_env *env, const ProtobufCMessage *request,
+                           struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__Volume *old = NULL;
+    int rc =
+        find_idle(env->core->store, ((const Skep__VolumeReleaseRequest *)request)->ref, &old, e);
+
+    if (rc < 0)
+        return rc;
+    Skep__Volume v = *old;
+
+    v.n_claims = 0;
+    v.released = true;
+    subject->id = id_from_str(v.id);
+    if (old->n_claims > 0 || !old->released)
+        store_tx_update(tx, &v.base, old->meta->version, 0);
+    return 0;
+}
+
+int control_volume_remove(const struct control_env *env, const ProtobufCMessage *request,
+                          struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__VolumeRemoveRequest *req = (const Skep__VolumeRemoveRequest *)request;
+    const struct store *s = env->core->store;
+    const Skep__Volume *v = NULL;
+    int rc = find_idle(s, req->ref, &v, e);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < v->n_claims; i++) {
+        if (volume_claimant(s, v, v->claims[i]) != NULL)
+            return err_set(e, ERR_PRECONDITION,
+                           "volume %.100s is in use by service %s; remove the service or its mount "
+                           "first",
+                           volume_name(v), v->claims[i]->service);
+    }
+    subject->id = id_from_str(v->id);
+    if (!req->check_only)
+        store_tx_remove(tx, SKEP__KIND__KIND_VOLUME, v->id, v->meta->version);
+    return 0;
+}
+
+void control_volume_info(const struct store *s, struct arena *a, Skep__InfoResponse *info)
+{
+    info->fresh_services = arena_array(a, INFO_SERVICES_MAX, sizeof(char *));
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Service *service = (const Skep__Service *)o;
+
+        if (volume_fresh_by_age(s, service) && info->fresh_service_count++ < INFO_SERVICES_MAX)
+            info->fresh_services[info->n_fresh_services++] = service->spec->annotations->name;
+    }
+}

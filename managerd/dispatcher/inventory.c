@@ -1,0 +1,211 @@
+#include "managerd/dispatcher/inventory.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/message.h"
+#include "managerd/store/levels.h"
+#include "managerd/store/volume_use.h"
+
+struct entry {
+    const char *name;
+    uint64_t size_bytes;
+    bool recorded;
+};
+
+struct recorder {
+    const struct core_env *env;
+    struct inventory *in;
+    struct store_tx *tx;
+    const Skep__Node *node;
+    Skep__VolumeHost host;
+    struct entry *entries; /* sorted by name */
+    size_t count;
+    size_t record_count; /* of this node */
+};
+
+static int compare_entries(const void *a, const void *b)
+{
+    return strcmp(((const struct entry *)a)->name, ((const struct entry *)b)->name);
+}
+
+static bool is_here(const struct recorder *r, const Skep__VolumeHost *host)
+{
+    return host != NULL && strcmp(host->node_id, r->node->id) == 0;
+}
+
+/* Tells whether the record changed after the engine was asked, so that the list may be outdated. */
+static bool is_newer(const struct recorder *r, const Skep__Volume *v)
+{
+    return v->meta->version > r->in->request->since;
+}
+
+/* Every change goes through the log, so small ones are left out. */
+static bool size_differs(uint64_t stored, uint64_t now)
+{
+    return now != 0 && MAX(stored, now) - MIN(stored, now) > stored / 20;
+}
+
+/* A volume that is removed between `stack rm` and `stack deploy` may be reported only afterwards.
+ */
+static bool is_needed(const struct recorder *r, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = volume_claimant(r->env->store, v, v->claims[i]);
+        int64_t age_s =
+            service != NULL ? (r->env->wall_ns - service->meta->created_at) / 1000000000 : 0;
+
+        if (service != NULL && (age_s < 0 || age_s >= INVENTORY_NEW_SERVICE_S))
+            return true;
+    }
+    return false;
+}
+
+/* Changes v, which the node does not list. Returns false when its record is to be removed. */
+static bool note_absent(struct recorder *r, Skep__Volume *v)
+{
+    bool seen = strcmp(v->seen_on, r->node->id) == 0;
+    bool kept = v->n_copies > 0 || volume_settings_of(r->env->store, v).in_use;
+
+    if (r->in->request->truncated || (kept && (!seen || v->missing)))
+        return true;
+    if (v->operation != NULL || is_newer(r, v)) {
+        r->in->again = true;
+        return true;
+    }
+    v->size_bytes = 0;
+    v->missing = is_needed(r, v);
+    if (!v->missing)
+        v->seen_on = (char *)"";
+    return kept;
+}
+
+static void rebind_copies(struct recorder *r, Skep__Volume *v, struct arena *a)
+{
+    if (v->n_copies > 0)
+        v->copies = arena_dup(a, v->copies, v->n_copies * sizeof(Skep__VolumeCopy *));
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->host == NULL ||
+            !volume_host_is_back(r->env->store, v->copies[i]->host, r->node, false))
+            continue;
+        v->copies[i] = arena_dup(a, v->copies[i], sizeof(Skep__VolumeCopy));
+        v->copies[i]->host = &r->host;
+    }
+}
+
+static void update_record(struct recorder *r, const Skep__Volume *old)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct entry key = { .name = volume_name(old) };
+    struct entry *listed = bsearch(&key, r->entries, r->count, sizeof(key), compare_entries);
+    Skep__Volume v = *old;
+
+    rebind_copies(r, &v, &a);
+    if (volume_host_is_back(r->env->store, v.holder, r->node, listed != NULL)) {
+        if (strcmp(v.seen_on, v.holder->node_id) == 0)
+            v.seen_on = r->node->id;
+        v.holder = &r->host;
+    } else if (!is_here(r, v.holder) && v.n_copies == 0) {
+        return;
+    }
+    if (is_here(r, v.holder)) {
+        v.holder = &r->host; /* the host may have been renamed, or its agent upgraded */
+        r->record_count++;
+    }
+    if (is_here(r, v.holder) && listed != NULL) {
+        listed->recorded = true;
+        v.seen_on = r->node->id;
+        v.missing = false;
+        if (size_differs(v.size_bytes, listed->size_bytes))
+            v.size_bytes = listed->size_bytes;
+    } else if (is_here(r, v.holder) && !note_absent(r, &v)) {
+        store_tx_remove(r->tx, SKEP__KIND__KIND_VOLUME, v.id, v.meta->version);
+        return;
+    }
+    if (!message_equal(&v.base, &old->base))
+        store_tx_update(r->tx, &v.base, v.meta->version, 0);
+}
+
+/* Tells whether a volume of this name is on its way to or from the node. The engine's volume there
+ * is then no volume of its own. */
+static bool is_in_transit(const struct recorder *r, const char *name)
+{
+    for (const Skep__Volume *v = volume_first_named(r->env->store, name); v != NULL;
+         v = volume_next_named(r->env->store, v)) {
+        for (size_t i = 0; i < v->n_copies; i++) {
+            if (is_here(r, v->copies[i]->host))
+                return true;
+        }
+    }
+    return false;
+}
+
+static void add_record(struct recorder *r, const struct entry *listed)
+{
+    Skep__Volume v = SKEP__VOLUME__INIT;
+    Skep__VolumeSpec spec = SKEP__VOLUME_SPEC__INIT;
+    Skep__Annotations named = SKEP__ANNOTATIONS__INIT;
+    struct id id = volume_new_id(listed->name, r->env->prng);
+
+    named.name = (char *)listed->name;
+    spec.annotations = &named;
+    v.id = id.s;
+    v.spec = &spec;
+    v.holder = &r->host;
+    v.seen_on = r->node->id;
+    v.size_bytes = listed->size_bytes;
+    store_tx_create(r->tx, &v.base);
+    r->record_count++;
+}
+
+static int read_entries(struct recorder *r, struct arena *a, struct err *e)
+{
+    const Skep__VolumeInventoryRequest *req = r->in->request;
+
+    if (req->n_volumes > INVENTORY_LISTED_MAX)
+        return err_set(e, ERR_TOO_BIG, "volumes: more than %d", INVENTORY_LISTED_MAX);
+    r->entries = arena_array(a, req->n_volumes + 1, sizeof(*r->entries));
+    for (size_t i = 0; i < req->n_volumes; i++) {
+        if (volume_name_valid(req->volumes[i]->name))
+            r->entries[r->count++] = (struct entry){ .name = req->volumes[i]->name,
+                                                     .size_bytes = req->volumes[i]->size_bytes };
+    }
+    qsort(r->entries, r->count, sizeof(*r->entries), compare_entries);
+    for (size_t i = 1; i < r->count; i++) {
+        if (compare_entries(&r->entries[i - 1], &r->entries[i]) == 0)
+            return err_set(e, ERR_INVALID, "volumes: %.100s is listed twice", r->entries[i].name);
+    }
+    return 0;
+}
+
+int inventory_record(const struct core_env *env, struct inventory *in, struct store_tx *tx,
+                     struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct store *s = env->store;
+    struct recorder r = { .env = env, .in = in, .tx = tx, .node = store_node(s, in->node_id) };
+    size_t total = store_count(s, SKEP__KIND__KIND_VOLUME);
+
+    if (r.node == NULL)
+        return err_set(e, ERR_NOT_FOUND, "node %s not found", in->node_id);
+    int rc = read_entries(&r, &a, e);
+
+    in->again = level_of_cluster(s) < LEVEL_4 || r.node->description == NULL ||
+                r.node->description->engine == NULL;
+    if (rc < 0 || in->again)
+        return rc;
+    r.host = volume_host_of(r.node);
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME);
+         o != NULL && !store_tx_full(tx); o = store_next(s, o))
+        update_record(&r, (const Skep__Volume *)o);
+    for (size_t i = 0; i < r.count && !store_tx_full(tx); i++) {
+        if (r.record_count >= INVENTORY_NODE_MAX || total >= INVENTORY_CLUSTER_MAX)
+            break;
+        if (!r.entries[i].recorded && !is_in_transit(&r, r.entries[i].name)) {
+            add_record(&r, &r.entries[i]);
+            total++;
+        }
+    }
+    in->again |= store_tx_full(tx);
+    return 0;
+}

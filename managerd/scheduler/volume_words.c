@@ -1,0 +1,85 @@
+/* Explains why a task waits for a volume. */
+#include "managerd/scheduler/volumes.h"
+
+static char *release_hint(struct arena *a, const Skep__Volume *v)
+{
+    return arena_printf(a, "run 'ctl volume release %s@%s' to start without its data",
+                        volume_name(v), v->holder->hostname);
+}
+
+static char *move_hint(struct arena *a, const Skep__Volume *v)
+{
+    return arena_printf(a, "run 'ctl volume move %s@%s NODE'", volume_name(v), v->holder->hostname);
+}
+
+/* Returns what to do about a volume that cannot be reached, apart from bringing it back. */
+static char *lost_hint(struct arena *a, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__STANDBY && v->copies[i]->taken_at != 0)
+            return arena_printf(a, "run 'ctl volume failover %s@%s' to use the standby copy, or %s",
+                                volume_name(v), v->holder->hostname, release_hint(a, v));
+    }
+    return arena_printf(a, "restore a backup with 'ctl volume restore', or %s", release_hint(a, v));
+}
+
+static char *node_words(struct arena *a, const struct scheduler *s, const struct group *g,
+                        const Skep__Volume *v)
+{
+    const struct snode *n = nodeset_find(&s->nodes, v->holder->node_id);
+
+    if (n == NULL)
+        return arena_printf(a, ", which is no longer in the cluster; let the host join again, %s",
+                            lost_hint(a, v));
+    if (n->object->status != NULL && n->object->status->state == SKEP__NODE_STATE__NODE_DOWN)
+        return arena_printf(a, ", which is down; bring the node back, %s", lost_hint(a, v));
+    Skep__NodeAvailability availability = n->object->spec->availability;
+
+    if (availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
+        return arena_printf(a, ", which is %s; make the node active, %s, or %s",
+                            availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN ? "drained"
+                                                                                        : "paused",
+                            move_hint(a, v), release_hint(a, v));
+    if (!n->ready)
+        return arena_strdup(a, ", which does not answer at the moment");
+    enum scheduler_filter filter = filter_all(s, g, n, 0);
+
+    if (filter == SCHEDULER_PASS)
+        return arena_strdup(a, "");
+    CLEANUP_FREE char *why = explain_one(filter, &g->needs, n->object);
+
+    return arena_printf(a, ", which cannot run the task (%s); change that, %s, or %s", why,
+                        move_hint(a, v), release_hint(a, v));
+}
+
+char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
+                           const Skep__Volume *v)
+{
+    const char *name = volume_name(v), *host = v->holder->hostname;
+
+    if (volume_holds_tasks(v))
+        return arena_printf(
+            a, "volume %s is being moved from %s; the task starts when that is done", name, host);
+    if (volume_is_missing(v))
+        return arena_printf(a, "volume %s was removed from %s; %s", name, host, lost_hint(a, v));
+    return arena_printf(a, "volume %s is on %s%s", name, host, node_words(a, s, g, v));
+}
+
+char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other)
+{
+    return arena_printf(
+        a, "volume %s is on %s, but volume %s is on %s; run 'ctl volume move %s@%s %s', or %s",
+        volume_name(v), v->holder->hostname, volume_name(other), other->holder->hostname,
+        volume_name(v), v->holder->hostname, other->holder->hostname, release_hint(a, v));
+}
+
+char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,
+                             size_t count)
+{
+    return arena_printf(
+        a,
+        "volume %s exists on %zu nodes (%s, %s%s); choose one with a constraint, or "
+        "run 'ctl volume release %s@NODE' for each of the others",
+        volume_name(v), count, v->holder->hostname, other->holder->hostname,
+        count > 2 ? ", ..." : "", volume_name(v));
+}

@@ -1,0 +1,474 @@
+/* Finds the nodes that a task may go to. Each of its volumes asks for some nodes, and narrows the
+ * choice: first those whose policy makes the task wait, then those with the policy fresh, and last
+ * mere preferences. */
+#include "managerd/scheduler/volumes.h"
+
+#include <string.h>
+
+#include "managerd/store/spec.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
+
+enum { RELATIVES_MAX = 64 }; /* services that are considered when a new volume gets its node */
+
+struct volume_list {
+    struct claimed_volume **items;
+    size_t count;
+};
+
+/* The volumes that may have the data of one mount. */
+struct want {
+    const struct volume_use *use;
+    struct volume_list data;   /* the task needs one of these; none: it has no data yet */
+    struct volume_list better; /* else one of these is preferred */
+    bool own;                  /* data is the slot's own claim */
+    bool ambiguous;
+};
+
+struct planner {
+    const struct round *r;
+    const struct item *item;
+    struct claims *claims;
+    struct arena *a;
+    struct volume_plan plan;
+    const Skep__Volume *anchor; /* the first volume that narrowed the choice */
+};
+
+static bool is_fresh(const struct volume_use *use)
+{
+    return use->policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+}
+
+static void wait_for(struct planner *p, char *why)
+{
+    p->plan.waits = true;
+    p->plan.why = why;
+}
+
+static char *blocked_by(const struct planner *p, const Skep__Volume *v)
+{
+    return volume_words_blocked(p->a, p->r->s, p->item->group, v);
+}
+
+Skep__VolumeClaim volumes_claim_of(const Skep__Service *service, const struct volume_use *use,
+                                   uint64_t slot, bool *ret_only)
+{
+    Skep__VolumeClaim claim = SKEP__VOLUME_CLAIM__INIT;
+
+    claim.service = service->spec->annotations->name;
+    claim.slot = volume_claim_slot(service, use, slot);
+    *ret_only = claim.slot != 0 || volume_use_is_exclusive(service, use);
+    return claim;
+}
+
+/* ---- nodes ---- */
+
+static struct snode *holder_of(const struct planner *p, const struct claimed_volume *cv)
+{
+    return nodeset_find(&p->r->s->nodes, cv->v.holder->node_id);
+}
+
+static bool can_run_on(const struct planner *p, const struct snode *n)
+{
+    if (n == NULL)
+        return false;
+    enum scheduler_filter f = filter_all(p->r->s, p->item->group, n, 0);
+
+    if (!filter_is_use(f))
+        return f == SCHEDULER_PASS;
+    return filter_static(p->r->s, p->item->group, n) == SCHEDULER_PASS &&
+           predecessor_may_yield(p->r->s, p->item, n);
+}
+
+/* Tells whether it will be known within seconds if the node is ready or down. */
+static bool is_undecided(const struct snode *n)
+{
+    const Skep__NodeStatus *status = n != NULL ? n->object->status : NULL;
+
+    return status != NULL && (status->state == SKEP__NODE_STATE__NODE_DISCONNECTED ||
+                              (snode_available(n) && !n->ready));
+}
+
+static bool is_chosen(const struct planner *p, const struct snode *n)
+{
+    for (size_t i = 0; i < p->plan.node_count; i++) {
+        if (p->plan.nodes[i] == n)
+            return true;
+    }
+    return p->plan.nodes == NULL;
+}
+
+/* Narrows the choice to the nodes of these volumes, unless no node would be left. */
+static bool narrow_to(struct planner *p, const struct volume_list *list)
+{
+    struct snode **nodes = arena_array(p->a, list->count + 1, sizeof(struct snode *));
+    const Skep__Volume *first = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < list->count; i++) {
+        const Skep__Volume *v = &list->items[i]->v;
+        struct snode *n = holder_of(p, list->items[i]);
+
+        if (volume_is_missing(v) || volume_holds_tasks(v) || !is_chosen(p, n) || !can_run_on(p, n))
+            continue;
+        first = count == 0 ? v : first;
+        nodes[count++] = n;
+    }
+    if (count == 0)
+        return false;
+    p->plan.nodes = nodes;
+    p->plan.node_count = count;
+    p->anchor = p->anchor != NULL ? p->anchor : first;
+    return true;
+}
+
+typedef bool node_test_fn(const struct snode *n, const void *ctx);
+
+/* Narrows the choice to the nodes that pass a test, unless no node would be left. */
+static bool narrow_by(struct planner *p, node_test_fn *test, const void *ctx)
+{
+    const struct nodeset *set = &p->r->s->nodes;
+    struct snode *const *from = p->plan.nodes != NULL ? p->plan.nodes : set->nodes;
+    size_t size = p->plan.nodes != NULL ? p->plan.node_count : set->capacity, count = 0;
+    struct snode **nodes = arena_array(p->a, size + 1, sizeof(struct snode *));
+
+    for (size_t i = 0; i < size; i++) {
+        if (from[i] != NULL && test(from[i], ctx) && can_run_on(p, from[i]))
+            nodes[count++] = from[i];
+    }
+    if (count > 0) {
+        p->plan.nodes = nodes;
+        p->plan.node_count = count;
+    }
+    return count > 0;
+}
+
+static bool meets_constraints(const struct snode *n, const void *service)
+{
+    return node_constraints_match(((const Skep__Service *)service)->spec->task->placement,
+                                  n->object);
+}
+
+static bool is_other_node(const struct snode *n, const void *node_id)
+{
+    return strcmp(n->object->id, node_id) != 0;
+}
+
+/* ---- which volume has a mount's data ---- */
+
+static bool may_meet(const struct planner *p, const Skep__Service *other)
+{
+    const struct nodeset *set = &p->r->s->nodes;
+
+    for (size_t i = 0; i < set->capacity; i++) {
+        if (set->nodes[i] != NULL && meets_constraints(set->nodes[i], other) &&
+            node_constraints_match(p->item->group->needs.placement, set->nodes[i]->object))
+            return true;
+    }
+    return false;
+}
+
+/* Tells whether a volume only happens to have the same name: constraints keep the task off its
+ * node, and away from its users. Members of a database cluster are often set up like this. */
+static bool is_unrelated(const struct planner *p, const struct claimed_volume *cv)
+{
+    const struct snode *n = holder_of(p, cv);
+    const Skep__Service *last = NULL;
+
+    if (n == NULL || node_constraints_match(p->item->group->needs.placement, n->object))
+        return false;
+    for (size_t i = 0; i < cv->v.n_claims; i++) {
+        const Skep__Service *user = volume_claimant(p->r->s->store, &cv->v, cv->v.claims[i]);
+
+        if (user != NULL && user != last && may_meet(p, user))
+            return false;
+        last = user;
+    }
+    return true;
+}
+
+/* Returns the volumes of a name, apart from the slot's own, that have these users. */
+static struct volume_list others(const struct planner *p, const struct want *w, enum claimed_by by)
+{
+    const struct volume_name *named = claims_named(p->claims, w->use->name);
+    struct volume_list list = { arena_array(p->a, named->count + 1, sizeof(void *)), 0 };
+
+    for (size_t i = 0; i < named->count; i++) {
+        struct claimed_volume *cv = named->volumes[i];
+
+        if (claims_users(p->claims, cv) == by && !cv->v.released &&
+            !(w->own && w->data.items[0] == cv) && !is_unrelated(p, cv))
+            list.items[list.count++] = cv;
+    }
+    return list;
+}
+
+static struct volume_list unused(const struct planner *p, const struct want *w)
+{
+    struct volume_list list = others(p, w, CLAIMED_BY_REMOVED);
+
+    return list.count > 0 ? list : others(p, w, CLAIMED_BY_NONE);
+}
+
+/* Returns the one volume in use that is on a working node; an empty list if there are several. */
+static struct volume_list only_working(const struct planner *p, const struct want *w)
+{
+    struct volume_list list = others(p, w, CLAIMED_BY_SERVICE);
+    size_t count = 0;
+
+    for (size_t i = 0; i < list.count && count < 2; i++) {
+        const struct snode *n = holder_of(p, list.items[i]);
+
+        if (n != NULL && n->ready)
+            list.items[count++] = list.items[i];
+    }
+    list.count = count == 1 ? 1 : 0;
+    return list;
+}
+
+static void find_own(const struct planner *p, struct want *w)
+{
+    struct volume_name *named = claims_named(p->claims, w->use->name);
+    bool only;
+    const Skep__VolumeClaim claim = volumes_claim_of(p->plan.service, w->use, p->item->slot, &only);
+
+    for (size_t i = 0; only && i < named->count && !w->own; i++) {
+        w->own = volume_has_claim(&named->volumes[i]->v, claim.service, claim.slot);
+        if (w->own)
+            w->data = (struct volume_list){ &named->volumes[i], 1 };
+    }
+}
+
+static bool is_shared(const struct planner *p, const struct volume_use *use)
+{
+    return claims_sharers(p->claims, use->name)->service_count > 1;
+}
+
+/* Replicas that mount one name are spread, each with the volume of its node, unless they share the
+ * volume with another service. */
+static void find_for_replica(const struct planner *p, struct want *w)
+{
+    struct volume_list used = { 0 };
+
+    if (is_shared(p, w->use))
+        used = others(p, w, CLAIMED_BY_SERVICE);
+    if (used.count == 1)
+        w->data = used;
+    else
+        w->better = used.count > 1 ? only_working(p, w) : unused(p, w);
+}
+
+static struct want find_want(const struct planner *p, const struct volume_use *use)
+{
+    struct want w = { .use = use };
+
+    find_own(p, &w);
+    if (w.own)
+        return w;
+    if (!volume_use_is_exclusive(p->plan.service, use)) {
+        find_for_replica(p, &w);
+        return w;
+    }
+    w.data = others(p, &w, CLAIMED_BY_SERVICE);
+    if (w.data.count == 0)
+        w.better = others(p, &w, CLAIMED_BY_GLOBAL);
+    if (w.data.count == 0 && w.better.count == 0) {
+        w.data = unused(p, &w);
+        w.ambiguous = w.data.count > 1;
+    }
+    return w;
+}
+
+/* ---- following the data ---- */
+
+static void leave(struct planner *p, const Skep__Volume *v)
+{
+    if (p->plan.left != NULL)
+        return;
+    p->plan.left = ARENA_NEW(p->a, Skep__LeftVolume);
+    skep__left_volume__init(p->plan.left);
+    p->plan.left->name = v->spec->annotations->name;
+    p->plan.left->hostname = v->holder->hostname;
+}
+
+static void follow(struct planner *p, struct want *w)
+{
+    const Skep__Volume *v = &w->data.items[0]->v;
+    const struct snode *n = holder_of(p, w->data.items[0]);
+
+    if (w->ambiguous && !is_fresh(w->use) && p->plan.node_count != 1) {
+        wait_for(p, volume_words_ambiguous(p->a, v, &w->data.items[1]->v, w->data.count));
+        return;
+    }
+    if (narrow_to(p, &w->data))
+        return;
+    bool apart = p->anchor != NULL && !is_chosen(p, n);
+
+    if (!is_fresh(w->use) || v->operation != NULL || is_undecided(n)) {
+        wait_for(p, apart && v->operation == NULL ? volume_words_apart(p->a, v, p->anchor)
+                                                  : blocked_by(p, v));
+        return;
+    }
+    leave(p, v);
+    /* Its sharers may have started anew already. */
+    if (volume_use_is_exclusive(p->plan.service, w->use))
+        w->better = others(p, w, CLAIMED_BY_SERVICE);
+    else if (is_shared(p, w->use))
+        w->better = only_working(p, w);
+}
+
+/* Wants are followed in this order. */
+static int rank_of(const struct want *w)
+{
+    return (is_fresh(w->use) ? 3 : 0) + (w->own ? 0 : w->ambiguous ? 2 : 1);
+}
+enum { RANK_COUNT = 6 };
+
+/* Keeps the task off nodes where a volume of one of its names is being moved. */
+static void avoid_held(struct planner *p, const struct volume_use *use)
+{
+    const struct volume_name *named = claims_named(p->claims, use->name);
+
+    for (size_t i = 0; i < named->count && !p->plan.waits; i++) {
+        const Skep__Volume *v = &named->volumes[i]->v;
+
+        if (volume_holds_tasks(v) && !narrow_by(p, is_other_node, v->holder->node_id))
+            wait_for(p, blocked_by(p, v));
+    }
+}
+
+/* ---- services that are connected by shared volumes ---- */
+
+struct relatives {
+    const Skep__Service *services[RELATIVES_MAX];
+    size_t count;
+};
+
+static void add_relatives(struct relatives *all, const struct volume_name *named)
+{
+    for (size_t i = 0; i < named->service_count && all->count < RELATIVES_MAX; i++) {
+        size_t at = 0;
+
+        while (at < all->count && all->services[at] != named->services[i])
+            at++;
+        if (at == all->count)
+            all->services[all->count++] = named->services[i];
+    }
+}
+
+/* Prefers nodes to which the other users of a new volume can follow: they may have constraints, or
+ * further volumes. */
+static void stay_with_relatives(struct planner *p)
+{
+    struct relatives all = { { p->plan.service }, 1 };
+
+    for (size_t i = 0; i < all.count; i++) {
+        const Skep__Service *other = all.services[i];
+        struct volume_uses uses = volume_uses_of_slot(p->a, p->r->s->store, other, 1);
+        const Skep__Placement *placement = other->spec->task->placement;
+
+        for (size_t k = 0; k < uses.count; k++) {
+            const struct want w = { .use = &uses.items[k] };
+
+            if (w.use->per_slot)
+                continue;
+            add_relatives(&all, claims_sharers(p->claims, w.use->name));
+            struct volume_list used = only_working(p, &w);
+
+            if (used.count == 0)
+                used = unused(p, &w);
+            if (i > 0 && used.count == 1)
+                (void)narrow_to(p, &used);
+        }
+        if (i > 0 && placement != NULL && placement->n_constraints > 0)
+            (void)narrow_by(p, meets_constraints, other);
+    }
+}
+
+static bool stack_is_settling(const struct planner *p)
+{
+    const Skep__Annotations *named = p->plan.service->spec->annotations;
+    int64_t age_ms = (p->r->env->wall_ns - p->plan.service->meta->created_at) / 1000000;
+    bool in_stack = false;
+
+    for (size_t i = 0; i < named->n_labels; i++)
+        in_stack |= strcmp(named->labels[i]->key, STACK_LABEL) == 0;
+    if (!in_stack || age_ms < 0 || age_ms >= VOLUMES_STACK_SETTLE_MS)
+        return false;
+    p->item->group->retry_at_ms = p->r->env->now_ms + (uint64_t)(VOLUMES_STACK_SETTLE_MS - age_ms);
+    return true;
+}
+
+/* ---- the plan ---- */
+
+static void plan_unbound(struct planner *p)
+{
+    size_t count = p->plan.uses.count;
+    struct want *wants = arena_array(p->a, count, sizeof(*wants));
+
+    for (size_t i = 0; i < count; i++)
+        wants[i] = find_want(p, &p->plan.uses.items[i]);
+    for (int rank = 0; rank < RANK_COUNT; rank++) {
+        for (size_t i = 0; i < count && !p->plan.waits; i++) {
+            if (wants[i].data.count > 0 && rank_of(&wants[i]) == rank)
+                follow(p, &wants[i]);
+        }
+    }
+    for (size_t i = 0; i < count && !p->plan.waits; i++)
+        avoid_held(p, wants[i].use);
+    if (p->plan.waits)
+        return;
+    for (size_t i = 0; i < count; i++)
+        (void)narrow_to(p, &wants[i].better);
+    if (p->anchor == NULL && stack_is_settling(p))
+        wait_for(p, NULL);
+    else if (p->anchor == NULL)
+        stay_with_relatives(p);
+    if (p->anchor != NULL && !p->plan.waits)
+        p->plan.why = blocked_by(p, p->anchor);
+}
+
+/* A task of a global service has its node, and uses the volumes there. */
+static void plan_bound(struct planner *p, const char *node_id)
+{
+    for (size_t i = 0; i < p->plan.uses.count && !p->plan.waits; i++) {
+        const struct volume_use *use = &p->plan.uses.items[i];
+        const struct claimed_volume *cv =
+            claims_on_node(claims_named(p->claims, use->name), node_id);
+
+        if (cv != NULL &&
+            (volume_holds_tasks(&cv->v) || (volume_is_missing(&cv->v) && !is_fresh(use))))
+            wait_for(p, blocked_by(p, &cv->v));
+    }
+}
+
+struct volume_plan volumes_plan(const struct round *r, const struct item *item, struct arena *a)
+{
+    struct planner p = { .r = r, .item = item, .claims = r->s->claims, .a = a };
+    const Skep__Task *t = store_task(r->s->store, item->id);
+
+    p.plan.service = store_service(r->s->store, item->group->service->id);
+    if (t == NULL || p.plan.service == NULL) { /* the orchestrator is about to remove the task */
+        wait_for(&p, NULL);
+        return p.plan;
+    }
+    p.plan.uses = volume_uses_of_task(a, r->s->store, t);
+    if (item->preassigned)
+        plan_bound(&p, t->node_id);
+    else if (p.plan.uses.count > 0)
+        plan_unbound(&p);
+    return p.plan;
+}
+
+Skep__LeftVolume *volumes_claim(const struct round *r, const struct item *item,
+                                const struct volume_plan *plan, const struct snode *n)
+{
+    for (size_t i = 0; i < plan->uses.count; i++) {
+        bool only;
+        const struct volume_use *use = &plan->uses.items[i];
+        const Skep__VolumeClaim claim = volumes_claim_of(plan->service, use, item->slot, &only);
+
+        claims_take(r->s->claims, use, &claim, n->object, only);
+    }
+    return plan->left;
+}

@@ -1,0 +1,62 @@
+/* Keeps tasks with the data of their node-bound volumes (managerd/store/volume_use.h). volumes.c
+ * finds the nodes that a task may go to, volume_words.c says why it waits, claims.c records where
+ * it went, and upkeep.c keeps the records true when no task is placed. docs/volumes.md has the
+ * rules. */
+#ifndef SKEP_MANAGERD_SCHEDULER_VOLUMES_H
+#define SKEP_MANAGERD_SCHEDULER_VOLUMES_H
+
+#include "managerd/scheduler/claims.h"
+#include "managerd/scheduler/internal.h"
+#include "managerd/store/levels.h"
+
+/* The services of a stack are created one after the other. A new volume gets its node only after
+ * this time, so that the services which will share it are known. */
+enum { VOLUMES_STACK_SETTLE_MS = 300 };
+
+static inline bool volumes_matter(const struct scheduler *s, const struct group *g)
+{
+    return g->needs.volumes && level_of_cluster(s->store) >= LEVEL_4;
+}
+
+struct volume_plan {
+    bool waits;           /* the task gets no node now */
+    struct snode **nodes; /* else it may go to these, at least one; NULL: to any */
+    size_t node_count;
+    char *why;              /* to be said on the task if it gets no node; may be NULL */
+    Skep__LeftVolume *left; /* the task will start without this volume's data */
+    const Skep__Service *service;
+    struct volume_uses uses;
+};
+
+/* The result lives in a. */
+struct volume_plan volumes_plan(const struct round *r, const struct item *item, struct arena *a);
+/* Claims the plan's volumes on n. Returns the volume whose data the task lacks, or NULL. */
+Skep__LeftVolume *volumes_claim(const struct round *r, const struct item *item,
+                                const struct volume_plan *plan, const struct snode *n);
+/* Returns the claim of a slot on one of its volumes. *ret_only: it has one such claim at most. */
+Skep__VolumeClaim volumes_claim_of(const Skep__Service *service, const struct volume_use *use,
+                                   uint64_t slot, bool *ret_only);
+
+/* ---- volume_words.c: each text says which volume is where, and what the operator can do ---- */
+
+/* The task cannot go to v's node. */
+char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
+                           const Skep__Volume *v);
+/* Two volumes of the task are on different nodes. */
+char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other);
+/* Nothing tells which of `count` volumes of one name has the task's data. */
+char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,
+                             size_t count);
+
+/* ---- upkeep.c ---- */
+
+struct upkeep *upkeep_new(void);
+void upkeep_free(struct upkeep *u);
+/* Makes the next run look at everything. */
+void upkeep_restart(struct upkeep *u);
+void upkeep_on_event(struct upkeep *u, const struct store *s, const struct store_event *ev);
+/* Returns true when nothing was to be changed, so that tasks may be placed in this transaction. */
+bool upkeep_run(struct upkeep *u, const struct round *r);
+void upkeep_on_result(struct upkeep *u, int rc);
+
+#endif

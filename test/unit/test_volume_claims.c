@@ -1,0 +1,725 @@
+/* Tests that the scheduler keeps tasks with their volumes, and how the records of volumes follow
+ * the agents' inventories and the operators' commands. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/level.h"
+#include "managerd/control/control.h"
+#include "managerd/control/validate.h"
+#include "managerd/dispatcher/inventory.h"
+#include "managerd/scheduler/volumes.h"
+#include "managerd/store/spec.h"
+#include "test/lib/scheduler_rig.h"
+#include "test/lib/spec_text.h"
+
+#define S(x) SKEP__TASK_STATE__TASK_##x
+#define KIND(x) SKEP__KIND__KIND_##x
+#define POLICY(x) SKEP__VOLUME_POLICY__VOLUME_POLICY_##x
+#define ck_assert_has(text, part) ck_assert_msg(strstr(text, part) != NULL, "got: %s", text)
+#define ON(node)                                                                                   \
+    "task.placement.constraints[0].key=node.hostname task.placement.constraints[0].value=" node
+#define FRESH "volume_policy=VOLUME_POLICY_FRESH"
+
+static void set(void *message, const char *edit)
+{
+    spec_set_all(message, &rig.f.arena, edit);
+}
+
+static void add_host(const char *id, const char *hostname, const char *host_id)
+{
+    Skep__Node *n = fixture_node(&rig.f, id, hostname);
+
+    set(n, "description.engine.version=28 description.feature_level=4");
+    n->description->host_id = fixture_str(&rig.f, host_id);
+    core_rig_add(&rig, n);
+}
+
+static void raise_level(void)
+{
+    store_tx_raise(rig.f.tx, LEVEL_4);
+    core_rig_apply(&rig);
+}
+
+static void setup_old(void)
+{
+    scheduler_rig_setup();
+    core_rig_add(&rig, fixture_cluster(&rig.f, "cluster"));
+    add_host("n1", "n1", "e1");
+    add_host("n2", "n2", "e2");
+    add_host("n3", "n3", "e3");
+}
+
+static void setup(void)
+{
+    setup_old();
+    raise_level();
+}
+
+static void edit(Skep__Kind kind, const char *id, const char *text)
+{
+    void *object = fixture_edit(&rig.f, kind, id);
+
+    set(object, text);
+    core_rig_update(&rig, object);
+    (void)core_rig_run(&rig);
+}
+
+/* volumes: names with blanks between them. */
+static Skep__Service *with_volumes(const char *id, const char *volumes, const char *more)
+{
+    Skep__Service *s = service(id);
+    char *rest = fixture_str(&rig.f, volumes);
+
+    s->waits_by_default = true;
+    for (int i = 0; rest != NULL; i++) {
+        const char *m = arena_printf(&rig.f.arena, "task.container.mounts[%d]", i);
+
+        set(s->spec, arena_printf(&rig.f.arena, "%s.type=VOLUME %s.target=/%d %s.source=%s", m, m,
+                                  i, m, strsep(&rest, " ")));
+    }
+    set(s->spec, more);
+    return s;
+}
+
+static void create(const char *id, const char *volumes, const char *more)
+{
+    Skep__Service *s = with_volumes(id, volumes, more);
+
+    core_rig_add(&rig, s);
+    add_tasks(id, 1, (int)s->spec->replicated->replicas);
+}
+
+static void start(const char *id, const char *volumes, const char *more)
+{
+    create(id, volumes, more);
+    (void)core_rig_run(&rig);
+}
+
+/* Ends a task, and gives its slot another one. */
+static void replace(const char *old, const char *id)
+{
+    const Skep__Task *t = store_task(rig.f.s, old);
+    Skep__Task *next = fixture_task(&rig.f, id, t->service_id, t->slot);
+
+    core_rig_delta(&rig, old, S(SHUTDOWN), S(FAILED));
+    core_rig_add(&rig, next);
+    (void)core_rig_run(&rig);
+}
+
+/* Makes n1 the node that spreading would choose last. */
+static void load_n1(void)
+{
+    Skep__Service *s = service("load");
+
+    set(s->spec, ON("n1"));
+    core_rig_add(&rig, s);
+    add_tasks("load", 1, 5);
+    (void)core_rig_run(&rig);
+}
+
+static void remove_service(const char *id, const char *task)
+{
+    core_rig_remove(&rig, KIND(TASK), task);
+    core_rig_remove(&rig, KIND(SERVICE), id);
+    (void)core_rig_run(&rig);
+}
+
+static const Skep__Volume *volume(const char *name, const char *node)
+{
+    return volume_on_node(rig.f.s, name, node);
+}
+
+static size_t volume_count(void)
+{
+    return store_count(rig.f.s, KIND(VOLUME));
+}
+
+static struct core_env env_now(void)
+{
+    return (struct core_env){ .store = rig.f.s, .wall_ns = rig.f.wall_ns, .prng = &rig.f.prng };
+}
+
+/* Sends an inventory; names: "a b=4096". Returns whether the agent is asked for another. */
+static bool report_since(const char *node, const char *names, uint64_t since)
+{
+    Skep__VolumeInventoryRequest req = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
+    struct inventory in = { .node_id = node, .request = &req };
+    struct core_env env = env_now();
+
+    req.since = since;
+    req.volumes = arena_array(&rig.f.arena, strlen(names) + 1, sizeof(Skep__InventoryVolume *));
+    for (char *rest = names[0] != '\0' ? fixture_str(&rig.f, names) : NULL; rest != NULL;) {
+        Skep__InventoryVolume *v = ARENA_NEW(&rig.f.arena, Skep__InventoryVolume);
+        char *size = strsep(&rest, " ");
+
+        skep__inventory_volume__init(v);
+        v->name = strsep(&size, "=");
+        v->size_bytes = size != NULL ? strtoull(size, NULL, 10) : 0;
+        req.volumes[req.n_volumes++] = v;
+    }
+    ck_assert_int_eq(inventory_record(&env, &in, rig.f.tx, &rig.f.e), 0);
+    if (store_tx_action_count(rig.f.tx) > 0)
+        core_rig_apply(&rig);
+    (void)core_rig_run(&rig);
+    return in.again;
+}
+
+static void report(const char *node, const char *names)
+{
+    ck_assert(!report_since(node, names, store_version(rig.f.s)));
+}
+
+static int command(control_change_fn *change, const ProtobufCMessage *request)
+{
+    struct core_env core = env_now();
+    struct control_env env = { .core = &core, .arena = &rig.f.arena };
+    struct control_subject subject = { 0 };
+    int rc = change(&env, request, rig.f.tx, &subject, &rig.f.e);
+
+    if (rc == 0)
+        core_rig_apply(&rig);
+    (void)core_rig_run(&rig);
+    return rc;
+}
+
+static int release(const char *ref)
+{
+    Skep__VolumeReleaseRequest req = SKEP__VOLUME_RELEASE_REQUEST__INIT;
+
+    req.ref = fixture_str(&rig.f, ref);
+    return command(control_volume_release, &req.base);
+}
+
+/* ---- going back ---- */
+
+START_TEST(a_restart_goes_back_to_its_volume)
+{
+    start("db", "data", _i == 0 ? "" : FRESH);
+    ck_assert(volume_has_claim(volume("data", "n1"), "db", 1));
+    load_n1();
+    replace("db-1", "next");
+    ck_assert_str_eq(node_of("next"), "n1");
+    ck_assert_ptr_null(store_task(rig.f.s, "next")->left_volume);
+}
+END_TEST
+
+START_TEST(other_mounts_bind_nothing)
+{
+    static const char *const cases[][2] = {
+        { "data", "task.container.mounts[0].volume_driver.name=rexray" },
+        { "data", "task.container.mounts[0].volume_driver.options[0].key=type" },
+        { "data", "task.container.mounts[0].type=BIND" },
+        { "data-{{.Node.Hostname}}", "" },
+        { "data-{{.Task.ID}}", "" },
+        { "", "" },
+    };
+
+    start("db", cases[_i][0], cases[_i][1]);
+    ck_assert_str_eq(node_of("db-1"), "n1");
+    ck_assert_uint_eq(volume_count(), 0);
+}
+END_TEST
+
+START_TEST(wait_says_where_the_volume_is)
+{
+    static const char *const cases[][3] = {
+        { "status.state=NODE_DOWN", "on n1, which is down", "status.state=NODE_READY" },
+        { "spec.availability=AVAILABILITY_PAUSE", "on n1, which is paused",
+          "spec.availability=AVAILABILITY_ACTIVE" },
+        { "description.disk_full=/", "cannot run the task (disk full", "description.disk_full=" },
+    };
+
+    start("db", "data", "");
+    edit(KIND(NODE), "n1", cases[_i][0]);
+    replace("db-1", "next");
+    ck_assert_str_eq(node_of("next"), "");
+    ck_assert_has(error_of("next"), cases[_i][1]);
+    ck_assert_has(error_of("next"), "ctl volume release data@n1");
+    rig.now_ms += 60000;
+    edit(KIND(NODE), "n1", cases[_i][2]);
+    ck_assert_str_eq(node_of("next"), "n1");
+}
+END_TEST
+
+START_TEST(a_waiting_task_goes_on_when_told_to)
+{
+    start("db", "data", "");
+    edit(KIND(NODE), "n1", "status.state=NODE_DOWN");
+    replace("db-1", "next");
+    rig.now_ms += 1000;
+    if (_i == 0)
+        ck_assert_int_eq(release("data"), 0);
+    else if (_i == 1)
+        edit(KIND(SERVICE), "db", "spec." FRESH);
+    else
+        edit(KIND(CLUSTER), "cluster", "spec." FRESH);
+    ck_assert_str_eq(node_of("next"), "n2");
+    ck_assert(volume_has_claim(volume("data", "n2"), "db", 1));
+    ck_assert_uint_eq(volume("data", "n1")->n_claims, 0);
+}
+END_TEST
+
+START_TEST(fresh_starts_elsewhere_and_says_so)
+{
+    Skep__EventsRequest req = SKEP__EVENTS_REQUEST__INIT;
+    Skep__EventsResponse events;
+    bool ready;
+
+    start("db", "data", FRESH);
+    edit(KIND(NODE), "n1", "status.state=NODE_DISCONNECTED");
+    replace("db-1", "next");
+    ck_assert_str_eq(node_of("next"), "");
+    rig.now_ms += 1000;
+    edit(KIND(NODE), "n1", "status.state=NODE_DOWN");
+    ck_assert_str_eq(node_of("next"), "n2");
+    ck_assert_str_eq(store_task(rig.f.s, "next")->left_volume->hostname, "n1");
+    struct core_env core = env_now();
+
+    req.since = store_version(rig.f.s) - 1;
+    control_events(&(struct control_env){ .core = &core, .arena = &rig.f.arena }, &req, &ready,
+                   &events);
+    ck_assert_uint_eq(events.n_events, 1);
+    ck_assert_str_eq(events.events[0]->action, "fresh");
+    ck_assert_str_eq(events.events[0]->actor_id, "data");
+    edit(KIND(NODE), "n1", "status.state=NODE_READY");
+    replace("next", "third");
+    ck_assert_str_eq(node_of("third"), "n2");
+}
+END_TEST
+
+START_TEST(a_withdrawn_successor_gives_the_claim_back)
+{
+    start("db", "data", FRESH);
+    edit(KIND(NODE), "n1", "status.state=NODE_DOWN");
+    core_rig_add(&rig, fixture_task(&rig.f, "next", "db", 1));
+    (void)core_rig_run(&rig);
+    edit(KIND(NODE), "n1", "status.state=NODE_READY");
+    core_rig_delta(&rig, "next", S(REMOVE), -1);
+    (void)core_rig_run(&rig);
+    ck_assert(volume_has_claim(volume("data", "n1"), "db", 1));
+    ck_assert_uint_eq(volume("data", "n2")->n_claims, 0);
+}
+END_TEST
+
+START_TEST(fresh_waits_for_the_port_of_its_predecessor)
+{
+    start("db", "data",
+          FRESH " endpoint.ports[0].published_port=80 endpoint.ports[0].publish_mode=PUBLISH_HOST");
+    core_rig_delta(&rig, "db-1", S(SHUTDOWN), S(RUNNING));
+    core_rig_add(&rig, fixture_task(&rig.f, "next", "db", 1));
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("next"), "");
+    rig.now_ms += 1000;
+    core_rig_delta(&rig, "db-1", 0, S(SHUTDOWN));
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("next"), "n1");
+}
+END_TEST
+
+START_TEST(defaults_depend_on_the_service)
+{
+    static const struct {
+        const char *volume, *edit;
+        Skep__VolumePolicy policy;
+        bool told;
+    } cases[] = {
+        { "data", "", POLICY(WAIT), false },
+        { "data", "spec.replicated.replicas=2", POLICY(FRESH), false },
+        { "data{{.Task.Slot}}", "spec.replicated.replicas=2", POLICY(WAIT), false },
+        { "data", "spec.global=", POLICY(FRESH), false },
+        { "data", "waits_by_default=false", POLICY(FRESH), true },
+        { "data", "waits_by_default=false spec." FRESH, POLICY(FRESH), false },
+        { "data", "spec." FRESH " spec.task.container.mounts[0].volume_policy=VOLUME_POLICY_WAIT",
+          POLICY(WAIT), false },
+    };
+    Skep__Service *s = with_volumes("db", cases[_i].volume, "");
+    Skep__InfoResponse info = SKEP__INFO_RESPONSE__INIT;
+
+    set(s, cases[_i].edit);
+    core_rig_add(&rig, s);
+    ck_assert_int_eq(volume_uses_of_slot(&rig.f.arena, rig.f.s, s, 1).items[0].policy,
+                     cases[_i].policy);
+    control_volume_info(rig.f.s, &rig.f.arena, &info);
+    ck_assert_uint_eq(info.n_fresh_services, cases[_i].told);
+}
+END_TEST
+
+START_TEST(replicas_are_spread_and_each_goes_back)
+{
+    start("db", _i == 0 ? "data" : "data{{.Task.Slot}}", "replicated.replicas=3");
+    ck_assert_uint_eq(volume_count(), 3);
+    ck_assert_str_eq(node_of("db-2"), "n2");
+    core_rig_delta(&rig, "db-1", S(SHUTDOWN), S(FAILED));
+    replace("db-3", "next");
+    ck_assert_str_eq(node_of("next"), "n3");
+}
+END_TEST
+
+START_TEST(a_job_returns_to_its_volume)
+{
+    core_rig_add(&rig, with_volumes("job", "data", "replicated_job.max_concurrent=1"));
+    add_tasks("job", 0, 1);
+    (void)core_rig_run(&rig);
+    add_tasks("job", 1, 3);
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("job-3"), "n1");
+    ck_assert_uint_eq(volume("data", "n1")->n_claims, 1);
+}
+END_TEST
+
+START_TEST(a_global_service_claims_on_every_node)
+{
+    core_rig_add(&rig, with_volumes("agent", "data", "global="));
+    for (int i = 1; i <= 3; i++) {
+        Skep__Task *t = fixture_task(&rig.f, arena_printf(&rig.f.arena, "t%d", i), "agent", 0);
+
+        t->node_id = arena_printf(&rig.f.arena, "n%d", i);
+        core_rig_add(&rig, t);
+    }
+    (void)core_rig_run(&rig);
+    ck_assert(volume_has_claim(volume("data", "n1"), "agent", 0));
+    ck_assert(volume_has_claim(volume("data", "n3"), "agent", 0));
+    core_rig_remove(&rig, KIND(NODE), "n3");
+    (void)core_rig_run(&rig);
+    ck_assert_uint_eq(volume_count(), 2);
+}
+END_TEST
+
+START_TEST(a_task_with_volumes_is_not_placed_early)
+{
+    struct core_env env = env_now();
+
+    core_rig_add(&rig, with_volumes("db", "data", ""));
+    (void)core_rig_run(&rig);
+    store_tx_create(rig.f.tx, &fixture_task(&rig.f, "t", "db", 1)->base);
+    ck_assert(!scheduler_place(scheduler, &env, rig.f.tx));
+}
+END_TEST
+
+START_TEST(an_operation_holds_tasks)
+{
+    start("db", "data", FRESH);
+    const char *id = fixture_str(&rig.f, volume("data", "n1")->id);
+
+    edit(KIND(VOLUME), id, "operation.holds_tasks=true");
+    replace("db-1", "next");
+    ck_assert_has(error_of("next"), "is being moved");
+    ck_assert_int_eq(release("data"), -ERR_PRECONDITION);
+    Skep__Volume *v = fixture_edit(&rig.f, KIND(VOLUME), id);
+
+    v->operation = NULL;
+    set(v, "holder.node_id=n3");
+    core_rig_update(&rig, v);
+    rig.now_ms += 1000;
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("next"), "n3");
+}
+END_TEST
+
+START_TEST(a_decision_is_void_when_its_volume_changes)
+{
+    start("db", "data", "");
+    core_rig_add(&rig, fixture_task(&rig.f, "next", "db", 1));
+    (void)core_rig_decide(&rig);
+    struct store_tx *decided = rig.f.tx;
+    Skep__Volume *v = fixture_edit(&rig.f, KIND(VOLUME), volume("data", "n1")->id);
+
+    rig.f.tx = store_tx_new();
+    set(v, "operation.holds_tasks=true");
+    core_rig_update(&rig, v);
+    store_tx_free(rig.f.tx);
+    rig.f.tx = decided;
+    ck_assert_int_eq(core_rig_land(&rig), -ERR_CONFLICT);
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("next"), "");
+}
+END_TEST
+
+/* ---- sharing ---- */
+
+START_TEST(sharers_created_at_once_run_together)
+{
+    create("web", "files", _i == 0 ? "" : "replicated.replicas=2");
+    create("db", "data", "");
+    create("backup", "files data", ON("n3"));
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("web-1"), "n3");
+    ck_assert_str_eq(node_of("db-1"), "n3");
+    ck_assert_str_eq(node_of("backup-1"), "n3");
+    ck_assert_uint_eq(volume_count(), 2);
+}
+END_TEST
+
+START_TEST(a_stack_is_given_time_to_appear)
+{
+    create("db", "data", "annotations.labels[0].key=com.docker.stack.namespace");
+    rig.f.wall_ns = store_service(rig.f.s, "db")->meta->created_at;
+    ck_assert_uint_eq(core_rig_run(&rig), rig.now_ms + VOLUMES_STACK_SETTLE_MS);
+    ck_assert_str_eq(node_of("db-1"), "");
+    ck_assert_str_eq(error_of("db-1"), "");
+    rig.f.wall_ns += 1000000000;
+    rig.now_ms += VOLUMES_STACK_SETTLE_MS;
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("db-1"), "n1");
+}
+END_TEST
+
+START_TEST(fresh_sharers_leave_together)
+{
+    start("a", "data", FRESH);
+    start("b", "data", FRESH);
+    ck_assert_str_eq(node_of("b-1"), "n1");
+    edit(KIND(NODE), "n1", "status.state=NODE_DOWN");
+    replace("a-1", "a-next");
+    replace("b-1", "b-next");
+    ck_assert_str_eq(node_of("b-next"), node_of("a-next"));
+}
+END_TEST
+
+START_TEST(services_pinned_apart_have_a_volume_each)
+{
+    start("a", "data", _i == 0 ? ON("n1") : "");
+    start("b", "data", ON("n2"));
+    ck_assert_str_eq(node_of("b-1"), _i == 0 ? "n2" : "");
+}
+END_TEST
+
+START_TEST(volumes_on_two_nodes_are_named)
+{
+    start("a", "one", "");
+    start("b", "two", "");
+    start("both", "one two", "");
+    ck_assert_has(error_of("both-1"), "volume two is on n2, but volume one is on n1");
+}
+END_TEST
+
+/* ---- claims outlive services and node ids ---- */
+
+START_TEST(a_claim_outlives_its_service)
+{
+    start("db", "data", "");
+    report("n1", "data");
+    report("n2", "data");
+    load_n1();
+    remove_service("db", "db-1");
+    start("db", "data", "");
+    ck_assert_str_eq(node_of("db-1"), "n1");
+}
+END_TEST
+
+START_TEST(a_claim_follows_a_host_that_joins_again)
+{
+    static const struct {
+        const char *hostname, *host_id, *has;
+        bool same;
+    } cases[] = {
+        { "n1", "e1", "data", true },      { "n1", "reinstalled", "data", true },
+        { "renamed", "e1", "data", true }, { "n1", "other", "", false },
+        { "clone", "e1", "", false },
+    };
+
+    start("db", "data", "");
+    Skep__Node *old = fixture_edit(&rig.f, KIND(NODE), "n1");
+
+    old->status->state = SKEP__NODE_STATE__NODE_DOWN;
+    old->status->message = fixture_str(&rig.f, NODE_LEFT_TEXT);
+    core_rig_update(&rig, old);
+    replace("db-1", "next");
+    add_host("n9", cases[_i].hostname, cases[_i].host_id);
+    rig.now_ms += 1000;
+    report("n9", cases[_i].has);
+    ck_assert_str_eq(node_of("next"), cases[_i].same ? "n9" : "");
+    ck_assert_uint_eq(volume_count(), 1);
+}
+END_TEST
+
+START_TEST(an_old_agent_is_known_by_its_hostname)
+{
+    start("db", "data", "");
+    core_rig_remove(&rig, KIND(NODE), "n1");
+    replace("db-1", "next");
+    ck_assert_has(error_of("next"), "no longer in the cluster");
+    core_rig_add(&rig, fixture_node(&rig.f, "n9", "n1"));
+    rig.now_ms += 1000;
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("next"), "n9");
+}
+END_TEST
+
+START_TEST(running_tasks_claim_when_the_level_rises)
+{
+    start("db", "data", "");
+    ck_assert(report_since("n1", "data", 0));
+    ck_assert_uint_eq(volume_count(), 0);
+    raise_level();
+    (void)core_rig_run(&rig);
+    ck_assert(volume_has_claim(volume("data", "n1"), "db", 1));
+    ck_assert_int_eq(release("data"), 0);
+    core_rig_start(&rig);
+    (void)core_rig_run(&rig);
+    ck_assert_uint_eq(volume("data", "n1")->n_claims, 0);
+}
+END_TEST
+
+/* ---- inventories ---- */
+
+START_TEST(a_volume_on_one_host_is_adopted)
+{
+    report("n3", "data");
+    start("db", "data", "");
+    ck_assert_str_eq(node_of("db-1"), "n3");
+}
+END_TEST
+
+START_TEST(a_volume_on_two_hosts_needs_a_choice)
+{
+    report("n2", "data");
+    report("n3", "data");
+    start("db", "data", "");
+    ck_assert_has(error_of("db-1"), "volume data exists on 2 nodes");
+    ck_assert_int_eq(release("data"), -ERR_INVALID);
+    rig.now_ms += 1000;
+    ck_assert_int_eq(release("data@n2"), 0);
+    ck_assert_str_eq(node_of("db-1"), "n3");
+}
+END_TEST
+
+START_TEST(a_volume_that_was_removed_is_not_replaced_silently)
+{
+    start("db", "data", "");
+    uint64_t before = store_version(rig.f.s);
+
+    report("n1", "data");
+    rig.f.wall_ns += INT64_C(60) * 1000000000;
+    ck_assert(report_since("n1", "", before));
+    ck_assert(!volume_is_missing(volume("data", "n1")));
+    report("n1", "");
+    replace("db-1", "next");
+    ck_assert_has(error_of("next"), "volume data was removed from n1");
+    core_rig_remove(&rig, KIND(TASK), "db-1");
+    remove_service("db", "next");
+    ck_assert_uint_eq(volume_count(), 0);
+}
+END_TEST
+
+START_TEST(records_follow_the_inventory)
+{
+    report("n1", "a=1000 b ../c");
+    ck_assert_uint_eq(volume_count(), 2);
+    uint64_t version = store_version(rig.f.s);
+
+    report("n1", "a=1010 b");
+    ck_assert_uint_eq(store_version(rig.f.s), version);
+    report("n1", "a=2000");
+    ck_assert_uint_eq(volume("a", "n1")->size_bytes, 2000);
+    ck_assert_uint_eq(volume_count(), 1);
+    Skep__Volume *twin = fixture_edit(&rig.f, KIND(VOLUME), volume("a", "n1")->id);
+
+    twin->id = fixture_str(&rig.f, volume_new_id("a", &rig.f.prng).s);
+    ck_assert_int_eq(fixture_add(&rig.f, twin), -ERR_EXISTS);
+    core_rig_remove(&rig, KIND(NODE), "n1");
+    (void)core_rig_run(&rig);
+    ck_assert_uint_eq(volume_count(), 0);
+}
+END_TEST
+
+START_TEST(the_store_stays_bounded)
+{
+    char *names = fixture_str(&rig.f, "v");
+
+    for (int i = 0; i < INVENTORY_NODE_MAX + 10; i++)
+        names = arena_printf(&rig.f.arena, "%s v%d", names, i);
+    report("n2", names);
+    ck_assert_uint_eq(volume_count(), INVENTORY_NODE_MAX);
+    for (int i = 0; i < 2 * CLAIMS_KEPT; i++) {
+        const char *id = arena_printf(&rig.f.arena, "job%d", i);
+
+        start(id, "data", ON("n1"));
+        remove_service(id, arena_printf(&rig.f.arena, "%s-1", id));
+    }
+    ck_assert_uint_le(volume("data", "n1")->n_claims, CLAIMS_KEPT);
+    start("many", "cache", "replicated.replicas=300 " ON("n1"));
+    ck_assert_str_eq(node_of("many-300"), "n1");
+    ck_assert_uint_eq(volume("cache", "n1")->n_claims, CLAIMS_MAX);
+}
+END_TEST
+
+/* ---- commands and specs ---- */
+
+START_TEST(a_volume_in_use_cannot_be_removed)
+{
+    Skep__VolumeRemoveRequest req = SKEP__VOLUME_REMOVE_REQUEST__INIT;
+
+    req.ref = fixture_str(&rig.f, "data");
+    start("db", "data", "");
+    ck_assert_int_eq(command(control_volume_remove, &req.base), -ERR_PRECONDITION);
+    ck_assert_has(rig.f.e.message, "in use by service db");
+    remove_service("db", "db-1");
+    ck_assert_int_eq(command(control_volume_remove, &req.base), 0);
+    ck_assert_uint_eq(volume_count(), 0);
+}
+END_TEST
+
+START_TEST(bad_settings_are_refused)
+{
+    static const char *const cases[][3] = {
+        { "data", "volume_policy=VOLUME_POLICY_FAILOVER", "needs a standby copy" },
+        { "data", "volume_standby=5", "at least 1s" },
+        { "", "task.container.mounts[0].volume_policy=VOLUME_POLICY_WAIT", "only a named volume" },
+    };
+    Skep__ServiceSpec *spec = with_volumes("db", cases[_i][0], cases[_i][1])->spec, *complete;
+
+    ck_assert_int_eq(control_validate_service(spec, &rig.f.arena, &complete, &rig.f.e),
+                     -ERR_INVALID);
+    ck_assert_has(rig.f.e.message, cases[_i][2]);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("volume_claims");
+    TCase *tc = tcase_create("claims"), *old = tcase_create("levels");
+    SRunner *r = srunner_create(s);
+
+    tcase_add_checked_fixture(tc, setup, scheduler_rig_teardown);
+    tcase_set_timeout(tc, 60);
+    tcase_add_loop_test(tc, a_restart_goes_back_to_its_volume, 0, 2);
+    tcase_add_loop_test(tc, other_mounts_bind_nothing, 0, 6);
+    tcase_add_loop_test(tc, wait_says_where_the_volume_is, 0, 3);
+    tcase_add_loop_test(tc, a_waiting_task_goes_on_when_told_to, 0, 3);
+    tcase_add_test(tc, fresh_starts_elsewhere_and_says_so);
+    tcase_add_test(tc, a_withdrawn_successor_gives_the_claim_back);
+    tcase_add_test(tc, fresh_waits_for_the_port_of_its_predecessor);
+    tcase_add_loop_test(tc, defaults_depend_on_the_service, 0, 7);
+    tcase_add_loop_test(tc, replicas_are_spread_and_each_goes_back, 0, 2);
+    tcase_add_test(tc, a_job_returns_to_its_volume);
+    tcase_add_test(tc, a_global_service_claims_on_every_node);
+    tcase_add_test(tc, a_task_with_volumes_is_not_placed_early);
+    tcase_add_test(tc, an_operation_holds_tasks);
+    tcase_add_test(tc, a_decision_is_void_when_its_volume_changes);
+    tcase_add_loop_test(tc, sharers_created_at_once_run_together, 0, 2);
+    tcase_add_test(tc, a_stack_is_given_time_to_appear);
+    tcase_add_test(tc, fresh_sharers_leave_together);
+    tcase_add_loop_test(tc, services_pinned_apart_have_a_volume_each, 0, 2);
+    tcase_add_test(tc, volumes_on_two_nodes_are_named);
+    tcase_add_test(tc, a_claim_outlives_its_service);
+    tcase_add_loop_test(tc, a_claim_follows_a_host_that_joins_again, 0, 5);
+    tcase_add_test(tc, an_old_agent_is_known_by_its_hostname);
+    tcase_add_test(tc, a_volume_on_one_host_is_adopted);
+    tcase_add_test(tc, a_volume_on_two_hosts_needs_a_choice);
+    tcase_add_test(tc, a_volume_that_was_removed_is_not_replaced_silently);
+    tcase_add_test(tc, records_follow_the_inventory);
+    tcase_add_test(tc, the_store_stays_bounded);
+    tcase_add_test(tc, a_volume_in_use_cannot_be_removed);
+    tcase_add_loop_test(tc, bad_settings_are_refused, 0, 3);
+    suite_add_tcase(s, tc);
+    tcase_add_checked_fixture(old, setup_old, scheduler_rig_teardown);
+    tcase_add_test(old, running_tasks_claim_when_the_level_rises);
+    suite_add_tcase(s, old);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
