@@ -386,6 +386,12 @@ static const struct flag volume_ls_flags[] = {
     END,
 };
 
+static const struct flag volume_prune_flags[] = {
+    LIST("filter", 0, "filter", "Choose volumes by name, node or service (e.g. \"name=data\")", NULL),
+    BOOL("force", 'f', "Do not prompt for confirmation"),
+    END,
+};
+
 static const struct flag volume_rm_flags[] = {
     BOOL("force", 'f', "Forget a volume whose node cannot be reached; do not error if it does not exist"),
     END,
@@ -421,7 +427,7 @@ static const struct flag metrics_flags[] = {
     "mode=ingress|host, host_ip=ADDRESS, name=NAME, and source=snat|preserve|local: whether tasks see "\
     "the node's address, the client's, or the client's because only the node's own tasks answer.\n\n"\
     "--mount takes type=bind|volume|tmpfs, source, target, readonly, bind-propagation, bind-recursive, "\
-    "bind-create-src, volume-nocopy, volume-label, volume-driver, volume-opt, tmpfs-size and "     \
+    "bind-create-src, volume-nocopy, volume-label, volume-driver, volume-opt, volume-policy, volume-standby, tmpfs-size and "     \
     "tmpfs-mode.\n\n"                                                                              \
     "--secret and --config take source, target, uid, gid and mode; --network takes name, alias, ip and " \
     "driver-opt."
@@ -683,6 +689,9 @@ static const struct cmd cmds[] = {
     { "volume inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, volume_inspect, format_flags, "VOLUME [VOLUME...]",
       "Display detailed information on one or more volumes",
       "VOLUME is a name, NAME@NODE or an ID.", "volume", false },
+    { "volume prune", NULL, 0, 0, CMD_MIXED, volume_prune, volume_prune_flags, "",
+      "Remove the old data that moves and failovers have left behind",
+      "Volumes and standby copies stay. A node that is down deletes its data when it is back.", NULL, false },
     { "volume release", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, volume_release, no_flags, "VOLUME [VOLUME...]",
       "Let tasks start without the data of one or more volumes",
       "Ends all claims on the volume. Its data stays on its node, and running tasks keep using it. The next task may "

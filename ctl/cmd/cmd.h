@@ -76,6 +76,7 @@ int user_ls(struct ctl *c);
 int user_rm(struct ctl *c);
 int volume_ls(struct ctl *c); /* volume.c */
 int volume_inspect(struct ctl *c);
+int volume_prune(struct ctl *c);
 int volume_release(struct ctl *c);
 int volume_rm(struct ctl *c);
 
@@ -86,6 +87,8 @@ int swarm_print_unlock_key(struct ctl *c);
 /* Reads one line from standard input, without its newline. On a terminal, prints prompt and turns
  * echo off. Returns false when there is no line. */
 bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size);
+/* Asks the user to confirm a warning; every answer but yes means no. */
+bool confirmed(struct ctl *c, const char *warning);
 /* Prints services as `service ls` does. Returns the exit status. */
 int services_print(struct ctl *c, const struct objects *list);
 /* Adds the labels of a JSON object that the node lacks. Returns 1 when it already had them all, 0

@@ -36,8 +36,7 @@ int network_create(struct ctl *c)
 
 /* ---- rm, prune ---- */
 
-/* Asks the user to confirm a warning; every answer but yes means no. */
-static bool confirmed(struct ctl *c, const char *warning)
+bool confirmed(struct ctl *c, const char *warning)
 {
     char answer[16];
 

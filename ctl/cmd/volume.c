@@ -1,4 +1,4 @@
-/* Implements `volume ls`, `inspect`, `release` and `rm`. */
+/* Implements `volume ls`, `inspect`, `release`, `rm` and `prune`. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -335,4 +335,72 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 int volume_rm(struct ctl *c)
 {
     return ctl_each(c, remove_one, NULL);
+}
+
+/* ---- prune ---- */
+
+static bool is_left_behind(const Skep__VolumeCopy *copy)
+{
+    return !copy->removing && copy->host != NULL &&
+           (copy->role == SKEP__VOLUME_COPY__ROLE__MOVED_AWAY ||
+            copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED);
+}
+
+/* Adds a line to `deleted` for each copy. */
+static int prune_copies(struct ctl *c, const Skep__Volume *v, struct strings *deleted,
+                        struct err *e)
+{
+    Skep__VolumePruneRequest body = SKEP__VOLUME_PRUNE_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_PRUNE,
+                                      .body = &body.base,
+                                      .mutation = true,
+                                      .is_new = true };
+    bool any = false;
+
+    for (size_t i = 0; i < v->n_copies; i++)
+        any |= is_left_behind(v->copies[i]);
+    body.ref = v->id;
+    int rc = any ? context_call(ctl_context(c), &r, NULL, e) : 0;
+
+    for (size_t i = 0; rc == 0 && i < v->n_copies; i++) {
+        if (is_left_behind(v->copies[i]))
+            strings_add(&c->arena, deleted,
+                        arena_printf(&c->arena, "%s on %s", v->spec->annotations->name,
+                                     v->copies[i]->host->hostname));
+    }
+    return rc;
+}
+
+int volume_prune(struct ctl *c)
+{
+    struct objects list = { 0 };
+    struct strings deleted = { 0 };
+    struct err e = { 0 };
+    bool passes;
+    int status = 0, rc = apply_filters(c, NULL, &passes, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (!flags_bool(c->flags, "force") &&
+        !confirmed(c, "WARNING! This will remove the old data that moves and failovers of volumes "
+                      "have left behind.\nAre you sure you want to continue?"))
+        return 0;
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    rc = check_level(c, &e);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &list, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    for (size_t i = 0; i < list.count; i++) {
+        if (!volume_is_whole(list.items[i]) ||
+            apply_filters(c, list.items[i]->volume, &passes, &e) < 0 || !passes)
+            continue;
+        rc = prune_copies(c, list.items[i]->volume, &deleted, &e);
+        if (rc < 0)
+            status = ctl_error(c, rc, &e);
+    }
+    for (size_t i = 0; i < deleted.count; i++)
+        (void)fprintf(c->out, "%s%s\n", i == 0 ? "Deleted Copies:\n" : "", deleted.items[i]);
+    return status;
 }

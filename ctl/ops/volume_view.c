@@ -32,7 +32,7 @@ const char *volume_view_status(const struct volume_view *view, const Skep__Volum
     if (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN)
         return "node down";
     if (v->missing && strcmp(v->seen_on, node->id) == 0)
-        return "missing";
+        return v->released ? "removing" : "missing";
     for (size_t i = 0; i < v->n_claims; i++) {
         if (volume_view_has_service(view, v->claims[i]->service))
             return "claimed";

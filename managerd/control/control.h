@@ -94,6 +94,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(VOLUME_MOVE,    volume_move,    control_volume_move,    control_volume_moving) \
     X(VOLUME_FAILOVER, volume_failover, control_volume_failover, control_volume_moving) \
     X(VOLUME_RELEASE, volume_release, control_volume_release, NULL) \
+    X(VOLUME_PRUNE,   volume_prune,   control_volume_prune,   NULL) \
     X(VOLUME_REMOVE,  volume_remove,  control_volume_remove,  NULL) \
     X(CLUSTER_UPDATE, cluster_update, control_cluster_update, control_cluster_updated) \
     X(UNLOCK_KEY,     unlock_key,     NULL,                   control_unlock_key) \
@@ -132,7 +133,7 @@ const Skep__User *control_user_find(const struct store *s, const char *name);
 int control_user_certified(const struct control_env *env, const Skep__User *new,
                            struct store_tx *tx, struct err *e) MUST_CHECK;
 /* volume.c */
-control_change_fn control_volume_release, control_volume_remove;
+control_change_fn control_volume_release, control_volume_prune, control_volume_remove;
 /* Fills in the services whose volume policy is fresh only because of their age. */
 void control_volume_info(const struct store *s, struct arena *a, Skep__InfoResponse *info);
 /* network.c */

@@ -1,4 +1,4 @@
-/* Implements volume release and rm. */
+/* Implements volume release, prune and rm. */
 #include "managerd/control/control.h"
 #include "managerd/store/volume_use.h"
 
@@ -36,6 +36,61 @@ int control_volume_release(const struct control_env *env, const ProtobufCMessage
     return 0;
 }
 
+/* Has the hosts delete copies. Returns whether that changes v. */
+static bool remove_copies(struct arena *a, Skep__Volume *v, bool all)
+{
+    Skep__VolumeCopy **copies = arena_array(a, v->n_copies + 1, sizeof(Skep__VolumeCopy *));
+    bool changed = false;
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        Skep__VolumeCopy *c = arena_dup(a, v->copies[i], sizeof(*c));
+        bool left = c->role == SKEP__VOLUME_COPY__ROLE__MOVED_AWAY ||
+                    c->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED;
+
+        changed |= (all || left) && !c->removing;
+        c->removing |= all || left;
+        copies[i] = c;
+    }
+    v->copies = copies;
+    return changed;
+}
+
+int control_volume_prune(const struct control_env *env, const ProtobufCMessage *request,
+                         struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__Volume *old = NULL;
+    int rc = find_idle(s, ((const Skep__VolumePruneRequest *)request)->ref, &old, e);
+
+    if (rc < 0)
+        return rc;
+    const Skep__Node *holder = store_node(s, old->holder->node_id);
+    Skep__Volume v = *old;
+
+    if (holder == NULL || holder->status == NULL ||
+        holder->status->state == SKEP__NODE_STATE__NODE_DOWN || volume_is_missing(old))
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %.100s is not available on node %s, so its copies are kept",
+                       volume_name(old), old->holder->hostname);
+    subject->id = id_from_str(v.id);
+    if (remove_copies(env->arena, &v, false))
+        store_tx_update(tx, &v.base, old->meta->version, 0);
+    return 0;
+}
+
+/* The record stays until the hosts have deleted the copies. */
+static void remove_later(struct arena *a, const Skep__Volume *old, struct store_tx *tx)
+{
+    Skep__Volume v = *old;
+
+    (void)remove_copies(a, &v, true);
+    v.n_claims = 0;
+    v.size_bytes = 0;
+    v.released = v.missing = true;
+    v.seen_on = v.holder->node_id;
+    store_tx_update(tx, &v.base, old->meta->version, 0);
+}
+
 int control_volume_remove(const struct control_env *env, const ProtobufCMessage *request,
                           struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -53,8 +108,14 @@ int control_volume_remove(const struct control_env *env, const ProtobufCMessage 
                            "first",
                            volume_name(v), v->claims[i]->service);
     }
+    if (v->operation != NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "the standby copy of volume %.100s is being refreshed; try again later",
+                       volume_name(v));
     subject->id = id_from_str(v->id);
-    if (!req->check_only)
+    if (!req->check_only && v->n_copies > 0)
+        remove_later(env->arena, v, tx);
+    else if (!req->check_only)
         store_tx_remove(tx, SKEP__KIND__KIND_VOLUME, v->id, v->meta->version);
     return 0;
 }

@@ -132,10 +132,14 @@ static bool is_in_transit(const struct recorder *r, const char *name)
 {
     for (const Skep__Volume *v = volume_first_named(r->env->store, name); v != NULL;
          v = volume_next_named(r->env->store, v)) {
-        for (size_t i = 0; i < v->n_copies; i++) {
-            if (is_here(r, v->copies[i]->host))
-                return true;
-        }
+        bool found =
+            v->operation != NULL && v->operation->holds_tasks && is_here(r, v->operation->target);
+
+        r->in->again |= found; /* to confirm the volume once it is this node's */
+        for (size_t i = 0; i < v->n_copies; i++)
+            found |= v->copies[i]->in_engine && is_here(r, v->copies[i]->host);
+        if (found)
+            return true;
     }
     return false;
 }

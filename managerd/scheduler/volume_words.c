@@ -35,6 +35,10 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
         return arena_printf(a, ", which is down; bring the node back, %s", lost_hint(a, v));
     Skep__NodeAvailability availability = n->object->spec->availability;
 
+    if (availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN && v->drain_error[0] != '\0')
+        return arena_printf(
+            a, ", which is drained, and cannot be moved (%s); make the node active, or %s",
+            v->drain_error, release_hint(a, v));
     if (availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
         return arena_printf(a, ", which is %s; make the node active, %s, or %s",
                             availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN ? "drained"

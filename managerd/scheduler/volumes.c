@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_moves.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 
@@ -291,6 +292,20 @@ static void leave(struct planner *p, const Skep__Volume *v)
     p->plan.left->hostname = v->holder->hostname;
 }
 
+/* Tells whether the volume is on its way to another node, or is about to be. */
+static bool is_leaving(const struct planner *p, const Skep__Volume *v, const struct snode *n)
+{
+    const struct store *s = p->r->s->store;
+    const Skep__Volume *stored = store_volume(s, v->id);
+
+    if (v->operation != NULL)
+        return true;
+    return n != NULL && stored != NULL && v->drain_error[0] == '\0' && !volume_is_missing(v) &&
+           n->object->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN &&
+           n->object->status != NULL && n->object->status->state == SKEP__NODE_STATE__NODE_READY &&
+           volume_follows_drain(s, stored);
+}
+
 static void follow(struct planner *p, struct want *w)
 {
     const Skep__Volume *v = &w->data.items[0]->v;
@@ -304,7 +319,7 @@ static void follow(struct planner *p, struct want *w)
         return;
     bool apart = p->anchor != NULL && !is_chosen(p, n);
 
-    if (!is_fresh(w->use) || v->operation != NULL || is_undecided(n)) {
+    if (!is_fresh(w->use) || is_leaving(p, v, n) || is_undecided(n)) {
         wait_for(p, apart && v->operation == NULL ? volume_words_apart(p->a, v, p->anchor)
                                                   : blocked_by(p, v));
         return;
@@ -324,7 +339,8 @@ static int rank_of(const struct want *w)
 }
 enum { RANK_COUNT = 6 };
 
-/* Keeps the task off nodes where a volume of one of its names is being moved. */
+/* Keeps the task off nodes where a volume of one of its names is being moved, or still has to be
+ * set aside. */
 static void avoid_held(struct planner *p, const struct volume_use *use)
 {
     const struct volume_name *named = claims_named(p->claims, use->name);
@@ -334,6 +350,12 @@ static void avoid_held(struct planner *p, const struct volume_use *use)
 
         if (volume_holds_tasks(v) && !narrow_by(p, is_other_node, v->holder->node_id))
             wait_for(p, blocked_by(p, v));
+        for (size_t k = 0; k < v->n_copies && !p->plan.waits; k++) {
+            const Skep__VolumeCopy *c = v->copies[k];
+
+            if (c->in_engine && !narrow_by(p, is_other_node, c->host->node_id))
+                wait_for(p, NULL);
+        }
     }
 }
 

@@ -661,6 +661,57 @@ START_TEST(a_volume_in_use_cannot_be_removed)
 }
 END_TEST
 
+START_TEST(prune_spares_the_standby_and_rm_does_not)
+{
+    Skep__VolumePruneRequest prune = SKEP__VOLUME_PRUNE_REQUEST__INIT;
+    Skep__VolumeRemoveRequest rm = SKEP__VOLUME_REMOVE_REQUEST__INIT;
+
+    report("n1", "data");
+    prune.ref = rm.ref = fixture_str(&rig.f, volume("data", "n1")->id);
+    edit(KIND(VOLUME), rm.ref,
+         "copies[0].role=MOVED_AWAY copies[0].host.node_id=n2 copies[1].role=STANDBY "
+         "copies[1].host.node_id=n3");
+    edit(KIND(NODE), "n1", "status.state=NODE_DOWN");
+    ck_assert_int_eq(command(control_volume_prune, &prune.base), -ERR_PRECONDITION);
+    edit(KIND(NODE), "n1", "status.state=NODE_READY");
+    ck_assert_int_eq(command(control_volume_prune, &prune.base), 0);
+    ck_assert(volume("data", "n1")->copies[0]->removing &&
+              !volume("data", "n1")->copies[1]->removing);
+    ck_assert_int_eq(command(control_volume_remove, &rm.base), 0);
+    Skep__Volume *v = fixture_edit(&rig.f, KIND(VOLUME), rm.ref);
+
+    ck_assert(v->copies[1]->removing);
+    v->n_copies = 0;
+    core_rig_update(&rig, v);
+    (void)core_rig_run(&rig);
+    ck_assert_uint_eq(volume_count(), 0);
+}
+END_TEST
+
+START_TEST(fresh_lets_a_drain_move_the_volume)
+{
+    start("db", "data", FRESH);
+    edit(KIND(NODE), "n1", "spec.availability=AVAILABILITY_DRAIN");
+    replace("db-1", "next");
+    ck_assert_str_eq(node_of("next"), "");
+    rig.now_ms += 1000;
+    edit(KIND(VOLUME), volume("data", "n1")->id, "drain_error=full");
+    ck_assert_str_eq(node_of("next"), "n2");
+}
+END_TEST
+
+START_TEST(data_that_is_to_be_set_aside_is_no_volume)
+{
+    report("n2", "data");
+    edit(KIND(VOLUME), volume("data", "n2")->id,
+         "released=true copies[0].in_engine=true copies[0].host.node_id=n1");
+    report("n1", "data");
+    ck_assert_uint_eq(volume_count(), 1);
+    start("db", "data", "");
+    ck_assert_str_eq(node_of("db-1"), "n2");
+}
+END_TEST
+
 START_TEST(bad_settings_are_refused)
 {
     static const char *const cases[][3] = {
@@ -712,6 +763,9 @@ int main(void)
     tcase_add_test(tc, records_follow_the_inventory);
     tcase_add_test(tc, the_store_stays_bounded);
     tcase_add_test(tc, a_volume_in_use_cannot_be_removed);
+    tcase_add_test(tc, prune_spares_the_standby_and_rm_does_not);
+    tcase_add_test(tc, fresh_lets_a_drain_move_the_volume);
+    tcase_add_test(tc, data_that_is_to_be_set_aside_is_no_volume);
     tcase_add_loop_test(tc, bad_settings_are_refused, 0, 3);
     suite_add_tcase(s, tc);
     tcase_add_checked_fixture(old, setup_old, scheduler_rig_teardown);
