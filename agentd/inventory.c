@@ -185,6 +185,7 @@ static int send_list(struct inventory *in, const struct volume_list *list)
 
         skep__inventory_volume__init(v);
         v->name = list->items[i].name;
+        v->remote = list->items[i].remote;
         v->size_bytes = volume_list_size(&in->sizes, v->name);
         req.volumes[req.n_volumes++] = v;
     }

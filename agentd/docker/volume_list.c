@@ -8,14 +8,19 @@ enum { ANONYMOUS_CHARS = 64 };
 static bool is_wanted(const json_t *volume)
 {
     const char *name = docker_json_str(volume, "Name");
-    const json_t *options = docker_json_get(volume, "Options");
     size_t chars = strlen(name);
 
     if (chars == ANONYMOUS_CHARS && strspn(name, "0123456789abcdef") == chars)
         return false;
-    return chars > 0 && chars <= VOLUME_LIST_NAME_CHARS &&
-           strcmp(docker_json_str(volume, "Driver"), "local") == 0 &&
-           docker_json_get(options, "type") == NULL && docker_json_get(options, "device") == NULL;
+    return chars > 0 && chars <= VOLUME_LIST_NAME_CHARS;
+}
+
+static bool is_remote(const json_t *volume)
+{
+    const json_t *options = json_object_get(volume, "Options");
+
+    return strcmp(docker_json_str(volume, "Driver"), "local") != 0 ||
+           json_object_get(options, "type") != NULL || json_object_get(options, "device") != NULL;
 }
 
 static uint64_t size_of(const json_t *volume)
@@ -50,8 +55,8 @@ int volume_list_parse(const char *body, size_t size, struct volume_list *ret, st
             continue;
         list.truncated = list.count == VOLUME_LIST_MAX;
         if (!list.truncated)
-            list.items[list.count++] =
-                (struct listed_volume){ xstrdup(docker_json_str(v, "Name")), size_of(v) };
+            list.items[list.count++] = (struct listed_volume){ xstrdup(docker_json_str(v, "Name")),
+                                                               size_of(v), is_remote(v) };
     }
     json_decref(o);
     qsort(list.items, list.count, sizeof(*list.items), compare_names);

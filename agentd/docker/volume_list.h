@@ -1,5 +1,5 @@
-/* Reads the engine's answers to GET /volumes and GET /system/df. Keeps only the volumes whose data
- * is on this host's disk, and that have a name of their own. Pure. */
+/* Reads the engine's answers to GET /volumes and GET /system/df. Leaves out anonymous volumes.
+ * Pure. */
 #ifndef SKEP_AGENTD_DOCKER_VOLUME_LIST_H
 #define SKEP_AGENTD_DOCKER_VOLUME_LIST_H
 
@@ -10,6 +10,7 @@ enum { VOLUME_LIST_MAX = 5000, VOLUME_LIST_NAME_CHARS = 255 };
 struct listed_volume {
     char *name;
     uint64_t size_bytes; /* 0: not measured; an empty volume counts as one byte */
+    bool remote;         /* its data is not in the engine's own folder */
 };
 struct volume_list {
     struct listed_volume *items; /* sorted by name */

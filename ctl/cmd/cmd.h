@@ -88,7 +88,7 @@ int swarm_print_unlock_key(struct ctl *c);
  * echo off. Returns false when there is no line. */
 bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size);
 /* Asks the user to confirm a warning; every answer but yes means no. */
-bool confirmed(struct ctl *c, const char *warning);
+bool user_confirms(struct ctl *c, const char *warning);
 /* Prints services as `service ls` does. Returns the exit status. */
 int services_print(struct ctl *c, const struct objects *list);
 /* Adds the labels of a JSON object that the node lacks. Returns 1 when it already had them all, 0

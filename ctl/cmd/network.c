@@ -36,7 +36,7 @@ int network_create(struct ctl *c)
 
 /* ---- rm, prune ---- */
 
-bool confirmed(struct ctl *c, const char *warning)
+bool user_confirms(struct ctl *c, const char *warning)
 {
     char answer[16];
 
@@ -53,9 +53,9 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 
     (void)ctx; /* has none */
     if (rc == 0 && n->spec->ingress && !force &&
-        !confirmed(c, "WARNING! Before removing the routing-mesh network, make sure that no "
-                      "service publishes ports through it. Otherwise, removal is refused.\n"
-                      "Are you sure you want to continue?"))
+        !user_confirms(c, "WARNING! Before removing the routing-mesh network, make sure that no "
+                          "service publishes ports through it. Otherwise, removal is refused.\n"
+                          "Are you sure you want to continue?"))
         return 0;
     if (rc == 0)
         rc = network_send_remove(ctl_context(c), n->id, e);
@@ -93,8 +93,8 @@ int network_prune(struct ctl *c)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (!flags_bool(c->flags, "force") &&
-        !confirmed(c, "WARNING! This will remove all custom networks not used by at least one "
-                      "service.\nAre you sure you want to continue?"))
+        !user_confirms(c, "WARNING! This will remove all custom networks not used by at least one "
+                          "service.\nAre you sure you want to continue?"))
         return 0;
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;

@@ -382,8 +382,9 @@ int volume_prune(struct ctl *c)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (!flags_bool(c->flags, "force") &&
-        !confirmed(c, "WARNING! This will remove the old data that moves and failovers of volumes "
-                      "have left behind.\nAre you sure you want to continue?"))
+        !user_confirms(c,
+                       "WARNING! This will remove the old data that moves and failovers of volumes "
+                       "have left behind.\nAre you sure you want to continue?"))
         return 0;
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;

@@ -8,8 +8,9 @@
 
 bool volume_is_whole(const Skep__Object *o)
 {
-    return o->object_case == SKEP__OBJECT__OBJECT_VOLUME && o->volume->holder != NULL &&
-           o->volume->spec != NULL && o->volume->spec->annotations != NULL;
+    return o->object_case == SKEP__OBJECT__OBJECT_VOLUME && !o->volume->remote &&
+           o->volume->holder != NULL && o->volume->spec != NULL &&
+           o->volume->spec->annotations != NULL;
 }
 
 bool volume_view_has_service(const struct volume_view *view, const char *name)

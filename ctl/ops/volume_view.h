@@ -10,7 +10,7 @@ struct volume_view {
     struct objects nodes, services;
 };
 
-/* Tells whether o is a volume with a name and a holder; the functions below need both. */
+/* Tells whether o is a local volume with a name and a holder; the functions below need both. */
 bool volume_is_whole(const Skep__Object *o);
 bool volume_view_has_service(const struct volume_view *view, const char *name);
 /* Returns a word or two, such as "in use" or "node down". */

@@ -10,7 +10,7 @@
 struct entry {
     const char *name;
     uint64_t size_bytes;
-    bool recorded;
+    bool remote, recorded;
 };
 
 struct recorder {
@@ -59,6 +59,20 @@ static bool is_needed(const struct recorder *r, const Skep__Volume *v)
             return true;
     }
     return false;
+}
+
+static void note_present(const struct recorder *r, Skep__Volume *v, struct entry *listed)
+{
+    listed->recorded = true;
+    v->seen_on = r->node->id;
+    v->missing = false;
+    if (size_differs(v->size_bytes, listed->size_bytes))
+        v->size_bytes = listed->size_bytes;
+    /* A mount of an external volume does not say what kind of storage it is. */
+    if (v->remote != listed->remote && v->n_copies == 0 && v->operation == NULL) {
+        v->remote = v->released = listed->remote;
+        v->n_claims = 0;
+    }
 }
 
 /* Changes v, which the node does not list. Returns false when its record is to be removed. */
@@ -113,11 +127,7 @@ static void update_record(struct recorder *r, const Skep__Volume *old)
         r->record_count++;
     }
     if (is_here(r, v.holder) && listed != NULL) {
-        listed->recorded = true;
-        v.seen_on = r->node->id;
-        v.missing = false;
-        if (size_differs(v.size_bytes, listed->size_bytes))
-            v.size_bytes = listed->size_bytes;
+        note_present(r, &v, listed);
     } else if (is_here(r, v.holder) && !note_absent(r, &v)) {
         store_tx_remove(r->tx, SKEP__KIND__KIND_VOLUME, v.id, v.meta->version);
         return;
@@ -144,7 +154,7 @@ static bool is_in_transit(const struct recorder *r, const char *name)
     return false;
 }
 
-static void add_record(struct recorder *r, const struct entry *listed)
+static void add_record(struct recorder *r, struct entry *listed)
 {
     Skep__Volume v = SKEP__VOLUME__INIT;
     Skep__VolumeSpec spec = SKEP__VOLUME_SPEC__INIT;
@@ -156,8 +166,7 @@ static void add_record(struct recorder *r, const struct entry *listed)
     v.id = id.s;
     v.spec = &spec;
     v.holder = &r->host;
-    v.seen_on = r->node->id;
-    v.size_bytes = listed->size_bytes;
+    note_present(r, &v, listed);
     store_tx_create(r->tx, &v.base);
     r->record_count++;
 }
@@ -172,7 +181,8 @@ static int read_entries(struct recorder *r, struct arena *a, struct err *e)
     for (size_t i = 0; i < req->n_volumes; i++) {
         if (volume_name_valid(req->volumes[i]->name))
             r->entries[r->count++] = (struct entry){ .name = req->volumes[i]->name,
-                                                     .size_bytes = req->volumes[i]->size_bytes };
+                                                     .size_bytes = req->volumes[i]->size_bytes,
+                                                     .remote = req->volumes[i]->remote };
     }
     qsort(r->entries, r->count, sizeof(*r->entries), compare_entries);
     for (size_t i = 1; i < r->count; i++) {

@@ -233,6 +233,8 @@ void claims_take(struct claims *c, const struct volume_use *use, const Skep__Vol
             volume_has_claim(&named->volumes[i]->v, claim->service, claim->slot))
             end_claim(c, named->volumes[i], claim);
     }
+    if (cv->v.remote)
+        return;
     touch(c, cv); /* even without a change: a move must not begin to hold tasks meanwhile */
     if (!volume_has_claim(&cv->v, claim->service, claim->slot))
         add_claim(c, cv, claim);

@@ -144,6 +144,7 @@ static const struct level_rule rules[] = {
     { FIELD(volume, "seen_on"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(volume, "missing"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(volume, "released"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(volume, "remote"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(left_volume, "name"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(left_volume, "hostname"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(volume_spec, "annotations"), .level = LEVEL_4, .below = LEVEL_KEEP },

@@ -316,7 +316,7 @@ int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **
 
     for (const Skep__Volume *v = volume_first_named(s, name); v != NULL;
          v = volume_next_named(s, v)) {
-        if (!is_held_by(v, node))
+        if (v->remote || !is_held_by(v, node))
             continue;
         any = v;
         count++;

@@ -140,7 +140,7 @@ static struct core_env env_now(void)
     return (struct core_env){ .store = rig.f.s, .wall_ns = rig.f.wall_ns, .prng = &rig.f.prng };
 }
 
-/* Sends an inventory; names: "a b=4096". Returns whether the agent is asked for another. */
+/* Sends an inventory; names: "a b=4096 c=nfs". Returns whether the agent is asked for another. */
 static bool report_since(const char *node, const char *names, uint64_t since)
 {
     Skep__VolumeInventoryRequest req = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
@@ -156,6 +156,7 @@ static bool report_since(const char *node, const char *names, uint64_t since)
         skep__inventory_volume__init(v);
         v->name = strsep(&size, "=");
         v->size_bytes = size != NULL ? strtoull(size, NULL, 10) : 0;
+        v->remote = size != NULL && strcmp(size, "nfs") == 0;
         req.volumes[req.n_volumes++] = v;
     }
     ck_assert_int_eq(inventory_record(&env, &in, rig.f.tx, &rig.f.e), 0);
@@ -572,6 +573,20 @@ START_TEST(a_volume_on_one_host_is_adopted)
 }
 END_TEST
 
+START_TEST(an_external_volume_on_shared_storage_binds_nothing)
+{
+    if (_i == 0)
+        report("n1", "data=nfs");
+    start("db", "data", "");
+    if (_i == 1)
+        report("n1", "data=nfs");
+    edit(KIND(NODE), node_of("db-1"), "status.state=NODE_DOWN");
+    replace("db-1", "next");
+    ck_assert_str_eq(node_of("next"), "n2");
+    ck_assert_ptr_null(store_task(rig.f.s, "next")->left_volume);
+}
+END_TEST
+
 START_TEST(a_volume_on_two_hosts_needs_a_choice)
 {
     report("n2", "data");
@@ -766,6 +781,7 @@ int main(void)
     tcase_add_test(tc, prune_spares_the_standby_and_rm_does_not);
     tcase_add_test(tc, fresh_lets_a_drain_move_the_volume);
     tcase_add_test(tc, data_that_is_to_be_set_aside_is_no_volume);
+    tcase_add_loop_test(tc, an_external_volume_on_shared_storage_binds_nothing, 0, 2);
     tcase_add_loop_test(tc, bad_settings_are_refused, 0, 3);
     suite_add_tcase(s, tc);
     tcase_add_checked_fixture(old, setup_old, scheduler_rig_teardown);
