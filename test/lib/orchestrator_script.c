@@ -288,6 +288,18 @@ static void network_command(struct script *s, char *rest)
         print(s, "refused: %s\n", s->world.e.message);
 }
 
+static void history_command(struct world *w, const char *limit)
+{
+    Skep__Cluster cluster = *store_cluster(w->store);
+    Skep__ClusterSpec spec = *cluster.spec;
+
+    spec.task_history_limit = strtol(limit, NULL, 10);
+    cluster.spec = &spec;
+    store_tx_update(w->tx, &cluster.base, 0, 0);
+    int rc = world_apply(w, w->tx);
+    ASSERT(rc == 0);
+}
+
 static int by_name(const void *a, const void *b, void *ctx)
 {
     const Skep__Task *x = *(const Skep__Task *const *)a, *y = *(const Skep__Task *const *)b;
@@ -359,6 +371,8 @@ static void command(struct script *s, char *line)
         world_change_leader(&s->world);
     else if (strcmp(verb, "scheduler") == 0)
         world_use_scheduler(&s->world);
+    else if (strcmp(verb, "history") == 0)
+        history_command(&s->world, rest);
     else if (strcmp(verb, "clock") == 0)
         s->world.wall_ns += (int64_t)(strtod(rest, NULL) * 1e9);
     else if (strcmp(verb, "show") == 0)

@@ -16,6 +16,7 @@
  *   network NAME SUBNET             an overlay network
  *   leader                          another manager takes over
  *   scheduler                       from now on the product's places tasks, not a plain one
+ *   history NUMBER                  the cluster keeps so many ended tasks per slot
  *   clock SECONDS                   the wall clock steps (forth or back)
  *   run SECONDS                     prints every decision and every start and end on the way
  *   show NAME                       the service and its tasks

@@ -468,6 +468,7 @@ static void step(struct task *t, const struct line *l, uint64_t *now_ms, const c
     struct task_event ev = { .type = l->event, .facts = l->facts, .for_networks = l->for_networks };
     struct task_effects fx;
     int before = t->state;
+    enum container_health health_before = t->container.health;
     char error_before[TASK_ERROR_BYTES_MAX];
 
     *now_ms += l->after_ms;
@@ -487,8 +488,11 @@ static void step(struct task *t, const struct line *l, uint64_t *now_ms, const c
         ck_assert_msg(strcmp(t->error, l->want_error) == 0, "%s: line %zu: '%s'", why, n, t->error);
     ck_assert_msg(fx.gone == l->want_gone, "%s: line %zu: gone", why, n);
     ck_assert_msg(fx.cancel == l->want_cancel, "%s: line %zu: cancel", why, n);
-    ck_assert_msg(fx.report == (!t->unassigned &&
-                                ((int)t->state != before || strcmp(t->error, error_before) != 0)),
+    /* Other services may wait for the start of a process that is not healthy yet. */
+    bool started = t->container.health == HEALTH_STARTING && health_before != HEALTH_STARTING;
+
+    ck_assert_msg(fx.report == (!t->unassigned && ((int)t->state != before || started ||
+                                                   strcmp(t->error, error_before) != 0)),
                   "%s: line %zu: a change of status is reported, nothing else is", why, n);
 }
 
