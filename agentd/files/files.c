@@ -15,6 +15,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "agentd/files/tree.h"
 #include "agentd/worker/gate.h"
 #include "common/id.h"
 
@@ -112,33 +113,14 @@ char *files_task_dir(const char *dir, const char *task_id)
     return xasprintf("%s/%s", dir, task_id);
 }
 
-static int write_all(int fd, const void *data, size_t size)
-{
-    const char *at = data;
-
-    while (size > 0) {
-        ssize_t n = write(fd, at, size);
-
-        if (n < 0 && errno != EINTR)
-            return -1;
-        if (n > 0) {
-            at += n;
-            size -= (size_t)n;
-        }
-    }
-    return 0;
-}
-
 static int write_file(int dir_fd, const struct container_file *f, const struct payload *content,
                       struct err *e)
 {
-    CLEANUP_CLOSE int fd =
-        openat(dir_fd, f->name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0400);
+    if (content->is_tree)
+        return tree_write(dir_fd, f, content, e);
+    CLEANUP_CLOSE int fd = tree_create_file(dir_fd, f->name, content->data, content->size);
 
-    if (fd < 0)
-        return err_errno(e, errno, "create file of %s", f->object_name);
-    if (write_all(fd, content->data, content->size) < 0 || fchown(fd, f->uid, f->gid) < 0 ||
-        fchmod(fd, f->mode) < 0)
+    if (fd < 0 || fchown(fd, f->uid, f->gid) < 0 || fchmod(fd, f->mode) < 0)
         return err_errno(e, errno, "write file of %s", f->object_name);
     return 0;
 }
@@ -205,8 +187,7 @@ static int label_in(const char *path, const char *label, struct err *e)
 
         if (strcmp(x->d_name, ".") == 0 || strcmp(x->d_name, "..") == 0)
             continue;
-        rc = strcmp(x->d_name, CONTAINER_GATE_DIR) == 0 ? label_in(inner, label, e)
-                                                        : label_one(inner, label, e);
+        rc = x->d_type == DT_DIR ? label_in(inner, label, e) : label_one(inner, label, e);
     }
     if (d != NULL)
         (void)closedir(d);
@@ -289,36 +270,34 @@ static void wipe_file(int dir_fd, const char *name)
     (void)unlinkat(dir_fd, name, 0); /* the directory's removal tells */
 }
 
-static void wipe_gate(int dir_fd)
+/* Removes a directory with all that it holds. Its depth is bounded by FILE_TREE_DEPTH_MAX. */
+static void wipe_dir(int parent_fd, const char *name)
 {
-    int fd = openat(dir_fd, CONTAINER_GATE_DIR, O_DIRECTORY | O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-
-    if (fd < 0)
-        return;
-    (void)unlinkat(fd, GATE_FIFO, 0); /* the directory's removal tells */
-    (void)unlinkat(fd, GATE_RESULT_FIFO, 0);
-    (void)close(fd);
-    (void)unlinkat(dir_fd, CONTAINER_GATE_DIR, AT_REMOVEDIR);
-}
-
-void files_wipe(const char *dir, const char *task_id)
-{
-    CLEANUP_FREE char *path = files_task_dir(dir, task_id);
-    int fd = open(path, O_DIRECTORY | O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int fd = openat(parent_fd, name, O_DIRECTORY | O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     DIR *d = fd < 0 ? NULL : fdopendir(fd);
-    struct dirent *entry;
 
     if (d == NULL) {
         if (fd >= 0)
             (void)close(fd);
         return;
     }
-    wipe_gate(dirfd(d));
-    while ((entry = readdir(d)) != NULL)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            wipe_file(dirfd(d), entry->d_name);
+    for (const struct dirent *x; (x = readdir(d)) != NULL;) {
+        if (x->d_type == DT_REG)
+            wipe_file(fd, x->d_name);
+        else if (x->d_type != DT_DIR)
+            (void)unlinkat(fd, x->d_name, 0);
+        else if (strcmp(x->d_name, ".") != 0 && strcmp(x->d_name, "..") != 0)
+            wipe_dir(fd, x->d_name);
+    }
     (void)closedir(d);
-    (void)rmdir(path); /* stays only while a file could not be removed; swept later */
+    (void)unlinkat(parent_fd, name, AT_REMOVEDIR); /* what stays is swept later */
+}
+
+void files_wipe(const char *dir, const char *task_id)
+{
+    CLEANUP_FREE char *path = files_task_dir(dir, task_id);
+
+    wipe_dir(AT_FDCWD, path);
 }
 
 void files_sweep(const char *dir, bool (*keep)(void *ctx, const char *task_id), void *ctx)

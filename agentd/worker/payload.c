@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agentd/worker/build.h"
+#include "common/file_tree.h"
 
 struct filler {
     const struct task_table *table;
@@ -106,7 +107,8 @@ static int fill_all(struct filler *f, const struct container_plan *plan, struct 
     for (size_t i = 0; i < plan->file_count; i++) {
         const struct container_file *file = &plan->files[i];
 
-        if (!find(f->table, file->is_secret, file->object_id, &s) || s.template_driver[0] == '\0')
+        if (!find(f->table, file->is_secret, file->object_id, &s) || s.template_driver[0] == '\0' ||
+            list[i].is_tree)
             continue;
         f->context.secret = file->is_secret;
         int rc = fill(f, &s, &list[i], &why);
@@ -131,7 +133,9 @@ static int take_all(const struct task_table *r, const struct container_plan *pla
         if (!find(r, file->is_secret, file->object_id, &s))
             return err_set(e, ERR_UNAVAILABLE, "%s %s has not arrived from the managers",
                            word(file->is_secret), file->object_name);
-        list[i] = (struct payload){ .data = s.data->data, .size = s.data->len };
+        list[i] = (struct payload){ .data = s.data->data,
+                                    .size = s.data->len,
+                                    .is_tree = strcmp(s.template_driver, FILE_TREE_DRIVER) == 0 };
     }
     return 0;
 }

@@ -11,7 +11,8 @@
 struct payload {
     const void *data; /* the task table's, or own */
     size_t size;
-    void *own; /* NULL unless it was filled in */
+    void *own;    /* NULL unless it was filled in */
+    bool is_tree; /* data is a packed folder (common/file_tree.h) */
 };
 
 /* Makes one payload for each file of the plan, for payloads_free(). -ERR_UNAVAILABLE: an object has

@@ -1,6 +1,7 @@
 /* Validates the specs of the cluster, secrets and configs. */
 #include <string.h>
 
+#include "common/file_tree.h"
 #include "common/ip.h"
 #include "common/message.h"
 #include "common/template/task_template.h"
@@ -153,6 +154,22 @@ static int check_data(const char *what, const Skep__Annotations *a, size_t size,
     return 0;
 }
 
+static int check_tree(const char *what, const char *name, const ProtobufCBinaryData *data,
+                      struct err *e)
+{
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    const Skep__FileTree *tree = NULL;
+    int rc = file_tree_read(&scratch, data->data, data->len, &tree, e);
+
+    if (rc < 0)
+        return err_wrap(e, rc, "%s %s", what, name);
+    for (size_t i = 0; i < tree->n_entries; i++) {
+        if (tree->entries[i]->data.len > 0)
+            explicit_bzero(tree->entries[i]->data.data, tree->entries[i]->data.len);
+    }
+    return 0;
+}
+
 /* Checks the template of a secret or config. Errors that depend on the task are left to its
  * node. */
 static int check_template(const char *what, const char *name, const char *driver,
@@ -162,6 +179,8 @@ static int check_template(const char *what, const char *name, const char *driver
 
     if (driver[0] == '\0')
         return 0;
+    if (strcmp(driver, FILE_TREE_DRIVER) == 0)
+        return check_tree(what, name, data, e);
     if (strcmp(driver, "golang") != 0)
         return err_set(e, ERR_INVALID,
                        "%s %s: unknown template driver \"%.64s\"; the only one is golang", what,

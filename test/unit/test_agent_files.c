@@ -10,6 +10,7 @@
 
 #include "agentd/worker/plain.h"
 #include "common/buf.h"
+#include "common/file_tree.h"
 #include "test/lib/tmpdir.h"
 
 #define TASK "abcdefghijklmnopqrstuvwxy"
@@ -45,7 +46,8 @@ static void write_two(const char *task, const char *first)
     struct container_file files[] = { { .name = "s0", .mode = 0400 },
                                       { .name = "c1", .mode = 0444 } };
     struct container_plan plan = { .files = files, .file_count = 2 };
-    struct payload contents[] = { { first, strlen(first), NULL }, { "two", 3, NULL } };
+    struct payload contents[] = { { .data = first, .size = strlen(first) },
+                                  { .data = "two", .size = 3 } };
     struct err e;
 
     ck_assert_msg(files_write(dir, task, &plan, contents, &e) == 0, "%s", e.message);
@@ -139,6 +141,105 @@ START_TEST(gates_are_pipes)
 }
 END_TEST
 
+struct entry {
+    uint32_t depth;
+    const char *name;
+    Skep__FileTreeEntry__Type type;
+    uint32_t mode;
+    const char *text; /* the data or the link's target */
+};
+#define A_FILE SKEP__FILE_TREE_ENTRY__TYPE__FILE
+#define A_FOLDER SKEP__FILE_TREE_ENTRY__TYPE__FOLDER
+#define A_LINK SKEP__FILE_TREE_ENTRY__TYPE__SYMLINK
+
+/* Writes entries, which end with a NULL name, as the task's file "s0". */
+static int write_tree(const struct entry *entries, struct err *e)
+{
+    Skep__FileTreeEntry all[8], *list[8];
+    Skep__FileTree tree = SKEP__FILE_TREE__INIT;
+    char name[] = "site";
+    struct container_file file = { .name = "s0", .object_name = name };
+    struct container_plan plan = { .files = &file, .file_count = 1 };
+    uint8_t packed[512];
+
+    tree.entries = list;
+    for (const struct entry *from = entries; from->name != NULL; from++) {
+        Skep__FileTreeEntry *x = &all[tree.n_entries];
+
+        skep__file_tree_entry__init(x);
+        x->depth = from->depth;
+        x->name = (char *)from->name;
+        x->type = from->type;
+        x->mode = from->mode;
+        x->uid = getuid();
+        x->gid = getgid();
+        x->target = (char *)from->text;
+        x->data = (ProtobufCBinaryData){ strlen(from->text), (uint8_t *)from->text };
+        list[tree.n_entries++] = x;
+    }
+    const struct payload content = { .data = packed,
+                                     .size = skep__file_tree__pack(&tree, packed),
+                                     .is_tree = true };
+
+    return files_write(dir, TASK, &plan, &content, e);
+}
+
+static mode_t mode_of(const char *name)
+{
+    CLEANUP_FREE char *path = xasprintf("%s/" TASK "/%s", dir, name);
+    struct stat st;
+
+    ck_assert_msg(lstat(path, &st) == 0, "%s is missing", name);
+    return st.st_mode;
+}
+
+START_TEST(a_folder_keeps_its_layout_and_modes)
+{
+    static const struct entry entries[] = {
+        { 0, "", A_FOLDER, 0755, "" },           { 1, "bin", A_FOLDER, 0750, "" },
+        { 2, "run", A_FILE, 0755, "exit 0" },    { 1, "empty", A_FILE, 0600, "" },
+        { 1, "start", A_LINK, 0777, "bin/run" }, { 0 },
+    };
+    CLEANUP_FREE char *link = xasprintf("%s/" TASK "/s0/start", dir);
+    CLEANUP_BUF struct buf content = BUF_INIT(100);
+    struct err e;
+
+    ck_assert_msg(write_tree(entries, &e) == 0, "%s", e.message);
+    ck_assert_msg(write_tree(entries, &e) == 0, "%s", e.message); /* replaces the first */
+    ck_assert_uint_eq(mode_of("s0"), S_IFDIR | 0755);
+    ck_assert_uint_eq(mode_of("s0/bin"), S_IFDIR | 0750);
+    ck_assert_uint_eq(mode_of("s0/bin/run"), S_IFREG | 0755);
+    ck_assert_uint_eq(mode_of("s0/empty"), S_IFREG | 0600);
+    ck_assert(S_ISLNK(mode_of("s0/start")));
+    ck_assert_int_eq(buf_read_file(&content, link, &e), 0);
+    ck_assert_str_eq(buf_str(&content), "exit 0");
+    files_wipe(dir, TASK);
+    ck_assert(!exists(TASK, ""));
+}
+END_TEST
+
+static const struct entry bad_trees[][4] = {
+    { { 0 } },
+    { { 0, "", A_LINK, 0777, "elsewhere" } },
+    { { 1, "x", A_FILE, 0644, "" } },
+    { { 0, "", A_FOLDER, 0755, "" }, { 0, "", A_FOLDER, 0755, "" } },
+    { { 0, "", A_FOLDER, 0755, "" }, { 1, "../x", A_FILE, 0644, "" } },
+    { { 0, "", A_FOLDER, 0755, "" }, { 2, "x", A_FILE, 0644, "" } },
+    { { 0, "", A_FOLDER, 0755, "" },
+      { 1, "up", A_LINK, 0777, ".." },
+      { 2, "x", A_FILE, 0644, "" } },
+};
+
+START_TEST(a_malformed_folder_is_refused)
+{
+    struct err e;
+
+    ck_assert_int_eq(write_tree(bad_trees[_i], &e), -ERR_INVALID);
+    ck_assert(!exists(TASK, "s0") && !exists(TASK, "x"));
+    files_wipe(dir, TASK);
+}
+END_TEST
+
 /* A task's directory that is a symbolic link is not followed. */
 START_TEST(links_are_not_followed)
 {
@@ -212,6 +313,8 @@ int main(void)
     tcase_add_test(tc, sweep_keeps_what_is_known);
     tcase_add_test(tc, no_files_make_no_directory);
     tcase_add_test(tc, gates_are_pipes);
+    tcase_add_test(tc, a_folder_keeps_its_layout_and_modes);
+    tcase_add_loop_test(tc, a_malformed_folder_is_refused, 0, ARRAY_LEN(bad_trees));
     tcase_add_test(tc, links_are_not_followed);
     tcase_add_loop_test(text, text_stays_utf8, 0, (int)ARRAY_LEN(texts));
     tcase_add_test(text, quotes_stay_within_quotes);
