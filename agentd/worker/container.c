@@ -84,6 +84,8 @@ static void add_process(struct build *b, json_t *body)
         build_bool(b, body, "Tty", true);
     if (c->open_stdin)
         build_bool(b, body, "OpenStdin", true);
+    if (c->stdin_once)
+        build_bool(b, body, "StdinOnce", true);
 }
 
 static void add_health(struct build *b, json_t *body)

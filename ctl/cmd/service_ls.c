@@ -40,6 +40,8 @@ static const char *replicas_text(struct ctl *c, const Skep__Service *s,
     uint64_t desired = status != NULL ? status->desired : 0;
     uint64_t completed = status != NULL ? status->completed : 0;
 
+    if (s->run_state == SKEP__RUN_STATE__RUN_STOPPED)
+        return arena_printf(&c->arena, "%" PRIu64 "/%" PRIu64 " (stopped)", running, desired);
     if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)
         return arena_printf(&c->arena,
                             "%" PRIu64 "/%" PRIu64 " (%" PRIu64 "/%" PRIu64 " completed)", running,

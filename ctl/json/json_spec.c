@@ -156,5 +156,7 @@ json_t *json_service(const Skep__Service *s)
             json_set_string(job, "LastExecution", text_format_time(time, s->meta->created_at));
         (void)json_object_set_new(o, "JobStatus", job);
     }
+    if (s->run_state == SKEP__RUN_STATE__RUN_STOPPED)
+        (void)json_object_set_new(o, "Stopped", json_true());
     return o;
 }

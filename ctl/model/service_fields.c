@@ -175,6 +175,7 @@ static const struct field container_fields[] = {
     FIELD("TTY", "tty", .compose = "tty", .flag.letter = 't',
           OPTION("tty", FLAG_BOOL, "Allocate a pseudo-TTY")),
     FIELD("OpenStdin", "open_stdin", .compose = "stdin_open"),
+    FIELD("StdinOnce", "stdin_once", .flags = FIELD_EXTENSION),
     FIELD("ReadOnly", "read_only", .compose = "read_only",
           OPTION("read-only", FLAG_BOOL, "Mount the container's root filesystem as read only")),
     FIELD("Mounts", "mounts", .fields = mount_fields, .compose = "volumes", .apply = apply_mounts,

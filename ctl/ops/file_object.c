@@ -131,7 +131,8 @@ int file_object_create(struct context *c, const struct file_object *new, const c
                                                 : create_config(c, new, ret_id, e);
 }
 
-int file_object_update(struct context *c, const struct file_object *new, struct err *e)
+static int update(struct context *c, const struct file_object *new, bool only_changes,
+                  struct err *e)
 {
     Skep__SecretUpdateRequest secret = SKEP__SECRET_UPDATE_REQUEST__INIT;
     Skep__ConfigUpdateRequest config = SKEP__CONFIG_UPDATE_REQUEST__INIT;
@@ -140,11 +141,22 @@ int file_object_update(struct context *c, const struct file_object *new, struct 
 
     secret.id = config.id = arena_strdup(c->arena, new->id);
     secret.spec_version = config.spec_version = new->meta != NULL ? new->meta->spec_version : 0;
+    secret.only_changes = config.only_changes = only_changes;
     secret.spec = &of_secret;
     config.spec = &of_config;
     return new->kind == SKEP__KIND__KIND_SECRET
                ? change(c, SKEP__METHOD__METHOD_SECRET_UPDATE, &secret.base, NULL, NULL, e)
                : change(c, SKEP__METHOD__METHOD_CONFIG_UPDATE, &config.base, NULL, NULL, e);
+}
+
+int file_object_update(struct context *c, const struct file_object *new, struct err *e)
+{
+    return update(c, new, false, e);
+}
+
+int file_object_confirm(struct context *c, const struct file_object *new, struct err *e)
+{
+    return update(c, new, true, e);
 }
 
 int file_object_remove(struct context *c, Skep__Kind kind, const char *ref, struct err *e)

@@ -28,6 +28,9 @@ int file_object_create(struct context *c, const struct file_object *new, const c
 /* Changes the labels of the one with new's id; the rest must be as it is stored, or empty:
  * -ERR_INVALID when it differs. */
 int file_object_update(struct context *c, const struct file_object *new, struct err *e) MUST_CHECK;
+/* Works like file_object_update(), but stores nothing when the labels are the same too. This is the
+ * only way to compare a secret's data. */
+int file_object_confirm(struct context *c, const struct file_object *new, struct err *e) MUST_CHECK;
 /* -ERR_PRECONDITION while services use it; the message names them. */
 int file_object_remove(struct context *c, Skep__Kind kind, const char *ref,
                        struct err *e) MUST_CHECK;

@@ -13,7 +13,7 @@
 #include "ctl/ops/names.h"
 #include "ctl/ops/filter.h"
 
-enum { NAME_RETRIES = 5 };
+enum { NAME_RETRIES = 5, CONFLICT_RETRIES = 10 };
 
 static void print_warnings(struct context *c, size_t count, char *const *warnings)
 {
@@ -21,31 +21,39 @@ static void print_warnings(struct context *c, size_t count, char *const *warning
         (void)fprintf(c->warnings, "%s\n", warnings[i]);
 }
 
+static int need_level_4(struct context *c, const char *what, struct err *e)
+{
+    Skep__Cluster *cluster = NULL;
+    int rc = cluster_get(c, &cluster, e);
+
+    if (rc < 0 || cluster->feature_level >= LEVEL_4)
+        return rc;
+    return err_set(
+        e, ERR_PRECONDITION,
+        "%s needs feature level %d; 'ctl info' says why the cluster does not have it yet", what,
+        LEVEL_4);
+}
+
 /* Tells whether spec is a job that must not run yet. Refuses it while a manager may be too old to
  * know that, because such a manager would run the job. */
 static int check_no_completions(struct context *c, const Skep__ServiceSpec *spec,
                                 protobuf_c_boolean *ret, struct err *e)
 {
-    Skep__Cluster *cluster = NULL;
-
     if (spec == NULL || spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
         spec->replicated_job->total_completions != 0)
         return 0;
-    int rc = cluster_get(c, &cluster, e);
-
-    if (rc < 0)
-        return rc;
-    if (cluster->feature_level < LEVEL_4)
-        return err_set(e, ERR_PRECONDITION,
-                       "a job with 0 replicas needs feature level %d; 'ctl info' says why the "
-                       "cluster does not have it yet",
-                       LEVEL_4);
     *ret = true;
-    return 0;
+    return need_level_4(c, "a job with 0 replicas", e);
 }
 
 int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Service **ret,
                         struct err *e)
+{
+    return service_send_create_in(c, spec, SKEP__RUN_STATE__RUN_ACTIVE, ret, e);
+}
+
+int service_send_create_in(struct context *c, Skep__ServiceSpec *spec, Skep__RunState state,
+                           Skep__Service **ret, struct err *e)
 {
     Skep__ServiceCreateRequest body = SKEP__SERVICE_CREATE_REQUEST__INIT;
     struct client_request r = {
@@ -57,9 +65,12 @@ int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Servic
     bool named = spec->annotations->name[0] != '\0';
     int rc = check_no_completions(c, spec, &body.no_completions, e);
 
+    if (rc == 0 && state != SKEP__RUN_STATE__RUN_ACTIVE)
+        rc = need_level_4(c, "a service that does not start at once", e);
     if (rc < 0)
         return rc;
     rc = -ERR_EXISTS;
+    body.run_state = state;
     body.spec = spec;
     for (int attempt = 0; attempt < NAME_RETRIES && rc == -ERR_EXISTS; attempt++) {
         ProtobufCMessage *m = NULL;
@@ -142,6 +153,26 @@ int service_send_remove(struct context *c, const char *ref, struct err *e)
 
     body.ref = arena_strdup(c->arena, ref);
     return context_call(c, &r, NULL, e);
+}
+
+int service_send_run(struct context *c, const char *ref, bool stop, struct err *e)
+{
+    Skep__ServiceRunRequest body = SKEP__SERVICE_RUN_REQUEST__INIT;
+    struct client_request r = {
+        .method = SKEP__METHOD__METHOD_SERVICE_RUN,
+        .body = &body.base,
+        .mutation = true,
+    };
+    int rc = need_level_4(c, stop ? "stopping a service" : "starting a service", e);
+
+    if (rc < 0)
+        return rc;
+    body.ref = arena_strdup(c->arena, ref);
+    body.stop = stop;
+    rc = -ERR_CONFLICT; /* the leader may be changing the service's status at the same time */
+    for (int attempt = 0; attempt < CONFLICT_RETRIES && rc == -ERR_CONFLICT; attempt++)
+        rc = context_call(c, &r, NULL, e);
+    return rc;
 }
 
 static bool same_message(const ProtobufCMessage *a, const ProtobufCMessage *b)

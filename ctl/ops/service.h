@@ -13,6 +13,12 @@ int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Servic
 int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *body,
                         Skep__Service **ret, struct err *e) MUST_CHECK;
 int service_send_remove(struct context *c, const char *ref, struct err *e) MUST_CHECK;
+/* Works like service_send_create() for a service that does not start yet. */
+int service_send_create_in(struct context *c, Skep__ServiceSpec *spec, Skep__RunState state,
+                           Skep__Service **ret, struct err *e) MUST_CHECK;
+/* Stops all tasks of a service and keeps its spec, or starts it. A start also retries the tasks
+ * that have failed for good. Neither waits for the tasks. */
+int service_send_run(struct context *c, const char *ref, bool stop, struct err *e) MUST_CHECK;
 /* Fills f from c->filters: id, label, mode, name. */
 int services_filter(struct context *c, Skep__ObjectFilter *f, struct err *e) MUST_CHECK;
 /* Tells whether a task of spec `a` may stay under spec `b`: no difference requires its replacement.

@@ -558,6 +558,11 @@ static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
 
     w->looks++;
     *ret_wait_ms = WATCH_MS;
+    if (w->service->run_state == SKEP__RUN_STATE__RUN_STOPPED) {
+        screen_say(&w->screen, "verify",
+                   "The service is stopped; the change applies when it starts");
+        return true;
+    }
     if (check_update_status(w, ret_status))
         return true;
     update_model(w);

@@ -88,6 +88,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(SERVICE_CREATE, service_create, control_service_create, control_service_created) \
     X(SERVICE_UPDATE, service_update, control_service_update, control_service_updated) \
     X(SERVICE_REMOVE, service_remove, control_service_remove, NULL) \
+    X(SERVICE_RUN,    service_run,    control_service_run,    NULL) \
     X(NODE_UPDATE,    node_update,    control_node_update,    control_node_updated) \
     X(NODE_REMOVE,    node_remove,    control_node_remove,    NULL) \
     X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
@@ -116,6 +117,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
 control_answer_fn control_object_get, control_object_list;
 /* service.c */
 control_change_fn control_service_create, control_service_update, control_service_remove;
+control_change_fn control_service_run;
 control_answer_fn control_service_created, control_service_updated;
 /* node.c */
 control_change_fn control_node_update, control_node_remove;

@@ -2,6 +2,7 @@
  * immutable, so that all tasks of a service see the same data; new data needs a new object. */
 #include <string.h>
 
+#include "common/message.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
 
@@ -157,6 +158,8 @@ int control_secret_update(const struct control_env *env, const ProtobufCMessage 
     bool same =
         data_is_same(wanted.data, wanted.template_driver, stored->data, stored->template_driver);
 
+    if (req->only_changes && message_equal(&stored->base, &secret.spec->base))
+        return 0;
     return update(old, &secret.base, same, tx, subject, e);
 }
 
@@ -184,6 +187,8 @@ int control_config_update(const struct control_env *env, const ProtobufCMessage 
     bool same =
         data_is_same(wanted.data, wanted.template_driver, stored->data, stored->template_driver);
 
+    if (req->only_changes && message_equal(&stored->base, &config.spec->base))
+        return 0;
     return update(old, &config.base, same, tx, subject, e);
 }
 

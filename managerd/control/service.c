@@ -81,6 +81,17 @@ static void warn_of_preferences(const struct control_env *env, const Skep__Servi
     }
 }
 
+static int check_run_state(Skep__RunState state, const Skep__ServiceSpec *spec, struct err *e)
+{
+    if ((unsigned)state > SKEP__RUN_STATE__RUN_PREPARED)
+        return err_set(e, ERR_INVALID, "run_state: %d is not known", (int)state);
+    if (state == SKEP__RUN_STATE__RUN_PREPARED &&
+        (spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED || spec->replicated->replicas != 1))
+        return err_set(e, ERR_INVALID,
+                       "run_state: only a service with one replica can be prepared");
+    return 0;
+}
+
 int control_service_create(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -95,6 +106,8 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     if (rc == 0)
         rc = control_validate_service_in(service.spec, store, "", e);
     if (rc == 0)
+        rc = check_run_state(req->run_state, service.spec, e);
+    if (rc == 0)
         rc = name_is_free(store, service.spec->annotations->name, e);
     if (rc < 0)
         return rc;
@@ -106,6 +119,7 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     warn_of_start_first(env, &service, subject);
     order_warn(env, service.spec, subject);
     service.id = id.s;
+    service.run_state = req->run_state;
     service.endpoint = &endpoint;
     service.waits_by_default = true;
     store_tx_create(tx, &service.base);
@@ -323,6 +337,27 @@ int control_service_remove(const struct control_env *env, const ProtobufCMessage
         return rc;
     store_tx_remove(tx, SKEP__KIND__KIND_SERVICE, object_id(found), 0);
     subject->id = id_from_str(object_id(found));
+    return 0;
+}
+
+int control_service_run(const struct control_env *env, const ProtobufCMessage *request,
+                        struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__ServiceRunRequest *req = (const Skep__ServiceRunRequest *)request;
+    const ProtobufCMessage *found = NULL;
+    int rc = store_resolve(env->core->store, SKEP__KIND__KIND_SERVICE, req->ref, &found, e);
+
+    if (rc < 0)
+        return rc;
+    Skep__Service service = *(const Skep__Service *)found;
+
+    subject->id = id_from_str(service.id);
+    if (req->stop && service.run_state == SKEP__RUN_STATE__RUN_STOPPED)
+        return 0;
+    /* A prepared task has yet to run, so this start must not give it a second attempt. */
+    service.start_count += !req->stop && service.run_state != SKEP__RUN_STATE__RUN_PREPARED;
+    service.run_state = req->stop ? SKEP__RUN_STATE__RUN_STOPPED : SKEP__RUN_STATE__RUN_ACTIVE;
+    store_tx_update(tx, &service.base, service.meta->version, 0);
     return 0;
 }
 

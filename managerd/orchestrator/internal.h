@@ -297,6 +297,14 @@ void reaper_slots(struct pass *p);
  * Returns false after the last task; else *slot is where to continue. */
 bool reaper_orphans(struct pass *p, uint64_t *slot);
 
+/* ---- stopped.c ---- */
+
+/* Takes the place of the mode's pass while the service is stopped or prepared. */
+void stopped_pass(struct pass *p);
+/* Tells whether t was given up without success before an operator last started the service. Its
+ * slot then gets a new task, whatever the restart policy says. */
+bool stopped_before_start(const struct pass *p, const Skep__Task *t);
+
 /* ---- per mode ---- */
 
 void replicated_pass(struct pass *p);

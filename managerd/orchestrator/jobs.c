@@ -16,7 +16,7 @@ static const struct task_plan first_try = { .cause = SKEP__TASK_CAUSE__CAUSE_CRE
 
 static bool is_current(const struct pass *p, const Skep__Task *t)
 {
-    return t->job_iteration == p->service->job_iteration &&
+    return t->job_iteration == p->service->job_iteration && !stopped_before_start(p, t) &&
            t->desired_state < SKEP__TASK_STATE__TASK_REMOVE;
 }
 

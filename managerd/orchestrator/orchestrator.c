@@ -401,6 +401,10 @@ static bool run_nodes(struct orchestrator *o, const struct core_env *env, struct
 static void run_mode(struct pass *p)
 {
     p->single_writer = writer_is_single(p->env->store, p->service);
+    if (p->service->run_state != SKEP__RUN_STATE__RUN_ACTIVE) {
+        stopped_pass(p);
+        return;
+    }
     switch (p->service->spec->mode_case) {
     case SKEP__SERVICE_SPEC__MODE_REPLICATED:
         replicated_pass(p);

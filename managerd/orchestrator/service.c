@@ -141,6 +141,7 @@ void service_add_task(struct pass *p, struct slot *s, const struct task_plan *pl
     t.restarts = plan->restarts;
     t.cause = plan->cause;
     order_fit_task(p, &t);
+    t.start_count = p->service->start_count;
     store_tx_create(p->tx, &t.base);
     p->changed = true;
     p->started_count += newest == NULL && plan->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&

@@ -148,7 +148,7 @@ static bool slot_finished(struct pass *p, const struct slot *s)
         if (s->tasks[i]->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
             t = s->tasks[i];
     }
-    if (t == NULL || !restart_finished(p, s, t))
+    if (t == NULL || stopped_before_start(p, t) || !restart_finished(p, s, t))
         return false;
     return s->node_id == NULL || task_ended_itself(t);
 }

@@ -322,6 +322,9 @@ static int apply_update(struct apply *a, const Skep__StoreAction *action)
     if (operators) { /* the allocator may have written the endpoint since this was computed */
         service = *(const Skep__Service *)object;
         service.endpoint = ((const Skep__Service *)e->object)->endpoint;
+        /* Another operator may have stopped or started it, too. */
+        service.run_state = ((const Skep__Service *)e->object)->run_state;
+        service.start_count = ((const Skep__Service *)e->object)->start_count;
         object = &service.base;
     }
     put(a, e, object, &meta, NULL);

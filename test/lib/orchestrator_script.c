@@ -206,6 +206,8 @@ static int service_command(struct script *s, const char *verb, char *rest)
         spec_set_all(&spec->base, &s->arena, rest != NULL ? rest : "");
         return world_service_create(&s->world, spec);
     }
+    if (strcmp(verb, "stop") == 0 || strcmp(verb, "start") == 0)
+        return world_service_run(&s->world, name, strcmp(verb, "stop") == 0);
     if (strcmp(verb, "rm") == 0)
         return world_service_remove(&s->world, name);
     if (strcmp(verb, "rollback") == 0 || service == NULL)
@@ -347,7 +349,8 @@ static void command(struct script *s, char *line)
 {
     char *rest = line;
     const char *verb = strsep(&rest, " ");
-    static const char *const service_verbs[] = { "create", "update", "deploy", "rollback", "rm" };
+    static const char *const service_verbs[] = { "create", "update", "deploy", "rollback",
+                                                 "rm",     "stop",   "start" };
 
     if (store_cluster(s->world.store)->feature_level == 0) {
         bool given = strcmp(verb, "level") == 0;

@@ -5,7 +5,7 @@
  *   create NAME ASSIGNMENTS…        as in test/lib/spec_text.h; restart.…, update.…, image=…
  *   update NAME ASSIGNMENTS…        on top of the current spec
  *   deploy NAME ASSIGNMENTS…        the same, but only if that changes something, as stacks do
- *   rollback NAME · rm NAME
+ *   rollback NAME · rm NAME · stop NAME · start NAME
  *   down|up|drain|activate|pause|forget NODE · label NODE KEY=VALUE · memory NODE BYTES
  *   silent NODE                     is cut off, which the managers notice with: disconnected NODE
  *   end TASK STATE                  a container ends, TASK_FAILED or TASK_COMPLETE

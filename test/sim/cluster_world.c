@@ -493,6 +493,15 @@ int world_service_remove(struct world *w, const char *name)
     return change(w, control_service_remove, &request.base);
 }
 
+int world_service_run(struct world *w, const char *name, bool stop)
+{
+    Skep__ServiceRunRequest request = SKEP__SERVICE_RUN_REQUEST__INIT;
+
+    request.ref = (char *)name;
+    request.stop = stop;
+    return change(w, control_service_run, &request.base);
+}
+
 int world_network_create(struct world *w, const char *name, const char *subnet)
 {
     Skep__NetworkCreateRequest request = SKEP__NETWORK_CREATE_REQUEST__INIT;
