@@ -19,6 +19,7 @@
 #include "agentd/networks.h"
 #include "agentd/relay.h"
 #include "agentd/step_reports.h"
+#include "agentd/sharing/sharing.h"
 #include "agentd/tasks.h"
 #include "agentd/transfer/transfer.h"
 #include "agentd/volumes/volumes.h"
@@ -44,6 +45,7 @@ struct agent {
     struct step_reports *step_reports;
     struct inventory *inventory;
     struct images *images;
+    struct sharing *sharing;
     struct watch *watch;
     struct networks *networks;
     struct attached *attached;
@@ -150,6 +152,7 @@ static void on_subscriptions(void *ctx, const Skep__LogSubscriptionsResponse *re
 
     relay_apply(ag->relay, resp);
     exchange_apply(ag->exchange, resp);
+    sharing_apply(ag->sharing, resp);
 }
 
 static void on_networks(void *ctx, const Skep__NetworksResponse *resp)
@@ -280,6 +283,23 @@ static struct images *new_images(struct agent *ag)
     };
 
     return images_new(&o);
+}
+
+static struct sharing *new_sharing(struct agent *ag, struct err *e)
+{
+    const struct sharing_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .images = ag->images,
+        .transfer = ag->transfer,
+        .state_dir = ag->o.state_dir,
+        .engine_socket = ag->o.engine_socket,
+        .cluster_only = ag->o.share_cluster_images_only,
+        .call = call_leader,
+        .ctx = ag,
+    };
+
+    return sharing_new(&o, e);
 }
 
 /* ---- the engine watch ---- */
@@ -431,6 +451,7 @@ static struct executor *new_executor(struct agent *ag)
         .description = ag->description,
         .networks = ag->networks,
         .images = ag->images,
+        .sharing = ag->sharing,
         .state_dir = ag->o.state_dir,
         .run_dir = ag->o.run_dir,
         .engine_socket = ag->o.engine_socket,
@@ -517,6 +538,7 @@ static struct exchange *new_exchange(struct agent *ag, struct err *e)
         .membership = ag->membership,
         .attached = ag->attached,
         .volumes = ag->volumes,
+        .sharing = ag->sharing,
         .table = &ag->table,
         .net = networks_net(ag->networks),
         .run_dir = ag->o.run_dir,
@@ -561,6 +583,9 @@ static bool create_parts(struct agent *ag, struct err *e)
     ag->step_reports = step_reports_new(ag->loop, ag->link, ag->volumes);
     ag->inventory = inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link });
     ag->images = new_images(ag);
+    ag->sharing = new_sharing(ag, e);
+    if (ag->sharing == NULL)
+        return false;
     ag->watch = new_watch(ag);
     ag->networks = new_networks(ag);
     if (networks_net(ag->networks) != NULL)
@@ -604,10 +629,11 @@ void agent_free(struct agent *ag)
     images_free(ag->images); /* early, because executor_free() may exit the process */
     step_reports_free(ag->step_reports);
     volumes_free(ag->volumes);
-    transfer_free(ag->transfer);
     tasks_destroy(ag->tasks);
     fence_free(ag->fence);
     executor_free(ag->executor);
+    sharing_free(ag->sharing);
+    transfer_free(ag->transfer);
     attached_free(ag->attached);
     networks_destroy(ag->networks);
     watch_free(ag->watch);

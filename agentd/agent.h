@@ -34,7 +34,8 @@ struct agent_options {         /* strings are borrowed for the life of the agent
     const char *token;                   /* "" without */
     Skep__NodeAvailability availability; /* of a new node */
     enum agent_pull pull;
-    bool keep_images;       /* also when the disk is short of space */
+    bool keep_images; /* also when the disk is short of space */
+    bool share_cluster_images_only;
     uint32_t ping_ms;       /* how often, and how long the engine may take to answer; 0 = 5000 */
     struct ip data_path;    /* family 0: as the managers see this node */
     uint16_t transfer_port; /* 0 = TRANSFER_PORT_DEFAULT */

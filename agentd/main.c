@@ -66,6 +66,12 @@ static const struct flag table[] = {
       .default_text = "always",
       .help = "Pull images named by tag for every task, or only when missing",
       .choices = "always|missing" },
+    { .name = "share-images",
+      .kind = FLAG_STRING,
+      .default_text = "all",
+      .help = "Images that this node exchanges with other nodes: all, or cluster for only those "
+              "that were built in the cluster or pushed into it",
+      .choices = "all|cluster" },
     { .name = "keep-images",
       .kind = FLAG_BOOL,
       .help = "Do not remove images that agentd pulled when disk space is low" },
@@ -219,7 +225,8 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     static const char *const pulls[] = { "always", "missing", NULL };
     const char *engine = flags_string(f, "docker");
     static const char *const apis[] = { "none", "read", "all", NULL };
-    int availability = 0, pull = 0, calls = 0, api = 0, rc;
+    static const char *const shares[] = { "all", "cluster", NULL };
+    int availability = 0, pull = 0, share = 0, calls = 0, api = 0, rc;
 
     if (strncmp(engine, ENGINE_PREFIX, strlen(ENGINE_PREFIX)) == 0)
         engine += strlen(ENGINE_PREFIX);
@@ -243,6 +250,9 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     if (rc == 0)
         rc = pick(f, "engine-calls", engine_calls_names, &calls, e);
     s->agent.engine_calls = (enum engine_calls)calls;
+    if (rc == 0)
+        rc = pick(f, "share-images", shares, &share, e);
+    s->agent.share_cluster_images_only = share == 1;
     if (rc == 0)
         rc = pick(f, "task-api", apis, &api, e);
     s->agent.task_api = (enum agent_task_api)api;

@@ -32,6 +32,7 @@ Architecture: $arch
 Maintainer: Skep maintainers <skep@localhost>
 Depends: $needs, nftables, iproute2, rsync
 Recommends: docker.io | docker-ce
+Suggests: docker-buildx | docker-buildx-plugin
 Section: admin
 Priority: optional
 Description: container orchestrator

@@ -11,6 +11,7 @@
 #include "agentd/docker/engine.h"
 #include "agentd/membership.h"
 #include "agentd/volumes/volumes.h"
+#include "agentd/sharing/sharing.h"
 #include "agentd/worker/engine_calls.h"
 #include "agentd/worker/task_table.h"
 
@@ -20,6 +21,7 @@ struct exchange_options { /* pointers are borrowed */
     struct membership *membership; /* for connections to managers */
     struct attached *attached;
     struct volumes *volumes;
+    struct sharing *sharing;
     const struct task_table *table;
     struct net *net; /* NULL: this host has no overlay networks */
     const char *run_dir, *engine_socket;

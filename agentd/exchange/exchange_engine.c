@@ -15,6 +15,7 @@
 #include "agentd/worker/engine_bodies.h"
 #include "agentd/worker/engine_calls.h"
 #include "common/assert.h"
+#include "common/image_name.h"
 #include "common/rpc/exchange_local.h"
 
 struct exchange_call {
@@ -40,6 +41,7 @@ struct exchange_call {
     struct attached_create *create; /* set once the body is complete */
     struct attached_start *start;   /* set for a container's start */
     struct exchange_stats *stats;   /* filters the response; NULL: it passes unchanged */
+    struct sharing_wait *fetch;     /* set while an image is fetched for the operator */
     bool held;                      /* the start's response waits until the program runs */
 };
 
@@ -64,6 +66,7 @@ void exchange_call_free(struct exchange_call *c)
     close_engine(c);
     attached_create_free(c->create);
     attached_start_free(c->start);
+    sharing_cancel(c->fetch);
     exchange_stats_free(c->stats);
     buf_deinit(&c->body);
     free(c->network);
@@ -523,6 +526,46 @@ static void answer_overlays(void *ctx, uint64_t now_ms)
     exchange_end_finish(c->end); /* on_sent() ends the call */
 }
 
+static void on_fetched(void *ctx, int rc, const struct err *why)
+{
+    struct exchange_call *c = ctx;
+
+    c->fetch = NULL;
+    if (rc < 0) {
+        finish(c, rc, why);
+        return;
+    }
+    on_head(c, 200, NULL, 0);
+    exchange_end_finish(c->end); /* on_sent() ends the call */
+}
+
+static void answer_probe(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    on_fetched(ctx, 0, NULL);
+}
+
+/* Starts the calls that the agent answers itself. Returns false for all others. */
+static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest *r)
+{
+    const struct exchange_options *o = &c->o.x->o;
+
+    if (c->o.socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0) {
+        loop_timer_set(o->loop, &c->start_timer, 0, answer_overlays, c);
+        return true;
+    }
+    if (strcmp(r->method, "POST") != 0 ||
+        strncmp(r->path, IMAGE_FETCH_PATH, strlen(IMAGE_FETCH_PATH)) != 0)
+        return false;
+    const char *image = r->path + strlen(IMAGE_FETCH_PATH);
+
+    if (image[0] == '\0') /* asks only whether the host's policy allows the call */
+        loop_timer_set(o->loop, &c->start_timer, 0, answer_probe, c);
+    else if (image_name_is_cluster(image) && sharing_covers(o->sharing, image))
+        c->fetch = sharing_fetch(o->sharing, image, on_fetched, c);
+    return image[0] == '\0' || c->fetch != NULL;
+}
+
 struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
 {
     const Skep__ExchangeRequest *r = o->offer->request;
@@ -549,10 +592,8 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
     c->end = exchange_end_new(&eo);
     c->stats = exchange_stats_new(o->x, r->method, r->path, c->end);
     int rc = prepare(c, r);
-    if (rc == 0 && o->socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0) {
-        loop_timer_set(o->x->o.loop, &c->start_timer, 0, answer_overlays, c);
+    if (rc == 0 && answers_itself(c, r))
         return c;
-    }
     started = engine_calls_started(r->method, r->path, &size);
     if (rc == 0 && !c->creating && started == NULL)
         rc = connect_engine(c, &c->refused);

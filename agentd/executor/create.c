@@ -167,6 +167,7 @@ static void create_planned(struct job *j, const struct container_overlay *overla
     node.files_dir = dir;
     node.resources = j->entry->resources;
     node.overlay = overlay;
+    node.image_is_copy = j->entry->image_is_copy;
     if (container_plan_make(j->entry->assignment, &node, &j->plan, &e) < 0)
         job_end(j, TASK_RESULT_FATAL, e.message);
     else
@@ -233,6 +234,7 @@ void job_create(struct job *j)
         job_end(j, TASK_RESULT_FATAL, e.message);
         return;
     }
-    image_ref_full(a->spec->task->container->image, &ref, full, sizeof(full));
+    image_ref_local(a->spec->task->container->image, &ref, j->entry->image_is_copy, full,
+                    sizeof(full));
     job_sent(j, image_inspect(j->ex->o.engine, full, job_reply(j, image_inspected), &e), &e);
 }

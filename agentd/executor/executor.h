@@ -6,6 +6,7 @@
 #include "agentd/description.h"
 #include "agentd/images/images.h"
 #include "agentd/networks.h"
+#include "agentd/sharing/sharing.h"
 #include "agentd/node_ids.h"
 #include "agentd/watch.h"
 #include "agentd/worker/task_table.h"
@@ -19,6 +20,7 @@ struct executor_options { /* pointers are borrowed */
     struct description *description;
     struct networks *networks;
     struct images *images;
+    struct sharing *sharing;
     const char *state_dir, *run_dir, *engine_socket;
     const char *files_dir;    /* from files_open() */
     bool pull_only_missing;   /* an image that is present is not pulled again */

@@ -68,6 +68,7 @@ struct job {
     uint64_t started_ms;
     struct engine_call *call;
     struct pull *pull;
+    struct sharing_wait *fetch;          /* PULL, of an image of the cluster */
     char name[CONTAINER_NAME_BYTES_MAX]; /* "" for a container without a task */
     struct container_plan plan;          /* CREATE */
     void (*checked)(struct job *j);      /* CREATE, START: runs after the check of mounts */

@@ -3,7 +3,10 @@
  * pull is forgiven when the image is here already.
  *
  * DEVIATION: a registry that does not answer is forgiven likewise. It may have gone down with the
- * host whose tasks start here now. */
+ * host whose tasks start here now.
+ *
+ * Before an absent image is pulled by its digest, its layers are fetched from a node that has them.
+ * That copy stands in for the image only while the registry is down. */
 #include "agentd/executor/internal.h"
 
 #include <stdlib.h>
@@ -12,6 +15,7 @@
 #include "agentd/docker/image.h"
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
+#include "common/image_name.h"
 #include "common/log.h"
 
 struct pull {
@@ -19,7 +23,12 @@ struct pull {
     struct executor *ex;
     char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
     char *auth;
-    struct image_pull *call; /* NULL: ended */
+    struct image_ref ref;
+    struct sharing_wait *fetch; /* comes before the call */
+    struct image_pull *call;
+    bool shared;    /* other nodes may wait for it */
+    bool has_copy;  /* another node's copy is here */
+    bool copy_used; /* by a task */
     struct job *waiting;
     struct loop_timer silence;
     bool silent; /* the registry has not answered; rc and why hold the timeout */
@@ -34,6 +43,11 @@ static const char *auth_of(const struct job *j)
     return j->entry->assignment->registry_auth;
 }
 
+static bool has_ended(const struct pull *p)
+{
+    return p->fetch == NULL && p->call == NULL;
+}
+
 static void pull_free(struct pull *p)
 {
     struct pull **at = &p->ex->pulls;
@@ -42,6 +56,7 @@ static void pull_free(struct pull *p)
         at = &(*at)->next;
     *at = p->next;
     loop_timer_cancel(p->ex->o.loop, &p->silence);
+    sharing_cancel(p->fetch);
     image_pull_cancel(p->call);
     xfree_secret(p->auth, strlen(p->auth));
     free(p);
@@ -69,6 +84,38 @@ static const char *without_url(const char *message)
 static bool is_present(const struct job *j)
 {
     return j->error[0] == '\0';
+}
+
+/* Returns whether the pull has failed without the registry refusing the image or the login. */
+static bool is_outage(const struct pull *p)
+{
+    static const char *const signs[] = {
+        "dial tcp",
+        "timeout",
+        "deadline exceeded",
+        "connection reset",
+        "connection refused",
+        ": EOF",
+        "unexpected EOF",
+        "HTTP status: 5",
+        "502 Bad Gateway",
+        "503 Service Unavailable",
+        "500 Internal Server",
+        "toomanyrequests",
+        "429 Too Many",
+        "has not answered",
+    };
+
+    for (size_t i = 0; p->rc < 0 && i < ARRAY_LEN(signs); i++) {
+        if (strcasestr(p->why.message, signs[i]) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static bool needs_no_registry(const struct job *j, const struct pull *p)
+{
+    return is_present(j) || (p->has_copy && is_outage(p));
 }
 
 /* Returns a hint for the error when a registry wants a login and the service has no credentials. */
@@ -101,11 +148,12 @@ static void describe_failure(const struct job *j, const struct pull *p,
 }
 
 /* Ends a job with the result of its pull. */
-static void job_end_pulled(struct job *j, const struct pull *p)
+static void job_end_pulled(struct job *j, struct pull *p)
 {
     char text[TASK_ERROR_BYTES_MAX], quotable[PLAIN_QUOTABLE_MAX];
 
-    if (p->rc < 0 && is_present(j)) {
+    if (p->rc < 0 && needs_no_registry(j, p)) {
+        j->entry->image_is_copy = p->copy_used = !is_present(j);
         log_info("image.kept", "task=%s image=%s reason=\"%s\"", j->entry->id, p->full,
                  plain_quotable(quotable, p->why.message));
     } else if (p->rc == -ERR_UNAVAILABLE || p->rc == -ERR_TIMEOUT) {
@@ -119,12 +167,26 @@ static void job_end_pulled(struct job *j, const struct pull *p)
     job_end(j, TASK_RESULT_OK, "");
 }
 
+static void end_sharing(struct pull *p)
+{
+    struct sharing *s = p->ex->o.sharing;
+
+    sharing_report(s, p->full,
+                   p->rc == 0 || (p->has_copy && is_outage(p))
+                       ? SKEP__IMAGE_SOURCE_REQUEST__STATE__PRESENT
+                       : SKEP__IMAGE_SOURCE_REQUEST__STATE__FAILED);
+    if (is_outage(p))
+        sharing_note_outage(s);
+    else if (p->has_copy && !p->copy_used)
+        sharing_drop_copy(s, p->full, p->rc == 0);
+}
+
 static void pull_ended(void *ctx, int rc, const struct err *why)
 {
     struct pull *p = ctx;
 
     loop_timer_cancel(p->ex->o.loop, &p->silence);
-    p->facts.downloaded = image_pull_downloaded(p->call);
+    p->facts.downloaded = p->call != NULL && image_pull_downloaded(p->call);
     p->call = NULL;
     p->rc = rc;
     p->why = *why;
@@ -133,6 +195,8 @@ static void pull_ended(void *ctx, int rc, const struct err *why)
         log_info("image.pulled", "image=%s", p->full);
         images_note_pull(p->ex->o.images, &p->facts);
     }
+    if (p->shared)
+        end_sharing(p);
     while (p->waiting != NULL) {
         struct job *j = p->waiting;
 
@@ -160,15 +224,18 @@ static void on_silence(void *ctx, uint64_t now_ms)
 {
     struct pull *p = ctx;
 
-    (void)now_ms;
-    if (image_pull_answered(p->call))
+    if (p->shared)
+        loop_timer_set(p->ex->o.loop, &p->silence, now_ms + EXECUTOR_PULL_SILENT_MS, on_silence, p);
+    if (p->shared && image_pull_answered(p->call))
+        sharing_report(p->ex->o.sharing, p->full, SKEP__IMAGE_SOURCE_REQUEST__STATE__PULLING);
+    if (image_pull_answered(p->call) || p->silent)
         return;
     p->silent = true;
     p->rc = err_set(&p->why, ERR_TIMEOUT, "the registry has not answered for %d s",
                     EXECUTOR_PULL_SILENT_MS / 1000);
     struct job *j = p->waiting;
     while (j != NULL) {
-        if (!is_present(j)) {
+        if (!needs_no_registry(j, p)) {
             j = j->next;
             continue;
         }
@@ -182,10 +249,11 @@ void pull_leave(struct job *j)
 {
     struct pull *p = j->pull;
 
+    sharing_cancel(TAKE_PTR(j->fetch));
     if (p == NULL)
         return;
     stop_waiting(j);
-    if (p->waiting == NULL && p->call != NULL)
+    if (p->waiting == NULL && !has_ended(p))
         pull_free(p);
 }
 
@@ -203,7 +271,7 @@ static struct pull *pull_find(struct job *j, const char *full)
 
     for (; p != NULL; p = next) {
         next = p->next;
-        if (p->call == NULL &&
+        if (has_ended(p) &&
             now_ms > p->ended_ms + (p->rc < 0 ? EXECUTOR_PULL_FAILED_MS : EXECUTOR_PULL_KEEP_MS))
             pull_free(p);
         else if (strcmp(p->full, full) == 0 && strcmp(p->auth, auth_of(j)) == 0)
@@ -212,12 +280,34 @@ static struct pull *pull_find(struct job *j, const char *full)
     return found;
 }
 
+static bool start_call(struct pull *p, struct err *e)
+{
+    p->call = image_pull_start(p->ex->o.engine, &p->ref, p->auth, pull_ended, p, e);
+    if (p->call != NULL)
+        loop_timer_set(p->ex->o.loop, &p->silence,
+                       loop_now_ms(p->ex->o.loop) + EXECUTOR_PULL_SILENT_MS, on_silence, p);
+    return p->call != NULL;
+}
+
+/* Pulls whatever has become of the fetch: only the registry's errors concern the user. */
+static void on_copy(void *ctx, int rc, const struct err *why)
+{
+    struct pull *p = ctx;
+    struct err e = { 0 };
+
+    (void)why;
+    p->fetch = NULL;
+    p->has_copy = rc == 0;
+    if (!start_call(p, &e))
+        pull_ended(p, e.code == ERR_INVALID ? -ERR_INVALID : -ERR_UNAVAILABLE, &e);
+}
+
 static void job_join_pull(struct job *j, const struct image_ref *ref, const char *full)
 {
     struct pull *p = pull_find(j, full);
     struct err e = { 0 };
 
-    if (p != NULL && (p->call == NULL || (p->silent && is_present(j)))) {
+    if (p != NULL && (has_ended(p) || (p->silent && needs_no_registry(j, p)))) {
         job_end_pulled(j, p);
         return;
     }
@@ -231,14 +321,15 @@ static void job_join_pull(struct job *j, const struct image_ref *ref, const char
                                          .was_present = is_present(j) };
         p->next = j->ex->pulls;
         j->ex->pulls = p;
-        p->call = image_pull_start(j->ex->o.engine, ref, p->auth, pull_ended, p, &e);
-        if (p->call == NULL) {
+        p->ref = *ref;
+        p->shared = sharing_covers(j->ex->o.sharing, full);
+        if (p->shared) {
+            p->fetch = sharing_fetch(j->ex->o.sharing, full, on_copy, p);
+        } else if (!start_call(p, &e)) {
             pull_free(p);
             job_end(j, e.code == ERR_INVALID ? TASK_RESULT_FATAL : TASK_RESULT_RETRY, e.message);
             return;
         }
-        loop_timer_set(p->ex->o.loop, &p->silence,
-                       loop_now_ms(p->ex->o.loop) + EXECUTOR_PULL_SILENT_MS, on_silence, p);
     }
     j->pull = p;
     j->next = p->waiting;
@@ -276,6 +367,22 @@ static void image_inspected(void *ctx, const struct engine_response *r)
         job_join_pull(j, &ref, full);
 }
 
+static void on_fetched(void *ctx, int rc, const struct err *why)
+{
+    struct job *j = ctx;
+    const char *image = j->entry->assignment->spec->task->container->image;
+    char text[TASK_ERROR_BYTES_MAX];
+
+    j->fetch = NULL;
+    if (rc == 0 || rc == -ERR_UNAVAILABLE) {
+        job_end(j, rc == 0 ? TASK_RESULT_OK : TASK_RESULT_RETRY, rc == 0 ? "" : why->message);
+        return;
+    }
+    plain_format(text, sizeof(text), "No such image: %.*s: %s", MIN(shown_size(image), 80), image,
+                 why->message);
+    job_end(j, TASK_RESULT_FATAL, text);
+}
+
 void job_pull(struct job *j)
 {
     const Skep__TaskAssignment *a = j->entry->assignment;
@@ -293,5 +400,9 @@ void job_pull(struct job *j)
     }
     image_ref_full(a->spec->task->container->image, &ref, full, sizeof(full));
     images_note_task(j->ex->o.images);
-    job_sent(j, image_inspect(j->ex->o.engine, full, job_reply(j, image_inspected), &e), &e);
+    j->entry->image_is_copy = false;
+    if (image_name_is_cluster(full) && sharing_covers(j->ex->o.sharing, full))
+        j->fetch = sharing_fetch(j->ex->o.sharing, full, on_fetched, j);
+    else
+        job_sent(j, image_inspect(j->ex->o.engine, full, job_reply(j, image_inspected), &e), &e);
 }

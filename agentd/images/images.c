@@ -34,6 +34,7 @@ void images_set_engine(struct images *im, const char *info, size_t size, char *c
     bool containerd = type != NULL && strcmp(type, "io.containerd.snapshotter.v1") == 0;
 
     forget_folders(im);
+    im->containerd = containerd;
     for (size_t i = 0; i < ARRAY_LEN(below); i++)
         add_folder(im, root, below[i], "");
     add_folder(im, root, "/", driver);
@@ -42,6 +43,16 @@ void images_set_engine(struct images *im, const char *info, size_t size, char *c
         add_folder(im, paths[i], "/io.containerd.snapshotter.v1.", driver);
     }
     json_decref(o);
+}
+
+const char *images_engine_folder(const struct images *im)
+{
+    return im->folder_count > 0 ? im->folders[0] : "";
+}
+
+bool images_in_containerd(const struct images *im)
+{
+    return im->containerd;
 }
 
 static void take_result(struct images *im, enum disk_state state, const char *folder)

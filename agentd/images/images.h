@@ -32,6 +32,10 @@ void images_free(struct images *im);
  * folder, which that answer does not name. */
 void images_set_engine(struct images *im, const char *info, size_t size, char *const *paths,
                        size_t path_count);
+/* Returns the folder in which the engine unpacks images, or "" while that is unknown. */
+const char *images_engine_folder(const struct images *im);
+/* Returns whether the engine uses containerd's image store. */
+bool images_in_containerd(const struct images *im);
 /* Notes that a task is about to use an image, which the leader's last answer may not have known. */
 void images_note_task(struct images *im);
 

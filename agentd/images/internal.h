@@ -16,6 +16,7 @@ struct images {
     /* images.c */
     char *folders[IMAGES_FOLDERS_MAX];
     size_t folder_count;
+    bool containerd;
     struct measurement *measurement; /* under way */
     bool measured;                   /* at least once */
     enum disk_state state;

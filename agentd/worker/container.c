@@ -326,7 +326,7 @@ int container_plan_make(const Skep__TaskAssignment *a, const struct container_no
     container_name(a, plan.name, sizeof(plan.name));
     build_init(&b, a, n, &plan, e);
     body = json_object();
-    image_ref_full(b.spec->image, &ref, image, sizeof(image));
+    image_ref_local(b.spec->image, &ref, n->image_is_copy, image, sizeof(image));
     build_str(&b, body, "Image", image);
     add_labels(&b, body);
     add_process(&b, body);

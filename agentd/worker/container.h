@@ -44,6 +44,7 @@ struct container_node { /* what the agent knows about itself; borrowed strings *
     const struct container_overlay *overlay; /* NULL: this node has no overlays */
     const Skep__HostAccess *host_access;     /* NULL: tasks may use nothing of the host */
     struct stand_in stand_in;
+    bool image_is_copy; /* as in struct task_entry */
 };
 
 struct container_bind { /* a host path that is checked before it is mounted */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agentd/worker/plain.h"
+#include "common/image_name.h"
 
 static bool is_hex(const char *s, size_t count)
 {
@@ -86,4 +87,17 @@ void image_ref_full(const char *text, const struct image_ref *r, char *ret, size
         plain_format(ret, size, "%s", text);
     else
         plain_format(ret, size, "%s:%s", r->repo, r->tag);
+}
+
+void image_ref_local(const char *text, const struct image_ref *r, bool is_copy, char *ret,
+                     size_t size)
+{
+    char tag[IMAGE_LOCAL_BYTES_MAX];
+
+    if (!image_name_is_cluster(text) && (!is_copy || image_name_hex(text) == NULL)) {
+        image_ref_full(text, r, ret, size);
+        return;
+    }
+    image_name_local(text, tag);
+    plain_format(ret, size, "%s", tag);
 }

@@ -22,4 +22,9 @@ int image_ref_parse(const char *text, struct image_ref *ret, struct err *e) MUST
 /* The reference for the engine: text with ":latest" added when it names neither tag nor digest. */
 void image_ref_full(const char *text, const struct image_ref *r, char *ret, size_t size);
 
+/* Works like image_ref_full(), but gives the engine's tag for an image of the cluster, and for the
+ * unconfirmed copy of a registry's image (common/image_name.h). */
+void image_ref_local(const char *text, const struct image_ref *r, bool is_copy, char *ret,
+                     size_t size);
+
 #endif

@@ -34,6 +34,7 @@ struct task_entry {
     void *shell;                   /* the executor's part */
     char *resources;               /* named resources (resources.h); owned; NULL: not chosen yet */
     bool held;                     /* agentd/network manages the interfaces; set by the shell */
+    bool image_is_copy;            /* it runs another node's copy, because the registry is down */
     struct task_entry *next_place; /* next entry in the same list of table.places */
 };
 

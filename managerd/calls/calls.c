@@ -29,6 +29,7 @@ void calls_free(struct calls *calls)
         return;
     loop_timer_cancel(calls->loop, &calls->answers_timer);
     log_broker_free(calls->logs);
+    image_sources_deinit(&calls->image_sources);
     exchanges_free(calls->exchanges);
     free(calls);
 }

@@ -4,6 +4,7 @@
 
 #include "managerd/calls/calls.h"
 #include "managerd/control/turns.h"
+#include "managerd/dispatcher/image_sources.h"
 #include "managerd/host/host.h"
 #include "managerd/incoming.h"
 #include "managerd/local/address.h"
@@ -21,6 +22,7 @@ struct calls {
     struct prng prng;
     struct log_broker *logs;
     struct exchanges *exchanges;
+    struct image_sources image_sources;
     uint64_t call_logged_ms, enrol_logged_ms, renewal_logged_ms; /* for refusal_may_log() */
 
     struct forwarded *forwarded; /* calls that wait for the leader's answer */
@@ -59,6 +61,7 @@ bool control_answers_now(const struct incoming *in);
 handler_fn session_call, heartbeat_call, assignments_call, networks_call, report_call,
     network_check_call, network_check_report_call; /* agent_calls.c */
 handler_fn images_needed_call;                     /* agent_calls.c */
+handler_fn image_source_call;                      /* image_calls.c */
 handler_fn attachable_call, attach_call;           /* attach_calls.c */
 handler_fn task_leases_call;                       /* lease_calls.c */
 handler_fn volume_inventory_call;                  /* inventory_calls.c */

@@ -75,6 +75,7 @@ static const struct method methods[] = {
     { M(TASK_LEASES),        AGENTS,    LEADER_REDIRECT, &skep__task_leases_request__descriptor,        task_leases_call },
     { M(IMAGES_NEEDED),      AGENTS,    LEADER_REDIRECT, &skep__images_needed_request__descriptor,      images_needed_call },
     { M(VOLUME_INVENTORY),   AGENTS,    LEADER_REDIRECT, &skep__volume_inventory_request__descriptor,   volume_inventory_call },
+    { M(IMAGE_SOURCE),       AGENTS,    LEADER_REDIRECT, &skep__image_source_request__descriptor,       image_source_call },
     { M(LOG_SUBSCRIPTIONS),  AGENTS,    LEADER_REDIRECT, &skep__log_subscriptions_request__descriptor,  log_subscriptions_call },
     { M(LOG_PUBLISH),        AGENTS,    LEADER_REDIRECT, &skep__log_publish_request__descriptor,        log_publish_call },
     { M(CERTIFICATE_RENEW),  AGENTS,    LEADER_FORWARD,  &skep__certificate_renew_request__descriptor,  renew_call },

@@ -3,6 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/image_name.h"
+#include "managerd/store/image_use.h"
+
 enum { ID_DIGITS = 12 }; /* as `docker images` shows an id; a spec may name an image by these */
 
 struct keys {
@@ -23,6 +26,8 @@ static const char *key_of(struct arena *a, const char *reference)
 
     if (digest != NULL)
         return digest;
+    if (image_name_local_hex(reference) != NULL)
+        return arena_printf(a, "@sha256:%s", image_name_local_hex(reference));
     if (strlen(id) >= ID_DIGITS && id[strspn(id, "0123456789abcdef")] == '\0')
         return arena_printf(a, "%.*s", ID_DIGITS, id);
     const char *name =
@@ -44,10 +49,31 @@ static int compare_keys(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
+/* An image of the cluster cannot be pulled again, so it stays for every kept revision too, and a
+ * current version stays on its keepers. */
+static void add_cluster_images(struct keys *k, const struct store *s, const char *node_id)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_REVISION); o != NULL;
+         o = store_next(s, o)) {
+        if (image_name_is_cluster(image_of_spec(((const Skep__Revision *)o)->spec)))
+            add_spec(k, ((const Skep__Revision *)o)->spec);
+    }
+    for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
+        bool keeps = false;
+
+        for (size_t i = 0; i < m->n_keepers; i++)
+            keeps = keeps || strcmp(m->keepers[i], node_id) == 0;
+        if (keeps && m == image_current(s, m->name))
+            k->list[k->count++] = key_of(k->arena, m->reference);
+    }
+}
+
 static struct keys needed_keys(const struct store *s, const char *node_id, struct arena *a)
 {
     struct keys k = { .arena = a };
-    size_t room = 2 * store_count(s, SKEP__KIND__KIND_SERVICE) + 1;
+    size_t room = 2 * store_count(s, SKEP__KIND__KIND_SERVICE) +
+                  store_count(s, SKEP__KIND__KIND_REVISION) +
+                  store_count(s, SKEP__KIND__KIND_IMAGE) + 1;
     struct store_iter it;
 
     for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
@@ -66,6 +92,7 @@ static struct keys needed_keys(const struct store *s, const char *node_id, struc
         if (r != NULL && t->status->state <= SKEP__TASK_STATE__TASK_RUNNING)
             add_spec(&k, r->spec);
     }
+    add_cluster_images(&k, s, node_id);
     qsort(k.list, k.count, sizeof(*k.list), compare_keys);
     return k;
 }

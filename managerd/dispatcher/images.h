@@ -1,5 +1,6 @@
 /* Tells an agent which of its images must stay: those of any service, of what a rollback would go
- * back to, and of the node's tasks that have not ended. Pure. */
+ * back to, and of the node's tasks that have not ended. Images of the cluster also stay for kept
+ * revisions and on their keepers. Pure. */
 #ifndef SKEP_MANAGERD_DISPATCHER_IMAGES_H
 #define SKEP_MANAGERD_DISPATCHER_IMAGES_H
 

@@ -46,6 +46,8 @@ struct listener {
     uint64_t seen;                   /* token it knows */
     char *invites[LOGS_INVITES_MAX]; /* addresses of managers that its next answer names */
     size_t invite_count;
+    ProtobufCMessage **grants; /* of images, for its next answer */
+    size_t grant_count;
     UT_hash_handle hh;
 };
 
@@ -109,6 +111,9 @@ void log_broker_clear(struct log_broker *b)
         HASH_DEL(b->listeners, l);
         while (l->invite_count > 0)
             free(l->invites[--l->invite_count]);
+        while (l->grant_count > 0)
+            message_free(l->grants[--l->grant_count]);
+        free(l->grants);
         free(l);
     }
     free(b->returned);
@@ -428,6 +433,13 @@ static void listen_answer(struct log_broker *b, const struct core_env *env, stru
 
         ret->exchange_managers[ret->n_exchange_managers++] = arena_strdup(a, address);
     }
+    ret->image_grants = arena_array(a, l->grant_count, sizeof(Skep__ImageGrant *));
+    while (l->grant_count > 0) {
+        ProtobufCMessage *grant = l->grants[--l->grant_count];
+
+        ret->image_grants[ret->n_image_grants++] = (void *)message_clone_arena(a, grant);
+        message_free(grant);
+    }
     ret->subscriptions = arena_array(a, HASH_COUNT(b->subscriptions), sizeof(*ret->subscriptions));
     HASH_ITER(hh, b->subscriptions, s, next)
     {
@@ -464,7 +476,8 @@ int log_broker_listen(struct log_broker *b, const struct log_call *c, uint64_t s
         HASH_ADD_STR(b->listeners, node_id, l);
     }
     give_back(b, TAKE_PTR(l->parked));
-    if (since != b->token || l->invite_count > 0 || c->until_ms <= c->env->now_ms) {
+    if (since != b->token || l->invite_count > 0 || l->grant_count > 0 ||
+        c->until_ms <= c->env->now_ms) {
         listen_answer(b, c->env, l, c->arena, ret);
         return 0;
     }
@@ -491,6 +504,19 @@ int log_broker_invite(struct log_broker *b, const char *node_id, const char *add
     l->invites[l->invite_count++] = xstrdup(address);
     b->look_ms = 0;
     return 0;
+}
+
+bool log_broker_grant(struct log_broker *b, const Skep__ImageGrant *grant)
+{
+    struct listener *l;
+
+    HASH_FIND_STR(b->listeners, grant->grant->source_node_id, l);
+    if (l == NULL || l->grant_count == LOGS_GRANTS_MAX)
+        return false;
+    l->grants = xrealloc_array(l->grants, l->grant_count + 1, sizeof(ProtobufCMessage *));
+    l->grants[l->grant_count++] = message_clone(&grant->base);
+    b->look_ms = 0;
+    return true;
 }
 
 static void take_entry(struct log_broker *b, struct subscription *s, const char *node_id,
@@ -659,7 +685,8 @@ bool log_broker_next_call(struct log_broker *b, const struct core_env *env, stru
     for (struct listener *l = b->next != NULL ? b->next : b->listeners; l != NULL; l = l->hh.next) {
         if (l->parked == NULL)
             continue;
-        if (l->seen == b->token && l->invite_count == 0 && env->now_ms < l->parked_until_ms) {
+        if (l->seen == b->token && l->invite_count == 0 && l->grant_count == 0 &&
+            env->now_ms < l->parked_until_ms) {
             b->look_ms = MIN(b->look_ms, MAX(l->parked_until_ms, env->now_ms + LOGS_TIMEOUTS_MS));
             continue;
         }

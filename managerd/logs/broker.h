@@ -28,6 +28,7 @@ enum {
     LOGS_REASON_BYTES_MAX = 512, /* of a node's reason for an incomplete log; the rest is cut */
     LOGS_INVITES_MAX = 16,       /* managers waiting for one agent: all that may exist */
     LOGS_ADDRESS_BYTES_MAX = 280,
+    LOGS_GRANTS_MAX = 64, /* of images, waiting for one agent */
 };
 
 struct log_broker;
@@ -65,6 +66,9 @@ int log_broker_listen(struct log_broker *b, const struct log_call *c, uint64_t s
  * (managerd/exchange). -ERR_NOT_FOUND if the agent has never called this leader. */
 int log_broker_invite(struct log_broker *b, const char *node_id, const char *address,
                       struct err *e) MUST_CHECK;
+/* Makes the next answer to the grant's source carry a copy of it. Returns false if that agent has
+ * never called this leader, or has too many grants waiting. */
+bool log_broker_grant(struct log_broker *b, const Skep__ImageGrant *grant);
 /* Takes a batch of lines, or none of it: -ERR_BUSY says that there is no room. Agents of every
  * version send a batch again after an error. */
 int log_broker_publish(struct log_broker *b, const struct log_call *c,

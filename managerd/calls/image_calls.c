@@ -1,0 +1,31 @@
+/* Answers agents that look for a node which has an image, and passes the grant on to that node. */
+#include "common/image_name.h"
+#include "managerd/calls/internal.h"
+#include "managerd/logs/broker.h"
+
+void image_source_call(struct incoming *in)
+{
+    struct calls *calls = calls_of(in);
+    const Skep__ImageSourceRequest *req = (const Skep__ImageSourceRequest *)in->request;
+    const struct core_env env = replica_env(calls->replica);
+    const struct image_sources_call c = { &env, in->caller.node_id, &in->arena };
+    Skep__ImageGrant order = SKEP__IMAGE_GRANT__INIT;
+    Skep__ImageSourceResponse answer;
+    struct err e = { 0 };
+    int rc = image_sources_ask(&calls->image_sources, &c, req, &answer, &e);
+
+    if (rc < 0) {
+        incoming_fail(in, rc, &e);
+        return;
+    }
+    order.grant = answer.grant;
+    order.image = req->image;
+    if (order.grant != NULL && !log_broker_grant(calls->logs, &order)) {
+        /* The source has not found this leader yet. A registry is quicker than waiting for it. */
+        answer.grant = NULL;
+        answer.wait = image_name_is_cluster(req->image);
+    } else if (order.grant != NULL) {
+        calls->logs_due_ms = 0;
+    }
+    incoming_reply(in, &answer.base);
+}
