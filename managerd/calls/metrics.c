@@ -13,6 +13,8 @@
 #include "managerd/local/state.h"
 #include "managerd/logs/broker.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_use.h"
+#include "managerd/volumes/plan.h"
 
 /* ---- this process ---- */
 
@@ -287,10 +289,45 @@ static void put_states(struct exposition *x, const struct store *s,
     }
 }
 
+static const Skep__Volume *next_volume(const struct store *s, const Skep__Volume *v)
+{
+    return (const Skep__Volume *)(v == NULL ? store_first(s, SKEP__KIND__KIND_VOLUME)
+                                            : store_next(s, &v->base));
+}
+
+/* A name and a hostname may both repeat, so only the id makes the labels unique. */
+static void put_volume_time(struct exposition *x, const Skep__Volume *v, int64_t ns)
+{
+    exposition_sample(x, (double)ns / 1e9, "id", v->id, "volume", volume_name(v), "node",
+                      v->holder->hostname, NULL);
+}
+
+static void put_volumes(struct exposition *x, const struct store *s)
+{
+    size_t moving = 0;
+
+    exposition_family(x, "skep_volume_backup_timestamp_seconds",
+                      "Time of a claimed volume's last backup, or 0 if there was none.");
+    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
+        if (v->n_claims > 0)
+            put_volume_time(x, v, v->backed_up_at);
+        moving += volume_moving(v) != NULL;
+    }
+    exposition_family(x, "skep_volume_standby_timestamp_seconds",
+                      "Time of the data in a volume's standby copy, or 0 if the copy is missing.");
+    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
+        if (volume_settings_of(s, v).standby_ns > 0)
+            put_volume_time(x, v, volume_standby(v) != NULL ? volume_standby(v)->taken_at : 0);
+    }
+    exposition_value(x, "skep_volumes_moving", "Volumes with a move or a failover under way.",
+                     (double)moving);
+}
+
 static void put_store(struct exposition *x, const struct store *s)
 {
     put_objects(x, s);
     put_nodes(x, s);
+    put_volumes(x, s);
     exposition_value(x, "skep_removed_nodes",
                      "Removed nodes whose certificates have not expired yet.",
                      store_cluster(s) != NULL ? store_cluster(s)->n_removed_nodes : 0);

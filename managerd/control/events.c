@@ -5,8 +5,10 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/text.h"
 #include "managerd/control/control.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_moves.h"
 
 /* ---- attributes ---- */
 
@@ -154,6 +156,34 @@ static Skep__Event *make_fresh(const struct control_env *env, const struct store
     return m.event;
 }
 
+/* Returns the event for the start or the end of a move or a failover, or for a new error. */
+static Skep__Event *make_volume_news(struct arena *a, const struct store_event *ev)
+{
+    const struct volume_news news =
+        volume_news_of((const Skep__Volume *)ev->before, (const Skep__Volume *)ev->after);
+    const Skep__VolumeOperation *op = news.operation;
+    char age[TEXT_SHORT_MAX], time[TEXT_TIME_MAX];
+
+    if (news.action == NULL)
+        return NULL;
+    struct maker m = volume_event(a, ev, news.action, object_name(ev->after));
+
+    add(&m, "state", news.state);
+    if (news.error[0] != '\0')
+        add(&m, "error", news.error);
+    if (op == NULL)
+        return m.event;
+    add(&m, "node.old", op->source->hostname);
+    add(&m, "node.new", op->target->hostname);
+    if (op->taken_at != 0) {
+        int64_t age_ns = MAX(ev->wall_ns - op->taken_at, (int64_t)0);
+
+        add(&m, "copy.age", text_format_duration(age, age_ns - age_ns % 1000000000));
+        add(&m, "copy.time", text_format_time(time, op->taken_at));
+    }
+    return m.event;
+}
+
 /* ---- filters: moby daemon/events/filter.go ---- */
 
 static const char *attribute(const Skep__Event *event, const char *key, size_t size)
@@ -261,9 +291,10 @@ static void collect(void *ctx, const struct store_event *ev)
     c->ret->version = ev->version;
     if (c->req->since == 0 && ev->wall_ns < c->req->since_ns)
         return;
-    Skep__Event *event = ev->kind == SKEP__KIND__KIND_TASK ? make_fresh(c->env, ev)
-                         : kind_has(ev->kind, KIND_EVENTS) ? make(c->env->arena, ev)
-                                                           : NULL;
+    Skep__Event *event = ev->kind == SKEP__KIND__KIND_TASK     ? make_fresh(c->env, ev)
+                         : ev->kind == SKEP__KIND__KIND_VOLUME ? make_volume_news(c->env->arena, ev)
+                         : kind_has(ev->kind, KIND_EVENTS)     ? make(c->env->arena, ev)
+                                                               : NULL;
     if (event != NULL && matches(c->req, event))
         push(c, event);
 }

@@ -71,6 +71,8 @@ bool handover_waits_for_data(struct pass *p, const Skep__Task *t)
         return true;
     if (strcmp(node->status->message, NODE_LEFT_TEXT) == 0 || !writes_volume(spec_of(p, t)))
         return false;
+    if (task_follows_volume(p, t))
+        return false; /* a failover has given the host up */
     /* The limit only keeps the products below from overflowing. */
     int64_t period = MIN(cluster->spec->heartbeat_period, INT64_MAX / 16);
     int64_t beat = period + SWARM_JITTER_MS * NS_PER_MS;

@@ -2,7 +2,9 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "common/text.h"
 #include "managerd/replica/internal.h"
+#include "managerd/store/volume_moves.h"
 
 static void log_network(const Skep__Network *before, const Skep__Network *after)
 {
@@ -69,12 +71,35 @@ static void log_task(const Skep__Task *before, const Skep__Task *after)
                  after->left_volume->hostname, after->id, after->node_id);
 }
 
+static void log_volume(const Skep__Volume *before, const Skep__Volume *after)
+{
+    const struct volume_news news = volume_news_of(before, after);
+    const Skep__VolumeOperation *op = news.operation;
+    const char *name = object_name(&after->base);
+    char time[TEXT_TIME_MAX];
+
+    if (news.action == NULL)
+        return;
+    if (op == NULL || news.error[0] != '\0')
+        log_warn("volume.failed", "volume=%s host=%s action=%s error=\"%s\"", name,
+                 after->holder->hostname, news.action, news.error);
+    else if (op->type == SKEP__VOLUME_OPERATION__TYPE__MOVE)
+        log_info("volume.move", "volume=%s from=%s to=%s state=%s", name, op->source->hostname,
+                 op->target->hostname, news.state);
+    else
+        log_warn("volume.failover", "volume=%s from=%s to=%s state=%s copy_time=%s", name,
+                 op->source->hostname, op->target->hostname, news.state,
+                 text_format_time(time, op->taken_at));
+}
+
 void leader_log_event(const struct store_event *ev)
 {
     if (ev->after == NULL)
         return;
     if (ev->kind == SKEP__KIND__KIND_TASK && ev->before != NULL)
         log_task((const Skep__Task *)ev->before, (const Skep__Task *)ev->after);
+    if (ev->kind == SKEP__KIND__KIND_VOLUME)
+        log_volume((const Skep__Volume *)ev->before, (const Skep__Volume *)ev->after);
     if (ev->kind == SKEP__KIND__KIND_NETWORK)
         log_network((const Skep__Network *)ev->before, (const Skep__Network *)ev->after);
     if (ev->kind == SKEP__KIND__KIND_CLUSTER && ev->before != NULL)

@@ -82,3 +82,36 @@ bool volume_evicts_task(const struct store *s, const Skep__Task *t)
     }
     return false;
 }
+
+/* ---- news ---- */
+
+static bool is_new(const Skep__VolumeOperation *before, const Skep__VolumeOperation *after)
+{
+    return after != NULL && after->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH &&
+           (before == NULL || strcmp(before->id, after->id) != 0);
+}
+
+struct volume_news volume_news_of(const Skep__Volume *before, const Skep__Volume *after)
+{
+    if (before == NULL || after == NULL)
+        return (struct volume_news){ .action = NULL };
+    const Skep__VolumeOperation *op = is_new(before->last_move, after->last_move) ? after->last_move
+                                      : is_new(before->operation, after->operation)
+                                          ? after->operation
+                                          : NULL;
+
+    if (op != NULL)
+        return (struct volume_news){
+            .action = op->type == SKEP__VOLUME_OPERATION__TYPE__MOVE ? "move" : "failover",
+            .state = op == after->operation ? "started"
+                     : op->error[0] != '\0' ? "failed"
+                                            : "completed",
+            .error = op->error,
+            .operation = op,
+        };
+    if (after->drain_error[0] != '\0' && strcmp(before->drain_error, after->drain_error) != 0)
+        return (struct volume_news){ "drain", "failed", after->drain_error, NULL };
+    if (after->standby_error[0] != '\0' && strcmp(before->standby_error, after->standby_error) != 0)
+        return (struct volume_news){ "standby", "failed", after->standby_error, NULL };
+    return (struct volume_news){ .action = NULL };
+}

@@ -14,4 +14,15 @@ bool volume_is_unsettled(const Skep__Volume *v);
 /* Tells whether t has to stop because a volume of its is leaving its node, or has left it. */
 bool volume_evicts_task(const struct store *s, const Skep__Task *t);
 
+/* A change of a volume that operators are told of, in events and in the log. */
+struct volume_news {
+    const char
+        *action; /* "move", "failover", "standby" or "drain"; NULL: there is nothing to tell */
+    const char *state;                      /* "started", "completed" or "failed" */
+    const char *error;                      /* "" unless it failed */
+    const Skep__VolumeOperation *operation; /* of a move or a failover; else NULL */
+};
+/* Either argument may be NULL. */
+struct volume_news volume_news_of(const Skep__Volume *before, const Skep__Volume *after);
+
 #endif

@@ -226,6 +226,8 @@ static void switch_holder(struct run *r, Skep__Volume *draft)
     left->taken_at =
         !move && source != NULL && node_is_lost(source) ? source->status->since : r->env->wall_ns;
     draft->holder = op->target;
+    draft->seen_on = (char *)""; /* an inventory from before the switch says nothing about it */
+    draft->missing = false;
     draft->standby_error = (char *)"";
     end(r, draft, "");
 }
