@@ -9,11 +9,19 @@
 
 #define START_WALL_NS INT64_C(1700000000000000000)
 
+static char *misfit(void *ctx, const Skep__Service *service, const Skep__Node *node)
+{
+    return ctx != NULL ? scheduler_misfit(ctx, service, node->id) : NULL;
+}
+
 struct core_env world_env(struct world *w)
 {
-    return (struct core_env){
-        .store = w->store, .now_ms = w->now_ms, .wall_ns = w->wall_ns, .prng = &w->prng
-    };
+    return (struct core_env){ .store = w->store,
+                              .now_ms = w->now_ms,
+                              .wall_ns = w->wall_ns,
+                              .prng = &w->prng,
+                              .misfit = misfit,
+                              .misfit_ctx = w->scheduler };
 }
 
 /* ---- transactions ---- */
@@ -195,6 +203,18 @@ void world_use_scheduler(struct world *w)
 {
     w->scheduler = scheduler_new();
     add_core(w, &scheduler_ops, w->scheduler);
+}
+
+void world_use_mover(struct world *w)
+{
+    w->mover = mover_new();
+    add_core(w, &mover_ops, w->mover);
+}
+
+void world_wake_cores(struct world *w)
+{
+    for (size_t i = 0; i < w->core_count; i++)
+        w->cores[i].run_at_ms = w->now_ms;
 }
 
 /* ---- allocator and scheduler ---- */
@@ -438,7 +458,7 @@ void world_node_memory(struct world *w, const char *id, int64_t bytes)
 
 /* ---- services and networks ---- */
 
-static int change(struct world *w, control_change_fn *fn, const ProtobufCMessage *request)
+int world_change(struct world *w, control_change_fn *fn, const ProtobufCMessage *request)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct core_env core = world_env(w);
@@ -462,7 +482,7 @@ int world_service_create(struct world *w, Skep__ServiceSpec *spec)
     Skep__ServiceCreateRequest request = SKEP__SERVICE_CREATE_REQUEST__INIT;
 
     request.spec = spec;
-    return change(w, control_service_create, &request.base);
+    return world_change(w, control_service_create, &request.base);
 }
 
 int world_service_update(struct world *w, const char *name, Skep__ServiceSpec *spec)
@@ -472,7 +492,7 @@ int world_service_update(struct world *w, const char *name, Skep__ServiceSpec *s
     request.id = (char *)name;
     request.spec = spec;
     request.rollback = spec == NULL;
-    return change(w, control_service_update, &request.base);
+    return world_change(w, control_service_update, &request.base);
 }
 
 int world_service_deploy(struct world *w, Skep__ServiceSpec *spec)
@@ -482,7 +502,7 @@ int world_service_deploy(struct world *w, Skep__ServiceSpec *spec)
     request.id = spec->annotations->name;
     request.spec = spec;
     request.only_changes = true;
-    return change(w, control_service_update, &request.base);
+    return world_change(w, control_service_update, &request.base);
 }
 
 int world_service_remove(struct world *w, const char *name)
@@ -490,7 +510,7 @@ int world_service_remove(struct world *w, const char *name)
     Skep__ServiceRemoveRequest request = SKEP__SERVICE_REMOVE_REQUEST__INIT;
 
     request.ref = (char *)name;
-    return change(w, control_service_remove, &request.base);
+    return world_change(w, control_service_remove, &request.base);
 }
 
 int world_service_run(struct world *w, const char *name, bool stop)
@@ -499,7 +519,7 @@ int world_service_run(struct world *w, const char *name, bool stop)
 
     request.ref = (char *)name;
     request.stop = stop;
-    return change(w, control_service_run, &request.base);
+    return world_change(w, control_service_run, &request.base);
 }
 
 int world_network_create(struct world *w, const char *name, const char *subnet)
@@ -515,7 +535,7 @@ int world_network_create(struct world *w, const char *name, const char *subnet)
     spec.n_ipam = subnet[0] != '\0';
     spec.ipam = &ipams;
     request.spec = &spec;
-    return change(w, control_network_create, &request.base);
+    return world_change(w, control_network_create, &request.base);
 }
 
 int world_network_remove(struct world *w, const char *name)
@@ -523,7 +543,7 @@ int world_network_remove(struct world *w, const char *name)
     Skep__NetworkRemoveRequest request = SKEP__NETWORK_REMOVE_REQUEST__INIT;
 
     request.ref = (char *)name;
-    return change(w, control_network_remove, &request.base);
+    return world_change(w, control_network_remove, &request.base);
 }
 
 /* ---- life ---- */
@@ -570,6 +590,7 @@ void world_deinit(struct world *w)
     orchestrator_free(w->orch);
     allocator_free(w->allocator);
     scheduler_free(w->scheduler);
+    mover_free(w->mover);
     store_tx_free(w->tx);
     store_free(w->store);
 }

@@ -11,12 +11,14 @@
 
 #include "common/arena.h"
 #include "managerd/allocator/allocator.h"
+#include "managerd/control/control.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/scheduler/scheduler.h"
+#include "managerd/volumes/mover.h"
 #include "test/lib/net_mirror.h"
 
-enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 3 };
+enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 4 };
 
 /* A container as its agent knows it. */
 struct world_container {
@@ -63,6 +65,7 @@ struct world {
     struct scheduler *scheduler;   /* NULL: a plain one of the world's own */
     struct allocator *allocator;   /* NULL: tasks get no addresses */
     struct dispatcher *dispatcher; /* NULL: nobody is told of networks */
+    struct mover *mover;           /* NULL: volumes do not move */
     struct store_tx *dispatcher_tx;
     struct prng look_on; /* what the dispatcher draws */
     struct world_core cores[WORLD_CORES];
@@ -87,6 +90,10 @@ void world_use_allocator(struct world *w);
 /* From now on the product's dispatcher tells agents of their networks; it does not take part in the
  * rest. */
 void world_use_dispatcher(struct world *w);
+/* From now on the product's mover runs. Comes after the scheduler. */
+void world_use_mover(struct world *w);
+/* Lets a core run that a call has given work. */
+void world_wake_cores(struct world *w);
 /* Raises the cluster's feature level, which begins at LEVEL_1. */
 void world_raise_level(struct world *w, uint32_t level);
 void world_deinit(struct world *w);
@@ -118,6 +125,8 @@ void world_node_memory(struct world *w, const char *id, int64_t bytes);
 
 /* ---- services, through managerd/control ---- */
 
+/* Makes an operator's change. */
+int world_change(struct world *w, control_change_fn *fn, const ProtobufCMessage *request);
 int world_service_create(struct world *w, Skep__ServiceSpec *spec);
 /* spec NULL: rollback. */
 int world_service_update(struct world *w, const char *name, Skep__ServiceSpec *spec);

@@ -1,0 +1,566 @@
+/* Moves, drains, standby copies and failovers, with the leader's cores on simulated hosts whose
+ * rules (test/sim/cluster_disks.h) hold throughout. SEED=N begins the random lives at another seed.
+ */
+#include <check.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/level.h"
+#include "common/message.h"
+#include "managerd/control/control.h"
+#include "managerd/volumes/plan.h"
+#include "test/lib/spec_text.h"
+#include "test/sim/cluster_disks.h"
+
+#define DATA                                                                                       \
+    " task.container.mounts[0].type=VOLUME task.container.mounts[0].target=/data "                 \
+    "task.container.mounts[0].source="
+#define SECOND                                                                                     \
+    " task.container.mounts[1].type=VOLUME task.container.mounts[1].target=/more "                 \
+    "task.container.mounts[1].source="
+#define NOT_ON                                                                                     \
+    " task.placement.constraints[0].key=node.hostname "                                            \
+    "task.placement.constraints[0].not_equal=true "                                                \
+    "task.placement.constraints[0].value="
+#define FAILOVER " volume_policy=VOLUME_POLICY_FAILOVER"
+#define DRAIN SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN
+#define ACTIVE SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE
+#define PAUSE SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE
+
+enum { SEEDS_PER_TEST = 10, SEED_TESTS = 2, CHAOS_TICKS = 1500 };
+
+static const char *const nodes[DISKS_HOSTS] = { "n0", "n1", "n2", "n3" };
+static struct disks *d;
+static struct world *w;
+static uint64_t seed;
+
+static void begin(uint64_t number)
+{
+    seed = number;
+    d = disks_new(seed);
+    w = disks_world(d);
+}
+
+static void setup(void)
+{
+    begin(1);
+}
+
+static void teardown(void)
+{
+    disks_free(d);
+}
+
+static void run_ms(uint64_t ms)
+{
+    const char *broken = disks_run_ms(d, ms);
+
+    if (broken[0] != '\0')
+        ck_abort_msg("seed %" PRIu64 " at %" PRIu64 " ms: %s", seed, w->now_ms, broken);
+}
+
+static void settle(uint64_t ms)
+{
+    run_ms(ms);
+    const char *broken = disks_settled(d);
+
+    ck_assert_msg(broken[0] == '\0', "seed %" PRIu64 ": %s", seed, broken);
+}
+
+/* Creates a service whose tasks start on n0. */
+static void create(const char *name, const char *assignments)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    for (size_t i = 1; i < DISKS_HOSTS; i++)
+        world_node_availability(w, nodes[i], PAUSE);
+    ck_assert_msg(world_service_create(w, spec_service(&a, name, assignments)) == 0, "%s",
+                  w->e.message);
+    run_ms(2000);
+    for (size_t i = 1; i < DISKS_HOSTS; i++)
+        world_node_availability(w, nodes[i], ACTIVE);
+}
+
+static const Skep__Volume *volume(const char *name)
+{
+    const Skep__Volume *v = volume_first_named(w->store, name);
+
+    if (v == NULL)
+        abort();
+    return v;
+}
+
+static size_t count_copies(const char *name, Skep__VolumeCopy__Role role)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < volume(name)->n_copies; i++)
+        count += volume(name)->copies[i]->role == role;
+    return count;
+}
+
+static void run_until(Skep__VolumeOperation__Phase phase)
+{
+    for (int i = 0;
+         volume_moving(volume("data")) == NULL || volume("data")->operation->phase != phase; i++) {
+        ck_assert_int_lt(i, 1000);
+        run_ms(WORLD_TICK_MS);
+    }
+}
+
+static void contains(const char *text, const char *part)
+{
+    ck_assert_msg(strstr(text, part) != NULL, "\"%s\" lacks \"%s\"", text, part);
+}
+
+static void refused(int rc, const char *why)
+{
+    ck_assert_int_lt(rc, 0);
+    contains(w->e.message, why);
+}
+
+static void lose(const char *node)
+{
+    disks_power_off(d, node);
+    world_node_connect(w, node, false);
+}
+
+static const char *standby_node(void)
+{
+    const Skep__VolumeCopy *copy = volume_standby(volume("data"));
+
+    return copy != NULL ? nodes[copy->host->node_id[1] - '0'] : "";
+}
+
+/* Returns the last event with this action as "key=value …", in a. */
+static const char *last_event(struct arena *a, const char *action)
+{
+    struct core_env core = world_env(w);
+    const struct control_env env = { .core = &core, .arena = a };
+    Skep__EventsRequest request = SKEP__EVENTS_REQUEST__INIT;
+    Skep__EventsResponse answer;
+    const char *text = "";
+    bool ready;
+
+    request.since_ns = 1;
+    control_events(&env, &request, &ready, &answer);
+    for (size_t i = 0; i < answer.n_events; i++) {
+        const Skep__Event *ev = answer.events[i];
+
+        for (size_t k = 0; k < ev->n_attributes && strcmp(ev->action, action) == 0; k++)
+            text = arena_printf(a, "%s%s=%s ", k == 0 ? "" : text, ev->attributes[k]->key,
+                                ev->attributes[k]->value);
+    }
+    return text;
+}
+
+/* ---- moves ---- */
+
+START_TEST(a_move_takes_the_task_along_and_keeps_the_source)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    create("db", "task.restart.delay=1h task.restart.condition=RESTART_NONE" DATA "data");
+    ck_assert_int_eq(disks_move(d, "data", "n2"), 0);
+    run_ms(200);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    settle(5000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n2");
+    ck_assert_uint_eq(count_copies("data", VOLUME_ROLE(MOVED_AWAY)), 1);
+    ck_assert_str_eq(last_event(&a, "move"), "name=data node.new=n2 node.old=n0 state=completed ");
+    ck_assert_int_eq(disks_move(d, "data", "n0"), 0);
+    settle(5000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    ck_assert_uint_eq(volume("data")->n_copies, 1);
+    disks_prune(d);
+    settle(2000);
+    ck_assert_uint_eq(volume("data")->n_copies, 0);
+}
+END_TEST
+
+START_TEST(volumes_and_services_that_belong_together_move_together)
+{
+    create("db", DATA "data" SECOND "wal");
+    create("archiver", DATA "wal" SECOND "archive");
+    create("other", DATA "unrelated");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    refused(disks_move(d, "archive", "n2"), "is already moving to node n1");
+    settle(6000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n1");
+    ck_assert_str_eq(disks_writer(d, "archive"), "n1");
+    ck_assert_str_eq(disks_writer(d, "unrelated"), "n0");
+}
+END_TEST
+
+START_TEST(impossible_moves_are_refused)
+{
+    create("db", DATA "data" NOT_ON "n1");
+    refused(disks_move(d, "nothing", "n2"), "volume nothing not found");
+    refused(disks_move(d, "data", "n9"), "not found");
+    refused(disks_move(d, "data", "n1"), "the constraints of service db exclude node n1");
+    refused(disks_move(d, "data", NULL), "is not moving");
+    refused(disks_failover(d, "data"), "which is not down");
+    disks_set_level(d, "n2", LEVEL_3);
+    refused(disks_move(d, "data", "n2"), "the agent of node n2 is too old");
+    world_node_availability(w, "n3", DRAIN);
+    refused(disks_move(d, "data", "n3"), "node n3 is drained");
+    lose("n0");
+    refused(disks_move(d, "data", "n3"), "which is down");
+    refused(disks_failover(d, "data"), "has no standby copy");
+}
+END_TEST
+
+START_TEST(a_target_must_have_room_for_the_task)
+{
+    world_node_memory(w, "n0", 1 << 30);
+    disks_set_level(d, "n0", LEVEL_NEWEST);
+    create("db", "task.resources.reservations.memory_bytes=512MiB" DATA "data");
+    refused(disks_move(d, "data", "n1"), "insufficient resources");
+}
+END_TEST
+
+START_TEST(a_full_target_fails_the_move_without_a_restart)
+{
+    create("db", DATA "data");
+    disks_set_full(d, "n1", true);
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    settle(5000);
+    ck_assert_str_eq(volume("data")->last_move->error, "node n1: no space left");
+    ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
+    ck_assert_uint_eq(volume("data")->n_copies, 0);
+}
+END_TEST
+
+START_TEST(other_data_of_the_same_name_is_left_alone)
+{
+    create("db", DATA "data");
+    disks_add_foreign(d, "n1", "data");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    settle(15 * 1000);
+    contains(volume("data")->last_move->error, "other data");
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    ck_assert(disks_has_volume(d, "n1", "data"));
+}
+END_TEST
+
+START_TEST(a_cancelled_move_restarts_the_task_on_the_source)
+{
+    create("db", DATA "data");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_until(VOLUME_PHASE(SYNCING));
+    ck_assert_int_eq(disks_move(d, "data", NULL), 0);
+    settle(3000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    ck_assert_uint_eq(volume("data")->n_copies, 0);
+}
+END_TEST
+
+/* In every phase the source, the target or the leader dies. */
+START_TEST(a_move_ends_with_one_owner_whoever_dies)
+{
+    Skep__VolumeOperation__Phase phase = (Skep__VolumeOperation__Phase)(_i / 3);
+    int victim = _i % 3;
+
+    create("db", "task.container.image=stubborn-1:1" DATA "data");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_until(phase);
+    run_ms(WORLD_TICK_MS);
+    if (victim == 2)
+        disks_change_leader(d);
+    else
+        lose(nodes[victim]);
+    run_ms(60 * 1000);
+    bool moved = victim == 2 || (victim == 0 && phase == VOLUME_PHASE(ACTIVATING));
+
+    ck_assert_str_eq(disks_writer(d, "data"), moved ? "n1" : victim == 1 ? "n0" : "");
+    world_node_connect(w, nodes[victim], true);
+    settle(15 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), moved ? "n1" : "n0");
+}
+END_TEST
+
+/* ---- drains ---- */
+
+START_TEST(a_drain_keeps_the_task_until_its_data_is_copied)
+{
+    create("db", DATA "data" NOT_ON "n1");
+    disks_set_full(d, "n2", true);
+    disks_set_full(d, "n3", true);
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(20 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
+    ck_assert_uint_le(disks_stats(d).failures, 3);
+    disks_set_full(d, "n3", false);
+    settle(120 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n3");
+}
+END_TEST
+
+START_TEST(a_drain_stops_a_task_whose_data_cannot_leave)
+{
+    create("db", DATA "data");
+    for (size_t i = DISKS_HOSTS; i-- > 0;)
+        world_node_availability(w, nodes[i], DRAIN);
+    run_ms(3000);
+    ck_assert_str_eq(disks_writer(d, "data"), "");
+    contains(volume("data")->drain_error, "no other node can take the volume; node n1 is drained");
+    world_node_availability(w, "n2", ACTIVE);
+    settle(5000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n2");
+    ck_assert_str_eq(volume("data")->drain_error, "");
+}
+END_TEST
+
+START_TEST(ending_a_drain_cancels_its_move)
+{
+    create("db", DATA "data");
+    world_node_availability(w, "n0", DRAIN);
+    run_until(VOLUME_PHASE(COPYING));
+    world_node_availability(w, "n0", ACTIVE);
+    settle(5000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
+}
+END_TEST
+
+/* ---- standby copies ---- */
+
+START_TEST(a_standby_copy_is_refreshed_and_replaced)
+{
+    create("db", "volume_standby=10s" DATA "data");
+    settle(40 * 1000);
+    ck_assert_uint_ge(disks_stats(d).refreshes, 3);
+    ck_assert_uint_le(disks_stats(d).refreshes, 5);
+    const char *first = standby_node();
+
+    lose(first);
+    run_ms(15 * 1000);
+    ck_assert_str_ne(standby_node(), first);
+    world_node_connect(w, first, true);
+    settle(2000);
+    ck_assert_uint_eq(volume("data")->n_copies, 1);
+    ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
+}
+END_TEST
+
+START_TEST(an_operator_fails_over_and_the_former_holder_steps_aside)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    create("db", "volume_standby=1h" DATA "data" SECOND "wal");
+    run_ms(20 * 1000);
+    const char *second = standby_node();
+
+    world_node_connect(w, "n0", false); /* its task goes on writing */
+    run_ms(60 * 1000);
+    ck_assert_uint_eq(disks_stats(d).failovers, 0);
+    ck_assert_int_eq(disks_failover(d, "data"), 0);
+    run_ms(3000);
+    ck_assert_str_eq(disks_writer(d, "wal"), second);
+    contains(last_event(&a, "failover"), "copy.age=1m");
+    world_node_connect(w, "n0", true);
+    settle(10 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), second);
+    ck_assert_uint_eq(count_copies("data", VOLUME_ROLE(SUPERSEDED)), 1);
+    ck_assert_int_eq(disks_move(d, "data", "n0"), 0);
+    settle(10 * 1000);
+    ck_assert_uint_eq(count_copies("data", VOLUME_ROLE(SUPERSEDED)), 1);
+}
+END_TEST
+
+START_TEST(the_policy_fails_over_but_not_after_a_short_outage)
+{
+    create("db", "volume_standby=5s" FAILOVER DATA "data");
+    run_ms(20 * 1000);
+    lose("n0");
+    run_ms(10 * 1000);
+    world_node_connect(w, "n0", true);
+    settle(20 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    const char *second = standby_node();
+
+    lose("n0");
+    run_ms(20 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), second);
+}
+END_TEST
+
+START_TEST(the_task_starts_right_after_a_failover)
+{
+    create("db", "volume_standby=1h" DATA "data");
+    run_ms(60 * 1000);
+    const char *second = standby_node();
+
+    lose("n0");
+    ck_assert_int_eq(disks_failover(d, "data"), 0);
+    run_ms(3000);
+    ck_assert_str_eq(disks_writer(d, "data"), second);
+}
+END_TEST
+
+START_TEST(a_failover_waits_until_a_cut_off_task_has_stopped)
+{
+    create("db", "volume_standby=5s task.stop_after_disconnect=60s" DATA "data");
+    run_ms(20 * 1000);
+    lose("n0");
+    ck_assert_int_eq(disks_failover(d, "data"), 0);
+    run_ms(65 * 1000);
+    ck_assert_str_eq(volume("data")->holder->node_id, "n0");
+    if (_i == 1)
+        world_node_connect(w, "n0", true);
+    run_ms(30 * 1000);
+    ck_assert_uint_eq(disks_stats(d).failovers, _i == 0);
+    ck_assert_str_ne(disks_writer(d, "data"), "");
+}
+END_TEST
+
+/* ---- random lives ---- */
+
+static const char *const names[] = { "data", "wal", "shard1", "shard2" };
+
+static void disturb_node(struct prng *dice, const char *node)
+{
+    bool ready = store_node(w->store, node)->status->state == SKEP__NODE_STATE__NODE_READY;
+    uint64_t what = prng_below(dice, 10);
+
+    if (what == 0)
+        lose(node);
+    else if (what == 1)
+        world_node_connect(w, node, false);
+    else if (what == 2)
+        disks_power_off(d, node);
+    else if (what == 3 && ready)
+        world_node_silence(w, node);
+    else if (what == 4)
+        world_node_availability(w, node, DRAIN);
+    else if (what == 5)
+        disks_restart_agent(d, node);
+    else
+        world_node_connect(w, node, true);
+    if (what == 3 && ready)
+        world_node_disconnect(w, node);
+    if (what > 6)
+        world_node_availability(w, node, ACTIVE);
+    disks_set_full(d, node, prng_below(dice, 8) == 0);
+}
+
+static void update_db(void)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__ServiceSpec *spec =
+        (Skep__ServiceSpec *)message_clone_arena(&a, &world_service(w, "db")->spec->base);
+
+    spec->task->force_update++;
+    ck_assert_int_eq(world_service_update(w, "db", spec), 0);
+}
+
+/* Requests may be refused. */
+static void disturb(struct prng *dice)
+{
+    const char *node = nodes[prng_below(dice, DISKS_HOSTS)];
+    const char *name = names[prng_below(dice, ARRAY_LEN(names))];
+    uint64_t what = prng_below(dice, 300);
+
+    if (what < 10)
+        (void)disks_move(d, name, node);
+    else if (what < 11)
+        (void)disks_move(d, name, NULL);
+    else if (what < 14)
+        (void)disks_failover(d, name);
+    else if (what < 22)
+        disturb_node(dice, node);
+    else if (what < 24)
+        disks_change_leader(d);
+    else if (what < 27)
+        world_drop_flight(w);
+    else if (what < 28)
+        disks_prune(d);
+    else if (what < 29)
+        update_db();
+}
+
+static struct disks_stats live(uint64_t number)
+{
+    struct prng dice;
+
+    begin(number);
+    prng_init(&dice, number);
+    create("db", "volume_standby=8s task.container.image=stubborn-1:1" DATA "data" SECOND "wal");
+    create("archiver", DATA "wal");
+    create("shard", "replicated.replicas=2 volume_standby=5s" FAILOVER DATA "shard{{.Task.Slot}}");
+    w->flight_ticks_max = (uint32_t)prng_below(&dice, 4);
+    disks_set_steps(d, 1 + (uint32_t)prng_below(&dice, 12), (uint32_t)prng_below(&dice, 100000));
+    for (int i = 0; i < CHAOS_TICKS; i++) {
+        disturb(&dice);
+        run_ms(WORLD_TICK_MS);
+    }
+    disks_set_steps(d, 1, 0);
+    for (size_t i = 0; i < DISKS_HOSTS; i++) {
+        world_node_connect(w, nodes[i], true);
+        world_node_availability(w, nodes[i], ACTIVE);
+        disks_set_full(d, nodes[i], false);
+    }
+    settle(90 * 1000);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        ck_assert_msg(strcmp(disks_writer(d, names[i]), volume(names[i])->holder->node_id) == 0,
+                      "seed %" PRIu64 ": no task runs with %s", seed, names[i]);
+    const struct disks_stats stats = disks_stats(d);
+
+    disks_free(d);
+    return stats;
+}
+
+START_TEST(the_rules_hold_in_random_lives)
+{
+    const char *first = getenv("SEED");
+    uint64_t from = (first != NULL ? strtoull(first, NULL, 10) : 1) + (uint64_t)_i * SEEDS_PER_TEST;
+    struct disks_stats sum = { 0 };
+
+    for (uint64_t i = 0; i < SEEDS_PER_TEST; i++) {
+        const struct disks_stats stats = live(from + i);
+
+        sum.moves += stats.moves;
+        sum.failovers += stats.failovers;
+        sum.failures += stats.failures;
+    }
+    ck_assert_msg(sum.moves > 0 && sum.failovers > 0 && sum.failures > 0, "too little happened");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("volume_moves");
+    TCase *stories = tcase_create("stories"), *random = tcase_create("random");
+
+    tcase_add_checked_fixture(stories, setup, teardown);
+    tcase_add_test(stories, a_move_takes_the_task_along_and_keeps_the_source);
+    tcase_add_test(stories, volumes_and_services_that_belong_together_move_together);
+    tcase_add_test(stories, impossible_moves_are_refused);
+    tcase_add_test(stories, a_target_must_have_room_for_the_task);
+    tcase_add_test(stories, a_full_target_fails_the_move_without_a_restart);
+    tcase_add_test(stories, other_data_of_the_same_name_is_left_alone);
+    tcase_add_test(stories, a_cancelled_move_restarts_the_task_on_the_source);
+    tcase_add_loop_test(stories, a_move_ends_with_one_owner_whoever_dies, 0, 12);
+    tcase_add_test(stories, a_drain_keeps_the_task_until_its_data_is_copied);
+    tcase_add_test(stories, a_drain_stops_a_task_whose_data_cannot_leave);
+    tcase_add_test(stories, ending_a_drain_cancels_its_move);
+    tcase_add_test(stories, a_standby_copy_is_refreshed_and_replaced);
+    tcase_add_test(stories, an_operator_fails_over_and_the_former_holder_steps_aside);
+    tcase_add_test(stories, the_policy_fails_over_but_not_after_a_short_outage);
+    tcase_add_test(stories, the_task_starts_right_after_a_failover);
+    tcase_add_loop_test(stories, a_failover_waits_until_a_cut_off_task_has_stopped, 0, 2);
+    tcase_add_loop_test(random, the_rules_hold_in_random_lives, 0, SEED_TESTS);
+    tcase_set_timeout(stories, 120);
+    tcase_set_timeout(random, 300);
+    suite_add_tcase(suite, stories);
+    suite_add_tcase(suite, random);
+    SRunner *runner = srunner_create(suite);
+
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
