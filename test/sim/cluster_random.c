@@ -166,6 +166,11 @@ static void random_order(struct life *l, Skep__ServiceSpec *spec)
     spec->n_depends_on = 0;
     spec->task->network_of = (char *)(roll(l, 5) == 0 ? other : "");
     spec->task->restart->may_exit = roll(l, 2) == 0;
+    if (spec->task->restart->may_exit) {
+        spec->task->restart->condition = SKEP__RESTART_CONDITION__RESTART_NONE;
+        spec->task->container->image =
+            (char *)PICK(l, "exit-1:1", "exit-1:2", "crash-1:1", "nginx:1");
+    }
     if (roll(l, 3) != 0)
         spec_set_all(&spec->base, &l->arena,
                      arena_printf(&l->arena,
