@@ -2,12 +2,12 @@
 # Backups of volumes and their restore, through files and through restic, with bad input; and a single writer
 # whose node is cut off.
 # lab: -m 1 -w 2
-# seconds: 110
+# seconds: 90
 # The scripts in single quotes run in the lab's hosts and containers.
 # shellcheck disable=SC2016
 . "$(dirname "$0")/lib/test.sh"
 
-dir=/var/tmp/volume-backup
+dir=/run/volume-backup
 # at SCRIPT: runs it on the manager, in the test's folder.
 at() { lab exec m1 env RESTIC_PASSWORD=lab RESTIC_REPOSITORY=$dir/repo RESTIC_CACHE_DIR=$dir/cache bash -o pipefail -c "cd $dir && $1"; }
 data() { lab docker "$1" volume inspect --format '{{.Mountpoint}}' "$2"; }
@@ -54,7 +54,7 @@ refuses "a truncated archive" "truncated" at 'head -c 3000000 one.tar | ctl volu
 refuses "one that ends between entries" "truncated" at 'head -c -2048 one.tar | ctl volume restore third - --node w2'
 refuses "a foreign one" "not made by" at 'tar -c one.tar | ctl volume restore third - --node w2'
 refuses "a bad name" "a volume's name" at 'ctl volume restore ../third one.tar --node w2'
-refuses "a name with data" "second" at 'ctl volume restore second one.tar'
+refuses "a name with data" "second with other data" at 'ctl volume restore second one.tar'
 refuses "a name in use" "in use by service ledger" at 'ctl volume restore ledger one.tar'
 refuses "a name on another node" "exists on node w1; add --replace" at 'ctl volume restore ledger one.tar --node w2'
 refuses "which is in use there" "in use by service ledger" at 'ctl volume restore ledger one.tar --node w2 --replace'
