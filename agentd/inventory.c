@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "agentd/docker/volume_list.h"
+#include "agentd/volume_sizes.h"
 #include "common/message.h"
 
 enum {
@@ -13,9 +14,8 @@ enum {
     LIST_BYTES_MAX = 8 << 20,
     /* New volumes fill quickly, so the time between measurements starts low and doubles. */
     MEASURE_MS_MIN = 2000,
-    MEASURE_CALL_MS = 30 * 60 * 1000,
-    MEASURE_REST = 100, /* the engine rests so many times as long as it has measured */
-    MEASURE_API = 142,  /* older engines would also measure all images and containers */
+    MEASURE_POLL_MS = 500,
+    MEASURE_REST = 100, /* the time between measurements is at least so many times their length */
 };
 
 struct inventory {
@@ -24,11 +24,13 @@ struct inventory {
     bool busy, changed; /* a list is on its way; and it may be outdated already */
     uint32_t again_ms;
     uint64_t version, listed_after; /* of the leader's store */
-    struct engine_call *events, *list, *measure;
+    struct engine_call *events, *list;
+    struct volume_sizes *measure;
     struct loop_timer list_timer, measure_timer;
     struct volume_list sizes;
+    bool measure_due; /* the next list is measured */
     uint32_t measure_ms;
-    uint64_t measure_began_ms, rested_ms;
+    uint64_t rested_ms;
 };
 
 static void list_now(void *ctx, uint64_t now_ms);
@@ -58,18 +60,20 @@ static void measure_later(struct inventory *in)
         loop_timer_set(in->o.loop, &in->measure_timer, at, measure_now, in);
 }
 
-static void on_measured(void *ctx, const struct engine_response *r)
+static void poll_measure(void *ctx, uint64_t now_ms)
 {
     struct inventory *in = ctx;
-    uint64_t now_ms = loop_now_ms(in->o.loop);
     struct volume_list sizes;
+    uint64_t took_ms;
 
-    in->measure = NULL;
-    in->rested_ms = now_ms + MEASURE_REST * (now_ms - in->measure_began_ms);
+    if (!volume_sizes_take(in->measure, &sizes, &took_ms)) {
+        loop_timer_set(in->o.loop, &in->measure_timer, now_ms + MEASURE_POLL_MS, poll_measure, in);
+        return;
+    }
+    volume_sizes_free(TAKE_PTR(in->measure));
+    in->rested_ms = now_ms + MEASURE_REST * took_ms;
     in->measure_ms = MIN(2 * in->measure_ms, (uint32_t)PERIOD_MS);
     measure_later(in);
-    if (r->status != 200 || volume_list_parse(r->body, r->size, &sizes, NULL) < 0)
-        return;
     if (!volume_list_equal(&sizes, &in->sizes))
         note_change(in);
     volume_list_deinit(&in->sizes);
@@ -79,16 +83,25 @@ static void on_measured(void *ctx, const struct engine_response *r)
 static void measure_now(void *ctx, uint64_t now_ms)
 {
     struct inventory *in = ctx;
-    const struct engine_request q = { .method = "GET",
-                                      .path = "/system/df?type=volume",
-                                      .deadline_ms = MEASURE_CALL_MS,
-                                      .body_bytes_max = LIST_BYTES_MAX,
-                                      .done = on_measured,
-                                      .ctx = in };
 
-    in->measure_began_ms = now_ms;
-    if (engine_version(in->o.engine) >= MEASURE_API)
-        in->measure = engine_call_start(in->o.engine, &q, NULL);
+    (void)now_ms;
+    in->measure_due = true;
+    note_change(in);
+}
+
+/* May take over the list. */
+static void measure_if_due(struct inventory *in, struct volume_list *list)
+{
+    if (in->measure != NULL || list->count == 0)
+        return;
+    if (in->measure_due)
+        in->measure = volume_sizes_start(list);
+    in->measure_due = false;
+    if (in->measure != NULL)
+        loop_timer_set(in->o.loop, &in->measure_timer, loop_now_ms(in->o.loop) + MEASURE_POLL_MS,
+                       poll_measure, in);
+    else
+        measure_later(in);
 }
 
 /* ---- the engine's events ---- */
@@ -103,7 +116,7 @@ static int on_events(void *ctx, const char *data, size_t size)
     struct inventory *in = ctx;
 
     (void)data, (void)size; /* every event is a reason to list */
-    if (in->measure_ms > MEASURE_MS_MIN)
+    if (in->measure == NULL && in->measure_ms > MEASURE_MS_MIN)
         loop_timer_cancel(in->o.loop, &in->measure_timer);
     in->measure_ms = MEASURE_MS_MIN;
     note_change(in);
@@ -202,12 +215,9 @@ static void on_listed(void *ctx, const struct engine_response *r)
         finish(in, true);
         return;
     }
-    if (list.count > 0)
-        measure_later(in);
-    else
-        loop_timer_cancel(in->o.loop, &in->measure_timer);
     if (send_list(in, &list) < 0)
         finish(in, true);
+    measure_if_due(in, &list);
     volume_list_deinit(&list);
 }
 
@@ -260,7 +270,7 @@ void inventory_stop(struct inventory *in)
     in->busy = in->busy && in->list == NULL;
     engine_call_cancel(TAKE_PTR(in->events));
     engine_call_cancel(TAKE_PTR(in->list));
-    engine_call_cancel(TAKE_PTR(in->measure));
+    volume_sizes_free(TAKE_PTR(in->measure));
     loop_timer_cancel(in->o.loop, &in->list_timer);
     loop_timer_cancel(in->o.loop, &in->measure_timer);
     volume_list_deinit(&in->sizes);

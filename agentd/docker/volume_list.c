@@ -23,14 +23,6 @@ static bool is_remote(const json_t *volume)
            json_object_get(options, "type") != NULL || json_object_get(options, "device") != NULL;
 }
 
-static uint64_t size_of(const json_t *volume)
-{
-    const json_t *size = docker_json_get(docker_json_get(volume, "UsageData"), "Size");
-    int64_t bytes = json_is_integer(size) ? json_integer_value(size) : -1;
-
-    return bytes < 0 ? 0 : (uint64_t)MAX(bytes, 1);
-}
-
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(((const struct listed_volume *)a)->name, ((const struct listed_volume *)b)->name);
@@ -55,8 +47,10 @@ int volume_list_parse(const char *body, size_t size, struct volume_list *ret, st
             continue;
         list.truncated = list.count == VOLUME_LIST_MAX;
         if (!list.truncated)
-            list.items[list.count++] = (struct listed_volume){ xstrdup(docker_json_str(v, "Name")),
-                                                               size_of(v), is_remote(v) };
+            list.items[list.count++] =
+                (struct listed_volume){ .name = xstrdup(docker_json_str(v, "Name")),
+                                        .folder = xstrdup(docker_json_str(v, "Mountpoint")),
+                                        .remote = is_remote(v) };
     }
     json_decref(o);
     qsort(list.items, list.count, sizeof(*list.items), compare_names);
@@ -66,8 +60,10 @@ int volume_list_parse(const char *body, size_t size, struct volume_list *ret, st
 
 void volume_list_deinit(struct volume_list *list)
 {
-    for (size_t i = 0; i < list->count; i++)
+    for (size_t i = 0; i < list->count; i++) {
         free(list->items[i].name);
+        free(list->items[i].folder);
+    }
     free(list->items);
     *list = (struct volume_list){ 0 };
 }

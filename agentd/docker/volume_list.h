@@ -1,4 +1,4 @@
-/* Reads the engine's answers to GET /volumes and GET /system/df. Leaves out anonymous volumes.
+/* Reads the engine's answer to GET /volumes. Leaves out anonymous volumes.
  * Pure. */
 #ifndef SKEP_AGENTD_DOCKER_VOLUME_LIST_H
 #define SKEP_AGENTD_DOCKER_VOLUME_LIST_H
@@ -8,7 +8,7 @@
 enum { VOLUME_LIST_MAX = 5000, VOLUME_LIST_NAME_CHARS = 255 };
 
 struct listed_volume {
-    char *name;
+    char *name, *folder;
     uint64_t size_bytes; /* 0: not measured; an empty volume counts as one byte */
     bool remote;         /* its data is not in the engine's own folder */
 };

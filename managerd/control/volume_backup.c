@@ -183,12 +183,14 @@ static void record(const struct control_env *env, const Skep__VolumeRestoreReque
     if (old != NULL)
         v = *old;
     v.size_bytes = req->size_bytes;
+    v.released = v.missing = false;
     if (replaced != NULL) {
         Skep__Volume released = *replaced;
 
         v.claims = replaced->claims;
         v.n_claims = replaced->n_claims;
         released.n_claims = 0;
+        released.released = true;
         store_tx_update(tx, &released.base, replaced->meta->version, 0);
     }
     if (old != NULL)

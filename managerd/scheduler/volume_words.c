@@ -77,6 +77,12 @@ char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Vol
         volume_name(v), v->holder->hostname, other->holder->hostname, release_hint(a, v));
 }
 
+char *volume_words_bound(struct arena *a, const Skep__Volume *v)
+{
+    return arena_printf(a, "volume %s is on %s, but the task must run on another node; %s, or %s",
+                        volume_name(v), v->holder->hostname, move_hint(a, v), release_hint(a, v));
+}
+
 char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,
                              size_t count)
 {

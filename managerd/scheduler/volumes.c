@@ -450,14 +450,20 @@ static void plan_unbound(struct planner *p)
         p->plan.why = blocked_by(p, p->anchor);
 }
 
-/* A task of a global service has its node, and uses the volumes there. */
+/* A task of a global service, or one that joins the network of another, has its node already. */
 static void plan_bound(struct planner *p, const char *node_id)
 {
     for (size_t i = 0; i < p->plan.uses.count && !p->plan.waits; i++) {
         const struct volume_use *use = &p->plan.uses.items[i];
         const struct claimed_volume *cv =
             claims_on_node(claims_named(p->claims, use->name), node_id);
+        struct want w = { .use = use };
 
+        find_own(p, &w);
+        if (w.own && w.data.items[0] != cv && !is_fresh(use))
+            wait_for(p, volume_words_bound(p->a, &w.data.items[0]->v));
+        else if (w.own && w.data.items[0] != cv)
+            leave(p, &w.data.items[0]->v);
         if (cv != NULL &&
             (volume_holds_tasks(&cv->v) || (volume_is_missing(&cv->v) && !is_fresh(use))))
             wait_for(p, blocked_by(p, &cv->v));

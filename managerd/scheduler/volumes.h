@@ -44,6 +44,8 @@ char *volume_words_blocked(struct arena *a, const struct scheduler *s, const str
                            const Skep__Volume *v);
 /* Two volumes of the task are on different nodes. */
 char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other);
+/* The task was created for another node than v's. */
+char *volume_words_bound(struct arena *a, const Skep__Volume *v);
 /* Nothing tells which of `count` volumes of one name has the task's data. */
 char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,
                              size_t count);

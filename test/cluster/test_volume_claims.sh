@@ -56,9 +56,7 @@ check "and joins under a new id" join_w2
 eventually 60 "the claim is there still" lists '^claims_data w2 unused .*claims_db \(removed\)'
 check "the stack is deployed again" deploy '{policy: fresh}'
 eventually 60 "the database finds its data" in_task claims_db w2 grep orders /data/table
-if [ "$(lab docker w2 version -f '{{.Server.Version}}' | cut -d. -f1)" -ge 23 ]; then
-    eventually 120 "whose size is known" lists '^claims_data .* 2(\.0+)?MiB$'
-fi
+eventually 120 "whose size is known" lists '^claims_data .* 2(\.[0-9]+)?MiB$'
 
 check "the stack is removed again" ctl stack rm claims
 eventually 60 "with its tasks" no_tasks

@@ -9,6 +9,7 @@
 #include "agentd/docker/info.h"
 #include "agentd/docker/logs.h"
 #include "agentd/docker/network.h"
+#include "agentd/docker/volume_list.h"
 #include "agentd/worker/container.h"
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
@@ -89,6 +90,10 @@ static void parse_answers(const struct engine_response *r)
     if (container_parse_created(r, id, &e) == 0)
         ASSERT(container_id_valid(id));
     parse_network_answers(r);
+    struct volume_list volumes;
+
+    if (volume_list_parse(r->body, r->size, &volumes, &e) == 0)
+        volume_list_deinit(&volumes);
     if (events_parse(r->body, r->size, id, task))
         ASSERT(container_id_valid(id));
 }

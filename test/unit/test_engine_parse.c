@@ -12,6 +12,7 @@
 #include "agentd/docker/info.h"
 #include "agentd/docker/logs.h"
 #include "agentd/docker/network.h"
+#include "agentd/docker/volume_list.h"
 #include "common/buf.h"
 #include "common/mem.h"
 #include "common/prng.h"
@@ -341,6 +342,24 @@ END_TEST
 
 /* ---- events ---- */
 
+START_TEST(volumes_are_local_or_remote)
+{
+    static const char body[] =
+        "{\"Volumes\":[{\"Name\":\"nfs\",\"Driver\":\"local\",\"Options\":{\"type\":\"nfs\"}},"
+        "{\"Name\":\"data\",\"Driver\":\"local\",\"Options\":null,\"Mountpoint\":\"/v\"},"
+        "{\"Name\":\"plugin\",\"Driver\":\"ceph\"},5,"
+        "{\"Name\":\"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\"}]}";
+    struct volume_list list;
+
+    ck_assert_int_eq(volume_list_parse("{}", 2, &list, NULL), -ERR_PROTO);
+    ck_assert_int_eq(volume_list_parse(body, strlen(body), &list, NULL), 0);
+    ck_assert_uint_eq(list.count, 3);
+    ck_assert(!list.items[0].remote && list.items[1].remote && list.items[2].remote);
+    ck_assert_str_eq(list.items[0].folder, "/v");
+    volume_list_deinit(&list);
+}
+END_TEST
+
 START_TEST(events_name_a_container)
 {
     static const struct {
@@ -568,6 +587,7 @@ static Suite *suite(void)
     tcase_add_test(tc, list_keeps_what_is_usable);
     tcase_add_test(tc, info_becomes_a_description);
     tcase_add_test(tc, events_name_a_container);
+    tcase_add_test(tc, volumes_are_local_or_remote);
     tcase_add_loop_test(tc, frames_may_be_cut_anywhere, 0, 60);
     tcase_add_loop_test(tc, bad_frames_are_refused, 0, 3);
     tcase_add_loop_test(tc, what_files_of_containers_need, 0, (int)ARRAY_LEN(files_cases));

@@ -387,6 +387,18 @@ START_TEST(a_global_service_claims_on_every_node)
 }
 END_TEST
 
+START_TEST(a_task_that_is_given_another_node_waits)
+{
+    start("db", "data", "");
+    Skep__Task *t = fixture_task(&rig.f, "next", "db", 1);
+
+    t->node_id = fixture_str(&rig.f, "n2");
+    core_rig_add(&rig, t);
+    (void)core_rig_run(&rig);
+    ck_assert_has(error_of("next"), "volume data is on n1, but the task must run on another node");
+}
+END_TEST
+
 START_TEST(a_task_with_volumes_is_not_placed_early)
 {
     struct core_env env = env_now();
@@ -782,6 +794,7 @@ int main(void)
     tcase_add_test(tc, fresh_lets_a_drain_move_the_volume);
     tcase_add_test(tc, data_that_is_to_be_set_aside_is_no_volume);
     tcase_add_loop_test(tc, an_external_volume_on_shared_storage_binds_nothing, 0, 2);
+    tcase_add_test(tc, a_task_that_is_given_another_node_waits);
     tcase_add_loop_test(tc, bad_settings_are_refused, 0, 3);
     suite_add_tcase(s, tc);
     tcase_add_checked_fixture(old, setup_old, scheduler_rig_teardown);
