@@ -383,6 +383,8 @@ static void repair_services(struct life *l)
 /* After the services, so that what nodes become is acted upon for its own sake. */
 static void repair_nodes(struct life *l)
 {
+    /* These agents move no volumes, so a drain would keep their tasks waiting. */
+    bool has_volumes = store_count(l->world.store, SKEP__KIND__KIND_VOLUME) > 0;
     char id[ID_CHARS + 1] = "";
     const ProtobufCMessage *m;
 
@@ -393,7 +395,7 @@ static void repair_nodes(struct life *l)
         last = store_after(l->world.store, SKEP__KIND__KIND_NODE, id) == NULL;
         world_node_connect(&l->world, id, true);
         world_node_availability(&l->world, id,
-                                last || roll(l, 4) != 0
+                                last || roll(l, 4) != 0 || has_volumes
                                     ? SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE
                                     : SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN);
     }
