@@ -192,8 +192,6 @@ static int release(const char *ref)
     return command(control_volume_release, &req.base);
 }
 
-/* ---- going back ---- */
-
 START_TEST(a_restart_goes_back_to_its_volume)
 {
     start("db", "data", _i == 0 ? "" : FRESH);
@@ -449,8 +447,6 @@ START_TEST(a_decision_is_void_when_its_volume_changes)
 }
 END_TEST
 
-/* ---- sharing ---- */
-
 START_TEST(sharers_created_at_once_run_together)
 {
     create("web", "files", _i == 0 ? "" : "replicated.replicas=2");
@@ -506,8 +502,6 @@ START_TEST(volumes_on_two_nodes_are_named)
     ck_assert_has(error_of("both-1"), "volume two is on n2, but volume one is on n1");
 }
 END_TEST
-
-/* ---- claims outlive services and node ids ---- */
 
 START_TEST(a_claim_outlives_its_service)
 {
@@ -574,8 +568,6 @@ START_TEST(running_tasks_claim_when_the_level_rises)
     ck_assert_uint_eq(volume("data", "n1")->n_claims, 0);
 }
 END_TEST
-
-/* ---- inventories ---- */
 
 START_TEST(a_volume_on_one_host_is_adopted)
 {
@@ -671,8 +663,6 @@ START_TEST(the_store_stays_bounded)
     ck_assert_uint_eq(volume("cache", "n1")->n_claims, CLAIMS_MAX);
 }
 END_TEST
-
-/* ---- commands and specs ---- */
 
 START_TEST(a_volume_in_use_cannot_be_removed)
 {
