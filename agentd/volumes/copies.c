@@ -110,7 +110,8 @@ int copy_commit(const struct copy *c, struct err *e)
 
     if (renameat2(AT_FDCWD, c->partial, AT_FDCWD, c->whole, flags) < 0)
         return err_errno(e, errno, "rename %s", c->partial);
-    return sync_folder(c->dir, e);
+    int rc = sync_folder(c->dir, e);
+    return rc < 0 ? rc : sync_parent(c->dir, e);
 }
 
 /* ---- removing ---- */

@@ -28,6 +28,7 @@ struct pass {
     struct stamps *stamps;
     Skep__VolumeListing *summary; /* the last listing */
     uint64_t began_ms;
+    time_t synced_until;
 
     int fd;
     struct transfer_stream *stream; /* NULL if the source is this node */
@@ -177,7 +178,7 @@ static int receive_files(struct pass *p, struct err *e)
                                    .peer_fd = p->fd,
                                    .sparse = p->summary->sparse,
                                    .live = p->kind == CONSISTENCY_LIVE,
-                                   .stream = p->stream };
+                                   .remote = p->stream != NULL };
     int rc = check_room(p->job, p->copy, p->summary->size_bytes, e);
 
     p->job->bytes_total = p->summary->size_bytes;
@@ -213,9 +214,20 @@ static int receive(struct pass *p, struct err *e)
     return source_rc;
 }
 
-static int verify(struct pass *p, struct err *e)
+/* Returns a second before which every change to the partial state is on disk. The stamps are put in
+ * place right after a sync. */
+static time_t synced_until(const char *stamps_path)
 {
-    struct tree_walk walk = { 0 };
+    struct stat st;
+
+    if (stat(stamps_path, &st) < 0 || st.st_ctim.tv_sec > clock_wall_ns() / TEXT_NS_PER_S)
+        return 1;
+    return st.st_ctim.tv_sec;
+}
+
+static int sync_and_verify(struct pass *p, struct err *e)
+{
+    struct tree_walk walk = { .sync_since = p->synced_until };
     int rc = tree_walk(p->job, p->copy->partial_data, &walk, e);
 
     if (rc == 0 && walk.digest != p->summary->digest)
@@ -229,10 +241,9 @@ static int verify(struct pass *p, struct err *e)
 static int finish(struct pass *p, struct err *e)
 {
     struct volumes_job *job = p->job;
-    int rc = p->kind == CONSISTENCY_LIVE ? 0 : verify(p, e);
+    int rc =
+        p->kind == CONSISTENCY_LIVE ? tree_sync(p->copy->partial_data, e) : sync_and_verify(p, e);
 
-    if (rc == 0)
-        rc = tree_sync(p->copy->partial_data, e);
     if (rc == 0)
         rc = stamps_commit(p->stamps, e);
     if (rc == 0 && p->kind != CONSISTENCY_LIVE)
@@ -248,7 +259,11 @@ static int run_pass(struct volumes_job *job, const struct copy *c,
                     Skep__VolumeStep__Consistency kind, struct err *e)
 {
     CLEANUP_FREE char *stamps_path = xasprintf("%s/" STAMPS_FILE, c->partial);
-    struct pass p = { .job = job, .copy = c, .kind = kind, .stamps = stamps_open(stamps_path, e) };
+    struct pass p = { .job = job,
+                      .copy = c,
+                      .kind = kind,
+                      .stamps = stamps_open(stamps_path, e),
+                      .synced_until = synced_until(stamps_path) };
     int rc = p.stamps != NULL ? receive(&p, e) : -e->code;
 
     if (rc == 0)

@@ -127,8 +127,8 @@ struct rsync_run {
     const char *from, *to; /* folders on this host; one of them may be NULL */
     int peer_fd;           /* takes the place of that one */
     bool sparse;
-    bool live;                      /* files may change or vanish meanwhile */
-    struct transfer_stream *stream; /* counted as the job's progress; may be NULL */
+    bool live;   /* files may change or vanish meanwhile */
+    bool remote; /* the peer is another node */
 };
 int rsync_check(const struct volumes *v, struct err *e) MUST_CHECK;
 int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e) MUST_CHECK;
@@ -147,6 +147,8 @@ struct tree_walk {
     bool names_only; /* is faster, and computes no totals */
     int (*on_file)(void *ctx, const struct tree_file *f, struct err *e); /* regular; may be NULL */
     void *ctx;
+    /* Not 0: writes to disk what has changed since this second. */
+    time_t sync_since;
     /* The totals. */
     uint64_t digest, size_bytes;
     bool sparse;

@@ -19,6 +19,7 @@
 
 enum {
     PEER_FD = 3,
+    LINE_BYTES_MAX = 1024,
     OUTPUT_BYTES_MAX = 4096,
     WAIT_MS = 100,
     EXIT_NOT_STARTED = 126,
@@ -34,8 +35,10 @@ struct program {
     const char *root;          /* an empty folder to mount its root on; NULL: the host's root */
     const struct rsync_run *r; /* with root */
     int status;                /* its exit status, or 128 and the signal */
-    size_t output_size;
-    char output[OUTPUT_BYTES_MAX]; /* the start of its standard error */
+    uint64_t progress_bytes;
+    size_t line_size, output_size;
+    char line[LINE_BYTES_MAX];
+    char output[OUTPUT_BYTES_MAX]; /* its first messages */
 };
 
 /* ---- in the child, where only async-signal-safe calls are allowed ---- */
@@ -111,6 +114,34 @@ static void child_main(const struct program *p, const int fds[PEER_FD + 1], pid_
 
 /* ---- in the job's thread ---- */
 
+/* Keeps the first lines of the output, apart from rsync's progress, which is a line such as
+ * "  1234567  12%  1.00MB/s  0:00:01". */
+static void end_line(struct program *p)
+{
+    char *rest = NULL;
+    uint64_t bytes = strtoull(p->line, &rest, 10);
+
+    if (rest != p->line && *rest == ' ') {
+        p->progress_bytes = bytes;
+    } else if (p->line_size > 0 && p->output_size + p->line_size + 1 < sizeof(p->output)) {
+        memcpy(p->output + p->output_size, p->line, p->line_size);
+        p->output_size += p->line_size;
+        p->output[p->output_size++] = '\n';
+    }
+    p->line_size = 0;
+    p->line[0] = '\0';
+}
+
+static void take_character(struct program *p, char c)
+{
+    if (c == '\n' || c == '\r') {
+        end_line(p);
+    } else if (p->line_size + 1 < sizeof(p->line)) {
+        p->line[p->line_size++] = c;
+        p->line[p->line_size] = '\0';
+    }
+}
+
 /* Returns false at the end of the output, when the program and all its children are gone. */
 static bool read_output(struct program *p, int fd)
 {
@@ -119,17 +150,14 @@ static bool read_output(struct program *p, int fd)
 
     if (n <= 0)
         return n < 0 && errno == EINTR;
-    size_t kept = MIN((size_t)n, sizeof(p->output) - 1 - p->output_size);
-    memcpy(p->output + p->output_size, chunk, kept);
-    p->output_size += kept;
+    for (ssize_t i = 0; i < n; i++)
+        take_character(p, chunk[i]);
     return true;
 }
 
 static int supervise(struct volumes_job *job, struct program *p, pid_t pid, int output_fd,
                      struct err *e)
 {
-    const struct transfer_stream *stream = p->r != NULL ? p->r->stream : NULL;
-    uint64_t done_before = job->bytes_done;
     siginfo_t info = { 0 };
     int rc = 0;
 
@@ -140,8 +168,7 @@ static int supervise(struct volumes_job *job, struct program *p, pid_t pid, int 
         /* The process is not reaped yet, so that its id still names its group below. */
         if (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT | (ended ? 0 : WNOHANG)) < 0)
             rc = err_errno(e, errno, "wait for %s", p->argv[0]);
-        if (stream != NULL)
-            job->bytes_done = MIN(done_before + transfer_received(stream), job->bytes_total);
+        job->bytes_done = MAX(job->bytes_done, MIN(p->progress_bytes, job->bytes_total));
     }
     (void)kill(pid, SIGKILL); /* it may not have its group yet */
     (void)kill(-pid, SIGKILL);
@@ -162,8 +189,8 @@ static int run(struct volumes_job *job, struct program *p, struct err *e)
     if (null_fd < 0 || pipe2(pipe_fds, O_CLOEXEC) < 0)
         return err_errno(e, errno, "cannot start %s", p->argv[0]);
     CLEANUP_CLOSE int output_fd = pipe_fds[0];
-    int standard_fd = sends ? p->r->peer_fd : null_fd;
-    const int fds[] = { standard_fd, standard_fd, pipe_fds[1], receives ? p->r->peer_fd : null_fd };
+    const int fds[] = { sends ? p->r->peer_fd : null_fd, sends ? p->r->peer_fd : pipe_fds[1],
+                        pipe_fds[1], receives ? p->r->peer_fd : null_fd };
     pid_t parent = getpid(), pid = fork();
 
     if (pid == 0)
@@ -175,7 +202,7 @@ static int run(struct volumes_job *job, struct program *p, struct err *e)
 
 static int report(const struct program *p, const char *name, enum err_code code, struct err *e)
 {
-    const char *line = p->output + strspn(p->output, "\n");
+    const char *line = p->output;
 
     return err_set(e, code, "%s failed with status %d%s%.*s", name, p->status,
                    line[0] != '\0' ? ": " : "", (int)strcspn(line, "\n"), line);
@@ -214,15 +241,41 @@ int rsync_check(const struct volumes *v, struct err *e)
 int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e)
 {
     const char *rsync = job->v->o.rsync, *keep = r->sparse ? "-aHAXS" : "-aHAX";
+    /* Fast compression costs less than the encryption and the bandwidth that it saves. */
+    const char *compress = r->remote ? "--compress" : "--no-compress";
+    const char *level = r->remote ? "--compress-level=1" : "--compress-level=0";
     /* These are the arguments that the receiving command below would ask a remote shell to run. The
      * letters after "e." name the protocol features of every rsync since 3.2.3. */
     const char *const send[] = {
-        rsync, "--server", "--sender", "-lHogDtpAXre.iLsfxCIv", "--numeric-ids", "--inplace",
-        ".",   "/from/",   NULL,
+        rsync,
+        "--server",
+        "--sender",
+        "-lHogDtpAXre.iLsfxCIv",
+        "--numeric-ids",
+        "--inplace",
+        compress,
+        level,
+        ".",
+        "/from/",
+        NULL,
     };
     const char *const receive[] = {
-        rsync,           keep, "--numeric-ids", "--inplace",     "--delete", "--modify-window=-1",
-        "--blocking-io", "-e", REMOTE_SHELL,    "source:/from/", "/to/",     NULL,
+        rsync,
+        keep,
+        "--numeric-ids",
+        "--inplace",
+        compress,
+        level,
+        "--delete",
+        "--modify-window=-1",
+        "--info=progress2,flist0,name0",
+        "--no-human-readable",
+        "--blocking-io",
+        "-e",
+        REMOTE_SHELL,
+        "source:/from/",
+        "/to/",
+        NULL,
     };
     const char *const local[] = { rsync, keep, "--numeric-ids", "/from/", "/to/", NULL };
     CLEANUP_FREE char *root = xasprintf("%s/root", job->v->own_dir);

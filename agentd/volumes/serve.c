@@ -38,6 +38,7 @@ static int send_volume(struct pass *p, struct err *e)
     struct tree_walk walk = { .on_file = on_file, .ctx = p };
     const struct rsync_run run = { .from = p->volume.path,
                                    .peer_fd = p->fd,
+                                   .remote = p->job->stream != NULL,
                                    .live = p->kind == CONSISTENCY_LIVE };
     int64_t taken_at_ns = clock_wall_ns();
     int rc = tree_walk(p->job, p->volume.path, &walk, e);

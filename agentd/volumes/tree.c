@@ -15,6 +15,7 @@ enum {
     ENTRIES_PER_CHECK = 256,
     BLOCK_BYTES = 512,
     HOLE_BYTES_MIN = 4096,
+    SINGLE_SYNCS_MAX = 64,
 };
 
 struct walker {
@@ -22,6 +23,8 @@ struct walker {
     struct tree_walk *w;
     const char *path;
     unsigned depth, entries;
+    unsigned single_syncs;
+    bool needs_full_sync;
 };
 
 static void add_to_totals(struct tree_walk *w, const struct stat *st, uint64_t path_hash)
@@ -43,6 +46,22 @@ static void add_to_totals(struct tree_walk *w, const struct stat *st, uint64_t p
     w->sparse |= S_ISREG(st->st_mode) && used_bytes + HOLE_BYTES_MIN <= (uint64_t)st->st_size;
 }
 
+/* A few changed files are synced one by one, which does not wait for what other programs have
+ * written to the same file system. */
+static int sync_if_changed(struct walker *k, int dir_fd, const char *name, const struct stat *st,
+                           struct err *e)
+{
+    if (k->w->sync_since == 0 || st->st_ctim.tv_sec < k->w->sync_since || k->needs_full_sync)
+        return 0;
+    if ((!S_ISREG(st->st_mode) && !S_ISDIR(st->st_mode)) || ++k->single_syncs > SINGLE_SYNCS_MAX) {
+        k->needs_full_sync = true;
+        return 0;
+    }
+    CLEANUP_CLOSE int fd = openat(dir_fd, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+
+    return fd >= 0 && fsync(fd) == 0 ? 0 : err_errno(e, errno, "write %s to disk", name);
+}
+
 static int walk_folder(struct walker *k, int fd, uint64_t path_hash, struct err *e);
 
 static int walk_entry(struct walker *k, int dir_fd, const struct dirent *d, uint64_t dir_hash,
@@ -55,6 +74,10 @@ static int walk_entry(struct walker *k, int dir_fd, const struct dirent *d, uint
         fstatat(dir_fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
         return errno == ENOENT ? 0 : err_errno(e, errno, "%s in %s", d->d_name, k->path);
     if (!k->w->names_only) {
+        int rc = sync_if_changed(k, dir_fd, d->d_name, &st, e);
+
+        if (rc < 0)
+            return rc;
         f.st = &st;
         add_to_totals(k->w, &st, f.path_hash);
     }
@@ -117,7 +140,10 @@ int tree_walk(struct volumes_job *job, const char *path, struct tree_walk *w, st
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_errno(e, errno, "open %s", path);
     add_to_totals(w, &st, 0);
-    return walk_folder(&k, TAKE_FD(fd), 0, e);
+    int rc = sync_if_changed(&k, fd, ".", &st, e);
+    if (rc == 0)
+        rc = walk_folder(&k, TAKE_FD(fd), 0, e);
+    return rc == 0 && k.needs_full_sync ? tree_sync(path, e) : rc;
 }
 
 int tree_sync(const char *path, struct err *e)

@@ -390,9 +390,12 @@ static void hang_while_paused(void)
 
 START_TEST(a_container_is_resumed_when_the_source_gives_up)
 {
+    sh("head -c 1000000 /dev/urandom >" DATA "/big");
     hang_while_paused();
     start_fetch(PAUSED);
     wait_for_requests(&a, LIST, 2);
+    while (volumes_status(b.volumes, 0)->bytes_done < 1000000) /* progress shows before the end */
+        turn();
     ck_assert_uint_eq(fake_engine_count(a.engine, RESUME), 0);
     fake_engine_rule(a.engine, &(struct fake_rule){ RESUME, FAKE_REFUSE, 0, NULL, 1 });
     volumes_set_steps(a.volumes, NULL, 0);
