@@ -1,0 +1,118 @@
+#!/bin/bash
+# Moves a PostgreSQL database of 1 GB under load, and a volume with 100 000 small files, each beside plain rsync over ssh
+# between the same two hosts. Goals: the task is stopped for at most 3 s longer than in a restart; the copy takes at most 1.5
+# times as long as rsync's; agentd stays under 30 MB; no heartbeat is missed. SCALE and FILES make the volumes smaller.
+set -u
+cd "$(dirname "$0")/../.." || exit 1
+scale=${SCALE:-60} files=${FILES:-100000}
+export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench}
+lab=test/cluster/lab
+trap '$lab down' EXIT
+$lab up -m 1 -w 2 && $lab debian-images || exit 1
+
+now_ms() { echo $(($(date +%s%N) / 1000000)); }
+fail() { echo "$1" >&2 && exit 1; }
+container() { $lab docker "$2" ps -q --filter "label=com.docker.swarm.service.name=$1"; }
+in_task() { $lab docker w1 exec "$(container "$1" w1)" "${@:2}"; }
+wait_until() {
+    for _ in $(seq 240); do
+        "$@" >/dev/null 2>&1 && return
+        sleep 0.5
+    done
+    fail "not within two minutes: $*"
+}
+runs_on() { [ -n "$(container "$1" "$2")" ]; }
+# event_ms SERVICE HOST EVENT: when its container there last started or ended, by the engine.
+event_ms() {
+    $lab docker "$2" events --since 1 --until "$(date +%s.%N)" --filter "event=$3" \
+        --filter "label=com.docker.swarm.service.name=$1" --format '{{.TimeNano}}' | tail -n 1 | sed 's/......$//'
+}
+
+start_sshd() {
+    local keys=$SKEP_LAB_DIR/ssh
+    mkdir "$keys" && ssh-keygen -q -t ed25519 -N '' -f "$keys/key" || exit 1
+    for host in w1 w2; do
+        tar -C "$keys" -c key key.pub | $lab exec "$host" tar -C /run -x || exit 1
+    done
+    echo "10.77.0.102 $(cat "$keys/key.pub")" | $lab exec w1 tee /run/known_hosts >/dev/null
+    $lab exec w2 mkdir -p /run/sshd
+    $lab exec w2 /usr/sbin/sshd -f /dev/null -h /run/key -o AuthorizedKeysFile=/run/key.pub -o StrictModes=no \
+        -o ListenAddress=10.77.0.102 || exit 1
+}
+# plain_ms VOLUME: how long one pass of rsync takes, and then the sync of its copy to disk.
+plain_ms() {
+    local begin copied
+    begin=$(now_ms)
+    $lab exec w1 rsync -aHAX --numeric-ids --inplace --delete \
+        -e 'ssh -F /dev/null -i /run/key -o UserKnownHostsFile=/run/known_hosts' \
+        "/var/lib/docker/volumes/$1/_data/" 10.77.0.102:/var/lib/docker/plain/ || [ $? -eq 24 ] || return
+    copied=$(now_ms)
+    $lab exec w2 sync -f /var/lib/docker/plain
+    echo "$((copied - begin)) $(($(now_ms) - copied))"
+}
+
+# create NAME PATH ARGUMENTS...: a service with a volume of the same name, on w1.
+create() {
+    $lab ctl node update --availability pause w2 >/dev/null
+    $lab ctl service create -q --no-resolve-image --name "$1" --constraint node.role==worker \
+        --mount "type=volume,src=$1,dst=$2" "${@:3}" >/dev/null || exit 1
+    $lab ctl node update --availability active w2 >/dev/null
+}
+
+# measure NAME LOAD...: LOAD waits until the task serves, and starts to write in the background.
+measure() {
+    local name=$1 begin restart gap first first_sync second second_sync started whole stopped size
+    shift
+    begin=$(now_ms)
+    $lab ctl service update -q --force "$name" >/dev/null || exit 1
+    started=$(event_ms "$name" w1 start)
+    restart=$((started - begin)) gap=$((started - $(event_ms "$name" w1 die)))
+    "$@"
+    size=$($lab exec w1 du -sm "/var/lib/docker/volumes/$name" | cut -f 1)
+    $lab exec w1 sync -f /var/lib/docker
+    read -r first first_sync < <(plain_ms "$name") || fail "rsync failed"
+    read -r second second_sync < <(plain_ms "$name") || fail "rsync failed"
+    begin=$(now_ms)
+    $lab ctl volume move "$name" w2 >/dev/null || fail "the move failed"
+    wait_until runs_on "$name" w2
+    started=$(event_ms "$name" w2 start)
+    whole=$((started - begin - restart)) stopped=$((started - $(event_ms "$name" w1 die) - gap))
+    echo "$name, $size MiB: stopped $stopped ms longer than in a restart (goal 3000);" \
+        "rsync's second pass $second ms, and $second_sync ms to sync"
+    echo "$name, $size MiB: whole copy $whole ms; rsync's first pass $first ms, and $first_sync ms to sync;" \
+        "$((whole * 100 / (first + first_sync + second + second_sync))) % of rsync's two passes (goal 150)," \
+        "$((whole * 100 / first)) % of its first pass without the sync"
+    $lab ctl service rm "$name" >/dev/null
+    $lab exec w2 rm -r /var/lib/docker/plain
+}
+
+start_pgbench() {
+    wait_until in_task database pg_isready -h 127.0.0.1
+    $lab docker w1 exec -d "$(container database w1)" pgbench -U postgres -n -c 2 -R 100 -T 3600 postgres
+}
+start_writer() {
+    # shellcheck disable=SC2016
+    $lab docker w1 exec -d "$(container files w1)" sh -c 'n=0; while sleep 0.1; do n=$((n + 1)); date >/data/0/$n; done'
+}
+
+start_sshd
+if [ "$scale" -gt 0 ]; then
+    create database /var/lib/postgresql/data --env POSTGRES_PASSWORD=bench postgres:lab postgres -c max_wal_size=128MB
+    wait_until in_task database pg_isready -h 127.0.0.1
+    said=$(in_task database pgbench -U postgres -q -i -s "$scale" postgres 2>&1) || fail "$said"
+    in_task database psql -U postgres -qc CHECKPOINT
+    measure database start_pgbench
+fi
+if [ "$files" -gt 0 ]; then
+    create files /data busybox sh -c 'trap exit TERM; sleep 86400 & wait'
+    # shellcheck disable=SC2016
+    $lab exec w1 sh -ec 'cd /var/lib/docker/volumes/files/_data; for d in $(seq 0 $(($1 / 1000 - 1))); do
+        mkdir $d; head -c 2000000 /dev/urandom | split -b 2000 -a 3 - $d/; done' sh "$files" || exit 1
+    measure files start_writer
+fi
+for host in w1 w2; do
+    # shellcheck disable=SC2016
+    $lab exec "$host" sh -c 'cat /proc/$(pidof -s agentd)/status' |
+        awk -v host="$host" '/^VmHWM/ { printf "agentd on %s: at most %.1f MB resident (goal 30)\n", host, $2 / 1000 }'
+done
+echo "nodes that missed heartbeats: $($lab logs m1 managerd | grep -c 'node\.disconnected') (goal 0)"
