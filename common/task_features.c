@@ -56,6 +56,13 @@ static void add_container(struct task_features *f, const Skep__ContainerSpec *c)
     need_agent(f, image_name_is_cluster(c->image), LEVEL_4, "an image of the cluster");
     need_agent(f, c->stdin_once, LEVEL_4, "StdinOnce");
     need_agent(f, c->shm_size != 0, LEVEL_4, "--shm-size");
+    need_agent(f, c->domainname[0] != '\0', LEVEL_4, "--domainname");
+    need_agent(f, c->cpu_shares != 0, LEVEL_4, "--cpu-shares");
+    need_agent(f, c->cpuset_cpus[0] != '\0', LEVEL_4, "--cpuset-cpus");
+    need_agent(f, c->oom_kill_disable, LEVEL_4, "--oom-kill-disable");
+    need_agent(f, c->n_storage_options > 0, LEVEL_4, "--storage-opt");
+    if (c->n_runtime_annotations > 0)
+        need_engine(f, 24, 143, "--annotation");
     for (size_t i = 0; i < c->n_mounts; i++)
         add_mount(f, c->mounts[i]);
 }

@@ -74,6 +74,7 @@ static void add_process(struct build *b, json_t *body)
     }
     if (c->hostname[0] != '\0')
         build_str(b, body, "Hostname", build_expand(b, "hostname", c->hostname));
+    build_str_if(b, body, "Domainname", c->domainname);
     add_env(b, body);
     build_str_if(b, body, "WorkingDir", c->dir);
     build_str_if(b, body, "User", c->user);
@@ -276,6 +277,14 @@ static void add_host_config(struct build *b, json_t *body)
     build_sysctls(b, host);
     build_int_if(b, host, "OomScoreAdj", c->oom_score_adj);
     build_int_if(b, host, "ShmSize", (int64_t)c->shm_size);
+    build_int_if(b, host, "CpuShares", (int64_t)c->cpu_shares);
+    build_str_if(b, host, "CpusetCpus", c->cpuset_cpus);
+    if (c->oom_kill_disable)
+        build_bool(b, host, "OomKillDisable", true);
+    if (c->n_storage_options > 0)
+        build_map(b, host, "StorageOpt", c->storage_options, c->n_storage_options);
+    if (c->n_runtime_annotations > 0)
+        build_map(b, host, "Annotations", c->runtime_annotations, c->n_runtime_annotations);
     build_privileges(b, host);
     add_hosts(b, host);
     add_ulimits(b, host);

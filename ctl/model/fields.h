@@ -29,7 +29,7 @@ enum field_flags {
     FIELD_UPDATE_ONLY = 1 << 5,
     FIELD_ANY_CASE = 1 << 6,     /* the option takes an enum's text in upper case too */
     FIELD_PAIRS = 1 << 7,        /* the option's values are NAME=VALUE; Compose has a mapping */
-    FIELD_NOT_IN_STACK = 1 << 8, /* `ctl stack` ignores the Compose key with a warning */
+    FIELD_NOT_IN_STACK = 1 << 8, /* `ctl stack` ignores the Compose key, or refuses it */
 };
 
 struct edit;

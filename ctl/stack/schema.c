@@ -20,6 +20,7 @@ enum { NAME_CHARS_MAX = 48, NEAR_MAX = 3, RECORD_KEYS_MAX = 192 };
 #define REFUSED(n, w)    { .name = (n), .shape = SHAPE_ANY, .fate = FATE_REFUSED, .why = (w) }
 #define MOVED(n, s, to)  { .name = (n), .shape = (s), .moves_to = "deploy.resources." to }
 #define OR_COMPOSE ", or deploy with `ctl compose up`"
+#define FOR_PROJECTS "stack files do not have this key; remove it" OR_COMPOSE
 #define LIMITS "limits belong to the cluster's scheduler here: write deploy.resources" OR_COMPOSE
 #define END { .name = NULL }
 
@@ -124,6 +125,10 @@ static const struct key service_keys[] = {
     REFUSED("cpu_quota", LIMITS), REFUSED("cpu_shares", LIMITS), REFUSED("cpuset", LIMITS),
     REFUSED("memswap_limit", LIMITS), REFUSED("mem_swappiness", LIMITS),
     REFUSED("extends", "one service cannot extend another; use an anchor and <<" OR_COMPOSE),
+    /* `docker stack` does not know these keys, though services have the settings. */
+    REFUSED("annotations", FOR_PROJECTS), REFUSED("cgroup", FOR_PROJECTS), REFUSED("device_cgroup_rules", FOR_PROJECTS),
+    REFUSED("gpus", FOR_PROJECTS), REFUSED("oom_kill_disable", FOR_PROJECTS), REFUSED("runtime", FOR_PROJECTS),
+    REFUSED("storage_opt", FOR_PROJECTS), REFUSED("uts", FOR_PROJECTS),
     REFUSED("volume_driver", "name the driver in the top-level volumes"),
     REFUSED("volumes_from", "define a volume in the top-level volumes and mount it in both services" OR_COMPOSE),
     END,
@@ -253,11 +258,10 @@ bool schema_is_compose_key(const char *name)
 {
     /* clang-format off */
     static const char *const names[] = {
-        "annotations", "attach", "blkio_config", "content", "cpu_count", "cpu_percent", "cpu_period",
+        "attach", "blkio_config", "content", "cpu_count", "cpu_percent", "cpu_period",
         "cpu_rt_period", "cpu_rt_runtime", "develop", "devices", "enable_ipv4", "environment", "gw_priority",
-        "include", "interface_name", "label_file", "link_local_ips", "models", "oom_kill_disable", "post_start",
-        "pre_start", "pre_stop", "profiles", "provider", "pull_refresh_after", "scale", "storage_opt",
-        "use_api_socket",
+        "include", "interface_name", "label_file", "link_local_ips", "models", "post_start",
+        "pre_start", "pre_stop", "profiles", "provider", "pull_refresh_after", "scale", "use_api_socket",
     };
     /* clang-format on */
 

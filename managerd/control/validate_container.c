@@ -500,6 +500,30 @@ static int check_privileges(const Skep__ContainerSpec *c, struct err *e)
 
 typedef int check_fn(const Skep__ContainerSpec *c, struct err *e);
 
+static int check_engine_settings(const Skep__ContainerSpec *c, struct err *e)
+{
+    enum { DOMAIN_BYTES_MAX = 64, SHARES_MAX = 262144, CPUSET_BYTES_MAX = 1024 }; /* the kernel's */
+
+    if (strlen(c->domainname) > DOMAIN_BYTES_MAX ||
+        !validate_chars(c->domainname, VALIDATE_ALNUM "-_."))
+        return err_set(e, ERR_INVALID,
+                       "task.container.domainname: must be a DNS name of at most %d characters",
+                       DOMAIN_BYTES_MAX);
+    if (c->cpu_shares == 1 || c->cpu_shares > SHARES_MAX)
+        return err_set(e, ERR_INVALID, "task.container.cpu_shares: must be from 2 to %d",
+                       SHARES_MAX);
+    if (strlen(c->cpuset_cpus) > CPUSET_BYTES_MAX ||
+        !validate_chars(c->cpuset_cpus, VALIDATE_DIGITS ",-"))
+        return err_set(e, ERR_INVALID,
+                       "task.container.cpuset_cpus: must list CPUs, such as 0-3 or 0,1");
+    int rc = validate_labels("task.container.storage_options", c->storage_options,
+                             c->n_storage_options, e);
+
+    return rc < 0 ? rc
+                  : validate_labels("task.container.annotations", c->runtime_annotations,
+                                    c->n_runtime_annotations, e);
+}
+
 int validate_container(const Skep__ContainerSpec *c, struct err *e)
 {
     static check_fn *const checks[] = {
@@ -515,6 +539,7 @@ int validate_container(const Skep__ContainerSpec *c, struct err *e)
         check_ulimits,
         check_registry_auth,
         check_privileges,
+        check_engine_settings,
         validate_host_access,
     };
     int rc = check_image(c->image, e);

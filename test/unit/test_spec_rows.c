@@ -85,8 +85,10 @@ static void check_keys(const struct field *rows)
             key = schema_find(key->keys, strsep(&rest, "."));
             ck_assert_msg(key != NULL, "the schema lacks %s", f->compose);
         }
-        ck_assert_int_eq(key->fate,
-                         (f->flags & FIELD_NOT_IN_STACK) != 0 ? FATE_UNSUPPORTED : FATE_USED);
+        if ((f->flags & FIELD_NOT_IN_STACK) != 0)
+            ck_assert(key->fate == FATE_UNSUPPORTED || key->fate == FATE_REFUSED);
+        else
+            ck_assert_int_eq(key->fate, FATE_USED);
         if (key->flag != NULL)
             ck_assert_str_eq(key->flag, f->flag.name);
     }
