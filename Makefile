@@ -153,7 +153,7 @@ CTL_FIRST = -Wl,--start-group $(filter $(B)/lib/ctl%.a $(B)/lib/test-lib.a,$^) -
 $(B)/unit/test_ctl%: LINK_FIRST = $(CTL_FIRST)
 $(B)/unit/test_stack%: LINK_FIRST = $(CTL_FIRST)
 $(B)/unit/test_spec%: LINK_FIRST = $(CTL_FIRST)
-$(B)/fuzz/fuzz_stack $(B)/fuzz/fuzz_ctl: LINK_FIRST = $(CTL_FIRST)
+$(B)/fuzz/fuzz_stack $(B)/fuzz/fuzz_project $(B)/fuzz/fuzz_ctl: LINK_FIRST = $(CTL_FIRST)
 
 $(B)/unit/%: $(B)/obj/test/unit/%.o $(LIBS)
 	@mkdir -p $(dir $@)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/file_tree.h"
+#include "common/file_limits.h"
 #include "common/ip.h"
 #include "common/message.h"
 #include "common/template/task_template.h"
@@ -12,8 +13,6 @@
 #include "managerd/store/levels.h"
 
 enum {
-    SECRET_BYTES_MAX = 500 << 10,
-    CONFIG_BYTES_MAX = 1000 << 10,
     POOLS_MAX = 64,
 };
 #define CERTIFICATE_EXPIRY_NS_MIN (INT64_C(3600) * 1000000000)

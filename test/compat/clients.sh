@@ -66,6 +66,8 @@ two_networks() {
         lab docker m1 inspect -f 'networks: {{len .NetworkSettings.Networks}}' two-both-1 && "${compose[@]}" down
 }
 if wanted compose && [ -e "$clients/compose" ]; then
+    check "ctl compose config prints the models of Compose 5" "$here/../compat/compose_model.py" \
+        --ctl "${SKEP_BUILD:-$here/../../build/release}/ctl" --compose "$clients/compose/bin/docker-compose" "$here/../data/compose"
     says "Compose 5 starts a service in two networks" "^networks: 2$" two_networks
 fi
 tokens=('' '')

@@ -321,12 +321,14 @@ static const struct {
     { "services:\n  web: {command: \"a 'b\"}\n",
       "f:2: services.web.command: unclosed quote in \"a 'b\"" },
     { "services:\n  web: {extends: {file: x}}\n",
-      "f:2: services.web.extends: one service cannot extend another; use an anchor and <<" },
+      "f:2: services.web.extends: one service cannot extend another; use an anchor and <<, or "
+      "deploy with `ctl compose up`" },
     { "services:\n  web:\n    image: ${NONE:?name one}\n",
       "f:3: required variable NONE is missing a value: name one" },
     { "volumes:\n  a: {external: true, driver: x}\n",
       "f:2: volumes.a: external and driver exclude each other: what is external exists already" },
-    { "version: '2.4'\n", "f:1: version: \"2.4\" is not supported; write \"3\" or leave it out" },
+    { "version: '2.4'\n", "f:1: version: \"2.4\" is not supported; write \"3\" or leave it out, or "
+                          "deploy with `ctl compose up`" },
     { "services:\n  web: {env_file: b}\n",
       "f:2: services.web.env_file: open /here/b: No such file or directory" },
     { "a: 1\na: 2\n", "f:2: \"a\" is there already, on line 1" },

@@ -28,6 +28,7 @@ struct loader {
     size_t file_count, steps;
     struct value *extended; /* the parsed files that `extends` names, by path */
     bool stopped;           /* a limit was reached */
+    bool warned_of_selinux;
 };
 
 /* ---- report.c ---- */

@@ -284,7 +284,6 @@ static void read_label_files(struct loader *l, const struct member *m, struct va
     }
     if (files->count > 0)
         add_missing(l, s, "labels", &read, &files->members[0]);
-    tree_remove(s, "label_file");
 }
 
 static void read_files(struct loader *l, const struct member *m, struct value *s, void *ctx)

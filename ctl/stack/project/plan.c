@@ -7,6 +7,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/file_limits.h"
+
 struct planner {
     struct loader loader;
     const struct project *project;
@@ -121,23 +123,38 @@ static bool prepare_file(struct planner *p, struct member *m, const char *where)
     return value_find(to, "file") == NULL || check_path(p, value_find(to, "file"), where);
 }
 
+static bool check_size(struct planner *p, const struct file_object *f, const struct member *m,
+                       const char *where)
+{
+    size_t max = f->kind == SKEP__KIND__KIND_SECRET ? SECRET_BYTES_MAX : CONFIG_BYTES_MAX;
+
+    if (f->data.len == 0)
+        loader_error(&p->loader, m, where,
+                     "is empty, which a cluster does not store; give it a value or a line break, "
+                     "or remove it");
+    else if (f->data.len > max)
+        loader_error(&p->loader, m, where, "has %zu bytes, and the limit is %zu; use a bind mount",
+                     f->data.len, max);
+    return f->data.len > 0 && f->data.len <= max;
+}
+
 static void plan_file(struct planner *p, Skep__Kind kind, struct member *m)
 {
     struct loader *l = &p->loader;
     const char *section = arena_printf(l->arena, "%ss", file_object_word(kind));
+    const char *where = arena_printf(l->arena, "%s.%s", section, m->key);
     struct file_object *made = ARENA_NEW(l->arena, struct file_object);
     struct defined d;
     struct err e = { 0 };
 
-    if (tree_is(m->value, "external", "true") ||
-        !prepare_file(p, m, arena_printf(l->arena, "%s.%s", section, m->key)) ||
+    if (tree_is(m->value, "external", "true") || !prepare_file(p, m, where) ||
         !stack_find(&p->plan->stack, section, m->key, &d))
         return;
     int rc = stack_file_object(&p->plan->stack, kind, &d, made, &e);
 
     if (rc == -ERR_NOT_FOUND && p->plan->dry)
         loader_warn(l, NULL, "", "%s", e.message);
-    else if (loader_check(l, rc, &e))
+    else if (loader_check(l, rc, &e) && check_size(p, made, m, where))
         LIST_ADD(l->arena, p->plan->files.count, p->plan->files.items, made);
 }
 

@@ -174,6 +174,8 @@ void convert_platform(struct conversion *c, const struct member *m)
     char *rest = arena_strdup(c->arena, m->value->text);
     const char *first = strsep(&rest, "/"), *architecture = strsep(&rest, "/");
 
+    if (strcmp(first, "wasi") == 0 && value_get(c->from, "runtime") != NULL)
+        return; /* the runtime decides which nodes can run WebAssembly */
     if (architecture == NULL && strcmp(first, "linux") != 0 && strcmp(first, "windows") != 0)
         architecture = first;
     else if (strcmp(first, "linux") != 0)

@@ -38,11 +38,12 @@ static bool convert_bind(struct conversion *c, const struct project_bind *b, str
                      "%.100s is a Windows path; write a path on the hosts, or one that begins with "
                      "./",
                      b->source);
-    if (value_get(options, "selinux") != NULL)
+    if (value_get(options, "selinux") != NULL && !c->loader->warned_of_selinux) {
         loader_warn(c->loader, b->from, where,
-                    "the option %s has no effect; on a host with SELinux, label the folder with "
-                    "chcon",
-                    value_get_text(options, "selinux"));
+                    "z and Z have no effect on any bind mount; on a host with SELinux, label the "
+                    "folders with chcon");
+        c->loader->warned_of_selinux = true;
+    }
     tree_set(c->arena, mount, "source", conversion_literal(c->arena, b->source), b->from);
     tree_remove(options, "create_host_path");
     if (b->create)

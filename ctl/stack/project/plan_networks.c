@@ -133,14 +133,32 @@ static struct strings other_names(struct conversion *c)
     return names;
 }
 
+/* Tells whether a text in v, other than an ipv6_address, contains the address. */
+static bool is_mentioned(struct loader *l, const struct value *v, const struct value *address)
+{
+    enum { STEPS_PER_VALUE = 16 };
+    bool found = strstr(v->text, address->text) != NULL;
+
+    for (size_t i = 0; !found && i < v->count && loader_spend(l, NULL, STEPS_PER_VALUE); i++) {
+        if (v->members[i].key == NULL || strcmp(v->members[i].key, "ipv6_address") != 0)
+            found = is_mentioned(l, v->members[i].value, address);
+    }
+    return found;
+}
+
 static void check_attachment(struct conversion *c, const struct member *m)
 {
     const char *where = conversion_where(c, arena_printf(c->arena, "networks.%s", m->key));
     const struct value *v = m->value;
+    const struct member *ipv6 = value_find(v, "ipv6_address");
     struct loader *l = c->loader;
 
-    refuse_if(l, value_find(v, "ipv6_address"), where,
-              "only IPv4 addresses can be fixed; remove it and use the service's name");
+    if (ipv6 != NULL && is_mentioned(l, tree_at(c->project->model, "services"), ipv6->value))
+        refuse_if(l, ipv6, where,
+                  "only IPv4 addresses can be fixed; use the service's name where the project has "
+                  "this address");
+    else
+        warn_if(l, ipv6, where, "the cluster assigns IPv6 addresses; use the service's name");
     refuse_if(l, value_find(v, "link_local_ips"), where, "is not supported; use ipv4_address");
     refuse_if(l, value_find(v, "mac_address"), where,
               "the cluster assigns MAC addresses; remove it, or use ipv4_address");

@@ -14,7 +14,7 @@ void conversion_option(struct conversion *c, const struct member *m, const char 
 {
     const struct origin option = {
         .flag = flag,
-        .text = text,
+        .text = arena_strdup(c->arena, text),
         .where = m != NULL ? conversion_where(c, m->key)
                            : arena_printf(c->arena, "services.%s", c->service->name),
         .from = m != NULL ? m : c->service->from,
@@ -221,8 +221,8 @@ static const struct {
     ELSEWHERE("container_name"), ELSEWHERE("cpu_period"), ELSEWHERE("image"), ELSEWHERE("links"),
     ELSEWHERE("networks"), ELSEWHERE("restart"), ELSEWHERE("volumes"), ELSEWHERE("volumes_from"),
     /* The loader or the commands read these. */
-    ELSEWHERE("attach"), ELSEWHERE("build"), ELSEWHERE("profiles"), ELSEWHERE("pull_policy"),
-    ELSEWHERE("pull_refresh_after"),
+    ELSEWHERE("attach"), ELSEWHERE("build"), ELSEWHERE("label_file"), ELSEWHERE("profiles"),
+    ELSEWHERE("pull_policy"), ELSEWHERE("pull_refresh_after"),
     /* `docker compose up` does nothing with these either. */
     ELSEWHERE("develop"), ELSEWHERE("expose"),
 
@@ -231,6 +231,7 @@ static const struct {
     REFUSED("cpu_rt_period", "real-time scheduling is not supported; write cpus or cpu_shares"),
     REFUSED("cpu_rt_runtime", "real-time scheduling is not supported; write cpus or cpu_shares"),
     REFUSED("credential_spec", WINDOWS),
+    REFUSED("mac_address", "the cluster assigns MAC addresses; remove it, or use ipv4_address"),
     REFUSED("models", "a cluster has no model runner; run the model's server as a service"),
     REFUSED("post_start", HOOK), REFUSED("pre_stop", HOOK),
     REFUSED("pre_start", "make it a service, and wait for it with depends_on and service_completed_successfully"),

@@ -94,7 +94,7 @@ static void read_environment(struct loader *l)
 {
     struct scope *v = &l->variables;
 
-    for (char **entry = environ; *entry != NULL; entry++) {
+    for (char **entry = environ; entry != NULL && *entry != NULL; entry++) {
         char *value = arena_strdup(l->arena, *entry);
         const char *name = strsep(&value, "=");
 

@@ -1,0 +1,1 @@
+services: {db: {user: "${COMPOSE_PROJECT_NAME}"}}
