@@ -79,7 +79,7 @@ check "images from Debian's packages" lab debian-images || finish
 check "a network" ctl network create -d overlay pg
 check "a database" start_db
 eventually 120 "it serves" serves || finish
-check "pgbench's tables" in_db pgbench -U postgres -q -i -s 2
+check "pgbench's tables" in_db pgbench -U postgres -q -i -s 2 postgres
 check "a table for acknowledged rows" sql 'CREATE TABLE acks (n int PRIMARY KEY)'
 check "a client" ctl service create -d --no-resolve-image --name client --network pg --constraint node.hostname==m1 \
     --env PGHOST=db --env PGUSER=postgres --env PGPASSWORD=secret --env PGCONNECT_TIMEOUT=2 postgres:lab sh -c "$CLIENT"
