@@ -11,7 +11,7 @@ for tool in skep-gate wget udp_echo; do
     [ ! -e "$from/$tool" ] || cp "$from/$tool" "$to.new"
 done
 for program in managerd agentd ctl skep-api skep-tar; do
-    ldd "$from/$program" | awk '$1 ~ /^lib(nng|mbed)/ { print $3 }' | xargs cp -L -t "$to.new/lib"
+    ldd "$from/$program" | awk '$1 ~ /^lib(nng|mbed)/ { print $3 }' | xargs -r cp -L -t "$to.new/lib"
     # An RPATH, unlike a RUNPATH, also holds for the libraries that these libraries need.
     # shellcheck disable=SC2016
     patchelf --force-rpath --set-rpath '$ORIGIN/lib' --output "$to.new/$program" "$from/$program"
