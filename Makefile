@@ -205,7 +205,7 @@ check: deps
 quick:
 	@test/quick.sh
 # Installs and builds only what the demo runs: the compilers and emulators of the tests take minutes more.
-DEB_DEMO = $(filter docker.io docker-cli busybox-static iproute2 iptables nftables util-linux procps curl jq rsync,$(DEB_TEST))
+DEB_DEMO = $(filter docker.io docker-cli docker-buildx busybox-static iproute2 iptables nftables util-linux procps curl jq rsync,$(DEB_TEST))
 demo:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO)
 	@echo "Building Skep"; began=$$(date +%s); \
@@ -231,7 +231,7 @@ PROTOC := protoc-c
 ifeq ($(HOST_SYSTEM),debian13)
   PROTOC := protoc
   DEB_BUILD += protobuf-compiler
-  DEB_TEST += docker-cli binutils-gold
+  DEB_TEST += docker-cli docker-buildx binutils-gold
 endif
 
 help:

@@ -563,6 +563,8 @@ static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest 
         loop_timer_set(o->loop, &c->start_timer, 0, answer_probe, c);
     else if (image_name_is_cluster(image) && sharing_covers(o->sharing, image))
         c->fetch = sharing_fetch(o->sharing, image, on_fetched, c);
+    if (c->fetch != NULL) /* a read shows the manager that the call is taken up */
+        exchange_end_pause(c->end, false);
     return image[0] == '\0' || c->fetch != NULL;
 }
 

@@ -20,6 +20,7 @@ enum {
     EXECUTOR_PULL_KEEP_MS = 10 * 1000, /* a pull's result serves tasks that come this late … */
     EXECUTOR_PULL_FAILED_MS = 1000,    /* … but none that take the place of those that failed */
     EXECUTOR_PULL_SILENT_MS = 2000,    /* wait for a silent registry if the image is present */
+    EXECUTOR_PULL_COPY_MS = 10 * 1000, /* … and before another node's copy stands in for it */
     EXECUTOR_CHECKS_MAX = 64, /* host paths of mounts that are being checked, a thread each */
     EXECUTOR_CHECK_MS_MAX = 30 * 1000, /* until one is given up: a dead network file system */
     EXECUTOR_CHECK_MS_SLOW = 1000,     /* until it no longer counts as a create */

@@ -31,7 +31,7 @@ struct pull {
     bool copy_used; /* by a task */
     struct job *waiting;
     struct loop_timer silence;
-    bool silent; /* the registry has not answered; rc and why hold the timeout */
+    unsigned silent_ms; /* the registry has not answered; rc and why hold the timeout */
     struct images_pull facts;
     uint64_t ended_ms;
     int rc;
@@ -103,7 +103,6 @@ static bool is_outage(const struct pull *p)
         "500 Internal Server",
         "toomanyrequests",
         "429 Too Many",
-        "has not answered",
     };
 
     for (size_t i = 0; p->rc < 0 && i < ARRAY_LEN(signs); i++) {
@@ -115,7 +114,9 @@ static bool is_outage(const struct pull *p)
 
 static bool needs_no_registry(const struct job *j, const struct pull *p)
 {
-    return is_present(j) || (p->has_copy && is_outage(p));
+    bool is_down = has_ended(p) ? is_outage(p) : p->silent_ms >= EXECUTOR_PULL_COPY_MS;
+
+    return is_present(j) || (p->has_copy && is_down);
 }
 
 /* Returns a hint for the error when a registry wants a login and the service has no credentials. */
@@ -228,11 +229,11 @@ static void on_silence(void *ctx, uint64_t now_ms)
         loop_timer_set(p->ex->o.loop, &p->silence, now_ms + EXECUTOR_PULL_SILENT_MS, on_silence, p);
     if (p->shared && image_pull_answered(p->call))
         sharing_report(p->ex->o.sharing, p->full, SKEP__IMAGE_SOURCE_REQUEST__STATE__PULLING);
-    if (image_pull_answered(p->call) || p->silent)
+    if (image_pull_answered(p->call))
         return;
-    p->silent = true;
-    p->rc = err_set(&p->why, ERR_TIMEOUT, "the registry has not answered for %d s",
-                    EXECUTOR_PULL_SILENT_MS / 1000);
+    p->silent_ms += EXECUTOR_PULL_SILENT_MS;
+    p->rc = err_set(&p->why, ERR_TIMEOUT, "the registry has not answered for %u s",
+                    p->silent_ms / 1000);
     struct job *j = p->waiting;
     while (j != NULL) {
         if (!needs_no_registry(j, p)) {
@@ -307,7 +308,7 @@ static void job_join_pull(struct job *j, const struct image_ref *ref, const char
     struct pull *p = pull_find(j, full);
     struct err e = { 0 };
 
-    if (p != NULL && (has_ended(p) || (p->silent && needs_no_registry(j, p)))) {
+    if (p != NULL && (has_ended(p) || (p->silent_ms > 0 && needs_no_registry(j, p)))) {
         job_end_pulled(j, p);
         return;
     }

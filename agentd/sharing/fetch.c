@@ -20,9 +20,9 @@ enum {
     /* An image of the cluster has no other way to come, so its limits are generous. */
     CLUSTER_ASK_MS = 10 * 1000,
     CLUSTER_SOURCES_MAX = 8,
-    REGISTRY_ASK_MS = 1500,
+    REGISTRY_ASK_MS = 3000,
     REGISTRY_SOURCES_MAX = 3,
-    REGISTRY_GREETING_MS = 3000,
+    REGISTRY_GREETING_MS = 5000,
     UNREACHABLE_MS = 10 * 60 * 1000,
 };
 

@@ -5,6 +5,7 @@
 #include "common/buf.h"
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
+#include "common/random.h"
 
 enum { LOAD_ANSWER_BYTES_MAX = 1 << 20 };
 
@@ -55,7 +56,7 @@ void image_pin(struct context *c, const struct cluster_image *image, Skep__TaskS
 struct arrival {
     const char *name;
     const Skep__Node *node;
-    const char *id; /* the engine's */
+    const char *id; /* the engine's id, or a tag that stands for nothing else */
     bool pushed;
 };
 
@@ -131,18 +132,43 @@ static int parse_name(struct context *c, const char *text, const char **ret, str
     return rc;
 }
 
+/* Returns a tag by which one build finds its result. Another build may move the name meanwhile, and
+ * the id that docker reports is not the engine's with containerd's store. */
+static const char *temporary_tag(struct arena *a)
+{
+    uint8_t bytes[IMAGE_HEX_CHARS / 2];
+    char hex[IMAGE_HEX_CHARS + 1];
+
+    random_bytes(bytes, sizeof(bytes));
+    for (size_t i = 0; i < sizeof(bytes); i++)
+        (void)snprintf(hex + 2 * i, 3, "%02x", bytes[i]);
+    return arena_printf(a, IMAGE_NAME_PREFIX "build:%s", hex);
+}
+
 int image_build(struct context *c, const struct image_build *b, struct cluster_image *ret,
                 struct err *e)
 {
-    struct arrival in = { 0 };
+    struct arrival in = { .id = temporary_tag(c->arena) };
     int rc = parse_name(c, b->name, &in.name, e);
 
     if (rc == 0)
         rc = image_nodes_choose(c, &(struct image_choice){ in.name, b->node, b->platform },
                                 &in.node, e);
     if (rc == 0)
-        rc = image_docker_build(c, b, in.node, &in.id, e);
-    return rc < 0 ? rc : record(c, &in, ret, e);
+        rc = image_docker_build(c, b, in.node, in.id, e);
+    if (rc < 0)
+        return rc;
+    const struct engine_request untag = { .node = in.node->id,
+                                          .method = "DELETE",
+                                          .path = arena_printf(c->arena, "/images/%s", in.id),
+                                          .limit_ms = IMAGE_CALL_MS };
+
+    rc = record(c, &in, ret, e);
+    if (engine_json(c->client, &untag, NULL, NULL) < 0 && rc == 0)
+        (void)fprintf(c->warnings,
+                      "Warning: node %s keeps a temporary tag until 'ctl image prune'.\n",
+                      node_name(in.node));
+    return rc;
 }
 
 /* ---- push ---- */

@@ -184,9 +184,9 @@ struct build {
     struct context *c;
     const struct image_build *b;
     const Skep__Node *node;
-    const char *docker;
+    const char *tag, *docker;
     bool buildkit;
-    char *folder, *socket, *id_file, *inline_file; /* the folder is private and temporary */
+    char *folder, *socket, *inline_file; /* the folder is private and temporary */
 };
 
 static bool is_set(const char *text)
@@ -270,7 +270,7 @@ static char **arguments(const struct build *w)
     const struct {
         const char *option, *value;
     } texts[] = { { "tag", b->name },
-                  { "iidfile", w->id_file },
+                  { "tag", w->tag },
                   { "file", dockerfile(w) },
                   { "target", b->target },
                   { "platform", b->platform },
@@ -295,9 +295,8 @@ static char **arguments(const struct build *w)
     return terminated(a, &argv);
 }
 
-static int run_build(const struct build *w, const char **ret_id, struct err *e)
+static int run_build(const struct build *w, struct err *e)
 {
-    CLEANUP_BUF struct buf id = BUF_INIT(1024);
     struct sink s = SINK(w->b->output, NULL);
     const struct program p = { arguments(w), environment(w), take_messages, take_messages, &s };
     int rc = program_run(&p, e);
@@ -307,21 +306,16 @@ static int run_build(const struct build *w, const char **ret_id, struct err *e)
     if (rc > 0)
         rc = err_set(e, ERR_PRECONDITION, "the build of %.60s on node %.40s failed: %s", w->b->name,
                      node_name(w->node), last_line(w->c->arena, &s));
-    if (rc == 0)
-        rc = buf_read_file(&id, w->id_file, e);
-    if (rc == 0)
-        *ret_id = parse_trimmed(w->c->arena, buf_str(&id), id.size);
     sink_deinit(&s);
     return rc;
 }
 
-static int build_in_folder(struct build *w, const char **ret_id, struct err *e)
+static int build_in_folder(struct build *w, struct err *e)
 {
     pid_t server = 0;
     int rc = 0;
 
     w->socket = arena_printf(w->c->arena, "%s/docker.sock", w->folder);
-    w->id_file = arena_printf(w->c->arena, "%s/id", w->folder);
     w->inline_file = arena_printf(w->c->arena, "%s/Dockerfile", w->folder);
     if (is_set(w->b->dockerfile_inline))
         rc = buf_replace_file(w->folder, "Dockerfile", w->b->dockerfile_inline, e);
@@ -330,22 +324,21 @@ static int build_in_folder(struct build *w, const char **ret_id, struct err *e)
     if (rc == 0) {
         rc = wait_for_server(w, e);
         if (rc == 0)
-            rc = run_build(w, ret_id, e);
+            rc = run_build(w, e);
         program_stop(server);
     }
     (void)unlink(w->socket);
-    (void)unlink(w->id_file);
     (void)unlink(w->inline_file);
     (void)rmdir(w->folder);
     return rc;
 }
 
 int image_docker_build(struct context *c, const struct image_build *b, const Skep__Node *node,
-                       const char **ret_id, struct err *e)
+                       const char *tag, struct err *e)
 {
     enum { PARENT_BYTES_MAX = 64 }; /* the path of a socket is short */
     const char *parent = getenv("TMPDIR");
-    struct build w = { .c = c, .b = b, .node = node };
+    struct build w = { .c = c, .b = b, .node = node, .tag = tag };
 
     w.docker = find_client(c, &w.buildkit);
     if (w.docker == NULL)
@@ -355,7 +348,7 @@ int image_docker_build(struct context *c, const struct image_build *b, const Ske
     w.folder = arena_printf(c->arena, "%s/skep-build-XXXXXX", parent);
     program_hold_signals();
     int rc = mkdtemp(w.folder) == NULL ? err_errno(e, errno, "make a folder in %s", parent)
-                                       : build_in_folder(&w, ret_id, e);
+                                       : build_in_folder(&w, e);
 
     program_release_signals();
     return rc;

@@ -44,9 +44,9 @@ int image_records_put(struct context *c, Skep__Image *image, bool only_keepers,
 
 /* ---- image_docker.c: runs this host's docker client ---- */
 
-/* Builds on a node's engine, and returns that engine's id of the image. */
+/* Builds on a node's engine, and gives the image this tag besides its name. */
 int image_docker_build(struct context *c, const struct image_build *b, const Skep__Node *node,
-                       const char **ret_id, struct err *e) MUST_CHECK;
+                       const char *tag, struct err *e) MUST_CHECK;
 /* Inspects an image of the local engine. The caller owns *ret. */
 int image_docker_inspect(struct context *c, const char *name, json_t **ret,
                          struct err *e) MUST_CHECK;

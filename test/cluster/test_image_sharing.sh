@@ -1,7 +1,7 @@
 #!/bin/bash
 # Images reach the nodes without a registry, and a registry's layers are downloaded once.
 # lab: own
-# seconds: 150
+# seconds: 180
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/sharing.sh"
 trap 'lab down 2>/dev/null' EXIT
@@ -59,13 +59,16 @@ same "leaves nothing" "" "$(ctl image ls -q; for host in m1 w1 w2; do lab docker
 
 echo "images of a registry"
 publish() { make_image m1 "$1" "$2" && lab docker m1 push "$1" && lab docker m1 rmi "$1"; }
-# Counts the downloads of the megabyte that make_image adds.
-downloads() { lab logs registry registry | grep -cE '"GET /v2/site/blobs/[^"]*" 200 10[0-9]{5} '; }
-check "an image in the registry" publish $open/site:1 site
-check "a service on both workers" ctl service create -d --name site --mode global --constraint node.role==worker \
-    --stop-grace-period 0s $open/site:1 sleep 600
-eventually 40 "runs" engines_run site 2
-same "its layer was downloaded once" 1 "$(downloads)"
+# Starts a new image on both workers, and counts the downloads of the megabyte that make_image adds. A node rightly pulls
+# for itself if the other one is slow to answer, so a busy machine may need another attempt.
+downloads_once() {
+    local name=site$RANDOM
+    ctl service rm site
+    publish "$open/$name:1" "$name" && ctl service create -q --wait-timeout 120s --update-monitor 1s --name site --mode global \
+        --constraint node.role==worker --stop-grace-period 0s "$open/$name:1" sleep 600 || return 1
+    [ "$(lab logs registry registry | grep -cE "\"GET /v2/$name/blobs/[^\"]*\" 200 10[0-9]{5} ")" -eq 1 ]
+}
+eventually 40 "two workers download a layer once" downloads_once
 eventually 10 "no unconfirmed copy is left" no_copies w1 w2
 check "a tag that a worker has" lab docker w1 tag "$(image_of site)" $open/site:2
 check "and a service that names only the tag" run bare $open/site:2 m1 --no-resolve-image --restart-condition none

@@ -41,3 +41,18 @@ no_task_containers() {
     local host
     for host in $(engines); do [ -z "$(lab docker "$host" ps -aq --filter label=com.docker.swarm.task.id)" ] || return 1; done
 }
+
+# use_classic_store HOST: in a lab with LAB_IMAGE_STORE=containerd, gives one host the classic store, with no images.
+use_classic_store() {
+    lab stop "$1" dockerd && lab exec "$1" sh -c 'jq "del(.features) | .\"storage-driver\" = \"overlay2\"" /etc/docker/daemon.json >/run/daemon.json &&
+        cp /run/daemon.json /etc/docker/daemon.json' && lab start "$1" dockerd
+}
+
+# unpack_folder HOST: where its engine puts an archive that it loads.
+unpack_folder() {
+    if lab docker "$1" info | grep -q io.containerd.snapshotter; then
+        lab exec "$1" find /var/lib/docker /var/lib/containerd -path '*/io.containerd.content.v1.content/ingest' -print -quit
+    else
+        echo /var/lib/docker/tmp
+    fi
+}
