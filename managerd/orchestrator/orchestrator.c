@@ -401,10 +401,6 @@ static bool run_nodes(struct orchestrator *o, const struct core_env *env, struct
 static void run_mode(struct pass *p)
 {
     p->single_writer = writer_is_single(p->env->store, p->service);
-    if (p->service->run_state != SKEP__RUN_STATE__RUN_ACTIVE) {
-        stopped_pass(p);
-        return;
-    }
     switch (p->service->spec->mode_case) {
     case SKEP__SERVICE_SPEC__MODE_REPLICATED:
         replicated_pass(p);
@@ -496,7 +492,9 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
     copy_id(o->turn, w->id);
     if (p.service == NULL)
         return run_gone(o, &p, w);
-    if (p.service->spec->task != NULL && order_begin(&p)) {
+    if (p.service->spec->task != NULL && p.service->run_state != SKEP__RUN_STATE__RUN_ACTIVE) {
+        stopped_pass(&p);
+    } else if (p.service->spec->task != NULL && order_begin(&p)) {
         run_mode(&p);
         order_end(&p);
     }

@@ -37,9 +37,10 @@ static bool let_through(const Skep__Task *t)
            state == SKEP__TASK_STATE__TASK_FAILED;
 }
 
+/* A service that is started after a stop waits as it did at its first start. */
 static bool counts(const struct pass *p, const Skep__Task *t)
 {
-    return t->desired_state < SKEP__TASK_STATE__TASK_REMOVE &&
+    return t->desired_state < SKEP__TASK_STATE__TASK_REMOVE && !stopped_before_start(p, t) &&
            t->job_iteration == p->service->job_iteration;
 }
 
