@@ -510,6 +510,7 @@ static const struct cmd cmds[] = {
     { "image prune", NULL, 0, 0, CMD_MIXED, image_prune, image_prune_flags, "",
       "Remove unused images of the cluster from all nodes",
       "An image stays while a service, its rollback or a task in its history names it.", NULL, false },
+
     { "network create", NULL, 1, 1, CMD_MIXED, network_create, network_create_flags,
       "NETWORK", "Create a network",
       "Overlay networks connect the tasks of services on all hosts. Without --subnet one is taken from "
@@ -625,6 +626,43 @@ static const struct cmd cmds[] = {
       "refuses what it refuses. Docker takes the output too. No manager is asked; a missing file of a secret "
       "or config is only told.", NULL, false },
 
+    { "compose up", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_up, compose_up_flags,
+      "[SERVICE...]", "Create or update the services of a project, and start them",
+      "Builds missing images, changes only what differs from the files, and waits until the services run and are "
+      "healthy. Exits with 1 and the reason when one cannot start. Without --detach it follows the logs; Ctrl-C "
+      "leaves the project running.\n\nA small read-only bind of the project travels to any host. Any other bind "
+      "keeps its service on one host: this one, or --node.", NULL, false },
+    { "compose down", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_down, compose_down_flags,
+      "[SERVICE...]", "Stop and remove the services and networks of a project",
+      "Named volumes are kept unless --volumes is given. Folders on the hosts are always kept.", NULL, false },
+    { "compose ps", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_ps, compose_ps_flags,
+      "[SERVICE...]", "List the tasks of a project",
+      NULL, NULL, false },
+    { "compose logs", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_logs, compose_logs_flags,
+      "[SERVICE...]", "Show the logs of a project's services",
+      NULL, NULL, false },
+    { "compose exec", NULL, 2, CMD_ARGS_ANY, CMD_ARGS_LAST, compose_exec, compose_exec_flags,
+      "SERVICE COMMAND [ARG...]", "Execute a command in a running task of a service",
+      NULL, NULL, false },
+    { "compose run", NULL, 1, CMD_ARGS_ANY, CMD_ARGS_LAST, compose_run, compose_run_flags,
+      "SERVICE [COMMAND] [ARG...]", "Run a one-off command with a service's settings",
+      "Starts the services that it depends on, and runs the command as a temporary service. Exits with the "
+      "command's status.", NULL, false },
+    { "compose build", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_build, compose_build_flags,
+      "[SERVICE...]", "Build the images of a project",
+      "The next 'ctl compose up' rolls them out.", NULL, false },
+    { "compose pull", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_pull, compose_pull_flags,
+      "[SERVICE...]", "Look up and download the newest images of a project",
+      "The next 'ctl compose up' rolls them out.", NULL, false },
+    { "compose restart", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_restart, compose_restart_flags,
+      "[SERVICE...]", "Replace the tasks of services, in a rolling update",
+      "Changes to the files are not applied. A service that has completed runs again only if it is named.", NULL, false },
+    { "compose stop", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_stop, compose_stop_flags,
+      "[SERVICE...]", "Stop services without removing them",
+      "They keep their settings, their number of replicas and their logs.", NULL, false },
+    { "compose start", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_start, compose_start_flags,
+      "[SERVICE...]", "Start services that are stopped or have failed",
+      NULL, NULL, false },
     { "compose config", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_config, compose_config_flags,
       "[SERVICE...]", "Print a project with its files merged and its variables replaced",
       "Prints the same model as 'docker compose config', and warns of what 'ctl compose up' would refuse. No manager "

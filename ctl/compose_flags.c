@@ -34,4 +34,140 @@ const struct flag compose_flags[] = {
     STR("project-name", 'p', NULL, NULL, "Project name (default: the name in the file, or that of its directory)", "@stack"),
     END,
 };
+
+#define ON(name, letter, help) { name, letter, FLAG_BOOL, NULL, "true", help, NULL, false }
+#define SECONDS(name, letter, help) { name, letter, FLAG_U64, "seconds", NULL, help, NULL, false }
+#define FLAG_TIMEOUT SECONDS("timeout", 't', "Kill containers that have not stopped after this time")
+#define FLAG_WAIT_TIMEOUT SECONDS("wait-timeout", 0, "Stop waiting for the services after this time, and exit with 1")
+#define FLAG_BUILD BOOL("build", 0, "Build images even if the cluster has them")
+#define FLAG_NODE STR("node", 0, NULL, NULL, "Node for the project's writable folders (default: this host)", "@node")
+#define FLAG_PULL                                                                                  \
+    STR("pull", 0, NULL, "policy", "When to look for a newer image (\"always\", \"missing\", \"never\", or the file's \"policy\")", \
+        "always|missing|never|policy")
+#define FLAG_AUTH ON("with-registry-auth", 0, "Send this user's registry logins to the nodes that pull the images")
+
+const struct flag compose_build_flags[] = {
+    LIST("build-arg", 0, NULL, "Set a build-time variable", NULL),
+    BOOL("no-cache", 0, "Do not use the build cache"),
+    STR("node", 0, NULL, NULL, "Build on this node (default: where the image was built before)", "@node"),
+    BOOL("pull", 0, "Always look for a newer version of the base images"),
+    BOOL("quiet", 'q', "Print the build's output only when it fails"),
+    LIST("ssh", 0, NULL, "Give the build an SSH agent socket or keys (\"default\" for this user's agent)", NULL),
+    BOOL("with-dependencies", 0, "Also build the services that the named ones depend on"),
+    END,
+};
+
+const struct flag compose_down_flags[] = {
+    BOOL("remove-orphans", 0, "Also remove services that the Compose file does not define"),
+    FLAG_TIMEOUT,
+    BOOL("volumes", 'v', "Also remove the project's named volumes, with their data"),
+    END,
+};
+
+const struct flag compose_exec_flags[] = {
+    BOOL("detach", 'd', "Run the command in the background"),
+    HIDDEN("detach-keys", FLAG_STRING),
+    LIST("env", 'e', NULL, "Set environment variables", NULL),
+    OPT("index", FLAG_U64, NULL, "Number of the replica (default: the first that runs)"),
+    ON("interactive", 'i', "Keep standard input open"),
+    HIDDEN("no-TTY", FLAG_BOOL),
+    BOOL("no-tty", 'T', "Do not allocate a pseudo-TTY (default when there is no terminal)"),
+    BOOL("privileged", 0, "Give extended privileges to the command"),
+    { "tty", 't', FLAG_BOOL, NULL, "true", "", NULL, true },
+    STR("user", 'u', NULL, NULL, "Run the command as this user", NULL),
+    STR("workdir", 'w', NULL, NULL, "Working directory inside the container", NULL),
+    END,
+};
+
+const struct flag compose_logs_flags[] = {
+    BOOL("follow", 'f', "Follow log output"),
+    OPT("index", FLAG_U64, NULL, "Show only the replica with this number"),
+    HIDDEN("no-color", FLAG_BOOL),
+    BOOL("no-log-prefix", 0, "Do not print the service's name before each line"),
+    STR("since", 0, NULL, NULL, "Show logs since a timestamp (\"2026-01-02T13:23:37Z\") or a duration ago (\"42m\")", NULL),
+    STR("tail", 'n', NULL, "all", "Number of lines to show from the end of each task's log", "all"),
+    BOOL("timestamps", 't', "Show timestamps"),
+    STR("until", 0, NULL, NULL, "Show logs before a timestamp or a duration ago", NULL),
+    END,
+};
+
+const struct flag compose_ps_flags[] = {
+    BOOL("all", 'a', "Also show replicas that have ended"),
+    LIST("filter", 0, "filter", "Filter by a property (\"status=running\")", NULL),
+    STR("format", 0, NULL, NULL, "Format output using a custom template: 'table' (default), 'table TEMPLATE', 'json' or a "
+                                 "Go template", "table|json"),
+    BOOL("no-trunc", 0, "Do not truncate output"),
+    BOOL("quiet", 'q', "Only display container IDs"),
+    BOOL("services", 0, "Only display the names of services"),
+    LIST("status", 0, NULL, "Filter by state (\"created\", \"restarting\", \"running\", \"exited\")", "created|restarting|running|exited"),
+    END,
+};
+
+const struct flag compose_pull_flags[] = {
+    HIDDEN("ignore-buildable", FLAG_BOOL), /* they are always left to `build` */
+    BOOL("ignore-pull-failures", 0, "Pull what can be pulled, and exit with 0"),
+    BOOL("include-deps", 0, "Also pull the images of the services that the named ones depend on"),
+    BOOL("quiet", 'q', "Print only errors"),
+    END,
+};
+
+const struct flag compose_restart_flags[] = { HIDDEN("no-deps", FLAG_BOOL), FLAG_WAIT_TIMEOUT, END };
+
+const struct flag compose_run_flags[] = {
+    FLAG_BUILD,
+    BOOL("detach", 'd', "Run in the background, and print the name of the temporary service"),
+    STR("entrypoint", 0, NULL, NULL, "Override the entrypoint of the image", NULL),
+    LIST("env", 'e', NULL, "Set environment variables", NULL),
+    ON("interactive", 'i', "Keep standard input open"),
+    LIST("label", 'l', NULL, "Add or override a label of the container", NULL),
+    STR("name", 0, NULL, NULL, "Name of the temporary service", NULL),
+    HIDDEN("no-TTY", FLAG_BOOL),
+    BOOL("no-deps", 0, "Do not start the services that it depends on"),
+    BOOL("no-tty", 'T', "Do not allocate a pseudo-TTY (default when there is no terminal)"),
+    FLAG_NODE,
+    LIST("publish", 'p', NULL, "Publish a port", NULL),
+    FLAG_PULL,
+    HIDDEN("quiet-pull", FLAG_BOOL),
+    BOOL("remove-orphans", 0, "Remove services that the Compose file does not define"),
+    BOOL("rm", 0, "Accepted as by Compose; without -d, the container is always removed when it exits"),
+    BOOL("service-ports", 'P', "Publish the service's ports"),
+    { "tty", 't', FLAG_BOOL, NULL, "true", "", NULL, true },
+    BOOL("use-aliases", 0, "Give the container the service's names in its networks"),
+    STR("user", 'u', NULL, NULL, "Run as this user", NULL),
+    LIST("volume", 'v', NULL, "Mount a volume or a path (SOURCE:TARGET[:ro])", NULL),
+    FLAG_AUTH,
+    STR("workdir", 'w', NULL, NULL, "Working directory inside the container", NULL),
+    END,
+};
+
+const struct flag compose_start_flags[] = { HIDDEN("wait", FLAG_BOOL), FLAG_WAIT_TIMEOUT, END };
+
+const struct flag compose_stop_flags[] = { FLAG_TIMEOUT, END };
+
+const struct flag compose_up_flags[] = {
+    BOOL("abort-on-container-exit", 0, "Stop all services when one has ended, and exit with its status"),
+    FLAG_BUILD,
+    BOOL("detach", 'd', "Exit when the services run, instead of following their logs"),
+    STR("exit-code-from", 0, "service", NULL, "Stop all services when this one has ended, and exit with its status", NULL),
+    BOOL("force-recreate", 0, "Replace the tasks even if nothing has changed"),
+    BOOL("no-build", 0, "Do not build an image, even if it is missing"),
+    HIDDEN("no-color", FLAG_BOOL),
+    BOOL("no-deps", 0, "Do not deploy the services that the named ones depend on"),
+    BOOL("no-log-prefix", 0, "Do not print the service's name before each line"),
+    BOOL("no-recreate", 0, "Do not update services that exist"),
+    BOOL("no-start", 0, "Create services without starting them"),
+    FLAG_NODE,
+    FLAG_PULL,
+    BOOL("quiet-build", 0, "Print a build's output only when it fails"),
+    HIDDEN("quiet-pull", FLAG_BOOL),
+    BOOL("remove-orphans", 0, "Remove services that the Compose file does not define"),
+    { "renew-anon-volumes", 'V', FLAG_BOOL, NULL, NULL, "", NULL, true }, /* each task has its own */
+    LIST("scale", 0, "SERVICE=N", "Run N replicas of a service, whatever the file says", NULL),
+    BOOL("timestamps", 0, "Show timestamps"),
+    BOOL("wait", 0, "Like --detach, and also wait until updates can no longer be rolled back"),
+    FLAG_WAIT_TIMEOUT,
+    FLAG_AUTH,
+    { "yes", 'y', FLAG_BOOL, NULL, NULL, "", NULL, true }, /* nothing asks */
+    END,
+};
 /* clang-format on */

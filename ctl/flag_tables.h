@@ -39,8 +39,10 @@
         "Stop waiting for the service to converge after this time, exit with 1 " NS_UNITS)
 
 /* compose_flags.c */
-extern const struct flag compose_flags[];
-extern const struct flag compose_config_flags[];
+extern const struct flag compose_flags[], compose_build_flags[], compose_config_flags[],
+    compose_down_flags[], compose_exec_flags[], compose_logs_flags[], compose_ps_flags[],
+    compose_pull_flags[], compose_restart_flags[], compose_run_flags[], compose_start_flags[],
+    compose_stop_flags[], compose_up_flags[];
 
 /* container_flags.c */
 extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[], top_flags[];

@@ -136,3 +136,49 @@ const char *engine_quote(struct arena *a, const char *text)
     }
     return quoted;
 }
+
+/* Reads a pull's progress, one JSON object a line, to its end. Only such a line tells of a failure:
+ * the status has been 200 by then. */
+static int await_pull(struct exchange *x, struct err *e)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(ENGINE_JSON_BYTES_MAX);
+    char data[4096];
+    const uint8_t *end;
+    ssize_t n = 0;
+    int rc = 0;
+
+    while (rc == 0 && (n = exchange_read(x, data, sizeof(data), e)) > 0) {
+        if (buf_append(&text, data, (size_t)n) < 0)
+            return err_set(e, ERR_PROTO, "the engine's report of the pull has no end of line");
+        while (rc == 0 && (end = memchr(text.data, '\n', text.size)) != NULL) {
+            size_t size = (size_t)(end - text.data) + 1;
+            json_t *line = json_loadb((const char *)text.data, size, JSON_ALLOW_NUL, NULL);
+            const char *error = json_string_value(json_object_get(line, "error"));
+
+            if (error != NULL)
+                rc = err_set(e, ERR_NOT_FOUND, "%.200s", error);
+            json_decref(line);
+            buf_consume(&text, size);
+        }
+    }
+    return n < 0 ? (int)n : rc;
+}
+
+int engine_pull(struct client *c, const char *node, const char *image, const char *registry_auth,
+                struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct engine_request q = {
+        .node = node,
+        .method = "POST",
+        .path = arena_printf(&a, "/images/create?fromImage=%s", engine_quote(&a, image)),
+        .registry_auth = registry_auth,
+    };
+    struct exchange *x = NULL;
+    int rc = engine_open(c, &q, false, &x, e);
+
+    if (rc == 0)
+        rc = await_pull(x, e);
+    exchange_free(x);
+    return rc;
+}

@@ -29,6 +29,9 @@ int engine_take_json(struct exchange *x, json_t **ret, struct err *e) MUST_CHECK
 /* Waits for the response headers. A status of 400 or more gives -ERR_* with the engine's
  * message. */
 int engine_check(struct exchange *x, struct err *e) MUST_CHECK;
+/* Makes a node's engine pull an image, which must have a tag or a digest. */
+int engine_pull(struct client *c, const char *node, const char *image, const char *registry_auth,
+                struct err *e) MUST_CHECK;
 /* Percent-encodes text for a path or a query value. The result lives in a. */
 struct arena;
 const char *engine_quote(struct arena *a, const char *text);

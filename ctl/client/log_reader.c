@@ -78,7 +78,7 @@ void log_reader_pause(struct log_reader *r)
         r->paused = false; /* a long pause then ends with an error */
 }
 
-static void end_pause(struct log_reader *r)
+void log_reader_resume(struct log_reader *r)
 {
     if (!r->paused)
         return;
@@ -144,7 +144,7 @@ void log_reader_free(struct log_reader *r)
 {
     if (r == NULL)
         return;
-    end_pause(r);
+    log_reader_resume(r);
     (void)pthread_cond_destroy(&r->resumed);
     (void)pthread_mutex_destroy(&r->lock);
     map_deinit(&r->positions);
@@ -244,7 +244,7 @@ static int recover(struct log_reader *r, int rc)
 
 int log_reader_next(struct log_reader *r, const Skep__LogsReadResponse **ret, struct err *e)
 {
-    end_pause(r);
+    log_reader_resume(r);
     arena_reset(&r->scratch);
     int rc = r->id == NULL ? subscribe_again(r, e) : 0;
 

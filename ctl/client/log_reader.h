@@ -24,6 +24,8 @@ int log_reader_next(struct log_reader *r, const Skep__LogsReadResponse **ret,
 /* Keeps the subscription open until the next log_reader_next() or log_reader_free(), however long
  * the output blocks. A thread uses the client meanwhile, so the caller must not. */
 void log_reader_pause(struct log_reader *r);
+/* Ends a pause without reading, so that the caller may use the client again. */
+void log_reader_resume(struct log_reader *r);
 /* Returns -ERR_UNAVAILABLE with the first reason if lines are missing so far. */
 int log_reader_check(const struct log_reader *r, struct err *e) MUST_CHECK;
 

@@ -21,6 +21,17 @@ int service_scale(struct ctl *c);
 int service_update(struct ctl *c);
 int cluster_backup(struct ctl *c);
 int cluster_upgrade(struct ctl *c);
+int compose_build(struct ctl *c);
+int compose_down(struct ctl *c);
+int compose_exec(struct ctl *c);
+int compose_logs(struct ctl *c);
+int compose_ps(struct ctl *c);
+int compose_pull(struct ctl *c);
+int compose_restart(struct ctl *c);
+int compose_run(struct ctl *c);
+int compose_start(struct ctl *c);
+int compose_stop(struct ctl *c);
+int compose_up(struct ctl *c);
 int file_create(struct ctl *c); /* secret.c: secrets and configs */
 int file_inspect(struct ctl *c);
 int file_rm(struct ctl *c);
@@ -89,6 +100,12 @@ int swarm_print_unlock_key(struct ctl *c);
 bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size);
 /* Asks the user to confirm a warning; every answer but yes means no. */
 bool user_confirms(struct ctl *c, const char *warning);
+/* Runs the command's arguments, from the second on, in the task `ref`, with the options of `exec`.
+ * Returns the exit status. */
+struct session;
+int task_exec_in(struct session *s, const char *ref, const struct strings *env);
+/* Removes a volume and its data. With `force`, forgets one whose node cannot be reached. */
+int volume_remove(struct ctl *c, const Skep__Volume *v, bool force, struct err *e) MUST_CHECK;
 /* Prints services as `service ls` does. Returns the exit status. */
 int services_print(struct ctl *c, const struct objects *list);
 /* Adds the labels of a JSON object that the node lacks. Returns 1 when it already had them all, 0

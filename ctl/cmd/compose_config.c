@@ -4,29 +4,13 @@
 #include <string.h>
 
 #include "ctl/cmd/cmd.h"
+#include "ctl/compose/deployed.h"
 #include "ctl/stack/project.h"
-
-static struct strings list_of(struct ctl *c, const char *flag)
-{
-    struct strings list = { 0 };
-
-    for (size_t i = 0; i < flags_list_count(c->flags, flag); i++)
-        strings_add(&c->arena, &list, flags_list_at(c->flags, flag, i));
-    return list;
-}
 
 static struct project_options options_of(struct ctl *c)
 {
-    struct project_options o = {
-        .files = list_of(c, "file"),
-        .name = flags_string(c->flags, "project-name"),
-        .dir = flags_string(c->flags, "project-directory"),
-        .env_files = list_of(c, "env-file"),
-        .profiles = list_of(c, "profile"),
-    };
+    struct project_options o = compose_options(c, flags_arg_count(c->flags));
 
-    for (int i = 0; i < flags_arg_count(c->flags); i++)
-        strings_add(&c->arena, &o.services, flags_arg(c->flags, i));
     o.no_interpolate = flags_bool(c->flags, "no-interpolate") || flags_bool(c->flags, "variables");
     o.no_normalize = flags_bool(c->flags, "no-normalize");
     o.no_path_resolution = flags_bool(c->flags, "no-path-resolution");

@@ -11,21 +11,7 @@
 #include "ctl/spec/spec.h"
 #include "ctl/cmd/cmd.h"
 
-static int add_env(struct ctl *c, json_t *config, struct err *e)
-{
-    struct strings env = { 0 };
-    int rc = spec_env(c, &env, e);
-
-    if (rc < 0 || env.count == 0)
-        return rc;
-    json_t *list = json_array();
-
-    for (size_t i = 0; i < env.count; i++)
-        (void)json_array_append_new(list, json_string(env.items[i]));
-    return json_object_set_new(config, "Env", list);
-}
-
-static int make_config(struct ctl *c, const struct session *s, json_t **ret, struct err *e)
+static json_t *make_config(struct ctl *c, const struct session *s, const struct strings *env)
 {
     const struct flags *f = c->flags;
     bool detach = flags_bool(f, "detach");
@@ -33,12 +19,20 @@ static int make_config(struct ctl *c, const struct session *s, json_t **ret, str
 
     for (int i = 1; i < flags_arg_count(f); i++)
         (void)json_array_append_new(command, json_string(flags_arg(f, i)));
-    *ret = json_pack("{sb,sb,sb,sb,ss,ss,ss,sb,so}", "AttachStdin", s->interactive && !detach,
-                     "AttachStdout", !detach, "AttachStderr", !detach, "Tty", s->tty, "User",
-                     flags_string(f, "user"), "WorkingDir", flags_string(f, "workdir"),
-                     "DetachKeys", flags_string(f, "detach-keys"), "Privileged",
-                     flags_bool(f, "privileged"), "Cmd", command);
-    return add_env(c, *ret, e);
+    json_t *config = json_pack(
+        "{sb,sb,sb,sb,ss,ss,ss,sb,so}", "AttachStdin", s->interactive && !detach, "AttachStdout",
+        !detach, "AttachStderr", !detach, "Tty", s->tty, "User", flags_string(f, "user"),
+        "WorkingDir", flags_string(f, "workdir"), "DetachKeys", flags_string(f, "detach-keys"),
+        "Privileged", flags_bool(f, "privileged"), "Cmd", command);
+
+    if (env->count > 0) {
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < env->count; i++)
+            (void)json_array_append_new(list, json_string(env->items[i]));
+        (void)json_object_set_new(config, "Env", list);
+    }
+    return config;
 }
 
 static int create(struct session *s, const char *ref, json_t *config, struct err *e)
@@ -98,27 +92,34 @@ static int exit_status(struct session *s, int *ret, struct err *e)
     return rc;
 }
 
-int task_exec(struct ctl *c)
+int task_exec_in(struct session *s, const char *ref, const struct strings *env)
 {
-    bool detach = flags_bool(c->flags, "detach");
-    struct session s = { .c = c,
-                         .tty = flags_bool(c->flags, "tty"),
-                         .interactive = flags_bool(c->flags, "interactive") && !detach };
-    json_t *config = NULL;
+    bool detach = flags_bool(s->c->flags, "detach");
     struct err e = { 0 };
     int status = 0;
+    int rc = create(s, ref, make_config(s->c, s, env), &e);
+
+    if (rc == 0)
+        rc = start(s, detach, &e);
+    if (rc == 0 && !detach)
+        rc = exit_status(s, &status, &e);
+    return rc < 0 ? ctl_error(s->c, rc, &e) : status;
+}
+
+int task_exec(struct ctl *c)
+{
+    struct session s = { .c = c,
+                         .tty = flags_bool(c->flags, "tty"),
+                         .interactive = flags_bool(c->flags, "interactive") &&
+                                        !flags_bool(c->flags, "detach") };
+    struct strings env = { 0 };
+    struct err e = { 0 };
 
     if (s.tty && s.interactive && isatty(STDIN_FILENO) != 1)
         return ctl_fail(c, "the input device is not a TTY");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = make_config(c, &s, &config, &e);
+    int rc = spec_env(c, &env, &e);
 
-    if (rc == 0)
-        rc = create(&s, flags_arg(c->flags, 0), config, &e);
-    if (rc == 0)
-        rc = start(&s, detach, &e);
-    if (rc == 0 && !detach)
-        rc = exit_status(&s, &status, &e);
-    return rc < 0 ? ctl_error(c, rc, &e) : status;
+    return rc < 0 ? ctl_error(c, rc, &e) : task_exec_in(&s, flags_arg(c->flags, 0), &env);
 }

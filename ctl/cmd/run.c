@@ -1,13 +1,9 @@
 /* Implements `ctl run`: runs a standalone container on one node's engine, whose agent connects it
  * to the cluster's networks. Makes the same calls as `docker run --rm`. DEVIATION: the container is
  * always removed when the command ends, because ctl has no other command to remove it. */
-#include <pthread.h>
-#include <semaphore.h>
-#include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/buf.h"
 #include "ctl/client/client.h"
 #include "ctl/cli/cli.h"
 #include "ctl/client/engine.h"
@@ -23,10 +19,6 @@ struct run {
     struct session s;
     const char *image, *id;
 };
-
-/* Pass signals on to the container, from whichever thread receives them. */
-static sem_t signalled;
-static volatile sig_atomic_t signal_number;
 
 /* ---- what it is ---- */
 
@@ -76,56 +68,22 @@ static int make_body(struct run *r, json_t **ret, struct err *e)
     return rc;
 }
 
-/* Reads a pull's progress, one JSON object a line, to its end. Only such a line tells of a failure:
- * the status has been 200 by then. */
-static int await_pull(struct exchange *x, struct err *e)
-{
-    CLEANUP_BUF struct buf text = BUF_INIT(ENGINE_JSON_BYTES_MAX);
-    char data[4096];
-    const uint8_t *end;
-    ssize_t n = 0;
-    int rc = 0;
-
-    while (rc == 0 && (n = exchange_read(x, data, sizeof(data), e)) > 0) {
-        if (buf_append(&text, data, (size_t)n) < 0)
-            return err_set(e, ERR_PROTO, "the engine's report of the pull has no end of line");
-        while (rc == 0 && (end = memchr(text.data, '\n', text.size)) != NULL) {
-            size_t size = (size_t)(end - text.data) + 1;
-            json_t *line = json_loadb((const char *)text.data, size, JSON_ALLOW_NUL, NULL);
-            const char *error = json_string_value(json_object_get(line, "error"));
-
-            if (error != NULL)
-                rc = err_set(e, ERR_NOT_FOUND, "%.200s", error);
-            json_decref(line);
-            buf_consume(&text, size);
-        }
-    }
-    return n < 0 ? (int)n : rc;
-}
-
 /* ---- on its engine ---- */
 
-/* Pulls the image. The engine reports a failure inside the progress stream. */
 static int pull(struct run *r, struct err *e)
 {
     struct arena *a = &r->s.c->arena;
     const char *slash = strrchr(r->image, '/'), *rest = slash != NULL ? slash : r->image;
     const char *tag = strpbrk(rest, ":@") != NULL ? "" : ":latest";
-    struct engine_request q = { .node = r->s.node_id,
-                                .method = "POST",
-                                .path = arena_printf(
-                                    a, "/images/create?fromImage=%s",
-                                    engine_quote(a, arena_printf(a, "%s%s", r->image, tag))) };
-    struct exchange *x = NULL;
+    const char *auth = "";
 
     (void)fprintf(r->s.c->err, "Unable to find image '%s%s' locally\n", r->image, tag);
-    int rc = registry_auth_read(r->s.c, r->image, &q.registry_auth, e);
-    if (rc == 0)
-        rc = engine_open(r->s.c->client, &q, false, &x, e);
-    if (rc == 0)
-        rc = await_pull(x, e);
-    exchange_free(x);
-    return rc;
+    int rc = registry_auth_read(r->s.c, r->image, &auth, e);
+
+    if (rc < 0)
+        return rc;
+    return engine_pull(r->s.c->client, r->s.node_id, arena_printf(a, "%s%s", r->image, tag), auth,
+                       e);
 }
 
 static int create_once(struct run *r, struct err *e)
@@ -181,42 +139,6 @@ static int ask_only(struct run *r, const char *method, const char *what, struct 
 
 /* ---- with its user ---- */
 
-static void on_signal(int number)
-{
-    signal_number = number;
-    (void)sem_post(&signalled); /* fails only on overflow */
-}
-
-static void *pass_signals(void *ctx)
-{
-    struct run *r = ctx;
-    char what[32];
-
-    while (!r->s.over) {
-        if (sem_wait(&signalled) < 0 || r->s.over)
-            continue;
-        (void)snprintf(what, sizeof(what), "kill?signal=%d", (int)signal_number);
-        session_ask(&r->s, what);
-    }
-    return NULL;
-}
-
-static int converse(struct run *r, struct err *e)
-{
-    static const int numbers[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
-    pthread_t thread;
-
-    (void)sem_init(&signalled, 0, 0); /* neither this call nor signal() can fail here */
-    bool passes = pthread_create(&thread, NULL, pass_signals, r) == 0;
-    for (size_t i = 0; passes && i < ARRAY_LEN(numbers); i++)
-        (void)signal(numbers[i], on_signal);
-    int rc = session_converse(&r->s, e);
-
-    if (passes && sem_post(&signalled) == 0)
-        (void)pthread_join(thread, NULL);
-    return rc;
-}
-
 /* Starts the container and relays its streams. Requests /wait first: the container may exit at once
  * and be removed. */
 static int start(struct run *r, int *ret_status, struct err *e)
@@ -233,7 +155,7 @@ static int start(struct run *r, int *ret_status, struct err *e)
     if (rc == 0)
         rc = ask_only(r, "POST", "/start", e);
     if (rc == 0)
-        rc = converse(r, e);
+        rc = session_converse_with_signals(&r->s, e);
     if (rc == 0)
         rc = engine_take_json(TAKE_PTR(wait), &answer, e);
     *ret_status = (int)json_integer_value(json_object_get(answer, "StatusCode"));

@@ -192,3 +192,45 @@ int session_converse(struct session *s, struct err *e)
         (void)tcsetattr(STDIN_FILENO, TCSANOW, &before);
     return rc;
 }
+
+/* ---- signals ---- */
+
+/* Pass signals on to the container, from whichever thread receives them. */
+static sem_t signalled;
+static volatile sig_atomic_t signal_number;
+
+static void on_signal(int number)
+{
+    signal_number = number;
+    (void)sem_post(&signalled); /* fails only on overflow */
+}
+
+static void *pass_signals(void *ctx)
+{
+    struct session *s = ctx;
+    char what[32];
+
+    while (!s->over) {
+        if (sem_wait(&signalled) < 0 || s->over)
+            continue;
+        (void)snprintf(what, sizeof(what), "kill?signal=%d", (int)signal_number);
+        session_ask(s, what);
+    }
+    return NULL;
+}
+
+int session_converse_with_signals(struct session *s, struct err *e)
+{
+    static const int numbers[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
+    pthread_t thread;
+
+    (void)sem_init(&signalled, 0, 0); /* neither this call nor signal() can fail here */
+    bool passes = pthread_create(&thread, NULL, pass_signals, s) == 0;
+    for (size_t i = 0; passes && i < ARRAY_LEN(numbers); i++)
+        (void)signal(numbers[i], on_signal);
+    int rc = session_converse(s, e);
+
+    if (passes && sem_post(&signalled) == 0)
+        (void)pthread_join(thread, NULL);
+    return rc;
+}

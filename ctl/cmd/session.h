@@ -25,6 +25,8 @@ struct session {
 /* Relays the streams until the remote end closes. Meanwhile only session_ask() may use the
  * client. */
 int session_converse(struct session *s, struct err *e) MUST_CHECK;
+/* Works like session_converse() for a container, which also gets the signals that end a process. */
+int session_converse_with_signals(struct session *s, struct err *e) MUST_CHECK;
 /* Sends POST s->path/what (such as "resize?…") and ignores the result. Any thread may call this. */
 void session_ask(struct session *s, const char *what);
 

@@ -290,7 +290,7 @@ static int remove_data(struct ctl *c, const Skep__Volume *v, struct err *e)
     return rc < 0 ? err_wrap(e, rc, "volume %.100s on node %s", name, v->holder->hostname) : 0;
 }
 
-static int remove_volume(struct ctl *c, const Skep__Volume *v, struct err *e)
+int volume_remove(struct ctl *c, const Skep__Volume *v, bool force, struct err *e)
 {
     const char *name = v->spec->annotations->name, *host = v->holder->hostname;
     Skep__Node *node = NULL;
@@ -302,7 +302,7 @@ static int remove_volume(struct ctl *c, const Skep__Volume *v, struct err *e)
         return rc;
     if (node != NULL && node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY)
         rc = remove_data(c, v, e);
-    else if (!flags_bool(c->flags, "force"))
+    else if (!force)
         rc =
             err_set(e, ERR_PRECONDITION,
                     "volume %.100s is on node %s, which cannot be reached; with --force the volume "
@@ -326,7 +326,7 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     if (rc == -ERR_NOT_FOUND && flags_bool(c->flags, "force"))
         return 0;
     if (rc == 0)
-        rc = remove_volume(c, v, e);
+        rc = volume_remove(c, v, flags_bool(c->flags, "force"), e);
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", ref);
     return rc;

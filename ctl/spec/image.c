@@ -162,7 +162,6 @@ static bool ask_cluster(struct ctl *c, struct image *to)
 const struct image *image_resolve(struct images *known, struct ctl *c, const Skep__ContainerSpec *k)
 {
     struct image *image = known->first;
-    const char *reason = NULL;
     struct err e = { 0 };
 
     while (image != NULL && strcmp(image->asked, k->image) != 0)
@@ -175,8 +174,9 @@ const struct image *image_resolve(struct images *known, struct ctl *c, const Ske
             return image;
         if (strchr(k->image, '@') != NULL)
             image->name = k->image;
-        else if (!ask_engine(&c->arena, credentials(c, k, &e), image, &reason))
-            say_unresolved(c, k->image, reason, &e);
+        else if (!ask_engine(&c->arena, credentials(c, k, &e), image, &image->reason) &&
+                 !known->quiet)
+            say_unresolved(c, k->image, image->reason, &e);
     }
     return image->name[0] != '\0' ? image : NULL;
 }

@@ -1,0 +1,239 @@
+/* Implements `compose exec` and `compose run`. The command of `run` is the task of a temporary
+ * service, so that it has the service's secrets, networks and volumes. That service is created in
+ * the prepared state and started once ctl has attached, so no output is lost. */
+#include <inttypes.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/message.h"
+#include "ctl/client/engine.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/cmd/session.h"
+#include "ctl/compose/deployed.h"
+#include "ctl/compose/one_off.h"
+#include "ctl/compose/wait.h"
+#include "ctl/ops/service.h"
+
+enum { EXIT_NOT_FOUND = 127, EXIT_INTERRUPTED = 130, UNPLACED_MS = 10 * 1000 };
+
+static volatile sig_atomic_t interrupted;
+
+static struct session session_of(struct ctl *c)
+{
+    bool detach = flags_bool(c->flags, "detach");
+
+    return (struct session){
+        .c = c,
+        .interactive = flags_bool(c->flags, "interactive") && !detach,
+        .tty = flags_bool(c->flags, "tty") && !flags_bool(c->flags, "no-tty") &&
+               !flags_bool(c->flags, "no-TTY") && !detach && isatty(STDIN_FILENO) == 1 &&
+               isatty(STDOUT_FILENO) == 1,
+    };
+}
+
+/* ---- exec ---- */
+
+/* Finds the running task with the lowest slot, or with that of --index. */
+static int find_task(struct ctl *c, const struct deployed *d, const Skep__Task **ret, struct err *e)
+{
+    uint64_t index = flags_u64(c->flags, "index");
+    const Skep__Task *best = NULL;
+    struct objects tasks = { 0 };
+    int rc = compose_tasks(ctl_context(c), &d->selected, &tasks, e);
+
+    for (size_t i = 0; rc == 0 && i < tasks.count; i++) {
+        const Skep__Task *t = tasks.items[i]->task;
+
+        if (t->status == NULL || t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
+            t->status->state < SKEP__TASK_STATE__TASK_STARTING ||
+            t->status->state > SKEP__TASK_STATE__TASK_RUNNING || (index != 0 && t->slot != index) ||
+            compose_is_one_off(objects_service(&d->selected, t->service_id)))
+            continue;
+        if (best == NULL || t->status->state > best->status->state ||
+            (t->status->state == best->status->state && t->slot < best->slot))
+            best = t;
+    }
+    if (rc == 0 && best == NULL)
+        return err_set(e, ERR_NOT_FOUND, "service \"%.60s\" is not running%s",
+                       flags_arg(c->flags, 0),
+                       index != 0 ? arena_printf(&c->arena, " replica %" PRIu64, index) : "");
+    if (rc == 0)
+        *ret = best;
+    return rc;
+}
+
+int compose_exec(struct ctl *c)
+{
+    struct session s = session_of(c);
+    const Skep__Task *task = NULL;
+    struct strings env = { 0 };
+    struct deployed d;
+    struct err e = { 0 };
+    int rc = deployed_open(c, 1, &d, &e);
+
+    for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "env"); i++)
+        rc = parse_env(&c->arena, flags_list_at(c->flags, "env", i), getenv, &env, &e);
+    if (rc == 0)
+        rc = find_task(c, &d, &task, &e);
+    return rc < 0 || task == NULL ? compose_error(c, rc, &e) : task_exec_in(&s, task->id, &env);
+}
+
+/* ---- run ---- */
+
+static void on_signal(int number)
+{
+    (void)number;
+    interrupted = 1;
+}
+
+/* Waits until the service's only task has reached a state. */
+static int await_task(struct ctl *c, const struct objects *service, Skep__TaskState state,
+                      const Skep__Task **ret, struct err *e)
+{
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    struct context context = *ctl_context(c);
+    uint64_t version = 0, fine_ms = client_now_ms(c->client);
+
+    context.arena = &scratch;
+    while (!interrupted) {
+        struct objects tasks = { 0 };
+        int rc = wait_for_change(c, &version, e);
+
+        arena_reset(&scratch);
+        if (rc == 0)
+            rc = compose_tasks(&context, service, &tasks, e);
+        if (rc < 0)
+            return rc;
+        const Skep__TaskStatus *s = tasks.count > 0 ? tasks.items[0]->task->status : NULL;
+
+        if (s != NULL && s->state >= state) {
+            *ret = (const Skep__Task *)message_clone_arena(&c->arena, &tasks.items[0]->task->base);
+            return 0;
+        }
+        if (s != NULL && s->error[0] == '\0')
+            fine_ms = client_now_ms(c->client);
+        else if (client_now_ms(c->client) - fine_ms >= UNPLACED_MS)
+            return err_set(e, ERR_PRECONDITION, "the command cannot start: %s",
+                           s != NULL ? s->error : "it has no task");
+    }
+    return err_set(e, ERR_CANCELED, "interrupted");
+}
+
+/* Attaches to the prepared container, starts it, and relays its streams until it exits. */
+static int converse(struct session *s, const struct objects *service, const Skep__Task *t,
+                    struct err *e)
+{
+    struct ctl *c = s->c;
+    const char *name =
+        arena_printf(&c->arena, "%s.1.%s", service_name(service->items[0]->service), t->id);
+
+    (void)snprintf(s->node_id, sizeof(s->node_id), "%s", t->node_id);
+    s->path = arena_printf(&c->arena, "/containers/%s", name);
+    const struct engine_request attach = {
+        .node = s->node_id,
+        .method = "POST",
+        .path = arena_printf(&c->arena, "%s/attach?stream=1&stdout=1&stderr=1%s", s->path,
+                             s->interactive ? "&stdin=1" : ""),
+    };
+    int rc = engine_open(c->client, &attach, true, &s->x, e);
+
+    if (rc == 0)
+        rc = service_send_run(ctl_context(c), t->service_id, false, e);
+    /* A container that never starts would never end the stream. */
+    if (rc == 0)
+        rc = await_task(c, service, SKEP__TASK_STATE__TASK_RUNNING, &t, e);
+    if (rc == 0 &&
+        (t->running_at != 0 || t->status->state == SKEP__TASK_STATE__TASK_COMPLETE ||
+         (t->status->state == SKEP__TASK_STATE__TASK_FAILED && t->status->container != NULL)))
+        rc = session_converse_with_signals(s, e);
+    exchange_free(s->x);
+    return rc;
+}
+
+static int run_attached(struct session *s, const struct objects *service, int *ret_status,
+                        struct err *e)
+{
+    const Skep__Task *t = NULL;
+    int rc = await_task(s->c, service, SKEP__TASK_STATE__TASK_READY, &t, e);
+
+    if (rc == 0 && t != NULL && t->status->state == SKEP__TASK_STATE__TASK_READY)
+        rc = converse(s, service, t, e);
+    if (rc == 0)
+        rc = await_task(s->c, service, SKEP__TASK_STATE__TASK_COMPLETE, &t, e);
+    if (rc < 0 || t == NULL)
+        return rc;
+    *ret_status = t->status->container != NULL ? t->status->container->exit_code : 0;
+    if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE ||
+        (*ret_status != 0 && strstr(t->status->error, "non-zero exit") != NULL))
+        return 0;
+    if (strstr(t->status->error, "executable file not found") != NULL)
+        *ret_status = EXIT_NOT_FOUND;
+    return err_set(e, ERR_PRECONDITION, "the command failed: %s",
+                   t->status->error[0] != '\0' ? t->status->error : t->status->message);
+}
+
+/* Deploys what the service depends on, and returns the spec of the temporary service. */
+static int prepare(struct session *s, Skep__ServiceSpec **ret, struct err *e)
+{
+    struct ctl *c = s->c;
+    struct project_options o = compose_options(c, 1);
+    struct up u = { .no_recreate = true };
+    struct wait_options wait = { .services = &u.services };
+    int exit_code = 0;
+
+    o.no_deps = flags_bool(c->flags, "no-deps");
+    int rc = up_plan(c, &o, &u, e);
+
+    if (rc == 0)
+        rc = one_off_apply_options(&u, s->tty, s->interactive, e);
+    if (rc == 0)
+        rc = up_prepare(&u, e);
+    if (rc < 0)
+        return rc;
+    *ret = one_off_take(&u, &wait.must_complete);
+    rc = up_services(&u, e);
+    wait.stack = u.project.name;
+    wait.since = u.deployment.there.version;
+    return rc < 0 || u.services.count == 0 ? rc : wait_started(c, &wait, &exit_code, e);
+}
+
+int compose_run(struct ctl *c)
+{
+    static const int signals[] = { SIGINT, SIGTERM, SIGHUP };
+    bool detach = flags_bool(c->flags, "detach");
+    struct session s = session_of(c);
+    Skep__Object made = SKEP__OBJECT__INIT, *items[] = { &made };
+    const struct objects service = { .count = 1, .items = items };
+    Skep__ServiceSpec *spec = NULL;
+    FILE *out = c->out;
+    struct err e = { 0 };
+    int status = 0;
+
+    c->out = c->err; /* standard output belongs to the command */
+    int rc = prepare(&s, &spec, &e);
+
+    c->out = out;
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+        (void)signal(signals[i], on_signal);
+    (void)signal(SIGPIPE, SIG_IGN); /* the service must be removed in any case */
+    if (rc == 0)
+        rc = service_send_create_in(ctl_context(c), spec,
+                                    detach ? SKEP__RUN_STATE__RUN_ACTIVE
+                                           : SKEP__RUN_STATE__RUN_PREPARED,
+                                    &made.service, &e);
+    if (rc < 0)
+        return compose_error(c, rc, &e);
+    if (detach) {
+        (void)fprintf(c->out, "%s\n", service_name(made.service));
+        return 0;
+    }
+    rc = run_attached(&s, &service, &status, &e);
+    if (rc == -ERR_CANCELED)
+        status = EXIT_INTERRUPTED;
+    else if (rc < 0 && ctl_error(c, rc, &e) != 0 && status == 0)
+        status = CMD_EXIT_FAILED;
+    if (service_send_remove(ctl_context(c), made.service->id, &e) < 0)
+        (void)ctl_fail(c, "service %s was not removed: %s", service_name(made.service), e.message);
+    return status;
+}

@@ -1,0 +1,148 @@
+/* Implements `compose up`. */
+#include <string.h>
+
+#include "common/text.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/compose/deployed.h"
+#include "ctl/compose/up.h"
+#include "ctl/compose/versions.h"
+#include "ctl/compose/wait.h"
+#include "ctl/ops/service.h"
+
+enum { EXIT_INTERRUPTED = 130, LOGS_WAIT_MS = 250 };
+
+static bool is_attached(const struct ctl *c)
+{
+    return !flags_bool(c->flags, "detach") && !flags_bool(c->flags, "wait") &&
+           !flags_bool(c->flags, "no-start");
+}
+
+static bool stops_at_exit(const struct ctl *c)
+{
+    return flags_bool(c->flags, "abort-on-container-exit") ||
+           flags_given(c->flags, "exit-code-from");
+}
+
+static int check_options(const struct ctl *c, struct err *e)
+{
+    static const char *const conflicts[][2] = { { "build", "no-build" },
+                                                { "force-recreate", "no-recreate" } };
+
+    for (size_t i = 0; i < ARRAY_LEN(conflicts); i++) {
+        if (flags_bool(c->flags, conflicts[i][0]) && flags_bool(c->flags, conflicts[i][1]))
+            return err_set(e, ERR_INVALID, "--%s conflicts with --%s", conflicts[i][0],
+                           conflicts[i][1]);
+    }
+    if (stops_at_exit(c) && !is_attached(c))
+        return err_set(e, ERR_INVALID,
+                       "--abort-on-container-exit and --exit-code-from conflict with --detach, "
+                       "--wait and --no-start");
+    return 0;
+}
+
+static int apply_scale(struct ctl *c, const struct up *u, const char *text, struct err *e)
+{
+    char *count = arena_strdup(&c->arena, text);
+    const char *name = strsep(&count, "=");
+    Skep__ServiceSpec *spec = up_spec(u, name);
+    uint64_t replicas = 0;
+
+    if (count == NULL || text_parse_u64(count, &replicas, NULL) < 0)
+        return err_set(e, ERR_INVALID, "invalid --scale \"%.60s\": use SERVICE=NUMBER", text);
+    if (spec == NULL)
+        return err_set(e, ERR_NOT_FOUND, "--scale: no such service: %.60s", name);
+    if (spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        return err_set(e, ERR_INVALID, "--scale: %s is not a replicated service", name);
+    spec->replicated->replicas = replicas;
+    return 0;
+}
+
+static int deploy(struct ctl *c, struct up *u, struct err *e)
+{
+    struct project_options o = compose_options(c, flags_arg_count(c->flags));
+    const char *awaited = flags_string(c->flags, "exit-code-from");
+    int rc = check_options(c, e);
+
+    o.no_deps = flags_bool(c->flags, "no-deps");
+    if (rc == 0)
+        rc = up_plan(c, &o, u, e);
+    if (rc == 0 && u->deployment.plan.services.count == 0)
+        rc = err_set(e, ERR_INVALID,
+                     "no service is selected; name one, or enable one with --profile");
+    if (rc == 0 && awaited[0] != '\0' && up_spec(u, awaited) == NULL)
+        rc = err_set(e, ERR_NOT_FOUND, "--exit-code-from: no such service: %.60s", awaited);
+    for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "scale"); i++)
+        rc = apply_scale(c, u, flags_list_at(c->flags, "scale", i), e);
+    if (rc == 0)
+        rc = up_prepare(u, e);
+    if (rc == 0)
+        rc = up_services(u, e);
+    if (rc == 0)
+        rc = versions_prune(c, u->project.name, e);
+    return rc < 0 ? rc : images_replicate(&u->images, e);
+}
+
+static int stop_all(struct ctl *c, const struct objects *services, struct err *e)
+{
+    int rc = 0;
+
+    for (size_t i = services->count; rc == 0 && i-- > 0;) {
+        (void)fprintf(c->out, "Stopping service %s\n", service_name(services->items[i]->service));
+        rc = service_send_run(ctl_context(c), services->items[i]->service->id, true, e);
+    }
+    return rc < 0 ? rc : wait_stopped(c, services, UINT64_MAX, e);
+}
+
+static int await(struct ctl *c, const struct up *u, int *ret_status, struct err *e)
+{
+    const char *awaited = flags_string(c->flags, "exit-code-from");
+    const struct project_logs_options logs = { .services = &u->services,
+                                               .tail = -1,
+                                               .since_ns = c->now_ns,
+                                               .follow = true,
+                                               .timestamps = flags_bool(c->flags, "timestamps"),
+                                               .no_prefix = flags_bool(c->flags, "no-log-prefix"),
+                                               .wait_ms = LOGS_WAIT_MS };
+    struct wait_options o = { .stack = u->project.name,
+                              .services = &u->services,
+                              .since = u->deployment.there.version,
+                              .verify = flags_bool(c->flags, "wait"),
+                              .timeout_s = flags_u64(c->flags, "wait-timeout"),
+                              .until_any_ends = flags_bool(c->flags, "abort-on-container-exit"),
+                              .until_this_ends = awaited[0] != '\0' ? awaited : NULL };
+
+    client_catch_interrupt(c->client, false);
+    int rc = is_attached(c) ? project_logs_open(c, &logs, &o.logs, e) : 0;
+
+    if (rc == 0)
+        rc = wait_started(c, &o, ret_status, e);
+    project_logs_free(o.logs);
+    return rc;
+}
+
+int compose_up(struct ctl *c)
+{
+    struct up u = { .no_recreate = flags_bool(c->flags, "no-recreate"),
+                    .no_start = flags_bool(c->flags, "no-start"),
+                    .no_build = flags_bool(c->flags, "no-build"),
+                    .quiet_build = flags_bool(c->flags, "quiet-build"),
+                    .deployment.force = flags_bool(c->flags, "force-recreate") };
+    struct err e = { 0 };
+    int status = 0;
+    int rc = deploy(c, &u, &e);
+
+    if (rc < 0)
+        return compose_error(c, rc, &e);
+    rc = u.no_start ? 0 : await(c, &u, &status, &e);
+    if (rc == -ERR_CANCELED) {
+        (void)fprintf(c->out,
+                      "\nProject %s keeps running. 'ctl compose stop' stops it, and 'ctl compose "
+                      "down' removes it.\n",
+                      u.project.name);
+        return EXIT_INTERRUPTED;
+    }
+    if (rc < 0)
+        status = ctl_error(c, rc, &e);
+    rc = stops_at_exit(c) ? stop_all(c, &u.services, &e) : 0;
+    return rc < 0 ? ctl_error(c, rc, &e) : status;
+}

@@ -1,0 +1,134 @@
+#include "ctl/compose/bind_paths.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+const char *bind_path_below(const char *path, const char *dir)
+{
+    size_t size = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
+
+    return strncmp(path, dir, size) == 0 && (path[size] == '\0' || path[size] == '/') ? path + size
+                                                                                      : NULL;
+}
+
+bool bind_paths_overlap(const struct bind_path *a, const struct bind_path *b)
+{
+    return bind_path_below(a->real, b->real) != NULL || bind_path_below(b->real, a->real) != NULL;
+}
+
+bool bind_service_is_global(const struct project_service *s)
+{
+    const struct value *deploy = value_get(s->from->value, "deploy");
+
+    return deploy != NULL && strncmp(value_get_text(deploy, "mode"), "global", 6) == 0;
+}
+
+/* Tells whether the path describes the host itself, and holds no data of the application. */
+static bool is_system_path(const char *path)
+{
+    static const char *const trees[] = {
+        "/proc",         "/sys",           "/lib/modules",        "/run/udev",      "/run/dbus",
+        "/var/run/dbus", "/etc/ssl/certs", "/usr/share/zoneinfo", "/var/lib/docker"
+    };
+    static const char *const exact[] = { "/",
+                                         "/dev",
+                                         "/dev/null",
+                                         "/dev/shm",
+                                         "/dev/urandom",
+                                         "/dev/log",
+                                         "/etc/group",
+                                         "/etc/hostname",
+                                         "/etc/localtime",
+                                         "/etc/machine-id",
+                                         "/etc/os-release",
+                                         "/etc/resolv.conf",
+                                         "/etc/timezone",
+                                         "/run",
+                                         "/run/docker.sock",
+                                         "/var/log",
+                                         "/var/run",
+                                         "/var/run/docker.sock" };
+
+    for (size_t i = 0; i < ARRAY_LEN(trees); i++) {
+        if (bind_path_below(path, trees[i]) != NULL)
+            return true;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(exact); i++) {
+        if (strcmp(path, exact[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Resolves the symbolic links in the part of path that exists. */
+static const char *resolve(struct arena *a, const char *path)
+{
+    char *head = arena_strdup(a, path);
+    char real[PATH_MAX];
+
+    while (realpath(head, real) == NULL) {
+        char *slash = strrchr(head, '/');
+
+        if (slash == NULL || slash == head)
+            return path;
+        *slash = '\0';
+    }
+    return arena_printf(a, "%s%s", real, path + strlen(head));
+}
+
+static void classify(const struct project *p, const char *real_dir, struct bind_path *b)
+{
+    struct arena *a = &p->ctl->arena;
+    const char *source = b->bind->source, *below = bind_path_below(source, p->dir);
+
+    b->real = resolve(a, source);
+    b->shown = below != NULL ? arena_printf(a, ".%s", below) : source;
+    b->kind = BIND_STAYS;
+    if (below == NULL &&
+        (is_system_path(source) || bind_service_is_global(&p->services[b->service])))
+        b->kind = BIND_EACH_HOST;
+    else if (!b->bind->read_only)
+        b->why = "is writable";
+    else if (below == NULL)
+        b->why = "is outside the project";
+    else if (bind_path_below(b->real, real_dir) == NULL)
+        b->why = "is a link that leads out of the project";
+    else if ((b->why = pack_path(a, source, &b->pack)) == NULL)
+        b->kind = BIND_TRAVELS;
+}
+
+/* A copy would not show what another mount writes into the same path. */
+static void keep_with_writers(const struct project *p, const struct bind_paths *all,
+                              struct bind_path *b)
+{
+    for (size_t i = 0; b->kind == BIND_TRAVELS && i < all->count; i++) {
+        const struct bind_path *other = all->items[i];
+
+        if (other->kind == BIND_STAYS && !other->bind->read_only && bind_paths_overlap(b, other)) {
+            b->kind = BIND_STAYS;
+            b->why = arena_printf(&p->ctl->arena, "is written to by %s",
+                                  p->services[other->service].name);
+        }
+    }
+}
+
+struct bind_paths bind_paths_find(const struct project *p)
+{
+    struct arena *a = &p->ctl->arena;
+    const char *real_dir = resolve(a, p->dir);
+    struct bind_paths all = { 0 };
+
+    for (size_t i = 0; i < p->service_count; i++) {
+        for (size_t k = 0; k < p->services[i].bind_count; k++) {
+            struct bind_path *b = ARENA_NEW(a, struct bind_path);
+
+            *b = (struct bind_path){ .service = i, .bind = &p->services[i].binds[k] };
+            classify(p, real_dir, b);
+            LIST_ADD(a, all.count, all.items, b);
+        }
+    }
+    for (size_t i = 0; i < all.count; i++)
+        keep_with_writers(p, &all, all.items[i]);
+    return all;
+}

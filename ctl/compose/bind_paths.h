@@ -1,0 +1,37 @@
+/* Classifies each bind mount of a project by its path. binds.c places the services accordingly. */
+#ifndef SKEP_CTL_COMPOSE_BIND_PATHS_H
+#define SKEP_CTL_COMPOSE_BIND_PATHS_H
+
+#include "ctl/compose/pack.h"
+#include "ctl/stack/project.h"
+
+enum bind_kind {
+    BIND_TRAVELS,
+    BIND_STAYS,     /* a path of one host */
+    BIND_EACH_HOST, /* every host has its own: a system path, or one of a global service */
+};
+
+struct bind_path {
+    size_t service; /* index in the project */
+    const struct project_bind *bind;
+    const char *real;  /* the source without symbolic links, if it exists */
+    const char *shown; /* "./data" */
+    enum bind_kind kind;
+    const char *why;  /* BIND_STAYS: "is writable" */
+    struct pack pack; /* BIND_TRAVELS */
+};
+
+struct bind_paths {
+    size_t count;
+    struct bind_path **items;
+};
+
+/* Classifies the binds of all services, also of those that are not selected. */
+struct bind_paths bind_paths_find(const struct project *p);
+/* Tells whether the paths are equal, or one contains the other. */
+bool bind_paths_overlap(const struct bind_path *a, const struct bind_path *b);
+/* Returns the rest of path after dir ("" or "/…"), or NULL when path is not in dir. */
+const char *bind_path_below(const char *path, const char *dir);
+bool bind_service_is_global(const struct project_service *s);
+
+#endif

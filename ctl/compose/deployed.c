@@ -1,0 +1,225 @@
+#include "ctl/compose/deployed.h"
+
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+static struct strings list_of(struct ctl *c, const char *flag)
+{
+    struct strings list = { 0 };
+
+    for (size_t i = 0; i < flags_list_count(c->flags, flag); i++)
+        strings_add(&c->arena, &list, flags_list_at(c->flags, flag, i));
+    return list;
+}
+
+struct project_options compose_options(struct ctl *c, int count)
+{
+    struct project_options o = { .files = list_of(c, "file"),
+                                 .name = flags_string(c->flags, "project-name"),
+                                 .dir = flags_string(c->flags, "project-directory"),
+                                 .env_files = list_of(c, "env-file"),
+                                 .profiles = list_of(c, "profile") };
+
+    for (int i = 0; i < count; i++)
+        strings_add(&c->arena, &o.services, flags_arg(c->flags, i));
+    return o;
+}
+
+int compose_connect(struct ctl *c, struct err *e)
+{
+    if (ctl_client(c) != NULL)
+        return 0;
+    *e = (struct err){ 0 };
+    return -ERR_UNAVAILABLE;
+}
+
+int compose_error(struct ctl *c, int rc, const struct err *e)
+{
+    return c->client == NULL && rc == -ERR_UNAVAILABLE && e->code == 0 ? CMD_EXIT_FAILED
+                                                                       : ctl_error(c, rc, e);
+}
+
+/* ---- services ---- */
+
+const char *compose_label(const Skep__ServiceSpec *spec, const char *key)
+{
+    return kv_get(spec->annotations->n_labels, spec->annotations->labels, key);
+}
+
+const char *compose_name(const Skep__ServiceSpec *spec)
+{
+    const char *name = compose_label(spec, PROJECT_LABEL_SERVICE);
+    const char *stack = compose_label(spec, STACK_LABEL);
+    size_t size = stack != NULL ? strlen(stack) : 0;
+
+    if (name != NULL)
+        return name;
+    name = spec->annotations->name; /* `stack deploy` sets no such label */
+    return size > 0 && strncmp(name, stack, size) == 0 && name[size] == '_' ? name + size + 1
+                                                                            : name;
+}
+
+bool compose_is_one_off(const Skep__Service *s)
+{
+    const char *value = compose_label(s->spec, COMPOSE_LABEL_ONE_OFF);
+
+    return value != NULL && strcmp(value, "True") == 0;
+}
+
+bool compose_is_orphan(const struct project *p, const Skep__Service *s)
+{
+    const char *name = compose_name(s->spec);
+
+    return p != NULL && project_find(p, name) == NULL && !strings_has(&p->disabled, name);
+}
+
+static bool is_selected(const struct deployed *d, const Skep__Service *s)
+{
+    const char *name = compose_name(s->spec);
+
+    if (d->named.count > 0)
+        return strings_has(&d->named, name);
+    return d->project == NULL || project_find(d->project, name) != NULL;
+}
+
+/* Without a file, only the cluster can tell that a name is wrong. */
+static int check_names(const struct deployed *d, struct err *e)
+{
+    for (size_t i = 0; d->project == NULL && i < d->named.count; i++) {
+        size_t k = 0;
+
+        while (k < d->all.count &&
+               strcmp(compose_name(d->all.items[k]->service->spec), d->named.items[i]) != 0)
+            k++;
+        if (k == d->all.count)
+            return err_set(e, ERR_NOT_FOUND, "no such service: %.80s", d->named.items[i]);
+    }
+    return 0;
+}
+
+int deployed_open(struct ctl *c, int count, struct deployed *ret, struct err *e)
+{
+    struct project_options o = compose_options(c, count);
+    struct project *p = ARENA_NEW(&c->arena, struct project);
+    struct deployed d = { .named = o.services, .name = project_name(&o) };
+
+    o.quiet = true;
+    /* As in Compose, -p without -f means that project, whatever file this directory has. */
+    bool by_name = o.name[0] != '\0' && o.files.count == 0 && o.dir[0] == '\0';
+    int rc = by_name ? -ERR_NOT_FOUND : project_load(c, &o, p, e);
+
+    if (rc == 0) {
+        d.project = p;
+        d.name = p->name;
+    } else if (rc == -ERR_NOT_FOUND && d.name != NULL) {
+        rc = stack_check_name(d.name, e);
+    }
+    if (rc == 0)
+        rc = compose_connect(c, e);
+    if (rc == 0)
+        rc = stack_list(c, SKEP__KIND__KIND_SERVICE, d.name, &d.all, e);
+    if (rc == 0)
+        rc = check_names(&d, e);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < d.all.count; i++) {
+        if (is_selected(&d, d.all.items[i]->service))
+            LIST_ADD(&c->arena, d.selected.count, d.selected.items, d.all.items[i]);
+    }
+    objects_index(&c->arena, &d.selected);
+    *ret = d;
+    return 0;
+}
+
+static bool is_depended_on(const Skep__Service *s, const struct objects *others)
+{
+    for (size_t i = 0; i < others->count; i++) {
+        const Skep__ServiceSpec *spec = others->items[i]->service->spec;
+
+        for (size_t k = 0; k < spec->n_depends_on; k++) {
+            if (strcmp(spec->depends_on[k]->service, service_name(s)) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+struct objects compose_next_wave(struct arena *a, struct objects *rest)
+{
+    struct objects wave = { 0 }, later = { 0 };
+
+    for (size_t i = 0; i < rest->count; i++) {
+        struct objects *to = is_depended_on(rest->items[i]->service, rest) ? &later : &wave;
+
+        LIST_ADD(a, to->count, to->items, rest->items[i]);
+    }
+    /* Managers refuse cycles, but an empty wave must not make the caller loop for ever. */
+    *rest = wave.count > 0 ? later : wave;
+    return wave.count > 0 ? wave : later;
+}
+
+/* ---- tasks and nodes ---- */
+
+int compose_tasks(struct context *c, const struct objects *services, struct objects *ret,
+                  struct err *e)
+{
+    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
+
+    for (size_t i = 0; i < services->count; i++)
+        LIST_ADD(c->arena, f.n_service_ids, f.service_ids, services->items[i]->service->id);
+    *ret = (struct objects){ 0 };
+    return services->count > 0 ? object_list(c, SKEP__KIND__KIND_TASK, &f, ret, e) : 0;
+}
+
+static bool same_replica(const Skep__ServiceSpec *spec, const Skep__Task *a, const Skep__Task *b)
+{
+    bool global = spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+                  spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+
+    return global ? strcmp(a->node_id, b->node_id) == 0 : a->slot == b->slot;
+}
+
+bool compose_is_newest(const Skep__ServiceSpec *spec, const Skep__Task *t,
+                       const struct objects *tasks)
+{
+    for (size_t i = 0; i < tasks->count; i++) {
+        const Skep__Task *other = tasks->items[i]->task;
+
+        if (other->attempt > t->attempt && strcmp(other->service_id, t->service_id) == 0 &&
+            same_replica(spec, t, other))
+            return false;
+    }
+    return true;
+}
+
+bool compose_has_given_up(const Skep__Service *s, const struct objects *tasks)
+{
+    for (size_t i = 0; i < tasks->count; i++) {
+        const Skep__Task *t = tasks->items[i]->task;
+
+        if (strcmp(t->service_id, s->id) == 0 && t->status != NULL &&
+            t->desired_state == SKEP__TASK_STATE__TASK_SHUTDOWN &&
+            (t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
+             t->status->state == SKEP__TASK_STATE__TASK_REJECTED) &&
+            compose_is_newest(s->spec, t, tasks))
+            return true;
+    }
+    return false;
+}
+
+const Skep__Node *compose_this_node(struct ctl *c, const struct objects *nodes)
+{
+    char host[HOST_NAME_MAX + 1] = "";
+    Skep__Node *self = NULL;
+
+    if (strncmp(client_name(c->client), "unix://", strlen("unix://")) == 0)
+        return node_get(ctl_context(c), "self", &self, NULL) == 0 ? self : NULL;
+    if (gethostname(host, sizeof(host) - 1) < 0)
+        return NULL;
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (strcmp(node_name(nodes->items[i]->node), host) == 0)
+            return nodes->items[i]->node;
+    }
+    return NULL;
+}

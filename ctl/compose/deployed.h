@@ -1,0 +1,49 @@
+/* Finds the project that a command line means, and the services that it has in the cluster. */
+#ifndef SKEP_CTL_COMPOSE_DEPLOYED_H
+#define SKEP_CTL_COMPOSE_DEPLOYED_H
+
+#include "ctl/stack/project.h"
+
+/* Marks the temporary service of `compose run`. The value is Compose's, "True". */
+#define COMPOSE_LABEL_ONE_OFF "com.docker.compose.oneoff"
+
+struct deployed {
+    const char *name;
+    const struct project *project; /* NULL when -p names a project that has no file here */
+    struct objects all;            /* the stack's services */
+    struct objects selected;       /* those that are named, or else all that the files enable */
+    struct strings named;
+};
+
+/* Returns the options of the command group, with the first `count` arguments as services. */
+struct project_options compose_options(struct ctl *c, int count);
+/* Loads the project without warnings, connects, and lists the services. The first `count` arguments
+ * name services. */
+int deployed_open(struct ctl *c, int count, struct deployed *ret, struct err *e) MUST_CHECK;
+/* Prints an error of any function of this folder. Returns the exit status. */
+int compose_error(struct ctl *c, int rc, const struct err *e);
+/* Connects to the manager. On failure, prints why and returns an error without a message. */
+int compose_connect(struct ctl *c, struct err *e) MUST_CHECK;
+
+/* Returns a label of the service, or NULL. */
+const char *compose_label(const Skep__ServiceSpec *spec, const char *key);
+/* Returns the name that the Compose file has for a service. */
+const char *compose_name(const Skep__ServiceSpec *spec);
+bool compose_is_one_off(const Skep__Service *s);
+/* Tells whether the project's files no longer define the service, under any profile. */
+bool compose_is_orphan(const struct project *p, const Skep__Service *s);
+/* Takes out of `rest` the services that none of the others depends on, and returns them. Repeated
+ * calls give the order in which services stop. */
+struct objects compose_next_wave(struct arena *a, struct objects *rest);
+/* Lists the tasks of these services; none if there are no services. */
+int compose_tasks(struct context *c, const struct objects *services, struct objects *ret,
+                  struct err *e) MUST_CHECK;
+/* Tells whether t is the last task that was made for its replica. */
+bool compose_is_newest(const Skep__ServiceSpec *spec, const Skep__Task *t,
+                       const struct objects *tasks);
+/* Tells whether a replica of the service has failed and gets no further attempt. */
+bool compose_has_given_up(const Skep__Service *s, const struct objects *tasks);
+/* Returns the node on whose host this command runs, or NULL if it is none of `nodes`. */
+const Skep__Node *compose_this_node(struct ctl *c, const struct objects *nodes);
+
+#endif

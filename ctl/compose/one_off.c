@@ -1,0 +1,188 @@
+#include "ctl/compose/one_off.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/hash.h"
+#include "ctl/compose/deployed.h"
+
+static Skep__ServiceSpec *spec_of(const struct up *u)
+{
+    return up_spec(u, flags_arg(u->project.ctl->flags, 0));
+}
+
+static const char *volume_name(const struct project *p, const char *source)
+{
+    const struct value *all = value_get(p->model, "volumes");
+    const struct value *volume = all != NULL ? value_get(all, source) : NULL;
+
+    return volume != NULL ? value_get_text(volume, "name") : source;
+}
+
+/* Adds the mount of --volume SOURCE:TARGET[:ro], in place of one with the same target. */
+static int add_volume(struct up *u, const char *text, struct err *e)
+{
+    struct arena *a = &u->project.ctl->arena;
+    struct project_service *s = project_find(&u->project, compose_name(spec_of(u)));
+    Skep__ContainerSpec *k = spec_of(u)->task->container;
+    char *mode = arena_strdup(a, text);
+    const char *source = strsep(&mode, ":"), *target = strsep(&mode, ":");
+    CLEANUP_FREE char *cwd = getcwd(NULL, 0);
+    bool is_bind = source[0] == '/' || source[0] == '.';
+    Skep__Mount *m = NULL;
+    size_t at = 0;
+
+    if (target == NULL || (mode != NULL && strcmp(mode, "ro") != 0 && strcmp(mode, "rw") != 0))
+        return err_set(e, ERR_INVALID, "invalid --volume \"%.60s\": use SOURCE:TARGET[:ro]", text);
+    int rc = parse_mount(a,
+                         arena_printf(a, "type=%s,\"source=%s\",\"target=%s\"",
+                                      is_bind ? "bind" : "volume",
+                                      is_bind ? source : volume_name(&u->project, source), target),
+                         cwd != NULL ? cwd : "/", &m, e);
+
+    if (rc < 0)
+        return err_wrap(e, rc, "--volume %.60s", text);
+    m->read_only = mode != NULL && strcmp(mode, "ro") == 0;
+    m->bind_create = is_bind;
+    while (at < k->n_mounts && strcmp(k->mounts[at]->target, m->target) != 0)
+        at++;
+    if (at == k->n_mounts)
+        LIST_ADD(a, k->n_mounts, k->mounts, m);
+    k->mounts[at] = m;
+    if (is_bind) {
+        struct project_bind *binds = arena_array(a, s->bind_count + 1, sizeof(*binds));
+
+        if (s->bind_count > 0)
+            memcpy(binds, s->binds, s->bind_count * sizeof(*binds));
+        binds[s->bind_count++] = (struct project_bind){ .source = m->source,
+                                                        .target = m->target,
+                                                        .read_only = m->read_only };
+        s->binds = binds;
+    }
+    return 0;
+}
+
+static int apply_lists(struct up *u, Skep__ServiceSpec *spec, struct err *e)
+{
+    const struct flags *f = u->project.ctl->flags;
+    struct arena *a = &u->project.ctl->arena;
+    Skep__ContainerSpec *k = spec->task->container;
+    struct strings env = { 0 };
+    struct ports ports = { 0 };
+    int rc = 0;
+
+    for (size_t i = 0; i < k->n_env; i++)
+        strings_add(a, &env, k->env[i]);
+    for (size_t i = 0; rc == 0 && i < flags_list_count(f, "env"); i++)
+        rc = parse_env(a, flags_list_at(f, "env", i), getenv, &env, e);
+    k->n_env = env.count;
+    k->env = env.items;
+    for (size_t i = 0; rc == 0 && i < flags_list_count(f, "label"); i++)
+        rc = parse_label(a, flags_list_at(f, "label", i), &k->n_labels, &k->labels, e);
+    for (size_t i = 0; rc == 0 && i < flags_list_count(f, "volume"); i++)
+        rc = add_volume(u, flags_list_at(f, "volume", i), e);
+    for (size_t i = 0; rc == 0 && i < flags_list_count(f, "publish"); i++)
+        rc = parse_ports(a, flags_list_at(f, "publish", i), &ports, e);
+    if (!flags_bool(f, "service-ports")) {
+        spec->endpoint->n_ports = 0;
+        spec->endpoint->ports = NULL;
+    }
+    for (size_t i = 0; i < ports.count; i++)
+        LIST_ADD(a, spec->endpoint->n_ports, spec->endpoint->ports, ports.items[i]);
+    return rc;
+}
+
+static int apply_command(struct ctl *c, Skep__ContainerSpec *k, struct err *e)
+{
+    struct strings entrypoint = { 0 }, args = { 0 };
+    bool replaced = flags_given(c->flags, "entrypoint");
+    int rc = parse_words(&c->arena, flags_string(c->flags, "entrypoint"), &entrypoint, e);
+
+    for (int i = 1; i < flags_arg_count(c->flags); i++)
+        strings_add(&c->arena, &args, flags_arg(c->flags, i));
+    if (replaced && entrypoint.count == 0) { /* the command then takes the entrypoint's place */
+        entrypoint = args;
+        args = (struct strings){ 0 };
+    }
+    if (replaced) {
+        k->n_command = entrypoint.count;
+        k->command = entrypoint.items;
+    }
+    if (replaced || args.count > 0) {
+        k->n_args = args.count;
+        k->args = args.items;
+    }
+    return rc;
+}
+
+int one_off_apply_options(struct up *u, bool tty, bool interactive, struct err *e)
+{
+    struct ctl *c = u->project.ctl;
+    Skep__ServiceSpec *spec = spec_of(u);
+
+    if (spec == NULL)
+        return err_set(e, ERR_NOT_FOUND, "no such service: %.60s", flags_arg(c->flags, 0));
+    Skep__ContainerSpec *k = spec->task->container;
+
+    k->tty = tty;
+    k->open_stdin = k->stdin_once = interactive;
+    if (flags_given(c->flags, "user"))
+        k->user = arena_strdup(&c->arena, flags_string(c->flags, "user"));
+    if (flags_given(c->flags, "workdir"))
+        k->dir = arena_strdup(&c->arena, flags_string(c->flags, "workdir"));
+    int rc = apply_command(c, k, e);
+
+    return rc < 0 ? rc : apply_lists(u, spec, e);
+}
+
+/* Makes the spec run one task, once. The service's health check would kill another command. */
+static void run_once(struct arena *a, Skep__ServiceSpec *spec)
+{
+    Skep__HealthConfig *h = ARENA_NEW(a, Skep__HealthConfig);
+
+    spec->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED;
+    spec->replicated = ARENA_NEW(a, Skep__ReplicatedMode);
+    skep__replicated_mode__init(spec->replicated);
+    spec->replicated->replicas = 1;
+    spec->task->restart = ARENA_NEW(a, Skep__RestartPolicy);
+    skep__restart_policy__init(spec->task->restart);
+    spec->task->restart->condition = SKEP__RESTART_CONDITION__RESTART_NONE;
+    skep__health_config__init(h);
+    LIST_ADD(a, h->n_test, h->test, arena_strdup(a, "NONE"));
+    spec->task->container->healthcheck = h;
+}
+
+Skep__ServiceSpec *one_off_take(struct up *u, struct strings *must_complete)
+{
+    struct ctl *c = u->project.ctl;
+    struct stack_plan *plan = &u->deployment.plan;
+    Skep__ServiceSpec *spec = spec_of(u);
+    Skep__Annotations *n = spec->annotations;
+    Skep__ContainerSpec *k = spec->task->container;
+    const char *name = flags_string(c->flags, "name");
+    uint32_t unique = (uint32_t)hash_u64((uint64_t)c->now_ns, (uint64_t)getpid());
+    size_t count = plan->services.count;
+
+    plan->services.count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (plan->services.items[i] != spec)
+            plan->services.items[plan->services.count++] = plan->services.items[i];
+    }
+    n->name = name[0] != '\0' ? arena_strdup(&c->arena, name)
+                              : arena_printf(&c->arena, "%.50s-run-%08" PRIx32, n->name, unique);
+    kv_set(&c->arena, &n->n_labels, &n->labels, COMPOSE_LABEL_ONE_OFF, "True");
+    kv_set(&c->arena, &k->n_labels, &k->labels, COMPOSE_LABEL_ONE_OFF, "True");
+    for (size_t i = 0; i < spec->n_depends_on; i++) {
+        if (spec->depends_on[i]->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
+            strings_add(&c->arena, must_complete, spec->depends_on[i]->service);
+    }
+    spec->n_depends_on = 0;
+    for (size_t i = 0; i < spec->task->n_networks; i++) {
+        spec->task->networks[i]->ipv4_address = arena_strdup(&c->arena, "");
+        if (!flags_bool(c->flags, "use-aliases"))
+            spec->task->networks[i]->n_aliases = 0;
+    }
+    run_once(&c->arena, spec);
+    return spec;
+}

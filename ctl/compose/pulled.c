@@ -1,0 +1,104 @@
+/* The record has one line per image: its name in the file, its name with the digest, and its
+ * platforms as OS/ARCHITECTURE. */
+#include "ctl/compose/pulled.h"
+
+#include <string.h>
+
+#include "ctl/parse/parse.h"
+#include "ctl/stack/stack.h"
+
+static char *config_name(const struct pulled *p)
+{
+    return arena_printf(&p->c->arena, "%.57s.pulled", p->stack);
+}
+
+static void read_line(struct pulled *p, char *line)
+{
+    struct arena *a = &p->c->arena;
+    struct image *image = ARENA_NEW(a, struct image);
+
+    image->asked = strsep(&line, " ");
+    image->name = strsep(&line, " ");
+    for (char *word; (word = strsep(&line, " ")) != NULL;) {
+        Skep__Platform *platform = ARENA_NEW(a, Skep__Platform);
+
+        skep__platform__init(platform);
+        platform->os = strsep(&word, "/");
+        if (word != NULL)
+            platform->architecture = word;
+        LIST_ADD(a, image->platform_count, image->platforms, platform);
+    }
+    if (image->name != NULL)
+        pulled_set(p, image);
+}
+
+int pulled_read(struct ctl *c, const char *stack, struct pulled *ret, struct err *e)
+{
+    struct pulled p = { .c = c, .stack = stack };
+    struct file_object config;
+    int rc = file_object_get(ctl_context(c), SKEP__KIND__KIND_CONFIG, config_name(&p), &config, e);
+
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
+        return rc;
+    if (rc == 0) {
+        char *text =
+            arena_printf(&c->arena, "%.*s", (int)config.data.len, (char *)config.data.data);
+
+        p.config_id = config.id;
+        while (text != NULL)
+            read_line(&p, strsep(&text, "\n"));
+    }
+    p.changed = false;
+    *ret = p;
+    return 0;
+}
+
+const struct image *pulled_find(const struct pulled *p, const char *asked)
+{
+    const struct image *image = p->first;
+
+    while (image != NULL && strcmp(image->asked, asked) != 0)
+        image = image->next;
+    return image;
+}
+
+void pulled_set(struct pulled *p, const struct image *image)
+{
+    struct image **at = &p->first;
+
+    while (*at != NULL && strcmp((*at)->asked, image->asked) != 0)
+        at = &(*at)->next;
+    if (*at != NULL && strcmp((*at)->name, image->name) == 0)
+        return;
+    struct image *copy = arena_dup(&p->c->arena, image, sizeof(*image));
+
+    copy->next = *at != NULL ? (*at)->next : NULL;
+    *at = copy;
+    p->changed = true;
+}
+
+int pulled_write(struct pulled *p, struct err *e)
+{
+    struct arena *a = &p->c->arena;
+    Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
+    struct file_object config = { .kind = SKEP__KIND__KIND_CONFIG, .annotations = &annotations };
+    char *text = arena_strdup(a, "");
+    int rc = 0;
+
+    if (!p->changed)
+        return 0;
+    for (const struct image *image = p->first; image != NULL; image = image->next) {
+        char *line = arena_printf(a, "%s %s", image->asked, image->name);
+
+        for (size_t i = 0; i < image->platform_count; i++)
+            line = arena_printf(a, "%s %s/%s", line, image->platforms[i]->os,
+                                image->platforms[i]->architecture);
+        text = arena_printf(a, "%s%s\n", text, line);
+    }
+    annotations.name = config_name(p);
+    kv_set(a, &annotations.n_labels, &annotations.labels, STACK_LABEL, p->stack);
+    config.data = (ProtobufCBinaryData){ strlen(text), (uint8_t *)text };
+    if (p->config_id != NULL)
+        rc = file_object_remove(ctl_context(p->c), config.kind, p->config_id, e);
+    return rc < 0 ? rc : file_object_create(ctl_context(p->c), &config, &p->config_id, e);
+}

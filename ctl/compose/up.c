@@ -1,0 +1,154 @@
+#include "ctl/compose/up.h"
+
+#include <string.h>
+
+#include "ctl/compose/binds.h"
+#include "ctl/compose/deployed.h"
+#include "ctl/compose/versions.h"
+#include "ctl/compose/wait.h"
+#include "ctl/ops/service.h"
+
+int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct err *e)
+{
+    const char *pull = flags_string(c->flags, "pull");
+
+    if (strcmp(pull, "always") != 0 && strcmp(pull, "missing") != 0 && strcmp(pull, "never") != 0 &&
+        strcmp(pull, "policy") != 0)
+        return err_set(e, ERR_INVALID, "invalid --pull \"%.40s\": use always, missing or never",
+                       pull);
+    int rc = project_load(c, o, &u->project, e);
+
+    u->deployment.shares_networks = true;
+    u->deployment.plan.stack.with_registry_auth = flags_bool(c->flags, "with-registry-auth");
+    return rc < 0 ? rc : project_plan(&u->project, &u->deployment.plan, e);
+}
+
+Skep__ServiceSpec *up_spec(const struct up *u, const char *name)
+{
+    for (size_t i = 0; i < u->deployment.plan.services.count; i++) {
+        if (strcmp(compose_name(u->deployment.plan.services.items[i]), name) == 0)
+            return u->deployment.plan.services.items[i];
+    }
+    return NULL;
+}
+
+static int place_binds(struct up *u, const Skep__Node *here, struct err *e)
+{
+    struct ctl *c = u->project.ctl;
+    const char *name = flags_string(c->flags, "node");
+    Skep__Node *asked = NULL;
+    int rc = name[0] != '\0' ? node_get(ctl_context(c), name, &asked, e) : 0;
+    const struct binds_cluster cluster = { &u->nodes, &u->deployment.there, here, asked };
+
+    return rc < 0 ? rc : binds_place(&u->project, &cluster, &u->deployment.plan, e);
+}
+
+int up_prepare(struct up *u, struct err *e)
+{
+    struct ctl *c = u->project.ctl;
+    int rc = compose_connect(c, e);
+
+    if (rc == 0)
+        rc = deployment_look(&u->deployment, e);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &u->nodes, e);
+    if (rc < 0)
+        return rc;
+    u->images = (struct image_choice){ .project = &u->project,
+                                       .deployment = &u->deployment,
+                                       .nodes = &u->nodes,
+                                       .here = compose_this_node(c, &u->nodes),
+                                       .pull = flags_string(c->flags, "pull"),
+                                       .build = flags_bool(c->flags, "build"),
+                                       .no_build = u->no_build,
+                                       .quiet = u->quiet_build };
+    rc = place_binds(u, u->images.here, e);
+    if (rc == 0)
+        rc = images_choose(&u->images, e);
+    if (rc == 0)
+        rc = deployment_make_networks(&u->deployment, e);
+    return rc < 0 ? rc : versions_make(&u->deployment.plan, e);
+}
+
+/* Orphans go first, because they may hold a port that another service takes over. */
+static int handle_orphans(const struct up *u, struct err *e)
+{
+    struct ctl *c = u->project.ctl;
+    const char *ignore = project_variable(&u->project, "COMPOSE_IGNORE_ORPHANS");
+    struct objects orphans = { 0 };
+    struct strings names = { 0 };
+    int rc = 0;
+
+    for (size_t i = 0; i < u->deployment.there.count; i++) {
+        Skep__Object *o = u->deployment.there.items[i];
+
+        if (!compose_is_orphan(&u->project, o->service))
+            continue;
+        LIST_ADD(&c->arena, orphans.count, orphans.items, o);
+        strings_add(&c->arena, &names, service_name(o->service));
+    }
+    if (!flags_bool(c->flags, "remove-orphans")) {
+        if (names.count > 0 &&
+            (ignore == NULL || (strcmp(ignore, "true") != 0 && strcmp(ignore, "1") != 0)))
+            (void)fprintf(c->err,
+                          "The Compose file no longer defines %s; --remove-orphans removes such "
+                          "services\n",
+                          strings_join(&c->arena, &names, ", "));
+        return 0;
+    }
+    while (rc == 0 && orphans.count > 0) {
+        struct objects wave = compose_next_wave(&c->arena, &orphans);
+
+        for (size_t i = 0; rc == 0 && i < wave.count; i++) {
+            (void)fprintf(c->out, "Removing service %s\n", service_name(wave.items[i]->service));
+            rc = service_send_remove(ctl_context(c), wave.items[i]->service->id, e);
+            rc = rc == -ERR_NOT_FOUND ? 0 : rc;
+        }
+        if (rc == 0)
+            rc = wait_stopped(c, &wave, UINT64_MAX, e);
+    }
+    return rc;
+}
+
+/* `tasks` are those from before the deployment. */
+static int deploy_service(struct up *u, Skep__ServiceSpec *spec, const struct objects *tasks,
+                          struct err *e)
+{
+    struct ctl *c = u->project.ctl;
+    Skep__Service *there = deployment_find(&u->deployment, spec->annotations->name), *now = there;
+    Skep__Object *o = ARENA_NEW(&c->arena, Skep__Object);
+    int rc = there != NULL && u->no_recreate
+                 ? 0
+                 : deployment_make_service(&u->deployment, spec, &now, e);
+
+    if (rc < 0)
+        return rc;
+    skep__object__init(o);
+    o->object_case = SKEP__OBJECT__OBJECT_SERVICE;
+    o->service = now;
+    LIST_ADD(&c->arena, u->services.count, u->services.items, o);
+    if (there == NULL || u->no_start)
+        return 0;
+    /* What failed for good gets another attempt, unless an update gives it one. */
+    if (there->run_state == SKEP__RUN_STATE__RUN_ACTIVE &&
+        !(specs_agree(there->spec, now->spec) && now->job_iteration == there->job_iteration &&
+          compose_has_given_up(there, tasks)))
+        return 0;
+    (void)fprintf(c->out, "Starting service %s\n", service_name(now));
+    return service_send_run(ctl_context(c), now->id, false, e);
+}
+
+int up_services(struct up *u, struct err *e)
+{
+    const struct stack_plan *plan = &u->deployment.plan;
+    struct objects tasks = { 0 };
+    int rc = handle_orphans(u, e);
+
+    if (u->no_start)
+        u->deployment.first_state = SKEP__RUN_STATE__RUN_STOPPED;
+    if (rc == 0)
+        rc = compose_tasks(ctl_context(u->project.ctl), &u->deployment.there, &tasks, e);
+    for (size_t i = 0; rc == 0 && i < plan->services.count; i++)
+        rc = deploy_service(u, plan->services.items[i], &tasks, e);
+    return rc;
+}

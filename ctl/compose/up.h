@@ -1,0 +1,28 @@
+/* Deploys a project in steps, for `compose up` and `compose run`. Both have the options --build,
+ * --node, --pull, --remove-orphans and --with-registry-auth, which the steps read. */
+#ifndef SKEP_CTL_COMPOSE_UP_H
+#define SKEP_CTL_COMPOSE_UP_H
+
+#include "ctl/compose/images.h"
+
+struct up {
+    bool no_recreate, no_start, no_build, quiet_build; /* set by the caller */
+
+    struct project project;
+    struct deployment deployment;
+    struct image_choice images;
+    struct objects nodes;
+    struct objects services; /* those that up_services() has deployed, dependencies first */
+};
+
+/* Loads the project and converts it. Asks no manager; the caller may then change the plan. */
+int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct err *e) MUST_CHECK;
+/* Places the binds and gets the images; then makes the networks, secrets and configs. A failure
+ * leaves every service as it was. */
+int up_prepare(struct up *u, struct err *e) MUST_CHECK;
+/* Creates, updates and starts the plan's services. Does not wait for their tasks. */
+int up_services(struct up *u, struct err *e) MUST_CHECK;
+/* Returns the plan's spec of the service that the file calls `name`, or NULL. */
+Skep__ServiceSpec *up_spec(const struct up *u, const char *name);
+
+#endif

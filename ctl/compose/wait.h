@@ -1,0 +1,36 @@
+/* Waits for a project's services to start or to stop, and says why one cannot start. */
+#ifndef SKEP_CTL_COMPOSE_WAIT_H
+#define SKEP_CTL_COMPOSE_WAIT_H
+
+#include "ctl/compose/logs.h"
+
+struct wait_options {
+    const char *stack;
+    const struct objects *services; /* as they were deployed; dependencies first */
+    uint64_t since;                 /* the store's version before they were changed */
+    struct strings must_complete;   /* names of services, besides those that others wait for */
+    bool verify;                    /* updates must complete */
+    uint64_t timeout_s;             /* 0: none */
+
+    /* With logs, they are printed meanwhile, and the wait goes on until all services have ended. */
+    struct project_logs *logs;
+    bool until_any_ends;         /* one is enough, unless others wait for it to complete */
+    const char *until_this_ends; /* the name of a service in the file, or NULL */
+};
+
+/* Returns 0 when all services run or have completed. *ret_exit_code is that of the service whose
+ * end was awaited. When a service cannot start, prints its last lines and returns an error that
+ * says why. Returns -ERR_CANCELED after a Ctrl-C that the client catches. */
+int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code,
+                 struct err *e) MUST_CHECK;
+
+/* Waits until no task of these services runs on a node that can be reached. Kills those that are
+ * left after kill_ms; UINT64_MAX leaves that to their grace period. */
+int wait_stopped(struct ctl *c, const struct objects *services, uint64_t kill_ms,
+                 struct err *e) MUST_CHECK;
+
+/* Blocks until the store has changed since *version, for at most a second, and advances *version.
+ * With 0, only sets it. */
+int wait_for_change(struct ctl *c, uint64_t *version, struct err *e) MUST_CHECK;
+
+#endif

@@ -1,0 +1,210 @@
+#include "ctl/stack/deployment.h"
+
+#include <string.h>
+
+#include "ctl/ops/network.h"
+#include "ctl/ops/service.h"
+#include "ctl/parse/parse.h"
+#include "ctl/stack/compose.h"
+
+enum { CONFLICT_RETRIES = 10 };
+
+/* ---- what must be there ---- */
+
+/* Reports every external object of this kind that does not exist. `missing` is the error of an
+ * object found missing earlier, described by e, or 0. */
+static int check_external(struct deployment *d, Skep__Kind kind, int missing, struct err *e)
+{
+    static const char *const sections[] = { [SKEP__KIND__KIND_NETWORK] = "networks",
+                                            [SKEP__KIND__KIND_SECRET] = "secrets",
+                                            [SKEP__KIND__KIND_CONFIG] = "configs" };
+    struct ctl *c = d->plan.stack.ctl;
+    const char *section = sections[kind];
+    const struct value *all = value_get(d->plan.stack.file, section);
+
+    for (size_t i = 0; all != NULL && i < all->count; i++) {
+        const char *key = all->members[i].key;
+        struct defined external;
+        Skep__Object *o = NULL;
+        struct err why = { 0 };
+        int rc;
+
+        if (!stack_find(&d->plan.stack, section, key, &external) || !external.external ||
+            !stack_uses(&d->plan.stack, section, key))
+            continue;
+        rc = object_get(ctl_context(c), kind, external.name, &o, &why);
+        if (rc == 0)
+            continue;
+        if (missing < 0)
+            (void)ctl_error(c, missing, e);
+        *e = why;
+        if (rc != -ERR_NOT_FOUND)
+            return rc;
+        *e = (struct err){ 0 };
+        missing =
+            compose_refuse(&all->members[i], arena_printf(&c->arena, "%s.%s", section, key), e,
+                           "\"%.60s\" is declared as external, but could not be found; "
+                           "create it before the stack is deployed",
+                           external.name);
+    }
+    return missing;
+}
+
+static const Skep__Network *network_there(const struct deployment *d, const char *name)
+{
+    for (size_t i = 0; i < d->there_networks.count; i++)
+        if (strcmp(stack_network_name(d->there_networks.items[i]), name) == 0)
+            return d->there_networks.items[i]->network;
+    return NULL;
+}
+
+/* Warns when an existing network differs from the file. Networks cannot be changed, and a user who
+ * adds `internal` or `encrypted` would otherwise assume that it took effect. */
+static void tell_differences(struct deployment *d)
+{
+    struct ctl *c = d->plan.stack.ctl;
+
+    for (size_t i = 0; i < d->plan.networks.count; i++) {
+        const Skep__NetworkSpec *spec = d->plan.networks.items[i];
+        const Skep__Network *there = network_there(d, spec->annotations->name);
+        const char *differs = there != NULL ? stack_network_differs(&c->arena, there, spec) : "";
+
+        if (differs[0] != '\0')
+            (void)fprintf(
+                c->err,
+                "network %s exists and stays as it is, but the file says otherwise: %s; remove "
+                "the stack to have it made again\n",
+                spec->annotations->name, differs);
+    }
+}
+
+int deployment_look(struct deployment *d, struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    const char *stack = d->plan.stack.name;
+    int rc = check_external(d, SKEP__KIND__KIND_NETWORK, 0, e);
+
+    if (rc == 0 || rc == -ERR_INVALID)
+        rc = check_external(d, SKEP__KIND__KIND_SECRET, rc, e);
+    if (rc == 0 || rc == -ERR_INVALID)
+        rc = check_external(d, SKEP__KIND__KIND_CONFIG, rc, e);
+    if (rc == 0)
+        rc = stack_list(c, SKEP__KIND__KIND_SERVICE, stack, &d->there, e);
+    if (rc == 0)
+        rc = stack_list(c, SKEP__KIND__KIND_NETWORK, stack, &d->there_networks, e);
+    if (rc == 0)
+        tell_differences(d);
+    return rc;
+}
+
+Skep__Service *deployment_find(const struct deployment *d, const char *name)
+{
+    for (size_t i = 0; i < d->there.count; i++) {
+        if (strcmp(service_name(d->there.items[i]->service), name) == 0)
+            return d->there.items[i]->service;
+    }
+    return NULL;
+}
+
+/* ---- changes ---- */
+
+int deployment_make_networks(struct deployment *d, struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < d->plan.networks.count; i++) {
+        const char *name = d->plan.networks.items[i]->annotations->name;
+        const Skep__Network *made = NULL;
+
+        if (network_there(d, name) != NULL)
+            continue;
+        (void)fprintf(c->out, "Creating network %s\n", name);
+        rc = network_send_create(ctl_context(c), d->plan.networks.items[i], &made, e);
+        if (rc == -ERR_EXISTS && d->shares_networks) {
+            (void)fprintf(c->err, "network %s exists outside this project, and is used as it is\n",
+                          name);
+            rc = 0;
+        }
+        if (rc < 0)
+            return err_wrap(e, rc, "failed to create network %s", name);
+    }
+    return rc;
+}
+
+bool deployment_choose_image(struct deployment *d, const char *when, Skep__ServiceSpec *spec)
+{
+    const Skep__Service *there = deployment_find(d, spec->annotations->name);
+    const Skep__Annotations *new = spec->annotations;
+    const Skep__Annotations *old = there != NULL ? there->spec->annotations : NULL;
+    const char *before = old != NULL ? kv_get(old->n_labels, old->labels, STACK_LABEL_IMAGE) : NULL;
+    bool same = before != NULL &&
+                strcmp(before, kv_get(new->n_labels, new->labels, STACK_LABEL_IMAGE)) == 0;
+    const struct image *image = NULL;
+
+    if (strcmp(when, "always") == 0 || (strcmp(when, "changed") == 0 && !same))
+        image = image_resolve(&d->images, d->plan.stack.ctl, spec->task->container);
+    const Skep__TaskSpec *task = there != NULL ? there->spec->task : NULL;
+    /* With an unchanged digest, new platforms are ignored: a change would run a job again. */
+    if (image != NULL && same &&
+        strcmp(image_short(image->name), image_short(task->container->image)) == 0)
+        image = NULL;
+    if (image != NULL)
+        image_put(image, &d->plan.stack.ctl->arena, spec->task);
+    else if (same)
+        image_put(&(struct image){ .name = task->container->image,
+                                   .platform_count =
+                                       task->placement != NULL ? task->placement->n_platforms : 0,
+                                   .platforms = task->placement != NULL ? task->placement->platforms
+                                                                        : NULL },
+                  &d->plan.stack.ctl->arena, spec->task);
+    return image != NULL || same;
+}
+
+/* A service that is there takes the new spec, but for what only --force counts. */
+static int update_service(struct deployment *d, Skep__Service *there, Skep__ServiceSpec *spec,
+                          Skep__Service **ret, struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+    Skep__Service *after = NULL;
+    uint64_t before = 0;
+    int rc = -ERR_CONFLICT;
+
+    body.id = there->id;
+    body.spec = spec;
+    body.keep_registry_auth = spec->task->container->registry_auth[0] == '\0';
+    body.only_changes = true;
+    for (int attempt = 0; rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES; attempt++) {
+        rc = attempt > 0 ? service_get(ctl_context(c), there->id, &there, e) : 0;
+        if (rc < 0)
+            break;
+        before = there->meta != NULL ? there->meta->spec_version : 0;
+        body.spec_version = before;
+        spec->task->force_update = there->spec->task->force_update + d->force;
+        rc = service_send_update(ctl_context(c), &body, &after, e);
+    }
+    if (rc < 0)
+        return err_wrap(e, rc, "failed to update service %s", spec->annotations->name);
+    if (after != NULL && after->meta != NULL && after->meta->spec_version == before)
+        (void)fprintf(c->out, "Unchanged service %s (id: %s)\n", spec->annotations->name,
+                      there->id);
+    else
+        (void)fprintf(c->out, "Updating service %s (id: %s)\n", spec->annotations->name, there->id);
+    *ret = after != NULL ? after : there;
+    return 0;
+}
+
+int deployment_make_service(struct deployment *d, Skep__ServiceSpec *spec, Skep__Service **ret,
+                            struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    Skep__Service *there = deployment_find(d, spec->annotations->name);
+
+    if (there != NULL)
+        return update_service(d, there, spec, ret, e);
+    (void)fprintf(c->out, "Creating service %s\n", spec->annotations->name);
+    int rc = service_send_create_in(ctl_context(c), spec, d->first_state, ret, e);
+
+    return rc < 0 ? err_wrap(e, rc, "failed to create service %s", spec->annotations->name) : 0;
+}

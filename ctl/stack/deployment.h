@@ -1,0 +1,34 @@
+/* Brings the networks and services of a plan into the cluster, for `stack deploy` and `compose up`.
+ * Each step prints what it does. */
+#ifndef SKEP_CTL_STACK_DEPLOYMENT_H
+#define SKEP_CTL_STACK_DEPLOYMENT_H
+
+#include "ctl/spec/image.h"
+#include "ctl/stack/stack.h"
+
+struct deployment {
+    struct stack_plan plan;
+    bool shares_networks;       /* a network of the same name outside the stack is used */
+    bool force;                 /* an update replaces every task */
+    Skep__RunState first_state; /* of new services */
+
+    struct objects there;          /* the stack's services before */
+    struct objects there_networks; /* the stack's networks before */
+    struct images images;
+};
+
+/* Checks that external objects exist, and reads what the stack has now. Call it first. */
+int deployment_look(struct deployment *d, struct err *e) MUST_CHECK;
+/* Returns the service of this name as it was before, or NULL. */
+Skep__Service *deployment_find(const struct deployment *d, const char *name);
+/* Networks that exist stay as they are: tasks are in them. */
+int deployment_make_networks(struct deployment *d, struct err *e) MUST_CHECK;
+/* Sets the image's digest. `when` says when the registry is asked: "always", "changed" or "never".
+ * A service keeps its digest when the registry is not asked or does not answer, and the file names
+ * the same image. Returns false when neither gave a result. */
+bool deployment_choose_image(struct deployment *d, const char *when, Skep__ServiceSpec *spec);
+/* Creates or updates a service. An equal spec changes nothing. */
+int deployment_make_service(struct deployment *d, Skep__ServiceSpec *spec, Skep__Service **ret,
+                            struct err *e) MUST_CHECK;
+
+#endif

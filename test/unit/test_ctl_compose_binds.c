@@ -1,0 +1,266 @@
+/* Which binds of a project travel, and to which host the others tie their services. */
+#include <check.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ctl/commands.h"
+#include "ctl/compose/binds.h"
+#include "ctl/compose/deployed.h"
+#include "ctl/compose/pack.h"
+#include "test/lib/tmpdir.h"
+
+static struct ctl c;
+static char *dir, *said;
+static size_t said_size;
+static struct objects nodes, services;
+static struct binds_cluster cluster;
+static struct stack_plan plan;
+static struct err e;
+
+static const char *path_of(const char *name)
+{
+    return arena_printf(&c.arena, "%s/%s", dir, name);
+}
+
+static void put(const char *name, const char *text, mode_t mode)
+{
+    CLEANUP_CLOSE int fd = open(path_of(name), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+    ck_assert_int_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
+    ck_assert_int_eq(fchmod(fd, mode), 0);
+}
+
+#define NEW(type, name) ((type *)new_message(&skep__##name##__descriptor))
+
+static void *new_message(const ProtobufCMessageDescriptor *type)
+{
+    void *m = arena_alloc(&c.arena, type->sizeof_message);
+
+    protobuf_c_message_init(type, m);
+    return m;
+}
+
+static Skep__Node *add_node(const char *hostname, const char *id)
+{
+    Skep__Object *o = NEW(Skep__Object, object);
+
+    o->object_case = SKEP__OBJECT__OBJECT_NODE;
+    o->node = NEW(Skep__Node, node);
+    o->node->id = arena_strdup(&c.arena, id);
+    o->node->spec = NEW(Skep__NodeSpec, node_spec);
+    o->node->description = NEW(Skep__NodeDescription, node_description);
+    o->node->description->hostname = arena_strdup(&c.arena, hostname);
+    o->node->description->engine = NEW(Skep__EngineDescription, engine_description);
+    LIST_ADD(&c.arena, nodes.count, nodes.items, o);
+    return o->node;
+}
+
+static void setup(void)
+{
+    commands_register(); /* a plan converts keys to the options of `service create` */
+    dir = tmpdir_new();
+    c = (struct ctl){ .out = open_memstream(&said, &said_size) };
+    c.err = c.out;
+    nodes = services = (struct objects){ 0 };
+    cluster = (struct binds_cluster){ &nodes, &services, add_node("m1", "m1id"), NULL };
+    (void)add_node("w1", "w1id");
+    ck_assert_int_eq(mkdir(path_of("site"), 0755), 0);
+    put("site/index", "hello", 0644);
+    put("app.conf", "a=b", 0640);
+    put("large", "", 0644);
+    ck_assert_int_eq(truncate(path_of("large"), PACK_BYTES_MAX + 1), 0);
+    ck_assert_int_eq(symlink("..", path_of("out")), 0);
+    ck_assert_int_eq(mkfifo(path_of("pipe"), 0600), 0);
+}
+
+static void teardown(void)
+{
+    ck_assert_int_eq(fclose(c.out), 0);
+    free(said);
+    ck_assert_int_eq(unlink(path_of("out")), 0);
+    arena_deinit(&c.arena);
+    tmpdir_remove(dir);
+}
+
+/* Places a project with the services a and b, which have these keys. */
+static int place(const char *a, const char *b)
+{
+    struct project_options o = { .name = "app" };
+    struct project p;
+
+    put("compose.yaml",
+        arena_printf(&c.arena,
+                     "services:\n  a: {image: x, %s}\n  b: {image: x, %s}\nvolumes: {v: }\n", a, b),
+        0644);
+    strings_add(&c.arena, &o.files, path_of("compose.yaml"));
+    plan = (struct stack_plan){ 0 };
+    ck_assert_msg(project_load(&c, &o, &p, &e) == 0 && project_plan(&p, &plan, &e) == 0, "%s",
+                  e.message);
+    int rc = binds_place(&p, &cluster, &plan, &e);
+
+    ck_assert_int_eq(fflush(c.out), 0);
+    return rc;
+}
+
+static void deploy(void)
+{
+    for (size_t i = 0; i < plan.services.count; i++) {
+        Skep__Object *o = NEW(Skep__Object, object);
+
+        o->object_case = SKEP__OBJECT__OBJECT_SERVICE;
+        o->service = NEW(Skep__Service, service);
+        o->service->spec = plan.services.items[i];
+        LIST_ADD(&c.arena, services.count, services.items, o);
+    }
+}
+
+static const Skep__TaskSpec *task_of(const char *name)
+{
+    size_t i = strcmp(compose_name(plan.services.items[0]), name) == 0 ? 0 : 1;
+
+    return plan.services.items[i]->task;
+}
+
+/* Returns the id of the node that the service is bound to, or "". */
+static const char *node_of(const char *name)
+{
+    const Skep__Placement *p = task_of(name)->placement;
+
+    for (size_t i = 0; i < p->n_constraints; i++) {
+        if (strcmp(p->constraints[i]->key, "node.id") == 0)
+            return p->constraints[i]->value;
+    }
+    return "";
+}
+
+/* clang-format off */
+static const struct {
+    const char *a, *b, *a_node, *b_node;
+    size_t secrets;
+    const char *said;
+} cases[] = {
+    { "volumes: ['./app.conf:/c:ro', './site:/s:ro']", "volumes: ['./site:/t:ro']", "", "", 2, "" },
+    { "volumes: ['./app.conf:/c']", "", "m1id", "", 0, "a is bound to m1: ./app.conf is writable (with :ro it would travel" },
+    { "volumes: ['./data:/d', './site:/s:ro']", "", "m1id", "", 1, "a is bound to m1: ./data is writable\n" },
+    { "volumes: ['./large:/d:ro']", "", "m1id", "", 0, "./large is larger than 500 KiB" },
+    { "volumes: ['./later:/d:ro']", "", "m1id", "", 0, "./later does not exist yet" },
+    { "volumes: ['./pipe:/d:ro']", "", "m1id", "", 0, "./pipe is a socket, pipe or device" },
+    { "volumes: ['../other:/d:ro']", "", "m1id", "", 0, "/other is outside the project" },
+    { "volumes: ['./out:/d:ro']", "", "m1id", "", 0, "./out is a link that leads out of the project" },
+    { "volumes: ['/etc/localtime:/etc/localtime:ro', '/var/run/docker.sock:/s']", "", "", "", 0, "" },
+    { "volumes: ['/srv/cache:/d'], deploy: {mode: global}", "", "", "", 0, "" },
+    { "volumes: ['./site/uploads:/u']", "volumes: ['./site:/s:ro']", "m1id", "m1id", 0, "b is bound to m1: ./site is written to by a" },
+    { "volumes: ['./data:/d', 'v:/v']", "volumes: ['v:/v']", "m1id", "m1id", 0, "b is bound to m1: it shares the volume app_v with a" },
+    { "volumes: ['./data:/d']", "volumes: ['./data:/d'], deploy: {placement: {constraints: [node.hostname == w1]}}",
+      "w1id", "w1id", 0, "a is bound to w1" },
+};
+/* clang-format on */
+
+START_TEST(binds_travel_or_stay)
+{
+    ck_assert_msg(place(cases[_i].a, cases[_i].b) == 0, "%s", e.message);
+    ck_assert_str_eq(node_of("a"), cases[_i].a_node);
+    ck_assert_str_eq(node_of("b"), cases[_i].b_node);
+    ck_assert_uint_eq(plan.files.count, cases[_i].secrets);
+    ck_assert_msg(cases[_i].said[0] == '\0' ? said[0] == '\0'
+                                            : strstr(said, cases[_i].said) != NULL,
+                  "%s", said);
+}
+END_TEST
+
+START_TEST(a_file_keeps_its_mode_and_a_folder_its_layout)
+{
+    const Skep__FileTree *tree = NULL;
+
+    ck_assert_int_eq(symlink("index", path_of("site/home")), 0);
+    ck_assert_int_eq(
+        place("volumes: ['./app.conf:/etc/app.conf:ro']", "volumes: ['./site:/s/:ro']"), 0);
+    const Skep__ContainerSpec *a = task_of("a")->container;
+    const struct file_object *site =
+        plan.files.items[plan.files.items[0]->template_driver[0] == '\0'];
+
+    ck_assert_uint_eq(a->n_mounts, 0);
+    ck_assert_str_eq(a->secrets[0]->file->name, "/etc/app.conf");
+    ck_assert_uint_eq(a->secrets[0]->file->mode, 0640);
+    ck_assert_str_eq(task_of("b")->container->secrets[0]->file->name, "/s");
+    ck_assert_int_eq(file_tree_read(&c.arena, site->data.data, site->data.len, &tree, &e), 0);
+    ck_assert_uint_eq(tree->n_entries, 3);
+    ck_assert_str_eq(tree->entries[1]->target, "index");
+    ck_assert_str_eq(tree->entries[2]->name, "index");
+    ck_assert_uint_eq(tree->entries[2]->mode, 0644);
+}
+END_TEST
+
+START_TEST(a_service_stays_with_its_folder)
+{
+    static const char data[] = "volumes: ['./data:/d']";
+
+    ck_assert_int_eq(place(data, ""), 0);
+    deploy();
+    Skep__Annotations *n =
+        plan.services.items[task_of("a") == plan.services.items[0]->task ? 0 : 1]->annotations;
+
+    /* The next command runs on w1, in another checkout, and b begins to share the folder. */
+    kv_set(&c.arena, &n->n_labels, &n->labels, BINDS_LABEL_DIR, "/srv/app");
+    cluster.here = cluster.asked = nodes.items[1]->node;
+    ck_assert_int_eq(place(data, data), 0);
+    ck_assert_str_eq(node_of("a"), "m1id");
+    ck_assert_str_eq(node_of("b"), "m1id");
+    ck_assert_str_eq(task_of("b")->container->mounts[0]->source, "/srv/app/data");
+    ck_assert_ptr_nonnull(strstr(said, "--node does not move a"));
+
+    nodes.items[0]->node->id = arena_strdup(&c.arena, "joinedagain");
+    ck_assert_int_eq(place(data, ""), 0);
+    ck_assert_str_eq(node_of("a"), "joinedagain");
+    nodes.items[0]->node->description->hostname = arena_strdup(&c.arena, "another");
+    ck_assert_int_eq(place(data, ""), -ERR_PRECONDITION);
+    ck_assert_ptr_nonnull(strstr(e.message, "m1, which has left the cluster"));
+}
+END_TEST
+
+START_TEST(a_file_of_this_host_is_not_made_a_folder_on_another)
+{
+    cluster.asked = nodes.items[1]->node;
+    ck_assert_int_eq(place("volumes: ['./app.conf:/c']", "volumes: ['./data:/d']"), 0);
+    ck_assert(!task_of("a")->container->mounts[0]->bind_create);
+    ck_assert(task_of("b")->container->mounts[0]->bind_create);
+    ck_assert_ptr_nonnull(strstr(said, "./app.conf is not copied from this host"));
+}
+END_TEST
+
+START_TEST(a_host_that_runs_no_tasks_needs_the_node_option)
+{
+    if (_i == 0)
+        cluster.here = NULL;
+    else
+        nodes.items[0]->node->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    ck_assert_int_eq(place("volumes: ['./site:/s:ro']", ""), 0);
+    ck_assert_int_eq(place("volumes: ['./data:/d']", ""), -ERR_PRECONDITION);
+    ck_assert_ptr_nonnull(strstr(e.message, "--node"));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("ctl_compose_binds");
+    TCase *tc = tcase_create("binds");
+
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_set_timeout(tc, 60);
+    tcase_add_loop_test(tc, binds_travel_or_stay, 0, ARRAY_LEN(cases));
+    tcase_add_test(tc, a_file_keeps_its_mode_and_a_folder_its_layout);
+    tcase_add_test(tc, a_service_stays_with_its_folder);
+    tcase_add_test(tc, a_file_of_this_host_is_not_made_a_folder_on_another);
+    tcase_add_loop_test(tc, a_host_that_runs_no_tasks_needs_the_node_option, 0, 2);
+    suite_add_tcase(s, tc);
+    SRunner *runner = srunner_create(s);
+
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,147 @@
+/* When `compose up` takes a service for started, and when it gives up. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "common/arena.h"
+#include "ctl/compose/judge.h"
+
+#define S(name) SKEP__TASK_STATE__TASK_##name
+#define ONCE SKEP__RESTART_CONDITION__RESTART_NONE
+
+enum { SINCE = 10, OLD = 5, NEW = 20, TASKS_MAX = 4 };
+
+struct task {
+    uint64_t slot; /* 0 ends the list */
+    Skep__TaskState state, desired;
+    uint64_t version, restarts;
+    bool outdated, node_down;
+};
+
+/* clang-format off */
+static const struct {
+    const char *why;
+    enum verdict_state expected;
+    uint64_t replicas;
+    struct task tasks[TASKS_MAX];
+    Skep__RestartCondition restart;
+    Skep__UpdateStatus__State update;
+    bool must_complete, others_start, verify, replaced;
+} cases[] = {
+    { "no task yet", VERDICT_WAITING, .replicas = 1 },
+    { "no replicas", VERDICT_COMPLETED, .replicas = 0 },
+    { "all run", VERDICT_RUNNING, 2, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = NEW }, { 2, S(RUNNING), S(RUNNING), .version = NEW } } },
+    { "one is missing", VERDICT_WAITING, 2, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = NEW } } },
+    { "one too many", VERDICT_WAITING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD }, { 2, S(RUNNING), S(RUNNING), .version = OLD } } },
+    { "it pulls", VERDICT_STARTING, 1, .tasks = { { 1, S(PREPARING), S(RUNNING), .version = NEW } } },
+    { "it has no node", VERDICT_WAITING, 1, .tasks = { { 1, S(PENDING), S(RUNNING), .version = NEW } } },
+    { "it is held back", VERDICT_WAITING, 1, .tasks = { { 1, S(READY), S(READY), .version = NEW } } },
+    { "its node is down", VERDICT_WAITING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD, .node_down = true } } },
+    { "only the old version runs", VERDICT_WAITING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD, .outdated = true } } },
+    { "the old version still serves", VERDICT_STARTING, 1,
+      .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD, .outdated = true }, { 1, S(RUNNING), S(RUNNING), .version = NEW } } },
+    { "it was stopped and is about to start", VERDICT_WAITING, 1, .tasks = { { 1, S(SHUTDOWN), S(SHUTDOWN), .version = OLD } } },
+    { "a migration runs", VERDICT_STARTING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = NEW } }, .restart = ONCE, .must_complete = true },
+    { "it completed earlier", VERDICT_COMPLETED, 1, .tasks = { { 1, S(COMPLETE), S(SHUTDOWN), .version = OLD } }, .restart = ONCE },
+    { "it fails for good", VERDICT_FAILED, 1, .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW } }, .restart = ONCE },
+    { "it failed before this command", VERDICT_WAITING, 1, .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = OLD } }, .restart = ONCE },
+    { "it is rejected", VERDICT_FAILED, 1,
+      .tasks = { { 1, S(REJECTED), S(SHUTDOWN), .version = NEW }, { 1, S(READY), S(READY), .version = NEW, .restarts = 1 } } },
+    { "it crashed once", VERDICT_RETRYING, 1,
+      .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW }, { 1, S(READY), S(READY), .version = NEW, .restarts = 1 } } },
+    { "it crashed three times", VERDICT_FAILED, 1,
+      .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW, .restarts = 2 }, { 1, S(READY), S(READY), .version = NEW, .restarts = 3 } } },
+    { "it exits with 0 again and again", VERDICT_FAILED, 1,
+      .tasks = { { 1, S(COMPLETE), S(SHUTDOWN), .version = NEW, .restarts = 2 }, { 1, S(READY), S(READY), .version = NEW, .restarts = 3 } } },
+    { "it crashes while its database starts", VERDICT_RETRYING, 1, .others_start = true,
+      .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW, .restarts = 2 }, { 1, S(READY), S(READY), .version = NEW, .restarts = 3 } } },
+    { "its restart runs", VERDICT_RUNNING, 1,
+      .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW, .restarts = 2 }, { 1, S(RUNNING), S(RUNNING), .version = NEW, .restarts = 3 } } },
+    { "its restart finds no node", VERDICT_WAITING, 1,
+      .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW }, { 1, S(PENDING), S(RUNNING), .version = NEW, .restarts = 1 } } },
+    { "the update is monitored", VERDICT_STARTING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = NEW } },
+      .update = SKEP__UPDATE_STATUS__STATE__UPDATING, .verify = true },
+    { "the update is rolled back", VERDICT_FAILED, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD } },
+      .update = SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED, .replaced = true },
+    { "an earlier update was rolled back", VERDICT_RUNNING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD } },
+      .update = SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED },
+};
+/* clang-format on */
+
+static Skep__Meta *meta_of(struct arena *a, uint64_t version)
+{
+    Skep__Meta *meta = ARENA_NEW(a, Skep__Meta);
+
+    skep__meta__init(meta);
+    meta->version = meta->spec_version = version;
+    return meta;
+}
+
+static struct judged_task task_of(struct arena *a, const struct task *from, uint64_t attempt)
+{
+    Skep__Task *t = ARENA_NEW(a, Skep__Task);
+
+    skep__task__init(t);
+    t->meta = meta_of(a, from->version);
+    t->slot = from->slot;
+    t->attempt = attempt;
+    t->restarts = from->restarts;
+    t->cause =
+        from->restarts > 0 ? SKEP__TASK_CAUSE__CAUSE_RESTARTED : SKEP__TASK_CAUSE__CAUSE_CREATED;
+    t->desired_state = from->desired;
+    t->status = ARENA_NEW(a, Skep__TaskStatus);
+    skep__task_status__init(t->status);
+    t->status->state = from->state;
+    return (struct judged_task){ t, !from->outdated, from->node_down };
+}
+
+START_TEST(verdicts)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__Service service = SKEP__SERVICE__INIT;
+    Skep__ServiceSpec spec = SKEP__SERVICE_SPEC__INIT;
+    Skep__TaskSpec task = SKEP__TASK_SPEC__INIT;
+    Skep__RestartPolicy restart = SKEP__RESTART_POLICY__INIT;
+    Skep__ReplicatedMode mode = SKEP__REPLICATED_MODE__INIT;
+    Skep__UpdateStatus update = SKEP__UPDATE_STATUS__INIT;
+    struct judged_task tasks[TASKS_MAX];
+    struct judged_service s = { .service = &service,
+                                .tasks = tasks,
+                                .spec_version = cases[_i].replaced ? NEW - 1 : NEW,
+                                .must_complete = cases[_i].must_complete,
+                                .verify = cases[_i].verify,
+                                .since = SINCE,
+                                .calm_since = cases[_i].others_start ? UINT64_MAX : SINCE };
+
+    mode.replicas = cases[_i].replicas;
+    restart.condition = cases[_i].restart;
+    update.state = cases[_i].update;
+    task.restart = &restart;
+    spec.task = &task;
+    spec.mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED;
+    spec.replicated = &mode;
+    service.spec = &spec;
+    service.meta = meta_of(&a, NEW);
+    service.update_status = &update;
+    for (; s.task_count < TASKS_MAX && cases[_i].tasks[s.task_count].slot != 0; s.task_count++)
+        tasks[s.task_count] = task_of(&a, &cases[_i].tasks[s.task_count], s.task_count + 1);
+    enum verdict_state state = judge(&s).state;
+
+    ck_assert_msg(state == cases[_i].expected, "%s: verdict %d", cases[_i].why, (int)state);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("ctl_compose_judge");
+    TCase *tc = tcase_create("judge");
+
+    tcase_add_loop_test(tc, verdicts, 0, ARRAY_LEN(cases));
+    suite_add_tcase(s, tc);
+    SRunner *runner = srunner_create(s);
+
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
