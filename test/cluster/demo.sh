@@ -117,13 +117,20 @@ step_images() {
 }
 
 step_deploy() {
-    say "The shop of deploy/examples/shop, with its database on a volume of w1 and the password in a secret"
-    quietly shop_prepare w1
-    show ctl stack deploy -c stack.yml shop
-    quietly shop_deploy "$SHOP/stack.yml"
-    quietly ctl stack services shop --format 'table {{.Name}}\t{{.Replicas}}\t{{.Image}}\t{{.Ports}}'
+    # on_all_but_w1 AVAILABILITY
+    on_all_but_w1() { for host in m1 m2 m3 w2; do ctl node update --availability "$1" $host || return 1; done; }
+    compose() { lab exec m1 env -C "$SHOP" ctl compose "$@"; }
+    say "The shop of deploy/examples/shop: a plain Compose project, built from its source without a registry"
+    # The database stays with its volume, and w1 is the host that keeps its power in this demo.
+    quietly on_all_but_w1 pause
+    show ctl compose up -d db
+    quietly compose up -d --wait-timeout 300 db
+    quietly on_all_but_w1 active
+    show ctl compose up -d --scale front=2
+    quietly compose up -d --wait-timeout 300 --scale front=2
+    quietly compose ps --all --format 'table {{.Name}}\t{{.Image}}\t{{.Node}}\t{{.Status}}\t{{.Ports}}'
     output
-    result "every task runs and is healthy"
+    result "the migration has run, and every other task runs and is healthy"
 }
 
 step_order() {

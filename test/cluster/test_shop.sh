@@ -8,11 +8,21 @@
 . "$here/lib/shop.sh"
 new=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release}
 orders=$(mktemp -d)
+export SHOP_IMAGE=shop:lab
 trap 'customers_stop; rm -rf "$orders"; lab down' EXIT
 if ! old=$(release_build "$LATEST_RELEASE" 2>"$orders/build"); then
     echo "  $LATEST_RELEASE cannot be built here, so the daemons are replaced by the same version: $(tail -n 1 "$orders/build")"
     old=$new
 fi
+
+# shop_prepare HOST: gives the database its node and its password.
+shop_prepare() {
+    ctl node update --label-add shop.db=true "$1" &&
+        od -An -N16 -tx1 /dev/urandom | tr -d ' ' | ctl secret create shop-db-password -
+}
+
+# shop_deploy FILE: returns when every task is healthy.
+shop_deploy() { ctl stack deploy --quiet --detach=false --wait-timeout 240s --resolve-image never -c "$1" shop; }
 
 # period_holds PERIOD: ends the period, in which orders must have been taken and none refused.
 period_holds() {
@@ -41,6 +51,7 @@ check "images from Debian's packages" lab debian-images || finish
 check "a node and a password for the database" shop_prepare w1
 # That release has no resolver at 127.0.0.11, so nginx starts with the one of its resolv.conf: the network's gateway.
 lab exec m1 cp -r "$SHOP" /run/shop
+lab exec m1 cp "$here/../data/shop/stack.yml" /run/shop
 lab exec m1 sed -i '/^networks:/,$s|^  front:$|  front: {ipam: {config: [{subnet: 10.99.0.0/24}]}}|' /run/shop/stack.yml
 lab exec m1 sed -i 's/127\.0\.0\.11/10.99.0.1/' /run/shop/nginx.conf
 check "deploy the shop" shop_deploy /run/shop/stack.yml || finish

@@ -2,27 +2,18 @@
 # test_shop.sh, after ask.sh. The caller sets `orders` to an empty folder, which records every answer.
 
 SHOP=$(cd "$here/../../deploy/examples/shop" && pwd)
-SHOP_IMAGES=(NGINX_IMAGE=nginx:lab POSTGRES_IMAGE=postgres:lab REDIS_IMAGE=redis:lab SHOP_IMAGE=shop:lab)
+SHOP_IMAGES=(NGINX_IMAGE=nginx:lab POSTGRES_IMAGE=postgres:lab REDIS_IMAGE=redis:lab PYTHON_IMAGE=python:lab)
 export "${SHOP_IMAGES[@]}"
 customers=()
-
-# shop_prepare HOST: gives the database its node and its password.
-shop_prepare() {
-    ctl node update --label-add shop.db=true "$1" &&
-        od -An -N16 -tx1 /dev/urandom | tr -d ' ' | ctl secret create shop-db-password -
-}
-
-# shop_deploy FILE: returns when every task is healthy.
-shop_deploy() { ctl stack deploy --quiet --detach=false --wait-timeout 240s --resolve-image never -c "$1" shop; }
 
 shop_sql() { ctl exec shop_db.1 psql -U shop -Atc "$1"; }
 shop_has_shipped_all() { [ "$(shop_sql 'SELECT count(*) FROM orders WHERE shipped_at IS NULL')" = 0 ]; }
 
-# shop_is_complete: every service has all its tasks, and none is on a node that is down.
+# shop_is_complete: every service but the migration has all its tasks, and none is on a node that is down.
 shop_is_complete() {
     local services
     services=$(ctl stack services shop --format '{{.Name}} {{.Replicas}}') && echo "$services" &&
-        ! grep -qvE ' ([0-9]+)/\1$' <<<"$services"
+        ! grep -qvE '^shop_migrate | ([0-9]+)/\1$' <<<"$services"
 }
 
 # shop_avoids HOST: the shop is complete without this host.

@@ -1,4 +1,4 @@
-# A small shop: nginx, an API, a worker, Redis and PostgreSQL. README.md says how to deploy it.
+# The shop of deploy/examples/shop as a stack file that release 0.2.0 can deploy. test_shop.sh copies it into that folder.
 version: "3.8"
 
 x-healthcheck: &healthcheck
@@ -97,7 +97,7 @@ volumes:
 
 configs:
   nginx: {file: ./nginx.conf}
-  schema: {file: ./schema.sql}
+  schema: {file: ./app/migrations/001_orders.sql}
 
 secrets:
   db-password: {external: true, name: shop-db-password}
