@@ -38,6 +38,19 @@
     OPT("wait-timeout", FLAG_DURATION, NULL,                                                       \
         "Stop waiting for the service to converge after this time, exit with 1 " NS_UNITS)
 
+#define FLAG_STALE                                                                                 \
+    BOOL("stale", 0, "Show what this manager has, without asking a majority (when there is none)")
+
+#define FLAG_FORMAT(what)                                                                          \
+    STR("format", 0, NULL, NULL,                                                                   \
+        "Format output using a custom template: 'table' (default), 'table TEMPLATE', 'json' or a " \
+        "Go template" what,                                                                        \
+        "table|json")
+
+/* network_flags.c */
+extern const struct flag network_create_flags[], network_ls_flags[], network_inspect_flags[],
+    network_rm_flags[], network_prune_flags[];
+
 /* compose_flags.c */
 extern const struct flag compose_flags[], compose_build_flags[], compose_config_flags[],
     compose_down_flags[], compose_exec_flags[], compose_logs_flags[], compose_ps_flags[],
