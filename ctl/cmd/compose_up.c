@@ -77,9 +77,7 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
         rc = up_prepare(u, e);
     if (rc == 0)
         rc = up_services(u, e);
-    if (rc == 0)
-        rc = versions_prune(c, u->project.name, e);
-    return rc < 0 ? rc : images_replicate(&u->images, e);
+    return rc < 0 ? rc : versions_prune(c, u->project.name, e);
 }
 
 static int stop_all(struct ctl *c, const struct objects *services, struct err *e)
@@ -131,9 +129,14 @@ int compose_up(struct ctl *c)
     int status = 0;
     int rc = deploy(c, &u, &e);
 
+    if (rc == 0 && is_attached(c))
+        rc = images_replicate(&u.images, &e);
     if (rc < 0)
         return compose_error(c, rc, &e);
     rc = u.no_start ? 0 : await(c, &u, &status, &e);
+    /* By now the nodes of the tasks have the images, which mostly leaves nothing to copy. */
+    if (rc == 0 && !is_attached(c))
+        rc = images_replicate(&u.images, &e);
     if (rc == -ERR_CANCELED) {
         (void)fprintf(c->out,
                       "\nProject %s keeps running. 'ctl compose stop' stops it, and 'ctl compose "

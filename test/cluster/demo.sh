@@ -124,10 +124,10 @@ step_deploy() {
     # The database stays with its volume, and w1 is the host that keeps its power in this demo.
     quietly on_all_but_w1 pause
     show ctl compose up -d db
-    quietly compose up -d --wait-timeout 300 db
+    quietly compose up -d --pull never --wait-timeout 300 db
     quietly on_all_but_w1 active
     show ctl compose up -d --scale front=2
-    quietly compose up -d --wait-timeout 300 --scale front=2
+    quietly compose up -d --pull never --wait-timeout 300 --scale front=2
     quietly compose ps --all --format 'table {{.Name}}\t{{.Image}}\t{{.Node}}\t{{.Status}}\t{{.Ports}}'
     output
     result "the migration has run, and every other task runs and is healthy"
