@@ -360,6 +360,30 @@ START_TEST(a_link_in_the_copy_does_not_lead_out_of_it)
 }
 END_TEST
 
+static void on_failure(void *ctx, const struct volumes_result *r)
+{
+    (void)ctx;
+    (void)snprintf(error, sizeof(error), "%s", r->rc < 0 ? r->err.message : "no error");
+}
+
+START_TEST(the_sending_program_sees_only_the_volume_and_cannot_change_it)
+{
+    sh("mkdir extra; cat >extra/probe <<'END'\n#!/bin/sh\n"
+       "echo sees $(ls / | grep -vxE 'bin|lib|lib64|usr|dev') $(ls /from /dev) \\\n"
+       "    $(touch /from/new /usr/new /new 2>&1 | grep -c Read-only) >&2; exit 1\nEND\n"
+       "chmod +x extra/probe; mount -t overlay -o lowerdir=extra:/usr none /usr");
+    a.options.rsync = "/usr/probe";
+    restart(&a);
+    (void)volumes_start(a.volumes, &(struct volumes_request){ VOLUMES_SNAPSHOT, "db", "tmp-1", NULL,
+                                                              on_failure, NULL });
+    error[0] = '\0';
+    while (error[0] == '\0')
+        turn();
+    ck_assert_int_eq(umount2("/usr", MNT_DETACH), 0);
+    ck_assert_str_eq(error, "rsync failed with status 1: sees from /dev: null /from: file 3");
+}
+END_TEST
+
 START_TEST(a_standby_stays_usable_when_a_refresh_fails)
 {
     static const char before[] = "[" USER(RUNNER, "running") "," USER(SLEEPER, "paused") "]";
@@ -550,6 +574,7 @@ int main(void)
     tcase_set_timeout(tc, 180);
     tcase_add_checked_fixture(tc, setup_in_memory, teardown);
     tcase_add_test(tc, a_link_in_the_copy_does_not_lead_out_of_it);
+    tcase_add_test(tc, the_sending_program_sees_only_the_volume_and_cannot_change_it);
     tcase_add_test(tc, a_standby_stays_usable_when_a_refresh_fails);
     tcase_add_test(tc, a_container_is_resumed_when_the_source_gives_up);
     tcase_add_test(tc, a_pause_has_a_limit);
