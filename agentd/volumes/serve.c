@@ -2,6 +2,9 @@
  * chooses only the kind of pass. */
 #include "agentd/volumes/internal.h"
 
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
 #include "agentd/volumes/stamps.h"
 #include "agentd/worker/plain.h"
 #include "common/clock.h"
@@ -61,6 +64,13 @@ static int send_volume(struct pass *p, struct err *e)
     return rc;
 }
 
+static bool is_in_memory(const char *path)
+{
+    struct statfs fs;
+
+    return statfs(path, &fs) == 0 && (fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC);
+}
+
 static int serve(struct pass *p, struct err *e)
 {
     struct volumes_job *job = p->job;
@@ -74,9 +84,10 @@ static int serve(struct pass *p, struct err *e)
         rc = engine_volume_need(job, &p->volume, e);
     if (rc < 0)
         return rc;
-    p->since_ns = clock_wall_ns();
     /* A write through mmap changes a file's times only if the page was clean. After the sync all
-     * pages are, so every later write shows in the stamps. */
+     * pages are, so every later write shows in the stamps. Pages that have no disk never become
+     * clean, so all such files count as changed. */
+    p->since_ns = is_in_memory(p->volume.path) ? 0 : clock_wall_ns();
     rc = p->kind == CONSISTENCY_STOPPED ? engine_check_unused(job, false, e)
                                         : tree_sync(p->volume.path, e);
     if (rc == 0 && p->kind == CONSISTENCY_PAUSED)

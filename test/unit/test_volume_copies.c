@@ -343,8 +343,8 @@ START_TEST(changes_that_keep_size_and_time_are_copied)
        "mv z y; rm two; echo 8 >two; touch -d @1000 file two");
     succeeds(fetch(STOPPED));
     expect_equal(DATA, WHOLE);
-    if (_i == 1) /* an unchanged file is not touched */
-        sh("stat -c %%z " WHOLE "/same | cmp - before");
+    if (_i == 1) /* on a disk, an unchanged file is not touched */
+        sh("[ $(stat -f -c %%T .) = tmpfs ] || stat -c %%z " WHOLE "/same | cmp - before");
 }
 END_TEST
 
@@ -573,6 +573,7 @@ int main(void)
     suite_add_tcase(s, disk);
     tcase_set_timeout(tc, 180);
     tcase_add_checked_fixture(tc, setup_in_memory, teardown);
+    tcase_add_loop_test(tc, changes_that_keep_size_and_time_are_copied, 1, 2);
     tcase_add_test(tc, a_link_in_the_copy_does_not_lead_out_of_it);
     tcase_add_test(tc, the_sending_program_sees_only_the_volume_and_cannot_change_it);
     tcase_add_test(tc, a_standby_stays_usable_when_a_refresh_fails);
