@@ -117,3 +117,58 @@ const char *value_get_text(const struct value *n, const char *key)
 
     return value != NULL ? value->text : "";
 }
+
+const struct value *value_at(const struct value *v, const char *key)
+{
+    static const struct value nothing = { .kind = VALUE_NULL, .text = "", .weight = 1 };
+    const struct value *found = v != NULL ? value_get(v, key) : NULL;
+
+    return found != NULL ? found : &nothing;
+}
+
+bool value_is(const struct value *v, const char *key, const char *text)
+{
+    return strcmp(value_at(v, key)->text, text) == 0;
+}
+
+void value_put(struct arena *a, struct value *to, const char *key, const struct value *value,
+               const struct member *like)
+{
+    const struct member *there = value_find(to, key);
+    struct member m = { .key = key, .value = value };
+
+    if (there != NULL || like != NULL)
+        m.at = (there != NULL ? there : like)->at;
+    value_set(a, to, &m);
+}
+
+void value_append(struct arena *a, struct value *to, const struct value *value,
+                  const struct member *like)
+{
+    value_add(a, to, &(struct member){ .value = value, .at = like->at });
+}
+
+struct value *value_open(struct arena *a, const struct value *v)
+{
+    return v != NULL && v->kind == VALUE_MAP ? value_copy(a, v) : value_new(a, VALUE_MAP);
+}
+
+struct value *value_open_key(struct arena *a, struct value *of, const char *key,
+                             const struct member *like)
+{
+    struct value *opened = value_open(a, value_get(of, key));
+
+    value_put(a, of, key, opened, like);
+    return opened;
+}
+
+void value_remove(struct value *of, const char *key)
+{
+    const struct member *m = value_find(of, key);
+
+    if (m == NULL)
+        return;
+    size_t at = (size_t)(m - of->members);
+
+    memmove(of->members + at, of->members + at + 1, (--of->count - at) * sizeof(*m));
+}

@@ -88,4 +88,22 @@ const struct value *value_get(const struct value *n, const char *key);
 /* The text of a key; "" when it is missing or no text. */
 const char *value_get_text(const struct value *n, const char *key);
 
+/* Returns the value of a key, or an empty one with no members; v may be NULL. */
+const struct value *value_at(const struct value *v, const char *key);
+/* Tells whether the value of a key is this text. */
+bool value_is(const struct value *v, const char *key, const char *text);
+/* Sets a key. A new key gets the place of `like`, which may be NULL. */
+void value_put(struct arena *a, struct value *to, const char *key, const struct value *value,
+               const struct member *like);
+/* Appends a list item with the place of `like`. */
+void value_append(struct arena *a, struct value *to, const struct value *value,
+                  const struct member *like);
+/* Returns a copy of a mapping that may be changed; an empty mapping for anything else. */
+struct value *value_open(struct arena *a, const struct value *v);
+/* Replaces the mapping under a key with value_open() of it, and returns that. */
+struct value *value_open_key(struct arena *a, struct value *of, const char *key,
+                             const struct member *like);
+/* Removes a key if it is there. */
+void value_remove(struct value *of, const char *key);
+
 #endif

@@ -2,6 +2,7 @@
  * optionally a form feed and the text of every env file, then another and that of every other file.
  * Nothing crashes or grows without end. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/assert.h"
@@ -53,6 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         memcpy(rest, data, size);
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         texts[i] = strsep(&rest, "\f");
+    ASSERT(clearenv() == 0); /* the loader reads the environment, and runs must repeat */
     commands_register();
     c.globals = flags_new(cmd_global_flags(), NULL);
     strings_add(&c.arena, &o.files, "/p/compose.yaml");

@@ -143,6 +143,8 @@ static const struct {
                                                                                              "x}",
       "'DependsOn':[{'Condition':'completed','Optional':true,'Service':'shop_a-b'}]" },
     { WEB("ports: ['8000-8009:80']"), "'PublishedPort':8000,'TargetPort':80" },
+    { WEB("ports: ['0.0.0.0:81:80', '[::]:81:80']"),
+      "'Ports':[{'Protocol':'tcp','PublishMode':'ingress','PublishedPort':81,'TargetPort':80}]" },
     { WEB("extra_hosts: ['a:host-gateway', 'b=::1']"), "'Hosts':['host-gateway a','::1 b']" },
     { WEB("volumes: ['/srv:/a']"), "'BindOptions':{'CreateMountpoint':true},'Source':'/srv'" },
     { WEB("volumes_from: ['db:ro']") DB, "'ReadOnly':true,'Source':'shop_rows','Target':'/rows'" },
@@ -182,7 +184,7 @@ START_TEST(every_key_has_a_meaning)
 
         if (strcmp(key->name, "extends") == 0 || strcmp(key->name, "env_file") == 0)
             continue; /* the loader has resolved these */
-        tree_set(&ctl.arena, service, key->name, value_new(&ctl.arena, VALUE_MAP), from);
+        value_put(&ctl.arena, service, key->name, value_new(&ctl.arena, VALUE_MAP), from);
         from->value = service;
         project.services->from = from;
         (void)make_plan();
@@ -302,6 +304,10 @@ static const struct {
       ":5: services.web.ports: publish them in", true },
     { WEB("pid: service:db") DB, ":4: services.web.pid: tasks cannot share", true },
     { WEB("restart: sometimes"), ":4: services.web.restart: ", true },
+    { WEB("ports: ['81:80']") "  db: {image: x, ports: ['81:81']}",
+      ":4: services.web.ports: the project publishes port 81 twice", true },
+    { WEB("ports: ['127.0.0.1:81:80', '[::1]:81:80']"), "is published only on 127.0.0.1", false },
+    { WEB("working_dir: app"), ":4: services.web.working_dir: must be an absolute", true },
     { WEB("memswap_limit: 1m"), "set a mem_limit", true },
     { WEB("volumes: ['C:\\data:/data']"), "is a Windows path", true },
     { WEB("volumes: [{type: image, source: a, target: /a}]"), "type image is not supported", true },

@@ -25,7 +25,7 @@ static const char *identity(struct arena *a, const struct key *key, const struct
     if (strcmp(key->name, "ports") == 0)
         return arena_printf(
             a, "%s %s %s %s",
-            tree_is(item, "host_ip", "") ? "0.0.0.0" : value_get_text(item, "host_ip"),
+            value_is(item, "host_ip", "") ? "0.0.0.0" : value_get_text(item, "host_ip"),
             value_get_text(item, "published"), target, value_get_text(item, "protocol"));
     if (strcmp(key->name, "env_file") == 0)
         return value_get_text(item, "path");

@@ -20,14 +20,14 @@ static const char *where(const struct check *c, const char *key)
 /* Checks the names that a list or mapping refers to in a section of the top level. */
 static void check_references(const struct check *c, const struct value *uses, const char *section)
 {
-    const struct value *defined = tree_at(c->project->model, section);
+    const struct value *defined = value_at(c->project->model, section);
 
     for (size_t i = 0; i < uses->count && loader_spend(c->loader, c->object, defined->count); i++) {
         const struct member *m = &uses->members[i];
         const char *name = m->key != NULL ? m->key : value_get_text(m->value, "source");
 
         if (strcmp(section, "volumes") == 0 &&
-            (!tree_is(m->value, "type", "volume") || name[0] == '\0'))
+            (!value_is(m->value, "type", "volume") || name[0] == '\0'))
             continue;
         if (value_find(defined, name) == NULL)
             loader_error(c->loader, m, where(c, section),
@@ -38,15 +38,15 @@ static void check_references(const struct check *c, const struct value *uses, co
 
 static void check_dependencies(const struct check *c)
 {
-    const struct value *all = tree_at(c->object->value, "depends_on");
-    const struct value *services = tree_at(c->project->model, "services");
+    const struct value *all = value_at(c->object->value, "depends_on");
+    const struct value *services = value_at(c->project->model, "services");
 
     for (size_t i = 0; i < all->count && loader_spend(c->loader, c->object, services->count); i++) {
         const struct member *m = &all->members[i];
 
-        if (!tree_is(m->value, "condition", "service_started") &&
-            !tree_is(m->value, "condition", "service_healthy") &&
-            !tree_is(m->value, "condition", "service_completed_successfully"))
+        if (!value_is(m->value, "condition", "service_started") &&
+            !value_is(m->value, "condition", "service_healthy") &&
+            !value_is(m->value, "condition", "service_completed_successfully"))
             loader_error(c->loader, m, where(c, "depends_on"),
                          "unknown condition \"%.40s\"; use service_started, service_healthy or "
                          "service_completed_successfully",
@@ -56,7 +56,7 @@ static void check_dependencies(const struct check *c)
         if (!strings_has(&c->project->disabled, m->key))
             loader_error(c->loader, m, where(c, ""),
                          "depends on \"%.60s\", which is not a service of the project", m->key);
-        else if (!tree_is(m->value, "required", "false"))
+        else if (!value_is(m->value, "required", "false"))
             loader_error(c->loader, m, where(c, ""),
                          "depends on \"%.60s\", whose profile is not enabled; enable it with "
                          "--profile, or write required: false",
@@ -71,7 +71,7 @@ static void check_same(const struct check *c, const char *key, const char *path)
     const struct value *other = c->object->value;
 
     for (char *rest = arena_strdup(c->loader->arena, path); rest != NULL;)
-        other = tree_at(other, strsep(&rest, "."));
+        other = value_at(other, strsep(&rest, "."));
     if (m != NULL && other->kind != VALUE_NULL && strcmp(m->value->text, other->text) != 0)
         loader_error(c->loader, m, where(c, key), "differs from %s; remove one of them", path);
 }
@@ -90,7 +90,7 @@ static void check_replicas(const struct check *c)
     const struct member *m = value_find(s, "scale");
 
     if (m == NULL)
-        m = value_find(tree_at(s, "deploy"), "replicas");
+        m = value_find(value_at(s, "deploy"), "replicas");
     if (m == NULL)
         return;
     if (m->value->text[0] == '-')
@@ -105,8 +105,8 @@ static void check_replicas(const struct check *c)
 static void check_service(const struct check *c)
 {
     static const char *const sections[] = { "networks", "volumes", "secrets", "configs", "models" };
-    const struct value *s = c->object->value, *build = tree_at(s, "build");
-    const struct value *test = tree_at(tree_at(s, "healthcheck"), "test");
+    const struct value *s = c->object->value, *build = value_at(s, "build");
+    const struct value *test = value_at(value_at(s, "healthcheck"), "test");
     const char *kind = test->count > 0 ? test->members[0].value->text : "NONE";
 
     if (value_get(s, "image") == NULL && build->kind == VALUE_NULL &&
@@ -116,8 +116,8 @@ static void check_service(const struct check *c)
         loader_error(c->loader, test->members, where(c, "healthcheck.test"),
                      "must begin with CMD, CMD-SHELL or NONE");
     for (size_t i = 0; i < ARRAY_LEN(sections); i++)
-        check_references(c, tree_at(s, sections[i]), sections[i]);
-    check_references(c, tree_at(build, "secrets"), "secrets");
+        check_references(c, value_at(s, sections[i]), sections[i]);
+    check_references(c, value_at(build, "secrets"), "secrets");
     check_dependencies(c);
     check_exclusive(c, build, "dockerfile", "dockerfile_inline");
     check_exclusive(c, s, "networks", "network_mode");
@@ -155,7 +155,7 @@ void consistency_check(struct loader *l, const struct project *p)
                      { "configs", check_file } };
 
     for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
-        const struct value *all = tree_at(p->model, sections[i].name);
+        const struct value *all = value_at(p->model, sections[i].name);
 
         for (size_t k = 0; k < all->count; k++) {
             const struct check c = { l, p, &all->members[k], sections[i].name };

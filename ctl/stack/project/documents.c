@@ -100,12 +100,12 @@ static struct value *read_document(struct loader *l, const struct unit *u, const
 
     enter(l, u);
     if (m.value->kind == VALUE_NULL || !loader_spend(l, raw, m.value->weight))
-        return tree_open(l->arena, NULL);
+        return value_open(l->arena, NULL);
     if (!l->reader.verbatim)
         rc = interpolate_tree(l->arena, &m, &l->reader.variables, &m.value, &e);
     if (rc == 0 && l->reader.errors.count == errors)
         rc = compose_read(&l->reader, project_keys(), &m, &read, &e);
-    return tree_open(l->arena, loader_check(l, rc, &e) ? read : NULL);
+    return value_open(l->arena, loader_check(l, rc, &e) ? read : NULL);
 }
 
 /* Estimates how many keys and list items the merge of two values compares. */
@@ -115,7 +115,7 @@ static size_t merge_cost(const struct value *base, const struct value *over)
 
     for (size_t i = 0; over->kind == VALUE_MAP && i < over->count; i++) {
         if (over->members[i].value->count > 0)
-            cost += merge_cost(tree_at(base, over->members[i].key), over->members[i].value);
+            cost += merge_cost(value_at(base, over->members[i].key), over->members[i].value);
     }
     return cost;
 }
@@ -125,9 +125,9 @@ static struct value *merge(struct loader *l, const struct key *keys, const struc
                            const struct value *over, const struct member *raw)
 {
     if (!loader_spend(l, raw, merge_cost(base, over)))
-        return tree_open(l->arena, NULL);
+        return value_open(l->arena, NULL);
     base = merge_drop_tagged(l->arena, base, raw->value);
-    return tree_open(l->arena, merge_records(l->arena, keys, base, over));
+    return value_open(l->arena, merge_records(l->arena, keys, base, over));
 }
 
 /* ---- extends ---- */
@@ -145,15 +145,15 @@ static const struct value *find_service(struct loader *l, const struct source *s
 {
     if (s->services != NULL)
         return value_get(s->services, name);
-    const struct member *raw = value_find(tree_at(s->raw->value, "services"), name);
-    struct value *document = tree_open(l->arena, NULL), *services = tree_open(l->arena, NULL);
+    const struct member *raw = value_find(value_at(s->raw->value, "services"), name);
+    struct value *document = value_open(l->arena, NULL), *services = value_open(l->arena, NULL);
 
     if (raw == NULL)
         return NULL;
     value_add(l->arena, services, raw);
-    tree_set(l->arena, document, "services", services, raw);
+    value_put(l->arena, document, "services", services, raw);
     document = read_document(l, &s->unit, &(struct member){ .value = document, .at = raw->at });
-    return tree_open(l->arena, value_get(tree_at(document, "services"), name));
+    return value_open(l->arena, value_get(value_at(document, "services"), name));
 }
 
 /* Makes *s the first document of the file that `extends` names. */
@@ -165,8 +165,8 @@ static bool open_source(struct loader *l, struct source *s, const struct member 
     if (path == NULL)
         return false;
     if (value_find(l->extended, path) == NULL)
-        tree_set(l->arena, l->extended, path, parse_file(l, path, file, where), NULL);
-    const struct value *documents = tree_at(l->extended, path);
+        value_put(l->arena, l->extended, path, parse_file(l, path, file, where), NULL);
+    const struct value *documents = value_at(l->extended, path);
 
     if (documents->count == 0) {
         if (!loader_failed(l))
@@ -204,12 +204,12 @@ static const struct value *extend(struct loader *l, const struct source *s, cons
                      base_name);
         return service;
     }
-    const struct member raw = { .value = tree_at(tree_at(s->raw->value, "services"), name),
+    const struct member raw = { .value = value_at(value_at(s->raw->value, "services"), name),
                                 .at = extends->at };
     struct value *merged =
         merge(l, project_service_keys(), extend(l, &other, base_name, base, &trail), service, &raw);
 
-    tree_remove(merged, "extends");
+    value_remove(merged, "extends");
     return merged;
 }
 
@@ -220,7 +220,7 @@ static void apply_extends(struct loader *l, const struct unit *u, const struct m
 
     if (source.services == NULL)
         return;
-    struct value *services = tree_open_key(l->arena, document, "services", NULL);
+    struct value *services = value_open_key(l->arena, document, "services", NULL);
 
     for (size_t i = 0; i < services->count; i++) {
         struct member *m = &services->members[i];
@@ -234,7 +234,7 @@ static void apply_extends(struct loader *l, const struct unit *u, const struct m
 static void read_included_env(struct loader *l, const struct unit *parent, const struct member *m,
                               const char *dir, struct scope *to)
 {
-    const struct value *named = tree_at(m->value, "env_file");
+    const struct value *named = value_at(m->value, "env_file");
     struct env_source file = { .by = m, .where = "include.env_file", .required = named->count > 0 };
 
     for (size_t i = 0; i < named->count; i++) {
@@ -251,7 +251,7 @@ static void read_included_env(struct loader *l, const struct unit *parent, const
 static struct value *load_included(struct loader *l, const struct unit *parent,
                                    const struct member *m, const struct trail *trail)
 {
-    const struct value *paths = tree_at(m->value, "path");
+    const struct value *paths = value_at(m->value, "path");
     const struct member *dir = value_find(m->value, "project_directory");
     struct scope variables = { .first = parent->variables };
     struct unit u = { .variables = &variables, .included_by = trail };
@@ -265,13 +265,13 @@ static struct value *load_included(struct loader *l, const struct unit *parent,
 
         if (path == NULL ||
             !trail_check(l, &(struct trail){ trail, loader_shown(l, path) }, by, "include"))
-            return tree_open(l->arena, NULL);
+            return value_open(l->arena, NULL);
         if (u.dir == NULL)
             u.dir = parse_absolute_path(l->arena, path, "..");
-        tree_append(l->arena, files, parse_file(l, path, by, "include"), by);
+        value_append(l->arena, files, parse_file(l, path, by, "include"), by);
     }
     if (u.dir == NULL)
-        return tree_open(l->arena, NULL);
+        return value_open(l->arena, NULL);
     read_included_env(l, parent, m, u.dir, &variables);
     struct value *root = load_unit(l, &u, files);
 
@@ -280,7 +280,7 @@ static struct value *load_included(struct loader *l, const struct unit *parent,
         const struct key *key = schema_find(project_keys(), root->members[i].key);
 
         if (key == NULL || key->shape != SHAPE_NAMED)
-            tree_remove(root, root->members[i].key);
+            value_remove(root, root->members[i].key);
     }
     return root;
 }
@@ -289,10 +289,10 @@ static struct value *load_included(struct loader *l, const struct unit *parent,
 static struct value *apply_include(struct loader *l, const struct unit *u, const struct member *raw,
                                    struct value *document)
 {
-    const struct value *list = tree_at(document, "include");
+    const struct value *list = value_at(document, "include");
     const struct trail trail = { u->included_by, raw->at.file };
 
-    tree_remove(document, "include");
+    value_remove(document, "include");
     for (size_t i = 0; i < list->count && !l->stopped; i++) {
         if (list->members[i].value->kind == VALUE_MAP)
             document = merge(l, project_keys(), load_included(l, u, &list->members[i], &trail),
@@ -306,7 +306,7 @@ static struct value *apply_include(struct loader *l, const struct unit *u, const
 /* Merges the documents of files, a list with the result of parse_file() for each. */
 static struct value *load_unit(struct loader *l, const struct unit *u, const struct value *files)
 {
-    struct value *root = tree_open(l->arena, NULL);
+    struct value *root = value_open(l->arena, NULL);
 
     for (size_t i = 0; i < files->count; i++) {
         const struct value *documents = files->members[i].value;
@@ -346,7 +346,7 @@ static const char *name_in_files(struct loader *l, const struct value *files)
         const struct value *documents = files->members[i].value;
 
         for (size_t k = 0; k < documents->count; k++) {
-            if (!tree_is(documents->members[k].value, "name", ""))
+            if (!value_is(documents->members[k].value, "name", ""))
                 name = value_get_text(documents->members[k].value, "name");
         }
     }
@@ -389,9 +389,9 @@ struct value *documents_load(struct loader *l, struct project *p)
     kv_set(l->arena, &l->variables.count, &l->variables.items, "COMPOSE_PROJECT_NAME", p->name);
     struct value *root = load_unit(l, &unit, files);
 
-    tree_remove(root, "version");
+    value_remove(root, "version");
     if (root->count == 0 && !loader_failed(l))
         loader_error(l, NULL, "", "%s: the file is empty", loader_shown(l, p->files.items[0]));
-    tree_set(l->arena, root, "name", value_text(l->arena, p->name), NULL);
+    value_put(l->arena, root, "name", value_text(l->arena, p->name), NULL);
     return root;
 }

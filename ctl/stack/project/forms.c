@@ -10,13 +10,13 @@
 static void set(struct compose *c, struct value *to, const char *key, const char *text,
                 const struct member *like)
 {
-    tree_set(c->arena, to, key, value_text(c->arena, text), like);
+    value_put(c->arena, to, key, value_text(c->arena, text), like);
 }
 
 static void set_true(struct compose *c, struct value *to, const char *key,
                      const struct member *like)
 {
-    tree_set(c->arena, to, key, value_plain(c->arena, "true"), like);
+    value_put(c->arena, to, key, value_plain(c->arena, "true"), like);
 }
 
 static void set_default(struct compose *c, struct value *to, const char *key, const char *text,
@@ -29,7 +29,7 @@ static void set_default(struct compose *c, struct value *to, const char *key, co
 /* Returns m's mapping; for a text, a mapping that has it under key. */
 static struct value *long_form(struct compose *c, const struct member *m, const char *key)
 {
-    struct value *record = tree_open(c->arena, m->value);
+    struct value *record = value_open(c->arena, m->value);
 
     if (m->value->kind == VALUE_TEXT)
         set(c, record, key, m->value->text, m);
@@ -49,6 +49,18 @@ static int compare_items(const void *a, const void *b)
 }
 
 /* ---- paths ---- */
+
+const char *text_after(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+bool path_is_within(const char *path, const char *dir)
+{
+    const char *rest = text_after(path, dir);
+
+    return rest != NULL && (rest[0] == '\0' || rest[0] == '/' || strcmp(dir, "/") == 0);
+}
 
 bool path_is_windows(const char *path)
 {
@@ -96,7 +108,7 @@ int expand_list(struct compose *c, const struct member *m, const struct value **
 
     if (m->value->kind == VALUE_MAP)
         return err_set(e, ERR_INVALID, "must be a text or a list");
-    tree_append(c->arena, list, m->value, m);
+    value_append(c->arena, list, m->value, m);
     *ret = m->value->kind == VALUE_TEXT ? list : m->value;
     return 0;
 }
@@ -136,7 +148,7 @@ static int expand_named_paths(struct compose *c, const struct member *m, const c
             text = arena_printf(c->arena, "%s=%s", text, context_path(c, path));
         else if (bare == NULL || strcmp(text, bare) != 0)
             return err_set(e, ERR_INVALID, "\"%.60s\" has no path; write NAME=PATH", text);
-        tree_append(c->arena, list, value_text(c->arena, text), &m->value->members[i]);
+        value_append(c->arena, list, value_text(c->arena, text), &m->value->members[i]);
     }
     *ret = list;
     return 0;
@@ -155,14 +167,14 @@ int expand_ssh(struct compose *c, const struct member *m, const struct value **r
 
 int complete_path(struct compose *c, const struct member *m, struct value *to, struct err *e)
 {
-    struct value *record = tree_open(c->arena, m->value);
+    struct value *record = value_open(c->arena, m->value);
     struct value *paths = value_new(c->arena, VALUE_LIST);
 
     if (m->value->kind == VALUE_TEXT) {
-        tree_append(c->arena, paths, m->value, m);
-        tree_set(c->arena, record, "path", paths, m);
+        value_append(c->arena, paths, m->value, m);
+        value_put(c->arena, record, "path", paths, m);
     }
-    if (tree_at(record, "path")->count == 0)
+    if (value_at(record, "path")->count == 0)
         return err_set(e, ERR_INVALID, "needs a path");
     return add(c, to, m, record);
 }
@@ -172,7 +184,7 @@ int complete_env_file(struct compose *c, const struct member *m, struct value *t
     struct value *record = long_form(c, m, "path");
     const char *format = value_get_text(record, "format");
 
-    if (tree_is(record, "path", ""))
+    if (value_is(record, "path", ""))
         return err_set(e, ERR_INVALID, "needs a path");
     if (format[0] != '\0' && strcmp(format, "raw") != 0)
         return err_set(e, ERR_INVALID, "unknown format \"%.40s\"; write raw or omit it", format);
@@ -193,7 +205,7 @@ int expand_extends(struct compose *c, const struct member *m, const struct value
                    struct err *e)
 {
     *ret = long_form(c, m, "service");
-    return tree_is(*ret, "service", "") ? err_set(e, ERR_INVALID, "needs a service") : 0;
+    return value_is(*ret, "service", "") ? err_set(e, ERR_INVALID, "needs a service") : 0;
 }
 
 int expand_gpus(struct compose *c, const struct member *m, const struct value **ret, struct err *e)
@@ -202,14 +214,14 @@ int expand_gpus(struct compose *c, const struct member *m, const struct value **
 
     if (m->value->kind == VALUE_TEXT && strcmp(m->value->text, "all") != 0)
         return err_set(e, ERR_INVALID, "must be \"all\" or a list");
-    tree_append(c->arena, list, long_form(c, m, "count"), m);
+    value_append(c->arena, list, long_form(c, m, "count"), m);
     *ret = m->value->kind == VALUE_TEXT ? list : m->value;
     return 0;
 }
 
 int complete_dependency(struct compose *c, const struct member *m, struct value *to, struct err *e)
 {
-    struct value *record = tree_open(c->arena, m->value);
+    struct value *record = value_open(c->arena, m->value);
 
     if (m->value->kind == VALUE_TEXT)
         return err_set(e, ERR_INVALID, "must be a mapping with a condition");
@@ -235,7 +247,7 @@ int complete_ulimit(struct compose *c, const struct member *m, struct value *to,
 /* Reads SOURCE[:TARGET[:PERMISSIONS]]. */
 int complete_device(struct compose *c, const struct member *m, struct value *to, struct err *e)
 {
-    struct value *record = tree_open(c->arena, m->value);
+    struct value *record = value_open(c->arena, m->value);
     char *rest = arena_strdup(c->arena, m->value->text);
     const char *source = strsep(&rest, ":"), *target = strsep(&rest, ":");
 
@@ -244,7 +256,7 @@ int complete_device(struct compose *c, const struct member *m, struct value *to,
         set(c, record, "target", target != NULL && target[0] != '\0' ? target : source, m);
         set(c, record, "permissions", rest != NULL ? rest : "rwm", m);
     }
-    if (tree_is(record, "source", "") || (rest != NULL && strchr(rest, ':') != NULL))
+    if (value_is(record, "source", "") || (rest != NULL && strchr(rest, ':') != NULL))
         return err_set(e, ERR_INVALID, "write SOURCE[:TARGET[:PERMISSIONS]]");
     return add(c, to, m, record);
 }
@@ -281,8 +293,8 @@ static int add_hosts(struct compose *c, const struct member *m, char *text, stru
             return err_set(e, ERR_INVALID, "more than %d addresses", VALUE_MEMBERS_MAX);
         if (size > 2 && address[0] == '[' && address[size - 1] == ']')
             address = arena_printf(c->arena, "%.*s", (int)size - 2, address + 1);
-        tree_append(c->arena, to,
-                    value_text(c->arena, arena_printf(c->arena, "%.256s=%s", name, address)), m);
+        value_append(c->arena, to,
+                     value_text(c->arena, arena_printf(c->arena, "%.256s=%s", name, address)), m);
     }
     return 0;
 }
@@ -350,9 +362,9 @@ static const struct value *range_texts(struct compose *c, struct port_range r,
     struct value *list = value_new(c->arena, VALUE_LIST);
 
     for (uint64_t i = 0; i < r.count; i++)
-        tree_append(c->arena, list,
-                    value_plain(c->arena, arena_printf(c->arena, "%u", (unsigned)(r.first + i))),
-                    m);
+        value_append(c->arena, list,
+                     value_plain(c->arena, arena_printf(c->arena, "%u", (unsigned)(r.first + i))),
+                     m);
     qsort(list->members, list->count, sizeof(*list->members), compare_items);
     return list;
 }
@@ -390,12 +402,12 @@ static int add_ports(struct compose *c, const struct member *m, struct value *to
 
         set(c, record, "mode", "ingress", m);
         set(c, record, "host_ip", address != NULL ? address : "", m);
-        tree_set(c->arena, record, "target", number, m);
+        value_put(c->arena, record, "target", number, m);
         set(c, record, "published",
             outer.count == inner.count ? arena_printf(c->arena, "%u", (unsigned)port) : published,
             m);
         set(c, record, "protocol", protocol != NULL && protocol[0] != '\0' ? protocol : "tcp", m);
-        tree_append(c->arena, to, record, m);
+        value_append(c->arena, to, record, m);
     }
     return 0;
 }
@@ -404,7 +416,7 @@ int complete_port(struct compose *c, const struct member *m, struct value *to, s
 {
     if (m->value->kind != VALUE_MAP)
         return add_ports(c, m, to, e);
-    struct value *record = tree_open(c->arena, m->value);
+    struct value *record = value_open(c->arena, m->value);
 
     if (value_get(record, "target") == NULL)
         return err_set(e, ERR_INVALID, "needs a target");
@@ -432,13 +444,13 @@ static void set_mount_option(struct compose *c, struct value *record, const char
     if (strcmp(word, "ro") == 0)
         set_true(c, record, "read_only", m);
     else if (strcmp(word, "rw") == 0)
-        tree_remove(record, "read_only");
+        value_remove(record, "read_only");
     else if (strcmp(word, "nocopy") == 0)
-        set_true(c, tree_open_key(c->arena, record, "volume", m), "nocopy", m);
+        set_true(c, value_open_key(c->arena, record, "volume", m), "nocopy", m);
     else if (strcasecmp(word, "z") == 0)
-        set(c, tree_open_key(c->arena, record, "bind", m), "selinux", word, m);
+        set(c, value_open_key(c->arena, record, "bind", m), "selinux", word, m);
     else if (is_in(word, propagations))
-        set(c, tree_open_key(c->arena, record, "bind", m), "propagation", word, m);
+        set(c, value_open_key(c->arena, record, "bind", m), "propagation", word, m);
     else if (!is_in(word, for_macos))
         compose_note(c, &c->warnings,
                      arena_printf(c->arena, "%s:%u: volume option \"%.40s\" has no effect",
@@ -465,7 +477,7 @@ static int read_mount(struct compose *c, const struct member *m, struct value *r
     set(c, record, "type", bind ? "bind" : "volume", m);
     set(c, record, "source", target != source ? source : "", m);
     set(c, record, "target", target, m);
-    (void)tree_open_key(c->arena, record, bind ? "bind" : "volume", m);
+    (void)value_open_key(c->arena, record, bind ? "bind" : "volume", m);
     while (rest != NULL)
         set_mount_option(c, record, strsep(&rest, ","), m);
     return 0;
@@ -473,19 +485,19 @@ static int read_mount(struct compose *c, const struct member *m, struct value *r
 
 int complete_volume(struct compose *c, const struct member *m, struct value *to, struct err *e)
 {
-    struct value *record = tree_open(c->arena, m->value);
+    struct value *record = value_open(c->arena, m->value);
     int rc = m->value->kind == VALUE_MAP ? 0 : read_mount(c, m, record, e);
     const char *target = value_get_text(record, "target");
 
     if (rc < 0)
         return rc;
-    if (tree_is(record, "type", "") || target[0] == '\0')
+    if (value_is(record, "type", "") || target[0] == '\0')
         return err_set(e, ERR_INVALID, "needs a type and a target");
-    if (tree_is(record, "type", "bind") && tree_is(record, "source", ""))
+    if (value_is(record, "type", "bind") && value_is(record, "source", ""))
         return err_set(e, ERR_INVALID, "a bind mount needs a source");
     if (target[0] == '/')
         set(c, record, "target", parse_absolute_path(c->arena, "/", target), m);
-    if (tree_is(record, "type", "bind"))
+    if (value_is(record, "type", "bind"))
         set(c, record, "source", project_path(c, value_get_text(record, "source")), m);
     return add(c, to, m, record);
 }

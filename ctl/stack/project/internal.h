@@ -49,30 +49,6 @@ int loader_finish(struct loader *l, bool warnings, struct err *e) MUST_CHECK;
 /* Returns a path as messages show it: relative if it lies below the current folder. */
 const char *loader_shown(const struct loader *l, const char *path);
 
-/* ---- tree.c ---- */
-
-/* Returns the value of a key, or an empty one with no members; v may be NULL. */
-const struct value *tree_at(const struct value *v, const char *key);
-/* Tells whether the value of a key is this text. */
-bool tree_is(const struct value *v, const char *key, const char *text);
-/* Sets a key. A new key gets the place of `like`, which may be NULL. */
-void tree_set(struct arena *a, struct value *to, const char *key, const struct value *value,
-              const struct member *like);
-/* Appends a list item with the place of `like`. */
-void tree_append(struct arena *a, struct value *to, const struct value *value,
-                 const struct member *like);
-/* Returns a copy of a mapping that may be changed; an empty mapping for anything else. */
-struct value *tree_open(struct arena *a, const struct value *v);
-/* Replaces the mapping under a key with tree_open() of it, and returns that. */
-struct value *tree_open_key(struct arena *a, struct value *of, const char *key,
-                            const struct member *like);
-/* Removes a key if it is there. */
-void tree_remove(struct value *of, const char *key);
-/* Returns the rest of text if it begins with prefix; else NULL. */
-const char *text_after(const char *text, const char *prefix);
-/* Tells whether path is dir or lies below it. */
-bool path_is_within(const char *path, const char *dir);
-
 /* ---- keys.c, scalars.c, forms.c: the specification's keys and their short forms ---- */
 
 const struct key *project_keys(void);
@@ -90,6 +66,10 @@ schema_complete_fn complete_port, complete_volume, complete_device, complete_pat
     complete_env_file, complete_dependency, complete_ulimit;
 /* Makes a path absolute as c->dir and `config --no-path-resolution` say. */
 const char *project_path(const struct compose *c, const char *path);
+/* Returns the rest of text if it begins with prefix; else NULL. */
+const char *text_after(const char *text, const char *prefix);
+/* Tells whether path is dir or lies below it. */
+bool path_is_within(const char *path, const char *dir);
 /* Tells whether a path begins with a drive letter or names a share. */
 bool path_is_windows(const char *path);
 

@@ -8,7 +8,7 @@ enum { PROFILES_MAX = 1024 };
 
 static void add_profiles(struct loader *l, const struct value *service, struct strings *to)
 {
-    const struct value *profiles = tree_at(service, "profiles");
+    const struct value *profiles = value_at(service, "profiles");
 
     for (size_t i = 0; i < profiles->count; i++) {
         if (strings_has(to, profiles->members[i].value->text))
@@ -23,7 +23,7 @@ static void add_profiles(struct loader *l, const struct value *service, struct s
 
 static bool is_enabled(const struct value *service, const struct strings *enabled)
 {
-    const struct value *profiles = tree_at(service, "profiles");
+    const struct value *profiles = value_at(service, "profiles");
     bool found = profiles->count == 0 || strings_has(enabled, "*");
 
     for (size_t i = 0; !found && i < profiles->count; i++)
@@ -59,9 +59,9 @@ static struct strings enabled_profiles(struct loader *l, const struct value *ser
 /* Removes the services whose profiles are not enabled. */
 static void apply_profiles(struct loader *l, struct project *p, struct value *root)
 {
-    const struct value *services = tree_at(root, "services");
+    const struct value *services = value_at(root, "services");
     const struct strings enabled = enabled_profiles(l, services);
-    struct value *kept = tree_open(l->arena, NULL);
+    struct value *kept = value_open(l->arena, NULL);
 
     if (services->count > PROJECT_SERVICES_MAX)
         loader_error(l, value_find(root, "services"), "services", "more than %d services",
@@ -69,7 +69,7 @@ static void apply_profiles(struct loader *l, struct project *p, struct value *ro
     for (size_t i = 0; i < services->count; i++) {
         const struct member *m = &services->members[i];
 
-        if (!loader_spend(l, m, tree_at(m->value, "profiles")->count * PROFILES_MAX))
+        if (!loader_spend(l, m, value_at(m->value, "profiles")->count * PROFILES_MAX))
             break;
         add_profiles(l, m->value, &p->profiles);
         if (is_enabled(m->value, &enabled))
@@ -77,7 +77,7 @@ static void apply_profiles(struct loader *l, struct project *p, struct value *ro
         else
             strings_add(l->arena, &p->disabled, m->key);
     }
-    tree_set(l->arena, root, "services", kept, NULL);
+    value_put(l->arena, root, "services", kept, NULL);
 }
 
 static void load_model(struct loader *l, struct project *p)
@@ -97,7 +97,7 @@ static void load_model(struct loader *l, struct project *p)
     p->model = canonical_record(l, project_keys(), root);
     if (!o->no_consistency && !o->no_interpolate)
         consistency_check(l, p);
-    if (tree_at(p->model, "services")->count <= PROJECT_SERVICES_MAX)
+    if (value_at(p->model, "services")->count <= PROJECT_SERVICES_MAX)
         services_describe(l, p);
 }
 

@@ -7,8 +7,8 @@
 static void set_default(struct loader *l, struct value *to, const char *key, const char *text,
                         const struct member *like)
 {
-    if (tree_is(to, key, ""))
-        tree_set(l->arena, to, key, value_text(l->arena, text), like);
+    if (value_is(to, key, ""))
+        value_put(l->arena, to, key, value_text(l->arena, text), like);
 }
 
 typedef void edit_fn(struct loader *l, const struct member *m, struct value *record, void *ctx);
@@ -16,11 +16,11 @@ typedef void edit_fn(struct loader *l, const struct member *m, struct value *rec
 /* Calls edit with a copy of each mapping in the list or mapping under key. */
 static void edit_each(struct loader *l, struct value *of, const char *key, edit_fn *edit, void *ctx)
 {
-    if (tree_at(of, key)->count == 0)
+    if (value_at(of, key)->count == 0)
         return;
-    struct value *all = value_copy(l->arena, tree_at(of, key));
+    struct value *all = value_copy(l->arena, value_at(of, key));
 
-    tree_set(l->arena, of, key, all, NULL);
+    value_put(l->arena, of, key, all, NULL);
     for (size_t i = 0; i < all->count && loader_spend(l, &all->members[i], 0); i++) {
         if (all->members[i].value->kind != VALUE_MAP)
             continue;
@@ -36,8 +36,8 @@ static void edit_each(struct loader *l, struct value *of, const char *key, edit_
 /* Gives the names without a value that of the variable. Removes the others unless keep is set. */
 static void inherit(struct loader *l, struct value *of, const char *key, bool keep)
 {
-    const struct value *from = tree_at(of, key);
-    struct value *to = tree_open(l->arena, NULL);
+    const struct value *from = value_at(of, key);
+    struct value *to = value_open(l->arena, NULL);
 
     if (from->kind != VALUE_MAP || l->reader.verbatim)
         return;
@@ -51,7 +51,7 @@ static void inherit(struct loader *l, struct value *of, const char *key, bool ke
         if (keep || m.value->kind != VALUE_NULL)
             value_add(l->arena, to, &m);
     }
-    tree_set(l->arena, of, key, to, NULL);
+    value_put(l->arena, of, key, to, NULL);
 }
 
 static void default_target(struct loader *l, const struct member *m, struct value *secret,
@@ -67,7 +67,7 @@ static void default_count(struct loader *l, const struct member *m, struct value
 {
     (void)ctx;
     if (value_get(request, "count") == NULL && value_get(request, "device_ids") == NULL)
-        tree_set(l->arena, request, "count", value_plain(l->arena, "-1"), m);
+        value_put(l->arena, request, "count", value_plain(l->arena, "-1"), m);
 }
 
 static void default_required(struct loader *l, const struct member *m, struct value *dependency,
@@ -76,25 +76,26 @@ static void default_required(struct loader *l, const struct member *m, struct va
     (void)ctx;
     set_default(l, dependency, "condition", "service_started", m);
     if (value_get(dependency, "required") == NULL)
-        tree_set(l->arena, dependency, "required", value_plain(l->arena, "true"), m);
+        value_put(l->arena, dependency, "required", value_plain(l->arena, "true"), m);
 }
 
 static void default_service(struct loader *l, const struct member *m, struct value *s, void *ctx)
 {
     struct arena *a = l->arena;
 
-    if (tree_at(s, "build")->kind == VALUE_MAP)
-        set_default(l, tree_open_key(a, s, "build", m), "context", project_path(&l->reader, "."),
+    if (value_at(s, "build")->kind == VALUE_MAP)
+        set_default(l, value_open_key(a, s, "build", m), "context", project_path(&l->reader, "."),
                     value_find(s, "build"));
     inherit(l, s, "environment", true);
     edit_each(l, s, "secrets", default_target, ctx);
     edit_each(l, s, "depends_on", default_required, ctx);
     edit_each(l, s, "gpus", default_count, ctx);
-    if (value_get(tree_at(tree_at(s, "deploy"), "resources"), "reservations") != NULL) {
+    if (value_get(value_at(value_at(s, "deploy"), "resources"), "reservations") != NULL) {
         struct value *resources =
-            tree_open_key(a, tree_open_key(a, s, "deploy", m), "resources", m);
+            value_open_key(a, value_open_key(a, s, "deploy", m), "resources", m);
 
-        edit_each(l, tree_open_key(a, resources, "reservations", m), "devices", default_count, ctx);
+        edit_each(l, value_open_key(a, resources, "reservations", m), "devices", default_count,
+                  ctx);
     }
 }
 
@@ -105,20 +106,20 @@ static void read_variable(struct loader *l, const struct member *m, struct value
 
     (void)ctx;
     if (value != NULL && value_get(file, "environment") != NULL)
-        tree_set(l->arena, file, PROJECT_VALUE_KEY, value_text(l->arena, value), m);
+        value_put(l->arena, file, PROJECT_VALUE_KEY, value_text(l->arena, value), m);
 }
 
 /* The local driver can bind a folder, whose path may be relative. */
 static void resolve_device(struct loader *l, const struct member *m, struct value *volume,
                            void *ctx)
 {
-    const struct value *options = tree_at(volume, "driver_opts");
+    const struct value *options = value_at(volume, "driver_opts");
     const char *path = project_path(&l->reader, value_get_text(options, "device"));
 
     (void)ctx;
-    if (tree_is(volume, "driver", "local") && tree_is(options, "o", "bind") && path[0] != '\0')
-        tree_set(l->arena, tree_open_key(l->arena, volume, "driver_opts", m), "device",
-                 value_text(l->arena, path), m);
+    if (value_is(volume, "driver", "local") && value_is(options, "o", "bind") && path[0] != '\0')
+        value_put(l->arena, value_open_key(l->arena, volume, "driver_opts", m), "device",
+                  value_text(l->arena, path), m);
 }
 
 void normalize_included(struct loader *l, struct value *root)
@@ -137,20 +138,20 @@ static void imply_dependency(struct loader *l, struct value *s, const char *text
                              const struct member *by, bool restart)
 {
     const char *name = arena_printf(l->arena, "%.*s", (int)strcspn(text, ":"), text);
-    struct value *dependency = tree_open(l->arena, NULL);
+    struct value *dependency = value_open(l->arena, NULL);
 
-    if (value_find(tree_at(s, "depends_on"), name) != NULL || !loader_spend(l, by, 0))
+    if (value_find(value_at(s, "depends_on"), name) != NULL || !loader_spend(l, by, 0))
         return;
     default_required(l, by, dependency, NULL);
     if (restart)
-        tree_set(l->arena, dependency, "restart", value_plain(l->arena, "true"), NULL);
-    tree_set(l->arena, tree_open_key(l->arena, s, "depends_on", by), name, dependency, by);
+        value_put(l->arena, dependency, "restart", value_plain(l->arena, "true"), NULL);
+    value_put(l->arena, value_open_key(l->arena, s, "depends_on", by), name, dependency, by);
 }
 
 static void imply_dependencies(struct loader *l, struct value *s)
 {
     static const char *const namespaces[] = { "network_mode", "ipc", "pid", "uts" };
-    const struct value *links = tree_at(s, "links"), *volumes = tree_at(s, "volumes_from");
+    const struct value *links = value_at(s, "links"), *volumes = value_at(s, "volumes_from");
 
     for (size_t i = 0; i < links->count; i++)
         imply_dependency(l, s, links->members[i].value->text, &links->members[i], true);
@@ -176,33 +177,33 @@ static void normalize_service(struct loader *l, const struct member *m, struct v
 {
     struct arena *a = l->arena;
 
-    if (tree_is(s, "pull_policy", "if_not_present"))
-        tree_set(a, s, "pull_policy", value_text(a, "missing"), m);
-    if (tree_at(s, "build")->kind == VALUE_MAP) {
-        struct value *build = tree_open_key(a, s, "build", m);
+    if (value_is(s, "pull_policy", "if_not_present"))
+        value_put(a, s, "pull_policy", value_text(a, "missing"), m);
+    if (value_at(s, "build")->kind == VALUE_MAP) {
+        struct value *build = value_open_key(a, s, "build", m);
 
-        if (tree_is(build, "dockerfile_inline", ""))
+        if (value_is(build, "dockerfile_inline", ""))
             set_default(l, build, "dockerfile", "Dockerfile", value_find(s, "build"));
         inherit(l, build, "args", false);
     }
-    if (value_get(s, "scale") != NULL && tree_at(s, "deploy")->kind == VALUE_MAP &&
-        value_get(tree_at(s, "deploy"), "replicas") == NULL)
-        tree_set(a, tree_open_key(a, s, "deploy", m), "replicas", value_get(s, "scale"),
-                 value_find(s, "scale"));
+    if (value_get(s, "scale") != NULL && value_at(s, "deploy")->kind == VALUE_MAP &&
+        value_get(value_at(s, "deploy"), "replicas") == NULL)
+        value_put(a, value_open_key(a, s, "deploy", m), "replicas", value_get(s, "scale"),
+                  value_find(s, "scale"));
     imply_dependencies(l, s);
     edit_each(l, s, "pre_start", default_image, s);
     if (value_get(s, "network_mode") != NULL || value_get(s, "provider") != NULL)
         return;
-    if (tree_at(s, "networks")->count == 0)
-        tree_set(a, tree_open_key(a, s, "networks", m), "default", value_new(a, VALUE_NULL), m);
-    if (value_find(tree_at(s, "networks"), "default") != NULL)
+    if (value_at(s, "networks")->count == 0)
+        value_put(a, value_open_key(a, s, "networks", m), "default", value_new(a, VALUE_NULL), m);
+    if (value_find(value_at(s, "networks"), "default") != NULL)
         *(const struct member **)uses_default = m;
 }
 
 static void default_name(struct loader *l, const struct member *m, struct value *object, void *root)
 {
     set_default(l, object, "name",
-                tree_is(object, "external", "true")
+                value_is(object, "external", "true")
                     ? m->key
                     : arena_printf(l->arena, "%s_%s", value_get_text(root, "name"), m->key),
                 m);
@@ -214,9 +215,9 @@ void normalize_project(struct loader *l, struct value *root)
     const struct member *user = NULL;
 
     edit_each(l, root, "services", normalize_service, (void *)&user);
-    if (user != NULL && value_get(tree_at(root, "networks"), "default") == NULL)
-        (void)tree_open_key(l->arena, tree_open_key(l->arena, root, "networks", user), "default",
-                            user);
+    if (user != NULL && value_get(value_at(root, "networks"), "default") == NULL)
+        (void)value_open_key(l->arena, value_open_key(l->arena, root, "networks", user), "default",
+                             user);
     for (size_t i = 0; i < ARRAY_LEN(sections); i++)
         edit_each(l, root, sections[i], default_name, root);
 }
@@ -227,8 +228,8 @@ void normalize_project(struct loader *l, struct value *root)
 static void add_missing(struct loader *l, struct value *s, const char *key,
                         const struct scope *read, const struct member *by)
 {
-    const struct value *own = tree_at(s, key);
-    struct value *to = tree_open_key(l->arena, s, key, by);
+    const struct value *own = value_at(s, key);
+    struct value *to = value_open_key(l->arena, s, key, by);
 
     for (size_t i = 0; i < read->count && loader_spend(l, by, own->count); i++) {
         const Skep__KeyValue *kv = read->items[i];
@@ -241,7 +242,7 @@ static void add_missing(struct loader *l, struct value *s, const char *key,
 
 static void read_env_files(struct loader *l, const struct member *m, struct value *s)
 {
-    const struct value *files = tree_at(s, "env_file"), *own = tree_at(s, "environment");
+    const struct value *files = value_at(s, "env_file"), *own = value_at(s, "environment");
     struct scope known = { .first = &l->variables }, read = { .first = &known };
 
     if (files->count == 0 || !loader_spend(l, m, own->count * own->count / 8))
@@ -257,19 +258,19 @@ static void read_env_files(struct loader *l, const struct member *m, struct valu
             .path = compose_path(&l->reader, value_get_text(file, "path")),
             .by = &files->members[i],
             .where = arena_printf(l->arena, "services.%s.env_file", m->key),
-            .required = !tree_is(file, "required", "false"),
-            .raw = tree_is(file, "format", "raw")
+            .required = !value_is(file, "required", "false"),
+            .raw = value_is(file, "format", "raw")
         };
 
         sources_read_env(l, &source, &read);
     }
     add_missing(l, s, "environment", &read, &files->members[0]);
-    tree_remove(s, "env_file");
+    value_remove(s, "env_file");
 }
 
 static void read_label_files(struct loader *l, const struct member *m, struct value *s)
 {
-    const struct value *files = tree_at(s, "label_file");
+    const struct value *files = value_at(s, "label_file");
     struct scope read = { 0 };
 
     for (size_t i = 0; i < files->count; i++) {

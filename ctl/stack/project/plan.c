@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "common/file_limits.h"
+#include "common/ports.h"
 
 struct planner {
     struct loader loader;
@@ -16,6 +17,7 @@ struct planner {
     struct value *file;
     struct conversion *services;
     size_t service_count;
+    struct port_set *published;
 };
 
 /* Adds an object of the model's top level to the stack file. Returns it the first time, else NULL.
@@ -23,7 +25,7 @@ struct planner {
 static struct member *use(struct planner *p, struct value *section, const char *section_key,
                           const char *key)
 {
-    const struct member *m = value_find(tree_at(p->project->model, section_key), key);
+    const struct member *m = value_find(value_at(p->project->model, section_key), key);
 
     if (m == NULL || !loader_spend(&p->loader, m, section->count) ||
         value_find(section, key) != NULL)
@@ -48,17 +50,17 @@ static void plan_network(struct planner *p, const char *key)
 static void plan_networks(struct planner *p)
 {
     struct loader *l = &p->loader;
-    struct value *section = tree_open_key(l->arena, p->file, "networks", NULL);
+    struct value *section = value_open_key(l->arena, p->file, "networks", NULL);
 
     for (size_t i = 0; i < p->service_count; i++) {
-        const struct value *uses = tree_at(p->services[i].to, "networks");
+        const struct value *uses = value_at(p->services[i].to, "networks");
 
         for (size_t k = 0; k < uses->count; k++) {
             const struct member *m = &uses->members[k];
 
             /* With network_mode: bridge, the model may lack the default network. */
             if (use(p, section, "networks", m->key) == NULL && value_find(section, m->key) == NULL)
-                tree_set(l->arena, section, m->key, tree_open(l->arena, NULL), m);
+                value_put(l->arena, section, m->key, value_open(l->arena, NULL), m);
         }
     }
     for (size_t i = 0; i < section->count && loader_spend(l, NULL, section->count); i++) {
@@ -105,7 +107,7 @@ static bool prepare_file(struct planner *p, struct member *m, const char *where)
     struct loader *l = &p->loader;
     const struct member *variable = value_find(m->value, "environment");
     const struct value *value = value_get(m->value, PROJECT_VALUE_KEY);
-    struct value *to = tree_open(l->arena, m->value);
+    struct value *to = value_open(l->arena, m->value);
 
     m->value = to;
     if (value_get(to, "driver") != NULL || value_get(to, "driver_opts") != NULL) {
@@ -119,7 +121,7 @@ static bool prepare_file(struct planner *p, struct member *m, const char *where)
         return false;
     }
     if (value != NULL)
-        tree_set(l->arena, to, "content", value, variable);
+        value_put(l->arena, to, "content", value, variable);
     return value_find(to, "file") == NULL || check_path(p, value_find(to, "file"), where);
 }
 
@@ -147,7 +149,7 @@ static void plan_file(struct planner *p, Skep__Kind kind, struct member *m)
     struct defined d;
     struct err e = { 0 };
 
-    if (tree_is(m->value, "external", "true") || !prepare_file(p, m, where) ||
+    if (value_is(m->value, "external", "true") || !prepare_file(p, m, where) ||
         !stack_find(&p->plan->stack, section, m->key, &d))
         return;
     int rc = stack_file_object(&p->plan->stack, kind, &d, made, &e);
@@ -161,10 +163,10 @@ static void plan_file(struct planner *p, Skep__Kind kind, struct member *m)
 static void plan_files(struct planner *p, Skep__Kind kind)
 {
     const char *key = arena_printf(p->loader.arena, "%ss", file_object_word(kind));
-    struct value *section = tree_open_key(p->loader.arena, p->file, key, NULL);
+    struct value *section = value_open_key(p->loader.arena, p->file, key, NULL);
 
     for (size_t i = 0; i < p->service_count; i++) {
-        const struct value *uses = tree_at(p->services[i].to, key);
+        const struct value *uses = value_at(p->services[i].to, key);
 
         for (size_t k = 0; k < uses->count; k++) {
             struct member *m =
@@ -196,7 +198,7 @@ static void check_name(struct planner *p, const struct project_service *s)
 static void convert_services(struct planner *p)
 {
     struct loader *l = &p->loader;
-    struct value *section = tree_open_key(l->arena, p->file, "services", NULL);
+    struct value *section = value_open_key(l->arena, p->file, "services", NULL);
 
     for (size_t i = 0; i < p->project->service_count; i++) {
         const struct project_service *s = &p->project->services[i];
@@ -209,7 +211,7 @@ static void convert_services(struct planner *p)
                                   .project = p->project,
                                   .service = s,
                                   .from = s->from->value,
-                                  .to = tree_open(l->arena, NULL),
+                                  .to = value_open(l->arena, NULL),
                                   .more.name = s->cluster_name };
         check_name(p, s);
         convert_service(c);
@@ -218,9 +220,33 @@ static void convert_services(struct planner *p)
     }
 }
 
+/* Finds the usual faults that a manager would refuse only after other services were created. */
+static void check_spec(struct planner *p, const struct conversion *c, const Skep__ServiceSpec *spec)
+{
+    const char *dir = spec->task->container->dir;
+
+    if (dir[0] != '\0' && dir[0] != '/')
+        loader_error(&p->loader, value_find(c->from, "working_dir"),
+                     conversion_where(c, "working_dir"), "must be an absolute path");
+    for (size_t i = 0; spec->endpoint != NULL && i < spec->endpoint->n_ports; i++) {
+        const Skep__PortConfig *port = spec->endpoint->ports[i];
+
+        if (port->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST)
+            continue;
+        if (port_set_has(p->published, port->protocol, port->published_port)) {
+            loader_error(&p->loader, value_find(c->from, "ports"), conversion_where(c, "ports"),
+                         "the project publishes port %u twice, but a cluster has each port once "
+                         "for all addresses; choose another port",
+                         port->published_port);
+            return;
+        }
+        port_set_add(p->published, port->protocol, port->published_port);
+    }
+}
+
 static void plan_services(struct planner *p)
 {
-    const struct value *section = tree_at(p->file, "services");
+    const struct value *section = value_at(p->file, "services");
 
     for (size_t i = 0; i < p->service_count && !p->loader.stopped; i++) {
         const struct conversion *c = &p->services[i];
@@ -232,8 +258,10 @@ static void plan_services(struct planner *p)
         int rc =
             stack_service_spec_with(&p->plan->stack, &section->members[i], &c->more, &spec, &e);
 
-        if (loader_check(&p->loader, rc, &e))
-            LIST_ADD(p->loader.arena, p->plan->services.count, p->plan->services.items, spec);
+        if (!loader_check(&p->loader, rc, &e))
+            continue;
+        check_spec(p, c, spec);
+        LIST_ADD(p->loader.arena, p->plan->services.count, p->plan->services.items, spec);
     }
     stack_put_fixed_first(p->plan);
 }
@@ -247,7 +275,7 @@ static void plan_all(struct planner *p)
                      "the project's name \"%.80s\" must end with a letter or digit and have at "
                      "most 63 characters; set another with -p",
                      p->project->name);
-    tree_set(p->loader.arena, p->file, "volumes", tree_at(p->project->model, "volumes"), NULL);
+    value_put(p->loader.arena, p->file, "volumes", value_at(p->project->model, "volumes"), NULL);
     convert_services(p);
     plan_networks(p);
     plan_files(p, SKEP__KIND__KIND_SECRET);
@@ -260,7 +288,8 @@ int project_plan(struct project *project, struct stack_plan *ret, struct err *e)
     struct ctl *c = project->ctl;
     struct planner p = { .project = project,
                          .plan = ret,
-                         .file = tree_open(&c->arena, NULL),
+                         .published = ARENA_NEW(&c->arena, struct port_set),
+                         .file = value_open(&c->arena, NULL),
                          .services = arena_array(&c->arena, project->service_count + 1,
                                                  sizeof(struct conversion)) };
     /* The code for specs prints its warnings itself. */

@@ -57,9 +57,9 @@ void convert_devices(struct conversion *c, const struct member *m)
         const char *text = value_get_text(device, "source");
         bool is_path = text[0] == '/'; /* else it is a CDI name */
 
-        if (is_path && !tree_is(device, "target", ""))
+        if (is_path && !value_is(device, "target", ""))
             text = arena_printf(c->arena, "%s:%s", text, value_get_text(device, "target"));
-        if (is_path && !tree_is(device, "permissions", ""))
+        if (is_path && !value_is(device, "permissions", ""))
             text = arena_printf(c->arena, "%s:%s", text, value_get_text(device, "permissions"));
         conversion_option(c, m, "device", text);
     }
@@ -85,23 +85,23 @@ void convert_gpus(struct conversion *c, const struct member *m)
 {
     for (size_t i = 0; i < m->value->count; i++) {
         const struct value *request = m->value->members[i].value;
-        const struct value *ids = tree_at(request, "device_ids");
+        const struct value *ids = value_at(request, "device_ids");
         const char *text = with_list(c->arena, NULL, "device", ids);
 
-        if (tree_is(request, "driver", "cdi")) {
+        if (value_is(request, "driver", "cdi")) {
             for (size_t k = 0; k < ids->count; k++)
                 conversion_option(c, m, "device", ids->members[k].value->text);
             continue;
         }
-        if (!tree_is(request, "count", ""))
+        if (!value_is(request, "count", ""))
             text = options_field(c->arena, text, "count", value_get_text(request, "count"));
         if (text == NULL) /* count: 0 */
             continue;
-        if (!tree_is(request, "driver", ""))
+        if (!value_is(request, "driver", ""))
             text = options_field(c->arena, text, "driver", value_get_text(request, "driver"));
-        text = with_list(c->arena, text, "capabilities", tree_at(request, "capabilities"));
+        text = with_list(c->arena, text, "capabilities", value_at(request, "capabilities"));
         conversion_option(c, m, "gpus",
-                          with_list(c->arena, text, "options", tree_at(request, "options")));
+                          with_list(c->arena, text, "options", value_at(request, "options")));
     }
 }
 
@@ -128,7 +128,7 @@ static int64_t number_at(const struct value *record, const char *key, int64_t ot
 
 static const struct value *deploy_limits(const struct conversion *c)
 {
-    return tree_at(tree_at(tree_at(c->from, "deploy"), "resources"), "limits");
+    return value_at(value_at(value_at(c->from, "deploy"), "resources"), "limits");
 }
 
 /* memswap_limit counts the memory too, and --memory-swap does not. */

@@ -11,24 +11,24 @@ void convert_files(struct conversion *c, const struct member *m)
     struct value *to = value_copy(c->arena, m->value);
 
     for (size_t i = 0; i < to->count; i++) {
-        struct value *file = tree_open(c->arena, to->members[i].value);
+        struct value *file = value_open(c->arena, to->members[i].value);
         const char *name = text_after(value_get_text(file, "target"), "/run/secrets/");
         uint64_t mode;
 
         if (text_parse_based(value_get_text(file, "mode"), &mode, NULL) == 0)
-            tree_set(c->arena, file, "mode",
-                     value_plain(c->arena, arena_printf(c->arena, "%" PRIu64, mode)), m);
+            value_put(c->arena, file, "mode",
+                      value_plain(c->arena, arena_printf(c->arena, "%" PRIu64, mode)), m);
         if (name != NULL && strcmp(m->key, "secrets") == 0 && strchr(name, '/') == NULL)
-            tree_set(c->arena, file, "target", value_text(c->arena, name), m);
+            value_put(c->arena, file, "target", value_text(c->arena, name), m);
         to->members[i].value = file;
     }
-    tree_set(c->arena, c->to, m->key, to, m);
+    value_put(c->arena, c->to, m->key, to, m);
 }
 
 /* Returns false if the mount is omitted. */
 static bool convert_bind(struct conversion *c, const struct project_bind *b, struct value *mount)
 {
-    struct value *options = tree_open_key(c->arena, mount, "bind", b->from);
+    struct value *options = value_open_key(c->arena, mount, "bind", b->from);
     const char *where = conversion_where(c, "volumes");
 
     if (b->omit)
@@ -44,16 +44,16 @@ static bool convert_bind(struct conversion *c, const struct project_bind *b, str
                     "folders with chcon");
         c->loader->warned_of_selinux = true;
     }
-    tree_set(c->arena, mount, "source", conversion_literal(c->arena, b->source), b->from);
-    tree_remove(options, "create_host_path");
+    value_put(c->arena, mount, "source", conversion_literal(c->arena, b->source), b->from);
+    value_remove(options, "create_host_path");
     if (b->create)
-        tree_set(c->arena, options, "create_host_path", value_plain(c->arena, "true"), b->from);
+        value_put(c->arena, options, "create_host_path", value_plain(c->arena, "true"), b->from);
     return !path_is_windows(b->source);
 }
 
 static void check_volumes_from(struct conversion *c)
 {
-    const struct value *list = tree_at(c->from, "volumes_from");
+    const struct value *list = value_at(c->from, "volumes_from");
     const char *where = conversion_where(c, "volumes_from");
 
     for (size_t i = 0; i < list->count; i++) {
@@ -65,7 +65,7 @@ static void check_volumes_from(struct conversion *c)
         for (size_t k = 0; shareable && k < owner->mounts->count; k++) {
             const struct value *mount = owner->mounts->members[k].value;
 
-            shareable = !tree_is(mount, "type", "volume") || !tree_is(mount, "source", "");
+            shareable = !value_is(mount, "type", "volume") || !value_is(mount, "source", "");
         }
         if (!shareable)
             loader_error(c->loader, m, where,
@@ -87,16 +87,16 @@ void convert_mounts(struct conversion *c)
     check_volumes_from(c);
     for (size_t i = 0; i < from->count; i++) {
         const struct member *m = &from->members[i];
-        struct value *mount = tree_open(c->arena, m->value);
-        bool kept = tree_is(mount, "type", "volume") || tree_is(mount, "type", "tmpfs");
+        struct value *mount = value_open(c->arena, m->value);
+        bool kept = value_is(mount, "type", "volume") || value_is(mount, "type", "tmpfs");
 
-        if (tree_is(mount, "type", "bind"))
+        if (value_is(mount, "type", "bind"))
             kept = convert_bind(c, next++, mount);
         else if (!kept)
             loader_error(c->loader, m, conversion_where(c, "volumes"),
                          "type %.20s is not supported; use bind, volume or tmpfs%s",
                          value_get_text(mount, "type"),
-                         tree_is(mount, "type", "image")
+                         value_is(mount, "type", "image")
                              ? ", or copy the files with COPY --from in a Dockerfile"
                              : "");
         if (value_get_text(mount, "target")[0] != '/') {
@@ -106,7 +106,7 @@ void convert_mounts(struct conversion *c)
             kept = false;
         }
         if (kept)
-            tree_append(c->arena, to, mount, m);
+            value_append(c->arena, to, mount, m);
     }
-    tree_set(c->arena, c->to, "volumes", to, c->service->from);
+    value_put(c->arena, c->to, "volumes", to, c->service->from);
 }

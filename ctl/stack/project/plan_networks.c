@@ -22,25 +22,25 @@ static void warn_if(struct loader *l, const struct member *m, const char *where,
 const struct value *convert_network(struct loader *l, const struct member *network)
 {
     const char *where = arena_printf(l->arena, "networks.%s", network->key);
-    const struct value *from = network->value, *options = tree_at(from, "driver_opts");
-    struct value *to = tree_open(l->arena, from);
+    const struct value *from = network->value, *options = value_at(from, "driver_opts");
+    struct value *to = value_open(l->arena, from);
 
-    if (tree_is(from, "external", "true"))
+    if (value_is(from, "external", "true"))
         return from;
-    if (tree_is(from, "enable_ipv4", "false"))
+    if (value_is(from, "enable_ipv4", "false"))
         refuse_if(l, value_find(from, "enable_ipv4"), where,
                   "networks without IPv4 are not supported; remove it");
-    if (tree_is(from, "driver", "host") || tree_is(from, "driver", "none"))
+    if (value_is(from, "driver", "host") || value_is(from, "driver", "none"))
         refuse_if(l, value_find(from, "driver"), where,
                   "there is only one such network; write network_mode in the service");
-    warn_if(l, value_find(tree_at(from, "ipam"), "options"), where,
+    warn_if(l, value_find(value_at(from, "ipam"), "options"), where,
             "the cluster assigns the addresses");
-    if (!tree_is(from, "driver", "") && !tree_is(from, "driver", "bridge"))
+    if (!value_is(from, "driver", "") && !value_is(from, "driver", "bridge"))
         return from;
     /* An overlay does for a cluster what a bridge does for one host. Any container may join a
      * bridge, so the overlay is attachable. */
-    tree_remove(to, "driver");
-    tree_set(l->arena, to, "attachable", value_plain(l->arena, "true"), network);
+    value_remove(to, "driver");
+    value_put(l->arena, to, "attachable", value_plain(l->arena, "true"), network);
     for (size_t i = 0; i < options->count; i++) {
         const struct member *m = &options->members[i];
 
@@ -52,7 +52,7 @@ const struct value *convert_network(struct loader *l, const struct member *netwo
         else
             warn_if(l, m, where, "the network is an overlay, so that it spans the hosts");
         if (loader_spend(l, m, options->count))
-            tree_remove(tree_open_key(l->arena, to, "driver_opts", m), m->key);
+            value_remove(value_open_key(l->arena, to, "driver_opts", m), m->key);
     }
     return to;
 }
@@ -121,7 +121,7 @@ static struct strings other_names(struct conversion *c)
     add_name(c->arena, &names, value_get_text(c->from, "container_name"));
     add_name(c->arena, &names, value_get_text(c->from, "hostname"));
     for (size_t i = 0; i < c->project->service_count; i++) {
-        const struct value *links = tree_at(c->project->services[i].from->value, "links");
+        const struct value *links = value_at(c->project->services[i].from->value, "links");
 
         for (size_t k = 0; k < links->count && loader_spend(c->loader, NULL, names.count); k++) {
             const char *alias = text_after(links->members[k].value->text, prefix);
@@ -153,7 +153,7 @@ static void check_attachment(struct conversion *c, const struct member *m)
     const struct member *ipv6 = value_find(v, "ipv6_address");
     struct loader *l = c->loader;
 
-    if (ipv6 != NULL && is_mentioned(l, tree_at(c->project->model, "services"), ipv6->value))
+    if (ipv6 != NULL && is_mentioned(l, value_at(c->project->model, "services"), ipv6->value))
         refuse_if(l, ipv6, where,
                   "only IPv4 addresses can be fixed; use the service's name where the project has "
                   "this address");
@@ -173,18 +173,18 @@ void convert_networks(struct conversion *c)
     if (c->more.no_network)
         return;
     const struct strings names = other_names(c);
-    struct value *to = tree_open(c->arena, value_get(c->from, "networks"));
+    struct value *to = value_open(c->arena, value_get(c->from, "networks"));
 
     if (to->count == 0)
-        tree_set(c->arena, to, "default", value_new(c->arena, VALUE_NULL), c->service->from);
-    tree_set(c->arena, c->to, "networks", to, c->service->from);
+        value_put(c->arena, to, "default", value_new(c->arena, VALUE_NULL), c->service->from);
+    value_put(c->arena, c->to, "networks", to, c->service->from);
     for (size_t i = 0; i < to->count && loader_spend(c->loader, NULL, names.count); i++) {
         struct member *m = &to->members[i];
-        const struct value *own = tree_at(m->value, "aliases");
-        const struct value *network = tree_at(tree_at(c->project->model, "networks"), m->key);
-        bool has_names = !tree_is(network, "name", "host") && !tree_is(network, "name", "none") &&
-                         !tree_is(network, "name", "bridge");
-        struct value *attachment = tree_open(c->arena, m->value);
+        const struct value *own = value_at(m->value, "aliases");
+        const struct value *network = value_at(value_at(c->project->model, "networks"), m->key);
+        bool has_names = !value_is(network, "name", "host") && !value_is(network, "name", "none") &&
+                         !value_is(network, "name", "bridge");
+        struct value *attachment = value_open(c->arena, m->value);
         struct value *aliases = value_new(c->arena, VALUE_LIST);
         struct strings all = { 0 };
 
@@ -195,11 +195,45 @@ void convert_networks(struct conversion *c)
         }
         for (size_t k = 0; has_names && k < names.count; k++) {
             if (!strings_has(&all, names.items[k]))
-                tree_append(c->arena, aliases, value_text(c->arena, names.items[k]), m);
+                value_append(c->arena, aliases, value_text(c->arena, names.items[k]), m);
         }
-        tree_set(c->arena, attachment, "aliases", aliases, m);
+        value_put(c->arena, attachment, "aliases", aliases, m);
         m->value = attachment;
     }
+}
+
+static bool has_address(const struct value *port, const char *ipv4, const char *ipv6)
+{
+    return value_is(port, "host_ip", ipv4) || value_is(port, "host_ip", ipv6);
+}
+
+/* A cluster publishes a port once. Files often have it twice, for IPv4 and for IPv6. Returns
+ * whether an entry of `to` now stands for this one. */
+static bool merge_twin(struct conversion *c, struct value *to, const struct member *port)
+{
+    const struct value *v = port->value;
+    bool any = has_address(v, "0.0.0.0", "::"), loopback = has_address(v, "127.0.0.1", "::1");
+
+    for (size_t i = 0; (any || loopback) && i < to->count && loader_spend(c->loader, port, 1);
+         i++) {
+        const struct value *twin = to->members[i].value;
+
+        if (!value_is(twin, "target", value_get_text(v, "target")) ||
+            !value_is(twin, "published", value_get_text(v, "published")) ||
+            !value_is(twin, "protocol", value_get_text(v, "protocol")))
+            continue;
+        if (any && (has_address(twin, "0.0.0.0", "::") || value_is(twin, "host_ip", ""))) {
+            to->members[i].value = value_without(c->arena, twin, "host_ip");
+            return true;
+        }
+        if (loopback && has_address(twin, "127.0.0.1", "::1")) {
+            loader_warn(c->loader, port, conversion_where(c, "ports"),
+                        "a port has one address, so this one is published only on %s",
+                        value_get_text(twin, "host_ip"));
+            return true;
+        }
+    }
+    return false;
 }
 
 void convert_ports(struct conversion *c, const struct member *m)
@@ -214,7 +248,7 @@ void convert_ports(struct conversion *c, const struct member *m)
         loader_error(c->loader, m, where, "publish them in the service that network_mode names");
         return;
     }
-    if (tree_is(c->from, "network_mode", "host") || tree_is(c->from, "network_mode", "none")) {
+    if (value_is(c->from, "network_mode", "host") || value_is(c->from, "network_mode", "none")) {
         loader_warn(c->loader, m, where, "has no effect with network_mode: %s",
                     value_get_text(c->from, "network_mode"));
         return;
@@ -223,7 +257,7 @@ void convert_ports(struct conversion *c, const struct member *m)
         const struct member *from = &m->value->members[i];
         const char *published = value_get_text(from->value, "published");
         int first = (int)strcspn(published, "-");
-        struct value *port = tree_open(c->arena, NULL);
+        struct value *port = value_open(c->arena, NULL);
 
         for (size_t k = 0; k < ARRAY_LEN(keys); k++) {
             if (value_get(from->value, keys[k]) != NULL)
@@ -233,10 +267,11 @@ void convert_ports(struct conversion *c, const struct member *m)
             loader_warn(c->loader, from, where,
                         "only port %.*s of %.20s is published: it reaches all replicas", first,
                         published, published);
-            tree_set(c->arena, port, "published",
-                     value_text(c->arena, arena_printf(c->arena, "%.*s", first, published)), from);
+            value_put(c->arena, port, "published",
+                      value_text(c->arena, arena_printf(c->arena, "%.*s", first, published)), from);
         }
-        tree_append(c->arena, to, port, from);
+        if (!merge_twin(c, to, from))
+            value_append(c->arena, to, port, from);
     }
-    tree_set(c->arena, c->to, m->key, to, m);
+    value_put(c->arena, c->to, m->key, to, m);
 }

@@ -46,12 +46,12 @@ static void copy(struct conversion *c, const struct member *m)
 
 static void convert_hostname(struct conversion *c, const struct member *m)
 {
-    tree_set(c->arena, c->to, m->key, conversion_literal(c->arena, m->value->text), m);
+    value_put(c->arena, c->to, m->key, conversion_literal(c->arena, m->value->text), m);
 }
 
 static void convert_environment(struct conversion *c, const struct member *m)
 {
-    struct value *to = tree_open_key(c->arena, c->to, m->key, m);
+    struct value *to = value_open_key(c->arena, c->to, m->key, m);
 
     for (size_t i = 0; i < m->value->count && loader_spend(c->loader, m, 0); i++) {
         struct member variable = m->value->members[i];
@@ -69,22 +69,22 @@ static void convert_entrypoint(struct conversion *c, const struct member *m)
     struct value *words = value_copy(c->arena, m->value);
 
     if (words->count == 0)
-        tree_append(c->arena, words, value_text(c->arena, ""), m);
-    tree_set(c->arena, c->to, m->key, words, m);
+        value_append(c->arena, words, value_text(c->arena, ""), m);
+    value_put(c->arena, c->to, m->key, words, m);
 }
 
 static void convert_healthcheck(struct conversion *c, const struct member *m)
 {
-    struct value *check = tree_open(c->arena, m->value);
+    struct value *check = value_open(c->arena, m->value);
 
-    if (tree_is(check, "disable", "true"))
-        tree_remove(check, "test");
-    tree_set(c->arena, c->to, m->key, check, m);
+    if (value_is(check, "disable", "true"))
+        value_remove(check, "test");
+    value_put(c->arena, c->to, m->key, check, m);
 }
 
 static void convert_ulimits(struct conversion *c, const struct member *m)
 {
-    struct value *to = tree_open_key(c->arena, c->to, m->key, m);
+    struct value *to = value_open_key(c->arena, c->to, m->key, m);
     struct err e = { 0 };
 
     for (size_t i = 0; i < m->value->count; i++)
@@ -94,7 +94,7 @@ static void convert_ulimits(struct conversion *c, const struct member *m)
 
 static void convert_scale(struct conversion *c, const struct member *m)
 {
-    if (value_get(tree_at(c->from, "deploy"), "replicas") == NULL)
+    if (value_get(value_at(c->from, "deploy"), "replicas") == NULL)
         conversion_option(c, m, "replicas", m->value->text);
 }
 
@@ -102,9 +102,9 @@ static void convert_dependencies(struct conversion *c, const struct member *m)
 {
     for (size_t i = 0; i < m->value->count; i++) {
         const struct member *d = &m->value->members[i], *restart = value_find(d->value, "restart");
-        const char *condition = tree_is(d->value, "condition", "service_healthy")   ? "healthy"
-                                : tree_is(d->value, "condition", "service_started") ? "started"
-                                                                                    : "completed";
+        const char *condition = value_is(d->value, "condition", "service_healthy")   ? "healthy"
+                                : value_is(d->value, "condition", "service_started") ? "started"
+                                                                                     : "completed";
 
         if (restart != NULL && restart->at.file != NULL)
             loader_warn(c->loader, restart, conversion_where(c, m->key),
@@ -115,7 +115,7 @@ static void convert_dependencies(struct conversion *c, const struct member *m)
                           arena_printf(c->arena, "%s:%s%s",
                                        project_cluster_name(c->arena, c->project->name, d->key),
                                        condition,
-                                       tree_is(d->value, "required", "false") ? ":optional" : ""));
+                                       value_is(d->value, "required", "false") ? ":optional" : ""));
     }
 }
 
@@ -123,7 +123,7 @@ static void convert_dependencies(struct conversion *c, const struct member *m)
  * job keeps the cluster's rules for jobs. */
 static void convert_restart(struct conversion *c)
 {
-    const struct value *deploy = tree_at(c->from, "deploy");
+    const struct value *deploy = value_at(c->from, "deploy");
     const struct member *policy = value_find(deploy, "restart_policy");
     const struct member *m = value_find(c->from, "restart");
     const char *text = m != NULL ? m->value->text : "no";
@@ -131,9 +131,9 @@ static void convert_restart(struct conversion *c)
     if (strstr(value_get_text(deploy, "mode"), "-job") != NULL && (m == NULL || policy != NULL))
         return;
     if (policy != NULL) {
-        struct value *to = tree_open_key(c->arena, c->to, "deploy", policy);
+        struct value *to = value_open_key(c->arena, c->to, "deploy", policy);
 
-        tree_remove(tree_open_key(c->arena, to, policy->key, policy), "condition");
+        value_remove(value_open_key(c->arena, to, policy->key, policy), "condition");
         m = policy;
         text = value_get_text(policy->value, "condition");
         text = text[0] == '\0' || strcmp(text, "any") == 0 ? "always"
@@ -145,7 +145,7 @@ static void convert_restart(struct conversion *c)
 
 static void convert_deploy(struct conversion *c, const struct member *m)
 {
-    const struct value *reservations = tree_at(tree_at(m->value, "resources"), "reservations");
+    const struct value *reservations = value_at(value_at(m->value, "resources"), "reservations");
     const struct member *devices = value_find(reservations, "devices");
 
     copy(c, m); /* a stack file has no `devices` here, so they are not converted twice */
@@ -266,7 +266,7 @@ void convert_service(struct conversion *c)
 
     for (size_t i = 0; i < c->from->count; i++)
         convert_key(c, &c->from->members[i]);
-    tree_set(c->arena, c->to, "image", value_text(c->arena, s->image), s->from);
+    value_put(c->arena, c->to, "image", value_text(c->arena, s->image), s->from);
     convert_restart(c);
     convert_networks(c);
     convert_mounts(c);
@@ -274,5 +274,5 @@ void convert_service(struct conversion *c)
     add_label(c, PROJECT_LABEL_SERVICE, s->name);
     for (size_t i = 0; i < s->option_count; i++)
         conversion_option(c, NULL, s->options[i]->flag, s->options[i]->text);
-    c->to = tree_open(c->arena, compose_move_limits(&c->loader->reader, c->to));
+    c->to = value_open(c->arena, compose_move_limits(&c->loader->reader, c->to));
 }

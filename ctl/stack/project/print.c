@@ -16,7 +16,8 @@ static void add_used(struct arena *a, const struct value *section, const struct 
         const struct member *m =
             value_find(section, use->key != NULL ? use->key : value_get_text(use->value, "source"));
 
-        if (m != NULL && (tree_is(use->value, "type", "") || tree_is(use->value, "type", "volume")))
+        if (m != NULL &&
+            (value_is(use->value, "type", "") || value_is(use->value, "type", "volume")))
             value_set(a, to, m);
     }
 }
@@ -24,13 +25,13 @@ static void add_used(struct arena *a, const struct value *section, const struct 
 static const struct value *printed_section(struct arena *a, const struct member *section,
                                            const struct value *services, bool all)
 {
-    struct value *used = tree_open(a, NULL), *to = tree_open(a, NULL);
+    struct value *used = value_open(a, NULL), *to = value_open(a, NULL);
 
     for (size_t i = 0; !all && i < services->count; i++) {
         const struct value *s = services->members[i].value;
 
-        add_used(a, section->value, tree_at(s, section->key), used);
-        add_used(a, section->value, tree_at(tree_at(s, "build"), section->key), used);
+        add_used(a, section->value, value_at(s, section->key), used);
+        add_used(a, section->value, value_at(value_at(s, "build"), section->key), used);
     }
     for (size_t i = 0; i < section->value->count; i++) {
         struct member m = section->value->members[i];
@@ -46,8 +47,8 @@ static const struct value *printed_section(struct arena *a, const struct member 
 const struct value *project_printed(const struct project *p, bool all_resources)
 {
     struct arena *a = &p->ctl->arena;
-    const struct value *all = tree_at(p->model, "services");
-    struct value *services = tree_open(a, NULL), *to = tree_open(a, NULL);
+    const struct value *all = value_at(p->model, "services");
+    struct value *services = value_open(a, NULL), *to = value_open(a, NULL);
 
     for (size_t i = 0; i < all->count; i++) {
         if (project_find(p, all->members[i].key)->selected)
@@ -115,7 +116,7 @@ static json_t *record_json(const struct key *keys, const struct value *v)
     json_t *to = json_object();
 
     for (const struct key *key = keys; key->name != NULL; key++) {
-        const struct value *value = tree_at(v, key->name);
+        const struct value *value = value_at(v, key->name);
 
         if (value->kind == VALUE_NULL && (key->flags & KEY_IN_JSON) == 0)
             continue;

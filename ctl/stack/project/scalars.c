@@ -260,7 +260,7 @@ int expand_words(struct compose *c, const struct member *m, const struct value *
         }
         s.word[s.size] = '\0';
         if (s.started && !(*p == '>' && isdigit((unsigned char)s.word[0])))
-            tree_append(c->arena, words, value_text(c->arena, s.word), m);
+            value_append(c->arena, words, value_text(c->arena, s.word), m);
         s.size = 0;
         s.started = false;
         if (words->count > PARSE_WORDS_MAX)

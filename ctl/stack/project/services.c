@@ -55,9 +55,9 @@ static const struct project_build *describe_build(struct arena *a, const struct 
         .dockerfile = value_get_text(m->value, "dockerfile"),
         .dockerfile_inline = value_get_text(m->value, "dockerfile_inline"),
         .target = value_get_text(m->value, "target"),
-        .args = strings_of(a, tree_at(m->value, "args")),
-        .labels = strings_of(a, tree_at(m->value, "labels")),
-        .tags = strings_of(a, tree_at(m->value, "tags")),
+        .args = strings_of(a, value_at(m->value, "args")),
+        .labels = strings_of(a, value_at(m->value, "labels")),
+        .tags = strings_of(a, value_at(m->value, "tags")),
     };
 
     return arena_dup(a, &build, sizeof(build));
@@ -68,7 +68,7 @@ static const struct project_build *describe_build(struct arena *a, const struct 
 static bool has_target(const struct value *mounts, const char *target)
 {
     for (size_t i = 0; i < mounts->count; i++) {
-        if (tree_is(mounts->members[i].value, "target", target))
+        if (value_is(mounts->members[i].value, "target", target))
             return true;
     }
     return false;
@@ -86,20 +86,20 @@ static void inherit_mounts(struct loader *l, const struct project *p, const stru
 
         if (!loader_spend(l, entry, 4 * to->count))
             return;
-        if (tree_is(mount, "type", "tmpfs") || has_target(to, value_get_text(mount, "target")))
+        if (value_is(mount, "type", "tmpfs") || has_target(to, value_get_text(mount, "target")))
             continue;
-        struct value *copy = tree_open(l->arena, mount);
+        struct value *copy = value_open(l->arena, mount);
 
         if (mode != NULL && strcmp(mode, "ro") == 0)
-            tree_set(l->arena, copy, "read_only", value_plain(l->arena, "true"), entry);
-        tree_append(l->arena, to, copy, entry);
+            value_put(l->arena, copy, "read_only", value_plain(l->arena, "true"), entry);
+        value_append(l->arena, to, copy, entry);
     }
 }
 
 static void describe_mounts(struct loader *l, const struct project *p, struct project_service *s)
 {
-    const struct value *from = tree_at(s->from->value, "volumes_from");
-    struct value *mounts = value_copy(l->arena, tree_at(s->from->value, "volumes"));
+    const struct value *from = value_at(s->from->value, "volumes_from");
+    struct value *mounts = value_copy(l->arena, value_at(s->from->value, "volumes"));
 
     mounts->kind = VALUE_LIST;
     for (size_t i = 0; i < from->count; i++)
@@ -109,19 +109,20 @@ static void describe_mounts(struct loader *l, const struct project *p, struct pr
     for (size_t i = 0; i < mounts->count && loader_spend(l, s->from, mounts->count); i++) {
         const struct value *mount = mounts->members[i].value, *bind = value_get(mount, "bind");
         const char *source = value_get_text(mount, "source");
-        const char *volume = value_get_text(tree_at(tree_at(p->model, "volumes"), source), "name");
+        const char *volume =
+            value_get_text(value_at(value_at(p->model, "volumes"), source), "name");
 
-        if (tree_is(mount, "type", "volume") && volume[0] != '\0' &&
+        if (value_is(mount, "type", "volume") && volume[0] != '\0' &&
             !strings_has(&s->volumes, volume))
             strings_add(l->arena, &s->volumes, volume);
-        if (tree_is(mount, "type", "bind"))
+        if (value_is(mount, "type", "bind"))
             s->binds[s->bind_count++] = (struct project_bind){
                 .from = &mounts->members[i],
                 .target = value_get_text(mount, "target"),
-                .read_only = tree_is(mount, "read_only", "true"),
+                .read_only = value_is(mount, "read_only", "true"),
                 .in_project = path_is_within(parse_absolute_path(l->arena, "/", source), p->dir),
                 .source = source,
-                .create = bind != NULL && !tree_is(bind, "create_host_path", "false"),
+                .create = bind != NULL && !value_is(bind, "create_host_path", "false"),
             };
     }
 }
@@ -138,7 +139,7 @@ static void describe(struct loader *l, struct project *p, const struct member *m
         .platform = value_get_text(m->value, "platform"),
         .image = value_get_text(m->value, "image"),
     };
-    const struct value *dependencies = tree_at(m->value, "depends_on");
+    const struct value *dependencies = value_at(m->value, "depends_on");
 
     if (s.image[0] == '\0')
         s.image = arena_printf(l->arena, "%s-%s", p->name, m->key);
@@ -177,7 +178,7 @@ static void report_cycle(struct search *s, const struct member *dependency)
 /* Describes a service after its dependencies. PROJECT_SERVICES_MAX limits the recursion. */
 static void visit(struct search *s, const struct member *m)
 {
-    const struct value *dependencies = tree_at(m->value, "depends_on");
+    const struct value *dependencies = value_at(m->value, "depends_on");
     struct loader *l = s->loader;
 
     if (s->seen[m - s->services->members])
@@ -199,7 +200,7 @@ static void visit(struct search *s, const struct member *m)
 
 void services_describe(struct loader *l, struct project *p)
 {
-    const struct value *services = tree_at(p->model, "services");
+    const struct value *services = value_at(p->model, "services");
     struct search s = { .loader = l,
                         .project = p,
                         .services = services,
