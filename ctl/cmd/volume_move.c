@@ -154,6 +154,8 @@ static int conclude(const struct follower *f, bool cancelled)
         return 0;
     if (f->error[0] != '\0')
         (void)fprintf(f->c->out, "Volume %s stays on node %s.\n", name, host_of(op->source));
+    else if (f->volume->missing)
+        (void)fprintf(f->c->out, "Volume %s is now on node %s.\n", name, host_of(op->target));
     else
         (void)fprintf(
             f->c->out,

@@ -34,10 +34,10 @@ static bool is_here(const struct recorder *r, const Skep__VolumeHost *host)
     return host != NULL && strcmp(host->node_id, r->node->id) == 0;
 }
 
-/* Tells whether the record changed after the engine was asked, so that the list may be outdated. */
-static bool is_newer(const struct recorder *r, const Skep__Volume *v)
+/* Tells whether the volume may have appeared after the engine was asked for its list. */
+static bool is_inconclusive(const struct recorder *r, const Skep__Volume *v)
 {
-    return v->meta->version > r->in->request->since;
+    return v->operation != NULL || v->meta->version > r->in->request->since;
 }
 
 /* Every change goes through the log, so small ones are left out. */
@@ -83,7 +83,7 @@ static bool note_absent(struct recorder *r, Skep__Volume *v)
 
     if (r->in->request->truncated || (kept && (!seen || v->missing)))
         return true;
-    if (v->operation != NULL || is_newer(r, v)) {
+    if (is_inconclusive(r, v)) {
         r->in->again = true;
         return true;
     }
@@ -120,6 +120,13 @@ static void update_record(struct recorder *r, const Skep__Volume *old)
             v.seen_on = r->node->id;
         v.holder = &r->host;
     } else if (!is_here(r, v.holder) && v.n_copies == 0) {
+        return;
+    }
+    /* Tasks start as soon as the record names this node and engine, so the list must be conclusive.
+     */
+    if (is_here(r, v.holder) && listed == NULL && is_inconclusive(r, old) &&
+        (!is_here(r, old->holder) || volume_is_in_doubt(old, r->node))) {
+        r->in->again = true;
         return;
     }
     if (is_here(r, v.holder)) {

@@ -8,6 +8,30 @@
 #include "managerd/orchestrator/order.h"
 #include "managerd/store/spec.h"
 
+/* Returns the slot of the first wanted task from this slot on, or 0. */
+static uint64_t first_live_slot(const struct store *s, const Skep__Service *service, uint64_t from)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_slot_tasks(s, service->id, from, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (task_wanted(t))
+            return t->slot;
+    }
+    return 0;
+}
+
+/* Scaling down may remove a low slot and keep a high one, which then stands in for it. */
+static uint64_t owner_slot(const struct store *s, const Skep__Service *service, uint64_t slot)
+{
+    uint64_t replicas = service->spec->replicated->replicas;
+    uint64_t same = (MAX(slot, (uint64_t)1) - 1) % replicas + 1;
+    uint64_t high =
+        first_live_slot(s, service, same) != same ? first_live_slot(s, service, replicas + 1) : 0;
+
+    return high != 0 ? high : same;
+}
+
 /* Finds the owner for a task: on its node if the service is global, else in the slot with its
  * number. Surplus slots begin again with the owner's first. */
 static const Skep__Task *find_owner(const struct pass *p, const Skep__Task *t)
@@ -25,7 +49,7 @@ static const Skep__Task *find_owner(const struct pass *p, const Skep__Task *t)
 
     if (!per_node && service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
         service->spec->replicated->replicas > 0)
-        slot = (MAX(t->slot, (uint64_t)1) - 1) % service->spec->replicated->replicas + 1;
+        slot = owner_slot(s, service, t->slot);
     for (const Skep__Task *o = per_node ? store_node_tasks(s, t->node_id, &it)
                                         : store_slot_tasks(s, service->id, slot, &it);
          o != NULL && (slot == 0 || o->slot == slot); o = store_iter_next(&it)) {

@@ -34,11 +34,25 @@ bool task_undelivered(const struct pass *p, const Skep__Task *t)
 
 bool task_follows_volume(const struct pass *p, const Skep__Task *t)
 {
-    if (p->o->unsettled_count == 0 ||
-        (p->service != NULL && t->spec_version == p->service->meta->spec_version &&
-         !volume_spec_may_bind(p->service->spec)))
+    if (p->o->unsettled_count == 0 || task_unassigned(t))
         return false;
-    return !task_unassigned(t) && volume_evicts_task(p->env->store, t);
+    /* A sidecar always watches its owner. */
+    if (p->o->watching_count > 0 && volume_any_sidecar(p->env->store, t, volume_evicts_task))
+        return true;
+    if (p->service != NULL && t->spec_version == p->service->meta->spec_version &&
+        !volume_spec_may_bind(p->service->spec))
+        return false;
+    return volume_evicts_task(p->env->store, t);
+}
+
+static bool awaits_its_move(const struct store *s, const Skep__Task *t)
+{
+    const Skep__Node *node = store_node(s, t->node_id);
+
+    if (node == NULL || store_count(s, SKEP__KIND__KIND_VOLUME) == 0 ||
+        node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)
+        return false;
+    return volume_keeps_task(s, t) || volume_any_sidecar(s, t, volume_keeps_task);
 }
 
 bool task_lost(const struct pass *p, const Skep__Task *t)
@@ -54,7 +68,7 @@ bool task_lost(const struct pass *p, const Skep__Task *t)
     if (orchestrator_node_well(p->o, t->node_id))
         return false;
     return task_undelivered(p, t) ||
-           (!node_usable(store_node(s, t->node_id)) && !volume_keeps_task(s, t));
+           (!node_usable(store_node(s, t->node_id)) && !awaits_its_move(s, t));
 }
 
 /* ---- gathering ---- */

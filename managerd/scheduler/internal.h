@@ -154,6 +154,7 @@ struct group {
     size_t verdict_capacity;
     /* when it last fitted nowhere */
     bool blocked;
+    bool with_volumes;   /* volumes_matter() held */
     bool blocked_by_use; /* at least one node was only full */
     uint64_t node_epoch, use_epoch, volume_epoch;
     uint64_t retry_at_ms;   /* it is tried again then in any case; 0: not */
@@ -183,6 +184,7 @@ struct scheduler {
     struct spread *spread;
     bool restricted;       /* only nodes that are marked as permitted may be chosen */
     uint64_t volume_epoch; /* rises with every change that may matter to a task with volumes */
+    size_t sidecar_count;  /* services (managerd/store/volume_use.h) */
     struct claims *claims;
     struct upkeep *upkeep;
 };

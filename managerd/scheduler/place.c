@@ -301,7 +301,8 @@ bool place_group(const struct round *r, struct group *g)
         if (!item->preassigned)
             predecessors_leave(r->s, g, item->slot);
     }
-    all = volumes_matter(r->s, g) ? place_waiting_with_volumes(r, g) : place_waiting(r, g);
+    g->with_volumes = volumes_matter(r->s, g);
+    all = g->with_volumes ? place_waiting_with_volumes(r, g) : place_waiting(r, g);
     if (updating)
         predecessors_stay(r->s);
     if (!all) {

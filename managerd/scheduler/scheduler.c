@@ -281,6 +281,11 @@ static void on_cluster(struct scheduler *s, const Skep__Cluster *c)
     forget_verdicts(s, NULL);
 }
 
+static bool is_sidecar(const ProtobufCMessage *service)
+{
+    return service != NULL && volume_is_sidecar((const Skep__Service *)service, 1);
+}
+
 static void scheduler_on_event(void *core, const struct store_event *ev)
 {
     struct scheduler *s = core;
@@ -296,6 +301,8 @@ static void scheduler_on_event(void *core, const struct store_event *ev)
         on_node(s, ev);
     else if (ev->kind == SKEP__KIND__KIND_CLUSTER)
         on_cluster(s, (const Skep__Cluster *)ev->after);
+    else if (ev->kind == SKEP__KIND__KIND_SERVICE)
+        s->sidecar_count = s->sidecar_count + is_sidecar(ev->after) - is_sidecar(ev->before);
 }
 
 static void scheduler_start(void *core, const struct core_env *env)
@@ -311,6 +318,10 @@ static void scheduler_start(void *core, const struct core_env *env)
         (void)nodeset_add(&s->nodes, (const Skep__Node *)o);
     for (o = store_first(s->store, SKEP__KIND__KIND_TASK); o != NULL; o = store_next(s->store, o))
         on_task(s, NULL, (const Skep__Task *)o);
+    s->sidecar_count = 0;
+    for (o = store_first(s->store, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s->store, o))
+        s->sidecar_count += is_sidecar(o);
     s->retried_ms = 0;
     upkeep_restart(s->upkeep);
 }
@@ -321,7 +332,7 @@ static void scheduler_start(void *core, const struct core_env *env)
 static bool has_hope(const struct scheduler *s, const struct group *g, uint64_t now_ms)
 {
     return g->node_epoch != s->node_epoch || (g->blocked_by_use && g->use_epoch != s->use_epoch) ||
-           (g->needs.volumes && g->volume_epoch != s->volume_epoch) ||
+           (g->with_volumes && g->volume_epoch != s->volume_epoch) ||
            (g->retry_at_ms != 0 && g->retry_at_ms <= now_ms);
 }
 

@@ -46,6 +46,10 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
                             move_hint(a, v), release_hint(a, v));
     if (!n->ready)
         return arena_strdup(a, ", which does not answer at the moment");
+    if (volume_is_in_doubt(v, n->object))
+        return arena_printf(
+            a, ", whose engine has changed and has not listed its volumes yet; wait, or %s",
+            release_hint(a, v));
     enum scheduler_filter filter = filter_all(s, g, n, 0);
 
     if (filter == SCHEDULER_PASS)

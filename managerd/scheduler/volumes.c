@@ -19,11 +19,13 @@ struct volume_list {
 
 /* The volumes that may have the data of one mount. */
 struct want {
+    const Skep__Service *service; /* the task's, or a sidecar */
     const struct volume_use *use;
     struct volume_list data;   /* the task needs one of these; none: it has no data yet */
     struct volume_list better; /* else one of these is preferred */
     bool own;                  /* data is the slot's own claim */
     bool ambiguous;
+    bool void_claim; /* the slot's claim is on a volume that never came to exist */
 };
 
 struct planner {
@@ -34,6 +36,21 @@ struct planner {
     struct volume_plan plan;
     const Skep__Volume *anchor; /* the first volume that narrowed the choice */
 };
+
+static const Skep__Service *next_sidecar(const struct scheduler *s, const struct group *g,
+                                         uint64_t slot, const Skep__Service *after)
+{
+    const Skep__Service *owner =
+        s->sidecar_count > 0 ? store_service(s->store, g->service->id) : NULL;
+
+    return owner != NULL ? volume_next_sidecar(s->store, owner, slot, after) : NULL;
+}
+
+bool volumes_matter(const struct scheduler *s, const struct group *g)
+{
+    return (g->needs.volumes || next_sidecar(s, g, 1, NULL) != NULL) &&
+           level_of_cluster(s->store) >= LEVEL_4;
+}
 
 static bool is_fresh(const struct volume_use *use)
 {
@@ -81,13 +98,14 @@ static bool can_run_on(const struct planner *p, const struct snode *n)
            predecessor_may_yield(p->r->s, p->item, n);
 }
 
-/* Tells whether it will be known within seconds if the node is ready or down. */
-static bool is_undecided(const struct snode *n)
+/* Tells whether it will be known within seconds if v's node is ready, and has v. */
+static bool is_undecided(const Skep__Volume *v, const struct snode *n)
 {
     const Skep__NodeStatus *status = n != NULL ? n->object->status : NULL;
 
-    return status != NULL && (status->state == SKEP__NODE_STATE__NODE_DISCONNECTED ||
-                              (snode_available(n) && !n->ready));
+    return status != NULL &&
+           (status->state == SKEP__NODE_STATE__NODE_DISCONNECTED ||
+            (snode_available(n) && (!n->ready || volume_is_in_doubt(v, n->object))));
 }
 
 static bool is_chosen(const struct planner *p, const struct snode *n)
@@ -110,7 +128,8 @@ static bool narrow_to(struct planner *p, const struct volume_list *list)
         const Skep__Volume *v = &list->items[i]->v;
         struct snode *n = holder_of(p, list->items[i]);
 
-        if (volume_is_missing(v) || volume_holds_tasks(v) || !is_chosen(p, n) || !can_run_on(p, n))
+        if (volume_is_missing(v) || volume_holds_tasks(v) || !is_chosen(p, n) ||
+            !can_run_on(p, n) || volume_is_in_doubt(v, n->object))
             continue;
         first = count == 0 ? v : first;
         nodes[count++] = n;
@@ -231,13 +250,51 @@ static void find_own(const struct planner *p, struct want *w)
 {
     struct volume_name *named = claims_named(p->claims, w->use->name);
     bool only;
-    const Skep__VolumeClaim claim = volumes_claim_of(p->plan.service, w->use, p->item->slot, &only);
+    const Skep__VolumeClaim claim = volumes_claim_of(w->service, w->use, p->item->slot, &only);
 
     for (size_t i = 0; only && i < named->count && !w->own; i++) {
         w->own = volume_has_claim(&named->volumes[i]->v, claim.service, claim.slot);
         if (w->own)
             w->data = (struct volume_list){ &named->volumes[i], 1 };
     }
+}
+
+/* Tells whether v was recorded for this slot, and all tasks that the slot ever had were rejected.
+ * The node may lack something that they need, and has no data of theirs. */
+static bool was_never_used(const struct planner *p, const Skep__Volume *v)
+{
+    struct store_iter it;
+    uint64_t count = 0;
+
+    if (v->meta == NULL || v->seen_on[0] != '\0' || v->size_bytes > 0 || v->n_copies > 0 ||
+        v->last_move != NULL || v->n_claims != 1)
+        return false;
+    for (const Skep__Task *t =
+             store_slot_tasks(p->r->s->store, p->plan.service->id, p->item->slot, &it);
+         t != NULL && t->slot == p->item->slot; t = store_iter_next(&it)) {
+        if (strcmp(t->id, p->item->id) == 0)
+            continue;
+        if (t->status->state != SKEP__TASK_STATE__TASK_REJECTED || t->status->evicted ||
+            t->running_at != 0 || (t->attempt == 1 && t->meta->created_at > v->meta->created_at))
+            return false;
+        count++;
+    }
+    /* The history may have lost a task that ran. */
+    return count > 0 && count + 1 == store_task(p->r->s->store, p->item->id)->attempt;
+}
+
+static bool is_untried(const struct snode *n, const void *planner)
+{
+    const struct planner *p = planner;
+    struct store_iter it;
+
+    for (const Skep__Task *t =
+             store_slot_tasks(p->r->s->store, p->plan.service->id, p->item->slot, &it);
+         t != NULL && t->slot == p->item->slot; t = store_iter_next(&it)) {
+        if (strcmp(t->node_id, n->object->id) == 0)
+            return false;
+    }
+    return true;
 }
 
 static bool is_shared(const struct planner *p, const struct volume_use *use)
@@ -259,14 +316,18 @@ static void find_for_replica(const struct planner *p, struct want *w)
         w->better = used.count > 1 ? only_working(p, w) : unused(p, w);
 }
 
-static struct want find_want(const struct planner *p, const struct volume_use *use)
+static struct want find_want(const struct planner *p, const Skep__Service *service,
+                             const struct volume_use *use)
 {
-    struct want w = { .use = use };
+    struct want w = { .service = service, .use = use };
 
     find_own(p, &w);
+    if (w.own && service == p->plan.service && !service_spec_is_job(service->spec) &&
+        was_never_used(p, &w.data.items[0]->v))
+        return (struct want){ .service = service, .use = use, .void_claim = true };
     if (w.own)
         return w;
-    if (!volume_use_is_exclusive(p->plan.service, use)) {
+    if (!volume_use_is_exclusive(service, use)) {
         find_for_replica(p, &w);
         return w;
     }
@@ -319,14 +380,15 @@ static void follow(struct planner *p, struct want *w)
         return;
     bool apart = p->anchor != NULL && !is_chosen(p, n);
 
-    if (!is_fresh(w->use) || is_leaving(p, v, n) || is_undecided(n)) {
+    if (!is_fresh(w->use) || is_leaving(p, v, n) || is_undecided(v, n)) {
         wait_for(p, apart && v->operation == NULL ? volume_words_apart(p->a, v, p->anchor)
                                                   : blocked_by(p, v));
         return;
     }
-    leave(p, v);
+    if (w->service == p->plan.service)
+        leave(p, v);
     /* Its sharers may have started anew already. */
-    if (volume_use_is_exclusive(p->plan.service, w->use))
+    if (volume_use_is_exclusive(w->service, w->use))
         w->better = others(p, w, CLAIMED_BY_SERVICE);
     else if (is_shared(p, w->use))
         w->better = only_working(p, w);
@@ -390,7 +452,7 @@ static void stay_with_relatives(struct planner *p)
         const Skep__Placement *placement = other->spec->task->placement;
 
         for (size_t k = 0; k < uses.count; k++) {
-            const struct want w = { .use = &uses.items[k] };
+            const struct want w = { .service = other, .use = &uses.items[k] };
 
             if (w.use->per_slot)
                 continue;
@@ -423,13 +485,35 @@ static bool stack_is_settling(const struct planner *p)
 
 /* ---- the plan ---- */
 
+/* Returns the wants of the task, and of the sidecars that will have to run beside it. */
+static size_t find_wants(const struct planner *p, struct want **ret)
+{
+    const Skep__Service *service = p->plan.service, *sidecar = NULL;
+    struct volume_uses uses = p->plan.uses;
+    size_t count = 0;
+
+    for (*ret = NULL;; service = sidecar) {
+        struct want *wants = arena_array(p->a, count + uses.count + 1, sizeof(*wants));
+
+        for (size_t i = 0; i < count; i++)
+            wants[i] = (*ret)[i];
+        for (size_t i = 0; i < uses.count; i++)
+            wants[count++] = find_want(p, service, &uses.items[i]);
+        *ret = wants;
+        sidecar = next_sidecar(p->r->s, p->item->group, p->item->slot, sidecar);
+        if (sidecar == NULL)
+            return count;
+        uses = volume_uses_of_slot(p->a, p->r->s->store, sidecar, p->item->slot);
+    }
+}
+
 static void plan_unbound(struct planner *p)
 {
-    size_t count = p->plan.uses.count;
-    struct want *wants = arena_array(p->a, count, sizeof(*wants));
+    struct want *wants;
+    size_t count = find_wants(p, &wants);
 
-    for (size_t i = 0; i < count; i++)
-        wants[i] = find_want(p, &p->plan.uses.items[i]);
+    if (count == 0)
+        return;
     for (int rank = 0; rank < RANK_COUNT; rank++) {
         for (size_t i = 0; i < count && !p->plan.waits; i++) {
             if (wants[i].data.count > 0 && rank_of(&wants[i]) == rank)
@@ -446,6 +530,10 @@ static void plan_unbound(struct planner *p)
         wait_for(p, NULL);
     else if (p->anchor == NULL)
         stay_with_relatives(p);
+    for (size_t i = 0; i < count; i++) {
+        if (wants[i].void_claim)
+            (void)narrow_by(p, is_untried, p);
+    }
     if (p->anchor != NULL && !p->plan.waits)
         p->plan.why = blocked_by(p, p->anchor);
 }
@@ -457,15 +545,20 @@ static void plan_bound(struct planner *p, const char *node_id)
         const struct volume_use *use = &p->plan.uses.items[i];
         const struct claimed_volume *cv =
             claims_on_node(claims_named(p->claims, use->name), node_id);
-        struct want w = { .use = use };
+        struct want w = { .service = p->plan.service, .use = use };
 
         find_own(p, &w);
         if (w.own && w.data.items[0] != cv && !is_fresh(use))
             wait_for(p, volume_words_bound(p->a, &w.data.items[0]->v));
         else if (w.own && w.data.items[0] != cv)
             leave(p, &w.data.items[0]->v);
-        if (cv != NULL &&
-            (volume_holds_tasks(&cv->v) || (volume_is_missing(&cv->v) && !is_fresh(use))))
+        if (cv == NULL)
+            continue;
+        const struct snode *n = holder_of(p, cv);
+        bool absent =
+            volume_is_missing(&cv->v) || (n != NULL && volume_is_in_doubt(&cv->v, n->object));
+
+        if (volume_holds_tasks(&cv->v) || (absent && !is_fresh(use) && !cv->v.released))
             wait_for(p, blocked_by(p, &cv->v));
     }
 }
@@ -483,7 +576,7 @@ struct volume_plan volumes_plan(const struct round *r, const struct item *item, 
     p.plan.uses = volume_uses_of_task(a, r->s->store, t);
     if (item->preassigned)
         plan_bound(&p, t->node_id);
-    else if (p.plan.uses.count > 0)
+    else
         plan_unbound(&p);
     return p.plan;
 }

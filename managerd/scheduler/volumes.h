@@ -13,10 +13,8 @@
  * this time, so that the services which will share it are known. */
 enum { VOLUMES_STACK_SETTLE_MS = 300 };
 
-static inline bool volumes_matter(const struct scheduler *s, const struct group *g)
-{
-    return g->needs.volumes && level_of_cluster(s->store) >= LEVEL_4;
-}
+/* Tells whether the group's tasks, or their sidecars, have volumes that may bind them. */
+bool volumes_matter(const struct scheduler *s, const struct group *g);
 
 struct volume_plan {
     bool waits;           /* the task gets no node now */

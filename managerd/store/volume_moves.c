@@ -83,6 +83,24 @@ bool volume_evicts_task(const struct store *s, const Skep__Task *t)
     return false;
 }
 
+bool volume_any_sidecar(const struct store *s, const Skep__Task *owner,
+                        bool (*test)(const struct store *s, const Skep__Task *t))
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_node_tasks(s, owner->node_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->network_owner == NULL || t->slot != owner->slot ||
+            strcmp(t->network_owner->task_id, owner->id) != 0)
+            continue;
+        const Skep__Service *service = store_service(s, t->service_id);
+
+        if (service != NULL && volume_is_sidecar(service, t->slot) && test(s, t))
+            return true;
+    }
+    return false;
+}
+
 /* ---- news ---- */
 
 static bool is_new(const Skep__VolumeOperation *before, const Skep__VolumeOperation *after)

@@ -13,6 +13,10 @@ bool volume_keeps_task(const struct store *s, const Skep__Task *t);
 bool volume_is_unsettled(const Skep__Volume *v);
 /* Tells whether t has to stop because a volume of its is leaving its node, or has left it. */
 bool volume_evicts_task(const struct store *s, const Skep__Task *t);
+/* Tells whether a test holds for a task of one of owner's sidecars (volume_use.h). Reads all tasks
+ * of the node. */
+bool volume_any_sidecar(const struct store *s, const Skep__Task *owner,
+                        bool (*test)(const struct store *s, const Skep__Task *t));
 
 /* A change of a volume that operators are told of, in events and in the log. */
 struct volume_news {

@@ -236,6 +236,31 @@ bool volume_single_writer(const struct store *s, const Skep__Service *service)
     return false;
 }
 
+bool volume_is_sidecar(const Skep__Service *service, uint64_t slot)
+{
+    const Skep__ServiceSpec *spec = service->spec;
+
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && volume_spec_may_bind(spec) &&
+           spec->task->network_of[0] != '\0' && slot != 0 && slot <= spec->replicated->replicas;
+}
+
+const Skep__Service *volume_next_sidecar(const struct store *s, const Skep__Service *owner,
+                                         uint64_t slot, const Skep__Service *after)
+{
+    if (owner->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        return NULL;
+    for (const ProtobufCMessage *o = after != NULL ? store_next(s, &after->base)
+                                                   : store_first(s, SKEP__KIND__KIND_SERVICE);
+         o != NULL; o = store_next(s, o)) {
+        const Skep__Service *service = (const Skep__Service *)o;
+
+        if (volume_is_sidecar(service, slot) &&
+            strcmp(service->spec->task->network_of, owner->spec->annotations->name) == 0)
+            return service;
+    }
+    return NULL;
+}
+
 /* ---- from names to objects ---- */
 
 enum { PREFIX_CHARS = 6 }; /* leaves half of a short id to tell volumes of one name apart */
@@ -361,6 +386,16 @@ bool volume_is_missing(const Skep__Volume *v)
     return v->missing && strcmp(v->seen_on, v->holder->node_id) == 0;
 }
 
+bool volume_is_in_doubt(const Skep__Volume *v, const Skep__Node *holder)
+{
+    const char *now = volume_host_of(holder).host_id;
+
+    return now[0] != '\0' && v->holder->host_id[0] != '\0' && strcmp(now, v->holder->host_id) != 0;
+}
+
+/* A host that joins again may do so before the managers have given up its former node. */
+#define REJOIN_OVERLAP_NS (INT64_C(10) * 60 * 1000000000)
+
 /* Cloned machines share an engine's id, and unrelated ones may share a hostname. */
 bool volume_host_is_back(const struct store *s, const Skep__VolumeHost *host,
                          const Skep__Node *node, bool has_data)
@@ -375,6 +410,9 @@ bool volume_host_is_back(const struct store *s, const Skep__VolumeHost *host,
 
     if (former != NULL &&
         (former->status == NULL || former->status->state != SKEP__NODE_STATE__NODE_DOWN))
+        return false;
+    /* Two nodes that were up side by side are two hosts, whatever they say about themselves. */
+    if (former != NULL && former->status->since - node->meta->created_at > REJOIN_OVERLAP_NS)
         return false;
     bool gone = former == NULL || strcmp(former->status->message, NODE_LEFT_TEXT) == 0;
 
@@ -413,7 +451,8 @@ static bool task_mounts(const struct store *s, const Skep__Task *t, const char *
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
-    if (t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+    if (t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED ||
+        t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
         return false;
     struct volume_uses uses = volume_uses_of_task(&a, s, t);
 

@@ -46,6 +46,14 @@ bool volume_fresh_by_age(const struct store *s, const Skep__Service *service);
  * uses, and whose policy is not fresh. Two tasks of such a slot must never run at once. */
 bool volume_single_writer(const struct store *s, const Skep__Service *service);
 
+/* A "sidecar" is a replicated service with node-bound volumes whose task joins the network of a
+ * replicated owner (network_of) in the same slot. Its volumes bind the owner's task too. */
+bool volume_is_sidecar(const Skep__Service *service, uint64_t slot);
+/* Iterates over the sidecars of an owner's slot, beginning with after == NULL. Reads all services.
+ */
+const Skep__Service *volume_next_sidecar(const struct store *s, const Skep__Service *owner,
+                                         uint64_t slot, const Skep__Service *after);
+
 /* ---- from names to objects ---- */
 
 /* Returns an id for a new Volume. Every Volume must have such an id: it begins with a hash of the
@@ -67,6 +75,9 @@ Skep__VolumeHost volume_host_of(const Skep__Node *node);
 
 /* Tells whether the holder has listed the volume once, and lists it no longer. */
 bool volume_is_missing(const Skep__Volume *v);
+/* Tells whether the holder has another engine than the one that listed the volume, as after the
+ * loss of a disk, and has not listed its volumes since. */
+bool volume_is_in_doubt(const Skep__Volume *v, const Skep__Node *holder);
 /* Tells whether a host was recorded under an earlier id of `node`: it left and joined again.
  * has_data: the node has a volume of the name in question, so that less evidence is needed. */
 bool volume_host_is_back(const struct store *s, const Skep__VolumeHost *host,
@@ -88,8 +99,8 @@ struct volume_tasks {
     const Skep__Task **items;
     size_t count;
 };
-/* Returns the tasks on a node that mount a volume of this name and have not ended, whatever their
- * desired state. A Volume's tasks are those on v->holder->node_id. */
+/* Returns the tasks that were assigned to a node, mount a volume of this name and have not ended,
+ * whatever their desired state. A Volume's tasks are those on v->holder->node_id. */
 struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, const char *name,
                                     const char *node_id);
 

@@ -10,6 +10,7 @@
 enum {
     LOOK_AGAIN_MS = 10 * 1000,    /* for a node, when none fitted: tasks may have made room */
     FAILURES_UNTIL_ELSEWHERE = 3, /* refreshes of an existing copy, before another node is tried */
+    FAILURES_UNTIL_FRESH = 3, /* moves, before a task with that policy starts without its data */
 };
 
 /* An operation that this run has begun. */
@@ -91,6 +92,16 @@ static bool retry_is_due(struct run *r, const Skep__Volume *v, Skep__VolumeOpera
 
 /* ---- drains and failovers ---- */
 
+/* Tells whether a service with the policy fresh is down only because its volume fails to move. */
+static bool waits_in_vain(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *last = v->last_move;
+
+    return last != NULL && last->type == VOLUME_TYPE(MOVE) && last->error[0] != '\0' &&
+           last->failures + 1 >= FAILURES_UNTIL_FRESH && volume_may_stay_behind(r->env->store, v) &&
+           !run_in_use(r, v, v->holder->node_id);
+}
+
 static void leave_drained_node(struct round *o, const Skep__Volume *v)
 {
     struct run *r = o->r;
@@ -105,6 +116,8 @@ static void leave_drained_node(struct round *o, const Skep__Volume *v)
         (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
     } else if (retry_is_due(r, v, VOLUME_TYPE(MOVE)) && source_has_room(o, v, VOLUME_TYPE(MOVE))) {
         begin(o, &p, VOLUME_TYPE(MOVE));
+    } else if (!retry_is_due(r, v, VOLUME_TYPE(MOVE)) && waits_in_vain(r, v)) {
+        set_errors(r, v, v->standby_error, last->error);
     }
 }
 
@@ -238,7 +251,7 @@ static void look_at(struct round *o, const Skep__Volume *v)
             fail_over(o, v);
     } else if (settings.standby_ns == 0) {
         drop_standby(r, v);
-    } else if (node_is_ready(holder)) {
+    } else if (node_is_ready(holder) && !volume_is_missing(v) && !volume_is_in_doubt(v, holder)) {
         note_refresh(o, v, settings.standby_ns);
     }
 }

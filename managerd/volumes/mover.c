@@ -16,6 +16,10 @@ static void list_volumes(struct run *r)
          o = store_next(s, o)) {
         const Skep__Volume *v = (const Skep__Volume *)o;
 
+        /* Most records are of volumes that nobody uses. */
+        if (v->n_claims == 0 && v->n_copies == 0 && v->operation == NULL &&
+            v->drain_error[0] == '\0')
+            continue;
         r->volumes[r->volume_count++] = v;
         if (v->operation != NULL)
             r->busy[r->busy_count++] = v;

@@ -93,8 +93,9 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
 
 /* ---- reasons to give up ---- */
 
-static const char *node_trouble(struct run *r, const Skep__VolumeOperation *op)
+static const char *node_trouble(struct run *r, const Skep__Volume *v)
 {
+    const Skep__VolumeOperation *op = v->operation;
     const Skep__Node *source = store_node(r->env->store, op->source->node_id);
     const Skep__Node *target = store_node(r->env->store, op->target->node_id);
     bool move = op->type == VOLUME_TYPE(MOVE);
@@ -105,9 +106,10 @@ static const char *node_trouble(struct run *r, const Skep__VolumeOperation *op)
     if (op->phase == VOLUME_PHASE(ACTIVATING))
         return NULL;
     if (op->type == VOLUME_TYPE(FAILOVER))
-        return node_is_lost(source) ? NULL
-                                    : arena_printf(&r->arena, "node %s is back, with newer data",
-                                                   op->source->hostname);
+        return node_is_lost(source) || volume_is_missing(v)
+                   ? NULL
+                   : arena_printf(&r->arena, "node %s is back, with newer data",
+                                  op->source->hostname);
     if (node_is_lost(source))
         return arena_printf(&r->arena, "node %s was lost", op->source->hostname);
     if (move && op->automatic && !op->holds_tasks && !node_is_drained(source))
@@ -150,7 +152,7 @@ static const char *plan_trouble(struct run *r, const Skep__Volume *v)
         const Skep__VolumeOperation *other = volume_moving(p.volumes[i]);
 
         if ((other == NULL || strcmp(other->id, op->id) != 0) &&
-            volume_settings_of(s, p.volumes[i]).policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH)
+            !volume_may_stay_behind(s, p.volumes[i]))
             return arena_printf(&r->arena, "a service has begun to use volume %s too",
                                 volume_name(p.volumes[i]));
     }
@@ -218,13 +220,15 @@ static void switch_holder(struct run *r, Skep__Volume *draft)
         older->removing |= older->role == VOLUME_ROLE(MOVED_AWAY) &&
                            strcmp(older->host->node_id, op->source->node_id) == 0;
     }
-    Skep__VolumeCopy *left = draft_add_copy(r->env, &r->arena, draft, op->source);
+    if (!volume_is_missing(draft)) {
+        Skep__VolumeCopy *left = draft_add_copy(r->env, &r->arena, draft, op->source);
 
-    left->role = move ? VOLUME_ROLE(MOVED_AWAY) : VOLUME_ROLE(SUPERSEDED);
-    left->in_engine = true;
-    left->size_bytes = draft->size_bytes;
-    left->taken_at =
-        !move && source != NULL && node_is_lost(source) ? source->status->since : r->env->wall_ns;
+        left->role = move ? VOLUME_ROLE(MOVED_AWAY) : VOLUME_ROLE(SUPERSEDED);
+        left->in_engine = true;
+        left->size_bytes = draft->size_bytes;
+        left->taken_at = !move && source != NULL && node_is_lost(source) ? source->status->since
+                                                                         : r->env->wall_ns;
+    }
     draft->holder = op->target;
     draft->seen_on = (char *)""; /* an inventory from before the switch says nothing about it */
     draft->missing = false;
@@ -265,7 +269,7 @@ static bool phase_is_done(struct run *r, const Skep__Volume *v)
         return !run_in_use(r, v, op->source->node_id);
     const struct plan p = plan_gather(r->env, &r->arena, v);
 
-    return in_the_way(v) == NULL && run_fenced(r, &p, 0);
+    return in_the_way(v) == NULL && (volume_is_missing(v) || run_fenced(r, &p, 0));
 }
 
 void operation_advance(struct run *r, const Skep__Volume *v)
@@ -287,7 +291,7 @@ void operation_advance(struct run *r, const Skep__Volume *v)
         done = phase_is_done(r, members[i]) && done;
     }
     if (error == NULL)
-        error = node_trouble(r, op);
+        error = node_trouble(r, v);
     if (error == NULL && done && op->type == VOLUME_TYPE(MOVE) && !op->holds_tasks)
         error = plan_trouble(r, v);
     for (size_t i = 0; i < count && (done || error != NULL); i++) {

@@ -32,6 +32,12 @@ const Skep__VolumeCopy *volume_standby(const Skep__Volume *v)
     return find_role(v, VOLUME_ROLE(STANDBY), NULL);
 }
 
+bool volume_may_stay_behind(const struct store *s, const Skep__Volume *v)
+{
+    return v->released ||
+           volume_settings_of(s, v).policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+}
+
 /* ---- what belongs together ---- */
 
 static void add_volume(struct plan *p, const Skep__Volume *v)
@@ -55,24 +61,45 @@ static void add_service(struct plan *p, const Skep__Service *service)
     p->services[p->service_count++] = service;
 }
 
-/* Adds a slot's service and volumes, if the slot mounts v. */
-static void add_user(struct plan *p, const Skep__Volume *v, const Skep__Service *service,
+static void add_slot(struct plan *p, const Skep__Service *service, struct volume_uses uses)
+{
+    add_service(p, service);
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *other =
+            volume_on_node(p->env->store, uses.items[i].name, p->volumes[0]->holder->node_id);
+
+        if (other != NULL)
+            add_volume(p, other);
+    }
+}
+
+/* Adds the services that are in one network namespace with a slot. */
+static void add_sidecars(struct plan *p, const Skep__Service *service, uint64_t slot)
+{
+    const struct store *s = p->env->store;
+    const Skep__Service *owner = service;
+
+    if (volume_is_sidecar(service, slot))
+        owner = (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE,
+                                                       service->spec->task->network_of);
+    for (const Skep__Service *sidecar = NULL;
+         owner != NULL && (sidecar = volume_next_sidecar(s, owner, slot, sidecar)) != NULL;) {
+        add_slot(p, owner, volume_uses_of_slot(p->arena, s, owner, slot));
+        add_slot(p, sidecar, volume_uses_of_slot(p->arena, s, sidecar, slot));
+    }
+}
+
+/* Adds a slot's service and volumes, if the slot mounts v. Returns whether it does. */
+static bool add_user(struct plan *p, const Skep__Volume *v, const Skep__Service *service,
                      struct volume_uses uses)
 {
     bool mounts = false;
 
     for (size_t i = 0; i < uses.count; i++)
         mounts = mounts || strcmp(uses.items[i].name, volume_name(v)) == 0;
-    if (!mounts)
-        return;
-    add_service(p, service);
-    for (size_t i = 0; i < uses.count; i++) {
-        const Skep__Volume *other =
-            volume_on_node(p->env->store, uses.items[i].name, v->holder->node_id);
-
-        if (other != NULL)
-            add_volume(p, other);
-    }
+    if (mounts)
+        add_slot(p, service, uses);
+    return mounts;
 }
 
 static void add_users(struct plan *p, const Skep__Volume *v)
@@ -83,15 +110,17 @@ static void add_users(struct plan *p, const Skep__Volume *v)
     for (size_t i = 0; i < v->n_claims; i++) {
         const Skep__Service *service = (const Skep__Service *)store_find_name(
             s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+        uint64_t slot = v->claims[i]->slot;
 
-        if (service != NULL)
-            add_user(p, v, service, volume_uses_of_slot(p->arena, s, service, v->claims[i]->slot));
+        if (service != NULL &&
+            add_user(p, v, service, volume_uses_of_slot(p->arena, s, service, slot)))
+            add_sidecars(p, service, slot);
     }
     for (size_t i = 0; i < tasks.count; i++) {
         const Skep__Service *service = store_service(s, tasks.items[i]->service_id);
 
         if (service != NULL)
-            add_user(p, v, service, volume_uses_of_task(p->arena, s, tasks.items[i]));
+            (void)add_user(p, v, service, volume_uses_of_task(p->arena, s, tasks.items[i]));
     }
 }
 
@@ -110,8 +139,7 @@ struct plan plan_gather(const struct core_env *env, struct arena *a, const Skep_
 
 static bool may_stay_behind(const struct plan *p, size_t i)
 {
-    return i > 0 && volume_settings_of(p->env->store, p->volumes[i]).policy ==
-                        SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+    return i > 0 && volume_may_stay_behind(p->env->store, p->volumes[i]);
 }
 
 /* An empty volume, which is recorded as one byte, makes way. The agent checks that it still is. */
@@ -206,6 +234,9 @@ static int check_movable(const struct plan *p, struct err *e)
                        volume_standby(v) != NULL
                            ? "start that node, or use the standby copy with 'ctl volume failover'"
                            : "start that node, or restore a backup");
+    if (volume_is_missing(v))
+        return err_set(e, ERR_PRECONDITION, "volume %s was removed from node %s", volume_name(v),
+                       v->holder->hostname);
     for (size_t i = 0; i < p->service_count; i++) {
         const Skep__ServiceSpec *spec = p->services[i]->spec;
 
@@ -249,11 +280,12 @@ int plan_failover(struct plan *p, struct err *e)
 {
     const Skep__Volume *v = p->volumes[0];
     const Skep__VolumeCopy *copy = volume_standby(v);
+    bool down = node_is_lost(store_node(p->env->store, v->holder->node_id));
     int rc = check_idle(p, e);
 
     if (rc < 0)
         return rc;
-    if (!node_is_lost(store_node(p->env->store, v->holder->node_id)))
+    if (!down && !volume_is_missing(v))
         return err_set(
             e, ERR_PRECONDITION,
             "volume %s is on node %s, which is not down; 'ctl volume move' loses no data",
@@ -269,9 +301,11 @@ int plan_failover(struct plan *p, struct err *e)
                        "the standby copy of volume %s is on node %s, which is down too",
                        volume_name(v), copy->host->hostname);
     for (size_t i = p->volume_count; i-- > 1;) {
-        if (find_role(p->volumes[i], VOLUME_ROLE(STANDBY), target->id) != NULL)
+        bool intact = !down && !volume_is_missing(p->volumes[i]); /* a move loses none of it */
+
+        if (!intact && find_role(p->volumes[i], VOLUME_ROLE(STANDBY), target->id) != NULL)
             continue;
-        if (!may_stay_behind(p, i))
+        if (!intact && !may_stay_behind(p, i))
             return err_set(e, ERR_PRECONDITION,
                            "volume %s is used together with %s, which has no standby copy on node "
                            "%s; give that one up with 'ctl volume release'",

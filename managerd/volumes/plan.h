@@ -45,6 +45,8 @@ int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
  * under way. `like` gives type, automatic and failures. */
 void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct store_tx *tx);
 
+/* Tells whether tasks that also mount other volumes may leave without v. */
+bool volume_may_stay_behind(const struct store *s, const Skep__Volume *v);
 /* Returns the move or failover that is under way, or NULL. */
 const Skep__VolumeOperation *volume_moving(const Skep__Volume *v);
 /* Returns the complete standby copy, or NULL. */

@@ -350,11 +350,12 @@ static void on_failover(struct disks *d, const Skep__Volume *v)
     struct folder *now = find(&d->hosts[index_of(op->target->node_id)], volume_name(v), false);
 
     d->stats.failovers++;
-    if (old == NULL || now == NULL || now->data.read_at < op->taken_at) {
+    if (now == NULL || now->data.read_at < op->taken_at) {
         broken(d, "V3: %s has failed over to older data than it says", volume_name(v));
         return;
     }
-    old->superseded = true;
+    if (old != NULL)
+        old->superseded = true;
     truth_of(d, volume_name(v))->last_write = now->data.last_write;
 }
 
@@ -491,6 +492,11 @@ void disks_set_full(struct disks *d, const char *node_id, bool full)
 void disks_add_foreign(struct disks *d, const char *node_id, const char *name)
 {
     find_or_add(&d->hosts[index_of(node_id)], name, false)->foreign = true;
+}
+
+void disks_delete(struct disks *d, const char *node_id, const char *name)
+{
+    *find_or_add(&d->hosts[index_of(node_id)], name, false) = (struct folder){ .is_copy = false };
 }
 
 bool disks_has_volume(const struct disks *d, const char *node_id, const char *name)

@@ -43,6 +43,8 @@ void disks_set_steps(struct disks *d, uint32_t ticks_max, uint32_t failure_ppm);
 void disks_set_full(struct disks *d, const char *node_id, bool full);
 /* Creates a volume that the managers do not know of. */
 void disks_add_foreign(struct disks *d, const char *node_id, const char *name);
+/* Deletes a volume behind the managers' back. */
+void disks_delete(struct disks *d, const char *node_id, const char *name);
 bool disks_has_volume(const struct disks *d, const char *node_id, const char *name);
 /* Returns the node on which a container runs with this volume, or "". */
 const char *disks_writer(const struct disks *d, const char *name);

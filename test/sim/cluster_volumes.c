@@ -70,14 +70,33 @@ static int on_assigned(struct volume_model *m, const struct store *s, const Skep
             place_of(m, r->spec->annotations->name, t->slot, uses.items[i].name);
 
         p->unprotected |= uses.items[i].policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
-        if (!p->unprotected && p->node_id[0] != '\0' && strcmp(p->node_id, t->node_id) != 0)
+        if (!p->unprotected && p->task_count > 0 && p->node_id[0] != '\0' &&
+            strcmp(p->node_id, t->node_id) != 0)
             return err_set(e, ERR_INTERNAL,
                            "V1: task %s of %s.%" PRIu64 " goes to %s, but %s is on %s", t->id,
                            p->service, p->slot, t->node_id, p->volume, p->node_id);
+        p->task_count = p->node_id[0] != '\0' ? p->task_count + 1 : 1;
         m->returns += !p->unprotected && p->node_id[0] != '\0';
         (void)snprintf(p->node_id, sizeof(p->node_id), "%s", t->node_id);
     }
     return 0;
+}
+
+static bool was_rejected(const Skep__Task *t)
+{
+    return t != NULL && t->status->state == SKEP__TASK_STATE__TASK_REJECTED && !t->status->evicted;
+}
+
+/* A task that could not be prepared has written nothing. */
+static void on_rejected(struct volume_model *m, const struct store *s, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Revision *r = store_task_revision(s, t);
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count && r->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED;
+         i++)
+        place_of(m, r->spec->annotations->name, t->slot, uses.items[i].name)->task_count--;
 }
 
 /* A move takes the data along, and a release gives it up. */
@@ -105,6 +124,9 @@ int cluster_volumes_change(struct volume_model *m, const struct store *s,
 
     if (ev->kind == SKEP__KIND__KIND_VOLUME && ev->action == STORE_UPDATE)
         on_volume(m, before, after);
+    if (ev->kind == SKEP__KIND__KIND_TASK && is_assigned(before) && was_rejected(after) &&
+        !was_rejected(before))
+        on_rejected(m, s, after);
     if (ev->kind == SKEP__KIND__KIND_TASK && is_assigned(after) && !is_assigned(before))
         return on_assigned(m, s, after, e);
     return 0;

@@ -13,7 +13,8 @@ struct volume_model {
     struct volume_place {
         char service[16], volume[32], node_id[ID_CHARS + 1]; /* node_id "": released */
         uint64_t slot;
-        bool unprotected; /* a task with the policy fresh has used it */
+        int64_t task_count; /* assigned since the last release, and not rejected */
+        bool unprotected;   /* a task with the policy fresh has used it */
     } places[VOLUME_PLACES_MAX];
     size_t count;
     uint64_t returns; /* tasks that had to go back to their data, and did */

@@ -420,7 +420,7 @@ START_TEST(an_operation_holds_tasks)
     Skep__Volume *v = fixture_edit(&rig.f, KIND(VOLUME), id);
 
     v->operation = NULL;
-    set(v, "holder.node_id=n3");
+    set(v, "holder.node_id=n3 holder.host_id=e3");
     core_rig_update(&rig, v);
     rig.now_ms += 1000;
     (void)core_rig_run(&rig);
