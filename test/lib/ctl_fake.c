@@ -618,6 +618,7 @@ void result_free(struct result *r)
 {
     free(r->out);
     free(r->err);
+    r->out = r->err = NULL;
 }
 
 void fake_deinit(struct fake *k)
