@@ -116,9 +116,10 @@ step_images() {
     result "every host has them"
 }
 
+# shellcheck disable=SC2317 # `quietly` calls the inner functions
 step_deploy() {
     # on_all_but_w1 AVAILABILITY
-    on_all_but_w1() { for host in m1 m2 m3 w2; do ctl node update --availability "$1" $host || return 1; done; }
+    on_all_but_w1() { for host in m1 m2 m3 w2; do ctl node update --availability "$1" "$host" || return 1; done; }
     compose() { lab exec m1 env -C "$SHOP" ctl compose "$@"; }
     say "The shop of deploy/examples/shop: a plain Compose project, built from its source without a registry"
     # The database stays with its volume, and w1 is the host that keeps its power in this demo.
