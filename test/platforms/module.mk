@@ -22,7 +22,8 @@ unit-arm64:
 
 # These two run inside the cross-building system.
 deps-emulated:
-	@deploy/deps.sh $(DEB_BUILD_FOR_ARCH) check:$(ARCH) libsubunit-dev:$(ARCH) libssl-dev:$(ARCH) iproute2 openssl procps
+	@deploy/deps.sh $(DEB_BUILD_FOR_ARCH) check:$(ARCH) libsubunit-dev:$(ARCH) libssl-dev:$(ARCH) iproute2 openssl procps \
+	    rsync acl attr
 NOT_EMULATED = $(shell sed -n 's/^\(test_[a-z0-9_]*\) .*/\1/p' test/platforms/not_emulated.txt)
 unit-emulated: $(filter-out $(addprefix $(B)/unit/,$(NOT_EMULATED)),$(UNIT_TESTS))
 	@sed -n 's/^test_/skipped under qemu-user: test_/p' test/platforms/not_emulated.txt
@@ -31,4 +32,4 @@ unit-emulated: $(filter-out $(addprefix $(B)/unit/,$(NOT_EMULATED)),$(UNIT_TESTS
 # What run.sh needs on Debian 13: DEB_TEST without the compilers, linters and emulators, which take minutes to install.
 .PHONY: deps-platform
 deps-platform:
-	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO) check libsubunit-dev libssl-dev openssl iputils-ping docker-registry apache2-utils
+	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO) check libsubunit-dev libssl-dev openssl iputils-ping docker-registry apache2-utils acl attr
