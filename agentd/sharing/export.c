@@ -152,6 +152,7 @@ int export_open(struct export *x, int fd, struct err *e)
 void export_deinit(struct export *x)
 {
     mem_cleanup_close(&x->fd);
+    x->fd = -1;
     buf_deinit(&x->config);
 }
 

@@ -116,8 +116,10 @@ START_TEST(an_export_is_complete_or_refused)
     if (_i == 2)
         ck_assert_int_eq(ftruncate(fd, 7 * TAR_BLOCK + 10), 0);
     ck_assert_int_eq(export_open(&x, fd, NULL), _i == 0 ? 0 : -ERR_CORRUPT);
-    if (_i > 0)
+    if (_i > 0) {
+        ck_assert_int_eq(x.fd, -1); /* its number may already belong to another thread's file */
         return;
+    }
     ck_assert_str_eq(buf_str(&x.config), "{}");
     ck_assert_uint_eq(x.layer_count, 2);
     ck_assert_uint_eq(x.layers[1].size, strlen("upper"));
