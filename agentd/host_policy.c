@@ -56,10 +56,29 @@ static void add_default(struct list_of_names *l, struct arena *a, const struct h
                         const char *permission)
 {
     for (size_t i = 0; i < p->deny_count; i++) {
-        if (host_access_covers(p->deny[i], permission) || strcmp(p->deny[i], permission) == 0)
+        /* A permission cannot have exceptions, so denying a part of it withdraws all of it. */
+        if (host_access_covers(p->deny[i], permission) ||
+            host_access_covers(permission, p->deny[i]))
             return;
     }
     add(l, a, permission);
+}
+
+int host_policy_check(const struct host_policy *p, struct err *e)
+{
+    for (size_t d = 0; d < p->deny_count; d++) {
+        bool runtime = strncmp(p->deny[d], HOST_ACCESS_RUNTIME, strlen(HOST_ACCESS_RUNTIME)) == 0;
+
+        for (size_t a = 0; a < p->allow_count; a++) {
+            if (host_access_covers(p->allow[a], p->deny[d]) ||
+                (strcmp(p->allow[a], "privileged") == 0 && !runtime))
+                return err_set(e, ERR_INVALID,
+                               "\"deny %.80s\" would have no effect, because \"allow %.80s\" "
+                               "includes it; allow only what tasks may use",
+                               p->deny[d], p->allow[a]);
+        }
+    }
+    return 0;
 }
 
 /* The operator has configured these runtimes in the engine, so they need no line of their own. */

@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 #include "common/arena.h"
+#include "common/err.h"
 #include "proto/types.pb-c.h"
 
 enum { HOST_POLICY_LINES_MAX = 64 };
@@ -15,6 +16,9 @@ struct host_policy {
     const char *allow[HOST_POLICY_LINES_MAX], *deny[HOST_POLICY_LINES_MAX];
     size_t allow_count, deny_count;
 };
+
+/* Fails if an allowed permission includes a denied one, which would then stay allowed. */
+int host_policy_check(const struct host_policy *p, struct err *e) MUST_CHECK;
 
 /* info is the body of the engine's GET /info. root is "", or a directory that stands for / in
  * tests. The result lives in a. */

@@ -261,6 +261,8 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     if (rc == 0)
         rc = take_permissions(f, "deny", s->agent.policy.deny, &s->agent.policy.deny_count, e);
     if (rc == 0)
+        rc = host_policy_check(&s->agent.policy, e);
+    if (rc == 0)
         rc = settings_networks(s, f, e);
     if (rc == 0)
         rc = join_flags_take(&s->join, f, e);

@@ -69,6 +69,10 @@ static const struct {
     { "/dev/drive", NULL, NULL, ADD("device=/dev/drive") },
     { "/dev/dri", NULL, "device=/dev/dri", ADD("device=/dev/dri") },
     { "/dev/dri", NULL, "device=/dev", ADD("device=/dev/dri") },
+    { "/dev/dri/card0", NULL, "device=/dev/dri/card0", ADD("device=/dev/dri/card0") },
+    { "/dev/dri", NULL, "device=/dev/dri/card*", ADD("device=/dev/dri") },
+    { "/dev/nvidia1", NULL, "device=/dev/nvidia1", ADD("device=/dev/nvidia1") },
+    { "/dev/dri/card0", "device=/dev/dri/card0", "device=/dev/dri/card1", "" },
     { "/dev/sda:/dev/dri:r", NULL, NULL, ADD("device=/dev/sda") },
     { "/dev/sda", "device=/dev/sda", NULL, "" },
     { "/dev/sda", "privileged", NULL, "" },
@@ -150,6 +154,20 @@ START_TEST(mistyped_permissions_are_refused)
 }
 END_TEST
 
+static int check_lines(const char *allow, const char *deny)
+{
+    return host_policy_check(&(struct host_policy){ { allow }, { deny }, 1, 1 }, NULL);
+}
+
+START_TEST(a_denial_without_effect_is_refused)
+{
+    ck_assert_int_eq(check_lines("device=/dev", "device=/dev/sda"), -ERR_INVALID);
+    ck_assert_int_eq(check_lines("privileged", "gpus"), -ERR_INVALID);
+    ck_assert_int_eq(check_lines("privileged", "runtime=nvidia"), 0);
+    ck_assert_int_eq(check_lines("device=/dev/dri/card0", "device=/dev/dri"), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("host access");
@@ -161,6 +179,7 @@ int main(void)
     tcase_add_test(t, a_host_with_many_devices_stays_small);
     tcase_add_test(t, all_missing_lines_are_named_at_once);
     tcase_add_test(t, gpus_are_counted);
+    tcase_add_test(t, a_denial_without_effect_is_refused);
     tcase_add_test(t, mistyped_permissions_are_refused);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
