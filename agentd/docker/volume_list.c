@@ -12,7 +12,8 @@ static bool is_wanted(const json_t *volume)
 
     if (chars == ANONYMOUS_CHARS && strspn(name, "0123456789abcdef") == chars)
         return false;
-    return chars > 0 && chars <= VOLUME_LIST_NAME_CHARS;
+    /* No user can create a name with a leading dot, but the engine lists the folder of copies. */
+    return chars > 0 && name[0] != '.' && chars <= VOLUME_LIST_NAME_CHARS;
 }
 
 static bool is_remote(const json_t *volume)

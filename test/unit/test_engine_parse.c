@@ -348,6 +348,7 @@ START_TEST(volumes_are_local_or_remote)
         "{\"Volumes\":[{\"Name\":\"nfs\",\"Driver\":\"local\",\"Options\":{\"type\":\"nfs\"}},"
         "{\"Name\":\"data\",\"Driver\":\"local\",\"Options\":null,\"Mountpoint\":\"/v\"},"
         "{\"Name\":\"plugin\",\"Driver\":\"ceph\"},5,"
+        "{\"Name\":\".skep-copies\",\"Driver\":\"local\"},"
         "{\"Name\":\"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\"}]}";
     struct volume_list list;
 
