@@ -254,7 +254,7 @@ static int create_volume(struct volumes_job *job, const struct copy *c,
     if (rc == 0 && job->description == NULL)
         rc = buf_read_file(&stored, path, e);
     if (rc == 0 && volume->exists)
-        rc = engine_check_unused(job, false, e);
+        rc = engine_check_unused(job, e);
     if (rc == 0 && volume->exists)
         rc = engine_volume_remove(job, e); /* the engine cannot change a volume's labels */
     if (rc == 0)
@@ -324,7 +324,7 @@ int copy_set_aside(struct volumes_job *job, struct err *e)
     rc = engine_volume_need(job, &volume, e);
     if (rc < 0)
         return rc == -ERR_NOT_FOUND ? 0 : rc;
-    rc = engine_check_unused(job, false, e);
+    rc = engine_check_unused(job, e);
     if (rc == 0)
         rc = move_aside(job, &c, &volume, e);
     /* If a stopped container that is no task refers to the volume, the engine keeps it, empty. */

@@ -235,7 +235,7 @@ json_t *engine_users(struct volumes_job *job, struct err *e)
     return NULL;
 }
 
-int engine_check_unused(struct volumes_job *job, bool allow_paused, struct err *e)
+int engine_check_unused(struct volumes_job *job, struct err *e)
 {
     json_t *users = engine_users(job, e);
     int rc = users != NULL ? 0 : -e->code;
@@ -244,8 +244,8 @@ int engine_check_unused(struct volumes_job *job, bool allow_paused, struct err *
         const json_t *user = json_array_get(users, i);
         const char *state = docker_json_str(user, "State");
 
-        if (strcmp(state, "running") == 0 ||
-            (!allow_paused && (strcmp(state, "paused") == 0 || strcmp(state, "restarting") == 0)))
+        if (strcmp(state, "running") == 0 || strcmp(state, "paused") == 0 ||
+            strcmp(state, "restarting") == 0)
             rc = err_set(e, ERR_BUSY, "volume %s is in use by container %.12s, which is %s",
                          job->volume, docker_json_str(user, "Id"), state);
     }

@@ -19,7 +19,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 
-enum { WAIT_MS = 200 };
+enum { WAIT_MS = 200, SPARE_PERCENT = 5, SPARE_BYTES_MAX = 1 << 30 };
 
 struct pass {
     struct volumes_job *job;
@@ -131,7 +131,8 @@ static int receive_listings(struct pass *p, struct err *e)
 
 /* ---- the copy ---- */
 
-/* Fails unless the partial state can grow to size_bytes. */
+/* Fails unless the partial state can grow to size_bytes and still leave some space. The host's
+ * tasks write to the same disk, and so does the volume's own database during a backup. */
 static int check_room(struct volumes_job *job, const struct copy *c, uint64_t size_bytes,
                       struct err *e)
 {
@@ -142,17 +143,22 @@ static int check_room(struct volumes_job *job, const struct copy *c, uint64_t si
     if (statvfs(c->partial_data, &fs) < 0)
         return err_errno(e, errno, "statvfs %s", c->partial_data);
     uint64_t free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
-    if (size_bytes <= free_bytes)
+    uint64_t spare_bytes =
+        MIN((uint64_t)fs.f_blocks * fs.f_frsize / 100 * SPARE_PERCENT, (uint64_t)SPARE_BYTES_MAX);
+    uint64_t usable_bytes = free_bytes - MIN(free_bytes, spare_bytes);
+
+    if (size_bytes <= usable_bytes)
         return 0;
     int rc = tree_walk(job, c->partial_data, &present, e);
-    if (rc < 0 || size_bytes <= free_bytes + present.size_bytes)
+    if (rc < 0 || size_bytes <= usable_bytes + present.size_bytes)
         return rc;
-    return err_set(e, ERR_NO_SPACE,
-                   "not enough space for volume %s: the copy needs %s more, and %s is free in the "
-                   "engine's data folder on the receiving host",
-                   job->volume,
-                   text_format_bytes(needed, (int64_t)(size_bytes - present.size_bytes)),
-                   text_format_bytes(available, (int64_t)free_bytes));
+    return err_set(
+        e, ERR_NO_SPACE,
+        "not enough space for volume %s: the copy and a reserve need %s, and %s is free in the "
+        "engine's data folder on the receiving host",
+        job->volume,
+        text_format_bytes(needed, (int64_t)(size_bytes - present.size_bytes + spare_bytes)),
+        text_format_bytes(available, (int64_t)free_bytes));
 }
 
 /* Gives a file that may have changed a time that no file has, so that rsync compares it. */

@@ -51,8 +51,9 @@ struct volumes_job {
 
     bool started, has_thread;
     pthread_t thread;
-    int cancel_fd;         /* an eventfd */
-    uint64_t pause_end_ms; /* while containers are paused: when the job gives up */
+    int cancel_fd;          /* an eventfd */
+    uint64_t pause_end_ms;  /* while containers are paused: when the job gives up */
+    json_t *users_at_pause; /* and what engine_users() returned before the pause */
     _Atomic uint64_t bytes_done, bytes_total;
     char *path;
     struct volumes_result result;
@@ -103,8 +104,8 @@ int engine_volume_create(struct volumes_job *job, const char *description,
 int engine_volume_remove(struct volumes_job *job, struct err *e) MUST_CHECK;
 /* Returns the engine's list of the containers that mount job->volume, in any state. */
 json_t *engine_users(struct volumes_job *job, struct err *e);
-/* Fails if a container that mounts job->volume runs, or, unless allow_paused, is paused. */
-int engine_check_unused(struct volumes_job *job, bool allow_paused, struct err *e) MUST_CHECK;
+/* Fails if a container that mounts job->volume runs or is paused. */
+int engine_check_unused(struct volumes_job *job, struct err *e) MUST_CHECK;
 /* Removes the containers of ended tasks, which keep the engine from removing job->volume. */
 int engine_remove_ended_tasks(struct volumes_job *job, struct err *e) MUST_CHECK;
 /* Succeeds also if the container is gone or is in that state already. Cannot be canceled. */
@@ -117,6 +118,8 @@ char *engine_root(struct volumes_job *job, struct err *e);
 
 /* Pauses the running containers of job->volume. After success, call pause_end(). */
 int pause_begin(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Fails if a container of job->volume may have run since pause_begin(). */
+int pause_check(struct volumes_job *job, struct err *e) MUST_CHECK;
 void pause_end(struct volumes_job *job);
 /* A job that resumes what was left paused, and tries until the engine answers. */
 int pause_recover(struct volumes_job *job, struct err *e);

@@ -76,14 +76,63 @@ int pause_begin(struct volumes_job *job, struct err *e)
         if (strcmp(docker_json_str(user, "State"), "running") == 0)
             rc = pause_one(job, docker_json_str(user, "Id"), e);
     }
-    json_decref(users);
+    job->users_at_pause = users;
     if (rc < 0)
         pause_end(job);
     return rc;
 }
 
+enum phase { NOT_STARTED, RUNNING, PAUSED, ENDED };
+
+/* A container that is not in the list counts as not started. */
+static enum phase phase_in(const json_t *users, const char *id)
+{
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        const json_t *user = json_array_get(users, i);
+        const char *state = docker_json_str(user, "State");
+
+        if (strcmp(docker_json_str(user, "Id"), id) != 0 || strcmp(state, "created") == 0)
+            continue;
+        if (strcmp(state, "running") == 0 || strcmp(state, "restarting") == 0)
+            return RUNNING;
+        return strcmp(state, "paused") == 0 ? PAUSED : ENDED;
+    }
+    return NOT_STARTED;
+}
+
+static bool stayed_still(enum phase before, enum phase after)
+{
+    if (before == RUNNING || before == PAUSED)
+        return after == PAUSED;
+    return after == NOT_STARTED || after == before;
+}
+
+/* It is not enough that nothing runs now: the engine resumes a container in order to stop it, and a
+ * database writes most while it shuts down. */
+int pause_check(struct volumes_job *job, struct err *e)
+{
+    json_t *users = engine_users(job, e);
+    const json_t *const lists[] = { job->users_at_pause, users };
+    int rc = users != NULL ? 0 : -e->code;
+
+    for (size_t list = 0; list < ARRAY_LEN(lists); list++) {
+        for (size_t i = 0; rc == 0 && i < json_array_size(lists[list]); i++) {
+            const char *id = docker_json_str(json_array_get(lists[list], i), "Id");
+
+            if (!stayed_still(phase_in(job->users_at_pause, id), phase_in(users, id)))
+                rc = err_set(e, ERR_BUSY,
+                             "container %.12s was started, stopped or resumed while volume %s was "
+                             "copied; try again",
+                             id, job->volume);
+        }
+    }
+    json_decref(users);
+    return rc;
+}
+
 void pause_end(struct volumes_job *job)
 {
+    json_decref(TAKE_PTR(job->users_at_pause));
     job->pause_end_ms = 0;
     if (!resume_all(job))
         job->v->left_paused = true;

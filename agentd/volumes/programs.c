@@ -238,9 +238,23 @@ int rsync_check(const struct volumes *v, struct err *e)
     return err_set(e, ERR_PRECONDITION, "%s is missing; install the package rsync", v->o.rsync);
 }
 
+/* With --sparse and --inplace, rsync before 3.3.0 leaves a file's old bytes where the new content
+ * ends in zeros, and its checksum does not notice. */
+static bool may_write_in_place(struct volumes_job *job, const struct rsync_run *r)
+{
+    const char *const argv[] = { job->v->o.rsync, "--version", NULL };
+    struct program p = { .argv = argv };
+
+    if (!r->sparse || r->from != NULL)
+        return true;
+    return run(job, &p, NULL) == 0 && p.status == 0 &&
+           strverscmp(p.output + strcspn(p.output, "0123456789"), "3.3") >= 0;
+}
+
 int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e)
 {
     const char *rsync = job->v->o.rsync, *keep = r->sparse ? "-aHAXS" : "-aHAX";
+    const char *in_place = may_write_in_place(job, r) ? "--inplace" : "--no-inplace";
     /* Fast compression costs less than the encryption and the bandwidth that it saves. */
     const char *compress = r->remote ? "--compress" : "--no-compress";
     const char *level = r->remote ? "--compress-level=1" : "--compress-level=0";
@@ -263,7 +277,7 @@ int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e)
         rsync,
         keep,
         "--numeric-ids",
-        "--inplace",
+        in_place,
         compress,
         level,
         "--delete",

@@ -60,7 +60,8 @@ static int send_volume(struct pass *p, struct err *e)
     if (rc == 0)
         rc = rsync_run(p->job, &run, e);
     if (rc == 0 && p->kind != CONSISTENCY_LIVE) /* a container may have started meanwhile */
-        rc = engine_check_unused(p->job, p->kind == CONSISTENCY_PAUSED, e);
+        rc =
+            p->kind == CONSISTENCY_PAUSED ? pause_check(p->job, e) : engine_check_unused(p->job, e);
     return rc;
 }
 
@@ -88,8 +89,8 @@ static int serve(struct pass *p, struct err *e)
      * pages are, so every later write shows in the stamps. Pages that have no disk never become
      * clean, so all such files count as changed. */
     p->since_ns = is_in_memory(p->volume.path) ? 0 : clock_wall_ns();
-    rc = p->kind == CONSISTENCY_STOPPED ? engine_check_unused(job, false, e)
-                                        : tree_sync(p->volume.path, e);
+    rc =
+        p->kind == CONSISTENCY_STOPPED ? engine_check_unused(job, e) : tree_sync(p->volume.path, e);
     if (rc == 0 && p->kind == CONSISTENCY_PAUSED)
         rc = pause_begin(job, e);
     if (rc < 0)

@@ -286,6 +286,13 @@ static void wait_for_requests(struct host *h, const char *match, unsigned count)
         turn();
 }
 
+/* Lets a container run on host a, which the next pass pauses. */
+static void run_container(void)
+{
+    answer(&a, LIST, 200, "[" USER(RUNNER, "paused") "]");
+    answer_once(&a, LIST, "[" USER(RUNNER, "running") "]");
+}
+
 /* Stamps are kept only for files whose last change is some seconds old. */
 static void let_files_age(void)
 {
@@ -388,6 +395,7 @@ START_TEST(a_standby_stays_usable_when_a_refresh_fails)
 {
     static const char before[] = "[" USER(RUNNER, "running") "," USER(SLEEPER, "paused") "]";
 
+    answer(&a, LIST, 200, "[" USER(RUNNER, "paused") "," USER(SLEEPER, "paused") "]");
     for (unsigned i = 1; i <= 3; i++) {
         sh("echo %u >" DATA "/file; echo >" DATA "/%u; rm -f " DATA "/1", i, i);
         answer_once(&a, LIST, before);
@@ -402,6 +410,53 @@ START_TEST(a_standby_stays_usable_when_a_refresh_fails)
     fails(fetch(PAUSED), "did not confirm", true);
     succeeds(run(&b, ACTION(ACTIVATE), "c1"));
     sh("grep -qx 3 " ARRIVED "/file");
+}
+END_TEST
+
+static const struct {
+    const char *before, *after;
+    bool consistent;
+} pauses[] = {
+    { "[" USER(RUNNER, "running") "]", "[" USER(RUNNER, "exited") "]", false },
+    { "[" USER(RUNNER, "running") "]", "[]", false },
+    { "[" USER(RUNNER, "paused") "]", "[]", false },
+    { "[" USER(RUNNER, "created") "]", "[" USER(RUNNER, "exited") "]", false },
+    { "[]", "[" USER(RUNNER, "exited") "]", false },
+    { "[" USER(RUNNER, "exited") "]", "[" USER(RUNNER, "removing") "]", true },
+    { "[" USER(RUNNER, "exited") "]", "[" USER(SLEEPER, "created") "]", true },
+};
+
+START_TEST(a_copy_is_not_complete_if_a_container_ran_during_the_pause)
+{
+    answer(&a, LIST, 200, pauses[_i].after);
+    answer_once(&a, LIST, pauses[_i].before);
+    if (pauses[_i].consistent)
+        succeeds(fetch(PAUSED));
+    else
+        fails(fetch(PAUSED), "did not confirm", true);
+    ck_assert_int_eq(access(WHOLE, F_OK) == 0, pauses[_i].consistent);
+}
+END_TEST
+
+/* The second round has an rsync that claims to be old, and that fails where an old one is wrong. */
+START_TEST(a_file_whose_end_became_zeros_loses_its_old_data)
+{
+    sh("cd " DATA "; truncate -s 1M holes; head -c 300000 /dev/urandom | tee all >end");
+    if (_i == 1) {
+        sh("mkdir extra; cat >extra/old <<'END'\n#!/bin/sh\ncase \"$*\" in\n"
+           "--version) echo 'rsync  version 3.2.7  protocol version 32' ;;\n"
+           "-aHAXS*\\ --inplace*) exit 1 ;;\n*) exec rsync \"$@\" ;;\nesac\nEND\n"
+           "chmod +x extra/old; mount -t overlay -o lowerdir=extra:/usr none /usr");
+        b.options.rsync = "/usr/old";
+        restart(&b);
+    }
+    succeeds(fetch(LIVE));
+    sh("cd " DATA "; truncate -s 0 all; truncate -s 100000 end; truncate -s 300000 all end");
+    succeeds(fetch(STOPPED));
+    expect_equal(DATA, WHOLE);
+    sh("[ $(stat -c %%b " WHOLE "/holes) -lt 100 ]");
+    if (_i == 1)
+        ck_assert_int_eq(umount2("/usr", MNT_DETACH), 0);
 }
 END_TEST
 
@@ -484,7 +539,7 @@ END_TEST
 
 START_TEST(a_snapshot_can_be_restored_through_a_new_copy)
 {
-    answer_once(&a, LIST, "[" USER(RUNNER, "running") "]");
+    run_container();
     CLEANUP_FREE char *snapshot = run_job(&a, VOLUMES_SNAPSHOT, NULL);
     CLEANUP_FREE char *empty = run_job(&b, VOLUMES_NEW_COPY, NULL);
 
@@ -522,6 +577,17 @@ START_TEST(a_full_disk_is_reported_and_freed)
 }
 END_TEST
 
+START_TEST(a_copy_leaves_space_for_the_tasks_of_its_host)
+{
+    sh("mount -t tmpfs -o size=4200k none b; mkdir b/volumes; head -c 4M /dev/urandom >" DATA "/f");
+    fails(fetch(LIVE), "not enough space for volume db", false);
+    sh("mount -o remount,size=5m b");
+    succeeds(fetch(LIVE));
+    sh("head -c 900k /dev/zero >b/other"); /* a copy that does not grow needs no space */
+    succeeds(fetch(STOPPED));
+}
+END_TEST
+
 START_TEST(the_source_says_why_it_cannot_serve)
 {
     answer(&a, LIST, 200, "[" USER(RUNNER, "running") "]");
@@ -547,7 +613,7 @@ END_TEST
 
 START_TEST(a_copy_that_differs_from_the_listing_is_not_complete)
 {
-    answer_once(&a, LIST, "[" USER(RUNNER, "running") "]");
+    run_container();
     start_fetch(PAUSED);
     /* The source cannot end the pass before its engine has answered, in a later turn. */
     wait_for_requests(&a, LIST, 2);
@@ -579,6 +645,10 @@ int main(void)
     tcase_add_test(tc, a_standby_stays_usable_when_a_refresh_fails);
     tcase_add_test(tc, a_container_is_resumed_when_the_source_gives_up);
     tcase_add_test(tc, a_pause_has_a_limit);
+    tcase_add_loop_test(tc, a_copy_is_not_complete_if_a_container_ran_during_the_pause, 0,
+                        ARRAY_LEN(pauses));
+    tcase_add_loop_test(tc, a_file_whose_end_became_zeros_loses_its_old_data, 0, 2);
+    tcase_add_test(tc, a_copy_leaves_space_for_the_tasks_of_its_host);
     tcase_add_test(tc, the_next_agent_resumes_a_container_and_removes_temporary_copies);
     tcase_add_test(tc, a_snapshot_can_be_restored_through_a_new_copy);
     tcase_add_test(tc, a_name_with_other_data_is_refused_and_an_empty_one_is_not);
