@@ -478,6 +478,28 @@ struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, cons
     return tasks;
 }
 
+/* Returns how the service mounts v in the claim's slot, or NULL. While an update waits or is
+ * paused, a task of an earlier version may be the only user. */
+static const struct volume_use *claimed_use(struct arena *a, const struct store *s,
+                                            const Skep__Service *service, uint64_t slot,
+                                            const Skep__Volume *v)
+{
+    struct volume_uses uses = volume_uses_of_slot(a, s, service, slot);
+    const struct volume_use *use = find_use(&uses, volume_name(v));
+    struct store_iter it;
+
+    if (use != NULL || slot == 0)
+        return use;
+    for (const Skep__Task *t = store_slot_tasks(s, service->id, slot, &it);
+         use == NULL && t != NULL && t->slot == slot; t = store_iter_next(&it)) {
+        if (t->desired_state > SKEP__TASK_STATE__TASK_RUNNING)
+            continue;
+        uses = volume_uses_of_task(a, s, t);
+        use = find_use(&uses, volume_name(v));
+    }
+    return use;
+}
+
 const Skep__Service *volume_claimant(const struct store *s, const Skep__Volume *v,
                                      const Skep__VolumeClaim *claim)
 {
@@ -485,11 +507,7 @@ const Skep__Service *volume_claimant(const struct store *s, const Skep__Volume *
     const Skep__Service *service =
         (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, claim->service);
 
-    if (service == NULL)
-        return NULL;
-    struct volume_uses uses = volume_uses_of_slot(&a, s, service, claim->slot);
-
-    return find_use(&uses, volume_name(v)) != NULL ? service : NULL;
+    return service != NULL && claimed_use(&a, s, service, claim->slot, v) != NULL ? service : NULL;
 }
 
 struct volume_settings volume_settings_of(const struct store *s, const Skep__Volume *v)
@@ -503,8 +521,7 @@ struct volume_settings volume_settings_of(const struct store *s, const Skep__Vol
 
         if (service == NULL)
             continue;
-        struct volume_uses uses = volume_uses_of_slot(&a, s, service, v->claims[i]->slot);
-        const struct volume_use *use = find_use(&uses, volume_name(v));
+        const struct volume_use *use = claimed_use(&a, s, service, v->claims[i]->slot, v);
 
         if (use == NULL)
             continue;

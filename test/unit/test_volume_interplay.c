@@ -1,0 +1,294 @@
+/* Tests claims, moves and failovers together with lost disks, dependencies and shared networks. */
+#include "common/message.h"
+#include "managerd/control/control.h"
+#include "managerd/dispatcher/inventory.h"
+#include "test/lib/disks_rig.h"
+
+/* ---- ways out ---- */
+
+/* Returns the error of the task that waits for a node. */
+static const char *waiting_for(const char *service)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, service)->id, &it);
+         t != NULL; t = store_iter_next(&it)) {
+        if (t->status->state == SKEP__TASK_STATE__TASK_PENDING)
+            return t->status->error;
+    }
+    return "";
+}
+
+static void edit(Skep__Kind kind, const char *id, const char *assignments)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    ProtobufCMessage *object = message_clone_arena(&a, store_get(w->store, kind, id));
+
+    spec_set_all(object, &a, assignments);
+    store_tx_update(w->tx, object, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+/* Sends the node's inventory, as of the store's version `since`. */
+static void report(const char *node, uint64_t since)
+{
+    Skep__InventoryVolume data = SKEP__INVENTORY_VOLUME__INIT, *list = &data;
+    Skep__VolumeInventoryRequest request = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
+    struct inventory in = { .node_id = node, .request = &request };
+    const struct core_env env = world_env(w);
+
+    data.name = (char *)"data";
+    request.volumes = &list;
+    request.n_volumes = disks_has_volume(d, node, "data");
+    request.since = since;
+    ck_assert_int_eq(inventory_record(&env, &in, w->tx, &w->e), 0);
+    if (store_tx_action_count(w->tx) > 0)
+        ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+/* The host comes back with a new engine, which has the data only in the second case. */
+START_TEST(a_replaced_disk_gives_no_empty_volume)
+{
+    edit(SKEP__KIND__KIND_NODE, "n0", "description.engine.version=28 description.host_id=old");
+    create("db", "volume_standby=1h" DATA "data");
+    run_ms(20 * 1000);
+    report("n0", 0);
+    const char *second = standby_node();
+
+    lose("n0");
+    if (_i == 0)
+        disks_delete(d, "n0", "data");
+    run_ms(20 * 1000);
+    edit(SKEP__KIND__KIND_NODE, "n0", "description.host_id=new");
+    world_node_connect(w, "n0", true);
+    run_ms(3000);
+    report("n0", 0);
+    run_ms(3000);
+    report("n0", store_version(w->store));
+    run_ms(3000);
+    if (_i == 0) {
+        contains(waiting_for("db"), "was removed from n0; run 'ctl volume failover");
+        refused(disks_move(d, "data", "n1"), "was removed from node n0");
+        ck_assert_msg(disks_failover(d, "data") == 0, "%s", w->e.message);
+    }
+    settle(5000);
+    ck_assert_str_eq(disks_writer(d, "data"), _i == 0 ? second : "n0");
+}
+END_TEST
+
+START_TEST(a_node_cannot_take_over_the_volumes_of_its_neighbour)
+{
+    edit(SKEP__KIND__KIND_NODE, "n0", "description.host_id=clone");
+    create("db", DATA "data");
+    w->wall_ns += INT64_C(3600) * 1000000000;
+    lose("n0");
+    edit(SKEP__KIND__KIND_NODE, "n1",
+         "description.engine.version=28 description.host_id=clone description.hostname=n0");
+    report("n1", store_version(w->store));
+    ck_assert_str_eq(volume("data")->holder->node_id, "n0");
+}
+END_TEST
+
+START_TEST(a_released_volume_does_not_block_a_failover)
+{
+    Skep__VolumeReleaseRequest release = SKEP__VOLUME_RELEASE_REQUEST__INIT;
+
+    create("db", "task.container.mounts[0].volume_standby=1h" DATA "data" SECOND "cache");
+    run_ms(20 * 1000);
+    lose("n0");
+    refused(disks_failover(d, "data"), "give that one up with 'ctl volume release'");
+    release.ref = (char *)"cache";
+    ck_assert_int_eq(world_change(w, control_volume_release, &release.base), 0);
+    ck_assert_msg(disks_failover(d, "data") == 0, "%s", w->e.message);
+}
+END_TEST
+
+START_TEST(fresh_does_not_wait_for_a_drain_that_keeps_failing)
+{
+    create("db", "volume_policy=VOLUME_POLICY_FRESH" DATA "data");
+    for (size_t i = 1; i < DISKS_HOSTS; i++)
+        disks_set_full(d, nodes[i], true);
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(60 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    disks_power_off(d, "n0");
+    world_node_connect(w, "n0", true);
+    contains(disks_run_ms(d, 120 * 1000), "without its last writes");
+}
+END_TEST
+
+/* In the second case the task has run, so there is data. */
+START_TEST(a_rejected_task_is_not_bound_to_a_volume_that_never_existed)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    create("db", _i == 0 ? "task.restart.delay=3s task.container.image=reject:1" DATA "data"
+                         : "task.restart.delay=3s" DATA "data");
+    if (_i == 1)
+        ck_assert_int_eq(
+            world_service_update(
+                w, "db", spec_service(&a, "db", "task.container.image=reject:1" DATA "data")),
+            0);
+    run_ms(10 * 1000);
+    ck_assert_int_eq(volume_on_node(w->store, "data", "n1") != NULL, _i == 0);
+}
+END_TEST
+
+/* ---- dependencies ---- */
+
+#define ONE_SHOT "task.restart.condition=RESTART_NONE task.restart.may_exit=true"
+#define AFTER_MIGRATE "depends_on[0].service=migrate depends_on[0].condition=COMPLETED"
+
+START_TEST(a_move_does_not_repeat_a_migration)
+{
+    create("migrate", ONE_SHOT " task.container.image=exit-1:1" DATA "data");
+    create("db", AFTER_MIGRATE DATA "data");
+    run_ms(3000);
+    if (_i == 0)
+        ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    else
+        world_node_availability(w, "n0", DRAIN);
+    settle(10 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n1");
+    ck_assert_uint_eq(store_service_task_count(w->store, world_service(w, "migrate")->id), 1);
+}
+END_TEST
+
+/* The update waits for a migration that does not exist. In the second case it has another volume.
+ */
+START_TEST(a_version_that_waits_for_its_update_moves_with_its_volume)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const char *next = _i == 0 ? AFTER_MIGRATE " task.container.image=db:2" DATA "data"
+                               : AFTER_MIGRATE DATA "other";
+
+    create("db", DATA "data");
+    ck_assert_int_eq(world_service_update(w, "db", spec_service(&a, "db", next)), 0);
+    run_ms(3000);
+    world_node_availability(w, "n0", DRAIN);
+    settle(10 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n1");
+}
+END_TEST
+
+/* ---- sidecars: services that join another's network ---- */
+
+static void create_sidecar(const char *more)
+{
+    CLEANUP_FREE char *spec = xasprintf("task.network_of=vpn%s" DATA "data", more);
+
+    create("vpn", "");
+    create("db", spec);
+    create("load", "replicated.replicas=3");
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+}
+
+START_TEST(an_owner_returns_to_the_volume_of_its_sidecar)
+{
+    create_sidecar("");
+    lose("n0");
+    run_ms(30 * 1000);
+    world_node_connect(w, "n0", true);
+    settle(15 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+}
+END_TEST
+
+START_TEST(an_owner_follows_the_volume_of_its_sidecar)
+{
+    create_sidecar(" volume_standby=1h");
+    run_ms(20 * 1000);
+    const char *second = standby_node();
+
+    if (_i == 0) {
+        ck_assert_int_eq(disks_move(d, "data", second), 0);
+    } else if (_i == 1) {
+        disks_set_full(d, second, true);
+        world_node_availability(w, "n0", DRAIN);
+        run_ms(3000);
+        ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    } else {
+        lose("n0");
+        run_ms(30 * 1000);
+        ck_assert_int_eq(disks_failover(d, "data"), 0);
+    }
+    run_ms(30 * 1000);
+    ck_assert_str_ne(volume("data")->holder->node_id, "n0");
+    ck_assert_str_eq(disks_writer(d, "data"), volume("data")->holder->node_id);
+}
+END_TEST
+
+START_TEST(the_volumes_of_an_owner_and_its_sidecar_move_together)
+{
+    create("vpn", DATA "keys");
+    create("db", "task.network_of=vpn" DATA "data");
+    ck_assert_int_eq(disks_move(d, _i == 0 ? "keys" : "data", "n2"), 0);
+    settle(15 * 1000);
+    ck_assert_str_eq(disks_writer(d, "keys"), "n2");
+    ck_assert_str_eq(disks_writer(d, "data"), "n2");
+}
+END_TEST
+
+/* The successor is created on the source, where it waits for the end of the move. */
+START_TEST(a_task_that_only_waits_does_not_hold_up_a_move)
+{
+    create("vpn", "");
+    create("db", "task.network_of=vpn replicated.replicas=2" DATA "data{{.Task.Slot}}");
+    ck_assert_int_eq(disks_move(d, "data2", "n2"), 0);
+    run_ms(15 * 1000);
+    ck_assert_ptr_null(volume("data2")->operation);
+}
+END_TEST
+
+static void scale(const char *name, uint64_t replicas)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__ServiceSpec *spec =
+        (Skep__ServiceSpec *)message_clone_arena(&a, &world_service(w, name)->spec->base);
+
+    spec->replicated->replicas = replicas;
+    ck_assert_int_eq(world_service_update(w, name, spec), 0);
+    run_ms(3000);
+}
+
+START_TEST(a_sidecar_finds_an_owner_whose_first_slot_is_gone)
+{
+    create("vpn", DATA "keys{{.Task.Slot}}");
+    scale("vpn", 2);
+    lose("n0");
+    run_ms(30 * 1000);
+    scale("vpn", 1);
+    create("db", "task.network_of=vpn" DATA "data");
+    run_ms(3000);
+    ck_assert_str_eq(disks_writer(d, "data"), volume("keys2")->holder->node_id);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("volume_interplay");
+    TCase *stories = tcase_create("stories");
+
+    tcase_add_checked_fixture(stories, setup, teardown);
+    tcase_add_loop_test(stories, a_replaced_disk_gives_no_empty_volume, 0, 2);
+    tcase_add_test(stories, a_node_cannot_take_over_the_volumes_of_its_neighbour);
+    tcase_add_test(stories, a_released_volume_does_not_block_a_failover);
+    tcase_add_test(stories, fresh_does_not_wait_for_a_drain_that_keeps_failing);
+    tcase_add_loop_test(stories, a_rejected_task_is_not_bound_to_a_volume_that_never_existed, 0, 2);
+    tcase_add_loop_test(stories, a_move_does_not_repeat_a_migration, 0, 2);
+    tcase_add_loop_test(stories, a_version_that_waits_for_its_update_moves_with_its_volume, 0, 2);
+    tcase_add_test(stories, an_owner_returns_to_the_volume_of_its_sidecar);
+    tcase_add_loop_test(stories, an_owner_follows_the_volume_of_its_sidecar, 0, 3);
+    tcase_add_loop_test(stories, the_volumes_of_an_owner_and_its_sidecar_move_together, 0, 2);
+    tcase_add_test(stories, a_task_that_only_waits_does_not_hold_up_a_move);
+    tcase_add_test(stories, a_sidecar_finds_an_owner_whose_first_slot_is_gone);
+    tcase_set_timeout(stories, 120);
+    suite_add_tcase(suite, stories);
+    SRunner *runner = srunner_create(suite);
+
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
