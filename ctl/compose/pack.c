@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/assert.h"
 #include "common/buf.h"
 #include "ctl/parse/parse.h"
 
@@ -124,6 +125,7 @@ const char *pack_path(struct arena *a, const char *path, struct pack *ret)
 
     if (why != NULL)
         return why;
+    ASSERT(p.tree.entries != NULL);
     const Skep__FileTreeEntry *root = p.tree.entries[0];
 
     /* One file is a plain secret, which agents of every version can mount. Such a secret cannot be

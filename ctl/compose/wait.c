@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/awaited.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
@@ -165,6 +166,8 @@ static const char *reason_of(struct waiter *w, const struct watched *x)
     else if (x->now->update_status != NULL && x->now->update_status->message[0] != '\0')
         text = x->now->update_status->message;
     text = terminal_line(w->context.arena, text);
+    if (awaited_is(text)) /* the node would seem to be that of the awaited service */
+        return text;
     return node != NULL ? arena_printf(w->context.arena, "%s (on %s)", text, node_name(node))
                         : text;
 }

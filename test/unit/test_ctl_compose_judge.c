@@ -21,7 +21,7 @@ struct task {
 static const struct {
     const char *why;
     enum verdict_state expected;
-    uint64_t replicas;
+    uint32_t replicas;
     struct task tasks[TASKS_MAX];
     Skep__RestartCondition restart;
     Skep__UpdateStatus__State update;
