@@ -50,7 +50,8 @@ struct fetch {
     struct reception *reception; /* set while the thread runs */
     pthread_t thread;
     int rc;
-    struct err why; /* of the last failure */
+    struct err why;    /* of the last failure */
+    struct err reason; /* the most telling failure of a source */
 };
 
 static void forget_failed(struct fetch *f)
@@ -135,6 +136,9 @@ static void note_failure(struct fetch *f)
         f->s->unreachable_until_ms = loop_now_ms(f->s->o.loop) + UNREACHABLE_MS;
     if (f->rc != -ERR_NO_SPACE)
         (void)err_wrap(&f->why, f->rc, "cannot get it from node %.40s", f->source_name);
+    if (f->reason.code == 0 || f->rc == -ERR_CORRUPT || f->rc == -ERR_NO_SPACE)
+        f->reason = f->why;
+    f->why = f->reason;
     f->failed[f->failed_count++] = TAKE_PTR(f->source_id);
     if (given_up || f->rc == -ERR_NO_SPACE || f->failed_count == sources_max)
         end_later(f, -ERR_IO);

@@ -265,6 +265,7 @@ int receive_image(struct reception *r, struct err *e)
 {
     struct load l = { .r = r, .base.fd = -1 };
     Skep__ImageWant want = SKEP__IMAGE_WANT__INIT;
+    Skep__ImageReceived received = SKEP__IMAGE_RECEIVED__INIT;
     int rc = read_offer(&l, e);
 
     if (rc == 0) {
@@ -281,6 +282,8 @@ int receive_image(struct reception *r, struct err *e)
         plan_archive(&l);
         rc = load_archive(&l, e);
     }
+    if (rc == 0 && stream_send(r->stream, &received.base, NULL) < 0)
+        transfer_abort(r->stream); /* the image is here all the same */
     if (rc < 0)
         plain_clean(e->message); /* it may quote the other node */
     export_deinit(&l.base);

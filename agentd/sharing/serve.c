@@ -21,6 +21,7 @@ struct shared_export {
     char *reference;
     size_t users;
     uint64_t used_ms;
+    bool suspect;         /* a target has rejected it, so the next one gets a new export */
     pthread_mutex_t lock; /* held while the export is made */
     bool ready;
     struct export export;
@@ -34,6 +35,7 @@ struct service {
     struct transfer_offer *offer;
     uint64_t until_ms; /* unless its thread runs */
     bool refused;
+    bool rejected;                  /* the target got all layers, and did not accept them */
     struct transfer_stream *stream; /* set while the thread runs */
     struct shared_export *shared;
     struct host host;
@@ -81,6 +83,7 @@ static int send_layers(struct service *v, size_t first, struct err *e)
 {
     const struct export *x = &v->shared->export;
     CLEANUP_FREE char *block = xmalloc(SHARING_BLOCK_BYTES);
+    ProtobufCMessage *received = NULL;
     int rc = 0;
 
     for (size_t i = first; i < x->layer_count; i++) {
@@ -92,9 +95,11 @@ static int send_layers(struct service *v, size_t first, struct err *e)
                 rc = stream_write(v->stream, block, size, e);
         }
     }
-    /* Waits for the target to close, because withdrawing the offer would cut off the last bytes. */
-    while (rc == 0 && stream_read(v->stream, block, 1, NULL) > 0)
-        rc = err_set(e, ERR_PROTO, "the other node sent unexpected data");
+    if (rc < 0)
+        return rc;
+    rc = stream_receive(v->stream, &skep__image_received__descriptor, &received, e);
+    message_free(received);
+    v->rejected = rc < 0;
     return rc;
 }
 
@@ -157,7 +162,7 @@ static struct shared_export *export_use(struct sharing *s, const char *reference
 {
     struct shared_export *x = s->exports;
 
-    while (x != NULL && strcmp(x->reference, reference) != 0)
+    while (x != NULL && (x->suspect || strcmp(x->reference, reference) != 0))
         x = x->next;
     if (x == NULL) {
         x = xcalloc(1, sizeof(*x));
@@ -189,6 +194,7 @@ static void on_served(void *ctx, void *arg)
 
     (void)arg;
     (void)pthread_join(v->thread, NULL);
+    v->shared->suspect |= v->rejected;
     if (v->rc < 0)
         log_info("image.not_served", "image=%s node=%s error=\"%s\"", v->reference, v->target,
                  plain_quotable(quotable, v->why.message));
@@ -222,7 +228,7 @@ static void on_tick(void *ctx, uint64_t now_ms)
     }
     DL_FOREACH_SAFE(s->exports, x, next_x)
     {
-        if (x->users == 0 && now_ms >= x->used_ms + KEEP_MS)
+        if (x->users == 0 && (x->suspect || now_ms >= x->used_ms + KEEP_MS))
             export_free(s, x);
     }
     if (s->exports != NULL)

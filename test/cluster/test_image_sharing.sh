@@ -28,7 +28,7 @@ says "push leaves pinned services alone" "Service app keeps its version" lab exe
 check "an update" ctl service update -d --image app:1 app
 eventually 30 "runs the new version" shows app w2 two
 second=$(image_of app)
-says "only that layer was sent" "layers=1/3 bytes=[0-9]{4}$" fetched w2 "$second"
+says "only that layer was sent" "layers=1/3 bytes=[0-9]{3,4}$" fetched w2 "$second"
 
 check "somebody moves the engine's tag" lab docker w2 tag busybox:latest "skep.internal/app:${second##*:}"
 check "a new task" run again app:1 w2

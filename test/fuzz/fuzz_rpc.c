@@ -34,6 +34,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__image_source_response__descriptor,
     &skep__image_offer__descriptor,
     &skep__image_want__descriptor,
+    &skep__image_received__descriptor,
     &skep__guest_certificate_request__descriptor,
     &skep__guest_certificate_response__descriptor,
     &skep__events_response__descriptor,

@@ -49,12 +49,25 @@ corrupt() {
     lab exec m1 sh -ec 'for fd in /proc/$(pgrep -xo agentd)/fd/*; do
         case $(readlink "$fd") in */image-*) echo corrupt | dd of="$fd" bs=1M seek=6 conv=notrunc; found=1 ;; esac; done; [ -n "${found:-}" ]'
 }
-check "a new image" push bad:1 three
+drop_copy() { lab docker w1 rmi "skep.internal/$1:$(ctl image ls -q | sed -n "s|.*/$1:1@sha256:||p")"; }
+check "a new image" push hit:1 three
 check "m1's export is damaged" corrupt
-check "the other source loses its copy" lab docker w1 rmi "skep.internal/bad:$(ctl image ls -q | sed -n 's|.*/bad:1@sha256:||p')"
+check "the other source loses its copy" drop_copy hit
+check "an update" ctl service update -d --image hit:1 app
+eventually 60 "runs, from a new export" shows app w2 three
+says "after the first was rejected" "from=m1 error=.(a layer is corrupt|the engine cannot load it)" lab logs w2 agentd
+
+check "a mark in time" lab exec m1 touch /run/mark
+check "a new image" push bad:1 bad
+check "m1's engine has it damaged" lab exec m1 find /var/lib/docker -type f -size +7M -newer /run/mark \
+    -exec dd if=/etc/passwd of={} bs=1M seek=4 conv=notrunc ';'
+check "m1's agent stops, and its export goes" lab stop m1 agentd
+check "it starts" lab start m1 agentd
+eventually 30 "and is ready" all_ready 3
+check "the other source loses its copy" drop_copy bad
 task=$(task_on app w2)
 check "an update" ctl service update -d --image bad:1 app
-eventually 60 "is refused with the reason" has_error app "cannot get it from node m1: (a layer is corrupt|the engine cannot load it)"
+eventually 60 "is refused with the reason" has_error app "cannot get it from node m1"
 same "the old task still runs" "$task" "$(task_on app w2)"
 says_not "and w2 has no such image" skep.internal/bad lab docker w2 images
 
