@@ -88,6 +88,12 @@ static size_t shared_layers(const json_t *a, const json_t *b)
     return count;
 }
 
+static bool is_nameless(const json_t *image)
+{
+    return json_array_size(docker_json_get(image, "RepoTags")) == 0 &&
+           json_array_size(docker_json_get(image, "RepoDigests")) == 0;
+}
+
 /* Finds the image that shares the most layers. An engine lists the newest images first. */
 static void find_base(struct load *l)
 {
@@ -105,7 +111,8 @@ static void find_base(struct load *l)
             continue;
         size_t shared = shared_layers(image_layers(image), image_layers(l->config));
 
-        if (shared > l->present) {
+        /* containerd's store also lists an image whose layers it could not unpack. */
+        if (shared > l->present && !(l->r->containerd && is_nameless(image))) {
             l->present = shared;
             l->base_id = arena_strdup(&l->arena, id);
         }
@@ -227,18 +234,30 @@ static int accept_image(struct load *l, const char *id, struct err *e)
     return rc < 0 ? rc : host_json(&l->r->host, "POST", path, NULL, e);
 }
 
-/* Removes a rejected image, unless it has a name: then it was here before. */
-static void discard(struct load *l, const char *id)
+/* Removes a rejected image, unless it has a name: then it was here before. With same_layers, only
+ * if it has the layers of the offer. */
+static void discard(struct load *l, const char *id, bool same_layers)
 {
     json_t *image = NULL;
     struct err why = { 0 };
 
-    if (host_inspect(&l->r->host, id, &image, NULL) == 0 &&
-        json_array_size(docker_json_get(image, "RepoTags")) == 0 &&
-        (l->r->containerd || json_array_size(docker_json_get(image, "RepoDigests")) == 0) &&
+    if (host_inspect(&l->r->host, id, &image, NULL) == 0 && is_nameless(image) &&
+        (!same_layers || json_equal(image_layers(image), image_layers(l->config))) &&
         host_json(&l->r->host, "DELETE", arena_printf(&l->arena, "/images/%s", id), NULL, &why) < 0)
         log_debug("image.not_removed", "id=%s error=\"%s\"", id, why.message);
     json_decref(image);
+}
+
+/* Looks for the image that containerd's store keeps after a failure, without telling its id. */
+static void discard_unnamed(struct load *l)
+{
+    json_t *list = NULL;
+
+    if (host_json(&l->r->host, "GET", "/images/json", &list, NULL) < 0)
+        return;
+    for (size_t i = 0; i < MIN(json_array_size(list), (size_t)IMAGES_COMPARED_MAX); i++)
+        discard(l, docker_json_str(json_array_get(list, i), "Id"), true);
+    json_decref(list);
 }
 
 static int load_archive(struct load *l, struct err *e)
@@ -257,7 +276,9 @@ static int load_archive(struct load *l, struct err *e)
     if (rc == 0)
         rc = accept_image(l, id, e);
     if (rc < 0 && id[0] != '\0')
-        discard(l, id);
+        discard(l, id, false);
+    else if (rc < 0 && l->r->containerd)
+        discard_unnamed(l);
     return rc;
 }
 

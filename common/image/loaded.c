@@ -20,7 +20,8 @@ static int take_line(const json_t *line, char ret[IMAGE_LOADED_BYTES_MAX], struc
         return 0;
     if (strstr(error, "no space left") != NULL)
         return err_set(e, ERR_NO_SPACE, "the engine has no space left on its disk");
-    if (strstr(error, "invalid diffID") != NULL || strstr(error, "wrong diff id") != NULL)
+    if (strstr(error, "invalid diffID") != NULL || strstr(error, "wrong diff id") != NULL ||
+        strstr(error, "gzip: ") != NULL || strstr(error, "flate: ") != NULL)
         return err_set(e, ERR_CORRUPT, "a layer is corrupt: it does not match its digest");
     return err_set(e, ERR_IO, "the engine cannot load it: %.*s", (int)strcspn(error, "\n"), error);
 }

@@ -57,6 +57,21 @@ says_not "from the engines too" "${first##*:}" lab docker w2 images
 check "prune --all" ctl image prune -af
 same "leaves nothing" "" "$(ctl image ls -q; for host in m1 w1 w2; do lab docker $host images | grep skep.internal; done)"
 
+echo "a Compose project"
+check "with source" lab exec m1 sh -ec 'mkdir /run/built; cd /run/built; echo built >version; echo no >private; echo private >.dockerignore
+    printf "FROM busybox AS app\nCOPY . /\nARG WORD\nRUN --mount=type=tmpfs,target=/mnt test \$WORD = yes -a ! -e /private\nFROM app\nRUN false\n" >Dockerfile
+    printf "services:\n  web:\n    build: {context: ., target: app, args: [WORD]}\n    command: sleep 600\n    stop_signal: KILL\n" >/run/built/compose.yaml
+    echo "    deploy: {placement: {constraints: [node.hostname==w2]}}" >>compose.yaml'
+up() { lab exec m1 env "WORD=$1" ctl compose -f /run/built/compose.yaml up -d --build; }
+check "is built with BuildKit" up yes
+eventually 30 "and runs on another node" shows built_web w2 built
+task=$(task_on built_web w2) built=$(image_of built_web)
+check "a second build" up yes
+same "gives the same image" "$built" "$(image_of built_web)"
+refuses "a build that fails says so" "the build of built-web.* on node m1 failed" up no
+same "and the task runs on" "$task" "$(task_on built_web w2)"
+check "the project goes" lab exec m1 ctl compose -f /run/built/compose.yaml down
+
 echo "images of a registry"
 publish() { make_image m1 "$1" "$2" && lab docker m1 push "$1" && lab docker m1 rmi "$1"; }
 # Starts a new image on both workers, and counts the downloads of the megabyte that make_image adds. A node rightly pulls
