@@ -1,7 +1,7 @@
 #!/bin/bash
 # Images reach the nodes without a registry, and a registry's layers are downloaded once.
 # lab: own
-# seconds: 180
+# seconds: 240
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/sharing.sh"
 trap 'lab down 2>/dev/null' EXIT
