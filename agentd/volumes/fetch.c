@@ -1,4 +1,4 @@
-/* Makes a copy equal to a volume, in one or two passes. The volume is on another node, or on this
+/* Makes a copy equal to a volume, in one or more passes. The volume is on another node, or on this
  * one; then a second thread serves it through a socket pair.
  *
  * A pass receives the source's listing, marks the files that may have changed, and runs rsync,
@@ -19,7 +19,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 
-enum { WAIT_MS = 200, SPARE_PERCENT = 5, SPARE_BYTES_MAX = 1 << 30 };
+enum { WAIT_MS = 200, LIVE_PASSES_MAX = 3, SPARE_PERCENT = 5, SPARE_BYTES_MAX = 1 << 30 };
 
 struct pass {
     struct volumes_job *job;
@@ -236,7 +236,7 @@ static int sync_and_verify(struct pass *p, struct err *e)
     struct tree_walk walk = { .sync_since = p->synced_until };
     int rc = tree_walk(p->job, p->copy->partial_data, &walk, e);
 
-    if (rc == 0 && walk.digest != p->summary->digest)
+    if (rc == 0 && p->kind != CONSISTENCY_LIVE && walk.digest != p->summary->digest)
         return err_set(e, ERR_CONFLICT,
                        "the copy differs from volume %s; a process outside its containers may be "
                        "writing to it",
@@ -247,8 +247,7 @@ static int sync_and_verify(struct pass *p, struct err *e)
 static int finish(struct pass *p, struct err *e)
 {
     struct volumes_job *job = p->job;
-    int rc =
-        p->kind == CONSISTENCY_LIVE ? tree_sync(p->copy->partial_data, e) : sync_and_verify(p, e);
+    int rc = sync_and_verify(p, e);
 
     if (rc == 0)
         rc = stamps_commit(p->stamps, e);
@@ -280,13 +279,31 @@ static int run_pass(struct volumes_job *job, const struct copy *c,
     return rc;
 }
 
+/* What changes during the last live pass is copied while the tasks are stopped or paused. So a long
+ * pass is followed by another, as long as the passes get much shorter. */
+static int run_live_passes(struct volumes_job *job, const struct copy *c, struct err *e)
+{
+    uint64_t former_ms = UINT64_MAX;
+
+    for (unsigned count = 1;; count++) {
+        uint64_t began_ms = clock_now_ms();
+        int rc = run_pass(job, c, CONSISTENCY_LIVE, e);
+        uint64_t took_ms = clock_now_ms() - began_ms;
+
+        if (rc < 0 || count == LIVE_PASSES_MAX || took_ms < job->v->o.long_pass_ms ||
+            took_ms > former_ms / 2)
+            return rc;
+        former_ms = took_ms;
+    }
+}
+
 /* Fills a new partial state from the whole one, so that only the difference has to travel. */
 static int seed(struct volumes_job *job, const struct copy *c, struct err *e)
 {
     CLEANUP_FREE char *from = xasprintf("%s/" STAMPS_FILE, c->whole);
     CLEANUP_FREE char *to = xasprintf("%s/" STAMPS_FILE, c->partial);
     struct rsync_run run = { .from = c->whole_data, .to = c->partial_data, .peer_fd = -1 };
-    struct tree_walk walk = { 0 };
+    struct tree_walk walk = { 0 }, sync_all = { .sync_since = 1 };
     int rc = tree_walk(job, c->whole_data, &walk, e);
 
     run.sparse = walk.sparse;
@@ -295,7 +312,7 @@ static int seed(struct volumes_job *job, const struct copy *c, struct err *e)
     if (rc == 0)
         rc = rsync_run(job, &run, e);
     if (rc == 0)
-        rc = tree_sync(c->partial_data, e);
+        rc = tree_walk(job, c->partial_data, &sync_all, e);
     if (rc == 0 && link(from, to) < 0 && errno != ENOENT && errno != EEXIST)
         return err_errno(e, errno, "cannot create %s", to);
     return rc;
@@ -318,7 +335,7 @@ static int fetch(struct volumes_job *job, struct err *e)
     if (rc == 0 && needs_seed)
         rc = seed(job, &c, e);
     if (rc == 0 && job->consistency != CONSISTENCY_STOPPED)
-        rc = run_pass(job, &c, CONSISTENCY_LIVE, e);
+        rc = run_live_passes(job, &c, e);
     if (rc == 0 && job->consistency != CONSISTENCY_LIVE)
         rc = run_pass(job, &c, job->consistency, e);
     if (rc == 0 && job->consistency != CONSISTENCY_LIVE)

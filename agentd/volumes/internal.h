@@ -140,6 +140,10 @@ int remove_tree(struct volumes_job *job, const char *path, struct err *e) MUST_C
 
 /* ---- tree.c ---- */
 
+/* So many files are synced one by one, which does not wait for what other programs have written to
+ * the same file system. */
+enum { SINGLE_SYNCS_MAX = 64 };
+
 struct tree_file {
     int dir_fd;
     const char *name;
@@ -159,6 +163,8 @@ struct tree_walk {
 /* Walks a folder without following links. Entries that vanish meanwhile are skipped. */
 int tree_walk(struct volumes_job *job, const char *path, struct tree_walk *w,
               struct err *e) MUST_CHECK;
+/* Writes a file of a walk to disk. Fails also if a container has replaced the file meanwhile. */
+bool tree_sync_file(const struct tree_file *f);
 /* Writes everything on the file system of `path` to disk. */
 int tree_sync(const char *path, struct err *e) MUST_CHECK;
 int sync_folder(const char *path, struct err *e) MUST_CHECK;

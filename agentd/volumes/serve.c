@@ -18,6 +18,8 @@ struct pass {
     Skep__VolumeStep__Consistency kind;
     struct engine_volume volume;
     int64_t since_ns;
+    unsigned single_syncs;
+    bool needs_full_sync;
     bool listed; /* the stream now belongs to rsync */
     Skep__VolumeListing listing;
     uint64_t numbers[NUMBERS_PER_LISTING];
@@ -27,6 +29,8 @@ static int on_file(void *ctx, const struct tree_file *f, struct err *e)
 {
     struct pass *p = ctx;
 
+    if (p->kind == CONSISTENCY_LIVE && !p->needs_full_sync)
+        p->needs_full_sync = ++p->single_syncs > SINGLE_SYNCS_MAX || !tree_sync_file(f);
     p->numbers[p->listing.n_stamps++] = f->path_hash;
     p->numbers[p->listing.n_stamps++] = stamp_of(f->st, p->since_ns);
     if (p->listing.n_stamps < NUMBERS_PER_LISTING)
@@ -46,6 +50,8 @@ static int send_volume(struct pass *p, struct err *e)
     int64_t taken_at_ns = clock_wall_ns();
     int rc = tree_walk(p->job, p->volume.path, &walk, e);
 
+    if (rc == 0 && p->needs_full_sync)
+        rc = tree_sync(p->volume.path, e);
     if (rc < 0)
         return rc;
     p->listing.last = true;
@@ -87,10 +93,12 @@ static int serve(struct pass *p, struct err *e)
         return rc;
     /* A write through mmap changes a file's times only if the page was clean. After the sync all
      * pages are, so every later write shows in the stamps. Pages that have no disk never become
-     * clean, so all such files count as changed. */
+     * clean, so all such files count as changed. A live pass syncs while it lists the files. */
     p->since_ns = is_in_memory(p->volume.path) ? 0 : clock_wall_ns();
-    rc =
-        p->kind == CONSISTENCY_STOPPED ? engine_check_unused(job, e) : tree_sync(p->volume.path, e);
+    if (p->kind == CONSISTENCY_STOPPED)
+        rc = engine_check_unused(job, e);
+    else if (p->kind == CONSISTENCY_PAUSED)
+        rc = tree_sync(p->volume.path, e);
     if (rc == 0 && p->kind == CONSISTENCY_PAUSED)
         rc = pause_begin(job, e);
     if (rc < 0)

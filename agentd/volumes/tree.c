@@ -15,7 +15,6 @@ enum {
     ENTRIES_PER_CHECK = 256,
     BLOCK_BYTES = 512,
     HOLE_BYTES_MIN = 4096,
-    SINGLE_SYNCS_MAX = 64,
 };
 
 struct walker {
@@ -46,8 +45,6 @@ static void add_to_totals(struct tree_walk *w, const struct stat *st, uint64_t p
     w->sparse |= S_ISREG(st->st_mode) && used_bytes + HOLE_BYTES_MIN <= (uint64_t)st->st_size;
 }
 
-/* A few changed files are synced one by one, which does not wait for what other programs have
- * written to the same file system. */
 static int sync_if_changed(struct walker *k, int dir_fd, const char *name, const struct stat *st,
                            struct err *e)
 {
@@ -144,6 +141,21 @@ int tree_walk(struct volumes_job *job, const char *path, struct tree_walk *w, st
     if (rc == 0)
         rc = walk_folder(&k, TAKE_FD(fd), 0, e);
     return rc == 0 && k.needs_full_sync ? tree_sync(path, e) : rc;
+}
+
+bool tree_sync_file(const struct tree_file *f)
+{
+    /* O_PATH, because opening a device or a FIFO in the file's place would have effects. */
+    CLEANUP_CLOSE int path_fd = openat(f->dir_fd, f->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    struct stat st;
+
+    if (path_fd < 0 || fstat(path_fd, &st) < 0 || !S_ISREG(st.st_mode) ||
+        st.st_ino != f->st->st_ino)
+        return false;
+    CLEANUP_FREE char *path = xasprintf("/proc/self/fd/%d", path_fd);
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    return fd >= 0 && fsync(fd) == 0;
 }
 
 int tree_sync(const char *path, struct err *e)

@@ -14,6 +14,7 @@ enum {
     THREADS_MAX = 48,
     FETCHES_MAX = 4,          /* more would only compete for the disk */
     STOPPED_FETCHES_MAX = 12, /* a stopped task waits for each of these */
+    LONG_PASS_MS_DEFAULT = 10 * 1000,
     PAUSE_MS_DEFAULT = 5 * 60 * 1000,
 };
 
@@ -202,6 +203,7 @@ struct volumes *volumes_new(const struct volumes_options *o, struct err *e)
     v->o = *o;
     v->o.rsync = o->rsync != NULL ? o->rsync : "/usr/bin/rsync";
     v->o.pause_ms = o->pause_ms != 0 ? o->pause_ms : PAUSE_MS_DEFAULT;
+    v->o.long_pass_ms = o->long_pass_ms != 0 ? o->long_pass_ms : LONG_PASS_MS_DEFAULT;
     v->inbox = inbox;
     v->own_dir = xasprintf("%s/volume-jobs", o->state_dir);
     v->paused_dir = xasprintf("%s/paused", v->own_dir);

@@ -26,6 +26,8 @@ struct volumes_options { /* strings are borrowed for the life of the part */
     const char *state_dir;
     const char *rsync; /* the program's path; NULL = /usr/bin/rsync */
     uint32_t pause_ms; /* the longest pause of a container; 0 = 5 min */
+    /* A live pass that takes this long is followed by another; 0 = 10 s. */
+    uint32_t long_pass_ms;
     /* A step has ended, or has made progress (at most once a second). May be NULL. */
     void (*on_status)(void *ctx, const Skep__VolumeStepStatus *status);
     /* A job has created or removed a volume of the engine. May be NULL. */

@@ -8,10 +8,12 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -57,6 +59,14 @@ static int port_fd, start_fd;
 static Skep__VolumeStepStatus status; /* of the last step that ended */
 static char error[ERR_MESSAGE_BYTES_MAX];
 static struct err e;
+static atomic_uint full_syncs;
+
+/* Takes the place of the C library's function, to count the calls. */
+int syncfs(int fd)
+{
+    full_syncs++;
+    return (int)syscall(SYS_syncfs, fd);
+}
 
 PRINTF(1, 2) static void sh(const char *format, ...)
 {
@@ -156,6 +166,7 @@ static void host_init(struct host *h, const char *name, uint64_t node)
                                            .transfer = transfer_rig_node(&pki, node, &o),
                                            .engine_socket = h->socket,
                                            .state_dir = h->state_dir,
+                                           .long_pass_ms = UINT32_MAX,
                                            .on_status = on_status };
     restart(h);
 }
@@ -352,6 +363,33 @@ START_TEST(changes_that_keep_size_and_time_are_copied)
     expect_equal(DATA, WHOLE);
     if (_i == 1) /* on a disk, an unchanged file is not touched */
         sh("[ $(stat -f -c %%T .) = tmpfs ] || stat -c %%z " WHOLE "/same | cmp - before");
+}
+END_TEST
+
+START_TEST(only_a_move_of_many_files_syncs_the_whole_file_system)
+{
+    full_syncs = 0;
+    succeeds(fetch(LIVE));
+    succeeds(fetch(STOPPED));
+    succeeds(fetch(LIVE)); /* starts from the whole copy, as a move to a standby does */
+    ck_assert_uint_eq(full_syncs, 0);
+    sh("cd " DATA "; seq 100 | xargs touch");
+    succeeds(fetch(LIVE));
+    ck_assert_uint_eq(full_syncs, 2); /* on the source and on the target */
+}
+END_TEST
+
+START_TEST(a_long_live_pass_is_followed_by_another)
+{
+    succeeds(fetch(LIVE));
+    ck_assert_uint_eq(fake_engine_count(a.engine, "GET /volumes/db"), 1);
+    b.options.long_pass_ms = 1;
+    restart(&b);
+    succeeds(fetch(LIVE));
+    unsigned passes = fake_engine_count(a.engine, "GET /volumes/db") - 1;
+
+    ck_assert_uint_ge(passes, 2);
+    ck_assert_uint_le(passes, 3);
 }
 END_TEST
 
@@ -656,6 +694,12 @@ int main(void)
     tcase_add_test(tc, the_source_says_why_it_cannot_serve);
     tcase_add_test(tc, a_copy_that_differs_from_the_listing_is_not_complete);
     suite_add_tcase(s, tc);
+    TCase *passes = tcase_create("passes");
+    tcase_set_timeout(passes, 180);
+    tcase_add_checked_fixture(passes, setup_in_memory, teardown);
+    tcase_add_test(passes, only_a_move_of_many_files_syncs_the_whole_file_system);
+    tcase_add_test(passes, a_long_live_pass_is_followed_by_another);
+    suite_add_tcase(s, passes);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
     int failed = srunner_ntests_failed(r);
