@@ -7,12 +7,13 @@
 # happened (`result`), in four lines or so. It starts and ends with a complete shop on five Ready nodes, and customers
 # are ordering through $customer_hosts meanwhile.
 set -u
-STEPS=(cluster images deploy order scale update bad_update worker_loss leader_loss books)
+STEPS=(cluster images deploy order move scale update bad_update worker_loss leader_loss drain books)
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$here:$PATH
 . "$here/lib/ask.sh"
 . "$here/lib/shop.sh"
 keep='' step=0 began=0 name=''
+db_worker=w1 other_worker=w2 # step_deploy chooses the worker to which the database will move
 case ${1:-} in
 '') ;;
 --keep) keep=1 ;;
@@ -100,6 +101,14 @@ power_cut() {
     within 30 all_ready 5
 }
 
+# orders_resume: ends the step's period of orders after a restart of the database, when the API has reconnected.
+orders_resume() {
+    customers_begin "$name-end"
+    within 30 orders_flow
+    customers_begin "after-$name"
+}
+
+db_host() { ctl volume ls --filter name=shop_data --format '{{.Node}}'; }
 api_has_version() { lab exec client curl -s -m 10 -d '{"item": "honey"}' http://w1:8080/orders | grep "\"version\": \"$1\""; }
 
 # ---- the steps --------------------------------------------------------------------------------------
@@ -118,19 +127,13 @@ step_images() {
 
 # shellcheck disable=SC2317 # `quietly` calls the inner functions
 step_deploy() {
-    # on_all_but_w1 AVAILABILITY
-    on_all_but_w1() { for host in m1 m2 m3 w2; do ctl node update --availability "$1" "$host" || return 1; done; }
     compose() { lab exec m1 env -C "$SHOP" ctl compose "$@"; }
     say "The shop of deploy/examples/shop: a plain Compose project, built from its source without a registry"
-    # The database stays with its volume, and w1 is the host that keeps its power in this demo.
-    quietly on_all_but_w1 pause
-    show ctl compose up -d db
-    quietly compose up -d --pull never --wait-timeout 300 db
-    quietly on_all_but_w1 active
     show ctl compose up -d --scale front=2
     quietly compose up -d --pull never --wait-timeout 300 --scale front=2
     quietly compose ps --all --format 'table {{.Name}}\t{{.Image}}\t{{.Node}}\t{{.Status}}\t{{.Ports}}'
     output
+    [ "$(db_host)" != w1 ] || db_worker=w2 other_worker=w1
     result "the migration has run, and every other task runs and is healthy"
 }
 
@@ -145,7 +148,16 @@ step_order() {
     within 20 is_shipped "$id"
     output
     result "stored, queued and shipped. From now on, customers keep ordering"
-    customers_start "$name" w1 "$(followers | head -n 1)"
+    customers_start "$name" $db_worker "$(followers | head -n 1)"
+}
+
+step_move() {
+    say "The database stays with its volume on $(db_host). One command moves both"
+    run ctl volume move shop_data $db_worker
+    within 60 shop_is_complete
+    [ "$(db_host)" = $db_worker ] || failed "the volume is not on $db_worker"
+    orders_resume
+    result "it runs on $(hosts_of shop_db); $(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while it restarted"
 }
 
 step_scale() {
@@ -172,9 +184,9 @@ step_bad_update() {
 }
 
 step_worker_loss() {
-    is_missed() { within 60 node_is w2 Down && result "w2 is Down"; }
+    is_missed() { within 60 node_is $other_worker Down && result "$other_worker is Down"; }
     say "A worker loses power"
-    power_cut w2 is_missed
+    power_cut $other_worker is_missed
 }
 
 step_leader_loss() {
@@ -186,6 +198,22 @@ step_leader_loss() {
     customers_start "$name" w1 w2
     say "The leading manager loses power"
     power_cut "$old" is_replaced
+}
+
+step_drain() {
+    is_empty() { [ "$(db_host)" != $db_worker ] && shop_avoids $db_worker; }
+    customers_stop
+    customers_start "$name" $other_worker m1
+    say "The database's host is drained, and then loses power"
+    run ctl node update --availability drain $db_worker
+    within 60 is_empty
+    result "the volume was copied while the database ran, and both are now on $(db_host)"
+    run lab kill $db_worker
+    orders_resume
+    result "$(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while the database restarted"
+    quietly lab start $db_worker
+    quietly ctl node update --availability active $db_worker
+    within 30 all_ready 5
 }
 
 step_books() {
