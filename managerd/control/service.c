@@ -53,7 +53,7 @@ static void warn_of_start_first(const struct control_env *env, const Skep__Servi
 
     if (u != NULL && u->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST &&
         subject->warning_count < CONTROL_WARNINGS_MAX &&
-        writer_is_single(env->core->store, service))
+        writer_stops_first(env->core->store, service))
         subject->warnings[subject->warning_count++] = arena_printf(
             env->arena,
             "service %s is updated stop-first, not start-first: it is the only writer of its data, "

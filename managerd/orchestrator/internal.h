@@ -110,6 +110,7 @@ struct pass {
     uint64_t wake_ms;
     bool changed, full;
     bool single_writer;          /* writer_is_single() */
+    bool stops_first;            /* writer_stops_first() */
     size_t started_count;        /* tasks created for more replicas, and wanted RUNNING at once */
     bool update_paused;          /* by update_judge() */
     const struct update *update; /* set by update_slots() for update_end() */

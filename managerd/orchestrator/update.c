@@ -63,8 +63,7 @@ static const Skep__UpdateConfig *config_of(const Skep__Service *service)
 
 bool update_starts_first(const struct pass *p)
 {
-    return !p->single_writer &&
-           config_of(p->service)->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST;
+    return !p->stops_first && config_of(p->service)->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST;
 }
 
 bool update_holds_back(const struct pass *p)

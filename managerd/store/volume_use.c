@@ -218,7 +218,17 @@ bool volume_fresh_by_age(const struct store *s, const Skep__Service *service)
     return false;
 }
 
-bool volume_single_writer(const struct store *s, const Skep__Service *service)
+/* Tells whether the policy is fresh because the mount or the service says so, and not by default.
+ */
+static bool chose_fresh(const Skep__Service *service, const struct volume_use *use)
+{
+    return use->policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
+           (use->mount->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET ||
+            service->spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET);
+}
+
+static bool writes_alone(const struct store *s, const Skep__Service *service,
+                         bool if_fresh_by_default)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
@@ -229,11 +239,23 @@ bool volume_single_writer(const struct store *s, const Skep__Service *service)
     for (size_t i = 0; i < uses.count; i++) {
         const struct volume_use *use = &uses.items[i];
 
-        if (use->writes && use->policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
-            volume_use_is_exclusive(service, use))
+        bool counts = if_fresh_by_default ? !chose_fresh(service, use)
+                                          : use->policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+
+        if (use->writes && counts && volume_use_is_exclusive(service, use))
             return true;
     }
     return false;
+}
+
+bool volume_single_writer(const struct store *s, const Skep__Service *service)
+{
+    return writes_alone(s, service, false);
+}
+
+bool volume_needs_stop_first(const struct store *s, const Skep__Service *service)
+{
+    return writes_alone(s, service, true);
 }
 
 bool volume_is_sidecar(const Skep__Service *service, uint64_t slot)

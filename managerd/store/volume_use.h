@@ -45,6 +45,9 @@ bool volume_fresh_by_age(const struct store *s, const Skep__Service *service);
 /* Tells whether each slot of a replicated service writes to a node-bound volume that no other slot
  * uses, and whose policy is not fresh. Two tasks of such a slot must never run at once. */
 bool volume_single_writer(const struct store *s, const Skep__Service *service);
+/* Tells the same, but also for a policy that is fresh only by default. A new task goes to the node
+ * of its volume under every policy, so start-first would put two writers on the same files. */
+bool volume_needs_stop_first(const struct store *s, const Skep__Service *service);
 
 /* A "sidecar" is a replicated service with node-bound volumes whose task joins the network of a
  * replicated owner (network_of) in the same slot. Its volumes bind the owner's task too. */

@@ -11,4 +11,10 @@ static inline bool writer_is_single(const struct store *s, const Skep__Service *
     return task_lease_terms(service->spec).stop_ms != 0 || volume_single_writer(s, service);
 }
 
+/* Tells whether the service is updated stop-first, whatever its update order says. */
+static inline bool writer_stops_first(const struct store *s, const Skep__Service *service)
+{
+    return task_lease_terms(service->spec).stop_ms != 0 || volume_needs_stop_first(s, service);
+}
+
 #endif

@@ -321,16 +321,16 @@ START_TEST(defaults_depend_on_the_service)
     static const struct {
         const char *volume, *edit;
         Skep__VolumePolicy policy;
-        bool told;
+        bool told, stops_first;
     } cases[] = {
-        { "data", "", POLICY(WAIT), false },
-        { "data", "spec.replicated.replicas=2", POLICY(FRESH), false },
-        { "data{{.Task.Slot}}", "spec.replicated.replicas=2", POLICY(WAIT), false },
-        { "data", "spec.global=", POLICY(FRESH), false },
-        { "data", "waits_by_default=false", POLICY(FRESH), true },
-        { "data", "waits_by_default=false spec." FRESH, POLICY(FRESH), false },
+        { "data", "", POLICY(WAIT), false, true },
+        { "data", "spec.replicated.replicas=2", POLICY(FRESH), false, false },
+        { "data{{.Task.Slot}}", "spec.replicated.replicas=2", POLICY(WAIT), false, true },
+        { "data", "spec.global=", POLICY(FRESH), false, false },
+        { "data", "waits_by_default=false", POLICY(FRESH), true, true },
+        { "data", "waits_by_default=false spec." FRESH, POLICY(FRESH), false, false },
         { "data", "spec." FRESH " spec.task.container.mounts[0].volume_policy=VOLUME_POLICY_WAIT",
-          POLICY(WAIT), false },
+          POLICY(WAIT), false, true },
     };
     Skep__Service *s = with_volumes("db", cases[_i].volume, "");
     Skep__InfoResponse info = SKEP__INFO_RESPONSE__INIT;
@@ -341,6 +341,7 @@ START_TEST(defaults_depend_on_the_service)
                      cases[_i].policy);
     control_volume_info(rig.f.s, &rig.f.arena, &info);
     ck_assert_uint_eq(info.n_fresh_services, cases[_i].told);
+    ck_assert_int_eq(volume_needs_stop_first(rig.f.s, s), cases[_i].stops_first);
 }
 END_TEST
 
