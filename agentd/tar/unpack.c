@@ -11,12 +11,15 @@
 
 #include "agentd/tar/tar.h"
 #include "common/crc32c.h"
+#include "common/disk_room.h"
 #include "common/mem.h"
 
 enum {
     EXTRACT_FLAGS = ARCHIVE_EXTRACT_OWNER | ARCHIVE_EXTRACT_PERM | ARCHIVE_EXTRACT_TIME |
                     ARCHIVE_EXTRACT_ACL | ARCHIVE_EXTRACT_XATTR | ARCHIVE_EXTRACT_SECURE_SYMLINKS |
                     ARCHIVE_EXTRACT_SECURE_NODOTDOT | ARCHIVE_EXTRACT_SECURE_NOABSOLUTEPATHS,
+    ENTRY_BYTES = 4096,            /* what an entry is taken to need besides its content */
+    MEASURE_EVERY_BYTES = 4 << 20, /* others write to the disk too */
 };
 
 struct unpacker {
@@ -29,6 +32,7 @@ struct unpacker {
     uint32_t crc;
     la_int64_t total_bytes; /* read from fd */
     uint64_t size_bytes;
+    uint64_t room_bytes;          /* may be written before the disk is measured again */
     struct timespec top_times[2]; /* libarchive sets those of an existing directory too early */
 };
 
@@ -93,6 +97,26 @@ static int unwritable(const struct unpacker *u, const char *name, struct err *e)
 }
 
 /* ---- entries ---- */
+
+/* An archive does not begin with its size, so the reserve is checked while it is extracted. */
+static int take_room(struct unpacker *u, uint64_t bytes, const char *name, struct err *e)
+{
+    if (bytes > u->room_bytes) {
+        struct disk_room room;
+        int rc = disk_room_of(".", &room, e);
+
+        if (rc < 0)
+            return rc;
+        if (bytes > room.usable_bytes)
+            return err_set(e, ERR_NO_SPACE,
+                           "the disk is full at %.100s, apart from a reserve for the host's tasks; "
+                           "free some space, or choose another node",
+                           name);
+        u->room_bytes = MIN(room.usable_bytes, bytes + MEASURE_EVERY_BYTES);
+    }
+    u->room_bytes -= bytes;
+    return 0;
+}
 
 static bool is_named(struct archive_entry *entry, const char *name)
 {
@@ -179,6 +203,10 @@ static int copy_content(struct unpacker *u, const char *name, struct err *e)
     int status;
 
     while ((status = archive_read_data_block(u->in, &data, &size, &offset)) == ARCHIVE_OK) {
+        int rc = u->disk != NULL ? take_room(u, size, name, e) : 0;
+
+        if (rc < 0)
+            return rc;
         if (u->disk != NULL && size > 0 &&
             archive_write_data_block(u->disk, data, size, offset) < 0)
             return unwritable(u, name, e);
@@ -213,6 +241,8 @@ static int extract(struct unpacker *u, struct archive_entry *entry, struct err *
         u->top_times[1] =
             (struct timespec){ archive_entry_mtime(entry), archive_entry_mtime_nsec(entry) };
     }
+    if (rc == 0 && u->disk != NULL)
+        rc = take_room(u, ENTRY_BYTES, name, e);
     if (rc == 0 && u->disk != NULL)
         rc = create(u, entry, name, e);
     if (rc == 0)

@@ -11,15 +11,15 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "agentd/volumes/stamps.h"
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/disk_room.h"
 #include "common/text.h"
 
-enum { WAIT_MS = 200, LIVE_PASSES_MAX = 3, SPARE_PERCENT = 5, SPARE_BYTES_MAX = 1 << 30 };
+enum { WAIT_MS = 200, LIVE_PASSES_MAX = 3 };
 
 struct pass {
     struct volumes_job *job;
@@ -138,27 +138,21 @@ static int check_room(struct volumes_job *job, const struct copy *c, uint64_t si
 {
     char needed[TEXT_SHORT_MAX], available[TEXT_SHORT_MAX];
     struct tree_walk present = { 0 };
-    struct statvfs fs;
+    struct disk_room room;
+    int rc = disk_room_of(c->partial_data, &room, e);
 
-    if (statvfs(c->partial_data, &fs) < 0)
-        return err_errno(e, errno, "statvfs %s", c->partial_data);
-    uint64_t free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
-    uint64_t spare_bytes =
-        MIN((uint64_t)fs.f_blocks * fs.f_frsize / 100 * SPARE_PERCENT, (uint64_t)SPARE_BYTES_MAX);
-    uint64_t usable_bytes = free_bytes - MIN(free_bytes, spare_bytes);
-
-    if (size_bytes <= usable_bytes)
-        return 0;
-    int rc = tree_walk(job, c->partial_data, &present, e);
-    if (rc < 0 || size_bytes <= usable_bytes + present.size_bytes)
+    if (rc < 0 || size_bytes <= room.usable_bytes)
+        return rc;
+    rc = tree_walk(job, c->partial_data, &present, e);
+    if (rc < 0 || size_bytes <= room.usable_bytes + present.size_bytes)
         return rc;
     return err_set(
         e, ERR_NO_SPACE,
         "not enough space for volume %s: the copy and a reserve need %s, and %s is free in the "
         "engine's data folder on the receiving host",
         job->volume,
-        text_format_bytes(needed, (int64_t)(size_bytes - present.size_bytes + spare_bytes)),
-        text_format_bytes(available, (int64_t)free_bytes));
+        text_format_bytes(needed, (int64_t)(size_bytes - present.size_bytes + room.reserve_bytes)),
+        text_format_bytes(available, (int64_t)room.free_bytes));
 }
 
 /* Gives a file that may have changed a time that no file has, so that rsync compares it. */

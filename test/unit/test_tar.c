@@ -142,6 +142,17 @@ START_TEST(a_full_disk_is_named)
 }
 END_TEST
 
+START_TEST(a_restore_leaves_space_for_the_tasks_of_its_host)
+{
+    sh("head -c 4M /dev/urandom >from/a");
+    (void)pack();
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
+    sh("mount --make-rprivate /; mount -t tmpfs -o size=4200k none to");
+    expect_refusal("to", "apart from a reserve");
+    sh("head -c 190k /dev/zero >to/other; umount to");
+}
+END_TEST
+
 struct made {
     const char *name, *symlink, *hardlink, *text;
 };
@@ -206,6 +217,7 @@ int main(void)
     tcase_add_test(tc, an_archive_is_refused_wherever_it_is_cut);
     tcase_add_test(tc, damage_is_found);
     tcase_add_test(tc, a_full_disk_is_named);
+    tcase_add_test(tc, a_restore_leaves_space_for_the_tasks_of_its_host);
     tcase_add_loop_test(tc, foreign_archives_and_ways_out_are_refused, 0, (int)ARRAY_LEN(hostile));
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
