@@ -239,6 +239,19 @@ static void on_step_status(void *ctx, const Skep__VolumeStepStatus *status)
     step_reports_due(ag->step_reports);
 }
 
+static void *pull_for_step(void *ctx, const Skep__VolumeStep *step, volumes_pulled_fn *done,
+                           void *done_ctx)
+{
+    struct agent *ag = ctx;
+
+    return executor_prepull(ag->executor, step->image, step->registry_auth, done, done_ctx);
+}
+
+static void free_pull(void *pull)
+{
+    executor_prepull_free(pull);
+}
+
 static struct volumes *new_volumes(struct agent *ag, struct err *e)
 {
     const struct volumes_options o = {
@@ -247,6 +260,8 @@ static struct volumes *new_volumes(struct agent *ag, struct err *e)
         .engine_socket = ag->o.engine_socket,
         .state_dir = ag->o.state_dir,
         .on_status = on_step_status,
+        .pull = pull_for_step,
+        .pull_free = free_pull,
         .ctx = ag,
     };
 

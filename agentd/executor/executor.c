@@ -116,6 +116,8 @@ void job_end(struct job *j, enum task_result result, const char *error)
     struct executor *ex = j->ex;
     struct task_entry *en = j->entry;
     enum executor_lane lane = lane_of(j->op);
+    void (*on_event)(void *, struct task_entry *, const struct task_event *) = j->on_event;
+    void *ctx = j->ctx;
     struct container_facts facts = j->facts;
     struct task_event ev = { .type = TASK_EV_DONE,
                              .now_ms = loop_now_ms(ex->o.loop),
@@ -137,7 +139,7 @@ void job_end(struct job *j, enum task_result result, const char *error)
         ex->running[lane]--;
     j->facts.ports = NULL; /* moved to facts */
     job_free(j);
-    ex->o.on_event(ex->o.ctx, en, &ev);
+    on_event(ctx, en, &ev);
     free(facts.ports);
     lane_fill(ex, lane);
 }
@@ -146,7 +148,7 @@ void job_notify(struct job *j, enum task_event_type type)
 {
     const struct task_event ev = { .type = type, .now_ms = loop_now_ms(j->ex->o.loop) };
 
-    j->ex->o.on_event(j->ex->o.ctx, j->entry, &ev);
+    j->on_event(j->ctx, j->entry, &ev);
 }
 
 void job_leave_place(struct job *j)
@@ -246,20 +248,28 @@ static void job_run(struct job *j)
     }
 }
 
+void job_enqueue(struct job *j)
+{
+    enum executor_lane lane = lane_of(j->op);
+
+    ASSERT(j->entry->shell == NULL);
+    j->entry->shell = j;
+    queue_add(&j->ex->queue[lane], j);
+    lane_fill(j->ex, lane);
+}
+
 void executor_start(struct executor *ex, struct task_entry *en, enum task_op op)
 {
     struct job *j = xcalloc(1, sizeof(*j));
-    enum executor_lane lane = lane_of(op);
 
-    ASSERT(en->shell == NULL);
     j->ex = ex;
     j->entry = en;
     j->op = op;
+    j->on_event = ex->o.on_event;
+    j->ctx = ex->o.ctx;
     if (en->assignment != NULL)
         container_name(en->assignment, j->name, sizeof(j->name));
-    en->shell = j;
-    queue_add(&ex->queue[lane], j);
-    lane_fill(ex, lane);
+    job_enqueue(j);
 }
 
 /* Only pulls, and attaching before the gate was opened, are ever cancelled: everything else may

@@ -46,4 +46,15 @@ void executor_cancel(struct executor *ex, struct task_entry *en);
 /* Removes the engine's networks that no task needs any more. */
 void executor_sweep_networks(struct executor *ex);
 
+struct executor_prepull;
+/* -ERR_UNAVAILABLE may pass. */
+typedef void executor_prepull_fn(void *ctx, int rc, const struct err *why);
+/* Gets an image as a task would. done runs once, possibly before this returns. The strings are
+ * borrowed until the handle is freed, which must happen before executor_free(). */
+struct executor_prepull *executor_prepull(struct executor *ex, const char *image,
+                                          const char *registry_auth, executor_prepull_fn *done,
+                                          void *ctx);
+/* Drops the pull if it is under way. NULL is allowed. */
+void executor_prepull_free(struct executor_prepull *p);
+
 #endif

@@ -63,6 +63,8 @@ struct job {
     struct executor *ex;
     struct task_entry *entry;
     enum task_op op;
+    void (*on_event)(void *ctx, struct task_entry *en, const struct task_event *ev);
+    void *ctx;
     struct job *next;            /* in the lane's queue, or in the pull that it waits for */
     bool running;                /* holds a place of its lane */
     void (*then)(struct job *j); /* with a place again: goes on here */
@@ -89,7 +91,10 @@ struct job {
     char error[TASK_ERROR_BYTES_MAX];
 };
 
-/* executor.c: each ends the job, after which it is gone. */
+/* executor.c */
+/* Takes a new job, and runs it when its lane has a place. */
+void job_enqueue(struct job *j);
+/* Ends the job, after which it is gone. */
 void job_end(struct job *j, enum task_result result, const char *error);
 
 /* Gives the job's place to another job of the lane, while this one asks nothing of the engine. */

@@ -1,4 +1,5 @@
-/* Follows the leader's list of steps: a SERVE step is an offer, and every other step is a job. */
+/* Follows the leader's list of steps: a SERVE step is an offer, a PULL step is passed to the owner,
+ * and every other step is a job. */
 #include "agentd/volumes/internal.h"
 
 #include <string.h>
@@ -14,6 +15,7 @@ struct step {
     Skep__VolumeStep *spec;
     struct volumes_job *job;
     struct transfer_offer *offer;
+    void *pull;
     Skep__VolumeStepStatus status;
     char error[ERR_MESSAGE_BYTES_MAX];
     bool unreported;
@@ -64,7 +66,9 @@ static void step_end(struct step *s, int rc, const struct err *e)
 
     s->status.state =
         rc == 0 ? SKEP__VOLUME_STEP_STATUS__STATE__DONE : SKEP__VOLUME_STEP_STATUS__STATE__FAILED;
-    s->status.retry = may_pass(rc);
+    /* A move can choose another node, but old data has to be set aside where it is. */
+    s->status.retry = may_pass(rc) || (rc == -ERR_NO_SPACE &&
+                                       s->spec->action == SKEP__VOLUME_STEP__ACTION__SET_ASIDE);
     if (rc < 0) {
         plain_format(s->error, sizeof(s->error), "%s", err_message(e, rc));
         plain_clean(s->error);
@@ -95,6 +99,11 @@ static void on_done(void *ctx, const struct volumes_result *r)
         s->status.taken_at = r->taken_at_ns;
     }
     step_end(s, r->rc, &r->err);
+}
+
+static void on_pulled(void *ctx, int rc, const struct err *why)
+{
+    step_end(ctx, rc, why);
 }
 
 static void on_stream(void *ctx, struct transfer_stream *stream)
@@ -132,8 +141,10 @@ static struct step *step_new(struct volumes *v, const Skep__VolumeStep *spec)
     skep__volume_step_status__init(&s->status);
     s->status.id = s->spec->id;
     s->status.error = s->error;
-    if ((size_t)spec->action >= ARRAY_LEN(functions) ||
-        (unsigned)spec->consistency > CONSISTENCY_STOPPED) {
+    if (spec->action == SKEP__VOLUME_STEP__ACTION__PULL && v->o.pull != NULL) {
+        s->pull = v->o.pull(v->o.ctx, s->spec, on_pulled, s);
+    } else if ((size_t)spec->action >= ARRAY_LEN(functions) ||
+               (unsigned)spec->consistency > CONSISTENCY_STOPPED) {
         step_end(s, err_set(&e, ERR_UNSUPPORTED, "agentd is too old for this step; upgrade it"),
                  &e);
     } else if (spec->action == SKEP__VOLUME_STEP__ACTION__SERVE) {
@@ -160,6 +171,9 @@ static void step_free(struct step *s)
         volumes_cancel(job);
     }
     transfer_withdraw(s->offer);
+    if (s->pull != NULL)
+        s->v->o.pull_free(s->pull);
+    explicit_bzero(s->spec->registry_auth, strlen(s->spec->registry_auth));
     free(s->spec);
     free(s);
 }

@@ -19,6 +19,8 @@ enum { VOLUMES_STEPS_MAX = 1024 }; /* further steps of a list are ignored */
 struct volumes;
 struct volumes_job;
 
+typedef void volumes_pulled_fn(void *ctx, int rc, const struct err *why);
+
 struct volumes_options { /* strings are borrowed for the life of the part */
     struct loop *loop;
     struct transfer *transfer;
@@ -32,6 +34,10 @@ struct volumes_options { /* strings are borrowed for the life of the part */
     void (*on_status)(void *ctx, const Skep__VolumeStepStatus *status);
     /* A job has created or removed a volume of the engine. May be NULL. */
     void (*on_change)(void *ctx);
+    /* Gets the image of a PULL step, and may call done before it returns. The step lives until
+     * pull_free() gets the result. Without these functions such steps fail. */
+    void *(*pull)(void *ctx, const Skep__VolumeStep *step, volumes_pulled_fn *done, void *done_ctx);
+    void (*pull_free)(void *pull);
     void *ctx;
 };
 

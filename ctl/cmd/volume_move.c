@@ -52,7 +52,9 @@ static void show(struct follower *f, const Skep__VolumeProgressResponse *p)
     char total[TEXT_SHORT_MAX];
 
     (void)snprintf(l.id, sizeof(l.id), "%.39s", name_of(f->volume));
-    if (op->phase == PHASE(COPYING) && p->bytes_total > 0) {
+    if (op->phase == PHASE(COPYING) && p->awaits_images) {
+        (void)snprintf(l.text, sizeof(l.text), "waiting for the target to pull images");
+    } else if (op->phase == PHASE(COPYING) && p->bytes_total > 0) {
         /* Whole steps keep a log short. */
         l.steps = BAR_STEPS;
         l.step = (uint32_t)((double)MIN(p->bytes_done, p->bytes_total) * BAR_STEPS /

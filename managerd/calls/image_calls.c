@@ -2,13 +2,20 @@
 #include "common/image_name.h"
 #include "managerd/calls/internal.h"
 #include "managerd/logs/broker.h"
+#include "managerd/volumes/mover.h"
 
 void image_source_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
     const Skep__ImageSourceRequest *req = (const Skep__ImageSourceRequest *)in->request;
     const struct core_env env = replica_env(calls->replica);
-    const struct image_sources_call c = { &env, in->caller.node_id, &in->arena };
+    const struct image_sources_call c = {
+        .env = &env,
+        .node_id = in->caller.node_id,
+        .arena = &in->arena,
+        .for_volume =
+            mover_wants_image(replica_mover(calls->replica), in->caller.node_id, req->image),
+    };
     Skep__ImageGrant order = SKEP__IMAGE_GRANT__INIT;
     Skep__ImageSourceResponse answer;
     struct err e = { 0 };

@@ -275,7 +275,7 @@ int image_sources_ask(struct image_sources *s, const struct image_sources_call *
         return err_set(e, ERR_INVALID, "image: nodes share images only by their SHA-256 digest");
     if (req->n_failed_nodes > IMAGE_SOURCES_FAILED_MAX)
         return err_set(e, ERR_TOO_BIG, "failed_nodes: more than %d", IMAGE_SOURCES_FAILED_MAX);
-    if (h.asker == NULL || !is_entitled(h.store, c->node_id, req->image))
+    if (h.asker == NULL || (!c->for_volume && !is_entitled(h.store, c->node_id, req->image)))
         return err_set(e, ERR_PERMISSION, "no task of this node uses the image");
     skep__image_source_response__init(ret);
     if (req->state == SKEP__IMAGE_SOURCE_REQUEST__STATE__WANTED)

@@ -1,9 +1,10 @@
 /* Decides from which node an agent gets an image that it lacks. Pure.
  *
- * A node may ask only for the image of one of its own tasks, or for one that it is to keep. The
- * sources are the image's keepers and the nodes whose tasks have had it. If there is none, the
- * first node to ask pulls from the registry, and the others wait for it. Images are always named by
- * digest. The leader remembers recent requests in memory only; a new leader does without them. */
+ * A node may ask only for the image of one of its own tasks, for one that it is to keep, or for one
+ * that it needs for a volume. The sources are the image's keepers and the nodes whose tasks have
+ * had it. If there is none, the first node to ask pulls from the registry, and the others wait for
+ * it. Images are always named by digest. The leader remembers recent requests in memory only; a new
+ * leader does without them. */
 #ifndef SKEP_MANAGERD_DISPATCHER_IMAGE_SOURCES_H
 #define SKEP_MANAGERD_DISPATCHER_IMAGE_SOURCES_H
 
@@ -28,6 +29,7 @@ struct image_sources_call {
     const struct core_env *env;
     const char *node_id; /* from the verified certificate */
     struct arena *arena; /* holds the answer */
+    bool for_volume;     /* a move or a standby copy needs the image on this node */
 };
 /* The caller passes a grant in the answer on to its source. */
 int image_sources_ask(struct image_sources *s, const struct image_sources_call *c,

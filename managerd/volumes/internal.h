@@ -20,6 +20,7 @@ struct memo {
     uint32_t failures;   /* refreshes that failed in a row */
     uint64_t retry_ms;   /* no refresh starts before */
     struct id failed_on; /* the target of the last one that failed */
+    bool awaits_images;  /* its move waits for nothing else */
     uint64_t changed_in; /* the last run that changed the volume */
     UT_hash_handle hh;
 };
@@ -77,6 +78,12 @@ const struct step_result *operation_result(const struct mover *m, const Skep__Vo
 void copies_want_steps(struct run *r, const Skep__Volume *v);
 void copies_advance(struct run *r, const Skep__Volume *v);
 const struct step_result *copies_result(struct run *r, const Skep__VolumeCopy *c);
+
+/* ---- images.c ---- */
+
+void images_want_steps(struct run *r, const Skep__Volume *v);
+/* Tells whether v's operation need not wait for images. Sets *ret_error if one cannot be had. */
+bool images_ready(struct run *r, const Skep__Volume *v, const char **ret_error);
 
 /* ---- automatic.c: begins what no operator asks for ---- */
 

@@ -54,6 +54,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     for (size_t i = 0; i < r.volume_count; i++) {
         note_loss(&r, r.volumes[i]);
         copies_want_steps(&r, r.volumes[i]);
+        images_want_steps(&r, r.volumes[i]);
     }
     for (size_t i = 0; i < r.busy_count; i++)
         operation_want_steps(&r, r.busy[i]);
@@ -161,6 +162,19 @@ size_t mover_steps(const struct mover *m, const char *node_id, struct arena *a,
     return m->steps != NULL ? steps_of_node(m->steps, node_id, a, ret) : 0;
 }
 
+bool mover_wants_image(const struct mover *m, const char *node_id, const char *image)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__VolumeStep **steps;
+    size_t count = mover_steps(m, node_id, &a, &steps);
+
+    for (size_t i = 0; i < count; i++) {
+        if (steps[i]->action == STEP_ACTION(PULL) && strcmp(steps[i]->image, image) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool mover_next_changed(struct mover *m, struct id *ret_node)
 {
     return m->steps != NULL && steps_next_changed(m->steps, ret_node);
@@ -185,7 +199,10 @@ void mover_progress(const struct mover *m, const struct store *s, const Skep__Vo
         if (other->operation == NULL || strcmp(other->operation->id, v->operation->id) != 0)
             continue;
         const struct step_result *result = operation_result(m, other);
+        const struct memo *memo = NULL;
 
+        HASH_FIND_STR(m->memos, other->id, memo);
+        ret->awaits_images |= memo != NULL && memo->awaits_images;
         ret->bytes_done += result->bytes_done;
         ret->bytes_total += result->bytes_total;
         if (!result->done && result->error[0] != '\0')

@@ -4,7 +4,7 @@
  * done.
  *
  * A move has four phases, each of which is committed before its steps are listed:
- *   COPYING     the target fetches the data while the tasks run;
+ *   COPYING     the target fetches the data and the tasks' images while the tasks run;
  *   STOPPING    holds_tasks is set: the orchestrator stops the tasks, and their successors wait;
  *   SYNCING     the target fetches the last difference and verifies it;
  *   ACTIVATING  the target turns its copy into a volume.
@@ -36,6 +36,8 @@ void mover_free(struct mover *m);
 /* Returns all steps of a node. They are valid until the core runs again. */
 size_t mover_steps(const struct mover *m, const char *node_id, struct arena *a,
                    Skep__VolumeStep ***ret);
+/* Tells whether a step asks the node to get this image. */
+bool mover_wants_image(const struct mover *m, const char *node_id, const char *image);
 /* Takes a node whose steps have changed. Returns false when there is none. */
 bool mover_next_changed(struct mover *m, struct id *ret_node);
 /* Takes a node's statuses, and ignores those of steps that are not listed for it. Returns true when

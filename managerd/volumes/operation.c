@@ -292,6 +292,10 @@ void operation_advance(struct run *r, const Skep__Volume *v)
     }
     if (error == NULL)
         error = node_trouble(r, v);
+    bool has_images = error != NULL || images_ready(r, v, &error);
+
+    run_memo(r, v)->awaits_images = done && !has_images && error == NULL;
+    done = done && has_images;
     if (error == NULL && done && op->type == VOLUME_TYPE(MOVE) && !op->holds_tasks)
         error = plan_trouble(r, v);
     for (size_t i = 0; i < count && (done || error != NULL); i++) {

@@ -108,6 +108,17 @@ static void start_attempt(struct steps *s, struct step *step, const char *node_i
     note_change(s, &step->node);
 }
 
+/* Returns when a step that has ended runs again, or 0. */
+static uint64_t next_attempt_ms(const struct steps *s, const struct step *step)
+{
+    bool pull = step->listed->action == SKEP__VOLUME_STEP__ACTION__PULL;
+
+    if (step->result.done)
+        return pull ? s->now_ms + STEP_PULL_AGAIN_MS : 0;
+    return s->now_ms + MIN((uint64_t)STEP_RETRY_MS << MIN(step->attempt - 1, 16U),
+                           (uint64_t)(pull ? STEP_PULL_RETRY_MS_MAX : STEP_RETRY_MS_MAX));
+}
+
 void steps_want(struct steps *s, const char *node_id, const Skep__VolumeStep *like)
 {
     struct step *step = find(s, like->id, strlen(like->id));
@@ -118,9 +129,8 @@ void steps_want(struct steps *s, const char *node_id, const Skep__VolumeStep *li
         HASH_ADD_STR(s->table, key, step);
     }
     step->wanted = true;
-    if (step->ended && !step->result.done && step->retry_ms == 0)
-        step->retry_ms = s->now_ms + MIN((uint64_t)STEP_RETRY_MS << MIN(step->attempt - 1, 16U),
-                                         (uint64_t)STEP_RETRY_MS_MAX);
+    if (step->ended && step->retry_ms == 0)
+        step->retry_ms = next_attempt_ms(s, step);
     /* A host that has left and joined again has another node id. */
     if (strcmp(step->node.s, node_id) != 0 || (step->retry_ms != 0 && step->retry_ms <= s->now_ms))
         start_attempt(s, step, node_id, like);

@@ -12,6 +12,8 @@ enum {
     STEP_ATTEMPTS = 4, /* after these an operation gives up; cleaning up goes on */
     STEP_RETRY_MS = 500,
     STEP_RETRY_MS_MAX = 30 * 1000,
+    STEP_PULL_RETRY_MS_MAX = 600 * 1000, /* registries limit requests */
+    STEP_PULL_AGAIN_MS = 3600 * 1000,    /* after a success: somebody may have removed the image */
     STEP_ERROR_BYTES_MAX = 400,
 };
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A volume moves by command and with a drain while its task writes, and fails over to its standby copy.
 # lab: -m 1 -w 2
-# seconds: 240
+# seconds: 300
 . "$(dirname "$0")/lib/test.sh"
 
 # The task appends 1, 2, 3 … to a file, and notes where each of its orderly stops has left off.
@@ -17,6 +17,15 @@ count_is_whole() { in_task ledger "$1" awk '$1 != NR { exit 1 } END { exit NR ==
 engine_lacks() { ! lab docker "$1" volume inspect ledger; }
 no_volume() { ! ctl volume ls --quiet | grep -x ledger; }
 is_listed() { ctl volume inspect "ledger@$1"; }
+# shellcheck disable=SC2016
+new_image() { lab exec "$1" sh -ec 'id=$(docker create busybox true); docker commit -c "ENV IMAGE=$1" "$id" "$1"; docker rm "$id"' - "$2"; }
+reader_runs() { in_task reader "$1" env | grep -x "IMAGE=$2"; }
+has_image() { lab docker "$1" images --quiet skep.internal/reader | grep .; }
+drop_image() { lab docker "$1" images --quiet skep.internal/reader | xargs -r lab docker "$1" rmi --force; ! has_image "$1"; }
+steps_of() { lab logs "$1" agentd | grep -oE 'image.fetched.*/reader|action=ACTIVATE volume=ledger'; }
+fetched_before_switch() { steps_of "$1" | tail -n 2 | xargs | grep '^image.fetched.* action=ACTIVATE'; }
+no_images() { ctl image prune --all --force && [ -z "$(ctl image ls --quiet)" ]; }
+reader() { ctl service create -d --name reader --stop-grace-period 0s --mount type=volume,src=ledger,dst=/data,readonly "$@" sleep 600; }
 standby_has() { [ "$(date -d "$(volume '{{range .Copies}}{{if eq .Role "standby"}}{{.TakenAt}}{{end}}{{end}}')" +%s)" -gt "$1" ]; }
 
 check "a service that counts in a volume" ctl service create -d --no-resolve-image --name ledger --constraint node.role==worker \
@@ -38,8 +47,21 @@ eventually 30 "the managers know it" is_listed "$second"
 check "remove it" ctl volume rm "ledger@$second"
 eventually 30 "the task runs on the source" only_on ledger "$first" 1
 
+check "an image that only the source has" new_image "$first" private:1
+check "a second service of the volume runs it" reader --no-resolve-image "$(lab docker "$first" inspect --format '{{.Id}}' private:1)"
+eventually 30 "there" reader_runs "$first" private:1
+task=$(task_on ledger "$first")
+refuses "a node that cannot get an image" "cannot get the image of service reader: No such image" ctl volume move ledger "$second"
+same "the task was never stopped" "$task" "$(task_on ledger "$first")"
+check "an image on the manager" new_image m1 reader:1
+check "becomes an image of the cluster" lab exec m1 ctl image push reader:1
+check "the second service takes it" ctl service update -d --image reader:1 reader
+eventually 60 "and runs it" reader_runs "$first" reader:1
+check "the target lacks it, even if it is a keeper" drop_image "$second"
+
 says "move" "Volume ledger is now on node $second" ctl volume move ledger "$second"
 eventually 30 "the task follows, without its restart delay" only_on ledger "$second" 1
+check "the target got the image before the switch" fetched_before_switch "$second"
 check "no number is missing" count_is_whole "$second"
 before=$(stops "$second")
 check "what the task wrote while it stopped has come along" test "${before:-0}" -gt 0
@@ -56,8 +78,11 @@ says "prune removes the source" "ledger on $second" ctl volume prune --force --f
 eventually 30 "no copy is left" volume_is '{{len .Copies}}' 0
 
 # ---- a standby copy ------------------------------------------------------------------------------------
+eventually 30 "the second node loses the image" drop_image "$second"
 check "ask for a standby copy" ctl service update -d --no-resolve-image --volume-standby 10s ledger
 eventually 60 "the second node has it" has_standby "$second"
+eventually 60 "and gets the image" has_image "$second"
+check "remove the second service" ctl service rm reader
 says "its age is a metric" '^skep_volume_standby_timestamp_seconds\{.*volume="ledger".*\} [1-9]' ctl metrics
 in_task ledger "$first" touch /data/refreshed
 eventually 60 "it is refreshed" standby_has "$(date +%s)"
@@ -76,4 +101,7 @@ check "remove the service" ctl service rm ledger
 eventually 30 "its task is gone" engines_run ledger 0
 eventually 30 "remove the volume" ctl volume rm --force ledger
 eventually 30 "nothing is left" no_volume
+eventually 30 "remove the cluster's image" no_images
+check "and the source's" lab docker "$first" rmi private:1
+check "and the manager's" lab docker m1 rmi reader:1
 finish

@@ -42,6 +42,8 @@ struct host {
     struct folder folders[FOLDERS_MAX];
     struct job jobs[JOBS_MAX];
     size_t job_count;
+    char images[NAMES_MAX][2 * NAME_BYTES]; /* "<image> <login>"; "": free */
+    enum disks_pulls pulls;
     bool full;
     bool stale; /* it has not asked for its steps in this session */
 };
@@ -250,12 +252,30 @@ static void remove_copy(struct disks *d, struct host *h, const char *id)
     *copy = (struct folder){ .is_copy = false };
 }
 
+static void pull_image(struct disks *d, size_t host, struct job *j)
+{
+    struct host *h = &d->hosts[host];
+    size_t i = 0;
+
+    if (h->pulls == DISKS_PULLS_FAIL) {
+        fail(j, "access denied", false);
+        return;
+    }
+    if (disks_has_image(d, d->world.agents[host].node_id, j->step->image, j->step->registry_auth))
+        return;
+    while (i < NAMES_MAX - 1 && h->images[i][0] != '\0')
+        i++;
+    (void)snprintf(h->images[i], sizeof(h->images[i]), "%s %s", j->step->image,
+                   j->step->registry_auth);
+}
+
 static void run_job(struct disks *d, size_t host, struct job *j)
 {
     const Skep__VolumeStep *step = j->step;
     struct host *h = &d->hosts[host];
 
-    if (j->status.state != STATE(RUNNING))
+    if (j->status.state != STATE(RUNNING) ||
+        (step->action == ACTION(PULL) && h->pulls == DISKS_PULLS_HANG))
         return;
     /* Reading at the first moment loses the most, if the leader lets a writer run meanwhile. */
     if (step->action == ACTION(FETCH) && !j->has_read && offered(d, step) != NULL) {
@@ -278,6 +298,8 @@ static void run_job(struct disks *d, size_t host, struct job *j)
         set_aside(d, host, j);
     else if (step->action == ACTION(REMOVE_COPY))
         remove_copy(d, h, step->copy_id);
+    else if (step->action == ACTION(PULL))
+        pull_image(d, host, j);
 }
 
 static void forget_jobs(struct host *h)
@@ -487,6 +509,30 @@ void disks_set_steps(struct disks *d, uint32_t ticks_max, uint32_t failure_ppm)
 void disks_set_full(struct disks *d, const char *node_id, bool full)
 {
     d->hosts[index_of(node_id)].full = full;
+}
+
+void disks_set_pulls(struct disks *d, const char *node_id, enum disks_pulls how)
+{
+    d->hosts[index_of(node_id)].pulls = how;
+}
+
+bool disks_has_image(const struct disks *d, const char *node_id, const char *image,
+                     const char *registry_auth)
+{
+    CLEANUP_FREE char *wanted = xasprintf("%s %s", image, registry_auth);
+
+    for (size_t i = 0; i < NAMES_MAX; i++) {
+        if (strcmp(d->hosts[index_of(node_id)].images[i], wanted) == 0)
+            return true;
+    }
+    return false;
+}
+
+void disks_remove_images(struct disks *d, const char *node_id)
+{
+    struct host *h = &d->hosts[index_of(node_id)];
+
+    memset(h->images, 0, sizeof(h->images));
 }
 
 void disks_add_foreign(struct disks *d, const char *node_id, const char *name)

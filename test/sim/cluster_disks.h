@@ -41,6 +41,13 @@ void disks_set_level(struct disks *d, const char *node_id, uint32_t level);
 void disks_set_steps(struct disks *d, uint32_t ticks_max, uint32_t failure_ppm);
 /* Makes every FETCH on the host fail for good, or no longer. */
 void disks_set_full(struct disks *d, const char *node_id, bool full);
+/* Sets how the host's pulls go from now on. */
+enum disks_pulls { DISKS_PULLS_WORK, DISKS_PULLS_HANG, DISKS_PULLS_FAIL };
+void disks_set_pulls(struct disks *d, const char *node_id, enum disks_pulls how);
+/* Tells whether a step has pulled the image on the host, with this login. */
+bool disks_has_image(const struct disks *d, const char *node_id, const char *image,
+                     const char *registry_auth);
+void disks_remove_images(struct disks *d, const char *node_id);
 /* Creates a volume that the managers do not know of. */
 void disks_add_foreign(struct disks *d, const char *node_id, const char *name);
 /* Deletes a volume behind the managers' back. */

@@ -112,7 +112,9 @@ static void deploy(const char *image, int first)
 /* Returns the source's name, "wait", "none" or the error's text. */
 static const char *ask(int node, int state)
 {
-    const struct image_sources_call c = { &core, node_id(node), &f.arena };
+    const struct image_sources_call c = { .env = &core,
+                                          .node_id = node_id(node),
+                                          .arena = &f.arena };
     Skep__ImageSourceResponse answer;
 
     request.state = (Skep__ImageSourceRequest__State)state;

@@ -626,6 +626,17 @@ START_TEST(a_copy_leaves_space_for_the_tasks_of_its_host)
 }
 END_TEST
 
+START_TEST(setting_aside_on_a_full_disk_may_be_tried_again)
+{
+    sh("mv a/volumes volumes; mount -t tmpfs -o size=1m none a; mv volumes a\n"
+       "! cat /dev/zero >a/filler 2>/dev/null");
+    fails(run(&a, ACTION(SET_ASIDE), "old"), "No space left", true);
+    sh("[ -e " DATA "/file ]; rm a/filler");
+    succeeds(run(&a, ACTION(SET_ASIDE), "old"));
+    sh("[ ! -e " DATA "/file ]; umount a");
+}
+END_TEST
+
 START_TEST(the_source_says_why_it_cannot_serve)
 {
     answer(&a, LIST, 200, "[" USER(RUNNER, "running") "]");
@@ -698,6 +709,7 @@ int main(void)
     tcase_set_timeout(passes, 180);
     tcase_add_checked_fixture(passes, setup_in_memory, teardown);
     tcase_add_test(passes, only_a_move_of_many_files_syncs_the_whole_file_system);
+    tcase_add_test(passes, setting_aside_on_a_full_disk_may_be_tried_again);
     tcase_add_test(passes, a_long_live_pass_is_followed_by_another);
     suite_add_tcase(s, passes);
     SRunner *r = srunner_create(s);

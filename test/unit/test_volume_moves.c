@@ -9,6 +9,7 @@
 #include "common/level.h"
 #include "common/message.h"
 #include "managerd/control/control.h"
+#include "managerd/volumes/mover.h"
 #include "test/lib/disks_rig.h"
 
 enum { SEEDS_PER_TEST = 10, SEED_TESTS = 2, CHAOS_TICKS = 1500 };
@@ -296,6 +297,126 @@ START_TEST(a_failover_waits_until_a_cut_off_task_has_stopped)
 }
 END_TEST
 
+/* ---- images ---- */
+
+#define IMAGE " task.container.image="
+
+static void update(const char *name, char *image, uint64_t replicas)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__ServiceSpec *spec =
+        (Skep__ServiceSpec *)message_clone_arena(&a, &world_service(w, name)->spec->base);
+
+    spec->task->container->image = image;
+    spec->replicated->replicas = replicas;
+    ck_assert_int_eq(world_service_update(w, name, spec), 0);
+}
+
+static bool awaits_images(void)
+{
+    Skep__VolumeProgressResponse progress = SKEP__VOLUME_PROGRESS_RESPONSE__INIT;
+
+    mover_progress(w->mover, w->store, volume("data"), &progress);
+    return progress.awaits_images;
+}
+
+START_TEST(tasks_run_until_the_target_has_their_images)
+{
+    create("db", IMAGE "db:1 task.container.registry_auth=c2VjcmV0" DATA "data" SECOND "wal");
+    create("archiver", IMAGE "archiver:1" DATA "wal");
+    create("other", IMAGE "other:1" DATA "unrelated");
+    disks_set_pulls(d, "n1", DISKS_PULLS_HANG);
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_ms(10 * 1000);
+    disks_change_leader(d);
+    run_ms(10 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 3);
+    ck_assert(awaits_images());
+    ck_assert(mover_wants_image(w->mover, "n1", "db:1"));
+    ck_assert(!mover_wants_image(w->mover, "n1", "other:1"));
+    ck_assert(!mover_wants_image(w->mover, "n2", "db:1"));
+    update("archiver", (char *)"archiver:2", 1);
+    run_ms(5000);
+    disks_set_pulls(d, "n1", DISKS_PULLS_WORK);
+    run_until(VOLUME_PHASE(STOPPING));
+    ck_assert(disks_has_image(d, "n1", "db:1", "c2VjcmV0"));
+    ck_assert(disks_has_image(d, "n1", "archiver:2", ""));
+    settle(6000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n1");
+    ck_assert(!mover_wants_image(w->mover, "n1", "db:1"));
+}
+END_TEST
+
+START_TEST(a_missing_image_fails_the_move_without_a_restart)
+{
+    create("db", DATA "data");
+    disks_set_pulls(d, "n1", DISKS_PULLS_FAIL);
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    settle(5000);
+    ck_assert_str_eq(volume("data")->last_move->error,
+                     "node n1 cannot get the image of service db: access denied");
+    ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
+    ck_assert_uint_eq(volume("data")->n_copies, 0);
+}
+END_TEST
+
+START_TEST(a_service_without_tasks_needs_no_image)
+{
+    create("db", IMAGE "db:1" DATA "data");
+    update("db", (char *)"db:1", 0);
+    run_ms(3000);
+    disks_set_pulls(d, "n1", DISKS_PULLS_FAIL);
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    settle(5000);
+    ck_assert_str_eq(volume("data")->holder->node_id, "n1");
+}
+END_TEST
+
+START_TEST(a_drain_finds_a_node_that_can_get_the_image)
+{
+    create("db", DATA "data" NOT_ON "n1");
+    disks_set_pulls(d, "n2", DISKS_PULLS_FAIL);
+    disks_set_pulls(d, "n3", DISKS_PULLS_FAIL);
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(20 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
+    disks_set_pulls(d, "n3", DISKS_PULLS_WORK);
+    settle(120 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n3");
+}
+END_TEST
+
+START_TEST(a_standby_node_keeps_the_current_image)
+{
+    create("db", "volume_standby=24h" IMAGE "db:1" DATA "data");
+    run_ms(20 * 1000);
+    ck_assert(disks_has_image(d, standby_node(), "db:1", ""));
+    update("db", (char *)"db:2", 1);
+    run_ms(5000);
+    ck_assert(disks_has_image(d, standby_node(), "db:2", ""));
+    disks_remove_images(d, standby_node());
+    w->now_ms += 3600 * 1000;
+    run_ms(5000);
+    ck_assert(disks_has_image(d, standby_node(), "db:2", ""));
+}
+END_TEST
+
+START_TEST(a_standby_copy_does_not_depend_on_the_image)
+{
+    for (size_t i = 0; i < DISKS_HOSTS; i++)
+        disks_set_pulls(d, nodes[i], _i == 0 ? DISKS_PULLS_FAIL : DISKS_PULLS_HANG);
+    create("db", "volume_standby=10s" IMAGE "db:1" DATA "data");
+    run_ms(40 * 1000);
+    ck_assert_uint_ge(disks_stats(d).refreshes, 3);
+    ck_assert_str_eq(volume("data")->standby_error, "");
+    disks_set_pulls(d, standby_node(), DISKS_PULLS_WORK);
+    run_ms(60 * 1000);
+    ck_assert(disks_has_image(d, standby_node(), "db:1", ""));
+}
+END_TEST
+
 /* ---- random lives ---- */
 
 static const char *const names[] = { "data", "wal", "shard1", "shard2" };
@@ -431,6 +552,12 @@ int main(void)
     tcase_add_test(stories, the_policy_fails_over_but_not_after_a_short_outage);
     tcase_add_test(stories, the_task_starts_right_after_a_failover);
     tcase_add_loop_test(stories, a_failover_waits_until_a_cut_off_task_has_stopped, 0, 2);
+    tcase_add_test(stories, tasks_run_until_the_target_has_their_images);
+    tcase_add_test(stories, a_missing_image_fails_the_move_without_a_restart);
+    tcase_add_test(stories, a_service_without_tasks_needs_no_image);
+    tcase_add_test(stories, a_drain_finds_a_node_that_can_get_the_image);
+    tcase_add_test(stories, a_standby_node_keeps_the_current_image);
+    tcase_add_loop_test(stories, a_standby_copy_does_not_depend_on_the_image, 0, 2);
     tcase_add_loop_test(random, the_rules_hold_in_random_lives, 0, SEED_TESTS);
     tcase_set_timeout(stories, 120);
     tcase_set_timeout(random, 300);
