@@ -3,7 +3,7 @@
 #define SKEP_CTL_COMPOSE_BUILD_H
 
 #include "ctl/ops/image.h"
-#include "ctl/stack/project.h"
+#include "ctl/stack/project/project.h"
 
 struct build_options {
     struct strings args;    /* NAME=value, after those of the file */

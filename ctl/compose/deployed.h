@@ -2,7 +2,7 @@
 #ifndef SKEP_CTL_COMPOSE_DEPLOYED_H
 #define SKEP_CTL_COMPOSE_DEPLOYED_H
 
-#include "ctl/stack/project.h"
+#include "ctl/stack/project/project.h"
 
 /* Marks the temporary service of `compose run`. The value is Compose's, "True". */
 #define COMPOSE_LABEL_ONE_OFF "com.docker.compose.oneoff"

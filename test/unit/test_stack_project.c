@@ -1,7 +1,7 @@
 /* Compose projects from their files to the model, and what a bad project is told. Each project in
  * test/data/compose has its model in expected.yml, which test/compat/compose_model.py shows to be
  * that of Compose; STACK_REWRITE=1 writes it anew. */
-#include "ctl/stack/project.h"
+#include "ctl/stack/project/project.h"
 
 #include <check.h>
 #include <limits.h>

@@ -1,6 +1,6 @@
 /* Compose projects from their model to the specs that managers are asked for, and what is refused.
  */
-#include "ctl/stack/project.h"
+#include "ctl/stack/project/project.h"
 
 #include <check.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #define SKEP_CTL_STACK_PROJECT_INTERNAL_H
 
 #include "ctl/stack/options.h"
-#include "ctl/stack/project.h"
+#include "ctl/stack/project/project.h"
 
 enum {
     PROJECT_FILES_MAX = 256,  /* Compose files that are read; each `include` of a file counts */

@@ -7,8 +7,8 @@
  *
  * No step asks a manager. Everything lives in the arena of struct ctl. Warnings go to c->err. When
  * there are several errors, all but the last go to c->err too, and e has the last. */
-#ifndef SKEP_CTL_STACK_PROJECT_H
-#define SKEP_CTL_STACK_PROJECT_H
+#ifndef SKEP_CTL_STACK_PROJECT_PROJECT_H
+#define SKEP_CTL_STACK_PROJECT_PROJECT_H
 
 #include "ctl/parse/parse.h"
 #include "ctl/stack/compose.h"
