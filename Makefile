@@ -242,7 +242,7 @@ help:
 	@echo "make unit      unit tests under ASan and UBSan"
 	@echo "make sim       build the simulator: $(B)/sim --seed S | --seeds A..B -j2"
 	@echo "make cluster   tests with real daemons and real Docker engines (root)"
-	@echo "make proofs    long cluster tests that make check leaves out, such as ten moves of a database (root)"
+	@echo "make proofs    long cluster tests that make check leaves out, such as the playbook and ten moves of a database (root)"
 	@echo "make torture   build test/torture: real managers under faults, judged (test/torture/README.md)"
 	@echo "make vm        tests of kernel parts in a virtual machine (qemu, a Debian kernel)"
 	@echo "make fuzz      a short run of every fuzz target"

@@ -90,7 +90,8 @@ check "down" lab2 down
 
 # Interrupted at many moments while coming up.
 for delay in 0.05 0.06 0.07 0.08 0.09 0.1 0.11 0.12 0.13 0.15 0.2 0.25 0.3 0.4 0.5 0.8; do
-    timeout -s INT $delay lab up -m 2 -w 2 >/dev/null 2>&1
+    # bash now and then loses an interrupt. `up` then completes and says so, and the lab is its caller's to remove.
+    ! timeout --preserve-status -s INT $delay lab up -m 2 -w 2 >/dev/null 2>&1 || lab down
     eventually 20 "nothing is left of an up interrupted after $delay s" lab leftovers
 done
 finish

@@ -28,7 +28,7 @@ check "a part of a volume" lab docker w1 run --rm -v parts:/v busybox:latest sh 
 says "a service for it" '"ID"' create part '"Mounts":[{"Type":"volume","Source":"parts","Target":"/d","VolumeOptions":{"Subpath":"a"}}]'
 check "two folders for a volume" lab exec w1 sh -c 'mkdir /run/kept-old /run/kept-new && echo old >/run/kept-old/file'
 check "a stack with the first" deploy "$(bound old)"
-says "an unknown member" "Privileged is not supported" create loose '"Privileged":true'
+says "an unknown member" "AutoRemove is not supported" create loose '"AutoRemove":true'
 
 eventually 60 "the confined task runs" tasks_say tight Running
 says "without new privileges" "NoNewPrivs:.1" inside tight 'cat /proc/1/status'

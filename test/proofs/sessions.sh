@@ -2,7 +2,7 @@
 # Two hundred commands in a task at once: clients that die and an agent that does leave nothing on any side.
 # lab: -m 3 -w 2
 # seconds: 60
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../cluster/lib/test.sh"
 
 figure() { lab exec "$1" ctl metrics | awk -v f="$2" '$1 == f { print $2 }'; }
 is() { [ "$(figure "$1" "$2")" = "$3" ]; }

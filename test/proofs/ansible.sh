@@ -2,7 +2,7 @@
 # Fresh hosts with systemd become a cluster by Ansible; run again it changes nothing, and an upgrade keeps all alive.
 # lab: own
 # seconds: 600
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../cluster/lib/test.sh"
 raise_session_priority
 . "$here/lib/machines.sh"
 . "$here/lib/image.sh"

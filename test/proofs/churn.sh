@@ -2,7 +2,7 @@
 # A thousand services created and removed: nothing is left of them, in memory neither.
 # lab: -m 3 -w 2
 # seconds: 240
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../cluster/lib/test.sh"
 
 # rss DAEMON HOST...: the resident memory in KiB of each, one per line.
 rss() {
