@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "agentd/volumes/stamps.h"
+#include "common/assert.h"
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/disk_room.h"
@@ -173,6 +174,7 @@ static int mark_file(void *ctx, const struct tree_file *f, struct err *e)
 
 static int receive_files(struct pass *p, struct err *e)
 {
+    ASSERT(p->summary != NULL);
     struct tree_walk marks = { .names_only = true, .on_file = mark_file, .ctx = p->stamps };
     const struct rsync_run run = { .to = p->copy->partial_data,
                                    .peer_fd = p->fd,
@@ -227,6 +229,7 @@ static time_t synced_until(const char *stamps_path)
 
 static int sync_and_verify(struct pass *p, struct err *e)
 {
+    ASSERT(p->summary != NULL);
     struct tree_walk walk = { .sync_since = p->synced_until };
     int rc = tree_walk(p->job, p->copy->partial_data, &walk, e);
 

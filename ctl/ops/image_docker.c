@@ -77,7 +77,8 @@ static char **terminated(struct arena *a, const struct strings *s)
 {
     char **list = arena_array(a, s->count + 1, sizeof(*list));
 
-    memcpy(list, s->items, s->count * sizeof(*list));
+    for (size_t i = 0; i < s->count; i++)
+        list[i] = s->items[i];
     return list;
 }
 

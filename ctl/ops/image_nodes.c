@@ -153,7 +153,7 @@ int image_nodes_choose(struct context *c, const struct image_choice *want, const
         return rc;
     rc = err_set(e, ERR_UNAVAILABLE, "none is ready, with an engine and agentd 0.3.0 or later");
     for (size_t i = 0; i < 2 * nodes.count; i++) { /* the second round takes other platforms */
-        *ret = nodes.items[i % nodes.count];
+        *ret = nodes.items[i < nodes.count ? i : i - nodes.count];
         if (has_platform(*ret, want->platform) != (i < nodes.count))
             continue;
         rc = fetch_on(c, *ret, "", e);

@@ -146,10 +146,11 @@ static void add_seen(struct progress *p, uint64_t slot, const char *node_id)
 static const struct progress_task *best_of(const struct progress_task *a,
                                            const struct progress_task *b)
 {
-    uint32_t desired_a = a != NULL ? state_number(a->desired) : UINT32_MAX;
-    uint32_t desired_b = state_number(b->desired);
+    if (a == NULL)
+        return b;
+    uint32_t desired_a = state_number(a->desired), desired_b = state_number(b->desired);
 
-    if (a != NULL && a->done != b->done)
+    if (a->done != b->done)
         return a->done ? a : b;
     if (desired_a != desired_b)
         return desired_a < desired_b ? a : b;
