@@ -15,6 +15,7 @@
 #include "proto/raft.pb-c.h"
 #include "proto/raft_control.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
+#include "proto/volume_steps.pb-c.h"
 
 static const ProtobufCMessageDescriptor *const types[] = {
     &skep__root_ca_request__descriptor,
@@ -143,6 +144,9 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__volume_progress_request__descriptor,
     &skep__volume_progress_response__descriptor,
     &skep__volume_step_report__descriptor,
+    &skep__volume_pass__descriptor,
+    &skep__volume_listing__descriptor,
+    &skep__device_request__descriptor,
     &skep__task_leases_request__descriptor,
     &skep__task_leases_response__descriptor,
     &skep__volume_backup_request__descriptor,

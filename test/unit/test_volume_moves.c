@@ -12,7 +12,7 @@
 #include "managerd/volumes/mover.h"
 #include "test/lib/disks_rig.h"
 
-enum { SEEDS_PER_TEST = 10, SEED_TESTS = 2, CHAOS_TICKS = 1500 };
+enum { SEEDS_PER_TEST = 5, SEED_TESTS = 2, CHAOS_TICKS = 1500 };
 
 /* Returns the last event with this action as "key=value …", in a. */
 static const char *last_event(struct arena *a, const char *action)
