@@ -148,14 +148,14 @@ step_order() {
     within 20 is_shipped "$id"
     output
     result "stored, queued and shipped. From now on, customers keep ordering"
-    customers_start "$name" $db_worker "$(followers | head -n 1)"
+    customers_start "$name" "$db_worker" "$(followers | head -n 1)"
 }
 
 step_move() {
     say "The database stays with its volume on $(db_host). One command moves both"
-    run ctl volume move shop_data $db_worker
+    run ctl volume move shop_data "$db_worker"
     within 60 shop_is_complete
-    [ "$(db_host)" = $db_worker ] || failed "the volume is not on $db_worker"
+    [ "$(db_host)" = "$db_worker" ] || failed "the volume is not on $db_worker"
     orders_resume
     result "it runs on $(hosts_of shop_db); $(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while it restarted"
 }
@@ -184,9 +184,9 @@ step_bad_update() {
 }
 
 step_worker_loss() {
-    is_missed() { within 60 node_is $other_worker Down && result "$other_worker is Down"; }
+    is_missed() { within 60 node_is "$other_worker" Down && result "$other_worker is Down"; }
     say "A worker loses power"
-    power_cut $other_worker is_missed
+    power_cut "$other_worker" is_missed
 }
 
 step_leader_loss() {
@@ -201,18 +201,18 @@ step_leader_loss() {
 }
 
 step_drain() {
-    is_empty() { [ "$(db_host)" != $db_worker ] && shop_avoids $db_worker; }
+    is_empty() { [ "$(db_host)" != "$db_worker" ] && shop_avoids "$db_worker"; }
     customers_stop
-    customers_start "$name" $other_worker m1
+    customers_start "$name" "$other_worker" m1
     say "The database's host is drained, and then loses power"
-    run ctl node update --availability drain $db_worker
+    run ctl node update --availability drain "$db_worker"
     within 60 is_empty
     result "the volume was copied while the database ran, and both are now on $(db_host)"
-    run lab kill $db_worker
+    run lab kill "$db_worker"
     orders_resume
     result "$(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while the database restarted"
-    quietly lab start $db_worker
-    quietly ctl node update --availability active $db_worker
+    quietly lab start "$db_worker"
+    quietly ctl node update --availability active "$db_worker"
     within 30 all_ready 5
 }
 
