@@ -21,6 +21,17 @@ int context_call(struct context *c, const struct client_request *r, ProtobufCMes
     return client_call(c->client, r, c->arena, ret, e);
 }
 
+int context_change(struct context *c, const struct client_request *r, ProtobufCMessage **ret,
+                   struct err *e)
+{
+    enum { ATTEMPTS = 10 };
+    int rc = -ERR_CONFLICT;
+
+    for (int attempt = 0; attempt < ATTEMPTS && rc == -ERR_CONFLICT; attempt++)
+        rc = context_call(c, r, ret, e);
+    return rc;
+}
+
 int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object **ret,
                struct err *e)
 {

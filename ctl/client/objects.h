@@ -20,6 +20,10 @@ struct objects {
 /* Makes one call in the context's arena; the client must have been opened. */
 int context_call(struct context *c, const struct client_request *r, ProtobufCMessage **ret,
                  struct err *e) MUST_CHECK;
+/* Makes a call that names no version of its object, and repeats it when it loses against a change
+ * by the leader, such as a volume's measured size or a service's status. */
+int context_change(struct context *c, const struct client_request *r, ProtobufCMessage **ret,
+                   struct err *e) MUST_CHECK;
 
 /* Fetches an object by id, name or unique id prefix. */
 int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object **ret,

@@ -241,7 +241,7 @@ static int release_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     if (rc < 0)
         return rc;
     body.ref = v->id;
-    rc = context_call(ctl_context(c), &r, NULL, e);
+    rc = context_change(ctl_context(c), &r, NULL, e);
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", ref);
     return rc;
@@ -264,7 +264,7 @@ static int call_remove(struct ctl *c, const Skep__Volume *v, bool check_only, st
 
     body.ref = v->id;
     body.check_only = check_only;
-    return context_call(ctl_context(c), &r, NULL, e);
+    return context_change(ctl_context(c), &r, NULL, e);
 }
 
 static int remove_data(struct ctl *c, const Skep__Volume *v, struct err *e)
@@ -360,7 +360,7 @@ static int prune_copies(struct ctl *c, const Skep__Volume *v, struct strings *de
     for (size_t i = 0; i < v->n_copies; i++)
         any |= is_left_behind(v->copies[i]);
     body.ref = v->id;
-    int rc = any ? context_call(ctl_context(c), &r, NULL, e) : 0;
+    int rc = any ? context_change(ctl_context(c), &r, NULL, e) : 0;
 
     for (size_t i = 0; rc == 0 && i < v->n_copies; i++) {
         if (is_left_behind(v->copies[i]))

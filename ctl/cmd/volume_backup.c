@@ -11,18 +11,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/whole_file.h"
 
-enum { CHUNK_BYTES = 256 << 10, FRAME_HEAD_BYTES = 8, RECORD_TRIES = 5 };
-
-/* Repeats a call that lost against another change of the volume, such as its measured size. */
-static int call_leader(struct ctl *c, const struct client_request *r, ProtobufCMessage **ret,
-                       struct err *e)
-{
-    int rc = -ERR_CONFLICT;
-
-    for (int i = 0; i < RECORD_TRIES && rc == -ERR_CONFLICT; i++)
-        rc = context_call(ctl_context(c), r, ret, e);
-    return rc;
-}
+enum { CHUNK_BYTES = 256 << 10, FRAME_HEAD_BYTES = 8 };
 
 /* Returns when the agent is ready to send or take the archive. The caller frees *ret in any case.
  */
@@ -141,7 +130,7 @@ static int call_backup(struct ctl *c, const char *ref, bool check_only,
 
     m.ref = (char *)ref;
     m.check_only = check_only;
-    int rc = call_leader(c, &r, &answer, e);
+    int rc = context_change(ctl_context(c), &r, &answer, e);
 
     if (rc < 0)
         return rc;
@@ -295,13 +284,13 @@ int volume_restore(struct ctl *c)
         return ctl_error(c, rc, &e);
     m.node_id = node->id;
     m.check_only = true;
-    rc = call_leader(c, &r, NULL, &e);
+    rc = context_change(ctl_context(c), &r, NULL, &e);
     if (rc == 0)
         rc = upload(c, fd, &m, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     m.check_only = false;
-    rc = call_leader(c, &r, NULL, &e);
+    rc = context_change(ctl_context(c), &r, NULL, &e);
     if (rc < 0) {
         (void)ctl_error(c, rc, &e);
         return ctl_fail(

@@ -194,7 +194,7 @@ static int run(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = context_call(ctl_context(c), &r, &answer, &e);
+    int rc = context_change(ctl_context(c), &r, &answer, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);

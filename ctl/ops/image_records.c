@@ -75,7 +75,7 @@ int image_records_put(struct context *c, Skep__Image *image, bool only_keepers, 
 
     body.image = image;
     body.only_keepers = only_keepers;
-    return context_call(c, &r, NULL, e);
+    return context_change(c, &r, NULL, e);
 }
 
 /* ---- copies ---- */
@@ -167,7 +167,7 @@ int images_prune(struct context *c, bool all, struct image_inventory *ret, struc
 
     body.all = all;
     if (rc == 0)
-        rc = context_call(c, &r, &m, e);
+        rc = context_change(c, &r, &m, e);
     if (rc == 0)
         rc = image_records_list(c, &after, e);
     if (rc < 0)

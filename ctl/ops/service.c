@@ -13,7 +13,7 @@
 #include "ctl/ops/names.h"
 #include "ctl/ops/filter.h"
 
-enum { NAME_RETRIES = 5, CONFLICT_RETRIES = 10 };
+enum { NAME_RETRIES = 5 };
 
 static void print_warnings(struct context *c, size_t count, char *const *warnings)
 {
@@ -169,10 +169,7 @@ int service_send_run(struct context *c, const char *ref, bool stop, struct err *
         return rc;
     body.ref = arena_strdup(c->arena, ref);
     body.stop = stop;
-    rc = -ERR_CONFLICT; /* the leader may be changing the service's status at the same time */
-    for (int attempt = 0; attempt < CONFLICT_RETRIES && rc == -ERR_CONFLICT; attempt++)
-        rc = context_call(c, &r, NULL, e);
-    return rc;
+    return context_change(c, &r, NULL, e);
 }
 
 static bool same_message(const ProtobufCMessage *a, const ProtobufCMessage *b)

@@ -238,14 +238,15 @@ static int check_task_spec(const struct apply *a, const Skep__Task *t)
                    (unsigned long)t->spec_version, t->service_id);
 }
 
-/* Several parts of the leader record volumes, each from a state that lacks the others' changes. */
+/* Several parts of the leader record volumes, each from a state that lacks the others' changes.
+ * The loser gets a conflict, so that it decides again. */
 static int check_new_volume(const struct apply *a, const Skep__Volume *v)
 {
     if (v->holder == NULL)
         return err_set(a->e, ERR_INVALID, "volume %s has no holder", v->id);
     if (volume_on_node(a->s, volume_name(v), v->holder->node_id) == NULL)
         return 0;
-    return err_set(a->e, ERR_EXISTS, "volume %.100s already exists on node %s", volume_name(v),
+    return err_set(a->e, ERR_CONFLICT, "volume %.100s already exists on node %s", volume_name(v),
                    v->holder->hostname);
 }
 

@@ -327,7 +327,11 @@ static int fake_start(void *ctx, const struct client_wire *w, struct client_flig
         fake_create(k, (const Skep__ServiceCreateRequest *)w->body, f);
     } else if (w->method == SKEP__METHOD__METHOD_SERVICE_UPDATE) {
         fake_update(k, (const Skep__ServiceUpdateRequest *)w->body, f);
-    } else if (w->method == SKEP__METHOD__METHOD_SERVICE_REMOVE) {
+    } else if (w->method == SKEP__METHOD__METHOD_VOLUME_RELEASE && k->conflicts > 0) {
+        k->conflicts--;
+        refuse(f, ERR_CONFLICT, "update out of sequence");
+    } else if (w->method == SKEP__METHOD__METHOD_SERVICE_REMOVE ||
+               w->method == SKEP__METHOD__METHOD_VOLUME_RELEASE) {
         answer(f, &((Skep__InfoRequest)SKEP__INFO_REQUEST__INIT).base);
     } else {
         fake_rest(k, w, f);

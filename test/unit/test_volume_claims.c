@@ -637,7 +637,7 @@ START_TEST(records_follow_the_inventory)
     Skep__Volume *twin = fixture_edit(&rig.f, KIND(VOLUME), volume("a", "n1")->id);
 
     twin->id = fixture_str(&rig.f, volume_new_id("a", &rig.f.prng).s);
-    ck_assert_int_eq(fixture_add(&rig.f, twin), -ERR_EXISTS);
+    ck_assert_int_eq(fixture_add(&rig.f, twin), -ERR_CONFLICT);
     core_rig_remove(&rig, KIND(NODE), "n1");
     (void)core_rig_run(&rig);
     ck_assert_uint_eq(volume_count(), 0);

@@ -1,0 +1,38 @@
+/* Calls that lose against a change by the leader. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "ctl/client/objects.h"
+#include "test/lib/ctl_fake.h"
+
+START_TEST(a_change_without_a_version_is_repeated_after_conflicts)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct fake k = { .conflicts = _i == 0 ? 2 : 1000 };
+    const Skep__VolumeReleaseRequest body = SKEP__VOLUME_RELEASE_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_RELEASE,
+                                      .body = &body.base,
+                                      .mutation = true };
+    struct context c = { .client = fake_client(&k), .arena = &a };
+    struct err e = { 0 };
+
+    ck_assert_int_eq(context_change(&c, &r, NULL, &e), _i == 0 ? 0 : -ERR_CONFLICT);
+    ck_assert_int_eq(k.mutations, _i == 0 ? 3 : 10);
+    client_close(c.client);
+    fake_deinit(&k);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("ctl change");
+    TCase *t = tcase_create("conflicts");
+
+    tcase_add_loop_test(t, a_change_without_a_version_is_repeated_after_conflicts, 0, 2);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
