@@ -11,11 +11,12 @@ RANDOM=${SEED:=$$}
 echo "  SEED=$SEED"
 
 # The client runs pgbench, and beside it logs "number time" for each row whose commit the server has acknowledged.
+# Its date is busybox's, which has only whole seconds.
 # shellcheck disable=SC2016
 CLIENT='while :; do pgbench -n -c 2 -R 20 -T 3600 >/dev/null 2>&1; sleep 0.5; done &
         n=0; while :; do
             n=$((n + 1))
-            ! timeout 5 psql -qc "INSERT INTO acks VALUES ($n)" 2>/dev/null || echo "$n $(date +%s.%N)" >>/tmp/acks
+            ! timeout 5 psql -qc "INSERT INTO acks VALUES ($n)" 2>/dev/null || echo "$n $(date +%s)" >>/tmp/acks
             sleep 0.3
         done'
 BALANCED='SELECT (SELECT sum(abalance) FROM pgbench_accounts) = ALL (ARRAY[(SELECT sum(tbalance) FROM pgbench_tellers),
@@ -40,7 +41,7 @@ start_db() {
 
 # verify [TIME]: the database has all rows that were acknowledged, or all up to that time.
 verify() {
-    acks | awk -v until="${1:-1e12}" -v from="${since:-0}" '$2 < until && $2 > from { print $1 }' | sort >"$work/acked"
+    acks | awk -v until="${1:-1e12}" -v from="${since:-0}" '$2 + 1 <= until && $2 > from { print $1 }' | sort >"$work/acked"
     sql 'SELECT n FROM acks' | sort >"$work/stored"
     check "rows were acknowledged: $(wc -l <"$work/acked")" test -s "$work/acked"
     same "none is lost" "" "$(comm -23 "$work/acked" "$work/stored" | head)"
