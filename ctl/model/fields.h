@@ -117,6 +117,10 @@ int fields_read_part(struct arena *a, const json_t *o, const struct field *field
  * keys that are separated by spaces. o may be NULL or null. */
 int fields_check(const json_t *o, const struct field *fields, const char *more,
                  struct err *e) MUST_CHECK;
+/* Copies from old to m the fields that Docker lacks and o does not name. m borrows their values.
+ * It does not descend into submessages. */
+void fields_keep_extensions(const json_t *o, const struct field *fields,
+                            const ProtobufCMessage *old, ProtobufCMessage *m);
 /* Reads a member that is checked elsewhere, or has no meaning on Linux. */
 field_read_fn fields_skip;
 

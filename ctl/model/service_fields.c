@@ -141,7 +141,7 @@ static const struct field config_fields[] = {
     { 0 },
 };
 
-static const struct field container_fields[] = {
+const struct field container_fields[] = {
     /* `service create` takes the image and the arguments after its options. */
     FIELD("Image", "image", .compose = "image", .apply = apply_image, .flags = FIELD_UPDATE_ONLY,
           OPTION("image", FLAG_STRING, "Image for the service's containers")),

@@ -5,6 +5,7 @@
 #include "ctl/model/fields.h"
 
 /* service_fields.c */
+extern const struct field container_fields[];
 extern const struct field service_spec_fields[], task_spec_fields[], endpoint_spec_fields[],
     port_fields[], reservation_fields[], restart_fields[], mode_fields[];
 /* spec_fields.c */

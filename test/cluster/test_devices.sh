@@ -19,6 +19,12 @@ create gpu --gpus 100
 eventually 60 "/dev/shm has the size from create" has_kib 5120
 check "a harmless device needs no permission" ctl exec plain.1 test -c /dev/nothing
 says "a security option applies" 'NoNewPrivs:\s1' ctl exec plain.1 cat /proc/1/status
+check "an update with Docker's client" lab exec m1 sh -c 'ctl api --listen unix:///run/devices.sock >/dev/null 2>&1 &
+    for i in $(seq 300); do [ -S /run/devices.sock ] || sleep 0.1; done
+    docker -H unix:///run/devices.sock service update -d --label-add by=docker plain; rc=$?
+    kill $!; rm -f /run/devices.sock; exit $rc'
+same "it keeps the settings that it does not know" "docker /dev/zero:/dev/nothing:r 5242880 shareable" \
+    "$(ctl service inspect plain | jq -r '.[0].Spec | "\(.Labels.by) \(.TaskTemplate.ContainerSpec | "\(.Devices[0]) \(.ShmSize) \(.IpcMode)")"')"
 ctl service update -d --shm-size 7m --device-rm /dev/zero --security-opt no-new-privileges=false plain >/dev/null
 eventually 60 "/dev/shm has the size from update" has_kib 7168
 check "the device is removed" ctl exec plain.1 test ! -e /dev/nothing

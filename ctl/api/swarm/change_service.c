@@ -5,6 +5,7 @@
 #include "ctl/json/form.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
+#include "ctl/model/specs.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
 
@@ -106,9 +107,9 @@ static void keep_mount_settings(const json_t *sent, const Skep__ContainerSpec *o
 }
 
 /* Docker's clients drop the members that they do not know. The settings that protect a service's
- * data therefore stay unless the body names them. */
-static int keep_volume_settings(struct api_request *r, const Skep__ServiceSpec *old,
-                                Skep__ServiceSpec *s, struct err *e)
+ * data, and Skep's own settings of its container, therefore stay unless the body names them. */
+static int keep_own_settings(struct api_request *r, const Skep__ServiceSpec *old,
+                             Skep__ServiceSpec *s, struct err *e)
 {
     json_t *body = NULL;
     int rc = api_body(r, &body, e);
@@ -116,8 +117,11 @@ static int keep_volume_settings(struct api_request *r, const Skep__ServiceSpec *
     if (rc < 0)
         return rc;
     const json_t *task = json_member(body, "TaskTemplate");
-    const json_t *mounts = json_member(json_member(task, "ContainerSpec"), "Mounts");
+    const json_t *container = json_member(task, "ContainerSpec");
+    const json_t *mounts = json_member(container, "Mounts");
 
+    fields_keep_extensions(container, container_fields, &old->task->container->base,
+                           &s->task->container->base);
     if (json_member(body, "VolumePolicy") == NULL)
         s->volume_policy = old->volume_policy;
     if (json_member(body, "VolumeStandby") == NULL)
@@ -160,7 +164,7 @@ int api_service_update(struct api_request *r, struct api_answer *a, struct err *
     if (rc == 0)
         rc = change_version(s->meta, read, &body.spec_version, e);
     if (rc == 0)
-        rc = keep_volume_settings(r, s->spec, &spec, e);
+        rc = keep_own_settings(r, s->spec, &spec, e);
     if (rc < 0)
         return rc;
     body.id = s->id;
