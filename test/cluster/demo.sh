@@ -176,7 +176,7 @@ step_update() {
 step_bad_update() {
     rolled_back() { ctl service inspect --format '{{.UpdateStatus.State}}' shop_api | grep -x rollback_completed; }
     say "A broken update: the new version cannot find its password and exits"
-    run ctl service update --detach --env-add SHOP_VERSION=3 --env-add POSTGRES_PASSWORD_FILE=/typo shop_api
+    run ctl service update --detach --env-add SHOP_VERSION=3 --env-add DB_LOGIN_FILE=/typo shop_api
     within 60 rolled_back
     within 30 shop_is_complete
     quietly api_has_version 2

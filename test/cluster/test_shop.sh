@@ -17,8 +17,10 @@ fi
 
 # shop_prepare HOST: gives the database its node and its password.
 shop_prepare() {
-    ctl node update --label-add shop.db=true "$1" &&
-        od -An -N16 -tx1 /dev/urandom | tr -d ' ' | ctl secret create shop-db-password -
+    local password
+    password=$(new_password)
+    ctl node update --label-add shop.db=true "$1" && ctl secret create shop-db-password - <<<"$password" &&
+        ctl secret create shop-db-login - <<<"shop:$password"
 }
 
 # shop_deploy FILE: returns when every task is healthy.

@@ -16,13 +16,12 @@ x-update: &update
 # The API, the worker and the migration share one image, which the service `api` builds.
 x-app: &app
   image: shop-app
-  environment:
+  environment: &environment
     PGHOST: db
-    PGUSER: shop
     PGDATABASE: shop
-    POSTGRES_PASSWORD_FILE: /run/secrets/db-password
+    DB_LOGIN_FILE: /run/secrets/db-login
     REDIS_URL: redis://redis:6379/0
-  secrets: [db-password]
+  secrets: [db-login]
   networks: [back]
 
 x-after-migration: &after-migration
@@ -68,10 +67,14 @@ services:
     deploy:
       update_config: *update
 
-  # It runs before the API and the worker start, and again before each new image of theirs is rolled out.
+  # It runs before the API and the worker start, and again before each new image or login of theirs is rolled out.
   migrate:
     <<: *app
     command: [python3, migrate.py]
+    environment:
+      <<: *environment
+      POSTGRES_PASSWORD_FILE: /run/secrets/db-password
+    secrets: [db-login, db-password]
     restart: "no"
     depends_on:
       db: {condition: service_healthy}
@@ -111,4 +114,5 @@ volumes:
   data:
 
 secrets:
-  db-password: {file: ./db-password.txt}
+  db-password: {file: ./db-password.txt} # of PostgreSQL's administrator
+  db-login: {file: ./db-login.txt} # ROLE:PASSWORD of the API and the worker

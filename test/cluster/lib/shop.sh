@@ -6,6 +6,7 @@ SHOP_IMAGES=(NGINX_IMAGE=nginx:lab POSTGRES_IMAGE=postgres:lab REDIS_IMAGE=redis
 export "${SHOP_IMAGES[@]}"
 customers=()
 
+new_password() { od -An -N16 -tx1 /dev/urandom | tr -d ' '; }
 shop_sql() { ctl exec shop_db.1 psql -U shop -Atc "$1"; }
 shop_has_shipped_all() { [ "$(shop_sql 'SELECT count(*) FROM orders WHERE shipped_at IS NULL')" = 0 ]; }
 

@@ -17,11 +17,10 @@ x-app: &app
   image: ${SHOP_IMAGE:?the image that you built from the folder app}
   environment:
     PGHOST: db
-    PGUSER: shop
     PGDATABASE: shop
-    POSTGRES_PASSWORD_FILE: /run/secrets/db-password
+    DB_LOGIN_FILE: /run/secrets/db-login
     REDIS_URL: redis://redis:6379/0
-  secrets: [db-password]
+  secrets: [db-login]
 
 services:
   front:
@@ -101,3 +100,4 @@ configs:
 
 secrets:
   db-password: {external: true, name: shop-db-password}
+  db-login: {external: true, name: shop-db-login}

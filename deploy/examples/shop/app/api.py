@@ -10,14 +10,14 @@ from wsgiref.types import StartResponse, WSGIEnvironment
 import psycopg
 import redis
 
-from backends import QUEUE, Database, connect_redis
+from backends import QUEUE, Database, connect_redis, read_login
 
 BODY_BYTES_MAX = 4096
 VERSION = os.environ.get("SHOP_VERSION", "1")
 
 Answer = tuple[HTTPStatus, dict[str, object]]
 
-database = Database(size=8)
+database = Database(read_login(), size=8)
 queue = connect_redis()
 
 

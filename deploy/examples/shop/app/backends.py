@@ -11,13 +11,26 @@ from psycopg_pool import ConnectionPool
 QUEUE = "orders"
 
 
-class Database:
-    """A pool of connections. libpq reads PGHOST, PGUSER and PGDATABASE."""
+def read_secret(variable: str) -> str:
+    """Reads the file that an environment variable names."""
+    return Path(os.environ[variable]).read_text().rstrip("\n")
 
-    def __init__(self, size: int) -> None:
-        secret = Path(os.environ["POSTGRES_PASSWORD_FILE"])
+
+def read_login() -> tuple[str, str]:
+    """Returns the role and the password of the API and the worker."""
+    role, _, password = read_secret("DB_LOGIN_FILE").partition(":")
+    if not role or not password:
+        raise ValueError("the secret db-login must have the form ROLE:PASSWORD")
+    return role, password
+
+
+class Database:
+    """A pool of connections. libpq reads PGHOST and PGDATABASE."""
+
+    def __init__(self, login: tuple[str, str], size: int) -> None:
         options = {
-            "password": secret.read_text().rstrip("\n"),
+            "user": login[0],
+            "password": login[1],
             "autocommit": True,
             "connect_timeout": 5,
             # Without this, a query to a host that lost power waits 15 minutes.

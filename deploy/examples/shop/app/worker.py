@@ -7,7 +7,7 @@ from typing import Any
 import psycopg
 import redis
 
-from backends import QUEUE, Database, connect_redis
+from backends import QUEUE, Database, connect_redis, read_login
 
 
 def ship(database: Database, order: str) -> None:
@@ -36,7 +36,7 @@ def main() -> None:
     signals: list[int] = []
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda received, _: signals.append(received))
-    database, queue = Database(size=1), connect_redis()
+    database, queue = Database(read_login(), size=1), connect_redis()
     next_search = 0.0
     while not signals:
         try:
