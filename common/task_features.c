@@ -54,6 +54,7 @@ static void add_container(struct task_features *f, const Skep__ContainerSpec *c)
             need_engine(f, 25, 144, "a CDI device");
     }
     need_agent(f, image_name_is_cluster(c->image), LEVEL_4, "an image of the cluster");
+    need_agent(f, c->ready_check != NULL, LEVEL_4, "a readiness check");
     need_agent(f, c->stdin_once, LEVEL_4, "StdinOnce");
     need_agent(f, c->shm_size != 0, LEVEL_4, "--shm-size");
     need_agent(f, c->domainname[0] != '\0', LEVEL_4, "--domainname");

@@ -70,6 +70,8 @@ field_parse_fn parse_dns;
 /* edit_privileges.c */
 field_apply_fn apply_gpus, apply_security_options;
 field_parse_fn parse_device;
+/* edit_ready.c */
+field_apply_fn apply_ready;
 /* edit_order.c */
 field_apply_fn apply_dependencies, apply_restart_mode;
 

@@ -109,6 +109,22 @@ static const struct field health_fields[] = {
     { 0 },
 };
 
+static const struct field ready_fields[] = {
+    FIELD("Command", "command",
+          OPTION("ready-cmd", FLAG_STRING, "Send traffic to a task only while this command succeeds in its container")),
+    FIELD("HTTP", "http", .flag.value_name = "[port][/path]",
+          OPTION("ready-http", FLAG_STRING, "Send traffic to a task only while it answers this GET request with 2xx or 3xx")),
+    FIELD("TCPPort", "tcp_port", .flag.value_name = "port",
+          OPTION("ready-tcp", FLAG_U64, "Send traffic to a task only while it accepts connections on this port")),
+    FIELD("Interval", "interval",
+          OPTION("ready-interval", FLAG_DURATION, "Time between readiness checks" MS_UNITS " (0 for the default of 5s)")),
+    FIELD("Timeout", "timeout",
+          OPTION("ready-timeout", FLAG_DURATION, "Maximum time for one readiness check" MS_UNITS " (0 for the default of 3s)")),
+    FIELD("Retries", "retries",
+          OPTION("ready-retries", FLAG_U64, "Consecutive failures that make a task unready (0 for the default of 3)")),
+    { 0 },
+};
+
 static const struct field dns_fields[] = {
     FIELD("Nameservers", "dns_nameservers", .compose = "dns", .parse = parse_dns,
           LIST_OPTION("dns", "Set custom DNS servers", "Add or update a custom DNS server", "Remove a custom DNS server")),
@@ -187,6 +203,8 @@ const struct field container_fields[] = {
           .update_help = "Time to wait before force killing a container" NS_UNITS),
     FIELD("Healthcheck", "healthcheck", .fields = health_fields, .compose = "healthcheck.disable", .apply = apply_health,
           OPTION("no-healthcheck", FLAG_BOOL, "Disable the image's HEALTHCHECK")),
+    FIELD("ReadyCheck", "ready_check", .fields = ready_fields, .flags = FIELD_EXTENSION | FIELD_UPDATE_ONLY, .apply = apply_ready,
+          OPTION("no-ready-check", FLAG_BOOL, "Remove the readiness check")),
     FIELD("Hosts", "hosts", .compose = "extra_hosts", .parse = parse_host, .apply = apply_hosts,
           LIST_OPTION("host", "Set one or more custom host-to-IP mappings (host:ip)",
                       "Add a custom host-to-IP mapping (\"host:ip\")", "Remove a custom host-to-IP mapping (\"host:ip\")")),

@@ -7,6 +7,7 @@
 #include "common/hash.h"
 #include "managerd/control/filter.h"
 #include "managerd/store/volume_use.h"
+#include "managerd/store/spec.h"
 
 /* Hashes the data that reads add from outside the store (node_completed() in redact.c). */
 static uint64_t view_of(const struct control_env *env)
@@ -182,8 +183,7 @@ static Skep__ServiceStatus *count_tasks(const struct control_env *env, const Ske
             !waits_beside_another(env->core->store, t) &&
             !(job && t->status->state >= SKEP__TASK_STATE__TASK_COMPLETE))
             wanted++;
-        if (t->status->state == SKEP__TASK_STATE__TASK_RUNNING && !lost &&
-            t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE)
+        if (task_serves(t) && !lost && t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE)
             status->running++;
         if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
             t->job_iteration == service->job_iteration)

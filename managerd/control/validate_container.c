@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/ready_check.h"
 #include "common/text.h"
 #include "managerd/control/image_ref.h"
 #include "managerd/control/validate_internal.h"
@@ -555,6 +556,8 @@ int validate_container(const Skep__ContainerSpec *c, struct err *e)
         rc = check_words(AT "args", c->args, c->n_args, e);
     if (rc == 0)
         rc = check_health(c->healthcheck, e);
+    if (rc == 0 && c->ready_check != NULL)
+        rc = ready_check_validate(c->ready_check, e);
     if (rc == 0)
         rc = check_capabilities(AT "cap_add", c->cap_add, c->n_cap_add, e);
     if (rc == 0)

@@ -87,14 +87,15 @@ static bool is_assigned(const Skep__Task *t)
 
 /* Derives an endpoint's state from its task. A job's running task has the desired state COMPLETE,
  * which is no reason to drain it. A DISCONNECTED node may be dead or only slow: it gets no new
- * connections, and established ones continue. */
+ * connections, and established ones continue. The same holds for a task that is no longer ready. */
 static enum endpoint_state state_of(const struct endpoint *ep, const Skep__Task *t)
 {
     if (!is_assigned(t) || !ep->place->up)
         return ENDPOINT_NONE;
     if (t->status->state < SKEP__TASK_STATE__TASK_RUNNING)
         return ENDPOINT_STARTING;
-    return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN && !ep->place->missed
+    return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN && !ep->place->missed &&
+                   task_serves(t)
                ? ENDPOINT_UP
                : ENDPOINT_DRAINING;
 }
@@ -197,7 +198,7 @@ static void endpoint_move(struct dispatcher *d, struct endpoint *ep, enum endpoi
     endpoint_sync(d, ep, changed || old != state);
     if (state == ENDPOINT_DRAINING && old == ENDPOINT_UP && !ep->place->missed)
         drain_begin(d, ep);
-    else if (state == ENDPOINT_NONE)
+    else if (state == ENDPOINT_NONE || state == ENDPOINT_UP)
         drain_cancel(d, ep);
 }
 

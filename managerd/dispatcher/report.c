@@ -81,6 +81,7 @@ static void clean_status(Skep__TaskStatus *status)
 {
     clean_text(status->message);
     clean_text(status->error);
+    clean_text(status->ready_failure);
     if (status->container != NULL)
         clean_text(status->container->container_id);
     status->n_host_ports = MIN(status->n_host_ports, (size_t)DISPATCHER_STATUS_PORTS_MAX);

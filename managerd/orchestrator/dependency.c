@@ -40,9 +40,9 @@ static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t con
     if (condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
         return t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
     if (condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
-        return alive && t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
+        return alive && task_serves(t);
     /* As in Compose, a container has started even if it has exited since. */
-    return (alive && dependency_task_started(t)) ||
+    return (alive && dependency_task_started(t) && !t->status->unready) ||
            (task_ended_itself(t) && t->status->state != SKEP__TASK_STATE__TASK_REJECTED);
 }
 

@@ -242,8 +242,7 @@ static bool task_matters(const struct watched *w, const struct store_event *ev)
     if (task_dead(to))
         return !task_dead(from) || from->status->state != to->status->state;
     return (w->updating || to->cause != SKEP__TASK_CAUSE__CAUSE_CREATED) &&
-           to->status->state == SKEP__TASK_STATE__TASK_RUNNING &&
-           from->status->state != SKEP__TASK_STATE__TASK_RUNNING;
+           task_serves(to) != task_serves(from);
 }
 
 /* Requests a sweep when a task of a removed service can be deleted now, or has to be stopped first.

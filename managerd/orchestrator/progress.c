@@ -93,7 +93,8 @@ static bool stood_test(struct pass *p, const struct rollout *r, const struct slo
 {
     const Skep__Task *up = s->clean;
 
-    if (up != NULL && up->running_at != 0 && pass_elapsed(p, up->running_at, r->config->monitor))
+    if (up != NULL && up->running_at != 0 && !up->status->unready &&
+        pass_elapsed(p, up->running_at, r->config->monitor))
         return true;
     for (size_t i = 0; i < s->task_count; i++) {
         if (of_version(p, s->tasks[i]) && ended_late(r, s->tasks[i]))
@@ -154,9 +155,9 @@ static void look_on(struct pass *p, const struct rollout *r, const struct slot *
              pass_waited(p, last->status->applied_at, UNPLACED_NS))
         g->missing = last;
     g->watched = g->missing == NULL;
-    g->busy =
-        g->watched && made && !s->away &&
-        (t == NULL || t->running_at == 0 || !pass_elapsed(p, t->running_at, r->config->delay));
+    g->busy = g->watched && made && !s->away &&
+              (t == NULL || t->running_at == 0 || t->status->unready ||
+               !pass_elapsed(p, t->running_at, r->config->delay));
 }
 
 struct progress slot_progress(struct pass *p, const struct rollout *r, const struct slot *s)

@@ -5,6 +5,7 @@
 #include "managerd/orchestrator/order.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
+#include "managerd/store/spec.h"
 
 /* A host whose agent has never spoken runs nothing: a dedicated manager, or a node just enrolled.
  */
@@ -190,7 +191,7 @@ void slot_judge(struct pass *p, struct slot *s)
         } else if (better(t, s->clean)) {
             s->clean = t;
         }
-        s->running |= t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
+        s->running |= task_serves(t);
     }
     s->finished = s->wanted_count == 0 && slot_finished(p, s);
 }

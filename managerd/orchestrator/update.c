@@ -181,7 +181,7 @@ static void tidy(struct pass *p, struct slot *s)
         keep_one_stale(p, s);
         return;
     }
-    bool running = s->clean->status->state == SKEP__TASK_STATE__TASK_RUNNING;
+    bool running = task_serves(s->clean);
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 

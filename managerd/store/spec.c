@@ -65,6 +65,11 @@ bool task_has_address(const Skep__Task *t, const char *network_id, const struct 
     return false;
 }
 
+bool task_serves(const Skep__Task *t)
+{
+    return t->status->state == SKEP__TASK_STATE__TASK_RUNNING && !t->status->unready;
+}
+
 bool task_is_attached(const Skep__Task *t)
 {
     return t->container_name[0] != '\0';

@@ -37,6 +37,8 @@ bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint);
 bool service_spec_is_job(const Skep__ServiceSpec *spec);
 /* Tells whether the service has Compose's restart policy "no" or "on-failure". */
 bool service_spec_may_exit(const Skep__ServiceSpec *spec);
+/* Tells whether t runs and passes its health and readiness checks, if it has any. */
+bool task_serves(const Skep__Task *t);
 /* Tells whether t only waits for the task whose network it would join. It never gets a node. */
 bool task_is_placeholder(const Skep__Task *t);
 
