@@ -30,6 +30,8 @@ struct incoming {
     uint32_t level; /* at least LEVEL_1 */
     uint8_t request_id[16];
     bool has_request_id;
+    char author[128]; /* as the client states it (Origin), made printable; may be "" */
+    uint64_t batch;
     struct arena arena;
     struct incoming *next; /* while it waits to be redirected */
 };

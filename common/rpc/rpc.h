@@ -156,6 +156,7 @@ struct rpc_request {
     const uint8_t *request_id;           /* 16 bytes or NULL */
     const ProtobufCBinaryData *raw_body; /* instead of body: already packed (forwarding) */
     const char *address;                 /* NULL, or where the caller is reached */
+    const Skep__Origin *origin;          /* NULL, or who asks for a mutation */
 };
 int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
                    struct err *e) MUST_CHECK;

@@ -79,6 +79,8 @@ static void request_free(Skep__Request *req)
     req->body.data = NULL;
     req->request_id.data = NULL;
     req->on_behalf_of = NULL;
+    free(req->origin);
+    req->origin = NULL;
 }
 
 /* Takes the call out of its slot; its number means nothing any more. A former connection ends with
@@ -567,6 +569,8 @@ static void fill_rest(Skep__Request *req, const struct rpc_request *r)
         req->request_id.data = xmemdup(r->request_id, 16);
         req->request_id.len = 16;
     }
+    if (r->origin != NULL)
+        req->origin = (Skep__Origin *)message_clone(&r->origin->base);
     if (r->on_behalf_of != NULL) {
         req->on_behalf_of = xcalloc(1, sizeof(*req->on_behalf_of));
         skep__caller__init(req->on_behalf_of);

@@ -3,11 +3,11 @@
 #include "common/log.h"
 #include "ctl/api/http/tls_terminator.h"
 
-static void take_connection(void *ctx, int fd, bool read_only)
+static void take_connection(void *ctx, int fd, const char *user, bool read_only)
 {
     struct endpoint *p = ctx;
 
-    http_server_add(&p->http[read_only], fd);
+    http_server_add(&p->http[read_only], fd, user);
 }
 
 /* The manager may be down or locked, or have no leader; clients are then turned away, and the

@@ -5,11 +5,14 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/random.h"
 #include "common/text.h"
 #include "ctl/api/http/api.h"
 #include "ctl/api/clients.h"
@@ -284,6 +287,30 @@ static enum MHD_Result add_header(void *ctx, enum MHD_ValueKind kind, const char
     return MHD_YES;
 }
 
+/* Tells the history who makes a change. Docker's command-line client deploys a stack with many
+ * requests on one connection, so that connection is one batch. Other clients keep theirs for long.
+ */
+static void set_origin(struct http_call *w)
+{
+    static const char docker_cli[] = "Docker-Client/";
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(w->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    struct ucred peer;
+    socklen_t size = sizeof(peer);
+    struct stat socket_file;
+
+    w->c.author = "";
+    if (w->listener->handed_over && info != NULL)
+        w->c.author = arena_strdup(
+            &w->arena, ((const struct sockaddr_un *)(const void *)info->client_addr)->sun_path);
+    else if (getsockopt(connection_fd(w), SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
+             peer.uid != (uid_t)-1)
+        w->c.author = context_author(&w->arena, peer.uid);
+    if (strncmp(header(w, "User-Agent"), docker_cli, strlen(docker_cli)) == 0 &&
+        fstat(connection_fd(w), &socket_file) == 0)
+        w->c.batch = w->listener->batch_seed + socket_file.st_ino;
+}
+
 static void init_request(struct http_call *w, const char *method)
 {
     struct server *s = w->listener->server;
@@ -311,6 +338,8 @@ static void init_request(struct http_call *w, const char *method)
                      strcmp(header(w, "Content-Length"), "0") != 0),
     };
     (void)MHD_get_connection_values(w->connection, MHD_HEADER_KIND, add_header, w);
+    if (strcmp(method, "POST") == 0 || strcmp(method, "DELETE") == 0)
+        set_origin(w);
 }
 
 static int take_client(struct http_call *w, struct err *e)
@@ -468,6 +497,8 @@ int http_server_start(struct http_server *l, int fd, struct err *e)
     struct MHD_OptionItem listen_at[] = { { MHD_OPTION_LISTEN_SOCKET, fd, NULL },
                                           { MHD_OPTION_END, 0, NULL } };
 
+    l->handed_over = fd < 0;
+    random_bytes(&l->batch_seed, sizeof(l->batch_seed));
     l->daemon = MHD_start_daemon(
         MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |
             MHD_USE_ITC | MHD_ALLOW_UPGRADE | (fd < 0 ? MHD_USE_NO_LISTEN_SOCKET : 0),
@@ -480,10 +511,12 @@ int http_server_start(struct http_server *l, int fd, struct err *e)
     return l->daemon != NULL ? 0 : err_set(e, ERR_IO, "cannot serve HTTP");
 }
 
-void http_server_add(struct http_server *l, int fd)
+void http_server_add(struct http_server *l, int fd, const char *user)
 {
-    const struct sockaddr from = { .sa_family = AF_UNIX };
+    struct sockaddr_un from = { .sun_family = AF_UNIX };
 
+    /* The address is all that libmicrohttpd keeps with a connection, so it carries the name. */
+    (void)snprintf(from.sun_path, sizeof(from.sun_path), "%s", user);
     /* libmicrohttpd closes fd on failure. */
-    (void)MHD_add_connection(l->daemon, fd, &from, sizeof(from));
+    (void)MHD_add_connection(l->daemon, fd, (const struct sockaddr *)&from, sizeof(from));
 }

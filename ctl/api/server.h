@@ -33,11 +33,13 @@ struct http_server {
     struct server *server;
     bool read_only, host_only;
     struct MHD_Daemon *daemon;
+    bool handed_over;    /* its connections come from http_server_add() */
+    uint64_t batch_seed; /* random */
 };
 
 /* Starts an HTTP server. fd is a listening socket, or -1 when connections are handed over. */
 int http_server_start(struct http_server *l, int fd, struct err *e) MUST_CHECK;
-/* Hands over a connected socket, which the server then owns. */
-void http_server_add(struct http_server *l, int fd);
+/* Hands over a connected socket of this user, which the server then owns. */
+void http_server_add(struct http_server *l, int fd, const char *user);
 
 #endif

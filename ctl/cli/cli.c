@@ -3,9 +3,12 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/alike.h"
 #include "common/log.h"
+#include "common/random.h"
+#include "common/text.h"
 #include "ctl/client/client.h"
 
 enum { WORDS_MAX = 2 }; /* of a command's name */
@@ -104,11 +107,27 @@ struct client *ctl_client(struct ctl *c)
     return c->client;
 }
 
+/* Returns the user who runs the command, also through sudo. */
+static uid_t invoking_user(void)
+{
+    const char *sudo = getenv("SUDO_UID");
+    uint64_t uid = 0;
+
+    return getuid() == 0 && sudo != NULL && text_parse_u64(sudo, &uid, NULL) == 0 ? (uid_t)uid
+                                                                                  : getuid();
+}
+
 struct context *ctl_context(struct ctl *c)
 {
     bool has_filter = c->flags != NULL && flags_exists(c->flags, "filter");
 
+    if (c->author == NULL) {
+        c->author = context_author(&c->arena, invoking_user());
+        random_bytes(&c->batch, sizeof(c->batch));
+    }
     c->context = (struct context){
+        .author = c->author,
+        .batch = c->batch,
         .client = c->client,
         .arena = &c->arena,
         .now_ns = c->now_ns,

@@ -35,6 +35,8 @@ struct ctl {
     const char *bad_value;  /* which does not parse; NULL otherwise */
     struct client *client;  /* see ctl_client() */
     struct context context; /* see ctl_context() */
+    const char *author;     /* for the context; NULL until it is first needed */
+    uint64_t batch;
     struct arena arena;
 };
 

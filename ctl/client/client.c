@@ -204,7 +204,7 @@ static int flight_wait(struct client *c, const struct client_flight *f, uint64_t
 static const Skep__InfoResponse *ask_info(struct client *c)
 {
     Skep__InfoRequest body = SKEP__INFO_REQUEST__INIT;
-    struct client_wire w = { SKEP__METHOD__METHOD_INFO, &body.base, CLIENT_INFO_MS, NULL };
+    struct client_wire w = { SKEP__METHOD__METHOD_INFO, &body.base, CLIENT_INFO_MS, NULL, NULL };
     struct client_flight *f = NULL;
     const Skep__InfoResponse *info = NULL;
 
@@ -260,6 +260,7 @@ static int attempt(struct client *c, const struct client_request *r, const uint8
         .body = r->body,
         .deadline_ms = r->wait_ms > 0 ? r->wait_ms + CLIENT_PATIENCE_MS : c->timeout_ms,
         .request_id = request_id,
+        .origin = r->origin,
     };
     uint64_t deadline_ms =
         client_now_ms(c) + (r->grace_ms > 0 ? r->wait_ms + r->grace_ms : w.deadline_ms);

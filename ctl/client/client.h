@@ -44,7 +44,8 @@ struct client_wire {
     Skep__Method method;
     const ProtobufCMessage *body;
     uint32_t deadline_ms;
-    const uint8_t *request_id; /* NULL for reads */
+    const uint8_t *request_id;  /* NULL for reads */
+    const Skep__Origin *origin; /* may be NULL */
 };
 
 struct client_transport {
@@ -84,6 +85,7 @@ struct client_request {
     const ProtobufCMessageDescriptor *answer; /* may be NULL: nothing to decode */
     uint32_t wait_ms;  /* a blocking query: how long the manager may hold it; 0 = not one */
     uint32_t grace_ms; /* how much later its answer may come; 0 = CLIENT_PATIENCE_MS */
+    const Skep__Origin *origin; /* of a mutation; context_call() sets it */
     bool mutation;
     bool is_new; /* 0.1.0 does not know the method */
 };

@@ -159,6 +159,7 @@ static int transport_start(void *ctx, const struct client_wire *w, struct client
         .body = w->body,
         .deadline_ms = w->deadline_ms,
         .request_id = w->request_id,
+        .origin = w->origin,
     };
     /* Updates the loop's clock, which stood still while ctl waited for the user or an engine. */
     int rc = loop_run_once(t->loop, 0, e);

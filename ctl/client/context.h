@@ -4,6 +4,7 @@
 #define SKEP_CTL_CLIENT_CONTEXT_H
 
 #include <stdio.h>
+#include <sys/types.h>
 
 #include "common/arena.h"
 #include "ctl/parse/parse.h"
@@ -19,6 +20,11 @@ struct context {
     bool stale;             /* reads may be answered without a leader */
     uint64_t at_least;      /* oldest store version that reads accept; 0: the newest */
     uint32_t kinds_read;    /* set of 1 << Skep__Kind; KIND_NONE: data outside the store */
+    const char *author;     /* who makes the changes, for the history; NULL: unknown */
+    uint64_t batch;         /* changes with the same number make one revision of a stack; 0: none */
 };
+
+/* Returns "user@host" for a user of this host. */
+const char *context_author(struct arena *a, uid_t uid);
 
 #endif

@@ -15,10 +15,18 @@ static void note_read(struct context *c, Skep__Kind kind)
 int context_call(struct context *c, const struct client_request *r, ProtobufCMessage **ret,
                  struct err *e)
 {
+    Skep__Origin origin = SKEP__ORIGIN__INIT;
+    struct client_request sent = *r;
+
+    if (r->mutation && c->author != NULL) {
+        origin.author = (char *)c->author;
+        origin.batch = c->batch;
+        sent.origin = &origin;
+    }
     if (r->method != SKEP__METHOD__METHOD_OBJECT_GET &&
         r->method != SKEP__METHOD__METHOD_OBJECT_LIST)
         note_read(c, SKEP__KIND__KIND_NONE);
-    return client_call(c->client, r, c->arena, ret, e);
+    return client_call(c->client, &sent, c->arena, ret, e);
 }
 
 int context_change(struct context *c, const struct client_request *r, ProtobufCMessage **ret,

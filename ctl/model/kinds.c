@@ -116,6 +116,7 @@ const struct kind_row kind_rows[] = {
     ROW(VOLUME,   "volume",   NULL,       volume_spec_fields,  .flags = 0),
     ROW(CLUSTER,  "cluster",  "swarm",    cluster_spec_fields, .flags = 0),
     ROW(IMAGE,    "image",    .flags = 0),
+    ROW(HISTORY,  "history",  .flags = 0),
     ROW(REVISION, "revision", .flags = 0),
     { 0 },
 };

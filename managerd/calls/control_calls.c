@@ -185,6 +185,8 @@ static void change_in_turn(struct control_work *w)
     struct err e = { 0 };
     int rc = in->method == SKEP__METHOD__METHOD_CLUSTER_UPDATE ? make_root(in, &env, &e) : 0;
 
+    if (in->author[0] != '\0' || in->batch != 0)
+        store_tx_author(tx, in->author, in->batch);
     if (rc == 0)
         rc = w->method->change(&env, in->request, tx, &w->subject, &e);
     if (rc == 0)

@@ -281,6 +281,7 @@ static void forward(struct incoming *in, const Skep__Request *req)
         .raw_body = &req->body,
         .deadline_ms = req->deadline_ms,
         .on_behalf_of = &on_behalf_of,
+        .origin = req->origin,
         .request_id = in->has_request_id ? in->request_id : NULL,
     };
     struct forwarded *f = xcalloc(1, sizeof(*f));
@@ -355,6 +356,18 @@ static bool sent_to_leader(struct incoming *in, const struct method *method,
     return true;
 }
 
+static void take_origin(struct incoming *in, const Skep__Origin *origin)
+{
+    if (origin == NULL)
+        return;
+    in->batch = origin->batch;
+    for (size_t i = 0; i + 1 < sizeof(in->author) && origin->author[i] != '\0'; i++) {
+        in->author[i] = origin->author[i];
+        if (in->author[i] < ' ' || in->author[i] > '~')
+            in->author[i] = '?';
+    }
+}
+
 static void dispatch(struct incoming *in, const struct method *method, const Skep__Request *req)
 {
     struct err e = { 0 };
@@ -371,6 +384,7 @@ static void dispatch(struct incoming *in, const struct method *method, const Ske
     in->version = req->version[0] != '\0' ? req->version : LEVEL_1_VERSION;
     in->level = MAX(req->feature_level, (uint32_t)LEVEL_1);
     in->method = req->method;
+    take_origin(in, req->origin);
     if (!sent_to_leader(in, method, req))
         method->handler(in);
 }

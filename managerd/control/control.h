@@ -39,8 +39,9 @@ struct control_env {
     struct arena *arena; /* lives until the answer is packed */
     const struct control_member *members;
     size_t member_count;
-    uint64_t leadership;        /* a random id of this leadership */
-    Skep__RootCa *next_root_ca; /* made by the shell if the request asks for one */
+    uint64_t leadership;                  /* a random id of this leadership */
+    const struct rollback_part *rollback; /* set within the rollback of a stack (rollback.h) */
+    Skep__RootCa *next_root_ca;           /* made by the shell if the request asks for one */
 };
 
 /* The object that a change concerns, kept until the change is applied. Holds only its id: a
@@ -89,6 +90,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(SERVICE_UPDATE, service_update, control_service_update, control_service_updated) \
     X(SERVICE_REMOVE, service_remove, control_service_remove, NULL) \
     X(SERVICE_RUN,    service_run,    control_service_run,    NULL) \
+    X(STACK_ROLLBACK, stack_rollback, control_stack_rollback, control_stack_rolled_back) \
     X(NODE_UPDATE,    node_update,    control_node_update,    control_node_updated) \
     X(NODE_REMOVE,    node_remove,    control_node_remove,    NULL) \
     X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
@@ -119,6 +121,9 @@ control_answer_fn control_object_get, control_object_list;
 control_change_fn control_service_create, control_service_update, control_service_remove;
 control_change_fn control_service_run;
 control_answer_fn control_service_created, control_service_updated;
+/* rollback.c */
+control_change_fn control_stack_rollback;
+control_answer_fn control_stack_rolled_back;
 /* node.c */
 control_change_fn control_node_update, control_node_remove;
 control_answer_fn control_node_updated;

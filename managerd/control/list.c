@@ -6,6 +6,7 @@
 
 #include "common/hash.h"
 #include "managerd/control/filter.h"
+#include "managerd/control/rollback.h"
 #include "managerd/store/volume_use.h"
 #include "managerd/store/spec.h"
 
@@ -66,7 +67,9 @@ int control_object_get(const struct control_env *env, const ProtobufCMessage *re
             return rc;
         object = &volume->base;
     } else {
-        int rc = store_resolve(env->core->store, req->kind, req->ref, &object, e);
+        int rc = req->kind == SKEP__KIND__KIND_HISTORY
+                     ? rollback_find_history(env->core->store, req->ref, &object, e)
+                     : store_resolve(env->core->store, req->kind, req->ref, &object, e);
 
         if (rc < 0)
             return rc;

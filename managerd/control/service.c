@@ -5,9 +5,11 @@
 #include "managerd/control/control.h"
 #include "managerd/control/filter.h"
 #include "managerd/control/order.h"
+#include "managerd/control/rollback.h"
 #include "managerd/control/validate.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/constraint.h"
+#include "managerd/store/revisions.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/writer.h"
 
@@ -17,6 +19,11 @@ static int name_is_free(const struct store *s, const char *name, struct err *e)
         return err_set(e, ERR_EXISTS,
                        "name conflicts with an existing object: service %s already exists", name);
     return 0;
+}
+
+static const char *stack_rolled_back(const struct control_env *env)
+{
+    return env->rollback != NULL ? env->rollback->stack : NULL;
 }
 
 /* Where all ports are the hosts' own, there is nothing for the allocator to add. */
@@ -104,10 +111,10 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         return err_set(e, ERR_INVALID, "spec: missing");
     int rc = control_validate_service(req->spec, env->arena, &service.spec, e);
     if (rc == 0)
-        rc = control_validate_service_in(service.spec, store, "", e);
+        rc = control_validate_with_stack(service.spec, store, "", stack_rolled_back(env), e);
     if (rc == 0)
         rc = check_run_state(req->run_state, service.spec, e);
-    if (rc == 0)
+    if (rc == 0 && env->rollback == NULL) /* a rollback may remove the service that has the name */
         rc = name_is_free(store, service.spec->annotations->name, e);
     if (rc < 0)
         return rc;
@@ -179,6 +186,23 @@ static int rollback(const struct control_env *env, const Skep__Service *old, Ske
     service->previous_spec_version = old->meta->spec_version;
     service->replaced_spec = NULL;
     return 0;
+}
+
+/* Restores a numbered revision of the service, or its part of a stack's revision. */
+static int restore(const struct control_env *env, uint64_t number, const Skep__Service *old,
+                   Skep__Service *service, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__ServiceSpec *spec = env->rollback != NULL ? env->rollback->spec : NULL;
+    int rc = spec == NULL ? rollback_find_spec(s, old, number, &spec, e) : 0;
+
+    if (rc < 0 || revisions_same_spec(old->spec, spec))
+        return rc;
+    service->spec = (Skep__ServiceSpec *)message_clone_arena(env->arena, &spec->base);
+    service->previous_spec = old->spec;
+    service->previous_spec_version = old->meta->spec_version;
+    service->replaced_spec = NULL;
+    return control_validate_with_stack(service->spec, s, old->id, stack_rolled_back(env), e);
 }
 
 /* Tells whether two specs mean the same, however their clients wrote them. */
@@ -298,7 +322,9 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     status.started_at = env->core->wall_ns;
     service.update_status = &status;
     if (req->rollback) {
-        rc = rollback(env, old, &service, e);
+        rc = req->to_revision != 0 || env->rollback != NULL
+                 ? restore(env, req->to_revision, old, &service, e)
+                 : rollback(env, old, &service, e);
         status.state = SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
         status.message = (char *)"manually requested rollback";
     } else {
@@ -322,6 +348,8 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         service.job_iteration = old->job_iteration + 1;
         service.update_status = NULL; /* jobs have no updater that would complete it */
     }
+    if (req->rollback && req->to_revision != 0)
+        store_tx_restores(tx, revisions_of_service(env->core->store, old->id), req->to_revision);
     store_tx_update(tx, &service.base, 0, old->meta->spec_version);
     return 0;
 }

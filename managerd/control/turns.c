@@ -8,6 +8,7 @@ static enum side side_of(Skep__Method method)
 {
     if (method == SKEP__METHOD__METHOD_SERVICE_CREATE ||
         method == SKEP__METHOD__METHOD_SERVICE_UPDATE ||
+        method == SKEP__METHOD__METHOD_STACK_ROLLBACK ||
         method == SKEP__METHOD__METHOD_NETWORK_CREATE) /* config_from */
         return SIDE_REFERS;
     if (method == SKEP__METHOD__METHOD_SECRET_REMOVE ||

@@ -17,6 +17,11 @@ int control_validate_service(const Skep__ServiceSpec *in, struct arena *a,
  * service. */
 int control_validate_service_in(Skep__ServiceSpec *spec, const struct store *s,
                                 const char *service_id, struct err *e) MUST_CHECK;
+/* Does the same for a service that changes together with all others of `stack`, whose present ports
+ * are therefore not in its way. stack may be NULL. */
+int control_validate_with_stack(Skep__ServiceSpec *spec, const struct store *s,
+                                const char *service_id, const char *stack,
+                                struct err *e) MUST_CHECK;
 /* Whether the previous spec still counts beside the present one: tasks of it run on while an update
  * is under way or stands still, and it may come back by itself. What it names must stay. */
 bool control_may_go_back(const Skep__Service *s);

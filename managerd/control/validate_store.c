@@ -7,6 +7,7 @@
 #include "managerd/control/order.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/revisions.h"
 #include "managerd/store/spec.h"
 
 static int check_network(const Skep__Network *n, struct err *e)
@@ -228,7 +229,7 @@ static int check_port_count(size_t count, const struct store *s, struct err *e)
 
 /* O(ports of all services). */
 static int check_ports(const Skep__EndpointSpec *spec, const struct store *s,
-                       const char *service_id, struct err *e)
+                       const char *service_id, const char *stack, struct err *e)
 {
     if (spec->n_ports == 0)
         return 0;
@@ -246,8 +247,10 @@ static int check_ports(const Skep__EndpointSpec *spec, const struct store *s,
     }
     for (o = store_first(s, SKEP__KIND__KIND_SERVICE); rc == 0 && o != NULL; o = store_next(s, o)) {
         const Skep__Service *other = (const Skep__Service *)o;
+        const char *its_stack = stack != NULL ? revisions_stack_name(other->spec) : NULL;
 
-        if (strcmp(other->id, service_id) == 0)
+        if (strcmp(other->id, service_id) == 0 ||
+            (its_stack != NULL && strcmp(its_stack, stack) == 0))
             continue;
         if (other->spec->endpoint != NULL)
             rc = check_ports_of(mine, other->spec->endpoint->ports, other->spec->endpoint->n_ports,
@@ -264,6 +267,12 @@ static int check_ports(const Skep__EndpointSpec *spec, const struct store *s,
 int control_validate_service_in(Skep__ServiceSpec *spec, const struct store *s,
                                 const char *service_id, struct err *e)
 {
+    return control_validate_with_stack(spec, s, service_id, NULL, e);
+}
+
+int control_validate_with_stack(Skep__ServiceSpec *spec, const struct store *s,
+                                const char *service_id, const char *stack, struct err *e)
+{
     int rc = resolve_networks(spec, s, e);
 
     if (rc == 0)
@@ -274,5 +283,5 @@ int control_validate_service_in(Skep__ServiceSpec *spec, const struct store *s,
         rc = validate_addresses(spec, s, service_id, e);
     if (rc == 0)
         rc = resolve_files(spec->task->container, s, e);
-    return rc == 0 ? check_ports(spec->endpoint, s, service_id, e) : rc;
+    return rc == 0 ? check_ports(spec->endpoint, s, service_id, stack, e) : rc;
 }

@@ -5,6 +5,7 @@
 #include "common/assert.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/revisions.h"
 #include "managerd/store/volume_use.h"
 
 /* One transaction being applied. Changes go straight into the tables, so that later actions see
@@ -31,6 +32,7 @@ union any_copy {
     Skep__Config config;
     Skep__Revision revision;
     Skep__Volume volume;
+    Skep__History history;
 };
 
 /* ---- changing ---- */
@@ -141,10 +143,55 @@ static void collect_revisions(struct store *s)
     for (size_t i = 0; i < s->touched_count; i++) {
         struct spec_version *v = s->touched[i];
 
-        if (v->revision != NULL && v->task_count == 0 && !service_names(s, v))
+        if (v->revision != NULL && v->task_count == 0 && v->history_count == 0 &&
+            !service_names(s, v))
             set_object(s, v->revision, NULL);
     }
     index_sweep(s);
+}
+
+static void put_history(void *ctx, const char *id, const Skep__History *history)
+{
+    const struct apply *a = ctx;
+    struct entry *e = table_find(a->s, SKEP__KIND__KIND_HISTORY, id);
+    Skep__Meta meta = SKEP__META__INIT;
+
+    if (history == NULL) {
+        if (e != NULL && e->object != NULL)
+            set_object(a->s, e, NULL);
+        return;
+    }
+    meta.version = a->index;
+    meta.created_at = history->meta != NULL ? history->meta->created_at : a->t->wall_ns;
+    meta.updated_at = a->t->wall_ns;
+    put(a, e != NULL ? e : table_add(a->s, SKEP__KIND__KIND_HISTORY, id), &history->base, &meta,
+        NULL);
+}
+
+/* Records the changed services in their histories. level: the cluster's before the transaction. */
+static void record_revisions(struct apply *a, uint32_t level)
+{
+    static const Skep__Origin nobody = SKEP__ORIGIN__INIT;
+    const struct revisions_writer w = { a->s, a->t->origin != NULL ? a->t->origin : &nobody,
+                                        a->t->wall_ns, put_history, a };
+    size_t count = a->s->change_count;
+
+    if (level < LEVEL_4) {
+        if (level_of_cluster(a->s) >= LEVEL_4)
+            revisions_start(&w);
+        return;
+    }
+    /* Removals come last, so that a stack whose services are all replaced is never empty. */
+    for (int removals = 0; removals < 2; removals++) {
+        for (size_t i = 0; i < count; i++) {
+            const struct change c = a->s->changes[i];
+
+            if (c.entry->kind == SKEP__KIND__KIND_SERVICE &&
+                (c.entry->object == NULL) == (removals == 1))
+                revisions_record(&w, (const Skep__Service *)c.before,
+                                 (const Skep__Service *)c.entry->object);
+        }
+    }
 }
 
 /* ---- checking ---- */
@@ -172,8 +219,8 @@ static int unwrap_checked(const struct apply *a, const Skep__Object *wrapped,
     if (object == NULL)
         return err_set(a->e, ERR_INVALID, "an action without an object");
     const char *text = kind_info(kind)->text, *id = object_id(object);
-    if (kind == SKEP__KIND__KIND_REVISION)
-        return err_set(a->e, ERR_INVALID, "revision %s: revisions follow their service", id);
+    if (kind == SKEP__KIND__KIND_REVISION || kind == SKEP__KIND__KIND_HISTORY)
+        return err_set(a->e, ERR_INVALID, "%s %s: revisions follow their service", text, id);
     if (!id_fits(id))
         return err_set(a->e, ERR_INVALID, "%s: the id is empty, too long or unprintable", text);
     if (kind_info(kind)->spec_offset != 0 && object_spec(object, kind) == NULL)
@@ -338,7 +385,8 @@ static int apply_remove(struct apply *a, const Skep__StoreAction *action)
 {
     const Skep__ObjectRef *ref = action->remove;
 
-    if (ref == NULL || !kind_valid((int)ref->kind) || ref->kind == SKEP__KIND__KIND_REVISION)
+    if (ref == NULL || !kind_valid((int)ref->kind) || ref->kind == SKEP__KIND__KIND_REVISION ||
+        ref->kind == SKEP__KIND__KIND_HISTORY)
         return err_set(a->e, ERR_INVALID, "remove: not a kind of object");
     struct entry *e = table_find_live(a->s, ref->kind, ref->id);
     if (e == NULL)
@@ -471,7 +519,10 @@ static void warm(struct apply *a, size_t first)
 static int apply_all(struct apply *a)
 {
     const Skep__Transaction *t = a->t;
+    uint32_t level = level_of_cluster(a->s);
 
+    if (revisions_check(a->s, t->origin, a->e) < 0)
+        return -ERR_CONFLICT;
     if (t->n_actions > STORE_TX_ACTIONS_MAX)
         return err_set(a->e, ERR_TOO_BIG, "a transaction of %zu actions", t->n_actions);
     for (size_t i = 0; i < t->n_actions; i++) {
@@ -483,9 +534,11 @@ static int apply_all(struct apply *a)
             return rc;
     }
     int rc = apply_level(a);
-    if (rc == 0)
-        collect_revisions(a->s);
-    return rc;
+    if (rc < 0)
+        return rc;
+    record_revisions(a, level);
+    collect_revisions(a->s);
+    return 0;
 }
 
 enum { GRAVES_PER_APPLY = 16 };

@@ -120,7 +120,7 @@ void index_sweep(struct store *s)
         struct group *g = v->group;
 
         v->touched = false;
-        if (v->task_count > 0 || v->revision != NULL)
+        if (v->task_count > 0 || v->history_count > 0 || v->revision != NULL)
             continue;
         tree_remove(&g->versions, &v->by_number);
         free(v);
@@ -289,6 +289,29 @@ static void replace_revision(struct store *s, struct entry *e, const Skep__Revis
         version_get(group_get(s, false, to->service_id), to->spec_version)->revision = e;
 }
 
+/* Counts the revisions that a history names, or ceases to name. */
+static void count_history(struct store *s, const Skep__History *h, bool adds)
+{
+    for (size_t i = 0; h != NULL && i < h->n_entries; i++) {
+        for (size_t k = 0; k < h->entries[i]->n_members; k++) {
+            const Skep__HistoryMember *m = h->entries[i]->members[k];
+            struct spec_version *v =
+                version_get(group_get(s, false, m->service_id), m->spec_version);
+
+            if (adds)
+                v->history_count++;
+            else if (--v->history_count == 0)
+                index_touch(s, v);
+        }
+    }
+}
+
+static void replace_history(struct store *s, const Skep__History *from, const Skep__History *to)
+{
+    count_history(s, to, true);
+    count_history(s, from, false);
+}
+
 /* ---- names ---- */
 
 struct name_key {
@@ -379,6 +402,8 @@ void index_replace(struct store *s, struct entry *e, const ProtobufCMessage *to)
         replace_service(s, (const Skep__Service *)from);
     else if (e->kind == SKEP__KIND__KIND_REVISION)
         replace_revision(s, e, (const Skep__Revision *)from, (const Skep__Revision *)to);
+    else if (e->kind == SKEP__KIND__KIND_HISTORY)
+        replace_history(s, (const Skep__History *)from, (const Skep__History *)to);
     e->object = to;
     if (named)
         link_name(s, e);

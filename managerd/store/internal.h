@@ -69,6 +69,7 @@ struct spec_version {
     struct group *group;
     uint64_t number;
     size_t task_count;
+    size_t history_count;   /* how often histories name it */
     struct entry *revision; /* NULL: none */
     bool touched;           /* in store.touched */
 };

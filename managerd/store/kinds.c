@@ -110,6 +110,7 @@ static const struct kind_info kinds[] = {
     KIND(REVISION, revision, 0,             0,                 redact_revision),
     KIND(VOLUME,   volume,   SPEC(Volume),  0,                 redact_nothing),
     KIND(IMAGE,    image,    0,             0,                 redact_nothing),
+    KIND(HISTORY,  history,  0,             0,                 redact_nothing),
 };
 /* clang-format on */
 static_assert(sizeof(kinds) / sizeof(kinds[0]) <= KINDS_MAX, "arrays have room for every kind");

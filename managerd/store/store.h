@@ -130,6 +130,10 @@ const Skep__Task *store_tx_created_task(const struct store_tx *tx, size_t action
 /* Sets the node and status of the task that this action creates. */
 void store_tx_assign(struct store_tx *tx, size_t action, const char *node_id,
                      const Skep__TaskStatus *status);
+/* Says who asks for the transaction, for the histories (Origin in proto/history.proto). */
+void store_tx_author(struct store_tx *tx, const char *author, uint64_t batch);
+/* Marks the transaction as a rollback to this revision of a history. */
+void store_tx_restores(struct store_tx *tx, const Skep__History *history, uint64_t number);
 /* Raises the cluster's feature level along with the actions; a lower level changes nothing. Refused
  * with -ERR_PRECONDITION when the operator has set a limit below it. */
 void store_tx_raise(struct store_tx *tx, uint32_t level);
@@ -167,10 +171,10 @@ struct store_listener {
  * name), -ERR_NOT_FOUND (update or remove of what is gone) or -ERR_INVALID, with the object named
  * in e, and changes nothing but the store's version. A service's spec change (create, update with
  * another spec, every operator's update) also writes its Revision and sets meta.spec_version =
- * index; unreferenced revisions go with the last task or service that named them. A replayed
- * request_id within the kept window returns its first result.
- * -ERR_PROTO: a newer leader wrote what this program does not know, or raised the feature level
- * beyond it; nothing is applied, and the caller must stop. */
+ * index; unreferenced revisions go with the last task, service or history (revisions.h) that named
+ * them. A replayed request_id within the kept window returns its first result. -ERR_PROTO: a newer
+ * leader wrote what this program does not know, or raised the feature level beyond it; nothing is
+ * applied, and the caller must stop. */
 int store_apply(struct store *s, uint64_t index, const Skep__Transaction *t,
                 const struct store_listener *to, struct err *e) MUST_CHECK;
 /* Decodes and applies. -ERR_PROTO also when data is no transaction. */

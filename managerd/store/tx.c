@@ -8,6 +8,7 @@
 struct store_tx {
     Skep__Transaction message;
     Skep__StoreCheck check;
+    Skep__Origin origin;
     struct arena arena; /* the actions and all they point to */
     size_t action_capacity;
     size_t packed; /* bytes of the packed actions */
@@ -35,6 +36,7 @@ void store_tx_clear(struct store_tx *tx)
     arena_reset(&tx->arena);
     tx->message.n_actions = 0;
     tx->message.check = NULL;
+    tx->message.origin = NULL;
     tx->message.feature_level = 0;
     tx->packed = 0;
 }
@@ -138,6 +140,28 @@ void store_tx_check(struct store_tx *tx, const struct store_check *check)
     tx->check.number = check->number;
     tx->check.digest = check->digest;
     tx->message.check = &tx->check;
+}
+
+static Skep__Origin *origin_of(struct store_tx *tx)
+{
+    if (tx->message.origin == NULL) {
+        skep__origin__init(&tx->origin);
+        tx->message.origin = &tx->origin;
+    }
+    return tx->message.origin;
+}
+
+void store_tx_author(struct store_tx *tx, const char *author, uint64_t batch)
+{
+    origin_of(tx)->author = arena_strdup(&tx->arena, author);
+    origin_of(tx)->batch = batch;
+}
+
+void store_tx_restores(struct store_tx *tx, const Skep__History *history, uint64_t number)
+{
+    origin_of(tx)->restores = number;
+    origin_of(tx)->stack = arena_strdup(&tx->arena, history->stack);
+    origin_of(tx)->expect_changed = history->changed;
 }
 
 void store_tx_raise(struct store_tx *tx, uint32_t level)

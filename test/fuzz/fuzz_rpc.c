@@ -152,6 +152,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__volume_backup_request__descriptor,
     &skep__volume_backup_response__descriptor,
     &skep__volume_restore_request__descriptor,
+    &skep__stack_rollback_request__descriptor,
     &skep__service_run_request__descriptor,
 };
 

@@ -21,7 +21,7 @@ enum { HOST_NAME_BYTES_MAX = 256, ACCEPT_PAUSE_US = 100000 };
 
 struct tls_terminator {
     int fd;
-    void (*take)(void *ctx, int fd, bool read_only);
+    void (*take)(void *ctx, int fd, const char *user, bool read_only);
     void *ctx;
     struct users *users;
     const struct strings *names; /* of --tls-name */
@@ -218,7 +218,7 @@ static void *serve(void *ctx)
         l->inner = pair[0];
         l->peer = tls_conn_user(tls);
         if (register_connection(l)) {
-            l->terminator->take(l->terminator->ctx, pair[1], l->peer.read_only);
+            l->terminator->take(l->terminator->ctx, pair[1], l->peer.name, l->peer.read_only);
             tls_socket_relay(tls, l->outer, l->inner);
         } else {
             (void)close(pair[1]);

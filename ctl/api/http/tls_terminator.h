@@ -19,8 +19,9 @@ struct tls_terminator;
 
 struct tls_terminator_options {
     int fd; /* listening socket */
-    /* Receives a plain socket, which it then owns, and whether the client may only read. */
-    void (*take)(void *ctx, int fd, bool read_only);
+    /* Receives a plain socket, which it then owns, the user's name, and whether the user may only
+     * read. */
+    void (*take)(void *ctx, int fd, const char *user, bool read_only);
     void *ctx;
     const struct strings *names;           /* more names for the certificate; must stay valid */
     const struct client_options *managers; /* used to follow certificate revocations */

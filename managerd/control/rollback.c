@@ -1,0 +1,285 @@
+#include "managerd/control/rollback.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "managerd/store/levels.h"
+#include "managerd/store/revisions.h"
+
+/* ---- finding ---- */
+
+static int need_level(const struct store *s, struct err *e)
+{
+    if (level_of_cluster(s) >= LEVEL_4)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "the history needs feature level %d; 'ctl info' says why the cluster does not "
+                   "have it yet",
+                   LEVEL_4);
+}
+
+static int find_of_stack(const struct store *s, const char *stack, const Skep__History **ret,
+                         struct err *e)
+{
+    *ret = revisions_of_stack(s, stack);
+    if (*ret != NULL)
+        return 0;
+    int rc = need_level(s, e);
+
+    return rc < 0 ? rc
+                  : err_set(e, ERR_NOT_FOUND,
+                            "stack %.64s not found; 'ctl stack ls' lists the stacks", stack);
+}
+
+static int find_of_service(const struct store *s, const ProtobufCMessage *service,
+                           const Skep__History **ret, struct err *e)
+{
+    *ret = revisions_of_service(s, object_id(service));
+    if (*ret != NULL)
+        return 0;
+    int rc = need_level(s, e);
+
+    return rc < 0 ? rc
+                  : err_set(e, ERR_NOT_FOUND,
+                            "service %s has no history; it begins with its next update",
+                            object_name(service));
+}
+
+int rollback_find_history(const struct store *s, const char *ref, const ProtobufCMessage **ret,
+                          struct err *e)
+{
+    static const char of_stack[] = "stack/", of_service[] = "service/";
+    const ProtobufCMessage *service = NULL;
+    const Skep__History *h = NULL;
+    int rc;
+
+    if (strncmp(ref, of_stack, strlen(of_stack)) == 0) {
+        rc = find_of_stack(s, ref + strlen(of_stack), &h, e);
+    } else if (strncmp(ref, of_service, strlen(of_service)) == 0) {
+        rc = store_resolve(s, SKEP__KIND__KIND_SERVICE, ref + strlen(of_service), &service, e);
+        if (rc == 0)
+            rc = find_of_service(s, service, &h, e);
+    } else {
+        return err_set(e, ERR_NOT_FOUND, "history %.64s not found; write service/REF or stack/NAME",
+                       ref);
+    }
+    if (rc == 0)
+        *ret = (const ProtobufCMessage *)h;
+    return rc;
+}
+
+/* Returns NULL with e set if the history does not have the revision. */
+static const Skep__HistoryEntry *find_entry(const Skep__History *h, uint64_t number, struct err *e)
+{
+    const Skep__HistoryEntry *last = h->entries[h->n_entries - 1];
+    const char *word = h->stack[0] != '\0' ? "stack" : "service";
+    const char *name = h->stack[0] != '\0' ? h->stack : last->members[0]->name;
+
+    for (size_t i = 0; i < h->n_entries; i++) {
+        if (h->entries[i]->number == number && h->entries[i]->n_members > 0)
+            return h->entries[i];
+    }
+    (void)err_set(e, ERR_NOT_FOUND,
+                  "%s %.64s has no revision %" PRIu64 "; choose one from %" PRIu64 " to %" PRIu64,
+                  word, name, number, h->entries[0]->number, last->number);
+    return NULL;
+}
+
+static int refuse_gone(const Skep__HistoryMember *m, const char *word, const char *name,
+                       struct err *e)
+{
+    return err_set(e, ERR_PRECONDITION,
+                   "service %s used a version of %s %s that has been removed or destroyed; choose "
+                   "another revision, or deploy the old settings with the current %s",
+                   m->name, word, name, word);
+}
+
+static int spec_of(const struct store *s, const Skep__HistoryMember *m,
+                   const Skep__ServiceSpec **ret, struct err *e)
+{
+    const Skep__Revision *revision = store_revision(s, m->service_id, m->spec_version);
+
+    if (revision == NULL)
+        return err_set(e, ERR_NOT_FOUND, "the spec of service %s is gone", m->name);
+    const Skep__TaskSpec *t = revision->spec->task;
+
+    for (size_t i = 0; i < t->container->n_secrets; i++) {
+        if (store_get(s, SKEP__KIND__KIND_SECRET, t->container->secrets[i]->secret_id) == NULL)
+            return refuse_gone(m, "secret", t->container->secrets[i]->secret_name, e);
+    }
+    for (size_t i = 0; i < t->container->n_configs; i++) {
+        if (store_get(s, SKEP__KIND__KIND_CONFIG, t->container->configs[i]->config_id) == NULL)
+            return refuse_gone(m, "config", t->container->configs[i]->config_name, e);
+    }
+    for (size_t i = 0; i < t->n_networks; i++) {
+        if (store_get(s, SKEP__KIND__KIND_NETWORK, t->networks[i]->target) == NULL)
+            return err_set(e, ERR_PRECONDITION,
+                           "service %s used network %s, which has been removed; choose another "
+                           "revision, or deploy the old settings with a new network",
+                           m->name, t->networks[i]->target);
+    }
+    *ret = revision->spec;
+    return 0;
+}
+
+static int refuse_revision(struct err *e, int rc, uint64_t number)
+{
+    return err_wrap(e, rc, "cannot roll back to revision %" PRIu64, number);
+}
+
+int rollback_find_spec(const struct store *s, const Skep__Service *service, uint64_t number,
+                       const Skep__ServiceSpec **ret, struct err *e)
+{
+    const Skep__History *h = NULL;
+    int rc = find_of_service(s, &service->base, &h, e);
+
+    if (h == NULL)
+        return rc;
+    const Skep__HistoryEntry *entry = find_entry(h, number, e);
+
+    if (entry == NULL)
+        return -ERR_NOT_FOUND;
+    rc = spec_of(s, entry->members[0], ret, e);
+    return rc < 0 ? refuse_revision(e, rc, number) : 0;
+}
+
+/* ---- a stack's rollback ---- */
+
+struct stack_rollback {
+    const struct control_env *env;
+    const char *stack;
+    struct store_tx *tx;
+    struct control_subject *subject;
+};
+
+/* A forced update alone is no reason to replace the tasks once more. */
+static bool needs_no_change(const Skep__ServiceSpec *now, const Skep__ServiceSpec *then)
+{
+    Skep__ServiceSpec spec = *then;
+    Skep__TaskSpec task = *then->task;
+
+    task.force_update = now->task->force_update;
+    spec.task = &task;
+    return revisions_same_spec(now, &spec);
+}
+
+/* Returns the service that has the member's name now; NULL if it has to be created. */
+static int find_holder(const struct stack_rollback *b, const Skep__HistoryMember *m,
+                       const Skep__Service **ret, struct err *e)
+{
+    const Skep__Service *holder = (const Skep__Service *)store_find_name(
+        b->env->core->store, SKEP__KIND__KIND_SERVICE, m->name);
+    const char *stack = holder != NULL ? revisions_stack_name(holder->spec) : NULL;
+
+    if (holder != NULL && strcmp(holder->id, m->service_id) != 0 &&
+        (stack == NULL || strcmp(stack, b->stack) != 0))
+        return err_set(e, ERR_EXISTS,
+                       "a service outside the stack now has the name %s; remove it first", m->name);
+    *ret = holder;
+    return 0;
+}
+
+static int restore_member(const struct stack_rollback *b, const Skep__HistoryMember *m,
+                          struct err *e)
+{
+    Skep__ServiceUpdateRequest update = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+    Skep__ServiceCreateRequest create = SKEP__SERVICE_CREATE_REQUEST__INIT;
+    struct rollback_part part = { .stack = b->stack };
+    struct control_env env = *b->env;
+    struct control_subject own = { 0 };
+    const Skep__Service *holder = NULL;
+    int rc = spec_of(env.core->store, m, &part.spec, e);
+
+    if (rc == 0)
+        rc = find_holder(b, m, &holder, e);
+    if (rc < 0 || part.spec == NULL || (holder != NULL && needs_no_change(holder->spec, part.spec)))
+        return rc;
+    env.rollback = &part;
+    if (holder != NULL && holder->spec->mode_case == part.spec->mode_case) {
+        update.id = holder->id;
+        update.rollback = true;
+        rc = control_service_update(&env, &update.base, b->tx, &own, e);
+    } else {
+        if (holder != NULL) /* a service cannot change its mode */
+            store_tx_remove(b->tx, SKEP__KIND__KIND_SERVICE, holder->id, 0);
+        create.spec = (Skep__ServiceSpec *)part.spec;
+        create.no_completions = true;
+        rc = control_service_create(&env, &create.base, b->tx, &own, e);
+    }
+    for (size_t i = 0; i < own.warning_count && b->subject->warning_count < CONTROL_WARNINGS_MAX;
+         i++)
+        b->subject->warnings[b->subject->warning_count++] = own.warnings[i];
+    return rc < 0 ? err_wrap(e, rc, "service %s", m->name) : 0;
+}
+
+static bool has_name(const Skep__HistoryEntry *entry, const char *name)
+{
+    for (size_t i = 0; i < entry->n_members; i++) {
+        if (strcmp(entry->members[i]->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static int restore_all(const struct stack_rollback *b, const Skep__HistoryEntry *now,
+                       const Skep__HistoryEntry *then, struct err *e)
+{
+    enum { HEAD_BYTES = 1024 }; /* what is added to a transaction when it is proposed */
+    int rc = 0;
+
+    for (size_t i = 0; i < now->n_members; i++) {
+        if (!has_name(then, now->members[i]->name))
+            store_tx_remove(b->tx, SKEP__KIND__KIND_SERVICE, now->members[i]->service_id, 0);
+    }
+    for (size_t i = 0; rc == 0 && i < then->n_members; i++)
+        rc = restore_member(b, then->members[i], e);
+    if (rc == 0 && (store_tx_action_count(b->tx) > STORE_TX_ACTIONS_MAX ||
+                    skep__transaction__get_packed_size(store_tx_message(b->tx)) >
+                        STORE_TX_BYTES_MAX - HEAD_BYTES))
+        return err_set(e, ERR_TOO_BIG,
+                       "the changes exceed %d bytes; roll back some of the services with "
+                       "'ctl service rollback --to' first",
+                       STORE_TX_BYTES_MAX);
+    return rc;
+}
+
+int control_stack_rollback(const struct control_env *env, const ProtobufCMessage *request,
+                           struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__StackRollbackRequest *req = (const Skep__StackRollbackRequest *)request;
+    const struct stack_rollback b = { env, req->stack, tx, subject };
+    Skep__Origin expected = SKEP__ORIGIN__INIT;
+    const Skep__History *h = NULL;
+    int rc = find_of_stack(env->core->store, req->stack, &h, e);
+
+    if (h == NULL)
+        return rc;
+    expected.stack = req->stack;
+    expected.expect_changed = req->expect_changed != 0 ? req->expect_changed : h->changed;
+    rc = revisions_check(env->core->store, &expected, e);
+    if (rc < 0)
+        return rc;
+    const Skep__HistoryEntry *then = find_entry(h, req->number, e);
+
+    if (then == NULL)
+        return -ERR_NOT_FOUND;
+    subject->warning_count = 0; /* a change can be computed more than once */
+    store_tx_restores(tx, h, req->number);
+    rc = restore_all(&b, h->entries[h->n_entries - 1], then, e);
+    return rc < 0 ? refuse_revision(e, rc, req->number) : 0;
+}
+
+int control_stack_rolled_back(const struct control_env *env, const ProtobufCMessage *request,
+                              const struct control_subject *subject, ProtobufCMessage **ret_answer,
+                              struct err *e)
+{
+    Skep__StackRollbackResponse *answer = ARENA_NEW(env->arena, Skep__StackRollbackResponse);
+
+    (void)request; /* everything is in the subject */
+    (void)e;
+    skep__stack_rollback_response__init(answer);
+    answer->warnings = (char **)subject->warnings;
+    answer->n_warnings = subject->warning_count;
+    *ret_answer = &answer->base;
+    return 0;
+}

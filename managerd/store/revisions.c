@@ -1,0 +1,454 @@
+#include "managerd/store/revisions.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/arena.h"
+#include "common/message.h"
+#include "managerd/store/spec.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
+#define ONE_OFF_LABEL "com.docker.compose.oneoff"
+
+enum { MESSAGE_BYTES_MAX = 400 };
+
+/* ---- reading ---- */
+
+/* Derives the id with FNV-1a. The id is stored, so it cannot use common/hash.h, which may change.
+ */
+static struct id stack_id(const char *stack)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    struct id id = { 0 };
+
+    for (const char *c = stack; *c != '\0'; c++)
+        hash = (hash ^ (uint8_t)*c) * UINT64_C(0x100000001b3);
+    (void)snprintf(id.s, sizeof(id.s), "stack-%016" PRIx64, hash);
+    return id;
+}
+
+static const Skep__History *find(const struct store *s, const char *id, const char *stack)
+{
+    const Skep__History *h = (const Skep__History *)store_get(s, SKEP__KIND__KIND_HISTORY, id);
+
+    return h != NULL && h->n_entries > 0 && strcmp(h->stack, stack) == 0 ? h : NULL;
+}
+
+const Skep__History *revisions_of_service(const struct store *s, const char *service_id)
+{
+    const Skep__History *h = find(s, service_id, "");
+
+    return h != NULL && h->entries[h->n_entries - 1]->n_members == 1 ? h : NULL;
+}
+
+const Skep__History *revisions_of_stack(const struct store *s, const char *stack)
+{
+    struct id id = stack_id(stack);
+
+    return find(s, id.s, stack);
+}
+
+const char *revisions_stack_name(const Skep__ServiceSpec *spec)
+{
+    const char *name = NULL;
+
+    for (size_t i = 0; spec->annotations != NULL && i < spec->annotations->n_labels; i++) {
+        const Skep__KeyValue *label = spec->annotations->labels[i];
+
+        if (strcmp(label->key, ONE_OFF_LABEL) == 0 && strcmp(label->value, "True") == 0)
+            return NULL;
+        if (strcmp(label->key, STACK_LABEL) == 0 && label->value[0] != '\0')
+            name = label->value;
+    }
+    return name;
+}
+
+bool revisions_same_spec(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
+{
+    Skep__ServiceSpec as_a = *b;
+    Skep__TaskSpec task;
+    Skep__ContainerSpec container;
+
+    as_a.form = a->form;
+    if (a->task != NULL && a->task->container != NULL && b->task != NULL &&
+        b->task->container != NULL) {
+        task = *b->task;
+        container = *task.container;
+        container.registry_auth = a->task->container->registry_auth;
+        task.container = &container;
+        as_a.task = &task;
+    }
+    return message_equal(&a->base, &as_a.base);
+}
+
+int revisions_check(const struct store *s, const Skep__Origin *origin, struct err *e)
+{
+    if (origin == NULL || origin->stack[0] == '\0')
+        return 0;
+    const Skep__History *h = revisions_of_stack(s, origin->stack);
+
+    if (h != NULL && h->changed == origin->expect_changed)
+        return 0;
+    return err_set(e, ERR_CONFLICT,
+                   "stack %.64s was changed meanwhile, so nothing was rolled back; look at "
+                   "'ctl stack history %.64s' and try again",
+                   origin->stack, origin->stack);
+}
+
+/* ---- editing a history ---- */
+
+/* The change of one service that is being recorded. */
+struct recording {
+    const struct revisions_writer *w;
+    struct arena arena;
+    Skep__HistoryEntry *added;        /* the service's new revision, or NULL */
+    const Skep__HistoryMember *ended; /* a revision with a new outcome, or NULL */
+};
+
+static Skep__HistoryEntry *last_of(const Skep__History *h)
+{
+    return h->n_entries > 0 ? h->entries[h->n_entries - 1] : NULL;
+}
+
+/* Returns a copy of `stored` that may be edited, or an empty history if that is NULL. */
+static Skep__History *draft(struct recording *r, const Skep__History *stored, const char *id)
+{
+    if (stored != NULL)
+        return (Skep__History *)message_clone_arena(&r->arena, &stored->base);
+    Skep__History *h = ARENA_NEW(&r->arena, Skep__History);
+
+    skep__history__init(h);
+    h->id = arena_strdup(&r->arena, id);
+    return h;
+}
+
+static void drop_oldest(Skep__History *h)
+{
+    h->entries++;
+    h->n_entries--;
+}
+
+/* Appends a copy of `like` under the next number. */
+static Skep__HistoryEntry *append(struct recording *r, Skep__History *h,
+                                  const Skep__HistoryEntry *like)
+{
+    Skep__HistoryEntry **entries = arena_array(&r->arena, h->n_entries + 1, sizeof(*entries));
+    Skep__HistoryEntry *entry = arena_dup(&r->arena, like, sizeof(*like));
+
+    for (size_t i = 0; i < h->n_entries; i++)
+        entries[i] = h->entries[i];
+    entry->number = h->n_entries > 0 ? last_of(h)->number + 1 : 1;
+    entries[h->n_entries++] = entry;
+    h->entries = entries;
+    if (h->n_entries > REVISIONS_KEPT)
+        drop_oldest(h);
+    return entry;
+}
+
+/* A stack of more than a thousand services keeps fewer revisions, so that they fit an object. */
+static void save(const struct recording *r, Skep__History *h)
+{
+    while (h->n_entries > 0 && message_measure(&h->base).packed > STORE_OBJECT_BYTES_MAX)
+        drop_oldest(h);
+    bool empty = h->n_entries == 0 || last_of(h)->n_members == 0;
+
+    r->w->put(r->w->ctx, h->id, empty ? NULL : h);
+}
+
+/* ---- a service's history ---- */
+
+static void set_outcome(struct recording *r, Skep__HistoryMember *m, Skep__Outcome outcome,
+                        const char *message)
+{
+    size_t size = MIN(strlen(message), (size_t)MESSAGE_BYTES_MAX);
+
+    while (((uint8_t)message[size] & 0xc0) == 0x80 && size > 0) /* not within a UTF-8 character */
+        size--;
+    m->outcome = outcome;
+    m->message = arena_printf(&r->arena, "%.*s", (int)size, message);
+}
+
+/* Takes the outcome of the current revision from the service's update status. */
+static void follow_status(struct recording *r, Skep__HistoryMember *m, const Skep__Service *service)
+{
+    const Skep__UpdateStatus *status = service->update_status;
+
+    if (status == NULL || status->state == SKEP__UPDATE_STATUS__STATE__NONE)
+        return;
+    if (service_is_updating(service))
+        set_outcome(r, m, SKEP__OUTCOME__OUTCOME_IN_PROGRESS, "");
+    else if (status->state == SKEP__UPDATE_STATUS__STATE__COMPLETED ||
+             status->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED)
+        set_outcome(r, m, SKEP__OUTCOME__OUTCOME_COMPLETED, "");
+    else
+        set_outcome(r, m, SKEP__OUTCOME__OUTCOME_PAUSED, status->message);
+}
+
+/* Returns the number of the newest revision that has this spec, or 0. */
+static uint64_t number_with(const struct store *s, const Skep__History *h,
+                            const Skep__ServiceSpec *spec)
+{
+    for (size_t i = h->n_entries; i-- > 0;) {
+        const Skep__HistoryEntry *entry = h->entries[i];
+        const Skep__Revision *revision =
+            entry->n_members > 0 ? store_revision(s, h->id, entry->members[0]->spec_version) : NULL;
+
+        if (revision != NULL && revisions_same_spec(revision->spec, spec))
+            return entry->number;
+    }
+    return 0;
+}
+
+static Skep__HistoryEntry *add_revision(struct recording *r, Skep__History *h,
+                                        const Skep__Revision *revision,
+                                        Skep__HistoryEntry__Cause cause)
+{
+    const Skep__Origin *origin = r->w->origin;
+    Skep__HistoryEntry like = SKEP__HISTORY_ENTRY__INIT;
+    Skep__HistoryMember *m = ARENA_NEW(&r->arena, Skep__HistoryMember);
+
+    like.cause = cause;
+    like.created_at = revision->meta->created_at;
+    if (cause != SKEP__HISTORY_ENTRY__CAUSE__UPGRADE) {
+        like.author = origin->author;
+        like.batch = origin->batch;
+    }
+    if (cause == SKEP__HISTORY_ENTRY__CAUSE__ROLLBACK ||
+        cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK)
+        like.restores = origin->restores != 0 && origin->stack[0] == '\0'
+                            ? origin->restores
+                            : number_with(r->w->store, h, revision->spec);
+    like.members = arena_dup(&r->arena, &m, sizeof(m));
+    like.n_members = 1;
+    Skep__HistoryEntry *entry = append(r, h, &like);
+
+    skep__history_member__init(m);
+    if (revision->spec->annotations != NULL)
+        m->name = revision->spec->annotations->name;
+    m->service_id = revision->service_id;
+    m->spec_version = revision->spec_version;
+    m->number = entry->number;
+    m->changed = true;
+    h->changed = store_version(r->w->store);
+    return entry;
+}
+
+static Skep__HistoryEntry__Cause cause_of(const struct recording *r, const Skep__Service *before,
+                                          const Skep__Service *after)
+{
+    const Skep__UpdateStatus *status = after->update_status;
+
+    if (before == NULL)
+        return SKEP__HISTORY_ENTRY__CAUSE__CREATE;
+    if (service_rolled_back(after))
+        return SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK;
+    if (r->w->origin->restores != 0 ||
+        (status != NULL && status->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED))
+        return SKEP__HISTORY_ENTRY__CAUSE__ROLLBACK;
+    return SKEP__HISTORY_ENTRY__CAUSE__UPDATE;
+}
+
+/* Gives its final outcome to a revision that is replaced. after is NULL if the service is gone. */
+static void end_revision(struct recording *r, Skep__HistoryMember *m, const Skep__Service *after)
+{
+    if (after != NULL && service_rolled_back(after))
+        set_outcome(r, m, SKEP__OUTCOME__OUTCOME_ROLLED_BACK, after->update_status->message);
+    else if (m->outcome == SKEP__OUTCOME__OUTCOME_IN_PROGRESS)
+        set_outcome(r, m, SKEP__OUTCOME__OUTCOME_SUPERSEDED, "");
+    else
+        return;
+    r->ended = m;
+}
+
+static void record_service(struct recording *r, const Skep__Service *before,
+                           const Skep__Service *after)
+{
+    const struct store *s = r->w->store;
+    const char *id = after != NULL ? after->id : before->id;
+    const Skep__History *stored = revisions_of_service(s, id);
+    Skep__History *h = draft(r, stored, id);
+    Skep__HistoryMember *m = stored != NULL ? last_of(h)->members[0] : NULL;
+
+    if (after != NULL && m != NULL && before != NULL &&
+        (before->meta->spec_version == after->meta->spec_version ||
+         revisions_same_spec(before->spec, after->spec))) {
+        follow_status(r, m, after);
+        if (!message_equal(&m->base, &last_of(stored)->members[0]->base))
+            r->ended = m;
+        m->spec_version = after->meta->spec_version; /* it has the newest credentials */
+        if (!message_equal(&m->base, &last_of(stored)->members[0]->base))
+            save(r, h);
+        return;
+    }
+    if (m != NULL)
+        end_revision(r, m, after);
+    const Skep__Revision *revision =
+        after != NULL ? store_revision(s, id, after->meta->spec_version) : NULL;
+
+    if (revision == NULL) {
+        r->w->put(r->w->ctx, id, NULL);
+        return;
+    }
+    r->added = add_revision(r, h, revision, cause_of(r, before, after));
+    follow_status(r, r->added->members[0], after);
+    save(r, h);
+}
+
+/* ---- a stack's history ---- */
+
+/* Tells whether a change continues the stack's last revision. A deployment consists of many calls,
+ * and the services of a failed deployment roll back one by one. */
+static bool continues(const struct recording *r, const Skep__History *h,
+                      const Skep__HistoryEntry *change)
+{
+    const Skep__HistoryEntry *last = last_of(h);
+
+    if (last == NULL)
+        return false;
+    if (h->changed == store_version(r->w->store) ||
+        (change->batch != 0 && change->batch == last->batch))
+        return true;
+    return change->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK &&
+           last->cause == change->cause;
+}
+
+/* Returns the stack's revision that receives the change. */
+static Skep__HistoryEntry *open_revision(struct recording *r, Skep__History *h)
+{
+    const Skep__Origin *origin = r->w->origin;
+    const Skep__HistoryEntry *last = last_of(h);
+    Skep__HistoryEntry like = SKEP__HISTORY_ENTRY__INIT;
+
+    like.created_at = r->w->wall_ns;
+    like.author = origin->author;
+    like.batch = origin->batch;
+    if (r->added != NULL && (r->added->cause == SKEP__HISTORY_ENTRY__CAUSE__UPGRADE ||
+                             r->added->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK)) {
+        like = *r->added;
+        like.restores = like.n_members = 0;
+    } else if (last == NULL) {
+        like.cause = SKEP__HISTORY_ENTRY__CAUSE__CREATE;
+    } else if (strcmp(origin->stack, h->stack) == 0) {
+        like.cause = SKEP__HISTORY_ENTRY__CAUSE__ROLLBACK;
+        like.restores = origin->restores;
+    }
+    if (continues(r, h, &like))
+        return last_of(h);
+    like.members = arena_array(&r->arena, last != NULL ? last->n_members + 1 : 1, sizeof(void *));
+    for (; last != NULL && like.n_members < last->n_members; like.n_members++) {
+        Skep__HistoryMember *m =
+            arena_dup(&r->arena, last->members[like.n_members], sizeof(Skep__HistoryMember));
+
+        m->changed = false;
+        m->outcome = SKEP__OUTCOME__OUTCOME_APPLIED;
+        m->message = (char *)protobuf_c_empty_string;
+        like.members[like.n_members] = m;
+    }
+    return append(r, h, &like);
+}
+
+/* Replaces the member of this service by `now`, or removes it if now is NULL. */
+static void set_member(struct recording *r, Skep__HistoryEntry *entry, const char *service_id,
+                       Skep__HistoryMember *now)
+{
+    Skep__HistoryMember **members = arena_array(&r->arena, entry->n_members + 1, sizeof(*members));
+    size_t count = 0;
+
+    for (size_t i = 0; i < entry->n_members; i++) {
+        if (now != NULL && strcmp(now->name, entry->members[i]->name) < 0)
+            members[count++] = TAKE_PTR(now);
+        if (strcmp(entry->members[i]->service_id, service_id) != 0)
+            members[count++] = entry->members[i];
+    }
+    if (now != NULL)
+        members[count++] = now;
+    entry->members = members;
+    entry->n_members = count;
+}
+
+static void copy_outcome(Skep__History *h, const Skep__HistoryMember *from)
+{
+    for (size_t i = 0; i < h->n_entries; i++) {
+        for (size_t k = 0; k < h->entries[i]->n_members; k++) {
+            Skep__HistoryMember *m = h->entries[i]->members[k];
+
+            if (m->changed && m->number == from->number &&
+                strcmp(m->service_id, from->service_id) == 0) {
+                m->outcome = from->outcome;
+                m->message = from->message;
+            }
+        }
+    }
+}
+
+/* leaves: the service no longer belongs to this stack. */
+static void record_stack(struct recording *r, const char *stack, const char *service_id,
+                         bool leaves)
+{
+    struct id id = stack_id(stack);
+    bool changes = leaves || r->added != NULL;
+
+    if (!changes && r->ended == NULL)
+        return;
+    Skep__History *h = draft(r, revisions_of_stack(r->w->store, stack), id.s);
+
+    h->stack = (char *)stack;
+    if (r->ended != NULL)
+        copy_outcome(h, r->ended);
+    if (changes) {
+        Skep__HistoryEntry *entry = open_revision(r, h);
+
+        set_member(r, entry, service_id, leaves ? NULL : r->added->members[0]);
+        if (entry->cause == SKEP__HISTORY_ENTRY__CAUSE__UPGRADE && r->added != NULL)
+            entry->created_at = MAX(entry->created_at, r->added->created_at);
+        h->changed = store_version(r->w->store);
+    }
+    save(r, h);
+}
+
+void revisions_record(const struct revisions_writer *w, const Skep__Service *before,
+                      const Skep__Service *after)
+{
+    struct recording r = { .w = w };
+    const char *from = before != NULL ? revisions_stack_name(before->spec) : NULL;
+    const char *to = after != NULL ? revisions_stack_name(after->spec) : NULL;
+
+    if (before == NULL && after == NULL)
+        return;
+    record_service(&r, before, after);
+    if (from != NULL && (to == NULL || strcmp(from, to) != 0))
+        record_stack(&r, from, before->id, true);
+    if (to != NULL)
+        record_stack(&r, to, after->id, false);
+    arena_deinit(&r.arena);
+}
+
+static void start_service(const struct revisions_writer *w, const Skep__Service *service)
+{
+    const Skep__Revision *now = store_revision(w->store, service->id, service->meta->spec_version);
+    const Skep__Revision *previous =
+        store_revision(w->store, service->id, service->previous_spec_version);
+    const char *stack = revisions_stack_name(service->spec);
+    struct recording r = { .w = w };
+
+    if (now == NULL)
+        return;
+    Skep__History *h = draft(&r, NULL, service->id);
+
+    if (previous != NULL && !revisions_same_spec(previous->spec, now->spec))
+        (void)add_revision(&r, h, previous, SKEP__HISTORY_ENTRY__CAUSE__UPGRADE);
+    r.added = add_revision(&r, h, now, SKEP__HISTORY_ENTRY__CAUSE__UPGRADE);
+    follow_status(&r, r.added->members[0], service);
+    save(&r, h);
+    if (stack != NULL)
+        record_stack(&r, stack, service->id, false);
+    arena_deinit(&r.arena);
+}
+
+void revisions_start(const struct revisions_writer *w)
+{
+    for (const ProtobufCMessage *o = store_first(w->store, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(w->store, o))
+        start_service(w, (const Skep__Service *)o);
+}

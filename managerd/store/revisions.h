@@ -1,0 +1,38 @@
+/* Keeps the numbered revisions of services and stacks (proto/history.proto). The store derives them
+ * while it applies a transaction, so every change of a spec is recorded, whoever made it, and a
+ * refused one is not. A Revision object stays while a history names it. Pure. */
+#ifndef SKEP_MANAGERD_STORE_REVISIONS_H
+#define SKEP_MANAGERD_STORE_REVISIONS_H
+
+#include "managerd/store/store.h"
+
+enum { REVISIONS_KEPT = 10 };
+
+/* Both return NULL when there is no such history, as below LEVEL_4. */
+const Skep__History *revisions_of_service(const struct store *s, const char *service_id);
+const Skep__History *revisions_of_stack(const struct store *s, const char *stack);
+/* Returns the name of the stack that a service belongs to, or NULL. The service of a one-off
+ * command belongs to none. */
+const char *revisions_stack_name(const Skep__ServiceSpec *spec);
+/* Tells whether two specs are one revision: they differ at most in their form and credentials. */
+bool revisions_same_spec(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
+
+/* ---- for apply.c ---- */
+
+struct revisions_writer {
+    const struct store *store;
+    const Skep__Origin *origin; /* never NULL */
+    int64_t wall_ns;
+    /* Stores a history under this id, or removes it if history is NULL. */
+    void (*put)(void *ctx, const char *id, const Skep__History *history);
+    void *ctx;
+};
+/* Records a change of a service. before is NULL for a new service, and after for a removed one. */
+void revisions_record(const struct revisions_writer *w, const Skep__Service *before,
+                      const Skep__Service *after);
+/* Starts the histories of all services and stacks with the specs that they have. */
+void revisions_start(const struct revisions_writer *w);
+/* Refuses the rollback of a stack that has changed since the rollback was computed. */
+int revisions_check(const struct store *s, const Skep__Origin *origin, struct err *e) MUST_CHECK;
+
+#endif
