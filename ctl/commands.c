@@ -35,8 +35,8 @@ static const struct flag cluster_upgrade_flags[] = {
 
 /* ---- service ---- */
 
-static const struct flag progress_flags[] = { FLAG_DETACH, FLAG_WAIT, END };
-static const struct flag rollback_flags[] = { FLAG_DETACH, FLAG_QUIET, FLAG_WAIT, END };
+static const struct flag progress_flags[] = { FLAG_DETACH, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_WAIT, END };
+static const struct flag rollback_flags[] = { FLAG_DETACH, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_QUIET, FLAG_WAIT, END };
 
 static const struct flag ls_flags[] = {
     LIST("filter", 'f', "filter", "Filter output based on conditions provided", NULL),
@@ -121,6 +121,8 @@ static const struct flag stack_deploy_flags[] = {
     FLAG_COMPOSE,
     FLAG_STACK_DETACH("Exit immediately instead of waiting for the stack services to converge "
                       "(default true)"),
+    FLAG_DRY_RUN,
+    FLAG_DRY_RUN_FORMAT,
     BOOL("prune", 0, "Prune services that are no longer referenced"),
     FLAG_QUIET,
     STR("resolve-image", 0, NULL, "always",
@@ -135,6 +137,8 @@ static const struct flag stack_ls_flags[] = { FLAG_FORMAT(""), FLAG_STALE, END }
 
 static const struct flag stack_rm_flags[] = {
     FLAG_STACK_DETACH("Do not wait for the stack's tasks to end (default true)"),
+    FLAG_DRY_RUN,
+    FLAG_DRY_RUN_FORMAT,
     END,
 };
 
@@ -144,6 +148,8 @@ static const struct flag stack_rm_flags[] = {
 
 static const struct flag node_update_flags[] = {
     STR("availability", 0, NULL, NULL, "Availability of the node (\"active\", \"pause\", \"drain\")", AVAILABILITY),
+    FLAG_DRY_RUN,
+    FLAG_DRY_RUN_FORMAT,
     LIST("label-add", 0, NULL, "Add or update a node label (\"key=value\")", NULL),
     LIST("label-rm", 0, NULL, "Remove a node label if exists", NULL),
     STR("role", 0, NULL, NULL, "Role of the node (\"worker\", \"manager\")", "worker|manager"),
@@ -745,8 +751,9 @@ static const struct cmd_group_flags group_flags[] = { { "compose", compose_flags
 
 void commands_register(void)
 {
-    static const struct cmd_registry registry = { cmds, global_flags, groups, ARRAY_LEN(groups),
-                                                  group_flags };
+    static const struct cmd_registry registry = { cmds,        global_flags,
+                                                  groups,      ARRAY_LEN(groups),
+                                                  group_flags, dry_run_or_run };
 
     cmd_register(&registry);
 }

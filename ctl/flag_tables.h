@@ -38,6 +38,11 @@
     OPT("wait-timeout", FLAG_DURATION, NULL,                                                       \
         "Stop waiting for the service to converge after this time, exit with 1 " NS_UNITS)
 
+/* These two come together; ctl/cmd/dry_run.c implements them. */
+#define FLAG_DRY_RUN BOOL("dry-run", 0, "Show what would change, and change nothing")
+#define FLAG_DRY_RUN_FORMAT                                                                        \
+    STR("format", 0, NULL, NULL, "Output of --dry-run (\"text\", \"json\")", "text|json")
+
 #define FLAG_STALE                                                                                 \
     BOOL("stale", 0, "Show what this manager has, without asking a majority (when there is none)")
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/alike.h"
+#include "common/assert.h"
 #include "common/log.h"
 #include "common/random.h"
 #include "common/text.h"
@@ -72,6 +73,21 @@ int ctl_error(struct ctl *c, int rc, const struct err *e)
     if (advice[0] != '\0')
         (void)fprintf(c->err, "%s", advice);
     return CMD_EXIT_FAILED;
+}
+
+static ssize_t drop(void *cookie, const char *data, size_t size)
+{
+    (void)cookie;
+    (void)data;
+    return (ssize_t)size;
+}
+
+FILE *ctl_discard(void)
+{
+    FILE *f = fopencookie(NULL, "w", (cookie_io_functions_t){ .write = drop });
+
+    ASSERT(f != NULL);
+    return f;
 }
 
 int ctl_each(struct ctl *c, ctl_one_fn *one, void *ctx)
@@ -187,7 +203,7 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
         (void)fprintf(c->err, "See 'ctl %s --help' for more information\n", c->cmd->name);
         return CMD_EXIT_FAILED;
     }
-    return c->cmd->run(c);
+    return cmd_run(c);
 }
 
 /* Tells whether word is a docker command for a single host's containers, images or volumes. */

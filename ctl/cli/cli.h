@@ -76,6 +76,7 @@ struct cmd_registry {
     const struct cmd_group *groups;
     size_t group_count;
     const struct cmd_group_flags *group_flags; /* ends with an entry whose word is NULL */
+    int (*run)(struct ctl *c);                 /* runs c->cmd, with what commands have in common */
 };
 
 /* Sets the tables that the functions below read. r must live as long as the process. */
@@ -93,6 +94,8 @@ const struct flag *cmd_group_flags(const char *name);
 /* Returns the name of the command group at index; NULL past the last group. */
 const char *cmd_group(size_t index);
 
+/* Runs c->cmd, whose options and arguments are parsed. */
+int cmd_run(struct ctl *c);
 /* Parses args (without the program name), runs the command, returns the exit status. */
 int cmd_main(struct ctl *c, int count, char *const args[]);
 
@@ -106,6 +109,9 @@ struct context *ctl_context(struct ctl *c);
 int ctl_error(struct ctl *c, int rc, const struct err *e);
 /* Prints a sentence of the caller's own. Returns CMD_EXIT_FAILED. */
 int ctl_fail(struct ctl *c, const char *format, ...) PRINTF(2, 3);
+
+/* Returns a stream that drops what is written to it. The caller closes it. */
+FILE *ctl_discard(void);
 
 /* Handles one argument of a command. Returns 0, or -ERR_* with e set. */
 typedef int ctl_one_fn(struct ctl *c, const char *ref, void *ctx, struct err *e);

@@ -10,6 +10,11 @@ void cmd_register(const struct cmd_registry *r)
     registry = r;
 }
 
+int cmd_run(struct ctl *c)
+{
+    return registry->run(c);
+}
+
 const struct cmd *cmd_table(void)
 {
     return registry->cmds;

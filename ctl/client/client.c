@@ -7,12 +7,15 @@
 #include "common/message.h"
 #include "common/random.h"
 #include "common/text.h"
+#include "proto/exchange.pb-c.h"
 
 struct client {
     struct client_transport t;
     uint32_t timeout_ms;
     struct arena arena; /* for the advice */
     const char *advice;
+    client_write_fn *on_write; /* NULL outside a dry run */
+    void *on_write_ctx;
 };
 
 struct client *client_new(const struct client_transport *t, uint32_t timeout_ms)
@@ -371,6 +374,29 @@ static bool worth_retrying(struct client *c, const struct client_request *r,
     return true;
 }
 
+void client_divert_writes(struct client *c, client_write_fn *fn, void *ctx)
+{
+    c->on_write = fn;
+    c->on_write_ctx = ctx;
+}
+
+bool client_is_dry(const struct client *c)
+{
+    return c->on_write != NULL;
+}
+
+static bool only_reads(const struct client_request *r)
+{
+    if (r->method == SKEP__METHOD__METHOD_EXCHANGE_OPEN) {
+        const Skep__ExchangeRequest *q = ((const Skep__ExchangeOpenRequest *)r->body)->request;
+
+        return strcmp(q->method, "GET") == 0 && !q->upgrade && q->archive == NULL;
+    }
+    return r->method == SKEP__METHOD__METHOD_OBJECT_GET ||
+           r->method == SKEP__METHOD__METHOD_OBJECT_LIST ||
+           r->method == SKEP__METHOD__METHOD_INFO || r->method == SKEP__METHOD__METHOD_PLAN;
+}
+
 int client_call(struct client *c, const struct client_request *r, struct arena *a,
                 ProtobufCMessage **ret, struct err *e)
 {
@@ -381,6 +407,9 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
 
     if (e == NULL)
         e = &own;
+    if (client_is_dry(c) && !only_reads(r))
+        return r->mutation ? c->on_write(c->on_write_ctx, r, ret, e)
+                           : err_set(e, ERR_PRECONDITION, "this step is not possible in a dry run");
     if (r->mutation)
         random_bytes(request_id, sizeof(request_id));
     c->advice = "";

@@ -94,6 +94,15 @@ struct client_request {
 int client_call(struct client *c, const struct client_request *r, struct arena *a,
                 ProtobufCMessage **ret, struct err *e) MUST_CHECK;
 
+/* Takes the place of the manager for a write. */
+typedef int client_write_fn(void *ctx, const struct client_request *r, ProtobufCMessage **ret,
+                            struct err *e);
+/* Starts a dry run, or ends it when fn is NULL. During a dry run only calls that are known to read
+ * reach the manager. Mutations go to fn, and all other calls fail. */
+void client_divert_writes(struct client *c, client_write_fn *fn, void *ctx);
+/* Tells whether this is a dry run, in which there is nothing to wait for. */
+bool client_is_dry(const struct client *c);
+
 /* Sentences to print below the last error, lines with ends; "" when there are none. */
 const char *client_advice(const struct client *c);
 /* Catches Ctrl-C and, with all, SIGTERM and SIGHUP, for commands that must clean up. Other commands

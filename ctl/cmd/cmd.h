@@ -74,6 +74,8 @@ int task_stats(struct ctl *c);
 int task_top(struct ctl *c);
 int any_inspect(struct ctl *c);
 int import_run(struct ctl *c);
+/* Runs any command; with --dry-run it prints a plan instead. */
+int dry_run_or_run(struct ctl *c);
 int system_events(struct ctl *c); /* events.c */
 int system_info(struct ctl *c);
 int system_metrics(struct ctl *c);

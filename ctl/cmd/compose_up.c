@@ -77,7 +77,7 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
         rc = up_prepare(u, e);
     if (rc == 0)
         rc = up_services(u, e);
-    return rc < 0 ? rc : versions_prune(c, u->project.name, e);
+    return rc < 0 || client_is_dry(c->client) ? rc : versions_prune(c, u->project.name, e);
 }
 
 static int stop_all(struct ctl *c, const struct objects *services, struct err *e)
@@ -124,11 +124,14 @@ int compose_up(struct ctl *c)
                     .no_start = flags_bool(c->flags, "no-start"),
                     .no_build = flags_bool(c->flags, "no-build"),
                     .quiet_build = flags_bool(c->flags, "quiet-build"),
+                    .rehearses = true,
                     .deployment.force = flags_bool(c->flags, "force-recreate") };
     struct err e = { 0 };
     int status = 0;
     int rc = deploy(c, &u, &e);
 
+    if (rc == 0 && client_is_dry(c->client))
+        return 0;
     if (rc == 0 && is_attached(c))
         rc = images_replicate(&u.images, &e);
     if (rc < 0)

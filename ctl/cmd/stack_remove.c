@@ -77,7 +77,9 @@ static int remove_stack(struct ctl *c, const char *stack, void *ctx, struct err 
     if (failed > 0)
         return err_set(e, ERR_PRECONDITION, "failed to remove some resources from stack: %s",
                        stack);
-    return flags_bool(c->flags, "detach") ? 0 : wait_for_tasks(c, &lists[0], e);
+    if (flags_bool(c->flags, "detach") || client_is_dry(c->client))
+        return 0;
+    return wait_for_tasks(c, &lists[0], e);
 }
 
 int stack_rm(struct ctl *c)

@@ -2,10 +2,12 @@
 
 #include <string.h>
 
+#include "common/message.h"
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/versions.h"
 #include "ctl/compose/wait.h"
+#include "ctl/ops/dry_run.h"
 #include "ctl/ops/service.h"
 
 int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct err *e)
@@ -43,6 +45,60 @@ static int place_binds(struct up *u, const Skep__Node *here, struct err *e)
     return rc < 0 ? rc : binds_place(&u->project, &cluster, &u->deployment.plan, e);
 }
 
+static int make_shared_objects(struct up *u, struct err *e)
+{
+    int rc = deployment_make_networks(&u->deployment, e);
+
+    return rc < 0 ? rc : versions_make(&u->deployment.plan, e);
+}
+
+/* Gives the plan its own copies of what a deployment changes. */
+static void unshare_plan(struct arena *a, struct stack_plan *p)
+{
+    const struct stack_plan shared = *p;
+
+    p->services.items = arena_array(a, p->services.count + 1, sizeof(Skep__ServiceSpec *));
+    p->files.items = arena_array(a, p->files.count + 1, sizeof(struct file_object *));
+    for (size_t i = 0; i < p->services.count; i++)
+        p->services.items[i] =
+            (Skep__ServiceSpec *)message_clone_arena(a, &shared.services.items[i]->base);
+    for (size_t i = 0; i < p->files.count; i++) {
+        struct file_object *f = arena_dup(a, shared.files.items[i], sizeof(*f));
+
+        f->annotations = (Skep__Annotations *)message_clone_arena(a, &f->annotations->base);
+        p->files.items[i] = f;
+    }
+}
+
+/* Deploys a copy in a dry run, so that a service which the managers refuse is found before anything
+ * is built or changed. Managers that cannot plan do not hold up the deployment. */
+static int rehearse(const struct up *u, struct err *e)
+{
+    struct ctl *c = u->project.ctl;
+    FILE *out = c->out, *err = c->err;
+    struct up copy = *u;
+    struct dry_run d;
+    struct err why = { 0 };
+
+    unshare_plan(&c->arena, &copy.deployment.plan);
+    c->out = c->err = ctl_discard();
+    dry_run_begin(&d, ctl_context(c));
+    int rc = make_shared_objects(&copy, &why);
+
+    if (rc == 0)
+        rc = up_services(&copy, &why);
+    if (rc == 0)
+        rc = dry_run_ask(&d, &why);
+    dry_run_end(&d);
+    (void)fclose(c->out);
+    c->out = out;
+    c->err = err;
+    if (rc == 0 || d.unanswered)
+        return 0;
+    *e = why;
+    return rc;
+}
+
 int up_prepare(struct up *u, struct err *e)
 {
     struct ctl *c = u->project.ctl;
@@ -63,11 +119,11 @@ int up_prepare(struct up *u, struct err *e)
                                        .no_build = u->no_build,
                                        .quiet = u->quiet_build };
     rc = place_binds(u, u->images.here, e);
+    if (rc == 0 && u->rehearses && !client_is_dry(c->client))
+        rc = rehearse(u, e);
     if (rc == 0)
         rc = images_choose(&u->images, e);
-    if (rc == 0)
-        rc = deployment_make_networks(&u->deployment, e);
-    return rc < 0 ? rc : versions_make(&u->deployment.plan, e);
+    return rc < 0 ? rc : make_shared_objects(u, e);
 }
 
 /* Orphans go first, because they may hold a port that another service takes over. */
@@ -104,7 +160,7 @@ static int handle_orphans(const struct up *u, struct err *e)
             rc = service_send_remove(ctl_context(c), wave.items[i]->service->id, e);
             rc = rc == -ERR_NOT_FOUND ? 0 : rc;
         }
-        if (rc == 0)
+        if (rc == 0 && !client_is_dry(c->client))
             rc = wait_stopped(c, &wave, UINT64_MAX, e);
     }
     return rc;

@@ -7,6 +7,7 @@
 
 struct up {
     bool no_recreate, no_start, no_build, quiet_build; /* set by the caller */
+    bool rehearses; /* up_prepare() first asks whether the managers would accept every service */
 
     struct project project;
     struct deployment deployment;

@@ -528,6 +528,9 @@ const struct field service_spec_fields[] = {
     /* The commands read these options themselves. */
     NO_FIELD(.apply = apply_nothing, .flag.letter = 'd',
              OPTION("detach", FLAG_BOOL, "Exit immediately instead of waiting for the service to converge")),
+    NO_FIELD(.apply = apply_nothing, OPTION("dry-run", FLAG_BOOL, "Show what would change, and change nothing")),
+    NO_FIELD(.apply = apply_nothing, OPTION("format", FLAG_STRING, "Output of --dry-run (\"text\", \"json\")"),
+             .flag.choices = "text|json"),
     NO_FIELD(.apply = apply_nothing, .flag.letter = 'q', OPTION("quiet", FLAG_BOOL, "Suppress progress output")),
     NO_FIELD(.apply = apply_nothing,
              OPTION("no-resolve-image", FLAG_BOOL, "Do not query the registry for the image's digest and platforms")),

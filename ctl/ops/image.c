@@ -145,6 +145,24 @@ static const char *temporary_tag(struct arena *a)
     return arena_printf(a, IMAGE_NAME_PREFIX "build:%s", hex);
 }
 
+/* Records an image with a made-up digest in a dry run, which neither builds nor copies. */
+static int pretend(struct context *c, const struct arrival *in, struct cluster_image *ret,
+                   struct err *e)
+{
+    const Skep__Platform *host =
+        in->node->description != NULL ? in->node->description->platform : NULL;
+    const char *machine = host != NULL ? host->architecture : "";
+    json_t *image = json_pack("{ssss}", "Os", "linux", "Architecture",
+                              strcmp(machine, "x86_64") == 0    ? "amd64"
+                              : strcmp(machine, "aarch64") == 0 ? "arm64"
+                                                                : machine);
+    Skep__Image *m = make_record(c, in, image);
+
+    json_decref(image);
+    *ret = describe(c, m, node_name(in->node));
+    return image_records_put(c, m, false, e);
+}
+
 int image_build(struct context *c, const struct image_build *b, struct cluster_image *ret,
                 struct err *e)
 {
@@ -154,6 +172,8 @@ int image_build(struct context *c, const struct image_build *b, struct cluster_i
     if (rc == 0)
         rc = image_nodes_choose(c, &(struct image_choice){ in.name, b->node, b->platform },
                                 &in.node, e);
+    if (rc == 0 && client_is_dry(c->client))
+        return pretend(c, &in, ret, e);
     if (rc == 0)
         rc = image_docker_build(c, b, in.node, in.id, e);
     if (rc < 0)
@@ -237,6 +257,10 @@ int image_push(struct context *c, const char *name, struct cluster_image *ret, s
 
     in.id = member(c->arena, local, "Id");
     json_decref(local);
+    if (client_is_dry(c->client)) {
+        rc = image_nodes_choose(c, &any, &in.node, e);
+        return rc < 0 ? rc : pretend(c, &in, ret, e);
+    }
     if (!is_on_own_node(c, &in)) {
         rc = image_nodes_choose(c, &any, &in.node, e);
         if (rc == 0 && image_inspect_on(c, in.node, in.id, NULL, NULL) < 0)

@@ -728,6 +728,8 @@ int progress_wait(struct ctl *c, const struct progress_options *o)
     struct err e = { 0 };
     int status;
 
+    if (client_is_dry(c->client))
+        return 0;
     w.screen = screen_of(c, o->quiet);
     (void)fflush(c->out);
     client_catch_interrupt(c->client, false);

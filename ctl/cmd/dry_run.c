@@ -1,0 +1,57 @@
+/* Implements --dry-run for every command that lists FLAG_DRY_RUN: the command runs as usual, but
+ * its writes are only recorded and its output is replaced by the plan. */
+#include <string.h>
+
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/plan_report.h"
+#include "ctl/show/plan.h"
+
+static int print_plan(struct ctl *c, struct dry_run *d, bool as_json)
+{
+    json_t *report = NULL;
+    struct err e = { 0 };
+    int rc = dry_run_ask(d, &e);
+
+    if (rc == 0)
+        rc = plan_report(d, &report, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (as_json) {
+        (void)json_dumpf(report, c->out, JSON_COMPACT);
+        (void)fputc('\n', c->out);
+    } else {
+        plan_print(c->out, report);
+    }
+    json_decref(report);
+    return 0;
+}
+
+int dry_run_or_run(struct ctl *c)
+{
+    /* `import` has a dry run of its own. */
+    if (!flags_exists(c->flags, "dry-run") || c->cmd->run == import_run)
+        return c->cmd->run(c);
+    const char *format = flags_string(c->flags, "format");
+
+    if (!flags_bool(c->flags, "dry-run"))
+        return format[0] == '\0' ? c->cmd->run(c) : ctl_fail(c, "--format needs --dry-run");
+    if (format[0] != '\0' && strcmp(format, "text") != 0 && strcmp(format, "json") != 0)
+        return ctl_fail(c, "invalid --format \"%.40s\": use text or json", format);
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    FILE *out = c->out, *terminal = c->out_terminal;
+    struct dry_run d;
+
+    dry_run_begin(&d, ctl_context(c));
+    c->out = ctl_discard();
+    c->out_terminal = NULL;
+    int status = c->cmd->run(c);
+
+    (void)fclose(c->out);
+    c->out = out;
+    c->out_terminal = terminal;
+    if (status == 0)
+        status = print_plan(c, &d, strcmp(format, "json") == 0);
+    dry_run_end(&d);
+    return status;
+}
