@@ -21,7 +21,7 @@ my %only = (
 );
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
-my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|volumes|roles|membership)|agentd/worker|agentd/netplan|ctl/model)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
+my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|volumes|plan|roles|membership)|agentd/worker|agentd/netplan|ctl/model)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
 my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert awaited buf crc32c err file_tree flags hash host_access host_name id image_name ip level map mem message prng ps_args file_limits ports record_digest task_features ready_check task_lease task_name
     template/task_template text timer tls/x509 token tree recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdbool.h
@@ -117,6 +117,7 @@ sub check_layers {
         finding($file, $n, "a pure core uses common/, its own folder, managerd/store and agentd/netplan, not $inc")
             if $folder ne $own && $to ne 'common' && $folder !~ m{^(managerd/store|agentd/netplan)$}
             && "$own <- $inc" ne 'managerd/control <- managerd/volumes/plan.h'
+            && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/mover)\.h$}) # it runs them
             && "$own <- $folder" ne 'ctl/model <- ctl/parse'
             && "$own <- $inc" ne 'managerd/roles <- managerd/raft/raft.h'; # what it decides is a membership
     }

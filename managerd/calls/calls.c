@@ -14,6 +14,7 @@ struct calls *calls_new(const struct calls_setup *setup)
     calls->election_ms = setup->election_ms;
     calls->loop = setup->loop;
     calls->worker = setup->worker;
+    calls->plan_worker = setup->plan_worker;
     calls->replica = setup->replica;
     calls->peers = setup->peers;
     calls->host = setup->host;
@@ -28,6 +29,7 @@ void calls_free(struct calls *calls)
     if (calls == NULL)
         return;
     loop_timer_cancel(calls->loop, &calls->answers_timer);
+    plan_calls_free(calls);
     log_broker_free(calls->logs);
     image_sources_deinit(&calls->image_sources);
     exchanges_free(calls->exchanges);
@@ -71,5 +73,6 @@ void calls_drop(struct calls *calls)
     control_changes_drop(calls);
     exchange_calls_drop(calls);
     backup_calls_drop(calls);
+    plan_calls_drop(calls);
     ca_calls_drop(calls);
 }

@@ -14,6 +14,7 @@ struct calls_setup { /* everything is borrowed */
     uint32_t election_ms;
     struct loop *loop;
     struct worker *worker; /* signs certificates, packs backups */
+    struct worker *plan_worker;
     struct replica *replica;
     struct peers *peers;
     struct host *host;
@@ -21,7 +22,7 @@ struct calls_setup { /* everything is borrowed */
 
 struct calls;
 struct calls *calls_new(const struct calls_setup *setup);
-/* No call may wait any more, and the worker thread must have ended. */
+/* No call may wait any more, and the worker threads must have ended. */
 void calls_free(struct calls *calls);
 
 /* Handles a request from the cluster port (2377) or the local socket. */

@@ -15,7 +15,7 @@ struct calls {
     const char *state_dir;
     uint32_t election_ms;
     struct loop *loop;
-    struct worker *worker;
+    struct worker *worker, *plan_worker;
     struct replica *replica;
     struct peers *peers;
     struct host *host;
@@ -34,6 +34,7 @@ struct calls {
     uint64_t watched_version, watch_due_ms; /* when they were checked last, and will be next */
     struct issue_job *signing;              /* certificates at the worker thread */
     struct backups *backups;                /* being read; NULL before the first */
+    struct plan_job *plans;                 /* the first may be running, the others wait */
     uint64_t logs_due_ms;                   /* when calls for logs are checked next */
     struct loop_timer answers_timer;        /* when agents still wait for their answers */
     uint64_t users_refused;                 /* certificates for users beyond CONTROL_USERS_MAX */
@@ -98,6 +99,11 @@ handler_fn volume_step_report_call, volume_progress_call;
 void volume_steps_attach(struct incoming *in, Skep__AssignmentsResponse *answer);
 /* Makes answers due for the nodes whose steps have changed. */
 void volume_steps_announce(struct calls *calls);
+
+/* plan_calls.c */
+handler_fn plan_call;
+void plan_calls_drop(struct calls *calls);
+void plan_calls_free(struct calls *calls);
 
 void backup_calls_drop(struct calls *calls);
 void ca_calls_drop(struct calls *calls);

@@ -418,6 +418,29 @@ int store_loader_feed(struct store_loader *l, const uint8_t *mem, size_t size, s
     return 0;
 }
 
+static void set_loaded_version(struct store *s, uint64_t version)
+{
+    s->version = version;
+    for (size_t i = 0; i < (size_t)kind_count(); i++)
+        s->changed[i] = version;
+    s->history.floor = version;
+}
+
+struct store *store_from_snapshot(const struct store_snapshot *snap)
+{
+    struct store *s = store_new();
+
+    for (size_t i = 0; i < snap->object_count; i++) {
+        const ProtobufCMessage *object = snap->objects[i];
+        struct message_size size = message_measure(object);
+
+        index_replace(s, table_add(s, object_kind(object), object_id(object)),
+                      object_new(object, &size));
+    }
+    set_loaded_version(s, snap->version);
+    return s;
+}
+
 int store_loader_finish(struct store_loader *l, uint64_t version, struct store *s, struct err *e)
 {
     if (l->partial_size > 0)
@@ -431,10 +454,7 @@ int store_loader_finish(struct store_loader *l, uint64_t version, struct store *
     *s = *l->store;
     s->known_level = old.known_level;
     *l->store = old; /* freed with the loader */
-    s->version = version;
-    for (size_t i = 0; i < (size_t)kind_count(); i++)
-        s->changed[i] = version;
-    s->history.floor = version;
+    set_loaded_version(s, version);
     return 0;
 }
 

@@ -225,6 +225,9 @@ uint64_t store_snapshot_version(const struct store_snapshot *snap);
 /* Packs the next objects, up to max bytes, into mem; returns the size, 0 at the end. Any thread. */
 size_t store_snapshot_next(struct store_snapshot *snap, uint8_t *mem, size_t max);
 void store_snapshot_free(struct store_snapshot *snap);
+/* Returns a new store with copies of the snapshot's objects, without results of requests. Any
+ * thread. */
+struct store *store_from_snapshot(const struct store_snapshot *snap);
 /* Loading: a new store aside; feed takes the chunks in any cut, finish swaps it in. */
 struct store_loader;
 struct store_loader *store_loader_new(void);

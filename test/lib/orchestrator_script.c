@@ -13,6 +13,7 @@
 #include "common/text.h"
 #include "managerd/store/spec.h"
 #include "test/lib/spec_text.h"
+#include "test/sim/cluster_plan.h"
 #include "test/sim/cluster_world.h"
 
 struct script {
@@ -345,6 +346,28 @@ static void nodes_command(struct script *s, char *rest)
         world_node_add(&s->world, id);
 }
 
+static void command(struct script *s, char *line);
+
+static void plan_command(struct script *s, char *rest)
+{
+    struct world_plan plan = { .count = 0 };
+
+    s->world.plan = &plan;
+    for (char *one = strsep(&rest, ";"); one != NULL; one = strsep(&rest, ";")) {
+        one += strspn(one, " ");
+        if (strncmp(one, "drain ", 6) == 0 || strncmp(one, "activate ", 9) == 0)
+            world_plan_drain(&s->world, strchr(one, ' ') + 1, one[0] == 'd');
+        else
+            command(s, one);
+    }
+    s->world.plan = NULL;
+    if (world_plan_run(&s->world, &plan, 1, &s->world.e) < 0)
+        print(s, "failed: %s\n", s->world.e.message);
+    else
+        world_plan_print(&plan, &s->happened);
+    world_plan_deinit(&plan);
+}
+
 static void command(struct script *s, char *line)
 {
     char *rest = line;
@@ -378,6 +401,8 @@ static void command(struct script *s, char *line)
         history_command(&s->world, rest);
     else if (strcmp(verb, "clock") == 0)
         s->world.wall_ns += (int64_t)(strtod(rest, NULL) * 1e9);
+    else if (strcmp(verb, "plan") == 0)
+        plan_command(s, rest);
     else if (strcmp(verb, "show") == 0)
         show(s, rest);
     else if (strcmp(verb, "quiet") == 0)

@@ -19,6 +19,8 @@
  *   history NUMBER                  the cluster keeps so many ended tasks per slot
  *   clock SECONDS                   the wall clock steps (forth or back)
  *   run SECONDS                     prints every decision and every start and end on the way
+ *   plan COMMAND; COMMAND…          prints what these commands for services and networks, or
+ *                                   drain|activate NODE, would do
  *   show NAME                       the service and its tasks
  *
  *   quiet on|off                    whether run prints

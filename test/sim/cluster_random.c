@@ -7,6 +7,7 @@
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_internal.h"
+#include "test/sim/cluster_plan.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/cluster_trace.h"
 #include "test/sim/cluster_volumes.h"
@@ -463,6 +464,8 @@ static int calm(struct life *l)
     world_run_ms(&l->world, QUIET_MS);
     if (l->world.change_count != changes || store_version(l->world.store) != version)
         return err_set(&l->e, ERR_INTERNAL, "it never comes to rest");
+    rc = l->rc == 0 ? cluster_plan_predicts(&l->world, &l->dice, &l->e) : 0;
+    l->rc = l->rc == 0 ? rc : l->rc;
     return l->rc == 0 ? end_services(l) : l->rc;
 }
 
@@ -498,6 +501,8 @@ int cluster_random_run(uint64_t seed, FILE *trace, struct random_stats *ret_stat
         world_tick(&l->world);
         if (l->rc == 0 && i % AUDIT_TICKS == 0)
             l->rc = cluster_rules_audit(&l->world, &l->e);
+        if (l->rc == 0 && (uint64_t)i == seed % CHAOS_TICKS)
+            l->rc = cluster_plan_ends(&l->world, seed, &l->e);
     }
     int rc = l->rc < 0 ? l->rc : calm(l);
     l->stats.orchestrator_changes = l->world.change_count;

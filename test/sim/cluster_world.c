@@ -6,6 +6,7 @@
 #include "common/level.h"
 #include "managerd/control/control.h"
 #include "test/sim/cluster_internal.h"
+#include "test/sim/cluster_plan.h"
 
 #define START_WALL_NS INT64_C(1700000000000000000)
 
@@ -460,6 +461,8 @@ void world_node_memory(struct world *w, const char *id, int64_t bytes)
 
 int world_change(struct world *w, control_change_fn *fn, const ProtobufCMessage *request)
 {
+    if (w->plan != NULL)
+        return world_plan_add(w->plan, fn, request);
     CLEANUP_ARENA struct arena a = { 0 };
     struct core_env core = world_env(w);
     struct control_env env = { .core = &core, .arena = &a };

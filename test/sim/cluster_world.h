@@ -76,6 +76,7 @@ struct world {
     store_event_fn *watch;    /* sees every change */
     void (*check)(void *ctx); /* called after every transaction */
     void *watch_ctx;
+    struct world_plan *plan;   /* set: operators' changes are collected there, and not made */
     uint32_t flight_ticks_max; /* how long a core's transaction is on its way; 0: not at all */
     uint64_t run_count, change_count; /* runs of cores; those that changed something */
     struct err e;

@@ -1,0 +1,225 @@
+/* Handles METHOD_PLAN. The loop thread only takes a snapshot of the store; a thread of its own
+ * copies it and plays the changes, so that no plan delays heartbeats, or the signing of
+ * certificates. Plans run one at a time, which bounds their memory to one copy of the store. */
+#include <stdatomic.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "common/clock.h"
+#include "common/message.h"
+#include "common/random.h"
+#include "common/worker.h"
+#include "managerd/calls/internal.h"
+#include "managerd/plan/dry_run.h"
+
+enum {
+    PLANS_MAX = 16,
+    PLAN_MS_MAX = 10 * 1000,
+};
+
+struct plan_job {
+    struct calls *calls;
+    struct incoming *in; /* NULL: answered, because this manager stops */
+    struct dry_run_change *changes;
+    size_t change_count;
+    bool confirmed; /* the store has every change that was acknowledged before the call */
+    struct plan_job *prev, *next;
+    /* While it runs, only the plan's thread uses the following, and the changes. */
+    struct store_snapshot *snapshot; /* NULL: it has not begun */
+    _Atomic uint64_t until_ms;       /* the loop thread sets 0 to stop it */
+    char level_reason[ERR_MESSAGE_BYTES_MAX / 2];
+    struct arena arena;
+    Skep__PlanResponse answer;
+    int rc;
+    struct err err;
+};
+
+static void job_free(struct plan_job *job)
+{
+    for (size_t i = 0; i < job->change_count; i++)
+        message_free((ProtobufCMessage *)job->changes[i].request);
+    store_snapshot_free(job->snapshot);
+    arena_deinit(&job->arena);
+    free(job);
+}
+
+static void job_fail(struct plan_job *job, int rc, const struct err *e)
+{
+    DL_DELETE(job->calls->plans, job);
+    incoming_fail(job->in, rc, e);
+    job_free(job);
+}
+
+/* ---- on the plan's thread ---- */
+
+static bool must_stop(void *ctx)
+{
+    struct plan_job *job = ctx;
+
+    return clock_now_ms() >= atomic_load(&job->until_ms);
+}
+
+static void run_job(void *arg)
+{
+    struct plan_job *job = arg;
+    const struct dry_run run = {
+        .sandbox = { job->snapshot, clock_wall_ns(), random_u64(), must_stop, job },
+        .changes = job->changes,
+        .change_count = job->change_count,
+        .level_reason = job->level_reason,
+    };
+
+    job->rc = dry_run(&run, &job->arena, &job->answer, &job->err);
+}
+
+/* ---- taking turns ---- */
+
+static void start_next(struct calls *calls);
+
+static void on_done(void *ctx, void *arg)
+{
+    struct calls *calls = ctx;
+    struct plan_job *job = arg;
+
+    DL_DELETE(calls->plans, job);
+    if (job->in != NULL && job->rc < 0)
+        incoming_fail(job->in, job->rc, &job->err);
+    else if (job->in != NULL)
+        incoming_reply(job->in, &job->answer.base);
+    job_free(job);
+    start_next(calls);
+}
+
+static int start(struct plan_job *job, struct err *e)
+{
+    struct calls *calls = job->calls;
+    struct level_member members[RAFT_MEMBERS_MAX];
+    uint64_t now_ms = loop_now_ms(calls->loop), deadline_ms = rpc_call_deadline_ms(job->in->call);
+    const struct store *s = replica_store(calls->replica);
+
+    if (now_ms >= deadline_ms)
+        return err_set(e, ERR_BUSY, "the leader is busy with other plans; try again");
+    /* An incomplete plan is of use only if it arrives before the caller gives up. */
+    atomic_store(&job->until_ms,
+                 clock_now_ms() + MIN((deadline_ms - now_ms) / 2, (uint64_t)PLAN_MS_MAX));
+    level_explain(s, members, replica_levels(calls->replica, members), job->level_reason,
+                  sizeof(job->level_reason));
+    job->snapshot = store_snapshot_take(s);
+    if (worker_submit(calls->plan_worker, run_job, on_done, calls, job) < 0)
+        return err_set(e, ERR_BUSY, "the leader is busy with other plans; try again");
+    return 0;
+}
+
+static void start_next(struct calls *calls)
+{
+    while (calls->plans != NULL && calls->plans->confirmed && calls->plans->snapshot == NULL) {
+        struct plan_job *job = calls->plans;
+        struct err e = { 0 };
+        int rc = start(job, &e);
+
+        if (rc < 0)
+            job_fail(job, rc, &e);
+    }
+}
+
+static void on_read_ready(void *ctx, int rc, uint64_t index)
+{
+    struct plan_job *job = ctx;
+    struct calls *calls = job->calls;
+    struct err e = { 0 };
+
+    (void)index; /* the store has applied at least this entry */
+    job->confirmed = true;
+    if (job->in == NULL) {
+        job_free(job);
+        return;
+    }
+    if (rc < 0) {
+        calls_explain_no_leader(calls, &e);
+        job_fail(job, rc, &e);
+    }
+    start_next(calls);
+}
+
+/* ---- the call ---- */
+
+static int decode_change(struct plan_job *job, const Skep__PlanChange *change, struct err *e)
+{
+    const struct control_method *method = dry_run_method(change->method);
+    ProtobufCMessage *request = NULL;
+
+    if (method == NULL)
+        return err_set(e, ERR_INVALID, "method %d is not a change that can be planned",
+                       (int)change->method);
+    if (change->new_id[0] != '\0' && !id_valid(change->new_id))
+        return err_set(e, ERR_INVALID, "new_id: not an id");
+    int rc = rpc_decode(&change->body, method->request, &request, e);
+
+    if (rc == 0)
+        job->changes[job->change_count++] =
+            (struct dry_run_change){ method, request, arena_strdup(&job->arena, change->new_id) };
+    return rc;
+}
+
+static int decode(struct plan_job *job, struct err *e)
+{
+    const Skep__PlanRequest *req = (const Skep__PlanRequest *)job->in->request;
+
+    if (req->n_changes > DRY_RUN_CHANGES_MAX)
+        return err_set(e, ERR_TOO_BIG, "%zu changes are too many for one plan; the limit is %d",
+                       req->n_changes, DRY_RUN_CHANGES_MAX);
+    job->changes = arena_array(&job->arena, req->n_changes + 1, sizeof(*job->changes));
+    for (size_t i = 0; i < req->n_changes; i++) {
+        int rc = decode_change(job, req->changes[i], e);
+
+        if (rc < 0)
+            return err_wrap(e, rc, "changes[%zu]", i);
+    }
+    return 0;
+}
+
+void plan_call(struct incoming *in)
+{
+    struct calls *calls = calls_of(in);
+    struct plan_job *job = xcalloc(1, sizeof(*job)), *other;
+    struct err e = { 0 };
+    int count;
+
+    job->calls = calls;
+    job->in = in;
+    DL_COUNT(calls->plans, other, count);
+    DL_APPEND(calls->plans, job);
+    int rc = count < PLANS_MAX
+                 ? decode(job, &e)
+                 : err_set(&e, ERR_BUSY, "%d plans are waiting already; try again", PLANS_MAX);
+
+    if (rc < 0)
+        job_fail(job, rc, &e);
+    else
+        raft_node_read(replica_raft(calls->replica), on_read_ready, job);
+}
+
+void plan_calls_drop(struct calls *calls)
+{
+    const struct err e = { .code = ERR_UNAVAILABLE,
+                           .message = "this manager is leaving or stopping" };
+    struct plan_job *job, *next;
+
+    DL_FOREACH_SAFE(calls->plans, job, next)
+    {
+        if (job->in != NULL)
+            incoming_fail(TAKE_PTR(job->in), -ERR_UNAVAILABLE, &e);
+        atomic_store(&job->until_ms, 0);
+        if (job->snapshot != NULL)
+            continue; /* on_done() frees it */
+        DL_DELETE(calls->plans, job);
+        if (job->confirmed) /* else on_read_ready() frees it */
+            job_free(job);
+    }
+}
+
+void plan_calls_free(struct calls *calls)
+{
+    if (calls->plans != NULL) /* its thread has ended, and on_done() will not be called */
+        job_free(TAKE_PTR(calls->plans));
+}

@@ -1,0 +1,139 @@
+#include "managerd/plan/dry_run.h"
+
+#include <string.h>
+
+#include "common/message.h"
+#include "managerd/plan/outcome.h"
+#include "managerd/store/levels.h"
+
+const struct control_method *dry_run_method(Skep__Method method)
+{
+    const struct control_method *m = control_method_find(method);
+
+    /* A cluster update may need new keys, which pure code cannot make. */
+    return m != NULL && m->change != NULL && method != SKEP__METHOD__METHOD_CLUSTER_UPDATE ? m
+                                                                                           : NULL;
+}
+
+static bool creates(const struct store_tx *tx, const char *id)
+{
+    const Skep__Transaction *t = store_tx_message(tx);
+
+    for (size_t i = 0; i < t->n_actions; i++) {
+        Skep__Kind kind;
+        const ProtobufCMessage *object =
+            t->actions[i]->action_case == SKEP__STORE_ACTION__ACTION_CREATE
+                ? object_unwrap(t->actions[i]->create, &kind)
+                : NULL;
+
+        if (object != NULL && strcmp(object_id(object), id) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Replaces a freshly drawn id wherever a packed transaction names it. All ids have one length. */
+static void replace_id(ProtobufCBinaryData packed, const char *from, const char *to)
+{
+    for (size_t at = 0; at + ID_CHARS <= packed.len; at++) {
+        if (packed.data[at] == (uint8_t)from[0] && memcmp(packed.data + at, from, ID_CHARS) == 0)
+            memcpy(packed.data + at, to, ID_CHARS);
+    }
+}
+
+static int apply(struct sandbox *b, const struct store_tx *tx, const char *new_id,
+                 struct id *subject, struct err *e)
+{
+    ProtobufCBinaryData packed;
+
+    store_tx_pack(tx, sandbox_env(b).wall_ns, NULL, &packed.data, &packed.len);
+    if (new_id[0] != '\0' && id_valid(subject->s) && creates(tx, subject->s)) {
+        replace_id(packed, subject->s, new_id);
+        *subject = id_from_str(new_id);
+    }
+    int rc = sandbox_apply(b, packed, e);
+
+    explicit_bzero(packed.data, packed.len); /* it may hold a secret */
+    free(packed.data);
+    return rc;
+}
+
+static int fit_level(const struct store *s, struct store_tx *tx, const char *reason, struct err *e)
+{
+    struct err why = { 0 };
+    int rc = store_tx_fit(tx, level_of_cluster(s), &why);
+
+    if (rc == 0)
+        return 0;
+    return err_set(e, (enum err_code)why.code, "%s%s%s", why.message, reason != NULL ? ": " : "",
+                   reason != NULL ? reason : "");
+}
+
+static Skep__PlanChangeResult *make_change(struct sandbox *b, const struct dry_run_change *change,
+                                           const char *level_reason, struct arena *a)
+{
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    struct core_env core = sandbox_env(b);
+    const struct control_env env = { .core = &core, .arena = &scratch };
+    struct control_subject subject = { .warning_count = 0 };
+    Skep__PlanChangeResult result = SKEP__PLAN_CHANGE_RESULT__INIT;
+    struct store_tx *tx = store_tx_new();
+    struct err e = { 0 };
+    int rc = change->method->change(&env, change->request, tx, &subject, &e);
+
+    if (rc == 0)
+        rc = fit_level(core.store, tx, level_reason, &e);
+    if (rc == 0 && store_tx_action_count(tx) > 0)
+        rc = apply(b, tx, change->new_id, &subject.id, &e);
+    if (rc == 0) {
+        result.changed = store_tx_action_count(tx) > 0;
+        result.object_id = subject.id.s;
+        result.warnings = subject.warnings;
+        result.n_warnings = subject.warning_count;
+    } else {
+        result.code = (uint32_t)-rc;
+        result.error = (char *)err_message(&e, rc);
+    }
+    store_tx_free(tx);
+    return (Skep__PlanChangeResult *)message_clone_arena(a, &result.base);
+}
+
+static int fit_answer(Skep__PlanResponse *answer, struct err *e)
+{
+    if (message_measure(&answer->base).packed <= DRY_RUN_ANSWER_BYTES_MAX)
+        return 0;
+    for (size_t i = 0; i < answer->n_services; i++)
+        answer->services[i]->n_tasks = 0;
+    if (message_measure(&answer->base).packed <= DRY_RUN_ANSWER_BYTES_MAX)
+        return 0;
+    return err_set(e, ERR_TOO_BIG,
+                   "the plan for %zu services is larger than %d bytes; plan fewer services at once",
+                   answer->n_services, DRY_RUN_ANSWER_BYTES_MAX);
+}
+
+int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret, struct err *e)
+{
+    struct sandbox *b = sandbox_new(&run->sandbox);
+    struct outcome *o = outcome_new(b);
+
+    skep__plan_response__init(ret);
+    ret->version = store_version(sandbox_store(b));
+    ret->results = arena_array(a, run->change_count + 1, sizeof(Skep__PlanChangeResult *));
+    while (ret->n_results < run->change_count && !sandbox_must_stop(b)) {
+        Skep__PlanChangeResult *result =
+            make_change(b, &run->changes[ret->n_results], run->level_reason, a);
+
+        outcome_include(o, result->object_id);
+        ret->results[ret->n_results++] = result;
+    }
+    if (ret->n_results == run->change_count)
+        outcome_play(o, a, ret);
+    outcome_free(o);
+    sandbox_free(b);
+    if (ret->n_results < run->change_count)
+        return err_set(e, ERR_TIMEOUT,
+                       "the time for a plan ran out after %zu of %zu changes; try again, or plan "
+                       "fewer changes at once",
+                       ret->n_results, run->change_count);
+    return fit_answer(ret, e);
+}

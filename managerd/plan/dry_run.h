@@ -1,0 +1,36 @@
+/* Answers METHOD_PLAN (proto/plan.proto): makes operators' changes in a sandbox, with the code that
+ * makes real ones, and describes what follows. Pure; may run on any thread. */
+#ifndef SKEP_MANAGERD_PLAN_DRY_RUN_H
+#define SKEP_MANAGERD_PLAN_DRY_RUN_H
+
+#include "managerd/control/control.h"
+#include "managerd/plan/sandbox.h"
+#include "proto/plan.pb-c.h"
+
+enum {
+    DRY_RUN_CHANGES_MAX = 4096,
+    DRY_RUN_ANSWER_BYTES_MAX = 15 << 18, /* packed; a little less than an RPC may carry */
+};
+
+struct dry_run_change {
+    const struct control_method *method; /* from dry_run_method() */
+    const ProtobufCMessage *request;
+    const char *new_id; /* a valid id, or "" */
+};
+
+struct dry_run {
+    struct sandbox_setup sandbox;
+    const struct dry_run_change *changes;
+    size_t change_count;
+    const char *level_reason; /* level_explain(), for changes that need a higher level; or NULL */
+};
+
+/* Returns NULL when the method is no change that can be planned. */
+const struct control_method *dry_run_method(Skep__Method method);
+
+/* Builds the answer in the arena. -ERR_TIMEOUT: it was stopped before all changes were validated.
+ * -ERR_TOO_BIG: the answer would exceed DRY_RUN_ANSWER_BYTES_MAX. */
+int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
+            struct err *e) MUST_CHECK;
+
+#endif

@@ -1,0 +1,285 @@
+#include "managerd/plan/outcome.h"
+
+#include <string.h>
+
+#include "common/hash.h"
+#include "common/map.h"
+#include "common/message.h"
+#include "managerd/plan/slots.h"
+#include "managerd/store/spec.h"
+
+/* What is known of one service. It holds a reference to each object. */
+struct record {
+    struct slots_before before;
+    const Skep__Service *written; /* as the changes left it, before any automatic rollback */
+    bool is_new, included, changed;
+    bool busy;            /* its tasks were changing anyway, in an update or as a job */
+    bool touched;         /* one of its tasks has changed */
+    const char *obstacle; /* the last reason for which a task could not start; NULL: none */
+};
+
+struct outcome {
+    struct sandbox *sandbox;
+    const struct store *store;
+    struct arena arena;
+    struct map records; /* by the service's id */
+    bool playing;
+};
+
+static bool record_match(const void *value, const void *key)
+{
+    return strcmp(((const struct record *)value)->before.service->id, key) == 0;
+}
+
+static struct record *find(const struct outcome *o, const char *service_id)
+{
+    return map_find(&o->records, hash_str(service_id, 0), record_match, service_id);
+}
+
+static struct record *remember(struct outcome *o, const Skep__Service *service)
+{
+    struct record *r = ARENA_NEW(&o->arena, struct record);
+    struct store_iter it;
+
+    r->before.service = object_ref(service);
+    r->before.tasks = arena_array(&o->arena, store_service_task_count(o->store, service->id) + 1,
+                                  sizeof(const Skep__Task *));
+    for (const Skep__Task *t = store_service_tasks(o->store, service->id, &it); t != NULL;
+         t = store_iter_next(&it))
+        r->before.tasks[r->before.task_count++] = object_ref(t);
+    r->busy = service_is_updating(service) || service_spec_is_job(service->spec);
+    map_add(&o->records, hash_str(service->id, 0), r);
+    return r;
+}
+
+void outcome_include(struct outcome *o, const char *id)
+{
+    struct record *r = find(o, id);
+
+    if (r != NULL)
+        r->included = true;
+}
+
+/* ---- observing ---- */
+
+static bool record_matters(const struct record *r)
+{
+    return r != NULL && (r->included || !r->busy);
+}
+
+static bool matters(void *ctx, const char *service_id)
+{
+    return record_matters(find(ctx, service_id));
+}
+
+static void on_service(struct outcome *o, const struct store_event *ev)
+{
+    const Skep__Service *after = (const Skep__Service *)ev->after;
+    struct record *r = find(o, object_id(after != NULL ? ev->after : ev->before));
+
+    if (r == NULL && after != NULL) {
+        r = remember(o, after);
+        r->is_new = true;
+    }
+    if (r == NULL || o->playing)
+        return;
+    r->included = r->changed = true;
+    object_unref(r->written);
+    r->written = after != NULL ? object_ref(after) : NULL;
+}
+
+/* A change of a node concerns the services that have tasks there, even those that are busy. */
+static void on_node(struct outcome *o, const char *node_id)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_node_tasks(o->store, node_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        struct record *r = find(o, t->service_id);
+
+        if (r != NULL && t->status->state <= SKEP__TASK_STATE__TASK_RUNNING)
+            r->busy = false;
+    }
+}
+
+static void on_task(struct outcome *o, const Skep__Task *t)
+{
+    struct record *r = find(o, t->service_id);
+
+    if (r == NULL)
+        return;
+    r->touched = true;
+    if (t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED && t->status->error[0] != '\0' &&
+        (r->obstacle == NULL || strcmp(r->obstacle, t->status->error) != 0))
+        r->obstacle = arena_strdup(&o->arena, t->status->error);
+}
+
+static void on_event(void *ctx, const struct store_event *ev)
+{
+    struct outcome *o = ctx;
+    const ProtobufCMessage *object = ev->after != NULL ? ev->after : ev->before;
+
+    if (ev->kind == SKEP__KIND__KIND_SERVICE)
+        on_service(o, ev);
+    else if (ev->kind == SKEP__KIND__KIND_TASK)
+        on_task(o, (const Skep__Task *)object);
+    else if (ev->kind == SKEP__KIND__KIND_NODE && !o->playing)
+        on_node(o, object_id(object));
+}
+
+struct outcome *outcome_new(struct sandbox *b)
+{
+    struct outcome *o = xcalloc(1, sizeof(*o));
+
+    o->sandbox = b;
+    o->store = sandbox_store(b);
+    for (const ProtobufCMessage *m = store_first(o->store, SKEP__KIND__KIND_SERVICE); m != NULL;
+         m = store_next(o->store, m))
+        (void)remember(o, (const Skep__Service *)m); /* the map has it */
+    sandbox_observe(b, &(struct sandbox_observer){ on_event, matters, o });
+    return o;
+}
+
+void outcome_free(struct outcome *o)
+{
+    size_t at = 0;
+
+    sandbox_observe(o->sandbox, &(struct sandbox_observer){ .ctx = NULL });
+    for (struct record *r; (r = map_each(&o->records, &at)) != NULL;) {
+        for (size_t i = 0; i < r->before.task_count; i++)
+            object_unref(r->before.tasks[i]);
+        object_unref(r->before.service);
+        object_unref(r->written);
+    }
+    map_deinit(&o->records);
+    arena_deinit(&o->arena);
+    free(o);
+}
+
+/* ---- describing ---- */
+
+/* Copies the service without credentials, with the spec of spec_of or, if that is NULL, none. */
+static Skep__Service *shown(struct arena *a, const Skep__Service *service,
+                            const Skep__Service *spec_of)
+{
+    Skep__Service copy = SKEP__SERVICE__INIT;
+
+    copy.id = service->id;
+    copy.meta = service->meta;
+    copy.spec = spec_of != NULL ? spec_of->spec : NULL;
+    copy.run_state = service->run_state;
+    copy.endpoint = service->endpoint;
+    copy.update_status = service->update_status;
+    return (Skep__Service *)message_clone_arena(
+        a, kind_info(SKEP__KIND__KIND_SERVICE)->redact(a, &copy));
+}
+
+static const char *update_note(struct arena *a, const struct record *r, const Skep__Service *now)
+{
+    const Skep__UpdateStatus *u = now->update_status;
+    const Skep__Service *from = r->written != NULL ? r->written : r->before.service;
+
+    if (u == NULL || (!r->changed && !service_is_updating(from)))
+        return "";
+    /* The status names a task of the copy, which means nothing to the reader. */
+    const char *why = r->obstacle != NULL ? r->obstacle : u->message;
+
+    if (now->meta->spec_version != from->meta->spec_version)
+        return arena_printf(a, "the update would fail and be rolled back: %s", why);
+    if (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED)
+        return arena_printf(a, "the update would pause: %s", why);
+    if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED)
+        return arena_printf(a, "the rollback would pause: %s", why);
+    if (service_is_updating(now))
+        return arena_printf(a, "the update would not end: %s", why);
+    return "";
+}
+
+static const char *note(struct arena *a, const struct record *r, const Skep__Service *now)
+{
+    if (now->endpoint != NULL && now->endpoint->error[0] != '\0')
+        return arena_strdup(a, now->endpoint->error);
+    if (now->run_state == SKEP__RUN_STATE__RUN_STOPPED && r->changed &&
+        r->before.service->run_state == SKEP__RUN_STATE__RUN_STOPPED)
+        return "the service is stopped, so it starts no task";
+    return update_note(a, r, now);
+}
+
+/* Returns NULL when there is nothing to say about the service. */
+static Skep__PlanService *describe(const struct outcome *o, const struct record *r, bool at_rest,
+                                   struct arena *a)
+{
+    const Skep__Service *was = r->before.service, *now = store_service(o->store, was->id);
+
+    if ((!r->included && (r->busy || !r->touched)) || (r->is_new && now == NULL))
+        return NULL;
+    Skep__PlanService *s = ARENA_NEW(a, Skep__PlanService);
+
+    skep__plan_service__init(s);
+    slots_compare(&r->before, o->store, a, s);
+    if (!r->included && s->n_tasks == 0)
+        return NULL;
+    s->id = arena_strdup(a, was->id);
+    s->name = arena_strdup(a, object_name(&was->base));
+    s->changed = r->changed;
+    if (!r->is_new)
+        s->before = shown(a, was, r->changed ? was : NULL);
+    if (now != NULL)
+        s->after = shown(a, now, r->written);
+    if (now != NULL && at_rest)
+        s->note = (char *)note(a, r, now);
+    return s;
+}
+
+/* Keeps the first tasks that start or stop, and the first that wait: half of max of each. */
+static void cut_tasks(Skep__PlanService *s, size_t max)
+{
+    size_t seen[2] = { 0, 0 }, count = 0;
+
+    if (s->n_tasks <= max)
+        return;
+    for (size_t i = 0; i < s->n_tasks; i++) {
+        if (seen[s->tasks[i]->waits[0] != '\0']++ < max / 2)
+            s->tasks[count++] = s->tasks[i];
+    }
+    s->n_tasks = count;
+}
+
+/* A removed service comes before a new one of its name. */
+static int by_name(const void *x, const void *y)
+{
+    const Skep__PlanService *a = *(Skep__PlanService *const *)x,
+                            *b = *(Skep__PlanService *const *)y;
+    int order = strcmp(a->name, b->name);
+
+    if (order == 0)
+        order = (a->after != NULL) - (b->after != NULL);
+    return order != 0 ? order : strcmp(a->id, b->id);
+}
+
+void outcome_play(struct outcome *o, struct arena *a, Skep__PlanResponse *answer)
+{
+    size_t at = 0;
+
+    o->playing = true;
+    enum sandbox_end end = sandbox_play(o->sandbox);
+
+    if (end == SANDBOX_STOPPED)
+        answer->incomplete = (char *)"the time for a plan ran out before all tasks had moved; it "
+                                     "shows only what would happen first";
+    if (end == SANDBOX_TOO_MANY_TASKS)
+        answer->incomplete = arena_printf(
+            a, "a plan follows at most %d new tasks; it shows only what would happen first",
+            SANDBOX_NEW_TASKS_MAX);
+    answer->services = arena_array(a, o->records.count + 1, sizeof(Skep__PlanService *));
+    for (const struct record *r; (r = map_each(&o->records, &at)) != NULL;) {
+        Skep__PlanService *s = describe(o, r, end == SANDBOX_AT_REST, a);
+
+        if (s != NULL)
+            answer->services[answer->n_services++] = s;
+    }
+    qsort(answer->services, answer->n_services, sizeof(Skep__PlanService *), by_name);
+    for (size_t i = 0; i < answer->n_services; i++)
+        cut_tasks(answer->services[i],
+                  MIN(OUTCOME_TASKS_MAX / answer->n_services, (size_t)OUTCOME_SERVICE_TASKS_MAX));
+}
