@@ -35,8 +35,13 @@ static const struct flag cluster_upgrade_flags[] = {
 
 /* ---- service ---- */
 
-static const struct flag progress_flags[] = { FLAG_DETACH, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_WAIT, END };
-static const struct flag rollback_flags[] = { FLAG_DETACH, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_QUIET, FLAG_WAIT, END };
+static const struct flag progress_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_PROGRESS, FLAG_WAIT, END };
+static const struct flag rollback_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT, END };
+static const struct flag promote_flags[] = {
+    FLAG_DETACH, FLAG_EXIT_CODE,
+    BOOL("force", 'f', "Promote even if the canaries are not running, or are still being monitored"),
+    FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT, END,
+};
 
 static const struct flag ls_flags[] = {
     LIST("filter", 'f', "filter", "Filter output based on conditions provided", NULL),
@@ -121,8 +126,10 @@ static const struct flag stack_deploy_flags[] = {
     FLAG_COMPOSE,
     FLAG_STACK_DETACH("Exit immediately instead of waiting for the stack services to converge "
                       "(default true)"),
+    FLAG_EXIT_CODE,
     FLAG_DRY_RUN,
     FLAG_DRY_RUN_FORMAT,
+    FLAG_PROGRESS,
     BOOL("prune", 0, "Prune services that are no longer referenced"),
     FLAG_QUIET,
     STR("resolve-image", 0, NULL, "always",
@@ -368,7 +375,8 @@ static const struct flag metrics_flags[] = {
     "Unless --detach is given, the command shows the progress and ends when the service has "      \
     "converged and stayed so for its monitor period, or when its tasks have ended and the "        \
     "restart policy allows no more. It exits with 1 when a task failed for good, the update is "   \
-    "paused or --wait-timeout has passed. Ctrl-C leaves the operation running in the background."
+    "paused or --wait-timeout has passed. Ctrl-C leaves the operation running in the background. " \
+    "An update with --update-canary pauses after its canaries, and the command then exits with 0."
 
 #define LONG_SYNTAX                                                                                \
     "Instead of 8080:80/tcp, --publish takes published=8080,target=80 and also protocol=tcp|udp|sctp, "\
@@ -547,6 +555,8 @@ static const struct cmd cmds[] = {
       "SERVICE", "Update a service", WAITS, "service", false },
     { "service rollback", NULL, 1, 1, CMD_MIXED, service_rollback, rollback_flags,
       "SERVICE", "Revert changes to a service's configuration", WAITS, "service", false },
+    { "service promote", NULL, 1, 1, CMD_MIXED, service_promote, promote_flags,
+      "SERVICE", "Continue an update that is paused after its canaries", WAITS, "service", false },
     { "service scale", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, service_scale, progress_flags,
       "SERVICE=REPLICAS [SERVICE=REPLICAS...]", "Scale one or multiple replicated services", WAITS,
       "service", false },

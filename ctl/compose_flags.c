@@ -29,7 +29,7 @@ const struct flag compose_flags[] = {
     LIST("env-file", 0, "file", "Read variables from this file instead of .env", "@file"),
     LIST("file", 'f', "file", "Compose file, or \"-\" for standard input; each is merged over those before it", "@file"),
     LIST("profile", 0, NULL, "Enable the services of this profile", NULL),
-    HIDDEN("progress", FLAG_STRING), /* progress is always plain */
+    STR("progress", 0, NULL, NULL, "With \"json\", 'up' prints one object per line; other formats are all plain", "auto|json"),
     STR("project-directory", 0, "dir", NULL, "Directory for relative paths (default: that of the first Compose file)", "@dir"),
     STR("project-name", 'p', NULL, NULL, "Project name (default: the name in the file, or that of its directory)", "@stack"),
     END,
@@ -148,6 +148,7 @@ const struct flag compose_up_flags[] = {
     BOOL("abort-on-container-exit", 0, "Stop all services when one has ended, and exit with its status"),
     FLAG_BUILD,
     BOOL("detach", 'd', "Exit when the services run, instead of following their logs"),
+    FLAG_EXIT_CODE,
     FLAG_DRY_RUN,
     STR("exit-code-from", 0, "service", NULL, "Stop all services when this one has ended, and exit with its status", NULL),
     BOOL("force-recreate", 0, "Replace the tasks even if nothing has changed"),

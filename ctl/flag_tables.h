@@ -3,6 +3,7 @@
 #define SKEP_CTL_FLAG_TABLES_H
 
 #include "common/flags.h"
+#include "ctl/model/specs.h"
 
 #define STR(name, letter, value, dflt, help, choices)                                              \
     {                                                                                              \
@@ -37,6 +38,9 @@
 #define FLAG_WAIT                                                                                  \
     OPT("wait-timeout", FLAG_DURATION, NULL,                                                       \
         "Stop waiting for the service to converge after this time, exit with 1 " NS_UNITS)
+/* See ctl/cli/report.h. */
+#define FLAG_EXIT_CODE BOOL("detailed-exit-code", 0, EXIT_CODE_HELP)
+#define FLAG_PROGRESS STR("progress", 0, NULL, NULL, PROGRESS_HELP, "auto|json")
 
 /* These two come together; ctl/cmd/dry_run.c implements them. */
 #define FLAG_DRY_RUN BOOL("dry-run", 0, "Show what would change, and change nothing")

@@ -58,6 +58,9 @@ int ctl_fail(struct ctl *c, const char *format, ...)
     (void)vfprintf(c->err, format, args);
     va_end(args);
     (void)fputc('\n', c->err);
+    va_start(args, format);
+    (void)vsnprintf(c->report.error, sizeof(c->report.error), format, args);
+    va_end(args);
     return CMD_EXIT_FAILED;
 }
 
@@ -65,6 +68,7 @@ int ctl_error(struct ctl *c, int rc, const struct err *e)
 {
     const char *advice = c->client != NULL ? client_advice(c->client) : "";
 
+    (void)snprintf(c->report.error, sizeof(c->report.error), "%s", err_message(e, rc));
     if (c->bad_flag != NULL)
         return ctl_usage_error(c, FLAGS_EXIT_USAGE,
                                "invalid argument \"%.60s\" for \"--%s\" flag: %s", c->bad_value,
@@ -203,7 +207,7 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
         (void)fprintf(c->err, "See 'ctl %s --help' for more information\n", c->cmd->name);
         return CMD_EXIT_FAILED;
     }
-    return cmd_run(c);
+    return report_run(c, cmd_run);
 }
 
 /* Tells whether word is a docker command for a single host's containers, images or volumes. */

@@ -14,6 +14,7 @@
 #include "common/arena.h"
 #include "common/err.h"
 #include "common/flags.h"
+#include "ctl/cli/report.h"
 #include "ctl/client/context.h"
 
 struct client;
@@ -37,6 +38,7 @@ struct ctl {
     struct context context; /* see ctl_context() */
     const char *author;     /* for the context; NULL until it is first needed */
     uint64_t batch;
+    struct report report;
     struct arena arena;
 };
 

@@ -16,6 +16,7 @@ int service_logs(struct ctl *c);
 int service_ls(struct ctl *c);
 int service_ps(struct ctl *c);
 int service_rm(struct ctl *c);
+int service_promote(struct ctl *c);
 int service_rollback(struct ctl *c);
 int service_scale(struct ctl *c);
 int service_update(struct ctl *c);

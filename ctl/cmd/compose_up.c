@@ -11,10 +11,14 @@
 
 enum { EXIT_INTERRUPTED = 130, LOGS_WAIT_MS = 250 };
 
+static bool verifies(const struct ctl *c)
+{
+    return flags_bool(c->flags, "wait") || c->report.detailed;
+}
+
 static bool is_attached(const struct ctl *c)
 {
-    return !flags_bool(c->flags, "detach") && !flags_bool(c->flags, "wait") &&
-           !flags_bool(c->flags, "no-start");
+    return !flags_bool(c->flags, "detach") && !verifies(c) && !flags_bool(c->flags, "no-start");
 }
 
 static bool stops_at_exit(const struct ctl *c)
@@ -36,7 +40,7 @@ static int check_options(const struct ctl *c, struct err *e)
     if (stops_at_exit(c) && !is_attached(c))
         return err_set(e, ERR_INVALID,
                        "--abort-on-container-exit and --exit-code-from conflict with --detach, "
-                       "--wait and --no-start");
+                       "--wait, --detailed-exit-code and --no-start");
     return 0;
 }
 
@@ -104,7 +108,7 @@ static int await(struct ctl *c, const struct up *u, int *ret_status, struct err 
     struct wait_options o = { .stack = u->project.name,
                               .services = &u->services,
                               .since = u->deployment.there.version,
-                              .verify = flags_bool(c->flags, "wait"),
+                              .verify = verifies(c),
                               .timeout_s = flags_u64(c->flags, "wait-timeout"),
                               .until_any_ends = flags_bool(c->flags, "abort-on-container-exit"),
                               .until_this_ends = awaited[0] != '\0' ? awaited : NULL };
@@ -145,6 +149,7 @@ int compose_up(struct ctl *c)
                       "\nProject %s keeps running. 'ctl compose stop' stops it, and 'ctl compose "
                       "down' removes it.\n",
                       u.project.name);
+        report_outcome(c, NULL, OUTCOME_INTERRUPTED);
         return EXIT_INTERRUPTED;
     }
     if (rc < 0)

@@ -123,8 +123,9 @@ static const struct image *new_image(struct ctl *c)
 /* docker refuses other changes beside --rollback; flags of the display are none. */
 static bool other_flags(struct ctl *c)
 {
-    static const char *const harmless[] = { "rollback", "detach", "dry-run",
-                                            "format",   "quiet",  "wait-timeout" };
+    static const char *const harmless[] = { "rollback", "detach",      "detailed-exit-code",
+                                            "dry-run",  "format",      "progress",
+                                            "quiet",    "wait-timeout" };
     bool other = false;
 
     for (const struct flag *f = c->cmd->flags; f->name != NULL; f++) {

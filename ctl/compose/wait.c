@@ -10,8 +10,10 @@
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/judge.h"
 #include "ctl/model/words.h"
+#include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/task.h"
+#include "ctl/show/progress.h"
 #include "ctl/show/terminal.h"
 
 enum {
@@ -179,7 +181,9 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
     const char *text = "starting";
     char line[REASON_BYTES];
 
-    if (x->verdict.state == VERDICT_COMPLETED)
+    if (service_awaits_promotion(x->now))
+        text = "waits for promotion";
+    else if (x->verdict.state == VERDICT_COMPLETED)
         text = t != NULL ? "completed" : "has no replicas";
     else if (x->verdict.state == VERDICT_RUNNING && settled)
         text = "running";
@@ -191,15 +195,36 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
     else if (x->verdict.state == VERDICT_WAITING || x->verdict.state == VERDICT_FAILED)
         return;
     (void)snprintf(line, sizeof(line), "%.*s", REASON_BYTES - 1, text);
-    if (strcmp(line, x->said) != 0)
+    if (strcmp(line, x->said) != 0 && w->c->report.json != NULL)
+        report_progress(w->c, x->now, line);
+    else if (strcmp(line, x->said) != 0)
         (void)fprintf(w->c->out, "%s: %s\n", compose_name(x->now->spec), line);
     memcpy(x->said, line, sizeof(line));
 }
 
-static int fail(struct waiter *w, const struct watched *x, const char *how, struct err *e)
+/* Returns what the managers have made of the service's update, or else `otherwise`. */
+static enum outcome outcome_of(const struct watched *x, enum outcome otherwise)
 {
-    const Skep__Task *t = x->verdict.task;
     const Skep__UpdateStatus *u = x->now->update_status;
+
+    if (service_awaits_promotion(x->now))
+        return OUTCOME_AWAITS_PROMOTION;
+    if (u != NULL && u->state == SKEP__UPDATE_STATUS__STATE__PAUSED)
+        return OUTCOME_PAUSED;
+    if (u == NULL || u->state < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED ||
+        x->now->meta->spec_version == x->deployed->meta->spec_version)
+        return otherwise;
+    return OUTCOME_ROLLED_BACK;
+}
+
+/* cause is OUTCOME_FAILED or OUTCOME_TIMED_OUT. */
+static int fail(struct waiter *w, const struct watched *x, enum outcome cause, struct err *e)
+{
+    const char *how = cause == OUTCOME_TIMED_OUT ? "has not started within --wait-timeout"
+                      : x->must_complete && x->verdict.state == VERDICT_FAILED ? "did not complete"
+                                                                               : "cannot start";
+    enum outcome result = outcome_of(x, cause);
+    const Skep__Task *t = x->verdict.task;
     const char *outcome = "";
 
     if (t != NULL && t->status != NULL && t->status->state > SKEP__TASK_STATE__TASK_RUNNING &&
@@ -213,11 +238,11 @@ static int fail(struct waiter *w, const struct watched *x, const char *how, stru
         if (project_logs_print_all(w->c, &last, e) < 0)
             (void)fprintf(w->c->err, "Its last lines cannot be read: %s\n", e->message);
     }
-    if (u != NULL && u->state == SKEP__UPDATE_STATUS__STATE__PAUSED)
+    if (result == OUTCOME_PAUSED)
         outcome = "; its update is paused";
-    else if (u != NULL && u->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED &&
-             x->now->meta->spec_version != x->deployed->meta->spec_version)
+    else if (result == OUTCOME_ROLLED_BACK)
         outcome = "; it is rolled back";
+    report_outcome(w->c, x->now, result);
     return err_set(e, ERR_PRECONDITION, "service %s %s: %s%s", compose_name(x->now->spec), how,
                    reason_of(w, x), outcome);
 }
@@ -230,6 +255,8 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
     const Skep__HealthConfig *h = x->now->spec->task->container->healthcheck;
     const Skep__Task *t = x->verdict.task;
 
+    if (service_awaits_promotion(x->now))
+        return true;
     if (x->verdict.state != VERDICT_RUNNING) {
         x->running_ms = 0;
         return x->verdict.state == VERDICT_COMPLETED;
@@ -239,6 +266,27 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
     return now_ms - x->running_ms >= SETTLE_MS ||
            (h != NULL && h->n_test > 0 && strcmp(h->test[0], "NONE") != 0) ||
            (t->meta->version <= w->o->since && t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED);
+}
+
+/* A detailed exit code says what the managers make of an update, so their decision is awaited. The
+ * progress deadline limits that, except while the update waits for a dependency. */
+static bool awaits_decision(const struct waiter *w, const struct watched *x)
+{
+    const Skep__UpdateStatus *u = x->now->update_status;
+
+    return w->c->report.detailed && u != NULL && u->state == SKEP__UPDATE_STATUS__STATE__UPDATING &&
+           !awaited_is(u->message);
+}
+
+static void report_started(struct waiter *w)
+{
+    for (const struct watched *x = w->all; x < w->all + w->o->services->count; x++) {
+        bool canary = service_awaits_promotion(x->now);
+
+        if (canary)
+            (void)fprintf(w->c->out, PROMOTION_ADVICE, service_name(x->now), service_name(x->now));
+        report_outcome(w->c, x->now, canary ? OUTCOME_AWAITS_PROMOTION : OUTCOME_CONVERGED);
+    }
 }
 
 /* Sets w->started when all services run. */
@@ -252,22 +300,24 @@ static int decide_start(struct waiter *w, struct err *e)
         bool settled = is_settled(w, x, now_ms);
 
         tell(w, x, settled);
-        if (x->verdict.state == VERDICT_FAILED)
-            return fail(w, x, x->must_complete ? "did not complete" : "cannot start", e);
+        if (x->verdict.state == VERDICT_FAILED && !settled && !awaits_decision(w, x))
+            return fail(w, x, OUTCOME_FAILED, e);
         starting |= x->verdict.state == VERDICT_STARTING && x->verdict.task != NULL &&
                     x->verdict.task->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED;
-        retrying |= !settled && x->verdict.state != VERDICT_WAITING;
+        retrying |= !settled && (x->verdict.state != VERDICT_WAITING || awaits_decision(w, x));
         if (!settled && late == NULL)
             late = x;
     }
     w->started = late == NULL;
+    if (w->started)
+        report_started(w);
     w->calm_since = starting ? UINT64_MAX : MIN(w->calm_since, w->version);
     if (starting || retrying)
         w->progress_ms = now_ms;
     if (late != NULL && w->o->timeout_s > 0 && (now_ms - w->began_ms) / 1000 >= w->o->timeout_s)
-        return fail(w, late, "has not started within --wait-timeout", e);
+        return fail(w, late, OUTCOME_TIMED_OUT, e);
     if (late != NULL && now_ms - w->progress_ms >= w->stall_ms)
-        return fail(w, late, "cannot start", e);
+        return fail(w, late, OUTCOME_FAILED, e);
     return 0;
 }
 

@@ -144,6 +144,8 @@ json_t *json_service(const Skep__Service *s)
             json_set_string(u, "CompletedAt",
                             text_format_time(time, s->update_status->completed_at));
         json_set_string(u, "Message", s->update_status->message);
+        if (s->update_status->awaits_promotion)
+            (void)json_object_set_new(u, "AwaitsPromotion", json_true());
         (void)json_object_set_new(o, "UpdateStatus", u);
     }
     if (s->spec != NULL && json_spec_is_job(s->spec)) {

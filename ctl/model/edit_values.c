@@ -170,6 +170,15 @@ int apply_restart(struct edit *c, const struct field *f, ProtobufCMessage *m, st
     return rc;
 }
 
+/* Any other delay than the default is known to have been given. */
+int apply_fixed_delay(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
+{
+    (void)e;
+    ((Skep__ServiceSpec *)m)->fixed_restart_delay =
+        flags_duration(c->flags, f->also) == SPEC_RESTART_DELAY_NS;
+    return 0;
+}
+
 int apply_log_driver(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
 {
     Skep__TaskSpec *t = (Skep__TaskSpec *)m;

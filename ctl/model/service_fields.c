@@ -333,7 +333,7 @@ const struct field restart_fields[] = {
                  "Restart when condition is met (\"none\", \"on-failure\", \"any\") (default \"any\")"),
           .flag.choices = "none|on-failure|any", .apply = edit_word),
     FIELD("Delay", "delay", .flags = FIELD_ALWAYS, .type = "*d", .compose = "deploy.restart_policy.delay",
-          OPTION("restart-delay", FLAG_DURATION, "Delay between restart attempts" NS_UNITS " (default 5s)")),
+          OPTION("restart-delay", FLAG_DURATION, "Delay between restart attempts" NS_UNITS " (default 5s, doubling up to 1m)")),
     FIELD("MaxAttempts", "max_attempts", .flags = FIELD_ALWAYS, .type = "*i", .compose = "deploy.restart_policy.max_attempts",
           OPTION("restart-max-attempts", FLAG_U64, "Maximum number of restarts before giving up")),
     FIELD("Window", "window", .type = "*d", .compose = "deploy.restart_policy.window",
@@ -454,13 +454,19 @@ const struct field mode_fields[] = {
     FIELD("Order", "order", .words = words_orders, .flag.choices = "start-first|stop-first",       \
           .compose = "deploy." what "_config.order",                                               \
           OPTION(what "-order", FLAG_STRING,                                                       \
-                 "Order of " one " (\"start-first\", \"stop-first\") (default \"stop-first\")"))
+                 "Order of " one " (\"start-first\", \"stop-first\") (default \"stop-first\")")), \
+    FIELD("ProgressDeadline", "progress_deadline", .flags = FIELD_EXTENSION,                       \
+          OPTION(what "-progress-deadline", FLAG_DURATION,                                         \
+                 "Time in which each task of " one " must start, or it counts as failed" NS_UNITS " (default 10m)"))
 static const struct field update_fields[] = {
     UPDATE_FIELDS("update", "an update", "pause|continue|rollback", "\"pause\", \"continue\", \"rollback\""),
+    FIELD("Canary", "canary", .flags = FIELD_EXTENSION,
+          OPTION("update-canary", FLAG_U64, "Pause an update after this many tasks, until 'ctl service promote' (0 for never)")),
     { 0 },
 };
 static const struct field rollback_fields[] = {
     UPDATE_FIELDS("rollback", "a rollback", "pause|continue", "\"pause\", \"continue\""),
+    INTERNAL_FIELD("canary", "a rollback has no canaries"),
     { 0 },
 };
 
@@ -523,6 +529,8 @@ const struct field service_spec_fields[] = {
                       "Add or update a dependency (NAME[:started|healthy|completed][:optional])",
                       "Remove a dependency by its service's name"),
           .flag.value_name = "service", .flag.choices = "@service"),
+    FIELD("", "fixed_restart_delay", .internal = "Docker's clients also send a delay that was not given",
+          .apply = apply_fixed_delay, .also = "restart-delay"),
     INTERNAL_FIELD("form", "it records how a client wrote the spec (ctl/json/form.h)"),
 
     /* The commands read these options themselves. */
@@ -531,6 +539,8 @@ const struct field service_spec_fields[] = {
     NO_FIELD(.apply = apply_nothing, OPTION("dry-run", FLAG_BOOL, "Show what would change, and change nothing")),
     NO_FIELD(.apply = apply_nothing, OPTION("format", FLAG_STRING, "Output of --dry-run (\"text\", \"json\")"),
              .flag.choices = "text|json"),
+    NO_FIELD(.apply = apply_nothing, OPTION("detailed-exit-code", FLAG_BOOL, EXIT_CODE_HELP)),
+    NO_FIELD(.apply = apply_nothing, OPTION("progress", FLAG_STRING, PROGRESS_HELP), .flag.choices = "auto|json"),
     NO_FIELD(.apply = apply_nothing, .flag.letter = 'q', OPTION("quiet", FLAG_BOOL, "Suppress progress output")),
     NO_FIELD(.apply = apply_nothing,
              OPTION("no-resolve-image", FLAG_BOOL, "Do not query the registry for the image's digest and platforms")),

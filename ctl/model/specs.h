@@ -4,6 +4,12 @@
 
 #include "ctl/model/fields.h"
 
+/* The help of two options that all waiting commands have. */
+#define EXIT_CODE_HELP                                                                             \
+    "Wait, and exit with 2 if rolled back, 3 if paused, 4 if timed out, 5 if canaries await "      \
+    "promotion"
+#define PROGRESS_HELP "Format of the progress: \"auto\", or \"json\" for one object per line"
+
 /* service_fields.c */
 extern const struct field container_fields[];
 extern const struct field service_spec_fields[], task_spec_fields[], endpoint_spec_fields[],

@@ -46,6 +46,19 @@ static int check_no_completions(struct context *c, const Skep__ServiceSpec *spec
     return need_level_4(c, "a job with 0 replicas", e);
 }
 
+/* An older leader would ignore these limits and replace every task. */
+static int check_update_limits(struct context *c, const Skep__ServiceSpec *spec, struct err *e)
+{
+    const Skep__UpdateConfig *u = spec != NULL ? spec->update : NULL;
+    const Skep__UpdateConfig *back = spec != NULL ? spec->rollback : NULL;
+
+    if (u != NULL && u->canary != 0)
+        return need_level_4(c, "--update-canary", e);
+    if ((u != NULL && u->progress_deadline != 0) || (back != NULL && back->progress_deadline != 0))
+        return need_level_4(c, "a progress deadline", e);
+    return 0;
+}
+
 int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Service **ret,
                         struct err *e)
 {
@@ -65,6 +78,8 @@ int service_send_create_in(struct context *c, Skep__ServiceSpec *spec, Skep__Run
     bool named = spec->annotations->name[0] != '\0';
     int rc = check_no_completions(c, spec, &body.no_completions, e);
 
+    if (rc == 0)
+        rc = check_update_limits(c, spec, e);
     if (rc == 0 && state != SKEP__RUN_STATE__RUN_ACTIVE)
         rc = need_level_4(c, "a service that does not start at once", e);
     if (rc < 0)
@@ -106,6 +121,8 @@ int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *bod
     const Skep__ServiceUpdateResponse *answer;
     int rc = check_no_completions(c, body->spec, &sent.no_completions, e);
 
+    if (rc == 0)
+        rc = check_update_limits(c, body->spec, e);
     if (rc == 0)
         rc = context_call(c, &r, &m, e);
     if (rc < 0)

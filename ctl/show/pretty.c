@@ -126,6 +126,11 @@ static void pretty_update(FILE *out, const char *title, const char *order,
     (void)fprintf(out, " Max failure ratio: %s\n",
                   text_format_ratio(text, u->max_failure_ratio_ppm));
     (void)fprintf(out, " %s%s\n", order, text_order(u->order));
+    if (u->progress_deadline > 0)
+        (void)fprintf(out, " Progress deadline: %s\n",
+                      text_format_duration(text, u->progress_deadline));
+    if (u->canary > 0)
+        (void)fprintf(out, " Canary:\t%" PRIu64 "\n", u->canary);
 }
 
 static void pretty_container(FILE *out, const Skep__ContainerSpec *k)

@@ -71,6 +71,11 @@ void progress_update(struct progress *p, const Skep__ServiceSpec *spec, uint64_t
 /* The bar "[====>    ]" of width characters between the brackets. */
 void progress_bar(char *mem, size_t size, uint32_t step, uint32_t steps, size_t width);
 
+/* Takes the service's name twice. */
+#define PROMOTION_ADVICE                                                                           \
+    "The update is paused after its canaries. Continue it with 'ctl service promote %s', or undo " \
+    "it with 'ctl service rollback %s'.\n"
+
 /* The options of a wait for a service to converge. */
 struct progress_options {
     const char *service_id;

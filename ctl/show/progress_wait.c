@@ -15,6 +15,7 @@
 #include "ctl/show/progress.h"
 #include "ctl/show/screen.h"
 #include "ctl/show/terminal.h"
+#include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/task.h"
 #include "ctl/cli/cli.h"
@@ -39,6 +40,7 @@ struct tracked_task {
     uint64_t spec_version;
     uint64_t job_iteration;
     Skep__TaskState state;
+    Skep__TaskState furthest; /* the first watch may repeat states from before the list */
     Skep__TaskState desired;
     int64_t since; /* it is in that state; the manager's clock */
     char error[ERR_MESSAGE_BYTES_MAX];
@@ -70,6 +72,8 @@ struct wait {
     bool one_shot;         /* another service waits for this one to complete */
     bool told_awaited;     /* the screen has a line that says what the update waits for */
     struct id culprit;     /* the failed task of a dependency */
+    enum outcome outcome;  /* where the exit status does not tell */
+    uint64_t reported[3];  /* the last counts and version of the service in JSON */
 };
 
 static struct id id_of(const char *text)
@@ -105,6 +109,12 @@ static void set_task(struct wait *w, const Skep__Task *t, bool gone)
             w->tasks[at] = w->tasks[--w->task_count];
         return;
     }
+    Skep__TaskState state = t->status != NULL ? t->status->state : SKEP__TASK_STATE__TASK_NEW;
+    Skep__TaskState furthest = at < w->task_count ? MAX(w->tasks[at].furthest, state) : state;
+
+    if (at < w->task_count ? state > w->tasks[at].furthest
+                           : w->looks > 0 || t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN)
+        report_task(w->c, w->service, t);
     if (at == w->task_count) {
         if ((w->task_count & (w->task_count - 1)) == 0)
             w->tasks = xrealloc_array(w->tasks, MAX(w->task_count * 2, 1), sizeof(*w->tasks));
@@ -118,7 +128,8 @@ static void set_task(struct wait *w, const Skep__Task *t, bool gone)
         .attempt = t->attempt,
         .spec_version = t->spec_version,
         .job_iteration = t->job_iteration,
-        .state = t->status != NULL ? t->status->state : SKEP__TASK_STATE__TASK_NEW,
+        .state = state,
+        .furthest = furthest,
         .desired = t->desired_state,
     };
     if (t->status == NULL)
@@ -368,6 +379,12 @@ static void update_model(struct wait *w)
     progress_update(&w->progress, w->service->spec, w->service->job_iteration, tasks,
                     w->task_count);
     free(tasks);
+    const uint64_t now[] = { w->progress.running, w->progress.wanted,
+                             w->service->meta != NULL ? w->service->meta->version : 0 };
+
+    if (memcmp(now, w->reported, sizeof(now)) != 0)
+        report_counts(w->c, w->service, now[0], now[1]);
+    memcpy(w->reported, now, sizeof(now));
 }
 
 static bool is_job(const struct wait *w)
@@ -383,14 +400,22 @@ static bool check_update_status(struct wait *w, int *ret_status)
 
     if (u == NULL)
         return false;
+    if (service_awaits_promotion(w->service)) {
+        if (!w->screen.quiet)
+            (void)fprintf(w->c->out, PROMOTION_ADVICE, w->o->ref, w->o->ref);
+        w->outcome = OUTCOME_AWAITS_PROMOTION;
+        return true;
+    }
     switch (u->state) {
     case SKEP__UPDATE_STATUS__STATE__UPDATING:
         w->progress.rollback = false;
         return false;
     case SKEP__UPDATE_STATUS__STATE__PAUSED:
+        w->outcome = OUTCOME_PAUSED;
         *ret_status = ctl_fail(w->c, "service update paused: %s", u->message);
         return true;
     case SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED:
+        w->outcome = OUTCOME_PAUSED;
         *ret_status = ctl_fail(w->c, "service rollback paused: %s", u->message);
         return true;
     case SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED:
@@ -453,6 +478,7 @@ static int converged_status(struct wait *w)
             screen_say(&w->screen, "rollback", "%s", u->message);
         return 0;
     }
+    w->outcome = OUTCOME_ROLLED_BACK;
     return ctl_fail(w->c, "service rolled back: %s", u->message);
 }
 
@@ -593,6 +619,8 @@ static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
         w->converged_ms = converged_since(w, now);
     passed = now - w->converged_ms;
     if (passed >= monitor_ms(w) || is_all_done(w)) {
+        if (report_awaits_update(w->c, w->service))
+            return false;
         *ret_status = converged_status(w);
         return true;
     }
@@ -611,6 +639,7 @@ static int timed_out(struct wait *w)
     char text[TEXT_SHORT_MAX];
     const char *awaited = show_awaited(w);
 
+    w->outcome = OUTCOME_TIMED_OUT;
     if (awaited != NULL)
         return ctl_fail(w->c, "service %s did not converge within %s: it is %s", w->o->ref,
                         text_format_duration(text, w->o->timeout_ns),
@@ -673,8 +702,10 @@ static int run(struct wait *w, struct err *e)
         uint64_t now;
         int rc = next(w, wait_ms, end_ms, e);
 
-        if (rc == -ERR_CANCELED)
+        if (rc == -ERR_CANCELED) {
+            w->outcome = OUTCOME_INTERRUPTED;
             return interrupted(w);
+        }
         if (rc < 0 && rc != -ERR_NOT_FOUND)
             (void)interrupted(w);
         if (rc < 0)
@@ -737,6 +768,8 @@ int progress_wait(struct ctl *c, const struct progress_options *o)
     status = run(&w, &e);
     if (status != 0)
         report_culprit(&w);
+    report_outcome(c, w.service,
+                   status != 0 && w.outcome == OUTCOME_CONVERGED ? OUTCOME_FAILED : w.outcome);
     progress_deinit(&w.progress);
     arena_deinit(&w.service_arena);
     free(w.tasks);

@@ -42,7 +42,7 @@ struct screen screen_of(const struct ctl *c, bool quiet)
 {
     return (struct screen){ .out = c->out,
                             .terminal = c->out_terminal,
-                            .quiet = quiet,
+                            .quiet = quiet || c->report.json != NULL,
                             .columns = c->columns,
                             .rows = c->rows };
 }

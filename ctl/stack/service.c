@@ -4,6 +4,7 @@
 
 #include "common/text.h"
 #include "ctl/spec/spec.h"
+#include "ctl/stack/extension.h"
 #include "ctl/stack/options.h"
 #include "ctl/stack/stack.h"
 
@@ -474,6 +475,8 @@ static int put_all(struct service *s, struct err *e)
         rc = put_generic(s, e);
     if (rc == 0)
         rc = put_preferences(s, e);
+    if (rc == 0)
+        rc = extension_put(&s->options, service, s->where, e);
     for (size_t i = 0; rc == 0 && i < s->more->count; i++)
         rc = options_put(&s->options, s->more->options[i], e);
     return rc;

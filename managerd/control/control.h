@@ -88,6 +88,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(OBJECT_LIST,    object_list,    NULL,                   control_object_list) \
     X(SERVICE_CREATE, service_create, control_service_create, control_service_created) \
     X(SERVICE_UPDATE, service_update, control_service_update, control_service_updated) \
+    X(SERVICE_PROMOTE, service_promote, control_service_promote, NULL) \
     X(SERVICE_REMOVE, service_remove, control_service_remove, NULL) \
     X(SERVICE_RUN,    service_run,    control_service_run,    NULL) \
     X(STACK_ROLLBACK, stack_rollback, control_stack_rollback, control_stack_rolled_back) \
@@ -119,6 +120,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
 control_answer_fn control_object_get, control_object_list;
 /* service.c */
 control_change_fn control_service_create, control_service_update, control_service_remove;
+control_change_fn control_service_promote;
 control_change_fn control_service_run;
 control_answer_fn control_service_created, control_service_updated;
 /* rollback.c */

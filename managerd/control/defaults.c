@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "managerd/store/spec.h"
+
 /* Sets *field to a fresh message when it is unset. */
 #define FILL(a, field, Type, init)                                                                 \
     do {                                                                                           \

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "managerd/control/canary.h"
 #include "managerd/control/control.h"
 #include "managerd/control/filter.h"
 #include "managerd/control/order.h"
@@ -10,6 +11,7 @@
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/constraint.h"
 #include "managerd/store/revisions.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/writer.h"
 
@@ -211,6 +213,7 @@ static bool specs_equal(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
     Skep__ServiceSpec as_a = *b;
 
     as_a.form = a->form;
+    as_a.fixed_restart_delay = a->fixed_restart_delay;
     return message_equal(&a->base, &as_a.base);
 }
 
@@ -265,6 +268,8 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
         rc = refuse_forbidden_changes(old->spec, service->spec, e);
     if (rc < 0)
         return rc;
+    if (level_of_cluster(env->core->store) < LEVEL_4)
+        service->spec->fixed_restart_delay = false; /* it is not stored, so it is no change */
     if (req->keep_registry_auth)
         keep_registry_auth(old->spec, service->spec);
     if (req->no_completions || has_no_completions(old->spec))
@@ -282,7 +287,10 @@ static bool is_in_place(const Skep__Service *old, const Skep__ServiceSpec *spec)
 {
     return update_state(old) != SKEP__UPDATE_STATUS__STATE__PAUSED &&
            update_state(old) != SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED &&
-           specs_equal(old->spec, spec);
+           specs_equal(old->spec, spec) &&
+           /* Earlier releases did not record this; deploying their jobs again must not run them. */
+           (old->spec->fixed_restart_delay == spec->fixed_restart_delay ||
+            service_spec_is_job(spec));
 }
 
 /* Tells whether the orchestrator may find tasks to replace, including those left by an earlier
@@ -331,6 +339,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         rc = update(env, req, old, &service, e);
         status.state = SKEP__UPDATE_STATUS__STATE__UPDATING;
         status.message = (char *)"update in progress";
+        status.canary_pending = rc == 0 && canary_begins(old, &service);
     }
     if (rc < 0)
         return rc;

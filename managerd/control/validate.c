@@ -138,6 +138,13 @@ static int check_update(const char *at, const Skep__UpdateConfig *u, struct err 
         (void)snprintf(field, sizeof(field), "%s.monitor: %s-monitor", at, at);
         rc = validate_duration(field, u->monitor, e);
     }
+    if (rc == 0) {
+        (void)snprintf(field, sizeof(field), "%s-progress-deadline", at);
+        rc = validate_duration(field, u->progress_deadline, e);
+    }
+    if (rc == 0 && u->canary > VALIDATE_REPLICAS_MAX)
+        rc = err_set(e, ERR_INVALID, "%s-canary: %" PRIu64 " is more than %d", at, u->canary,
+                     VALIDATE_REPLICAS_MAX);
     if (rc == 0 && u->max_failure_ratio_ppm > 1000000)
         rc = err_set(e, ERR_INVALID, "%s.max_failure_ratio: cannot be less than 0 or bigger than 1",
                      at);

@@ -114,6 +114,8 @@ struct pass {
     size_t started_count;        /* tasks created for more replicas, and wanted RUNNING at once */
     bool update_paused;          /* by update_judge() */
     const struct update *update; /* set by update_slots() for update_end() */
+    uint64_t canary_count;       /* slots with the new spec; valid with canaries_counted */
+    bool canaries_counted;
     /* Set by order_begin(): */
     const char *awaited; /* why no task may start yet; NULL: they may */
     bool frozen;         /* an update waits, and `service` is a copy with the version that runs */
@@ -153,8 +155,11 @@ struct task_plan {
     Skep__TaskCause cause;
     Skep__TaskState desired;
     uint64_t restarts;
+    uint32_t failures;
 };
-/* A new task of the current spec in s. */
+/* Returns a copy of the service, for this pass, whose tasks are those of an earlier revision. */
+const Skep__Service *service_at_revision(struct pass *p, const Skep__Revision *r);
+/* Adds a task to s: of the current spec, or of the previous one beside canaries. */
 void service_add_task(struct pass *p, struct slot *s, const struct task_plan *plan);
 
 /* ---- slot.c ---- */
@@ -266,10 +271,37 @@ struct progress {
     bool watched;              /* the slot's outcome is still open */
     bool stood;                /* a task stayed up for the monitor period */
     bool concerned;            /* the update made a task in this slot */
-    const Skep__Task *failure; /* a task that ended early, or got no node for too long */
+    const Skep__Task *failure; /* a task that ended early, or did not start in time */
     const Skep__Task *missing; /* like `failure`, but not the spec's fault */
 };
 struct progress slot_progress(struct pass *p, const struct rollout *r, const struct slot *s);
+
+/* ---- deadline.c ---- */
+
+/* Returns the progress deadline in nanoseconds. */
+int64_t deadline_of(const struct pass *p, const Skep__UpdateConfig *config);
+/* Tells whether t should have run by now; else the service is looked at again at that time. */
+bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Skep__Task *t);
+
+/* ---- canary.c ---- */
+
+/* Tells whether the update is limited to its canaries. */
+bool canary_limits(const struct pass *p);
+/* Tells whether s may get a task of the current spec. */
+bool canary_admits(struct pass *p, const struct slot *s);
+/* Tells whether s was a canary of an update that this one has replaced. */
+bool canary_is_outdated(const struct pass *p, const struct slot *s);
+/* Returns the spec version that a new task in s would get. */
+uint64_t canary_version(struct pass *p, const struct slot *s);
+/* Returns the service whose spec a new task in s gets, and counts s if that makes it a canary. */
+const Skep__Service *canary_claim(struct pass *p, const struct slot *s);
+
+/* ---- backoff.c ---- */
+
+/* Returns the number of failures in a row for the successor of a task. */
+uint32_t backoff_failures(const struct pass *p, const Skep__Task *ended);
+/* Returns the restart delay of t, given that of the restart policy. */
+int64_t backoff_delay(const struct pass *p, const Skep__Task *t, int64_t delay);
 
 /* ---- update.c ---- */
 

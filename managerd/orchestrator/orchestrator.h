@@ -39,8 +39,10 @@ enum {
     ORCHESTRATOR_SWEEP_TASKS = 10000,      /* the same for a removed service */
     ORCHESTRATOR_STOP_WAIT_MS = 60 * 1000, /* how long a start waits for the old task to stop */
     ORCHESTRATOR_UNPLACED_MS = 60 * 1000,  /* an updated task without a node: a failure, at least */
-    ORCHESTRATOR_HISTORY_DEFAULT = 5,      /* dead tasks kept per slot without a cluster object */
-    ORCHESTRATOR_ATTEMPTS_KEPT_MAX = 100,  /* dead tasks kept for counting restarts */
+    ORCHESTRATOR_DEADLINE_MS = 600 * 1000, /* the default progress deadline, at least */
+    ORCHESTRATOR_BACKOFF_MAX_MS = 60 * 1000, /* the longest back-off; a run this long ends it */
+    ORCHESTRATOR_HISTORY_DEFAULT = 5,        /* dead tasks kept per slot without a cluster object */
+    ORCHESTRATOR_ATTEMPTS_KEPT_MAX = 100,    /* dead tasks kept for counting restarts */
 };
 
 #endif

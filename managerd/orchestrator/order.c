@@ -123,17 +123,7 @@ static bool tell_update(struct pass *p, const char *awaited)
  */
 static void freeze(struct pass *p, const Skep__Task *base)
 {
-    const Skep__ServiceSpec *old = store_task_revision(p->env->store, base)->spec;
-    struct arena *a = &p->o->scratch;
-    Skep__Service *service = arena_dup(a, p->service, sizeof(*service));
-
-    service->meta = arena_dup(a, service->meta, sizeof(*service->meta));
-    service->meta->spec_version = base->spec_version;
-    service->spec = arena_dup(a, service->spec, sizeof(*service->spec));
-    service->spec->task = old->task;
-    service->spec->endpoint = old->endpoint;
-    service->update_status = NULL;
-    p->service = service;
+    p->service = service_at_revision(p, store_task_revision(p->env->store, base));
     p->diff_count = 0;
     p->frozen = true;
 }

@@ -38,6 +38,8 @@ static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *
 
     if (!task_unassigned(t) || !task_wanted(t))
         return false;
+    if (r->config->progress_deadline != 0)
+        return deadline_missed(p, r->config, t);
     /* Each by itself: of two times by different clocks the later one says nothing. */
     return pass_waited(p, t->meta->created_at, wait) &&
            (status == NULL || pass_waited(p, status->started_at, wait));
@@ -67,6 +69,16 @@ static bool has_version(const struct pass *p, const struct slot *s)
     return false;
 }
 
+/* Tells whether a task of this version has ended in s after the monitor period. */
+static bool has_stood(const struct pass *p, const struct rollout *r, const struct slot *s)
+{
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (of_version(p, s->tasks[i]) && ended_late(r, s->tasks[i]))
+            return true;
+    }
+    return false;
+}
+
 static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
                                        const struct slot *s, const Skep__Task *updated)
 {
@@ -81,9 +93,12 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
             (r->whole || (updated != NULL && t->attempt >= updated->attempt)))
             failure = t;
     }
-    if (failure != NULL || s->clean == NULL || s->clean->cause != SKEP__TASK_CAUSE__CAUSE_UPDATED)
+    if (failure != NULL || s->clean == NULL)
         return failure;
-    return unplaced(p, r, s->clean) ? s->clean : NULL;
+    if (!task_unassigned(s->clean))
+        return !has_stood(p, r, s) && deadline_missed(p, r->config, s->clean) ? s->clean : NULL;
+    return s->clean->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && unplaced(p, r, s->clean) ? s->clean
+                                                                                          : NULL;
 }
 
 /* Tells whether the slot's running task, or an ended task of this version, stayed up for the
@@ -96,10 +111,8 @@ static bool stood_test(struct pass *p, const struct rollout *r, const struct slo
     if (up != NULL && up->running_at != 0 && !up->status->unready &&
         pass_elapsed(p, up->running_at, r->config->monitor))
         return true;
-    for (size_t i = 0; i < s->task_count; i++) {
-        if (of_version(p, s->tasks[i]) && ended_late(r, s->tasks[i]))
-            return true;
-    }
+    if (has_stood(p, r, s))
+        return true;
     return s->finished && slot_newest(s)->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
            !service_task_stale(p, slot_newest(s));
 }

@@ -124,7 +124,8 @@ bool restart_stopping(struct pass *p, const struct slot *s)
 bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t)
 {
     /* The delay keeps a failing task from restarting in a tight loop. */
-    int64_t delay = t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED ? policy(p)->delay : 0;
+    int64_t delay =
+        t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED ? backoff_delay(p, t, policy(p)->delay) : 0;
 
     if (t->desired_state > SKEP__TASK_STATE__TASK_READY)
         return true;
@@ -168,11 +169,13 @@ static const Skep__Task *stop_failed(struct pass *p, struct slot *s)
 
 static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
 {
+    uint64_t version = canary_version(p, s);
     bool own = task_ended_itself(failed);
     struct task_plan plan = {
         .cause = own ? SKEP__TASK_CAUSE__CAUSE_RESTARTED : SKEP__TASK_CAUSE__CAUSE_EVICTED,
         .desired = SKEP__TASK_STATE__TASK_READY,
-        .restarts = restarts_of(failed, p->service->meta->spec_version) + own,
+        .restarts = restarts_of(failed, version) + own,
+        .failures = backoff_failures(p, failed),
     };
     bool alone = s->unreachable == NULL && (s->stale_count == 0 || !update_holds_back(p));
 
@@ -214,7 +217,7 @@ void restart_slot(struct pass *p, struct slot *s)
     /* A move ends with a start, whatever the restart policy says. */
     bool moves = failed != NULL && !task_dead(failed) && task_follows_volume(p, failed);
 
-    if (failed != NULL && !covered && (moves || restart_allowed(p, s, failed)))
+    if (failed != NULL && !covered && (moves || allowed(p, s, failed, canary_version(p, s))))
         replace(p, s, failed);
     for (size_t i = 0; p->awaited == NULL && i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];

@@ -113,7 +113,21 @@ bool service_task_stale(struct pass *p, const Skep__Task *t)
 
 /* ---- new tasks ---- */
 
-void service_add_task(struct pass *p, struct slot *s, const struct task_plan *plan)
+const Skep__Service *service_at_revision(struct pass *p, const Skep__Revision *r)
+{
+    struct arena *a = &p->o->scratch;
+    Skep__Service *service = arena_dup(a, p->service, sizeof(*service));
+
+    service->meta = arena_dup(a, service->meta, sizeof(*service->meta));
+    service->meta->spec_version = r->spec_version;
+    service->spec = arena_dup(a, service->spec, sizeof(*service->spec));
+    service->spec->task = r->spec->task;
+    service->spec->endpoint = r->spec->endpoint;
+    service->update_status = NULL;
+    return service;
+}
+
+static void create_task(struct pass *p, struct slot *s, const struct task_plan *plan)
 {
     const Skep__Task *newest = slot_newest(s);
     const Skep__ServiceSpec *spec = p->service->spec;
@@ -139,6 +153,7 @@ void service_add_task(struct pass *p, struct slot *s, const struct task_plan *pl
     t.job_iteration = p->service->job_iteration;
     t.attempt = (newest != NULL ? newest->attempt : s->attempts_before) + 1;
     t.restarts = plan->restarts;
+    t.failures = plan->failures;
     t.cause = plan->cause;
     order_fit_task(p, &t);
     t.start_count = p->service->start_count;
@@ -147,4 +162,13 @@ void service_add_task(struct pass *p, struct slot *s, const struct task_plan *pl
     p->started_count += newest == NULL && plan->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
                         t.desired_state == SKEP__TASK_STATE__TASK_RUNNING;
     s->touched = true;
+}
+
+void service_add_task(struct pass *p, struct slot *s, const struct task_plan *plan)
+{
+    const Skep__Service *current = p->service;
+
+    p->service = canary_claim(p, s);
+    create_task(p, s, plan);
+    p->service = current;
 }

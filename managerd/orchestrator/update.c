@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/text.h"
 #include "managerd/orchestrator/internal.h"
 #include "managerd/store/spec.h"
 
@@ -74,7 +75,10 @@ bool update_holds_back(const struct pass *p)
 
 /* ---- status ---- */
 
-static void set_status(struct pass *p, state_t state, const char *message, bool to_previous)
+enum status_change { CHANGE_STATE, CHANGE_TO_PREVIOUS, CHANGE_AWAIT_PROMOTION };
+
+static void set_status(struct pass *p, state_t state, const char *message,
+                       enum status_change change)
 {
     Skep__Service service = *p->service;
     Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
@@ -90,8 +94,10 @@ static void set_status(struct pass *p, state_t state, const char *message, bool 
         status.completed_at = p->env->wall_ns;
     status.state = state;
     status.message = (char *)message;
+    status.canary_pending = status.canary_pending && state == SKEP__UPDATE_STATUS__STATE__PAUSED;
+    status.awaits_promotion = change == CHANGE_AWAIT_PROMOTION;
     service.update_status = &status;
-    if (to_previous) {
+    if (change == CHANGE_TO_PREVIOUS) {
         service.spec = service.previous_spec;
         service.previous_spec = NULL;
         service.replaced_spec = NULL;
@@ -242,16 +248,27 @@ static void replace_slot(struct pass *p, struct slot *s)
     service_add_task(p, s, &plan);
 }
 
-/* Slots without a running task first: replacing them takes nothing away. */
+enum turn { TURN_OUTDATED_CANARY, TURN_IDLE, TURN_RUNNING, TURN_COUNT };
+
+/* New canaries take the places of former ones. Then come the slots without a running task:
+ * replacing them takes nothing away. */
+static enum turn turn_of(const struct pass *p, const struct slot *s)
+{
+    if (canary_is_outdated(p, s))
+        return TURN_OUTDATED_CANARY;
+    return s->running ? TURN_RUNNING : TURN_IDLE;
+}
+
 static void start_some(struct pass *p, const struct update *u, struct slot **slots, size_t n)
 {
     uint64_t parallelism = u->rollout.config->parallelism;
     uint64_t places = parallelism == 0 ? UINT64_MAX : parallelism;
     uint64_t used = u->busy_count;
 
-    for (int running = 0; running < 2; running++) {
+    for (enum turn turn = 0; turn < TURN_COUNT; turn++) {
         for (size_t i = 0; i < n && used < places; i++) {
-            if (!u->progress[i].stale || slots[i]->running != (running == 1))
+            if (!u->progress[i].stale || turn_of(p, slots[i]) != turn ||
+                !canary_admits(p, slots[i]))
                 continue;
             if (!pass_room(p))
                 return;
@@ -265,6 +282,14 @@ static void start_some(struct pass *p, const struct update *u, struct slot **slo
 
 static const char *message(struct pass *p, const char *what, const Skep__Task *failure)
 {
+    const Skep__UpdateConfig *config = config_of(p->service);
+    char text[TEXT_SHORT_MAX];
+
+    if (!task_dead(failure) && (!task_unassigned(failure) || config->progress_deadline != 0) &&
+        deadline_missed(p, config, failure))
+        return arena_printf(&p->o->scratch,
+                            "%s because task %s did not start within the progress deadline of %s",
+                            what, failure->id, text_format_duration(text, deadline_of(p, config)));
     return arena_printf(&p->o->scratch, "%s due to failure or early termination of task %s", what,
                         failure->id);
 }
@@ -301,7 +326,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK:
         if (!back && may_return(p)) {
             set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED,
-                       message(p, "update rolled back", failure), true);
+                       message(p, "update rolled back", failure), CHANGE_TO_PREVIOUS);
             return REACT_ROLL_BACK;
         }
         break; /* a rollback is never rolled back */
@@ -311,7 +336,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     }
     set_status(
         p, back ? SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED : SKEP__UPDATE_STATUS__STATE__PAUSED,
-        message(p, back ? "rollback paused" : "update paused", failure), false);
+        message(p, back ? "rollback paused" : "update paused", failure), CHANGE_STATE);
     return REACT_PAUSE;
 }
 
@@ -339,7 +364,7 @@ void update_slots(struct pass *p, struct slot **slots, size_t n)
     const struct update *u = survey(p, slots, n);
     p->update = u;
     if (u->stale_count > 0 && !u->rollout.active)
-        set_status(p, SKEP__UPDATE_STATUS__STATE__UPDATING, "update in progress", false);
+        set_status(p, SKEP__UPDATE_STATUS__STATE__UPDATING, "update in progress", CHANGE_STATE);
     if (u->stale_count > 0)
         start_some(p, u, slots, n);
 }
@@ -348,15 +373,19 @@ void update_end(struct pass *p)
 {
     const struct update *u = p->update;
 
-    if (u == NULL || !u->rollout.active || u->stale_count > 0 || u->watched_count > 0 ||
-        p->changed || !pass_room(p))
+    if (u == NULL || !u->rollout.active || (u->stale_count > 0 && !canary_limits(p)) ||
+        u->watched_count > 0 || p->changed || !pass_room(p))
         return;
     /* Treats the update as failed if no task of the new spec ever got a node: nothing shows that
      * the spec works. */
     if (u->stood_count == 0 && u->missing != NULL && react(p, u, u->missing) != REACT_NONE)
         return;
-    if (rolling_back(u->state))
-        set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED, "rollback completed", false);
+    if (u->stale_count > 0)
+        set_status(p, SKEP__UPDATE_STATUS__STATE__PAUSED,
+                   "update paused until its canaries are promoted", CHANGE_AWAIT_PROMOTION);
+    else if (rolling_back(u->state))
+        set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED, "rollback completed",
+                   CHANGE_STATE);
     else
-        set_status(p, SKEP__UPDATE_STATUS__STATE__COMPLETED, "update completed", false);
+        set_status(p, SKEP__UPDATE_STATUS__STATE__COMPLETED, "update completed", CHANGE_STATE);
 }

@@ -434,6 +434,10 @@ static int apply_task(struct apply *a, const Skep__StoreAction *action,
         task.status = &status;
         if (status.state == SKEP__TASK_STATE__TASK_RUNNING && task.running_at == 0)
             task.running_at = a->t->wall_ns;
+        if (!status.unready)
+            task.unready_at = 0;
+        else if (task.unready_at == 0 && status.state >= SKEP__TASK_STATE__TASK_STARTING)
+            task.unready_at = a->t->wall_ns;
         changed = true;
     }
     if (d->n_networks > 0) {

@@ -9,6 +9,8 @@
 #include "common/ip.h"
 #include "managerd/store/store.h"
 
+#define DEFAULT_RESTART_DELAY_NS (INT64_C(5) * 1000000000)
+
 /* Options of the overlay driver, named as Docker's. */
 #define NETWORK_ENCRYPTED "encrypted"
 #define NETWORK_MTU "com.docker.network.driver.mtu"

@@ -153,6 +153,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__volume_backup_response__descriptor,
     &skep__volume_restore_request__descriptor,
     &skep__stack_rollback_request__descriptor,
+    &skep__service_promote_request__descriptor,
     &skep__service_run_request__descriptor,
 };
 

@@ -192,7 +192,7 @@ static void on_event(void *ctx, const struct store_event *ev)
 /* ---- commands ---- */
 
 static const char script_defaults[] =
-    "task.restart.delay=5s update.parallelism=1 rollback.parallelism=1";
+    "task.restart.delay=5s fixed_restart_delay=true update.parallelism=1 rollback.parallelism=1";
 
 static int service_command(struct script *s, const char *verb, char *rest)
 {
@@ -202,13 +202,16 @@ static int service_command(struct script *s, const char *verb, char *rest)
     if (strcmp(verb, "create") == 0) {
         bool job = rest != NULL && strstr(rest, "_job") != NULL;
         Skep__ServiceSpec *spec =
-            spec_service(&s->arena, name, job ? "task.restart.delay=5s" : script_defaults);
+            spec_service(&s->arena, name,
+                         job ? "task.restart.delay=5s fixed_restart_delay=true" : script_defaults);
 
         spec_set_all(&spec->base, &s->arena, rest != NULL ? rest : "");
         return world_service_create(&s->world, spec);
     }
     if (strcmp(verb, "stop") == 0 || strcmp(verb, "start") == 0)
         return world_service_run(&s->world, name, strcmp(verb, "stop") == 0);
+    if (strcmp(verb, "promote") == 0)
+        return world_service_promote(&s->world, name, rest != NULL);
     if (strcmp(verb, "rm") == 0)
         return world_service_remove(&s->world, name);
     if (strcmp(verb, "rollback") == 0 || service == NULL)
@@ -372,8 +375,8 @@ static void command(struct script *s, char *line)
 {
     char *rest = line;
     const char *verb = strsep(&rest, " ");
-    static const char *const service_verbs[] = { "create", "update", "deploy", "rollback",
-                                                 "rm",     "stop",   "start" };
+    static const char *const service_verbs[] = { "create",   "promote", "update", "deploy",
+                                                 "rollback", "rm",      "stop",   "start" };
 
     if (store_cluster(s->world.store)->feature_level == 0) {
         bool given = strcmp(verb, "level") == 0;

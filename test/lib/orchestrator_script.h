@@ -6,6 +6,7 @@
  *   update NAME ASSIGNMENTS…        on top of the current spec
  *   deploy NAME ASSIGNMENTS…        the same, but only if that changes something, as stacks do
  *   rollback NAME · rm NAME · stop NAME · start NAME
+ *   promote NAME [force]
  *   down|up|drain|activate|pause|forget NODE · label NODE KEY=VALUE · memory NODE BYTES
  *   silent NODE                     is cut off, which the managers notice with: disconnected NODE
  *   end TASK STATE                  a container ends, TASK_FAILED or TASK_COMPLETE

@@ -18,5 +18,8 @@ void world_networks_deinit(struct world *w);
 int world_networks_converged(const struct world *w, struct err *e) MUST_CHECK;
 /* cluster_order.c: checks one change against the rules O13 and O14. */
 int cluster_rules_order(const struct world *w, const struct store_event *ev, struct err *e);
+/* cluster_updates.c: O15 for one change, and O16 once a leader has led for a while. */
+int cluster_rules_canary(const struct world *w, const struct store_event *ev, struct err *e);
+int cluster_rules_deadline(const struct world *w, struct err *e);
 
 #endif

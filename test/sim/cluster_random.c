@@ -34,6 +34,7 @@ struct life {
     uint32_t chance[8]; /* in parts per million per tick, drawn from the seed */
     uint32_t next_node;
     bool ordered; /* services depend on each other */
+    bool limited; /* updates have canaries and deadlines */
     bool check_due;
     bool given; /* somebody may have got or lost an address or a port */
     FILE *trace;
@@ -78,6 +79,8 @@ static void on_event(void *ctx, const struct store_event *ev)
     if (l->rc == 0)
         l->rc = cluster_rules_order(&l->world, ev, &l->e);
     if (l->rc == 0)
+        l->rc = cluster_rules_canary(&l->world, ev, &l->e);
+    if (l->rc == 0)
         l->rc = cluster_volumes_change(&l->volumes, l->world.store, ev, &l->e);
 }
 
@@ -121,6 +124,11 @@ static char *random_edit(struct life *l, bool job)
                             edit);
     if (job)
         return edit;
+    if (l->limited)
+        edit = arena_printf(
+            a, "%s update.canary=%s update.progress_deadline=%s rollback.progress_deadline=30s%s",
+            edit, PICK(l, "0", "1", "2"), PICK(l, "21s", "30s"),
+            PICK(l, "", "", " task.container.image=slow-9999:1"));
     for (int i = 0; i < 2; i++)
         edit = arena_printf(
             a,
@@ -214,6 +222,9 @@ static void edit_service(struct life *l)
         (void)world_service_update(&l->world, name, NULL); /* refused without a previous spec */
         return;
     }
+    if (l->limited && roll(l, 4) == 0 &&
+        world_service_promote(&l->world, name, roll(l, 2) == 0) == 0)
+        return;
     if (old == NULL) {
         Skep__ServiceSpec *spec = spec_service(&l->arena, name, mode);
 
@@ -359,6 +370,8 @@ static void repair_service(struct life *l, const char *name)
         spec->depends_on[i]->optional =
             world_service(&l->world, spec->depends_on[i]->service) == NULL;
     }
+    if (l->limited && !job) /* volumes may keep a task waiting for longer */
+        spec_set_all(&spec->base, &l->arena, "update.canary=0 update.progress_deadline=0s");
     cluster_volumes_repair(spec);
     if (l->world.allocator != NULL) { /* room for all */
         spec->task->n_networks = spec->endpoint->n_ports = 0;
@@ -444,6 +457,11 @@ static int calm(struct life *l)
     /* This takes longer than all the rest. An update may wait for a dependency without end. */
     if (roll(l, 20) == 0 && !l->ordered && end_updates(l) < 0)
         return l->rc;
+    if (l->limited) {
+        world_run_ms(&l->world, 2 * (uint64_t)QUIET_MS);
+        if (l->rc < 0 || cluster_rules_deadline(&l->world, &l->e) < 0)
+            return -ERR_INTERNAL;
+    }
     repair_services(l);
     world_run_ms(&l->world, roll(l, CALM_STEP_MS));
     repair_nodes(l);
@@ -480,6 +498,7 @@ int cluster_random_run(uint64_t seed, FILE *trace, struct random_stats *ret_stat
     if (roll(l, 5) != 0)
         world_raise_level(&l->world, LEVEL_NEWEST);
     l->ordered = seed % 3 == 0 && level_of_cluster(l->world.store) >= LEVEL_4;
+    l->limited = seed % 4 == 1 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->world.watch = on_event;
     l->world.check = check;
     l->world.watch_ctx = l;

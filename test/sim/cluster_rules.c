@@ -253,6 +253,9 @@ static int check_parallelism(const struct world *w, const Skep__Service *s, stru
         if (t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED &&
             w->wall_ns - t->meta->created_at > INT64_C(20) * 1000000000)
             continue;
+        if (s->spec->update->progress_deadline != 0 &&
+            w->wall_ns - t->meta->created_at > s->spec->update->progress_deadline / 2)
+            continue; /* so may one that has missed its deadline by some leader's clock */
         if (t->node_id[0] != '\0' &&
             (node == NULL || node->status->state == SKEP__NODE_STATE__NODE_DOWN ||
              node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE))

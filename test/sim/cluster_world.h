@@ -135,6 +135,7 @@ int world_service_update(struct world *w, const char *name, Skep__ServiceSpec *s
 int world_service_deploy(struct world *w, Skep__ServiceSpec *spec);
 int world_service_remove(struct world *w, const char *name);
 int world_service_run(struct world *w, const char *name, bool stop);
+int world_service_promote(struct world *w, const char *name, bool force);
 /* A running container ends with this state. */
 bool world_task_end(struct world *w, const char *task_id, Skep__TaskState state);
 /* A container is ended from outside, as by a restart of its engine. */

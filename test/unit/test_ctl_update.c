@@ -253,6 +253,24 @@ START_TEST(rollback_sends_no_spec)
 }
 END_TEST
 
+/* Only a delay that equals the default has to be marked as given. */
+START_TEST(a_given_restart_delay_is_fixed)
+{
+    static const char *const options[] = { "--restart-delay=5s", "--restart-delay=6s",
+                                           "--restart-max-attempts=3" };
+    const char *args[] = { "service", "update", "-d", options[_i], "api9", NULL };
+    struct fake fake = { 0 };
+
+    fake_fill(&fake);
+    struct result r = fake_run(&fake, args);
+
+    ck_assert_int_eq(r.status, 0);
+    ck_assert_int_eq(fake.sent->fixed_restart_delay, _i == 0);
+    result_free(&r);
+    fake_deinit(&fake);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("ctl_update");
@@ -262,6 +280,7 @@ int main(void)
     tcase_add_loop_test(t, update_sends, 0, ARRAY_LEN(updates));
     tcase_add_loop_test(t, update_refuses, 0, ARRAY_LEN(refused));
     tcase_add_test(t, rollback_sends_no_spec);
+    tcase_add_loop_test(t, a_given_restart_delay_is_fixed, 0, 3);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
     int failed = srunner_ntests_failed(r);

@@ -106,6 +106,22 @@ static void keep_mount_settings(const json_t *sent, const Skep__ContainerSpec *o
     }
 }
 
+static void keep_update_limits(struct arena *a, const json_t *sent, const Skep__UpdateConfig *old,
+                               Skep__UpdateConfig **u)
+{
+    if (old == NULL || (old->progress_deadline == 0 && old->canary == 0))
+        return;
+    if (*u == NULL) {
+        *u = ARENA_NEW(a, Skep__UpdateConfig);
+        skep__update_config__init(*u);
+        (*u)->parallelism = 1;
+    }
+    if (json_member(sent, "ProgressDeadline") == NULL)
+        (*u)->progress_deadline = old->progress_deadline;
+    if (json_member(sent, "Canary") == NULL)
+        (*u)->canary = old->canary;
+}
+
 /* Docker's clients drop the members that they do not know. The settings that protect a service's
  * data, and Skep's own settings of its container, therefore stay unless the body names them. */
 static int keep_own_settings(struct api_request *r, const Skep__ServiceSpec *old,
@@ -122,6 +138,10 @@ static int keep_own_settings(struct api_request *r, const Skep__ServiceSpec *old
 
     fields_keep_extensions(container, container_fields, &old->task->container->base,
                            &s->task->container->base);
+    keep_update_limits(r->c->arena, json_member(body, "UpdateConfig"), old->update, &s->update);
+    keep_update_limits(r->c->arena, json_member(body, "RollbackConfig"), old->rollback,
+                       &s->rollback);
+    s->fixed_restart_delay = old->fixed_restart_delay;
     if (json_member(body, "VolumePolicy") == NULL)
         s->volume_policy = old->volume_policy;
     if (json_member(body, "VolumeStandby") == NULL)

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "ctl/stack/extension.h"
+
 const char *conversion_where(const struct conversion *c, const char *key)
 {
     return arena_printf(c->arena, "services.%s.%s", c->service->name, key);
@@ -163,27 +165,17 @@ static void convert_isolation(struct conversion *c, const struct member *m)
 /* Reads the settings that only Skep has, which are options of `service create`. */
 static void convert_extension(struct conversion *c, const struct member *m)
 {
-    static const char *const options[][2] = {
-        { "volume_policy", "volume-policy" },
-        { "volume_standby", "volume-standby" },
-        { "stop_after_disconnect", "stop-after-disconnect" },
-    };
-
     if (m->value->kind != VALUE_MAP && m->value->kind != VALUE_NULL)
         loader_error(c->loader, m, conversion_where(c, m->key), "must be a mapping");
     for (size_t i = 0; m->value->kind == VALUE_MAP && i < m->value->count; i++) {
         const struct member *setting = &m->value->members[i];
-        size_t k = 0;
+        const char *flag = extension_flag(setting->key);
 
-        while (k < ARRAY_LEN(options) && strcmp(options[k][0], setting->key) != 0)
-            k++;
-        if (k < ARRAY_LEN(options))
-            conversion_option(c, m, options[k][1], setting->value->text);
+        if (flag != NULL)
+            conversion_option(c, m, flag, setting->value->text);
         else
-            loader_error(c->loader, setting, conversion_where(c, m->key),
-                         "unknown key \"%.60s\"; use volume_policy, volume_standby or "
-                         "stop_after_disconnect",
-                         setting->key);
+            loader_error(c->loader, setting, conversion_where(c, m->key), "%s",
+                         extension_unknown(c->arena, setting->key));
     }
 }
 

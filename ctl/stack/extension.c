@@ -1,0 +1,60 @@
+#include "ctl/stack/extension.h"
+
+#include <string.h>
+
+static const struct {
+    const char *key, *flag;
+} keys[] = {
+    { "volume_policy", "volume-policy" },
+    { "volume_standby", "volume-standby" },
+    { "stop_after_disconnect", "stop-after-disconnect" },
+    { "update_canary", "update-canary" },
+    { "update_progress_deadline", "update-progress-deadline" },
+    { "rollback_progress_deadline", "rollback-progress-deadline" },
+};
+
+const char *extension_flag(const char *key)
+{
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        if (strcmp(keys[i].key, key) == 0)
+            return keys[i].flag;
+    }
+    return NULL;
+}
+
+const char *extension_unknown(struct arena *a, const char *key)
+{
+    const char *text = arena_printf(a, "unknown key \"%.60s\"; use %s", key, keys[0].key);
+
+    for (size_t i = 1; i < ARRAY_LEN(keys); i++)
+        text =
+            arena_printf(a, "%s%s%s", text, i + 1 < ARRAY_LEN(keys) ? ", " : " or ", keys[i].key);
+    return text;
+}
+
+int extension_put(struct options *o, const struct value *service, const char *where, struct err *e)
+{
+    struct arena *a = &o->ctl->arena;
+    const struct member *m = value_find(service, "x-skep");
+    int rc = 0;
+
+    if (m == NULL || m->value->kind == VALUE_NULL)
+        return 0;
+    where = arena_printf(a, "%s.x-skep", where);
+    if (m->value->kind != VALUE_MAP)
+        return compose_refuse(m, where, e, "must be a mapping");
+    for (size_t i = 0; rc == 0 && i < m->value->count; i++) {
+        const struct member *setting = &m->value->members[i];
+        const struct origin option = { .flag = extension_flag(setting->key),
+                                       .text = setting->value->text,
+                                       .where = arena_printf(a, "%s.%s", where, setting->key),
+                                       .from = setting };
+
+        if (option.flag == NULL)
+            return compose_refuse(setting, where, e, "%s", extension_unknown(a, setting->key));
+        if (setting->value->kind != VALUE_TEXT)
+            return compose_refuse(setting, option.where, e, "must be a single value");
+        rc = options_put(o, &option, e);
+    }
+    return rc;
+}

@@ -1,0 +1,15 @@
+/* Maps the keys of a service's `x-skep` to the options of `ctl service create`. */
+#ifndef SKEP_CTL_STACK_EXTENSION_H
+#define SKEP_CTL_STACK_EXTENSION_H
+
+#include "ctl/stack/options.h"
+
+/* Returns the option for a key, or NULL. */
+const char *extension_flag(const char *key);
+/* Returns the error message for a key that has no option. */
+const char *extension_unknown(struct arena *a, const char *key);
+/* Adds the options for the `x-skep` of a service, if it has one. where is the service's path. */
+int extension_put(struct options *o, const struct value *service, const char *where,
+                  struct err *e) MUST_CHECK;
+
+#endif

@@ -1,0 +1,91 @@
+#!/bin/bash
+# An update ends at its progress deadline or pauses after its canaries, and the commands that wait for it say how it
+# ended, in JSON and in their exit status.
+# lab: -m 1 -w 1
+# seconds: 60
+. "$(dirname "$0")/lib/test.sh"
+
+work=$(mktemp -d)
+
+# ends WHY STATUS OUTCOME COMMAND...: the command exits with STATUS and prints only JSON objects, one per line, of
+# which the last has OUTCOME.
+ends() {
+    local why=$1 status=$2 outcome=$3 rc
+    shift 3
+    "$@" --progress=json --detailed-exit-code >"$work/out" 2>"$work/err"
+    rc=$?
+    same "$why" "$status end $outcome $status" \
+        "$rc $(jq -Rrn '[inputs | fromjson] | last | "\(.Type) \(.Outcome) \(.ExitCode)"' <"$work/out" 2>&1)"
+    [ "$rc" -eq "$status" ] || cat "$work/out" "$work/err"
+}
+printed() { jq -se "any($1)" "$work/out"; }
+versions() {
+    ctl service ps -q --filter desired-state=running "$1" | while read -r task; do
+        ctl inspect --format '{{index .Spec.ContainerSpec.Env 0}}' "$task"
+    done | sort | tr '\n' ' '
+}
+# project VERSION HEALTH_COMMAND X_SKEP FAILURE_ACTION
+project() {
+    cat >"$work/compose.yml" <<END
+services:
+  app:
+    image: busybox
+    command: sleep 600
+    environment: [V=$1]
+    stop_grace_period: 0s
+    healthcheck: {test: "$2", interval: 500ms, start_interval: 500ms, start_period: 10m}
+    deploy: {replicas: 2, update_config: {monitor: 500ms, failure_action: $4}}
+    x-skep: {$3}
+END
+}
+up() { ctl compose -p limits -f "$work/compose.yml" up "$@"; }
+deploy() { ctl stack deploy --resolve-image never -c "$work/compose.yml" limited "$@"; }
+is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
+no_networks() { ! ctl network ls | grep limit; }
+stuck=(--health-cmd false --health-start-period 10m --update-canary 0 --update-order start-first)
+
+ctl service create --progress=json --name web --replicas 2 --no-resolve-image --stop-grace-period 0s -e V=1 \
+    --update-monitor 500ms --rollback-monitor 500ms --update-canary 1 busybox sleep 600 >"$work/out" 2>/dev/null
+check "create reports its tasks" printed '.Type == "task" and .State == "running" and .Slot == 2'
+check "and their number" printed '.Type == "progress" and .Running == 2 and .Desired == 2'
+check "and its result" printed '.Type == "result" and .Service == "web" and .Outcome == "converged"'
+
+ends "an update pauses after its canary" 5 awaits-promotion ctl service update --env-add V=2 web
+says "scaling says how to go on" "ctl service promote web" ctl service scale web=3
+same "only the canary has the new version" "V=1 V=1 V=2 " "$(versions web)"
+start_api m1
+lab exec m1 docker -H unix:///run/skep/docker.sock service update -d --label-add by=docker web >/dev/null
+ends "Docker's client neither promotes nor drops the canary" 5 awaits-promotion ctl service scale web=2
+ends "a promotion finishes the update" 0 converged ctl service promote web
+check "the managers have completed it by then" printed '.Type == "result" and .UpdateState == "completed"'
+same "all tasks have the new version" "V=2 V=2 " "$(versions web)"
+ends "a second promotion fails" 1 failed ctl service promote web
+check "the last object says why" printed '.Type == "end" and (.Error | test("no update that waits"))'
+
+ends "the command's own time runs out" 4 timed-out ctl service update "${stuck[@]}" --wait-timeout 1s web
+ends "a task that never gets healthy pauses the update" 3 paused ctl service update --update-progress-deadline 1s web
+check "the reason is the deadline" printed '.Type == "result" and (.UpdateMessage | test("progress deadline of 1s"))'
+ends "a rollback that was asked for is a success" 0 converged ctl service rollback web
+ends "the deadline rolls back" 2 rolled-back \
+    ctl service update "${stuck[@]}" --update-progress-deadline 1s --update-failure-action rollback web
+refuses "there is nothing to report without a wait" "conflicts with --detailed-exit-code" \
+    ctl service scale -d --detailed-exit-code web=1
+ctl service rm web >/dev/null
+
+project 1 true "update_canary: 1" pause
+ends "compose up converges" 0 converged up
+ends "stack deploy waits and converges" 0 converged deploy
+project 2 true "update_canary: 1" pause
+ends "compose up stops after the canary" 5 awaits-promotion up
+ends "so does stack deploy" 5 awaits-promotion deploy
+project 3 false "update_progress_deadline: 1s" rollback
+ends "compose up tells of a rollback" 2 rolled-back up
+project 3 false "update_canry: 1" pause
+refuses "a mistyped key is named" "x-skep.*update_canry.*update_canary" deploy
+
+ctl compose -p limits down >/dev/null
+ctl stack rm --detach=false limited >/dev/null
+eventually 60 "nothing is left" is_clean
+eventually 60 "no network is left" no_networks
+rm -r "$work"
+finish

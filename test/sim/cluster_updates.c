@@ -1,0 +1,98 @@
+/* Checks the limits of updates: canaries and the progress deadline. */
+#include <string.h>
+
+#include "common/message.h"
+#include "common/text.h"
+#include "test/sim/cluster_internal.h"
+
+/* A new leader waits for reports, and decisions take a while to be applied. */
+#define SLACK_NS (20 * TEXT_NS_PER_S)
+
+static bool same_slot(const Skep__Task *a, const Skep__Task *b)
+{
+    return a->slot == b->slot && (a->slot != 0 || strcmp(a->node_id, b->node_id) == 0);
+}
+
+static bool has_new_spec(const struct world *w, const Skep__Service *s, const Skep__Task *t)
+{
+    const Skep__Revision *r = store_task_revision(w->store, t);
+
+    return t->spec_version > s->previous_spec_version && r != NULL &&
+           message_equal(&r->spec->task->base, &s->spec->task->base) &&
+           message_equal(&r->spec->endpoint->base, &s->spec->endpoint->base);
+}
+
+/* O15: before its promotion, an update gives new tasks to at most `canary` slots. */
+int cluster_rules_canary(const struct world *w, const struct store_event *ev, struct err *e)
+{
+    const Skep__Task *t = (const Skep__Task *)ev->after, *counted = NULL;
+    struct store_iter it;
+    uint64_t others = 0;
+
+    if (ev->kind != SKEP__KIND__KIND_TASK || ev->action != STORE_CREATE)
+        return 0;
+    const Skep__Service *s = store_service(w->store, t->service_id);
+
+    if (s == NULL || s->update_status == NULL || !s->update_status->canary_pending ||
+        t->spec_version != s->meta->spec_version)
+        return 0;
+    for (const Skep__Task *o = store_service_tasks(w->store, s->id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        if (o == t)
+            continue;
+        if (same_slot(o, t) && o->spec_version > s->previous_spec_version)
+            return 0; /* the slot is no further canary */
+        if (o->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN && has_new_spec(w, s, o) &&
+            (counted == NULL || !same_slot(o, counted))) {
+            counted = o;
+            others++;
+        }
+    }
+    return others < s->spec->update->canary
+               ? 0
+               : err_set(e, ERR_INTERNAL, "O15: task %s is one canary too many", t->id);
+}
+
+static bool is_overdue(const struct world *w, const Skep__Service *s, const Skep__Task *t)
+{
+    int64_t since = MAX(t->meta->created_at, s->update_status->started_at);
+
+    return t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && !t->awaits_dependencies &&
+           t->spec_version == s->meta->spec_version && t->running_at == 0 &&
+           t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN &&
+           w->wall_ns - since > s->spec->update->progress_deadline + SLACK_NS;
+}
+
+/* O16: an update that tolerates no failure does not outlast a task that has missed its deadline. */
+int cluster_rules_deadline(const struct world *w, struct err *e)
+{
+    for (const ProtobufCMessage *m = store_first(w->store, SKEP__KIND__KIND_SERVICE); m != NULL;
+         m = store_next(w->store, m)) {
+        const Skep__Service *s = (const Skep__Service *)m;
+        const Skep__UpdateConfig *u = s->spec->update;
+        struct store_iter it;
+
+        if (s->update_status == NULL ||
+            s->update_status->state != SKEP__UPDATE_STATUS__STATE__UPDATING ||
+            s->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+            s->spec->n_depends_on > 0 || s->spec->task->network_of[0] != '\0' ||
+            u->progress_deadline == 0 ||
+            u->failure_action == SKEP__UPDATE_FAILURE_ACTION__FAILURE_CONTINUE)
+            continue;
+        for (const Skep__Task *t = store_service_tasks(w->store, s->id, &it); t != NULL;
+             t = store_iter_next(&it)) {
+            if (is_overdue(w, s, t))
+                return err_set(e, ERR_INTERNAL, "O16: the update still waits for task %s", t->id);
+        }
+    }
+    return 0;
+}
+
+int world_service_promote(struct world *w, const char *name, bool force)
+{
+    Skep__ServicePromoteRequest request = SKEP__SERVICE_PROMOTE_REQUEST__INIT;
+
+    request.ref = (char *)name;
+    request.force = force;
+    return world_change(w, control_service_promote, &request.base);
+}
