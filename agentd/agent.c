@@ -51,6 +51,7 @@ struct agent {
     struct attached *attached;
     struct executor *executor;
     struct fence *fence;
+    struct ready *ready;
     struct tasks *tasks;
     struct exchange *exchange;
 };
@@ -504,6 +505,19 @@ static struct fence *new_fence(struct agent *ag)
     return fence_new(&o);
 }
 
+static struct ready *new_ready(struct agent *ag)
+{
+    const struct ready_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .table = &ag->table,
+        .on_event = on_task_event,
+        .ctx = ag,
+    };
+
+    return ready_new(&o);
+}
+
 static void on_status(void *ctx, const struct task_entry *en)
 {
     struct agent *ag = ctx;
@@ -530,6 +544,7 @@ static struct tasks *new_tasks(struct agent *ag)
         .table = &ag->table,
         .executor = ag->executor,
         .fence = ag->fence,
+        .ready = ag->ready,
         .networks = ag->networks,
         .link = ag->link,
         .attached = ag->attached,
@@ -610,6 +625,7 @@ static bool create_parts(struct agent *ag, struct err *e)
         return false;
     ag->executor = new_executor(ag);
     ag->fence = new_fence(ag);
+    ag->ready = new_ready(ag);
     ag->tasks = new_tasks(ag);
     ag->exchange = new_exchange(ag, e);
     return ag->exchange != NULL;
@@ -645,6 +661,7 @@ void agent_free(struct agent *ag)
     step_reports_free(ag->step_reports);
     volumes_free(ag->volumes);
     tasks_destroy(ag->tasks);
+    ready_free(ag->ready);
     fence_free(ag->fence);
     executor_free(ag->executor);
     sharing_free(ag->sharing);

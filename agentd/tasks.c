@@ -78,19 +78,21 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
     struct task_effects fx;
     Skep__TaskState before = en->task.state;
     bool was_leaving = task_entry_is_leaving(en);
-    char quotable[PLAIN_QUOTABLE_MAX];
+    char quotable[PLAIN_QUOTABLE_MAX], error[TASK_ERROR_BYTES_MAX];
 
     task_table_before_step(t->o.table, en, !link_is_live(t->o.link));
     fence_track(t->o.fence, en);
     task_step(&en->task, ev, &fx);
     fence_track(t->o.fence, en);
+    ready_track(t->o.ready, en);
     if (was_leaving && !task_entry_is_leaving(en))
         retry_soon(t); /* the task's successor may start now */
     if (fx.report) {
         task_entry_touch(en, clock_wall_ns());
+        task_reported_error(&en->task, error);
         log_info("task.state", "task=%s from=%s to=%s container=%.12s error=\"%s\"", en->id,
                  state_str(before), state_str(en->task.state), en->task.container.id,
-                 plain_quotable(quotable, en->task.error));
+                 plain_quotable(quotable, error));
         t->o.on_status(t->o.ctx, en);
     }
     if (en->task.networks && task_is_terminal(en->task.state) && !task_is_terminal(before))

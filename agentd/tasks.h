@@ -12,6 +12,7 @@
 #include "agentd/fence.h"
 #include "agentd/link/link.h"
 #include "agentd/networks.h"
+#include "agentd/ready/ready.h"
 #include "agentd/watch.h"
 #include "agentd/worker/task_table.h"
 
@@ -20,6 +21,7 @@ struct tasks_options { /* pointers are borrowed */
     struct task_table *table; /* only this part adds and removes entries */
     struct executor *executor;
     struct fence *fence;
+    struct ready *ready;
     struct networks *networks;
     const struct link *link;
     const struct attached *attached; /* their networks are not leftovers of tasks */

@@ -7,6 +7,7 @@
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
 #include "common/mem.h"
+#include "common/ready_check.h"
 
 #define UNHEALTHY_TEXT "dockerexec: unhealthy container" /* scripts look for swarm's words */
 
@@ -84,6 +85,11 @@ void task_configure(struct task *t, const Skep__TaskAssignment *a)
     const Skep__TaskSpec *spec = a->spec != NULL ? a->spec->task : NULL;
 
     restart_init(&t->restart, a);
+    readiness_init(&t->readiness,
+                   spec != NULL && spec->container != NULL ? spec->container->ready_check : NULL,
+                   a->task->status);
+    if (strncmp(t->error, READY_ERROR_PREFIX, strlen(READY_ERROR_PREFIX)) == 0)
+        t->error[0] = '\0'; /* task_reported_error() derives it again */
     t->evicted = a->task->status != NULL && a->task->status->evicted;
     t->create_late = spec != NULL && spec->resources != NULL &&
                      spec->resources->reservations != NULL &&
@@ -156,6 +162,27 @@ static void finish_exited(struct task *t)
 static bool waits_at_gate(const struct task *t)
 {
     return t->networks && !t->attached;
+}
+
+bool task_needs_checks(const struct task *t)
+{
+    return t->readiness.checked && t->state >= SKEP__TASK_STATE__TASK_STARTING &&
+           !task_is_terminal(t->state) && t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN &&
+           !t->unassigned && !waits_at_gate(t) &&
+           (t->container.phase == CONTAINER_RUNNING || t->container.phase == CONTAINER_UNKNOWN);
+}
+
+bool task_is_unready(const struct task *t)
+{
+    return readiness_withholds(&t->readiness) && !task_is_terminal(t->state);
+}
+
+void task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX])
+{
+    if (t->error[0] == '\0' && task_is_unready(t) && t->readiness.reason[0] != '\0')
+        plain_format(ret, TASK_ERROR_BYTES_MAX, READY_ERROR_PREFIX "%s", t->readiness.reason);
+    else
+        plain_format(ret, TASK_ERROR_BYTES_MAX, "%s", t->error);
 }
 
 static enum task_op op_stop(const struct task *t)
@@ -257,7 +284,10 @@ static enum task_op next_when_running(struct task *t)
         t->unhealthy = true;
         return op_stop(t);
     }
-    if (t->state == SKEP__TASK_STATE__TASK_STARTING && t->container.health != HEALTH_STARTING) {
+    /* After a start without a leader the managers' record is RUNNING, and they would drop a report
+     * that says STARTING. */
+    if (t->state == SKEP__TASK_STATE__TASK_STARTING && t->container.health != HEALTH_STARTING &&
+        (!task_is_unready(t) || t->readiness.was_ready)) {
         t->error[0] = '\0';
         move_to(t, SKEP__TASK_STATE__TASK_RUNNING);
     }
@@ -368,6 +398,7 @@ static void start_without_leader(struct task *t, uint64_t now_ms)
     t->message = message_of(t->state);
     t->error[0] = '\0';
     t->restarting = true;
+    readiness_restart(&t->readiness);
     t->engine_lost = end.evicted; /* the old exit stays an eviction if the start gets lost */
     t->attached = t->unhealthy = t->stop_failed = t->evicted = false;
     t->stop_at_ms = t->ended_ms = 0;
@@ -405,9 +436,11 @@ static void take_facts(struct task *t, const struct container_facts *facts)
     }
     /* The container was restarted externally: it has a new namespace and waits at its gate
      * again. */
-    if (t->networks && copy.phase == CONTAINER_RUNNING && copy.pid != 0 && t->container.pid != 0 &&
-        copy.pid != t->container.pid)
-        t->attached = false;
+    if (copy.phase == CONTAINER_RUNNING && copy.pid != 0 && t->container.pid != 0 &&
+        copy.pid != t->container.pid) {
+        t->attached = t->attached && !t->networks;
+        readiness_restart(&t->readiness);
+    }
     t->container = copy;
 }
 
@@ -541,17 +574,18 @@ static void on_event(struct task *t, const struct task_event *ev)
     case TASK_EV_ENGINE_LOST:
         t->engine_lost = t->state >= SKEP__TASK_STATE__TASK_STARTING;
         break;
+    case TASK_EV_CHECKED: /* task_step() takes it */
     case TASK_EV_TIMER:
         break;
     }
 }
 
-/* Tells whether the process runs and has yet to become healthy. The managers are told of that,
- * since other services may wait only for its start. */
+/* Tells whether the process runs and has yet to become healthy or ready. The managers are told of
+ * that, since other services may wait only for its start. */
 static bool awaits_health(const struct task *t)
 {
     return t->state == SKEP__TASK_STATE__TASK_STARTING && t->container.phase == CONTAINER_RUNNING &&
-           t->container.health == HEALTH_STARTING && !waits_at_gate(t);
+           (t->container.health == HEALTH_STARTING || task_is_unready(t)) && !waits_at_gate(t);
 }
 
 void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx)
@@ -562,6 +596,10 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
 
     ASSERT(task_invariants(t));
     memcpy(error_before, t->error, sizeof(error_before));
+    bool was_unready = task_is_unready(t);
+    bool news = ev->type == TASK_EV_CHECKED && task_needs_checks(t) &&
+                readiness_take(&t->readiness, ev->error, ev->now_ms);
+
     on_event(t, ev);
     if (superseded(t)) {
         fx.cancel = true;
@@ -575,7 +613,9 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
     }
     plan_own_start(t, before, ev->now_ms);
     fx.gone = t->unassigned && t->removed;
-    fx.report = !t->unassigned && (t->state != before || strcmp(t->error, error_before) != 0);
+    news = news || was_unready != task_is_unready(t);
+    fx.report =
+        !t->unassigned && (news || t->state != before || strcmp(t->error, error_before) != 0);
     if (!t->unassigned && awaits_health(t) && !t->start_reported)
         fx.report = t->start_reported = true;
     ASSERT(t->state >= before || t->restarting);

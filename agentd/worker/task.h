@@ -2,7 +2,7 @@
  * one operation at a time, states only move forward, and all input comes with the event.
  *
  *   ASSIGNED -> ACCEPTED -> PREPARING --pull, create--> READY --desired RUNNING--> STARTING
- *   STARTING --start, attach, healthy--> RUNNING --exit--> COMPLETE | FAILED
+ *   STARTING --start, attach, healthy, ready--> RUNNING --exit--> COMPLETE | FAILED
  *   before STARTING an error ends in REJECTED, from STARTING on in FAILED;
  *   desired >= SHUTDOWN: stop what runs, then SHUTDOWN; unassigned: stop, remove, gone.
  *
@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 #include "agentd/worker/facts.h"
+#include "agentd/worker/readiness.h"
 #include "agentd/worker/restart.h"
 #include "proto/types.pb-c.h"
 
@@ -72,6 +73,7 @@ enum task_event_type {
     TASK_EV_TIMER,       /* retry_at_ms may have passed */
     TASK_EV_ENGINE_BACK, /* the engine answers again: no need to wait for the timer */
     TASK_EV_ENGINE_LOST, /* the engine may be restarting, which stops its containers */
+    TASK_EV_CHECKED,     /* a readiness check ended */
 };
 
 struct task_event {
@@ -79,7 +81,7 @@ struct task_event {
     uint64_t now_ms;
     Skep__TaskState desired;             /* DESIRED */
     enum task_result result;             /* DONE */
-    const char *error;                   /* DONE with RETRY or FATAL */
+    const char *error;                   /* DONE with RETRY or FATAL; CHECKED: NULL if it passed */
     bool for_networks;                   /* DONE with RETRY: the networks are not here yet */
     const struct container_facts *facts; /* DONE: what it learnt, or NULL; borrowed */
 };
@@ -114,13 +116,14 @@ struct task {
     bool restarting;      /* the container that ended is to be started again */
     bool restart_planned; /* retry_at_ms waits for a start without a leader */
     struct restart restart;
+    struct readiness readiness;
     enum task_lease lease;       /* set by leases_track() before every step */
     uint64_t ready_ms, ended_ms; /* when this machine became READY, and terminal; 0 = not yet */
     bool unassigned;
     bool unhealthy;      /* the health check failed: being stopped for that */
     bool stop_failed;    /* the next stop is a kill */
     bool stale;          /* a hint came during an operation */
-    bool start_reported; /* the managers were told that it runs before it was healthy */
+    bool start_reported; /* the managers were told that it runs before it was healthy and ready */
     bool removed;
 };
 
@@ -134,6 +137,13 @@ void task_configure(struct task *t, const Skep__TaskAssignment *a);
 void task_deinit(struct task *t);
 
 void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx);
+
+/* Tells whether the task's readiness checks should run now. */
+bool task_needs_checks(const struct task *t);
+/* Tells whether the task has not ended, and its readiness check keeps it out of service. */
+bool task_is_unready(const struct task *t);
+/* Writes the error that the managers are told: the task's own, or else why it is not ready. */
+void task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX]);
 
 /* True for COMPLETE and everything after it. */
 bool task_is_terminal(Skep__TaskState state);

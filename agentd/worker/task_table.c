@@ -300,9 +300,12 @@ void task_table_deinit(struct task_table *r)
 static bool status_known(const struct task_entry *en, const Skep__TaskStatus *s)
 {
     const struct task *t = &en->task;
+    char error[TASK_ERROR_BYTES_MAX];
 
-    return s != NULL && s->state == t->state && strcmp(s->error, t->error) == 0 &&
-           s->container != NULL && strcmp(s->container->container_id, t->container.id) == 0 &&
+    task_reported_error(t, error);
+    return s != NULL && s->state == t->state && strcmp(s->error, error) == 0 &&
+           (s->unready != 0) == task_is_unready(t) && s->container != NULL &&
+           strcmp(s->container->container_id, t->container.id) == 0 &&
            s->container->exit_code == t->container.exit_code &&
            s->local_restarts == t->restart.local_count;
 }
@@ -493,7 +496,10 @@ static void task_table_status(const struct task_entry *en, struct arena *a, Skep
     ret->evicted = t->evicted;
     ret->local_restarts = t->restart.local_count;
     ret->message = arena_strdup(a, t->message);
-    ret->error = arena_strdup(a, t->error);
+    ret->error = arena_alloc(a, TASK_ERROR_BYTES_MAX);
+    task_reported_error(t, ret->error);
+    ret->unready = task_is_unready(t);
+    ret->ready_failure = arena_strdup(a, t->readiness.reason);
     ret->container = ARENA_NEW(a, Skep__ContainerStatus);
     skep__container_status__init(ret->container);
     ret->container->container_id = arena_strdup(a, t->container.id);

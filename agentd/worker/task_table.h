@@ -32,6 +32,7 @@ struct task_entry {
     uint64_t sent_seq;             /* in the call in flight; 0 = none */
     uint64_t acked_seq;            /* what the managers are known to know */
     void *shell;                   /* the executor's part */
+    struct checker *checker;       /* the part of agentd/ready */
     char *resources;               /* named resources (resources.h); owned; NULL: not chosen yet */
     bool held;                     /* agentd/network manages the interfaces; set by the shell */
     bool image_is_copy;            /* it runs another node's copy, because the registry is down */

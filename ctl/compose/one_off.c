@@ -151,6 +151,7 @@ static void run_once(struct arena *a, Skep__ServiceSpec *spec)
     skep__health_config__init(h);
     LIST_ADD(a, h->n_test, h->test, arena_strdup(a, "NONE"));
     spec->task->container->healthcheck = h;
+    spec->task->container->ready_check = NULL;
 }
 
 Skep__ServiceSpec *one_off_take(struct up *u, struct strings *must_complete)

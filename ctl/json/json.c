@@ -56,9 +56,16 @@ static json_t *status_json(const Skep__TaskStatus *s)
         return o;
     }
     set_time(o, "Timestamp", s->timestamp);
-    json_set_string(o, "State", text_task_state(s->state));
+    /* Proxies such as Traefik send requests to every task whose state is "running". */
+    bool withheld = s->unready && s->state == SKEP__TASK_STATE__TASK_RUNNING;
+
+    json_set_string(o, "State",
+                    text_task_state(withheld ? SKEP__TASK_STATE__TASK_STARTING : s->state));
     json_set_string(o, "Message", s->message);
     json_set_string(o, "Err", s->error);
+    if (s->unready)
+        (void)json_object_set_new(o, "Unready", json_true());
+    json_set_string(o, "ReadyFailure", s->ready_failure);
     if (s->container != NULL &&
         (s->container->container_id[0] != '\0' || s->container->exit_code != 0))
         (void)json_object_set_new(o, "ContainerStatus",

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/ready_check.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
@@ -224,6 +225,27 @@ static void pretty_health(FILE *out, const Skep__HealthConfig *h)
         (void)fprintf(out, "\t  Test = %s\n", h->test[i]);
 }
 
+static void pretty_ready(FILE *out, const Skep__ReadyCheck *m)
+{
+    struct ready_check c;
+    char text[TEXT_SHORT_MAX];
+
+    if (m == NULL || ready_check_read(m, &c, NULL) < 0)
+        return;
+    (void)fprintf(out, "Readiness check:\n");
+    if (c.command != NULL)
+        (void)fprintf(out, " Command:\t%s\n", c.command);
+    else if (c.path != NULL)
+        (void)fprintf(out, " HTTP:\t\t%u%s\n", c.port, c.path);
+    else
+        (void)fprintf(out, " TCP port:\t%u\n", c.port);
+    (void)fprintf(out, " Interval:\t%s\n",
+                  text_format_duration(text, c.interval_ms * (TEXT_NS_PER_S / 1000)));
+    (void)fprintf(out, " Timeout:\t%s\n",
+                  text_format_duration(text, c.timeout_ms * (TEXT_NS_PER_S / 1000)));
+    (void)fprintf(out, " Retries:\t%" PRIu32 "\n", c.retries);
+}
+
 static void pretty_task(struct ctl *c, FILE *out, const Skep__TaskSpec *t)
 {
     if (t->container != NULL) {
@@ -293,8 +315,10 @@ void pretty_service(struct ctl *c, FILE *out, const Skep__Service *s)
     if (t != NULL)
         pretty_task(c, out, t);
     pretty_endpoint(out, s);
-    if (t != NULL && t->container != NULL)
+    if (t != NULL && t->container != NULL) {
         pretty_health(out, t->container->healthcheck);
+        pretty_ready(out, t->container->ready_check);
+    }
     (void)fputc('\n', out);
 }
 
