@@ -70,7 +70,9 @@ static const char *status_of(struct ctl *c, const Skep__Task *t, const char *hea
         return arena_printf(
             &c->arena, "Up %s%s",
             text_format_age(age, c->now_ns - (t->running_at != 0 ? t->running_at : s->timestamp)),
-            health[0] != '\0' ? " (healthy)" : "");
+            s->unready          ? " (unready)"
+            : health[0] != '\0' ? " (healthy)"
+                                : "");
     if (s->state > SKEP__TASK_STATE__TASK_RUNNING && s->state != SKEP__TASK_STATE__TASK_REJECTED &&
         s->container != NULL)
         return arena_printf(&c->arena, "Exited (%" PRId32 ") %s", s->container->exit_code,

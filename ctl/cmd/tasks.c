@@ -186,6 +186,13 @@ static const char *error_text(struct ctl *c, const char *error)
     return arena_printf(&c->arena, "\"%s\"", error);
 }
 
+static const char *state_text(const Skep__TaskStatus *s)
+{
+    if (s != NULL && s->unready && s->state == SKEP__TASK_STATE__TASK_RUNNING)
+        return "unready";
+    return text_task_state(s != NULL ? s->state : SKEP__TASK_STATE__TASK_NEW);
+}
+
 static json_t *row_json(struct ctl *c, const struct row *r, const char *name, const char *image,
                         const char *node)
 {
@@ -202,13 +209,10 @@ static json_t *row_json(struct ctl *c, const struct row *r, const char *name, co
     json_object_set_new(
         o, "DesiredState",
         json_string(text_title(&c->arena, text_task_state(r->task->desired_state))));
-    json_object_set_new(
-        o, "CurrentState",
-        json_string(arena_printf(
-            &c->arena, "%s %s",
-            text_title(&c->arena,
-                       text_task_state(s != NULL ? s->state : SKEP__TASK_STATE__TASK_NEW)),
-            text_format_ago(age, c->now_ns - (s != NULL ? s->timestamp : 0)))));
+    json_object_set_new(o, "CurrentState",
+                        json_string(arena_printf(
+                            &c->arena, "%s %s", text_title(&c->arena, state_text(s)),
+                            text_format_ago(age, c->now_ns - (s != NULL ? s->timestamp : 0)))));
     json_object_set_new(o, "Error", json_string(error_text(c, error_of(c, r->task))));
     json_object_set_new(o, "Ports", json_string(r->ports));
     return o;

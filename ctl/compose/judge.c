@@ -7,6 +7,8 @@
 
 static Skep__TaskState state_of(const Skep__Task *t)
 {
+    if (t->status != NULL && t->status->unready) /* as if it had not been ready yet */
+        return MIN(t->status->state, SKEP__TASK_STATE__TASK_STARTING);
     return t->status != NULL ? t->status->state : SKEP__TASK_STATE__TASK_NEW;
 }
 

@@ -189,6 +189,9 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
         text = "running";
     else if (x->verdict.state == VERDICT_RETRYING)
         text = arena_printf(w->context.arena, "restarting after: %s", reason_of(w, x));
+    else if (x->verdict.state == VERDICT_STARTING && t != NULL && t->status != NULL &&
+             t->status->unready && t->status->error[0] != '\0')
+        text = arena_printf(w->context.arena, "starting, %s", reason_of(w, x));
     else if (x->verdict.state == VERDICT_WAITING && t != NULL && t->status != NULL &&
              t->status->state <= SKEP__TASK_STATE__TASK_RUNNING && t->status->error[0] != '\0')
         text = reason_of(w, x);

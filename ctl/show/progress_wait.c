@@ -134,6 +134,8 @@ static void set_task(struct wait *w, const Skep__Task *t, bool gone)
     };
     if (t->status == NULL)
         return;
+    if (t->status->unready) /* it is waited for like a task that has not been ready yet */
+        k->state = MIN(k->state, SKEP__TASK_STATE__TASK_STARTING);
     k->since = t->status->applied_at;
     (void)snprintf(k->error, sizeof(k->error), "%s", t->status->error);
 }

@@ -129,13 +129,17 @@ static struct tally count_slots(struct pass *d, condition_t condition)
     return y;
 }
 
-static const char *describe(struct arena *a, const Skep__Dependency *on, const char *suffix)
+static const char *describe(struct pass *p, const Skep__Dependency *on, const char *suffix)
 {
+    const Skep__Service *service = order_watch(p, on->service);
     const char *goal = on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ? "complete"
                        : on->condition == SKEP__DEPENDENCY__CONDITION__HEALTHY ? "be healthy"
                                                                                : "start";
 
-    return arena_printf(a, AWAITED_PREFIX "%s to %s%s", on->service, goal, suffix);
+    if (on->condition != SKEP__DEPENDENCY__CONDITION__COMPLETED && service != NULL &&
+        service->spec->task->container->ready_check != NULL)
+        goal = "be ready";
+    return arena_printf(&p->o->scratch, AWAITED_PREFIX "%s to %s%s", on->service, goal, suffix);
 }
 
 /* Returns what is awaited of one dependency, or NULL. */
@@ -145,10 +149,10 @@ static const char *judge(struct pass *p, const Skep__Dependency *on)
     const Skep__Service *service = order_watch(p, on->service);
 
     if (service == NULL)
-        return on->optional ? NULL : describe(a, on, " (no such service)");
+        return on->optional ? NULL : describe(p, on, " (no such service)");
     /* The old version of a migration completes again, but is not what its dependents need. */
     if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service_rolled_back(service))
-        return on->optional ? NULL : describe(a, on, AWAITED_FAILURE "it was rolled back");
+        return on->optional ? NULL : describe(p, on, AWAITED_FAILURE "it was rolled back");
     struct pass d = { .o = p->o,
                       .env = p->env,
                       .service_id = service->id,
@@ -162,10 +166,10 @@ static const char *judge(struct pass *p, const Skep__Dependency *on)
     if (service->update_status != NULL && service->update_status->awaits_promotion)
         return describe(a, on, AWAITED_FAILURE "it has not been promoted");
     if (y.blocker == NULL)
-        return describe(a, on, y.inherited != NULL ? y.inherited : "");
+        return describe(p, on, y.inherited != NULL ? y.inherited : "");
     bool complete = y.blocker->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
 
-    return describe(a, on,
+    return describe(p, on,
                     arena_printf(a, AWAITED_FAILURE "%s has %s" AWAITED_TASK "%s)", on->service,
                                  complete ? "exited" : "failed", y.blocker->id));
 }

@@ -39,7 +39,8 @@ static int by_nth(const void *a, const void *b)
     return by_running(a, b);
 }
 
-/* The node of the slot's only wanted task, "" when there is none such. */
+/* The node of the slot's only wanted task, "" when there is none such. An unready task does not
+ * count for the spread, so that it is removed before any that serves. */
 static const char *only_node(const struct slot *s)
 {
     const char *node = "";
@@ -47,7 +48,7 @@ static const char *only_node(const struct slot *s)
     if (s->wanted_count != 1)
         return "";
     for (size_t i = 0; i < s->task_count; i++) {
-        if (task_wanted(s->tasks[i]))
+        if (task_wanted(s->tasks[i]) && !s->tasks[i]->status->unready)
             node = s->tasks[i]->node_id;
     }
     return node;

@@ -367,7 +367,7 @@ static Skep__NetworkEndpoint__State endpoint_state(const Skep__Task *t)
 {
     if (t->status->state < SKEP__TASK_STATE__TASK_RUNNING)
         return SKEP__NETWORK_ENDPOINT__STATE__STARTING;
-    return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN
+    return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN && !t->status->unready
                ? SKEP__NETWORK_ENDPOINT__STATE__UP
                : SKEP__NETWORK_ENDPOINT__STATE__DRAINING;
 }

@@ -137,6 +137,10 @@ static void task_changed(struct script *s, const Skep__Task *from, const Skep__T
         print_time(s);
         print(s, "%s %s\n", task_name(s, to), named(s, to->status->error));
     }
+    if (was == is && from->status->unready != to->status->unready) {
+        print_time(s);
+        print(s, "%s %s\n", task_name(s, to), to->status->unready ? "unready" : "ready");
+    }
     if (was != is && is >= SKEP__TASK_STATE__TASK_RUNNING) {
         print_time(s);
         print(s, "%s %s", task_name(s, to), state_text(s, is));
@@ -416,6 +420,9 @@ static void command(struct script *s, char *line)
         evict_task(s, rest);
     else if (strcmp(verb, "restart") == 0 && find_task(s, rest) != NULL)
         world_task_restart(&s->world, find_task(s, rest)->id);
+    else if ((strcmp(verb, "ready") == 0 || strcmp(verb, "unready") == 0) &&
+             find_task(s, rest) != NULL)
+        world_task_ready(&s->world, find_task(s, rest)->id, verb[0] == 'r');
     else if (strcmp(verb, "allocator") == 0)
         world_use_allocator(&s->world);
     else if (strcmp(verb, "network") == 0)

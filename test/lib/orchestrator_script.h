@@ -12,6 +12,7 @@
  *   end TASK STATE                  a container ends, TASK_FAILED or TASK_COMPLETE
  *   evict TASK                      a container is ended from outside, as by an engine restart
  *   restart TASK                    its agent restarts the container, as it does without a leader
+ *   ready|unready TASK              its readiness check passes or fails from now on
  *   level NUMBER                    first of all: the cluster's feature level, if not the newest
  *   allocator                       first of all: the product's allocator gives addresses
  *   network NAME SUBNET             an overlay network

@@ -96,6 +96,8 @@ static Skep__TaskState next_state(const struct world *w, const struct world_cont
     if (c->state == SKEP__TASK_STATE__TASK_READY)
         return c->desired > SKEP__TASK_STATE__TASK_READY ? SKEP__TASK_STATE__TASK_STARTING
                                                          : c->state;
+    if (c->state == SKEP__TASK_STATE__TASK_STARTING && c->unready)
+        return c->state;
     if (c->state == SKEP__TASK_STATE__TASK_STARTING)
         return strncmp(image, "fail", 4) == 0 ? SKEP__TASK_STATE__TASK_FAILED
                                               : SKEP__TASK_STATE__TASK_RUNNING;
@@ -121,6 +123,8 @@ static void advance(struct world *w, struct world_container *c, const char *imag
     } else {
         state = next_state(w, c, image);
     }
+    if (state != c->state && state == SKEP__TASK_STATE__TASK_STARTING)
+        c->unready = strncmp(image, "unready", 7) == 0;
     if (state != c->state)
         c->since_ms = w->now_ms;
     c->state = state;
@@ -145,6 +149,11 @@ bool world_task_evict(struct world *w, const char *task_id)
         return false;
     find(world_agent(w, store_task(w->store, task_id)->node_id), task_id)->evicted = true;
     return true;
+}
+
+void world_task_ready(struct world *w, const char *task_id, bool ready)
+{
+    find(world_agent(w, store_task(w->store, task_id)->node_id), task_id)->unready = !ready;
 }
 
 void world_task_restart(struct world *w, const char *task_id)
@@ -197,7 +206,10 @@ static void push(struct world *w, const struct world_agent *a)
         Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
         Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
 
-        if (t == NULL || a->containers[i].state <= t->status->state)
+        status.unready =
+            a->containers[i].unready && a->containers[i].state <= SKEP__TASK_STATE__TASK_RUNNING;
+        if (t == NULL || a->containers[i].state < t->status->state ||
+            (a->containers[i].state == t->status->state && status.unready == t->status->unready))
             continue;
         status.state = a->containers[i].state;
         status.local_restarts = a->containers[i].local_restarts;

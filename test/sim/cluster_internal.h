@@ -16,6 +16,11 @@ void world_networks_restart(struct world *w); /* another leader */
 void world_networks_deinit(struct world *w);
 /* Each agent's network records are what the store says. */
 int world_networks_converged(const struct world *w, struct err *e) MUST_CHECK;
+/* cluster_ready.c: flips the readiness of some running tasks; makes all ready; checks rule R1 in a
+ * cluster at rest. */
+void cluster_ready_flap(struct world *w, struct prng *dice);
+void cluster_ready_recover(struct world *w);
+int cluster_ready_check(struct world *w, struct prng *dice, struct err *e) MUST_CHECK;
 /* cluster_order.c: checks one change against the rules O13 and O14. */
 int cluster_rules_order(const struct world *w, const struct store_event *ev, struct err *e);
 /* cluster_updates.c: O15 for one change, and O16 once a leader has led for a while. */

@@ -33,8 +33,9 @@ struct life {
     struct volume_model volumes;
     uint32_t chance[8]; /* in parts per million per tick, drawn from the seed */
     uint32_t next_node;
-    bool ordered; /* services depend on each other */
-    bool limited; /* updates have canaries and deadlines */
+    bool ordered;  /* services depend on each other */
+    bool limited;  /* updates have canaries and deadlines */
+    bool flapping; /* tasks become unready and ready again */
     bool check_due;
     bool given; /* somebody may have got or lost an address or a port */
     FILE *trace;
@@ -343,6 +344,8 @@ static void chaos(struct life *l)
         if (prng_chance_ppm(&l->dice, l->chance[i]))
             acts[i](l);
     }
+    if (l->flapping)
+        cluster_ready_flap(&l->world, &l->dice);
     if (prng_chance_ppm(&l->dice, l->chance[5]))
         world_drop_flight(&l->world);
     if (l->world.allocator != NULL && prng_chance_ppm(&l->dice, l->chance[6])) {
@@ -454,6 +457,7 @@ static int calm(struct life *l)
 {
     int rc = -ERR_INTERNAL;
 
+    cluster_ready_recover(&l->world);
     /* This takes longer than all the rest. An update may wait for a dependency without end. */
     if (roll(l, 20) == 0 && !l->ordered && end_updates(l) < 0)
         return l->rc;
@@ -484,6 +488,8 @@ static int calm(struct life *l)
         return err_set(&l->e, ERR_INTERNAL, "it never comes to rest");
     rc = l->rc == 0 ? cluster_plan_predicts(&l->world, &l->dice, &l->e) : 0;
     l->rc = l->rc == 0 ? rc : l->rc;
+    if (l->rc == 0 && l->flapping && cluster_ready_check(&l->world, &l->dice, &l->e) < 0)
+        return -ERR_INTERNAL;
     return l->rc == 0 ? end_services(l) : l->rc;
 }
 
@@ -499,6 +505,7 @@ int cluster_random_run(uint64_t seed, FILE *trace, struct random_stats *ret_stat
         world_raise_level(&l->world, LEVEL_NEWEST);
     l->ordered = seed % 3 == 0 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->limited = seed % 4 == 1 && level_of_cluster(l->world.store) >= LEVEL_4;
+    l->flapping = seed % 5 == 1 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->world.watch = on_event;
     l->world.check = check;
     l->world.watch_ctx = l;

@@ -5,7 +5,8 @@
  *
  * What a container does is in its image's name: "reject" (cannot be prepared), "fail" (cannot be
  * started), "crash-5" (fails 5 s after it ran), "exit-5" (completes after 5 s), "slow-30" (takes
- * 30 s to prepare), "stubborn-20" (takes 20 s to stop); anything else runs until it is stopped. */
+ * 30 s to prepare), "stubborn-20" (takes 20 s to stop), "unready" (fails its readiness check until
+ * world_task_ready()); anything else runs until it is stopped. */
 #ifndef SKEP_TEST_SIM_CLUSTER_WORLD_H
 #define SKEP_TEST_SIM_CLUSTER_WORLD_H
 
@@ -26,6 +27,7 @@ struct world_container {
     Skep__TaskState state, desired;
     uint64_t since_ms; /* in this state */
     bool stopping, evicted;
+    bool unready; /* its readiness check fails */
     uint32_t local_restarts;
     uint64_t stop_since_ms;
 };
@@ -140,6 +142,8 @@ int world_service_promote(struct world *w, const char *name, bool force);
 bool world_task_end(struct world *w, const char *task_id, Skep__TaskState state);
 /* A container is ended from outside, as by a restart of its engine. */
 bool world_task_evict(struct world *w, const char *task_id);
+/* A container's readiness check passes or fails from now on. */
+void world_task_ready(struct world *w, const char *task_id, bool ready);
 /* Its agent has restarted a container itself, as it does without a leader. */
 void world_task_restart(struct world *w, const char *task_id);
 /* subnet "": the allocator's choice. */

@@ -162,6 +162,8 @@ static const struct {
       "'Capabilities':['gpu','video'],'DeviceIDs':['0','1'],'Driver':'nvidia'" },
     { WEB("privileged: true\n    pid: host"), "'PidMode':'host','Privileged':true" },
     { WEB("security_opt: ['seccomp:./profile.json']"), "'Seccomp':{'Mode':'custom'" },
+    { WEB("x-skep: {ready_tcp: 5432, ready_retries: 2}"),
+      "'ReadyCheck':{'Retries':2,'TCPPort':5432}" },
     { WEB("x-skep: {volume_policy: fresh}"), "'VolumePolicy':'fresh'" },
 };
 
