@@ -1,6 +1,7 @@
 /* Runs a check's command in the container through the engine: creates an exec, starts it, reads its
- * output and asks for its exit code. The engine cannot end an exec, so the agent kills a command
- * that exceeds the timeout, and starts no other until that one has ended. */
+ * output and asks for its exit code. The engine cannot end an exec, so a command that exceeds the
+ * timeout gets SIGTERM from the agent, and SIGKILL at the next check. No other starts until it has
+ * ended. */
 #include "agentd/ready/internal.h"
 
 #include <ctype.h>
@@ -19,6 +20,10 @@ enum {
     EXIT_WAIT_MS = 100,
     FRAME_HEADER_BYTES = 8,
 };
+
+/* Makes the shell outlive its command after SIGTERM, and reap it. An orphan would stay as a zombie
+ * in every container whose first process reaps none. */
+#define PRELUDE "trap 'exit 143' TERM; "
 
 static void create(struct checker *c);
 static void inspect(struct checker *c);
@@ -68,11 +73,13 @@ static void still_running(struct checker *c, int64_t pid)
         loop_timer_set(l, &c->timer, loop_now_ms(l) + EXIT_WAIT_MS, inspect_again, c);
         return;
     }
+    int signal_number = c->stale ? SIGKILL : SIGTERM;
+
     c->overdue = true;
     /* The runtime makes the command the leader of a process group. */
     if (pid > 1 && pid <= INT32_MAX && pid != c->pid && processes_include(c->proc_fd, (int)pid) &&
-        kill((pid_t)-pid, SIGKILL) != 0)
-        (void)kill((pid_t)pid, SIGKILL);
+        kill((pid_t)-pid, signal_number) != 0)
+        (void)kill((pid_t)pid, signal_number);
     checker_fail(c, c->received > OUTPUT_BYTES_MAX ? "the command printed more than 1 MiB"
                                                    : "the command did not end in time");
 }
@@ -186,8 +193,8 @@ static void created(void *ctx, const struct engine_response *r)
 
 static void create(struct checker *c)
 {
-    json_t *o = json_pack("{sbsbs[sss]}", "AttachStdout", 1, "AttachStderr", 1, "Cmd", "/bin/sh",
-                          "-c", c->check.command);
+    json_t *o = json_pack("{sbsbs[sss+]}", "AttachStdout", 1, "AttachStderr", 1, "Cmd", "/bin/sh",
+                          "-c", PRELUDE, c->check.command);
     char *body = o != NULL ? json_dumps(o, JSON_COMPACT) : NULL;
     char path[128];
 

@@ -20,7 +20,8 @@ answers() {
 }
 port_answers() { fetch="curl -sf -m 3 http://10.77.0.11:8471/" answers "$1" lab exec client; }
 name_answers() { fetch="/bin/wget -qO- -T 3 http://$1/" answers "$2" ctl exec "$(task_of cmd)"; }
-sleepers() { [ "$(ctl exec "$(task_of cmd)" ps | grep -c 'sleep [7]77')" -le "$1" ]; }
+has_hung_twice() { [ "$(ctl exec "$(task_of cmd)" cat /hang | wc -l)" -ge 2 ]; }
+has_no_leftover() { ctl exec "$(task_of cmd)" ps -o stat,args | awk '/^Z|sleep 777$/ { n++ } END { exit n || !NR }'; }
 has_updated() { ctl service inspect -f '{{.UpdateStatus.State}}' "$1" | grep -x completed; }
 is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
 # shellcheck disable=SC2016 # the container's shell expands it
@@ -30,8 +31,9 @@ refuses "a check cannot name a host" "no scheme or host" make_service bad --read
 refuses "there is one kind of check" "exactly one of" make_service bad --ready-tcp 80 --ready-cmd true busybox
 
 ctl network create -d overlay ready >/dev/null
-make_service cmd -d --network ready --ready-timeout 2s \
-    --ready-cmd 'test ! -e /hang || sleep 777; test -e /up || { echo warming up >&2; exit 3; }' busybox sleep 600 >/dev/null
+make_service cmd -d --network ready --ready-timeout 4s --ready-retries 1 \
+    --ready-cmd 'if [ -e /hang ]; then echo >>/hang; /bin/sleep 777; fi
+        test -e /up || { echo warming up >&2; exit 3; }' busybox sleep 600 >/dev/null
 make_service alone -d --network none --ready-tcp 81 busybox sleep 600 >/dev/null
 make_service onhost -d --network host -e PORT=8472 --ready-http 8472/up busybox sh -c "$server" >/dev/null
 make_service other -d --network host --ready-tcp 8472 busybox sleep 600 >/dev/null
@@ -58,10 +60,10 @@ says "ls does not count it" "^1/2$" ctl service ls --filter name=web --format '{
 same "proxies that read the API skip it" starting "$(ctl inspect "$one" | jq -r '.[0].Status.State')"
 
 before=$(ctl inspect "$two" | jq -r '.[0].Version.Index')
-lab kill w1 agentd
 lab stop m1 managerd
-lab start m1 managerd
+lab kill w1 agentd
 lab start w1 agentd
+lab start m1 managerd
 eventually 90 "after restarts of the daemons it is still unready" shows web "web.1 Unready"
 eventually 90 "and gets no requests" port_answers 2
 eventually 90 "its check can be repaired" ctl exec "$one" touch /w/up
@@ -71,13 +73,19 @@ same "no task was replaced" "$one $two" "$(task_of web.1) $(task_of web.2)"
 says "the last failure is kept" '"ReadyFailure": "HTTP status 404' ctl inspect "$one"
 
 ctl exec "$(task_of cmd)" touch /hang
-eventually 60 "a command that hangs fails" shows cmd "Unready .*did not end in time"
+ctl exec "$one" rm /w/up
+ctl exec "$two" rm /w/up
+eventually 60 "no request is answered when no task is ready" port_answers none
+ctl exec "$one" touch /w/up
+ctl exec "$two" touch /w/up
 refuses "an update waits for readiness" "[Tt]ime|not converge" ctl service update --wait-timeout 5s --env-add COLD=1 web
 eventually 60 "its first task says why" shows web "Starting .*not ready: HTTP status 404"
-check "the old tasks serve meanwhile" port_answers "1 2"
-check "commands that hang do not pile up" sleepers 1
+eventually 60 "the old tasks serve meanwhile" port_answers "1 2"
+eventually 60 "a command that hangs fails" shows cmd "Unready .*did not end in time"
+eventually 60 "it is ended, and the next one starts" has_hung_twice
 ctl exec "$(task_of cmd)" rm /hang
 eventually 60 "and checks go on" shows cmd Running
+eventually 60 "no process or zombie is left" has_no_leftover
 
 start_api m1
 lab exec m1 docker -H unix:///run/skep/docker.sock service update -d --label-add by=docker alone >/dev/null
