@@ -83,6 +83,7 @@ static int rehearse(const struct up *u, struct err *e)
     unshare_plan(&c->arena, &copy.deployment.plan);
     c->out = c->err = ctl_discard();
     dry_run_begin(&d, ctl_context(c));
+    d.results_only = true;
     int rc = make_shared_objects(&copy, &why);
 
     if (rc == 0)

@@ -99,6 +99,7 @@ static int judge(struct dry_run *d, struct dry_write *w, bool *ret_changes, stru
             LIST_ADD(d->context.arena, body.n_changes, body.changes, &d->writes[i]->change);
     }
     LIST_ADD(d->context.arena, body.n_changes, body.changes, &w->change);
+    body.results_only = true;
     int rc = ask(d, &body, &plan, e);
 
     if (rc < 0 || plan == NULL)
@@ -127,6 +128,7 @@ int dry_run_ask(struct dry_run *d, struct err *e)
 
     for (size_t i = 0; i < d->count; i++)
         LIST_ADD(d->context.arena, body.n_changes, body.changes, &d->writes[i]->change);
+    body.results_only = d->results_only;
     int rc = ask(d, &body, &d->plan, e);
 
     for (size_t i = 0; rc == 0 && i < d->count; i++) {

@@ -18,6 +18,7 @@ struct dry_write {
 
 struct dry_run {
     struct context context;
+    bool results_only; /* the caller sets it when it needs no tasks, which saves the leader work */
     size_t count;
     struct dry_write **writes;
     const Skep__PlanResponse *plan; /* after dry_run_ask(); it has a result for each write */

@@ -91,7 +91,7 @@ static int fetch_on(struct context *c, const Skep__Node *node, const char *refer
         .limit_ms = reference[0] == '\0' ? IMAGE_CALL_MS : 0,
     };
 
-    return engine_json(c->client, &q, NULL, e);
+    return client_is_dry(c->client) ? 0 : engine_json(c->client, &q, NULL, e);
 }
 
 /* ---- the first node ---- */

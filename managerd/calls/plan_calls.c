@@ -22,6 +22,7 @@ struct plan_job {
     struct incoming *in; /* NULL: answered, because this manager stops */
     struct dry_run_change *changes;
     size_t change_count;
+    bool results_only;
     bool confirmed; /* the store has every change that was acknowledged before the call */
     struct plan_job *prev, *next;
     /* While it runs, only the plan's thread uses the following, and the changes. */
@@ -67,6 +68,7 @@ static void run_job(void *arg)
         .changes = job->changes,
         .change_count = job->change_count,
         .level_reason = job->level_reason,
+        .results_only = job->results_only,
     };
 
     job->rc = dry_run(&run, &job->arena, &job->answer, &job->err);
@@ -168,6 +170,7 @@ static int decode(struct plan_job *job, struct err *e)
     if (req->n_changes > DRY_RUN_CHANGES_MAX)
         return err_set(e, ERR_TOO_BIG, "%zu changes are too many for one plan; the limit is %d",
                        req->n_changes, DRY_RUN_CHANGES_MAX);
+    job->results_only = req->results_only;
     job->changes = arena_array(&job->arena, req->n_changes + 1, sizeof(*job->changes));
     for (size_t i = 0; i < req->n_changes; i++) {
         int rc = decode_change(job, req->changes[i], e);

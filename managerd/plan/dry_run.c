@@ -126,7 +126,7 @@ int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
         outcome_include(o, result->object_id);
         ret->results[ret->n_results++] = result;
     }
-    if (ret->n_results == run->change_count)
+    if (ret->n_results == run->change_count && !run->results_only)
         outcome_play(o, a, ret);
     outcome_free(o);
     sandbox_free(b);

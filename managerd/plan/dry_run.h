@@ -23,6 +23,7 @@ struct dry_run {
     const struct dry_run_change *changes;
     size_t change_count;
     const char *level_reason; /* level_explain(), for changes that need a higher level; or NULL */
+    bool results_only;        /* the changes are only validated */
 };
 
 /* Returns NULL when the method is no change that can be planned. */
