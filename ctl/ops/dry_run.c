@@ -150,6 +150,7 @@ static struct dry_write *describe(struct arena *a, const struct client_request *
     struct dry_write *w = ARENA_NEW(a, struct dry_write);
     ProtobufCMessage *request = message_clone_arena(a, r->body);
     uint64_t *version = member_of(request, "spec_version", PROTOBUF_C_TYPE_UINT64);
+    protobuf_c_boolean *only_changes = member_of(request, "only_changes", PROTOBUF_C_TYPE_BOOL);
     struct prng prng;
 
     *w = (struct dry_write){
@@ -169,6 +170,9 @@ static struct dry_write *describe(struct arena *a, const struct client_request *
     /* A real command would read the object again after a conflict, such as with its own write. */
     if (version != NULL)
         *version = 0;
+    /* Storing an equal secret or config again is no change that a user would want to see. */
+    if (only_changes != NULL && type->at_once)
+        *only_changes = true;
     prng_init(&prng, random_u64());
     struct id id = id_from_prng(&prng);
 

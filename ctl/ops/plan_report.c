@@ -51,8 +51,8 @@ static int collect_names(struct report *r, struct err *e)
         if (w->kind == SKEP__KIND__KIND_IMAGE)
             add_name(r, ((const Skep__ImagePutRequest *)w->request)->image->reference,
                      arena_printf(r->arena, "%s (after the %s)", w->name, w->action));
-        else if (w->change.new_id[0] != '\0')
-            add_name(r, w->change.new_id, w->kind == SKEP__KIND__KIND_NETWORK ? w->name : "(new)");
+        else if (w->kind == SKEP__KIND__KIND_NETWORK && w->change.new_id[0] != '\0')
+            add_name(r, w->change.new_id, w->name);
     }
     return rc;
 }

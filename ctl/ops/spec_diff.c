@@ -136,6 +136,15 @@ static const char *identifying_key(const json_t *element)
     return NULL;
 }
 
+/* The id of a secret's or config's version tells a reader nothing. */
+static void drop_unnamed_id(const struct flat *f, json_t *element, const char *key)
+{
+    const char *id = json_string_value(json_object_get(element, key));
+
+    if (id != NULL && json_object_get(f->names, id) == NULL)
+        (void)json_object_del(element, key);
+}
+
 static void add_element(const struct flat *f, const char *field, const json_t *element)
 {
     struct spec_change shown = { .field = field, .item = "" };
@@ -146,6 +155,8 @@ static void add_element(const struct flat *f, const char *field, const json_t *e
 
         shown.item = scalar_text(f, json_object_get(element, key));
         (void)json_object_del(rest, key);
+        drop_unnamed_id(f, rest, "SecretID");
+        drop_unnamed_id(f, rest, "ConfigID");
         shown.after = value_text(f, rest, 0);
         json_decref(rest);
     } else if (text != NULL && strcmp(field, "env") == 0) {
@@ -274,6 +285,9 @@ static void compare_entries(struct arena *a, const json_t *before, const json_t 
          json_array_size(json_array_get(before, AT_VALUE)) !=
              json_array_size(json_array_get(after, AT_VALUE))))
         return;
+    if (change.before != NULL && change.after != NULL && strcmp(change.before, change.after) == 0 &&
+        json_object_get(json_array_get(after, AT_VALUE), "File") != NULL)
+        change.before = change.after = "another version";
     (void)json_object_set_new(changed, change.field, json_true());
     diff->changes[diff->count++] = change;
 }
@@ -391,19 +405,21 @@ static const char *summary_part(struct arena *a, const struct spec_change *c)
     return joined(a, joined(a, c->field, " ", detail), " ", c->after == NULL ? "removed" : "");
 }
 
-/* Stacks repeat the image in a label. */
-static bool repeats_image(const struct spec_change *c)
+bool spec_change_is_bookkeeping(const struct spec_change *c)
 {
-    return strcmp(c->item, "com.docker.stack.image") == 0;
+    return strncmp(c->item, "com.docker.", strlen("com.docker.")) == 0 ||
+           strncmp(c->item, "io.skep.", strlen("io.skep.")) == 0;
 }
 
 const char *spec_diff_summary(struct arena *a, const struct spec_diff *diff)
 {
     const char *line = "";
-    size_t more = 0;
+    size_t more = 0, others = 0;
 
+    for (size_t i = 0; i < diff->count; i++)
+        others += !spec_change_is_bookkeeping(&diff->changes[i]);
     for (size_t i = 0; i < diff->count; i++) {
-        if (diff->count > 1 && repeats_image(&diff->changes[i]))
+        if (others > 0 && spec_change_is_bookkeeping(&diff->changes[i]))
             continue;
         const char *longer =
             more > 0 ? "" : joined(a, line, ", ", summary_part(a, &diff->changes[i]));

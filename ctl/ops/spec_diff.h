@@ -32,6 +32,8 @@ struct spec_diff spec_diff_node(struct arena *a, const Skep__NodeSpec *before,
 
 /* Returns "~ replicas: 2 -> 3", "+ env MODE: fast" or "- constraint: node.role==manager". */
 const char *spec_change_line(struct arena *a, const struct spec_change *change);
+/* Tells whether it is a label that stacks and projects set for their own use. */
+bool spec_change_is_bookkeeping(const struct spec_change *change);
 /* Returns one line of at most about 80 characters: "image nginx:1.27, replicas 3, env MODE and 2
  * more", or "no change". */
 const char *spec_diff_summary(struct arena *a, const struct spec_diff *diff);

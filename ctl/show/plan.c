@@ -43,13 +43,6 @@ static void print_more(struct printer *p, const char *indent, long long count, c
     p->cut = true;
 }
 
-/* Stacks and projects set these labels for their own use. */
-static bool is_bookkeeping(const struct spec_change *c)
-{
-    return strncmp(c->item, "com.docker.", strlen("com.docker.")) == 0 ||
-           strncmp(c->item, "io.skep.", strlen("io.skep.")) == 0;
-}
-
 static void print_changes(struct printer *p, const json_t *changes)
 {
     long long count = 0;
@@ -61,7 +54,7 @@ static void print_changes(struct printer *p, const json_t *changes)
                                            json_string_value(json_object_get(o, "Old")),
                                            json_string_value(json_object_get(o, "New")) };
 
-            if ((all || !is_bookkeeping(&c)) && ++count <= LINES_MAX)
+            if ((all || !spec_change_is_bookkeeping(&c)) && ++count <= LINES_MAX)
                 (void)fprintf(p->out, "  %s\n", spec_change_line(&p->arena, &c));
         }
     }

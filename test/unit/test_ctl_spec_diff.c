@@ -60,6 +60,9 @@ static const struct {
       "'Mounts':[{'Type':'volume','Source':'v','Target':'/d','VolumeOptions':{'DriverConfig':"
       "{'Options':{'o':'user=u,password=x'}}}}]",
       "+ mount /d: type=volume,source=v,o=user=u,password=(hidden)\n" },
+    { "'Secrets':[{'SecretID':'a','SecretName':'db','File':{'Name':'db'}}]",
+      "'Secrets':[{'SecretID':'b','SecretName':'db','File':{'Name':'db'}}]",
+      "~ secret db: another version\n" },
     { "", "'StopGracePeriod':90000000000,'ShmSize':1048576",
       "+ stop-grace-period: 1m30s\n+ shm-size: 1MiB\n" },
 };
