@@ -426,6 +426,8 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
                 continue;
             }
             rc = is_too_old(c, r, f, e) ? -ERR_UNSUPPORTED : refused(c, f, e);
+            if (r->method == SKEP__METHOD__METHOD_PLAN && f->answered && rc == -ERR_TIMEOUT)
+                c->advice = ""; /* a slow plan says nothing about the cluster's health */
         } else if (rc == 0) {
             rc = decode(r, f, a, ret, e);
         }
