@@ -35,12 +35,20 @@ static const struct flag cluster_upgrade_flags[] = {
 
 /* ---- service ---- */
 
+#define FLAG_TO(otherwise) STR("to", 0, "revision", NULL, "Revision to return to (default: " otherwise ")", NULL)
+
 static const struct flag progress_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_PROGRESS, FLAG_WAIT, END };
-static const struct flag rollback_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT, END };
+static const struct flag rollback_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_PROGRESS, FLAG_QUIET, FLAG_TO("the previous spec"), FLAG_WAIT, END };
 static const struct flag promote_flags[] = {
     FLAG_DETACH, FLAG_EXIT_CODE,
     BOOL("force", 'f', "Promote even if the canaries are not running, or are still being monitored"),
     FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT, END,
+};
+static const struct flag history_flags[] = { FLAG_FORMAT(""), FLAG_STALE, END };
+static const struct flag diff_flags[] = {
+    STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
+    FLAG_STALE,
+    END,
 };
 
 static const struct flag ls_flags[] = {
@@ -141,6 +149,16 @@ static const struct flag stack_deploy_flags[] = {
 };
 
 static const struct flag stack_ls_flags[] = { FLAG_FORMAT(""), FLAG_STALE, END };
+
+static const struct flag stack_rollback_flags[] = {
+    FLAG_DETACH,
+    FLAG_EXIT_CODE,
+    FLAG_PROGRESS,
+    FLAG_QUIET,
+    FLAG_TO("the latest earlier one that did not fail"),
+    FLAG_WAIT,
+    END,
+};
 
 static const struct flag stack_rm_flags[] = {
     FLAG_STACK_DETACH("Do not wait for the stack's tasks to end (default true)"),
@@ -378,6 +396,15 @@ static const struct flag metrics_flags[] = {
     "paused or --wait-timeout has passed. Ctrl-C leaves the operation running in the background. " \
     "An update with --update-canary pauses after its canaries, and the command then exits with 0."
 
+#define HISTORY                                                                                    \
+    "Lists the last ten revisions, oldest first; the last one is in effect. The outcome is applied " \
+    "(no rolling update was needed), in progress, completed, paused, rolled back or superseded. "  \
+    "--format also knows Time, Message and Current."
+
+#define DIFF                                                                                       \
+    "Without a revision, shows what the latest change did. With one, compares it with the current " \
+    "revision. With two, shows the changes from the first to the second."
+
 #define LONG_SYNTAX                                                                                \
     "Instead of 8080:80/tcp, --publish takes published=8080,target=80 and also protocol=tcp|udp|sctp, "\
     "mode=ingress|host, host_ip=ADDRESS, name=NAME, and source=snat|preserve|local: whether tasks see "\
@@ -557,6 +584,10 @@ static const struct cmd cmds[] = {
       "SERVICE", "Revert changes to a service's configuration", WAITS, "service", false },
     { "service promote", NULL, 1, 1, CMD_MIXED, service_promote, promote_flags,
       "SERVICE", "Continue an update that is paused after its canaries", WAITS, "service", false },
+    { "service history", NULL, 1, 1, CMD_MIXED, service_history, history_flags, "SERVICE",
+      "List the revisions of a service", HISTORY, "service", false },
+    { "service diff", NULL, 1, 3, CMD_MIXED, service_diff, diff_flags, "SERVICE [REVISION [REVISION]]",
+      "Show the changes between two revisions of a service", DIFF, "service", false },
     { "service scale", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, service_scale, progress_flags,
       "SERVICE=REPLICAS [SERVICE=REPLICAS...]", "Scale one or multiple replicated services", WAITS,
       "service", false },
@@ -573,6 +604,15 @@ static const struct cmd cmds[] = {
       "List the tasks in the stack", "Filters: id, name, node, desired-state.", "stack", false },
     { "stack services", NULL, 1, 1, CMD_MIXED, stack_services, ls_flags, "STACK",
       "List the services in the stack", "Filters: id, label, mode, name.", "stack", false },
+    { "stack history", NULL, 1, 1, CMD_MIXED, stack_history, history_flags, "STACK",
+      "List the revisions of a stack", HISTORY, "stack", false },
+    { "stack diff", NULL, 1, 3, CMD_MIXED, stack_diff, diff_flags, "STACK [REVISION [REVISION]]",
+      "Show the changes between two revisions of a stack", DIFF, "stack", false },
+    { "stack rollback", NULL, 1, 1, CMD_MIXED, stack_rollback, stack_rollback_flags, "STACK",
+      "Return a stack to an earlier revision",
+      "Restores the specs of all services, with their images, secrets and configs. Services that were added "
+      "since are removed, and removed ones are created again. If one service is refused, nothing changes. "
+      "Data in volumes is not restored.\n\n" WAITS, "stack", false },
     { "stack rm", "stack down", 1, CMD_ARGS_ANY, CMD_MIXED, stack_rm, stack_rm_flags,
       "STACK [STACK...]", "Remove one or more stacks",
       "Removes services, secrets, configs and networks, in this order. Volumes stay.", "stack", false },

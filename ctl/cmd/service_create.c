@@ -10,6 +10,7 @@
 #include "ctl/show/progress.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/history.h"
 #include "ctl/ops/service.h"
 
 enum { CONFLICT_RETRIES = 10 };
@@ -89,6 +90,22 @@ static int roll_back(struct ctl *c, const char *ref, Skep__Service **ret)
         body.rollback = true;
         rc = service_send_update(ctl_context(c), &body, NULL, &e);
     }
+    return rc < 0 ? ctl_error(c, rc, &e) : 0;
+}
+
+static int roll_back_to(struct ctl *c, const char *ref, Skep__Service **ret)
+{
+    const Skep__History *h = NULL;
+    const Skep__HistoryEntry *to = NULL;
+    struct err e = { 0 };
+    int rc = service_get(ctl_context(c), ref, ret, &e);
+
+    if (rc == 0)
+        rc = history_get(ctl_context(c), HISTORY_OF_SERVICE, (*ret)->id, &h, &e);
+    if (rc == 0)
+        rc = history_find(h, flags_string(c->flags, "to"), &to, &e);
+    if (rc == 0)
+        rc = history_send_rollback(ctl_context(c), h, to, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
 
@@ -176,7 +193,7 @@ int service_rollback(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    status = roll_back(c, ref, &service);
+    status = flags_given(c->flags, "to") ? roll_back_to(c, ref, &service) : roll_back(c, ref, &service);
     if (status != 0)
         return status;
     (void)fprintf(c->out, "%s\n", ref);

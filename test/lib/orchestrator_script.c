@@ -12,6 +12,7 @@
 #include "common/message.h"
 #include "common/text.h"
 #include "managerd/store/spec.h"
+#include "test/lib/history_script.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_plan.h"
 #include "test/sim/cluster_world.h"
@@ -396,6 +397,8 @@ static void command(struct script *s, char *line)
             return;
         }
     }
+    if (history_script_command(&s->world, verb, rest, &s->happened))
+        return;
     if (strcmp(verb, "nodes") == 0)
         nodes_command(s, rest);
     else if (strcmp(verb, "run") == 0)

@@ -25,6 +25,7 @@
  *                                   drain|activate NODE, would do
  *   show NAME                       the service and its tasks
  *
+ *   revisions · restore · upgrade   see history_script.h
  *   quiet on|off                    whether run prints
  *
  * A task is SERVICE.SLOT#ATTEMPT (global: SERVICE.NODE#ATTEMPT). */

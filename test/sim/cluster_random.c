@@ -6,6 +6,7 @@
 #include "common/message.h"
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
+#include "test/sim/cluster_history.h"
 #include "test/sim/cluster_internal.h"
 #include "test/sim/cluster_plan.h"
 #include "test/sim/cluster_rules.h"
@@ -31,6 +32,8 @@ struct life {
     struct prng dice;
     struct random_stats stats;
     struct volume_model volumes;
+    struct history_model history;
+    bool stacked; /* the services are one stack, and are rolled back to its revisions */
     uint32_t chance[8]; /* in parts per million per tick, drawn from the seed */
     uint32_t next_node;
     bool ordered;  /* services depend on each other */
@@ -64,6 +67,7 @@ static void on_event(void *ctx, const struct store_event *ev)
 
     if (l->trace != NULL)
         cluster_trace_event(l->trace, &l->world, ev);
+    cluster_history_event(&l->history, ev);
     /* Progress of tasks breaks none of the rules. */
     l->check_due |=
         ev->kind == SKEP__KIND__KIND_SERVICE || ev->action != STORE_UPDATE ||
@@ -94,6 +98,8 @@ static void check(void *ctx)
         l->rc = cluster_rules_always(&l->world, &l->e);
     if (l->rc == 0 && l->given)
         l->rc = cluster_rules_addresses(&l->world, &l->e);
+    if (l->rc == 0)
+        l->rc = cluster_history_check(&l->history, l->world.store, &l->e);
     l->check_due = l->given = false;
 }
 
@@ -234,6 +240,8 @@ static void edit_service(struct life *l)
         random_order(l, spec);
         if (l->world.scheduler != NULL && level_of_cluster(l->world.store) >= LEVEL_4)
             cluster_volumes_mount(spec, &l->dice, &l->arena);
+        if (l->stacked)
+            cluster_history_join(spec, &l->arena);
         l->stats.services_created++;
         (void)world_service_create(&l->world, spec);
         return;
@@ -346,6 +354,9 @@ static void chaos(struct life *l)
     }
     if (l->flapping)
         cluster_ready_flap(&l->world, &l->dice);
+    if (l->stacked && prng_chance_ppm(&l->dice, l->chance[0] / 4) && l->rc == 0 &&
+        cluster_history_roll_back(&l->history, &l->world, &l->dice, &l->e) < 0)
+        l->rc = -ERR_INTERNAL;
     if (prng_chance_ppm(&l->dice, l->chance[5]))
         world_drop_flight(&l->world);
     if (l->world.allocator != NULL && prng_chance_ppm(&l->dice, l->chance[6])) {
@@ -506,6 +517,7 @@ int cluster_random_run(uint64_t seed, FILE *trace, struct random_stats *ret_stat
     l->ordered = seed % 3 == 0 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->limited = seed % 4 == 1 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->flapping = seed % 5 == 1 && level_of_cluster(l->world.store) >= LEVEL_4;
+    l->stacked = seed % 7 < 2;
     l->world.watch = on_event;
     l->world.check = check;
     l->world.watch_ctx = l;

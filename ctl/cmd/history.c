@@ -1,0 +1,223 @@
+/* Implements history and diff of services and stacks, and stack rollback. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/history.h"
+#include "ctl/show/output.h"
+#include "ctl/show/progress.h"
+
+/* ---- history ---- */
+
+static const struct column columns[] = {
+    { "Revision", "REVISION" }, { "CreatedAt", "CREATED" }, { "Time", "TIME" },
+    { "Author", "AUTHOR" },     { "Outcome", "OUTCOME" },   { "Change", "CHANGE" },
+    { "Message", "MESSAGE" },   { "Current", "CURRENT" },   { NULL, NULL },
+};
+
+static const struct listing listing = {
+    .columns = columns,
+    .table = "{{.Revision}}\t{{.CreatedAt}}\t{{.Author}}\t{{.Outcome}}\t{{.Change}}",
+    .raw = "revision: {{.Revision}}\ntime: {{.Time}}\nauthor: {{.Author}}\noutcome: {{.Outcome}}\n"
+           "message: {{.Message}}\nchange: {{.Change}}\n",
+};
+
+static int show_history(struct ctl *c, enum history_of of)
+{
+    struct err e = { 0 };
+    json_t *rows = NULL;
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = history_rows(ctl_context(c), of, flags_arg(c->flags, 0), &rows, &e);
+
+    return rc < 0 ? ctl_error(c, rc, &e) : output_rows(c, &listing, rows);
+}
+
+int service_history(struct ctl *c)
+{
+    return show_history(c, HISTORY_OF_SERVICE);
+}
+
+int stack_history(struct ctl *c)
+{
+    return show_history(c, HISTORY_OF_STACK);
+}
+
+/* ---- diff ---- */
+
+struct comparison {
+    const Skep__HistoryEntry *from, *to;
+    struct history_changes changes;
+};
+
+static int print_json(struct ctl *c, const struct comparison *d)
+{
+    json_t *services = json_array();
+
+    for (size_t i = 0; i < d->changes.count; i++) {
+        const struct history_change *change = &d->changes.items[i];
+
+        (void)json_array_append_new(services,
+                                    json_pack("{ssssso}", "Name", change->service, "Action",
+                                              change->action, "Changes", spec_diff_json(&change->diff)));
+    }
+    return output_object(c, json_pack("{sIsIso}", "From", (json_int_t)d->from->number, "To",
+                                      (json_int_t)d->to->number, "Services", services));
+}
+
+static void print_text(struct ctl *c, enum history_of of, const struct comparison *d)
+{
+    (void)fprintf(c->out, "Revision %" PRIu64 " -> %" PRIu64 "%s\n", d->from->number, d->to->number,
+                  d->changes.count == 0 ? ": no change" : "");
+    for (size_t i = 0; i < d->changes.count; i++) {
+        const struct history_change *change = &d->changes.items[i];
+
+        if (of == HISTORY_OF_STACK)
+            (void)fprintf(c->out, "Service %s: %s\n", change->service, change->action);
+        for (size_t k = 0; k < change->diff.count; k++)
+            (void)fprintf(c->out, "  %s\n", spec_change_line(&c->arena, &change->diff.changes[k]));
+    }
+}
+
+static int show_diff(struct ctl *c, enum history_of of)
+{
+    int count = flags_arg_count(c->flags);
+    const Skep__History *h = NULL;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = history_get(ctl_context(c), of, flags_arg(c->flags, 0), &h, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    struct comparison d = { .from = h->entries[h->n_entries > 1 ? h->n_entries - 2 : 0],
+                            .to = history_latest(h) };
+
+    if (count > 1)
+        rc = history_find(h, flags_arg(c->flags, 1), &d.from, &e);
+    if (rc == 0 && count > 2)
+        rc = history_find(h, flags_arg(c->flags, 2), &d.to, &e);
+    if (rc == 0)
+        rc = history_compare(ctl_context(c), d.from, d.to, &d.changes, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (flags_string(c->flags, "format")[0] != '\0')
+        return print_json(c, &d);
+    print_text(c, of, &d);
+    return 0;
+}
+
+int service_diff(struct ctl *c)
+{
+    return show_diff(c, HISTORY_OF_SERVICE);
+}
+
+int stack_diff(struct ctl *c)
+{
+    return show_diff(c, HISTORY_OF_STACK);
+}
+
+/* ---- stack rollback ---- */
+
+static int choose_target(struct ctl *c, const Skep__History *h, const Skep__HistoryEntry **ret,
+                         struct err *e)
+{
+    if (flags_given(c->flags, "to"))
+        return history_find(h, flags_string(c->flags, "to"), ret, e);
+    *ret = history_last_good(h);
+    if (*ret != NULL)
+        return 0;
+    if (h->n_entries == 1)
+        return err_set(e, ERR_PRECONDITION,
+                       "stack %s has no earlier revision; 'ctl stack rm %s' removes it", h->stack,
+                       h->stack);
+    return err_set(e, ERR_PRECONDITION,
+                   "all earlier revisions of stack %s have failed; choose one from 'ctl stack "
+                   "history %s' with --to",
+                   h->stack, h->stack);
+}
+
+static const Skep__HistoryMember *member_named(const Skep__HistoryEntry *entry, const char *name)
+{
+    for (size_t i = 0; i < entry->n_members; i++) {
+        if (strcmp(entry->members[i]->name, name) == 0)
+            return entry->members[i];
+    }
+    return NULL;
+}
+
+static void tell_changes(struct ctl *c, const Skep__HistoryEntry *before,
+                         const Skep__HistoryEntry *after)
+{
+    for (size_t i = 0; i < before->n_members; i++) {
+        if (member_named(after, before->members[i]->name) == NULL)
+            (void)fprintf(c->out, "Removing service %s\n", before->members[i]->name);
+    }
+    for (size_t i = 0; i < after->n_members; i++) {
+        const Skep__HistoryMember *m = after->members[i], *old = member_named(before, m->name);
+
+        if (m->changed)
+            (void)fprintf(c->out, "%s service %s\n",
+                          old != NULL && strcmp(old->service_id, m->service_id) == 0 ? "Updating"
+                                                                                     : "Creating",
+                          m->name);
+    }
+}
+
+static int wait_for_changed(struct ctl *c, const Skep__HistoryEntry *entry)
+{
+    uint64_t changed_ms = client_now_ms(c->client);
+    int status = 0;
+
+    for (size_t i = 0; i < entry->n_members; i++) {
+        const struct progress_options o = { .service_id = entry->members[i]->service_id,
+                                            .ref = entry->members[i]->name,
+                                            .quiet = flags_bool(c->flags, "quiet"),
+                                            .rollback_asked = true,
+                                            .changed_ms = changed_ms,
+                                            .timeout_ns = flags_duration(c->flags, "wait-timeout") };
+
+        if (!entry->members[i]->changed)
+            continue;
+        if (!o.quiet)
+            (void)fprintf(c->out, "%s\n", o.ref);
+        status |= progress_wait(c, &o);
+    }
+    return status;
+}
+
+int stack_rollback(struct ctl *c)
+{
+    const char *stack = flags_arg(c->flags, 0);
+    const Skep__History *before = NULL, *after = NULL;
+    const Skep__HistoryEntry *to = NULL, *made = NULL;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    struct context *context = ctl_context(c);
+    int rc = history_get(context, HISTORY_OF_STACK, stack, &before, &e);
+
+    if (rc == 0)
+        rc = choose_target(c, before, &to, &e);
+    if (rc == 0)
+        rc = history_send_rollback(context, before, to, &e);
+    if (rc == 0 && history_get(context, HISTORY_OF_STACK, stack, &after, &e) < 0)
+        rc = err_wrap(&e, -e.code, "the rollback was accepted, but cannot be followed");
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    for (size_t i = 0; i < after->n_entries; i++) {
+        if (after->entries[i]->batch == context->batch)
+            made = after->entries[i];
+    }
+    if (made == NULL) {
+        (void)fprintf(c->out, "Stack %s already matches revision %" PRIu64 "\n", stack, to->number);
+        return 0;
+    }
+    (void)fprintf(c->out, "Rolling back stack %s to revision %" PRIu64 ", as revision %" PRIu64 "\n",
+                  stack, to->number, made->number);
+    tell_changes(c, history_latest(before), made);
+    return flags_bool(c->flags, "detach") ? 0 : wait_for_changed(c, made);
+}

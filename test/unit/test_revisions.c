@@ -1,0 +1,253 @@
+/* Tests the histories of services and stacks (managerd/store/revisions.c), and rollbacks to their
+ * revisions (managerd/control/rollback.c). The stories history_*.txt show them with tasks. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/level.h"
+#include "common/message.h"
+#include "ctl/ops/history.h"
+#include "test/lib/history_script.h"
+#include "test/lib/spec_text.h"
+#include "test/sim/cluster_history.h"
+
+static struct world w;
+static struct arena arena;
+
+static void setup(void)
+{
+    world_init(&w, 1);
+    world_raise_level(&w, LEVEL_NEWEST);
+}
+
+static void teardown(void)
+{
+    world_deinit(&w);
+    arena_deinit(&arena);
+}
+
+/* Creates or updates a service of the stack "app", as part of a batch. */
+static void deploy(uint64_t batch, const char *name, const char *settings)
+{
+    Skep__ServiceSpec *spec = spec_service(&arena, name, settings);
+
+    cluster_history_join(spec, &arena);
+    store_tx_author(w.tx, "ann@m1", batch);
+    int rc = world_service(&w, name) != NULL ? world_service_update(&w, name, spec)
+                                             : world_service_create(&w, spec);
+
+    ck_assert_msg(rc == 0, "%s", w.e.message);
+}
+
+static const char *text_of(const char *ref)
+{
+    return history_script_text(w.store, ref, &arena);
+}
+
+static const Skep__ContainerSpec *container_of_service(const char *name)
+{
+    return world_service(&w, name)->spec->task->container;
+}
+
+static size_t snapshot_bytes(struct store *into)
+{
+    enum { CHUNK = 4 << 20 };
+    CLEANUP_FREE uint8_t *chunk = xmalloc(CHUNK);
+    struct store_snapshot *snapshot = store_snapshot_take(w.store);
+    struct store_loader *loader = store_loader_new();
+    size_t total = 0, size;
+
+    while ((size = store_snapshot_next(snapshot, chunk, CHUNK)) > 0) {
+        total += size;
+        ck_assert_int_eq(store_loader_feed(loader, chunk, size, &w.e), 0);
+    }
+    store_snapshot_free(snapshot);
+    if (into != NULL)
+        ck_assert_int_eq(store_loader_finish(loader, store_version(w.store), into, &w.e), 0);
+    store_loader_free(loader);
+    return total;
+}
+
+START_TEST(a_batch_is_one_revision_of_the_stack)
+{
+    deploy(1, "web", "");
+    deploy(1, "db", "");
+    deploy(2, "db", "form=x task.container.registry_auth=e30=");
+    deploy(2, "web", "");
+    deploy(3, "web", "task.container.image=nginx:2");
+    deploy(3, "cache", "");
+    store_tx_author(w.tx, "ann@m1", 3);
+    ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+    deploy(0, "cache", "replicated.replicas=2");
+    deploy(0, "cache", "replicated.replicas=3");
+    ck_assert_str_eq(text_of("stack/app"), "1 create: db nginx:1 applied, web nginx:1 applied\n"
+                                           "2 update: cache nginx:1 applied, web nginx:2 in_progress\n"
+                                           "3 update: cache nginx:1 applied, web nginx:2\n"
+                                           "4 update: cache nginx:1 applied, web nginx:2\n");
+    ck_assert_str_eq(revisions_of_stack(w.store, "app")->entries[1]->author, "ann@m1");
+}
+END_TEST
+
+START_TEST(a_one_off_command_is_no_part_of_the_stack)
+{
+    deploy(1, "web", "");
+    deploy(2, "web-run",
+           "annotations.labels[1].key=com.docker.compose.oneoff annotations.labels[1].value=True");
+    ck_assert_str_eq(text_of("stack/app"), "1 create: web nginx:1 applied\n");
+}
+END_TEST
+
+START_TEST(a_rollback_may_change_the_mode_or_replace_every_service)
+{
+    deploy(1, "web", "");
+    deploy(2, "db", "");
+    ck_assert_int_eq(world_service_remove(&w, "web"), 0);
+    deploy(3, "web", "global=");
+    ck_assert_int_eq(world_stack_roll_back_to(&w, "app", 1), 0);
+    ck_assert_int_eq(world_service(&w, "web")->spec->mode_case, SKEP__SERVICE_SPEC__MODE_REPLICATED);
+    ck_assert_int_eq(world_stack_roll_back_to(&w, "app", 3), 0);
+    ck_assert_ptr_null(world_service(&w, "web"));
+    ck_assert_ptr_nonnull(strstr(text_of("stack/app"), "5 rollback to 1: web nginx:1 applied\n"
+                                                       "6 rollback to 3: db nginx:1 applied\n"));
+}
+END_TEST
+
+START_TEST(a_forced_update_is_not_rolled_back_with_the_stack)
+{
+    deploy(1, "db", "");
+    deploy(2, "db", "task.force_update=1");
+    uint64_t version = world_service(&w, "db")->meta->version;
+
+    ck_assert_int_eq(world_stack_roll_back_to(&w, "app", 1), 0);
+    ck_assert_uint_eq(world_service(&w, "db")->meta->version, version);
+}
+END_TEST
+
+static void create_secret(const char *name)
+{
+    Skep__SecretCreateRequest request = SKEP__SECRET_CREATE_REQUEST__INIT;
+    Skep__SecretSpec spec = SKEP__SECRET_SPEC__INIT;
+
+    spec_set(&spec.base, &arena, arena_printf(&arena, "annotations.name=%s", name));
+    spec.data = (ProtobufCBinaryData){ 1, (uint8_t *)arena_strdup(&arena, "x") };
+    request.spec = &spec;
+    ck_assert_int_eq(world_change(&w, control_secret_create, &request.base), 0);
+}
+
+START_TEST(a_revision_whose_secret_is_gone_is_refused)
+{
+    Skep__SecretRemoveRequest remove = SKEP__SECRET_REMOVE_REQUEST__INIT;
+
+    create_secret("key");
+    deploy(1, "api", "");
+    deploy(1, "web", "task.container.secrets[0].secret_name=key");
+    deploy(2, "api", "task.container.image=nginx:2");
+    deploy(2, "web", "");
+    deploy(3, "web", "task.container.image=nginx:3");
+    world_node_add(&w, "a");
+    world_run_ms(&w, 30000);
+    remove.ref = (char *)"key";
+    ck_assert_int_eq(world_change(&w, control_secret_remove, &remove.base), 0);
+    create_secret("key");
+    ck_assert_int_eq(_i == 0 ? world_stack_roll_back_to(&w, "app", 1)
+                             : world_service_roll_back_to(&w, "web", 1),
+                     -ERR_PRECONDITION);
+    ck_assert_str_eq(w.e.message,
+                     "cannot roll back to revision 1: service web used a version of secret key that "
+                     "has been removed or destroyed; choose another revision, or deploy the old "
+                     "settings with the current secret");
+    ck_assert_str_eq(container_of_service("api")->image, "nginx:2");
+}
+END_TEST
+
+/* The rival adds a service, so no expected version of a service notices it. */
+START_TEST(a_rollback_loses_against_a_change_in_flight)
+{
+    Skep__StackRollbackRequest request = SKEP__STACK_ROLLBACK_REQUEST__INIT;
+    struct core_env core = world_env(&w);
+    const struct control_env env = { .core = &core, .arena = &arena };
+    struct control_subject subject = { 0 };
+    struct store_tx *tx = store_tx_new();
+
+    deploy(1, "web", "");
+    deploy(2, "web", "task.container.image=nginx:2");
+    request.stack = (char *)"app";
+    request.number = 1;
+    request.expect_changed = revisions_of_stack(w.store, "app")->changed;
+    ck_assert_int_eq(control_stack_rollback(&env, &request.base, tx, &subject, &w.e), 0);
+    deploy(3, "db", "");
+    ck_assert_int_eq(world_apply(&w, tx), -ERR_CONFLICT);
+    store_tx_free(tx);
+    ck_assert_int_eq(world_change(&w, control_stack_rollback, &request.base), -ERR_CONFLICT);
+    ck_assert_ptr_nonnull(strstr(w.e.message, "stack app was changed meanwhile"));
+    ck_assert_str_eq(container_of_service("web")->image, "nginx:2");
+}
+END_TEST
+
+START_TEST(the_default_rollback_skips_what_failed)
+{
+    world_node_add(&w, "a");
+    deploy(1, "web", "");
+    ck_assert_ptr_null(history_last_good(revisions_of_stack(w.store, "app")));
+    world_run_ms(&w, 5000);
+    deploy(2, "web", "task.container.image=fail:2");
+    world_run_ms(&w, 20000);
+    deploy(3, "db", "");
+    deploy(4, "web", "task.container.image=nginx:4");
+    ck_assert_uint_eq(history_last_good(revisions_of_stack(w.store, "app"))->number, 1);
+}
+END_TEST
+
+static void update_all(int services, int from, int to)
+{
+    for (int round = from; round < to; round++) {
+        for (int i = 0; i < services; i++)
+            deploy((uint64_t)round, arena_printf(&arena, "s%d", i),
+                   arena_printf(&arena, "task.container.image=nginx:%d", round + 10000));
+        arena_reset(&arena);
+    }
+}
+
+START_TEST(updates_leave_the_store_flat)
+{
+    enum { SERVICES = 4, NUMBERS_GROW_BYTES = 600 };
+
+    update_all(SERVICES, 1, 50);
+    size_t bytes = snapshot_bytes(w.store); /* a loaded store must count as the first one did */
+
+    update_all(SERVICES, 50, 1001);
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), SERVICES + 1);
+    /* Each service also keeps the last spec that worked, which is its first. */
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION),
+                      (size_t)SERVICES * (REVISIONS_KEPT + 1));
+    ck_assert_uint_le(snapshot_bytes(NULL), bytes + NUMBERS_GROW_BYTES);
+    ck_assert_uint_eq(revisions_of_stack(w.store, "app")->entries[0]->number, 991);
+    for (int i = 0; i < SERVICES; i++)
+        ck_assert_int_eq(world_service_remove(&w, arena_printf(&arena, "s%d", i)), 0);
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), 0);
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("revisions");
+    TCase *t = tcase_create("revisions");
+
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_set_timeout(t, 120);
+    tcase_add_test(t, a_batch_is_one_revision_of_the_stack);
+    tcase_add_test(t, a_one_off_command_is_no_part_of_the_stack);
+    tcase_add_test(t, a_rollback_may_change_the_mode_or_replace_every_service);
+    tcase_add_test(t, a_forced_update_is_not_rolled_back_with_the_stack);
+    tcase_add_loop_test(t, a_revision_whose_secret_is_gone_is_refused, 0, 2);
+    tcase_add_test(t, a_rollback_loses_against_a_change_in_flight);
+    tcase_add_test(t, the_default_rollback_skips_what_failed);
+    tcase_add_test(t, updates_leave_the_store_flat);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
