@@ -58,9 +58,9 @@ static int print_json(struct ctl *c, const struct comparison *d)
     for (size_t i = 0; i < d->changes.count; i++) {
         const struct history_change *change = &d->changes.items[i];
 
-        (void)json_array_append_new(services,
-                                    json_pack("{ssssso}", "Name", change->service, "Action",
-                                              change->action, "Changes", spec_diff_json(&change->diff)));
+        (void)json_array_append_new(services, json_pack("{ssssso}", "Name", change->service,
+                                                        "Action", change->action, "Changes",
+                                                        spec_diff_json(&change->diff)));
     }
     return output_object(c, json_pack("{sIsIso}", "From", (json_int_t)d->from->number, "To",
                                       (json_int_t)d->to->number, "Services", services));
@@ -177,7 +177,8 @@ static int wait_for_changed(struct ctl *c, const Skep__HistoryEntry *entry)
                                             .quiet = flags_bool(c->flags, "quiet"),
                                             .rollback_asked = true,
                                             .changed_ms = changed_ms,
-                                            .timeout_ns = flags_duration(c->flags, "wait-timeout") };
+                                            .timeout_ns =
+                                                flags_duration(c->flags, "wait-timeout") };
 
         if (!entry->members[i]->changed)
             continue;
@@ -216,8 +217,9 @@ int stack_rollback(struct ctl *c)
         (void)fprintf(c->out, "Stack %s already matches revision %" PRIu64 "\n", stack, to->number);
         return 0;
     }
-    (void)fprintf(c->out, "Rolling back stack %s to revision %" PRIu64 ", as revision %" PRIu64 "\n",
-                  stack, to->number, made->number);
+    (void)fprintf(c->out,
+                  "Rolling back stack %s to revision %" PRIu64 ", as revision %" PRIu64 "\n", stack,
+                  to->number, made->number);
     tell_changes(c, history_latest(before), made);
     return flags_bool(c->flags, "detach") ? 0 : wait_for_changed(c, made);
 }

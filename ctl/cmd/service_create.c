@@ -193,7 +193,8 @@ int service_rollback(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    status = flags_given(c->flags, "to") ? roll_back_to(c, ref, &service) : roll_back(c, ref, &service);
+    status =
+        flags_given(c->flags, "to") ? roll_back_to(c, ref, &service) : roll_back(c, ref, &service);
     if (status != 0)
         return status;
     (void)fprintf(c->out, "%s\n", ref);

@@ -109,7 +109,8 @@ static bool has_failed(const Skep__HistoryMember *m)
            m->outcome == SKEP__OUTCOME__OUTCOME_PAUSED;
 }
 
-/* Tells whether the entry has a spec that failed, in this revision or in the one that brought it. */
+/* Tells whether the entry has a spec that failed, in this revision or in the one that brought it.
+ */
 static bool holds_failure(const Skep__History *h, const Skep__HistoryEntry *entry)
 {
     for (size_t i = 0; i < h->n_entries; i++) {
@@ -239,7 +240,8 @@ static const char *summarize(struct arena *a, const Skep__History *h,
 
     for (size_t i = 0; i < changes->count; i++) {
         const struct history_change *change = &changes->items[i];
-        const char *part = change->diff.count > 0 ? spec_diff_summary(a, &change->diff) : change->action;
+        const char *part =
+            change->diff.count > 0 ? spec_diff_summary(a, &change->diff) : change->action;
 
         if (h->stack[0] != '\0')
             part = arena_printf(a, "%s: %s", short_name(h, change->service), part);
@@ -294,7 +296,8 @@ static int describe(struct context *c, const Skep__History *h, size_t index, con
     if (automatic || entry->cause == SKEP__HISTORY_ENTRY__CAUSE__ROLLBACK)
         *ret = arena_printf(
             c->arena, "%srollback%s: %s", automatic ? "automatic " : "",
-            entry->restores != 0 ? arena_printf(c->arena, " to %" PRIu64, entry->restores) : "", *ret);
+            entry->restores != 0 ? arena_printf(c->arena, " to %" PRIu64, entry->restores) : "",
+            *ret);
     return 0;
 }
 
@@ -321,12 +324,13 @@ static json_t *row_of(struct context *c, const Skep__History *h, const Skep__His
                               ? arena_printf(c->arena, "%s: %s", worst->name, worst->message)
                               : worst->message;
 
-    return json_pack("{sssssssssssssssb}", "Revision",
-                     arena_printf(c->arena, "%" PRIu64, entry->number), "CreatedAt",
-                     arena_printf(c->arena, "%s ago", text_format_age(age, c->now_ns - entry->created_at)),
-                     "Time", text_format_time(at, entry->created_at), "Author", entry->author,
-                     "Change", change, "Outcome", outcome_text(worst->outcome), "Message", message,
-                     "Current", entry == history_latest(h));
+    return json_pack(
+        "{sssssssssssssssb}", "Revision", arena_printf(c->arena, "%" PRIu64, entry->number),
+        "CreatedAt",
+        arena_printf(c->arena, "%s ago", text_format_age(age, c->now_ns - entry->created_at)),
+        "Time", text_format_time(at, entry->created_at), "Author", entry->author, "Change", change,
+        "Outcome", outcome_text(worst->outcome), "Message", message, "Current",
+        entry == history_latest(h));
 }
 
 int history_rows(struct context *c, enum history_of of, const char *ref, json_t **ret,

@@ -34,9 +34,10 @@ const char *history_script_text(const struct store *s, const char *ref, struct a
     for (size_t i = 0; i < h->n_entries; i++) {
         const Skep__HistoryEntry *entry = h->entries[i];
 
-        text = arena_printf(a, "%s%" PRIu64 " %s%s:", text, entry->number,
-                            lower(a, &skep__history_entry__cause__descriptor, (int)entry->cause, ""),
-                            entry->restores != 0 ? arena_printf(a, " to %" PRIu64, entry->restores) : "");
+        text = arena_printf(
+            a, "%s%" PRIu64 " %s%s:", text, entry->number,
+            lower(a, &skep__history_entry__cause__descriptor, (int)entry->cause, ""),
+            entry->restores != 0 ? arena_printf(a, " to %" PRIu64, entry->restores) : "");
         for (size_t k = 0; k < entry->n_members; k++) {
             const Skep__HistoryMember *m = entry->members[k];
             const Skep__Revision *r = store_revision(s, m->service_id, m->spec_version);
@@ -44,7 +45,8 @@ const char *history_script_text(const struct store *s, const char *ref, struct a
             text = arena_printf(
                 a, "%s%s %s %s%s%s", text, k > 0 ? "," : "", m->name,
                 r != NULL ? r->spec->task->container->image : "LOST", m->changed ? " " : "",
-                m->changed ? lower(a, &skep__outcome__descriptor, (int)m->outcome, "OUTCOME_") : "");
+                m->changed ? lower(a, &skep__outcome__descriptor, (int)m->outcome, "OUTCOME_")
+                           : "");
         }
         text = arena_printf(a, "%s\n", text);
     }

@@ -69,7 +69,8 @@ static int follow(struct history_track *t, const struct store *s, const Skep__Hi
 {
     if (now == 0 || h == NULL) {
         t->number = 0;
-        return now == 0 && h == NULL ? 0 : err_set(e, ERR_INTERNAL, "H1: a history is lost or left");
+        return now == 0 && h == NULL ? 0
+                                     : err_set(e, ERR_INTERNAL, "H1: a history is lost or left");
     }
     const Skep__HistoryEntry *last = h->entries[h->n_entries - 1];
     bool joined = h->stack[0] != '\0' && last->number == t->number &&
@@ -92,7 +93,8 @@ static int follow(struct history_track *t, const struct store *s, const Skep__Hi
     return 0;
 }
 
-static struct history_track *track_of(struct history_model *m, const struct store *s, const char *id)
+static struct history_track *track_of(struct history_model *m, const struct store *s,
+                                      const char *id)
 {
     size_t unused = HISTORY_MODEL_SERVICES_MAX;
 
@@ -122,7 +124,8 @@ int cluster_history_check(struct history_model *m, const struct store *s, struct
         uint64_t digest = digest_of(service->spec);
 
         of_stack += revisions_stack_name(service->spec) != NULL ? digest : 0;
-        rc = follow(track_of(m, s, service->id), s, revisions_of_service(s, service->id), digest, e);
+        rc =
+            follow(track_of(m, s, service->id), s, revisions_of_service(s, service->id), digest, e);
     }
     if (rc == 0 && store_count(s, SKEP__KIND__KIND_HISTORY) !=
                        store_count(s, SKEP__KIND__KIND_SERVICE) + (of_stack != 0))
@@ -148,5 +151,6 @@ int cluster_history_roll_back(struct history_model *m, struct world *w, struct p
     /* A network of the revision may be gone, or its port taken. */
     if (t->digests[t->number % REVISIONS_KEPT] == (rc == 0 ? wanted : before))
         return 0;
-    return err_set(e, ERR_INTERNAL, "H1: the rollback to revision %" PRIu64 " is half done", number);
+    return err_set(e, ERR_INTERNAL, "H1: the rollback to revision %" PRIu64 " is half done",
+                   number);
 }

@@ -33,7 +33,7 @@ struct life {
     struct random_stats stats;
     struct volume_model volumes;
     struct history_model history;
-    bool stacked; /* the services are one stack, and are rolled back to its revisions */
+    bool stacked;       /* the services are one stack, and are rolled back to its revisions */
     uint32_t chance[8]; /* in parts per million per tick, drawn from the seed */
     uint32_t next_node;
     bool ordered;  /* services depend on each other */

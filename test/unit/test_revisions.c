@@ -72,6 +72,7 @@ START_TEST(a_batch_is_one_revision_of_the_stack)
 {
     deploy(1, "web", "");
     deploy(1, "db", "");
+    /* New credentials replace the tasks, but make no revision. */
     deploy(2, "db", "form=x task.container.registry_auth=e30=");
     deploy(2, "web", "");
     deploy(3, "web", "task.container.image=nginx:2");
@@ -80,10 +81,11 @@ START_TEST(a_batch_is_one_revision_of_the_stack)
     ck_assert_int_eq(world_service_remove(&w, "db"), 0);
     deploy(0, "cache", "replicated.replicas=2");
     deploy(0, "cache", "replicated.replicas=3");
-    ck_assert_str_eq(text_of("stack/app"), "1 create: db nginx:1 applied, web nginx:1 applied\n"
-                                           "2 update: cache nginx:1 applied, web nginx:2 in_progress\n"
-                                           "3 update: cache nginx:1 applied, web nginx:2\n"
-                                           "4 update: cache nginx:1 applied, web nginx:2\n");
+    ck_assert_str_eq(text_of("stack/app"),
+                     "1 create: db nginx:1 superseded, web nginx:1 applied\n"
+                     "2 update: cache nginx:1 applied, web nginx:2 in_progress\n"
+                     "3 update: cache nginx:1 applied, web nginx:2\n"
+                     "4 update: cache nginx:1 applied, web nginx:2\n");
     ck_assert_str_eq(revisions_of_stack(w.store, "app")->entries[1]->author, "ann@m1");
 }
 END_TEST
@@ -104,7 +106,8 @@ START_TEST(a_rollback_may_change_the_mode_or_replace_every_service)
     ck_assert_int_eq(world_service_remove(&w, "web"), 0);
     deploy(3, "web", "global=");
     ck_assert_int_eq(world_stack_roll_back_to(&w, "app", 1), 0);
-    ck_assert_int_eq(world_service(&w, "web")->spec->mode_case, SKEP__SERVICE_SPEC__MODE_REPLICATED);
+    ck_assert_int_eq(world_service(&w, "web")->spec->mode_case,
+                     SKEP__SERVICE_SPEC__MODE_REPLICATED);
     ck_assert_int_eq(world_stack_roll_back_to(&w, "app", 3), 0);
     ck_assert_ptr_null(world_service(&w, "web"));
     ck_assert_ptr_nonnull(strstr(text_of("stack/app"), "5 rollback to 1: web nginx:1 applied\n"
@@ -152,10 +155,11 @@ START_TEST(a_revision_whose_secret_is_gone_is_refused)
     ck_assert_int_eq(_i == 0 ? world_stack_roll_back_to(&w, "app", 1)
                              : world_service_roll_back_to(&w, "web", 1),
                      -ERR_PRECONDITION);
-    ck_assert_str_eq(w.e.message,
-                     "cannot roll back to revision 1: service web used a version of secret key that "
-                     "has been removed or destroyed; choose another revision, or deploy the old "
-                     "settings with the current secret");
+    ck_assert_str_eq(
+        w.e.message,
+        "cannot roll back to revision 1: service web used a version of secret key that "
+        "has been removed or destroyed; choose another revision, or deploy the old "
+        "settings with the current secret");
     ck_assert_str_eq(container_of_service("api")->image, "nginx:2");
 }
 END_TEST
