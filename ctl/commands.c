@@ -35,20 +35,11 @@ static const struct flag cluster_upgrade_flags[] = {
 
 /* ---- service ---- */
 
-#define FLAG_TO(otherwise) STR("to", 0, "revision", NULL, "Revision to return to (default: " otherwise ")", NULL)
-
 static const struct flag progress_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_PROGRESS, FLAG_WAIT, END };
-static const struct flag rollback_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_PROGRESS, FLAG_QUIET, FLAG_TO("the previous spec"), FLAG_WAIT, END };
 static const struct flag promote_flags[] = {
     FLAG_DETACH, FLAG_EXIT_CODE,
     BOOL("force", 'f', "Promote even if the canaries are not running, or are still being monitored"),
     FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT, END,
-};
-static const struct flag history_flags[] = { FLAG_FORMAT(""), FLAG_STALE, END };
-static const struct flag diff_flags[] = {
-    STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
-    FLAG_STALE,
-    END,
 };
 
 static const struct flag ls_flags[] = {
@@ -149,16 +140,6 @@ static const struct flag stack_deploy_flags[] = {
 };
 
 static const struct flag stack_ls_flags[] = { FLAG_FORMAT(""), FLAG_STALE, END };
-
-static const struct flag stack_rollback_flags[] = {
-    FLAG_DETACH,
-    FLAG_EXIT_CODE,
-    FLAG_PROGRESS,
-    FLAG_QUIET,
-    FLAG_TO("the latest earlier one that did not fail"),
-    FLAG_WAIT,
-    END,
-};
 
 static const struct flag stack_rm_flags[] = {
     FLAG_STACK_DETACH("Do not wait for the stack's tasks to end (default true)"),

@@ -69,4 +69,7 @@ extern const struct flag compose_flags[], compose_build_flags[], compose_config_
 /* container_flags.c */
 extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[], top_flags[];
 
+/* history_flags.c */
+extern const struct flag diff_flags[], history_flags[], rollback_flags[], stack_rollback_flags[];
+
 #endif
