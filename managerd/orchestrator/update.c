@@ -288,8 +288,9 @@ static const char *message(struct pass *p, const char *what, const Skep__Task *f
     if (!task_dead(failure) && (!task_unassigned(failure) || config->progress_deadline != 0) &&
         deadline_missed(p, config, failure))
         return arena_printf(&p->o->scratch,
-                            "%s because task %s did not start within the progress deadline of %s",
-                            what, failure->id, text_format_duration(text, deadline_of(p, config)));
+                            "%s because task %s did not %s within the progress deadline of %s",
+                            what, failure->id, failure->unready_at != 0 ? "become ready" : "start",
+                            text_format_duration(text, deadline_of(p, config)));
     return arena_printf(&p->o->scratch, "%s due to failure or early termination of task %s", what,
                         failure->id);
 }

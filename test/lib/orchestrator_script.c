@@ -393,7 +393,7 @@ static void command(struct script *s, char *line)
     for (size_t i = 0; i < ARRAY_LEN(service_verbs); i++) {
         if (strcmp(verb, service_verbs[i]) == 0) {
             if (service_command(s, verb, rest) < 0)
-                print(s, "refused: %s\n", s->world.e.message);
+                print(s, "refused: %s\n", named(s, s->world.e.message));
             return;
         }
     }
