@@ -216,6 +216,7 @@ struct sandbox *sandbox_new(const struct sandbox_setup *setup)
     b->setup = *setup;
     b->setup.snapshot = NULL;
     b->store = store_from_snapshot(setup->snapshot);
+    store_skip_stack_histories(b->store);
     b->tx = store_tx_new();
     b->agents = ideal_agents_new();
     b->now_ms = 1; /* cores take 0 for "never" */

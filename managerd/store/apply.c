@@ -168,12 +168,21 @@ static void put_history(void *ctx, const char *id, const Skep__History *history)
         NULL);
 }
 
+void store_skip_stack_histories(struct store *s)
+{
+    s->skips_stack_histories = true;
+}
+
 /* Records the changed services in their histories. level: the cluster's before the transaction. */
 static void record_revisions(struct apply *a, uint32_t level)
 {
     static const Skep__Origin nobody = SKEP__ORIGIN__INIT;
-    const struct revisions_writer w = { a->s, a->t->origin != NULL ? a->t->origin : &nobody,
-                                        a->t->wall_ns, put_history, a };
+    const struct revisions_writer w = { a->s,
+                                        a->t->origin != NULL ? a->t->origin : &nobody,
+                                        a->t->wall_ns,
+                                        put_history,
+                                        a,
+                                        a->s->skips_stack_histories };
     size_t count = a->s->change_count;
 
     if (level < LEVEL_4) {

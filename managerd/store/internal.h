@@ -125,6 +125,7 @@ struct store {
     uint64_t version;
     uint64_t changed[KINDS_MAX]; /* per kind, for store_changed() */
     uint32_t known_level;        /* LEVEL_NEWEST, except in the simulator */
+    bool skips_stack_histories;
     struct tree tables[KINDS_MAX];
     struct map ids;      /* entries by (kind, id) */
     struct map names;    /* entries by (kind, name), kinds with unique names */

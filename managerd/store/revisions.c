@@ -389,7 +389,7 @@ static void record_stack(struct recording *r, const char *stack, const char *ser
     struct id id = stack_id(stack);
     bool changes = leaves || r->added != NULL;
 
-    if (!changes && r->ended == NULL)
+    if (r->w->skips_stacks || (!changes && r->ended == NULL))
         return;
     Skep__History *h = draft(r, revisions_of_stack(r->w->store, stack), id.s);
 

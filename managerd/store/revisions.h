@@ -26,6 +26,7 @@ struct revisions_writer {
     /* Stores a history under this id, or removes it if history is NULL. */
     void (*put)(void *ctx, const char *id, const Skep__History *history);
     void *ctx;
+    bool skips_stacks;
 };
 /* Records a change of a service. before is NULL for a new service, and after for a removed one. */
 void revisions_record(const struct revisions_writer *w, const Skep__Service *before,

@@ -29,7 +29,8 @@ static void deploy(struct world *w, struct arena *a, int number, int replicas, i
         a, name,
         arena_printf(a,
                      "replicated.replicas=%d task.container.image=nginx:%d update.parallelism=1 "
-                     "task.networks[0].target=net",
+                     "task.networks[0].target=net annotations.labels[0].value=stack "
+                     "annotations.labels[0].key=com.docker.stack.namespace",
                      replicas, version));
     int rc = world_service(w, name) != NULL ? world_service_update(w, name, spec)
                                             : world_service_create(w, spec);
@@ -60,9 +61,9 @@ static void measure(const struct setting *c, const struct world *w, struct world
     uint64_t began = clock_now_ns(), cpu_began = clock_thread_ns();
     struct store_snapshot *snapshot = store_snapshot_take(w->store);
     uint64_t taken = clock_now_ns();
-    const struct dry_run run = {
-        { snapshot, w->wall_ns, 3, NULL, NULL }, p->changes, p->count, ""
-    };
+    const struct dry_run run = { .sandbox = { snapshot, w->wall_ns, 3, NULL, NULL },
+                                 .changes = p->changes,
+                                 .change_count = p->count };
     int rc = dry_run(&run, &p->arena, &p->answer, NULL);
 
     printf("%-40s %6.0f ms, %6.0f by processor time, %5.2f on the loop thread%s\n", c->name,

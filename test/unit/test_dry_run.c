@@ -5,6 +5,7 @@
 
 #include "common/level.h"
 #include "managerd/plan/outcome.h"
+#include "managerd/store/revisions.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_plan.h"
 
@@ -150,6 +151,33 @@ START_TEST(only_changes_can_be_planned)
 }
 END_TEST
 
+/* Otherwise the time for the plan of a stack would grow with the square of its size. */
+START_TEST(a_sandbox_does_not_rewrite_the_history_of_a_stack)
+{
+    create("web", "annotations.labels[0].key=com.docker.stack.namespace "
+                  "annotations.labels[0].value=shop");
+    struct store_snapshot *snapshot = store_snapshot_take(world.store);
+    struct sandbox *b = sandbox_new(&(struct sandbox_setup){ .snapshot = snapshot });
+    const Skep__History *before = revisions_of_stack(sandbox_store(b), "shop");
+    struct store_tx *tx = store_tx_new();
+    ProtobufCBinaryData packed;
+
+    ck_assert_ptr_nonnull(before);
+    uint64_t changed = before->changed;
+
+    store_tx_remove(tx, SKEP__KIND__KIND_SERVICE, world_service(&world, "web")->id, 0);
+    store_tx_pack(tx, 1, NULL, &packed.data, &packed.len);
+    ck_assert_msg(sandbox_apply(b, packed, &e) == 0, "%s", e.message);
+    const Skep__History *after = revisions_of_stack(sandbox_store(b), "shop");
+
+    ck_assert(after != NULL && after->changed == changed);
+    free(packed.data);
+    store_tx_free(tx);
+    sandbox_free(b);
+    store_snapshot_free(snapshot);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("dry_run");
@@ -163,6 +191,7 @@ int main(void)
     tcase_add_test(tc, a_plan_that_is_stopped_says_so);
     tcase_add_test(tc, an_answer_that_no_call_could_carry_is_refused);
     tcase_add_test(tc, only_changes_can_be_planned);
+    tcase_add_test(tc, a_sandbox_does_not_rewrite_the_history_of_a_stack);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
 
