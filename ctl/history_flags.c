@@ -18,6 +18,8 @@ const struct flag rollback_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN
 const struct flag stack_rollback_flags[] = {
     FLAG_DETACH,
     FLAG_EXIT_CODE,
+    FLAG_DRY_RUN,
+    FLAG_DRY_RUN_FORMAT,
     FLAG_PROGRESS,
     FLAG_QUIET,
     FLAG_TO("the latest earlier one that did not fail"),

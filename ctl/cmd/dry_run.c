@@ -50,6 +50,8 @@ int dry_run_or_run(struct ctl *c)
     (void)fclose(c->out);
     c->out = out;
     c->out_terminal = terminal;
+    if (format[0] == '\0' && flags_exists(c->flags, "progress"))
+        format = flags_string(c->flags, "progress"); /* a script that reads JSON gets JSON */
     if (status == 0)
         status = print_plan(c, &d, strcmp(format, "json") == 0);
     dry_run_end(&d);

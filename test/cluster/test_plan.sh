@@ -71,6 +71,9 @@ shows '2 to replace'
 dry service update --rollback plan
 shows '- env MODE: fast'
 
+dry service rollback --to 1 --progress json plan
+shows '"Field":"label","Item":"a","Old":"b","New":null'
+
 dry service scale plan=3
 shows '~ replicas: 2 -> 3'
 shows 'start plan.3, which would wait: no suitable node'
@@ -110,6 +113,10 @@ check "deploy" run "${deploy[@]}" -q --detach=false
 dry "${deploy[@]}"
 shows '^No service or task would change'
 hides '^(Create|Update)'
+check "change a service" run service scale -d plan_a=0
+dry stack rollback --to 1 plan
+shows '~ replicas: 0 -> 1'
+check "roll the stack back" run stack rollback -q --to 1 plan
 dry stack rm plan
 shows '^Remove secret plan_key$'
 shows '^Remove network plan_default$'
