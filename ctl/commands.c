@@ -4,6 +4,7 @@
 
 #include "ctl/cmd/cmd.h"
 #include "ctl/flag_tables.h"
+#include "ctl/secret_flags.h"
 #include "ctl/model/specs.h"
 
 /* clang-format off */
@@ -91,21 +92,6 @@ static const struct flag logs_flags[] = {
         "Show logs since timestamp (e.g. \"2026-01-02T13:23:37Z\") or relative (e.g. \"42m\" for 42 minutes)", NULL),
     STR("tail", 'n', NULL, "all", "Number of lines to show from the end of the logs", "all"),
     BOOL("timestamps", 't', "Show timestamps"),
-    END,
-};
-
-/* ---- secret, config ---- */
-
-#define TEMPLATES                                                                                  \
-    " With --template-driver golang every task gets the content with its {{...}} filled in: fields as " \
-    "{{.Node.Hostname}}, {{.Service.Name}} and {{.Task.Slot}}, {{env \"NAME\"}}, {{secret \"TARGET\"}} and " \
-    "{{config \"TARGET\"}} of the same service, {{if eq A B}}...{{else}}...{{end}}, and what else Go's " \
-    "text/template has, but define, template, block, break and continue. The result has at most 1000 KiB."
-
-static const struct flag file_create_flags[] = {
-    HIDDEN("driver", FLAG_STRING),
-    LIST("label", 'l', NULL, "Set metadata (\"key=value\")", NULL),
-    STR("template-driver", 0, "driver", NULL, "Fill in the content as a template, for every task", "golang"),
     END,
 };
 
@@ -393,14 +379,15 @@ static const struct flag metrics_flags[] = {
     "--mount takes type=bind|volume|tmpfs, source, target, readonly, bind-propagation, bind-recursive, "\
     "bind-create-src, volume-nocopy, volume-label, volume-driver, volume-opt, volume-policy, volume-standby, tmpfs-size and "     \
     "tmpfs-mode.\n\n"                                                                              \
-    "--secret and --config take source, target, uid, gid and mode; --network takes name, alias, ip and " \
+    "--secret and --config take source, target, uid, gid and mode; a source NAME@NUMBER pins that version. " \
+    "--network takes name, alias, ip and " \
     "driver-opt."
 
 #define STACKS                                                                                     \
     "Makes what Compose files (version 3) say, or changes only what differs from them. Of several "\
     "files, each is merged over those before it. Variables come from the environment. An error in a "\
-    "file is found before anything is changed; existing networks stay as they are, and the data of "\
-    "secrets and configs is for good: give a changed file a new name. A port with an address is "\
+    "file is found before anything is changed; existing networks stay as they are, and a changed file "\
+    "becomes the next version of its secret or config. A port with an address is "\
     "published on that address only. Values under `environment` count as they are written: Docker makes "\
     "1.1 of 1.10, 18 of 022, and of an empty one the client's."
 
@@ -503,8 +490,7 @@ static const struct cmd cmds[] = {
     { "secret create", NULL, 2, 2, CMD_MIXED, file_create, file_create_flags,
       "SECRET FILE|-", "Create a secret from a file or STDIN as content",
       "At most 500 KiB. The content goes to the nodes whose tasks use the secret, where it is kept in "
-      "memory only, and no command shows it. It cannot be changed: create another secret and give that "
-      "to the services (service update --secret-rm OLD --secret-add source=NEW,target=OLD)." TEMPLATES,
+      "memory only, and no command shows it. ctl secret update stores new content." TEMPLATES,
       "file", false },
     { "secret ls", "secret list", 0, 0, CMD_MIXED, plain_ls, ls_flags, "", "List secrets",
       "Filters: id, label, name.", NULL, false },
@@ -512,13 +498,16 @@ static const struct cmd cmds[] = {
       "SECRET [SECRET...]", "Display detailed information on one or more secrets", OBJECTS, "secret",
       false },
     { "secret rm", "secret remove", 1, CMD_ARGS_ANY, CMD_MIXED, file_rm, no_flags,
-      "SECRET [SECRET...]", "Remove one or more secrets", "Refused while services use them.", "secret",
-      false },
+      "SECRET [SECRET...]", "Remove one or more secrets", FILE_REMOVES, "secret", false },
+    { "secret update", NULL, 2, 2, CMD_MIXED, file_update, file_update_flags,
+      "SECRET FILE|-", "Store a new version of a secret and update its services", FILE_UPDATES("secret"),
+      "secret", false },
+    { "secret versions", NULL, 1, 1, CMD_MIXED, file_versions, file_versions_flags,
+      "SECRET", "List the versions of a secret", FILE_VERSIONS, "secret", false },
 
     { "config create", NULL, 2, 2, CMD_MIXED, file_create, file_create_flags,
       "CONFIG FILE|-", "Create a config from a file or STDIN",
-      "At most 1000 KiB. The content cannot be changed: create another config and give that to the "
-      "services (service update --config-rm OLD --config-add source=NEW,target=PATH)." TEMPLATES, "file",
+      "At most 1000 KiB. ctl config update stores new content." TEMPLATES, "file",
       false },
     { "config ls", "config list", 0, 0, CMD_MIXED, plain_ls, ls_flags, "", "List configs",
       "Filters: id, label, name.", NULL, false },
@@ -526,8 +515,12 @@ static const struct cmd cmds[] = {
       "CONFIG [CONFIG...]", "Display detailed information on one or more configs", OBJECTS, "config",
       false },
     { "config rm", "config remove", 1, CMD_ARGS_ANY, CMD_MIXED, file_rm, no_flags,
-      "CONFIG [CONFIG...]", "Remove one or more configs", "Refused while services use them.", "config",
-      false },
+      "CONFIG [CONFIG...]", "Remove one or more configs", FILE_REMOVES, "config", false },
+    { "config update", NULL, 2, 2, CMD_MIXED, file_update, file_update_flags,
+      "CONFIG FILE|-", "Store a new version of a config and update its services", FILE_UPDATES("config"),
+      "config", false },
+    { "config versions", NULL, 1, 1, CMD_MIXED, file_versions, file_versions_flags,
+      "CONFIG", "List the versions of a config", FILE_VERSIONS, "config", false },
 
     { "node ls", "node list", 0, 0, CMD_MIXED, node_ls, ls_flags, "",
       "List nodes in the swarm",

@@ -38,6 +38,8 @@ int compose_up(struct ctl *c);
 int file_create(struct ctl *c); /* secret.c: secrets and configs */
 int file_inspect(struct ctl *c);
 int file_rm(struct ctl *c);
+int file_update(struct ctl *c); /* file_versions.c */
+int file_versions(struct ctl *c);
 int node_demote(struct ctl *c);
 int node_inspect(struct ctl *c);
 int node_ls(struct ctl *c);

@@ -5,7 +5,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/up.h"
-#include "ctl/compose/versions.h"
+#include "ctl/compose/numbered_files.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
 
@@ -81,7 +81,7 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
         rc = up_prepare(u, e);
     if (rc == 0)
         rc = up_services(u, e);
-    return rc < 0 || client_is_dry(c->client) ? rc : versions_prune(c, u->project.name, e);
+    return rc < 0 || client_is_dry(c->client) ? rc : numbered_files_prune(c, u->project.name, e);
 }
 
 static int stop_all(struct ctl *c, const struct objects *services, struct err *e)

@@ -1,4 +1,6 @@
 /* Implements create, inspect and rm for both secrets and configs. */
+#include "ctl/cmd/secret.h"
+
 #include <string.h>
 #include <unistd.h>
 
@@ -12,9 +14,6 @@
 #include "ctl/show/terminal.h"
 #include "ctl/cmd/cmd.h"
 
-/* More than managers take, so that they say what is too much. */
-enum { DATA_BYTES_MAX = 2 << 20 };
-
 /* Which of the two the command is about. */
 static Skep__Kind kind_of(struct ctl *c)
 {
@@ -23,7 +22,7 @@ static Skep__Kind kind_of(struct ctl *c)
 
 /* ---- create ---- */
 
-static int read_data(struct buf *b, const char *path, struct err *e)
+int file_read_data(struct buf *b, const char *path, struct err *e)
 {
     if (strcmp(path, "-") != 0)
         return buf_read_file(b, path, e);
@@ -34,7 +33,7 @@ static int read_data(struct buf *b, const char *path, struct err *e)
 
 int file_create(struct ctl *c)
 {
-    CLEANUP_BUF struct buf data = BUF_INIT(DATA_BYTES_MAX);
+    CLEANUP_BUF struct buf data = BUF_INIT(FILE_DATA_BYTES_MAX);
     Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
     struct file_object new = { .kind = kind_of(c), .annotations = &annotations };
     const char *id = "";
@@ -49,7 +48,7 @@ int file_create(struct ctl *c)
         rc = parse_label(&c->arena, flags_list_at(c->flags, "label", i), &annotations.n_labels,
                          &annotations.labels, &e);
     if (rc == 0)
-        rc = read_data(&data, flags_arg(c->flags, 1), &e);
+        rc = file_read_data(&data, flags_arg(c->flags, 1), &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)

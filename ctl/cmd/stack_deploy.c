@@ -2,7 +2,6 @@
  * nothing; then networks, secrets, configs and services are made or brought to what the file says,
  * in this order. Deploying the same file again changes nothing. */
 #include <string.h>
-#include <strings.h>
 
 #include "ctl/parse/parse.h"
 #include "ctl/show/progress.h"
@@ -37,28 +36,6 @@ static int prune(struct deployment *d, struct err *e)
     return rc;
 }
 
-/* The manager compares the data of those that are there: it is for good. */
-static int make_file(struct ctl *c, struct file_object *new, struct err *e)
-{
-    const char *word = file_object_word(new->kind);
-    const char *name = new->annotations->name;
-    struct file_object there;
-    int rc = file_object_get(ctl_context(c), new->kind, name, &there, e);
-
-    if (rc == 0 && strcasecmp(there.annotations->name, name) != 0)
-        rc = -ERR_NOT_FOUND; /* another's id begins like this name */
-    if (rc == 0) {
-        new->id = there.id;
-        rc = file_object_update(ctl_context(c), new, e);
-        return rc < 0 ? err_wrap(e, rc, "failed to update %s %s", word, name) : 0;
-    }
-    if (rc != -ERR_NOT_FOUND)
-        return rc;
-    (void)fprintf(c->out, "Creating %s %s\n", word, name);
-    rc = file_object_create(ctl_context(c), new, &new->id, e);
-    return rc < 0 ? err_wrap(e, rc, "failed to create %s %s", word, name) : 0;
-}
-
 static int make_service(struct deployment *d, Skep__ServiceSpec *spec, const char **ret_id,
                         struct err *e)
 {
@@ -79,8 +56,8 @@ static int make(struct deployment *d, const char **ids, struct err *e)
 
     if (rc == 0)
         rc = deployment_make_networks(d, e);
-    for (size_t i = 0; rc == 0 && i < d->plan.files.count; i++)
-        rc = make_file(d->plan.stack.ctl, d->plan.files.items[i], e);
+    if (rc == 0)
+        rc = deployment_make_files(d, e);
     for (size_t i = 0; rc == 0 && i < d->plan.services.count; i++)
         rc = make_service(d, d->plan.services.items[i], &ids[i], e);
     return rc;

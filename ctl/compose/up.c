@@ -5,7 +5,6 @@
 #include "common/message.h"
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"
-#include "ctl/compose/versions.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/dry_run.h"
 #include "ctl/ops/service.h"
@@ -49,7 +48,7 @@ static int make_shared_objects(struct up *u, struct err *e)
 {
     int rc = deployment_make_networks(&u->deployment, e);
 
-    return rc < 0 ? rc : versions_make(&u->deployment.plan, e);
+    return rc < 0 ? rc : deployment_make_files(&u->deployment, e);
 }
 
 /* Gives the plan its own copies of what a deployment changes. */

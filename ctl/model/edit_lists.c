@@ -345,13 +345,20 @@ static int parse_reference(struct edit *c, const struct field *f, const char *va
     return 0;
 }
 
+/* NAME also removes a reference that is pinned to NAME@NUMBER. */
+static bool is_removed(struct edit *c, const struct strings *removed, const char *name)
+{
+    return strings_has(removed, name) ||
+           strings_has(removed, arena_printf(c->arena, "%.*s", (int)strcspn(name, "@"), name));
+}
+
 /* A new secret replaces one that already had the same target. */
 int apply_secrets(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
 {
     Skep__ContainerSpec *k = (Skep__ContainerSpec *)m;
     struct strings added = edit_additions(c, f), removed = edit_removals(c, f);
 
-    REMOVE_IF(k->n_secrets, k->secrets, strings_has(&removed, item->secret_name));
+    REMOVE_IF(k->n_secrets, k->secrets, is_removed(c, &removed, item->secret_name));
     for (size_t i = 0, before = k->n_secrets; i < added.count; i++) {
         Skep__SecretReference *r = ARENA_NEW(c->arena, Skep__SecretReference);
         struct file_ref ref;
@@ -377,7 +384,7 @@ int apply_configs(struct edit *c, const struct field *f, ProtobufCMessage *m, st
     Skep__ContainerSpec *k = (Skep__ContainerSpec *)m;
     struct strings added = edit_additions(c, f), removed = edit_removals(c, f);
 
-    REMOVE_IF(k->n_configs, k->configs, strings_has(&removed, item->config_name));
+    REMOVE_IF(k->n_configs, k->configs, is_removed(c, &removed, item->config_name));
     for (size_t i = 0, before = k->n_configs; i < added.count; i++) {
         Skep__ConfigReference *r = ARENA_NEW(c->arena, Skep__ConfigReference);
         struct file_ref ref;

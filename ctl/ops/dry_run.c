@@ -6,6 +6,7 @@
 #include "common/message.h"
 #include "common/random.h"
 #include "ctl/model/kinds.h"
+#include "proto/file_versions.pb-c.h"
 
 /* Callers choose their next step by the answers to some writes: a name is taken, or a secret has
  * other data. The managers judge those at once. Asking after every write would take too long. */
@@ -28,6 +29,7 @@ static const struct write_type {
     { SKEP__METHOD__METHOD_CONFIG_CREATE, SKEP__KIND__KIND_CONFIG, "create", true },
     { SKEP__METHOD__METHOD_CONFIG_UPDATE, SKEP__KIND__KIND_CONFIG, "update", true },
     { SKEP__METHOD__METHOD_CONFIG_REMOVE, SKEP__KIND__KIND_CONFIG, "remove", false },
+    { SKEP__METHOD__METHOD_FILE_VERSION_PUT, SKEP__KIND__KIND_NONE, "update", true },
     { SKEP__METHOD__METHOD_IMAGE_PUT, SKEP__KIND__KIND_IMAGE, "build", false },
     { SKEP__METHOD__METHOD_NONE, SKEP__KIND__KIND_NONE, "update", false }, /* all others */
 };
@@ -167,6 +169,8 @@ static struct dry_write *describe(struct arena *a, const struct client_request *
         w->name = image->name;
         w->action = image->pushed ? "push" : "build";
     }
+    if (type->method == SKEP__METHOD__METHOD_FILE_VERSION_PUT)
+        w->kind = ((const Skep__FileVersionPutRequest *)request)->kind;
     /* A real command would read the object again after a conflict, such as with its own write. */
     if (version != NULL)
         *version = 0;

@@ -1,16 +1,20 @@
 #include "ctl/ops/file_object.h"
 
+#include <string.h>
+
 #include "ctl/model/kinds.h"
+
+enum { CONFLICT_RETRIES = 10 };
 
 const char *file_object_word(Skep__Kind kind)
 {
     return kind_row(kind)->name;
 }
 
-/* docker's words for a reference that names nothing. */
+/* docker's words for a reference that names nothing. The manager explains a missing version. */
 static int not_found(int rc, Skep__Kind kind, const char *ref, struct err *e)
 {
-    return rc == -ERR_NOT_FOUND
+    return rc == -ERR_NOT_FOUND && strchr(ref, '@') == NULL
                ? err_set(e, ERR_NOT_FOUND, "no such %s: %.80s", file_object_word(kind), ref)
                : rc;
 }
@@ -131,8 +135,7 @@ int file_object_create(struct context *c, const struct file_object *new, const c
                                                 : create_config(c, new, ret_id, e);
 }
 
-static int update(struct context *c, const struct file_object *new, bool only_changes,
-                  struct err *e)
+int file_object_update(struct context *c, const struct file_object *new, struct err *e)
 {
     Skep__SecretUpdateRequest secret = SKEP__SECRET_UPDATE_REQUEST__INIT;
     Skep__ConfigUpdateRequest config = SKEP__CONFIG_UPDATE_REQUEST__INIT;
@@ -141,7 +144,6 @@ static int update(struct context *c, const struct file_object *new, bool only_ch
 
     secret.id = config.id = arena_strdup(c->arena, new->id);
     secret.spec_version = config.spec_version = new->meta != NULL ? new->meta->spec_version : 0;
-    secret.only_changes = config.only_changes = only_changes;
     secret.spec = &of_secret;
     config.spec = &of_config;
     return new->kind == SKEP__KIND__KIND_SECRET
@@ -149,14 +151,61 @@ static int update(struct context *c, const struct file_object *new, bool only_ch
                : change(c, SKEP__METHOD__METHOD_CONFIG_UPDATE, &config.base, NULL, NULL, e);
 }
 
-int file_object_update(struct context *c, const struct file_object *new, struct err *e)
+static int take_versions(int rc, const ProtobufCMessage *m,
+                         const Skep__FileVersionListResponse **ret, struct err *e)
 {
-    return update(c, new, false, e);
+    const Skep__FileVersionListResponse *list = (const Skep__FileVersionListResponse *)m;
+
+    if (rc == -ERR_UNSUPPORTED)
+        return err_set(e, ERR_UNSUPPORTED,
+                       "the leader is too old for versions of secrets and configs; upgrade the "
+                       "managers");
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < list->n_versions; i++) {
+        if (list->versions[i]->version == NULL)
+            return err_set(e, ERR_PROTO, "managerd answered with a version that has no number");
+    }
+    *ret = list;
+    return 0;
 }
 
-int file_object_confirm(struct context *c, const struct file_object *new, struct err *e)
+int file_object_put(struct context *c, const struct file_object *new, const char *stack,
+                    const Skep__FileVersionListResponse **ret, struct err *e)
 {
-    return update(c, new, true, e);
+    Skep__FileVersionPutRequest body = SKEP__FILE_VERSION_PUT_REQUEST__INIT;
+    ProtobufCMessage *m = NULL;
+    int rc = -ERR_CONFLICT;
+
+    body.kind = new->kind;
+    body.ref = arena_strdup(c->arena, new->id);
+    body.data = new->data;
+    body.annotations = new->annotations;
+    body.stack = arena_strdup(c->arena, stack);
+    body.keep_template_driver = new->template_driver == NULL;
+    if (new->template_driver != NULL)
+        body.template_driver = new->template_driver;
+    /* The leader may roll one of the services back at the same moment. */
+    for (int attempt = 0; rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES; attempt++)
+        rc = change(c, SKEP__METHOD__METHOD_FILE_VERSION_PUT, &body.base,
+                    &skep__file_version_list_response__descriptor, &m, e);
+    return take_versions(not_found(rc, new->kind, new->id, e), m, ret, e);
+}
+
+int file_object_versions(struct context *c, Skep__Kind kind, const char *ref,
+                         const Skep__FileVersionListResponse **ret, struct err *e)
+{
+    Skep__FileVersionListRequest body = SKEP__FILE_VERSION_LIST_REQUEST__INIT;
+    struct client_request r = { .method = SKEP__METHOD__METHOD_FILE_VERSION_LIST,
+                                .body = &body.base,
+                                .answer = &skep__file_version_list_response__descriptor };
+    ProtobufCMessage *m = NULL;
+
+    body.kind = kind;
+    body.ref = arena_strdup(c->arena, ref);
+    int rc = not_found(context_call(c, &r, &m, e), kind, ref, e);
+
+    return take_versions(rc, m, ret, e);
 }
 
 int file_object_remove(struct context *c, Skep__Kind kind, const char *ref, struct err *e)

@@ -4,6 +4,7 @@
 #define SKEP_CTL_OPS_FILE_OBJECT_H
 
 #include "ctl/client/objects.h"
+#include "proto/file_versions.pb-c.h"
 
 struct file_object {
     Skep__Kind kind; /* KIND_SECRET or KIND_CONFIG */
@@ -28,9 +29,14 @@ int file_object_create(struct context *c, const struct file_object *new, const c
 /* Changes the labels of the one with new's id; the rest must be as it is stored, or empty:
  * -ERR_INVALID when it differs. */
 int file_object_update(struct context *c, const struct file_object *new, struct err *e) MUST_CHECK;
-/* Works like file_object_update(), but stores nothing when the labels are the same too. This is the
- * only way to compare a secret's data. */
-int file_object_confirm(struct context *c, const struct file_object *new, struct err *e) MUST_CHECK;
+/* Makes new's data the current version of the object that new->id names, unless it is already. The
+ * labels stay if new->annotations is NULL, and the driver if new->template_driver is. `stack` is
+ * the stack that is being deployed, or "" (proto/file_versions.proto). -ERR_UNSUPPORTED when the
+ * leader is too old. */
+int file_object_put(struct context *c, const struct file_object *new, const char *stack,
+                    const Skep__FileVersionListResponse **ret, struct err *e) MUST_CHECK;
+int file_object_versions(struct context *c, Skep__Kind kind, const char *ref,
+                         const Skep__FileVersionListResponse **ret, struct err *e) MUST_CHECK;
 /* -ERR_PRECONDITION while services use it; the message names them. */
 int file_object_remove(struct context *c, Skep__Kind kind, const char *ref,
                        struct err *e) MUST_CHECK;

@@ -389,7 +389,7 @@ int parse_file_ref(struct arena *a, const char *text, struct file_ref *ret, stru
     if (r.source[0] == '\0')
         return err_set(e, ERR_INVALID, "source is required");
     if (r.file->name[0] == '\0')
-        r.file->name = arena_strdup(a, r.source);
+        r.file->name = arena_printf(a, "%.*s", (int)strcspn(r.source, "@"), r.source);
     *ret = r;
     return 0;
 }

@@ -1,6 +1,8 @@
 #include "ctl/stack/deployment.h"
 
+#include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
@@ -129,6 +131,60 @@ int deployment_make_networks(struct deployment *d, struct err *e)
         if (rc < 0)
             return err_wrap(e, rc, "failed to create network %s", name);
     }
+    return rc;
+}
+
+static int update_file(struct deployment *d, const struct file_object *new, struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    const Skep__FileVersionListResponse *list = NULL;
+    struct file_object by_name = *new; /* the id changes with every version */
+    int rc = -ERR_UNSUPPORTED;
+
+    by_name.id = new->annotations->name;
+    if (new->data.len > 0)
+        rc = file_object_put(ctl_context(c), &by_name, d->plan.stack.name, &list, e);
+    if (rc == -ERR_UNSUPPORTED) { /* an empty file keeps the data, and so does an older leader */
+        *e = (struct err){ 0 };
+        return file_object_update(ctl_context(c), new, e);
+    }
+    for (size_t i = 0; rc == 0 && i < list->n_versions; i++) {
+        if (strcmp(list->versions[i]->id, list->put_id) == 0)
+            (void)fprintf(c->out, "Updating %s %s (version %" PRIu64 ")\n",
+                          file_object_word(new->kind), by_name.id,
+                          list->versions[i]->version->number);
+    }
+    return rc;
+}
+
+static int make_file(struct deployment *d, struct file_object *new, struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    const char *word = file_object_word(new->kind);
+    const char *name = new->annotations->name;
+    struct file_object there;
+    int rc = file_object_get(ctl_context(c), new->kind, name, &there, e);
+
+    if (rc == 0 && strcasecmp(there.annotations->name, name) != 0)
+        rc = -ERR_NOT_FOUND; /* another's id begins like this name */
+    if (rc == 0) {
+        new->id = there.id;
+        rc = update_file(d, new, e);
+        return rc < 0 ? err_wrap(e, rc, "failed to update %s %s", word, name) : 0;
+    }
+    if (rc != -ERR_NOT_FOUND)
+        return rc;
+    (void)fprintf(c->out, "Creating %s %s\n", word, name);
+    rc = file_object_create(ctl_context(c), new, &new->id, e);
+    return rc < 0 ? err_wrap(e, rc, "failed to create %s %s", word, name) : 0;
+}
+
+int deployment_make_files(struct deployment *d, struct err *e)
+{
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < d->plan.files.count; i++)
+        rc = make_file(d, d->plan.files.items[i], e);
     return rc;
 }
 

@@ -1,4 +1,4 @@
-/* Brings the networks and services of a plan into the cluster, for `stack deploy` and `compose up`.
+/* Brings the objects of a plan into the cluster, for `stack deploy` and `compose up`.
  * Each step prints what it does. */
 #ifndef SKEP_CTL_STACK_DEPLOYMENT_H
 #define SKEP_CTL_STACK_DEPLOYMENT_H
@@ -23,6 +23,9 @@ int deployment_look(struct deployment *d, struct err *e) MUST_CHECK;
 Skep__Service *deployment_find(const struct deployment *d, const char *name);
 /* Networks that exist stay as they are: tasks are in them. */
 int deployment_make_networks(struct deployment *d, struct err *e) MUST_CHECK;
+/* Creates the secrets and configs, and stores changed data as their next version. The stack's own
+ * services get that version from deployment_make_service(), along with their other changes. */
+int deployment_make_files(struct deployment *d, struct err *e) MUST_CHECK;
 /* Sets the image's digest. `when` says when the registry is asked: "always", "changed" or "never".
  * A service keeps its digest when the registry is not asked or does not answer, and the file names
  * the same image. Returns false when neither gave a result. */

@@ -10,6 +10,7 @@
 #include "common/arena.h"
 #include "managerd/store/core.h"
 #include "proto/control.pb-c.h"
+#include "proto/file_versions.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
 
@@ -111,6 +112,8 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(SECRET_CREATE,  secret_create,  control_secret_create,  control_secret_created) \
     X(SECRET_UPDATE,  secret_update,  control_secret_update,  NULL) \
     X(SECRET_REMOVE,  secret_remove,  control_secret_remove,  NULL) \
+    X(FILE_VERSION_PUT, file_version_put, control_file_version_put, control_file_version_stored) \
+    X(FILE_VERSION_LIST, file_version_list, NULL,             control_file_version_list) \
     X(CONFIG_CREATE,  config_create,  control_config_create,  control_config_created) \
     X(CONFIG_UPDATE,  config_update,  control_config_update,  NULL) \
     X(CONFIG_REMOVE,  config_remove,  control_config_remove,  NULL)
@@ -123,6 +126,10 @@ control_change_fn control_service_create, control_service_update, control_servic
 control_change_fn control_service_promote;
 control_change_fn control_service_run;
 control_answer_fn control_service_created, control_service_updated;
+/* Updates a service to a valid spec that differs only in a version of a secret or config. A job is
+ * not run again. Returns the size of the service that it adds to tx. */
+size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
+                              Skep__ServiceSpec *spec, struct store_tx *tx);
 /* rollback.c */
 control_change_fn control_stack_rollback;
 control_answer_fn control_stack_rolled_back;
@@ -158,6 +165,9 @@ control_answer_fn control_volume_backed_up;
 control_change_fn control_secret_create, control_secret_update, control_secret_remove;
 control_change_fn control_config_create, control_config_update, control_config_remove;
 control_answer_fn control_secret_created, control_config_created;
+/* file_versions.c */
+control_change_fn control_file_version_put;
+control_answer_fn control_file_version_stored, control_file_version_list;
 /* cluster.c */
 control_change_fn control_cluster_update;
 control_answer_fn control_cluster_updated, control_unlock_key;

@@ -105,7 +105,7 @@ static void fill_file(Skep__FileTarget **file, struct arena *a, const char *pref
 {
     FILL(a, *file, Skep__FileTarget, skep__file_target__init);
     if ((*file)->name[0] == '\0')
-        (*file)->name = arena_printf(a, "%s%s", prefix, name);
+        (*file)->name = arena_printf(a, "%s%.*s", prefix, (int)strcspn(name, "@"), name);
     if ((*file)->uid[0] == '\0')
         (*file)->uid = (char *)"0";
     if ((*file)->gid[0] == '\0')

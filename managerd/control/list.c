@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "common/hash.h"
+#include "managerd/control/file_versions.h"
 #include "managerd/control/filter.h"
 #include "managerd/control/rollback.h"
+#include "managerd/store/file_versions.h"
 #include "managerd/store/volume_use.h"
 #include "managerd/store/spec.h"
 
@@ -69,6 +71,8 @@ int control_object_get(const struct control_env *env, const ProtobufCMessage *re
     } else {
         int rc = req->kind == SKEP__KIND__KIND_HISTORY
                      ? rollback_find_history(env->core->store, req->ref, &object, e)
+                 : kind_is_file(req->kind)
+                     ? control_file_resolve(env->core->store, req->kind, req->ref, &object, e)
                      : store_resolve(env->core->store, req->kind, req->ref, &object, e);
 
         if (rc < 0)
@@ -145,7 +149,11 @@ static void list_all(const struct control_env *env, const Skep__ObjectListReques
         if (ids != NULL && bsearch(&((const Skep__Task *)o)->service_id, ids, count, sizeof(*ids),
                                    compare_texts) == NULL)
             continue;
-        if (control_filter_matches(&f, o, env->core->store) && !page_add(env, p, o))
+        const ProtobufCMessage *shown =
+            kind_is_file(req->kind) ? control_file_listed(env->arena, &f, o) : o;
+
+        if (shown != NULL && control_filter_matches(&f, shown, env->core->store) &&
+            !page_add(env, p, shown))
             return;
     }
 }

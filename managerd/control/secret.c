@@ -1,10 +1,12 @@
 /* Implements create, update and rm for secrets and configs, which follow the same rules. Data is
- * immutable, so that all tasks of a service see the same data; new data needs a new object. */
+ * immutable, so that all tasks of a service see the same data; new data is a new version
+ * (file_versions.c). */
 #include <string.h>
 
 #include "common/message.h"
-#include "managerd/control/control.h"
+#include "managerd/control/file_versions.h"
 #include "managerd/control/validate.h"
+#include "managerd/store/file_versions.h"
 
 enum { SERVICES_NAMED_MAX = 8 };
 
@@ -126,8 +128,8 @@ static int update(const ProtobufCMessage *old, const ProtobufCMessage *new, bool
     if (!same_data || strcmp(object_name(old), object_name(new)) != 0)
         return err_set(
             e, ERR_INVALID,
-            "%s %s: only updates to Labels are allowed; create another %s and give it to "
-            "the services",
+            "%s %s: only updates to Labels are allowed; ctl %s update stores new data as the "
+            "next version",
             object_kind_str(kind), object_name(old), object_kind_str(kind));
     store_tx_update(tx, new, object_meta(old)->version, 0);
     subject->id = id_from_str(object_id(old));
@@ -194,50 +196,74 @@ int control_config_update(const struct control_env *env, const ProtobufCMessage 
 
 /* ---- remove ---- */
 
-static bool spec_uses(const Skep__ServiceSpec *spec, const char *id)
+/* Tells whether the spec uses the file or, if that is the current version, any version of it. */
+static bool spec_uses(const struct store *s, const Skep__ServiceSpec *spec,
+                      const ProtobufCMessage *file)
 {
-    const Skep__ContainerSpec *c =
-        spec != NULL && spec->task != NULL ? spec->task->container : NULL;
+    for (size_t i = 0; i < file_use_count(spec); i++) {
+        struct file_use use = file_use_at(spec, i);
+        const ProtobufCMessage *used = store_get(s, use.kind, *use.id);
 
-    for (size_t i = 0; c != NULL && i < c->n_secrets; i++) {
-        if (strcmp(c->secrets[i]->secret_id, id) == 0)
-            return true;
-    }
-    for (size_t i = 0; c != NULL && i < c->n_configs; i++) {
-        if (strcmp(c->configs[i]->config_id, id) == 0)
+        if (used == file || (used != NULL && file_current(s, use.kind, object_name(used)) == file))
             return true;
     }
     return false;
 }
 
-static bool service_uses(const Skep__Service *s, const char *id)
+/* A leaked version must go at once, so a possible rollback does not keep an older version. */
+static bool service_uses(const struct store *s, const Skep__Service *service,
+                         const ProtobufCMessage *file)
 {
-    return spec_uses(s->spec, id) || (control_may_go_back(s) && spec_uses(s->previous_spec, id));
+    return spec_uses(s, service->spec, file) ||
+           (file_is_current(file) && control_may_go_back(service) &&
+            spec_uses(s, service->previous_spec, file));
 }
 
-static int remove_unused(const struct control_env *env, Skep__Kind kind, const char *ref,
-                         struct store_tx *tx, struct control_subject *subject, struct err *e)
+static int refuse_used(const struct control_env *env, const ProtobufCMessage *file, struct err *e)
 {
     const struct store *s = env->core->store;
-    const ProtobufCMessage *found = NULL;
+    const char *word = object_kind_str(object_kind(file)), *name = object_name(file);
     char *names = (char *)"";
     size_t count = 0;
-    int rc = store_resolve(s, kind, ref, &found, e);
 
-    if (rc < 0)
-        return rc;
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
          o = store_next(s, o)) {
-        if (service_uses((const Skep__Service *)o, object_id(found)) &&
-            ++count <= SERVICES_NAMED_MAX)
+        if (service_uses(s, (const Skep__Service *)o, file) && ++count <= SERVICES_NAMED_MAX)
             names =
                 arena_printf(env->arena, "%s%s%s", names, count > 1 ? ", " : "", object_name(o));
     }
-    if (count > 0)
+    if (count == 0)
+        return 0;
+    const char *more = count > SERVICES_NAMED_MAX ? " …" : "";
+    int plain = (int)strcspn(name, "@");
+
+    if (file_is_current(file))
         return err_set(e, ERR_PRECONDITION, "%s '%s' is in use by the following service%s: %s%s",
-                       object_kind_str(kind), object_name(found), count > 1 ? "s" : "", names,
-                       count > SERVICES_NAMED_MAX ? " …" : "");
-    store_tx_remove(tx, kind, object_id(found), 0);
+                       word, name, count > 1 ? "s" : "", names, more);
+    return err_set(e, ERR_PRECONDITION,
+                   "%s '%s' is in use; first run ctl service update --%s-add "
+                   "source=%.*s,target=FILE for the following service%s: %s%s",
+                   word, name, word, plain, name, count > 1 ? "s" : "", names, more);
+}
+
+/* The store removes the older versions along with the current one. */
+static int remove_unused(const struct control_env *env, Skep__Kind kind, const char *ref,
+                         struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const ProtobufCMessage *found = NULL;
+    int rc = control_file_resolve(env->core->store, kind, ref, &found, e);
+
+    if (rc == 0 && strchr(ref, '@') != NULL && file_is_current(found))
+        rc = err_set(e, ERR_PRECONDITION,
+                     "%s %s is the current version; replace it first with ctl %s update %s FILE",
+                     object_kind_str(kind), ref, object_kind_str(kind), object_name(found));
+    if (rc == 0)
+        rc = refuse_used(env, found, e);
+    if (rc < 0)
+        return rc;
+    /* The orchestrator may be making an older version the current one. */
+    store_tx_remove(tx, kind, object_id(found),
+                    file_is_current(found) ? 0 : object_meta(found)->version);
     subject->id = id_from_str(object_id(found));
     return 0;
 }

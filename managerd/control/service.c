@@ -363,6 +363,24 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     return 0;
 }
 
+size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
+                              Skep__ServiceSpec *spec, struct store_tx *tx)
+{
+    Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
+    Skep__Service service = *old;
+
+    status.state = SKEP__UPDATE_STATUS__STATE__UPDATING;
+    status.message = (char *)"update in progress";
+    status.started_at = env->core->wall_ns;
+    service.spec = spec;
+    service.update_status = service_spec_is_job(spec) ? NULL : &status;
+    keep_previous(env, old, &service);
+    keep_replaced(old, &service);
+    status.canary_pending = canary_begins(old, &service);
+    store_tx_update(tx, &service.base, 0, old->meta->spec_version);
+    return message_measure(&service.base).packed;
+}
+
 int control_service_remove(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {

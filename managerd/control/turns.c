@@ -2,7 +2,7 @@
 
 #include "common/assert.h"
 
-enum side { SIDE_NONE, SIDE_REFERS, SIDE_REMOVES };
+enum side { SIDE_NONE, SIDE_REFERS, SIDE_REMOVES, SIDE_ALONE };
 
 static enum side side_of(Skep__Method method)
 {
@@ -15,18 +15,20 @@ static enum side side_of(Skep__Method method)
         method == SKEP__METHOD__METHOD_CONFIG_REMOVE ||
         method == SKEP__METHOD__METHOD_NETWORK_REMOVE)
         return SIDE_REMOVES;
-    return SIDE_NONE;
+    /* A new version has to see every service that uses the name, and every other new version. */
+    return method == SKEP__METHOD__METHOD_FILE_VERSION_PUT ? SIDE_ALONE : SIDE_NONE;
 }
 
 static bool may_enter(const struct control_turns *t, const struct control_turn *turn)
 {
-    return t->count == 0 || t->removals == (side_of(turn->method) == SIDE_REMOVES);
+    return t->count == 0 ||
+           (side_of(t->entered) == side_of(turn->method) && side_of(turn->method) != SIDE_ALONE);
 }
 
 static void enter(struct control_turns *t, const struct control_turn *turn)
 {
     t->count++;
-    t->removals = side_of(turn->method) == SIDE_REMOVES;
+    t->entered = turn->method;
 }
 
 bool control_turns_enter(struct control_turns *t, struct control_turn *turn, Skep__Method method)

@@ -20,7 +20,7 @@ struct control_turn { /* part of a call; one that waits must stay where it is */
 
 struct control_turns {                 /* all zero: nobody */
     size_t count;                      /* on their way, all of one side */
-    bool removals;                     /* which side that is */
+    Skep__Method entered;              /* one of them, which tells the side */
     struct control_turn *first, *last; /* who waits */
 };
 

@@ -1,11 +1,12 @@
 /* What a service spec says about other objects: networks, secrets, configs, published ports. */
 #include <string.h>
-#include <strings.h>
 
 #include "common/ports.h"
 #include "managerd/control/defaults.h"
+#include "managerd/control/file_versions.h"
 #include "managerd/control/order.h"
 #include "managerd/control/validate_internal.h"
+#include "managerd/store/file_versions.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/spec.h"
@@ -113,24 +114,50 @@ static int resolve_networks(const Skep__ServiceSpec *spec, const struct store *s
     return 0;
 }
 
-/* By id when there is one, else by name; both are filled in. */
+static int resolve_pinned(const struct store *s, const ProtobufCMessage *current, char **id,
+                          const char *name, struct err *e)
+{
+    const ProtobufCMessage *found = file_find(s, object_kind(current), name);
+
+    if (level_of_cluster(s) < LEVEL_4)
+        return err_set(e, ERR_PRECONDITION,
+                       "%.90s: a pinned version needs feature level %d; the cluster has %u", name,
+                       LEVEL_4, level_of_cluster(s));
+    if (found == NULL)
+        return control_file_version_missing(current, name, ERR_INVALID, e);
+    if ((*id)[0] != '\0' && strcmp(*id, object_id(found)) != 0)
+        return err_set(e, ERR_INVALID, "%s %.90s has another id than %.30s; give only the name",
+                       object_kind_str(object_kind(found)), name, *id);
+    *id = (char *)object_id(found);
+    return 0;
+}
+
+/* By id when there is one, else by name; both are filled in. An id may be that of an older version:
+ * a service stays there after a rollback. */
 static int resolve_file(const struct store *s, Skep__Kind kind, char **id, char **name,
                         struct err *e)
 {
-    const char *what = kind == SKEP__KIND__KIND_SECRET ? "secret" : "config";
-    const ProtobufCMessage *found =
-        (*id)[0] != '\0' ? store_get(s, kind, *id) : store_find_name(s, kind, *name);
+    const char *what = object_kind_str(kind);
+    const ProtobufCMessage *current = file_current(s, kind, *name);
+    const ProtobufCMessage *found = (*id)[0] != '\0' ? store_get(s, kind, *id) : current;
 
-    if (found == NULL && store_find_name(s, kind, *name) != NULL)
+    if (current != NULL && strchr(*name, '@') != NULL)
+        return resolve_pinned(s, current, id, *name, e);
+    if (found == NULL && current != NULL && file_version(current)->last_number > 1)
+        return err_set(e, ERR_INVALID,
+                       "%s %s: the version with id %.30s was destroyed; update the service with "
+                       "--%s-add to use the current version",
+                       what, *name, *id, what);
+    if (found == NULL && current != NULL)
         return err_set(e, ERR_INVALID,
                        "%s %s was removed, and another made with its name; update the service to "
                        "use that",
                        what, *name);
-    if (found == NULL || strcasecmp(object_name(found), *name) != 0)
+    if (found == NULL || current == NULL || !file_names_match(object_name(found), *name))
         return err_set(e, ERR_INVALID, "%s not found: %s; make it with ctl %s create", what, *name,
                        what);
     *id = (char *)object_id(found);
-    *name = (char *)object_name(found);
+    *name = (char *)object_name(current);
     return 0;
 }
 

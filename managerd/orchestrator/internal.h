@@ -52,11 +52,19 @@ struct known_node {
     char id[ID_CHARS + 1];
 };
 
+/* The state of file_rollout.c. All zero makes the next run look at the store. */
+struct file_rollouts {
+    bool due;
+    bool any; /* the last run found a rollout */
+    uint64_t wake_ms;
+};
+
 struct orchestrator {
     struct tree services; /* struct watched */
     struct tree due;      /* struct watched, by id */
     struct tree nodes;    /* struct touched */
     struct timer_heap timers;
+    struct file_rollouts file_rollouts;
     struct map known;     /* struct known_node */
     struct stamp *stamps; /* STAMP_CACHE_SIZE; NULL while not leading */
     uint64_t pass_count;
@@ -311,6 +319,9 @@ bool update_starts_first(const struct pass *p);
 /* Tells whether a new task beside an outdated one is held back until handover_to() lets it start.
  */
 bool update_holds_back(const struct pass *p);
+/* Tells whether the secrets, configs and networks of an earlier spec still exist; false for NULL.
+ */
+bool update_may_return(const struct store *s, const Skep__ServiceSpec *spec);
 /* Counts the failures of a running update, before anything is restarted: pauses it, or rolls back
  * and returns true. The spec is another one then, and the rest is for the next pass. */
 bool update_judge(struct pass *p, struct slot **slots, size_t count);
@@ -320,6 +331,13 @@ void update_slots(struct pass *p, struct slot **slots, size_t count);
 /* Ends an update that has nothing left to replace or monitor. Call it last: a slot that this pass
  * started or restarted has yet to be monitored. */
 void update_end(struct pass *p);
+
+/* ---- file_rollout.c ---- */
+
+void file_rollouts_on_event(struct file_rollouts *r, const struct store_event *ev);
+/* Takes the next step in a rollout of a secret or config. Returns true if it added to tx; a pass
+ * could write the same services, so the passes must wait for the result. */
+bool file_rollouts_run(struct orchestrator *o, const struct core_env *env, struct store_tx *tx);
 
 /* ---- reaper.c ---- */
 

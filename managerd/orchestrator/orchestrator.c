@@ -324,6 +324,7 @@ static void core_on_event(void *core, const struct store_event *ev)
 
     if (o->stamps == NULL)
         return; /* not leading */
+    file_rollouts_on_event(&o->file_rollouts, ev);
     if (ev->kind == SKEP__KIND__KIND_SERVICE) {
         on_service(o, ev);
     } else if (ev->kind == SKEP__KIND__KIND_TASK) {
@@ -521,6 +522,8 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
 
     ASSERT(o->stamps != NULL);
     o->ran_ms = env->now_ms;
+    if (file_rollouts_run(o, env, tx))
+        return env->now_ms;
     while ((t = timer_pop_due(&o->timers, env->now_ms)) != NULL)
         set_due(o, CONTAINER_OF(t, struct watched, timer));
     bool changed = o->nodes.count > 0 && env->now_ms >= o->nodes_next_ms;
@@ -541,7 +544,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     if (o->due.count > 0)
         return env->now_ms;
     t = timer_first(&o->timers);
-    uint64_t wake_ms = t != NULL ? t->at_ms : CORE_NEVER;
+    uint64_t wake_ms = MIN(t != NULL ? t->at_ms : CORE_NEVER, o->file_rollouts.wake_ms);
     return o->nodes.count > 0 ? MIN(wake_ms, MAX(env->now_ms, o->nodes_next_ms)) : wake_ms;
 }
 
@@ -561,6 +564,7 @@ static void core_stop(void *core)
     o->stamps = NULL;
     o->all_due = o->globals_due = false;
     o->nodes_next_ms = 0;
+    o->file_rollouts = (struct file_rollouts){ 0 };
     o->turn[0] = '\0';
 }
 

@@ -295,12 +295,9 @@ static const char *message(struct pass *p, const char *what, const Skep__Task *f
                         failure->id);
 }
 
-/* Nothing that the previous spec names was removed since: a task without its secret would wait for
- * ever. */
-static bool may_return(const struct pass *p)
+/* A task without its secret would wait for ever. */
+bool update_may_return(const struct store *s, const Skep__ServiceSpec *spec)
 {
-    const struct store *s = p->env->store;
-    const Skep__ServiceSpec *spec = p->service->previous_spec;
     const Skep__ContainerSpec *c =
         spec != NULL && spec->task != NULL ? spec->task->container : NULL;
     bool all = spec != NULL;
@@ -325,7 +322,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_CONTINUE:
         return REACT_NONE;
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK:
-        if (!back && may_return(p)) {
+        if (!back && update_may_return(p->env->store, p->service->previous_spec)) {
             set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED,
                        message(p, "update rolled back", failure), CHANGE_TO_PREVIOUS);
             return REACT_ROLL_BACK;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "managerd/store/file_versions.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
@@ -203,6 +204,43 @@ static void record_revisions(struct apply *a, uint32_t level)
     }
 }
 
+static void remove_entry(struct store *s, struct entry *e)
+{
+    set_object(s, e, NULL);
+}
+
+/* Renames the version of a secret or config that `file` replaces to NAME@NUMBER. The transaction
+ * does not carry that version, whose data may be large. */
+static int free_file_name(const struct apply *a, Skep__Kind kind, const ProtobufCMessage *file)
+{
+    const char *replaces_id = file_version(file)->replaces_id;
+    struct entry *e = index_find_name(a->s, kind, object_name(file));
+
+    if (replaces_id[0] == '\0' || (e != NULL && strcmp(e->id, object_id(file)) == 0))
+        return 0;
+    if (e == NULL || strcmp(e->id, replaces_id) != 0)
+        return err_set(a->e, ERR_CONFLICT, "%s %s was changed meanwhile; repeat the command",
+                       kind_info(kind)->text, object_name(file));
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    Skep__FileVersion version = SKEP__FILE_VERSION__INIT;
+    Skep__Meta meta = *object_meta(e->object);
+
+    version.number = file_version(e->object)->number;
+    meta.version = meta.spec_version = a->index;
+    meta.updated_at = a->t->wall_ns;
+    put(a, e, file_copy(&scratch, e->object, file_pinned_name(&scratch, e->object), &version),
+        &meta, NULL);
+    return 0;
+}
+
+/* Does what writing this object requires for the versions of secrets and configs. */
+static int prepare_files(const struct apply *a, Skep__Kind kind, const ProtobufCMessage *object)
+{
+    if (kind == SKEP__KIND__KIND_SERVICE)
+        return file_needs_check(a->s, (const Skep__Service *)object, a->e);
+    return kind_is_file(kind) ? free_file_name(a, kind, object) : 0;
+}
+
 /* ---- checking ---- */
 
 static bool id_fits(const char *id)
@@ -321,7 +359,9 @@ static int apply_create(struct apply *a, const Skep__StoreAction *action)
         return err_set(a->e, ERR_EXISTS, "%s %s already exists", text, id);
     if (kind == SKEP__KIND__KIND_CLUSTER && store_cluster(a->s) != NULL)
         return err_set(a->e, ERR_EXISTS, "the cluster object already exists");
-    rc = check_name(a, kind, object, NULL);
+    rc = prepare_files(a, kind, object);
+    if (rc == 0)
+        rc = check_name(a, kind, object, NULL);
     if (rc == 0 && kind == SKEP__KIND__KIND_TASK)
         rc = check_task_spec(a, (const Skep__Task *)object);
     if (rc == 0 && kind == SKEP__KIND__KIND_VOLUME)
@@ -355,6 +395,8 @@ static int apply_update(struct apply *a, const Skep__StoreAction *action)
         return err_set(a->e, ERR_NOT_FOUND, "%s %s not found", kind_info(kind)->text,
                        object_id(object));
     rc = check_versions(a, e, action->expect_version, action->expect_spec_version);
+    if (rc == 0)
+        rc = prepare_files(a, kind, object);
     if (rc == 0)
         rc = check_name(a, kind, object, e);
     if (rc == 0 && kind == SKEP__KIND__KIND_TASK)
@@ -551,6 +593,7 @@ static int apply_all(struct apply *a)
         return rc;
     record_revisions(a, level);
     collect_revisions(a->s);
+    file_needs_collect(a->s, remove_entry);
     return 0;
 }
 

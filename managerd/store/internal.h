@@ -203,4 +203,12 @@ void history_tell(const struct history *h, size_t count, const struct store_list
 void history_trim(struct history *h);
 void history_clear(struct history *h, uint64_t floor);
 
+/* ---- file_needs.c ---- */
+
+typedef void file_remove_fn(struct store *s, struct entry *e);
+/* Drops the older versions of secrets and configs that the changes so far have made unnecessary. */
+void file_needs_collect(struct store *s, file_remove_fn *drop);
+/* Refuses a service that is about to be written if it newly names a file that is gone. */
+int file_needs_check(const struct store *s, const Skep__Service *service, struct err *e) MUST_CHECK;
+
 #endif

@@ -27,6 +27,19 @@ static const struct level_rule rules[] = {
     /* Old leaders go by `degraded`, which says the same. */
     { FIELD(node_description, "disk_full"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(node_description, "disk_unknown"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(secret, "version"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "new data for a secret" },
+    { FIELD(config, "version"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "new data for a config" },
+    /* The members of these two fields. */
+    { FIELD(file_version, "number"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_version, "last_number"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_version, "replaces_id"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_version, "rollout"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_version, "failure"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_rollout, "previous_id"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_rollout, "since_version"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_rollout, "started_at"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_rollout, "stack"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(file_rollout, "failure"), .level = LEVEL_4, .below = LEVEL_KEEP },
     /* Managers only show the names; agents choose among them. */
     { FIELD(named_count, "names"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(container_spec, "oom_score_adj"), .level = LEVEL_2, .below = LEVEL_REFUSE, .text = "--oom-score-adj" },

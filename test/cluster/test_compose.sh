@@ -84,7 +84,7 @@ same "the old version keeps running" "$tasks" "$(compose ps -q web)"
 echo 'exit 0 # repaired' | put migrate.sh
 check "up with the migration repaired" compose up -d
 same "the new version runs" three "$(compose exec web cat /site/page)"
-same "versions that no rollback needs are removed" 2 "$(secrets | grep -c '^app_site-')"
+same "a folder's versions have one name" 1 "$(secrets | grep -c '^app_site-')"
 refuses "a service that cannot start ends up, with the reason" 'broken cannot start: .*bind source path does not exist' \
     compose up -d broken
 check "down of that service alone" compose down broken

@@ -66,7 +66,7 @@ ended_by TERM 2 >/dev/null 2>&1
 same "a wait that is ended says so" 143 $?
 says "nohup keeps it waiting" "Service .* converged" ended_by HUP 2 nohup
 put site.conf <<<"color = red"
-refuses "data is for good" "shop_site.*only updates to Labels" deploy shop
+says "a changed file is the next version" "Updating config shop_site \(version 2\)" deploy shop
 put taken.yml <<<'services: {web: {image: "busybox:latest", ports: ["8098:80"]}}'
 same "what was done is said before what failed" "Creating network taken_default" \
     "$(stack deploy --resolve-image never -c /run/shop/taken.yml taken 2>&1 | sed -n 1p)"

@@ -11,6 +11,7 @@
 #include "proto/control.pb-c.h"
 #include "proto/dispatcher.pb-c.h"
 #include "proto/exchange.pb-c.h"
+#include "proto/file_versions.pb-c.h"
 #include "proto/objects.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "proto/raft_control.pb-c.h"
@@ -75,6 +76,9 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__network_remove_request__descriptor,
     &skep__secret_create_request__descriptor,
     &skep__secret_remove_request__descriptor,
+    &skep__file_version_put_request__descriptor,
+    &skep__file_version_list_request__descriptor,
+    &skep__file_version_list_response__descriptor,
     &skep__config_create_request__descriptor,
     &skep__config_remove_request__descriptor,
     &skep__info_request__descriptor,

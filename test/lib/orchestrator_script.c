@@ -13,6 +13,7 @@
 #include "common/text.h"
 #include "managerd/store/spec.h"
 #include "test/lib/history_script.h"
+#include "test/lib/secret_script.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_plan.h"
 #include "test/sim/cluster_world.h"
@@ -426,6 +427,8 @@ static void command(struct script *s, char *line)
     else if ((strcmp(verb, "ready") == 0 || strcmp(verb, "unready") == 0) &&
              find_task(s, rest) != NULL)
         world_task_ready(&s->world, find_task(s, rest)->id, verb[0] == 'r');
+    else if (strcmp(verb, "secret") == 0)
+        print(s, "%s", secret_script_run(&s->world, &s->arena, rest));
     else if (strcmp(verb, "allocator") == 0)
         world_use_allocator(&s->world);
     else if (strcmp(verb, "network") == 0)

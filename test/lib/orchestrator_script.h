@@ -16,6 +16,7 @@
  *   level NUMBER                    first of all: the cluster's feature level, if not the newest
  *   allocator                       first of all: the product's allocator gives addresses
  *   network NAME SUBNET             an overlay network
+ *   secret put NAME DATA [STACK]    creates a secret or its next version · secret rm|show NAME
  *   leader                          another manager takes over
  *   scheduler                       from now on the product's places tasks, not a plain one
  *   history NUMBER                  the cluster keeps so many ended tasks per slot

@@ -6,6 +6,7 @@
 #include "common/message.h"
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
+#include "test/sim/cluster_files.h"
 #include "test/sim/cluster_history.h"
 #include "test/sim/cluster_internal.h"
 #include "test/sim/cluster_plan.h"
@@ -33,7 +34,8 @@ struct life {
     struct random_stats stats;
     struct volume_model volumes;
     struct history_model history;
-    bool stacked;       /* the services are one stack, and are rolled back to its revisions */
+    bool stacked; /* the services are one stack, and are rolled back to its revisions */
+    struct file_model files;
     uint32_t chance[8]; /* in parts per million per tick, drawn from the seed */
     uint32_t next_node;
     bool ordered;  /* services depend on each other */
@@ -85,6 +87,8 @@ static void on_event(void *ctx, const struct store_event *ev)
         l->rc = cluster_rules_order(&l->world, ev, &l->e);
     if (l->rc == 0)
         l->rc = cluster_rules_canary(&l->world, ev, &l->e);
+    if (l->rc == 0)
+        l->rc = cluster_files_change(&l->files, l->world.store, ev, &l->e);
     if (l->rc == 0)
         l->rc = cluster_volumes_change(&l->volumes, l->world.store, ev, &l->e);
 }
@@ -242,6 +246,7 @@ static void edit_service(struct life *l)
             cluster_volumes_mount(spec, &l->dice, &l->arena);
         if (l->stacked)
             cluster_history_join(spec, &l->arena);
+        cluster_files_refer(&l->files, &l->world, spec, &l->arena);
         l->stats.services_created++;
         (void)world_service_create(&l->world, spec);
         return;
@@ -254,6 +259,7 @@ static void edit_service(struct life *l)
         random_networks(l, spec);
     if (l->ordered && roll(l, 3) == 0)
         random_order(l, spec);
+    cluster_files_refer(&l->files, &l->world, spec, &l->arena);
     (void)world_service_update(&l->world, name, spec);
 }
 
@@ -348,6 +354,7 @@ static void chaos(struct life *l)
     void (*const acts[])(struct life *) = { edit_service, disturb_node, end_random_task,
                                             change_leader, add_node };
 
+    l->files.operating = true;
     for (size_t i = 0; i < ARRAY_LEN(acts); i++) {
         if (prng_chance_ppm(&l->dice, l->chance[i]))
             acts[i](l);
@@ -357,6 +364,8 @@ static void chaos(struct life *l)
     if (l->stacked && prng_chance_ppm(&l->dice, l->chance[0] / 4) && l->rc == 0 &&
         cluster_history_roll_back(&l->history, &l->world, &l->dice, &l->e) < 0)
         l->rc = -ERR_INTERNAL;
+    cluster_files_disturb(&l->files, &l->world, &l->arena);
+    l->files.operating = false;
     if (prng_chance_ppm(&l->dice, l->chance[5]))
         world_drop_flight(&l->world);
     if (l->world.allocator != NULL && prng_chance_ppm(&l->dice, l->chance[6])) {
@@ -497,6 +506,8 @@ static int calm(struct life *l)
     world_run_ms(&l->world, QUIET_MS);
     if (l->world.change_count != changes || store_version(l->world.store) != version)
         return err_set(&l->e, ERR_INTERNAL, "it never comes to rest");
+    if (l->rc == 0)
+        l->rc = cluster_files_settled(l->world.store, &l->e);
     rc = l->rc == 0 ? cluster_plan_predicts(&l->world, &l->dice, &l->e) : 0;
     l->rc = l->rc == 0 ? rc : l->rc;
     if (l->rc == 0 && l->flapping && cluster_ready_check(&l->world, &l->dice, &l->e) < 0)
@@ -518,6 +529,7 @@ int cluster_random_run(uint64_t seed, FILE *trace, struct random_stats *ret_stat
     l->limited = seed % 4 == 1 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->flapping = seed % 5 == 1 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->stacked = seed % 7 < 2;
+    cluster_files_init(&l->files, &l->world, seed);
     l->world.watch = on_event;
     l->world.check = check;
     l->world.watch_ctx = l;

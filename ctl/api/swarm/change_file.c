@@ -8,6 +8,9 @@
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
 #include "ctl/model/kinds.h"
+#include "ctl/parse/parse.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
 
 Skep__Kind api_file_kind(const struct api_request *r)
 {
@@ -67,10 +70,28 @@ int api_file_create(struct api_request *r, struct api_answer *a, struct err *e)
     return rc < 0 ? rc : api_answer_json(a, 201, json_pack("{ss}", "ID", id));
 }
 
+/* `docker stack deploy` sends a changed file as an update of the stack's object. It then looks up
+ * the ids by name, and updates the services. Outside stacks, new data is refused, as in Docker. */
+static bool is_deployed(const struct file_object *old, const struct file_object *new,
+                        const char **ret_stack)
+{
+    const Skep__Annotations *was = old->annotations, *is = new->annotations;
+    const char *owner = kv_get(was->n_labels, was->labels, STACK_LABEL);
+    const char *stack = is != NULL ? kv_get(is->n_labels, is->labels, STACK_LABEL) : NULL;
+
+    if (owner == NULL || stack == NULL || stack[0] == '\0' || strcmp(owner, stack) != 0 ||
+        strcmp(was->name, is->name) != 0 || new->data.len == 0)
+        return false;
+    *ret_stack = stack;
+    return true;
+}
+
 int api_file_update(struct api_request *r, struct api_answer *a, struct err *e)
 {
     struct file_object new, old;
     Skep__Meta meta = SKEP__META__INIT;
+    const Skep__FileVersionListResponse *versions = NULL;
+    const char *stack = "";
     uint64_t read = 0;
     int rc = api_param_version(r, file_object_word(api_file_kind(r)), &read, e);
 
@@ -85,7 +106,10 @@ int api_file_update(struct api_request *r, struct api_answer *a, struct err *e)
     new.id = old.id;
     new.meta = &meta;
     a->status = 200;
-    return file_object_update(r->c, &new, e);
+    rc = file_object_update(r->c, &new, e);
+    if (rc == -ERR_INVALID && is_deployed(&old, &new, &stack))
+        rc = file_object_put(r->c, &new, stack, &versions, e);
+    return rc;
 }
 
 int api_file_remove(struct api_request *r, struct api_answer *a, struct err *e)

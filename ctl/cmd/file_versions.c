@@ -1,0 +1,235 @@
+/* Implements update and versions for both secrets and configs. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/text.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/cmd/secret.h"
+#include "ctl/ops/file_object.h"
+#include "ctl/parse/parse.h"
+#include "ctl/show/output.h"
+#include "ctl/show/progress.h"
+
+enum {
+    LOOK_AGAIN_MS = 200,
+    VERDICT_MS =
+        5000, /* how long the leader gets to react to a failure that the command has seen */
+};
+
+/* ---- update ---- */
+
+struct rotation {
+    struct ctl *c;
+    Skep__Kind kind;
+    const char *word, *name;
+    const Skep__FileVersionInfo *target; /* as it was when the wait began */
+    uint64_t started_ms;
+};
+
+static const Skep__FileVersionInfo *current_of(const Skep__FileVersionListResponse *list)
+{
+    for (size_t i = 0; i < list->n_versions; i++) {
+        if (list->versions[i]->current)
+            return list->versions[i];
+    }
+    return NULL;
+}
+
+/* Waits for the services that follow the target version, until one fails. Returns the exit
+ * status. */
+static int wait_for_services(const struct rotation *r, bool back)
+{
+    struct ctl *c = r->c;
+    uint64_t changed_ms = back ? client_now_ms(c->client) : r->started_ms;
+    int status = 0;
+
+    for (size_t i = 0; status == 0 && i < r->target->n_users; i++) {
+        const Skep__FileVersionUser *user = r->target->users[i];
+        struct progress_options o = { .service_id = user->service_id,
+                                      .ref = user->service_name,
+                                      .quiet = flags_bool(c->flags, "quiet"),
+                                      .rollback_asked = back,
+                                      .changed_ms = changed_ms,
+                                      .timeout_ns = flags_duration(c->flags, "wait-timeout") };
+
+        if (user->pinned || user->job)
+            continue;
+        if (!o.quiet)
+            (void)fprintf(c->out, "%s\n", o.ref);
+        status = progress_wait(c, &o);
+        if (c->report.outcome == OUTCOME_INTERRUPTED)
+            break;
+    }
+    return status;
+}
+
+/* Reads the current version until the leader has ended the target's rollout, or until end_ms. */
+static int wait_for_verdict(const struct rotation *r, uint64_t end_ms,
+                            const Skep__FileVersionInfo **ret_current, struct err *e)
+{
+    for (;;) {
+        const Skep__FileVersionListResponse *list = NULL;
+        int rc = file_object_versions(ctl_context(r->c), r->kind, r->name, &list, e);
+
+        if (rc < 0)
+            return rc;
+        const Skep__FileVersionInfo *current = current_of(list);
+
+        if (current == NULL)
+            return err_set(e, ERR_NOT_FOUND, "%s %s was removed meanwhile", r->word, r->name);
+        *ret_current = current;
+        if (current->version->rollout == NULL || strcmp(current->id, r->target->id) != 0 ||
+            client_now_ms(r->c->client) >= end_ms)
+            return 0;
+        rc = client_sleep(r->c->client, LOOK_AGAIN_MS, e);
+        if (rc < 0)
+            return rc;
+    }
+}
+
+static int wait_for_rollout(const struct rotation *r)
+{
+    struct ctl *c = r->c;
+    const Skep__FileVersionInfo *current = r->target;
+    int64_t timeout_ns = flags_duration(c->flags, "wait-timeout");
+    uint64_t end_ms =
+        timeout_ns > 0 ? r->started_ms + (uint64_t)(timeout_ns / TEXT_NS_PER_MS) : UINT64_MAX;
+    struct err e = { 0 };
+    int status = wait_for_services(r, false);
+
+    if (c->report.outcome == OUTCOME_INTERRUPTED ||
+        (status == 0 && c->report.outcome == OUTCOME_AWAITS_PROMOTION))
+        return status;
+    if (status != 0)
+        end_ms = MIN(end_ms, client_now_ms(c->client) + VERDICT_MS);
+    int rc = wait_for_verdict(r, end_ms, &current, &e);
+
+    if (rc < 0)
+        return rc == -ERR_CANCELED ? status : ctl_error(c, rc, &e);
+    const Skep__FileVersion *v = current->version;
+
+    if (v->failure[0] != '\0' && strcmp(current->id, r->target->id) != 0) {
+        c->report.outcome = OUTCOME_ROLLED_BACK; /* the pause that the wait saw has ended */
+        (void)wait_for_services(r, true);
+        (void)ctl_fail(c, "%s %s: %s; version %" PRIu64 " is the current one again", r->word,
+                       r->name, v->failure, v->number);
+        return status != 0 ? status : CMD_EXIT_FAILED;
+    }
+    if (v->failure[0] != '\0')
+        return ctl_fail(c, "%s %s: %s, and the previous version was destroyed; store working data",
+                        r->word, r->name, v->failure);
+    if (status != 0 || v->rollout == NULL || strcmp(current->id, r->target->id) != 0)
+        return status;
+    c->report.outcome = OUTCOME_TIMED_OUT;
+    return ctl_fail(c, "%s %s: the update goes on; see ctl %s versions %s", r->word, r->name,
+                    r->word, r->name);
+}
+
+static void tell_outcome(const struct rotation *r, const Skep__FileVersionListResponse *list)
+{
+    FILE *out = r->c->out;
+
+    (void)fprintf(out, "%s@%" PRIu64 "%s\n", r->name, r->target->version->number,
+                  list->put_id[0] == '\0' ? " (unchanged)" : "");
+    for (size_t i = 0; i < list->n_versions && !flags_bool(r->c->flags, "quiet"); i++) {
+        const Skep__FileVersionInfo *v = list->versions[i];
+
+        for (size_t k = 0; v != r->target && k < v->n_users; k++)
+            (void)fprintf(out, "Service %s stays at version %" PRIu64 "%s\n",
+                          v->users[k]->service_name, v->version->number,
+                          v->users[k]->pinned ? ", to which it is pinned" : "");
+    }
+}
+
+int file_update(struct ctl *c)
+{
+    CLEANUP_BUF struct buf data = BUF_INIT(FILE_DATA_BYTES_MAX);
+    struct file_object new = { .kind = command_kind(c)->kind, .id = flags_arg(c->flags, 0) };
+    const Skep__FileVersionListResponse *list = NULL;
+    struct err e = { 0 };
+    int rc = file_read_data(&data, flags_arg(c->flags, 1), &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    new.data = (ProtobufCBinaryData){ data.size, data.data };
+    if (flags_given(c->flags, "template-driver"))
+        new.template_driver = arena_strdup(&c->arena, flags_string(c->flags, "template-driver"));
+    rc = file_object_put(ctl_context(c), &new, "", &list, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    const struct rotation r = { .c = c,
+                                .kind = new.kind,
+                                .word = file_object_word(new.kind),
+                                .name = list->name,
+                                .target = current_of(list),
+                                .started_ms = client_now_ms(c->client) };
+
+    if (r.target == NULL || (list->put_id[0] != '\0' && strcmp(list->put_id, r.target->id) != 0))
+        return ctl_fail(c, "%s %s has changed again already; see ctl %s versions %s", r.word,
+                        r.name, r.word, r.name);
+    tell_outcome(&r, list);
+    if (flags_bool(c->flags, "detach") || r.target->version->rollout == NULL)
+        return 0;
+    return wait_for_rollout(&r);
+}
+
+/* ---- versions ---- */
+
+static const struct column columns[] = {
+    { "Version", "VERSION" },   { "ID", "ID" },         { "State", "STATE" },
+    { "CreatedAt", "CREATED" }, { "Users", "USED BY" }, { 0 },
+};
+static const struct listing listing = {
+    .columns = columns,
+    .table = "{{.Version}}\t{{.ID}}\t{{.State}}\t{{.CreatedAt}}\t{{.Users}}",
+    .raw = "version: {{.Version}}\nid: {{.ID}}\nstate: {{.State}}\ncreated_at: {{.CreatedAt}}\n"
+           "users: {{.Users}}\n",
+};
+
+static const char *state_text(struct arena *a, const Skep__FileVersionInfo *info)
+{
+    const Skep__FileVersion *v = info->version;
+
+    if (!info->current)
+        return "kept";
+    if (v->rollout != NULL)
+        return v->rollout->failure[0] != '\0' ? "rolling back" : "rolling out";
+    return v->failure[0] != '\0' ? arena_printf(a, "current (%s)", v->failure) : "current";
+}
+
+static json_t *version_row(struct ctl *c, const Skep__FileVersionInfo *info)
+{
+    struct arena *a = &c->arena;
+    struct strings users = { 0 };
+    char age[TEXT_SHORT_MAX];
+
+    for (size_t i = 0; i < info->n_users; i++)
+        strings_add(a, &users,
+                    arena_printf(a, "%s%s", info->users[i]->service_name,
+                                 info->users[i]->pinned ? " (pinned)" : ""));
+    return json_pack("{ssssssssss}", "Version", arena_printf(a, "%" PRIu64, info->version->number),
+                     "ID", info->id, "State", state_text(a, info), "CreatedAt",
+                     text_format_ago(age, c->now_ns - info->created_at), "Users",
+                     strings_join(a, &users, ", "));
+}
+
+int file_versions(struct ctl *c)
+{
+    const Skep__FileVersionListResponse *list = NULL;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = file_object_versions(ctl_context(c), command_kind(c)->kind, flags_arg(c->flags, 0),
+                                  &list, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    json_t *rows = json_array();
+
+    for (size_t i = 0; i < list->n_versions; i++)
+        (void)json_array_append_new(rows, version_row(c, list->versions[i]));
+    return output_rows(c, &listing, rows);
+}

@@ -1,0 +1,103 @@
+#!/bin/bash
+# New versions of secrets and configs reach real containers: by ctl, by stack files, and by Docker's client.
+# lab: -m 1 -w 1
+# seconds: 60
+. "$(dirname "$0")/lib/test.sh"
+
+dir=/run/versions
+put() { lab exec m1 sh -c "mkdir -p $dir && cat >$dir/$1"; }
+skep() { lab exec m1 timeout 120 ctl "$@"; }
+client() { lab exec m1 timeout 120 docker -H unix:///run/skep/docker.sock "$@"; }
+rotate() { put key <<<"$1" && skep secret update "${@:2}" key $dir/key; }
+versions() { ctl "$1" versions --format '{{.Version}} {{.State}} {{.Users}}' "$2" | xargs -d '\n' printf '[%s]'; }
+# The containers end when their secret is "bad".
+program='! grep -q bad /run/secrets/key && exec sleep 3600'
+create() {
+    ctl service create -d -q --no-resolve-image --name "$1" --secret "$2" --stop-grace-period 10ms --stop-signal KILL \
+        --update-monitor 3s --rollback-monitor 1s --restart-delay 1s "${@:3}" busybox:latest sh -c "$program"
+}
+has() { [ "$(skep exec "$1.1" cat "${3:-/run/secrets/key}" </dev/null)" = "$2" ]; }
+start_api m1
+
+# ---- ctl secret update -------------------------------------------------------------------------------
+put key <<<one
+check "a secret" skep secret create --label team=shop key $dir/key
+check "a service that follows it" create web key
+check "and one that is pinned" create old key@1
+eventually 60 "the first runs" has web one || finish
+eventually 60 "the second has the file under the plain name" has old one
+same "equal content changes nothing" "key@1 (unchanged)" "$(rotate one)"
+says "an update says who stays" "old stays at version 1, to which it is pinned" rotate two
+check "the task has the new version when the command returns" has web two
+check "the pinned service has the old one" has old one
+same "both are listed" "[1 kept old (pinned)][2 current web]" "$(versions secret key)"
+same "ls shows one secret, with its labels" "key team=shop" "$(ctl secret ls -f name=key --format '{{.Name}} {{.Labels}}')"
+same "Docker's client sees the service with the new ID" "$(client secret inspect -f '{{.ID}}' key)" \
+    "$(client service inspect -f '{{(index .Spec.TaskTemplate.ContainerSpec.Secrets 0).SecretID}}' web)"
+check "an update by Docker's client" client service update -d --label-add a=b old
+refuses "keeps the pin, so that the version cannot be destroyed" "key@1.*--secret-add.*: old" ctl secret rm key@1
+
+refuses "a failed update" "version 3 failed in service web; version 2 is the current one again" rotate bad
+eventually 60 "puts the old version back" has web two
+check "--secret-rm takes the plain name" ctl service update -d --secret-rm key old
+check "a leaked version is destroyed" ctl secret rm key@1
+refuses "a rollback to it is refused" "key@1 was destroyed" ctl service rollback old
+check "the services go" ctl service rm web old
+check "and all versions with the name" ctl secret rm key
+refuses "none is left" "not found" ctl secret inspect key@2
+
+# ---- stacks ------------------------------------------------------------------------------------------
+put stack.yml <<'YAML'
+version: "3.8"
+services:
+  web:
+    image: busybox:latest
+    command: sleep 3600
+    stop_signal: KILL
+    deploy: {update_config: {monitor: 1s}}
+    secrets: [key]
+    configs: [site]
+secrets: {key: {file: ./key}}
+configs: {site: {file: ./site}}
+YAML
+deploy() { "$1" stack deploy --resolve-image never -c $dir/stack.yml "${@:2}" vs; }
+put key <<<one
+put site <<<blue
+check "Docker's client deploys a stack" deploy client -d
+put key <<<two
+put site <<<red
+check "and changed files" deploy client -d
+eventually 60 "the task gets the secret" has vs_web two
+check "and the config" has vs_web red /site
+same "the API shows the new ID" "$(client secret inspect -f '{{.ID}}' vs_key)" \
+    "$(client service inspect -f '{{(index .Spec.TaskTemplate.ContainerSpec.Secrets 0).SecretID}}' vs_web)"
+put site <<<green
+says "a dry run names the changed file" "config vs_site" deploy skep --dry-run
+says_not "and stores nothing" '\[3' versions config vs_site
+says "ctl deploys it" 'Updating config vs_site \(version 3\)' deploy skep --detach=false
+check "the task has it" has vs_web green /site
+check "a rollback" skep service rollback -q vs_web
+check "brings the old content back" has vs_web red /site
+same "an older config can be read" red "$(ctl config inspect --pretty vs_site@2 | sed -n '/^Data:/{n;p}')"
+check "Docker's client removes the stack" client stack rm vs
+same "no version is left" "" "$(ctl secret ls -q -f name=vs_key@1; ctl config ls -q -f name=vs_site@2 -f name=vs_site)"
+
+# ---- a project whose changed secret was stored as NAME-v2 --------------------------------------------
+put compose.yaml <<'YAML'
+name: vp
+services:
+  web: {image: "busybox:latest", command: sleep 3600, stop_signal: KILL, network_mode: none, secrets: [key]}
+secrets: {key: {file: ./key}}
+YAML
+up() { skep compose -f $dir/compose.yaml up -d --pull never; }
+check "the numbered secret" skep secret create -l com.docker.stack.namespace=vp -l io.skep.compose.name=vp_key \
+    -l io.skep.compose.version=2 vp_key-v2 $dir/key
+check "and its service" create vp_web source=vp_key-v2,target=key --label com.docker.stack.namespace=vp
+check "up moves the service to the plain name" up
+put key <<<three
+says "the next change is a version" 'Updating secret vp_key \(version 2\)' up
+check "which the task has" has vp_web three
+same "the numbered secret is gone" vp_key "$(ctl secret ls -f name=vp_key --format '{{.Name}}')"
+check "down" skep compose -f $dir/compose.yaml down
+lab exec m1 rm -r $dir
+finish
