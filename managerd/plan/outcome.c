@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/awaited.h"
 #include "common/hash.h"
 #include "common/map.h"
 #include "common/message.h"
@@ -13,7 +14,7 @@ struct record {
     struct slots_before before;
     const Skep__Service *written; /* as the changes left it, before any automatic rollback */
     bool is_new, included, changed;
-    bool busy;            /* its tasks were changing anyway, in an update or as a job */
+    bool busy;            /* its tasks would change anyway: in an update, a job, or after a dependency */
     bool touched;         /* one of its tasks has changed */
     const char *obstacle; /* the last reason for which a task could not start; NULL: none */
 };
@@ -48,6 +49,9 @@ static struct record *remember(struct outcome *o, const Skep__Service *service)
          t = store_iter_next(&it))
         r->before.tasks[r->before.task_count++] = object_ref(t);
     r->busy = service_is_updating(service) || service_spec_is_job(service->spec);
+    for (size_t i = 0; i < r->before.task_count; i++)
+        r->busy |= r->before.tasks[i]->awaits_dependencies &&
+                   r->before.tasks[i]->desired_state == SKEP__TASK_STATE__TASK_READY;
     map_add(&o->records, hash_str(service->id, 0), r);
     return r;
 }
@@ -99,6 +103,23 @@ static void on_node(struct outcome *o, const char *node_id)
 
         if (r != NULL && t->status->state <= SKEP__TASK_STATE__TASK_RUNNING)
             r->busy = false;
+    }
+}
+
+/* A change of a service also concerns those that depend on it. */
+static void wake_dependents(struct outcome *o)
+{
+    size_t at = 0;
+
+    for (struct record *r; (r = map_each(&o->records, &at)) != NULL;) {
+        const Skep__ServiceSpec *spec = r->before.service->spec;
+
+        for (size_t i = 0; r->busy && i < spec->n_depends_on; i++) {
+            const ProtobufCMessage *on =
+                store_find_name(o->store, SKEP__KIND__KIND_SERVICE, spec->depends_on[i]->service);
+
+            r->busy = on == NULL || !find(o, object_id(on))->changed;
+        }
     }
 }
 
@@ -182,10 +203,13 @@ static const char *update_note(struct arena *a, const struct record *r, const Sk
     if (u == NULL || (!r->changed && !service_is_updating(from)))
         return "";
     /* The status names a task of the copy, which means nothing to the reader. */
-    const char *why = r->obstacle != NULL ? r->obstacle : u->message;
+    const char *why = r->obstacle != NULL && !awaited_is(u->message) ? r->obstacle : u->message;
 
     if (now->meta->spec_version != from->meta->spec_version)
         return arena_printf(a, "the update would fail and be rolled back: %s", why);
+    if (u->awaits_promotion)
+        return arena_printf(a, "the update would pause after its canaries, until "
+                            "`ctl service promote %s`", object_name(&now->base));
     if (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED)
         return arena_printf(a, "the update would pause: %s", why);
     if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED)
@@ -262,6 +286,7 @@ void outcome_play(struct outcome *o, struct arena *a, Skep__PlanResponse *answer
     size_t at = 0;
 
     o->playing = true;
+    wake_dependents(o);
     enum sandbox_end end = sandbox_play(o->sandbox);
 
     if (end == SANDBOX_STOPPED)

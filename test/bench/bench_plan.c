@@ -102,10 +102,12 @@ static void run(const struct setting *c)
     free(w);
 }
 
-int main(void)
+/* Argument: only the setting with this number. */
+int main(int argc, char **argv)
 {
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
-        run(&settings[i]);
+        if (argc == 1 || strtoul(argv[1], NULL, 10) == i)
+            run(&settings[i]);
         (void)fflush(stdout);
     }
     return 0;

@@ -13,6 +13,7 @@
 #include "proto/exchange.pb-c.h"
 #include "proto/file_versions.pb-c.h"
 #include "proto/objects.pb-c.h"
+#include "proto/plan.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "proto/raft_control.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
@@ -146,6 +147,8 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__volume_failover_request__descriptor,
     &skep__volume_move_response__descriptor,
     &skep__volume_progress_request__descriptor,
+    &skep__plan_request__descriptor,
+    &skep__plan_response__descriptor,
     &skep__volume_progress_response__descriptor,
     &skep__volume_step_report__descriptor,
     &skep__volume_pass__descriptor,
