@@ -14,7 +14,7 @@
 
 enum {
     PLANS_MAX = 16,
-    PLAN_MS_MAX = 10 * 1000,
+    PLAY_MS_MAX = 10 * 1000,
 };
 
 struct plan_job {
@@ -28,6 +28,7 @@ struct plan_job {
     /* While it runs, only the plan's thread uses the following, and the changes. */
     struct store_snapshot *snapshot; /* NULL: it has not begun */
     _Atomic uint64_t until_ms;       /* the loop thread sets 0 to stop it */
+    uint64_t play_until_ms;
     char level_reason[ERR_MESSAGE_BYTES_MAX / 2];
     struct arena arena;
     Skep__PlanResponse answer;
@@ -53,11 +54,18 @@ static void job_fail(struct plan_job *job, int rc, const struct err *e)
 
 /* ---- on the plan's thread ---- */
 
-static bool must_stop(void *ctx)
+/* Validation may take until the caller gives up. Playing gets half of the time that is left then,
+ * because an incomplete plan is of use only if it arrives. */
+static bool must_stop(void *ctx, bool playing)
 {
     struct plan_job *job = ctx;
+    uint64_t now_ms = clock_now_ms(), until_ms = atomic_load(&job->until_ms);
 
-    return clock_now_ms() >= atomic_load(&job->until_ms);
+    if (now_ms >= until_ms)
+        return true;
+    if (playing && job->play_until_ms == 0)
+        job->play_until_ms = now_ms + MIN((until_ms - now_ms) / 2, (uint64_t)PLAY_MS_MAX);
+    return playing && now_ms >= job->play_until_ms;
 }
 
 static void run_job(void *arg)
@@ -101,9 +109,7 @@ static int start(struct plan_job *job, struct err *e)
 
     if (now_ms >= deadline_ms)
         return err_set(e, ERR_BUSY, "the leader is busy with other plans; try again");
-    /* An incomplete plan is of use only if it arrives before the caller gives up. */
-    atomic_store(&job->until_ms,
-                 clock_now_ms() + MIN((deadline_ms - now_ms) / 2, (uint64_t)PLAN_MS_MAX));
+    atomic_store(&job->until_ms, clock_now_ms() + (deadline_ms - now_ms));
     level_explain(s, members, replica_levels(calls->replica, members), job->level_reason,
                   sizeof(job->level_reason));
     job->snapshot = store_snapshot_take(s);

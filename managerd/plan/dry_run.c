@@ -132,8 +132,8 @@ int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
     sandbox_free(b);
     if (ret->n_results < run->change_count)
         return err_set(e, ERR_TIMEOUT,
-                       "the time for a plan ran out after %zu of %zu changes; try again, or plan "
-                       "fewer changes at once",
+                       "the time for a plan ran out after %zu of %zu changes; try again with a "
+                       "longer --timeout",
                        ret->n_results, run->change_count);
     return fit_answer(ret, e);
 }

@@ -14,8 +14,8 @@ struct record {
     struct slots_before before;
     const Skep__Service *written; /* as the changes left it, before any automatic rollback */
     bool is_new, included, changed;
-    bool busy;            /* its tasks would change anyway: in an update, a job, or after a dependency */
-    bool touched;         /* one of its tasks has changed */
+    bool busy;    /* its tasks would change anyway: in an update, a job, or after a dependency */
+    bool touched; /* one of its tasks has changed */
     const char *obstacle; /* the last reason for which a task could not start; NULL: none */
 };
 
@@ -208,8 +208,10 @@ static const char *update_note(struct arena *a, const struct record *r, const Sk
     if (now->meta->spec_version != from->meta->spec_version)
         return arena_printf(a, "the update would fail and be rolled back: %s", why);
     if (u->awaits_promotion)
-        return arena_printf(a, "the update would pause after its canaries, until "
-                            "`ctl service promote %s`", object_name(&now->base));
+        return arena_printf(a,
+                            "the update would pause after its canaries, until "
+                            "`ctl service promote %s`",
+                            object_name(&now->base));
     if (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED)
         return arena_printf(a, "the update would pause: %s", why);
     if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED)

@@ -35,6 +35,7 @@ struct sandbox {
     uint64_t now_ms;
     uint64_t quiet_ms; /* playing goes on at least until then */
     size_t new_task_count;
+    bool playing;
 };
 
 static char *misfit(void *ctx, const Skep__Service *service, const Skep__Node *node)
@@ -64,7 +65,7 @@ void sandbox_observe(struct sandbox *b, const struct sandbox_observer *observer)
 
 bool sandbox_must_stop(const struct sandbox *b)
 {
-    return b->setup.must_stop != NULL && b->setup.must_stop(b->setup.ctx);
+    return b->setup.must_stop != NULL && b->setup.must_stop(b->setup.ctx, b->playing);
 }
 
 static bool matters(const struct sandbox *b, const char *service_id)
@@ -193,6 +194,7 @@ static bool advance(struct sandbox *b, bool agents_acted)
 enum sandbox_end sandbox_play(struct sandbox *b)
 {
     b->quiet_ms = b->now_ms + QUIET_MS;
+    b->playing = true;
     ideal_agents_begin(b->agents, b->store);
     for (size_t step = 0; step < SANDBOX_STEPS_MAX && !sandbox_must_stop(b); step++) {
         bool changed = false;

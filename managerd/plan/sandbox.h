@@ -19,8 +19,8 @@ struct sandbox_setup {
     const struct store_snapshot *snapshot; /* needed only during sandbox_new() */
     int64_t wall_ns;
     uint64_t seed;
-    /* Asked between steps; true ends the work. NULL: never. */
-    bool (*must_stop)(void *ctx);
+    /* Asked between changes, and between the steps of playing; true ends the work. NULL: never. */
+    bool (*must_stop)(void *ctx, bool playing);
     void *ctx;
 };
 

@@ -149,7 +149,8 @@ static void compare_slot(struct comparison *c, const struct entry *slot, size_t 
         return;
     if (old == NULL || new == NULL || strcmp(old->id, new->id) != 0) {
         add(c, old, new);
-    } else if (old->status->state <= SKEP__TASK_STATE__TASK_READY && old->status->error[0] != '\0' &&
+    } else if (old->status->state <= SKEP__TASK_STATE__TASK_READY &&
+               old->status->error[0] != '\0' &&
                new->status->state >= SKEP__TASK_STATE__TASK_RUNNING) {
         add(c, NULL, new); /* it was blocked, and starts now */
     } else {

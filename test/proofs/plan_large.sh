@@ -5,7 +5,7 @@
 # seconds: 900
 . "$(dirname "$0")/../cluster/lib/test.sh"
 
-on_leader() { lab exec "$head" timeout 120 ctl "$@"; }
+on_leader() { lab exec "$head" timeout 150 ctl --timeout 120s "$@"; }
 term() { on_leader metrics | sed -n 's/^skep_raft_term //p'; }
 pending() { [ "$(on_leader metrics | sed -n 's/^skep_tasks{.*pending.*} //p' | head -n 1)" = "$1" ]; }
 long_plan() { on_leader service create --dry-run --name batch --mode replicated-job --replicas 150000 --max-concurrent 1 --no-resolve-image busybox true; }
@@ -20,7 +20,8 @@ out=$(mktemp)
 long_plan >"$out" 2>&1 &
 planner=$!
 check "a write during a plan" on_leader node update --label-add during=plan m1
-check "the plan succeeds" wait $planner
+wait $planner
+report $? "the plan succeeds"
 says "and says that it is incomplete" 'ran out' cat "$out"
 says "a plan that removes all tasks" '100000 to stop' on_leader service scale --dry-run big=0
 same "the leader has kept its term" "$before" "$(term)"

@@ -13,7 +13,7 @@ struct world_plan {
     struct dry_run_change *changes;
     size_t count;
     Skep__PlanResponse answer;
-    bool (*must_stop)(void *ctx); /* gets the plan */
+    bool (*must_stop)(void *ctx, bool playing); /* gets the plan */
 };
 
 void world_plan_deinit(struct world_plan *p);

@@ -52,9 +52,9 @@ static bool answer_has(const char *text)
            NULL;
 }
 
-static bool out_of_steps(void *ctx)
+static bool out_of_steps(void *ctx, bool playing)
 {
-    (void)ctx;
+    (void)ctx, (void)playing;
     return steps_left-- <= 0;
 }
 
