@@ -42,6 +42,11 @@ static const struct flag promote_flags[] = {
     BOOL("force", 'f', "Promote even if the canaries are not running, or are still being monitored"),
     FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT, END,
 };
+static const struct flag run_now_flags[] = {
+    BOOL("detach", 'd', "Exit immediately instead of waiting for the run to end"),
+    { .name = "wait-timeout", .kind = FLAG_DURATION, .help = "Exit with 1 if the run has not ended after this time" },
+    END,
+};
 
 static const struct flag ls_flags[] = {
     LIST("filter", 'f', "filter", "Filter output based on conditions provided", NULL),
@@ -562,6 +567,9 @@ static const struct cmd cmds[] = {
       "List the revisions of a service", HISTORY, "service", false },
     { "service diff", NULL, 1, 3, CMD_MIXED, service_diff, diff_flags, "SERVICE [REVISION [REVISION]]",
       "Show the changes between two revisions of a service", DIFF, "service", false },
+    { "service run", NULL, 1, 1, CMD_MIXED, service_run, run_now_flags, "SERVICE", "Run a scheduled service now",
+      "The command prints the name of the run's task and waits until the run has ended. It exits with the container's exit "
+      "code, or with 1 when the run was stopped or could not start. Ctrl-C leaves the run going.", "service", false },
     { "service scale", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, service_scale, progress_flags,
       "SERVICE=REPLICAS [SERVICE=REPLICAS...]", "Scale one or multiple replicated services", WAITS,
       "service", false },

@@ -30,7 +30,7 @@ Package: skep
 Version: $version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
 Architecture: $arch
 Maintainer: Skep maintainers <skep@localhost>
-Depends: $needs, nftables, iproute2, rsync
+Depends: $needs, nftables, iproute2, rsync, tzdata
 Recommends: docker.io | docker-ce
 Suggests: docker-buildx | docker-buildx-plugin
 Section: admin

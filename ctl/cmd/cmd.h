@@ -21,6 +21,7 @@ int service_rollback(struct ctl *c);
 int service_history(struct ctl *c);
 int service_diff(struct ctl *c);
 int service_scale(struct ctl *c);
+int service_run(struct ctl *c);
 int service_update(struct ctl *c);
 int cluster_backup(struct ctl *c);
 int cluster_upgrade(struct ctl *c);

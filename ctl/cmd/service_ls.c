@@ -11,6 +11,7 @@
 #include "ctl/ops/service.h"
 #include "ctl/ops/task.h"
 #include "ctl/show/pretty.h"
+#include "ctl/show/schedule.h"
 
 /* ---- ls ---- */
 
@@ -22,7 +23,7 @@ static const char *mode_text(const Skep__ServiceSpec *s)
     case SKEP__SERVICE_SPEC__MODE_GLOBAL:
         return "global";
     case SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB:
-        return "replicated job";
+        return s->schedule != NULL ? "cron" : "replicated job";
     case SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB:
         return "global job";
     case SKEP__SERVICE_SPEC__MODE__NOT_SET:
@@ -40,6 +41,9 @@ static const char *replicas_text(struct ctl *c, const Skep__Service *s,
     uint64_t desired = status != NULL ? status->desired : 0;
     uint64_t completed = status != NULL ? status->completed : 0;
 
+    if (s->spec->schedule != NULL)
+        return arena_printf(&c->arena, "%" PRIu64 "/%" PRIu64 " (%s)", running, desired,
+                            schedule_summary(c, s));
     if (s->run_state == SKEP__RUN_STATE__RUN_STOPPED)
         return arena_printf(&c->arena, "%" PRIu64 "/%" PRIu64 " (stopped)", running, desired);
     if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)

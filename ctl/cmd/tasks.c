@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
+#include "ctl/show/schedule.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
@@ -269,12 +270,15 @@ static void print_closed_ports(struct ctl *c, const struct objects *nodes,
                       count - CLOSED_PORTS_MAX);
 }
 
-/* Says which updates wait for another service. They have no task yet that could say it. */
-static void print_waiting_updates(struct ctl *c, const struct objects *services)
+/* Says which updates wait for another service, and when scheduled services run next. These have no
+ * task yet that could say it. */
+static void print_upcoming(struct ctl *c, const struct objects *services)
 {
     for (size_t i = 0; i < services->count; i++) {
         const Skep__Service *s = services->items[i]->service;
 
+        if (s->spec != NULL && s->spec->schedule != NULL)
+            (void)fprintf(c->err, "Schedule of %s: %s\n", service_name(s), schedule_summary(c, s));
         if (s->update_status != NULL && awaited_is(s->update_status->message))
             (void)fprintf(c->err, "The update of %s is %s\n", service_name(s),
                           terminal_line(&c->arena, s->update_status->message));
@@ -329,7 +333,7 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
     if (rc == 0 && format[0] == '\0')
         print_closed_ports(c, &nodes, services);
     if (rc == 0 && format[0] == '\0' && !flags_bool(c->flags, "quiet"))
-        print_waiting_updates(c, services);
+        print_upcoming(c, services);
     return rc;
 }
 

@@ -195,7 +195,7 @@ bool compose_is_newest(const Skep__ServiceSpec *spec, const Skep__Task *t,
 
 bool compose_has_given_up(const Skep__Service *s, const struct objects *tasks)
 {
-    for (size_t i = 0; i < tasks->count; i++) {
+    for (size_t i = 0; s->spec->schedule == NULL && i < tasks->count; i++) {
         const Skep__Task *t = tasks->items[i]->task;
 
         if (strcmp(t->service_id, s->id) == 0 && t->status != NULL &&

@@ -240,6 +240,8 @@ struct verdict judge(const struct judged_service *s)
     const Skep__UpdateStatus *u = s->service->update_status;
     struct verdict v = { .state = VERDICT_COMPLETED, .ended = s->task_count > 0 };
 
+    if (s->service->spec->schedule != NULL) /* its runs are no part of a start */
+        return (struct verdict){ .state = VERDICT_COMPLETED };
     if (s->task_count > 1)
         qsort(s->tasks, s->task_count, sizeof(*s->tasks),
               is_global(s->service->spec) ? compare_nodes : compare_slots);

@@ -145,6 +145,7 @@ static void run_once(struct arena *a, Skep__ServiceSpec *spec)
     spec->replicated = ARENA_NEW(a, Skep__ReplicatedMode);
     skep__replicated_mode__init(spec->replicated);
     spec->replicated->replicas = 1;
+    spec->schedule = NULL;
     spec->task->restart = ARENA_NEW(a, Skep__RestartPolicy);
     skep__restart_policy__init(spec->task->restart);
     spec->task->restart->condition = SKEP__RESTART_CONDITION__RESTART_NONE;

@@ -183,6 +183,8 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
 
     if (service_awaits_promotion(x->now))
         text = "waits for promotion";
+    else if (x->now->spec->schedule != NULL)
+        text = "scheduled";
     else if (x->verdict.state == VERDICT_COMPLETED)
         text = t != NULL ? "completed" : "has no replicas";
     else if (x->verdict.state == VERDICT_RUNNING && settled)

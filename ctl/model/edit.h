@@ -72,6 +72,8 @@ field_apply_fn apply_gpus, apply_security_options;
 field_parse_fn parse_device;
 /* edit_ready.c */
 field_apply_fn apply_ready;
+/* edit_schedule.c */
+field_apply_fn apply_schedule;
 /* edit_order.c */
 field_apply_fn apply_dependencies, apply_restart_mode;
 

@@ -220,7 +220,7 @@ static int set_mode(struct edit *c, const char *mode, Skep__ServiceSpec *s, stru
         s->mode_case = SKEP__SERVICE_SPEC__MODE_GLOBAL;
         s->global = ARENA_NEW(c->arena, Skep__GlobalMode);
         skep__global_mode__init(s->global);
-    } else if (strcmp(mode, "replicated-job") == 0) {
+    } else if (strcmp(mode, "replicated-job") == 0 || strcmp(mode, "cron") == 0) {
         s->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB;
         s->replicated_job = ARENA_NEW(c->arena, Skep__ReplicatedJobMode);
         skep__replicated_job_mode__init(s->replicated_job);
@@ -233,7 +233,7 @@ static int set_mode(struct edit *c, const char *mode, Skep__ServiceSpec *s, stru
     } else {
         return err_set(
             e, ERR_INVALID,
-            "Unknown mode: %.40s, only replicated, global, replicated-job and global-job "
+            "Unknown mode: %.40s, only replicated, global, replicated-job, global-job and cron "
             "are supported",
             mode);
     }
@@ -245,8 +245,19 @@ static int set_mode(struct edit *c, const char *mode, Skep__ServiceSpec *s, stru
 int apply_mode(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
 {
     Skep__ServiceSpec *s = (Skep__ServiceSpec *)m;
-    int rc = c->update ? 0 : set_mode(c, flags_string(c->flags, f->flag.name), s, e);
+    int rc = 0;
 
+    if (!c->update) {
+        bool scheduled = flags_given(c->flags, "schedule");
+        const char *mode = scheduled && !flags_given(c->flags, f->flag.name)
+                               ? "cron"
+                               : flags_string(c->flags, f->flag.name);
+
+        if (!scheduled && strcmp(mode, "cron") == 0)
+            return err_set(e, ERR_INVALID,
+                           "cron mode needs a schedule; add --schedule \"0 3 * * *\"");
+        rc = set_mode(c, mode, s, e);
+    }
     if (flags_given(c->flags, "replicas") && s->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
         s->replicated->replicas = flags_u64(c->flags, "replicas");
     if (s->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)

@@ -506,13 +506,32 @@ static const struct field dependency_fields[] = {
     { 0 },
 };
 
+static const struct field schedule_fields[] = {
+    FIELD("Expression", "expression",
+          OPTION("schedule", FLAG_STRING, "When a service in cron mode runs (e.g. \"0 3 * * *\" or \"@daily\")")),
+    FIELD("TimeZone", "time_zone",
+          OPTION("schedule-timezone", FLAG_STRING, "Time zone of the schedule (e.g. \"Europe/Berlin\") (default \"UTC\")")),
+    FIELD("Overlap", "overlap", .words = words_overlaps, .flag.choices = "skip|queue|replace|allow",
+          OPTION("schedule-overlap", FLAG_STRING,
+                 "Action when the previous run has not ended (\"skip\", \"queue\", \"replace\", \"allow\") (default \"skip\")")),
+    FIELD("Missed", "missed", .words = words_missed, .flag.choices = "run|skip",
+          OPTION("schedule-missed", FLAG_STRING,
+                 "Action for the last time that passed while the managers were down (\"run\", \"skip\") (default \"run\")")),
+    FIELD("Deadline", "deadline",
+          OPTION("schedule-deadline", FLAG_DURATION, "Stop a run that has not ended after this time (0 for none)" NS_UNITS)),
+    FIELD("History", "history",
+          OPTION("schedule-history", FLAG_U64, "Number of ended runs to keep, with their logs (default 10)")),
+    { 0 },
+};
+
 const struct field service_spec_fields[] = {
     FIELD("Annotations", "annotations", .fields = service_annotation_fields, .flags = FIELD_INLINE),
     FIELD("TaskTemplate", "task", .fields = task_spec_fields, .flags = FIELD_ALWAYS, .type = "s"),
     FIELD("Mode", NULL, .fields = mode_fields, .compose = "deploy.mode", .flags = FIELD_CREATE_ONLY,
           .write = write_mode, .read = read_mode, .type = "s", .apply = apply_mode,
-          OPTION("mode", FLAG_STRING, "Service mode (\"replicated\", \"global\", \"replicated-job\", \"global-job\")"),
-          .flag.default_text = "replicated", .flag.choices = "replicated|global|replicated-job|global-job"),
+          OPTION("mode", FLAG_STRING, "Service mode (\"replicated\", \"global\", \"replicated-job\", \"global-job\", \"cron\")"),
+          .flag.default_text = "replicated", .flag.choices = "replicated|global|replicated-job|global-job|cron"),
+    FIELD("Schedule", "schedule", .fields = schedule_fields, .flags = FIELD_EXTENSION, .apply = apply_schedule),
     FIELD("UpdateConfig", "update", .fields = update_fields, .apply = apply_update_config),
     FIELD("RollbackConfig", "rollback", .fields = rollback_fields, .apply = apply_update_config),
     FIELD("Networks", NULL, .read = fields_skip, .type = "[]"), /* see json_move_networks() */

@@ -249,6 +249,48 @@ const struct word words_apparmor_modes[] = {
     { 0 },
 };
 
+const struct word words_overlaps[] = {
+    { SKEP__SCHEDULE__OVERLAP__SKIP, "skip" },
+    { SKEP__SCHEDULE__OVERLAP__QUEUE, "queue" },
+    { SKEP__SCHEDULE__OVERLAP__REPLACE, "replace" },
+    { SKEP__SCHEDULE__OVERLAP__ALLOW, "allow" },
+    { 0 },
+};
+
+const char *text_overlap(Skep__Schedule__Overlap overlap)
+{
+    return FIND(words_overlaps, overlap);
+}
+
+const struct word words_missed[] = {
+    { SKEP__SCHEDULE__MISSED__RUN_LAST, "run" },
+    { SKEP__SCHEDULE__MISSED__DROP, "skip" },
+    { 0 },
+};
+
+const char *text_missed(Skep__Schedule__Missed missed)
+{
+    return FIND(words_missed, missed);
+}
+
+const char *text_run_state(Skep__ScheduleRun__State state)
+{
+    static const struct word words[] = {
+        { SKEP__SCHEDULE_RUN__STATE__WAITING, "waiting" },
+        { SKEP__SCHEDULE_RUN__STATE__RUNNING, "running" },
+        { SKEP__SCHEDULE_RUN__STATE__SUCCEEDED, "succeeded" },
+        { SKEP__SCHEDULE_RUN__STATE__FAILED, "failed" },
+        { SKEP__SCHEDULE_RUN__STATE__TIMED_OUT, "timed out" },
+        { SKEP__SCHEDULE_RUN__STATE__REPLACED, "replaced" },
+        { SKEP__SCHEDULE_RUN__STATE__STOPPED, "stopped" },
+        { SKEP__SCHEDULE_RUN__STATE__SKIPPED, "skipped" },
+        { SKEP__SCHEDULE_RUN__STATE__MISSED, "missed" },
+        { 0 },
+    };
+
+    return FIND(words, state);
+}
+
 const struct word words_volume_policies[] = {
     { SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET, "default" },
     { SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT, "wait" },

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "proto/specs.pb-c.h"
+#include "proto/objects.pb-c.h"
 
 /* The text of an enum value; a list ends with a NULL text. */
 struct word {
@@ -17,12 +17,16 @@ extern const struct word words_mount_types[], words_restart_conditions[], words_
     words_endpoint_modes[], words_seccomp_modes[], words_apparmor_modes[], words_roles[],
     words_availabilities[], words_volume_policies[];
 extern const struct word words_dependency_conditions[];
+extern const struct word words_overlaps[], words_missed[];
 
 /* Enum texts, lower case, as docker writes them. Never NULL. */
 const char *text_task_state(Skep__TaskState state);
 const char *text_node_state(Skep__NodeState state);
 const char *text_availability(Skep__NodeAvailability availability);
 const char *text_role(Skep__NodeRole role);
+const char *text_overlap(Skep__Schedule__Overlap overlap);
+const char *text_missed(Skep__Schedule__Missed missed);
+const char *text_run_state(Skep__ScheduleRun__State state);
 const char *text_reachability(Skep__Reachability reachability);
 const char *text_update_state(Skep__UpdateStatus__State state);
 const char *text_failure_action(Skep__UpdateFailureAction action);

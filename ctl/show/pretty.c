@@ -9,6 +9,7 @@
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
+#include "ctl/show/schedule.h"
 #include "ctl/show/terminal.h"
 #include "ctl/ops/node.h"
 #include "ctl/cli/cli.h"
@@ -306,7 +307,10 @@ void pretty_service(struct ctl *c, FILE *out, const Skep__Service *s)
     (void)fprintf(out, "\nID:\t\t%s\nName:\t\t%s\n", s->id, service_name(s));
     if (a != NULL)
         labels(out, "Labels:", " ", a->n_labels, a->labels);
-    pretty_mode(out, s->spec);
+    if (s->spec->schedule != NULL)
+        schedule_pretty(c, out, s);
+    else
+        pretty_mode(out, s->spec);
     pretty_update_status(c, out, s->update_status);
     pretty_placement(c, out, t != NULL ? t->placement : NULL);
     pretty_restart(out, t != NULL ? t->restart : NULL);

@@ -11,6 +11,7 @@
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
+#include "ctl/show/schedule.h"
 #include "ctl/show/last_lines.h"
 #include "ctl/show/progress.h"
 #include "ctl/show/screen.h"
@@ -589,6 +590,12 @@ static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
     if (w->service->run_state == SKEP__RUN_STATE__RUN_STOPPED) {
         screen_say(&w->screen, "verify",
                    "The service is stopped; the change applies when it starts");
+        return true;
+    }
+    if (w->service->spec->schedule != NULL) {
+        if (!schedule_is_planned(w->service))
+            return false;
+        screen_say(&w->screen, "schedule", "%s", schedule_summary(w->c, w->service));
         return true;
     }
     if (check_update_status(w, ret_status))

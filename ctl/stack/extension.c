@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/alike.h"
+
 static const struct {
     const char *key, *flag;
 } keys[] = {
@@ -17,6 +19,12 @@ static const struct {
     { "update_canary", "update-canary" },
     { "update_progress_deadline", "update-progress-deadline" },
     { "rollback_progress_deadline", "rollback-progress-deadline" },
+    { "schedule", "schedule" },
+    { "schedule_timezone", "schedule-timezone" },
+    { "schedule_overlap", "schedule-overlap" },
+    { "schedule_missed", "schedule-missed" },
+    { "schedule_deadline", "schedule-deadline" },
+    { "schedule_history", "schedule-history" },
 };
 
 const char *extension_flag(const char *key)
@@ -30,12 +38,13 @@ const char *extension_flag(const char *key)
 
 const char *extension_unknown(struct arena *a, const char *key)
 {
-    const char *text = arena_printf(a, "unknown key \"%.60s\"; use %s", key, keys[0].key);
+    struct alike alike = { .typed = key, .size = strlen(key) };
 
-    for (size_t i = 1; i < ARRAY_LEN(keys); i++)
-        text =
-            arena_printf(a, "%s%s%s", text, i + 1 < ARRAY_LEN(keys) ? ", " : " or ", keys[i].key);
-    return text;
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        alike_try(&alike, keys[i].key);
+    if (alike.best != NULL)
+        return arena_printf(a, "unknown key \"%.60s\"; did you mean \"%s\"?", key, alike.best);
+    return arena_printf(a, "unknown key \"%.60s\"; docs/compose.md lists the keys of x-skep", key);
 }
 
 int extension_put(struct options *o, const struct value *service, const char *where, struct err *e)

@@ -9,6 +9,7 @@
 #include "common/message.h"
 #include "common/random.h"
 #include "common/worker.h"
+#include "common/zone_file.h"
 #include "managerd/calls/internal.h"
 #include "managerd/plan/dry_run.h"
 
@@ -72,7 +73,7 @@ static void run_job(void *arg)
 {
     struct plan_job *job = arg;
     const struct dry_run run = {
-        .sandbox = { job->snapshot, clock_wall_ns(), random_u64(), must_stop, job },
+        .sandbox = { job->snapshot, clock_wall_ns(), random_u64(), must_stop, job, zone_file_load },
         .changes = job->changes,
         .change_count = job->change_count,
         .level_reason = job->level_reason,

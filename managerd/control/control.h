@@ -93,6 +93,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(SERVICE_REMOVE, service_remove, control_service_remove, NULL) \
     X(SERVICE_RUN,    service_run,    control_service_run,    NULL) \
     X(STACK_ROLLBACK, stack_rollback, control_stack_rollback, control_stack_rolled_back) \
+    X(SERVICE_TRIGGER, service_trigger, control_service_trigger, NULL) \
     X(NODE_UPDATE,    node_update,    control_node_update,    control_node_updated) \
     X(NODE_REMOVE,    node_remove,    control_node_remove,    NULL) \
     X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
@@ -133,6 +134,11 @@ size_t control_service_follow(const struct control_env *env, const Skep__Service
 /* rollback.c */
 control_change_fn control_stack_rollback;
 control_answer_fn control_stack_rolled_back;
+/* schedule.c */
+control_change_fn control_service_trigger;
+/* Checks the schedule of a spec, if it has one. */
+int control_check_schedule(const struct control_env *env, const Skep__ServiceSpec *spec,
+                           struct err *e) MUST_CHECK;
 /* node.c */
 control_change_fn control_node_update, control_node_remove;
 control_answer_fn control_node_updated;

@@ -226,6 +226,8 @@ static void fill_mode(Skep__ServiceSpec *spec, struct arena *a)
             job->total_completions = job->max_concurrent != 0 ? job->max_concurrent : 1;
         if (job->max_concurrent == 0)
             job->max_concurrent = job->total_completions;
+        if (spec->schedule != NULL && job->total_completions == 1)
+            job->total_completions = 0; /* so that Docker's client does not wait for a run */
     }
 }
 

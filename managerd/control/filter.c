@@ -111,7 +111,7 @@ const char *control_service_mode(const Skep__ServiceSpec *spec)
     case SKEP__SERVICE_SPEC__MODE_GLOBAL:
         return "global";
     case SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB:
-        return "replicated-job";
+        return spec->schedule != NULL ? "cron" : "replicated-job";
     case SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB:
         return "global-job";
     case SKEP__SERVICE_SPEC__MODE_REPLICATED:

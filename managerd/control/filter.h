@@ -8,7 +8,7 @@
 /* f may be NULL: everything passes. */
 bool control_filter_matches(const Skep__ObjectFilter *f, const ProtobufCMessage *o,
                             const struct store *s);
-/* "replicated", "global", "replicated-job" or "global-job". */
+/* "replicated", "global", "replicated-job", "global-job" or "cron". */
 const char *control_service_mode(const Skep__ServiceSpec *spec);
 
 #endif

@@ -179,7 +179,8 @@ static Skep__ServiceStatus *count_tasks(const struct control_env *env, const Ske
     Skep__ServiceStatus *status = ARENA_NEW(env->arena, Skep__ServiceStatus);
     struct store_iter it;
     const Skep__Task *t;
-    bool job = service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+    bool job = service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB ||
+               service->spec->schedule != NULL;
     uint64_t wanted = 0; /* of a job: still to be completed */
 
     skep__service_status__init(status);
@@ -202,7 +203,7 @@ static Skep__ServiceStatus *count_tasks(const struct control_env *env, const Ske
     }
     if (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
         status->desired = service->spec->replicated->replicas;
-    else if (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)
+    else if (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB && !job)
         status->desired = service->spec->replicated_job->max_concurrent;
     else
         status->desired = wanted;

@@ -115,6 +115,8 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     if (rc == 0)
         rc = control_validate_with_stack(service.spec, store, "", stack_rolled_back(env), e);
     if (rc == 0)
+        rc = control_check_schedule(env, service.spec, e);
+    if (rc == 0)
         rc = check_run_state(req->run_state, service.spec, e);
     if (rc == 0 && env->rollback == NULL) /* a rollback may remove the service that has the name */
         rc = name_is_free(store, service.spec->annotations->name, e);
@@ -141,7 +143,7 @@ static int refuse_forbidden_changes(const Skep__ServiceSpec *old, const Skep__Se
 {
     if (strcmp(old->annotations->name, new->annotations->name) != 0)
         return err_set(e, ERR_UNSUPPORTED, "renaming services is not supported");
-    if (old->mode_case != new->mode_case)
+    if (strcmp(control_service_mode(old), control_service_mode(new)) != 0)
         return err_set(e, ERR_UNSUPPORTED, "service mode change is not allowed (%s to %s)",
                        control_service_mode(old), control_service_mode(new));
     return 0;
@@ -266,6 +268,8 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
         rc = control_validate_service_in(service->spec, env->core->store, old->id, e);
     if (rc == 0)
         rc = refuse_forbidden_changes(old->spec, service->spec, e);
+    if (rc == 0)
+        rc = control_check_schedule(env, service->spec, e);
     if (rc < 0)
         return rc;
     if (level_of_cluster(env->core->store) < LEVEL_4)
@@ -354,7 +358,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     warn_of_start_first(env, &service, subject);
     order_warn(env, service.spec, subject);
     if (service_spec_is_job(service.spec)) {
-        service.job_iteration = old->job_iteration + 1;
+        service.job_iteration += service.spec->schedule == NULL; /* runs have their own numbers */
         service.update_status = NULL; /* jobs have no updater that would complete it */
     }
     if (req->rollback && req->to_revision != 0)

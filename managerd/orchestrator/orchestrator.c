@@ -7,6 +7,7 @@
 #include "common/hash.h"
 #include "common/message.h"
 #include "managerd/orchestrator/order.h"
+#include "managerd/orchestrator/timetable.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"
 
@@ -410,7 +411,7 @@ static void run_mode(struct pass *p)
         global_pass(p);
         break;
     case SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB:
-        replicated_job_pass(p);
+        (p->service->spec->schedule != NULL ? runs_pass : replicated_job_pass)(p);
         break;
     case SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB:
         global_job_pass(p);

@@ -1,6 +1,6 @@
 /* Reconciles services that are not active. A stopped service keeps its spec and its ended tasks, so
  * that their logs can be read and a start finds the same slots. */
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/timetable.h"
 
 static bool completed(const Skep__Task *t)
 {
@@ -29,6 +29,10 @@ void stopped_pass(struct pass *p)
 
     if (p->service->run_state == SKEP__RUN_STATE__RUN_PREPARED) {
         prepare(p);
+        return;
+    }
+    if (p->service->spec->schedule != NULL) {
+        runs_pass(p);
         return;
     }
     for (const Skep__Task *t = store_service_tasks(p->env->store, p->service_id, &it);

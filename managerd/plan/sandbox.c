@@ -49,6 +49,8 @@ struct core_env sandbox_env(struct sandbox *b)
                               .now_ms = b->now_ms,
                               .wall_ns = b->setup.wall_ns + (int64_t)b->now_ms * 1000000,
                               .prng = &b->prng,
+                              .load_zone = b->setup.load_zone,
+                              .no_scheduled_runs = true,
                               .misfit = misfit,
                               .misfit_ctx = b->cores[SCHEDULER].core };
 }

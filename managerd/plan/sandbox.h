@@ -22,6 +22,7 @@ struct sandbox_setup {
     /* Asked between changes, and between the steps of playing; true ends the work. NULL: never. */
     bool (*must_stop)(void *ctx, bool playing);
     void *ctx;
+    zone_load_fn *load_zone; /* as in core_env */
 };
 
 struct sandbox_observer {

@@ -11,6 +11,7 @@
 #include "common/failpoint.h"
 #include "common/log.h"
 #include "common/random.h"
+#include "common/zone_file.h"
 #include "managerd/allocator/allocator.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/dispatcher/dispatcher.h"
@@ -287,6 +288,7 @@ struct core_env replica_env(struct replica *replica)
                               .wall_ns = clock_wall_ns(),
                               .prng = &replica->prng,
                               .random = random_bytes,
+                              .load_zone = zone_file_load,
                               .host_silent_ms = host_silent_ms,
                               .host_ctx = replica->silence,
                               .misfit = misfit,

@@ -424,6 +424,8 @@ static int apply_update(struct apply *a, const Skep__StoreAction *action)
         /* Another operator may have stopped or started it, too. */
         service.run_state = ((const Skep__Service *)e->object)->run_state;
         service.start_count = ((const Skep__Service *)e->object)->start_count;
+        /* An older status would make the orchestrator repeat a scheduled run. */
+        service.schedule_status = ((const Skep__Service *)e->object)->schedule_status;
         object = &service.base;
     }
     put(a, e, object, &meta, NULL);

@@ -13,6 +13,7 @@
 
 #include "common/prng.h"
 #include "common/token.h"
+#include "common/zone.h"
 #include "managerd/store/store.h"
 
 #define CORE_NEVER UINT64_MAX
@@ -20,7 +21,7 @@
 struct core_env {
     const struct store *store;
     uint64_t now_ms;   /* monotonic */
-    int64_t wall_ns;   /* for stored timestamps only */
+    int64_t wall_ns;   /* for stored timestamps and schedules only */
     struct prng *prng; /* ids, jitter */
     /* Unpredictable bytes, for keys. NULL in tests: prng's, which anybody could compute from the
      * ids that it made. */
@@ -33,6 +34,8 @@ struct core_env {
      * NULL. A NULL function counts as always NULL. */
     char *(*misfit)(void *ctx, const Skep__Service *service, const Skep__Node *node);
     void *misfit_ctx;
+    zone_load_fn *load_zone; /* NULL: only UTC is known */
+    bool no_scheduled_runs;  /* for plans: a run that comes meanwhile is no result of the change */
 };
 
 void core_random(const struct core_env *env, void *mem, size_t size);

@@ -43,7 +43,8 @@ static void deploy(struct world *w, struct arena *a, int number, int replicas, i
 static void start_tasks(struct world *w)
 {
     struct store_snapshot *snapshot = store_snapshot_take(w->store);
-    struct sandbox *b = sandbox_new(&(struct sandbox_setup){ snapshot, w->wall_ns, 2, NULL, NULL });
+    struct sandbox *b = sandbox_new(
+        &(struct sandbox_setup){ .snapshot = snapshot, .wall_ns = w->wall_ns, .seed = 2 });
     enum sandbox_end end = sandbox_play(b);
 
     ASSERT(end == SANDBOX_AT_REST);
@@ -61,7 +62,7 @@ static void measure(const struct setting *c, const struct world *w, struct world
     uint64_t began = clock_now_ns(), cpu_began = clock_thread_ns();
     struct store_snapshot *snapshot = store_snapshot_take(w->store);
     uint64_t taken = clock_now_ns();
-    const struct dry_run run = { .sandbox = { snapshot, w->wall_ns, 3, NULL, NULL },
+    const struct dry_run run = { .sandbox = { snapshot, w->wall_ns, 3, NULL, NULL, NULL },
                                  .changes = p->changes,
                                  .change_count = p->count };
     int rc = dry_run(&run, &p->arena, &p->answer, NULL);

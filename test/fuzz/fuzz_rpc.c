@@ -64,6 +64,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__service_create_request__descriptor,
     &skep__service_update_request__descriptor,
     &skep__service_remove_request__descriptor,
+    &skep__service_trigger_request__descriptor,
     &skep__node_update_request__descriptor,
     &skep__node_remove_request__descriptor,
     &skep__user_remove_request__descriptor,

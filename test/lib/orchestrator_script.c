@@ -16,6 +16,7 @@
 #include "test/lib/secret_script.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_plan.h"
+#include "test/sim/cluster_schedules.h"
 #include "test/sim/cluster_world.h"
 
 struct script {
@@ -150,10 +151,44 @@ static void task_changed(struct script *s, const Skep__Task *from, const Skep__T
     }
 }
 
+static const char *time_of_day(struct script *s, int64_t ns)
+{
+    char text[TEXT_TIME_MAX];
+
+    return arena_printf(&s->arena, "%.19s", text_format_time_utc(text, ns));
+}
+
+static bool has_run(const Skep__ScheduleStatus *status, const Skep__ScheduleRun *run)
+{
+    for (size_t i = 0; status != NULL && i < status->n_runs; i++) {
+        if (message_equal(&status->runs[i]->base, &run->base))
+            return true;
+    }
+    return false;
+}
+
+static void runs_changed(struct script *s, const Skep__Service *from, const Skep__Service *to)
+{
+    for (size_t i = 0; to->schedule_status != NULL && i < to->schedule_status->n_runs; i++) {
+        const Skep__ScheduleRun *r = to->schedule_status->runs[i];
+
+        if (has_run(from->schedule_status, r))
+            continue;
+        print_time(s);
+        print(s, "%s run %" PRIu64 " %s, for %s", to->spec->annotations->name, r->number,
+              enum_text(s, &skep__schedule_run__state__descriptor, (int)r->state, ""),
+              r->scheduled_at != 0 ? time_of_day(s, r->scheduled_at) : "an operator");
+        if (r->scheduled_until > r->scheduled_at)
+            print(s, " to %s", time_of_day(s, r->scheduled_until));
+        print(s, "%s%s\n", r->error[0] != '\0' ? ": " : "", r->error);
+    }
+}
+
 static void service_changed(struct script *s, const Skep__Service *from, const Skep__Service *to)
 {
     const Skep__UpdateStatus *status = to->update_status;
 
+    runs_changed(s, from, to);
     if (status == NULL || message_equal((const ProtobufCMessage *)from->update_status,
                                         (const ProtobufCMessage *)status))
         return;
@@ -200,6 +235,15 @@ static void on_event(void *ctx, const struct store_event *ev)
 static const char script_defaults[] =
     "task.restart.delay=5s fixed_restart_delay=true update.parallelism=1 rollback.parallelism=1";
 
+/* A script writes the spaces of a schedule as underscores. */
+static void restore_spaces(const Skep__ServiceSpec *spec)
+{
+    char *text = spec->schedule != NULL ? spec->schedule->expression : NULL;
+
+    while (text != NULL && (text = strchr(text, '_')) != NULL)
+        *text = ' ';
+}
+
 static int service_command(struct script *s, const char *verb, char *rest)
 {
     char *name = strsep(&rest, " ");
@@ -212,12 +256,15 @@ static int service_command(struct script *s, const char *verb, char *rest)
                          job ? "task.restart.delay=5s fixed_restart_delay=true" : script_defaults);
 
         spec_set_all(&spec->base, &s->arena, rest != NULL ? rest : "");
+        restore_spaces(spec);
         return world_service_create(&s->world, spec);
     }
     if (strcmp(verb, "stop") == 0 || strcmp(verb, "start") == 0)
         return world_service_run(&s->world, name, strcmp(verb, "stop") == 0);
     if (strcmp(verb, "promote") == 0)
         return world_service_promote(&s->world, name, rest != NULL);
+    if (strcmp(verb, "trigger") == 0)
+        return cluster_schedules_trigger(&s->world, name);
     if (strcmp(verb, "rm") == 0)
         return world_service_remove(&s->world, name);
     if (strcmp(verb, "rollback") == 0 || service == NULL)
@@ -225,6 +272,7 @@ static int service_command(struct script *s, const char *verb, char *rest)
     Skep__ServiceSpec *spec =
         (Skep__ServiceSpec *)message_clone_arena(&s->arena, &service->spec->base);
     spec_set_all(&spec->base, &s->arena, rest != NULL ? rest : "");
+    restore_spaces(spec);
     return strcmp(verb, "deploy") == 0 ? world_service_deploy(&s->world, spec)
                                        : world_service_update(&s->world, name, spec);
 }
@@ -381,8 +429,9 @@ static void command(struct script *s, char *line)
 {
     char *rest = line;
     const char *verb = strsep(&rest, " ");
-    static const char *const service_verbs[] = { "create",   "promote", "update", "deploy",
-                                                 "rollback", "rm",      "stop",   "start" };
+    static const char *const service_verbs[] = { "create", "promote",  "update",
+                                                 "deploy", "rollback", "rm",
+                                                 "stop",   "start",    "trigger" };
 
     if (store_cluster(s->world.store)->feature_level == 0) {
         bool given = strcmp(verb, "level") == 0;

@@ -5,6 +5,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/zone_file.h"
 #include "managerd/store/spec.h"
 #include "test/lib/spec_text.h"
 
@@ -61,7 +62,8 @@ int world_plan_run(struct world *w, struct world_plan *p, uint64_t seed, struct 
 {
     uint64_t hash = store_hash(w->store);
     struct store_snapshot *snapshot = store_snapshot_take(w->store);
-    const struct dry_run run = { .sandbox = { snapshot, w->wall_ns, ~seed, p->must_stop, p },
+    const struct dry_run run = { .sandbox = { snapshot, w->wall_ns, ~seed, p->must_stop, p,
+                                              zone_file_load },
                                  .changes = p->changes,
                                  .change_count = p->count };
     int rc = dry_run(&run, &p->arena, &p->answer, e);

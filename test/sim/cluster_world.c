@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "common/level.h"
+#include "common/zone_file.h"
 #include "managerd/control/control.h"
 #include "test/sim/cluster_internal.h"
 #include "test/sim/cluster_plan.h"
@@ -21,6 +22,7 @@ struct core_env world_env(struct world *w)
                               .now_ms = w->now_ms,
                               .wall_ns = w->wall_ns,
                               .prng = &w->prng,
+                              .load_zone = zone_file_load,
                               .misfit = misfit,
                               .misfit_ctx = w->scheduler };
 }

@@ -146,6 +146,8 @@ static int keep_own_settings(struct api_request *r, const Skep__ServiceSpec *old
         s->volume_policy = old->volume_policy;
     if (json_member(body, "VolumeStandby") == NULL)
         s->volume_standby = old->volume_standby;
+    if (json_member(body, "Schedule") == NULL)
+        s->schedule = old->schedule;
     if (json_member(task, "StopAfterDisconnect") == NULL)
         s->task->stop_after_disconnect = old->task->stop_after_disconnect;
     for (size_t i = 0; i < s->task->container->n_mounts; i++)

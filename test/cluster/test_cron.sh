@@ -1,0 +1,83 @@
+#!/bin/bash
+# Scheduled services: runs at their times and by hand, the backup of docs/schedules.md, Compose and stack files,
+# and Docker's client.
+# lab: -m 1 -w 2
+# seconds: 45
+. "$(dirname "$0")/lib/test.sh"
+
+dir=/run/cron
+at() { lab exec m1 bash -ec "cd $dir; $1"; }
+docker_api() { lab exec m1 timeout 60 docker -H unix:///run/skep/docker.sock "$@"; }
+inspect() { ctl service inspect "$1" | jq -ce ".[0] | $2"; }
+status_of() { "$@" >/dev/null 2>&1; echo $?; }
+create() { ctl service create --no-resolve-image --stop-grace-period 1s --name "$@"; }
+
+lab exec m1 mkdir -p $dir
+
+# ---- the schedule ---------------------------------------------------------------------------------------
+says "create tells the next run" 'next run in' create tick --mode cron --schedule '*/3 * * * * *' busybox echo tock
+eventually 90 "it runs again and again" inspect tick '[.ScheduleStatus.Runs[] | select(.State == "succeeded")] | length >= 2'
+says "its output is kept" 'tick\.[0-9]+\..*tock' ctl service logs tick
+says "it is moved to New Year" '@yearly Asia/Kathmandu, next run in' ctl service update --schedule @yearly --schedule-timezone Asia/Kathmandu tick
+check "the next run is at the zone's midnight" inspect tick '.ScheduleStatus.NextRun | test("-12-31T18:15:00")'
+eventually 60 "no run is under way" inspect tick 'all(.ScheduleStatus.Runs[]; .State != "running" and .State != "waiting")'
+says "ls shows the schedule" 'cron +0/0 \(@yearly Asia/Kathmandu, next run in ' ctl service ls --filter mode=cron
+says "ps too" 'Schedule of tick: @yearly' at 'ctl service ps tick 2>&1'
+says "inspect too" 'Next run:.*-01-01 00:00:00 Asia/Kathmandu' ctl service inspect --pretty tick
+
+says "a plan knows the zones too" 'Europe/Berlin' ctl service update --dry-run --schedule-timezone Europe/Berlin tick
+refuses "a bad field" 'the hour "25"' create bad --schedule '0 25 * * *' busybox
+refuses "an unknown zone" 'unknown time zone "Berlin"' create bad --schedule @daily --schedule-timezone Berlin busybox
+refuses "no schedule" 'add --schedule' create bad --mode cron busybox
+refuses "another mode" 'only be used with cron mode' create bad --mode global --schedule @daily busybox
+
+# ---- Docker's client, and runs by hand ------------------------------------------------------------------
+check "Docker's API on m1" start_api m1
+before=$(inspect tick '[.Spec.Schedule, .ScheduleStatus]')
+says "docker lists it" 'tick +replicated job' docker_api service ls
+says "and inspects it" 'Name:.*tick' docker_api service inspect --pretty tick
+check "and updates it without waiting for a run" docker_api service update --no-resolve-image --args "sh -c 'echo sorry; exit 7'" tick
+same "which keeps the schedule and starts nothing" "$before" "$(inspect tick '[.Spec.Schedule, .ScheduleStatus]')"
+same "a run by hand exits with the container's code" 7 "$(status_of ctl service run tick)"
+check "a deadline" ctl service update --args 'sleep 600' --schedule-deadline 2s tick
+refuses "ends a run" 'timed out' ctl service run tick
+
+# ---- the backup in the documentation --------------------------------------------------------------------
+check "a service with files on w2" create shop -d --constraint node.hostname==w2 \
+    --mount type=volume,source=shop_uploads,target=/data busybox sh -c 'echo picture >/data/a.png; exec sleep 600'
+eventually 60 "it runs" only_on shop w2 1
+eventually 60 "its volume is known" ctl volume inspect shop_uploads
+lab exec w2 mkdir -p $dir
+# shellcheck disable=SC2016
+example=$(sed -n '/^```sh/,/^```$/p' "$(dirname "$0")/../../docs/schedules.md" | grep -v '^```' |
+    sed "s|/mnt/backups|$dir|; s|service create|& --no-resolve-image|")
+says "the example runs" 'Run [0-9]+ of uploads-backup succeeded' at "$example"
+says "and has saved the files" '^picture$' lab exec w2 sh -c "tar -xzOf $dir/uploads-*.tar.gz ./a.png"
+
+# ---- files ----------------------------------------------------------------------------------------------
+at 'cat >compose.yaml' <<'END'
+services:
+  report:
+    image: busybox
+    command: echo reported
+    x-skep:
+      schedule: "0 0 29 2 *"
+      schedule_overlap: queue
+      schedule_history: 30
+END
+says "compose up does not wait for a run" 'report: scheduled' at 'timeout 90 ctl compose -p cronp up -d --wait --pull never'
+says "compose run runs it once" '^reported' at 'timeout 90 ctl compose -p cronp run -T --rm --pull never report </dev/null'
+check "stack deploy does not wait either" at 'timeout 90 ctl stack deploy --detach=false --resolve-image never -c compose.yaml crons'
+for name in cronp_report crons_report; do
+    same "$name has its settings" '["0 0 29 2 *","queue",30,[]]' \
+        "$(inspect $name '[(.Spec.Schedule | .Expression, .Overlap, .History), .ScheduleStatus.Runs]')"
+done
+
+check "the project is removed" at 'ctl compose -p cronp down'
+check "the stack too" ctl stack rm crons
+check "and the services" ctl service rm tick shop uploads-backup
+eventually 90 "nothing runs" no_containers
+eventually 60 "the volume is removed" ctl volume rm shop_uploads
+lab exec m1 rm -r $dir
+lab exec w2 rm -r $dir
+finish
