@@ -28,6 +28,7 @@ struct checker {
     struct ready_check check;
     int32_t pid;
     int proc_fd;                 /* /proc/PID, which never names a later process with that number */
+    bool looked_up;              /* proc_fd is final */
     struct loop_timer timer;     /* starts the next check, or ends the current one */
     char text[READY_TEXT_BYTES]; /* the response's start, or the end of the command's output */
     size_t text_size;

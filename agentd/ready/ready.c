@@ -1,6 +1,7 @@
 /* Keeps a checker for each task that needs one, and times its checks. */
 #include "agentd/ready/internal.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,6 +10,20 @@
 
 #include "common/message.h"
 
+/* Returns false while the agent is out of descriptors. A process that is gone is not looked for
+ * again, because another may get its number. */
+static bool open_process(struct checker *c)
+{
+    char path[32];
+
+    if (c->looked_up)
+        return true;
+    (void)snprintf(path, sizeof(path), "/proc/%d", (int)c->pid);
+    c->proc_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    c->looked_up = c->proc_fd >= 0 || (errno != EMFILE && errno != ENFILE);
+    return c->looked_up;
+}
+
 static void check_due(void *ctx, uint64_t now_ms)
 {
     struct checker *c = ctx;
@@ -16,7 +31,9 @@ static void check_due(void *ctx, uint64_t now_ms)
 
     (void)now_ms;
     c->text_size = c->received = 0;
-    if (ready_check_read(c->spec, &c->check, &e) < 0)
+    if (!open_process(c))
+        checker_skip(c);
+    else if (ready_check_read(c->spec, &c->check, &e) < 0)
         checker_fail(c, "%s", e.message);
     else if (c->check.command != NULL)
         command_start(c);
@@ -68,16 +85,13 @@ void checker_skip(struct checker *c)
 static void checker_new(struct ready *r, struct task_entry *en)
 {
     struct checker *c = xcalloc(1, sizeof(*c));
-    char path[32];
 
     c->ready = r;
     c->entry = en;
     c->spec = (Skep__ReadyCheck *)message_clone(
         &en->assignment->spec->task->container->ready_check->base);
     c->pid = en->task.container.pid;
-    (void)snprintf(path, sizeof(path), "/proc/%d", (int)c->pid);
-    c->proc_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    c->fd = -1;
+    c->fd = c->proc_fd = -1;
     en->checker = c;
     plan_next(c, 0);
 }
