@@ -12,6 +12,7 @@ typedef Skep__Dependency__Condition condition_t;
 
 /* What the slots of a dependency amount to. */
 struct tally {
+    bool unready_counts; /* a task has started although it is not ready */
     uint64_t ready_count;
     const Skep__Task *failed;  /* a task that failed, whether or not it is restarted */
     const Skep__Task *blocker; /* a task that ended and gets no successor that could be ready */
@@ -33,7 +34,8 @@ static bool is_current(struct pass *d, const Skep__Task *t)
     return t->job_iteration == d->service->job_iteration && !service_task_stale(d, t);
 }
 
-static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t condition)
+static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t condition,
+                      bool unready_counts)
 {
     bool alive = task_wanted(t) && !task_lost(d, t);
 
@@ -42,7 +44,7 @@ static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t con
     if (condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
         return alive && task_serves(t);
     /* As in Compose, a container has started even if it has exited since. */
-    return (alive && dependency_task_started(t) && !t->status->unready) ||
+    return (alive && dependency_task_started(t) && (unready_counts || !t->status->unready)) ||
            (task_ended_itself(t) && t->status->state != SKEP__TASK_STATE__TASK_REJECTED);
 }
 
@@ -69,7 +71,7 @@ static void count_slot(struct pass *d, const struct slot *s, condition_t conditi
                 break; /* an earlier run of this spec does not count after a run of another */
             continue;
         }
-        if (satisfies(d, t, condition)) {
+        if (satisfies(d, t, condition, y->unready_counts)) {
             y->ready_count++;
             return;
         }
@@ -114,10 +116,11 @@ static uint64_t needed_count(const struct pass *d)
     return MAX(count, (uint64_t)1);
 }
 
-static struct tally count_slots(struct pass *d, condition_t condition)
+static struct tally count_slots(struct pass *d, condition_t condition, bool unready_counts)
 {
     const Skep__UpdateStatus *u = d->service->update_status;
-    struct tally y = { .inherited = u != NULL ? awaited_failure(u->message) : NULL };
+    struct tally y = { .unready_counts = unready_counts,
+                       .inherited = u != NULL ? awaited_failure(u->message) : NULL };
 
     slots_gather(d, service_per_node(d->service));
     for (size_t i = 0; i < d->slot_count; i++) {
@@ -129,6 +132,14 @@ static struct tally count_slots(struct pass *d, condition_t condition)
     return y;
 }
 
+/* The readiness check of a service may need those that run in its network, such as a proxy. */
+static bool ignores_readiness(const struct pass *p, const Skep__Dependency *on)
+{
+    return on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ||
+           (on->condition == SKEP__DEPENDENCY__CONDITION__STARTED &&
+            strcmp(on->service, p->service->spec->task->network_of) == 0);
+}
+
 static const char *describe(struct pass *p, const Skep__Dependency *on, const char *suffix)
 {
     const Skep__Service *service = order_watch(p, on->service);
@@ -136,7 +147,7 @@ static const char *describe(struct pass *p, const Skep__Dependency *on, const ch
                        : on->condition == SKEP__DEPENDENCY__CONDITION__HEALTHY ? "be healthy"
                                                                                : "start";
 
-    if (on->condition != SKEP__DEPENDENCY__CONDITION__COMPLETED && service != NULL &&
+    if (!ignores_readiness(p, on) && service != NULL &&
         service->spec->task->container->ready_check != NULL)
         goal = "be ready";
     return arena_printf(&p->o->scratch, AWAITED_PREFIX "%s to %s%s", on->service, goal, suffix);
@@ -158,7 +169,7 @@ static const char *judge(struct pass *p, const Skep__Dependency *on)
                       .service_id = service->id,
                       .service = service,
                       .wake_ms = CORE_NEVER };
-    struct tally y = count_slots(&d, on->condition);
+    struct tally y = count_slots(&d, on->condition, ignores_readiness(p, on));
 
     if (y.ready_count >= needed_count(&d) ||
         (on->optional && (y.failed != NULL || y.inherited != NULL)))

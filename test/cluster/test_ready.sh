@@ -37,6 +37,7 @@ make_service cmd -d --network ready --ready-timeout 4s --ready-retries 1 \
 make_service alone -d --network none --ready-tcp 81 busybox sleep 600 >/dev/null
 make_service onhost -d --network host -e PORT=8472 --ready-http 8472/up busybox sh -c "$server" >/dev/null
 make_service other -d --network host --ready-tcp 8472 busybox sleep 600 >/dev/null
+make_service side -d --network-of alone --ready-tcp 82 busybox httpd -f -p 82 >/dev/null
 check "create waits until the tasks are ready" make_service web --network ready -p 8471:80 --replicas 2 \
     -e 'SLOT={{.Task.Slot}}' --update-order start-first --ready-http /up busybox sh -c "$server"
 eventually 60 "both get requests" port_answers "1 2"
@@ -45,6 +46,7 @@ eventually 60 "a failed command's output is shown" shows cmd "Starting .*not rea
 ctl exec "$(task_of cmd)" touch /up
 eventually 60 "the task runs when it succeeds" shows cmd Running
 eventually 60 "a check without a network fails" shows alone "not ready: connection refused on port 81"
+eventually 60 "a service in its network does not wait for it" shows side Running
 ctl exec "$(task_of alone)" httpd -p 81
 eventually 60 "and passes" shows alone Running
 eventually 60 "a check on the host's network passes" shows onhost Running
@@ -98,7 +100,7 @@ ctl stack deploy -d --resolve-image never -c - ready <<<"$stack" >/dev/null
 says "a stack file sets a check" "TCP port:.82" ctl service inspect --pretty ready_app
 
 ctl stack rm ready >/dev/null
-ctl service rm web cmd alone onhost other >/dev/null
+ctl service rm web cmd side alone onhost other >/dev/null
 eventually 90 "all tasks are gone" is_clean
 eventually 60 "the network is removed" ctl network rm ready
 finish

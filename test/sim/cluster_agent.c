@@ -205,6 +205,7 @@ static void push(struct world *w, const struct world_agent *a)
         const Skep__Task *t = store_task(w->store, a->containers[i].task_id);
         Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
         Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+        Skep__ContainerStatus container = SKEP__CONTAINER_STATUS__INIT;
 
         status.unready =
             a->containers[i].unready && a->containers[i].state <= SKEP__TASK_STATE__TASK_RUNNING;
@@ -213,6 +214,10 @@ static void push(struct world *w, const struct world_agent *a)
             continue;
         status.state = a->containers[i].state;
         status.local_restarts = a->containers[i].local_restarts;
+        if (status.unready) { /* its process runs, which the managers tell by the pid */
+            container.pid = 1;
+            status.container = &container;
+        }
         status.evicted = a->containers[i].evicted;
         status.timestamp = w->wall_ns;
         d.task_id = t->id;
