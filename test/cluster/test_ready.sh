@@ -11,15 +11,15 @@ make_service() {
 }
 task_of() { ctl service ps -q --filter desired-state=running --filter "name=$1" "${1%.*}"; }
 shows() { ctl service ps --no-trunc --format '{{.Name}} {{.CurrentState}} {{.Error}}' "$1" | grep -E "$2"; }
-# answers WANTED COMMAND...: the slots that answer six requests are exactly these.
+# answers WANTED FETCH COMMAND...: the slots that answer six requests are exactly these.
 answers() {
     local got
-    got=$("${@:2}" sh -c 'for i in 1 2 3 4 5 6; do $0 || echo none; done' "$fetch" 2>/dev/null | sort -u | xargs)
+    got=$("${@:3}" sh -c "for i in 1 2 3 4 5 6; do $2 || echo none; done" 2>/dev/null | sort -u | xargs)
     echo "$got"
     [ "$got" = "$1" ]
 }
-port_answers() { fetch="curl -sf -m 3 http://10.77.0.11:8471/" answers "$1" lab exec client; }
-name_answers() { fetch="/bin/wget -qO- -T 3 http://$1/" answers "$2" ctl exec "$(task_of cmd)"; }
+port_answers() { answers "$1" "curl -sf -m 3 http://10.77.0.11:8471/" lab exec client; }
+name_answers() { answers "$2" "/bin/wget -qO- -T 3 http://$1/" ctl exec "$(task_of cmd)"; }
 has_hung_twice() { [ "$(ctl exec "$(task_of cmd)" cat /hang | wc -l)" -ge 2 ]; }
 has_no_leftover() { ctl exec "$(task_of cmd)" ps -o stat,args | awk '/^Z|sleep 777$/ { n++ } END { exit n || !NR }'; }
 has_updated() { ctl service inspect -f '{{.UpdateStatus.State}}' "$1" | grep -x completed; }
