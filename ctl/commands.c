@@ -47,6 +47,8 @@ static const struct flag run_now_flags[] = {
     { .name = "wait-timeout", .kind = FLAG_DURATION, .help = "Exit with 1 if the run has not ended after this time" },
     END,
 };
+static const struct flag service_start_flags[] = { FLAG_DETACH, FLAG_QUIET, FLAG_WAIT, END };
+static const struct flag service_stop_flags[] = { FLAG_DETACH, FLAG_WAIT, END };
 
 static const struct flag ls_flags[] = {
     LIST("filter", 'f', "filter", "Filter output based on conditions provided", NULL),
@@ -572,6 +574,13 @@ static const struct cmd cmds[] = {
       "code, or with 1 when the run was stopped or could not start. Ctrl-C leaves the run going.", "service", false },
     { "service scale", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, service_scale, progress_flags,
       "SERVICE=REPLICAS [SERVICE=REPLICAS...]", "Scale one or multiple replicated services", WAITS,
+      "service", false },
+    { "service stop", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, service_stop, service_stop_flags, "SERVICE [SERVICE...]",
+      "Stop the tasks of one or more services, and keep their scale",
+      "A stopped service keeps its spec, addresses, ports and logs. The command waits until its tasks have ended.", "service", false },
+    { "service start", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, service_start, service_start_flags, "SERVICE [SERVICE...]",
+      "Start one or more stopped services",
+      "The command waits until the services have converged. It also gives replicas that have failed for good one more attempt.",
       "service", false },
     { "service rm", "service remove", 1, CMD_ARGS_ANY, CMD_MIXED, service_rm, no_flags,
       "SERVICE [SERVICE...]", "Remove one or more services", NULL, "service", false },

@@ -22,6 +22,8 @@ int service_history(struct ctl *c);
 int service_diff(struct ctl *c);
 int service_scale(struct ctl *c);
 int service_run(struct ctl *c);
+int service_start(struct ctl *c);
+int service_stop(struct ctl *c);
 int service_update(struct ctl *c);
 int cluster_backup(struct ctl *c);
 int cluster_upgrade(struct ctl *c);

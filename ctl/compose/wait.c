@@ -453,7 +453,27 @@ static void kill_task(struct ctl *c, struct arena *a, const Skep__Task *t)
         (void)fprintf(c->err, "--timeout has no effect on task %s: %s\n", t->id, e.message);
 }
 
+/* Tells whether somebody has started t's service again since `services` was read. */
+static bool is_of_later_start(const struct objects *services, const Skep__Task *t)
+{
+    for (size_t i = 0; i < services->count; i++) {
+        const Skep__Service *s = services->items[i]->service;
+
+        if (strcmp(s->id, t->service_id) == 0)
+            return t->start_count > s->start_count;
+    }
+    return false;
+}
+
 int wait_stopped(struct ctl *c, const struct objects *services, uint64_t kill_ms, struct err *e)
+{
+    const struct stop_limits limits = { .kill_ms = kill_ms, .give_up_ms = UINT64_MAX };
+
+    return wait_stopped_within(c, services, &limits, e);
+}
+
+int wait_stopped_within(struct ctl *c, const struct objects *services,
+                        const struct stop_limits *limits, struct err *e)
 {
     CLEANUP_ARENA struct arena scratch = { 0 };
     struct context context = *ctl_context(c);
@@ -478,10 +498,17 @@ int wait_stopped(struct ctl *c, const struct objects *services, uint64_t kill_ms
 
             if (t->status == NULL || t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED ||
                 t->status->state > SKEP__TASK_STATE__TASK_RUNNING ||
-                node_is_down(&nodes, t->node_id))
+                node_is_down(&nodes, t->node_id) || is_of_later_start(services, t))
                 continue;
             left = true;
-            if (client_now_ms(c->client) - began_ms >= kill_ms && !strings_has(&killed, t->id) &&
+            uint64_t waited_ms = client_now_ms(c->client) - began_ms;
+
+            if (waited_ms >= limits->give_up_ms)
+                return err_set(e, ERR_PRECONDITION,
+                               "task %s has not stopped within --wait-timeout; it continues to "
+                               "stop in the background",
+                               t->id);
+            if (waited_ms >= limits->kill_ms && !strings_has(&killed, t->id) &&
                 t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN) {
                 strings_add(&c->arena, &killed, arena_strdup(&c->arena, t->id));
                 kill_task(c, &scratch, t);

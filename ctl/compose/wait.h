@@ -28,6 +28,12 @@ int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code
  * left after kill_ms; UINT64_MAX leaves that to their grace period. */
 int wait_stopped(struct ctl *c, const struct objects *services, uint64_t kill_ms,
                  struct err *e) MUST_CHECK;
+/* Waits as wait_stopped() does, and fails when tasks are left after give_up_ms. */
+struct stop_limits {
+    uint64_t kill_ms, give_up_ms; /* UINT64_MAX: never */
+};
+int wait_stopped_within(struct ctl *c, const struct objects *services,
+                        const struct stop_limits *limits, struct err *e) MUST_CHECK;
 
 /* Blocks until the store has changed since *version, for at most a second, and advances *version.
  * With 0, only sets it. */

@@ -26,5 +26,8 @@ int cluster_rules_order(const struct world *w, const struct store_event *ev, str
 /* cluster_updates.c: O15 for one change, and O16 once a leader has led for a while. */
 int cluster_rules_canary(const struct world *w, const struct store_event *ev, struct err *e);
 int cluster_rules_deadline(const struct world *w, struct err *e);
+/* cluster_stopped.c: checks rule ST1 on one change, and on a service some time after its stop. */
+int cluster_rules_stop(const struct store_event *ev, struct err *e);
+int cluster_rules_stays_stopped(const struct world *w, const Skep__Service *s, struct err *e);
 
 #endif

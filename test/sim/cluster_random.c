@@ -19,6 +19,7 @@ enum {
     NODES_MAX = 6,
     CHAOS_TICKS = 600,
     AUDIT_TICKS = 7,
+    STOP_PPM = 30000,
     CALM_MS =
         15 * 60 * 1000, /* long enough for every delay, grace period and monitor in sequence */
     CALM_STEP_MS = 10 * 1000,
@@ -41,6 +42,7 @@ struct life {
     bool ordered;  /* services depend on each other */
     bool limited;  /* updates have canaries and deadlines */
     bool flapping; /* tasks become unready and ready again */
+    bool stops;    /* services are stopped and started */
     bool check_due;
     bool given; /* somebody may have got or lost an address or a port */
     FILE *trace;
@@ -89,6 +91,8 @@ static void on_event(void *ctx, const struct store_event *ev)
         l->rc = cluster_rules_canary(&l->world, ev, &l->e);
     if (l->rc == 0)
         l->rc = cluster_files_change(&l->files, l->world.store, ev, &l->e);
+    if (l->rc == 0)
+        l->rc = cluster_rules_stop(ev, &l->e);
     if (l->rc == 0)
         l->rc = cluster_volumes_change(&l->volumes, l->world.store, ev, &l->e);
 }
@@ -263,6 +267,14 @@ static void edit_service(struct life *l)
     (void)world_service_update(&l->world, name, spec);
 }
 
+static void stop_or_start(struct life *l)
+{
+    const char *name = arena_printf(&l->arena, "s%" PRIu64, roll(l, SERVICES_MAX));
+
+    if (level_of_cluster(l->world.store) >= LEVEL_4)
+        (void)world_service_run(&l->world, name, roll(l, 2) == 0); /* it may not exist */
+}
+
 /* ---- nodes ---- */
 
 static void add_node(struct life *l)
@@ -366,6 +378,8 @@ static void chaos(struct life *l)
         l->rc = -ERR_INTERNAL;
     cluster_files_disturb(&l->files, &l->world, &l->arena);
     l->files.operating = false;
+    if (l->stops && prng_chance_ppm(&l->dice, STOP_PPM))
+        stop_or_start(l);
     if (prng_chance_ppm(&l->dice, l->chance[5]))
         world_drop_flight(&l->world);
     if (l->world.allocator != NULL && prng_chance_ppm(&l->dice, l->chance[6])) {
@@ -473,11 +487,28 @@ static int end_services(struct life *l)
     return l->rc == 0 ? cluster_rules_audit(&l->world, &l->e) : l->rc;
 }
 
+/* Checks that the stopped services have stayed so, and starts them. */
+static int start_services(struct life *l)
+{
+    world_run_ms(&l->world, CALM_STEP_MS);
+    for (uint64_t i = 0; i < SERVICES_MAX && l->rc == 0; i++) {
+        const char *name = arena_printf(&l->arena, "s%" PRIu64, i);
+        const Skep__Service *s = world_service(&l->world, name);
+
+        l->rc = cluster_rules_stays_stopped(&l->world, s, &l->e);
+        if (s != NULL && s->run_state == SKEP__RUN_STATE__RUN_STOPPED)
+            (void)world_service_run(&l->world, name, false); /* convergence checks the result */
+    }
+    return l->rc;
+}
+
 static int calm(struct life *l)
 {
     int rc = -ERR_INTERNAL;
 
     cluster_ready_recover(&l->world);
+    if (l->stops && start_services(l) < 0)
+        return l->rc;
     /* This takes longer than all the rest. An update may wait for a dependency without end. */
     if (roll(l, 20) == 0 && !l->ordered && end_updates(l) < 0)
         return l->rc;
@@ -530,6 +561,7 @@ int cluster_random_run(uint64_t seed, FILE *trace, struct random_stats *ret_stat
     l->flapping = seed % 5 == 1 && level_of_cluster(l->world.store) >= LEVEL_4;
     l->stacked = seed % 7 < 2;
     cluster_files_init(&l->files, &l->world, seed);
+    l->stops = seed % 11 < 3;
     l->world.watch = on_event;
     l->world.check = check;
     l->world.watch_ctx = l;
