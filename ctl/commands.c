@@ -680,6 +680,14 @@ static const struct cmd cmds[] = {
     { "top", NULL, 1, CMD_ARGS_ANY, CMD_ARGS_LAST, task_top, top_flags, "TASK [ps OPTIONS]",
       "Display the running processes of a task", TASKS, "task", false },
 
+    { "registry login", NULL, 0, 1, CMD_MIXED, registry_login, registry_login_flags, "[SERVER]", "Store a registry login in the cluster",
+      "Nodes get the login when they pull an image from SERVER (default: Docker Hub). No command shows the password again. "
+      "With --helper, the leader periodically runs /etc/skep/credential-helpers/docker-credential-NAME, which root must install on "
+      "every manager.", NULL, false },
+    { "registry logout", NULL, 0, 1, CMD_MIXED, registry_logout, no_flags, "[SERVER]", "Remove a registry login from the cluster",
+      "Running tasks are not affected. The default SERVER is Docker Hub.", NULL, false },
+    { "registry ls", "registry list", 0, 0, CMD_MIXED, registry_ls, registry_ls_flags, "", "List the cluster's registry logins", NULL, NULL, false },
+
     { "user create", NULL, 1, 1, CMD_MIXED, user_create, user_create_flags, "NAME",
       "Make a certificate for Docker's API over TCP",
       "Writes a folder with a key, a certificate of the cluster's CA and that CA, which docker takes as DOCKER_CERT_PATH, "
@@ -778,6 +786,7 @@ static const struct cmd_group groups[] = {
     { "image", "Manage the images that were built in the cluster or pushed into it" },
     { "network", "Manage networks" },
     { "node", "Manage Swarm nodes" },
+    { "registry", "Manage the registry logins that the cluster keeps" },
     { "secret", "Manage Swarm secrets" },
     { "service", "Manage Swarm services" },
     { "stack", "Manage Swarm stacks" },

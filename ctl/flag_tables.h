@@ -72,4 +72,7 @@ extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[],
 /* history_flags.c */
 extern const struct flag diff_flags[], history_flags[], rollback_flags[], stack_rollback_flags[];
 
+/* registry_flags.c */
+extern const struct flag registry_login_flags[], registry_ls_flags[];
+
 #endif

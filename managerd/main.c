@@ -23,6 +23,7 @@ enum { TRIM_MS = 20 * 1000, TRIM_IDLE_NS = 200 * 1000 * 1000 }; /* 1 % of the lo
 static const struct flag table[] = {
     { "state-dir", 0, FLAG_STRING, "DIR", "/var/lib/skep", "Directory for this host's identity and the Raft data", NULL, false },
     { "run-dir", 0, FLAG_STRING, "DIR", "/run/skep", "Directory for the local control socket", NULL, false },
+    { "credential-helper-dir", 0, FLAG_STRING, "DIR", "/etc/skep/credential-helpers", "Directory with the programs that may renew registry logins", NULL, false },
     { "listen", 0, FLAG_STRING, "HOST:PORT", NULL, "Listen address for cluster traffic; enrolment uses the next port (default: the previous address, or 0.0.0.0:2377)", NULL, false },
     { "advertise", 0, FLAG_STRING, "HOST:PORT", NULL, "Address at which other nodes reach this manager (default: the previous address, or detected)", NULL, false },
     { "raft-heartbeat", 0, FLAG_DURATION, NULL, "100ms", "Interval of the leader's heartbeats", NULL, false },
@@ -172,6 +173,7 @@ static int take_options(const struct flags *f, struct manager_options *ret, stru
     *ret = (struct manager_options){
         .state_dir = flags_string(f, "state-dir"),
         .run_dir = flags_string(f, "run-dir"),
+        .credential_helper_dir = flags_string(f, "credential-helper-dir"),
         .listen = flags_string(f, "listen"),
         .advertise = flags_string(f, "advertise"),
         .heartbeat_ms = (uint32_t)(flags_duration(f, "raft-heartbeat") / 1000000),

@@ -15,6 +15,7 @@
 #include "managerd/calls/calls.h"
 #include "managerd/host/host.h"
 #include "managerd/peers/peers.h"
+#include "managerd/renewal/renewal.h"
 #include "managerd/replica/replica.h"
 
 enum {
@@ -43,6 +44,7 @@ struct manager {
     struct peers *peers;
     struct host *host;
     struct calls *calls;
+    struct renewal *renewal;
 };
 
 /* ---- events of the parts ---- */
@@ -154,6 +156,7 @@ static void before_sleep(void *ctx, uint64_t now_ms)
 
     (void)now_ms; /* each part reads the loop's time */
     calls_run_changes(m->calls);
+    renewal_run(m->renewal);
     replica_run(m->replica);
     calls_run_answers(m->calls);
 }
@@ -228,6 +231,7 @@ static void make_parts(struct manager *m)
                                              .peers = m->peers,
                                              .events = &host_events,
                                              .ctx = m });
+    m->renewal = renewal_new(m->loop, m->replica, o->credential_helper_dir);
     m->calls = calls_new(&(struct calls_setup){ .state_dir = o->state_dir,
                                                 .election_ms = o->election_ms,
                                                 .loop = m->loop,
@@ -308,6 +312,7 @@ void manager_free(struct manager *m)
     host_free(m->host);
     peers_destroy(m->peers);
     replica_free(m->replica);
+    renewal_free(m->renewal);
     mem_cleanup_close(&m->lock_fd);
     free(m);
 }

@@ -11,6 +11,7 @@
 struct manager_options { /* strings are borrowed */
     const char *state_dir;
     const char *run_dir;
+    const char *credential_helper_dir;
     const char *listen, *advertise; /* HOST:PORT; "" = as before, else chosen */
     uint32_t heartbeat_ms, election_ms;
     bool init, force_new_cluster;

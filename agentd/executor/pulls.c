@@ -23,6 +23,8 @@ struct pull {
     struct executor *ex;
     char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
     char *auth;
+    char *fallback_auth; /* tried once when the registry refuses auth; "": none */
+    bool fell_back;
     struct image_ref ref;
     struct sharing_wait *fetch; /* comes before the call */
     struct image_pull *call;
@@ -30,8 +32,8 @@ struct pull {
     bool has_copy;  /* another node's copy is here */
     bool copy_used; /* by a task */
     struct job *waiting;
-    struct loop_timer silence;
-    unsigned silent_ms; /* the registry has not answered; rc and why hold the timeout */
+    struct loop_timer timer; /* for the registry's silence, then for the end of the result's use */
+    unsigned silent_ms;      /* the registry has not answered; rc and why hold the timeout */
     struct images_pull facts;
     uint64_t ended_ms;
     int rc;
@@ -55,10 +57,11 @@ static void pull_free(struct pull *p)
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
-    loop_timer_cancel(p->ex->o.loop, &p->silence);
+    loop_timer_cancel(p->ex->o.loop, &p->timer);
     sharing_cancel(p->fetch);
     image_pull_cancel(p->call);
     xfree_secret(p->auth, strlen(p->auth));
+    xfree_secret(p->fallback_auth, strlen(p->fallback_auth));
     free(p);
 }
 
@@ -119,14 +122,14 @@ static bool needs_no_registry(const struct job *j, const struct pull *p)
     return is_present(j) || (p->has_copy && is_down);
 }
 
-/* Returns a hint for the error when a registry wants a login and the service has no credentials. */
+/* Returns a hint for the error when a registry wants a login and the pull had no credentials. */
 static const char *login_hint(const struct pull *p)
 {
     bool wanted = strstr(p->why.message, "no basic auth credentials") != NULL ||
                   strcasestr(p->why.message, "unauthorized") != NULL;
 
     return wanted && p->auth[0] == '\0'
-               ? "; deploy it with --with-registry-auth, after docker login"
+               ? "; run ctl registry login, or deploy with --with-registry-auth"
                : "";
 }
 
@@ -182,16 +185,42 @@ static void end_sharing(struct pull *p)
         sharing_drop_copy(s, p->full, p->rc == 0);
 }
 
+static bool start_call(struct pull *p, struct err *e);
+
+/* Repeats a refused pull with the cluster's login, because the service's own may have expired. */
+static bool fall_back(struct pull *p)
+{
+    struct err e = { 0 };
+
+    if (p->rc == 0 || p->rc == -ERR_UNAVAILABLE || p->rc == -ERR_TIMEOUT || is_outage(p) ||
+        p->fell_back || p->fallback_auth[0] == '\0')
+        return false;
+    p->fell_back = true;
+    p->silent_ms = 0;
+    return start_call(p, &e);
+}
+
+/* Forgets a result that is too old to serve another task, and with it the credentials. */
+static void on_expired(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms; /* the timer was set for this moment */
+    pull_free(ctx);
+}
+
 static void pull_ended(void *ctx, int rc, const struct err *why)
 {
     struct pull *p = ctx;
 
-    loop_timer_cancel(p->ex->o.loop, &p->silence);
+    loop_timer_cancel(p->ex->o.loop, &p->timer);
     p->facts.downloaded = p->call != NULL && image_pull_downloaded(p->call);
     p->call = NULL;
     p->rc = rc;
     p->why = *why;
+    if (fall_back(p))
+        return;
     p->ended_ms = loop_now_ms(p->ex->o.loop);
+    loop_timer_set(p->ex->o.loop, &p->timer, p->ended_ms + EXECUTOR_PULL_KEEP_MS + 1, on_expired,
+                   p);
     if (rc == 0) {
         log_info("image.pulled", "image=%s", p->full);
         images_note_pull(p->ex->o.images, &p->facts);
@@ -226,7 +255,7 @@ static void on_silence(void *ctx, uint64_t now_ms)
     struct pull *p = ctx;
 
     if (p->shared)
-        loop_timer_set(p->ex->o.loop, &p->silence, now_ms + EXECUTOR_PULL_SILENT_MS, on_silence, p);
+        loop_timer_set(p->ex->o.loop, &p->timer, now_ms + EXECUTOR_PULL_SILENT_MS, on_silence, p);
     if (p->shared && image_pull_answered(p->call))
         sharing_report(p->ex->o.sharing, p->full, SKEP__IMAGE_SOURCE_REQUEST__STATE__PULLING);
     if (image_pull_answered(p->call))
@@ -275,7 +304,8 @@ static struct pull *pull_find(struct job *j, const char *full)
         if (has_ended(p) &&
             now_ms > p->ended_ms + (p->rc < 0 ? EXECUTOR_PULL_FAILED_MS : EXECUTOR_PULL_KEEP_MS))
             pull_free(p);
-        else if (strcmp(p->full, full) == 0 && strcmp(p->auth, auth_of(j)) == 0)
+        else if (strcmp(p->full, full) == 0 && strcmp(p->auth, auth_of(j)) == 0 &&
+                 strcmp(p->fallback_auth, j->entry->assignment->fallback_registry_auth) == 0)
             found = p;
     }
     return found;
@@ -283,9 +313,10 @@ static struct pull *pull_find(struct job *j, const char *full)
 
 static bool start_call(struct pull *p, struct err *e)
 {
-    p->call = image_pull_start(p->ex->o.engine, &p->ref, p->auth, pull_ended, p, e);
+    p->call = image_pull_start(p->ex->o.engine, &p->ref, p->fell_back ? p->fallback_auth : p->auth,
+                               pull_ended, p, e);
     if (p->call != NULL)
-        loop_timer_set(p->ex->o.loop, &p->silence,
+        loop_timer_set(p->ex->o.loop, &p->timer,
                        loop_now_ms(p->ex->o.loop) + EXECUTOR_PULL_SILENT_MS, on_silence, p);
     return p->call != NULL;
 }
@@ -316,6 +347,7 @@ static void job_join_pull(struct job *j, const struct image_ref *ref, const char
         p = xcalloc(1, sizeof(*p));
         p->ex = j->ex;
         p->auth = xstrdup(auth_of(j));
+        p->fallback_auth = xstrdup(j->entry->assignment->fallback_registry_auth);
         plain_format(p->full, sizeof(p->full), "%s", full);
         p->facts = (struct images_pull){ .reference = p->full,
                                          .by_digest = ref->by_digest,

@@ -73,6 +73,16 @@ static size_t place_list(const Skep__TaskAssignment *a)
     return hash_str(a->service_name, a->task->slot) % TASK_TABLE_PLACE_LISTS;
 }
 
+/* Overwrites the registry credentials in an assignment before it is freed. a may be NULL. */
+static void assignment_free(Skep__TaskAssignment *a)
+{
+    if (a != NULL) {
+        explicit_bzero(a->registry_auth, strlen(a->registry_auth));
+        explicit_bzero(a->fallback_registry_auth, strlen(a->fallback_registry_auth));
+    }
+    free(a);
+}
+
 /* Replaces en's assignment with a, which en owns from now on and which may be NULL. */
 static void entry_assign(struct task_table *r, struct task_entry *en, Skep__TaskAssignment *a)
 {
@@ -82,7 +92,7 @@ static void entry_assign(struct task_table *r, struct task_entry *en, Skep__Task
         while (*p != en)
             p = &(*p)->next_place;
         *p = en->next_place;
-        free(en->assignment);
+        assignment_free(en->assignment);
     }
     en->assignment = a;
     if (a != NULL) {
@@ -96,7 +106,7 @@ static void entry_assign(struct task_table *r, struct task_entry *en, Skep__Task
 static void entry_free(struct task_entry *en)
 {
     task_deinit(&en->task);
-    free(en->assignment);
+    assignment_free(en->assignment);
     free(en->resources);
     free(en->container_name);
     free(en);

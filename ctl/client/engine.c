@@ -63,6 +63,7 @@ int engine_open(struct client *c, const struct engine_request *r, bool upgrade,
                                    .method = r->method,
                                    .path = r->path,
                                    .headers = headers,
+                                   .lookup_image = r->lookup_image,
                                    .has_body = body != NULL,
                                    .upgrade = upgrade };
     struct exchange *x = NULL;

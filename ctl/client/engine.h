@@ -13,6 +13,7 @@ struct engine_request {
     const char *node, *container; /* as in struct exchange_request */
     const char *method, *path;
     const char *registry_auth; /* X-Registry-Auth; NULL or "": none */
+    const char *lookup_image;  /* as in struct exchange_request */
     json_t *body;              /* NULL: none; the call takes ownership */
     uint32_t limit_ms;         /* time limit for the engine; 0: none */
 };

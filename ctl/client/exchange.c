@@ -257,6 +257,7 @@ int exchange_open(struct client *c, const struct exchange_request *r, struct exc
     m.client_id = h->id.s;
     m.node = (char *)(r->node != NULL ? r->node : "");
     m.container = (char *)(r->container != NULL ? r->container : "");
+    m.lookup_image = (char *)(r->lookup_image != NULL ? r->lookup_image : "");
     m.request = &request;
     int rc = client_call(c, &cr, &x->arena, &answer, e);
     if (rc < 0) {

@@ -32,6 +32,7 @@ struct exchange_request {
      * writes the body, calls exchange_answer(), then uses the stream. */
     bool upgrade;
     const Skep__ExchangeArchive *archive; /* NULL: the request is for the engine */
+    const char *lookup_image;             /* NULL, or as in ExchangeOpenRequest */
 };
 struct exchange_answer {
     int status;

@@ -95,6 +95,10 @@ int volume_backup(struct ctl *c); /* volume_backup.c */
 int volume_restore(struct ctl *c);
 int volume_failover(struct ctl *c); /* volume_move.c */
 int volume_move(struct ctl *c);
+int registry_login(struct ctl *c);
+int registry_logout(struct ctl *c);
+int registry_ls(struct ctl *c);
+
 int user_create(struct ctl *c);
 int user_ls(struct ctl *c);
 int user_rm(struct ctl *c);

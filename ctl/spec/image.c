@@ -6,32 +6,14 @@
 #include <jansson.h>
 #include <string.h>
 
-#include <curl/curl.h>
-
-#include "common/buf.h"
 #include "ctl/ops/image.h"
+#include "ctl/ops/registry.h"
 #include "ctl/parse/parse.h"
+#include "ctl/spec/local_engine.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cli/cli.h"
 
-#define ENGINE_SOCKET "/var/run/docker.sock"
-#define UNIX_PREFIX "unix://"
-
-enum { ANSWER_BYTES_MAX = 1 << 20, ANSWER_SECONDS_MAX = 20 };
-
-static size_t take_answer(char *bytes, size_t size, size_t count, void *to)
-{
-    return buf_append(to, bytes, size * count) == 0 ? count : 0;
-}
-
-static const char *engine_socket(void)
-{
-    const char *host = getenv("DOCKER_HOST");
-
-    return host != NULL && strncmp(host, UNIX_PREFIX, strlen(UNIX_PREFIX)) == 0
-               ? host + strlen(UNIX_PREFIX)
-               : ENGINE_SOCKET;
-}
+#define NO_DIGEST "The engine said: no digest"
 
 /* Reads an image's platforms as docker's client does: an image for "arm" runs on several
  * architectures, whose names differ. */
@@ -57,59 +39,46 @@ static void take_platforms(struct arena *a, const json_t *list, struct image *to
     }
 }
 
-/* Returns the reason for a failed lookup as one line of text, or NULL when no engine runs here. */
-static const char *failure_reason(struct arena *a, CURLcode rc, const json_t *answer)
+/* Fills in name and platforms from an engine's answer and frees it, or notes the reason why not. */
+static bool take_digest(struct arena *a, json_t *root, const char *reason, struct image *to)
 {
-    const char *message = json_string_value(json_object_get(answer, "message"));
+    const char *digest =
+        json_string_value(json_object_get(json_object_get(root, "Descriptor"), "digest"));
 
-    if (rc == CURLE_COULDNT_CONNECT)
-        return NULL;
-    if (rc != CURLE_OK)
-        return arena_printf(a, "The request to the engine failed: %s", curl_easy_strerror(rc));
-    char *text =
-        arena_printf(a, "The engine said: %.400s", message != NULL ? message : "no digest");
-    for (char *p = text; *p != '\0'; p++) {
-        if ((unsigned char)*p < ' ')
-            *p = ' ';
-    }
-    return text;
-}
-
-/* Fills in name and platforms; false when there is no engine, no registry or no such image. */
-static bool ask_engine(struct arena *a, const char *registry_auth, struct image *to,
-                       const char **ret_reason)
-{
-    CLEANUP_BUF struct buf answer = BUF_INIT(ANSWER_BYTES_MAX);
-    CURL *curl = curl_easy_init();
-    struct curl_slist *headers = NULL;
-    const char *digest = NULL;
-    json_t *root = NULL;
-
-    if (curl == NULL)
-        return false;
-    if (registry_auth[0] != '\0')
-        headers = curl_slist_append(NULL, arena_printf(a, "X-Registry-Auth: %s", registry_auth));
-    (void)curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, engine_socket());
-    (void)curl_easy_setopt(curl, CURLOPT_URL,
-                           arena_printf(a, "http://engine/distribution/%s/json", to->asked));
-    (void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)ANSWER_SECONDS_MAX);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_answer);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer);
-    CURLcode rc = curl_easy_perform(curl);
-    if (rc == CURLE_OK)
-        root = json_loads(buf_str(&answer), 0, NULL);
-    digest = json_string_value(json_object_get(json_object_get(root, "Descriptor"), "digest"));
     if (digest != NULL) {
         to->name = arena_printf(a, "%s@%s", to->asked, digest);
         take_platforms(a, json_object_get(root, "Platforms"), to);
     }
-    *ret_reason = failure_reason(a, rc, root);
+    to->reason = reason;
     json_decref(root);
-    curl_slist_free_all(headers);
-    curl_easy_cleanup(curl);
     return to->name[0] != '\0';
+}
+
+/* Fills in name and platforms; false when there is no engine, no registry or no such image. */
+static bool ask_engine(struct arena *a, const char *registry_auth, struct image *to)
+{
+    const struct local_engine_request r = { .path =
+                                                arena_printf(a, "/distribution/%s/json", to->asked),
+                                            .registry_auth = registry_auth };
+    const struct local_engine_answer answer = local_engine_call(a, &r);
+
+    return take_digest(a, answer.json,
+                       answer.error != NULL || answer.no_engine ? answer.error : NO_DIGEST, to);
+}
+
+/* Repeats a failed lookup with the cluster's login, if it has one for the image's registry. */
+static bool ask_with_login(struct ctl *c, struct image *to, struct err *credentials_error)
+{
+    const char *reason = NO_DIGEST;
+    json_t *root = NULL;
+    struct err e = { 0 };
+
+    if (c->client == NULL || !registry_has_login(ctl_context(c), to->asked))
+        return false;
+    *credentials_error = (struct err){ 0 };
+    if (registry_lookup(ctl_context(c), to->asked, &root, &e) < 0)
+        reason = arena_printf(&c->arena, "With the cluster's login: %s", e.message);
+    return take_digest(&c->arena, root, reason, to);
 }
 
 /* Returns the tasks' registry credentials, else the operator's own, which serve this lookup only
@@ -174,8 +143,8 @@ const struct image *image_resolve(struct images *known, struct ctl *c, const Ske
             return image;
         if (strchr(k->image, '@') != NULL)
             image->name = k->image;
-        else if (!ask_engine(&c->arena, credentials(c, k, &e), image, &image->reason) &&
-                 !known->quiet)
+        else if (!ask_engine(&c->arena, credentials(c, k, &e), image) &&
+                 !ask_with_login(c, image, &e) && !known->quiet)
             say_unresolved(c, k->image, image->reason, &e);
     }
     return image->name[0] != '\0' ? image : NULL;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/registry_name.h"
 #include "ctl/parse/base64.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cli/cli.h"
@@ -22,9 +23,10 @@ static const json_t *find_entry(const json_t *auths, const char *registry)
 {
     const char *key;
     json_t *value;
+    const json_t *exact = json_object_get(auths, registry_name_server(registry));
 
-    if (strcmp(registry, "docker.io") == 0)
-        return json_object_get(auths, "https://index.docker.io/v1/");
+    if (exact != NULL || strcmp(registry, "docker.io") == 0)
+        return exact;
     json_object_foreach((json_t *)(uintptr_t)auths, key, value)
     {
         const char *host = strstr(key, "://") != NULL ? strstr(key, "://") + 3 : key;
@@ -36,17 +38,19 @@ static const json_t *find_entry(const json_t *auths, const char *registry)
     return NULL;
 }
 
-/* Returns the key under which docker stores a registry's credentials. */
-static const char *server_of(const char *registry)
+/* Returns the image's registry as it is written, except that Docker Hub has one name. */
+static const char *registry_of(struct arena *a, const char *image)
 {
-    return strcmp(registry, "docker.io") == 0 ? "https://index.docker.io/v1/" : registry;
+    const char *registry = image_registry(a, image);
+
+    return strcmp(registry, "index.docker.io") == 0 ? "docker.io" : registry;
 }
 
 /* Takes over out. */
 static int encode(struct arena *a, json_t *out, const char *registry, const char **ret,
                   struct err *e)
 {
-    (void)json_object_set_new(out, "serveraddress", json_string(server_of(registry)));
+    (void)json_object_set_new(out, "serveraddress", json_string(registry_name_server(registry)));
     char *text = json_dumps(out, JSON_COMPACT);
 
     json_decref(out);
@@ -90,7 +94,7 @@ static int ask_helper(struct arena *a, const char *helper, const char *registry,
                       struct err *e)
 {
     json_t *answer, *out;
-    int rc = credential_helper_get(a, helper, server_of(registry), &answer, e);
+    int rc = credential_helper_get(a, helper, registry_name_server(registry), &answer, e);
 
     if (rc < 0 || answer == NULL)
         return rc;
@@ -114,7 +118,7 @@ static bool has_credentials(const json_t *entry)
 int registry_auth(struct arena *a, const char *text, const char *image, const char **ret,
                   struct err *e)
 {
-    const char *registry = image_registry(a, image);
+    const char *registry = registry_of(a, image);
     json_error_t why;
     json_t *config = json_loads(text, 0, &why);
     const json_t *entry;
@@ -126,7 +130,7 @@ int registry_auth(struct arena *a, const char *text, const char *image, const ch
         return err_set(e, ERR_INVALID, "the docker configuration is not JSON: line %d: %.100s",
                        why.line, why.text);
     entry = find_entry(json_object_get(config, "auths"), registry);
-    helper = member(json_object_get(config, "credHelpers"), server_of(registry));
+    helper = member(json_object_get(config, "credHelpers"), registry_name_server(registry));
     bool own = helper[0] != '\0'; /* this registry's */
     if (!own)
         helper = member(config, "credsStore");
@@ -146,7 +150,7 @@ int registry_auth(struct arena *a, const char *text, const char *image, const ch
 static const char *from_environment(struct ctl *c, const char *image)
 {
     const char *text = getenv("DOCKER_AUTH_CONFIG"), *auth = "";
-    const char *registry = image_registry(&c->arena, image);
+    const char *registry = registry_of(&c->arena, image);
 
     if (text == NULL || text[0] == '\0')
         return "";

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "managerd/calls/internal.h"
+#include "managerd/control/registry.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/logs/broker.h"
 
@@ -32,17 +33,20 @@ static struct exchange_call call_of(struct incoming *in, const struct core_env *
 void exchange_open_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
-    const Skep__ExchangeOpenRequest *req = (const Skep__ExchangeOpenRequest *)in->request;
+    Skep__ExchangeOpenRequest req = *(const Skep__ExchangeOpenRequest *)in->request;
     struct core_env env = replica_env(calls->replica);
     struct exchange_call c = call_of(in, &env);
     Skep__ExchangeOpenResponse answer = SKEP__EXCHANGE_OPEN_RESPONSE__INIT;
     struct exchange_target to;
     struct id id;
     struct err e = { 0 };
-    int rc = exchange_find(replica_store(calls->replica), req, &in->arena, &to, &e);
+    int rc = exchange_find(replica_store(calls->replica), &req, &in->arena, &to, &e);
 
+    if (rc == 0 && req.lookup_image[0] != '\0')
+        rc = registry_lookup_request(&(struct control_env){ .core = &env, .arena = &in->arena },
+                                     to.node, req.lookup_image, &req.request, &e);
     if (rc == 0)
-        rc = exchanges_open(calls->exchanges, &c, req, &to, &id, &e);
+        rc = exchanges_open(calls->exchanges, &c, &req, &to, &id, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;

@@ -11,6 +11,7 @@
 #include "managerd/store/core.h"
 #include "proto/control.pb-c.h"
 #include "proto/file_versions.pb-c.h"
+#include "proto/registry.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
 
@@ -97,6 +98,8 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(NODE_UPDATE,    node_update,    control_node_update,    control_node_updated) \
     X(NODE_REMOVE,    node_remove,    control_node_remove,    NULL) \
     X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
+    X(REGISTRY_LOGIN, registry_login, control_registry_login, NULL) \
+    X(REGISTRY_LOGOUT, registry_logout, control_registry_logout, NULL) \
     X(VOLUME_MOVE,    volume_move,    control_volume_move,    control_volume_moving) \
     X(VOLUME_FAILOVER, volume_failover, control_volume_failover, control_volume_moving) \
     X(VOLUME_RELEASE, volume_release, control_volume_release, NULL) \
@@ -145,6 +148,8 @@ control_answer_fn control_node_updated;
 /* volume_move.c */
 control_change_fn control_volume_move, control_volume_failover;
 control_answer_fn control_volume_moving;
+/* registry.c */
+control_change_fn control_registry_login, control_registry_logout;
 /* user.c */
 control_change_fn control_user_remove;
 /* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */

@@ -51,7 +51,8 @@ void assign_mark(struct dispatcher *d, const struct store_event *ev)
     const Skep__Task *t = after != NULL ? after : before;
 
     files_mark(d, before, after);
-    if (t->node_id[0] == '\0' || !change_matters(before, after))
+    if (t->node_id[0] == '\0' ||
+        (!change_matters(before, after) && !logins_expire(d->index.store, before, after)))
         return;
     assign_tell(d, t->node_id, t->id);
 }
@@ -231,9 +232,15 @@ static bool answer_task(struct session *s, struct assignments *an, const Skep__T
     skep__task_assignment__init(as);
     as->task = (Skep__Task *)t;
     as->waits_for_delay = waits_for_delay(an->env->store, t);
-    as->as_before = s->knows_as_before && an->before == revision;
-    if (!as->as_before)
+    const char *login = logins_for_task(an->env->store, t);
+
+    as->as_before =
+        s->knows_as_before && an->before == revision && strcmp(an->login_before, login) == 0;
+    if (!as->as_before) {
         add_service(an, revision->spec, as);
+        logins_add(login, as);
+    }
+    an->login_before = login;
     an->before = revision;
     assign_append(an, (void ***)&an->out->tasks, &an->out->n_tasks, as);
     an->bytes += skep__task_assignment__get_packed_size(as);
@@ -298,7 +305,7 @@ static void answer_changes(struct session *s, struct assignments *an)
 void assign_answer(const struct dispatcher *d, struct session *s, const struct core_env *env,
                    struct arena *a, Skep__AssignmentsResponse *ret)
 {
-    struct assignments an = { .arena = a, .env = env, .out = ret };
+    struct assignments an = { .arena = a, .env = env, .out = ret, .login_before = "" };
 
     skep__assignments_response__init(ret);
     if (s->incomplete)

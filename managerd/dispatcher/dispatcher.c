@@ -82,6 +82,8 @@ static void dispatcher_on_event(void *core, const struct store_event *ev)
     events_apply(d, ev); /* first: it knows what is held back */
     if (ev->kind == SKEP__KIND__KIND_TASK)
         assign_mark(d, ev);
+    if (ev->kind == SKEP__KIND__KIND_CLUSTER)
+        logins_mark(d, (const Skep__Cluster *)ev->before, (const Skep__Cluster *)ev->after);
     if (ev->kind == SKEP__KIND__KIND_NODE)
         d->absent_judged = false;
     if (ev->kind == SKEP__KIND__KIND_NODE)

@@ -206,6 +206,7 @@ struct assignments {
     Skep__AssignmentsResponse *out;
     size_t bytes;                 /* estimated */
     const Skep__Revision *before; /* revision of the last task added */
+    const char *login_before;     /* the cluster's registry login that it got */
 };
 /* Adds to one of out's repeated fields. */
 void assign_append(struct assignments *an, void ***array, size_t *count, void *item);
@@ -218,6 +219,16 @@ void files_mark(struct dispatcher *d, const Skep__Task *before, const Skep__Task
 bool files_answer(struct session *s, struct assignments *an, const Skep__Task *t);
 /* Tells the agent to forget what no task of its node needs any more. */
 void files_take_back(struct session *s, struct assignments *an);
+
+/* logins.c */
+/* Returns the cluster's login for t's image while t may have to pull it, and "" otherwise. */
+const char *logins_for_task(const struct store *s, const Skep__Task *t);
+/* Adds that login to an assignment that has the service's own credentials already, if any. */
+void logins_add(const char *auth, Skep__TaskAssignment *as);
+/* Tells whether this change of a task ends its node's right to a login. */
+bool logins_expire(const struct store *s, const Skep__Task *before, const Skep__Task *after);
+/* Marks the tasks whose login differs between two versions of the cluster. */
+void logins_mark(struct dispatcher *d, const Skep__Cluster *before, const Skep__Cluster *after);
 
 /* events.c */
 void events_start(struct dispatcher *d, const struct store *s);

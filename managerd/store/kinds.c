@@ -88,6 +88,13 @@ static const void *redact_cluster(struct arena *a, const void *object)
     copy->former_addresses = NULL;
     copy->root_ca = root_redacted(a, cluster->root_ca);
     copy->next_root_ca = root_redacted(a, cluster->next_root_ca);
+    copy->registry_logins =
+        arena_array(a, cluster->n_registry_logins + 1, sizeof(Skep__RegistryLogin *));
+    for (size_t i = 0; i < cluster->n_registry_logins; i++) {
+        copy->registry_logins[i] =
+            arena_dup(a, cluster->registry_logins[i], sizeof(Skep__RegistryLogin));
+        copy->registry_logins[i]->auth = (char *)protobuf_c_empty_string;
+    }
     return copy;
 }
 

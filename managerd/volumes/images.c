@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/crc32c.h"
+#include "managerd/store/registry_logins.h"
 #include "managerd/volumes/internal.h"
 
 /* A service that is scaled to 0, or a job that has completed, starts nothing on the target. */
@@ -21,14 +22,24 @@ static bool wants_tasks(const struct store *s, const Skep__Service *service)
     return false;
 }
 
+/* Returns the cluster's login for a service that has no credentials of its own, or NULL. */
+static const Skep__RegistryLogin *cluster_login(const struct run *r, const Skep__ContainerSpec *c)
+{
+    return c->registry_auth[0] == '\0'
+               ? registry_login_of_image(store_cluster(r->env->store), c->image)
+               : NULL;
+}
+
 /* The key changes with the image and the login, so an update of the service gives a new step. */
 static char *key_of(struct run *r, const char *owner_id, const Skep__Service *service)
 {
     const Skep__ContainerSpec *c = service->spec->task->container;
+    const Skep__RegistryLogin *login = cluster_login(r, c);
+    uint32_t credentials = login != NULL ? crc32c(0, &login->updated_at, sizeof(login->updated_at))
+                                         : crc32c(0, c->registry_auth, strlen(c->registry_auth));
 
     return arena_printf(&r->arena, "%s-%08" PRIx32 "%08" PRIx32 "-pull", owner_id,
-                        crc32c(0, c->image, strlen(c->image)),
-                        crc32c(0, c->registry_auth, strlen(c->registry_auth)));
+                        crc32c(0, c->image, strlen(c->image)), credentials);
 }
 
 static void want_images(struct run *r, const Skep__Volume *v, const char *node_id,
@@ -37,6 +48,8 @@ static void want_images(struct run *r, const Skep__Volume *v, const char *node_i
     const struct plan p = plan_gather(r->env, &r->arena, v);
 
     for (size_t i = 0; i < p.service_count; i++) {
+        const Skep__ContainerSpec *c = p.services[i]->spec->task->container;
+        const Skep__RegistryLogin *login = cluster_login(r, c);
         Skep__VolumeStep step = SKEP__VOLUME_STEP__INIT;
 
         if (!wants_tasks(r->env->store, p.services[i]))
@@ -44,8 +57,8 @@ static void want_images(struct run *r, const Skep__Volume *v, const char *node_i
         step.id = key_of(r, owner_id, p.services[i]);
         step.action = STEP_ACTION(PULL);
         step.volume = (char *)volume_name(v);
-        step.image = p.services[i]->spec->task->container->image;
-        step.registry_auth = p.services[i]->spec->task->container->registry_auth;
+        step.image = c->image;
+        step.registry_auth = login != NULL ? login->auth : c->registry_auth;
         steps_want(r->m->steps, node_id, &step);
     }
 }

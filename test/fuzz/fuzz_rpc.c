@@ -68,6 +68,8 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__node_update_request__descriptor,
     &skep__node_remove_request__descriptor,
     &skep__user_remove_request__descriptor,
+    &skep__registry_login_request__descriptor,
+    &skep__registry_logout_request__descriptor,
     &skep__volume_inventory_request__descriptor,
     &skep__volume_inventory_response__descriptor,
     &skep__volume_release_request__descriptor,

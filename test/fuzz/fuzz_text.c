@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/registry_name.h"
 #include "common/text.h"
+#include "managerd/renewal/helper.h"
 
 enum { TEXT_INPUT_MAX = 200 };
 
@@ -40,6 +42,20 @@ static void round_trip(const char *text)
     }
 }
 
+static void read_as_login(const char *text)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    char name[REGISTRY_NAME_BYTES_MAX], again[REGISTRY_NAME_BYTES_MAX];
+    struct helper_credentials got;
+    struct err e;
+
+    registry_name_of_image(text, name);
+    if (registry_name_parse(text, name, &e) == 0)
+        ASSERT(registry_name_parse(name, again, &e) == 0 && strcmp(name, again) == 0);
+    if (helper_parse(text, "docker.io", &a, &got, &e) == 0)
+        ASSERT(text_is_base64(got.auth));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char text[TEXT_INPUT_MAX + 1];
@@ -50,6 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(text, data, size);
     text[size] = '\0';
     round_trip(text);
+    read_as_login(text);
     ASSERT(text_prefix(text, text_width(text)) == strlen(text));
     (void)text_printable(text);
     other = text + strlen(text) / 2;

@@ -161,7 +161,7 @@ static bool skep_settled(struct sim *s, struct err *e)
         (void)err_set(e, ERR_INTERNAL, "O7: operators do not get through");
         return false;
     }
-    return cluster_rules_converged(&w->view, e) == 0;
+    return cluster_rules_converged(&w->view, e) == 0 && skep_logins_settled(w, e);
 }
 
 /* ---- workload ---- */

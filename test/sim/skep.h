@@ -179,4 +179,9 @@ int skep_pick_node(struct skep *w);
 uint64_t skep_delay(struct skep *w);
 bool skep_loses(struct skep *w);
 
+/* skep_logins.c: the rule RL1, after every answer that an agent takes and at rest. */
+ProtobufCMessage *skep_logins_request(struct skep *w);
+void skep_logins_check(struct skep_agent *a);
+bool skep_logins_settled(const struct skep *w, struct err *e);
+
 #endif

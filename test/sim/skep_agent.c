@@ -137,6 +137,7 @@ static void take_assignments(struct skep_agent *a, const Skep__AssignmentsRespon
     if (m->n_secrets > 0 || m->n_configs > 0)
         sim_fail(a->s, "O5: agent %u is sent a secret that none of its tasks has", a->index);
     task_table_apply(&a->table, m, &arena, &changes, &count);
+    skep_logins_check(a);
     for (size_t i = 0; i < count; i++) {
         if (changes[i].type == TASK_TABLE_ADDED)
             added(a, changes[i].entry);

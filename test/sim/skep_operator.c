@@ -19,12 +19,13 @@ enum {
     THINK_CALM_US = 500 * SIM_MS,
 };
 
-enum operation { CREATE, UPDATE, REMOVE, NODE, NODE_REMOVE, NETWORK, LOOK };
+enum operation { CREATE, UPDATE, REMOVE, NODE, NODE_REMOVE, NETWORK, LOGIN, LOOK };
 
 static control_change_fn *const changes[] = {
     [CREATE] = control_service_create,   [UPDATE] = control_service_update,
     [REMOVE] = control_service_remove,   [NODE] = control_node_update,
-    [NODE_REMOVE] = control_node_remove, [NETWORK] = control_network_create
+    [NODE_REMOVE] = control_node_remove, [NETWORK] = control_network_create,
+    [LOGIN] = control_registry_login
 };
 static const ProtobufCMessageDescriptor *const requests[] = {
     [CREATE] = &skep__service_create_request__descriptor,
@@ -33,6 +34,7 @@ static const ProtobufCMessageDescriptor *const requests[] = {
     [NODE] = &skep__node_update_request__descriptor,
     [NODE_REMOVE] = &skep__node_remove_request__descriptor,
     [NETWORK] = &skep__network_create_request__descriptor,
+    [LOGIN] = &skep__registry_login_request__descriptor,
 };
 
 /* ---- what to ask for ---- */
@@ -132,6 +134,12 @@ static enum operation ask_network(struct skep *w, ProtobufCMessage **ret_request
     create->spec->annotations->name = (char *)"front";
     *ret_request = &create->base;
     return NETWORK;
+}
+
+static enum operation ask_login(struct skep *w, ProtobufCMessage **ret_request)
+{
+    *ret_request = skep_logins_request(w);
+    return LOGIN;
 }
 
 static const Skep__Service *service(const struct skep *w, const char *name)
@@ -270,6 +278,8 @@ static void begin(struct skep *w, uint32_t who)
         like.container = ask_network(w, &request);
     else if (roll(w, w->agents[SKEP_AGENTS_MAX - 1].cut ? 5 : 40) == 0)
         like.container = ask_node_removal(w, &request);
+    else if (level_of_cluster(w->view.store) >= LEVEL_4 && roll(w, 12) == 0)
+        like.container = ask_login(w, &request);
     else if (roll(w, 5) == 0)
         like.container = ask_node(w, (uint32_t)roll(w, SKEP_AGENTS_MAX),
                                   availabilities[roll(w, ARRAY_LEN(availabilities))], &request);

@@ -320,6 +320,20 @@ static bool awaits_images(void)
     return progress.awaits_images;
 }
 
+START_TEST(the_target_pulls_with_the_login_of_the_cluster)
+{
+    Skep__RegistryLoginRequest login = SKEP__REGISTRY_LOGIN_REQUEST__INIT;
+
+    login.registry = (char *)"docker.io";
+    login.auth = (char *)"aHVi";
+    ck_assert_int_eq(world_change(w, control_registry_login, &login.base), 0);
+    create("db", IMAGE "db:1" DATA "data");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_until(VOLUME_PHASE(STOPPING));
+    ck_assert(disks_has_image(d, "n1", "db:1", "aHVi"));
+}
+END_TEST
+
 START_TEST(tasks_run_until_the_target_has_their_images)
 {
     create("db", IMAGE "db:1 task.container.registry_auth=c2VjcmV0" DATA "data" SECOND "wal");
@@ -553,6 +567,7 @@ int main(void)
     tcase_add_test(stories, the_task_starts_right_after_a_failover);
     tcase_add_loop_test(stories, a_failover_waits_until_a_cut_off_task_has_stopped, 0, 2);
     tcase_add_test(stories, tasks_run_until_the_target_has_their_images);
+    tcase_add_test(stories, the_target_pulls_with_the_login_of_the_cluster);
     tcase_add_test(stories, a_missing_image_fails_the_move_without_a_restart);
     tcase_add_test(stories, a_service_without_tasks_needs_no_image);
     tcase_add_test(stories, a_drain_finds_a_node_that_can_get_the_image);

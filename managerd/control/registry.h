@@ -1,0 +1,41 @@
+/* Decides when the cluster's registry logins are renewed, stores the results, and lends a login to
+ * the lookup of an image's digest. Pure; managerd/renewal runs the credential helpers. */
+#ifndef SKEP_MANAGERD_CONTROL_REGISTRY_H
+#define SKEP_MANAGERD_CONTROL_REGISTRY_H
+
+#include "managerd/control/control.h"
+#include "proto/exchange.pb-c.h"
+
+enum {
+    REGISTRY_LOGINS_MAX = 64,
+    REGISTRY_AUTH_BYTES_MAX = 16 << 10,
+    REGISTRY_AUTHS_BYTES_MAX = 256 << 10, /* of all logins; they share the cluster object */
+    REGISTRY_TEXT_BYTES_MAX = 255,        /* of a user name, a helper's name and an error */
+    REGISTRY_RENEW_SECONDS_MIN = 5,
+    REGISTRY_RENEW_SECONDS_MAX = 365 * 24 * 3600,
+    REGISTRY_RETRY_SECONDS = 60, /* after a helper has failed */
+};
+
+/* Returns the login whose helper has to run next, or NULL if none has a helper. *ret_wait_ns is 0
+ * or less when it is due. */
+const Skep__RegistryLogin *registry_next_renewal(const struct core_env *env, int64_t *ret_wait_ns);
+
+/* The result of one run of a credential helper. */
+struct registry_renewal {
+    const char *registry;
+    int64_t created_at; /* of the login that the helper ran for */
+    const char *username, *auth;
+    const char *error; /* NULL: the run succeeded */
+};
+/* Adds the result to tx. A failure keeps the old credentials. Adds nothing if an operator has
+ * replaced or removed the login meanwhile. */
+void registry_store_renewal(const struct control_env *env, const struct registry_renewal *r,
+                            struct store_tx *tx);
+
+/* Builds the request that asks the engine of `node` for an image's digest, with the cluster's
+ * login. Refuses workers, which get a login only for a pull. */
+int registry_lookup_request(const struct control_env *env, const Skep__Node *node,
+                            const char *image, Skep__ExchangeRequest **ret,
+                            struct err *e) MUST_CHECK;
+
+#endif

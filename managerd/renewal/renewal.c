@@ -1,0 +1,148 @@
+#include "managerd/renewal/renewal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/log.h"
+#include "common/registry_name.h"
+#include "common/text.h"
+#include "managerd/control/registry.h"
+#include "managerd/renewal/helper.h"
+
+enum {
+    POLL_MS = 50,
+    PAUSE_MS = 2000,          /* after a result could not be stored */
+    SLEEP_MS_MAX = 60 * 1000, /* the wall clock may jump */
+};
+
+struct renewal {
+    struct loop *loop;
+    struct replica *replica;
+    const char *helper_dir;
+    struct loop_timer timer;
+    uint64_t not_before_ms;
+    bool proposing;
+
+    struct helper *helper; /* NULL: none runs */
+    char registry[REGISTRY_NAME_BYTES_MAX];
+    int64_t created_at; /* of the login that it runs for */
+};
+
+struct renewal *renewal_new(struct loop *loop, struct replica *replica, const char *helper_dir)
+{
+    struct renewal *r = xcalloc(1, sizeof(*r));
+
+    r->loop = loop;
+    r->replica = replica;
+    r->helper_dir = helper_dir;
+    return r;
+}
+
+void renewal_free(struct renewal *r)
+{
+    if (r == NULL)
+        return;
+    loop_timer_cancel(r->loop, &r->timer);
+    helper_free(r->helper);
+    free(r);
+}
+
+static void on_timer(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms; /* renewal_run() reads the loop's time */
+    renewal_run(ctx);
+}
+
+static void wake_in(struct renewal *r, uint64_t delay_ms)
+{
+    loop_timer_set(r->loop, &r->timer, loop_now_ms(r->loop) + delay_ms, on_timer, r);
+}
+
+/* A result that was not stored leaves the login due, so its helper runs again. */
+static void on_stored(void *ctx, int rc, const struct err *e)
+{
+    struct renewal *r = ctx;
+
+    r->proposing = false;
+    if (rc == 0)
+        return;
+    r->not_before_ms = loop_now_ms(r->loop) + PAUSE_MS;
+    log_warn("registry.not_renewed", "registry=%s error=\"the result was not stored: %s\"",
+             r->registry, err_message(e, rc));
+}
+
+/* Proposes the credentials, or else the error. */
+static void propose(struct renewal *r, const struct helper_credentials *got, const char *error)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct core_env core = replica_env(r->replica);
+    const struct control_env env = { .core = &core, .arena = &a };
+    const struct registry_renewal result = { .registry = r->registry,
+                                             .created_at = r->created_at,
+                                             .username = got->username,
+                                             .auth = got->auth,
+                                             .error = error };
+    struct store_tx *tx = store_tx_new();
+
+    if (error == NULL)
+        log_info("registry.renewed", "registry=%s", r->registry);
+    else
+        log_warn("registry.not_renewed", "registry=%s error=\"%s\"", r->registry, error);
+    registry_store_renewal(&env, &result, tx);
+    r->proposing = store_tx_action_count(tx) > 0;
+    if (r->proposing)
+        replica_propose(r->replica, tx, NULL, on_stored, r);
+    store_tx_free(tx);
+}
+
+static void finish(struct renewal *r)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct helper_credentials got = { 0 };
+    struct err e = { 0 };
+    int rc = helper_result(r->helper, &a, &got, &e);
+
+    helper_free(TAKE_PTR(r->helper));
+    if (replica_leading(r->replica))
+        propose(r, &got, rc < 0 ? e.message : NULL);
+}
+
+static void start_next(struct renewal *r)
+{
+    const struct core_env env = replica_env(r->replica);
+    int64_t wait_ns = 0;
+    const Skep__RegistryLogin *login = registry_next_renewal(&env, &wait_ns);
+    struct err e = { 0 };
+
+    if (login == NULL)
+        return;
+    if (wait_ns > 0 || env.now_ms < r->not_before_ms) {
+        wake_in(r, wait_ns > 0 ? (uint64_t)MIN(wait_ns / TEXT_NS_PER_MS + 1, (int64_t)SLEEP_MS_MAX)
+                               : r->not_before_ms - env.now_ms);
+        return;
+    }
+    const struct helper_command command = { .directory = r->helper_dir,
+                                            .name = login->helper,
+                                            .registry = login->registry,
+                                            .now_ms = loop_now_ms(r->loop) };
+
+    (void)snprintf(r->registry, sizeof(r->registry), "%s", login->registry);
+    r->created_at = login->created_at;
+    if (helper_start(&command, &r->helper, &e) < 0)
+        propose(r, &(struct helper_credentials){ 0 }, e.message);
+    wake_in(r, POLL_MS);
+}
+
+void renewal_run(struct renewal *r)
+{
+    if (r->helper != NULL && loop_timer_armed(&r->timer))
+        return;
+    if (r->helper != NULL && !helper_poll(r->helper, loop_now_ms(r->loop))) {
+        wake_in(r, POLL_MS);
+        return;
+    }
+    if (r->helper != NULL)
+        finish(r);
+    if (!r->proposing && replica_leading(r->replica))
+        start_next(r);
+}

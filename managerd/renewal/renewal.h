@@ -1,0 +1,17 @@
+/* Renews the cluster's registry logins while this manager leads: runs one credential helper at a
+ * time, and proposes its result. managerd/control/registry.h decides. Runs on the loop thread. */
+#ifndef SKEP_MANAGERD_RENEWAL_RENEWAL_H
+#define SKEP_MANAGERD_RENEWAL_RENEWAL_H
+
+#include "common/loop.h"
+#include "managerd/replica/replica.h"
+
+struct renewal;
+/* All arguments are borrowed. */
+struct renewal *renewal_new(struct loop *loop, struct replica *replica, const char *helper_dir);
+/* No proposal may wait any more, so the replica is freed first. r may be NULL. */
+void renewal_free(struct renewal *r);
+/* Does what is due. Called in every iteration of the loop. */
+void renewal_run(struct renewal *r);
+
+#endif

@@ -1,0 +1,129 @@
+/* Runs real credential helpers through managerd/renewal/helper.c. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "ctl/parse/base64.h"
+#include "managerd/renewal/helper.h"
+
+#define PRINTS(user, secret) "printf '{\"Username\":\"" user "\",\"Secret\":\"%s\"}' " secret
+
+static char directory[32];
+static const char *path;
+static struct arena arena;
+static struct err e;
+
+static void setup(void)
+{
+    (void)snprintf(directory, sizeof(directory), "/tmp/skep-renewal-XXXXXX");
+    ck_assert_ptr_nonnull(mkdtemp(directory));
+    path = arena_printf(&arena, "%s/docker-credential-test", directory);
+}
+
+static void teardown(void)
+{
+    (void)unlink(path);
+    (void)rmdir(directory);
+    arena_deinit(&arena);
+}
+
+static void install(const char *script)
+{
+    const char *text = arena_printf(&arena, "#!/bin/sh\n%s\n", script);
+
+    ck_assert_int_eq(buf_replace_file(directory, "docker-credential-test", text, &e), 0);
+    ck_assert_int_eq(chmod(path, 0700), 0);
+}
+
+/* Runs the helper while the clock stands at now_ms. Returns the decoded credentials or the error.
+ */
+static const char *run(const char *name, uint64_t now_ms)
+{
+    const struct helper_command command = { directory, name, "docker.io", 0 };
+    struct helper_credentials got = { 0 };
+    struct helper *h = NULL;
+
+    if (helper_start(&command, &h, &e) < 0)
+        return e.message;
+    while (!helper_poll(h, now_ms))
+        (void)usleep(10 * 1000);
+    int rc = helper_result(h, &arena, &got, &e);
+
+    helper_free(h);
+    if (rc < 0)
+        return e.message;
+    ck_assert_ptr_null(strpbrk(got.auth, "+/"));
+    return base64_decode(&arena, got.auth, NULL);
+}
+
+#define HUB "\"serveraddress\":\"https://index.docker.io/v1/\"}"
+static const struct {
+    const char *script, *result;
+} runs[] = {
+    { PRINTS("me", "\"$1 $(cat) $TOKEN.\""),
+      "{\"username\":\"me\",\"password\":\"get https://index.docker.io/v1/ .\"," HUB },
+    { PRINTS("<token>", "'>>>>>?????.'"), "{\"identitytoken\":\">>>>>?????.\"," HUB },
+    { "sleep 600 & " PRINTS("me", "a"), "{\"username\":\"me\",\"password\":\"a\"," HUB },
+    { "echo password", "the helper did not print JSON with a Username and a Secret" },
+    { PRINTS("me", "''"), "the helper did not print JSON with a Username and a Secret" },
+    { "echo password; printf 'first\\nno \\033network\\n' >&2; exit 3",
+      "the helper exited with status 3: no ?network" },
+    { "echo password; exit 1", "the helper exited with status 1" },
+    { "echo credentials not found in native keychain; exit 1",
+      "the helper exited with status 1: credentials not found" },
+    { "kill $$", "the helper was ended by signal 15" },
+    { "exec yes", "the helper printed more than 32768 bytes" },
+    { "exec yes >&2", "the helper printed more than 32768 bytes" },
+};
+
+START_TEST(a_helper_gives_credentials_or_an_error_without_its_output)
+{
+    ck_assert_int_eq(setenv("TOKEN", "of managerd", 1), 0);
+    install(runs[_i].script);
+    ck_assert_str_eq(run("test", 0), runs[_i].result);
+}
+END_TEST
+
+START_TEST(a_helper_that_hangs_is_killed)
+{
+    install("trap '' TERM; sleep 600");
+    ck_assert_str_eq(run("test", HELPER_MS_MAX), "the helper did not finish within 30 s");
+}
+END_TEST
+
+START_TEST(only_protected_programs_in_the_directory_run)
+{
+    ck_assert_ptr_nonnull(strstr(run("test", 0), "install it on every manager"));
+    install(PRINTS("me", "a"));
+    ck_assert_ptr_nonnull(strstr(run("x/../docker-credential-test", 0), "cannot contain a slash"));
+    ck_assert_int_eq(chmod(path, 0600), 0);
+    ck_assert_ptr_nonnull(strstr(run("test", 0), "cannot run"));
+    ck_assert_int_eq(chmod(path, 0720), 0);
+    ck_assert_ptr_nonnull(strstr(run("test", 0), "nobody else may write"));
+    ck_assert_int_eq(chmod(path, 0755), 0);
+    ck_assert_int_eq(chmod(directory, 0707), 0);
+    ck_assert_ptr_nonnull(strstr(run("test", 0), "nobody else may write"));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("renewal_helper");
+    TCase *t = tcase_create("helper");
+
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_add_loop_test(t, a_helper_gives_credentials_or_an_error_without_its_output, 0,
+                        ARRAY_LEN(runs));
+    tcase_add_test(t, a_helper_that_hangs_is_killed);
+    tcase_add_test(t, only_protected_programs_in_the_directory_run);
+    tcase_set_timeout(t, 120);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
