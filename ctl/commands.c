@@ -277,30 +277,6 @@ static const struct flag format_flags[] = {
     END,
 };
 
-static const struct flag volume_backup_flags[] = {
-    STR("exec", 0, "command", NULL, "Run this shell command in the volume's task first, such as a checkpoint", NULL),
-    STR("user", 'u', "string", NULL, "User that runs the --exec command (format: <name|uid>[:<group|gid>])", NULL),
-    END,
-};
-
-static const struct flag volume_restore_flags[] = {
-    STR("node", 0, "node", NULL, "Node to restore on (default: the volume's node, or else this manager's)", "@node"),
-    BOOL("replace", 0, "Give the restored data to the tasks that use another node's volume of this name"),
-    END,
-};
-
-#define FLAGS_VOLUME_MOVE                                                                          \
-    BOOL("detach", 'd', "Exit immediately instead of waiting for the end"),                        \
-    BOOL("quiet", 'q', "Suppress progress output")
-
-static const struct flag volume_failover_flags[] = { FLAGS_VOLUME_MOVE, END };
-
-static const struct flag volume_move_flags[] = {
-    BOOL("cancel", 0, "Give up the move or failover that is under way"),
-    FLAGS_VOLUME_MOVE,
-    END,
-};
-
 static const struct flag user_create_flags[] = {
     STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir"),
     BOOL("read-only", 0, "Allow only requests that change nothing"),
@@ -323,24 +299,6 @@ static const struct flag image_prune_flags[] = {
 static const struct flag user_ls_flags[] = {
     STR("format", 0, NULL, NULL, "Format output using a custom template: 'table', 'table TEMPLATE', 'json' or a Go template", "json"),
     BOOL("quiet", 'q', "Only display names"),
-    END,
-};
-
-static const struct flag volume_ls_flags[] = {
-    LIST("filter", 'f', "filter", "Filter output by name, node or service (e.g. \"node=host1\")", NULL),
-    FLAG_FORMAT(""),
-    BOOL("quiet", 'q', "Only display IDs"),
-    END,
-};
-
-static const struct flag volume_prune_flags[] = {
-    LIST("filter", 0, "filter", "Choose volumes by name, node or service (e.g. \"name=data\")", NULL),
-    BOOL("force", 'f', "Do not prompt for confirmation"),
-    END,
-};
-
-static const struct flag volume_rm_flags[] = {
-    BOOL("force", 'f', "Forget a volume whose node cannot be reached; do not error if it does not exist"),
     END,
 };
 

@@ -72,6 +72,10 @@ extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[],
 /* history_flags.c */
 extern const struct flag diff_flags[], history_flags[], rollback_flags[], stack_rollback_flags[];
 
+/* volume_flags.c */
+extern const struct flag volume_backup_flags[], volume_failover_flags[], volume_ls_flags[],
+    volume_move_flags[], volume_prune_flags[], volume_restore_flags[], volume_rm_flags[];
+
 /* registry_flags.c */
 extern const struct flag registry_login_flags[], registry_ls_flags[];
 
