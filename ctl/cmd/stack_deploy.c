@@ -7,6 +7,7 @@
 #include "ctl/show/progress.h"
 #include "ctl/stack/deployment.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/history.h"
 #include "ctl/ops/service.h"
 
 static bool is_planned(const struct deployment *d, const Skep__Service *service)
@@ -60,6 +61,8 @@ static int make(struct deployment *d, const char **ids, struct err *e)
         rc = deployment_make_files(d, e);
     for (size_t i = 0; rc == 0 && i < d->plan.services.count; i++)
         rc = make_service(d, d->plan.services.items[i], &ids[i], e);
+    if (rc == 0)
+        history_warn_of_rival(ctl_context(d->plan.stack.ctl), d->plan.stack.name);
     return rc;
 }
 

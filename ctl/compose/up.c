@@ -7,6 +7,7 @@
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/dry_run.h"
+#include "ctl/ops/history.h"
 #include "ctl/ops/service.h"
 
 int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct err *e)
@@ -206,5 +207,7 @@ int up_services(struct up *u, struct err *e)
         rc = compose_tasks(ctl_context(u->project.ctl), &u->deployment.there, &tasks, e);
     for (size_t i = 0; rc == 0 && i < plan->services.count; i++)
         rc = deploy_service(u, plan->services.items[i], &tasks, e);
+    if (rc == 0)
+        history_warn_of_rival(ctl_context(u->project.ctl), plan->stack.name);
     return rc;
 }

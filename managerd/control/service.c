@@ -329,7 +329,9 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     Skep__Service service = *old;
 
     if (req->spec_version != 0 && req->spec_version != old->meta->spec_version)
-        return err_set(e, ERR_CONFLICT, "update out of sequence: service %s was changed meanwhile",
+        return err_set(e, ERR_CONFLICT,
+                       "update out of sequence: service %s was changed meanwhile, so this update "
+                       "changed nothing; look at it and try again",
                        old->spec->annotations->name);
     status.started_at = env->core->wall_ns;
     service.update_status = &status;
