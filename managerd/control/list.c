@@ -70,7 +70,7 @@ int control_object_get(const struct control_env *env, const ProtobufCMessage *re
         object = &volume->base;
     } else {
         int rc = req->kind == SKEP__KIND__KIND_HISTORY
-                     ? rollback_find_history(env->core->store, req->ref, &object, e)
+                     ? rollback_find_history(env->core->store, req->ref, env->arena, &object, e)
                  : kind_is_file(req->kind)
                      ? control_file_resolve(env->core->store, req->kind, req->ref, &object, e)
                      : store_resolve(env->core->store, req->kind, req->ref, &object, e);

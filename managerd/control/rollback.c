@@ -18,10 +18,10 @@ static int need_level(const struct store *s, struct err *e)
                    LEVEL_4);
 }
 
-static int find_of_stack(const struct store *s, const char *stack, const Skep__History **ret,
-                         struct err *e)
+static int find_of_stack(const struct store *s, const char *stack, struct arena *a,
+                         const Skep__History **ret, struct err *e)
 {
-    *ret = revisions_of_stack(s, stack);
+    *ret = revisions_assemble(s, stack, a);
     if (*ret != NULL)
         return 0;
     int rc = need_level(s, e);
@@ -45,8 +45,8 @@ static int find_of_service(const struct store *s, const ProtobufCMessage *servic
                             object_name(service));
 }
 
-int rollback_find_history(const struct store *s, const char *ref, const ProtobufCMessage **ret,
-                          struct err *e)
+int rollback_find_history(const struct store *s, const char *ref, struct arena *a,
+                          const ProtobufCMessage **ret, struct err *e)
 {
     static const char of_stack[] = "stack/", of_service[] = "service/";
     const ProtobufCMessage *service = NULL;
@@ -54,7 +54,7 @@ int rollback_find_history(const struct store *s, const char *ref, const Protobuf
     int rc;
 
     if (strncmp(ref, of_stack, strlen(of_stack)) == 0) {
-        rc = find_of_stack(s, ref + strlen(of_stack), &h, e);
+        rc = find_of_stack(s, ref + strlen(of_stack), a, &h, e);
     } else if (strncmp(ref, of_service, strlen(of_service)) == 0) {
         rc = store_resolve(s, SKEP__KIND__KIND_SERVICE, ref + strlen(of_service), &service, e);
         if (rc == 0)
@@ -250,7 +250,7 @@ int control_stack_rollback(const struct control_env *env, const ProtobufCMessage
     const struct stack_rollback b = { env, req->stack, tx, subject };
     Skep__Origin expected = SKEP__ORIGIN__INIT;
     const Skep__History *h = NULL;
-    int rc = find_of_stack(env->core->store, req->stack, &h, e);
+    int rc = find_of_stack(env->core->store, req->stack, env->arena, &h, e);
 
     if (h == NULL)
         return rc;

@@ -12,8 +12,8 @@ struct rollback_part {
 };
 
 /* Finds a history by "service/REF" or "stack/NAME". */
-int rollback_find_history(const struct store *s, const char *ref, const ProtobufCMessage **ret,
-                          struct err *e) MUST_CHECK;
+int rollback_find_history(const struct store *s, const char *ref, struct arena *a,
+                          const ProtobufCMessage **ret, struct err *e) MUST_CHECK;
 /* Finds the spec of a service's revision. Refuses one whose secrets, configs or networks are gone.
  */
 int rollback_find_spec(const struct store *s, const Skep__Service *service, uint64_t number,

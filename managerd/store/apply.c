@@ -604,7 +604,7 @@ enum { GRAVES_PER_APPLY = 16 };
 /* Ends the changes: entries without an object go, events are told and kept. */
 static void finish(struct store *s, int64_t wall_ns, const struct store_listener *to)
 {
-    size_t told = 0;
+    size_t told = 0, changed = s->change_count;
 
     for (size_t i = 0; i < s->change_count; i++) {
         struct change *c = &s->changes[i];
@@ -622,14 +622,20 @@ static void finish(struct store *s, int64_t wall_ns, const struct store_listener
         ev.action = ev.before == NULL  ? STORE_CREATE
                     : ev.after == NULL ? STORE_REMOVE
                                        : STORE_UPDATE;
-        history_add(&s->history, &ev);
         s->changed[ev.kind] = s->version;
+        /* Nobody watches histories, and their events would push others out of the ring. */
+        if (ev.kind == SKEP__KIND__KIND_HISTORY) {
+            if (ev.before != NULL)
+                graveyard_bury(s->graveyard, ev.before, s->version);
+            continue;
+        }
+        history_add(&s->history, &ev);
         told++;
     }
     s->change_count = 0;
     history_tell(&s->history, told, to);
     history_trim(&s->history);
-    graveyard_sweep(s->graveyard, GRAVES_PER_APPLY + 2 * told);
+    graveyard_sweep(s->graveyard, GRAVES_PER_APPLY + 2 * changed);
 }
 
 static const char *first_object_id(const Skep__Transaction *t)

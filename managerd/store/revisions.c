@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/arena.h"
@@ -11,7 +12,7 @@
 #define STACK_LABEL "com.docker.stack.namespace"
 #define ONE_OFF_LABEL "com.docker.compose.oneoff"
 
-enum { MESSAGE_BYTES_MAX = 400 };
+enum { MESSAGE_BYTES_MAX = 400, ASSEMBLED_BYTES_MAX = 3 << 20 /* it has to fit an answer */ };
 
 /* ---- reading ---- */
 
@@ -24,7 +25,7 @@ static struct id stack_id(const char *stack)
 
     for (const char *c = stack; *c != '\0'; c++)
         hash = (hash ^ (uint8_t)*c) * UINT64_C(0x100000001b3);
-    (void)snprintf(id.s, sizeof(id.s), "stack-%016" PRIx64, hash);
+    (void)snprintf(id.s, sizeof(id.s), "s%016" PRIx64, hash);
     return id;
 }
 
@@ -47,6 +48,75 @@ const Skep__History *revisions_of_stack(const struct store *s, const char *stack
     struct id id = stack_id(stack);
 
     return find(s, id.s, stack);
+}
+
+/* Returns the part of a stack's history that follows the object with this id, or NULL. */
+static const Skep__History *next_part(const struct store *s, const Skep__History *stack,
+                                      const char *after_id)
+{
+    const ProtobufCMessage *o = store_after(s, SKEP__KIND__KIND_HISTORY, after_id);
+    size_t size = strlen(stack->id);
+
+    return o != NULL && strncmp(object_id(o), stack->id, size) == 0 && object_id(o)[size] == '.'
+               ? (const Skep__History *)o
+               : NULL;
+}
+
+/* Returns the part's service as it was in a revision of the stack, or NULL if it was not there. */
+static Skep__HistoryMember *member_in(const Skep__History *part, uint64_t number, struct arena *a)
+{
+    const Skep__HistoryEntry *since = NULL;
+
+    for (size_t i = 0; i < part->n_entries && part->entries[i]->number <= number; i++)
+        since = part->entries[i];
+    if (since == NULL || since->n_members == 0)
+        return NULL;
+    if (since->number == number)
+        return since->members[0];
+    Skep__HistoryMember *m = arena_dup(a, since->members[0], sizeof(*m));
+
+    m->changed = false;
+    m->outcome = SKEP__OUTCOME__OUTCOME_APPLIED;
+    m->message = (char *)protobuf_c_empty_string;
+    return m;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp((*(Skep__HistoryMember *const *)a)->name,
+                  (*(Skep__HistoryMember *const *)b)->name);
+}
+
+static void drop_oldest(Skep__History *h)
+{
+    h->entries++;
+    h->n_entries--;
+}
+
+const Skep__History *revisions_assemble(const struct store *s, const char *stack, struct arena *a)
+{
+    const Skep__History *stored = revisions_of_stack(s, stack), *part;
+    size_t count = 0;
+
+    if (stored == NULL)
+        return NULL;
+    Skep__History *h = (Skep__History *)message_clone_arena(a, &stored->base);
+
+    for (part = next_part(s, h, h->id); part != NULL; part = next_part(s, h, part->id))
+        count++;
+    for (size_t i = 0; i < h->n_entries; i++) {
+        Skep__HistoryEntry *entry = h->entries[i];
+
+        entry->members = arena_array(a, count + 1, sizeof(*entry->members));
+        for (part = next_part(s, h, h->id); part != NULL; part = next_part(s, h, part->id)) {
+            entry->members[entry->n_members] = member_in(part, entry->number, a);
+            entry->n_members += entry->members[entry->n_members] != NULL;
+        }
+        qsort(entry->members, entry->n_members, sizeof(*entry->members), by_name);
+    }
+    while (h->n_entries > 1 && message_measure(&h->base).packed > ASSEMBLED_BYTES_MAX)
+        drop_oldest(h);
+    return h;
 }
 
 const char *revisions_stack_name(const Skep__ServiceSpec *spec)
@@ -123,37 +193,37 @@ static Skep__History *draft(struct recording *r, const Skep__History *stored, co
     return h;
 }
 
-static void drop_oldest(Skep__History *h)
-{
-    h->entries++;
-    h->n_entries--;
-}
-
-/* Appends a copy of `like` under the next number. */
-static Skep__HistoryEntry *append(struct recording *r, Skep__History *h,
-                                  const Skep__HistoryEntry *like)
+/* Appends a copy of `like`. */
+static Skep__HistoryEntry *push(struct recording *r, Skep__History *h,
+                                const Skep__HistoryEntry *like)
 {
     Skep__HistoryEntry **entries = arena_array(&r->arena, h->n_entries + 1, sizeof(*entries));
-    Skep__HistoryEntry *entry = arena_dup(&r->arena, like, sizeof(*like));
 
     for (size_t i = 0; i < h->n_entries; i++)
         entries[i] = h->entries[i];
-    entry->number = h->n_entries > 0 ? last_of(h)->number + 1 : 1;
-    entries[h->n_entries++] = entry;
+    entries[h->n_entries] = arena_dup(&r->arena, like, sizeof(*like));
     h->entries = entries;
+    return entries[h->n_entries++];
+}
+
+/* Appends a copy of `like` under the next number, and drops the oldest entry if there are too many.
+ */
+static Skep__HistoryEntry *append(struct recording *r, Skep__History *h,
+                                  const Skep__HistoryEntry *like)
+{
+    uint64_t number = h->n_entries > 0 ? last_of(h)->number + 1 : 1;
+    Skep__HistoryEntry *entry = push(r, h, like);
+
+    entry->number = number;
     if (h->n_entries > REVISIONS_KEPT)
         drop_oldest(h);
     return entry;
 }
 
-/* A stack of more than a thousand services keeps fewer revisions, so that they fit an object. */
-static void save(const struct recording *r, Skep__History *h)
+/* Removes the object if it has no entries. */
+static void save(const struct recording *r, const Skep__History *h)
 {
-    while (h->n_entries > 0 && message_measure(&h->base).packed > STORE_OBJECT_BYTES_MAX)
-        drop_oldest(h);
-    bool empty = h->n_entries == 0 || last_of(h)->n_members == 0;
-
-    r->w->put(r->w->ctx, h->id, empty ? NULL : h);
+    r->w->put(r->w->ctx, h->id, h->n_entries > 0 ? h : NULL);
 }
 
 /* ---- a service's history ---- */
@@ -333,51 +403,76 @@ static Skep__HistoryEntry *open_revision(struct recording *r, Skep__History *h)
         like.cause = SKEP__HISTORY_ENTRY__CAUSE__ROLLBACK;
         like.restores = origin->restores;
     }
-    if (continues(r, h, &like))
-        return last_of(h);
-    like.members = arena_array(&r->arena, last != NULL ? last->n_members + 1 : 1, sizeof(void *));
-    for (; last != NULL && like.n_members < last->n_members; like.n_members++) {
-        Skep__HistoryMember *m =
-            arena_dup(&r->arena, last->members[like.n_members], sizeof(Skep__HistoryMember));
-
-        m->changed = false;
-        m->outcome = SKEP__OUTCOME__OUTCOME_APPLIED;
-        m->message = (char *)protobuf_c_empty_string;
-        like.members[like.n_members] = m;
-    }
-    return append(r, h, &like);
+    return continues(r, h, &like) ? last_of(h) : append(r, h, &like);
 }
 
-/* Replaces the member of this service by `now`, or removes it if now is NULL. */
-static void set_member(struct recording *r, Skep__HistoryEntry *entry, const char *service_id,
-                       Skep__HistoryMember *now)
+/* Returns how many of a part's first entries say nothing about the revisions from `oldest` on. */
+static size_t count_outdated(const Skep__History *part, uint64_t oldest)
 {
-    Skep__HistoryMember **members = arena_array(&r->arena, entry->n_members + 1, sizeof(*members));
     size_t count = 0;
 
-    for (size_t i = 0; i < entry->n_members; i++) {
-        if (now != NULL && strcmp(now->name, entry->members[i]->name) < 0)
-            members[count++] = TAKE_PTR(now);
-        if (strcmp(entry->members[i]->service_id, service_id) != 0)
-            members[count++] = entry->members[i];
-    }
-    if (now != NULL)
-        members[count++] = now;
-    entry->members = members;
-    entry->n_members = count;
+    while (count < part->n_entries &&
+           (part->entries[count]->n_members == 0 ||
+            (count + 1 < part->n_entries && part->entries[count + 1]->number <= oldest)))
+        count++;
+    return count;
 }
 
-static void copy_outcome(Skep__History *h, const Skep__HistoryMember *from)
+/* Drops from all parts what the stack's remaining revisions do not need. */
+static void trim_parts(struct recording *r, const Skep__History *h)
 {
-    for (size_t i = 0; i < h->n_entries; i++) {
-        for (size_t k = 0; k < h->entries[i]->n_members; k++) {
-            Skep__HistoryMember *m = h->entries[i]->members[k];
+    char id[STORE_REVISION_ID_CHARS + 1];
 
-            if (m->changed && m->number == from->number &&
-                strcmp(m->service_id, from->service_id) == 0) {
-                m->outcome = from->outcome;
-                m->message = from->message;
-            }
+    for (const Skep__History *part = next_part(r->w->store, h, h->id); part != NULL;
+         part = next_part(r->w->store, h, id)) {
+        Skep__History rest = *part;
+        size_t count =
+            h->n_entries > 0 ? count_outdated(part, h->entries[0]->number) : part->n_entries;
+
+        (void)snprintf(id, sizeof(id), "%s", part->id);
+        if (count == 0)
+            continue;
+        rest.id = id;
+        rest.entries += count;
+        rest.n_entries -= count;
+        save(r, &rest);
+    }
+}
+
+static bool has_services(const struct store *s, const Skep__History *h)
+{
+    for (const Skep__History *part = next_part(s, h, h->id); part != NULL;
+         part = next_part(s, h, part->id)) {
+        if (part->n_entries > 0 && last_of(part)->n_members > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Records in a part that its service has left the stack, or has a new revision. */
+static void note_change(struct recording *r, Skep__History *part, uint64_t number, bool leaves)
+{
+    Skep__HistoryEntry like = SKEP__HISTORY_ENTRY__INIT;
+
+    if (part->n_entries > 0 && last_of(part)->number == number)
+        part->n_entries--;
+    like.number = number;
+    if (!leaves && r->added != NULL) {
+        like.members = r->added->members;
+        like.n_members = 1;
+    }
+    (void)push(r, part, &like);
+}
+
+static void copy_outcome(Skep__History *part, const Skep__HistoryMember *from)
+{
+    for (size_t i = 0; i < part->n_entries; i++) {
+        Skep__HistoryMember *m =
+            part->entries[i]->n_members > 0 ? part->entries[i]->members[0] : NULL;
+
+        if (m != NULL && m->number == from->number) {
+            m->outcome = from->outcome;
+            m->message = from->message;
         }
     }
 }
@@ -386,24 +481,36 @@ static void copy_outcome(Skep__History *h, const Skep__HistoryMember *from)
 static void record_stack(struct recording *r, const char *stack, const char *service_id,
                          bool leaves)
 {
+    const struct store *s = r->w->store;
     struct id id = stack_id(stack);
     bool changes = leaves || r->added != NULL;
 
     if (r->w->skips_stacks || (!changes && r->ended == NULL))
         return;
-    Skep__History *h = draft(r, revisions_of_stack(r->w->store, stack), id.s);
+    const char *part_id = arena_printf(&r->arena, "%s.%s", id.s, service_id);
+    Skep__History *part = draft(r, find(s, part_id, ""), part_id);
+
+    if (r->ended != NULL)
+        copy_outcome(part, r->ended);
+    if (!changes) {
+        save(r, part);
+        return;
+    }
+    Skep__History *h = draft(r, revisions_of_stack(s, stack), id.s);
+    uint64_t oldest = h->n_entries > 0 ? h->entries[0]->number : 1;
 
     h->stack = (char *)stack;
-    if (r->ended != NULL)
-        copy_outcome(h, r->ended);
-    if (changes) {
-        Skep__HistoryEntry *entry = open_revision(r, h);
+    Skep__HistoryEntry *entry = open_revision(r, h);
 
-        set_member(r, entry, service_id, leaves ? NULL : r->added->members[0]);
-        if (entry->cause == SKEP__HISTORY_ENTRY__CAUSE__UPGRADE && r->added != NULL)
-            entry->created_at = MAX(entry->created_at, r->added->created_at);
-        h->changed = store_version(r->w->store);
-    }
+    if (entry->cause == SKEP__HISTORY_ENTRY__CAUSE__UPGRADE && r->added != NULL)
+        entry->created_at = MAX(entry->created_at, r->added->created_at);
+    h->changed = store_version(s);
+    note_change(r, part, entry->number, leaves);
+    save(r, part);
+    if (leaves && !has_services(s, h))
+        h->n_entries = 0;
+    if (h->n_entries == 0 || h->entries[0]->number != oldest)
+        trim_parts(r, h);
     save(r, h);
 }
 

@@ -8,9 +8,12 @@
 
 enum { REVISIONS_KEPT = 10 };
 
-/* Both return NULL when there is no such history, as below LEVEL_4. */
+/* These return NULL when there is no such history, as below LEVEL_4. */
 const Skep__History *revisions_of_service(const struct store *s, const char *service_id);
+/* The entries of this one have no members. */
 const Skep__History *revisions_of_stack(const struct store *s, const char *stack);
+/* Returns a stack's history with its members, or NULL. It points into the store and the arena. */
+const Skep__History *revisions_assemble(const struct store *s, const char *stack, struct arena *a);
 /* Returns the name of the stack that a service belongs to, or NULL. The service of a one-off
  * command belongs to none. */
 const char *revisions_stack_name(const Skep__ServiceSpec *spec);

@@ -229,7 +229,7 @@ void store_snapshot_free(struct store_snapshot *snap);
  * thread. */
 struct store *store_from_snapshot(const struct store_snapshot *snap);
 /* Leaves the histories of stacks as they are from now on. It is for copies that are thrown away:
- * every change of a service rewrites the whole history of its stack. */
+ * every new revision of a stack visits all of its services. */
 void store_skip_stack_histories(struct store *s);
 /* Loading: a new store aside; feed takes the chunks in any cut, finish swaps it in. */
 struct store_loader;

@@ -77,6 +77,16 @@ check "the newer secret is removed" ctl secret rm past_key2
 refuses "so the stack's last good revision is refused" "revision 2: .*secret past_key2 .*removed" ctl stack rollback past
 same "and nothing is half done" "past_old past_web" "$(names)"
 
+printf rotated | put key1
+check "a secret gets a new version" here timeout 120 ctl secret update past_key1 key1
+says "which is a revision of the stack" "past_key1@1.* -> .*past_key1@2" ctl stack diff past
+check "a rollback" here timeout 120 ctl stack rollback -q past
+check "brings the old version back" web_sees "one first"
+printf third | put key1
+check "a third version" here timeout 120 ctl secret update past_key1 key1
+eventually 30 "the second is destroyed" ctl secret rm past_key1@2
+refuses "so its revision is refused" "revision 5: .*secret past_key1 .*destroyed" ctl stack rollback --to 5 past
+
 check "a service is changed" ctl service update -d --label-add a=b past_old
 check "and goes back to a number" here timeout 120 ctl service rollback -q --to 1 past_old
 says "which is a revision too" "^3 rollback to 1: .*label a" changes service past_old

@@ -27,7 +27,7 @@ const char *history_script_text(const struct store *s, const char *ref, struct a
     struct err e = { 0 };
     const char *text = "";
 
-    if (rollback_find_history(s, ref, &found, &e) < 0)
+    if (rollback_find_history(s, ref, a, &found, &e) < 0)
         return arena_printf(a, "refused: %s\n", e.message);
     const Skep__History *h = (const Skep__History *)found;
 

@@ -38,8 +38,7 @@ void cluster_history_join(Skep__ServiceSpec *spec, struct arena *a)
 
 void cluster_history_event(struct history_model *m, const struct store_event *ev)
 {
-    m->due |= ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_REVISION ||
-              ev->kind == SKEP__KIND__KIND_HISTORY;
+    m->due |= ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_REVISION;
 }
 
 /* The digest of several specs is the sum of theirs. */
@@ -112,6 +111,7 @@ static struct history_track *track_of(struct history_model *m, const struct stor
 
 int cluster_history_check(struct history_model *m, const struct store *s, struct err *e)
 {
+    CLEANUP_ARENA struct arena a = { 0 };
     uint64_t of_stack = 0;
     int rc = 0;
 
@@ -127,10 +127,10 @@ int cluster_history_check(struct history_model *m, const struct store *s, struct
         rc =
             follow(track_of(m, s, service->id), s, revisions_of_service(s, service->id), digest, e);
     }
-    if (rc == 0 && store_count(s, SKEP__KIND__KIND_HISTORY) !=
-                       store_count(s, SKEP__KIND__KIND_SERVICE) + (of_stack != 0))
+    if (rc == 0 && of_stack == 0 &&
+        store_count(s, SKEP__KIND__KIND_HISTORY) != store_count(s, SKEP__KIND__KIND_SERVICE))
         return err_set(e, ERR_INTERNAL, "H1: a history is lost or left");
-    return rc < 0 ? rc : follow(&m->stack, s, revisions_of_stack(s, STACK), of_stack, e);
+    return rc < 0 ? rc : follow(&m->stack, s, revisions_assemble(s, STACK, &a), of_stack, e);
 }
 
 int cluster_history_roll_back(struct history_model *m, struct world *w, struct prng *dice,

@@ -204,13 +204,27 @@ START_TEST(the_default_rollback_skips_what_failed)
 {
     world_node_add(&w, "a");
     deploy(1, "web", "");
-    ck_assert_ptr_null(history_last_good(revisions_of_stack(w.store, "app")));
+    ck_assert_ptr_null(history_last_good(revisions_assemble(w.store, "app", &arena)));
     world_run_ms(&w, 5000);
     deploy(2, "web", "task.container.image=fail:2");
     world_run_ms(&w, 20000);
     deploy(3, "db", "");
     deploy(4, "web", "task.container.image=nginx:4");
-    ck_assert_uint_eq(history_last_good(revisions_of_stack(w.store, "app"))->number, 1);
+    ck_assert_uint_eq(history_last_good(revisions_assemble(w.store, "app", &arena))->number, 1);
+}
+END_TEST
+
+START_TEST(a_removed_service_is_forgotten_with_its_last_revision)
+{
+    deploy(1, "web", "");
+    deploy(1, "old", "");
+    ck_assert_int_eq(world_service_remove(&w, "old"), 0);
+    for (int i = 3; i <= REVISIONS_KEPT + 1; i++) {
+        ck_assert_ptr_nonnull(strstr(text_of("stack/app"), "1 create: old nginx:1"));
+        deploy(0, "web", arena_printf(&arena, "replicated.replicas=%d", i));
+    }
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), 3);
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION), REVISIONS_KEPT);
 }
 END_TEST
 
@@ -232,7 +246,7 @@ START_TEST(updates_leave_the_store_flat)
     size_t bytes = snapshot_bytes(w.store); /* a loaded store must count as the first one did */
 
     update_all(SERVICES, 50, 1001);
-    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), SERVICES + 1);
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), 2 * (size_t)SERVICES + 1);
     /* Each service also keeps the last spec that worked, which is its first. */
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION),
                       (size_t)SERVICES * (REVISIONS_KEPT + 1));
@@ -260,6 +274,7 @@ int main(void)
     tcase_add_test(t, a_rollback_loses_against_a_change_in_flight);
     tcase_add_test(t, two_deployments_at_once_are_noticed);
     tcase_add_test(t, the_default_rollback_skips_what_failed);
+    tcase_add_test(t, a_removed_service_is_forgotten_with_its_last_revision);
     tcase_add_test(t, updates_leave_the_store_flat);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
