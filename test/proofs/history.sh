@@ -4,12 +4,15 @@
 # seconds: 600
 . "$(dirname "$0")/../cluster/lib/test.sh"
 
-# deploy FROM TO: each round changes the environment of all services, which have no tasks.
+# deploy FROM TO: each round changes the environment of all services of four stacks. They have no tasks.
 deploy() {
     lab exec m1 bash -s "$1" "$2" <<'END'
-for ((round = $1; round <= $2; round++)); do
-    ROUND=$round ctl stack deploy --resolve-image never -c /run/flat.yml flat >/dev/null || exit
+for stack in flat{1..4}; do
+    for ((round = $1; round <= $2; round++)); do
+        ROUND=$round ctl stack deploy --resolve-image never -c /run/flat.yml $stack >/dev/null || exit
+    done &
 done
+wait
 END
 }
 rss_kib() { lab exec m1 sh -c "grep -h VmRSS /proc/\$(pgrep -x managerd)/status" | awk '{ print $2 }'; }
@@ -18,20 +21,20 @@ revisions() { ctl "$1" history --format '{{.Revision}}' "$2" | xargs; }
 
 {
     echo "services:"
-    for i in $(seq 100); do
+    for i in $(seq 25); do
         echo "  s$i: {image: busybox, environment: {ROUND: \"\${ROUND}\"}, deploy: {replicas: 0}}"
     done
 } | lab exec m1 sh -c 'cat >/run/flat.yml'
 
 # The managers remember the results of the last 32 768 calls, so both measurements come after that many.
-check "400 updates of each service" deploy 0 400
+same "400 updates of each service" "" "$(deploy 0 400 2>&1)"
 memory=$(rss_kib) store=$(store_kib)
-check "600 more" deploy 401 1000
+same "600 more" "" "$(deploy 401 1000 2>&1)"
 echo "# after 400 updates: managerd $memory KiB, store $store KiB; after 1000: $(rss_kib) KiB, $(store_kib) KiB"
 at_most "the store in KiB" $((store + store / 20)) "$(store_kib)"
 at_most "managerd's memory in KiB" $((memory + memory / 4)) "$(rss_kib)"
-same "the stack has its last ten revisions" "$(seq 992 1001 | xargs)" "$(revisions stack flat)"
-same "and so has a service" "$(seq 992 1001 | xargs)" "$(revisions service flat_s100)"
-check "the stack is removed" ctl stack rm flat
+same "a stack has its last ten revisions" "$(seq 992 1001 | xargs)" "$(revisions stack flat1)"
+same "and so has a service" "$(seq 992 1001 | xargs)" "$(revisions service flat4_s25)"
+check "the stacks are removed" ctl stack rm flat{1..4}
 lab exec m1 rm /run/flat.yml
 finish
