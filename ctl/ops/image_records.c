@@ -19,7 +19,7 @@ int image_records_list(struct context *c, struct image_inventory *ret, struct er
     struct objects list;
     int rc = object_list(c, SKEP__KIND__KIND_IMAGE, NULL, &list, e);
 
-    if (rc == -ERR_INVALID) /* the manager does not know the kind */
+    if (rc == -ERR_INVALID || rc == -ERR_PROTO) /* the manager does not know the kind */
         return err_set(e, ERR_UNSUPPORTED,
                        "the managers are too old to keep images; upgrade them to 0.3.0");
     if (rc < 0)

@@ -138,7 +138,8 @@ edit 's/c: {image: busybox/c: {build: ./' compose.yaml
 before=$(objects)
 dry compose up -p plan2
 shows '^Build image plan2-c'
-shows ' secret plan2_key'
+shows '^Update secret plan2_key$'
+shows '~ secret plan2_key: another version'
 shows 'replace plan2_a.1'
 shows 'replace plan2_c.1'
 same "nothing is built or created" "$before" "$(objects)"

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "ctl/ops/dry_run.h"
+#include "ctl/ops/image.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/plan.h"
 #include "proto/exchange.pb-c.h"
@@ -13,15 +14,16 @@ static struct context context;
 static struct dry_run run;
 static int sent; /* calls that reached the transport */
 
-/* Answers like a manager of 0.2.0 that is asked for a plan. */
+/* Answers like a manager of 0.2.0 that is asked for a plan or for images. */
 static int start(void *ctx, const struct client_wire *w, struct client_flight *f, struct err *e)
 {
     (void)ctx;
-    (void)w;
     (void)e;
     sent++;
     f->done = f->answered = true;
-    f->rc = err_set(&f->e, ERR_UNSUPPORTED, "unknown method");
+    f->rc = w->method == SKEP__METHOD__METHOD_OBJECT_LIST
+                ? err_set(&f->e, ERR_PROTO, "ObjectListRequest.kind: unknown value")
+                : err_set(&f->e, ERR_UNSUPPORTED, "unknown method");
     return 0;
 }
 
@@ -84,6 +86,16 @@ START_TEST(an_old_manager_is_named)
 }
 END_TEST
 
+/* `compose up` looks for each image in the cluster before it asks for a plan. */
+START_TEST(an_old_manager_has_no_images)
+{
+    struct cluster_image image;
+    struct err e = { 0 };
+
+    ck_assert_int_eq(image_find(&context, "web", &image, &e), -ERR_NOT_FOUND);
+}
+END_TEST
+
 /* Every task is on a node of its own, and the very last one waits. */
 static json_t *report_of(int service_count, int task_count)
 {
@@ -132,6 +144,7 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_test(t, only_reads_are_sent);
     tcase_add_test(t, an_old_manager_is_named);
+    tcase_add_test(t, an_old_manager_has_no_images);
     tcase_add_loop_test(t, a_large_plan_is_short_and_shows_what_waits, 0, 2);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
