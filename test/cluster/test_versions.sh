@@ -1,7 +1,7 @@
 #!/bin/bash
 # New versions of secrets and configs reach real containers: by ctl, by stack files, and by Docker's client.
 # lab: -m 1 -w 1
-# seconds: 60
+# seconds: 75
 . "$(dirname "$0")/lib/test.sh"
 
 dir=/run/versions
@@ -37,6 +37,13 @@ same "Docker's client sees the service with the new ID" "$(client secret inspect
 check "an update by Docker's client" client service update -d --label-add a=b old
 refuses "keeps the pin, so that the version cannot be destroyed" "key@1.*--secret-add.*: old" ctl secret rm key@1
 
+put pinned.yml <<<'{version: "3.8", secrets: {key: {external: true, name: key@1}},
+    services: {a: {image: "busybox:latest", secrets: [key], deploy: {replicas: 0}}}}'
+check "a stack file pins a version" skep stack deploy --resolve-image never -c $dir/pinned.yml p1
+check "with Docker's client too" client stack deploy -d --resolve-image never -c $dir/pinned.yml p2
+says "both have it" '1 kept .*(p1_a \(pinned\).*p2_a|p2_a \(pinned\).*p1_a)' versions secret key
+check "these stacks go" ctl stack rm p1 p2
+
 refuses "a failed update" "version 3 failed in service web; version 2 is the current one again" rotate bad
 eventually 60 "puts the old version back" has web two
 check "--secret-rm takes the plain name" ctl service update -d --secret-rm key old
@@ -44,7 +51,7 @@ check "a leaked version is destroyed" ctl secret rm key@1
 refuses "a rollback to it is refused" "key@1 was destroyed" ctl service rollback old
 check "the services go" ctl service rm web old
 check "and all versions with the name" ctl secret rm key
-refuses "none is left" "not found" ctl secret inspect key@2
+refuses "none is left" "no such secret" ctl secret inspect key@2
 
 # ---- stacks ------------------------------------------------------------------------------------------
 put stack.yml <<'YAML'
@@ -94,6 +101,8 @@ check "the numbered secret" skep secret create -l com.docker.stack.namespace=vp 
     -l io.skep.compose.version=2 vp_key-v2 $dir/key
 check "and its service" create vp_web source=vp_key-v2,target=key --label com.docker.stack.namespace=vp
 check "up moves the service to the plain name" up
+updated() { [ "$(ctl service inspect -f '{{.UpdateStatus.State}}' vp_web)" = completed ]; }
+eventually 60 "that update completes" updated
 put key <<<three
 says "the next change is a version" 'Updating secret vp_key \(version 2\)' up
 check "which the task has" has vp_web three

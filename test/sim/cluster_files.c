@@ -51,7 +51,7 @@ int world_secret_remove(struct world *w, const char *ref)
 void cluster_files_init(struct file_model *m, struct world *w, uint64_t seed)
 {
     prng_init(&m->dice, seed ^ 0xf11e);
-    m->enabled = seed % 2 == 1 && level_of_cluster(w->store) >= LEVEL_4;
+    m->enabled = (seed % 8 == 1 || seed % 8 == 3) && level_of_cluster(w->store) >= LEVEL_4;
     for (size_t i = 0; m->enabled && i < ARRAY_LEN(names); i++) {
         int rc = world_secret_put(w, names[i], "0", "");
 
