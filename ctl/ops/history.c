@@ -28,7 +28,7 @@ static int explain_refusal(struct context *c, int rc, struct err *e)
     Skep__Cluster *cluster = NULL;
     struct err ignored = { 0 };
 
-    if ((rc != -ERR_INVALID && rc != -ERR_NOT_FOUND) || cluster_get(c, &cluster, &ignored) < 0 ||
+    if ((rc != -ERR_INVALID && rc != -ERR_PROTO) || cluster_get(c, &cluster, &ignored) < 0 ||
         cluster->feature_level >= LEVEL_4)
         return rc;
     return err_set(e, ERR_PRECONDITION,
