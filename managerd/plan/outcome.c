@@ -228,6 +228,9 @@ static const char *note(struct arena *a, const struct record *r, const Skep__Ser
     if (now->run_state == SKEP__RUN_STATE__RUN_STOPPED && r->changed &&
         r->before.service->run_state == SKEP__RUN_STATE__RUN_STOPPED)
         return "the service is stopped, so it starts no task";
+    if (now->spec->schedule != NULL && r->changed && now->run_state == SKEP__RUN_STATE__RUN_ACTIVE)
+        return arena_printf(a, "it starts no task now, but at the times of its schedule \"%s\"",
+                            now->spec->schedule->expression);
     return update_note(a, r, now);
 }
 
