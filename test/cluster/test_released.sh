@@ -52,10 +52,13 @@ if old=$(release_build "$LATEST_RELEASE" 2>&1); then
     SKEP_BUILD=$old check "deploys a stack" deploy
     eventually 60 "which runs" settled
     before=$(kept)
+    refuses "it keeps no history" "the history needs feature level 4" m1 ctl stack history kept
     check "the upgrade" upgrade
     newest_level() { m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}' | grep '^[4-9]'; }
     eventually 30 "raises the feature level" newest_level
     check "the same stack file is deployed again" deploy
+    same "its history begins with what it had" "1 before the upgrade: 2 services" \
+        "$(m1 ctl stack history --format '{{.Revision}} {{.Change}}' kept)"
     check "a later service has started" m1 timeout 180 ctl service create -q --no-resolve-image --name later \
         --mode replicated-job busybox:latest true
     same "no task was replaced or run again" "$before" "$(kept)"
