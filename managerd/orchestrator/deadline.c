@@ -9,6 +9,17 @@
 #define NEW_LEADER_NS (15 * TEXT_NS_PER_S)
 #define ADDEND_MAX_NS (INT64_MAX / 8)
 
+enum { ENGINE_RETRIES = 3 };
+
+/* Returns the time after which the engine calls a container unhealthy that never was healthy. */
+static int64_t health_wait(const Skep__HealthConfig *h)
+{
+    int64_t retries = h->retries > 0 ? (int64_t)h->retries : ENGINE_RETRIES;
+    int64_t check = MIN(h->interval, ADDEND_MAX_NS) + MIN(h->timeout, ADDEND_MAX_NS);
+
+    return MIN(h->start_period, ADDEND_MAX_NS) + MIN(check, ADDEND_MAX_NS / retries) * retries;
+}
+
 /* The default includes the waits that the spec itself asks for. */
 int64_t deadline_of(const struct pass *p, const Skep__UpdateConfig *config)
 {
@@ -17,10 +28,7 @@ int64_t deadline_of(const struct pass *p, const Skep__UpdateConfig *config)
 
     if (config->progress_deadline != 0)
         return config->progress_deadline;
-    if (c->healthcheck != NULL)
-        ns += MIN(c->healthcheck->start_period, ADDEND_MAX_NS) +
-              MIN(c->healthcheck->interval, ADDEND_MAX_NS);
-    return ns;
+    return c->healthcheck != NULL ? ns + health_wait(c->healthcheck) : ns;
 }
 
 /* The time in which a task was held back for its dependencies does not count. A task that has run
@@ -41,6 +49,8 @@ bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Ske
     if ((t->running_at != 0 && !t->status->unready) || task_dead(t) || status == NULL ||
         p->awaited != NULL)
         return false;
+    if (t->running_at == 0)
+        limit = MIN(limit, ADDEND_MAX_NS) + MIN(restart_delay_of(p, t), ADDEND_MAX_NS);
     /* No agent can report while there is no leader, so a new leader first lets them do that. */
     return pass_elapsed(p, since, limit) && pass_elapsed(p, status->started_at, limit) &&
            pass_waited(p, since, MIN(limit, NEW_LEADER_NS));

@@ -231,6 +231,8 @@ bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t
 bool restart_host_lost(struct pass *p, const Skep__Task *t);
 /* A task of s that was told to stop may still run. */
 bool restart_stopping(struct pass *p, const struct slot *s);
+/* Returns the time from t's creation for which the restart policy holds it back. */
+int64_t restart_delay_of(const struct pass *p, const Skep__Task *t);
 /* Replaces what died or lost its node, lets held-back tasks start. */
 void restart_slot(struct pass *p, struct slot *s);
 

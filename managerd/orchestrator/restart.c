@@ -121,15 +121,18 @@ bool restart_stopping(struct pass *p, const struct slot *s)
     return false;
 }
 
+/* The delay keeps a failing task from restarting in a tight loop. */
+int64_t restart_delay_of(const struct pass *p, const Skep__Task *t)
+{
+    return t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED ? backoff_delay(p, t, policy(p)->delay)
+                                                         : 0;
+}
+
 bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t)
 {
-    /* The delay keeps a failing task from restarting in a tight loop. */
-    int64_t delay =
-        t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED ? backoff_delay(p, t, policy(p)->delay) : 0;
-
     if (t->desired_state > SKEP__TASK_STATE__TASK_READY)
         return true;
-    if (!pass_elapsed(p, t->meta->created_at, delay))
+    if (!pass_elapsed(p, t->meta->created_at, restart_delay_of(p, t)))
         return false;
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *old = s->tasks[i];
