@@ -23,8 +23,9 @@ void cluster_ready_recover(struct world *w);
 int cluster_ready_check(struct world *w, struct prng *dice, struct err *e) MUST_CHECK;
 /* cluster_order.c: checks one change against the rules O13 and O14. */
 int cluster_rules_order(const struct world *w, const struct store_event *ev, struct err *e);
-/* cluster_updates.c: O15 for one change, and O16 once a leader has led for a while. */
+/* cluster_updates.c: O15 and B1 for one change, and O16 once a leader has led for a while. */
 int cluster_rules_canary(const struct world *w, const struct store_event *ev, struct err *e);
+int cluster_rules_backoff(const struct world *w, const struct store_event *ev, struct err *e);
 int cluster_rules_deadline(const struct world *w, struct err *e);
 /* cluster_stopped.c: checks rule ST1 on one change, and on a service some time after its stop. */
 int cluster_rules_stop(const struct store_event *ev, struct err *e);

@@ -89,6 +89,8 @@ static void on_event(void *ctx, const struct store_event *ev)
         l->rc = cluster_rules_order(&l->world, ev, &l->e);
     if (l->rc == 0)
         l->rc = cluster_rules_canary(&l->world, ev, &l->e);
+    if (l->rc == 0 && level_of_cluster(l->world.store) >= LEVEL_4)
+        l->rc = cluster_rules_backoff(&l->world, ev, &l->e);
     if (l->rc == 0)
         l->rc = cluster_files_change(&l->files, l->world.store, ev, &l->e);
     if (l->rc == 0)

@@ -1,4 +1,4 @@
-/* Checks the limits of updates: canaries and the progress deadline. */
+/* Checks the limits of updates: canaries and the progress deadline; and the restart back-off. */
 #include <string.h>
 
 #include "common/message.h"
@@ -86,6 +86,64 @@ int cluster_rules_deadline(const struct world *w, struct err *e)
         }
     }
     return 0;
+}
+
+static bool has_default_restarts(const Skep__Service *s)
+{
+    const Skep__RestartPolicy *r = s->spec->task->restart;
+
+    return r->delay == 5 * TEXT_NS_PER_S && !s->spec->fixed_restart_delay && r->max_attempts == 0;
+}
+
+static bool failed_soon(const Skep__Task *t)
+{
+    return (t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
+            t->status->state == SKEP__TASK_STATE__TASK_REJECTED) &&
+           (t->running_at == 0 || t->status->applied_at - t->running_at < SLACK_NS);
+}
+
+/* Counts the tasks of t's version that failed soon after their start, directly before t. */
+static uint32_t failures_before(const struct world *w, const Skep__Task *t)
+{
+    struct store_iter it;
+    uint32_t count = 0;
+
+    for (const Skep__Task *o = store_service_tasks(w->store, t->service_id, &it); o != NULL;) {
+        if (same_slot(o, t) && o->attempt + 1 == t->attempt && o->spec_version == t->spec_version &&
+            t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED && failed_soon(o)) {
+            count++;
+            t = o;
+            o = store_service_tasks(w->store, t->service_id, &it);
+        } else {
+            o = store_iter_next(&it);
+        }
+    }
+    return count;
+}
+
+/* B1: with the default delay, a task starts no sooner than 5, 10, 20, 40 or 60 seconds after the
+ * failures in a row before it. */
+int cluster_rules_backoff(const struct world *w, const struct store_event *ev, struct err *e)
+{
+    static const int64_t delays_s[] = { 0, 5, 10, 20, 40, 60 };
+    const Skep__Task *before = (const Skep__Task *)ev->before, *t = (const Skep__Task *)ev->after;
+
+    if (ev->kind != SKEP__KIND__KIND_TASK || ev->action != STORE_UPDATE ||
+        before->desired_state != SKEP__TASK_STATE__TASK_READY ||
+        t->desired_state != SKEP__TASK_STATE__TASK_RUNNING)
+        return 0;
+    const Skep__Service *s = store_service(w->store, t->service_id);
+
+    if (s == NULL || t->spec_version != s->meta->spec_version || !has_default_restarts(s))
+        return 0;
+    uint32_t failures = MIN(failures_before(w, t), (uint32_t)ARRAY_LEN(delays_s) - 1);
+
+    /* Leaders' clocks differ, so the first delays are too short to be judged. */
+    if (delays_s[failures] * TEXT_NS_PER_S <= SLACK_NS ||
+        w->wall_ns - t->meta->created_at >= delays_s[failures] * TEXT_NS_PER_S - SLACK_NS)
+        return 0;
+    return err_set(e, ERR_INTERNAL, "B1: task %s starts too soon after %u failures", t->id,
+                   failures);
 }
 
 int world_service_promote(struct world *w, const char *name, bool force)
