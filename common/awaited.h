@@ -12,6 +12,7 @@
 #define AWAITED_PREFIX "waiting for service "
 #define AWAITED_FAILURE ", but "
 #define AWAITED_TASK " (task "
+#define AWAITED_PROMOTION " has not been promoted"
 
 static inline bool awaited_is(const char *text)
 {
@@ -22,6 +23,12 @@ static inline bool awaited_is(const char *text)
 static inline const char *awaited_failure(const char *text)
 {
     return awaited_is(text) ? strstr(text, AWAITED_FAILURE) : NULL;
+}
+
+/* Tells whether the wait ends when a user promotes the canaries of a dependency. */
+static inline bool awaited_promotion(const char *text)
+{
+    return awaited_failure(text) != NULL && strstr(text, AWAITED_PROMOTION) != NULL;
 }
 
 #endif

@@ -44,10 +44,11 @@ static const struct flag promote_flags[] = {
 };
 static const struct flag run_now_flags[] = {
     BOOL("detach", 'd', "Exit immediately instead of waiting for the run to end"),
+    FLAG_EXIT_CODE, FLAG_PROGRESS,
     { .name = "wait-timeout", .kind = FLAG_DURATION, .help = "Exit with 1 if the run has not ended after this time" },
     END,
 };
-static const struct flag service_start_flags[] = { FLAG_DETACH, FLAG_QUIET, FLAG_WAIT, END };
+static const struct flag service_start_flags[] = { FLAG_DETACH, FLAG_EXIT_CODE, FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT, END };
 static const struct flag service_stop_flags[] = { FLAG_DETACH, FLAG_WAIT, END };
 
 static const struct flag ls_flags[] = {

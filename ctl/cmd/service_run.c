@@ -63,8 +63,10 @@ static bool is_outage(int rc)
 static int report(struct ctl *c, const struct started *s)
 {
     const Skep__ScheduleRun *run = s->run;
+    bool succeeded = run->state == SKEP__SCHEDULE_RUN__STATE__SUCCEEDED;
 
-    if (run->state == SKEP__SCHEDULE_RUN__STATE__SUCCEEDED) {
+    report_outcome(c, s->service, succeeded ? OUTCOME_CONVERGED : OUTCOME_FAILED);
+    if (succeeded) {
         (void)fprintf(c->out, "Run %" PRIu64 " of %s succeeded\n", run->number,
                       service_name(s->service));
         return 0;
@@ -74,7 +76,7 @@ static int report(struct ctl *c, const struct started *s)
     if (run->exit_code <= 0 || run->exit_code > EXIT_CODE_MAX)
         return CMD_EXIT_FAILED;
     last_lines_print(c, run->task_id);
-    return run->exit_code;
+    return c->report.detailed ? CMD_EXIT_FAILED : run->exit_code;
 }
 
 static int wait_for_result(struct ctl *c, struct started *s)
@@ -100,11 +102,13 @@ static int wait_for_result(struct ctl *c, struct started *s)
         }
         if (rc == -ERR_CANCELED) {
             (void)ctl_fail(c, "the run continues; 'ctl service ps %s' shows it", name);
+            report_outcome(c, s->service, OUTCOME_INTERRUPTED);
             return EXIT_INTERRUPTED;
         }
         if (rc < 0)
             return ctl_error(c, rc, &e);
     }
+    report_outcome(c, s->service, OUTCOME_TIMED_OUT);
     return ctl_fail(c, "the run has not ended within --wait-timeout; 'ctl service ps %s' shows it",
                     name);
 }

@@ -109,7 +109,10 @@ int stack_deploy(struct ctl *c)
                                       .quiet = flags_bool(c->flags, "quiet"),
                                       .changed_ms = changed_ms,
                                       .timeout_ns = flags_duration(c->flags, "wait-timeout") };
+        const Skep__Service *before = deployment_find(&d, o.ref);
 
+        if (before != NULL)
+            o.version_before = before->meta->spec_version;
         if (d.plan.services.count > 1 && !o.quiet)
             (void)fprintf(c->out, "%s\n", o.ref);
         status |= progress_wait(c, &o);

@@ -174,6 +174,20 @@ static const char *reason_of(struct waiter *w, const struct watched *x)
                         : text;
 }
 
+/* Returns what the service waits for if that is the promotion of a dependency, or else NULL. */
+static const char *awaited_canaries(const struct watched *x)
+{
+    const Skep__UpdateStatus *u = x->now->update_status;
+    const Skep__Task *t = x->verdict.task;
+
+    if (u != NULL && awaited_promotion(u->message))
+        return u->message;
+    return t != NULL && t->status != NULL && t->desired_state <= SKEP__TASK_STATE__TASK_READY &&
+                   awaited_promotion(t->status->error)
+               ? t->status->error
+               : NULL;
+}
+
 /* Prints a line when the state of a service has changed. */
 static void tell(struct waiter *w, struct watched *x, bool settled)
 {
@@ -183,6 +197,8 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
 
     if (service_awaits_promotion(x->now))
         text = "waits for promotion";
+    else if (awaited_canaries(x) != NULL)
+        text = "waits for the promotion of a dependency";
     else if (x->now->spec->schedule != NULL)
         text = "scheduled";
     else if (x->verdict.state == VERDICT_COMPLETED)
@@ -260,7 +276,7 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
     const Skep__HealthConfig *h = x->now->spec->task->container->healthcheck;
     const Skep__Task *t = x->verdict.task;
 
-    if (service_awaits_promotion(x->now))
+    if (service_awaits_promotion(x->now) || awaited_canaries(x) != NULL)
         return true;
     if (x->verdict.state != VERDICT_RUNNING) {
         x->running_ms = 0;
@@ -287,10 +303,15 @@ static void report_started(struct waiter *w)
 {
     for (const struct watched *x = w->all; x < w->all + w->o->services->count; x++) {
         bool canary = service_awaits_promotion(x->now);
+        const char *awaited = awaited_canaries(x);
 
         if (canary)
             (void)fprintf(w->c->out, PROMOTION_ADVICE, service_name(x->now), service_name(x->now));
-        report_outcome(w->c, x->now, canary ? OUTCOME_AWAITS_PROMOTION : OUTCOME_CONVERGED);
+        if (awaited != NULL)
+            (void)fprintf(w->c->out, DEPENDENT_ADVICE, service_name(x->now),
+                          terminal_line(w->context.arena, awaited));
+        report_outcome(w->c, x->now,
+                       canary || awaited != NULL ? OUTCOME_AWAITS_PROMOTION : OUTCOME_CONVERGED);
     }
 }
 

@@ -76,6 +76,9 @@ void progress_bar(char *mem, size_t size, uint32_t step, uint32_t steps, size_t 
     "The update is paused after its canaries. Continue it with 'ctl service promote %s', or undo " \
     "it with 'ctl service rollback %s'.\n"
 
+/* Takes the name of a service and what it waits for. */
+#define DEPENDENT_ADVICE "Service %s: %s. It goes on after 'ctl service promote'.\n"
+
 /* The options of a wait for a service to converge. */
 struct progress_options {
     const char *service_id;
@@ -84,6 +87,7 @@ struct progress_options {
     bool rollback_asked; /* a rollback is what was asked for, so it is no failure */
     int64_t timeout_ns;  /* 0 = as long as it takes */
     uint64_t changed_ms; /* when it was, with others that were waited for before; 0 = just now */
+    uint64_t version_before;  /* of the spec; a rollback to it is not this command's. May be 0. */
     struct strings *reported; /* tasks whose last lines an earlier wait has printed; may be NULL */
 };
 /* Shows the progress until the service has converged and stayed so, or has completed if it runs

@@ -474,7 +474,7 @@ static int converged_status(struct wait *w)
 
     screen_say(&w->screen, "verify", "Service %s %s", w->o->service_id,
                is_all_done(w) ? "completed" : "converged");
-    if (!rolled_back)
+    if (!rolled_back || w->service->meta->spec_version == w->o->version_before)
         return 0;
     if (w->o->rollback_asked) {
         if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED)
@@ -551,11 +551,18 @@ static const char *show_awaited(struct wait *w)
     return NULL;
 }
 
-/* Ends the wait because a dependency has failed. The service itself goes on waiting. */
+/* Ends the wait because a dependency has failed or awaits promotion. The service waits on. */
 static int blocked_status(struct wait *w, const char *awaited)
 {
     const char *task = strstr(awaited, AWAITED_TASK);
 
+    if (awaited_promotion(awaited)) {
+        if (!w->screen.quiet)
+            (void)fprintf(w->c->out, DEPENDENT_ADVICE, w->o->ref,
+                          terminal_line(&w->c->arena, awaited));
+        w->outcome = OUTCOME_AWAITS_PROMOTION;
+        return 0;
+    }
     if (task != NULL)
         w->culprit =
             id_of(arena_printf(&w->c->arena, "%.*s", ID_CHARS, task + strlen(AWAITED_TASK)));

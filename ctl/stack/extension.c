@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/alike.h"
+#include "ctl/show/terminal.h"
 
 static const struct {
     const char *key, *flag;
@@ -47,6 +48,13 @@ const char *extension_unknown(struct arena *a, const char *key)
     return arena_printf(a, "unknown key \"%.60s\"; docs/compose.md lists the keys of x-skep", key);
 }
 
+/* Release 0.2.0 ignores x-skep like every extension, and its files must still deploy. */
+static int ignore(struct options *o, const char *where, const char *why)
+{
+    (void)fprintf(o->ctl->err, "Ignoring %s: %s\n", where, terminal_line(&o->ctl->arena, why));
+    return 0;
+}
+
 int extension_put(struct options *o, const struct value *service, const char *where, struct err *e)
 {
     struct arena *a = &o->ctl->arena;
@@ -57,7 +65,7 @@ int extension_put(struct options *o, const struct value *service, const char *wh
         return 0;
     where = arena_printf(a, "%s.x-skep", where);
     if (m->value->kind != VALUE_MAP)
-        return compose_refuse(m, where, e, "must be a mapping");
+        return ignore(o, where, "it is not a mapping");
     for (size_t i = 0; rc == 0 && i < m->value->count; i++) {
         const struct member *setting = &m->value->members[i];
         const struct origin option = { .flag = extension_flag(setting->key),
@@ -66,10 +74,12 @@ int extension_put(struct options *o, const struct value *service, const char *wh
                                        .from = setting };
 
         if (option.flag == NULL)
-            return compose_refuse(setting, where, e, "%s", extension_unknown(a, setting->key));
-        if (setting->value->kind != VALUE_TEXT)
-            return compose_refuse(setting, option.where, e, "must be a single value");
-        rc = options_put(o, &option, e);
+            rc = ignore(o, arena_printf(a, "a key of %s", where),
+                        extension_unknown(a, setting->key));
+        else if (setting->value->kind != VALUE_TEXT)
+            rc = compose_refuse(setting, option.where, e, "must be a single value");
+        else
+            rc = options_put(o, &option, e);
     }
     return rc;
 }

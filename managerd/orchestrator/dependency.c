@@ -175,7 +175,8 @@ static const char *judge(struct pass *p, const Skep__Dependency *on)
         (on->optional && (y.failed != NULL || y.inherited != NULL)))
         return NULL;
     if (service->update_status != NULL && service->update_status->awaits_promotion)
-        return describe(p, on, AWAITED_FAILURE "it has not been promoted");
+        return describe(p, on,
+                        arena_printf(a, AWAITED_FAILURE "%s" AWAITED_PROMOTION, on->service));
     if (y.blocker == NULL)
         return describe(p, on, y.inherited != NULL ? y.inherited : "");
     bool complete = y.blocker->status->state == SKEP__TASK_STATE__TASK_COMPLETE;

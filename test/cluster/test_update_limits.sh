@@ -2,7 +2,7 @@
 # An update ends at its progress deadline or pauses after its canaries, and the commands that wait for it say how it
 # ended, in JSON and in their exit status.
 # lab: -m 1 -w 1
-# seconds: 60
+# seconds: 90
 . "$(dirname "$0")/lib/test.sh"
 
 work=$(mktemp -d)
@@ -38,6 +38,18 @@ services:
     x-skep: {$3}
 END
 }
+# dependent VERSION
+dependent() {
+    cat >>"$work/compose.yml" <<END
+  front:
+    image: busybox
+    command: sleep 600
+    environment: [V=$1]
+    stop_grace_period: 0s
+    deploy: {update_config: {monitor: 500ms}}
+    depends_on: {app: {condition: service_healthy}}
+END
+}
 up() { ctl compose -p limits -f "$work/compose.yml" up "$@"; }
 deploy() { ctl stack deploy --resolve-image never -c "$work/compose.yml" limited "$@"; }
 is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
@@ -68,20 +80,37 @@ check "the reason is the deadline" printed '.Type == "result" and (.UpdateMessag
 ends "a rollback that was asked for is a success" 0 converged ctl service rollback web
 ends "the deadline rolls back" 2 rolled-back \
     ctl service update "${stuck[@]}" --update-progress-deadline 1s --update-failure-action rollback web
+ctl service stop web >/dev/null
+ends "an earlier rollback does not fail a start" 0 converged ctl service start web
+ctl service create -d --name nightly --schedule '0 3 * * *' --restart-condition none --no-resolve-image busybox \
+    sh -c 'exit 3' >/dev/null
+ends "a failed run is not mistaken for a pause" 1 failed ctl service run nightly
+check "the run has a result" printed '.Type == "result" and .Service == "nightly" and .Outcome == "failed"'
+ctl service update -d --args 'sleep 600' --stop-grace-period 0s nightly >/dev/null
+ends "the wait for a run times out" 4 timed-out ctl service run --wait-timeout 1s nightly
 refuses "there is nothing to report without a wait" "conflicts with --detailed-exit-code" \
     ctl service scale -d --detailed-exit-code web=1
-ctl service rm web >/dev/null
+ctl service rm web nightly >/dev/null
 
 project 1 true "update_canary: 1" pause
+dependent 1
 ends "compose up converges" 0 converged up
 ends "stack deploy waits and converges" 0 converged deploy
 project 2 true "update_canary: 1" pause
+dependent 2
 ends "compose up stops after the canary" 5 awaits-promotion up
+check "it says what the dependent waits for" grep 'limits_front: waiting for .*app has not been promoted' "$work/err"
 ends "so does stack deploy" 5 awaits-promotion deploy
+ends "and the wait for the dependent alone" 5 awaits-promotion ctl service scale limits_front=1
+check "it names the service to promote" printed '.Type == "result" and (.UpdateMessage | test("limits_app has not been"))'
 project 3 false "update_progress_deadline: 1s" rollback
 ends "compose up tells of a rollback" 2 rolled-back up
-project 3 false "update_canry: 1" pause
-refuses "a mistyped key is named" "x-skep.*update_canry.*update_canary" deploy
+ends "so does stack deploy" 2 rolled-back deploy
+project 1 true "update_canary: 1" pause
+ends "the file that runs again is a success" 0 converged deploy
+project 1 true "update_canary: 1, update_canry: 1" pause
+ends "an unknown key is ignored, as in 0.2.0" 0 converged deploy
+check "a warning names it" grep "x-skep.*update_canry.*update_canary" "$work/err"
 
 ctl compose -p limits down >/dev/null
 ctl stack rm --detach=false limited >/dev/null
