@@ -136,6 +136,9 @@ $(GATE): agentd/gate/gate.c agentd/worker/gate.h
 
 $(B)/unit/test_gate: | $(GATE)
 
+# Optimizing the sanitized tests themselves takes longer than it saves.
+build/asan/obj/test/unit/%.o: CFLAGS += -O0
+
 # Which source a failing seed belongs to; rewritten only when it changes.
 $(B)/gen/sim_revision.h: FORCE
 	@mkdir -p $(dir $@)

@@ -1,13 +1,14 @@
 #!/bin/bash
 # The demo (`make demo`): a shop runs on a cluster of three managers and two workers on this machine, and takes orders
 # while it is updated and hosts lose power. Every claim is checked; the exit status is 0 if all of them held. --keep
-# leaves the lab up.
+# leaves the lab up. DEMO_STEPS names the steps to run, if not all.
 #
 # To add a step, write a function step_NAME and add NAME to STEPS. A step says what is done (`say`, `run`) and what
 # happened (`result`), in four lines or so. It starts and ends with a complete shop on five Ready nodes, and customers
 # are ordering through $customer_hosts meanwhile.
 set -u
-STEPS=(cluster images deploy order move scale update bad_update worker_loss leader_loss drain books)
+STEPS=(cluster images deploy order move rotation plan update rollback scale bad_update worker_loss leader_loss drain books)
+[ -z "${DEMO_STEPS:-}" ] || read -ra STEPS <<<"$DEMO_STEPS"
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$here:$PATH
 . "$here/lib/ask.sh"
@@ -125,13 +126,12 @@ step_images() {
     result "every host has them"
 }
 
-# shellcheck disable=SC2317 # `quietly` calls the inner functions
 step_deploy() {
-    compose() { lab exec m1 env -C "$SHOP" ctl compose "$@"; }
     say "The shop of deploy/examples/shop: a plain Compose project, built from its source without a registry"
+    quietly shop_copy
     show ctl compose up -d --scale front=2
-    quietly compose up -d --pull never --wait-timeout 300 --scale front=2
-    quietly compose ps --all --format 'table {{.Name}}\t{{.Image}}\t{{.Node}}\t{{.Status}}\t{{.Ports}}'
+    quietly shop_up
+    quietly in_project ctl compose ps --all --format 'table {{.Name}}\t{{.Image}}\t{{.Node}}\t{{.Status}}\t{{.Ports}}'
     output
     [ "$(db_host)" != w1 ] || db_worker=w2 other_worker=w1
     result "the migration has run, and every other task runs and is healthy"
@@ -160,17 +160,50 @@ step_move() {
     result "it runs on $(hosts_of shop_db); $(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while it restarted"
 }
 
-step_scale() {
-    say "More replicas of the API"
-    run ctl service scale shop_api=4
-    none_failed "they run on $(hosts_of shop_api | xargs)"
+step_rotation() {
+    say "A new database password: the migration creates its role, then the API and the worker follow"
+    quietly shop_set_login app_2
+    echo "   ${dim}\$ echo \"app_2:\$(openssl rand -hex 16)\" >db-login.txt${off}"
+    show ctl compose up -d --scale front=2
+    quietly shop_up
+    within 30 shop_logs_in_as app_2
+    none_failed "every connection uses the new login"
+}
+
+step_plan() {
+    local before
+    before=$(tasks_of shop_api)
+    say "What would an update do?"
+    run ctl service update --dry-run --env-add SHOP_VERSION=2 shop_api
+    output
+    grep -q SHOP_VERSION "$orders/output" || failed "the plan does not name the change"
+    [ "$(tasks_of shop_api)" = "$before" ] || failed "the plan has changed the tasks"
+    result "nothing has changed yet"
 }
 
 step_update() {
     say "A rolling update: each new task is healthy before an old one stops"
-    run ctl service update --env-add SHOP_VERSION=2 --update-parallelism 2 shop_api
+    run ctl service update --env-add SHOP_VERSION=2 shop_api
     quietly api_has_version 2
     none_failed "version 2 answers"
+}
+
+step_rollback() {
+    local revision
+    say "Two revisions back: the version and the password return together"
+    run ctl stack history shop
+    output
+    revision=$(($(shop_revision) - 2))
+    run ctl stack rollback --to $revision shop
+    quietly api_has_version 1
+    within 30 shop_logs_in_as app_1
+    none_failed "version 1 answers, with the first login"
+}
+
+step_scale() {
+    say "More replicas of the API"
+    run ctl service scale shop_api=4
+    none_failed "they run on $(hosts_of shop_api | xargs)"
 }
 
 step_bad_update() {
@@ -179,7 +212,7 @@ step_bad_update() {
     run ctl service update --detach --env-add SHOP_VERSION=3 --env-add DB_LOGIN_FILE=/typo shop_api
     within 60 rolled_back
     within 30 shop_is_complete
-    quietly api_has_version 2
+    quietly api_has_version 1
     none_failed "Skep has rolled it back"
 }
 

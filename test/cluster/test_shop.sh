@@ -26,12 +26,6 @@ shop_prepare() {
 # shop_deploy FILE: returns when every task is healthy.
 shop_deploy() { ctl stack deploy --quiet --detach=false --wait-timeout 240s --resolve-image never -c "$1" shop; }
 
-# period_holds PERIOD: ends the period, in which orders must have been taken and none refused.
-period_holds() {
-    customers_begin "after-$1"
-    check "orders were taken: $(orders_taken "$1")" test "$(orders_taken "$1")" -gt 0
-    same "no request failed" "" "$(orders_failures "$1" | head)"
-}
 # period_recovers PERIOD: ends a period in which requests may fail. From then on none may.
 period_recovers() {
     customers_begin "recovery-$1"
@@ -40,7 +34,6 @@ period_recovers() {
     customers_begin "after-$1"
 }
 update() { ctl service update --quiet --wait-timeout 180s --no-resolve-image "$@"; }
-tasks_of() { ctl service ps -q --filter desired-state=running "$1" | sort; }
 # replaces SERVICE FLAG...: an update after which none of the former tasks runs.
 replaces() {
     local before
@@ -52,7 +45,7 @@ check "a cluster of the last release" env SKEP_BUILD="$old" lab up -m 1 -w 2 || 
 check "images from Debian's packages" lab debian-images || finish
 check "a node and a password for the database" shop_prepare w1
 # That release has no resolver at 127.0.0.11, so nginx starts with the one of its resolv.conf: the network's gateway.
-lab exec m1 cp -r "$SHOP" /run/shop
+shop_copy
 lab exec m1 cp "$here/../data/shop/stack.yml" /run/shop
 lab exec m1 sed -i '/^networks:/,$s|^  front:$|  front: {ipam: {config: [{subnet: 10.99.0.0/24}]}}|' /run/shop/stack.yml
 lab exec m1 sed -i 's/127\.0\.0\.11/10.99.0.1/' /run/shop/nginx.conf

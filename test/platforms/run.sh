@@ -28,7 +28,9 @@ part "13 unit" "${on13[@]}" env UNIT_JOBS=$((2 * jobs)) make -s -j"$jobs" unit-p
 part "13 overlay2" "${on13[@]}" make -s demo
 export -f build12 # part runs programs, not functions
 part "12 build" bash -c "build12 $jobs"
+# The other steps of the demo do not depend on the image store.
 part "13 containerd" "${on13[@]}" env LAB_IMAGE_STORE=containerd DEBIAN12_BUILD=build/debian12-bundle \
+    DEMO_STEPS="cluster images deploy order move scale worker_loss books" \
     test/cluster/run.sh test_demo.sh test_registry.sh test_engine_data.sh test/platforms/test_mixed.sh
 if [ "${1:-}" = --all ]; then
     part "arm64 unit" make -s unit-arm64

@@ -6,9 +6,20 @@ SHOP_IMAGES=(NGINX_IMAGE=nginx:lab POSTGRES_IMAGE=postgres:lab REDIS_IMAGE=redis
 export "${SHOP_IMAGES[@]}"
 customers=()
 
+# The project is deployed from a copy on m1, whose files a step may change.
+shop_copy() { lab exec m1 cp -r "$SHOP" /run/shop; }
+in_project() { lab exec m1 env -C /run/shop "$@"; }
+shop_up() { in_project ctl compose up -d --pull never --wait-timeout 300 --scale front=2 "$@"; }
+shop_set_login() { in_project sh -c "echo $1:$(new_password) >db-login.txt"; }
+
+tasks_of() { ctl service ps -q --filter desired-state=running "$1" | sort; }
 new_password() { od -An -N16 -tx1 /dev/urandom | tr -d ' '; }
 shop_sql() { ctl exec shop_db.1 psql -U shop -Atc "$1"; }
 shop_has_shipped_all() { [ "$(shop_sql 'SELECT count(*) FROM orders WHERE shipped_at IS NULL')" = 0 ]; }
+shop_revision() { ctl stack history --format '{{.Revision}}' shop | sort -n | tail -n 1; }
+
+# shop_logs_in_as ROLE: the API and the worker are connected to the database with this role, and with no other.
+shop_logs_in_as() { [ "$(shop_sql "SELECT DISTINCT usename FROM pg_stat_activity WHERE usename <> 'shop'")" = "$1" ]; }
 
 # shop_is_complete: every service but the migration has all its tasks, and none is on a node that is down.
 shop_is_complete() {
@@ -84,4 +95,11 @@ orders_flow() {
 # orders_lost: prints the acknowledged orders that PostgreSQL does not have.
 orders_lost() {
     comm -23 <(sed -n 's/^{"id": "\([^"]*\)".*/\1/p' "$orders"/*.log | sort) <(shop_sql 'SELECT id FROM orders' | sort)
+}
+
+# period_holds PERIOD: ends the period, in which orders must have been taken and none refused. It needs test.sh.
+period_holds() {
+    customers_begin "after-$1"
+    check "orders were taken: $(orders_taken "$1")" test "$(orders_taken "$1")" -gt 0
+    same "no request failed" "" "$(orders_failures "$1" | head)"
 }
