@@ -30,9 +30,11 @@ revisions() { ctl "$1" history --format '{{.Revision}}' "$2" | xargs; }
 same "400 updates of each service" "" "$(deploy 0 400 2>&1)"
 memory=$(rss_kib) store=$(store_kib)
 same "600 more" "" "$(deploy 401 1000 2>&1)"
-echo "# after 400 updates: managerd $memory KiB, store $store KiB; after 1000: $(rss_kib) KiB, $(store_kib) KiB"
-at_most "the store in KiB" $((store + store / 20)) "$(store_kib)"
-at_most "managerd's memory in KiB" $((memory + memory / 4)) "$(rss_kib)"
+# Memory is read first, because the backup that measures the store takes some.
+memory_after=$(rss_kib) store_after=$(store_kib)
+echo "# after 400 updates: managerd $memory KiB, store $store KiB; after 1000: $memory_after KiB, $store_after KiB"
+at_most "the store in KiB" $((store + store / 20)) "$store_after"
+at_most "managerd's memory in KiB" $((memory + memory / 4)) "$memory_after"
 same "a stack has its last ten revisions" "$(seq 992 1001 | xargs)" "$(revisions stack flat1)"
 same "and so has a service" "$(seq 992 1001 | xargs)" "$(revisions service flat4_s25)"
 check "the stacks are removed" ctl stack rm flat{1..4}
