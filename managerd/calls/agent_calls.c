@@ -12,6 +12,7 @@
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/images.h"
 #include "managerd/scheduler/scheduler.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
 enum { AGENT_WAIT_MS_MAX = 300 * 1000, CHECK_MARGIN_MS = 500, CALLS_PER_AGENT = 4 };
@@ -126,6 +127,8 @@ static void answer_leaving(struct incoming *in)
     incoming_reply(in, &answer.base);
 }
 
+enum { LONG_AGO_NS = 1 }; /* a time that has passed by every clock */
+
 static void on_drained(void *ctx, int rc, const struct err *e)
 {
     struct incoming *in = ctx;
@@ -136,12 +139,13 @@ static void on_drained(void *ctx, int rc, const struct err *e)
         answer_leaving(in);
 }
 
-/* Drains a node that is leaving, as an operator would: its tasks leave the balancers, stop, and are
- * replaced elsewhere. left: the node has stopped all tasks and goes now. */
+/* Drains a node that is leaving, with a deadline that has passed: its tasks leave the balancers,
+ * stop, and are replaced elsewhere. left: the node has stopped all tasks and goes now. */
 static void node_leaves(struct incoming *in, bool left)
 {
     struct calls *calls = calls_of(in);
     const Skep__Node *old = store_node(replica_store(calls->replica), in->caller.node_id);
+    bool paced = level_of_cluster(replica_store(calls->replica)) >= LEVEL_4;
 
     if (old != NULL && left) {
         log_info("node.left", "node=%s", old->id);
@@ -149,7 +153,8 @@ static void node_leaves(struct incoming *in, bool left)
         replica_wake_cores(calls->replica);
     }
     if (old == NULL || left ||
-        old->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN) {
+        (old->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN &&
+         (old->drain_deadline == LONG_AGO_NS || !paced))) {
         answer_leaving(in);
         return;
     }
@@ -160,6 +165,7 @@ static void node_leaves(struct incoming *in, bool left)
     log_info("node.leaving", "node=%s next=drain", old->id);
     spec.availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
     node.spec = &spec;
+    node.drain_deadline = paced ? LONG_AGO_NS : 0;
     store_tx_update(tx, &node.base, old->meta->version, 0);
     replica_propose(calls->replica, tx, NULL, on_drained, in);
     store_tx_free(tx);

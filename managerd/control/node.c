@@ -7,6 +7,7 @@
 
 /* Certificates are taken for that much longer than they say (TLS_CLOCK_SKEW_NS). */
 #define CERTIFICATE_SKEW_NS (INT64_C(3600) * 1000000000)
+#define DRAIN_WITHIN_MAX_NS (INT64_C(8760) * 3600 * 1000000000)
 
 static size_t managers_wanted(const struct store *s)
 {
@@ -45,6 +46,23 @@ static void demote_alone(const struct control_env *env, const Skep__Node *old,
         store_tx_update(tx, &cluster->base, cluster->meta->version, 0);
 }
 
+/* A deadline belongs to one drain: other updates keep it, and it ends with the drain. */
+static int set_drain_deadline(const struct control_env *env, int64_t within_ns, Skep__Node *node,
+                              struct err *e)
+{
+    bool drained = node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+
+    if (within_ns < 0 || within_ns > DRAIN_WITHIN_MAX_NS)
+        return err_set(e, ERR_INVALID, "the deadline of a drain must be between 0s and 8760h");
+    if (within_ns > 0 && !drained)
+        return err_set(e, ERR_INVALID, "a deadline needs the availability \"drain\"");
+    if (!drained)
+        node->drain_deadline = 0;
+    else if (within_ns > 0)
+        node->drain_deadline = env->core->wall_ns + within_ns;
+    return 0;
+}
+
 int control_node_update(const struct control_env *env, const ProtobufCMessage *request,
                         struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -65,6 +83,8 @@ int control_node_update(const struct control_env *env, const ProtobufCMessage *r
     rc = control_validate_node(req->spec, env->arena, &node.spec, e);
     if (rc == 0)
         rc = check_demotion(env->core->store, old, node.spec, e);
+    if (rc == 0)
+        rc = set_drain_deadline(env, req->drain_within, &node, e);
     if (rc < 0)
         return rc;
     store_tx_update(tx, &node.base, old->meta->version, 0);

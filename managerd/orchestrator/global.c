@@ -4,7 +4,7 @@
  * status. */
 #include <string.h>
 
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/move.h"
 
 /* What the service wants on a node. */
 enum claim {
@@ -22,14 +22,17 @@ static enum claim claim_of(const struct pass *p, const Skep__Node *node)
 }
 
 /* Stops the slot's tasks, but for one that may come back with its host: no other node replaces it.
- */
+ * On a drained node they stop last. */
 static void stop_slot(struct pass *p, const struct slot *s, const Skep__Node *node)
 {
-    const Skep__Task *kept = service_fits_node(p->service->spec, node) ? s->unreachable : NULL;
+    bool fits = service_fits_node(p->service->spec, node);
 
     for (size_t i = 0; i < s->task_count && pass_room(p); i++) {
-        if (task_wanted(s->tasks[i]) && s->tasks[i] != kept)
-            pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_SHUTDOWN);
+        const Skep__Task *t = s->tasks[i];
+
+        if (task_wanted(t) &&
+            !(fits && (t == s->unreachable || (drain_keeps(p, t) && !task_lost(p, t)))))
+            pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
     }
 }
 

@@ -47,7 +47,8 @@ struct stamp {
 
 /* A node as the last event left it. */
 struct known_node {
-    bool usable;      /* node_usable() and connected */
+    bool usable; /* node_usable() and connected */
+    bool drained;
     uint64_t down_ms; /* orchestrator_down_since_ms(); UINT64_MAX: not set */
     char id[ID_CHARS + 1];
 };
@@ -73,6 +74,7 @@ struct orchestrator {
     char turn[ID_CHARS + 1]; /* the service that was looked at last */
     uint64_t nodes_next_ms;  /* earliest time to look at changed nodes */
     uint64_t ran_ms;
+    size_t drained_count;   /* of the known nodes */
     size_t unsettled_count; /* volumes for which volume_is_unsettled() holds */
     bool all_due, globals_due;
     size_t watching_count;
@@ -90,12 +92,14 @@ struct slot {
     const Skep__Task *parked; /* wanted and dead, but its own delayed start is not over yet */
     /* The oldest wanted and living task, if its host is down and may come back with it. */
     const Skep__Task *unreachable;
-    size_t wanted_count; /* desired < SHUTDOWN, dead or alive */
-    size_t stale_count;  /* wanted, alive, of another spec */
-    bool running;        /* a wanted one runs */
-    bool finished;       /* none wanted, and the restart policy says to leave it so */
-    bool away;           /* global services: its node takes no new task now */
-    bool touched;        /* changed in this pass: decide the rest when that is applied */
+    const Skep__Task *successor; /* of a move under way; only move.c changes such a slot */
+    bool move_begun;             /* in this pass */
+    size_t wanted_count;         /* desired < SHUTDOWN, dead or alive */
+    size_t stale_count;          /* wanted, alive, of another spec */
+    bool running;                /* a wanted one runs */
+    bool finished;               /* none wanted, and the restart policy says to leave it so */
+    bool away;                   /* global services: its node takes no new task now */
+    bool touched;                /* changed in this pass: decide the rest when that is applied */
 };
 
 /* How a revision differs from the current spec. */
@@ -164,6 +168,8 @@ struct task_plan {
     Skep__TaskState desired;
     uint64_t restarts;
     uint32_t failures;
+    Skep__TaskMove *move;
+    const char *node_id; /* NULL: the slot's, or the scheduler's choice */
 };
 /* Returns a copy of the service, for this pass, whose tasks are those of an earlier revision. */
 const Skep__Service *service_at_revision(struct pass *p, const Skep__Revision *r);
@@ -206,9 +212,11 @@ bool node_usable(const Skep__Node *node);
 bool task_undelivered(const struct pass *p, const Skep__Task *t);
 /* Tells whether t has to stop because its volume moves, or has failed over. */
 bool task_follows_volume(const struct pass *p, const Skep__Task *t);
+/* Tells whether t keeps running on its drained node until a volume is copied. */
+bool task_awaits_volume_move(const struct store *s, const Skep__Task *t);
 /* Tells whether t's node is removed, DOWN or drained, never received t, or loses t's volume. On a
- * drained node, t is not lost while its volume is yet to be copied. A task that shares another's
- * network is also lost with that task. */
+ * drained node, t is not lost while the drain keeps it or its volume is yet to be copied. A task
+ * that shares another's network is also lost with that task. */
 bool task_lost(const struct pass *p, const Skep__Task *t);
 /* Fills p->slots with the service's tasks, by slot number or by node. */
 void slots_gather(struct pass *p, bool by_node);
@@ -220,6 +228,8 @@ bool slot_live(const struct slot *s);
 
 /* ---- restart.c ---- */
 
+/* Returns the restarts of t's slot under this spec version; a new version starts anew. */
+uint64_t restart_total(const Skep__Task *t, uint64_t version);
 /* May t be replaced under the restart policy? */
 bool restart_allowed(const struct pass *p, const struct slot *s, const Skep__Task *t);
 /* The slot of t, its last task, stays as it is. What used up its attempts under an older spec waits
@@ -315,6 +325,8 @@ int64_t backoff_delay(const struct pass *p, const Skep__Task *t, int64_t delay);
 
 /* ---- update.c ---- */
 
+/* Returns the service's update settings, or those of the rollback that is under way. */
+const Skep__UpdateConfig *update_config(const struct pass *p);
 /* Whether an update, or the rollback that is under way, leaves the old task until the new one runs.
  */
 bool update_starts_first(const struct pass *p);
@@ -380,6 +392,7 @@ void orchestrator_await(struct orchestrator *o, const char *service_id);
 /* Tells whether the node exists, is usable and is connected. Reads less memory than the store's
  * node takes, which counts when a pass asks for each of thousands of tasks. */
 bool orchestrator_node_well(const struct orchestrator *o, const char *node_id);
+bool orchestrator_node_drained(const struct orchestrator *o, const char *node_id);
 /* Returns when this leader first noticed that a node is Down, as it is now. Stored times would not
  * do: they depend on wall clocks, and precede the commit that ends the renewal of leases. */
 uint64_t orchestrator_down_since_ms(struct orchestrator *o, const char *node_id, uint64_t now_ms);

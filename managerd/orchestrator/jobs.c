@@ -9,7 +9,7 @@
  */
 #include <string.h>
 
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/move.h"
 
 static const struct task_plan first_try = { .cause = SKEP__TASK_CAUSE__CAUSE_CREATED,
                                             .desired = SKEP__TASK_STATE__TASK_COMPLETE };
@@ -136,8 +136,9 @@ static void tend_node(struct pass *p, struct slot *s, const Skep__Node *node)
 {
     if (slot_completed(s))
         stop_others(p, s);
-    else if (s->unreachable != NULL && service_fits_node(p->service->spec, node))
-        return; /* the task may come back with its host */
+    else if ((s->unreachable != NULL || (s->clean != NULL && drain_keeps(p, s->clean))) &&
+             service_fits_node(p->service->spec, node))
+        return; /* the task may come back with its host, or finish before the drain's deadline */
     else if (!node_usable(node) || !service_fits_node(p->service->spec, node))
         give_up(p, s);
     else if (s->task_count > 0)

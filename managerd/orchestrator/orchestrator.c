@@ -152,6 +152,9 @@ void orchestrator_know_node(struct orchestrator *o, const Skep__Node *node)
     }
     if (node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN)
         k->down_ms = UINT64_MAX;
+    o->drained_count -= k->drained;
+    k->drained = node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    o->drained_count += k->drained;
     k->usable = node_usable(node) && (node->status == NULL ||
                                       node->status->state != SKEP__NODE_STATE__NODE_DISCONNECTED);
 }
@@ -161,6 +164,15 @@ bool orchestrator_node_well(const struct orchestrator *o, const char *node_id)
     const struct known_node *k = map_find(&o->known, hash_str(node_id, 0), known_match, node_id);
 
     return k != NULL && k->usable;
+}
+
+bool orchestrator_node_drained(const struct orchestrator *o, const char *node_id)
+{
+    const struct known_node *k =
+        o->drained_count > 0 ? map_find(&o->known, hash_str(node_id, 0), known_match, node_id)
+                             : NULL;
+
+    return k != NULL && k->drained;
 }
 
 uint64_t orchestrator_down_since_ms(struct orchestrator *o, const char *node_id, uint64_t now_ms)
@@ -179,6 +191,7 @@ static void unknow_node(struct orchestrator *o, const char *node_id)
     struct known_node *k = map_find(&o->known, hash, known_match, node_id);
 
     if (k != NULL) {
+        o->drained_count -= k->drained;
         map_remove(&o->known, hash, k);
         free(k);
     }
@@ -192,6 +205,7 @@ static void unknow_all(struct orchestrator *o)
         free(k);
     map_deinit(&o->known);
     o->known = (struct map){ 0 };
+    o->drained_count = 0;
 }
 
 /* A task was given to a node that went out of use, or away, meanwhile. */
@@ -204,6 +218,17 @@ static void check_assignment(struct orchestrator *o, const struct store_event *e
         return;
     if (!orchestrator_node_well(o, to->node_id))
         orchestrator_touch_node(o, to->node_id);
+}
+
+/* The global tasks of a drained node wait for its other tasks, and a drain keeps a replica only
+ * while it serves. */
+static void check_drain(struct orchestrator *o, const struct store_event *ev)
+{
+    const Skep__Task *from = (const Skep__Task *)ev->before, *to = (const Skep__Task *)ev->after;
+
+    if (from != NULL && orchestrator_node_drained(o, from->node_id) && !task_over(from) &&
+        (to == NULL || task_over(to) || task_serves(to) != task_serves(from)))
+        orchestrator_touch_node(o, from->node_id);
 }
 
 /* ---- events ---- */
@@ -238,6 +263,8 @@ static bool task_matters(const struct watched *w, const struct store_event *ev)
         return true;
     if (from->desired_state != to->desired_state || successor_advanced(from, to))
         return true;
+    if (to->move != NULL && task_unassigned(to) && to->status->error[0] != '\0')
+        return true; /* the move finds no node */
     if (to->awaits_dependencies && to->status->state == SKEP__TASK_STATE__TASK_READY)
         return true; /* its agent's report has replaced the text that says what it waits for */
     if (task_dead(to))
@@ -263,6 +290,7 @@ static void on_task(struct orchestrator *o, const struct store_event *ev)
     if (task_is_attached(t))
         return; /* the agent of its node manages the task */
     check_assignment(o, ev);
+    check_drain(o, ev);
     if (w != NULL && w->awaited) {
         w->awaited = false;
         o->watching_due = true;
@@ -286,7 +314,7 @@ static bool node_matters(const struct store_event *ev)
 
     if (from == NULL || to == NULL)
         return true;
-    return from->role != to->role ||
+    return from->role != to->role || from->drain_deadline != to->drain_deadline ||
            !message_equal((const ProtobufCMessage *)from->spec,
                           (const ProtobufCMessage *)to->spec) ||
            !message_equal((const ProtobufCMessage *)from->status,

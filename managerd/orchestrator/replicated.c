@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/move.h"
 
 /* Scaling down: how much a slot is wanted less than others. */
 struct rank {
@@ -150,9 +150,12 @@ void replicated_pass(struct pass *p)
         count = scale_down(p, live, count, replicas);
     if (update_judge(p, live, count))
         return;
+    for (size_t i = 0; i < count; i++)
+        move_tend(p, live[i]);
     update_slots(p, live, count);
     for (size_t i = 0; i < count && pass_room(p); i++)
         restart_slot(p, live[i]);
+    drain_slots(p, live, count);
     scale_up(p, missing);
     discard_dead(p);
     update_end(p);

@@ -20,8 +20,7 @@ static const Skep__RestartPolicy *policy(const struct pass *p)
     return t != NULL && t->restart != NULL ? t->restart : &fallback;
 }
 
-/* Restarts of this spec version so far; a new version starts anew. */
-static uint64_t restarts_of(const Skep__Task *t, uint64_t version)
+uint64_t restart_total(const Skep__Task *t, uint64_t version)
 {
     return t->spec_version == version ? t->restarts + t->status->local_restarts : 0;
 }
@@ -79,7 +78,7 @@ static bool allowed(const struct pass *p, const struct slot *s, const Skep__Task
         return false;
     if (r->max_attempts == 0)
         return true;
-    return (r->window == 0 ? restarts_of(t, version) : restarts_within(p, s, t, version)) <
+    return (r->window == 0 ? restart_total(t, version) : restarts_within(p, s, t, version)) <
            r->max_attempts;
 }
 
@@ -177,7 +176,7 @@ static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
     struct task_plan plan = {
         .cause = own ? SKEP__TASK_CAUSE__CAUSE_RESTARTED : SKEP__TASK_CAUSE__CAUSE_EVICTED,
         .desired = SKEP__TASK_STATE__TASK_READY,
-        .restarts = restarts_of(failed, version) + own,
+        .restarts = restart_total(failed, version) + own,
         .failures = backoff_failures(p, failed),
     };
     bool alone = s->unreachable == NULL && (s->stale_count == 0 || !update_holds_back(p));
@@ -200,7 +199,7 @@ static bool outlived(const struct pass *p, const struct slot *s, const Skep__Tas
 
 void restart_slot(struct pass *p, struct slot *s)
 {
-    if (s->wanted_count == 0 || s->touched || !pass_room(p))
+    if (s->wanted_count == 0 || s->touched || s->successor != NULL || !pass_room(p))
         return;
     handover_withdraw(p, s);
     if (s->touched)

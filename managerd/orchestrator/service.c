@@ -146,6 +146,9 @@ static void create_task(struct pass *p, struct slot *s, const struct task_plan *
     t.slot = s->number;
     if (s->node_id != NULL)
         t.node_id = (char *)s->node_id;
+    if (plan->node_id != NULL)
+        t.node_id = (char *)plan->node_id;
+    t.move = plan->move;
     t.desired_state = plan->desired;
     if (writer_must_wait(p, s))
         t.desired_state = SKEP__TASK_STATE__TASK_READY;

@@ -55,6 +55,7 @@ static const Skep__Task *find_owner(const struct pass *p, const Skep__Task *t)
          o != NULL && (slot == 0 || o->slot == slot); o = store_iter_next(&it)) {
         if (strcmp(o->service_id, service->id) == 0 && task_wanted(o) &&
             dependency_task_started(o) && !task_lost(p, o) &&
+            !orchestrator_node_drained(p->o, o->node_id) &&
             (best == NULL || o->attempt > best->attempt))
             best = o;
     }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "managerd/orchestrator/move.h"
 #include "managerd/orchestrator/order.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
@@ -46,7 +47,7 @@ bool task_follows_volume(const struct pass *p, const Skep__Task *t)
     return volume_evicts_task(p->env->store, t);
 }
 
-static bool awaits_its_move(const struct store *s, const Skep__Task *t)
+bool task_awaits_volume_move(const struct store *s, const Skep__Task *t)
 {
     const Skep__Node *node = store_node(s, t->node_id);
 
@@ -68,8 +69,10 @@ bool task_lost(const struct pass *p, const Skep__Task *t)
         return true;
     if (orchestrator_node_well(p->o, t->node_id))
         return false;
-    return task_undelivered(p, t) ||
-           (!node_usable(store_node(s, t->node_id)) && !awaits_its_move(s, t));
+    if (task_undelivered(p, t) || drain_is_overdue(p, t))
+        return true;
+    return !node_usable(store_node(s, t->node_id)) && !drain_keeps(p, t) &&
+           !task_awaits_volume_move(s, t);
 }
 
 /* ---- gathering ---- */
@@ -178,6 +181,7 @@ void slot_judge(struct pass *p, struct slot *s)
         if (!task_wanted(t))
             continue;
         s->wanted_count++;
+        drain_watch(p, t);
         living_count += !task_dead(t);
         if (task_dead(t)) {
             if (!restart_hold_over(p, s, t))

@@ -62,6 +62,11 @@ static const Skep__UpdateConfig *config_of(const Skep__Service *service)
     return c != NULL ? c : &fallback;
 }
 
+const Skep__UpdateConfig *update_config(const struct pass *p)
+{
+    return config_of(p->service);
+}
+
 bool update_starts_first(const struct pass *p)
 {
     return !p->stops_first && config_of(p->service)->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST;
@@ -354,7 +359,7 @@ bool update_judge(struct pass *p, struct slot **slots, size_t n)
 void update_slots(struct pass *p, struct slot **slots, size_t n)
 {
     for (size_t i = 0; i < n && pass_room(p); i++) {
-        if (!slots[i]->away)
+        if (!slots[i]->away && slots[i]->successor == NULL)
             tidy(p, slots[i]);
     }
     if (!pass_room(p) || p->update_paused || p->frozen || paused(state_of(p->service)))

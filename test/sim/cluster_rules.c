@@ -188,7 +188,9 @@ static int check_place(const struct world *w, const Skep__Service *s, const Skep
             continue; /* the next pass removes the older one */
         if (++others > 1)
             return broken(w, e, "O2/O3: three wanted tasks in one place", t->id);
-        if (held_back(o->attempt > t->attempt ? o : t))
+        const Skep__Task *newer = o->attempt > t->attempt ? o : t;
+
+        if (held_back(newer) || newer->move != NULL)
             continue;
         if (o->spec_version == t->spec_version)
             return broken(w, e, "O2/O3: two wanted tasks of one spec", t->id);

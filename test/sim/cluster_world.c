@@ -423,6 +423,8 @@ void world_node_availability(struct world *w, const char *id, Skep__NodeAvailabi
 
     edit(w, id, &node, &spec, &status);
     spec.availability = availability;
+    if (availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)
+        node.drain_deadline = 0;
     put(w, &node);
 }
 
