@@ -394,6 +394,7 @@ static bool only_reads(const struct client_request *r)
     }
     return r->method == SKEP__METHOD__METHOD_OBJECT_GET ||
            r->method == SKEP__METHOD__METHOD_OBJECT_LIST ||
+           r->method == SKEP__METHOD__METHOD_FILE_VERSION_LIST ||
            r->method == SKEP__METHOD__METHOD_INFO || r->method == SKEP__METHOD__METHOD_PLAN;
 }
 

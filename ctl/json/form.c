@@ -170,8 +170,7 @@ static const char *constraint_key(struct arena *a, const json_t *item)
 
     if (parse_constraint(a, text_of(item), &c, NULL) < 0)
         return "";
-    c->spaced = 0;
-    return constraint_text(a, c);
+    return arena_printf(a, "%s%s%s", c->key, c->not_equal ? "!=" : "==", c->value);
 }
 
 static const struct list_member {

@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "ctl/model/kinds.h"
 #include "ctl/ops/service.h"
+#include "ctl/ops/version_numbers.h"
 
 enum { READ_ATTEMPTS = 5, SUMMARY_CHARS = 100 };
 
@@ -203,36 +204,6 @@ static void add_network_names(struct context *c, const Skep__ServiceSpec *spec, 
     }
 }
 
-/* Names a version of a secret or config as NAME@NUMBER, if it still exists. */
-static void add_file_name(struct context *c, Skep__Kind kind, const char *id, json_t *names)
-{
-    struct object_parts parts;
-    struct err ignored = { 0 };
-    Skep__Object *o = NULL;
-
-    if (json_object_get(names, id) != NULL || object_get(c, kind, id, &o, &ignored) < 0 ||
-        !object_parts(o, &parts) || parts.annotations == NULL || parts.row->kind != kind)
-        return;
-    const Skep__FileVersion *version =
-        kind == SKEP__KIND__KIND_SECRET ? o->secret->version : o->config->version;
-    const char *name = parts.annotations->name;
-
-    if (version != NULL)
-        (void)json_object_set_new(
-            names, id,
-            json_sprintf("%.*s@%" PRIu64, (int)strcspn(name, "@"), name, version->number));
-}
-
-static void add_file_names(struct context *c, const Skep__ServiceSpec *spec, json_t *names)
-{
-    const Skep__ContainerSpec *k = spec->task != NULL ? spec->task->container : NULL;
-
-    for (size_t i = 0; k != NULL && i < k->n_secrets; i++)
-        add_file_name(c, SKEP__KIND__KIND_SECRET, k->secrets[i]->secret_id, names);
-    for (size_t i = 0; k != NULL && i < k->n_configs; i++)
-        add_file_name(c, SKEP__KIND__KIND_CONFIG, k->configs[i]->config_id, names);
-}
-
 static int compare_members(struct context *c, Skep__HistoryMember *const pair[2], json_t *names,
                            struct spec_diff *ret, struct err *e)
 {
@@ -247,8 +218,8 @@ static int compare_members(struct context *c, Skep__HistoryMember *const pair[2]
         if (specs[i] == NULL)
             return rc;
         add_network_names(c, specs[i], names);
-        add_file_names(c, specs[i], names);
     }
+    version_numbers_add(c, specs[0], specs[1], false, names);
     *ret = spec_diff(c->arena, specs[0], specs[1], names);
     return 0;
 }

@@ -6,6 +6,7 @@
 #include "ctl/model/kinds.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/spec_diff.h"
+#include "ctl/ops/version_numbers.h"
 
 enum { SENTENCE_WIDTH = 400 };
 
@@ -104,8 +105,10 @@ static struct spec_diff changes_of(const struct report *r, const Skep__PlanServi
 {
     if (s->after == NULL || s->after->spec == NULL)
         return (struct spec_diff){ 0 };
-    if (s->before != NULL)
+    if (s->before != NULL) {
+        version_numbers_add(&r->run->context, s->before->spec, s->after->spec, true, r->names);
         return spec_diff(r->arena, s->before->spec, s->after->spec, r->names);
+    }
     struct spec_diff diff = spec_diff(r->arena, &r->defaults, s->after->spec, r->names);
     size_t count = 0;
 

@@ -14,14 +14,15 @@
 enum { VALUE_WIDTH = 200, SUMMARY_WIDTH = 68, SUMMARY_VALUE_WIDTH = 40 };
 
 #define ORDER_ITEM "(order)"
+#define VERSION_PREFIX "version "
 
 struct flat {
     struct arena *arena;
     const json_t *names;
-    json_t *entries; /* unique key -> [field, item, text, value] */
+    json_t *entries; /* unique key -> [field, item, text, value, version] */
 };
 
-enum { AT_FIELD, AT_ITEM, AT_TEXT, AT_VALUE };
+enum { AT_FIELD, AT_ITEM, AT_TEXT, AT_VALUE, AT_VERSION };
 
 static json_t *writable(const json_t *value)
 {
@@ -110,6 +111,16 @@ static const char *field_text(const struct flat *f, const struct field *row, con
 
 /* ---- flattening ---- */
 
+/* Returns the number of the version that a reference to a secret or config holds, or 0. */
+static json_int_t version_of(const struct flat *f, const json_t *reference)
+{
+    const char *id = json_string_value(json_object_get(reference, "SecretID"));
+
+    if (id == NULL)
+        id = json_string_value(json_object_get(reference, "ConfigID"));
+    return id != NULL ? json_integer_value(json_object_get(f->names, id)) : 0;
+}
+
 static void add_entry(const struct flat *f, const struct spec_change *shown, const char *identity,
                       const json_t *value)
 {
@@ -118,10 +129,11 @@ static void add_entry(const struct flat *f, const struct spec_change *shown, con
 
     if (json_object_get(f->entries, key) != NULL) /* a list may repeat an element */
         key = arena_printf(a, "%s\n%zu", key, json_object_size(f->entries));
-    (void)json_object_set_new_nocheck(
-        f->entries, key,
-        json_pack("[sssO]", shown->field, redact_printable(a, shown->item, VALUE_WIDTH),
-                  redact_printable(a, shown->after, VALUE_WIDTH), writable(value)));
+    (void)json_object_set_new_nocheck(f->entries, key,
+                                      json_pack("[sssOI]", shown->field,
+                                                redact_printable(a, shown->item, VALUE_WIDTH),
+                                                redact_printable(a, shown->after, VALUE_WIDTH),
+                                                writable(value), version_of(f, value)));
 }
 
 /* Returns the member that identifies an element of a list of objects, or NULL. */
@@ -136,15 +148,6 @@ static const char *identifying_key(const json_t *element)
     return NULL;
 }
 
-/* The id of a secret's or config's version tells a reader nothing. */
-static void drop_unnamed_id(const struct flat *f, json_t *element, const char *key)
-{
-    const char *id = json_string_value(json_object_get(element, key));
-
-    if (id != NULL && json_object_get(f->names, id) == NULL)
-        (void)json_object_del(element, key);
-}
-
 static void add_element(const struct flat *f, const char *field, const json_t *element)
 {
     struct spec_change shown = { .field = field, .item = "" };
@@ -155,8 +158,8 @@ static void add_element(const struct flat *f, const char *field, const json_t *e
 
         shown.item = scalar_text(f, json_object_get(element, key));
         (void)json_object_del(rest, key);
-        drop_unnamed_id(f, rest, "SecretID");
-        drop_unnamed_id(f, rest, "ConfigID");
+        (void)json_object_del(rest, "SecretID"); /* the id of a version tells a reader nothing */
+        (void)json_object_del(rest, "ConfigID");
         shown.after = value_text(f, rest, 0);
         json_decref(rest);
     } else if (text != NULL && strcmp(field, "env") == 0) {
@@ -222,7 +225,10 @@ static void add_row(const struct flat *f, const struct field *row, const Protobu
     if (value == NULL && row->type != NULL && strcmp(row->type, "*i") == 0) {
         (void)json_object_set_new(o, row->key, json_integer(0)); /* 0 replicas are a value */
     } else if (row->fields == mode_fields && json_object_size(value) > 0) {
-        const char *mode = json_object_iter_key(json_object_iter(writable(value)));
+        bool scheduled = m->descriptor == &skep__service_spec__descriptor &&
+                         ((const Skep__ServiceSpec *)m)->schedule != NULL;
+        const char *mode =
+            scheduled ? "cron" : json_object_iter_key(json_object_iter(writable(value)));
 
         (void)json_object_set_new(o, row->key, json_string(dashed(f->arena, mode)));
     }
@@ -269,6 +275,23 @@ static const char *part_of(struct arena *a, const json_t *entry, size_t at)
     return entry != NULL ? arena_strdup(a, json_string_value(json_array_get(entry, at))) : NULL;
 }
 
+/* Describes the change of a reference to a secret or config by the numbers of its versions. */
+static void name_versions(struct arena *a, const json_t *before, const json_t *after,
+                          struct spec_change *c)
+{
+    long long from = json_integer_value(json_array_get(before, AT_VERSION));
+    long long to = json_integer_value(json_array_get(after, AT_VERSION));
+    bool known = from != 0 && to != 0 && from != to;
+
+    if (strcmp(c->before, c->after) == 0) {
+        c->before = known ? arena_printf(a, VERSION_PREFIX "%lld", from) : "another version";
+        c->after = known ? arena_printf(a, VERSION_PREFIX "%lld", to) : "another version";
+    } else if (known) {
+        c->before = arena_printf(a, "%s,version=%lld", c->before, from);
+        c->after = arena_printf(a, "%s,version=%lld", c->after, to);
+    }
+}
+
 /* changed has the names of the fields that are listed so far. */
 static void compare_entries(struct arena *a, const json_t *before, const json_t *after,
                             json_t *changed, struct spec_diff *diff)
@@ -285,9 +308,9 @@ static void compare_entries(struct arena *a, const json_t *before, const json_t 
          json_array_size(json_array_get(before, AT_VALUE)) !=
              json_array_size(json_array_get(after, AT_VALUE))))
         return;
-    if (change.before != NULL && change.after != NULL && strcmp(change.before, change.after) == 0 &&
+    if (change.before != NULL && change.after != NULL &&
         json_object_get(json_array_get(after, AT_VALUE), "File") != NULL)
-        change.before = change.after = "another version";
+        name_versions(a, before, after, &change);
     (void)json_object_set_new(changed, change.field, json_true());
     diff->changes[diff->count++] = change;
 }
@@ -378,10 +401,23 @@ static const char *or_quotes(const char *text)
     return text[0] != '\0' ? text : "\"\"";
 }
 
+/* Returns "secret db: version 1 -> 2", or NULL for any other change. */
+static const char *version_change(struct arena *a, const struct spec_change *c)
+{
+    const size_t size = strlen(VERSION_PREFIX);
+
+    if ((strcmp(c->field, "secret") != 0 && strcmp(c->field, "config") != 0) || c->before == NULL ||
+        c->after == NULL || strncmp(c->after, VERSION_PREFIX, size) != 0)
+        return NULL;
+    return arena_printf(a, "%s %s: %s -> %s", c->field, c->item, c->before, c->after + size);
+}
+
 const char *spec_change_line(struct arena *a, const struct spec_change *c)
 {
-    const char *name = joined(a, c->field, " ", c->item);
+    const char *name = joined(a, c->field, " ", c->item), *version = version_change(a, c);
 
+    if (version != NULL)
+        return arena_printf(a, "~ %s", version);
     if (c->before == NULL)
         return arena_printf(a, "+ %s", joined(a, name, ": ", c->after));
     if (c->after == NULL)
@@ -394,8 +430,10 @@ const char *spec_change_line(struct arena *a, const struct spec_change *c)
 static const char *summary_part(struct arena *a, const struct spec_change *c)
 {
     const char *detail = c->item[0] != '\0' || c->after == NULL ? c->item : c->after;
-    const char *digest = strstr(detail, "@sha256:");
+    const char *digest = strstr(detail, "@sha256:"), *version = version_change(a, c);
 
+    if (version != NULL)
+        return version;
     if (digest != NULL)
         detail = arena_printf(a, "%.*s", (int)(digest - detail), detail);
     if (strcmp(c->field, "force") == 0)

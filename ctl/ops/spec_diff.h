@@ -24,7 +24,8 @@ struct spec_diff {
 };
 
 /* Compares two service specs. If one is NULL, all fields of the other are listed. names maps ids,
- * such as those of networks, to the texts that are shown for them; it may be NULL. */
+ * such as those of networks, to the texts that are shown for them, and those of secrets and configs
+ * to the numbers of their versions; it may be NULL. */
 struct spec_diff spec_diff(struct arena *a, const Skep__ServiceSpec *before,
                            const Skep__ServiceSpec *after, const json_t *names);
 struct spec_diff spec_diff_node(struct arena *a, const Skep__NodeSpec *before,

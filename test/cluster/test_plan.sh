@@ -139,7 +139,7 @@ before=$(objects)
 dry compose up -p plan2
 shows '^Build image plan2-c'
 shows '^Update secret plan2_key$'
-shows '~ secret plan2_key: another version'
+shows '~ secret plan2_key: version 1 -> 2'
 shows 'replace plan2_a.1'
 shows 'replace plan2_c.1'
 same "nothing is built or created" "$before" "$(objects)"

@@ -8,7 +8,7 @@ dir=/run/versions
 put() { lab exec m1 sh -c "mkdir -p $dir && cat >$dir/$1"; }
 skep() { lab exec m1 timeout 120 ctl "$@"; }
 client() { lab exec m1 timeout 120 docker -H unix:///run/skep/docker.sock "$@"; }
-rotate() { put key <<<"$1" && skep secret update "${@:2}" key $dir/key; }
+rotate() { skep secret update "${@:2}" key - <<<"$1"; }
 versions() { ctl "$1" versions --format '{{.Version}} {{.State}} {{.Users}}' "$2" | xargs -d '\n' printf '[%s]'; }
 # The containers end when their secret is "bad".
 program='! grep -q bad /run/secrets/key && exec sleep 3600'
@@ -17,6 +17,7 @@ create() {
         --update-monitor 3s --rollback-monitor 1s --restart-delay 1s "${@:3}" busybox:latest sh -c "$program"
 }
 has() { [ "$(skep exec "$1.1" cat "${3:-/run/secrets/key}" </dev/null)" = "$2" ]; }
+updated() { [ "$(ctl service inspect -f '{{.UpdateStatus.State}}' "$1")" = completed ]; }
 start_api m1
 
 # ---- ctl secret update -------------------------------------------------------------------------------
@@ -27,8 +28,10 @@ check "and one that is pinned" create old key@1
 eventually 60 "the first runs" has web one || finish
 eventually 60 "the second has the file under the plain name" has old one
 same "equal content changes nothing" "key@1 (unchanged)" "$(rotate one)"
+same "also from a file" "key@1 (unchanged)" "$(skep secret update key $dir/key)"
 says "an update says who stays" "old stays at version 1, to which it is pinned" rotate two
 check "the task has the new version when the command returns" has web two
+says "the history names the versions" 'secret key: version 1 -> 2' ctl service history web
 check "the pinned service has the old one" has old one
 same "both are listed" "[1 kept old (pinned)][2 current web]" "$(versions secret key)"
 same "ls shows one secret, with its labels" "key team=shop" "$(ctl secret ls -f name=key --format '{{.Name}} {{.Labels}}')"
@@ -78,8 +81,10 @@ eventually 60 "the task gets the secret" has vs_web two
 check "and the config" has vs_web red /site
 same "the API shows the new ID" "$(client secret inspect -f '{{.ID}}' vs_key)" \
     "$(client service inspect -f '{{(index .Spec.TaskTemplate.ContainerSpec.Secrets 0).SecretID}}' vs_web)"
+eventually 60 "the update completes, so that a rollback can return to it" updated vs_web
 put site <<<green
 says "a dry run names the changed file" "config vs_site" deploy skep --dry-run
+says "and its next version" "config vs_site: .*version[= ]2 -> .*3" deploy skep --dry-run
 says_not "and stores nothing" '\[3' versions config vs_site
 says "ctl deploys it" 'Updating config vs_site \(version 3\)' deploy skep --detach=false
 check "the task has it" has vs_web green /site
@@ -101,8 +106,7 @@ check "the numbered secret" skep secret create -l com.docker.stack.namespace=vp 
     -l io.skep.compose.version=2 vp_key-v2 $dir/key
 check "and its service" create vp_web source=vp_key-v2,target=key --label com.docker.stack.namespace=vp
 check "up moves the service to the plain name" up
-updated() { [ "$(ctl service inspect -f '{{.UpdateStatus.State}}' vp_web)" = completed ]; }
-eventually 60 "that update completes" updated
+eventually 60 "that update completes" updated vp_web
 put key <<<three
 says "the next change is a version" 'Updating secret vp_key \(version 2\)' up
 check "which the task has" has vp_web three

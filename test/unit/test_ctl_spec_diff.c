@@ -92,6 +92,43 @@ START_TEST(names_and_summary)
 }
 END_TEST
 
+START_TEST(versions_of_secrets)
+{
+    json_t *names = json_pack("{sisi}", "a", 1, "b", 2);
+    const Skep__ServiceSpec *before =
+        spec_of("'Secrets':[{'SecretID':'a','SecretName':'db','File':{'Name':'db'}}]", "", "");
+    struct spec_diff diff = spec_diff(
+        &arena, before,
+        spec_of("'Secrets':[{'SecretID':'b','SecretName':'db','File':{'Name':'db'}}]", "", ""),
+        names);
+
+    ck_assert_str_eq(lines_of(&diff), "~ secret db: version 1 -> 2\n");
+    ck_assert_str_eq(spec_diff_summary(&arena, &diff), "secret db: version 1 -> 2");
+    diff = spec_diff(
+        &arena, before,
+        spec_of("'Secrets':[{'SecretID':'b','SecretName':'db','File':{'Name':'x'}}]", "", ""),
+        names);
+    ck_assert_uint_eq(diff.count, 1);
+    ck_assert_ptr_nonnull(strstr(diff.changes[0].before, ",version=1"));
+    ck_assert_ptr_nonnull(strstr(diff.changes[0].after, ",version=2"));
+    json_decref(names);
+}
+END_TEST
+
+START_TEST(a_scheduled_service_has_mode_cron)
+{
+    Skep__ServiceSpec *after = spec_of("", "", ",'Mode':{'ReplicatedJob':{}}");
+    Skep__Schedule schedule = SKEP__SCHEDULE__INIT;
+
+    schedule.expression = arena_strdup(&arena, "@daily");
+    after->schedule = &schedule;
+    struct spec_diff diff =
+        spec_diff(&arena, spec_of("", "", ",'Mode':{'Global':{}}"), after, NULL);
+
+    ck_assert_ptr_nonnull(strstr(lines_of(&diff), "~ mode: global -> cron\n"));
+}
+END_TEST
+
 START_TEST(registry_credentials_never_appear)
 {
     Skep__ServiceSpec *after = spec_of("", "", "");
@@ -144,6 +181,8 @@ int main(void)
     tcase_add_checked_fixture(t, NULL, teardown);
     tcase_add_loop_test(t, container_changes, 0, ARRAY_LEN(containers));
     tcase_add_test(t, names_and_summary);
+    tcase_add_test(t, versions_of_secrets);
+    tcase_add_test(t, a_scheduled_service_has_mode_cron);
     tcase_add_test(t, registry_credentials_never_appear);
     tcase_add_test(t, every_plain_field_is_listed);
     tcase_add_test(t, passwords_in_values);
