@@ -187,6 +187,16 @@ static Skep__FileRollout *new_rollout(const struct control_env *env, char *stack
     return r;
 }
 
+static int refuse_held(const Skep__Service *v, const ProtobufCMessage *file, struct err *e)
+{
+    bool canary = v->update_status->awaits_promotion || service_is_updating(v);
+
+    return err_set(e, ERR_PRECONDITION, "%s %s: the update of service %s %s ctl service rollback",
+                   object_kind_str(object_kind(file)), object_name(file), object_name(&v->base),
+                   canary ? "has not been promoted; first run ctl service promote or"
+                          : "is paused; first correct it, or end it with");
+}
+
 static int move_services(const struct control_env *env, const char *stack,
                          const ProtobufCMessage *file, struct store_tx *tx, struct err *e)
 {
@@ -196,6 +206,8 @@ static int move_services(const struct control_env *env, const char *stack,
     for (const Skep__Service *v = next_service(s, NULL); v != NULL; v = next_service(s, v)) {
         if (file_lagging_id(v->spec, file) == NULL || file_stack_has(stack, v->spec->annotations))
             continue;
+        if (file_update_is_held(env->arena, v, file))
+            return refuse_held(v, file, e);
         bytes += ACTION_BYTES +
                  control_service_follow(
                      env, v, file_spec_moved(env->arena, v->spec, file, object_id(file)), tx);

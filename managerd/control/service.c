@@ -9,6 +9,7 @@
 #include "managerd/control/rollback.h"
 #include "managerd/control/validate.h"
 #include "managerd/control/validate_internal.h"
+#include "managerd/store/file_versions.h"
 #include "managerd/store/constraint.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/levels.h"
@@ -380,6 +381,7 @@ size_t control_service_follow(const struct control_env *env, const Skep__Service
     status.started_at = env->core->wall_ns;
     service.spec = spec;
     service.update_status = service_spec_is_job(spec) ? NULL : &status;
+    service.job_iteration += file_job_runs_again(env->core->store, old);
     keep_previous(env, old, &service);
     keep_replaced(old, &service);
     status.canary_pending = canary_begins(old, &service);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/awaited.h"
 #include "common/message.h"
 #include "managerd/orchestrator/internal.h"
 #include "managerd/store/file_versions.h"
@@ -37,6 +38,20 @@ static void write_version(const struct watch *w, const ProtobufCMessage *file,
 
 /* ---- judging ---- */
 
+/* A job has no update that could fail. The updates that wait for it record its failure. */
+static bool blocks_rollout(const struct watch *w, const Skep__Service *job)
+{
+    const char *text =
+        arena_printf(w->arena, AWAITED_FAILURE "%s has failed", object_name(&job->base));
+
+    for (const Skep__Service *s = next_service(w, NULL); s != NULL; s = next_service(w, s)) {
+        if (file_is_rolling_out(s, object_id(w->file)) &&
+            strcasestr(s->update_status->message, text) != NULL)
+            return true;
+    }
+    return false;
+}
+
 static bool has_failed(const struct watch *w, const Skep__Service *s)
 {
     const char *id = object_id(w->file);
@@ -44,6 +59,9 @@ static bool has_failed(const struct watch *w, const Skep__Service *s)
     if (!file_is_followed(s->spec, id))
         return file_lagging_id(s->spec, w->file) != NULL && service_rolled_back(s) &&
                s->meta->spec_version > w->rollout.since_version;
+    if (service_spec_is_job(s->spec)) /* a deployment reports the failure of its own jobs */
+        return !file_stack_has(w->rollout.stack, s->spec->annotations) &&
+               !file_is_followed(s->previous_spec, id) && blocks_rollout(w, s);
     /* If the previous spec has the version too, the update that failed was a later one. */
     return s->update_status != NULL && !s->update_status->awaits_promotion &&
            !file_is_followed(s->previous_spec, id) &&
@@ -112,6 +130,13 @@ static void move_back(const struct watch *w, const Skep__Service *old)
                        ? old->previous_spec
                        : file_spec_moved(w->arena, old->spec, w->file, w->rollout.previous_id);
     service.replaced_spec = NULL;
+    if (!file_stack_has(w->rollout.stack, old->spec->annotations)) {
+        service.job_iteration += file_job_runs_again(w->env->store, old);
+        if (file_update_is_held(w->arena, old, w->file)) { /* the operator decides about it */
+            store_tx_update(w->tx, &service.base, old->meta->version, 0);
+            return;
+        }
+    }
     /* Without a previous spec a service counts as failed, which holds up those that wait for it to
      * complete. That is right after a deployment, but not when only the file has changed. */
     if (!service_spec_may_exit(old->spec) ||

@@ -80,6 +80,22 @@ bool file_is_rolling_out(const Skep__Service *service, const char *id)
            !file_is_followed(service->previous_spec, id);
 }
 
+bool file_job_runs_again(const struct store *s, const Skep__Service *service)
+{
+    if (!service_spec_is_job(service->spec) || service->spec->schedule != NULL)
+        return false;
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__ServiceSpec *other = ((const Skep__Service *)o)->spec;
+
+        for (size_t i = 0; i < other->n_depends_on; i++) {
+            if (strcasecmp(other->depends_on[i]->service, object_name(&service->base)) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 Skep__ServiceSpec *file_spec_moved(struct arena *a, const Skep__ServiceSpec *spec,
                                    const ProtobufCMessage *file, const char *id)
 {
@@ -92,6 +108,22 @@ Skep__ServiceSpec *file_spec_moved(struct arena *a, const Skep__ServiceSpec *spe
             *use.id = arena_strdup(a, id);
     }
     return copy;
+}
+
+bool file_update_is_held(struct arena *a, const Skep__Service *service,
+                         const ProtobufCMessage *file)
+{
+    const Skep__UpdateStatus *u = service->update_status;
+
+    if (u == NULL || service->previous_spec == NULL ||
+        service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
+        return false;
+    return (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED || u->awaits_promotion ||
+            (u->canary_pending && service_is_updating(service))) &&
+           !message_equal(
+               (const ProtobufCMessage *)file_spec_moved(a, service->spec, file, "")->task,
+               (const ProtobufCMessage *)file_spec_moved(a, service->previous_spec, file, "")
+                   ->task);
 }
 
 /* ---- versions ---- */

@@ -28,9 +28,16 @@ const char *file_lagging_id(const Skep__ServiceSpec *spec, const ProtobufCMessag
 bool file_is_followed(const Skep__ServiceSpec *spec, const char *id);
 /* Tells whether the service is on its way to this version by an update that has yet to end. */
 bool file_is_rolling_out(const Skep__Service *service, const char *id);
+/* Tells whether the service is a job that has to run again with another version. Others depend on
+ * it, and they only accept a run of its current spec. */
+bool file_job_runs_again(const struct store *s, const Skep__Service *service);
 /* Returns a copy of the spec whose references that follow file's name hold the given id. */
 Skep__ServiceSpec *file_spec_moved(struct arena *a, const Skep__ServiceSpec *spec,
                                    const ProtobufCMessage *file, const char *id);
+/* Tells whether the service has an update of more than this file that is paused or needs a
+ * promotion. A change of the version must not bring that update to the remaining tasks. */
+bool file_update_is_held(struct arena *a, const Skep__Service *service,
+                         const ProtobufCMessage *file);
 
 bool kind_is_file(Skep__Kind kind);
 /* Never returns NULL: a file that was never updated is version 1. */

@@ -169,6 +169,14 @@ static bool has_run(const Skep__ScheduleStatus *status, const Skep__ScheduleRun 
 
 static void runs_changed(struct script *s, const Skep__Service *from, const Skep__Service *to)
 {
+    const char *before = from->schedule_status != NULL ? from->schedule_status->error : "";
+    const char *error = to->schedule_status != NULL ? to->schedule_status->error : "";
+
+    if (strcmp(before, error) != 0) {
+        print_time(s);
+        print(s, "%s schedule %s%s\n", to->spec->annotations->name,
+              error[0] != '\0' ? "paused: " : "resumed", error);
+    }
     for (size_t i = 0; to->schedule_status != NULL && i < to->schedule_status->n_runs; i++) {
         const Skep__ScheduleRun *r = to->schedule_status->runs[i];
 
@@ -455,6 +463,8 @@ static void command(struct script *s, char *line)
         world_run_ms(&s->world, (uint64_t)(strtod(rest, NULL) * 1000 + 0.5));
     else if (strcmp(verb, "leader") == 0)
         world_change_leader(&s->world);
+    else if (strcmp(verb, "tzdata") == 0)
+        s->world.lacks_zones = strcmp(rest, "off") == 0;
     else if (strcmp(verb, "scheduler") == 0)
         world_use_scheduler(&s->world);
     else if (strcmp(verb, "history") == 0)

@@ -18,6 +18,7 @@
  *   network NAME SUBNET             an overlay network
  *   secret put NAME DATA [STACK]    creates a secret or its next version · secret rm|show NAME
  *   leader                          another manager takes over
+ *   tzdata on|off                   whether the leader knows time zones
  *   scheduler                       from now on the product's places tasks, not a plain one
  *   history NUMBER                  the cluster keeps so many ended tasks per slot
  *   clock SECONDS                   the wall clock steps (forth or back)

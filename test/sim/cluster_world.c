@@ -22,7 +22,7 @@ struct core_env world_env(struct world *w)
                               .now_ms = w->now_ms,
                               .wall_ns = w->wall_ns,
                               .prng = &w->prng,
-                              .load_zone = zone_file_load,
+                              .load_zone = w->lacks_zones ? NULL : zone_file_load,
                               .misfit = misfit,
                               .misfit_ctx = w->scheduler };
 }
