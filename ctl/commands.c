@@ -647,6 +647,11 @@ static const struct cmd cmds[] = {
       "Running tasks are not affected. The default SERVER is Docker Hub.", NULL, false },
     { "registry ls", "registry list", 0, 0, CMD_MIXED, registry_ls, registry_ls_flags, "", "List the cluster's registry logins", NULL, NULL, false },
 
+    { "token create", NULL, 0, 0, CMD_MIXED, token_create, token_create_flags, "", "Create a join token with labels, an expiry and a number of uses",
+      "The token is shown only once. Hosts use it like those of 'ctl swarm join-token'.", NULL, false },
+    { "token ls", "token list", 0, 0, CMD_MIXED, token_ls, token_ls_flags, "", "List the limited join tokens", NULL, NULL, false },
+    { "token revoke", "token rm", 1, CMD_ARGS_ANY, CMD_MIXED, token_revoke, no_flags, "ID [ID...]", "Revoke join tokens; their nodes stay", NULL, NULL, false },
+
     { "user create", NULL, 1, 1, CMD_MIXED, user_create, user_create_flags, "NAME",
       "Make a certificate for Docker's API over TCP",
       "Writes a folder with a key, a certificate of the cluster's CA and that CA, which docker takes as DOCKER_CERT_PATH, "
@@ -751,6 +756,7 @@ static const struct cmd_group groups[] = {
     { "stack", "Manage Swarm stacks" },
     { "swarm", "Manage Swarm" },
     { "task", "Manage Swarm tasks" },
+    { "token", "Manage limited join tokens" },
     { "user", "Manage the client certificates of users" },
     { "volume", "Manage the local volumes of all nodes" },
 };

@@ -76,6 +76,9 @@ extern const struct flag diff_flags[], history_flags[], rollback_flags[], stack_
 extern const struct flag volume_backup_flags[], volume_failover_flags[], volume_ls_flags[],
     volume_move_flags[], volume_prune_flags[], volume_restore_flags[], volume_rm_flags[];
 
+/* token_flags.c */
+extern const struct flag token_create_flags[], token_ls_flags[];
+
 /* registry_flags.c */
 extern const struct flag registry_login_flags[], registry_ls_flags[];
 

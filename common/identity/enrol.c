@@ -30,6 +30,7 @@ struct enrol {
     unsigned put_off;
     Skep__NodeAvailability availability;
     uint8_t request_id[16]; /* the same over all attempts: one node, however often we ask */
+    struct enrol_join_id *join_id;
 
     struct tls_context *tls;
     struct rpc_client *client;
@@ -148,6 +149,8 @@ static void succeed(struct enrol *en)
 {
     struct err none = { 0 };
 
+    if (en->join_id != NULL)
+        en->join_id->drawn = false;
     finish(en, 0, en->result, &none);
 }
 
@@ -254,6 +257,9 @@ static void send_csr(struct enrol *en)
     req.csr_pem = (ProtobufCBinaryData){ .len = csr.size, .data = csr.data };
     req.availability = en->availability;
     req.now = clock_wall_ns();
+    if (en->join_id != NULL)
+        req.join_id =
+            (ProtobufCBinaryData){ .len = sizeof(en->join_id->bytes), .data = en->join_id->bytes };
     if (gethostname(hostname, sizeof(hostname) - 1) == 0)
         req.hostname = hostname;
     if (rc == 0)
@@ -274,7 +280,7 @@ static int check_root(struct enrol *en, struct err *e)
     if (strcmp(digest, en->parsed.digest) != 0)
         return err_set(e, ERR_PERMISSION,
                        "the CA of %s does not match the token: the token is of another cluster, "
-                       "or somebody is in between",
+                       "or older than a rotation of the root CA, or somebody is in between",
                        en->addresses[en->current]);
     return 0;
 }
@@ -373,6 +379,11 @@ struct enrol *enrol_start(struct rpc *rpc, struct loop *l, const struct enrol_op
     buf_init(&en->key, X509_PEM_BYTES_MAX);
     buf_init(&en->root, X509_PEM_BYTES_MAX);
     random_bytes(en->request_id, sizeof(en->request_id));
+    en->join_id = o->join_id;
+    if (en->join_id != NULL && !en->join_id->drawn) {
+        random_bytes(en->join_id->bytes, sizeof(en->join_id->bytes));
+        en->join_id->drawn = true;
+    }
     if (o->remote_count == 0 || o->remote_count > IDENTITY_MANAGERS_MAX)
         rc = err_set(e, ERR_INVALID, "give 1 to %d managers to join", IDENTITY_MANAGERS_MAX);
     if (rc == 0)

@@ -18,19 +18,27 @@ struct enrol_remote {
 /* Parses a manager's address as operators write it: HOST or HOST:PORT. */
 int enrol_parse_remote(const char *remote, struct enrol_remote *ret, struct err *e) MUST_CHECK;
 
+/* Identifies one host's attempts to join, so that a limited token counts them as one use even if an
+ * answer is lost. The caller zeroes it once; enrolment draws it, and clears it on success. */
+struct enrol_join_id {
+    bool drawn;
+    uint8_t bytes[16];
+};
+
 struct enrol_options {
     const char *state_dir;
     char *const *remotes; /* host or host:port (of the cluster port; 2377 by default) */
     size_t remote_count;
     const char *token;
     Skep__NodeAvailability availability;
+    struct enrol_join_id *join_id; /* must outlive the enrolment; may be NULL */
 };
 /* rc 0: the identity is on disk and *id is it (borrowed). Otherwise e says which remote failed why;
  * nothing was written. */
 typedef void enrol_done_fn(void *ctx, int rc, const struct identity *id, const struct err *e);
 
 struct enrol;
-/* Everything in o is copied. NULL with e set for a malformed token or remote. done runs later,
+/* Everything else in o is copied. NULL with e set for a malformed token or remote. done runs later,
  * once; not after enrol_cancel(). */
 struct enrol *enrol_start(struct rpc *rpc, struct loop *l, const struct enrol_options *o,
                           enrol_done_fn *done, void *ctx, struct err *e);

@@ -72,6 +72,8 @@ int swarm_ca(struct ctl *c);
 int swarm_init(struct ctl *c);
 int swarm_join(struct ctl *c);
 int swarm_join_token(struct ctl *c);
+/* Returns the address at which joining nodes reach the manager that answers. */
+const char *swarm_join_address(struct ctl *c);
 int swarm_leave(struct ctl *c);
 int swarm_renew(struct ctl *c);
 int swarm_unlock(struct ctl *c);
@@ -97,6 +99,9 @@ int volume_failover(struct ctl *c); /* volume_move.c */
 int volume_move(struct ctl *c);
 int registry_login(struct ctl *c);
 int registry_logout(struct ctl *c);
+int token_create(struct ctl *c);
+int token_ls(struct ctl *c);
+int token_revoke(struct ctl *c);
 int registry_ls(struct ctl *c);
 
 int user_create(struct ctl *c);

@@ -1,6 +1,7 @@
 /* Implements swarm init, join, join-token, leave, renew and update. */
 #include <string.h>
 
+#include "common/limited_token.h"
 #include "common/buf.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
@@ -237,8 +238,7 @@ static int rotate_token(struct ctl *c, bool manager, Skep__Cluster **cluster, st
     }
 }
 
-/* Where joining nodes reach the manager that answers. */
-static const char *join_address(struct ctl *c)
+const char *swarm_join_address(struct ctl *c)
 {
     Skep__InfoResponse *info = NULL;
 
@@ -247,6 +247,17 @@ static const char *join_address(struct ctl *c)
     return strchr(info->address, ':') != NULL
                ? info->address
                : arena_printf(&c->arena, "%s:%d", info->address, CLIENT_PORT);
+}
+
+static void warn_of_limited_tokens(struct ctl *c, const Skep__Cluster *cluster)
+{
+    for (size_t i = 0; i < cluster->n_limited_tokens; i++) {
+        if (limited_token_state(cluster->limited_tokens[i], c->now_ns) == LIMITED_ACTIVE) {
+            (void)fprintf(c->err, "The active tokens in 'ctl token ls' remain valid; 'ctl token "
+                                  "revoke' revokes them.\n");
+            return;
+        }
+    }
 }
 
 int swarm_join_token(struct ctl *c)
@@ -268,6 +279,8 @@ int swarm_join_token(struct ctl *c)
         rc = rotate_token(c, manager, &cluster, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
+    if (flags_bool(c->flags, "rotate"))
+        warn_of_limited_tokens(c, cluster);
     token = manager ? cluster->join_token_manager : cluster->join_token_worker;
     if (quiet) {
         (void)fprintf(c->out, "%s\n", token);
@@ -278,7 +291,7 @@ int swarm_join_token(struct ctl *c)
     (void)fprintf(c->out,
                   "To add a %s to this swarm, run the following command:\n\n"
                   "    ctl swarm join --token %s %s\n\n",
-                  role, token, join_address(c));
+                  role, token, swarm_join_address(c));
     return 0;
 }
 

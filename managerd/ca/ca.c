@@ -5,6 +5,7 @@
 
 #include "common/token.h"
 #include "common/tls/x509.h"
+#include "managerd/ca/limited.h"
 #include "managerd/ca/rotation.h"
 
 enum { SILENT_COUNT_MS = 1000 };
@@ -99,20 +100,26 @@ static int check_rate(struct ca_policy *p, const struct core_env *env, const cha
     return 0;
 }
 
-static int check_token(struct ca_policy *p, const Skep__Cluster *cluster, const char *token,
-                       Skep__NodeRole *ret_role, struct err *e)
+static int check_token(struct ca_policy *p, const struct core_env *env,
+                       const Skep__EnrolRequest *req, Skep__NodeRole *ret_role, struct err *e)
 {
+    const Skep__Cluster *cluster = store_cluster(env->store);
     /* Both are always compared: the time taken tells nothing. */
-    bool worker = token_matches(token, cluster->join_token_worker);
-    bool manager = token_matches(token, cluster->join_token_manager);
+    bool worker = token_matches(req->token, cluster->join_token_worker);
+    bool manager = token_matches(req->token, cluster->join_token_manager);
+    struct ca_limited_use use;
 
-    if (!worker && !manager) {
-        p->counters.token++;
-        return err_set(e, ERR_PERMISSION,
-                       "invalid join token: it is not, or no longer, a token of this cluster; "
-                       "'ctl swarm join-token worker' on a manager shows the current one");
+    if (worker || manager) {
+        *ret_role = manager ? SKEP__NODE_ROLE__ROLE_MANAGER : SKEP__NODE_ROLE__ROLE_WORKER;
+        return 0;
     }
-    *ret_role = manager ? SKEP__NODE_ROLE__ROLE_MANAGER : SKEP__NODE_ROLE__ROLE_WORKER;
+    int rc = ca_limited_check(env, req, &use, e);
+
+    if (rc < 0) {
+        p->counters.token++;
+        return rc;
+    }
+    *ret_role = use.token->role;
     return 0;
 }
 
@@ -145,7 +152,7 @@ int ca_check_enrol(struct ca_policy *p, const struct core_env *env, const char *
     if (rc == 0 && cluster == NULL)
         rc = err_set(e, ERR_UNAVAILABLE, "the cluster is still being created; try again");
     if (rc == 0)
-        rc = check_token(p, cluster, req->token, ret_role, e);
+        rc = check_token(p, env, req, ret_role, e);
     if (rc == 0)
         rc = check_clock(env, req->now, e);
     if (rc == 0)
@@ -155,9 +162,7 @@ int ca_check_enrol(struct ca_policy *p, const struct core_env *env, const char *
 
 /* ---- places ---- */
 
-/* Tells whether the node got a certificate but neither its agent nor its managerd was heard
- * since. */
-static bool is_silent(const Skep__Node *n)
+bool ca_is_silent(const Skep__Node *n)
 {
     return n->manager == NULL && (n->description == NULL || n->description->resources == NULL);
 }
@@ -196,7 +201,7 @@ int ca_check_places(struct ca_policy *p, const struct core_env *env, const char 
          o = store_next(env->store, o)) {
         const Skep__Node *n = (const Skep__Node *)o;
 
-        if (!is_silent(n))
+        if (!ca_is_silent(n))
             continue;
         p->silent++;
         bool here = n->status != NULL && strcmp(n->status->address, host) == 0;
@@ -222,7 +227,7 @@ int ca_check_places(struct ca_policy *p, const struct core_env *env, const char 
     return err_set(e, ERR_RATE,
                    "%u nodes joined from %s and were never heard of: does agentd run there? Try "
                    "again in a few minutes; if somebody has the join token, replace it "
-                   "(ctl swarm join-token --rotate worker)",
+                   "(ctl swarm join-token --rotate worker, or ctl token revoke)",
                    silent, host);
 }
 

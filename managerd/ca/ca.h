@@ -37,6 +37,9 @@ bool ca_may_ask(struct ca_policy *p, const struct core_env *env, const char *nod
 int ca_check_enrol(struct ca_policy *p, const struct core_env *env, const char *source,
                    const Skep__EnrolRequest *req, Skep__NodeRole *ret_role,
                    struct err *e) MUST_CHECK;
+/* Tells whether the node got a certificate but neither its agent nor its managerd was heard
+ * since. */
+bool ca_is_silent(const Skep__Node *n);
 /* Checks that the cluster has room for one more node from host, an address without port. *ret_gone:
  * the node to remove to make room, or NULL. Errors: -ERR_RATE, -ERR_TOO_BIG. */
 int ca_check_places(struct ca_policy *p, const struct core_env *env, const char *host,

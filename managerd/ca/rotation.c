@@ -186,6 +186,7 @@ static void finish(const struct core_env *env, const Skep__Cluster *old, struct 
     core_token(env, cluster.root_ca->digest, manager);
     cluster.join_token_worker = worker;
     cluster.join_token_manager = manager;
+    cluster.n_limited_tokens = 0;
     store_tx_update(tx, &cluster.base, old->meta->version, 0);
 }
 

@@ -11,6 +11,7 @@
 #include "common/tls/x509.h"
 #include "common/worker.h"
 #include "managerd/ca/ca.h"
+#include "managerd/ca/limited.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
@@ -22,6 +23,7 @@ struct issue_job {
     struct id node_id;
     Skep__NodeRole role;
     bool enrol;
+    bool limited;            /* enrols with a limited token, and has the turn until it is stored */
     struct x509_guest guest; /* unit NULL: the certificate is for a node */
     struct ca_issuer ca;
     ProtobufCBinaryData csr; /* borrowed from the request */
@@ -137,7 +139,7 @@ static void take_first_node(struct issue_job *j)
     const struct incoming *in = j->in;
     struct store_result result;
 
-    if (j->enrol && in->has_request_id &&
+    if (j->enrol && !j->limited && in->has_request_id &&
         store_find_result(replica_store(calls_of(in)->replica), in->request_id, &result) &&
         id_valid(result.object_id))
         j->node_id = j->identity.node = id_from_str(result.object_id);
@@ -161,6 +163,8 @@ static void on_stored(void *ctx, int rc, const struct err *e)
     struct issue_job *j = ctx;
     struct err busy = { 0 };
 
+    if (j->limited)
+        control_end_turn(j->in);
     /* A conflict can mean that the silent node to be replaced was heard meanwhile. */
     if (rc == -ERR_CONFLICT && (j->enrol || j->guest.unit != NULL)) {
         rc = err_set(&busy, ERR_BUSY, "%s are changing; try again", j->enrol ? "nodes" : "users");
@@ -223,8 +227,10 @@ void root_ca_call(struct incoming *in)
 }
 
 static void create_node(struct store_tx *tx, const struct issue_job *j,
-                        const Skep__EnrolRequest *req, char *address)
+                        const struct ca_limited_use *use, char *address)
 {
+    const Skep__EnrolRequest *req = (const Skep__EnrolRequest *)j->in->request;
+    const struct core_env env = replica_env(calls_of(j->in)->replica);
     Skep__Node node = SKEP__NODE__INIT;
     Skep__NodeSpec spec = SKEP__NODE_SPEC__INIT;
     Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
@@ -249,42 +255,122 @@ static void create_node(struct store_tx *tx, const struct issue_job *j,
     node.role = j->role;
     node.certificate_expires_at = j->identity.not_after_ns;
     node.certificate_issued_at = j->now_ns;
-    store_tx_create(tx, &node.base);
+    if (use != NULL)
+        ca_limited_admit(&env, use, &node, tx);
+    else
+        store_tx_create(tx, &node.base);
 }
 
-void enrol_call(struct incoming *in)
+/* Records another certificate of an existing node, and then signs it. */
+static void certify_again(struct issue_job *j)
+{
+    struct replica *replica = calls_of(j->in)->replica;
+    const Skep__Node *old = store_node(replica_store(replica), j->node_id.s);
+    struct store_tx *tx = store_tx_new();
+    Skep__Node node = *old;
+
+    /* An older certificate may be valid for longer. Once the node is removed, it must be refused
+     * until then. */
+    node.certificate_expires_at = MAX(old->certificate_expires_at, j->identity.not_after_ns);
+    node.certificate_issued_at = j->now_ns;
+    store_tx_update(tx, &node.base, old->meta->version, 0);
+    replica_propose(replica, tx, NULL, on_stored, j);
+    store_tx_free(tx);
+}
+
+static void refuse_enrol(struct incoming *in, int rc, const struct err *e)
 {
     struct calls *calls = calls_of(in);
-    const Skep__EnrolRequest *req = (const Skep__EnrolRequest *)in->request;
+
+    if (refusal_may_log(&calls->enrol_logged_ms, loop_now_ms(calls->loop)))
+        log_warn("ca.enrol_refused", "from=%s error=\"%s\"", in->caller.address, e->message);
+    incoming_fail(in, rc, e);
+}
+
+/* Proposes a new node, if the cluster has room. use: NULL for the cluster's own two tokens. */
+static int admit(struct incoming *in, Skep__NodeRole role, const struct ca_limited_use *use,
+                 struct err *e)
+{
+    struct calls *calls = calls_of(in);
     struct core_env env = replica_env(calls->replica);
-    Skep__NodeRole role = SKEP__NODE_ROLE__ROLE_WORKER;
-    struct err e = { 0 };
     const Skep__Node *gone = NULL;
     char host[MANAGER_ADDRESS_MAX];
-    int rc = ca_check_enrol(replica_ca(calls->replica), &env, in->caller.address, req, &role, &e);
 
     address_host(in->caller.address, host);
-    if (rc == 0)
-        rc = ca_check_places(replica_ca(calls->replica), &env, host, &gone, &e);
-    if (rc < 0) {
-        if (refusal_may_log(&calls->enrol_logged_ms, loop_now_ms(calls->loop)))
-            log_warn("ca.enrol_refused", "from=%s error=\"%s\"", in->caller.address, e.message);
-        incoming_fail(in, rc, &e);
-        return;
-    }
+    int rc = ca_check_places(replica_ca(calls->replica), &env, host, &gone, e);
+
+    if (rc < 0)
+        return rc;
     struct id node_id = id_from_prng(&calls->prng);
-    struct issue_job *j = job_new(in, node_id.s, role, req->csr_pem);
+    struct issue_job *j =
+        job_new(in, node_id.s, role, ((const Skep__EnrolRequest *)in->request)->csr_pem);
     struct store_tx *tx = store_tx_new();
 
     j->enrol = true;
+    j->limited = use != NULL;
     if (gone != NULL) {
         log_info("node.forgotten", "node=%s from=%s reason=\"joined and was never heard of\"",
                  gone->id, gone->status->address);
         store_tx_remove(tx, SKEP__KIND__KIND_NODE, gone->id, gone->meta->version);
     }
-    create_node(tx, j, req, host);
-    replica_propose(calls->replica, tx, in->has_request_id ? in->request_id : NULL, on_stored, j);
+    create_node(tx, j, use, host);
+    /* The store remembers a conflict under its request id, and would refuse each later attempt. A
+     * join with a limited token is recognized by its node instead. */
+    replica_propose(calls->replica, tx, in->has_request_id && !j->limited ? in->request_id : NULL,
+                    on_stored, j);
     store_tx_free(tx);
+    return 0;
+}
+
+/* Returns the request with a join id. Older hosts send none, but repeat their request id. */
+static Skep__EnrolRequest enrol_request(struct incoming *in)
+{
+    Skep__EnrolRequest req = *(const Skep__EnrolRequest *)in->request;
+
+    if (req.join_id.len == 0 && in->has_request_id)
+        req.join_id =
+            (ProtobufCBinaryData){ .len = STORE_REQUEST_ID_BYTES, .data = in->request_id };
+    return req;
+}
+
+/* Checks the token again, because the joins that came before may have used it up. */
+static void enrol_limited(struct incoming *in)
+{
+    const Skep__EnrolRequest req = enrol_request(in);
+    struct core_env env = replica_env(calls_of(in)->replica);
+    struct ca_limited_use use;
+    struct err e = { 0 };
+    int rc = ca_limited_check(&env, &req, &use, &e);
+
+    if (rc == 0 && use.earlier != NULL) {
+        struct issue_job *j = job_new(in, use.earlier->id, use.token->role, req.csr_pem);
+
+        j->enrol = j->limited = true;
+        certify_again(j);
+    } else if (rc == 0) {
+        rc = admit(in, use.token->role, &use, &e);
+    }
+    if (rc < 0) {
+        control_end_turn(in);
+        refuse_enrol(in, rc, &e);
+    }
+}
+
+void enrol_call(struct incoming *in)
+{
+    struct calls *calls = calls_of(in);
+    const Skep__EnrolRequest req = enrol_request(in);
+    struct core_env env = replica_env(calls->replica);
+    Skep__NodeRole role = SKEP__NODE_ROLE__ROLE_WORKER;
+    struct err e = { 0 };
+    int rc = ca_check_enrol(replica_ca(calls->replica), &env, in->caller.address, &req, &role, &e);
+
+    if (rc == 0 && ca_limited_find(store_cluster(env.store), req.token) != NULL)
+        control_take_turn(in, enrol_limited);
+    else if (rc == 0)
+        rc = admit(in, role, NULL, &e);
+    if (rc < 0)
+        refuse_enrol(in, rc, &e);
 }
 
 void renew_call(struct incoming *in)
@@ -302,18 +388,7 @@ void renew_call(struct incoming *in)
         incoming_fail(in, rc, &e);
         return;
     }
-    struct issue_job *j = job_new(in, in->caller.node_id, role, req->csr_pem);
-    struct store_tx *tx = store_tx_new();
-    const Skep__Node *old = store_node(replica_store(calls->replica), in->caller.node_id);
-    Skep__Node node = *old;
-
-    /* An older certificate may be valid for longer. Once the node is removed, it must be refused
-     * until then. */
-    node.certificate_expires_at = MAX(old->certificate_expires_at, j->identity.not_after_ns);
-    node.certificate_issued_at = j->now_ns;
-    store_tx_update(tx, &node.base, old->meta->version, 0);
-    replica_propose(calls->replica, tx, NULL, on_stored, j);
-    store_tx_free(tx);
+    certify_again(job_new(in, in->caller.node_id, role, req->csr_pem));
 }
 
 /* Dates a user's certificate after those that were revoked under the same name: endpoints of the

@@ -14,8 +14,9 @@ struct control_work {
     const struct control_method *method;
     struct control_subject subject;
     struct control_turn turn;
-    bool confirmed; /* a majority confirmed this leader since the call came */
-    bool settled;   /* all managers' disks have the current unlock key */
+    void (*run)(struct incoming *in); /* set for control_take_turn(), in place of method */
+    bool confirmed;                   /* a majority confirmed this leader since the call came */
+    bool settled;                     /* all managers' disks have the current unlock key */
     char **warnings;
     size_t warning_count;
 };
@@ -232,6 +233,25 @@ static bool answered_before(struct control_work *w)
     return true;
 }
 
+void control_take_turn(struct incoming *in, void (*run)(struct incoming *in))
+{
+    struct control_work *w = xcalloc(1, sizeof(*w));
+
+    w->in = in;
+    w->run = run;
+    if (control_turns_enter(&calls_of(in)->turns, &w->turn, in->method)) {
+        free(w);
+        run(in);
+    }
+}
+
+void control_end_turn(const struct incoming *in)
+{
+    const struct control_turn turn = { .method = in->method };
+
+    control_turns_leave(&calls_of(in)->turns, &turn);
+}
+
 static void drop_late(struct calls *calls)
 {
     struct err e = { 0 };
@@ -256,6 +276,11 @@ void control_changes_run(struct calls *calls)
         struct control_work *w = CONTAINER_OF(turn, struct control_work, turn);
         const struct control_turn entered = *turn;
 
+        if (w->run != NULL) {
+            w->run(w->in);
+            free(w);
+            continue;
+        }
         if (answered_before(w)) /* a repeated request whose first attempt was applied meanwhile */
             control_turns_leave(&calls->turns, &entered);
         else

@@ -93,6 +93,12 @@ void exchange_calls_init(struct calls *calls);
 void exchange_calls_run(struct calls *calls);
 void exchange_calls_drop(struct calls *calls);
 
+/* control_calls.c */
+/* Calls run when it is this call's turn (managerd/control/turns.h), or answers it with an error if
+ * that takes too long. run must see to it that control_end_turn() is called. */
+void control_take_turn(struct incoming *in, void (*run)(struct incoming *in));
+void control_end_turn(const struct incoming *in);
+
 /* volume_move_calls.c */
 handler_fn volume_step_report_call, volume_progress_call;
 /* Adds the caller's steps to an answer. */

@@ -100,6 +100,8 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
     X(REGISTRY_LOGIN, registry_login, control_registry_login, NULL) \
     X(REGISTRY_LOGOUT, registry_logout, control_registry_logout, NULL) \
+    X(TOKEN_CREATE,   token_create,   control_token_create,   NULL) \
+    X(TOKEN_REVOKE,   token_revoke,   control_token_revoke,   NULL) \
     X(VOLUME_MOVE,    volume_move,    control_volume_move,    control_volume_moving) \
     X(VOLUME_FAILOVER, volume_failover, control_volume_failover, control_volume_moving) \
     X(VOLUME_RELEASE, volume_release, control_volume_release, NULL) \
@@ -150,6 +152,8 @@ control_change_fn control_volume_move, control_volume_failover;
 control_answer_fn control_volume_moving;
 /* registry.c */
 control_change_fn control_registry_login, control_registry_logout;
+/* token.c */
+control_change_fn control_token_create, control_token_revoke;
 /* user.c */
 control_change_fn control_user_remove;
 /* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */

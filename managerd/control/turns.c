@@ -2,7 +2,7 @@
 
 #include "common/assert.h"
 
-enum side { SIDE_NONE, SIDE_REFERS, SIDE_REMOVES, SIDE_ALONE };
+enum side { SIDE_NONE, SIDE_REFERS, SIDE_REMOVES, SIDE_CLUSTER, SIDE_ALONE };
 
 static enum side side_of(Skep__Method method)
 {
@@ -15,6 +15,13 @@ static enum side side_of(Skep__Method method)
         method == SKEP__METHOD__METHOD_CONFIG_REMOVE ||
         method == SKEP__METHOD__METHOD_NETWORK_REMOVE)
         return SIDE_REMOVES;
+    /* Each join with a limited token writes the cluster object. Without turns, most of the hosts
+     * that join together would get conflicts, and so would an operator who wants to stop them. */
+    if (method == SKEP__METHOD__METHOD_ENROL || method == SKEP__METHOD__METHOD_TOKEN_CREATE ||
+        method == SKEP__METHOD__METHOD_TOKEN_REVOKE)
+        return SIDE_ALONE;
+    if (method == SKEP__METHOD__METHOD_CLUSTER_UPDATE || method == SKEP__METHOD__METHOD_NODE_REMOVE)
+        return SIDE_CLUSTER;
     /* A new version has to see every service that uses the name, and every other new version. */
     return method == SKEP__METHOD__METHOD_FILE_VERSION_PUT ? SIDE_ALONE : SIDE_NONE;
 }

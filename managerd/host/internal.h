@@ -2,6 +2,7 @@
 #ifndef SKEP_MANAGERD_HOST_INTERNAL_H
 #define SKEP_MANAGERD_HOST_INTERNAL_H
 
+#include "common/identity/enrol.h"
 #include "common/recovery/unlock_key.h"
 #include "managerd/host/host.h"
 #include "managerd/local/address.h"
@@ -31,6 +32,7 @@ struct host {
     uint64_t connection_logged_ms, renewal_logged_ms; /* for refusal_may_log() */
 
     struct loop_timer host_timer, join_timer, unattended_timer;
+    struct enrol_join_id join_id; /* of swarm join, also when an operator repeats it */
     uint64_t identity_stamp;
     uint64_t cluster_version; /* version of the cluster object that was applied to this process */
     struct tls_context *tls_enrol;

@@ -76,7 +76,8 @@ void host_join_call(struct host *host, struct incoming *in)
                                    .remotes = req->remotes,
                                    .remote_count = req->n_remotes,
                                    .token = req->token,
-                                   .availability = req->availability };
+                                   .availability = req->availability,
+                                   .join_id = &host->join_id };
 
         t->enrol = enrol_start(host->rpc, host->loop, &o, on_enrolled, host, &e);
         rc = t->enrol != NULL ? 0 : (e.code != 0 ? -e.code : -ERR_INVALID);

@@ -95,6 +95,13 @@ static const void *redact_cluster(struct arena *a, const void *object)
             arena_dup(a, cluster->registry_logins[i], sizeof(Skep__RegistryLogin));
         copy->registry_logins[i]->auth = (char *)protobuf_c_empty_string;
     }
+    copy->limited_tokens =
+        arena_array(a, cluster->n_limited_tokens + 1, sizeof(Skep__LimitedToken *));
+    for (size_t i = 0; i < cluster->n_limited_tokens; i++) {
+        copy->limited_tokens[i] =
+            arena_dup(a, cluster->limited_tokens[i], sizeof(Skep__LimitedToken));
+        copy->limited_tokens[i]->hash = (ProtobufCBinaryData){ 0 };
+    }
     return copy;
 }
 

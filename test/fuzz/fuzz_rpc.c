@@ -165,6 +165,8 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__stack_rollback_request__descriptor,
     &skep__service_promote_request__descriptor,
     &skep__service_run_request__descriptor,
+    &skep__token_create_request__descriptor,
+    &skep__token_revoke_request__descriptor,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -186,6 +186,10 @@ static void setup(void)
     c->root_ca = fake_root(OLD);
     c->join_token_worker = fixture_str(&r.f, "worker");
     c->join_token_manager = fixture_str(&r.f, "manager");
+    c->n_limited_tokens = 1;
+    c->limited_tokens = ARENA_NEW(&r.f.arena, Skep__LimitedToken *);
+    c->limited_tokens[0] = ARENA_NEW(&r.f.arena, Skep__LimitedToken);
+    skep__limited_token__init(c->limited_tokens[0]);
     core_rig_add(&r, c);
     core_rig_add(&r, fixture_node(&r.f, "n1", "one"));
     core_rig_add(&r, fixture_node(&r.f, "n2", "two"));
@@ -227,6 +231,7 @@ START_TEST(it_ends_when_everybody_has_changed)
     const Skep__Cluster *c = store_cluster(r.f.s);
     ck_assert_ptr_null(c->next_root_ca);
     ck_assert_mem_eq(c->root_ca->key_pem.data, NEW, strlen(NEW)); /* the old key is nowhere */
+    ck_assert_uint_eq(c->n_limited_tokens, 0);
     ck_assert_int_eq(token_parse(c->join_token_worker, &worker, &e), 0);
     ck_assert_int_eq(token_parse(c->join_token_manager, &manager, &e), 0);
     ck_assert_str_eq(worker.digest, NEW);

@@ -313,7 +313,7 @@ int api_swarm_join(struct api_request *r, struct api_answer *a, struct err *e)
     rc = join_call(r, SKEP__METHOD__METHOD_SWARM_JOIN, &body.base, NULL, NULL, e);
     if (rc == -ERR_INVALID && strstr(e->message, "join token: ") != NULL)
         return api_answer_message(a, 500, "invalid join token");
-    if (rc == -ERR_PERMISSION && strstr(e->message, "join token") != NULL)
+    if (rc == -ERR_PERMISSION && strstr(e->message, "invalid join token") != NULL)
         return api_answer_message(a, 400,
                                   "rpc error: code = InvalidArgument desc = A valid join token is "
                                   "necessary to join this cluster");
