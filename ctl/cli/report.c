@@ -25,7 +25,7 @@ static const struct {
 
 static json_t *begin(const char *type, const Skep__Service *s)
 {
-    char time[TEXT_SHORT_MAX];
+    char time[TEXT_TIME_MAX];
     json_t *o = json_object();
 
     json_set_string(o, "Type", type);

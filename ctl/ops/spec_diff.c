@@ -303,7 +303,7 @@ static void compare_entries(struct arena *a, const json_t *before, const json_t 
     struct spec_change change = { part_of(a, either, AT_FIELD), part_of(a, either, AT_ITEM),
                                   part_of(a, before, AT_TEXT), part_of(a, after, AT_TEXT) };
 
-    if (strcmp(change.item, ORDER_ITEM) == 0 &&
+    if (change.item != NULL && strcmp(change.item, ORDER_ITEM) == 0 &&
         (json_object_get(changed, change.field) != NULL ||
          json_array_size(json_array_get(before, AT_VALUE)) !=
              json_array_size(json_array_get(after, AT_VALUE))))
