@@ -170,7 +170,8 @@ static const char *constraint_key(struct arena *a, const json_t *item)
 
     if (parse_constraint(a, text_of(item), &c, NULL) < 0)
         return "";
-    return arena_printf(a, "%s%s%s", c->key, c->not_equal ? "!=" : "==", c->value);
+    c->spaced = 0;
+    return constraint_text(a, c);
 }
 
 static const struct list_member {

@@ -285,41 +285,6 @@ int read_restart(struct arena *a, const json_t *value, ProtobufCMessage *m, stru
     return fields_read(a, value, restart_fields, &policy->base, e);
 }
 
-void write_constraints(json_t *o, const struct field *f, const ProtobufCMessage *m)
-{
-    const Skep__Placement *p = (const Skep__Placement *)m;
-    json_t *list = json_array();
-
-    for (size_t i = 0; i < p->n_constraints; i++) {
-        const Skep__Constraint *c = p->constraints[i];
-        const char *blank = c->spaced ? " " : "";
-
-        (void)json_array_append_new(
-            list,
-            json_sprintf("%s%s%s%s%s", c->key, blank, c->not_equal ? "!=" : "==", blank, c->value));
-    }
-    json_set_list(o, f->key, list);
-}
-
-int read_constraints(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e)
-{
-    Skep__Placement *p = (Skep__Placement *)m;
-    json_t *item;
-    size_t i;
-
-    json_array_foreach((json_t *)(uintptr_t)value, i, item)
-    {
-        Skep__Constraint *c = NULL;
-        int rc = json_is_string(item) ? parse_constraint(a, json_string_value(item), &c, e)
-                                      : err_set(e, ERR_INVALID, "is not a list of strings");
-
-        if (rc < 0)
-            return rc;
-        LIST_ADD(a, p->n_constraints, p->constraints, c);
-    }
-    return check_list(value, e);
-}
-
 void write_preferences(json_t *o, const struct field *f, const ProtobufCMessage *m)
 {
     const Skep__Placement *p = (const Skep__Placement *)m;

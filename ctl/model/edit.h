@@ -58,15 +58,29 @@ struct strings edit_removals(const struct edit *c, const struct field *f);
 /* Notes which option's value the error is about. Returns -ERR_INVALID. */
 int edit_bad_value(struct edit *c, const char *flag, const char *value);
 
+/* Removes the items of a repeated field for which `condition`, an expression of `item`, holds. */
+#define REMOVE_IF(count, list, condition)                                                          \
+    do {                                                                                           \
+        size_t kept_ = 0;                                                                          \
+        for (size_t i_ = 0; i_ < (count); i_++) {                                                  \
+            __typeof__(*(list)) item = (list)[i_];                                                 \
+            if (!(condition))                                                                      \
+                (list)[kept_++] = item;                                                            \
+        }                                                                                          \
+        (count) = kept_;                                                                           \
+    } while (0)
+
 /* edit_values.c */
 field_apply_fn apply_force, apply_grace, apply_health, apply_health_command, apply_image,
     apply_init, apply_isolation, apply_limits, apply_fixed_delay, apply_log_driver, apply_mode,
     apply_name, apply_nothing, apply_pids, apply_registry_auth, apply_restart, apply_swap,
     apply_swappiness, apply_update_config, apply_words;
 /* edit_lists.c */
-field_apply_fn apply_capabilities, apply_configs, apply_constraints, apply_env, apply_generic,
-    apply_hosts, apply_mounts, apply_networks, apply_ports, apply_preferences, apply_secrets;
+field_apply_fn apply_capabilities, apply_configs, apply_env, apply_generic, apply_hosts,
+    apply_mounts, apply_networks, apply_ports, apply_preferences, apply_secrets;
 field_parse_fn parse_dns;
+/* edit_constraints.c */
+field_apply_fn apply_constraints;
 /* edit_privileges.c */
 field_apply_fn apply_gpus, apply_security_options;
 field_parse_fn parse_device;

@@ -3,18 +3,6 @@
 
 #include "ctl/model/edit.h"
 
-/* Removes the items of a repeated field for which `condition`, an expression of `item`, holds. */
-#define REMOVE_IF(count, list, condition)                                                          \
-    do {                                                                                           \
-        size_t kept_ = 0;                                                                          \
-        for (size_t i_ = 0; i_ < (count); i_++) {                                                  \
-            __typeof__(*(list)) item = (list)[i_];                                                 \
-            if (!(condition))                                                                      \
-                (list)[kept_++] = item;                                                            \
-        }                                                                                          \
-        (count) = kept_;                                                                           \
-    } while (0)
-
 /* ---- lists of strings ---- */
 
 int parse_dns(struct arena *a, const char *text, const char **ret, struct err *e)
@@ -123,35 +111,6 @@ int apply_capabilities(struct edit *c, const struct field *f, ProtobufCMessage *
 }
 
 /* ---- placement and networks ---- */
-
-static bool same_constraint(const Skep__Constraint *a, const Skep__Constraint *b)
-{
-    return a->not_equal == b->not_equal && strcmp(a->key, b->key) == 0 &&
-           strcmp(a->value, b->value) == 0;
-}
-
-int apply_constraints(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
-{
-    Skep__Placement *p = (Skep__Placement *)m;
-    struct strings added = edit_additions(c, f), removed = edit_removals(c, f);
-    Skep__Constraint *typed = NULL;
-
-    for (size_t i = 0; i < removed.count; i++) {
-        if (parse_constraint(c->arena, removed.items[i], &typed, NULL) == 0)
-            REMOVE_IF(p->n_constraints, p->constraints, same_constraint(typed, item));
-    }
-    for (size_t i = 0; i < added.count; i++) {
-        bool there = false;
-
-        if (parse_constraint(c->arena, added.items[i], &typed, e) < 0)
-            return edit_bad_value(c, edit_add_flag(c, f), added.items[i]);
-        for (size_t k = 0; c->update && k < p->n_constraints; k++)
-            there |= same_constraint(typed, p->constraints[k]);
-        if (!there)
-            LIST_ADD(c->arena, p->n_constraints, p->constraints, typed);
-    }
-    return 0;
-}
 
 int apply_preferences(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
 {

@@ -346,6 +346,8 @@ static const struct field constraint_fields[] = {
     INTERNAL_FIELD("not_equal", "it is a part of the constraint's text"),
     INTERNAL_FIELD("value", "it is a part of the constraint's text"),
     INTERNAL_FIELD("spaced", "it is a part of the constraint's text"),
+    INTERNAL_FIELD("expression", "it is the constraint's text"),
+    INTERNAL_FIELD("weight", "it is a part of the constraint's text"),
     { 0 },
 };
 static const struct field preference_fields[] = {
@@ -361,6 +363,10 @@ static const struct field placement_fields[] = {
     FIELD("Constraints", "constraints", .fields = constraint_fields, .compose = "deploy.placement.constraints",
           .write = write_constraints, .read = read_constraints, .type = "[]", .apply = apply_constraints,
           LIST_OPTION("constraint", "Placement constraints", "Add or update a placement constraint", "Remove a constraint")),
+    FIELD("SoftConstraints", "soft_constraints", .fields = constraint_fields, .flags = FIELD_EXTENSION,
+          .write = write_constraints, .read = read_soft_constraints, .type = "[]", .apply = apply_constraints,
+          LIST_OPTION("soft-constraint", "Prefer nodes that meet a constraint ([WEIGHT:]CONSTRAINT)",
+                      "Add a soft constraint or change its weight ([WEIGHT:]CONSTRAINT)", "Remove a soft constraint")),
     FIELD("Preferences", "preferences", .fields = preference_fields, .compose = "deploy.placement.preferences",
           .write = write_preferences, .read = read_preferences, .type = "[]Preference", .apply = apply_preferences,
           LIST_OPTION("placement-pref", "Add a placement preference", NULL, "Remove a placement preference"),

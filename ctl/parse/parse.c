@@ -533,62 +533,6 @@ const char *image_registry(struct arena *a, const char *image)
 
 /* ---- placement ---- */
 
-static bool constraint_key_valid(const char *key)
-{
-    if ((!isalpha((unsigned char)key[0]) && key[0] != '_') || key[1] == '\0')
-        return false;
-    for (const char *p = key; *p != '\0'; p++) {
-        if (!isalnum((unsigned char)*p) && strchr("-_.", *p) == NULL)
-            return false;
-    }
-    return true;
-}
-
-static bool constraint_value_valid(const char *value)
-{
-    for (const char *p = value; *p != '\0'; p++) {
-        if (!isalnum((unsigned char)*p) && strchr(":-_. *()?+[]\\^$|/", *p) == NULL)
-            return false;
-    }
-    return value[0] != '\0';
-}
-
-int parse_constraint(struct arena *a, const char *text, Skep__Constraint **ret, struct err *e)
-{
-    const char *op = strstr(text, "==");
-    Skep__Constraint *c = ARENA_NEW(a, Skep__Constraint);
-
-    skep__constraint__init(c);
-    if (op == NULL) {
-        op = strstr(text, "!=");
-        c->not_equal = 1;
-    }
-    if (op == NULL)
-        return err_set(e, ERR_INVALID,
-                       "constraint \"%.80s\" expected one operator from ==, !=; for example "
-                       "node.labels.zone==east",
-                       text);
-    c->spaced = op > text && op[-1] == ' ' && op[2] == ' ';
-    c->key = parse_trimmed(a, text, (size_t)(op - text));
-    c->value = parse_trimmed(a, op + 2, strlen(op + 2));
-    if (!constraint_key_valid(c->key))
-        return err_set(e, ERR_INVALID, "constraint \"%.80s\": key '%.60s' is invalid", text,
-                       c->key);
-    if (!constraint_value_valid(c->value))
-        return err_set(e, ERR_INVALID, "constraint \"%.80s\": value '%.60s' is invalid", text,
-                       c->value);
-    *ret = c;
-    return 0;
-}
-
-const char *constraint_text(struct arena *a, const Skep__Constraint *c)
-{
-    const char *blank = c->spaced ? " " : "";
-
-    return arena_printf(a, "%s%s%s%s%s", c->key, blank, c->not_equal ? "!=" : "==", blank,
-                        c->value);
-}
-
 int parse_preference(struct arena *a, const char *text, Skep__SpreadPreference **ret, struct err *e)
 {
     const char *equals = strchr(text, '=');

@@ -117,7 +117,12 @@ int parse_ports(struct arena *a, const char *text, struct ports *ret, struct err
 /* node.labels.zone==a, node.role!=manager */
 int parse_constraint(struct arena *a, const char *text, Skep__Constraint **ret,
                      struct err *e) MUST_CHECK;
+/* Parses "[WEIGHT:]CONSTRAINT". */
+int parse_soft_constraint(struct arena *a, const char *text, Skep__Constraint **ret,
+                          struct err *e) MUST_CHECK;
 const char *constraint_text(struct arena *a, const Skep__Constraint *c);
+/* Returns a warning if c has Docker's form and an "or" that is a part of its value; else NULL. */
+const char *constraint_warning(struct arena *a, const Skep__Constraint *c);
 /* spread=node.labels.zone */
 int parse_preference(struct arena *a, const char *text, Skep__SpreadPreference **ret,
                      struct err *e) MUST_CHECK;

@@ -90,6 +90,9 @@ static void pretty_placement(struct ctl *c, FILE *out, const Skep__Placement *p)
     for (size_t i = 0; i < p->n_constraints; i++)
         (void)fprintf(out, "%s%s", i > 0 ? " " : "", constraint_text(&c->arena, p->constraints[i]));
     (void)fprintf(out, "%s", p->n_constraints > 0 ? "]\n" : "");
+    for (size_t i = 0; i < p->n_soft_constraints; i++)
+        (void)fprintf(out, " Soft Constraint:\t%s\n",
+                      constraint_text(&c->arena, p->soft_constraints[i]));
     if (p->n_preferences > 0)
         (void)fprintf(out, " Preferences:\t[");
     for (size_t i = 0; i < p->n_preferences; i++)

@@ -19,6 +19,8 @@ static char *unmet_constraint(const struct scheduler *s, const struct group *g)
 
             met = n != NULL && node_rule_match(&g->needs.rules[i], n->object);
         }
+        if (!met && c->expression[0] != '\0')
+            return xstrdup(c->expression);
         if (!met)
             return xasprintf("%s%s%s", c->key, c->not_equal ? "!=" : "==", c->value);
     }

@@ -3,7 +3,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/expression.h"
 #include "common/ip.h"
+#include "common/pattern.h"
 
 enum node_property node_property_parse(const char *key, const char **ret_label)
 {
@@ -35,6 +37,7 @@ struct node_rule node_rule_compile(const Skep__Constraint *c)
     struct node_rule rule = { .not_equal = c->not_equal, .value = c->value };
 
     rule.property = node_property_parse(c->key, &rule.label);
+    rule.expression = c->expression[0] != '\0' ? c->expression : NULL;
     return rule;
 }
 
@@ -46,13 +49,15 @@ static const char *arch_name(const char *arch)
     return strcasecmp(arch, "aarch64") == 0 ? "arm64" : arch;
 }
 
+static const char missing[] = ""; /* its address tells a missing label from an empty one */
+
 static const char *label_value(size_t count, Skep__KeyValue *const *labels, const char *key)
 {
     for (size_t i = 0; i < count; i++) {
         if (strcmp(labels[i]->key, key) == 0)
             return labels[i]->value;
     }
-    return "";
+    return missing;
 }
 
 const char *node_property_value(const Skep__Node *node, enum node_property property,
@@ -73,11 +78,11 @@ const char *node_property_value(const Skep__Node *node, enum node_property prope
     case NODE_PROPERTY_ARCH:
         return d != NULL && d->platform != NULL ? arch_name(d->platform->architecture) : "";
     case NODE_PROPERTY_LABEL:
-        return a != NULL ? label_value(a->n_labels, a->labels, label) : "";
+        return a != NULL ? label_value(a->n_labels, a->labels, label) : missing;
     case NODE_PROPERTY_ENGINE_LABEL:
         return d != NULL && d->engine != NULL
                    ? label_value(d->engine->n_labels, d->engine->labels, label)
-                   : "";
+                   : missing;
     case NODE_PROPERTY_UNKNOWN:
     case NODE_PROPERTY_IP:
         break;
@@ -97,15 +102,89 @@ static bool address_match(const struct node_rule *rule, const Skep__Node *node)
     return (ip_parse(address, &ip, NULL) == 0 && ip_net_has(&want, &ip)) != rule->not_equal;
 }
 
+static bool value_equal(enum node_property property, const char *value, const char *want)
+{
+    return strcasecmp(value, property == NODE_PROPERTY_ARCH ? arch_name(want) : want) == 0;
+}
+
+static bool list_has(const struct term *t, enum node_property property, const char *value,
+                     const Skep__Node *node)
+{
+    const char *want = t->values;
+
+    for (size_t i = 0; i < t->value_count; i++, want += strlen(want) + 1) {
+        if (property == NODE_PROPERTY_IP ? address_match(&(struct node_rule){ .value = want }, node)
+                                         : value_equal(property, value, want))
+            return true;
+    }
+    return false;
+}
+
+static bool term_match(const struct term *t, const Skep__Node *node)
+{
+    const char *label;
+    enum node_property property = node_property_parse(t->key, &label);
+    const char *value = property == NODE_PROPERTY_IP && node->status != NULL
+                            ? node->status->address
+                            : node_property_value(node, property, label);
+    bool exists = label[0] != '\0' ? value != missing : value[0] != '\0';
+    int order = 0;
+
+    if (property == NODE_PROPERTY_UNKNOWN)
+        return false;
+    switch (t->test) {
+    case TERM_IN:
+        return list_has(t, property, value, node) != t->negated;
+    case TERM_PATTERN:
+        return (exists ? pattern_search(t->values, value) : PATTERN_DIFFERS) ==
+               (t->negated ? PATTERN_DIFFERS : PATTERN_MATCHES);
+    case TERM_EXISTS:
+        return exists != t->negated;
+    case TERM_LESS:
+    case TERM_GREATER:
+        break;
+    }
+    return expression_compare(value, t->values, &order) &&
+           (t->test == TERM_LESS ? order < 0 : order > 0) != t->negated;
+}
+
+static bool expression_match(const char *text, const Skep__Node *node)
+{
+    struct expression x;
+
+    if (expression_parse(text, 0, &x, NULL) < 0)
+        return false;
+    for (size_t i = 0; i < x.term_count; i++) {
+        if (term_match(&x.terms[i], node))
+            return true;
+    }
+    return false;
+}
+
 bool node_rule_match(const struct node_rule *rule, const Skep__Node *node)
 {
+    if (rule->expression != NULL)
+        return expression_match(rule->expression, node);
     if (rule->property == NODE_PROPERTY_UNKNOWN)
         return false;
     if (rule->property == NODE_PROPERTY_IP)
         return address_match(rule, node);
     const char *value = node_property_value(node, rule->property, rule->label);
-    const char *want = rule->property == NODE_PROPERTY_ARCH ? arch_name(rule->value) : rule->value;
-    return (strcasecmp(value, want) == 0) != rule->not_equal;
+
+    return value_equal(rule->property, value, rule->value) != rule->not_equal;
+}
+
+uint32_t node_soft_weight(const Skep__Placement *placement, const Skep__Node *node)
+{
+    uint32_t weight = 0;
+
+    for (size_t i = 0; placement != NULL && i < placement->n_soft_constraints; i++) {
+        struct node_rule rule = node_rule_compile(placement->soft_constraints[i]);
+
+        if (node_rule_match(&rule, node))
+            weight += placement->soft_constraints[i]->weight;
+    }
+    return weight;
 }
 
 bool node_constraints_match(const Skep__Placement *placement, const Skep__Node *node)

@@ -27,6 +27,7 @@ struct node_rule {
     bool not_equal;
     const char *label; /* LABEL and ENGINE_LABEL: the key after the prefix */
     const char *value;
+    const char *expression; /* common/expression.h; if not NULL, the members above are not set */
 };
 
 struct node_rule node_rule_compile(const Skep__Constraint *c);
@@ -39,6 +40,9 @@ bool node_rule_match(const struct node_rule *rule, const Skep__Node *node);
 
 /* All constraints of a placement; NULL has none. */
 bool node_constraints_match(const Skep__Placement *placement, const Skep__Node *node);
+/* Returns the sum of the weights of the soft constraints that the node meets; NULL has none. The
+ * result changes only with the placement or the node. */
+uint32_t node_soft_weight(const Skep__Placement *placement, const Skep__Node *node);
 /* Any of its platforms; empty names and an empty list fit every node. */
 bool node_platform_match(const Skep__Placement *placement, const Skep__Node *node);
 

@@ -202,6 +202,9 @@ static const struct level_rule rules[] = {
     { FIELD(former_address, "network"), .level = LEVEL_4, .below = LEVEL_OMIT },
     { FIELD(former_address, "service"), .level = LEVEL_4, .below = LEVEL_OMIT },
     { FIELD(former_address, "address"), .level = LEVEL_4, .below = LEVEL_OMIT },
+    { FIELD(constraint, "expression"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "a constraint other than KEY==VALUE or KEY!=VALUE" },
+    { FIELD(constraint, "weight"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--soft-constraint" },
+    { FIELD(placement, "soft_constraints"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--soft-constraint" },
     /* This field only affects how a constraint is shown. */
     { FIELD(constraint, "spaced"), .level = LEVEL_2, .below = LEVEL_OMIT },
     /* These fields are never stored: reads fill them in. */
