@@ -175,6 +175,7 @@ static const struct flag force_flags[] = {
         "Highest feature level that the managers may go to by themselves (default auto)", "auto")
 #define FLAG_FAST_FAILOVER                                                                         \
     BOOL("fast-failover", 0, "Give up a host that is silent altogether after one heartbeat period, not three (default true)")
+#define FLAG_STRATEGY STR("strategy", 0, "strategy", NULL, "Placement strategy of all services that set none (default \"spread\")", "spread|binpack|random")
 #define FLAG_VOLUME_POLICY                                                                         \
     STR("volume-policy", 0, "policy", NULL,                                                        \
         "Volume policy of all services that set none (\"wait\", \"fresh\"); with \"default\" it depends on the service", "wait|fresh|default")
@@ -200,7 +201,7 @@ static const struct flag swarm_init_flags[] = {
     STR("listen-addr", 0, "node-addr", NULL, "Listen address (format: \"<ip|interface>[:port]\"; default: managerd's, 0.0.0.0:2377)", NULL),
     FLAG_MAX_SNAPSHOTS,
     FLAGS_CLUSTER,
-    FLAG_VOLUME_POLICY,
+    FLAG_VOLUME_POLICY, FLAG_STRATEGY,
     END,
 };
 
@@ -256,7 +257,7 @@ static const struct flag swarm_update_flags[] = {
     LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),
     FLAG_MAX_SNAPSHOTS,
     FLAGS_CLUSTER,
-    FLAG_VOLUME_POLICY,
+    FLAG_VOLUME_POLICY, FLAG_STRATEGY,
     END,
 };
 

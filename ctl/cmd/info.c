@@ -49,6 +49,8 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s)
                   s->subnet_size, s->data_path_port);
     (void)fprintf(out, "  Orchestration:\n   Task History Retention Limit: %" PRId64 "\n",
                   s->task_history_limit);
+    if (s->strategy != SKEP__STRATEGY__STRATEGY_UNSET)
+        (void)fprintf(out, "   Strategy: %s\n", text_strategy(s->strategy));
     (void)fprintf(out, "  Raft:\n   Snapshot Interval: %" PRIu64 "\n", s->snapshot_interval);
     (void)fprintf(out, "  Dispatcher:\n   Heartbeat Period: %s\n",
                   text_format_duration(text, s->heartbeat_period));

@@ -56,6 +56,11 @@ static int apply_cluster_flags(struct ctl *c, Skep__ClusterSpec *s, struct err *
     if (flags_given(c->flags, "volume-policy") &&
         !volume_policy_parse(flags_string(c->flags, "volume-policy"), &s->volume_policy))
         return err_set(e, ERR_INVALID, "--volume-policy must be wait, fresh or default");
+    if (flags_given(c->flags, "strategy") &&
+        !strategy_parse(flags_string(c->flags, "strategy"), &s->strategy))
+        return err_set(e, ERR_INVALID, "--strategy must be spread, binpack or random");
+    if (s->strategy == SKEP__STRATEGY__STRATEGY_SPREAD) /* needs no feature level this way */
+        s->strategy = SKEP__STRATEGY__STRATEGY_UNSET;
     if (flags_given(c->flags, "snapshot-interval"))
         s->snapshot_interval = flags_u64(c->flags, "snapshot-interval");
     if (flags_given(c->flags, "max-snapshots"))
@@ -95,6 +100,7 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
         "default-addr-pool", "autolock",
         "feature-level",     "max-snapshots",
         "fast-failover",     "volume-policy",
+        "strategy",
     };
     Skep__ClusterSpec *s = cluster_spec_default(ctl_context(c));
     uint64_t port = flags_u64(c->flags, "data-path-port");

@@ -81,6 +81,8 @@ field_apply_fn apply_capabilities, apply_configs, apply_env, apply_generic, appl
 field_parse_fn parse_dns;
 /* edit_constraints.c */
 field_apply_fn apply_constraints;
+/* edit_placement.c */
+field_apply_fn apply_affinities;
 /* edit_privileges.c */
 field_apply_fn apply_gpus, apply_security_options;
 field_parse_fn parse_device;

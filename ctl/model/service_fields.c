@@ -374,6 +374,12 @@ static const struct field placement_fields[] = {
     FIELD("MaxReplicas", "max_replicas", .compose = "deploy.placement.max_replicas_per_node",
           OPTION("replicas-max-per-node", FLAG_U64, "Maximum number of tasks per node (default 0 = unlimited)")),
     FIELD("Platforms", "platforms", .fields = platform_fields),
+    FIELD("Strategy", "strategy", .words = words_strategies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
+          OPTION("strategy", FLAG_STRING, "How nodes are chosen (\"spread\", \"binpack\", \"random\"); \"default\" is the cluster's strategy"),
+          .flag.choices = "spread|binpack|random|default"),
+    FIELD("Affinities", "affinities", .flags = FIELD_EXTENSION, .apply = apply_affinities,
+          LIST_OPTION("affinity", "Run beside or apart from other tasks (service==NAME, service!=NAME, image==NAME; soft with ==~ or !=~)",
+                      "Add or update an affinity", "Remove an affinity")),
     { 0 },
 };
 

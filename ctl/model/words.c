@@ -291,6 +291,29 @@ const char *text_run_state(Skep__ScheduleRun__State state)
     return FIND(words, state);
 }
 
+const struct word words_strategies[] = {
+    { SKEP__STRATEGY__STRATEGY_UNSET, "default" },
+    { SKEP__STRATEGY__STRATEGY_SPREAD, "spread" },
+    { SKEP__STRATEGY__STRATEGY_BINPACK, "binpack" },
+    { SKEP__STRATEGY__STRATEGY_RANDOM, "random" },
+    { 0 },
+};
+
+const char *text_strategy(Skep__Strategy strategy)
+{
+    return FIND(words_strategies, strategy);
+}
+
+bool strategy_parse(const char *text, Skep__Strategy *ret)
+{
+    int value;
+
+    if (!parse(words_strategies, text, &value))
+        return false;
+    *ret = (Skep__Strategy)value;
+    return true;
+}
+
 const struct word words_volume_policies[] = {
     { SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET, "default" },
     { SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT, "wait" },

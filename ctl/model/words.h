@@ -16,7 +16,7 @@ extern const struct word words_mount_types[], words_restart_conditions[], words_
     words_orders[], words_protocols[], words_publish_modes[], words_sources[],
     words_endpoint_modes[], words_seccomp_modes[], words_apparmor_modes[], words_roles[],
     words_availabilities[], words_volume_policies[];
-extern const struct word words_dependency_conditions[];
+extern const struct word words_dependency_conditions[], words_strategies[];
 extern const struct word words_overlaps[], words_missed[];
 
 /* Enum texts, lower case, as docker writes them. Never NULL. */
@@ -38,10 +38,12 @@ const char *text_publish_mode(Skep__PublishMode mode);
 const char *text_source(Skep__SourcePolicy source);
 const char *text_endpoint_mode(Skep__EndpointMode mode);
 const char *text_mount_type(Skep__Mount__Type type);
+const char *text_strategy(Skep__Strategy strategy);
 const char *text_volume_policy(Skep__VolumePolicy policy);
 /* The reverse for what people type; false when text is none of them. */
 bool availability_parse(const char *text, Skep__NodeAvailability *ret);
 bool role_parse(const char *text, Skep__NodeRole *ret);
+bool strategy_parse(const char *text, Skep__Strategy *ret);
 bool volume_policy_parse(const char *text, Skep__VolumePolicy *ret);
 bool task_state_parse(const char *text, Skep__TaskState *ret);
 

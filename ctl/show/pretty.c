@@ -98,6 +98,11 @@ static void pretty_placement(struct ctl *c, FILE *out, const Skep__Placement *p)
     for (size_t i = 0; i < p->n_preferences; i++)
         (void)fprintf(out, "%sspread=%s", i > 0 ? " " : "", p->preferences[i]->descriptor);
     (void)fprintf(out, "%s", p->n_preferences > 0 ? "]\n" : "");
+    if (p->strategy != SKEP__STRATEGY__STRATEGY_UNSET)
+        (void)fprintf(out, " Strategy:\t%s\n", text_strategy(p->strategy));
+    for (size_t i = 0; i < p->n_affinities; i++)
+        (void)fprintf(out, "%s%s", i > 0 ? " " : " Affinities:\t[", p->affinities[i]);
+    (void)fprintf(out, "%s", p->n_affinities > 0 ? "]\n" : "");
     if (p->max_replicas > 0)
         (void)fprintf(out, " Max Replicas Per Node:   %" PRIu32 "\n", p->max_replicas);
 }

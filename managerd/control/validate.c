@@ -173,6 +173,8 @@ static int check_mode(const Skep__ServiceSpec *spec, struct err *e)
         rc = err_set(e, ERR_INVALID,
                      "placement.max_replicas: only for replicated services and replicated jobs");
     }
+    if (rc == 0)
+        rc = validate_affinities(spec, e);
     if (rc < 0)
         return rc;
     if (!service_spec_is_job(spec)) {

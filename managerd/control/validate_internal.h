@@ -45,6 +45,9 @@ Skep__Annotations *validate_complete_annotations(Skep__Annotations *given, struc
 int validate_file_annotations(const Skep__Annotations *given, struct err *e) MUST_CHECK;
 /* Placement (validate_placement.c). */
 int validate_placement(const Skep__Placement *p, struct err *e) MUST_CHECK;
+int validate_strategy(const char *field, Skep__Strategy strategy, struct err *e) MUST_CHECK;
+/* Checks the strategy too. */
+int validate_affinities(const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
 /* Container (validate_container.c). */
 int validate_container(const Skep__ContainerSpec *c, struct err *e) MUST_CHECK;
 /* What a container asks of its host, and what a node offers (validate_host_access.c). */

@@ -134,6 +134,8 @@ int control_validate_cluster(const Skep__ClusterSpec *in, struct arena *a,
                      "volume_policy: the cluster's default can be wait or fresh; set failover on a "
                      "service that has a standby copy");
     if (rc == 0)
+        rc = validate_strategy("strategy", spec->strategy, e);
+    if (rc == 0)
         rc = check_pools(spec, e);
     if (rc == 0)
         *ret_spec = spec;

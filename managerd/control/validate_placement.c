@@ -6,6 +6,7 @@
 #include "common/ip.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/constraint.h"
+#include "managerd/store/placement.h"
 
 #define VALUE_CHARS VALIDATE_ALNUM ":-_. \t*()?+[]\\^$|/"
 #define KEY_CHARS VALIDATE_ALNUM "-_."
@@ -144,5 +145,61 @@ int validate_placement(const Skep__Placement *p, struct err *e)
     if (rc == 0 && p->max_replicas > VALIDATE_REPLICAS_MAX)
         rc = err_set(e, ERR_INVALID, "placement.max_replicas: %u is more than %d", p->max_replicas,
                      VALIDATE_REPLICAS_MAX);
+    return rc;
+}
+
+int validate_strategy(const char *field, Skep__Strategy strategy, struct err *e)
+{
+    if ((unsigned)strategy > SKEP__STRATEGY__STRATEGY_RANDOM)
+        return err_set(e, ERR_INVALID, "%s: %d is not known; there are spread, binpack and random",
+                       field, (int)strategy);
+    return 0;
+}
+
+static int check_affinity(const Skep__Placement *p, size_t i, struct affinity *rules, struct err *e)
+{
+    struct err why = { 0 };
+    int rc = validate_line("placement.affinities", p->affinities[i],
+                           2 * (size_t)AFFINITY_VALUE_BYTES_MAX, e);
+
+    if (rc < 0)
+        return rc;
+    if (affinity_parse(p->affinities[i], &rules[i], &why) < 0)
+        return err_set(e, ERR_INVALID, "placement.affinities: '%.64s': %.160s", p->affinities[i],
+                       why.message);
+    for (size_t k = 0; k < i; k++) {
+        if (rules[k].by_image == rules[i].by_image &&
+            strcasecmp(rules[k].value, rules[i].value) == 0)
+            return err_set(e, ERR_INVALID,
+                           "placement.affinities: there are two rules about %.64s; keep one",
+                           rules[i].value);
+    }
+    return 0;
+}
+
+int validate_affinities(const Skep__ServiceSpec *spec, struct err *e)
+{
+    const Skep__Placement *p = spec->task->placement;
+    struct affinity rules[AFFINITIES_MAX] = { { .by_image = false } };
+    bool global = spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+                  spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+    const char *field = p->n_affinities > 0 ? "placement.affinities" : "placement.strategy";
+    int rc = validate_strategy("placement.strategy", p->strategy, e);
+
+    if (rc < 0 || (p->n_affinities == 0 && p->strategy == SKEP__STRATEGY__STRATEGY_UNSET))
+        return rc;
+    if (global)
+        return err_set(e, ERR_INVALID,
+                       "%s: only for replicated services and replicated jobs; use constraints to "
+                       "choose the nodes of a global service",
+                       field);
+    if (spec->task->network_of[0] != '\0')
+        return err_set(e, ERR_INVALID,
+                       "%s: a service in the network of %.64s runs where that service runs; give "
+                       "the setting to that service",
+                       field, spec->task->network_of);
+    rc = validate_count(field, p->n_affinities, AFFINITIES_MAX, e);
+    for (size_t i = 0; rc == 0 && i < p->n_affinities; i++)
+        rc = check_affinity(p, i, rules, e);
     return rc;
 }

@@ -5,6 +5,7 @@
 
 #include "common/message.h"
 #include "managerd/store/constraint.h"
+#include "managerd/store/placement.h"
 #include "managerd/store/spec.h"
 
 bool service_fits_node(const Skep__ServiceSpec *spec, const Skep__Node *node)
@@ -108,7 +109,8 @@ bool service_task_stale(struct pass *p, const Skep__Task *t)
     if (d->placement_equal)
         return false;
     const Skep__Node *node = store_node(p->env->store, t->node_id);
-    return node == NULL || !service_fits_node(p->service->spec, node);
+    return node == NULL || !service_fits_node(p->service->spec, node) ||
+           placement_breaks_new_affinity(p->env->store, p->service, t);
 }
 
 /* ---- new tasks ---- */

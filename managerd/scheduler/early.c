@@ -4,6 +4,7 @@
  * scheduler before it knows the result of that transaction. */
 #include <string.h>
 
+#include "managerd/scheduler/affinities.h"
 #include "managerd/scheduler/volumes.h"
 
 /* The tasks of one service version, which are consecutive in tx. */
@@ -93,9 +94,12 @@ bool scheduler_place(struct scheduler *s, const struct core_env *env, struct sto
 
         alike = count_alike(tx, first);
         g->refs++;
+        affinities_forget(s);
         size_t got = g->waiting_count > 0 || group_stays_in_place(s, g) || volumes_matter(s, g)
                          ? 0
                          : place(&(struct batch){ s, env, tx, first, alike }, g, &nodes[placed]);
+        if (g->waiting_count == 0)
+            group_drop_verdicts(g); /* they are kept up to date only while tasks wait */
         for (size_t i = 0; i < got; i++, g->refs++)
             groups[placed++] = g;
         group_unref(s, g);
@@ -104,6 +108,7 @@ bool scheduler_place(struct scheduler *s, const struct core_env *env, struct sto
         snode_release(nodes[i], groups[i], true);
         group_unref(s, groups[i]);
     }
+    affinities_forget(s);
     free(nodes);
     free(groups);
     return placed > 0;

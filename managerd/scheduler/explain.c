@@ -24,6 +24,7 @@ static const struct {
     [SCHEDULER_DEVICE] = { "missing device on ", "" },
     [SCHEDULER_NETWORK] = { "no overlay networks on ", "" },
     [SCHEDULER_DISK] = { "disk full on ", "" },
+    [SCHEDULER_AFFINITY] = { "affinity not satisfied on ", "" },
     [SCHEDULER_HOST_PORT] = { "host-mode port already in use on ", "" },
     [SCHEDULER_MAX_REPLICAS] = { "max replicas per node limit exceed", "" },
 };

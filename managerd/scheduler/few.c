@@ -9,7 +9,8 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/scheduler/internal.h"
+#include "managerd/scheduler/affinities.h"
+#include "managerd/store/placement.h"
 
 enum {
     VISITS_MAX = 32,
@@ -81,7 +82,9 @@ bool few_suits(const struct scheduler *s, const struct group *g, size_t count)
 {
     /* The order by load still counts the tasks that an update is about to replace. */
     return g->needs.preference_count == 0 && !group_is_updating(s, g) &&
-           count <= s->nodes.count / NODES_PER_TASK;
+           count <= s->nodes.count / NODES_PER_TASK && !group_has_soft_rules(g) &&
+           !affinities_apply(g) &&
+           placement_strategy(s->store, g->needs.placement) == SKEP__STRATEGY__STRATEGY_SPREAD;
 }
 
 /* The first of the places in ahead, by the order of their nodes. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/host_access.h"
-#include "managerd/scheduler/internal.h"
+#include "managerd/scheduler/affinities.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
@@ -153,10 +153,22 @@ enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const 
         memset(g->verdicts + g->verdict_capacity, NOT_ASKED,
                s->nodes.capacity - g->verdict_capacity);
         g->verdict_capacity = s->nodes.capacity;
+        if (g->needs.has_soft_constraints)
+            g->weights = xrealloc_array(g->weights, s->nodes.capacity, sizeof(*g->weights));
     }
-    if (g->verdicts[n->index] == NOT_ASKED)
+    if (g->verdicts[n->index] == NOT_ASKED) {
         g->verdicts[n->index] = (uint8_t)ask_static(s, g, n);
+        if (g->weights != NULL)
+            g->weights[n->index] = node_soft_weight(g->needs.placement, n->object);
+    }
     return (enum scheduler_filter)g->verdicts[n->index];
+}
+
+uint32_t filter_soft_weight(const struct group *g, const struct snode *n)
+{
+    if (g->weights != NULL && n->index < g->verdict_capacity && g->verdicts[n->index] != NOT_ASKED)
+        return g->weights[n->index];
+    return node_soft_weight(g->needs.placement, n->object);
 }
 
 /* ---- what is left on it ---- */
@@ -251,10 +263,14 @@ enum scheduler_filter filter_use(const struct group *g, const struct snode *n, u
 {
     if (n->task_count >= SCHEDULER_NODE_TASKS_MAX)
         return SCHEDULER_FULL;
+    if (g->needs.bounded && !resources_fit(&g->needs, n))
+        return SCHEDULER_RESOURCE;
+    if (group_may_have_affinities(g) && affinities_refuse(g, n))
+        return SCHEDULER_AFFINITY;
     if (!g->needs.bounded)
         return SCHEDULER_PASS;
-    if (!resources_fit(&g->needs, n))
-        return SCHEDULER_RESOURCE;
+    if (g->needs.alone && !replicas_fit(g, n, allowance))
+        return SCHEDULER_AFFINITY;
     if (!ports_fit(&g->needs, n))
         return SCHEDULER_HOST_PORT;
     return replicas_fit(g, n, allowance) ? SCHEDULER_PASS : SCHEDULER_MAX_REPLICAS;
@@ -282,6 +298,14 @@ void filter_details(const struct scheduler *s, const struct group *g,
 
         if (filter != SCHEDULER_PASS && ret_details[filter] == NULL)
             ret_details[filter] = filter_detail(&g->needs, filter, n->object);
+    }
+    for (size_t i = 0; affinities_apply(g) && i < s->nodes.capacity; i++) {
+        const struct snode *n = s->nodes.nodes[i];
+
+        if (n != NULL && filter_all(s, g, n, 0) == SCHEDULER_AFFINITY) {
+            ret_details[SCHEDULER_AFFINITY] = affinities_reason(g, n);
+            break;
+        }
     }
 }
 

@@ -4,7 +4,8 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/host_access.h"
-#include "managerd/scheduler/internal.h"
+#include "managerd/scheduler/affinities.h"
+#include "managerd/store/placement.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_use.h"
 
@@ -43,6 +44,7 @@ static void learn_placement(struct needs *n, const Skep__Placement *p)
     if (p == NULL)
         return;
     n->max_replicas = p->max_replicas;
+    n->has_soft_constraints = p->n_soft_constraints > 0;
     n->rule_count = MIN(p->n_constraints, (size_t)CONSTRAINTS_MAX);
     n->rules = n->rule_count > 0 ? xcalloc(n->rule_count, sizeof(*n->rules)) : NULL;
     for (size_t i = 0; i < n->rule_count; i++)
@@ -56,6 +58,18 @@ static void learn_placement(struct needs *n, const Skep__Placement *p)
         n->preferences[n->preference_count].property = property;
         n->preferences[n->preference_count++].label = label;
     }
+}
+
+static void learn_affinities(struct needs *n, const Skep__ServiceSpec *spec)
+{
+    struct affinity rules[AFFINITIES_MAX];
+    size_t count = placement_affinities(spec, rules);
+
+    n->has_affinities = count > 0;
+    for (size_t i = 0; i < count; i++)
+        n->alone |= rules[i].apart && rules[i].weight == 0 && placement_names(&rules[i], spec);
+    if (n->alone)
+        n->max_replicas = 1;
 }
 
 static void learn_resources(struct needs *n, const Skep__ResourceRequirements *r)
@@ -140,6 +154,7 @@ static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const st
     learn_networks(n, spec, s);
     if (task != NULL) {
         learn_placement(n, task->placement);
+        learn_affinities(n, spec);
         learn_resources(n, task->resources);
         learn_volumes(n, task->container);
         n->features = task_features_find(task);
@@ -187,15 +202,19 @@ struct group *group_find(const struct scheduler *s, const char *service_id, uint
     return map_find(&s->groups, group_hash(service_id, spec_version), group_match, &key);
 }
 
+struct service *groups_find_service(const struct scheduler *s, const char *id)
+{
+    return map_find(&s->services, hash_str(id, 0), service_match, id);
+}
+
 static struct service *service_get(struct scheduler *s, const char *id)
 {
-    uint64_t hash = hash_str(id, 0);
-    struct service *service = map_find(&s->services, hash, service_match, id);
+    struct service *service = groups_find_service(s, id);
 
     if (service == NULL) {
         service = xcalloc(1, sizeof(*service));
         (void)snprintf(service->id, sizeof(service->id), "%s", id);
-        map_add(&s->services, hash, service);
+        map_add(&s->services, hash_str(id, 0), service);
     }
     service->group_count++;
     return service;
@@ -213,6 +232,7 @@ struct group *group_get(struct scheduler *s, const char *service_id, uint64_t sp
     g = xcalloc(1, sizeof(*g));
     list_init(&g->queue);
     list_init(&g->waiting);
+    g->scheduler = s;
     g->service = service_get(s, service_id);
     g->spec_version = spec_version;
     g->hash = group_hash(service_id, spec_version);
@@ -230,6 +250,7 @@ static void free_group(struct scheduler *s, struct group *g)
 {
     struct service *service = g->service;
 
+    affinities_forget(s);
     if (s->last_group == g)
         s->last_group = NULL;
     if (--service->group_count == 0) {
@@ -241,7 +262,7 @@ static void free_group(struct scheduler *s, struct group *g)
     free(g->needs.ports);
     free(g->needs.volume_drivers);
     object_unref(g->revision);
-    free(g->verdicts);
+    group_drop_verdicts(g);
     free(g);
 }
 
@@ -260,6 +281,8 @@ void group_drop_verdicts(struct group *g)
 {
     free(g->verdicts);
     g->verdicts = NULL;
+    free(g->weights);
+    g->weights = NULL;
     g->verdict_capacity = 0;
 }
 

@@ -1,7 +1,8 @@
 /* Declares the scheduler's internals: the mirror of the cluster that decisions are made from.
  * nodeset.c keeps nodes and what is used on them, group.c the groups and their waiting tasks,
  * filter.c judges one node for one group, spread.c chooses among the nodes that pass, few.c does so
- * for a few tasks, predecessor.c finds room where an update's old task is, explain.c puts refusals
+ * for a few tasks, rank.c scores one node, affinities.h follows other services' tasks,
+ * predecessor.c finds room where an update's old task is, explain.c puts refusals
  * into words, early.c places tasks while they are created, volumes.h keeps tasks with their data,
  * and scheduler.c is the core that drives them. */
 #ifndef SKEP_MANAGERD_SCHEDULER_INTERNAL_H
@@ -127,6 +128,8 @@ struct needs {
     struct task_features features;
     const Skep__ContainerSpec *of_host; /* NULL: it asks for no device or privilege */
     uint32_t max_replicas;
+    bool has_affinities, has_soft_constraints;
+    bool alone; /* max_replicas is 1 because of an anti-affinity against the service itself */
     const char *log_driver; /* "": the cluster's */
     size_t volume_driver_count;
     const char **volume_drivers;
@@ -143,6 +146,7 @@ struct needs {
 
 struct group {
     struct list queue; /* in scheduler.fresh or scheduler.blocked, or empty */
+    const struct scheduler *scheduler;
     struct service *service;
     const Skep__Revision *revision; /* a reference, or NULL */
     uint64_t spec_version, hash;
@@ -151,12 +155,14 @@ struct group {
     struct list waiting;
     size_t waiting_count;
     uint8_t *verdicts; /* by node index: the static filters' scheduler_filter; 0xff: not asked */
+    uint32_t *weights; /* beside each verdict: of the soft constraints; NULL without those */
     size_t verdict_capacity;
     /* when it last fitted nowhere */
     bool blocked;
-    bool with_volumes;   /* volumes_matter() held */
-    bool blocked_by_use; /* at least one node was only full */
-    uint64_t node_epoch, use_epoch, volume_epoch;
+    bool with_volumes;    /* volumes_matter() held */
+    bool with_affinities; /* affinities_apply() held */
+    bool blocked_by_use;  /* at least one node was only full */
+    uint64_t node_epoch, use_epoch, volume_epoch, affinity_epoch;
     uint64_t retry_at_ms;   /* it is tried again then in any case; 0: not */
     uint64_t explained_ms;  /* last renewal */
     uint64_t explain_at_ms; /* explanations that are still to be written; CORE_NEVER: none */
@@ -185,6 +191,9 @@ struct scheduler {
     bool restricted;       /* only nodes that are marked as permitted may be chosen */
     uint64_t volume_epoch; /* rises with every change that may matter to a task with volumes */
     size_t sidecar_count;  /* services (managerd/store/volume_use.h) */
+    struct affinities *affinities;
+    uint64_t affinity_epoch; /* rises with every change that may matter to an affinity */
+    size_t repeller_count;   /* hard anti-affinities against other services */
     struct claims *claims;
     struct upkeep *upkeep;
 };
@@ -194,10 +203,18 @@ static inline bool snode_permitted(const struct scheduler *s, const struct snode
     return n != NULL && (!s->restricted || n->permitted);
 }
 
+/* A quick test before affinities.h is asked. */
+static inline bool group_may_have_affinities(const struct group *g)
+{
+    return g->needs.has_affinities || g->scheduler->repeller_count > 0;
+}
+
 void list_init(struct list *l);
 bool list_empty(const struct list *l);
 void list_add(struct list *l, struct list *n); /* at the end */
 
+/* Returns NULL for a service without groups. */
+struct service *groups_find_service(const struct scheduler *s, const char *id);
 /* The group of a service version, made when missing. */
 struct group *group_get(struct scheduler *s, const char *service_id, uint64_t spec_version);
 struct group *group_find(const struct scheduler *s, const char *service_id, uint64_t spec_version);
@@ -244,6 +261,7 @@ enum scheduler_filter {
     SCHEDULER_DEVICE,
     SCHEDULER_NETWORK,
     SCHEDULER_DISK,
+    SCHEDULER_AFFINITY,
     SCHEDULER_HOST_PORT,
     SCHEDULER_MAX_REPLICAS,
     SCHEDULER_FILTER_COUNT,
@@ -251,8 +269,10 @@ enum scheduler_filter {
 /* Runs the filters on the node's properties: Ready, Plugin, Constraint, Platform, Agent, Engine,
  * Network; cached until the node changes. */
 enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const struct snode *n);
-/* Runs the filters that depend on the node's usage: Full, Resource, HostPort, MaxReplicas.
- * allowance: how many of the service's tasks do not count. */
+/* Returns the weight of g's soft constraints that n meets; filter_static() caches it. */
+uint32_t filter_soft_weight(const struct group *g, const struct snode *n);
+/* Runs the filters that depend on the node's usage: Full, Resource, Affinity, HostPort,
+ * MaxReplicas. allowance: how many of the service's tasks do not count. */
 enum scheduler_filter filter_use(const struct group *g, const struct snode *n, uint32_t allowance);
 /* All of them, in order. */
 enum scheduler_filter filter_all(const struct scheduler *s, const struct group *g,
@@ -261,7 +281,7 @@ enum scheduler_filter filter_all(const struct scheduler *s, const struct group *
 static inline bool filter_is_use(enum scheduler_filter f)
 {
     return f == SCHEDULER_FULL || f == SCHEDULER_RESOURCE || f == SCHEDULER_HOST_PORT ||
-           f == SCHEDULER_MAX_REPLICAS;
+           f == SCHEDULER_MAX_REPLICAS || f == SCHEDULER_AFFINITY;
 }
 struct plugin {
     const char *type, *name; /* e.g. "Volume", "nfs"; "": no plugin is needed */
@@ -279,6 +299,27 @@ void filter_count(const struct scheduler *s, const struct group *g,
 
 /* ---- choosing ---- */
 
+/* rank.c has the parts of a node's score. Degraded nodes, and those on which g's tasks have failed,
+ * have trouble; 0 is none. */
+enum { RANK_TROUBLE_BITS = 8 };
+uint32_t rank_trouble(const struct group *g, const struct snode *n, int64_t now_ns);
+/* Returns the total weight of g's soft rules that n meets. */
+uint32_t rank_weight(const struct group *g, const struct snode *n);
+/* Returns what the strategy thinks of n; lower is better. RANK_SPREAD_STEP is what one more task
+ * adds when spreading. */
+enum { RANK_SPREAD_STEP = (1 << 16) + 1 };
+uint32_t rank_load(const struct group *g, const struct snode *n, Skep__Strategy strategy);
+static inline bool group_has_soft_rules(const struct group *g)
+{
+    return g->needs.has_affinities || g->needs.has_soft_constraints;
+}
+static inline const char *preference_label(const struct group *g, const struct snode *n,
+                                           size_t level)
+{
+    return node_property_value(n->object, g->needs.preferences[level].property,
+                               g->needs.preferences[level].label);
+}
+
 struct spread;
 struct spread *spread_new(void);
 void spread_free(struct spread *sp);
@@ -286,6 +327,8 @@ void spread_free(struct spread *sp);
 void spread_begin(struct spread *sp, struct scheduler *s, struct group *g, int64_t now_ns);
 /* The best node for one more task, already booked; NULL when all are full. */
 struct snode *spread_take(struct spread *sp);
+/* Returns the node that spread_take() would, and books nothing. */
+const struct snode *spread_peek(const struct spread *sp);
 
 /* Places a group with few tasks by trying the least loaded nodes first, without filtering all
  * nodes. few_take() books and returns the node that spread_take() would, or NULL if it cannot tell

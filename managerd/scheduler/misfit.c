@@ -1,5 +1,5 @@
 /* Tells the cores that choose nodes for data whether a service's tasks could follow. */
-#include "managerd/scheduler/internal.h"
+#include "managerd/scheduler/affinities.h"
 
 char *scheduler_misfit(struct scheduler *s, const Skep__Service *service, const char *node_id)
 {
@@ -12,6 +12,7 @@ char *scheduler_misfit(struct scheduler *s, const Skep__Service *service, const 
     char *why = NULL;
 
     g->refs++;
+    affinities_forget(s);
     n.ready = true; /* a new leader may not have heard from it yet */
     enum scheduler_filter filter = filter_all(s, g, &n, 0);
 

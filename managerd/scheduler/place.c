@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/hash.h"
+#include "managerd/scheduler/affinities.h"
 #include "managerd/scheduler/volumes.h"
 
 /* Casts const away from a string, for protobuf messages that only borrow it. */
@@ -238,6 +239,7 @@ static struct snode *choose_among(const struct round *r, struct item *item,
 
     if (plan->node_count == 1 && filter_all(r->s, item->group, n, 0) == SCHEDULER_PASS) {
         snode_use(n, item->group, true);
+        affinities_forget(r->s); /* this may be the task that a waived rule names */
         return n;
     }
     r->s->restricted = true;
@@ -301,10 +303,13 @@ bool place_group(const struct round *r, struct group *g)
         if (!item->preassigned)
             predecessors_leave(r->s, g, item->slot);
     }
+    affinities_forget(r->s);
+    g->with_affinities = affinities_apply(g);
     g->with_volumes = volumes_matter(r->s, g);
     all = g->with_volumes ? place_waiting_with_volumes(r, g) : place_waiting(r, g);
     if (updating)
         predecessors_stay(r->s);
+    affinities_forget(r->s);
     if (!all) {
         group_queue(r->s, g, false);
         return false;
@@ -314,6 +319,7 @@ bool place_group(const struct round *r, struct group *g)
     g->node_epoch = r->s->node_epoch;
     g->use_epoch = r->s->use_epoch;
     g->volume_epoch = r->s->volume_epoch;
+    g->affinity_epoch = r->s->affinity_epoch;
     group_queue(r->s, g, true);
     explain_group(r, g);
     return g->explain_at_ms > r->env->now_ms;

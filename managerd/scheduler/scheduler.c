@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "common/hash.h"
+#include "managerd/scheduler/affinities.h"
 #include "managerd/scheduler/volumes.h"
 #include "managerd/store/spec.h"
 
@@ -14,6 +15,7 @@ struct scheduler *scheduler_new(void)
     list_init(&s->fresh);
     list_init(&s->blocked);
     s->spread = spread_new();
+    s->affinities = affinities_new();
     s->claims = claims_new();
     s->upkeep = upkeep_new();
     return s;
@@ -38,6 +40,7 @@ static void scheduler_stop(void *core)
     s->flight_count = s->flight_confirmed = 0;
     s->stale_count = 0;
     s->store = NULL;
+    affinities_restart(s);
 }
 
 void scheduler_free(struct scheduler *s)
@@ -46,6 +49,7 @@ void scheduler_free(struct scheduler *s)
         return;
     scheduler_stop(s);
     spread_free(s->spread);
+    affinities_free(s->affinities);
     claims_free(s->claims);
     upkeep_free(s->upkeep);
     free(s->flight);
@@ -292,6 +296,7 @@ static void scheduler_on_event(void *core, const struct store_event *ev)
 
     if (s->store == NULL)
         return; /* not leading: start() reads everything */
+    affinities_on_event(s, ev);
     upkeep_on_event(s->upkeep, s->store, ev);
     s->volume_epoch += ev->kind == SKEP__KIND__KIND_VOLUME ||
                        ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_CLUSTER;
@@ -323,6 +328,7 @@ static void scheduler_start(void *core, const struct core_env *env)
          o = store_next(s->store, o))
         s->sidecar_count += is_sidecar(o);
     s->retried_ms = 0;
+    affinities_restart(s);
     upkeep_restart(s->upkeep);
 }
 
@@ -332,6 +338,7 @@ static void scheduler_start(void *core, const struct core_env *env)
 static bool has_hope(const struct scheduler *s, const struct group *g, uint64_t now_ms)
 {
     return g->node_epoch != s->node_epoch || (g->blocked_by_use && g->use_epoch != s->use_epoch) ||
+           (g->with_affinities && g->affinity_epoch != s->affinity_epoch) ||
            (g->with_volumes && g->volume_epoch != s->volume_epoch) ||
            (g->retry_at_ms != 0 && g->retry_at_ms <= now_ms);
 }
@@ -455,6 +462,7 @@ static void scheduler_on_result(void *core, int rc)
     struct scheduler *s = core;
 
     upkeep_on_result(s->upkeep, rc);
+    affinities_forget(s);
     for (size_t i = 0; i < s->flight_count; i++) {
         struct item *item = s->flight[i];
 

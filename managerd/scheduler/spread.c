@@ -2,12 +2,15 @@
  * placement preference and one branch per label value; every inner branch keeps its children, and
  * every last branch its nodes, in a heap. A task goes down to the least loaded branch at each
  * level, then to the best node there, and the heaps on that path are put right: O(log n) per task.
- * Without preferences the tree is one heap. */
+ * Without preferences the tree is one heap. Soft rules come before the preferences: a branch is as
+ * good as the weight of its best node. */
 #include <string.h>
 
 #include "common/arena.h"
 #include "common/assert.h"
-#include "managerd/scheduler/internal.h"
+#include "common/hash.h"
+#include "managerd/scheduler/affinities.h"
+#include "managerd/store/placement.h"
 
 struct candidate {
     uint64_t key;  /* lower is better */
@@ -16,9 +19,10 @@ struct candidate {
 };
 
 struct branch {
-    uint64_t tasks; /* of the service */
-    uint64_t load;  /* all tasks */
-    size_t order;   /* of the label value */
+    uint64_t lacking; /* the weight that its best node lacks */
+    uint64_t tasks;   /* of the service */
+    uint64_t load;    /* all tasks */
+    size_t order;     /* of the label value */
     struct branch **children;
     size_t child_count;
     struct candidate *nodes; /* last level */
@@ -33,7 +37,14 @@ struct gathered {
 };
 
 struct spread {
+    struct scheduler *scheduler;
     struct group *group;
+    int64_t now_ns;
+    Skep__Strategy strategy;
+    bool soft;      /* the group has soft rules */
+    bool waived;    /* see affinities_were_waived() */
+    uint64_t draws; /* of random numbers */
+    uint64_t seed;
     struct branch root;
     struct candidate *candidates;
     size_t candidate_capacity;
@@ -42,8 +53,9 @@ struct spread {
     struct arena branches;
 };
 
-enum { COUNT_BITS = 28, FAILURE_BITS = 7 };
-#define COUNT_MAX (((uint64_t)1 << COUNT_BITS) - 1)
+/* A key has the weight of the soft rules that the node does not meet, its trouble, and its load. */
+enum { LOAD_BITS = 32, LACKING_SHIFT = LOAD_BITS + RANK_TROUBLE_BITS };
+#define WEIGHT_MAX (UINT64_MAX >> LACKING_SHIFT)
 
 struct spread *spread_new(void)
 {
@@ -60,18 +72,28 @@ void spread_free(struct spread *sp)
     free(sp);
 }
 
-/* Degraded nodes last; then fewer recent failures, fewer tasks of the service, fewer in total. */
-static uint64_t score(const struct group *g, const struct snode *n, uint32_t tasks, int64_t now_ns)
+/* Returns the time until a node's next turn, in an exponential distribution. That has no memory, so
+ * every node is equally likely to be next, and the heap serves the random strategy too. */
+static uint32_t draw_wait(struct spread *sp)
 {
-    const Skep__NodeDescription *d = n->object->description;
-    uint64_t degraded = d != NULL && d->degraded[0] != '\0';
-    uint64_t failures = n->failure_count > 0 ? snode_failures(n, g->hash, now_ns) : 0;
+    enum { FRACTION_BITS = 14 };
+    uint64_t u = hash_u64(sp->draws++, sp->seed) | 1;
+    int zeros = __builtin_clzll(u);
+    uint32_t fraction = (uint32_t)(u << zeros << 1 >> (64 - FRACTION_BITS));
 
-    static_assert(1 + FAILURE_BITS + 2 * COUNT_BITS == 64, "a key is full");
-    static_assert(FAILURES_KEPT < 1 << FAILURE_BITS, "failures fit");
-    return degraded << 63 | failures << (2 * COUNT_BITS) |
-           MIN((uint64_t)tasks, COUNT_MAX) << COUNT_BITS |
-           MIN((uint64_t)n->task_count - n->leaving, COUNT_MAX);
+    return ((uint32_t)(zeros + 1) << FRACTION_BITS) - fraction; /* about -log2(u / 2^64) */
+}
+
+/* Returns n's key. load: that of its former key, or 0. A node with trouble gets nothing for soft
+ * rules, or they would keep a task where it cannot run. */
+static uint64_t score(struct spread *sp, const struct snode *n, uint32_t load)
+{
+    uint64_t trouble = rank_trouble(sp->group, n, sp->now_ns);
+    uint64_t weight = sp->soft && trouble == 0 ? rank_weight(sp->group, n) : 0;
+
+    load = sp->strategy == SKEP__STRATEGY__STRATEGY_RANDOM ? load + draw_wait(sp)
+                                                           : rank_load(sp->group, n, sp->strategy);
+    return (WEIGHT_MAX - MIN(weight, WEIGHT_MAX)) << LACKING_SHIFT | trouble << LOAD_BITS | load;
 }
 
 /* ---- heaps ---- */
@@ -104,6 +126,8 @@ static void sift_node(struct candidate *heap, size_t count, size_t at)
 
 static bool branch_before(const struct branch *a, const struct branch *b)
 {
+    if (a->lacking != b->lacking)
+        return a->lacking < b->lacking;
     if (a->tasks != b->tasks)
         return a->tasks < b->tasks;
     return a->load != b->load ? a->load < b->load : a->order < b->order;
@@ -139,10 +163,13 @@ static void order_nodes(struct branch *b)
         sift_node(b->nodes, b->node_count, i);
 }
 
-static const char *label_at(const struct group *g, const struct snode *n, size_t level)
+/* Needs b's heap in order. */
+static void weigh(struct branch *b)
 {
-    return node_property_value(n->object, g->needs.preferences[level].property,
-                               g->needs.preferences[level].label);
+    if (b->child_count > 0)
+        b->lacking = b->children[0]->lacking;
+    else if (b->node_count > 0)
+        b->lacking = b->nodes[0].key >> LACKING_SHIFT;
 }
 
 static int by_labels(const void *a, const void *b, void *ctx)
@@ -151,7 +178,8 @@ static int by_labels(const void *a, const void *b, void *ctx)
     const struct group *g = ctx;
 
     for (size_t level = 0; level < g->needs.preference_count; level++) {
-        int order = strcmp(label_at(g, s->c.node, level), label_at(g, t->c.node, level));
+        int order =
+            strcmp(preference_label(g, s->c.node, level), preference_label(g, t->c.node, level));
 
         if (order != 0)
             return order;
@@ -186,17 +214,18 @@ static void fill(struct spread *sp, struct branch *b, size_t level, const struct
     }
     b->children = arena_array(&sp->branches, count, sizeof(struct branch *));
     for (size_t first = 0, end; first < count; first = end) {
-        const char *label = label_at(g, from[first].c.node, level);
+        const char *label = preference_label(g, from[first].c.node, level);
         struct branch *child = ARENA_NEW(&sp->branches, struct branch);
 
         for (end = first + 1; end < count; end++) {
-            if (strcmp(label_at(g, from[end].c.node, level), label) != 0)
+            if (strcmp(preference_label(g, from[end].c.node, level), label) != 0)
                 break;
         }
         child->order = first;
         fill(sp, child, level + 1, from + first, end - first);
         b->tasks += child->tasks;
         b->load += child->load;
+        weigh(child);
         if (!dead(child))
             b->children[b->child_count++] = child;
     }
@@ -220,7 +249,13 @@ void spread_begin(struct spread *sp, struct scheduler *s, struct group *g, int64
 {
     bool flat = g->needs.preference_count == 0;
 
+    sp->scheduler = s;
     sp->group = g;
+    sp->now_ns = now_ns;
+    sp->strategy = placement_strategy(s->store, g->needs.placement);
+    sp->soft = group_has_soft_rules(g);
+    sp->waived = g->needs.has_affinities && affinities_were_waived(g);
+    sp->seed = g->hash ^ store_version(s->store);
     sp->root = (struct branch){ 0 };
     arena_reset(&sp->branches);
     reserve(sp, s->nodes.count);
@@ -238,12 +273,12 @@ void spread_begin(struct spread *sp, struct scheduler *s, struct group *g, int64
             g->blocked_by_use = true;
         if (!fits && flat)
             continue;
-        uint32_t tasks = remaining_count(g->service, n);
-        struct candidate c = { .key = score(g, n, tasks, now_ns), .rank = n->rank, .node = n };
+        struct candidate c = { .key = score(sp, n, 0), .rank = n->rank, .node = n };
         if (flat)
             sp->root.nodes[sp->root.node_count++] = c;
         else
-            sp->gathered[sp->gathered_count++] = (struct gathered){ c, tasks, fits };
+            sp->gathered[sp->gathered_count++] =
+                (struct gathered){ c, remaining_count(g->service, n), fits };
     }
     if (flat) {
         order_nodes(&sp->root);
@@ -260,7 +295,10 @@ static struct snode *take_node(struct spread *sp, struct branch *b)
     struct snode *n = best->node;
 
     snode_use(n, sp->group, true);
-    best->key += ((uint64_t)1 << COUNT_BITS) + 1;
+    if (sp->strategy == SKEP__STRATEGY__STRATEGY_SPREAD && !sp->soft)
+        best->key += RANK_SPREAD_STEP;
+    else
+        best->key = score(sp, n, (uint32_t)best->key);
     if (filter_use(sp->group, n, 0) != SCHEDULER_PASS) {
         sp->group->blocked_by_use = true;
         *best = b->nodes[--b->node_count];
@@ -285,6 +323,7 @@ struct snode *spread_take(struct spread *sp)
     for (;;) {
         b->tasks++;
         b->load++;
+        weigh(b);
         if (depth == 0)
             break;
         struct branch *parent = path[--depth];
@@ -295,5 +334,18 @@ struct snode *spread_take(struct spread *sp)
             sift_branch(parent->children, parent->child_count, 0);
         b = parent;
     }
+    if (sp->waived) { /* the other tasks follow this one */
+        affinities_forget(sp->scheduler);
+        spread_begin(sp, sp->scheduler, sp->group, sp->now_ns);
+    }
     return n;
+}
+
+const struct snode *spread_peek(const struct spread *sp)
+{
+    const struct branch *b = &sp->root;
+
+    while (b->child_count > 0)
+        b = b->children[0];
+    return b->node_count > 0 ? b->nodes[0].node : NULL;
 }

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "managerd/scheduler/internal.h"
+#include "managerd/scheduler/affinities.h"
 
 /* ---- constraints ---- */
 
@@ -105,5 +105,7 @@ char *unmet_find(const struct scheduler *s, const struct group *g,
         text = unmet_plugin(s, g);
     if (text == NULL && nodes[SCHEDULER_RESOURCE] > 0)
         text = unmet_resource(s, g);
+    if (text == NULL && nodes[SCHEDULER_AFFINITY] > 0)
+        text = affinities_unmet(g);
     return text;
 }

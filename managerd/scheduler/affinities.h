@@ -1,0 +1,30 @@
+/* Judges nodes by the affinities of a group, and by the hard anti-affinities that other services
+ * have against it. Where the other services' tasks are is read once into a table by node, which
+ * holds while only that group's tasks are booked; its own tasks are counted live.
+ * docs/placement.md has the rules. */
+#ifndef SKEP_MANAGERD_SCHEDULER_AFFINITIES_H
+#define SKEP_MANAGERD_SCHEDULER_AFFINITIES_H
+
+#include "managerd/scheduler/internal.h"
+
+struct affinities *affinities_new(void);
+void affinities_free(struct affinities *a);
+/* Reads all services. Without a store it forgets them. */
+void affinities_restart(struct scheduler *s);
+void affinities_on_event(struct scheduler *s, const struct store_event *ev);
+/* Drops the table. Call it when tasks of another group may have been booked or released. */
+void affinities_forget(struct scheduler *s);
+
+/* Tells whether any affinity concerns g. */
+bool affinities_apply(const struct group *g);
+bool affinities_refuse(const struct group *g, const struct snode *n);
+/* Returns the malloc'ed rule by which n is refused. */
+char *affinities_reason(const struct group *g, const struct snode *n);
+/* Returns the total weight of g's soft affinities that n meets. */
+uint32_t affinities_weight(const struct group *g, const struct snode *n);
+/* Tells whether a rule is waived only until g has a task. The table must be dropped then. */
+bool affinities_were_waived(const struct group *g);
+/* Returns a malloc'ed text that names a task which g needs beside it and no node has, or NULL. */
+char *affinities_unmet(const struct group *g);
+
+#endif
