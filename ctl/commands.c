@@ -144,18 +144,6 @@ static const struct flag stack_rm_flags[] = {
 
 /* ---- node, swarm, the rest ---- */
 
-#define AVAILABILITY "active|pause|drain"
-
-static const struct flag node_update_flags[] = {
-    STR("availability", 0, NULL, NULL, "Availability of the node (\"active\", \"pause\", \"drain\")", AVAILABILITY),
-    FLAG_DRY_RUN,
-    FLAG_DRY_RUN_FORMAT,
-    LIST("label-add", 0, NULL, "Add or update a node label (\"key=value\")", NULL),
-    LIST("label-rm", 0, NULL, "Remove a node label if exists", NULL),
-    STR("role", 0, NULL, NULL, "Role of the node (\"worker\", \"manager\")", "worker|manager"),
-    END,
-};
-
 static const struct flag force_flags[] = {
     BOOL("force", 'f', "Force remove a node from the swarm"),
     END,

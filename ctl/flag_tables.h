@@ -32,6 +32,8 @@
 
 #define NS_UNITS "(ns|us|ms|s|m|h)"
 
+#define AVAILABILITY "active|pause|drain"
+
 #define FLAG_DETACH                                                                                \
     BOOL("detach", 'd', "Exit immediately instead of waiting for the service to converge")
 #define FLAG_QUIET BOOL("quiet", 'q', "Suppress progress output")
@@ -68,6 +70,9 @@ extern const struct flag compose_flags[], compose_build_flags[], compose_config_
 
 /* container_flags.c */
 extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[], top_flags[];
+
+/* node_update_flags.c */
+extern const struct flag node_update_flags[];
 
 /* history_flags.c */
 extern const struct flag diff_flags[], history_flags[], rollback_flags[], stack_rollback_flags[];

@@ -89,6 +89,14 @@ void report_counts(struct ctl *c, const Skep__Service *s, uint64_t running, uint
     print(c, o);
 }
 
+void report_details(struct ctl *c, json_t *details)
+{
+    json_t *o = begin("progress", NULL);
+
+    (void)json_object_update(o, details);
+    print(c, o);
+}
+
 void report_task(struct ctl *c, const Skep__Service *s, const Skep__Task *t)
 {
     if (c->report.json == NULL || t->status == NULL)

@@ -6,6 +6,7 @@
 #ifndef SKEP_CTL_CLI_REPORT_H
 #define SKEP_CTL_CLI_REPORT_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
 
@@ -43,6 +44,8 @@ void report_outcome(struct ctl *c, const Skep__Service *s, enum outcome outcome)
 /* These print an object with --progress=json, and do nothing otherwise. */
 void report_progress(struct ctl *c, const Skep__Service *s, const char *message);
 void report_counts(struct ctl *c, const Skep__Service *s, uint64_t running, uint64_t desired);
+/* Prints the members of `details` as a progress object. */
+void report_details(struct ctl *c, json_t *details);
 void report_task(struct ctl *c, const Skep__Service *s, const Skep__Task *t);
 
 #endif

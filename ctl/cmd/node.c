@@ -9,6 +9,7 @@
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/cmd/node_drain.h"
 #include "ctl/ops/node.h"
 #include "ctl/ops/task.h"
 #include "ctl/show/pretty.h"
@@ -195,6 +196,8 @@ static int node_change(struct ctl *c, const char *ref, node_change_fn *change, c
         rc = change(c, body.spec, ctx, e);
         if (rc != 0)
             return rc;
+        if (flags_exists(c->flags, "deadline") && flags_given(c->flags, "deadline"))
+            body.drain_within = MAX(flags_duration(c->flags, "deadline"), (int64_t)1);
         rc = context_call(ctl_context(c), &r, NULL, e);
         if (rc != -ERR_CONFLICT || attempt == CONFLICT_RETRIES)
             return rc;
@@ -214,6 +217,12 @@ static int change_as_flags(struct ctl *c, Skep__NodeSpec *spec, const void *ctx,
                        "invalid availability \"%.40s\", only \"active\", \"pause\" and \"drain\" "
                        "are supported",
                        availability);
+    if (spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN &&
+        (node_drain_is_awaited(c) || flags_given(c->flags, "deadline")))
+        return err_set(e, ERR_INVALID,
+                       "--wait and --deadline apply to a drain; add --availability drain");
+    if (flags_duration(c->flags, "deadline") < 0)
+        return err_set(e, ERR_INVALID, "--deadline must not be negative");
     if (flags_given(c->flags, "role") && !role_parse(role, &spec->desired_role))
         return err_set(e, ERR_INVALID,
                        "invalid role \"%.40s\", only \"worker\" and \"manager\" are supported",
@@ -245,7 +254,9 @@ int node_update(struct ctl *c)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "%s\n", flags_arg(c->flags, 0));
-    return 0;
+    if (!node_drain_is_awaited(c) || flags_bool(c->flags, "dry-run"))
+        return 0;
+    return node_drain_wait(c, flags_arg(c->flags, 0));
 }
 
 /* Adds the labels of the JSON object ctx that the node lacks. */

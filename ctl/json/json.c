@@ -187,6 +187,7 @@ json_t *json_node(const Skep__Node *n)
     json_t *o = json_object_head(n->id, n->meta);
     json_t *status = json_object();
     Skep__NodeSpec none = SKEP__NODE_SPEC__INIT;
+    char time[TEXT_TIME_MAX];
 
     none.desired_role = n->role;
     (void)json_object_set_new(
@@ -198,6 +199,8 @@ json_t *json_node(const Skep__Node *n)
         json_set_string(status, "Addr", n->status->address);
     }
     (void)json_object_set_new(o, "Status", status);
+    if (n->drain_deadline != 0)
+        json_set_string(o, "DrainDeadline", text_format_time(time, n->drain_deadline));
     if (n->manager != NULL) {
         json_t *m = json_object();
 

@@ -2,6 +2,7 @@
  * answer about its assignments, so an idle agent needs no further call. */
 #include "managerd/calls/internal.h"
 #include "managerd/dispatcher/dispatcher.h"
+#include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
 #include "managerd/volumes/mover.h"
 
@@ -48,6 +49,7 @@ void volume_progress_call(struct incoming *in)
         return;
     }
     answer.volume = (Skep__Volume *)v;
+    answer.follows_drain = volume_follows_drain(replica_store(replica), v);
     mover_progress(replica_mover(replica), replica_store(replica), v, &answer);
     incoming_reply(in, &answer.base);
 }

@@ -11,8 +11,9 @@ says "a worker knows the managers" "^ +10.77.0.13:2377" lab exec w1 ctl info
 
 check "a service of 6" create steady 6
 eventually 30 "6 tasks run" engines_run steady 6
-check "drain w1" ctl node update --availability drain w1
-eventually 30 "it is empty" none_on steady w1 6
+refuses "--wait needs a drain" "add --availability drain" ctl node update --wait w1
+says "drain w1" "Node w1 is empty" ctl node update --availability drain --wait --wait-timeout 120s w1
+check "it is empty" none_on steady w1 6
 eventually 30 "6 containers run" engines_run steady 6
 check "pause w2" ctl node update --availability pause w2
 before=$(containers w2)

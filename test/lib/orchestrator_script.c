@@ -288,6 +288,7 @@ static int service_command(struct script *s, const char *verb, char *rest)
 static bool node_command(struct world *w, const char *verb, char *rest)
 {
     const char *id = strsep(&rest, " ");
+    int64_t within_ns = 0;
 
     if (strcmp(verb, "down") == 0 || strcmp(verb, "up") == 0)
         world_node_connect(w, id, strcmp(verb, "up") == 0);
@@ -295,6 +296,9 @@ static bool node_command(struct world *w, const char *verb, char *rest)
         world_node_silence(w, id);
     else if (strcmp(verb, "disconnected") == 0)
         world_node_disconnect(w, id);
+    else if (strcmp(verb, "drain") == 0 && rest != NULL &&
+             text_parse_duration(rest, &within_ns, NULL) == 0)
+        world_node_drain_within(w, id, within_ns);
     else if (strcmp(verb, "drain") == 0)
         world_node_availability(w, id, SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN);
     else if (strcmp(verb, "pause") == 0)

@@ -8,6 +8,7 @@
  *   rollback NAME · rm NAME · stop NAME · start NAME
  *   promote NAME [force]
  *   down|up|drain|activate|pause|forget NODE · label NODE KEY=VALUE · memory NODE BYTES
+ *   drain NODE DURATION             with a deadline
  *   silent NODE                     is cut off, which the managers notice with: disconnected NODE
  *   end TASK STATE                  a container ends, TASK_FAILED or TASK_COMPLETE
  *   evict TASK                      a container is ended from outside, as by an engine restart

@@ -27,6 +27,10 @@ int cluster_rules_order(const struct world *w, const struct store_event *ev, str
 int cluster_rules_canary(const struct world *w, const struct store_event *ev, struct err *e);
 int cluster_rules_backoff(const struct world *w, const struct store_event *ev, struct err *e);
 int cluster_rules_deadline(const struct world *w, struct err *e);
+/* cluster_drains.c: checks the rules DR1 and DR2 on one change, and DR3 on a cluster that is left
+ * alone. */
+int cluster_rules_drain(const struct world *w, const struct store_event *ev, struct err *e);
+int cluster_rules_drains_end(struct world *w, struct err *e);
 /* cluster_stopped.c: checks rule ST1 on one change, and on a service some time after its stop. */
 int cluster_rules_stop(const struct store_event *ev, struct err *e);
 int cluster_rules_stays_stopped(const struct world *w, const Skep__Service *s, struct err *e);

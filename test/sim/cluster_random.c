@@ -96,6 +96,8 @@ static void on_event(void *ctx, const struct store_event *ev)
     if (l->rc == 0)
         l->rc = cluster_rules_stop(ev, &l->e);
     if (l->rc == 0)
+        l->rc = cluster_rules_drain(&l->world, ev, &l->e);
+    if (l->rc == 0)
         l->rc = cluster_volumes_change(&l->volumes, l->world.store, ev, &l->e);
 }
 
@@ -316,6 +318,8 @@ static void disturb_node(struct life *l)
         break;
     case 3:
         world_node_availability(&l->world, id, SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN);
+        if (l->world.index % 3 == 0 && level_of_cluster(l->world.store) >= LEVEL_4)
+            world_node_drain_within(&l->world, id, (int64_t)(1 + l->world.index % 20) * 1000000000);
         break;
     case 4:
         world_node_availability(&l->world, id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE);
@@ -509,6 +513,8 @@ static int calm(struct life *l)
     int rc = -ERR_INTERNAL;
 
     cluster_ready_recover(&l->world);
+    if (l->world.index % 4 == 0 && cluster_rules_drains_end(&l->world, &l->e) < 0)
+        return -ERR_INTERNAL;
     if (l->stops && start_services(l) < 0)
         return l->rc;
     /* This takes longer than all the rest. An update may wait for a dependency without end. */

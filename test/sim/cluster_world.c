@@ -428,6 +428,18 @@ void world_node_availability(struct world *w, const char *id, Skep__NodeAvailabi
     put(w, &node);
 }
 
+void world_node_drain_within(struct world *w, const char *id, int64_t within_ns)
+{
+    Skep__Node node;
+    Skep__NodeSpec spec;
+    Skep__NodeStatus status;
+
+    edit(w, id, &node, &spec, &status);
+    spec.availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    node.drain_deadline = w->wall_ns + within_ns;
+    put(w, &node);
+}
+
 void world_node_label(struct world *w, const char *id, const char *key, const char *value)
 {
     Skep__Node node;

@@ -124,6 +124,8 @@ void world_node_connect(struct world *w, const char *id, bool connected);
 void world_node_silence(struct world *w, const char *id);
 void world_node_disconnect(struct world *w, const char *id);
 void world_node_availability(struct world *w, const char *id, Skep__NodeAvailability availability);
+/* Drains the node with a deadline. */
+void world_node_drain_within(struct world *w, const char *id, int64_t within_ns);
 void world_node_label(struct world *w, const char *id, const char *key, const char *value);
 void world_node_memory(struct world *w, const char *id, int64_t bytes);
 

@@ -308,6 +308,27 @@ static Skep__Node *add_node(struct world *w, const char *id, const char *hostnam
     return node;
 }
 
+/* `update` drains the node. Other updates keep the deadline, and it ends with the drain. */
+static void check_drain_deadline(struct world *w, Skep__NodeUpdateRequest *update, const char *id)
+{
+    update->drain_within = INT64_MAX;
+    ck_assert_int_eq(change(w, SKEP__METHOD__METHOD_NODE_UPDATE, update), -ERR_INVALID);
+    update->drain_within = 1000;
+    ck_assert_int_eq(change(w, SKEP__METHOD__METHOD_NODE_UPDATE, update), 0);
+    int64_t deadline = store_node(w->f.s, id)->drain_deadline;
+
+    ck_assert_int_gt(deadline, 0);
+    update->drain_within = 0;
+    ck_assert_int_eq(change(w, SKEP__METHOD__METHOD_NODE_UPDATE, update), 0);
+    ck_assert_int_eq(store_node(w->f.s, id)->drain_deadline, deadline);
+    update->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
+    ck_assert_int_eq(change(w, SKEP__METHOD__METHOD_NODE_UPDATE, update), 0);
+    ck_assert_int_eq(store_node(w->f.s, id)->drain_deadline, 0);
+    update->drain_within = 1000;
+    ck_assert_int_eq(change(w, SKEP__METHOD__METHOD_NODE_UPDATE, update), -ERR_INVALID);
+    update->drain_within = 0;
+}
+
 START_TEST(node_guards)
 {
     static const char a[] = "aaaaaaaaaaaaaaaaaaaaaaaaa", b[] = "bbbbbbbbbbbbbbbbbbbbbbbbb";
@@ -331,6 +352,7 @@ START_TEST(node_guards)
     ck_assert_msg(change(w, SKEP__METHOD__METHOD_NODE_UPDATE, &update) == 0, "%s", w->e.message);
     ck_assert_int_eq(store_node(w->f.s, b)->spec->availability,
                      SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN);
+    check_drain_deadline(w, &update, b);
 
     removal.ref = (char *)a;
     removal.force = true;

@@ -194,6 +194,23 @@ START_TEST(a_drain_stops_a_task_whose_data_cannot_leave)
 }
 END_TEST
 
+START_TEST(a_deadline_stops_the_task_and_its_data_still_moves)
+{
+    create("db", DATA "data" NOT_ON "n1");
+    for (size_t i = 1; i < DISKS_HOSTS; i++)
+        disks_set_full(d, nodes[i], true);
+    world_node_drain_within(w, "n0", INT64_C(10) * 1000000000);
+    run_ms(9000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    run_ms(5000);
+    ck_assert_str_eq(disks_writer(d, "data"), "");
+    ck_assert_str_eq(volume("data")->holder->node_id, "n0");
+    disks_set_full(d, "n3", false);
+    run_ms(90 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n3");
+}
+END_TEST
+
 START_TEST(ending_a_drain_cancels_its_move)
 {
     create("db", DATA "data");
@@ -560,6 +577,7 @@ int main(void)
     tcase_add_loop_test(stories, a_move_ends_with_one_owner_whoever_dies, 0, 12);
     tcase_add_test(stories, a_drain_keeps_the_task_until_its_data_is_copied);
     tcase_add_test(stories, a_drain_stops_a_task_whose_data_cannot_leave);
+    tcase_add_test(stories, a_deadline_stops_the_task_and_its_data_still_moves);
     tcase_add_test(stories, ending_a_drain_cancels_its_move);
     tcase_add_test(stories, a_standby_copy_is_refreshed_and_replaced);
     tcase_add_test(stories, an_operator_fails_over_and_the_former_holder_steps_aside);

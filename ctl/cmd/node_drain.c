@@ -1,0 +1,186 @@
+#include "ctl/cmd/node_drain.h"
+
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/text.h"
+#include "ctl/ops/drain.h"
+#include "ctl/show/screen.h"
+
+enum { LOOK_MS = 500, OUTAGE_MS = 60 * 1000, WAITING = -1 };
+
+struct follower {
+    struct ctl *c;
+    const char *node_ref;
+    struct screen screen;
+    json_t *reported; /* the last status that --progress=json printed */
+};
+
+bool node_drain_is_awaited(const struct ctl *c)
+{
+    return flags_bool(c->flags, "wait") || flags_given(c->flags, "wait-timeout") ||
+           flags_bool(c->flags, "detailed-exit-code") || flags_given(c->flags, "progress");
+}
+
+/* ---- progress ---- */
+
+static void line_id(const struct drain_item *item, char ret_id[PROGRESS_ID_MAX])
+{
+    bool volume = item->kind == DRAIN_VOLUME || item->kind == DRAIN_LEFT_VOLUME;
+
+    (void)snprintf(ret_id, PROGRESS_ID_MAX, volume ? "volume %.32s" : "%.39s", item->name);
+}
+
+static bool is_listed(const struct drain_status *d, const char *id)
+{
+    char other[PROGRESS_ID_MAX];
+
+    for (size_t i = 0; i < d->item_count; i++) {
+        line_id(&d->items[i], other);
+        if (strcmp(id, other) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void show(struct follower *f, const struct drain_status *d)
+{
+    size_t tasks = d->counts[DRAIN_TASK],
+           volumes = d->counts[DRAIN_VOLUME] + d->counts[DRAIN_LEFT_VOLUME];
+    json_t *status = drain_status_json(d);
+    char id[PROGRESS_ID_MAX];
+
+    if (!json_equal(status, f->reported))
+        report_details(f->c, status);
+    json_decref(f->reported);
+    f->reported = status;
+    screen_say(&f->screen, "overall progress", "%zu task%s and %zu volume%s left", tasks,
+               tasks == 1 ? "" : "s", volumes, volumes == 1 ? "" : "s");
+    for (size_t i = 1; i < f->screen.count; i++) {
+        memcpy(id, f->screen.lines[i].id, sizeof(id));
+        if (!is_listed(d, id))
+            screen_say(&f->screen, id, "done");
+    }
+    for (size_t i = 0; i < d->item_count; i++) {
+        struct progress_line l = { .steps = 0 };
+
+        line_id(&d->items[i], l.id);
+        (void)snprintf(l.text, sizeof(l.text), "%s", d->items[i].text);
+        screen_set(&f->screen, &l);
+    }
+}
+
+/* ---- the end ---- */
+
+static int conclude(struct ctl *c, const struct drain_status *d)
+{
+    const char *node = node_name(d->node);
+    int status = 0;
+
+    for (size_t i = 0; i < d->item_count; i++) {
+        const struct drain_item *item = &d->items[i];
+
+        if (item->kind == DRAIN_UNPLACED)
+            (void)fprintf(c->err, "Warning: %s has stopped, and its replacement waits: %s\n",
+                          item->name, item->text);
+        else if (item->kind == DRAIN_LEFT_VOLUME)
+            status = ctl_fail(c, "volume %s stays on node %s: %s", item->name, node, item->text);
+        else
+            status = ctl_fail(
+                c,
+                "the deadline has passed, and volume %s has not left node %s yet: %s\nIts move "
+                "continues. Keep the host running until 'ctl node update --wait %s' succeeds.",
+                item->name, node, item->text, node);
+    }
+    if (d->counts[DRAIN_VOLUME] > 0)
+        report_outcome(c, NULL, OUTCOME_TIMED_OUT);
+    if (status == 0 && d->node->status != NULL &&
+        d->node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+        (void)fprintf(
+            c->err, "Warning: node %s is down, so it cannot confirm that its tasks have stopped.\n",
+            node);
+    else if (status == 0 && !flags_bool(c->flags, "quiet"))
+        (void)fprintf(c->out, "Node %s is empty.\n", node);
+    return status;
+}
+
+/* Sets *ret_status to the exit status, or to WAITING. */
+static int look(struct follower *f, int *ret_status, struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct context context = *ctl_context(f->c);
+    struct drain_status d;
+
+    context.arena = &a;
+    int rc = drain_status_get(&context, f->node_ref, &d, e);
+
+    if (rc < 0)
+        return rc;
+    if (d.node->spec == NULL ||
+        d.node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN) {
+        *ret_status = ctl_fail(f->c, "the drain of node %s was called off", node_name(d.node));
+        return 0;
+    }
+    /* A later wait has no deadline to end it: it is the way to wait for the remaining volumes. */
+    bool overdue = flags_given(f->c->flags, "deadline") && d.node->drain_deadline != 0 &&
+                   clock_wall_ns() >= d.node->drain_deadline;
+
+    show(f, &d);
+    *ret_status = d.counts[DRAIN_TASK] > 0 || (d.counts[DRAIN_VOLUME] > 0 && !overdue)
+                      ? WAITING
+                      : conclude(f->c, &d);
+    return 0;
+}
+
+/* Returns the exit status, or -ERR_* if the wait has ended before the drain. */
+static int follow(struct follower *f, struct err *e)
+{
+    struct client *client = f->c->client;
+    uint64_t began_ms = client_now_ms(client), heard_ms = began_ms;
+    int64_t timeout_ns = flags_duration(f->c->flags, "wait-timeout");
+
+    client_catch_interrupt(client, false);
+    for (;;) {
+        int status = WAITING, rc = look(f, &status, e);
+        uint64_t now_ms = client_now_ms(client);
+
+        if (status != WAITING)
+            return status;
+        if (rc == 0)
+            heard_ms = now_ms;
+        else if (rc == -ERR_CANCELED || rc == -ERR_NOT_FOUND || now_ms - heard_ms > OUTAGE_MS)
+            return rc;
+        if (timeout_ns > 0 && now_ms - began_ms >= (uint64_t)(timeout_ns / TEXT_NS_PER_MS)) {
+            report_outcome(f->c, NULL, OUTCOME_TIMED_OUT);
+            return err_set(e, ERR_TIMEOUT, "node %s is not empty at the end of --wait-timeout",
+                           f->node_ref);
+        }
+        rc = client_sleep(client, LOOK_MS, e);
+        if (rc < 0)
+            return rc;
+    }
+}
+
+int node_drain_wait(struct ctl *c, const char *node_ref)
+{
+    struct follower f = { .c = c,
+                          .node_ref = node_ref,
+                          .screen = screen_of(c, flags_bool(c->flags, "quiet")) };
+    struct err e = { 0 };
+
+    (void)fflush(c->out);
+    int rc = follow(&f, &e);
+
+    json_decref(f.reported);
+    if (rc >= 0)
+        return rc;
+    if (rc != -ERR_NOT_FOUND)
+        (void)fprintf(c->out,
+                      "The drain continues in the background.\nUse `ctl node update --wait %s` to "
+                      "follow it.\n",
+                      node_ref);
+    if (rc != -ERR_CANCELED)
+        return ctl_error(c, rc, &e);
+    report_outcome(c, NULL, OUTCOME_INTERRUPTED);
+    return CMD_EXIT_FAILED;
+}

@@ -1,0 +1,35 @@
+/* Tells how far the drain of a node has come: which tasks and volumes are still there, and why. */
+#ifndef SKEP_CTL_OPS_DRAIN_H
+#define SKEP_CTL_OPS_DRAIN_H
+
+#include <jansson.h>
+
+#include "ctl/client/objects.h"
+
+enum drain_kind {
+    DRAIN_TASK,        /* is still on the node */
+    DRAIN_VOLUME,      /* is moving, or will */
+    DRAIN_LEFT_VOLUME, /* should move and cannot */
+    DRAIN_UNPLACED,    /* a replica that has left the node and finds no other */
+    DRAIN_KIND_COUNT,
+};
+
+struct drain_item {
+    enum drain_kind kind;
+    const char *name, *text;
+};
+
+struct drain_status {
+    const Skep__Node *node;
+    struct drain_item *items;
+    size_t item_count;
+    size_t counts[DRAIN_KIND_COUNT];
+};
+
+/* Reads the status into the context's arena. A node that is down has no tasks in it. */
+int drain_status_get(struct context *c, const char *node_ref, struct drain_status *ret,
+                     struct err *e) MUST_CHECK;
+/* The caller owns the result. */
+json_t *drain_status_json(const struct drain_status *d);
+
+#endif
