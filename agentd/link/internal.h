@@ -24,6 +24,7 @@ struct link {
     struct local_manager own_manager;
     char boot_id[40];
     bool booted; /* the host, since an agent ran here last */
+    bool had_session;
     bool renewing;
     uint64_t renew_at_ms; /* 0 = not planned; UINT64_MAX: done, the new one is being loaded */
 };

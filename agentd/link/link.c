@@ -169,6 +169,7 @@ static int send_open(struct link *l, size_t try)
 
     m.description = (Skep__NodeDescription *)description_get(l->o.description);
     m.boot_id = l->boot_id;
+    m.booted = l->booted && !l->had_session;
     m.generation = l->session.generation;
     return call_like(&like, SKEP__METHOD__METHOD_SESSION, &m.base, SESSION_CALL_MS);
 }

@@ -12,7 +12,9 @@
  * whole time. DEVIATION: between READY and DOWN a silent node is DISCONNECTED: it gets nothing new
  * and leaves the balancers, while its tasks stay. DEVIATION: the 24 h until tasks of a DOWN node
  * are ORPHANED count from node.status.since, which is stored, so changing leaders do not postpone
- * it. */
+ * it.
+ * DEVIATION: after the whole cluster has booted, missing nodes stay DISCONNECTED for
+ * DISPATCHER_BOOT_BEATS periods, so that the first host does not get the tasks of all. */
 #ifndef SKEP_MANAGERD_DISPATCHER_DISPATCHER_H
 #define SKEP_MANAGERD_DISPATCHER_DISPATCHER_H
 
@@ -22,9 +24,10 @@
 #include "proto/dispatcher.pb-c.h"
 
 enum {
-    DISPATCHER_TTL_BEATS = 3,  /* heartbeat periods of silence until a node is DOWN */
-    DISPATCHER_MISS_BEATS = 2, /* the same until it is DISCONNECTED */
-    DISPATCHER_LATE_MS = 500,  /* a node overdue by this much is asked for a heartbeat */
+    DISPATCHER_TTL_BEATS = 3,   /* heartbeat periods of silence until a node is DOWN */
+    DISPATCHER_MISS_BEATS = 2,  /* the same until it is DISCONNECTED */
+    DISPATCHER_BOOT_BEATS = 12, /* periods that a new leader waits for hosts after a cluster boot */
+    DISPATCHER_LATE_MS = 500,   /* a node overdue by this much is asked for a heartbeat */
     /* Agents send five heartbeats per period, as long as their total rate stays below this. */
     DISPATCHER_BEATS_PER_S = 200,
     DISPATCHER_BEAT_MS_MIN = 1000,

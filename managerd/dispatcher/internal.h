@@ -137,6 +137,7 @@ struct dispatcher {
     uint64_t awake_ms;             /* when it last had its turn */
     size_t open_count, late_count; /* open and late sessions at the last scan */
     uint64_t started_ms;
+    bool survivor_seen;   /* an agent has shown that the cluster did not boot as a whole */
     uint64_t returned_ms; /* the last time that a node made its first contact with this leader */
     uint64_t managers_version;
     bool managers_told;    /* all connected agents know managers_version */
@@ -315,6 +316,9 @@ void news_spread(struct dispatcher *d);
 /* Updates the set of nodes that have left the swarm. */
 void node_note_left(struct dispatcher *d, const Skep__Node *before, const Skep__Node *after);
 /* Records that the node is connected. */
+/* Takes note of a node's first request for a session with this leader. */
+void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
+                        bool booted);
 void node_connected(struct dispatcher *d, const char *node_id);
 /* Tells whether the node has left (dispatcher_left()), even if that is not committed yet. */
 bool node_has_left(const struct dispatcher *d, const Skep__Node *node);

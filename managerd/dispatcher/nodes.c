@@ -234,6 +234,26 @@ static Skep__NodeState absent_state(const struct dispatcher *d, const struct cor
                : SKEP__NODE_STATE__NODE_DISCONNECTED;
 }
 
+void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
+                        bool booted)
+{
+    bool returns = node->status != NULL && node->status->state != SKEP__NODE_STATE__NODE_UNKNOWN;
+
+    if (returns)
+        d->returned_ms = env->now_ms;
+    /* A new node ends the wait too: it may be the replacement for hosts that are gone. */
+    d->survivor_seen |= !booted || !returns;
+}
+
+/* Tells whether missing hosts may still be booting. One agent that was running before this leader
+ * took over refutes that. While no agent has connected, waiting delays nothing, because no node
+ * could take a task. */
+static bool cluster_may_be_booting(const struct dispatcher *d, const struct core_env *env)
+{
+    return !d->survivor_seen &&
+           env->now_ms < d->started_ms + DISPATCHER_BOOT_BEATS * heartbeat_period_ms(env);
+}
+
 static void judge_absent(struct dispatcher *d, const struct core_env *env, const Skep__Node *node)
 {
     const struct session *s = session_find(d, node->id);
@@ -246,6 +266,8 @@ static void judge_absent(struct dispatcher *d, const struct core_env *env, const
     d->absent_judged = false;
     Skep__NodeState state = absent_state(d, env, node);
 
+    if (state == SKEP__NODE_STATE__NODE_DOWN && cluster_may_be_booting(d, env))
+        state = SKEP__NODE_STATE__NODE_DISCONNECTED;
     if (node->status->state != state && !change_waits(d, node->id))
         (void)mark(d, node->id, state);
 }

@@ -266,9 +266,8 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     if (d->by_node.count >= DISPATCHER_SESSIONS_MAX)
         return err_set(e, ERR_TOO_BIG, "more than %d sessions", DISPATCHER_SESSIONS_MAX);
 
-    if (session_find(d, c->node_id) == NULL && node->status != NULL &&
-        node->status->state != SKEP__NODE_STATE__NODE_UNKNOWN)
-        d->returned_ms = c->env->now_ms;
+    if (session_find(d, c->node_id) == NULL)
+        node_first_contact(d, c->env, node, req->booted);
     struct session *s = session_of_node(d, c->node_id);
     int rc = take_over(d, s, c->env, req->boot_id, e);
     if (rc == 0)

@@ -218,6 +218,7 @@ struct net_agent *dispatcher_rig_agent(struct dispatcher_rig *r, const char *nod
     struct err error = { 0 };
 
     req.description = description(r, node_id);
+    req.booted = r->booted;
     int rc = dispatcher_open(r->d, &c, &req, &answer, &error);
     ASSERT(rc == 0);
     memcpy(a->session, answer.session_id, sizeof(a->session));

@@ -171,6 +171,61 @@ START_TEST(the_former_leaders_host_is_down_soon)
 }
 END_TEST
 
+/* All hosts lose power, and a manager comes back. */
+static void boot_cluster(void)
+{
+    const char *const ids[] = { "n1", "n2", "n3" };
+
+    for (size_t i = 0; i < ARRAY_LEN(ids); i++)
+        dispatcher_rig_agent(&r, ids[i])->silent = true;
+    run_for(500);
+    cut_ms = r.core.now_ms;
+    dispatcher_rig_new_leader(&r);
+    r.core.host_silent_ms = silent_since_cut;
+    r.booted = true;
+}
+
+START_TEST(after_a_cluster_boot_hosts_are_awaited_for_a_limited_time)
+{
+    boot_cluster();
+    run_for(20000);
+    ck_assert_int_eq(state_of("n1"), DISCONNECTED);
+    dispatcher_rig_agent(&r, "n1")->silent = false;
+    run_for(20000);
+    ck_assert_int_eq(state_of("n2"), DISCONNECTED);
+    dispatcher_rig_agent(&r, "n2")->silent = false;
+    r.booted = false;
+    (void)dispatcher_rig_agent(&r, "n2"); /* its second session says nothing about the cluster */
+    run_for(19000);
+    ck_assert_int_eq(state_of("n2"), READY);
+    ck_assert_int_eq(state_of("n3"), DISCONNECTED);
+    run_for(1500);
+    ck_assert_int_eq(state_of("n3"), DOWN);
+}
+END_TEST
+
+START_TEST(one_host_that_kept_running_ends_the_wait)
+{
+    boot_cluster();
+    dispatcher_rig_agent(&r, "n1")->silent = false;
+    r.booted = false;
+    dispatcher_rig_agent(&r, "n2")->silent = false;
+    run_for(5500);
+    ck_assert_int_eq(state_of("n3"), DOWN);
+}
+END_TEST
+
+START_TEST(a_host_that_fails_after_the_boot_is_not_awaited)
+{
+    boot_cluster();
+    dispatcher_rig_agent(&r, "n1")->silent = false;
+    dispatcher_rig_agent(&r, "n2")->silent = false;
+    (void)dispatcher_rig_agent(&r, "n3");
+    run_for(6000);
+    ck_assert_int_eq(state_of("n3"), DOWN);
+}
+END_TEST
+
 /* Whatever a node asks or says is a sign of life. */
 START_TEST(questions_count_as_heartbeats)
 {
@@ -425,6 +480,9 @@ int main(void)
 
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, silent_nodes_are_missed_first);
+    tcase_add_test(tc, after_a_cluster_boot_hosts_are_awaited_for_a_limited_time);
+    tcase_add_test(tc, one_host_that_kept_running_ends_the_wait);
+    tcase_add_test(tc, a_host_that_fails_after_the_boot_is_not_awaited);
     tcase_add_test(tc, without_fast_failover_a_silent_host_has_three_periods);
     tcase_add_test(tc, hosts_without_power_are_down_soon);
     tcase_add_test(tc, the_former_leaders_host_is_down_soon);
