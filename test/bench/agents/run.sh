@@ -6,6 +6,7 @@
 # PARTS, in this order (default: join connect tasks leader):
 #   join     all agents join
 #   connect  they connect at once; idle cost
+#   scale    TASKS tasks start in SERVICES services; the script ends then, or after LIMIT seconds (scale.sh)
 #   many     100 000 tasks come and go
 #   remove   TASKS tasks (default two for each agent) come and go
 #   rounds   the same ROUNDS times (default 15), measured without looking on
@@ -145,6 +146,15 @@ tell() {
 total() { tail -qn 1 "$dir"/agents.* | awk -v name="$1" '{ for (i = 3; i <= NF; i++) { split($i, f, "="); if (f[1] == name) s += f[2] } } END { print s + 0 }'; }
 all_live() { [ "$(total live)" = "$agents" ]; }
 
+# Counts the nodes that leaders have declared dead so far, also for a moment only.
+declared_dead() { cat "$dir"/m?/log | grep -c ' node\.down '; }
+
+if has_part scale; then
+    # shellcheck source=test/bench/agents/scale.sh
+    . test/bench/agents/scale.sh
+    scale
+    exit
+fi
 if has_part join; then
     begin=$(now_ms)
     fleet
@@ -169,8 +179,6 @@ fi
 # Whether all run, for the leader too. It is asked only once the agents say so: asking it all the time takes a quarter of a
 # processor.
 running() { [ "$(total running)" -ge "$1" ] && [ "$(metric 'skep_tasks{state="running"}')" = "$1" ]; }
-# Counts the nodes that leaders have declared dead so far, also for a moment only.
-declared_dead() { cat "$dir"/m?/log | grep -c ' node\.down '; }
 no_tasks() { [ "$(metric 'skep_objects{kind="task"}')" = 0 ]; }
 # start_tasks NUMBER: of a service with that name.
 start_tasks() {
