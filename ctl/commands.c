@@ -495,6 +495,10 @@ static const struct cmd cmds[] = {
       "NODE [NODE...]", "Demote one or more nodes from manager in the swarm", NULL, "node", false },
     { "node rm", "node remove", 1, CMD_ARGS_ANY, CMD_MIXED, node_rm, force_flags,
       "NODE [NODE...]", "Remove one or more nodes from the swarm", NULL, "node", false },
+    { "node what-if", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, node_what_if, what_if_flags,
+      "NODE [NODE...]", "Show what would happen if nodes were lost",
+      "Shows whether the managers would keep their majority, which tasks would move or wait, and which "
+      "volumes and images would be out of reach if these nodes failed together. Changes nothing.", "node", false },
 
     { "service create", NULL, 1, CMD_ARGS_ANY, CMD_ARGS_LAST, service_create,
       service_create_flags, "IMAGE [COMMAND] [ARG...]", "Create a new service",

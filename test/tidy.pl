@@ -117,7 +117,7 @@ sub check_layers {
         finding($file, $n, "a pure core uses common/, its own folder, managerd/store and agentd/netplan, not $inc")
             if $folder ne $own && $to ne 'common' && $folder !~ m{^(managerd/store|agentd/netplan)$}
             && "$own <- $inc" ne 'managerd/control <- managerd/volumes/plan.h'
-            && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/mover)\.h$}) # it runs them
+            && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
             && "$own <- $folder" ne 'ctl/model <- ctl/parse'
             && "$own <- $inc" ne 'managerd/roles <- managerd/raft/raft.h'; # what it decides is a membership
     }

@@ -50,6 +50,7 @@ int node_promote(struct ctl *c);
 int node_ps(struct ctl *c);
 int node_rm(struct ctl *c);
 int node_update(struct ctl *c);
+int node_what_if(struct ctl *c);
 int network_check(struct ctl *c);
 int network_create(struct ctl *c);
 int network_inspect(struct ctl *c);

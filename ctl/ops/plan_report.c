@@ -154,6 +154,11 @@ static json_t *service_json(const struct report *r, const Skep__PlanService *s)
     return o;
 }
 
+json_t *plan_report_service(struct arena *a, const Skep__PlanService *s)
+{
+    return service_json(&(struct report){ .arena = a }, s);
+}
+
 /* ---- the whole plan ---- */
 
 static void add_warning(const struct report *r, json_t *list, const char *text)

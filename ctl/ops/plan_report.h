@@ -9,5 +9,7 @@
 
 /* Call it after dry_run_ask() has succeeded. The caller owns *ret. */
 int plan_report(struct dry_run *d, json_t **ret, struct err *e) MUST_CHECK;
+/* Describes a service whose spec the plan does not change. The caller owns the result. */
+json_t *plan_report_service(struct arena *a, const Skep__PlanService *s);
 
 #endif

@@ -23,6 +23,8 @@ struct plan_job {
     struct incoming *in; /* NULL: answered, because this manager stops */
     struct dry_run_change *changes;
     size_t change_count;
+    char **lost_nodes;
+    size_t lost_count;
     bool results_only;
     bool confirmed; /* the store has every change that was acknowledged before the call */
     struct plan_job *prev, *next;
@@ -76,6 +78,8 @@ static void run_job(void *arg)
         .sandbox = { job->snapshot, clock_wall_ns(), random_u64(), must_stop, job, zone_file_load },
         .changes = job->changes,
         .change_count = job->change_count,
+        .lost_nodes = job->lost_nodes,
+        .lost_count = job->lost_count,
         .level_reason = job->level_reason,
         .results_only = job->results_only,
     };
@@ -178,6 +182,12 @@ static int decode(struct plan_job *job, struct err *e)
         return err_set(e, ERR_TOO_BIG, "%zu changes are too many for one plan; the limit is %d",
                        req->n_changes, DRY_RUN_CHANGES_MAX);
     job->results_only = req->results_only;
+    job->lost_nodes = arena_array(&job->arena, req->n_lost_nodes + 1, sizeof(char *));
+    for (size_t i = 0; i < req->n_lost_nodes; i++) {
+        if (!id_valid(req->lost_nodes[i]))
+            return err_set(e, ERR_INVALID, "lost_nodes[%zu]: not an id", i);
+        job->lost_nodes[job->lost_count++] = arena_strdup(&job->arena, req->lost_nodes[i]);
+    }
     job->changes = arena_array(&job->arena, req->n_changes + 1, sizeof(*job->changes));
     for (size_t i = 0; i < req->n_changes; i++) {
         int rc = decode_change(job, req->changes[i], e);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "managerd/plan/loss.h"
 #include "managerd/plan/outcome.h"
 #include "managerd/store/levels.h"
 
@@ -111,13 +112,9 @@ static int fit_answer(Skep__PlanResponse *answer, struct err *e)
                    answer->n_services, DRY_RUN_ANSWER_BYTES_MAX);
 }
 
-int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret, struct err *e)
+static int make_changes(const struct dry_run *run, struct sandbox *b, struct outcome *o,
+                        struct arena *a, Skep__PlanResponse *ret)
 {
-    struct sandbox *b = sandbox_new(&run->sandbox);
-    struct outcome *o = outcome_new(b);
-
-    skep__plan_response__init(ret);
-    ret->version = store_version(sandbox_store(b));
     ret->results = arena_array(a, run->change_count + 1, sizeof(Skep__PlanChangeResult *));
     while (ret->n_results < run->change_count && !sandbox_must_stop(b)) {
         Skep__PlanChangeResult *result =
@@ -126,14 +123,30 @@ int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
         outcome_include(o, result->object_id);
         ret->results[ret->n_results++] = result;
     }
-    if (ret->n_results == run->change_count && !run->results_only)
+    return ret->n_results == run->change_count ? 0 : -ERR_TIMEOUT;
+}
+
+int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret, struct err *e)
+{
+    struct sandbox *b = sandbox_new(&run->sandbox);
+    struct outcome *o = outcome_new(b);
+    struct loss loss = { .sandbox = b, .arena = a };
+    int rc = 0;
+
+    skep__plan_response__init(ret);
+    ret->version = store_version(sandbox_store(b));
+    if (run->lost_count > 0)
+        rc = loss_begin(&loss, run->lost_nodes, run->lost_count, e);
+    if (rc == 0 && make_changes(run, b, o, a, ret) < 0)
+        rc = err_set(e, ERR_TIMEOUT,
+                     "the time for a plan ran out after %zu of %zu changes; try again with a "
+                     "longer --timeout",
+                     ret->n_results, run->change_count);
+    if (rc == 0 && !run->results_only)
         outcome_play(o, a, ret);
+    if (rc == 0 && run->lost_count > 0)
+        loss_describe(&loss, ret);
     outcome_free(o);
     sandbox_free(b);
-    if (ret->n_results < run->change_count)
-        return err_set(e, ERR_TIMEOUT,
-                       "the time for a plan ran out after %zu of %zu changes; try again with a "
-                       "longer --timeout",
-                       ret->n_results, run->change_count);
-    return fit_answer(ret, e);
+    return rc < 0 ? rc : fit_answer(ret, e);
 }

@@ -22,6 +22,8 @@ struct dry_run {
     struct sandbox_setup sandbox;
     const struct dry_run_change *changes;
     size_t change_count;
+    char *const *lost_nodes; /* ids of nodes that fail before the changes */
+    size_t lost_count;
     const char *level_reason; /* level_explain(), for changes that need a higher level; or NULL */
     bool results_only;        /* the changes are only validated */
 };
@@ -30,7 +32,8 @@ struct dry_run {
 const struct control_method *dry_run_method(Skep__Method method);
 
 /* Builds the answer in the arena. -ERR_TIMEOUT: it was stopped before all changes were validated.
- * -ERR_TOO_BIG: the answer would exceed DRY_RUN_ANSWER_BYTES_MAX. */
+ * -ERR_TOO_BIG: the answer would exceed DRY_RUN_ANSWER_BYTES_MAX. -ERR_NOT_FOUND: a lost node does
+ * not exist. */
 int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
             struct err *e) MUST_CHECK;
 

@@ -93,16 +93,22 @@ static void on_service(struct outcome *o, const struct store_event *ev)
 }
 
 /* A change of a node concerns the services that have tasks there, even those that are busy. */
-static void on_node(struct outcome *o, const char *node_id)
+static void on_node(struct outcome *o, const struct store_event *ev)
 {
+    const char *node_id = object_id(ev->after != NULL ? ev->after : ev->before);
+    bool fails = !slots_node_down((const Skep__Node *)ev->before) &&
+                 slots_node_down((const Skep__Node *)ev->after);
     struct store_iter it;
 
     for (const Skep__Task *t = store_node_tasks(o->store, node_id, &it); t != NULL;
          t = store_iter_next(&it)) {
         struct record *r = find(o, t->service_id);
 
-        if (r != NULL && t->status->state <= SKEP__TASK_STATE__TASK_RUNNING)
-            r->busy = false;
+        if (r == NULL || t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+            continue;
+        r->busy = false;
+        r->touched |= fails;
+        r->before.node_fails |= fails;
     }
 }
 
@@ -145,7 +151,7 @@ static void on_event(void *ctx, const struct store_event *ev)
     else if (ev->kind == SKEP__KIND__KIND_TASK)
         on_task(o, (const Skep__Task *)object);
     else if (ev->kind == SKEP__KIND__KIND_NODE && !o->playing)
-        on_node(o, object_id(object));
+        on_node(o, ev);
 }
 
 struct outcome *outcome_new(struct sandbox *b)

@@ -193,9 +193,14 @@ static bool advance(struct sandbox *b, bool agents_acted)
     return true;
 }
 
+void sandbox_wait(struct sandbox *b, uint64_t ms)
+{
+    b->quiet_ms = MAX(b->quiet_ms, b->now_ms + MIN(ms, TIME_MS_MAX) + QUIET_MS);
+}
+
 enum sandbox_end sandbox_play(struct sandbox *b)
 {
-    b->quiet_ms = b->now_ms + QUIET_MS;
+    sandbox_wait(b, 0);
     b->playing = true;
     ideal_agents_begin(b->agents, b->store);
     for (size_t step = 0; step < SANDBOX_STEPS_MAX && !sandbox_must_stop(b); step++) {

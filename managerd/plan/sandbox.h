@@ -47,6 +47,8 @@ struct core_env sandbox_env(struct sandbox *b);
 bool sandbox_must_stop(const struct sandbox *b);
 /* Applies a packed transaction to the copy; errors as store_apply(). */
 int sandbox_apply(struct sandbox *b, ProtobufCBinaryData packed, struct err *e) MUST_CHECK;
+/* Makes playing last for at least this long in virtual time, even if nothing happens. */
+void sandbox_wait(struct sandbox *b, uint64_t ms);
 /* Runs the cores and the agents until the services that matter are at rest. */
 enum sandbox_end sandbox_play(struct sandbox *b);
 

@@ -17,6 +17,7 @@ struct comparison {
     const Skep__Service *service; /* NULL: removed */
     struct arena *arena;
     Skep__PlanService *ret;
+    bool node_fails;
 };
 
 static int slot_order(const struct entry *a, const struct entry *b)
@@ -48,6 +49,12 @@ static const char *hostname_of(const struct store *s, const char *node_id)
     return node != NULL ? object_name(&node->base) : "";
 }
 
+bool slots_node_down(const Skep__Node *node)
+{
+    return node != NULL && node->status != NULL &&
+           node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+}
+
 static bool is_live(const Skep__Task *t)
 {
     return t != NULL && t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN &&
@@ -57,6 +64,12 @@ static bool is_live(const Skep__Task *t)
 static bool is_running(const Skep__Task *t)
 {
     return is_live(t) && t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
+}
+
+/* A task on a failed node stays in the store as it was last reported, in case the node returns. */
+static bool is_lost(const struct comparison *c, const Skep__Task *t)
+{
+    return c->node_fails && slots_node_down(store_node(c->store, t->node_id));
 }
 
 static const char *wait_reason(const struct comparison *c, const Skep__Task *t)
@@ -91,7 +104,7 @@ static void add(struct comparison *c, const Skep__Task *old, const Skep__Task *n
         t->old_task_id = arena_strdup(c->arena, old->id);
         t->old_node_id = arena_strdup(c->arena, old->node_id);
         t->old_hostname = arena_strdup(c->arena, hostname_of(c->store, old->node_id));
-        t->old_keeps_running = is_running(store_task(c->store, old->id));
+        t->old_keeps_running = !is_lost(c, old) && is_running(store_task(c->store, old->id));
     }
     if (new != NULL) {
         t->slot = new->slot;
@@ -170,7 +183,7 @@ void slots_compare(const struct slots_before *before, const struct store *now, s
                    Skep__PlanService *ret)
 {
     const Skep__Service *service = before->service;
-    struct comparison c = { now, store_service(now, service->id), a, ret };
+    struct comparison c = { now, store_service(now, service->id), a, ret, before->node_fails };
     bool per_node = service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
                     service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
     size_t room = before->task_count + store_service_task_count(now, service->id) + 1, count = 0;
@@ -180,8 +193,10 @@ void slots_compare(const struct slots_before *before, const struct store *now, s
     for (size_t i = 0; i < before->task_count; i++)
         entries[count++] = entry_of_task(now, before->tasks[i], per_node, true);
     for (const Skep__Task *t = store_service_tasks(now, service->id, &it); t != NULL;
-         t = store_iter_next(&it))
-        entries[count++] = entry_of_task(now, t, per_node, false);
+         t = store_iter_next(&it)) {
+        if (!is_lost(&c, t))
+            entries[count++] = entry_of_task(now, t, per_node, false);
+    }
     qsort(entries, count, sizeof(*entries), entry_order);
     ret->tasks = arena_array(a, room, sizeof(Skep__PlanTask *));
     for (size_t first = 0, end = 0; first < count; first = end) {

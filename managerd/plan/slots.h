@@ -10,10 +10,13 @@ struct slots_before {
     const Skep__Service *service; /* as it was; a new one as it was created */
     const Skep__Task **tasks;
     size_t task_count;
+    bool node_fails; /* the plan has a node of its tasks fail: tasks on nodes that are down end */
 };
 
 /* Sets the counts and the complete list of tasks of ret, in the arena. */
 void slots_compare(const struct slots_before *before, const struct store *now, struct arena *a,
                    Skep__PlanService *ret);
+/* node may be NULL. */
+bool slots_node_down(const Skep__Node *node);
 
 #endif

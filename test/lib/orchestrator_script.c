@@ -426,6 +426,8 @@ static void plan_command(struct script *s, char *rest)
         one += strspn(one, " ");
         if (strncmp(one, "drain ", 6) == 0 || strncmp(one, "activate ", 9) == 0)
             world_plan_drain(&s->world, strchr(one, ' ') + 1, one[0] == 'd');
+        else if (strncmp(one, "lose ", 5) == 0 && plan.lost_count < ARRAY_LEN(plan.lost_nodes))
+            plan.lost_nodes[plan.lost_count++] = one + 5;
         else
             command(s, one);
     }

@@ -25,7 +25,7 @@
  *   clock SECONDS                   the wall clock steps (forth or back)
  *   run SECONDS                     prints every decision and every start and end on the way
  *   plan COMMAND; COMMAND…          prints what these commands for services and networks, or
- *                                   drain|activate NODE, would do
+ *                                   drain|activate|lose NODE, would do
  *   show NAME                       the service and its tasks
  *
  *   revisions · restore · upgrade   see history_script.h

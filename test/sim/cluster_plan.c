@@ -65,7 +65,9 @@ int world_plan_run(struct world *w, struct world_plan *p, uint64_t seed, struct 
     const struct dry_run run = { .sandbox = { snapshot, w->wall_ns, ~seed, p->must_stop, p,
                                               zone_file_load },
                                  .changes = p->changes,
-                                 .change_count = p->count };
+                                 .change_count = p->count,
+                                 .lost_nodes = p->lost_nodes,
+                                 .lost_count = p->lost_count };
     int rc = dry_run(&run, &p->arena, &p->answer, e);
 
     store_snapshot_free(snapshot);
@@ -104,6 +106,19 @@ static void print_service(const Skep__PlanService *s, struct arena *a, struct bu
     }
 }
 
+static void print_loss(const Skep__PlanLoss *loss, struct arena *a, struct buf *out)
+{
+    static const char *const fates[] = { "unused", "waits", "fails over", "starts empty" };
+
+    for (size_t i = 0; i < loss->n_volumes; i++) {
+        const Skep__LostVolume *v = loss->volumes[i];
+
+        PRINT(out, a, "lost volume %s on %s: %s%s%s\n", v->name, v->hostname, fates[v->fate],
+              with(a, ", standby copy on ", v->standby_hostname),
+              v->standby_lost ? " is lost too" : "");
+    }
+}
+
 void world_plan_print(const struct world_plan *p, struct buf *out)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -118,6 +133,8 @@ void world_plan_print(const struct world_plan *p, struct buf *out)
     }
     for (size_t i = 0; i < p->answer.n_services; i++)
         print_service(p->answer.services[i], &a, out);
+    if (p->answer.loss != NULL)
+        print_loss(p->answer.loss, &a, out);
     if (p->answer.incomplete[0] != '\0')
         PRINT(out, &a, "incomplete: %s\n", p->answer.incomplete);
 }

@@ -12,6 +12,8 @@ struct world_plan {
     struct arena arena;
     struct dry_run_change *changes;
     size_t count;
+    char *lost_nodes[WORLD_AGENTS_MAX];
+    size_t lost_count;
     Skep__PlanResponse answer;
     bool (*must_stop)(void *ctx, bool playing); /* gets the plan */
 };

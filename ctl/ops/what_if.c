@@ -1,0 +1,165 @@
+#include "ctl/ops/what_if.h"
+
+#include <string.h>
+
+#include "common/text.h"
+#include "ctl/ops/plan_report.h"
+#include "ctl/ops/redact.h"
+
+enum { TEXT_WIDTH = 400 };
+
+static json_t *text_json(struct arena *a, const char *text)
+{
+    return json_string(redact_printable(a, text, TEXT_WIDTH));
+}
+
+static json_t *names_json(struct arena *a, char *const *names, size_t count)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(list, text_json(a, names[i]));
+    return list;
+}
+
+static bool is_lost(const Skep__PlanRequest *request, const char *node_id)
+{
+    for (size_t i = 0; i < request->n_lost_nodes; i++) {
+        if (strcmp(request->lost_nodes[i], node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+static json_t *nodes_json(struct arena *a, const struct objects *nodes,
+                          const Skep__PlanRequest *request)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < request->n_lost_nodes; i++) {
+        const char *id = request->lost_nodes[i];
+        const Skep__Node *n = objects_node(nodes, id);
+        const char *name = n != NULL && node_name(n)[0] != '\0' ? node_name(n) : id;
+        bool down =
+            n != NULL && n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_DOWN;
+
+        (void)json_array_append_new(list, json_pack("{sososb}", "ID", text_json(a, id), "Hostname",
+                                                    text_json(a, name), "AlreadyDown", down));
+    }
+    return list;
+}
+
+/* Managers that are unreachable already count as members, but not as remaining. The leader reports
+ * no reachability for a manager that is still joining, and has no vote. */
+static json_t *managers_json(const struct objects *nodes, const Skep__PlanRequest *request)
+{
+    int total = 0, remaining = 0;
+    bool leader_lost = false;
+
+    for (size_t i = 0; i < nodes->count; i++) {
+        const Skep__Node *n = nodes->items[i]->node;
+
+        if (n == NULL || n->manager == NULL ||
+            n->manager->reachability == SKEP__REACHABILITY__REACHABILITY_UNKNOWN)
+            continue;
+        bool lost = is_lost(request, n->id);
+
+        total++;
+        remaining +=
+            !lost && n->manager->reachability == SKEP__REACHABILITY__REACHABILITY_REACHABLE;
+        leader_lost |= lost && n->manager->leader;
+    }
+    int needed = total / 2 + 1;
+
+    return json_pack("{sisisisbsb}", "Total", total, "Remaining", remaining, "Needed", needed,
+                     "KeepMajority", remaining >= needed, "LeaderLost", leader_lost);
+}
+
+static json_t *moment_json(int64_t at_ns, int64_t now_ns)
+{
+    char text[TEXT_TIME_MAX];
+    int64_t age_ns = at_ns > 0 && at_ns < now_ns ? now_ns - at_ns : 0;
+
+    return json_pack("{sssI}", "TakenAt", text_format_time(text, at_ns), "AgeSeconds",
+                     (json_int_t)(age_ns / 1000000000));
+}
+
+static json_t *volume_json(struct arena *a, const Skep__LostVolume *v, int64_t now_ns)
+{
+    const char *fate = v->fate == SKEP__LOST_VOLUME__FATE__WAITS          ? "wait"
+                       : v->fate == SKEP__LOST_VOLUME__FATE__FAILS_OVER   ? "failover"
+                       : v->fate == SKEP__LOST_VOLUME__FATE__STARTS_EMPTY ? "fresh"
+                                                                          : "unused";
+    json_t *standby = json_null();
+
+    if (v->standby_hostname[0] != '\0') {
+        standby = moment_json(v->standby_taken_at, now_ns);
+        (void)json_object_set_new(standby, "Node", text_json(a, v->standby_hostname));
+        (void)json_object_set_new(standby, "Reachable", json_boolean(!v->standby_lost));
+    }
+    return json_pack("{sososIsosssoso}", "Name", text_json(a, v->name), "Node",
+                     text_json(a, v->hostname), "Size", (json_int_t)v->size_bytes, "Services",
+                     names_json(a, v->services, v->n_services), "Outcome", fate, "Standby", standby,
+                     "Backup",
+                     v->backed_up_at != 0 ? moment_json(v->backed_up_at, now_ns) : json_null());
+}
+
+static json_t *image_json(struct arena *a, const Skep__LostImage *m)
+{
+    return json_pack("{sososo}", "Name", text_json(a, m->name), "Reference",
+                     text_json(a, m->reference), "Services",
+                     names_json(a, m->services, m->n_services));
+}
+
+json_t *what_if_report(struct arena *a, const struct objects *nodes,
+                       const Skep__PlanRequest *request, const Skep__PlanResponse *plan)
+{
+    const Skep__PlanLoss *loss = plan->loss;
+    json_t *services = json_array(), *volumes = json_array(), *images = json_array();
+
+    for (size_t i = 0; i < plan->n_services; i++)
+        (void)json_array_append_new(services, plan_report_service(a, plan->services[i]));
+    for (size_t i = 0; i < loss->n_volumes; i++)
+        (void)json_array_append_new(volumes, volume_json(a, loss->volumes[i], loss->now));
+    for (size_t i = 0; i < loss->n_images; i++)
+        (void)json_array_append_new(images, image_json(a, loss->images[i]));
+    return json_pack("{sosososIsosIsoso}", "Nodes", nodes_json(a, nodes, request), "Managers",
+                     managers_json(nodes, request), "Services", services, "VolumeCount",
+                     (json_int_t)loss->volume_count, "Volumes", volumes, "ImageCount",
+                     (json_int_t)loss->image_count, "Images", images, "Incomplete",
+                     text_json(a, plan->incomplete));
+}
+
+int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t **ret,
+                struct err *e)
+{
+    Skep__PlanRequest body = SKEP__PLAN_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_PLAN,
+                                      .body = &body.base,
+                                      .answer = &skep__plan_response__descriptor,
+                                      .is_new = true };
+    struct objects nodes = { 0 };
+    ProtobufCMessage *m = NULL;
+
+    body.lost_nodes = arena_array(c->arena, count + 1, sizeof(char *));
+    for (size_t i = 0; i < count; i++) {
+        Skep__Node *node = NULL;
+        int rc = node_get(c, refs[i], &node, e);
+
+        if (rc < 0)
+            return rc;
+        if (!is_lost(&body, node->id))
+            body.lost_nodes[body.n_lost_nodes++] = node->id;
+    }
+    int rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &nodes, e);
+
+    if (rc == 0)
+        rc = context_call(c, &r, &m, e);
+    if (rc == -ERR_UNSUPPORTED || (rc == 0 && ((const Skep__PlanResponse *)m)->loss == NULL))
+        return err_set(e, ERR_UNSUPPORTED,
+                       "the managers are too old for `node what-if`; upgrade all of them to 0.3.0 "
+                       "or later");
+    if (rc == 0)
+        *ret = what_if_report(c->arena, &nodes, &body, (const Skep__PlanResponse *)m);
+    return rc;
+}

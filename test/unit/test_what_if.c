@@ -1,0 +1,164 @@
+/* `node what-if` from the leader's plan to the printed report: what the story what_if.txt does not
+ * show. */
+#include "ctl/ops/what_if.h"
+#include "ctl/show/what_if.h"
+#include "test/lib/disks_rig.h"
+#include "test/sim/cluster_plan.h"
+
+#define STANDBY " volume_standby=600s"
+#define IMAGE                                                                                      \
+    "skep.internal/app:latest@sha256:"                                                             \
+    "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
+static struct arena arena;
+static struct objects listed; /* the nodes, as ctl gets them */
+
+static void teardown_all(void)
+{
+    teardown();
+    arena_deinit(&arena);
+    listed = (struct objects){ 0 };
+}
+
+/* One letter for each of n0, n1…: Leader, Reachable, Unreachable, Joining, or Worker. */
+static void list_nodes(const char *roles)
+{
+    listed = (struct objects){ .count = strlen(roles) };
+    listed.items = arena_array(&arena, listed.count, sizeof(Skep__Object *));
+    for (size_t i = 0; i < listed.count; i++) {
+        Skep__Node *n = arena_dup(&arena, store_node(w->store, nodes[i]), sizeof(*n));
+        Skep__ManagerStatus *m = ARENA_NEW(&arena, Skep__ManagerStatus);
+        Skep__Object *o = ARENA_NEW(&arena, Skep__Object);
+
+        skep__manager_status__init(m);
+        m->leader = roles[i] == 'L';
+        m->reachability = roles[i] == 'U'   ? SKEP__REACHABILITY__REACHABILITY_UNREACHABLE
+                          : roles[i] == 'J' ? SKEP__REACHABILITY__REACHABILITY_UNKNOWN
+                                            : SKEP__REACHABILITY__REACHABILITY_REACHABLE;
+        n->manager = roles[i] != 'W' ? m : NULL;
+        skep__object__init(o);
+        o->object_case = SKEP__OBJECT__OBJECT_NODE;
+        o->node = n;
+        listed.items[i] = o;
+    }
+    objects_index(&arena, &listed);
+}
+
+/* Returns the printed report. `second` may be NULL. */
+static const char *what_if(const char *roles, const char *first, const char *second)
+{
+    struct world_plan plan = { .lost_nodes = { (char *)first, (char *)second },
+                               .lost_count = second != NULL ? 2 : 1 };
+    Skep__PlanRequest request = SKEP__PLAN_REQUEST__INIT;
+    CLEANUP_FREE char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+
+    ck_assert_ptr_nonnull(out);
+    ck_assert_msg(world_plan_run(w, &plan, 1, &w->e) == 0, "%s", w->e.message);
+    request.lost_nodes = plan.lost_nodes;
+    request.n_lost_nodes = plan.lost_count;
+    list_nodes(roles);
+    json_t *report = what_if_report(&arena, &listed, &request, &plan.answer);
+
+    what_if_print(out, report);
+    ck_assert_int_eq(fclose(out), 0);
+    json_decref(report);
+    world_plan_deinit(&plan);
+    return arena_strdup(&arena, text);
+}
+
+START_TEST(the_majority_is_counted)
+{
+    ck_assert_str_eq(
+        what_if("LRRW", "n3", NULL),
+        "The managers would keep their majority: 3 of 3 would remain, and it takes 2.\n"
+        "\nNo task would be affected.\nNo volume or image would be out of reach.\n");
+    contains(what_if("LRRW", "n0", NULL), "2 of 3 would remain, and it takes 2.\nThey would elect");
+    contains(what_if("LRRW", "n0", "n1"), "LOSE their majority: 1 of 3");
+    contains(what_if("LRUW", "n1", NULL), "LOSE their majority: 1 of 3");
+    contains(what_if("LRRR", "n1", "n2"), "LOSE their majority: 2 of 4");
+    contains(what_if("LJWW", "n1", NULL), "keep their majority: 1 of 1");
+    lose("n3");
+    contains(what_if("LRRW", "n3", NULL), "Node n3 is down already.");
+}
+END_TEST
+
+START_TEST(a_standby_copy_has_an_age)
+{
+    create("db", DATA "data" STANDBY);
+    run_ms(150 * 1000);
+    const char *copy = standby_node(), *text = what_if("LWWW", "n0", NULL);
+
+    contains(text, "1 task would wait:\n  db.1 on n0: volume data is on n0");
+    contains(text, arena_printf(
+                       &arena, "used by db: its standby copy on %s was taken 2 minutes ago", copy));
+    contains(what_if("LWWW", "n0", copy), "would be out of reach too");
+    contains(what_if("LWWW", copy, NULL), "No volume or image");
+}
+END_TEST
+
+/* The second run has a lease, which delays the failover beyond the plan's usual patience. */
+START_TEST(a_failover_is_foreseen)
+{
+    create("db", _i == 0 ? DATA "data" STANDBY FAILOVER
+                         : DATA "data" STANDBY FAILOVER " task.stop_after_disconnect=300s");
+    run_ms(20 * 1000);
+    const char *copy = standby_node(), *text = what_if("LWWW", "n0", NULL);
+
+    contains(text, arena_printf(&arena, "1 task would move:\n  db.1 from n0 to %s\n", copy));
+    contains(text, arena_printf(&arena, "it would fail over to its standby copy on %s", copy));
+}
+END_TEST
+
+START_TEST(a_task_with_a_lease_moves_in_the_end)
+{
+    create("writer", "task.stop_after_disconnect=300s");
+    contains(what_if("LWWW", "n0", NULL), "1 task would move:\n  writer.1 from n0 to n");
+}
+END_TEST
+
+START_TEST(an_image_without_another_copy_is_named)
+{
+    Skep__Image image = SKEP__IMAGE__INIT;
+    char *keepers[] = { (char *)"n1" };
+
+    image.id = (char *)"image";
+    image.name = (char *)"app:latest";
+    image.reference = (char *)IMAGE;
+    image.keepers = keepers;
+    image.n_keepers = 1;
+    store_tx_create(w->tx, &image.base);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    contains(what_if("LWWW", "n1", NULL), "app:latest, not used by a service: no other node");
+    contains(what_if("LWWW", "n2", NULL), "No volume or image");
+
+    create("app", "task.container.image=" IMAGE);
+    contains(what_if("LWWW", "n1", NULL), "No volume or image"); /* n0 has run it */
+    contains(what_if("LWWW", "n0", NULL), "1 task would move");
+    const char *text = what_if("LWWW", "n0", "n1");
+
+    contains(text, "1 task would wait:\n  app.1 on n0: no remaining node has the image app:latest");
+    contains(text, "app:latest, used by app");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("what-if");
+    TCase *tc = tcase_create("report");
+
+    tcase_set_timeout(tc, 120);
+    tcase_add_checked_fixture(tc, setup, teardown_all);
+    tcase_add_test(tc, the_majority_is_counted);
+    tcase_add_test(tc, a_standby_copy_has_an_age);
+    tcase_add_loop_test(tc, a_failover_is_foreseen, 0, 2);
+    tcase_add_test(tc, a_task_with_a_lease_moves_in_the_end);
+    tcase_add_test(tc, an_image_without_another_copy_is_named);
+    suite_add_tcase(suite, tc);
+    SRunner *sr = srunner_create(suite);
+    srunner_run_all(sr, CK_ENV);
+    int failed = srunner_ntests_failed(sr);
+    srunner_free(sr);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
