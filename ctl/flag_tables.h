@@ -83,6 +83,7 @@ extern const struct flag volume_backup_flags[], volume_failover_flags[], volume_
 
 /* token_flags.c */
 extern const struct flag token_create_flags[], token_ls_flags[];
+
 /* what_if_flags.c */
 extern const struct flag what_if_flags[];
 
