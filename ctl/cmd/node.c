@@ -227,6 +227,11 @@ static int change_as_flags(struct ctl *c, Skep__NodeSpec *spec, const void *ctx,
         return err_set(e, ERR_INVALID,
                        "invalid role \"%.40s\", only \"worker\" and \"manager\" are supported",
                        role);
+    if (flags_given(c->flags, "max-tasks")) {
+        if (flags_u64(c->flags, "max-tasks") > UINT32_MAX)
+            return err_set(e, ERR_INVALID, "--max-tasks is too large; use 0 for no limit");
+        spec->max_tasks = (uint32_t)flags_u64(c->flags, "max-tasks");
+    }
     for (size_t i = 0; i < flags_list_count(c->flags, "label-add"); i++) {
         int rc = parse_label(&c->arena, flags_list_at(c->flags, "label-add", i), &a->n_labels,
                              &a->labels, e);

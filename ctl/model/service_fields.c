@@ -359,7 +359,7 @@ static const struct field platform_fields[] = {
     FIELD("OS", "os"),
     { 0 },
 };
-static const struct field placement_fields[] = {
+const struct field placement_fields[] = {
     FIELD("Constraints", "constraints", .fields = constraint_fields, .compose = "deploy.placement.constraints",
           .write = write_constraints, .read = read_constraints, .type = "[]", .apply = apply_constraints,
           LIST_OPTION("constraint", "Placement constraints", "Add or update a placement constraint", "Remove a constraint")),

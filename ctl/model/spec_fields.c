@@ -85,6 +85,7 @@ const struct field node_spec_fields[] = {
     ANNOTATIONS,
     FIELD("Role", "desired_role", .words = words_roles),
     FIELD("Availability", "availability", .words = words_availabilities),
+    FIELD("MaxTasks", "max_tasks", .flags = FIELD_EXTENSION),
     { 0 },
 };
 

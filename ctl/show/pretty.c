@@ -426,6 +426,8 @@ void pretty_node(struct ctl *c, FILE *out, const Skep__Node *n)
     (void)fprintf(out, " Availability:         \t%s\n Address:\t\t%s\n",
                   text_title(&c->arena, text_availability(n->spec->availability)),
                   n->status != NULL ? n->status->address : "");
+    if (n->spec->max_tasks > 0)
+        (void)fprintf(out, " Max Tasks:\t\t%" PRIu32 "\n", n->spec->max_tasks);
     if (n->manager != NULL)
         (void)fprintf(
             out, "Manager Status:\n Address:\t\t%s\n Raft Status:\t\t%s\n Leader:\t\t%s\n",

@@ -20,6 +20,8 @@ static const struct {
     { "update_canary", "update-canary" },
     { "update_progress_deadline", "update-progress-deadline" },
     { "rollback_progress_deadline", "rollback-progress-deadline" },
+    { "constraints", "constraint" },
+    { "soft_constraints", "soft-constraint" },
     { "schedule", "schedule" },
     { "schedule_timezone", "schedule-timezone" },
     { "schedule_overlap", "schedule-overlap" },
@@ -35,6 +37,17 @@ const char *extension_flag(const char *key)
             return keys[i].flag;
     }
     return NULL;
+}
+
+bool extension_is_list(const struct member *setting)
+{
+    static const char *const list_keys[] = { "constraints", "soft_constraints" };
+
+    for (size_t i = 0; setting->value->kind == VALUE_LIST && i < ARRAY_LEN(list_keys); i++) {
+        if (strcmp(list_keys[i], setting->key) == 0)
+            return true;
+    }
+    return false;
 }
 
 const char *extension_unknown(struct arena *a, const char *key)
@@ -53,6 +66,21 @@ static int ignore(struct options *o, const char *where, const char *why)
 {
     (void)fprintf(o->ctl->err, "Ignoring %s: %s\n", where, terminal_line(&o->ctl->arena, why));
     return 0;
+}
+
+static int put_list(struct options *o, struct origin option, struct err *e)
+{
+    const struct value *list = option.from->value;
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < list->count; i++) {
+        option.from = &list->members[i];
+        option.text = option.from->value->text;
+        rc = option.from->value->kind == VALUE_TEXT
+                 ? options_put(o, &option, e)
+                 : compose_refuse(option.from, option.where, e, "must be a list of strings");
+    }
+    return rc;
 }
 
 int extension_put(struct options *o, const struct value *service, const char *where, struct err *e)
@@ -76,6 +104,8 @@ int extension_put(struct options *o, const struct value *service, const char *wh
         if (option.flag == NULL)
             rc = ignore(o, arena_printf(a, "a key of %s", where),
                         extension_unknown(a, setting->key));
+        else if (extension_is_list(setting))
+            rc = put_list(o, option, e);
         else if (setting->value->kind != VALUE_TEXT)
             rc = compose_refuse(setting, option.where, e, "must be a single value");
         else

@@ -27,6 +27,7 @@ static const struct {
     [SCHEDULER_AFFINITY] = { "affinity not satisfied on ", "" },
     [SCHEDULER_HOST_PORT] = { "host-mode port already in use on ", "" },
     [SCHEDULER_MAX_REPLICAS] = { "max replicas per node limit exceed", "" },
+    [SCHEDULER_MAX_TASKS] = { "limit of tasks (--max-tasks) reached on ", "" },
 };
 static_assert(SCHEDULER_NODE_TASKS_MAX == 10000, "the text above says so");
 

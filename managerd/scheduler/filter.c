@@ -261,6 +261,10 @@ static bool replicas_fit(const struct group *g, const struct snode *n, uint32_t 
 
 enum scheduler_filter filter_use(const struct group *g, const struct snode *n, uint32_t allowance)
 {
+    /* A task that has an allowance replaces another on the node. */
+    bool at_limit = n->max_tasks > 0 && n->task_count >= n->max_tasks && allowance == 0;
+    enum scheduler_filter last = at_limit ? SCHEDULER_MAX_TASKS : SCHEDULER_PASS;
+
     if (n->task_count >= SCHEDULER_NODE_TASKS_MAX)
         return SCHEDULER_FULL;
     if (g->needs.bounded && !resources_fit(&g->needs, n))
@@ -268,12 +272,12 @@ enum scheduler_filter filter_use(const struct group *g, const struct snode *n, u
     if (group_may_have_affinities(g) && affinities_refuse(g, n))
         return SCHEDULER_AFFINITY;
     if (!g->needs.bounded)
-        return SCHEDULER_PASS;
+        return last;
     if (g->needs.alone && !replicas_fit(g, n, allowance))
         return SCHEDULER_AFFINITY;
     if (!ports_fit(&g->needs, n))
         return SCHEDULER_HOST_PORT;
-    return replicas_fit(g, n, allowance) ? SCHEDULER_PASS : SCHEDULER_MAX_REPLICAS;
+    return replicas_fit(g, n, allowance) ? last : SCHEDULER_MAX_REPLICAS;
 }
 
 enum scheduler_filter filter_all(const struct scheduler *s, const struct group *g,

@@ -50,6 +50,7 @@ struct snode {
     bool stale;                      /* usage is counted anew by the next run */
     int64_t nano_cpus, memory_bytes; /* reserved */
     uint32_t task_count;             /* active ones */
+    uint32_t max_tasks;              /* of its spec; 0: no limit */
     uint32_t leaving;                /* tasks about to be replaced: predecessors_leave() */
     struct generic_use *generic;
     size_t generic_count;
@@ -74,7 +75,8 @@ struct nodeset {
     struct snode **nodes; /* by index; NULL: free */
     size_t count, capacity;
     struct map ids;
-    bool listens; /* nodes that were not heard get no tasks */
+    size_t limited_count; /* nodes with max_tasks */
+    bool listens;         /* nodes that were not heard get no tasks */
     /* A heap of all nodes by (degraded, task_count, id); out of order until it is needed. */
     struct snode **by_load;
     size_t by_load_capacity;
@@ -209,6 +211,12 @@ static inline bool group_may_have_affinities(const struct group *g)
     return g->needs.has_affinities || g->scheduler->repeller_count > 0;
 }
 
+/* Tells whether a node can be too full for a task of g. */
+static inline bool group_is_bounded(const struct scheduler *s, const struct group *g)
+{
+    return g->needs.bounded || s->nodes.limited_count > 0;
+}
+
 void list_init(struct list *l);
 bool list_empty(const struct list *l);
 void list_add(struct list *l, struct list *n); /* at the end */
@@ -264,6 +272,7 @@ enum scheduler_filter {
     SCHEDULER_AFFINITY,
     SCHEDULER_HOST_PORT,
     SCHEDULER_MAX_REPLICAS,
+    SCHEDULER_MAX_TASKS, /* last, so that it tells that the node fits otherwise */
     SCHEDULER_FILTER_COUNT,
 };
 /* Runs the filters on the node's properties: Ready, Plugin, Constraint, Platform, Agent, Engine,
@@ -272,7 +281,7 @@ enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const 
 /* Returns the weight of g's soft constraints that n meets; filter_static() caches it. */
 uint32_t filter_soft_weight(const struct group *g, const struct snode *n);
 /* Runs the filters that depend on the node's usage: Full, Resource, Affinity, HostPort,
- * MaxReplicas. allowance: how many of the service's tasks do not count. */
+ * MaxReplicas, MaxTasks. allowance: how many of the service's tasks do not count. */
 enum scheduler_filter filter_use(const struct group *g, const struct snode *n, uint32_t allowance);
 /* All of them, in order. */
 enum scheduler_filter filter_all(const struct scheduler *s, const struct group *g,
@@ -281,7 +290,7 @@ enum scheduler_filter filter_all(const struct scheduler *s, const struct group *
 static inline bool filter_is_use(enum scheduler_filter f)
 {
     return f == SCHEDULER_FULL || f == SCHEDULER_RESOURCE || f == SCHEDULER_HOST_PORT ||
-           f == SCHEDULER_MAX_REPLICAS || f == SCHEDULER_AFFINITY;
+           f == SCHEDULER_MAX_REPLICAS || f == SCHEDULER_AFFINITY || f == SCHEDULER_MAX_TASKS;
 }
 struct plugin {
     const char *type, *name; /* e.g. "Volume", "nfs"; "": no plugin is needed */

@@ -32,6 +32,9 @@ void snode_describe(struct snode *n, const Skep__Node *object)
 
     n->object = object_ref(object);
     object_unref(old);
+    n->set->limited_count -= n->max_tasks > 0;
+    n->max_tasks = object->spec != NULL ? object->spec->max_tasks : 0;
+    n->set->limited_count += n->max_tasks > 0;
     n->set->by_load_stale = true; /* it may be degraded now */
     n->ready = snode_available(n) && (n->heard || !n->set->listens);
 }
@@ -79,6 +82,7 @@ void nodeset_remove(struct nodeset *set, struct snode *n)
     set->nodes[n->index] = NULL;
     set->by_load_stale = true;
     set->count--;
+    set->limited_count -= n->max_tasks > 0;
     free_node(n);
 }
 

@@ -193,7 +193,7 @@ static struct snode *choose(const struct round *r, struct item *item, enum choos
         if (n == NULL)
             *how = CHOOSE_NONE;
     }
-    if (n != NULL || !g->needs.bounded)
+    if (n != NULL || !group_is_bounded(r->s, g))
         return n;
     n = predecessor_beside(r->s, item);
     if (!snode_permitted(r->s, n))
@@ -289,7 +289,7 @@ static bool place_waiting_with_volumes(const struct round *r, struct group *g)
             place_with_volumes(r, CONTAINER_OF(l, struct item, link), &how);
     }
     claims_write(r->s->claims);
-    g->blocked_by_use |= g->needs.bounded;
+    g->blocked_by_use |= group_is_bounded(r->s, g);
     return room;
 }
 

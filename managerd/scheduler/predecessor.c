@@ -21,7 +21,7 @@ bool group_replaces(const struct scheduler *s, const struct group *g)
     const Skep__Service *service = store_service(s->store, g->service->id);
 
     /* After a failed update the old tasks may still run, and the new ones are tried again. */
-    return g->needs.bounded && service != NULL && service->update_status != NULL;
+    return group_is_bounded(s, g) && service != NULL && service->update_status != NULL;
 }
 
 static bool stops_first(const struct scheduler *s, const struct group *g)
@@ -123,7 +123,8 @@ static bool is_outdated(const struct scheduler *s, const struct group *g, const 
 typedef bool leaves_fn(const struct scheduler *s, const struct group *g, const Skep__Task *t);
 
 /* Tells whether a task of g would fit on t's node without t, and without the other tasks there that
- * `leaves` selects. */
+ * `leaves` selects. A task that replaces t adds none, so the node's limit of tasks does not count.
+ */
 static bool fits_without(const struct scheduler *s, const struct group *g, const Skep__Task *t,
                          leaves_fn *leaves)
 {
@@ -143,8 +144,11 @@ static bool fits_without(const struct scheduler *s, const struct group *g, const
             else if (own != NULL)
                 snode_release(n, own, task_is_active(u));
         }
-        if (!back)
-            fits = filter_all(s, g, n, 0) == SCHEDULER_PASS;
+        if (back)
+            break;
+        enum scheduler_filter filter = filter_all(s, g, n, 0);
+
+        fits = filter == SCHEDULER_PASS || (filter == SCHEDULER_MAX_TASKS && is_predecessor(g, t));
     }
     return fits;
 }
@@ -176,6 +180,14 @@ static bool may_wait_beside(const struct scheduler *s, const struct item *item,
             level_of_node(store_node(s->store, old->node_id)) >= LEVEL_4);
 }
 
+/* Tells whether t's node would take no task even after t has stopped: its limit was lowered. */
+static bool is_over_limit(const struct scheduler *s, const Skep__Task *t)
+{
+    const struct snode *n = nodeset_find(&s->nodes, t->node_id);
+
+    return n != NULL && n->max_tasks > 0 && n->task_count > n->max_tasks;
+}
+
 const Skep__Task *predecessor_in_the_way(const struct scheduler *s, const struct item *item,
                                          const char *node_id, bool *ret_beside)
 {
@@ -192,14 +204,18 @@ const Skep__Task *predecessor_in_the_way(const struct scheduler *s, const struct
         if (!is_predecessor(g, t))
             continue;
         if (fits_without(s, g, t, is_taken_over)) {
-            *ret_beside = may_wait_beside(s, item, t);
-            if (!*ret_beside && !group_is_updating(s, g))
+            /* Both tasks may run on a node that only its limit of tasks makes full. */
+            *ret_beside =
+                may_wait_beside(s, item, t) ||
+                filter_all(s, g, nodeset_find(&s->nodes, t->node_id), 0) == SCHEDULER_MAX_TASKS;
+            if (!*ret_beside && (!group_is_updating(s, g) || is_over_limit(s, t)))
                 return NULL;
             return bound || !room_is_coming(s, g) ? t : NULL;
         }
         /* Updates that wait for each other's places, such as two services that swap their ports,
          * go on only if one old task stops before its successor has a node. */
-        if (group_is_updating(s, g) && stops_first(s, g) && fits_without(s, g, t, is_outdated))
+        if (group_is_updating(s, g) && stops_first(s, g) && !is_over_limit(s, t) &&
+            fits_without(s, g, t, is_outdated))
             return bound || !room_is_coming(s, g) ? t : NULL;
     }
     return NULL;

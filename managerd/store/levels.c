@@ -205,6 +205,7 @@ static const struct level_rule rules[] = {
     { FIELD(constraint, "expression"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "a constraint other than KEY==VALUE or KEY!=VALUE" },
     { FIELD(constraint, "weight"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--soft-constraint" },
     { FIELD(placement, "soft_constraints"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--soft-constraint" },
+    { FIELD(node_spec, "max_tasks"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--max-tasks" },
     /* This field only affects how a constraint is shown. */
     { FIELD(constraint, "spaced"), .level = LEVEL_2, .below = LEVEL_OMIT },
     /* These fields are never stored: reads fill them in. */

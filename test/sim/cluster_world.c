@@ -457,6 +457,17 @@ void world_node_label(struct world *w, const char *id, const char *key, const ch
     put(w, &node);
 }
 
+void world_node_max_tasks(struct world *w, const char *id, uint32_t max_tasks)
+{
+    Skep__Node node;
+    Skep__NodeSpec spec;
+    Skep__NodeStatus status;
+
+    edit(w, id, &node, &spec, &status);
+    spec.max_tasks = max_tasks;
+    put(w, &node);
+}
+
 void world_node_memory(struct world *w, const char *id, int64_t bytes)
 {
     Skep__Node node;

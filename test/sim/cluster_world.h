@@ -127,6 +127,7 @@ void world_node_availability(struct world *w, const char *id, Skep__NodeAvailabi
 /* Drains the node with a deadline. */
 void world_node_drain_within(struct world *w, const char *id, int64_t within_ns);
 void world_node_label(struct world *w, const char *id, const char *key, const char *value);
+void world_node_max_tasks(struct world *w, const char *id, uint32_t max_tasks);
 void world_node_memory(struct world *w, const char *id, int64_t bytes);
 
 /* ---- services, through managerd/control ---- */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "test/sim/cluster_max_tasks.h"
 #include "test/sim/cluster_random.h"
 
 enum { SEED_FIRST = 1, SEED_COUNT = 100, SEEDS_PER_TEST = 10 };
@@ -18,6 +19,16 @@ START_TEST(rules_hold_and_faults_heal)
 
         ck_assert_msg(cluster_random_run(seed, NULL, &stats, &e) == 0, "seed %" PRIu64 ": %s", seed,
                       e.message);
+    }
+}
+END_TEST
+
+START_TEST(limits_of_tasks_hold)
+{
+    for (uint64_t seed = SEED_FIRST; seed < SEED_FIRST + SEED_COUNT; seed++) {
+        struct err e = { 0 };
+
+        ck_assert_msg(cluster_max_tasks_run(seed, &e) == 0, "seed %" PRIu64 " %s", seed, e.message);
     }
 }
 END_TEST
@@ -72,6 +83,10 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, rules_hold_and_faults_heal, 0, SEED_COUNT / SEEDS_PER_TEST);
     tcase_add_test(tc, a_seed_reproduces);
+    suite_add_tcase(s, tc);
+    tc = tcase_create("max_tasks");
+    tcase_set_timeout(tc, 120);
+    tcase_add_test(tc, limits_of_tasks_hold);
     suite_add_tcase(s, tc);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

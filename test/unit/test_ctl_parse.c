@@ -387,7 +387,7 @@ static const struct {
     { "key of one letter", "a==x", NULL },
     { "empty value", "node.id==", NULL },
     { "key with a blank", "node id==x", NULL },
-    { "value with quotes", "node.id=='x'", NULL },
+    { "value with quotes", "node.id=='x'", "node.id=='x'" },
 };
 
 START_TEST(constraint)

@@ -164,6 +164,10 @@ static const struct {
     { WEB("security_opt: ['seccomp:./profile.json']"), "'Seccomp':{'Mode':'custom'" },
     { WEB("x-skep: {ready_tcp: 5432, ready_retries: 2}"),
       "'ReadyCheck':{'Retries':2,'TCPPort':5432}" },
+    { WEB("x-skep: {constraints: ['node.labels.a in (x,y)', node.labels.b exists]}"),
+      "'Constraints':['node.labels.a in (x,y)','node.labels.b exists']" },
+    { WEB("x-skep: {soft_constraints: ['9:node.labels.a>2']}"),
+      "'SoftConstraints':['9:node.labels.a>2']" },
     { WEB("x-skep: {volume_policy: fresh}"), "'VolumePolicy':'fresh'" },
 };
 

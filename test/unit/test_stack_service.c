@@ -223,7 +223,10 @@ static const struct {
     { "deploy: {resources: {limits: {memory: lots}}}",
       "f:4: services.web.deploy.resources.limits.memory: " },
     { "deploy: {placement: {constraints: [node.role]}}",
-      "f:4: services.web.deploy.placement.constraints: constraint \"node.role\" expected" },
+      "f:4: services.web.deploy.placement.constraints: constraint \"node.role\": column 10: "
+      "expected" },
+    { "x-skep: {soft_constraints: [node.labels.a exists, '0:node.id==a']}",
+      "f:4: services.web.x-skep.soft_constraints: constraint \"0:node.id==a\": column 1" },
     { "deploy: {mode: global, replicas: 2}",
       "f:2: services.web: replicas can only be used with replicated" },
     { "cap_add:\n    - A\n    - B 1", "f:6: services.web.cap_add: invalid capability \"B 1\"" },

@@ -4,6 +4,7 @@
 #include "ctl/api/swarm/change.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
+#include "ctl/model/fields.h"
 #include "ctl/ops/node.h"
 
 static int read_spec(struct api_request *r, Skep__NodeSpec *s, struct err *e)
@@ -26,6 +27,22 @@ static int read_spec(struct api_request *r, Skep__NodeSpec *s, struct err *e)
         rc = json_read_annotations(r->c->arena, body, &s->annotations, e);
     if (rc == 0)
         rc = json_check_node_spec(body, e);
+    json_decref(body);
+    return rc;
+}
+
+/* Docker's clients drop the members that they do not know, so the limit stays unless it is named.
+ */
+static int read_max_tasks(struct api_request *r, const Skep__NodeSpec *old, Skep__NodeSpec *s,
+                          struct err *e)
+{
+    static const struct field fields[] = { FIELD("MaxTasks", "max_tasks"), { 0 } };
+    json_t *body = NULL;
+    int rc = api_body(r, &body, e);
+
+    s->max_tasks = old->max_tasks;
+    if (rc == 0)
+        rc = fields_read_part(r->c->arena, body, fields, &s->base, e);
     json_decref(body);
     return rc;
 }
@@ -55,6 +72,8 @@ int api_node_update(struct api_request *r, struct api_answer *a, struct err *e)
         rc = read_spec(r, &spec, e);
     if (rc == 0)
         rc = object_get(r->c, SKEP__KIND__KIND_NODE, r->names.items[0], &o, e);
+    if (rc == 0)
+        rc = read_max_tasks(r, o->node->spec, &spec, e);
     if (rc == 0)
         rc = change_version(o->node->meta, read, &body.spec_version, e);
     if (rc < 0)

@@ -43,6 +43,17 @@ static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
     return rc;
 }
 
+/* Keeps the members of Placement that Docker lacks. */
+static void keep_placement(struct arena *a, const json_t *sent, const Skep__Placement *old,
+                           Skep__Placement **p)
+{
+    if (old == NULL)
+        return;
+    if (*p == NULL)
+        *p = (Skep__Placement *)fields_new_message(a, &skep__placement__descriptor);
+    fields_keep_extensions(sent, placement_fields, &old->base, &(*p)->base);
+}
+
 /* Docker's clients drop the members that they do not know. A service therefore keeps its
  * dependencies, its shared network and Compose's restart rules, unless the body names them or
  * replaces them with Docker's own settings. */
@@ -141,6 +152,8 @@ static int keep_own_settings(struct api_request *r, const Skep__ServiceSpec *old
     keep_update_limits(r->c->arena, json_member(body, "UpdateConfig"), old->update, &s->update);
     keep_update_limits(r->c->arena, json_member(body, "RollbackConfig"), old->rollback,
                        &s->rollback);
+    keep_placement(r->c->arena, json_member(task, "Placement"), old->task->placement,
+                   &s->task->placement);
     s->fixed_restart_delay = old->fixed_restart_delay;
     if (json_member(body, "VolumePolicy") == NULL)
         s->volume_policy = old->volume_policy;

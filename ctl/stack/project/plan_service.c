@@ -171,11 +171,15 @@ static void convert_extension(struct conversion *c, const struct member *m)
         const struct member *setting = &m->value->members[i];
         const char *flag = extension_flag(setting->key);
 
-        if (flag != NULL)
-            conversion_option(c, m, flag, setting->value->text);
-        else
+        if (flag == NULL) {
             loader_error(c->loader, setting, conversion_where(c, m->key), "%s",
                          extension_unknown(c->arena, setting->key));
+        } else if (extension_is_list(setting)) {
+            for (size_t k = 0; k < setting->value->count; k++)
+                conversion_option(c, m, flag, setting->value->members[k].value->text);
+        } else {
+            conversion_option(c, m, flag, setting->value->text);
+        }
     }
 }
 
