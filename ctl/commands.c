@@ -517,6 +517,8 @@ static const struct cmd cmds[] = {
       "SERVICE", "Revert changes to a service's configuration", WAITS, "service", false },
     { "service promote", NULL, 1, 1, CMD_MIXED, service_promote, promote_flags,
       "SERVICE", "Continue an update that is paused after its canaries", WAITS, "service", false },
+    { "service why", NULL, 1, 1, CMD_MIXED, service_why, why_flags, "SERVICE",
+      "Explain whether a service works, and why not", WHY_HELP, "service", false },
     { "service history", NULL, 1, 1, CMD_MIXED, service_history, history_flags, "SERVICE",
       "List the revisions of a service", HISTORY, "service", false },
     { "service diff", NULL, 1, 3, CMD_MIXED, service_diff, diff_flags, "SERVICE [REVISION [REVISION]]",
@@ -611,6 +613,8 @@ static const struct cmd cmds[] = {
 
     { "task inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, task_inspect, task_inspect_flags,
       "TASK [TASK...]", "Display detailed information on one or more tasks", TASKS, "task", false },
+    { "task why", NULL, 1, 1, CMD_MIXED, task_why, why_flags, "TASK",
+      "Explain whether a task works, and why not", WHY_HELP " " TASKS, "task", false },
 
     { "cp", NULL, 2, 2, CMD_MIXED, task_copy, copy_flags, "[TASK:]SRC_PATH|- [TASK:]DEST_PATH|-",
       "Copy files/folders between a task's container and the local filesystem",

@@ -74,6 +74,13 @@ extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[],
 /* node_update_flags.c */
 extern const struct flag node_update_flags[];
 
+/* why_flags.c */
+extern const struct flag why_flags[];
+#define WHY_HELP                                                                                   \
+    "Prints a verdict, and then each step from placement to the published ports. The exit status " \
+    "is 0 if it works, 2 if it has a problem or is stopped, 3 if it is still waiting, and 1 if "   \
+    "the command itself failed."
+
 /* history_flags.c */
 extern const struct flag diff_flags[], history_flags[], rollback_flags[], stack_rollback_flags[];
 

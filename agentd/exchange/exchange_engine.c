@@ -512,15 +512,11 @@ static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
     return rc;
 }
 
-static void answer_overlays(void *ctx, uint64_t now_ms)
+static void answer_body(void *ctx, uint64_t now_ms)
 {
     struct exchange_call *c = ctx;
 
     (void)now_ms;
-    if (exchange_overlays(c->o.x, &c->body, &c->refused) < 0) {
-        refuse_later(c);
-        return;
-    }
     on_head(c, 200, NULL, 0);
     exchange_end_write(c->end, buf_str(&c->body), c->body.size);
     exchange_end_finish(c->end); /* on_sent() ends the call */
@@ -549,9 +545,17 @@ static void answer_probe(void *ctx, uint64_t now_ms)
 static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
     const struct exchange_options *o = &c->o.x->o;
+    size_t prefix = strlen(EXCHANGE_SERVICE_PATH);
+    bool service = strncmp(r->path, EXCHANGE_SERVICE_PATH, prefix) == 0;
 
-    if (c->o.socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0) {
-        loop_timer_set(o->loop, &c->start_timer, 0, answer_overlays, c);
+    if (service || (c->o.socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0)) {
+        int rc = service ? exchange_service(c->o.x, r->path + prefix, &c->body, &c->refused)
+                         : exchange_overlays(c->o.x, &c->body, &c->refused);
+
+        if (rc < 0)
+            refuse_later(c);
+        else
+            loop_timer_set(o->loop, &c->start_timer, 0, answer_body, c);
         return true;
     }
     if (strcmp(r->method, "POST") != 0 ||

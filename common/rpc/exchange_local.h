@@ -13,6 +13,13 @@
 /* The path at which an agent itself answers local programs: a packed NetworksResponse with the
  * host's overlay networks and the endpoints of its own containers. Older agents answer 404. */
 #define EXCHANGE_OVERLAYS_PATH "/skep/overlays"
+/* At this path, followed by "SERVICE_ID/" and optionally a task's id, an agent answers with JSON:
+ *   Tasks   a few running tasks of the service: ID, Open (TCP ports that take connections), and
+ *           Closed and Loopback (target ports on which nothing listens, or only at localhost)
+ *   Known   whether the service is in the network tables; missing on a host without overlays
+ *   Up      how many of its tasks the name server and the balancer have
+ *   Silent  an object whose keys are nodes of these tasks that do not answer this node's probes */
+#define EXCHANGE_SERVICE_PATH "/skep/services/"
 
 enum { EXCHANGE_FRAME_HEAD_BYTES = 4, EXCHANGE_FRAME_BYTES_MAX = 1 << 20 };
 

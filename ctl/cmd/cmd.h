@@ -18,6 +18,8 @@ int service_ps(struct ctl *c);
 int service_rm(struct ctl *c);
 int service_promote(struct ctl *c);
 int service_rollback(struct ctl *c);
+int service_why(struct ctl *c);
+int task_why(struct ctl *c);
 int service_history(struct ctl *c);
 int service_diff(struct ctl *c);
 int service_scale(struct ctl *c);

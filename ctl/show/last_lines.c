@@ -1,44 +1,20 @@
 #include "ctl/show/last_lines.h"
 
-#include "ctl/client/log_reader.h"
-#include "ctl/client/objects.h"
+#include "ctl/ops/task_output.h"
 #include "ctl/show/terminal.h"
 
-enum {
-    READ_WAIT_MS = 1000,
-    READ_MS_MAX = 15 * 1000, /* the task's node may be unreachable */
-};
+enum { READ_MS_MAX = 15 * 1000 };
 
-static int print_log(struct ctl *c, Skep__Task *t, struct err *e)
+static void print_line(void *ctx, const char *data, size_t size)
 {
-    Skep__LogsOpenRequest request = SKEP__LOGS_OPEN_REQUEST__INIT;
-    const struct log_reader_options o = {
-        .client = c->client, .request = &request, .now_ns = c->now_ns, .wait_ms = READ_WAIT_MS
-    };
-    uint64_t end_ms = client_now_ms(c->client) + READ_MS_MAX;
-    const Skep__LogsReadResponse *answer = NULL;
-    struct log_reader *reader = NULL;
+    (void)fprintf(ctx, "  | %.*s\n", (int)size, data);
+}
 
-    request.task_ids = &t->id;
-    request.n_task_ids = 1;
-    request.tail = LAST_LINES_MAX;
-    int rc = log_reader_open(&o, &reader, e);
+static int print_log(struct ctl *c, const Skep__Task *t, struct err *e)
+{
+    const struct task_output o = { t->id, LAST_LINES_MAX, READ_MS_MAX, print_line, c->err };
 
-    while (rc == 0 && (answer == NULL || !answer->done)) {
-        rc = client_now_ms(c->client) < end_ms
-                 ? log_reader_next(reader, &answer, e)
-                 : err_set(e, ERR_TIMEOUT, "its node does not answer");
-        for (size_t i = 0; rc == 0 && i < answer->n_messages; i++) {
-            const ProtobufCBinaryData *line = &answer->messages[i]->data;
-
-            (void)fprintf(c->err, "  | %.*s\n", (int)line->len,
-                          line->len > 0 ? (const char *)line->data : "");
-        }
-    }
-    if (rc == 0)
-        rc = log_reader_check(reader, e);
-    log_reader_free(reader);
-    return rc;
+    return task_output_read(ctl_context(c), &o, e);
 }
 
 void last_lines_print(struct ctl *c, const char *task_id)

@@ -106,6 +106,9 @@ void volume_steps_attach(struct incoming *in, Skep__AssignmentsResponse *answer)
 /* Makes answers due for the nodes whose steps have changed. */
 void volume_steps_announce(struct calls *calls);
 
+/* why_calls.c */
+handler_fn placement_explain_call;
+
 /* plan_calls.c */
 handler_fn plan_call;
 void plan_calls_drop(struct calls *calls);

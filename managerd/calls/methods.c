@@ -18,6 +18,7 @@
 #include "proto/exchange.pb-c.h"
 #include "proto/plan.pb-c.h"
 #include "proto/raft_control.pb-c.h"
+#include "proto/why.pb-c.h"
 
 enum who { LOCAL = 1, OPERATOR = 2, MANAGERS = 4, AGENTS = 8, ANYONE = 16 };
 enum where { HERE, LEADER_FORWARD, LEADER_REDIRECT };
@@ -61,6 +62,7 @@ static const struct method methods[] = {
     { M(LOGS_READ),          OPERATORS, LEADER_FORWARD,  &skep__logs_read_request__descriptor,          logs_read_call },
     { M(NETWORK_CHECK),      OPERATORS, LEADER_FORWARD,  &skep__network_check_request__descriptor,      network_check_call },
     { M(PLAN),               OPERATORS, LEADER_FORWARD,  &skep__plan_request__descriptor,               plan_call },
+    { M(PLACEMENT_EXPLAIN),  OPERATORS, LEADER_FORWARD,  &skep__placement_explain_request__descriptor,  placement_explain_call },
     { M(SWARM_INIT),         LOCAL,     HERE,            &skep__swarm_init_request__descriptor,         swarm_init_call },
     { M(SWARM_JOIN),         LOCAL,     HERE,            &skep__swarm_join_request__descriptor,         swarm_join_call },
     { M(SWARM_LEAVE),        LOCAL,     HERE,            &skep__swarm_leave_request__descriptor,        swarm_leave_call },

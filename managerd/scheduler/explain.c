@@ -62,14 +62,20 @@ static void append_filter(char *text, enum scheduler_filter filter, size_t count
     }
 }
 
-char *explain_one(enum scheduler_filter filter, const struct needs *needs, const Skep__Node *node)
+char *explain_many(enum scheduler_filter filter, size_t count, const struct needs *needs,
+                   const Skep__Node *node)
 {
     CLEANUP_FREE char *detail = filter_detail(needs, filter, node);
     char *text = xcalloc(1, TEXT_BYTES_MAX);
 
     ASSERT(filter > SCHEDULER_PASS && filter < SCHEDULER_FILTER_COUNT);
-    append_filter(text, filter, 1, needs, detail);
+    append_filter(text, filter, count, needs, detail);
     return text;
+}
+
+char *explain_one(enum scheduler_filter filter, const struct needs *needs, const Skep__Node *node)
+{
+    return explain_many(filter, 1, needs, node);
 }
 
 /* Parts in order of decreasing count; equal counts in the order of the filters. */

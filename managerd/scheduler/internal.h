@@ -421,6 +421,9 @@ char *unmet_find(const struct scheduler *s, const struct group *g,
 /* Returns the malloc'ed text "no suitable node (…)". unmet may be NULL. */
 char *explain_text(const size_t nodes[SCHEDULER_FILTER_COUNT], const struct needs *needs,
                    char *const details[SCHEDULER_FILTER_COUNT], const char *unmet);
+/* Returns the malloc'ed words for `count` nodes that a filter refuses, with the detail of one. */
+char *explain_many(enum scheduler_filter filter, size_t count, const struct needs *needs,
+                   const Skep__Node *node);
 /* Without the frame, for a task whose node is given. */
 char *explain_one(enum scheduler_filter filter, const struct needs *needs, const Skep__Node *node);
 

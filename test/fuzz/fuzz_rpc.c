@@ -14,6 +14,7 @@
 #include "proto/file_versions.pb-c.h"
 #include "proto/objects.pb-c.h"
 #include "proto/plan.pb-c.h"
+#include "proto/why.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "proto/raft_control.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
@@ -122,6 +123,8 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__cluster_backup_request__descriptor,
     &skep__cluster_backup_response__descriptor,
     &skep__network_create_response__descriptor,
+    &skep__placement_explain_request__descriptor,
+    &skep__placement_explain_response__descriptor,
     &skep__network_check_request__descriptor,
     &skep__network_check_response__descriptor,
     &skep__secret_create_response__descriptor,

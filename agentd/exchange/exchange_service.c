@@ -1,0 +1,179 @@
+/* Tells `ctl service why` what this host knows of a service: on which ports its tasks listen, and
+ * what the name server and the balancer have for it. It reads /proc and the network tables, and
+ * sends no packet. common/rpc/exchange_local.h describes the answer. */
+#include <arpa/inet.h>
+#include <jansson.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agentd/exchange/internal.h"
+#include "agentd/netplan/tables.h"
+
+enum {
+    TASKS_MAX = 3,    /* the loop thread reads their sockets */
+    LINES_MAX = 8192, /* of one table of sockets */
+    LISTED_MAX = 6,
+    PORT_COUNT = 65536,
+};
+enum { ON_LOOPBACK = 1, ON_OTHERS = 2 };
+
+struct sockets {
+    uint8_t tcp[PORT_COUNT], udp[PORT_COUNT]; /* ON_* */
+};
+
+/* Classifies an address as /proc/net prints it: in words of 32 bits, in the host's byte order. */
+static uint8_t reach_of(const char *address)
+{
+    uint32_t words[4] = { 0 };
+    size_t count = strlen(address) == 32 ? 4 : 1;
+
+    for (size_t i = 0; i < count; i++) {
+        char word[9] = "";
+
+        (void)snprintf(word, sizeof(word), "%.8s", address + 8 * i);
+        words[i] = ntohl((uint32_t)strtoul(word, NULL, 16));
+    }
+    uint32_t last = words[count - 1];
+    bool short_form = count == 4 && words[0] == 0 && words[1] == 0;
+
+    if (count == 4 && !(short_form && words[2] == 0xffff))
+        return short_form && words[2] == 0 && last == 1 ? ON_LOOPBACK : ON_OTHERS;
+    if (last == INADDR_LOOPBACK + 10) /* the engine's name server, on 127.0.0.11 */
+        return 0;
+    return last >> 24 == IN_LOOPBACKNET ? ON_LOOPBACK : ON_OTHERS;
+}
+
+/* Returns false if the table could not be read to its end. */
+static bool read_table(int32_t pid, const char *name, uint8_t ports[PORT_COUNT])
+{
+    enum { ADDRESS = 1, PORT = 2, STATE = 5 };
+    char line[512];
+    size_t lines = 0;
+
+    (void)snprintf(line, sizeof(line), "/proc/%d/net/%s", (int)pid, name);
+    FILE *f = fopen(line, "re");
+
+    if (f == NULL)
+        return name[3] == '6'; /* a host may have no IPv6 */
+    while (++lines < LINES_MAX && fgets(line, sizeof(line), f) != NULL) {
+        char *words[STATE + 1], *rest = NULL;
+
+        for (size_t i = 0; i < ARRAY_LEN(words); i++)
+            words[i] = strtok_r(i == 0 ? line : NULL, " :", &rest);
+        if (lines == 1 || words[STATE] == NULL)
+            continue;
+        if (name[0] == 't' && strtoul(words[STATE], NULL, 16) != TCP_LISTEN)
+            break; /* the kernel lists the listening sockets first */
+        ports[strtoul(words[PORT], NULL, 16) % PORT_COUNT] |= reach_of(words[ADDRESS]);
+    }
+    (void)fclose(f);
+    return lines < LINES_MAX;
+}
+
+static void add_port(json_t *list, uint32_t port, bool tcp)
+{
+    if (json_array_size(list) < LISTED_MAX)
+        (void)json_array_append_new(list, json_sprintf("%u/%s", port, tcp ? "tcp" : "udp"));
+}
+
+/* The task's own spec decides, because an update may be changing the service's ports. */
+static json_t *task_ports(const struct task_entry *en, const struct sockets *s)
+{
+    const Skep__EndpointSpec *endpoint = en->assignment->spec->endpoint;
+    json_t *open = json_array(), *closed = json_array(), *loopback = json_array();
+
+    for (uint32_t port = 1; port < PORT_COUNT; port++) {
+        if ((s->tcp[port] & ON_OTHERS) != 0)
+            add_port(open, port, true);
+    }
+    for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++) {
+        const Skep__PortConfig *p = endpoint->ports[i];
+        bool tcp = p->protocol == SKEP__PROTOCOL__PROTOCOL_TCP;
+        uint8_t reach = (tcp ? s->tcp : s->udp)[p->target_port % PORT_COUNT];
+
+        if (p->protocol != SKEP__PROTOCOL__PROTOCOL_SCTP && (reach & ON_OTHERS) == 0)
+            add_port(reach == 0 ? closed : loopback, p->target_port, tcp);
+    }
+    return json_pack("{ss so so so}", "ID", en->id, "Open", open, "Closed", closed, "Loopback",
+                     loopback);
+}
+
+static json_t *tasks_of(const struct task_table *table, const char *service_id, const char *task_id)
+{
+    CLEANUP_FREE struct sockets *s = xcalloc(1, sizeof(*s));
+    json_t *tasks = json_array();
+    size_t tried = 0;
+
+    for (size_t i = 0; i < table->count && tried < TASKS_MAX; i++) {
+        const struct task_entry *en = table->entries[i];
+        int32_t pid = en->task.container.pid;
+
+        if (en->assignment == NULL || en->assignment->spec == NULL || pid <= 0 ||
+            en->task.state != SKEP__TASK_STATE__TASK_RUNNING ||
+            en->task.desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
+            strcmp(en->assignment->task->service_id, service_id) != 0 ||
+            (task_id[0] != '\0' && strcmp(en->id, task_id) != 0))
+            continue;
+        tried++;
+        memset(s, 0, sizeof(*s));
+        if (read_table(pid, "tcp", s->tcp) && read_table(pid, "tcp6", s->tcp) &&
+            read_table(pid, "udp", s->udp) && read_table(pid, "udp6", s->udp))
+            (void)json_array_append_new(tasks, task_ports(en, s));
+    }
+    return tasks;
+}
+
+static bool is_silent(const struct tables *t, const Skep__NetworkEndpoint *endpoint)
+{
+    for (size_t i = 0; i < endpoint->n_networks; i++) {
+        if (tables_is_silent(t, endpoint->networks[i]->network_id, endpoint->node_id))
+            return true;
+    }
+    return false;
+}
+
+static void add_tables(json_t *answer, const struct tables *t, const char *service_id)
+{
+    const Skep__NetworkEndpoint *const *endpoints = NULL;
+    size_t count = tables_service_endpoints(t, service_id, &endpoints);
+    json_t *silent = json_object();
+    json_int_t up = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (endpoints[i]->state != SKEP__NETWORK_ENDPOINT__STATE__UP)
+            continue;
+        up++;
+        if (json_object_size(silent) < LISTED_MAX && is_silent(t, endpoints[i]))
+            (void)json_object_set_new(silent, endpoints[i]->node_id, json_true());
+    }
+    (void)json_object_set_new(answer, "Known", json_boolean(tables_service(t, service_id) != NULL));
+    (void)json_object_set_new(answer, "Up", json_integer(up));
+    (void)json_object_set_new(answer, "Silent", silent);
+}
+
+int exchange_service(const struct exchange *x, const char *ids, struct buf *to, struct err *e)
+{
+    CLEANUP_FREE char *service_id = xstrdup(ids);
+    char *slash = strchr(service_id, '/');
+
+    if (x->o.engine_calls < ENGINE_CALLS_READ)
+        return err_set(e, ERR_PERMISSION, "agentd.conf of this host says engine-calls none");
+    if (slash != NULL)
+        *slash = '\0';
+    if (!id_valid(service_id))
+        return err_set(e, ERR_INVALID, "the path names no service");
+    json_t *answer =
+        json_pack("{so}", "Tasks", tasks_of(x->o.table, service_id, slash != NULL ? slash + 1 : ""));
+    const struct tables *t = x->o.net != NULL ? net_tables(x->o.net) : NULL;
+
+    if (t != NULL)
+        add_tables(answer, t, service_id);
+    CLEANUP_FREE char *text = json_dumps(answer, JSON_COMPACT);
+
+    json_decref(answer);
+    if (text == NULL || buf_append(to, text, strlen(text)) < 0)
+        return err_set(e, ERR_TOO_BIG, "the answer is too long");
+    return 0;
+}

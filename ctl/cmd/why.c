@@ -1,0 +1,82 @@
+/* Implements `service why` and `task why`. */
+#include <string.h>
+
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/why.h"
+#include "ctl/show/output.h"
+
+enum { EXIT_NOT_WORKING = 2, EXIT_WAITING = 3 };
+
+static const char *text_of(const json_t *o, const char *key)
+{
+    const char *text = json_string_value(json_object_get(o, key));
+
+    return text != NULL ? text : "";
+}
+
+static void print_list(FILE *out, const char *prefix, const json_t *o, const char *key)
+{
+    const json_t *list = json_object_get(o, key);
+
+    for (size_t i = 0; i < json_array_size(list); i++)
+        (void)fprintf(out, "%s%s\n", prefix, json_string_value(json_array_get(list, i)));
+}
+
+static void print_answer(FILE *out, const json_t *answer)
+{
+    const json_t *checks = json_object_get(answer, "Checks");
+    const json_t *failure = json_object_get(answer, "LastFailure");
+
+    (void)fprintf(out, "%s\n", text_of(answer, "Verdict"));
+    for (size_t i = 0; i < json_array_size(checks); i++) {
+        const json_t *check = json_array_get(checks, i);
+        const char *status = text_of(check, "Status");
+
+        (void)fprintf(out, "%s  %-13s %-8s %s\n", i == 0 ? "\n" : "", text_of(check, "Name"),
+                      strcmp(status, "note") == 0 ? "-" : status, text_of(check, "Text"));
+        print_list(out, "      ", check, "Details");
+    }
+    if (text_of(answer, "LastChange")[0] != '\0')
+        (void)fprintf(out, "\nLast change:  %s\n", text_of(answer, "LastChange"));
+    if (json_is_object(failure))
+        (void)fprintf(out, "Last failure: %s (task %.12s), %s: %s\n", text_of(failure, "Task"),
+                      text_of(failure, "TaskID"), text_of(failure, "Ago"),
+                      text_of(failure, "Error"));
+    print_list(out, "  | ", failure, "Output");
+    print_list(out, "Not checked:  ", answer, "NotChecked");
+}
+
+static int run(struct ctl *c, int (*ask)(struct context *, const char *, json_t **, struct err *))
+{
+    json_t *answer = NULL;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = ask(ctl_context(c), flags_arg(c->flags, 0), &answer, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    const char *word = text_of(answer, "Status");
+    int status = strcmp(word, "ok") == 0        ? 0
+                 : strcmp(word, "waiting") == 0 ? EXIT_WAITING
+                                                : EXIT_NOT_WORKING;
+
+    if (flags_given(c->flags, "format")) {
+        rc = output_object(c, answer);
+        return rc != 0 ? rc : status;
+    }
+    print_answer(c->out, answer);
+    json_decref(answer);
+    return status;
+}
+
+int service_why(struct ctl *c)
+{
+    return run(c, why_service);
+}
+
+int task_why(struct ctl *c)
+{
+    return run(c, why_task);
+}

@@ -1,0 +1,16 @@
+/* Reads the end of a task's log, which usually says why the task failed. */
+#ifndef SKEP_CTL_OPS_TASK_OUTPUT_H
+#define SKEP_CTL_OPS_TASK_OUTPUT_H
+
+#include "ctl/client/objects.h"
+
+struct task_output {
+    const char *task_id;
+    uint32_t lines_max;
+    uint32_t limit_ms; /* the task's node may be unreachable */
+    void (*on_line)(void *ctx, const char *data, size_t size);
+    void *ctx;
+};
+int task_output_read(struct context *c, const struct task_output *o, struct err *e) MUST_CHECK;
+
+#endif

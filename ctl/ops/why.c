@@ -1,0 +1,221 @@
+/* Gathers the facts for why_judge(). Only the objects are essential: a question to the scheduler or
+ * to an agent that fails becomes a line about what was not checked. */
+#include <string.h>
+
+#include "common/rpc/exchange_local.h"
+#include "ctl/client/engine.h"
+#include "ctl/ops/redact.h"
+#include "ctl/ops/task.h"
+#include "ctl/ops/task_output.h"
+#include "ctl/ops/why_internal.h"
+
+enum {
+    AGENTS_MAX = 16, /* asked at the same time */
+    AGENT_WAIT_MS = 5000,
+    OUTPUT_LINES_MAX = 10,
+    OUTPUT_WIDTH_MAX = 300,
+};
+
+static const char *error_text(struct context *c, const struct err *e, int rc)
+{
+    return arena_strdup(c->arena, err_message(e, rc));
+}
+
+static void ask_scheduler(struct context *c, struct why_facts *f, const struct why_slots *slots)
+{
+    Skep__PlacementExplainRequest body = SKEP__PLACEMENT_EXPLAIN_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_PLACEMENT_EXPLAIN,
+                                      .body = &body.base,
+                                      .answer = &skep__placement_explain_response__descriptor,
+                                      .is_new = true };
+    ProtobufCMessage *answer = NULL;
+    struct err e = { 0 };
+    size_t i = 0;
+
+    while (i < slots->count && !slots->items[i].unplaced)
+        i++;
+    if (i < slots->count) {
+        body.spec_version = slots->items[i].task->spec_version;
+        body.node_id = slots->items[i].task->node_id;
+    } else if (slots->count > 0 ||
+               (f->service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
+                f->service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB)) {
+        return; /* only a global service has no task when no node is suitable */
+    }
+    body.service_id = f->service->id;
+    int rc = context_call(c, &r, &answer, &e);
+
+    if (rc == 0)
+        f->placement = (const Skep__PlacementExplainResponse *)answer;
+    else
+        f->placement_error = rc == -ERR_UNSUPPORTED ? "the leader is too old" : error_text(c, &e, rc);
+}
+
+/* ---- agents ---- */
+
+static void choose_node(struct why_facts *f, const Skep__Node *n)
+{
+    for (size_t i = 0; i < f->report_count; i++) {
+        if (f->reports[i].node == n)
+            return;
+    }
+    if (f->report_count < AGENTS_MAX && why_node_is_up(n))
+        f->reports[f->report_count++].node = n;
+}
+
+/* Chooses the nodes that run the tasks, and then others that publish the service's ports. */
+static void choose_nodes(struct context *c, struct why_facts *f)
+{
+    f->reports = arena_array(c->arena, AGENTS_MAX, sizeof(*f->reports));
+    for (size_t i = 0; i < f->tasks.count; i++) {
+        const Skep__Task *t = f->tasks.items[i]->task;
+
+        if ((f->task == NULL || t == f->task) && why_task_serves(f, t))
+            choose_node(f, objects_node(&f->nodes, t->node_id));
+    }
+    if (f->report_count == 0 || !why_uses_mesh(f->service))
+        return;
+    for (size_t i = 0; i < f->nodes.count; i++) {
+        const Skep__Node *n = f->nodes.items[i]->node;
+
+        if (n->description != NULL && n->description->network != NULL)
+            choose_node(f, n);
+    }
+}
+
+static void ask_agents(struct context *c, struct why_facts *f)
+{
+    struct exchange *calls[AGENTS_MAX] = { 0 };
+    struct exchange_request r = {
+        .method = "GET",
+        .path = arena_printf(c->arena, EXCHANGE_SERVICE_PATH "%s/%s", f->service->id,
+                             f->task != NULL ? f->task->id : ""),
+    };
+
+    choose_nodes(c, f);
+    for (size_t i = 0; i < f->report_count; i++) {
+        struct err e = { 0 };
+
+        r.node = f->reports[i].node->id;
+        int rc = exchange_open(c->client, &r, &calls[i], &e);
+
+        if (rc == 0)
+            exchange_limit(calls[i], AGENT_WAIT_MS);
+        else
+            f->reports[i].error = error_text(c, &e, rc);
+    }
+    for (size_t i = 0; i < f->report_count; i++) {
+        struct why_report *report = &f->reports[i];
+        struct err e = { 0 };
+
+        if (calls[i] == NULL)
+            continue;
+        int rc = engine_check(calls[i], &e);
+
+        if (rc == 0)
+            rc = engine_take_json(calls[i], &report->answer, &e);
+        else
+            exchange_free(calls[i]);
+        if (rc == -ERR_TIMEOUT || (rc == 0 && report->answer == NULL))
+            report->error = "the agent did not answer";
+        else if (rc == -ERR_NOT_FOUND) /* an older agent passes the path on to its engine */
+            report->error = "the agent is too old for this question";
+        else if (rc < 0)
+            report->error = error_text(c, &e, rc);
+    }
+}
+
+/* ---- the output of the failed task ---- */
+
+static void take_line(void *ctx, const char *data, size_t size)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const char *line = arena_printf(&a, "%.*s", (int)MIN(size, (size_t)8 * OUTPUT_WIDTH_MAX), data);
+
+    if (json_array_size(ctx) == OUTPUT_LINES_MAX)
+        (void)json_array_remove(ctx, 0);
+    (void)json_array_append_new(ctx, json_string(redact_printable(&a, line, OUTPUT_WIDTH_MAX)));
+}
+
+static void read_output(struct context *c, struct why_facts *f, const Skep__Task *t)
+{
+    struct err e = { 0 };
+
+    if (t == NULL || t->status->state == SKEP__TASK_STATE__TASK_REJECTED)
+        return;
+    if (!why_node_is_up(objects_node(&f->nodes, t->node_id))) {
+        f->output_error = "its node is down";
+        return;
+    }
+    f->output = json_array();
+    const struct task_output o = { t->id, OUTPUT_LINES_MAX, AGENT_WAIT_MS, take_line, f->output };
+    int rc = task_output_read(c, &o, &e);
+
+    if (rc < 0)
+        f->output_error = error_text(c, &e, rc);
+}
+
+/* ---- the question ---- */
+
+static int list_objects(struct context *c, struct why_facts *f, struct err *e)
+{
+    Skep__ObjectFilter filter = SKEP__OBJECT_FILTER__INIT;
+    char *id = f->service->id;
+
+    filter.service_ids = &id;
+    filter.n_service_ids = 1;
+    int rc = object_list(c, SKEP__KIND__KIND_TASK, &filter, &f->tasks, e);
+
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &f->nodes, e);
+    if (rc == 0 && f->service->spec->task->n_networks > 0)
+        rc = object_list(c, SKEP__KIND__KIND_NETWORK, NULL, &f->networks, e);
+    return rc;
+}
+
+static int answer(struct context *c, const char *service_ref, const char *task_id, json_t **ret,
+                  struct err *e)
+{
+    struct why_facts f = { .now_ns = c->now_ns };
+    Skep__Service *service = NULL;
+    int rc = service_get(c, service_ref, &service, e);
+
+    f.service = service;
+    if (rc == 0)
+        rc = list_objects(c, &f, e);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; task_id != NULL && i < f.tasks.count; i++) {
+        if (strcmp(f.tasks.items[i]->task->id, task_id) == 0)
+            f.task = f.tasks.items[i]->task;
+    }
+    if (task_id != NULL && f.task == NULL)
+        return err_set(e, ERR_NOT_FOUND, "task %s has been removed", task_id);
+    const struct why_slots slots = why_slots_of(c->arena, &f);
+
+    ask_scheduler(c, &f, &slots);
+    ask_agents(c, &f);
+    read_output(c, &f, slots.failed);
+    *ret = why_judge(c->arena, &f);
+    for (size_t i = 0; i < f.report_count; i++)
+        json_decref(f.reports[i].answer);
+    json_decref(f.output);
+    return 0;
+}
+
+int why_service(struct context *c, const char *ref, json_t **ret, struct err *e)
+{
+    return answer(c, ref, NULL, ret, e);
+}
+
+int why_task(struct context *c, const char *ref, json_t **ret, struct err *e)
+{
+    Skep__Task *t = NULL;
+    int rc = task_get(c, ref, &t, e);
+
+    if (rc < 0)
+        return rc;
+    if (t->service_id[0] == '\0')
+        return err_set(e, ERR_INVALID, "%.100s is a container of no service", ref);
+    return answer(c, t->service_id, t->id, ret, e);
+}

@@ -1,0 +1,40 @@
+/* Explains from end to end whether a service or a task works, and why not. The answer is JSON;
+ * docs/placement.md lists its members. All its texts are safe to print, and its size does not grow
+ * with the number of tasks or nodes. The caller owns it. */
+#ifndef SKEP_CTL_OPS_WHY_H
+#define SKEP_CTL_OPS_WHY_H
+
+#include <jansson.h>
+
+#include "ctl/client/objects.h"
+#include "proto/why.pb-c.h"
+
+/* These two ask the managers and some agents, and wait a few seconds at most for an agent. */
+int why_service(struct context *c, const char *ref, json_t **ret, struct err *e) MUST_CHECK;
+int why_task(struct context *c, const char *ref, json_t **ret, struct err *e) MUST_CHECK;
+
+/* What one agent said of the service. */
+struct why_report {
+    const Skep__Node *node;
+    json_t *answer;    /* see EXCHANGE_SERVICE_PATH; NULL: there is none */
+    const char *error; /* why there is none */
+};
+
+struct why_facts {
+    int64_t now_ns;
+    const Skep__Service *service;
+    const Skep__Task *task; /* NULL: the question is about the whole service */
+    struct objects tasks;   /* all of the service */
+    struct objects nodes, networks;
+    const Skep__PlacementExplainResponse *placement; /* NULL: not asked, or placement_error */
+    const char *placement_error;
+    struct why_report *reports;
+    size_t report_count;
+    json_t *output; /* the last lines of the task that failed last; NULL: not read */
+    const char *output_error;
+};
+
+/* Turns facts into the answer. Pure. */
+json_t *why_judge(struct arena *a, const struct why_facts *f);
+
+#endif

@@ -1,0 +1,378 @@
+/* Writes the answer of why.h: the checks in the order in which a task passes them, and the verdict,
+ * which is the first of the worst. Pure. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/awaited.h"
+#include "common/text.h"
+#include "ctl/model/words.h"
+#include "ctl/ops/redact.h"
+#include "ctl/ops/why_internal.h"
+
+enum { TEXT_WIDTH_MAX = 600 };
+
+static const char *const status_words[] = { "note", "ok", "waiting", "failed", "stopped" };
+static const char *const step_names[STEP_DONE] = { "Dependencies", "Address", "Volumes", "Placed",
+                                                   "Pulled",       "Started", "Healthy", "Ready" };
+static const char *const step_verdicts[STEP_DONE] = {
+    "held back", "without an address", "without a volume", "not placed",
+    "not pulled", "not running",       "not healthy",      "not ready",
+};
+
+static json_t *safe(struct arena *a, const char *text)
+{
+    return json_string(redact_printable(a, text, TEXT_WIDTH_MAX));
+}
+
+const char *why_count(struct arena *a, size_t count, const char *noun)
+{
+    return arena_printf(a, "%zu %s%s", count, noun, count == 1 ? "" : "s");
+}
+
+void why_append(struct why_answer *w, json_t *list, const char *format, ...)
+{
+    char text[4 * TEXT_WIDTH_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    (void)json_array_append_new(list, safe(w->a, text));
+}
+
+json_t *why_add(struct why_answer *w, const char *name, enum why_status status, const char *text)
+{
+    json_t *details = json_array();
+
+    if (status > w->status) {
+        w->status = status;
+        w->verdict = text;
+    }
+    (void)json_array_append_new(w->checks,
+                                json_pack("{ss ss so so}", "Name", name, "Status",
+                                          status_words[status], "Text", safe(w->a, text), "Details",
+                                          details));
+    return details;
+}
+
+/* ---- placement ---- */
+
+static const char *nearest_fix(const Skep__PlacementExplainResponse *p)
+{
+    if (p == NULL || p->fit_count > 0 || p->n_losses == 0)
+        return NULL;
+    return p->losses[0]->fix[0] != '\0' ? p->losses[0]->fix : p->losses[0]->reason;
+}
+
+static void add_losses(struct why_answer *w, json_t *details)
+{
+    const Skep__PlacementExplainResponse *p = w->f->placement;
+
+    if (w->f->placement_error != NULL)
+        why_append(w, w->unchecked, "the nearest fix: %s", w->f->placement_error);
+    for (size_t i = 0; p != NULL && i < p->n_losses; i++) {
+        const Skep__PlacementLoss *loss = p->losses[i];
+        const char *names = "";
+
+        for (size_t k = 0; k < loss->n_hostnames; k++)
+            names = arena_printf(w->a, "%s%s%s", names, k > 0 ? ", " : "", loss->hostnames[k]);
+        why_append(w, details, "%s (%s%s)%s%s", loss->reason, names,
+                   loss->node_count > loss->n_hostnames ? ", ..." : "",
+                   loss->fix[0] != '\0' ? ": " : "", loss->fix);
+    }
+}
+
+static json_t *placement_json(struct arena *a, const Skep__PlacementExplainResponse *p)
+{
+    if (p == NULL)
+        return json_null();
+    json_t *filters = json_array();
+
+    for (size_t i = 0; i < p->n_losses; i++)
+        (void)json_array_append_new(filters,
+                                    json_pack("{so sI so}", "Reason", safe(a, p->losses[i]->reason),
+                                              "Nodes", (json_int_t)p->losses[i]->node_count, "Fix",
+                                              safe(a, p->losses[i]->fix)));
+    return json_pack("{sI sI so}", "Nodes", (json_int_t)p->node_count, "Suitable",
+                     (json_int_t)p->fit_count, "Filters", filters);
+}
+
+/* ---- the steps of the tasks ---- */
+
+struct causes { /* of the tasks that stand at one step; the worst comes first */
+    const struct why_slot *first[WHY_DETAILS_MAX];
+    size_t counts[WHY_DETAILS_MAX];
+    size_t count, stuck_count, passed_count;
+};
+
+static void count_cause(struct causes *c, const struct why_slot *slot)
+{
+    size_t i = 0;
+
+    while (i < c->count && strcmp(c->first[i]->cause, slot->cause) != 0)
+        i++;
+    c->stuck_count++;
+    if (i == WHY_DETAILS_MAX)
+        return;
+    if (i == c->count)
+        c->first[c->count++] = slot;
+    c->counts[i]++;
+}
+
+static struct causes causes_at(const struct why_slots *slots, enum why_step step)
+{
+    struct causes c = { 0 };
+
+    for (int status = WHY_FAILED; status >= WHY_WAITING; status--) {
+        for (size_t i = 0; i < slots->count; i++) {
+            if (slots->items[i].step == step && (int)slots->items[i].status == status)
+                count_cause(&c, &slots->items[i]);
+        }
+    }
+    for (size_t i = 0; i < slots->count; i++)
+        c.passed_count += slots->items[i].step > step;
+    return c;
+}
+
+static void add_causes(struct why_answer *w, const struct causes *c, json_t *details)
+{
+    size_t listed = 0;
+    bool explained = false;
+
+    for (size_t i = 0; i < c->count; i++) {
+        const struct why_slot *s = c->first[i];
+        bool by_filters = s->unplaced && !explained && nearest_fix(w->f->placement) != NULL;
+
+        why_append(w, details, "%s%s: %s%s%s", why_task_label(w->a, w->f, s->task),
+                   c->counts[i] > 1 ? arena_printf(w->a, " and %zu more", c->counts[i] - 1) : "",
+                   by_filters ? "no suitable node" : s->cause, s->note != NULL ? "; " : "",
+                   s->note != NULL ? s->note : "");
+        if (s->unplaced && !explained)
+            add_losses(w, details);
+        explained = explained || s->unplaced;
+        listed += c->counts[i];
+    }
+    if (listed < c->stuck_count)
+        why_append(w, details, "and %s for other reasons",
+                   why_count(w->a, c->stuck_count - listed, "task"));
+}
+
+static void add_step(struct why_answer *w, const struct why_slots *slots, enum why_step step)
+{
+    const Skep__ContainerSpec *container = w->f->service->spec->task->container;
+    struct causes c = causes_at(slots, step);
+    const char *all = why_count(w->a, slots->count, "task");
+    const char *passed = arena_printf(w->a, "%zu of %s", c.passed_count, all);
+
+    if (c.count == 0) {
+        if (step < STEP_PLACED || c.passed_count == 0 ||
+            (step == STEP_READY && container->ready_check == NULL))
+            return;
+        if (step == STEP_HEALTHY && container->healthcheck == NULL)
+            passed = arena_printf(w->a, "%s, if the image has a health check", passed);
+        (void)why_add(w, step_names[step], WHY_OK, passed);
+        return;
+    }
+    const struct why_slot *worst = c.first[0];
+    const char *fix = worst->unplaced ? nearest_fix(w->f->placement) : NULL;
+    bool decides = worst->status > w->status;
+
+    add_causes(w, &c, why_add(w, step_names[step], worst->status, passed));
+    if (!decides)
+        return;
+    w->verdict = fix != NULL ? fix : worst->cause;
+    if (w->f->task != NULL)
+        w->verdict = arena_printf(w->a, "it is %s: %s", step_verdicts[step], w->verdict);
+    else
+        w->verdict = arena_printf(w->a, "%zu of %s %s %s: %s", c.stuck_count, all,
+                                  c.stuck_count == 1 ? "is" : "are", step_verdicts[step],
+                                  w->verdict);
+}
+
+/* ---- the service as a whole ---- */
+
+static void add_update(struct why_answer *w)
+{
+    const Skep__UpdateStatus *u = w->f->service->update_status;
+    const char *name = service_name(w->f->service);
+
+    if (u == NULL || u->state == SKEP__UPDATE_STATUS__STATE__NONE ||
+        u->state == SKEP__UPDATE_STATUS__STATE__COMPLETED)
+        return;
+    const char *text = u->message[0] != '\0' ? u->message : text_update_state(u->state);
+
+    if (u->awaits_promotion)
+        (void)why_add(w, "Update", WHY_WAITING,
+                      arena_printf(w->a,
+                                   "the update is paused after its canaries; run 'ctl service "
+                                   "promote %s' or 'ctl service rollback %s'",
+                                   name, name));
+    else if (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
+             u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED)
+        why_append(w, why_add(w, "Update", WHY_FAILED, text),
+                   "correct the service with 'ctl service update', or roll it back");
+    else if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED)
+        (void)why_add(w, "Update", WHY_NOTE, text);
+    else
+        (void)why_add(w, "Update", awaited_failure(text) != NULL ? WHY_FAILED : WHY_WAITING, text);
+}
+
+static void add_schedule(struct why_answer *w)
+{
+    const Skep__ScheduleStatus *s = w->f->service->schedule_status;
+    char time[TEXT_TIME_MAX];
+
+    if (s != NULL && s->error[0] != '\0')
+        (void)why_add(w, "Schedule", WHY_FAILED, s->error);
+    else if (s == NULL || s->next_at == 0)
+        (void)why_add(w, "Schedule", WHY_WAITING, "the next run is not planned yet");
+    else
+        (void)why_add(w, "Schedule", WHY_OK,
+                      arena_printf(w->a, "the next run is at %s",
+                                   text_format_time_utc(time, s->next_at)));
+    for (size_t i = s != NULL ? s->n_runs : 0; i-- > 0;) {
+        const Skep__ScheduleRun *run = s->runs[i];
+        bool failed = run->state == SKEP__SCHEDULE_RUN__STATE__FAILED ||
+                      run->state == SKEP__SCHEDULE_RUN__STATE__TIMED_OUT;
+
+        if (!failed && run->state != SKEP__SCHEDULE_RUN__STATE__SUCCEEDED)
+            continue;
+        (void)why_add(w, "Last run", failed ? WHY_FAILED : WHY_OK,
+                      arena_printf(w->a, "the last run %s%s%s", text_run_state(run->state),
+                                   run->error[0] != '\0' ? ": " : "", run->error));
+        break;
+    }
+}
+
+/* Explains tasks that the service should have and that do not exist. */
+static void add_missing(struct why_answer *w, const struct why_slots *slots)
+{
+    const Skep__ServiceSpec *spec = w->f->service->spec;
+    const char *fix = nearest_fix(w->f->placement);
+
+    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED) {
+        if (slots->count < spec->replicated->replicas)
+            (void)why_add(w, "Created", WHY_WAITING,
+                          arena_printf(w->a, "only %zu of %s exist yet", slots->count,
+                                       why_count(w->a, spec->replicated->replicas, "task")));
+    } else if (slots->count == 0 && spec->schedule == NULL && fix != NULL) {
+        add_losses(w, why_add(w, "Placed", WHY_FAILED,
+                              arena_printf(w->a, "no node is suitable: %s", fix)));
+    } else if (slots->count == 0 && spec->schedule == NULL) {
+        (void)why_add(w, "Created", WHY_WAITING, "the service has no task yet");
+    }
+}
+
+/* Returns why nothing is meant to run, or NULL. */
+static const char *stopped_text(struct arena *a, const struct why_facts *f)
+{
+    const Skep__ServiceSpec *spec = f->service->spec;
+
+    if (f->task != NULL)
+        return f->task->status != NULL && f->task->status->state == SKEP__TASK_STATE__TASK_SHUTDOWN
+                   ? "it was shut down, by an update, a drain or an operator"
+                   : NULL;
+    if (f->service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
+        return arena_printf(a, "run 'ctl service start %s' to start it", service_name(f->service));
+    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas == 0)
+        return "it is scaled to 0 replicas";
+    return NULL;
+}
+
+/* ---- the answer ---- */
+
+static const char *good_news(struct why_answer *w, const struct why_slots *slots)
+{
+    size_t complete = 0;
+
+    for (size_t i = 0; i < slots->count; i++)
+        complete += slots->items[i].task->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
+    if (w->f->task != NULL)
+        return complete > 0 ? "it has completed" : "it runs";
+    if (slots->count == 0)
+        return "it waits for its next run";
+    if (complete > 0)
+        return arena_printf(w->a, "%s completed, %zu running", why_count(w->a, complete, "task"),
+                            slots->count - complete);
+    return arena_printf(w->a, "%s run%s", why_count(w->a, slots->count, "task"),
+                        slots->count == 1 ? "s" : "");
+}
+
+static const char *verdict_of(struct why_answer *w, const struct why_slots *slots)
+{
+    const struct why_facts *f = w->f;
+    const char *who = f->task != NULL ? why_task_label(w->a, f, f->task) : service_name(f->service);
+    const char *state = slots->serving_count > 0 ? "has a problem" : "does not work";
+
+    if (w->status <= WHY_OK)
+        return arena_printf(w->a, "%s works: %s", who, good_news(w, slots));
+    if (w->status != WHY_FAILED)
+        state = w->status == WHY_STOPPED ? "is stopped" : "is waiting";
+    return arena_printf(w->a, "%s %s: %s", who, state, w->verdict);
+}
+
+static json_t *failure_json(struct why_answer *w, const Skep__Task *t)
+{
+    char time[TEXT_TIME_MAX], ago[TEXT_SHORT_MAX];
+
+    if (t == NULL)
+        return json_null();
+    if (w->f->output_error != NULL)
+        why_append(w, w->unchecked, "the failed task's output: %s", w->f->output_error);
+    return json_pack("{so so ss ss so so}", "TaskID", safe(w->a, t->id), "Task",
+                     safe(w->a, why_task_label(w->a, w->f, t)), "Time",
+                     text_format_time_utc(time, t->status->applied_at), "Ago",
+                     text_format_ago(ago, MAX(w->f->now_ns - t->status->applied_at, 0)), "Error",
+                     safe(w->a, why_end_of(t)), "Output",
+                     w->f->output != NULL ? json_incref(w->f->output) : json_array());
+}
+
+/* Returns the newest change of a task's state. */
+static json_t *change_json(struct why_answer *w)
+{
+    const Skep__Task *last = w->f->task;
+    char ago[TEXT_SHORT_MAX];
+
+    for (size_t i = 0; w->f->task == NULL && i < w->f->tasks.count; i++) {
+        const Skep__Task *t = w->f->tasks.items[i]->task;
+
+        if (t->status != NULL && (last == NULL || t->status->applied_at > last->status->applied_at))
+            last = t;
+    }
+    if (last == NULL || last->status == NULL || last->status->applied_at == 0)
+        return json_string("");
+    return safe(w->a,
+                arena_printf(w->a, "%s: %s, %s", why_task_label(w->a, w->f, last),
+                             text_task_state(last->status->state),
+                             text_format_ago(ago, MAX(w->f->now_ns - last->status->applied_at, 0))));
+}
+
+json_t *why_judge(struct arena *a, const struct why_facts *f)
+{
+    struct why_answer w = {
+        .a = a, .f = f, .checks = json_array(), .unchecked = json_array(), .status = WHY_OK
+    };
+    const struct why_slots slots = why_slots_of(a, f);
+
+    w.verdict = stopped_text(a, f);
+    if (w.verdict != NULL) {
+        w.status = WHY_STOPPED;
+    } else {
+        for (int step = 0; step < STEP_DONE; step++)
+            add_step(&w, &slots, (enum why_step)step);
+        if (f->task == NULL) {
+            add_missing(&w, &slots);
+            add_update(&w);
+        }
+        if (f->task == NULL && f->service->spec->schedule != NULL)
+            add_schedule(&w);
+        why_add_network(&w, &slots);
+    }
+    return json_pack("{so so ss so sI so so so so so}", "Service", safe(a, service_name(f->service)),
+                     "TaskID", safe(a, f->task != NULL ? f->task->id : ""), "Status",
+                     status_words[w.status], "Verdict", safe(a, verdict_of(&w, &slots)), "Running",
+                     (json_int_t)slots.serving_count, "Checks", w.checks, "Placement",
+                     placement_json(a, f->placement), "LastChange", change_json(&w), "LastFailure",
+                     failure_json(&w, slots.failed), "NotChecked", w.unchecked);
+}
