@@ -158,8 +158,6 @@ int exchange_service(const struct exchange *x, const char *ids, struct buf *to, 
     CLEANUP_FREE char *service_id = xstrdup(ids);
     char *slash = strchr(service_id, '/');
 
-    if (x->o.engine_calls < ENGINE_CALLS_READ)
-        return err_set(e, ERR_PERMISSION, "agentd.conf of this host says engine-calls none");
     if (slash != NULL)
         *slash = '\0';
     if (!id_valid(service_id))

@@ -1,0 +1,52 @@
+#!/bin/bash
+# `service why` and `task why` get their facts from the real scheduler and agents, and do not wait for a frozen agent.
+# lab: -m 1 -w 1
+# seconds: 30
+. "$(dirname "$0")/lib/test.sh"
+
+make_service() { ctl service create -d --no-resolve-image --stop-grace-period 0s --name "$@" >/dev/null; }
+# answers KIND NAME STATUS TEXT...: the command exits with STATUS, and prints each text.
+answers() {
+    local out status text
+    out=$(ctl "$1" why "$2")
+    status=$?
+    echo "$out"
+    [ $status -eq "$3" ] || return 1
+    for text in "${@:4}"; do grep -qE -- "$text" <<<"$out" || return 1; done
+}
+is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
+on_w1=(--constraint node.hostname==w1)
+
+ctl network create -d overlay why >/dev/null
+make_service zoned --constraint node.labels.zone==b busybox sleep 600
+make_service big "${on_w1[@]}" --reserve-memory 4000G busybox sleep 600
+make_service crash --restart-condition none busybox sh -c 'echo no database; exit 3'
+make_service web "${on_w1[@]}" --network why -p 8481:80 busybox httpd -f -p 80
+make_service wrong -p 8482:80 busybox httpd -f -p 8080
+make_service local -p 8483:80 busybox httpd -f -p 127.0.0.1:80
+make_service later --depends-on zoned busybox sleep 600
+
+eventually 60 "a missing label is named" answers service zoned 2 "^zoned does not work: .*no node has label zone=b"
+eventually 60 "missing memory is measured" answers task big.1 2 "not placed: w1 is .*iB of memory short" \
+    "constraints not satisfied on 1 node \(m1\)"
+eventually 60 "a failed task's output is shown" answers service crash 2 "non-zero exit \(3\)" "^  \| no database"
+eventually 60 "a dependency is named" answers service later 3 "waiting for service zoned"
+eventually 60 "a good service works" answers service web 0 "^web works" "Listening +ok" "Name +ok" \
+    "8481 is published on 2 nodes"
+eventually 60 "a wrong target port is found" answers service wrong 2 "nothing listens on .* 80/tcp.* listens on 8080/tcp"
+eventually 60 "a server on localhost is found" answers task local.1 2 "80/tcp only at localhost"
+says "the answer has a JSON form" '"Status":"ok"' ctl service why --format json web
+says "templates work" '^ok 1$' ctl service why --format '{{.Status}} {{.Running}}' web
+refuses "an unknown service is an error" "not found|no such" ctl service why nothing
+
+lab pause w1 agentd
+ctl service why web >"$SKEP_LAB_DIR/why.out"
+lab resume w1 agentd
+says "a frozen agent is reported" "Not checked: +w1: |no contact|not placed" cat "$SKEP_LAB_DIR/why.out"
+rm "$SKEP_LAB_DIR/why.out"
+
+eventually 60 "the node is back" all_ready 2
+ctl service rm later zoned big crash web wrong local >/dev/null
+eventually 60 "the tasks are gone" is_clean
+eventually 60 "the network is removed" ctl network rm why
+finish

@@ -1,0 +1,287 @@
+/* Checks the verdict of `service why` for each cause. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/text.h"
+#include "ctl/ops/why.h"
+#include "test/lib/fixture.h"
+
+#define S(name) SKEP__TASK_STATE__TASK_##name
+
+enum { OBJECTS_MAX = 5000 };
+
+static struct fixture fx;
+static struct why_facts facts;
+static struct why_report report;
+static Skep__Service *web;
+static Skep__Node *w1;
+static Skep__Task *task;
+
+static Skep__Object *append(struct objects *list, Skep__Object__ObjectCase which)
+{
+    Skep__Object *o = ARENA_NEW(&fx.arena, Skep__Object);
+
+    if (list->count == 0)
+        list->items = arena_array(&fx.arena, OBJECTS_MAX, sizeof(Skep__Object *));
+    skep__object__init(o);
+    o->object_case = which;
+    list->items[list->count++] = o;
+    return o;
+}
+
+static Skep__Node *add_node(const char *name)
+{
+    Skep__Node *n = fixture_node(&fx, name, name);
+
+    n->description->network = ARENA_NEW(&fx.arena, Skep__NodeNetwork);
+    skep__node_network__init(n->description->network);
+    append(&facts.nodes, SKEP__OBJECT__OBJECT_NODE)->node = n;
+    return n;
+}
+
+static Skep__Task *add_task(uint64_t slot, Skep__TaskState state, const char *error)
+{
+    Skep__Task *t =
+        fixture_task(&fx, arena_printf(&fx.arena, "t%zu", facts.tasks.count), "web", slot);
+
+    t->node_id = fixture_str(&fx, state >= S(ASSIGNED) ? "w1" : "");
+    t->attempt = facts.tasks.count + 1;
+    t->status->state = state;
+    t->status->error = fixture_str(&fx, error);
+    if (state > S(RUNNING))
+        t->desired_state = S(SHUTDOWN);
+    append(&facts.tasks, SKEP__OBJECT__OBJECT_TASK)->task = t;
+    return t;
+}
+
+static void setup(void)
+{
+    fixture_init(&fx, 1);
+    web = fixture_service(&fx, "web", "web", 1);
+    web->spec->task->restart = ARENA_NEW(&fx.arena, Skep__RestartPolicy);
+    skep__restart_policy__init(web->spec->task->restart);
+    web->spec->task->restart->delay = 5 * TEXT_NS_PER_S;
+    facts = (struct why_facts){ .service = web, .now_ns = 1000 * TEXT_NS_PER_S };
+    report = (struct why_report){ 0 };
+    w1 = add_node("w1");
+}
+
+static void teardown(void)
+{
+    json_decref(report.answer);
+    fixture_deinit(&fx);
+}
+
+/* Checks the status, and that the answer has the text. Returns the answer's size. */
+static size_t expect(const char *status, const char *text)
+{
+    json_t *answer = why_judge(&fx.arena, &facts);
+    char *dump = json_dumps(answer, JSON_COMPACT);
+    size_t size = strlen(dump);
+
+    ck_assert_msg(strcmp(json_string_value(json_object_get(answer, "Status")), status) == 0 &&
+                      strstr(dump, text) != NULL,
+                  "wanted %s and '%s' in %.1500s", status, text, dump);
+    free(dump);
+    json_decref(answer);
+    return size;
+}
+
+static const struct {
+    Skep__TaskState state;
+    const char *error, *status, *text;
+} states[] = {
+    { S(RUNNING), "", "ok", "web works: 1 task runs" },
+    { S(NEW), "no free address in 10.0.0.0/30", "failed", "without an address: no free address" },
+    { S(PENDING), "", "waiting", "not placed: the scheduler has not" },
+    { S(PENDING), "no suitable node (x)", "failed", "not placed: no suitable node (x)" },
+    { S(PENDING), "volume v is on w2, which is down", "failed", "without a volume: volume v" },
+    { S(PENDING), "volume v is being moved from w2", "waiting", "without a volume" },
+    { S(PENDING), "waiting for service db to start", "waiting", "held back: waiting for service" },
+    { S(PENDING), "waiting for service db to start, but db has failed", "failed", "held back" },
+    { S(PREPARING), "", "waiting", "not pulled: the node pulls" },
+    { S(REJECTED), "No such image: x", "failed", "not pulled: No such image: x" },
+    { S(REJECTED), "bind source path does not exist", "failed", "not running: bind source" },
+    { S(STARTING), "", "waiting", "the container is being started" },
+    { S(FAILED), "dockerexec: unhealthy container", "failed", "not healthy: dockerexec" },
+    { S(FAILED), "exit\x1b[2J\xff", "failed", "exit\\\\x1b[2J\\\\xff; the restart policy allows no" },
+    { S(COMPLETE), "", "failed", "not running: the program exited with status 0" },
+};
+
+START_TEST(each_state_has_a_verdict)
+{
+    (void)add_task(1, states[_i].state, states[_i].error);
+    expect(states[_i].status, states[_i].text);
+}
+END_TEST
+
+START_TEST(health_readiness_and_a_lost_node)
+{
+    task = add_task(1, S(STARTING), "");
+    task->status->container = ARENA_NEW(&fx.arena, Skep__ContainerStatus);
+    task->status->container->pid = 7;
+    expect("waiting", "not healthy: the health check has not passed yet");
+    task->status->state = S(RUNNING);
+    task->status->unready = true;
+    task->status->ready_failure = fixture_str(&fx, "HTTP status 503");
+    expect("failed", "not ready: the readiness check fails: HTTP status 503");
+    w1->status->state = SKEP__NODE_STATE__NODE_DOWN;
+    expect("failed", "web.1 on w1: the node has no contact");
+}
+END_TEST
+
+START_TEST(a_restart_shows_the_failure_before_it)
+{
+    Skep__Task *old = add_task(1, S(FAILED), "task: non-zero exit (3)");
+
+    task = add_task(1, S(READY), "");
+    task->desired_state = S(READY);
+    task->cause = SKEP__TASK_CAUSE__CAUSE_RESTARTED;
+    task->restarts = task->failures = 3;
+    expect("failed", "non-zero exit (3); restart 3 follows after a back-off of 20s");
+    task->desired_state = task->status->state = S(RUNNING);
+    task->running_at = facts.now_ns;
+    expect("failed", "non-zero exit (3); restart 3 is under way");
+    facts.now_ns += 100 * TEXT_NS_PER_S;
+    expect("ok", "\"LastFailure\":{\"TaskID\":\"t0\"");
+    facts.task = old;
+    expect("failed", "web.1 on w1 does not work: it is not running: task: non-zero exit (3)");
+}
+END_TEST
+
+START_TEST(the_service_as_a_whole)
+{
+    Skep__UpdateStatus update = SKEP__UPDATE_STATUS__INIT;
+
+    expect("waiting", "only 0 of 1 task");
+    (void)add_task(1, S(RUNNING), "");
+    web->update_status = &update;
+    update.state = SKEP__UPDATE_STATUS__STATE__PAUSED;
+    update.message = fixture_str(&fx, "update paused due to failure");
+    expect("failed", "web has a problem: update paused due to failure");
+    update.awaits_promotion = true;
+    expect("waiting", "ctl service promote web");
+    web->update_status = NULL;
+    web->spec->replicated->replicas = 0;
+    expect("stopped", "scaled to 0");
+    web->run_state = SKEP__RUN_STATE__RUN_STOPPED;
+    expect("stopped", "ctl service start web");
+}
+END_TEST
+
+START_TEST(jobs_and_schedules)
+{
+    Skep__ReplicatedJobMode job = SKEP__REPLICATED_JOB_MODE__INIT;
+    Skep__Schedule schedule = SKEP__SCHEDULE__INIT;
+    Skep__ScheduleStatus status = SKEP__SCHEDULE_STATUS__INIT;
+    Skep__ScheduleRun run = SKEP__SCHEDULE_RUN__INIT, *runs[] = { &run };
+
+    web->spec->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB;
+    web->spec->replicated_job = &job;
+    add_task(0, S(COMPLETE), "")->desired_state = S(COMPLETE);
+    expect("ok", "1 task completed");
+    web->spec->schedule = &schedule;
+    web->schedule_status = &status;
+    status.next_at = facts.now_ns;
+    expect("ok", "it waits for its next run");
+    status.runs = runs;
+    status.n_runs = 1;
+    run.state = SKEP__SCHEDULE_RUN__STATE__FAILED;
+    expect("failed", "the last run failed");
+}
+END_TEST
+
+static void publish(void)
+{
+    Skep__PortConfig *p = ARENA_NEW(&fx.arena, Skep__PortConfig);
+
+    skep__port_config__init(p);
+    p->published_port = 8080;
+    web->endpoint = ARENA_NEW(&fx.arena, Skep__Endpoint);
+    skep__endpoint__init(web->endpoint);
+    web->endpoint->ports = arena_dup(&fx.arena, &p, sizeof(Skep__PortConfig *));
+    web->endpoint->n_ports = 1;
+}
+
+static void close_port(Skep__Node *n)
+{
+    Skep__ClosedPorts *c = ARENA_NEW(&fx.arena, Skep__ClosedPorts);
+
+    c->service_id = web->id;
+    c->reason = fixture_str(&fx, "port 8080/tcp is in use on this host");
+    n->description->network->closed_ports = arena_dup(&fx.arena, &c, sizeof(Skep__ClosedPorts *));
+    n->description->network->n_closed_ports = 1;
+}
+
+static void agent_says(const char *text)
+{
+    json_decref(report.answer);
+    report = (struct why_report){ w1, json_loads(text, 0, NULL), "the agent did not answer" };
+    facts.reports = &report;
+    facts.report_count = 1;
+}
+
+START_TEST(ports)
+{
+    Skep__Node *w2 = add_node("w2");
+
+    publish();
+    (void)add_task(1, S(RUNNING), "");
+    agent_says("");
+    expect("ok", "w1: the agent did not answer");
+    agent_says("{\"Tasks\":[{\"ID\":\"t0\",\"Closed\":[\"80/tcp\"],\"Open\":[\"81/tcp\"]}]}");
+    expect("failed", "nothing listens on the target port 80/tcp; the task listens on 81/tcp");
+    agent_says("{\"Tasks\":[{\"ID\":\"t0\",\"Loopback\":[7]},3],\"Known\":4,\"Silent\":[]}");
+    expect("failed", "only at localhost");
+    agent_says("{\"Known\":true,\"Up\":0}");
+    expect("failed", "w1: the node knows no running task");
+    agent_says("{\"Known\":true,\"Up\":1,\"Silent\":{\"w2\":true}}");
+    expect("failed", "w1: w2 does not answer over the overlay network");
+    agent_says("{\"Known\":true,\"Up\":1}");
+    expect("ok", "8080 is published on 2 nodes");
+    close_port(w2);
+    expect("failed", "w2: port 8080/tcp is in use on this host");
+    w2->status->state = SKEP__NODE_STATE__NODE_DOWN;
+    expect("ok", "not on w2: down");
+}
+END_TEST
+
+START_TEST(a_large_cluster_gets_a_short_answer)
+{
+    publish();
+    for (int i = 1; i < OBJECTS_MAX; i++)
+        close_port(add_node(arena_printf(&fx.arena, "n%d", i)));
+    objects_index(&fx.arena, &facts.nodes);
+    for (unsigned i = 1; i <= 1000; i++)
+        (void)add_task(i, i % 2 ? S(RUNNING) : S(FAILED), arena_printf(&fx.arena, "error %u", i));
+    expect("failed", "and 496 tasks for other reasons");
+    size_t size = expect("failed", "n1, n2, n3 and 4996 more: port 8080/tcp");
+
+    ck_assert_uint_lt(size, 2500);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("ctl_why");
+    TCase *t = tcase_create("why");
+
+    tcase_set_timeout(t, 60);
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_add_loop_test(t, each_state_has_a_verdict, 0, ARRAY_LEN(states));
+    tcase_add_test(t, health_readiness_and_a_lost_node);
+    tcase_add_test(t, a_restart_shows_the_failure_before_it);
+    tcase_add_test(t, the_service_as_a_whole);
+    tcase_add_test(t, jobs_and_schedules);
+    tcase_add_test(t, ports);
+    tcase_add_test(t, a_large_cluster_gets_a_short_answer);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+
+    srunner_run_all(r, CK_ENV);
+    int failed = srunner_ntests_failed(r);
+
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
