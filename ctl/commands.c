@@ -507,7 +507,7 @@ static const struct cmd cmds[] = {
       "List services", "Filters: id, label, mode, name.", NULL, false },
     { "service ps", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, service_ps, ps_flags,
       "SERVICE [SERVICE...]", "List the tasks of one or more services",
-      "Filters: id, name, node, desired-state.", "service", false },
+      "Filters: id, name, node, desired-state. 'ctl service why' explains why tasks do not run.", "service", false },
     { "service inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, service_inspect, inspect_flags,
       "SERVICE [SERVICE...]", "Display detailed information on one or more services", OBJECTS,
       "service", false },

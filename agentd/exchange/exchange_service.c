@@ -162,8 +162,8 @@ int exchange_service(const struct exchange *x, const char *ids, struct buf *to, 
         *slash = '\0';
     if (!id_valid(service_id))
         return err_set(e, ERR_INVALID, "the path names no service");
-    json_t *answer =
-        json_pack("{so}", "Tasks", tasks_of(x->o.table, service_id, slash != NULL ? slash + 1 : ""));
+    json_t *answer = json_pack("{so}", "Tasks",
+                               tasks_of(x->o.table, service_id, slash != NULL ? slash + 1 : ""));
     const struct tables *t = x->o.net != NULL ? net_tables(x->o.net) : NULL;
 
     if (t != NULL)

@@ -60,7 +60,8 @@ int exchange_range_body(const struct exchange *x, struct buf *body, struct err *
 /* Appends the answer for EXCHANGE_OVERLAYS_PATH (exchange_overlays.c). */
 int exchange_overlays(const struct exchange *x, struct buf *to, struct err *e) MUST_CHECK;
 
-/* Appends the answer for EXCHANGE_SERVICE_PATH; ids is the rest of the path (exchange_service.c). */
+/* Appends the answer for EXCHANGE_SERVICE_PATH; ids is the rest of the path (exchange_service.c).
+ */
 int exchange_service(const struct exchange *x, const char *ids, struct buf *to,
                      struct err *e) MUST_CHECK;
 

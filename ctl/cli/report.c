@@ -120,8 +120,17 @@ bool report_awaits_update(const struct ctl *c, const Skep__Service *s)
             u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED);
 }
 
+/* Only people get this hint, so the output that scripts read stays as it is. */
+static void suggest_why(struct ctl *c, const Skep__Service *s, enum outcome outcome)
+{
+    if (c->err_terminal != NULL && s != NULL && outcome >= OUTCOME_PAUSED &&
+        outcome <= OUTCOME_FAILED)
+        (void)fprintf(c->err, "Run 'ctl service why %s' to see the cause.\n", service_name(s));
+}
+
 void report_outcome(struct ctl *c, const Skep__Service *s, enum outcome outcome)
 {
+    suggest_why(c, s, outcome);
     c->report.outcome = MAX(c->report.outcome, outcome);
     if (s == NULL)
         return;

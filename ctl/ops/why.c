@@ -48,7 +48,8 @@ static void ask_scheduler(struct context *c, struct why_facts *f, const struct w
     if (rc == 0)
         f->placement = (const Skep__PlacementExplainResponse *)answer;
     else
-        f->placement_error = rc == -ERR_UNSUPPORTED ? "the leader is too old" : error_text(c, &e, rc);
+        f->placement_error =
+            rc == -ERR_UNSUPPORTED ? "the leader is too old" : error_text(c, &e, rc);
 }
 
 /* ---- agents ---- */

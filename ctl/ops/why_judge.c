@@ -16,8 +16,8 @@ static const char *const status_words[] = { "note", "ok", "waiting", "failed", "
 static const char *const step_names[STEP_DONE] = { "Dependencies", "Address", "Volumes", "Placed",
                                                    "Pulled",       "Started", "Healthy", "Ready" };
 static const char *const step_verdicts[STEP_DONE] = {
-    "held back", "without an address", "without a volume", "not placed",
-    "not pulled", "not running",       "not healthy",      "not ready",
+    "held back",  "without an address", "without a volume", "not placed",
+    "not pulled", "not running",        "not healthy",      "not ready",
 };
 
 static json_t *safe(struct arena *a, const char *text)
@@ -49,10 +49,9 @@ json_t *why_add(struct why_answer *w, const char *name, enum why_status status, 
         w->status = status;
         w->verdict = text;
     }
-    (void)json_array_append_new(w->checks,
-                                json_pack("{ss ss so so}", "Name", name, "Status",
-                                          status_words[status], "Text", safe(w->a, text), "Details",
-                                          details));
+    (void)json_array_append_new(w->checks, json_pack("{ss ss so so}", "Name", name, "Status",
+                                                     status_words[status], "Text", safe(w->a, text),
+                                                     "Details", details));
     return details;
 }
 
@@ -185,9 +184,9 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
     if (w->f->task != NULL)
         w->verdict = arena_printf(w->a, "it is %s: %s", step_verdicts[step], w->verdict);
     else
-        w->verdict = arena_printf(w->a, "%zu of %s %s %s: %s", c.stuck_count, all,
-                                  c.stuck_count == 1 ? "is" : "are", step_verdicts[step],
-                                  w->verdict);
+        w->verdict =
+            arena_printf(w->a, "%zu of %s %s %s: %s", c.stuck_count, all,
+                         c.stuck_count == 1 ? "is" : "are", step_verdicts[step], w->verdict);
 }
 
 /* ---- the service as a whole ---- */
@@ -228,9 +227,9 @@ static void add_schedule(struct why_answer *w)
     else if (s == NULL || s->next_at == 0)
         (void)why_add(w, "Schedule", WHY_WAITING, "the next run is not planned yet");
     else
-        (void)why_add(w, "Schedule", WHY_OK,
-                      arena_printf(w->a, "the next run is at %s",
-                                   text_format_time_utc(time, s->next_at)));
+        (void)why_add(
+            w, "Schedule", WHY_OK,
+            arena_printf(w->a, "the next run is at %s", text_format_time_utc(time, s->next_at)));
     for (size_t i = s != NULL ? s->n_runs : 0; i-- > 0;) {
         const Skep__ScheduleRun *run = s->runs[i];
         bool failed = run->state == SKEP__SCHEDULE_RUN__STATE__FAILED ||
@@ -342,10 +341,10 @@ static json_t *change_json(struct why_answer *w)
     }
     if (last == NULL || last->status == NULL || last->status->applied_at == 0)
         return json_string("");
-    return safe(w->a,
-                arena_printf(w->a, "%s: %s, %s", why_task_label(w->a, w->f, last),
-                             text_task_state(last->status->state),
-                             text_format_ago(ago, MAX(w->f->now_ns - last->status->applied_at, 0))));
+    return safe(
+        w->a, arena_printf(w->a, "%s: %s, %s", why_task_label(w->a, w->f, last),
+                           text_task_state(last->status->state),
+                           text_format_ago(ago, MAX(w->f->now_ns - last->status->applied_at, 0))));
 }
 
 json_t *why_judge(struct arena *a, const struct why_facts *f)
@@ -369,10 +368,10 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
             add_schedule(&w);
         why_add_network(&w, &slots);
     }
-    return json_pack("{so so ss so sI so so so so so}", "Service", safe(a, service_name(f->service)),
-                     "TaskID", safe(a, f->task != NULL ? f->task->id : ""), "Status",
-                     status_words[w.status], "Verdict", safe(a, verdict_of(&w, &slots)), "Running",
-                     (json_int_t)slots.serving_count, "Checks", w.checks, "Placement",
-                     placement_json(a, f->placement), "LastChange", change_json(&w), "LastFailure",
-                     failure_json(&w, slots.failed), "NotChecked", w.unchecked);
+    return json_pack(
+        "{so so ss so sI so so so so so}", "Service", safe(a, service_name(f->service)), "TaskID",
+        safe(a, f->task != NULL ? f->task->id : ""), "Status", status_words[w.status], "Verdict",
+        safe(a, verdict_of(&w, &slots)), "Running", (json_int_t)slots.serving_count, "Checks",
+        w.checks, "Placement", placement_json(a, f->placement), "LastChange", change_json(&w),
+        "LastFailure", failure_json(&w, slots.failed), "NotChecked", w.unchecked);
 }

@@ -38,7 +38,8 @@ static const char *line_of(struct arena *a, const struct problems *p, size_t i)
     size_t count = p->items[i].count;
 
     return arena_printf(a, "%s%s: %s", p->items[i].where,
-                        count > NAMES_MAX ? arena_printf(a, " and %zu more", count - NAMES_MAX) : "",
+                        count > NAMES_MAX ? arena_printf(a, " and %zu more", count - NAMES_MAX)
+                                          : "",
                         p->items[i].text);
 }
 
@@ -128,9 +129,9 @@ static void add_sockets(struct why_answer *w, const struct why_slots *slots, boo
         }
     }
     if (seen > 0 && (published || p.count > 0))
-        add_check(w, "Listening", &p,
-                  arena_printf(w->a, "the target ports are open in %s",
-                               why_count(w->a, seen, "task")));
+        add_check(
+            w, "Listening", &p,
+            arena_printf(w->a, "the target ports are open in %s", why_count(w->a, seen, "task")));
     else if (seen > 0)
         (void)why_add(w, "Listening", WHY_NOTE, open[0] != '\0' ? open : "on no TCP port");
     if (published && seen < slots->serving_count)
@@ -158,9 +159,9 @@ static size_t note_tables(struct why_answer *w, struct problems *p, bool all_nod
             note(w->a, p, "the node knows no running task of the service", node_name(r->node));
         else if (json_object_size(silent) > 0)
             note(w->a, p,
-                 arena_printf(w->a,
-                              "%s does not answer over the overlay network; run 'ctl network check'",
-                              why_node_name(w->f, json_object_iter_key(json_object_iter(silent)))),
+                 arena_printf(
+                     w->a, "%s does not answer over the overlay network; run 'ctl network check'",
+                     why_node_name(w->f, json_object_iter_key(json_object_iter(silent)))),
                  node_name(r->node));
         else
             good++;

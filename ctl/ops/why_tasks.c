@@ -102,7 +102,8 @@ static struct why_slot judge_unplaced(const Skep__Task *t)
     if (t->status->state == S(NEW))
         return at(STEP_ADDRESS, WHY_FAILED, error);
     if (strncmp(error, "volume ", strlen("volume ")) == 0)
-        return at(STEP_VOLUMES, strstr(error, " is being moved ") ? WHY_WAITING : WHY_FAILED, error);
+        return at(STEP_VOLUMES, strstr(error, " is being moved ") ? WHY_WAITING : WHY_FAILED,
+                  error);
     if (strncmp(error, "waiting ", strlen("waiting ")) == 0)
         return at(STEP_PLACED, WHY_WAITING, error);
     struct why_slot slot = at(STEP_PLACED, WHY_FAILED, error);
@@ -175,7 +176,7 @@ static struct why_slot judge(struct arena *a, const struct why_facts *f, const S
         return at(STEP_DONE, WHY_OK, NULL);
     if (s->state > S(RUNNING)) {
         slot = judge_end(t);
-        if (f->task == NULL && !is_wanted(t))
+        if (f->task == NULL && !is_wanted(t) && (has_failed(t) || s->state == S(COMPLETE)))
             slot.note = "the restart policy allows no further attempt";
         return slot;
     }

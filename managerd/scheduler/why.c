@@ -134,13 +134,22 @@ static char *fix_resources(const struct refused *r)
 
 /* ---- constraints ---- */
 
+static bool asks_for_label(const struct needs *needs, size_t i)
+{
+    const struct node_rule *rule = &needs->rules[i];
+
+    return rule->expression == NULL && rule->property == NODE_PROPERTY_LABEL && !rule->not_equal;
+}
+
 /* Returns "label zone=b" for a plain test of a label, else the constraint as it was written. */
 static char *constraint_words(const struct refused *r, size_t i)
 {
     const Skep__Constraint *c = r->g->needs.placement->constraints[i];
     const struct node_rule *rule = &r->g->needs.rules[i];
 
-    if (rule->property == NODE_PROPERTY_LABEL && !c->not_equal)
+    if (rule->expression != NULL)
+        return arena_strdup(r->a, rule->expression);
+    if (asks_for_label(&r->g->needs, i))
         return arena_printf(r->a, "label %s=%s", rule->label, c->value);
     return arena_printf(r->a, "%s%s%s", c->key, c->not_equal ? "!=" : "==", c->value);
 }
@@ -162,7 +171,8 @@ static char *fix_constraints(const struct refused *r)
 
     for (size_t k = 0; k < needs->rule_count; k++) {
         if (!any_node_meets(r->s, &needs->rules[k]))
-            return arena_printf(r->a, "no node has %s", constraint_words(r, k));
+            return arena_printf(r->a, "no node %s %s", asks_for_label(needs, k) ? "has" : "meets",
+                                constraint_words(r, k));
     }
     for (size_t i = 0; i < r->count && fewest > 1; i++) {
         size_t misses = 0, first = 0;
@@ -179,7 +189,8 @@ static char *fix_constraints(const struct refused *r)
     }
     if (fewest == SIZE_MAX)
         return NULL;
-    return arena_printf(r->a, "%s lacks %s%s", hostname_of(r->a, r->nodes[node]),
+    return arena_printf(r->a, "%s %s %s%s", hostname_of(r->a, r->nodes[node]),
+                        asks_for_label(needs, rule) ? "lacks" : "does not meet",
                         constraint_words(r, rule),
                         fewest > 1 ? arena_printf(r->a, " and %zu more", fewest - 1) : "");
 }
@@ -246,7 +257,8 @@ static char *(*const fixes[SCHEDULER_FILTER_COUNT])(const struct refused *r) = {
 static Skep__PlacementLoss *loss_of(const struct refused *r)
 {
     Skep__PlacementLoss *loss = ARENA_NEW(r->a, Skep__PlacementLoss);
-    CLEANUP_FREE char *reason = explain_many(r->filter, r->count, &r->g->needs, r->nodes[0]->object);
+    CLEANUP_FREE char *reason =
+        explain_many(r->filter, r->count, &r->g->needs, r->nodes[0]->object);
     char *fix = fixes[r->filter] != NULL ? fixes[r->filter](r) : NULL;
 
     skep__placement_loss__init(loss);

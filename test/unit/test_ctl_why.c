@@ -105,7 +105,8 @@ static const struct {
     { S(REJECTED), "bind source path does not exist", "failed", "not running: bind source" },
     { S(STARTING), "", "waiting", "the container is being started" },
     { S(FAILED), "dockerexec: unhealthy container", "failed", "not healthy: dockerexec" },
-    { S(FAILED), "exit\x1b[2J\xff", "failed", "exit\\\\x1b[2J\\\\xff; the restart policy allows no" },
+    { S(FAILED), "exit\x1b[2J\xff", "failed",
+      "exit\\\\x1b[2J\\\\xff; the restart policy allows no" },
     { S(COMPLETE), "", "failed", "not running: the program exited with status 0" },
 };
 

@@ -94,6 +94,17 @@ START_TEST(a_label_that_no_node_has)
 }
 END_TEST
 
+START_TEST(an_expression_that_no_node_meets)
+{
+    constrain("", "");
+    web->spec->task->placement->constraints[0]->expression =
+        fixture_str(&rig.f, "node.labels.zone in (a,b)");
+    const char *text = ask(1, "");
+
+    ck_assert_str_eq(text, "3: no node meets node.labels.zone in (a,b)\n");
+}
+END_TEST
+
 START_TEST(a_drained_node_that_would_fit_comes_first)
 {
     constrain("node.hostname", "n3");
@@ -101,7 +112,8 @@ START_TEST(a_drained_node_that_would_fit_comes_first)
     nodes[2]->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
     const char *text = ask(1, "");
 
-    ck_assert_str_eq(text, "2: n3 would fit, but is drained\n1: n1 lacks node.hostname==n3\n");
+    ck_assert_str_eq(text,
+                     "2: n3 would fit, but is drained\n1: n1 does not meet node.hostname==n3\n");
 }
 END_TEST
 
@@ -137,6 +149,7 @@ int main(void)
     tcase_add_test(t, the_least_shortage_is_named);
     tcase_add_test(t, reservations_count_and_excluded_nodes_do_not);
     tcase_add_test(t, a_label_that_no_node_has);
+    tcase_add_test(t, an_expression_that_no_node_meets);
     tcase_add_test(t, a_drained_node_that_would_fit_comes_first);
     tcase_add_test(t, a_task_with_a_given_node_asks_about_that_one);
     tcase_add_test(t, unknown_services_and_versions_are_refused);
