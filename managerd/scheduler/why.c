@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "managerd/scheduler/internal.h"
+#include "managerd/scheduler/affinities.h"
 
 enum { HOSTNAMES_MAX = 3 };
 
@@ -244,12 +244,25 @@ static char *fix_replicas(const struct refused *r)
                         subject(r->a, r->nodes[0], r->count), r->g->needs.max_replicas);
 }
 
+static char *fix_affinities(const struct refused *r)
+{
+    CLEANUP_FREE char *unmet = affinities_unmet(r->g);
+
+    if (unmet != NULL)
+        return arena_printf(r->a, "no node has %s", unmet);
+    CLEANUP_FREE char *rule = affinities_reason(r->g, r->nodes[0]);
+
+    return rule != NULL
+               ? arena_printf(r->a, "%s is ruled out by %s", hostname_of(r->a, r->nodes[0]), rule)
+               : NULL;
+}
+
 /* A filter without an entry says in its own words what is missing. */
 static char *(*const fixes[SCHEDULER_FILTER_COUNT])(const struct refused *r) = {
     [SCHEDULER_READY] = fix_absence,          [SCHEDULER_RESOURCE] = fix_resources,
     [SCHEDULER_CONSTRAINT] = fix_constraints, [SCHEDULER_PLUGIN] = fix_plugins,
     [SCHEDULER_PLATFORM] = fix_platform,      [SCHEDULER_HOST_PORT] = fix_ports,
-    [SCHEDULER_MAX_REPLICAS] = fix_replicas,
+    [SCHEDULER_MAX_REPLICAS] = fix_replicas,  [SCHEDULER_AFFINITY] = fix_affinities,
 };
 
 /* ---- the answer ---- */
@@ -347,8 +360,10 @@ int scheduler_why(struct scheduler *s, const Skep__PlacementExplainRequest *req,
     r.g->refs++;
     bool known = r.g->revision != NULL;
 
+    affinities_forget(s);
     if (known)
         explain(&r, req->node_id, ret);
+    affinities_forget(s);
     group_unref(s, r.g);
     return known ? 0 : err_set(e, ERR_NOT_FOUND, "the service no longer has that version");
 }

@@ -24,12 +24,14 @@ make_service crash --restart-condition none busybox sh -c 'echo no database; exi
 make_service web "${on_w1[@]}" --network why -p 8481:80 busybox httpd -f -p 80
 make_service wrong -p 8482:80 busybox httpd -f -p 8080
 make_service local -p 8483:80 busybox httpd -f -p 127.0.0.1:80
+make_service near --affinity service==zoned busybox sleep 600
 make_service later --depends-on zoned busybox sleep 600
 
 eventually 60 "a missing label is named" answers service zoned 2 "^zoned does not work: .*no node has label zone=b"
 eventually 60 "missing memory is measured" answers task big.1 2 "not placed: w1 is .*iB of memory short" \
     "constraints not satisfied on 1 node \(m1\)"
 eventually 60 "a failed task's output is shown" answers service crash 2 "non-zero exit \(3\)" "^  \| no database"
+eventually 60 "an affinity is named" answers service near 2 "affinity not satisfied.*no node has .*zoned"
 eventually 60 "a dependency is named" answers service later 3 "waiting for service zoned"
 eventually 60 "a good service works" answers service web 0 "^web works" "Listening +ok" "Name +ok" \
     "8481 is published on 2 nodes"
@@ -46,7 +48,7 @@ says "a frozen agent is reported" "Not checked: +w1: |no contact|not placed" cat
 rm "$SKEP_LAB_DIR/why.out"
 
 eventually 60 "the node is back" all_ready 2
-ctl service rm later zoned big crash web wrong local >/dev/null
+ctl service rm near later zoned big crash web wrong local >/dev/null
 eventually 60 "the tasks are gone" is_clean
 eventually 60 "the network is removed" ctl network rm why
 finish
