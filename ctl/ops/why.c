@@ -1,5 +1,7 @@
 /* Gathers the facts for why_judge(). Only the objects are essential: a question to the scheduler or
  * to an agent that fails becomes a line about what was not checked. */
+#include "ctl/ops/why.h"
+
 #include <string.h>
 
 #include "common/rpc/exchange_local.h"

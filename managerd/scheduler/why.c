@@ -253,7 +253,7 @@ static char *fix_affinities(const struct refused *r)
     CLEANUP_FREE char *rule = affinities_reason(r->g, r->nodes[0]);
 
     return rule != NULL
-               ? arena_printf(r->a, "%s is ruled out by %s", hostname_of(r->a, r->nodes[0]), rule)
+               ? arena_printf(r->a, "%s is excluded: %s", hostname_of(r->a, r->nodes[0]), rule)
                : NULL;
 }
 
