@@ -6,14 +6,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/image_name.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/model/specs.h"
 #include "ctl/ops/redact.h"
 
-enum { VALUE_WIDTH = 200, SUMMARY_WIDTH = 68, SUMMARY_VALUE_WIDTH = 40 };
+enum { VALUE_WIDTH = 200, SUMMARY_WIDTH = 68, SUMMARY_VALUE_WIDTH = 40, DIGEST_WIDTH = 12 };
 
 #define ORDER_ITEM "(order)"
+#define DIGEST_PREFIX "@sha256:"
 #define VERSION_PREFIX "version "
 
 struct flat {
@@ -412,8 +414,31 @@ static const char *version_change(struct arena *a, const struct spec_change *c)
     return arena_printf(a, "%s %s: %s -> %s", c->field, c->item, c->before, c->after + size);
 }
 
-const char *spec_change_line(struct arena *a, const struct spec_change *c)
+/* Returns an image as the user named it, with the start of its digest if it has one. */
+static const char *short_image(struct arena *a, const char *image)
 {
+    if (image == NULL)
+        return NULL;
+    const char *name = image + (image_name_is_cluster(image) ? strlen(IMAGE_NAME_PREFIX) : 0);
+    const char *digest = strstr(name, DIGEST_PREFIX);
+
+    if (digest == NULL)
+        return name;
+    return arena_printf(a, "%.*s", (int)(digest - name) + (int)strlen(DIGEST_PREFIX) + DIGEST_WIDTH,
+                        name);
+}
+
+static struct spec_change with_short_images(struct arena *a, const struct spec_change *c)
+{
+    if (strcmp(c->field, "image") != 0)
+        return *c;
+    return (struct spec_change){ c->field, c->item, short_image(a, c->before),
+                                 short_image(a, c->after) };
+}
+
+const char *spec_change_line(struct arena *a, const struct spec_change *change)
+{
+    const struct spec_change shown = with_short_images(a, change), *c = &shown;
     const char *name = joined(a, c->field, " ", c->item), *version = version_change(a, c);
 
     if (version != NULL)
@@ -427,13 +452,17 @@ const char *spec_change_line(struct arena *a, const struct spec_change *c)
     return arena_printf(a, "~ %s: %s -> %s", name, or_quotes(c->before), or_quotes(c->after));
 }
 
-static const char *summary_part(struct arena *a, const struct spec_change *c)
+static const char *summary_part(struct arena *a, const struct spec_change *change)
 {
+    const struct spec_change shown = with_short_images(a, change), *c = &shown;
     const char *detail = c->item[0] != '\0' || c->after == NULL ? c->item : c->after;
-    const char *digest = strstr(detail, "@sha256:"), *version = version_change(a, c);
+    const char *digest = strstr(detail, DIGEST_PREFIX), *version = version_change(a, c);
 
     if (version != NULL)
         return version;
+    if (digest != NULL && detail == c->after && c->before != NULL &&
+        strncmp(c->before, detail, (size_t)(digest - detail) + 1) == 0)
+        return joined(a, c->field, " ", detail); /* only the digest differs */
     if (digest != NULL)
         detail = arena_printf(a, "%.*s", (int)(digest - detail), detail);
     if (strcmp(c->field, "force") == 0)

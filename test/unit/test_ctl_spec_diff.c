@@ -92,6 +92,23 @@ START_TEST(names_and_summary)
 }
 END_TEST
 
+START_TEST(a_new_build_of_an_image)
+{
+    char *old = arena_printf(&arena, "'Image':'skep.internal/%s:latest@sha256:%064d'",
+                             "a-project-with-a-long-name-app", 0);
+    char *new = arena_strdup(&arena, old);
+
+    strstr(new, "sha256:")[strlen("sha256:")] = 'f';
+    struct spec_diff diff = spec_diff(&arena, spec_of(old, "", ""), spec_of(new, "", ""), NULL);
+
+    ck_assert_str_eq(lines_of(&diff),
+                     "~ image: a-project-with-a-long-name-app:latest@sha256:000000000000 -> "
+                     "a-project-with-a-long-name-app:latest@sha256:f00000000000\n");
+    ck_assert_str_eq(spec_diff_summary(&arena, &diff),
+                     "image a-project-with-a-long-name-app:latest@sha256:f00000000000");
+}
+END_TEST
+
 START_TEST(versions_of_secrets)
 {
     json_t *names = json_pack("{sisi}", "a", 1, "b", 2);
@@ -181,6 +198,7 @@ int main(void)
     tcase_add_checked_fixture(t, NULL, teardown);
     tcase_add_loop_test(t, container_changes, 0, ARRAY_LEN(containers));
     tcase_add_test(t, names_and_summary);
+    tcase_add_test(t, a_new_build_of_an_image);
     tcase_add_test(t, versions_of_secrets);
     tcase_add_test(t, a_scheduled_service_has_mode_cron);
     tcase_add_test(t, registry_credentials_never_appear);
