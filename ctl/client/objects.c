@@ -40,6 +40,16 @@ int context_change(struct context *c, const struct client_request *r, ProtobufCM
     return rc;
 }
 
+/* A manager of 0.2.0 cannot decode a request that names this kind. */
+static int explain_unknown_kind(Skep__Kind kind, int rc, struct err *e)
+{
+    if (kind != SKEP__KIND__KIND_VOLUME || rc != -ERR_PROTO || e == NULL ||
+        strstr(e->message, "kind: unknown value") == NULL)
+        return rc;
+    return err_set(e, ERR_UNSUPPORTED,
+                   "the managers are too old to manage volumes; upgrade them to 0.3.0");
+}
+
 int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object **ret,
                struct err *e)
 {
@@ -60,7 +70,7 @@ int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object
     c->kinds_read |= kind_row(kind)->get_reads;
     rc = context_call(c, &r, &m, e);
     if (rc < 0)
-        return rc;
+        return explain_unknown_kind(kind, rc, e);
     *ret = ((Skep__ObjectGetResponse *)m)->object;
     if (*ret == NULL || (*ret)->object_case == SKEP__OBJECT__OBJECT__NOT_SET)
         return err_set(e, ERR_PROTO, "managerd answered without the object \"%.80s\"", ref);
@@ -80,7 +90,7 @@ static int list_page(struct context *c, Skep__ObjectListRequest *body, struct ob
     int rc = context_call(c, &r, &m, e);
 
     if (rc < 0)
-        return rc;
+        return explain_unknown_kind(body->kind, rc, e);
     page = (const Skep__ObjectListResponse *)m;
     for (size_t i = 0; i < page->n_objects; i++)
         LIST_ADD(c->arena, ret->count, ret->items, page->objects[i]);

@@ -67,7 +67,8 @@ START_TEST(only_reads_are_sent)
         if (sent > 0)
             names = arena_printf(&arena, "%s%s ", names, methods->values[i].name);
     }
-    ck_assert_str_eq(names, "METHOD_OBJECT_GET METHOD_OBJECT_LIST METHOD_INFO METHOD_PLAN ");
+    ck_assert_str_eq(names, "METHOD_OBJECT_GET METHOD_OBJECT_LIST METHOD_INFO METHOD_PLAN "
+                            "METHOD_FILE_VERSION_LIST ");
 }
 END_TEST
 
@@ -93,6 +94,17 @@ START_TEST(an_old_manager_has_no_images)
     struct err e = { 0 };
 
     ck_assert_int_eq(image_find(&context, "web", &image, &e), -ERR_NOT_FOUND);
+}
+END_TEST
+
+START_TEST(an_old_manager_has_no_volumes)
+{
+    struct objects volumes;
+    struct err e = { 0 };
+
+    ck_assert_int_eq(object_list(&context, SKEP__KIND__KIND_VOLUME, NULL, &volumes, &e),
+                     -ERR_UNSUPPORTED);
+    ck_assert_ptr_nonnull(strstr(e.message, "too old to manage volumes"));
 }
 END_TEST
 
@@ -145,6 +157,7 @@ int main(void)
     tcase_add_test(t, only_reads_are_sent);
     tcase_add_test(t, an_old_manager_is_named);
     tcase_add_test(t, an_old_manager_has_no_images);
+    tcase_add_test(t, an_old_manager_has_no_volumes);
     tcase_add_loop_test(t, a_large_plan_is_short_and_shows_what_waits, 0, 2);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
