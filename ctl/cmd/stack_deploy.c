@@ -1,13 +1,12 @@
-/* Implements `stack deploy`: everything is converted first, so that a file with an error changes
- * nothing; then networks, secrets, configs and services are made or brought to what the file says,
- * in this order. Deploying the same file again changes nothing. */
+/* Implements `stack deploy`: everything is converted and checked by the managers first, so that a
+ * file with an error changes nothing; then networks, secrets, configs and services are made or
+ * brought to what the file says, in this order. Deploying the same file again changes nothing. */
 #include <string.h>
 
 #include "ctl/parse/parse.h"
 #include "ctl/show/progress.h"
 #include "ctl/stack/deployment.h"
 #include "ctl/cmd/cmd.h"
-#include "ctl/ops/history.h"
 #include "ctl/ops/service.h"
 
 static bool is_planned(const struct deployment *d, const Skep__Service *service)
@@ -37,21 +36,17 @@ static int prune(struct deployment *d, struct err *e)
     return rc;
 }
 
-static int make_service(struct deployment *d, Skep__ServiceSpec *spec, const char **ret_id,
+static int make_service(struct deployment *d, Skep__ServiceSpec *spec, const char *resolve,
                         struct err *e)
 {
     Skep__Service *made = NULL;
 
-    (void)deployment_choose_image(d, flags_string(d->plan.stack.ctl->flags, "resolve-image"), spec);
-    int rc = deployment_make_service(d, spec, &made, e);
-
-    if (rc == 0)
-        *ret_id = made->id;
-    return rc;
+    (void)deployment_choose_image(d, resolve, spec);
+    return deployment_make_service(d, spec, &made, e);
 }
 
-/* *ret_ids are the services in the order of the file. */
-static int make(struct deployment *d, const char **ids, struct err *e)
+/* resolve is a value of --resolve-image. */
+static int make(struct deployment *d, const void *resolve, struct err *e)
 {
     int rc = flags_bool(d->plan.stack.ctl->flags, "prune") ? prune(d, e) : 0;
 
@@ -60,10 +55,8 @@ static int make(struct deployment *d, const char **ids, struct err *e)
     if (rc == 0)
         rc = deployment_make_files(d, e);
     for (size_t i = 0; rc == 0 && i < d->plan.services.count; i++)
-        rc = make_service(d, d->plan.services.items[i], &ids[i], e);
-    if (rc == 0)
-        history_warn_of_rival(ctl_context(d->plan.stack.ctl), d->plan.stack.name);
-    return rc;
+        rc = make_service(d, d->plan.services.items[i], resolve, e);
+    return rc < 0 ? rc : deployment_check_rivals(d, e);
 }
 
 static bool resolve_is_known(const struct ctl *c)
@@ -80,7 +73,6 @@ int stack_deploy(struct ctl *c)
                                             .name = flags_arg(c->flags, 0),
                                             .with_registry_auth =
                                                 flags_bool(c->flags, "with-registry-auth") } };
-    const char **ids;
     struct err e = { 0 };
     int rc = stack_check_name(d.plan.stack.name, &e);
     int status = 0;
@@ -95,16 +87,17 @@ int stack_deploy(struct ctl *c)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    ids = arena_array(&c->arena, d.plan.services.count, sizeof(*ids));
     rc = deployment_look(&d, &e);
+    if (rc == 0 && !client_is_dry(c->client))
+        rc = deployment_rehearse(&d, make, "never", &e);
     if (rc == 0)
-        rc = make(&d, ids, &e);
+        rc = make(&d, flags_string(c->flags, "resolve-image"), &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     uint64_t changed_ms = client_now_ms(c->client);
 
-    for (size_t i = 0; i < d.plan.services.count && !flags_bool(c->flags, "detach"); i++) {
-        struct progress_options o = { .service_id = ids[i],
+    for (size_t i = 0; i < d.made_count && !flags_bool(c->flags, "detach"); i++) {
+        struct progress_options o = { .service_id = d.made[i]->id,
                                       .ref = d.plan.services.items[i]->annotations->name,
                                       .quiet = flags_bool(c->flags, "quiet"),
                                       .changed_ms = changed_ms,

@@ -2,12 +2,9 @@
 
 #include <string.h>
 
-#include "common/message.h"
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/wait.h"
-#include "ctl/ops/dry_run.h"
-#include "ctl/ops/history.h"
 #include "ctl/ops/service.h"
 
 int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct err *e)
@@ -21,6 +18,7 @@ int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct
     int rc = project_load(c, o, &u->project, e);
 
     u->deployment.shares_networks = true;
+    u->deployment.builds = true;
     u->deployment.plan.stack.with_registry_auth = flags_bool(c->flags, "with-registry-auth");
     return rc < 0 ? rc : project_plan(&u->project, &u->deployment.plan, e);
 }
@@ -52,52 +50,14 @@ static int make_shared_objects(struct up *u, struct err *e)
     return rc < 0 ? rc : deployment_make_files(&u->deployment, e);
 }
 
-/* Gives the plan its own copies of what a deployment changes. */
-static void unshare_plan(struct arena *a, struct stack_plan *p)
+static int deploy_copy(struct deployment *deployment, const void *ctx, struct err *e)
 {
-    const struct stack_plan shared = *p;
+    struct up copy = *(const struct up *)ctx;
 
-    p->services.items = arena_array(a, p->services.count + 1, sizeof(Skep__ServiceSpec *));
-    p->files.items = arena_array(a, p->files.count + 1, sizeof(struct file_object *));
-    for (size_t i = 0; i < p->services.count; i++)
-        p->services.items[i] =
-            (Skep__ServiceSpec *)message_clone_arena(a, &shared.services.items[i]->base);
-    for (size_t i = 0; i < p->files.count; i++) {
-        struct file_object *f = arena_dup(a, shared.files.items[i], sizeof(*f));
+    copy.deployment = *deployment;
+    int rc = make_shared_objects(&copy, e);
 
-        f->annotations = (Skep__Annotations *)message_clone_arena(a, &f->annotations->base);
-        p->files.items[i] = f;
-    }
-}
-
-/* Deploys a copy in a dry run, so that a service which the managers refuse is found before anything
- * is built or changed. Managers that cannot plan do not hold up the deployment. */
-static int rehearse(const struct up *u, struct err *e)
-{
-    struct ctl *c = u->project.ctl;
-    FILE *out = c->out, *err = c->err;
-    struct up copy = *u;
-    struct dry_run d;
-    struct err why = { 0 };
-
-    unshare_plan(&c->arena, &copy.deployment.plan);
-    c->out = c->err = ctl_discard();
-    dry_run_begin(&d, ctl_context(c));
-    d.results_only = true;
-    int rc = make_shared_objects(&copy, &why);
-
-    if (rc == 0)
-        rc = up_services(&copy, &why);
-    if (rc == 0)
-        rc = dry_run_ask(&d, &why);
-    dry_run_end(&d);
-    (void)fclose(c->out);
-    c->out = out;
-    c->err = err;
-    if (rc == 0 || d.unanswered)
-        return 0;
-    *e = why;
-    return rc;
+    return rc < 0 ? rc : up_services(&copy, e);
 }
 
 int up_prepare(struct up *u, struct err *e)
@@ -121,7 +81,7 @@ int up_prepare(struct up *u, struct err *e)
                                        .quiet = u->quiet_build };
     rc = place_binds(u, u->images.here, e);
     if (rc == 0 && u->rehearses && !client_is_dry(c->client))
-        rc = rehearse(u, e);
+        rc = deployment_rehearse(&u->deployment, deploy_copy, u, e);
     if (rc == 0)
         rc = images_choose(&u->images, e);
     return rc < 0 ? rc : make_shared_objects(u, e);
@@ -207,7 +167,5 @@ int up_services(struct up *u, struct err *e)
         rc = compose_tasks(ctl_context(u->project.ctl), &u->deployment.there, &tasks, e);
     for (size_t i = 0; rc == 0 && i < plan->services.count; i++)
         rc = deploy_service(u, plan->services.items[i], &tasks, e);
-    if (rc == 0)
-        history_warn_of_rival(ctl_context(u->project.ctl), plan->stack.name);
-    return rc;
+    return rc < 0 ? rc : deployment_check_rivals(&u->deployment, e);
 }

@@ -137,35 +137,16 @@ const Skep__HistoryEntry *history_last_good(const Skep__History *h)
     return NULL;
 }
 
-const Skep__HistoryEntry *history_rival(const Skep__History *h, uint64_t batch)
-{
-    bool begun = false;
-
-    for (size_t i = 0; batch != 0 && i < h->n_entries; i++) {
-        const Skep__HistoryEntry *entry = h->entries[i];
-
-        if (begun && entry->batch != batch && entry->author[0] != '\0')
-            return entry;
-        begun |= entry->batch == batch;
-    }
-    return NULL;
-}
-
-void history_warn_of_rival(struct context *c, const char *stack)
+const char *history_rival(struct context *c, const char *service_id)
 {
     const Skep__History *h = NULL;
-    struct err ignored = { 0 }; /* the deployment has succeeded, with or without a history */
+    struct err ignored = { 0 }; /* older managers keep no history */
 
-    if (history_get(c, HISTORY_OF_STACK, stack, &h, &ignored) < 0 || h == NULL)
-        return;
-    const Skep__HistoryEntry *rival = history_rival(h, c->batch);
+    if (history_get(c, HISTORY_OF_SERVICE, service_id, &h, &ignored) < 0 || h == NULL)
+        return NULL;
+    const Skep__HistoryEntry *last = h->entries[h->n_entries - 1];
 
-    if (rival != NULL)
-        (void)fprintf(
-            c->warnings,
-            "%s changed stack %s during this deployment, so it may be a mix of both; look "
-            "at 'ctl stack history %s', and deploy again\n",
-            rival->author, stack, stack);
+    return last->batch != c->batch && last->author[0] != '\0' ? last->author : NULL;
 }
 
 /* ---- comparing ---- */

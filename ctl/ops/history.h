@@ -39,11 +39,9 @@ int history_compare(struct context *c, const Skep__HistoryEntry *from, const Ske
 int history_rows(struct context *c, enum history_of of, const char *ref, json_t **ret,
                  struct err *e) MUST_CHECK;
 
-/* Returns the first revision that another command made after this batch had begun to change the
- * stack, or NULL. */
-const Skep__HistoryEntry *history_rival(const Skep__History *h, uint64_t batch);
-/* Warns if another command has changed the stack during this context's deployment of it. */
-void history_warn_of_rival(struct context *c, const char *stack);
+/* Returns the author of the service's current revision if another command made it. Returns NULL
+ * if this command or the leader did, or if that is not known. */
+const char *history_rival(struct context *c, const char *service_id);
 
 /* Rolls back to a revision, unless the service or stack has changed since h was read. */
 int history_send_rollback(struct context *c, const Skep__History *h, const Skep__HistoryEntry *to,

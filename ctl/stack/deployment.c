@@ -256,11 +256,17 @@ int deployment_make_service(struct deployment *d, Skep__ServiceSpec *spec, Skep_
 {
     struct ctl *c = d->plan.stack.ctl;
     Skep__Service *there = deployment_find(d, spec->annotations->name);
+    int rc;
 
-    if (there != NULL)
-        return update_service(d, there, spec, ret, e);
-    (void)fprintf(c->out, "Creating service %s\n", spec->annotations->name);
-    int rc = service_send_create_in(ctl_context(c), spec, d->first_state, ret, e);
-
-    return rc < 0 ? err_wrap(e, rc, "failed to create service %s", spec->annotations->name) : 0;
+    if (there != NULL) {
+        rc = update_service(d, there, spec, ret, e);
+    } else {
+        (void)fprintf(c->out, "Creating service %s\n", spec->annotations->name);
+        rc = service_send_create_in(ctl_context(c), spec, d->first_state, ret, e);
+        if (rc < 0)
+            return err_wrap(e, rc, "failed to create service %s", spec->annotations->name);
+    }
+    if (rc == 0)
+        LIST_ADD(&c->arena, d->made_count, d->made, *ret);
+    return rc;
 }

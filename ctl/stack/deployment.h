@@ -9,12 +9,15 @@
 struct deployment {
     struct stack_plan plan;
     bool shares_networks;       /* a network of the same name outside the stack is used */
+    bool builds;                /* images may be built before the services are made */
     bool force;                 /* an update replaces every task */
     Skep__RunState first_state; /* of new services */
 
     struct objects there;          /* the stack's services before */
     struct objects there_networks; /* the stack's networks before */
     struct images images;
+    size_t made_count;
+    Skep__Service **made; /* as deployment_make_service() left them */
 };
 
 /* Checks that external objects exist, and reads what the stack has now. Call it first. */
@@ -33,5 +36,15 @@ bool deployment_choose_image(struct deployment *d, const char *when, Skep__Servi
 /* Creates or updates a service. An equal spec changes nothing. */
 int deployment_make_service(struct deployment *d, Skep__ServiceSpec *spec, Skep__Service **ret,
                             struct err *e) MUST_CHECK;
+/* Fails if another command has changed or removed a service since this deployment made it. Of two
+ * deployments whose changes are mixed, the one that ends last always finds such a service. */
+int deployment_check_rivals(const struct deployment *d, struct err *e) MUST_CHECK;
+
+/* Makes the writes of a deployment, with the copy that it is given. */
+typedef int deployment_fn(struct deployment *copy, const void *ctx, struct err *e);
+/* Deploys a copy in a dry run, so that a service which the managers refuse is found before anything
+ * is built or changed. Managers that cannot plan do not hold up the deployment. */
+int deployment_rehearse(const struct deployment *d, deployment_fn *deploy, const void *ctx,
+                        struct err *e) MUST_CHECK;
 
 #endif

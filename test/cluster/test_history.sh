@@ -100,7 +100,27 @@ YAML
 for n in 1 2; do check "compose up $n" here N=$n timeout 120 ctl compose up -d --pull never; done
 same "a Compose project has a history" "1 created: 2 services,2 a: env N; b: env N" "$(changes stack pastproject | paste -sd,)"
 
-check "the stacks are removed" here timeout 120 ctl stack rm --detach=false past pastproject
+{
+    echo 'services:'
+    for n in {1..20}; do echo "  s$n: {image: busybox, deploy: {replicas: 0}, environment: {N: \"\${N}\"}}"; done
+} | put race.yml
+race() { here N="$1" timeout 120 ctl stack deploy --resolve-image never -c race.yml pastrace 2>&1; }
+# The two may also happen to run one after the other. Only a mix that neither of them reports is wrong.
+no_silent_mix() {
+    local said values
+    # shellcheck disable=SC2016 # the host's shell expands these
+    said=$(here sh -c 'for n; do
+        { N=$n timeout 120 ctl stack deploy --resolve-image never -c race.yml pastrace 2>&1 || echo failed; } &
+    done; wait' sh "$@")
+    values=$(ctl service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Env}}' pastrace_s{1..20} | sort -u | wc -l)
+    echo "$values different values"
+    [ "$values" = 1 ] || { grep -x failed <<<"$said" && grep 'deploy again' <<<"$said"; }
+}
+check "a stack of many services" race 0
+for n in 1 2 3; do check "two deployments at once leave no silent mix" no_silent_mix "a$n" "b$n"; done
+check "the next deployment succeeds" race 0
+
+check "the stacks are removed" here timeout 120 ctl stack rm --detach=false past pastproject pastrace
 refuses "and their histories" "stack past not found" ctl stack history past
 check "the user is removed" ctl user rm ann
 # shellcheck disable=SC2016 # the host's shell expands it

@@ -117,6 +117,10 @@ check "change a service" run service scale -d plan_a=0
 dry stack rollback --to 1 plan
 shows '~ replicas: 0 -> 1'
 check "roll the stack back" run stack rollback -q --to 1 plan
+before=$(objects)
+refuses "a deployment is refused in advance" 'failed to create service plan3_b: .*8097' \
+    run stack deploy --resolve-image never -c compose.yaml plan3
+same "and has created nothing" "$before" "$(objects)"
 dry stack rm plan
 shows '^Remove secret plan_key$'
 shows '^Remove network plan_default$'

@@ -188,18 +188,6 @@ START_TEST(a_rollback_loses_against_a_change_in_flight)
 }
 END_TEST
 
-START_TEST(two_deployments_at_once_are_noticed)
-{
-    deploy(1, "web", "");
-    deploy(2, "web", "task.container.image=nginx:2");
-    ck_assert_ptr_null(history_rival(revisions_of_stack(w.store, "app"), 2));
-    deploy(3, "web", "task.container.image=nginx:3");
-    deploy(2, "db", "");
-    ck_assert_uint_eq(history_rival(revisions_of_stack(w.store, "app"), 2)->number, 3);
-    ck_assert_uint_eq(history_rival(revisions_of_stack(w.store, "app"), 3)->number, 4);
-}
-END_TEST
-
 START_TEST(the_default_rollback_skips_what_failed)
 {
     world_node_add(&w, "a");
@@ -272,7 +260,6 @@ int main(void)
     tcase_add_test(t, a_forced_update_is_not_rolled_back_with_the_stack);
     tcase_add_loop_test(t, a_revision_whose_secret_is_gone_is_refused, 0, 2);
     tcase_add_test(t, a_rollback_loses_against_a_change_in_flight);
-    tcase_add_test(t, two_deployments_at_once_are_noticed);
     tcase_add_test(t, the_default_rollback_skips_what_failed);
     tcase_add_test(t, a_removed_service_is_forgotten_with_its_last_revision);
     tcase_add_test(t, updates_leave_the_store_flat);

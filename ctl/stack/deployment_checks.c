@@ -1,0 +1,92 @@
+/* Checks a deployment as a whole: with the managers before it begins, and against other commands
+ * when it ends. */
+#include <string.h>
+
+#include "common/message.h"
+#include "ctl/model/kinds.h"
+#include "ctl/ops/dry_run.h"
+#include "ctl/ops/history.h"
+#include "ctl/ops/service.h"
+#include "ctl/stack/deployment.h"
+
+/* Gives the plan its own copies of what a deployment changes. */
+static void unshare_plan(struct arena *a, struct stack_plan *p)
+{
+    const struct stack_plan shared = *p;
+
+    p->services.items = arena_array(a, p->services.count + 1, sizeof(Skep__ServiceSpec *));
+    p->files.items = arena_array(a, p->files.count + 1, sizeof(struct file_object *));
+    for (size_t i = 0; i < p->services.count; i++)
+        p->services.items[i] =
+            (Skep__ServiceSpec *)message_clone_arena(a, &shared.services.items[i]->base);
+    for (size_t i = 0; i < p->files.count; i++) {
+        struct file_object *f = arena_dup(a, shared.files.items[i], sizeof(*f));
+
+        f->annotations = (Skep__Annotations *)message_clone_arena(a, &f->annotations->base);
+        p->files.items[i] = f;
+    }
+}
+
+int deployment_rehearse(const struct deployment *d, deployment_fn *deploy, const void *ctx,
+                        struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    FILE *out = c->out, *err = c->err;
+    struct deployment copy = *d;
+    struct dry_run run;
+    struct err why = { 0 };
+
+    unshare_plan(&c->arena, &copy.plan);
+    c->out = c->err = ctl_discard();
+    dry_run_begin(&run, ctl_context(c));
+    run.results_only = true;
+    int rc = deploy(&copy, ctx, &why);
+
+    /* A single write cannot be half done, so it needs no check. */
+    if (rc == 0 && (run.count > 1 || d->builds))
+        rc = dry_run_ask(&run, &why);
+    dry_run_end(&run);
+    (void)fclose(c->out);
+    c->out = out;
+    c->err = err;
+    if (rc == 0 || run.unanswered)
+        return 0;
+    *e = why;
+    return rc;
+}
+
+static const Skep__Service *find_by_id(const struct objects *services, const char *id)
+{
+    for (size_t i = 0; i < services->count; i++) {
+        if (strcmp(services->items[i]->service->id, id) == 0)
+            return services->items[i]->service;
+    }
+    return NULL;
+}
+
+int deployment_check_rivals(const struct deployment *d, struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    const char *stack = d->plan.stack.name;
+    struct objects services = { 0 };
+    struct err ignored = { 0 }; /* every write has succeeded */
+
+    if (client_is_dry(c->client) ||
+        stack_list(c, SKEP__KIND__KIND_SERVICE, stack, &services, &ignored) < 0)
+        return 0;
+    for (size_t i = 0; i < d->made_count; i++) {
+        const Skep__Service *made = d->made[i], *now = find_by_id(&services, made->id);
+
+        if (now != NULL && message_equal(&now->spec->base, &made->spec->base))
+            continue;
+        const char *rival =
+            now != NULL ? history_rival(ctl_context(c), made->id) : "another command";
+
+        if (rival != NULL)
+            return err_set(e, ERR_CONFLICT,
+                           "%.80s %s service %s during this deployment, so the stack may be a mix "
+                           "of both changes; look at 'ctl stack history %s', and deploy again",
+                           rival, now != NULL ? "changed" : "removed", service_name(made), stack);
+    }
+    return 0;
+}
