@@ -79,7 +79,7 @@ same "and nothing is half done" "past_old past_web" "$(names)"
 
 printf rotated | put key1
 check "a secret gets a new version" here timeout 120 ctl secret update past_key1 key1
-says "which is a revision of the stack" "past_key1@1.* -> .*past_key1@2" ctl stack diff past
+says "which is a revision of the stack" "secret past_key1: version 1 -> 2" ctl stack diff past
 check "a rollback" here timeout 120 ctl stack rollback -q past
 check "brings the old version back" web_sees "one first"
 printf third | put key1
@@ -100,25 +100,29 @@ YAML
 for n in 1 2; do check "compose up $n" here N=$n timeout 120 ctl compose up -d --pull never; done
 same "a Compose project has a history" "1 created: 2 services,2 a: env N; b: env N" "$(changes stack pastproject | paste -sd,)"
 
-{
+# race_file VALUE NUMBER...
+race_file() {
     echo 'services:'
-    for n in {1..20}; do echo "  s$n: {image: busybox, deploy: {replicas: 0}, environment: {N: \"\${N}\"}}"; done
-} | put race.yml
-race() { here N="$1" timeout 120 ctl stack deploy --resolve-image never -c race.yml pastrace 2>&1; }
+    for n in "${@:2}"; do echo "  s$n: {image: busybox, deploy: {replicas: 0}, environment: {N: $1}}"; done
+}
 # The two may also happen to run one after the other. Only a mix that neither of them reports is wrong.
 no_silent_mix() {
     local said values
-    # shellcheck disable=SC2016 # the host's shell expands these
-    said=$(here sh -c 'for n; do
-        { N=$n timeout 120 ctl stack deploy --resolve-image never -c race.yml pastrace 2>&1 || echo failed; } &
-    done; wait' sh "$@")
-    values=$(ctl service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Env}}' pastrace_s{1..20} | sort -u | wc -l)
-    echo "$values different values"
-    [ "$values" = 1 ] || { grep -x failed <<<"$said" && grep 'deploy again' <<<"$said"; }
+    race_file "a$1" {10..39} | put up.yml
+    race_file "b$1" {39..10} | put down.yml
+    # shellcheck disable=SC2016 # the host's shell expands it
+    said=$(here sh -c 'for file in up.yml down.yml; do
+        { timeout 120 ctl stack deploy --resolve-image never -c $file pastrace 2>&1 >/dev/null || echo failed; } &
+    done; wait')
+    values=$(ctl service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Env}}' pastrace_s{10..39} | sort -u | wc -l)
+    echo "$values different values; $said"
+    [ "$values" = 1 ] || { grep -q failed <<<"$said" && grep -q 'deploy again' <<<"$said"; }
 }
-check "a stack of many services" race 0
-for n in 1 2 3; do check "two deployments at once leave no silent mix" no_silent_mix "a$n" "b$n"; done
-check "the next deployment succeeds" race 0
+race_file first {10..39} | put race.yml
+race=(here timeout 120 ctl stack deploy --resolve-image never -c race.yml pastrace)
+check "a stack of many services" "${race[@]}"
+for round in 1 2; do check "two deployments at once leave no silent mix" no_silent_mix $round; done
+check "the next deployment succeeds" "${race[@]}"
 
 check "the stacks are removed" here timeout 120 ctl stack rm --detach=false past pastproject pastrace
 refuses "and their histories" "stack past not found" ctl stack history past
