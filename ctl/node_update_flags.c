@@ -12,6 +12,7 @@ const struct flag node_update_flags[] = {
     LIST("label-rm", 0, NULL, "Remove a node label if exists", NULL),
     FLAG_PROGRESS,
     FLAG_QUIET,
+    OPT("max-tasks", FLAG_U64, NULL, "Maximum number of tasks on the node (0 = unlimited)"),
     STR("role", 0, NULL, NULL, "Role of the node (\"worker\", \"manager\")", "worker|manager"),
     BOOL("wait", 0, "Show the progress of a drain, and return when the node is empty"),
     OPT("wait-timeout", FLAG_DURATION, NULL, "Stop waiting for the drain after this time, exit with 1 " NS_UNITS),

@@ -25,7 +25,7 @@ END_TEST
 
 START_TEST(limits_of_tasks_hold)
 {
-    for (uint64_t seed = SEED_FIRST; seed < SEED_FIRST + SEED_COUNT; seed++) {
+    for (uint64_t seed = SEED_FIRST; seed < SEED_FIRST + 2 * SEEDS_PER_TEST; seed++) {
         struct err e = { 0 };
 
         ck_assert_msg(cluster_max_tasks_run(seed, &e) == 0, "seed %" PRIu64 " %s", seed, e.message);
