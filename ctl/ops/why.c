@@ -119,6 +119,7 @@ static void ask_agents(struct context *c, struct why_facts *f)
             rc = engine_take_json(calls[i], &report->answer, &e);
         else
             exchange_free(calls[i]);
+        report->timed_out = rc == -ERR_TIMEOUT;
         if (rc == -ERR_TIMEOUT || (rc == 0 && report->answer == NULL))
             report->error = "the agent did not answer";
         else if (rc == -ERR_NOT_FOUND) /* an older agent passes the path on to its engine */

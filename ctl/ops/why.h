@@ -18,6 +18,7 @@ struct why_report {
     const Skep__Node *node;
     json_t *answer;    /* see EXCHANGE_SERVICE_PATH; NULL: there is none */
     const char *error; /* why there is none */
+    bool timed_out;    /* the node may have failed a moment ago */
 };
 
 struct why_facts {

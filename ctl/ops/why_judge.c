@@ -183,6 +183,8 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
     w->verdict = fix != NULL ? fix : worst->cause;
     if (w->f->task != NULL)
         w->verdict = arena_printf(w->a, "it is %s: %s", step_verdicts[step], w->verdict);
+    else if (slots->count == 1)
+        w->verdict = arena_printf(w->a, "its task is %s: %s", step_verdicts[step], w->verdict);
     else
         w->verdict =
             arena_printf(w->a, "%zu of %s %s %s: %s", c.stuck_count, all,
@@ -229,7 +231,7 @@ static void add_schedule(struct why_answer *w)
     else
         (void)why_add(
             w, "Schedule", WHY_OK,
-            arena_printf(w->a, "the next run is at %s", text_format_time_utc(time, s->next_at)));
+            arena_printf(w->a, "the next run is at %s", text_format_time(time, s->next_at)));
     for (size_t i = s != NULL ? s->n_runs : 0; i-- > 0;) {
         const Skep__ScheduleRun *run = s->runs[i];
         bool failed = run->state == SKEP__SCHEDULE_RUN__STATE__FAILED ||
@@ -321,7 +323,7 @@ static json_t *failure_json(struct why_answer *w, const Skep__Task *t)
         why_append(w, w->unchecked, "the failed task's output: %s", w->f->output_error);
     return json_pack("{so so ss ss so so}", "TaskID", safe(w->a, t->id), "Task",
                      safe(w->a, why_task_label(w->a, w->f, t)), "Time",
-                     text_format_time_utc(time, t->status->applied_at), "Ago",
+                     text_format_time(time, t->status->applied_at), "Ago",
                      text_format_ago(ago, MAX(w->f->now_ns - t->status->applied_at, 0)), "Error",
                      safe(w->a, why_end_of(t)), "Output",
                      w->f->output != NULL ? json_incref(w->f->output) : json_array());

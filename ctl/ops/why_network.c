@@ -239,7 +239,7 @@ void why_add_network(struct why_answer *w, const struct why_slots *slots)
 {
     const Skep__Endpoint *endpoint = w->f->service->endpoint;
     bool published = endpoint != NULL && endpoint->n_ports > 0;
-    struct problems silent = { 0 };
+    struct problems silent = { 0 }, late = { 0 };
 
     if (endpoint != NULL && endpoint->error[0] != '\0')
         (void)why_add(w, "Endpoint", WHY_FAILED, endpoint->error);
@@ -254,8 +254,11 @@ void why_add_network(struct why_answer *w, const struct why_slots *slots)
         add_mesh(w);
     for (size_t i = 0; i < w->f->report_count; i++) {
         if (w->f->reports[i].answer == NULL)
-            note(w->a, &silent, w->f->reports[i].error, node_name(w->f->reports[i].node));
+            note(w->a, w->f->reports[i].timed_out ? &late : &silent, w->f->reports[i].error,
+                 node_name(w->f->reports[i].node));
     }
+    if (late.count > 0)
+        (void)why_add(w, "Nodes", WHY_WAITING, line_of(w->a, &late, 0));
     for (size_t i = 0; i < silent.count; i++)
         why_append(w, w->unchecked, "%s", line_of(w->a, &silent, i));
     for (size_t i = 0; published && i < endpoint->n_ports; i++) {

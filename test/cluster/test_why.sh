@@ -44,7 +44,7 @@ refuses "an unknown service is an error" "not found|no such" ctl service why not
 lab pause w1 agentd
 ctl service why web >"$SKEP_LAB_DIR/why.out"
 lab resume w1 agentd
-says "a frozen agent is reported" "Not checked: +w1: |no contact|not placed" cat "$SKEP_LAB_DIR/why.out"
+says "a frozen agent is reported" "w1: |no contact|not placed" cat "$SKEP_LAB_DIR/why.out"
 rm "$SKEP_LAB_DIR/why.out"
 
 eventually 60 "the node is back" all_ready 2

@@ -218,7 +218,8 @@ static void close_port(Skep__Node *n)
 static void agent_says(const char *text)
 {
     json_decref(report.answer);
-    report = (struct why_report){ w1, json_loads(text, 0, NULL), "the agent did not answer" };
+    report =
+        (struct why_report){ w1, json_loads(text, 0, NULL), "the agent did not answer", false };
     facts.reports = &report;
     facts.report_count = 1;
 }
@@ -231,6 +232,8 @@ START_TEST(ports)
     (void)add_task(1, S(RUNNING), "");
     agent_says("");
     expect("ok", "w1: the agent did not answer");
+    report.timed_out = true;
+    expect("waiting", "web is waiting: w1: the agent did not answer");
     agent_says("{\"Tasks\":[{\"ID\":\"t0\",\"Closed\":[\"80/tcp\"],\"Open\":[\"81/tcp\"]}]}");
     expect("failed", "nothing listens on the target port 80/tcp; the task listens on 81/tcp");
     agent_says("{\"Tasks\":[{\"ID\":\"t0\",\"Loopback\":[7]},3],\"Known\":4,\"Silent\":[]}");
