@@ -67,10 +67,13 @@ same "a wait that is ended says so" 143 $?
 says "nohup keeps it waiting" "Service .* converged" ended_by HUP 2 nohup
 put site.conf <<<"color = red"
 says "a changed file is the next version" "Updating config shop_site \(version 2\)" deploy shop
+# The network exists already, so the next deployment is a single write, which is not checked in advance.
+put idle.yml <<<'services: {idle: {image: "busybox:latest", deploy: {replicas: 0}}}'
+check "another stack" stack deploy --resolve-image never -c /run/shop/idle.yml taken
 put taken.yml <<<'services: {web: {image: "busybox:latest", ports: ["8098:80"]}}'
-same "what was done is said before what failed" "Creating network taken_default" \
+same "what was done is said before what failed" "Creating service taken_web" \
     "$(stack deploy --resolve-image never -c /run/shop/taken.yml taken 2>&1 | sed -n 1p)"
-check "its network goes" stack rm taken
+check "that stack goes" stack rm taken
 put shop.yml <<<'services: {web: {image: "busybox:latest", command: sleep 3600, stop_grace_period: 1s}}'
 says "what the file lacks is pruned" "Removing service shop_api" deploy --prune shop
 put missing.yml <<<'{services: {a: {image: box, networks: [n], secrets: [x, y]}}, networks: {n: {external: true}},
