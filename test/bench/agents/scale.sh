@@ -15,29 +15,31 @@ obstacle() {
     awk '$1 == "MemAvailable:" && $2 < 1000000 { print "a lack of memory" }' /proc/meminfo
     for pid in $(cat "$dir"/m?/pid) "${fleet_pids[@]}"; do [ -d "/proc/$pid" ] || echo "the end of process $pid"; done
 }
-# Sets lead, term, created, assigned and run from one answer of the leader. Keeps them when no leader answers.
+# Sets lead, created, assigned and run from one answer of the leader. Keeps them when no leader answers.
 sample() {
     local n figures
     for n in "$lead" $(seq "$managers" | grep -vx "$lead"); do
         figures=$(timeout 5 "$build/ctl" --host "unix://$dir/m$n/control.sock" metrics 2>/dev/null | awk '
             $1 == "skep_raft_leader" { leads = $2 }
-            $1 == "skep_raft_term" { term = $2 }
             $1 ~ /^skep_tasks\{/ { all += $2 }
             $1 ~ /^skep_tasks\{state="(assigned|accepted|preparing|ready|starting|running)"/ { assigned += $2 }
             $1 == "skep_tasks{state=\"running\"}" { running = $2 }
-            END { if (leads) printf "%d %d %d %d", term, all, assigned, running }')
+            END { if (leads) printf "%d %d %d", all, assigned, running }')
         [ -n "$figures" ] || continue
         lead=$n
-        read -r term created assigned run <<<"$figures"
+        read -r created assigned run <<<"$figures"
         return 0
     done
     unanswered=$((unanswered + 1))
 }
+# Reads the logs, because a cluster that keeps electing has no leader to ask.
+last_term() { cat "$dir"/m?/log | sed -n 's/^info raft\.state .* term=\([0-9]*\) .*/\1/p' | sort -n | tail -n 1; }
 # create_services FIRST STEP REPLICAS: tries again when a request fails, such as during an election.
 create_services() {
     local n
     for ((n = $1; n <= SERVICES; n += $2)); do
         until ctl_on 1 service create -q --detach --no-resolve-image --name "s$n" --replicas "$3" box >/dev/null 2>>"$dir/refused"; do
+            echo failed >>"$dir/refused"
             ! ctl_on 1 service inspect "s$n" >/dev/null 2>&1 || break
             sleep 1
         done
@@ -52,11 +54,11 @@ join_in_time() {
     row "$(total live) of $agents agents join and connect" "$(since "$begin") s"
 }
 scale() {
-    local each=$((tasks / ${SERVICES:=1})) term=0 created=0 assigned=0 run=0 unanswered=0 shown=0
+    local each=$((tasks / ${SERVICES:=1})) created=0 assigned=0 run=0 unanswered=0 shown=0
     local all=$((each * SERVICES)) first_term dead begin n to_assigned='' to_running='' why='' cpu=() clients=16
     join_in_time
     sample
-    first_term=$term dead=$(declared_dead) begin=$(now_ms)
+    first_term=$(last_term) dead=$(declared_dead) begin=$(now_ms)
     for ((n = 1; n <= managers; n++)); do cpu[n]=$(cpu_ms $n); done
     : >"$dir/refused"
     for ((n = 1; n <= clients; n++)); do
@@ -72,7 +74,7 @@ scale() {
         [ $((SECONDS - shown)) -ge 10 ] || continue
         shown=$SECONDS
         row "  after $(since "$begin") s: created; assigned; running" \
-            "$created; $assigned; $run (term $term, $(total live) agents, $(memory_mb "$(cat "$dir/m$lead/pid")") MB)"
+            "$created; $assigned; $run (term $(last_term), $(total live) agents, $(memory_mb "$(cat "$dir/m$lead/pid")") MB)"
     done
     [ -n "$to_running" ] || row "ended by $why after $(since "$begin") s" "$created created, $assigned assigned, $run running"
     row "$all tasks in $SERVICES services: assigned; running" "${to_assigned:-not reached}; ${to_running:-not reached}"
@@ -81,10 +83,13 @@ scale() {
             "$(memory_mb "$(cat "$dir/m$n/pid")") MB; $((($(cpu_ms $n) - cpu[n]) / 1000)) s"
     done
     row "  all agents: peak memory; sessions lost" "$(memory_mb "${fleet_pids[@]}") MB; $(total lost)"
-    row "  elections; agents declared dead" "$((term - first_term)); $(($(declared_dead) - dead))"
-    row "  failed requests: for metrics; to create a service" "$unanswered; $(wc -l <"$dir/refused")"
+    row "  elections; agents declared dead" "$(($(last_term) - first_term)); $(($(declared_dead) - dead))"
+    row "  failed requests: for metrics; to create a service" "$unanswered; $(grep -c '^failed$' "$dir/refused")"
     row "  stalls of the leader's event loop" "$(timeout 5 "$build/ctl" --host "unix://$dir/m$lead/control.sock" metrics | sed -n 's/^skep_loop_stalls_total //p')"
     echo "the managers' most frequent warnings:"
     cat "$dir"/m?/log | awk '$1 ~ /^(warn|error)/ { print $1, $2 }' | sort | uniq -c | sort -rn | head -n 5
-    [ -n "$to_running" ]
+    [ -z "$to_running" ] || return 0
+    echo "the last errors of clients, and the managers' last lines:"
+    tail -n 3 "$dir/refused" "$dir"/m?/log
+    return 1
 }
