@@ -519,6 +519,10 @@ static const struct cmd cmds[] = {
       "SERVICE", "Continue an update that is paused after its canaries", WAITS, "service", false },
     { "service why", NULL, 1, 1, CMD_MIXED, service_why, why_flags, "SERVICE",
       "Explain whether a service works, and why not", WHY_HELP, "service", false },
+    { "service rebalance", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, service_rebalance, rebalance_flags,
+      "[SERVICE...]", "Move running tasks to nodes that suit them better",
+      "Each replacement is ready before the old task stops. Without names, all replicated services are rebalanced, and "
+      "crowded nodes are relieved too. The leader does the work, so Ctrl-C leaves it going.", "service", false },
     { "service history", NULL, 1, 1, CMD_MIXED, service_history, history_flags, "SERVICE",
       "List the revisions of a service", HISTORY, "service", false },
     { "service diff", NULL, 1, 3, CMD_MIXED, service_diff, diff_flags, "SERVICE [REVISION [REVISION]]",

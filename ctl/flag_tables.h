@@ -84,6 +84,9 @@ extern const struct flag why_flags[];
 /* history_flags.c */
 extern const struct flag diff_flags[], history_flags[], rollback_flags[], stack_rollback_flags[];
 
+/* rebalance_flags.c */
+extern const struct flag rebalance_flags[];
+
 /* volume_flags.c */
 extern const struct flag volume_backup_flags[], volume_failover_flags[], volume_ls_flags[],
     volume_move_flags[], volume_prune_flags[], volume_restore_flags[], volume_rm_flags[];

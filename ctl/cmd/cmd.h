@@ -17,6 +17,7 @@ int service_ls(struct ctl *c);
 int service_ps(struct ctl *c);
 int service_rm(struct ctl *c);
 int service_promote(struct ctl *c);
+int service_rebalance(struct ctl *c);
 int service_rollback(struct ctl *c);
 int service_why(struct ctl *c);
 int task_why(struct ctl *c);

@@ -28,8 +28,9 @@ static int print_plan(struct ctl *c, struct dry_run *d, bool as_json)
 
 int dry_run_or_run(struct ctl *c)
 {
-    /* `import` has a dry run of its own. */
-    if (!flags_exists(c->flags, "dry-run") || c->cmd->run == import_run)
+    /* `import` and `service rebalance` have dry runs of their own. */
+    if (!flags_exists(c->flags, "dry-run") || c->cmd->run == import_run ||
+        c->cmd->run == service_rebalance)
         return c->cmd->run(c);
     const char *format = flags_string(c->flags, "format");
 

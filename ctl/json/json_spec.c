@@ -5,6 +5,7 @@
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
+#include "ctl/json/json_rebalance.h"
 #include "ctl/model/edit.h"
 #include "ctl/model/specs.h"
 
@@ -191,6 +192,8 @@ json_t *json_service(const Skep__Service *s)
             json_set_string(job, "LastExecution", text_format_time(time, s->meta->created_at));
         (void)json_object_set_new(o, "JobStatus", job);
     }
+    if (s->rebalance != NULL)
+        (void)json_object_set_new(o, "RebalanceStatus", rebalance_status_json(s->rebalance));
     if (s->schedule_status != NULL)
         (void)json_object_set_new(o, "ScheduleStatus", schedule_status_json(s->schedule_status));
     if (s->run_state == SKEP__RUN_STATE__RUN_STOPPED)

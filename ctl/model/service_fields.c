@@ -548,6 +548,9 @@ const struct field service_spec_fields[] = {
     FIELD("RollbackConfig", "rollback", .fields = rollback_fields, .apply = apply_update_config),
     FIELD("Networks", NULL, .read = fields_skip, .type = "[]"), /* see json_move_networks() */
     FIELD("EndpointSpec", "endpoint", .fields = endpoint_spec_fields),
+    FIELD("Rebalance", "rebalance", .words = words_rebalance_modes, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
+          OPTION("rebalance", FLAG_STRING, "Whether tasks move to a node that joins or returns (\"auto\", \"manual\")"),
+          .flag.choices = "auto|manual"),
     FIELD("VolumePolicy", "volume_policy", .words = words_volume_policies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
           OPTION("volume-policy", FLAG_STRING,
                  "What a task does when the node with its local volume is unavailable (\"wait\", \"fresh\", \"failover\", \"default\")"),

@@ -314,6 +314,12 @@ bool strategy_parse(const char *text, Skep__Strategy *ret)
     return true;
 }
 
+const struct word words_rebalance_modes[] = {
+    { SKEP__REBALANCE_MODE__REBALANCE_MANUAL, "manual" },
+    { SKEP__REBALANCE_MODE__REBALANCE_AUTO, "auto" },
+    { 0 },
+};
+
 const struct word words_volume_policies[] = {
     { SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET, "default" },
     { SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT, "wait" },

@@ -11,6 +11,7 @@ static const struct {
     { "volume_policy", "volume-policy" },
     { "volume_standby", "volume-standby" },
     { "stop_after_disconnect", "stop-after-disconnect" },
+    { "rebalance", "rebalance" },
     { "ready_cmd", "ready-cmd" },
     { "ready_http", "ready-http" },
     { "ready_tcp", "ready-tcp" },

@@ -91,6 +91,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(SERVICE_CREATE, service_create, control_service_create, control_service_created) \
     X(SERVICE_UPDATE, service_update, control_service_update, control_service_updated) \
     X(SERVICE_PROMOTE, service_promote, control_service_promote, NULL) \
+    X(SERVICE_REBALANCE, service_rebalance, control_service_rebalance, NULL) \
     X(SERVICE_REMOVE, service_remove, control_service_remove, NULL) \
     X(SERVICE_RUN,    service_run,    control_service_run,    NULL) \
     X(STACK_ROLLBACK, stack_rollback, control_stack_rollback, control_stack_rolled_back) \
@@ -136,6 +137,8 @@ control_answer_fn control_service_created, control_service_updated;
  * not run again. Returns the size of the service that it adds to tx. */
 size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
                               Skep__ServiceSpec *spec, struct store_tx *tx);
+/* rebalance.c */
+control_change_fn control_service_rebalance;
 /* rollback.c */
 control_change_fn control_stack_rollback;
 control_answer_fn control_stack_rolled_back;

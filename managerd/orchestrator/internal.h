@@ -66,8 +66,12 @@ struct orchestrator {
     struct tree nodes;    /* struct touched */
     struct timer_heap timers;
     struct file_rollouts file_rollouts;
-    struct map known;     /* struct known_node */
-    struct stamp *stamps; /* STAMP_CACHE_SIZE; NULL while not leading */
+    struct arrivals *arrivals; /* NULL while not leading */
+    uint64_t arrival_version;  /* of the store when a node last became stable */
+    uint64_t start_version;    /* and when this leadership began */
+    bool rebalanced_tx;        /* this run has begun moves for a rebalancing */
+    struct map known;          /* struct known_node */
+    struct stamp *stamps;      /* STAMP_CACHE_SIZE; NULL while not leading */
     uint64_t pass_count;
     uint64_t start_ms;       /* when this leadership began */
     struct arena scratch;    /* one pass */
@@ -352,6 +356,13 @@ void file_rollouts_on_event(struct file_rollouts *r, const struct store_event *e
 /* Takes the next step in a rollout of a secret or config. Returns true if it added to tx; a pass
  * could write the same services, so the passes must wait for the result. */
 bool file_rollouts_run(struct orchestrator *o, const struct core_env *env, struct store_tx *tx);
+
+/* ---- rebalance.c ---- */
+
+/* Begins or continues the service's rebalancing. Call it last in a pass. */
+void rebalance_slots(struct pass *p, struct slot **slots, size_t count);
+/* Ends the rebalancing of a service that runs no tasks now. */
+void rebalance_end_idle(struct pass *p);
 
 /* ---- reaper.c ---- */
 

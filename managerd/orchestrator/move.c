@@ -109,6 +109,8 @@ static void add_successor(struct pass *p, struct slot *s, const Skep__Task *old,
 
     move.from_task_id = old->id;
     move.drain = drain_keeps(p, old);
+    if (!move.drain && p->service->rebalance != NULL)
+        move.rebalancing = p->service->rebalance->number;
     move.failures = failures;
     if (!move_may_overlap(p)) {
         pass_desire(p, old, SKEP__TASK_STATE__TASK_SHUTDOWN);

@@ -6,6 +6,7 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
+#include "managerd/orchestrator/arrivals.h"
 #include "managerd/orchestrator/order.h"
 #include "managerd/orchestrator/timetable.h"
 #include "managerd/store/spec.h"
@@ -325,6 +326,7 @@ static bool node_matters(const struct store_event *ev)
 
 static void on_node(struct orchestrator *o, const struct store_event *ev)
 {
+    arrivals_on_node(o->arrivals, ev);
     if (ev->after != NULL)
         orchestrator_know_node(o, (const Skep__Node *)ev->after);
     else
@@ -390,6 +392,16 @@ static void mark_watching(struct orchestrator *o)
             set_due(o, w);
     }
     o->watching_due = false;
+}
+
+static void mark_rebalancing(struct orchestrator *o, const struct store *s)
+{
+    o->arrival_version = store_version(s);
+    for (const ProtobufCMessage *m = store_first(s, SKEP__KIND__KIND_SERVICE); m != NULL;
+         m = store_next(s, m)) {
+        if (((const Skep__Service *)m)->spec->rebalance == SKEP__REBALANCE_MODE__REBALANCE_AUTO)
+            (void)orchestrator_watch(o, object_id(m));
+    }
 }
 
 /* The services whose tasks are on a node that changed. */
@@ -524,9 +536,12 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
         return run_gone(o, &p, w);
     if (p.service->spec->task != NULL && p.service->run_state != SKEP__RUN_STATE__RUN_ACTIVE) {
         stopped_pass(&p);
+        rebalance_end_idle(&p);
     } else if (p.service->spec->task != NULL && order_begin(&p)) {
         run_mode(&p);
         order_end(&p);
+    } else {
+        rebalance_end_idle(&p);
     }
     o->watching_count = o->watching_count - w->watching + p.watches_others;
     w->watching = p.watches_others;
@@ -551,6 +566,9 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
 
     ASSERT(o->stamps != NULL);
     o->ran_ms = env->now_ms;
+    o->rebalanced_tx = false;
+    if (arrivals_run(o->arrivals, env->now_ms))
+        mark_rebalancing(o, env->store);
     if (file_rollouts_run(o, env, tx))
         return env->now_ms;
     while ((t = timer_pop_due(&o->timers, env->now_ms)) != NULL)
@@ -574,6 +592,8 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         return env->now_ms;
     t = timer_first(&o->timers);
     uint64_t wake_ms = MIN(t != NULL ? t->at_ms : CORE_NEVER, o->file_rollouts.wake_ms);
+    if (env->suggest != NULL)
+        wake_ms = MIN(wake_ms, arrivals_wake_ms(o->arrivals));
     return o->nodes.count > 0 ? MIN(wake_ms, MAX(env->now_ms, o->nodes_next_ms)) : wake_ms;
 }
 
@@ -591,6 +611,9 @@ static void core_stop(void *core)
     unknow_all(o);
     free(o->stamps);
     o->stamps = NULL;
+    arrivals_free(o->arrivals);
+    o->arrivals = NULL;
+    o->arrival_version = 0;
     o->all_due = o->globals_due = false;
     o->nodes_next_ms = 0;
     o->file_rollouts = (struct file_rollouts){ 0 };
@@ -604,6 +627,8 @@ static void core_start(void *core, const struct core_env *env)
     core_stop(o);
     o->stamps = xcalloc(STAMP_CACHE_SIZE, sizeof(*o->stamps));
     o->start_ms = env->now_ms;
+    o->start_version = store_version(env->store);
+    o->arrivals = arrivals_new(env);
     o->unsettled_count = 0;
     for (const ProtobufCMessage *v = store_first(env->store, SKEP__KIND__KIND_VOLUME); v != NULL;
          v = store_next(env->store, v))

@@ -160,4 +160,5 @@ void replicated_pass(struct pass *p)
     discard_dead(p);
     update_end(p);
     reaper_slots(p);
+    rebalance_slots(p, live, count);
 }

@@ -195,6 +195,7 @@ static Skep__Service *shown(struct arena *a, const Skep__Service *service,
     copy.meta = service->meta;
     copy.spec = spec_of != NULL ? spec_of->spec : NULL;
     copy.run_state = service->run_state;
+    copy.rebalance = service->rebalance;
     copy.endpoint = service->endpoint;
     copy.update_status = service->update_status;
     return (Skep__Service *)message_clone_arena(

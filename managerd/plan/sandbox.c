@@ -5,6 +5,7 @@
 #include "managerd/plan/agents.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/rebalance.h"
 #include "managerd/store/spec.h"
 
 enum {
@@ -52,6 +53,7 @@ struct core_env sandbox_env(struct sandbox *b)
                               .load_zone = b->setup.load_zone,
                               .no_scheduled_runs = true,
                               .misfit = misfit,
+                              .suggest = scheduler_suggest,
                               .misfit_ctx = b->cores[SCHEDULER].core };
 }
 
@@ -161,7 +163,7 @@ static bool may_be_delayed(const struct store *s, const Skep__Service *service)
         if (t->desired_state == SKEP__TASK_STATE__TASK_READY)
             return true;
     }
-    return service_is_updating(service);
+    return service_is_updating(service) || rebalance_is_running(service);
 }
 
 static bool any_delayed(const struct sandbox *b)

@@ -292,6 +292,7 @@ struct core_env replica_env(struct replica *replica)
                               .host_silent_ms = host_silent_ms,
                               .host_ctx = replica->silence,
                               .misfit = misfit,
+                              .suggest = scheduler_suggest,
                               .misfit_ctx = replica->scheduler };
 }
 

@@ -68,6 +68,10 @@ bool scheduler_rank(struct scheduler *s, const Skep__Service *service, const cha
  * strategy. Else it returns NULL. Leaves volumes aside, and looks at every node once. */
 const char *scheduler_better_node(struct scheduler *s, const Skep__Task *t, int64_t wall_ns);
 
+/* Answers q (managerd/store/rebalance.h). Returns false when it has to be asked again shortly.
+ * scheduler is a struct scheduler, so that this function fits core_env. */
+bool scheduler_suggest(void *scheduler, uint64_t now_ms, struct move_query *q);
+
 /* Gives nodes to the tasks that another core is about to create with tx, if tx does nothing else.
  * When it returns true, the scheduler may run again only after the result of tx is known. */
 bool scheduler_place(struct scheduler *s, const struct core_env *env, struct store_tx *tx);

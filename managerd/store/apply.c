@@ -426,6 +426,7 @@ static int apply_update(struct apply *a, const Skep__StoreAction *action)
         service.start_count = ((const Skep__Service *)e->object)->start_count;
         /* An older status would make the orchestrator repeat a scheduled run. */
         service.schedule_status = ((const Skep__Service *)e->object)->schedule_status;
+        service.rebalance = ((const Skep__Service *)e->object)->rebalance;
         object = &service.base;
     }
     put(a, e, object, &meta, NULL);

@@ -18,6 +18,8 @@
 
 #define CORE_NEVER UINT64_MAX
 
+struct move_query;
+
 struct core_env {
     const struct store *store;
     uint64_t now_ms;   /* monotonic */
@@ -33,7 +35,9 @@ struct core_env {
     /* Returns why the scheduler would not place a task of the service on the node (malloc'ed), or
      * NULL. A NULL function counts as always NULL. */
     char *(*misfit)(void *ctx, const Skep__Service *service, const Skep__Node *node);
-    void *misfit_ctx;
+    /* Calls scheduler_suggest(). NULL: no service is rebalanced. */
+    bool (*suggest)(void *ctx, uint64_t now_ms, struct move_query *q);
+    void *misfit_ctx;        /* for both */
     zone_load_fn *load_zone; /* NULL: only UTC is known */
     bool no_scheduled_runs;  /* for plans: a run that comes meanwhile is no result of the change */
 };

@@ -167,6 +167,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__volume_restore_request__descriptor,
     &skep__stack_rollback_request__descriptor,
     &skep__service_promote_request__descriptor,
+    &skep__service_rebalance_request__descriptor,
     &skep__service_run_request__descriptor,
     &skep__token_create_request__descriptor,
     &skep__token_revoke_request__descriptor,

@@ -16,6 +16,7 @@
 #include "test/lib/secret_script.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_plan.h"
+#include "test/sim/cluster_rebalance.h"
 #include "test/sim/cluster_schedules.h"
 #include "test/sim/cluster_world.h"
 
@@ -192,11 +193,25 @@ static void runs_changed(struct script *s, const Skep__Service *from, const Skep
     }
 }
 
+static void rebalance_changed(struct script *s, const Skep__Service *from, const Skep__Service *to)
+{
+    const Skep__RebalanceStatus *was = from->rebalance, *is = to->rebalance;
+
+    if (is == NULL || is->message[0] == '\0' ||
+        (was != NULL && strcmp(was->message, is->message) == 0))
+        return;
+    print_time(s);
+    print(s, "%s rebalancing %s, %" PRIu32 " moved: %s\n", to->spec->annotations->name,
+          enum_text(s, &skep__rebalance_status__state__descriptor, (int)is->state, ""),
+          is->moved_count, is->message);
+}
+
 static void service_changed(struct script *s, const Skep__Service *from, const Skep__Service *to)
 {
     const Skep__UpdateStatus *status = to->update_status;
 
     runs_changed(s, from, to);
+    rebalance_changed(s, from, to);
     if (status == NULL || message_equal((const ProtobufCMessage *)from->update_status,
                                         (const ProtobufCMessage *)status))
         return;
@@ -273,6 +288,8 @@ static int service_command(struct script *s, const char *verb, char *rest)
         return world_service_promote(&s->world, name, rest != NULL);
     if (strcmp(verb, "trigger") == 0)
         return cluster_schedules_trigger(&s->world, name);
+    if (strcmp(verb, "rebalance") == 0)
+        return cluster_rebalance_request(&s->world, name, rest != NULL ? rest : "");
     if (strcmp(verb, "rm") == 0)
         return world_service_remove(&s->world, name);
     if (strcmp(verb, "rollback") == 0 || service == NULL)
@@ -445,9 +462,9 @@ static void command(struct script *s, char *line)
 {
     char *rest = line;
     const char *verb = strsep(&rest, " ");
-    static const char *const service_verbs[] = { "create", "promote",  "update",
-                                                 "deploy", "rollback", "rm",
-                                                 "stop",   "start",    "trigger" };
+    static const char *const service_verbs[] = { "create",   "promote",  "update", "deploy",
+                                                 "rollback", "rm",       "stop",   "start",
+                                                 "trigger",  "rebalance" };
 
     if (store_cluster(s->world.store)->feature_level == 0) {
         bool given = strcmp(verb, "level") == 0;

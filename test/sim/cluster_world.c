@@ -24,6 +24,7 @@ struct core_env world_env(struct world *w)
                               .prng = &w->prng,
                               .load_zone = w->lacks_zones ? NULL : zone_file_load,
                               .misfit = misfit,
+                              .suggest = w->scheduler != NULL ? scheduler_suggest : NULL,
                               .misfit_ctx = w->scheduler };
 }
 

@@ -7,6 +7,7 @@
 
 #include "test/sim/cluster_max_tasks.h"
 #include "test/sim/cluster_random.h"
+#include "test/sim/cluster_rebalance.h"
 
 enum { SEED_FIRST = 1, SEED_COUNT = 100, SEEDS_PER_TEST = 10 };
 
@@ -30,6 +31,20 @@ START_TEST(limits_of_tasks_hold)
 
         ck_assert_msg(cluster_max_tasks_run(seed, &e) == 0, "seed %" PRIu64 " %s", seed, e.message);
     }
+}
+END_TEST
+
+START_TEST(rebalancing_keeps_its_rules)
+{
+    uint64_t moves = 0;
+
+    for (uint64_t seed = SEED_FIRST; seed < SEED_FIRST + SEED_COUNT; seed++) {
+        struct err e = { 0 };
+
+        ck_assert_msg(cluster_rebalance_run(seed, &moves, &e) == 0, "seed %" PRIu64 ": %s", seed,
+                      e.message);
+    }
+    ck_assert_uint_gt(moves, SEED_COUNT);
 }
 END_TEST
 
@@ -87,6 +102,10 @@ int main(void)
     tc = tcase_create("max_tasks");
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, limits_of_tasks_hold);
+    suite_add_tcase(s, tc);
+    tc = tcase_create("rebalance");
+    tcase_set_timeout(tc, 120);
+    tcase_add_test(tc, rebalancing_keeps_its_rules);
     suite_add_tcase(s, tc);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

@@ -169,6 +169,7 @@ static const struct {
     { WEB("x-skep: {soft_constraints: ['9:node.labels.a>2']}"),
       "'SoftConstraints':['9:node.labels.a>2']" },
     { WEB("x-skep: {volume_policy: fresh}"), "'VolumePolicy':'fresh'" },
+    { WEB("x-skep: {rebalance: auto}"), "'Rebalance':'auto'" },
 };
 
 START_TEST(keys_become_settings)

@@ -157,6 +157,8 @@ static int keep_own_settings(struct api_request *r, const Skep__ServiceSpec *old
     s->fixed_restart_delay = old->fixed_restart_delay;
     if (json_member(body, "VolumePolicy") == NULL)
         s->volume_policy = old->volume_policy;
+    if (json_member(body, "Rebalance") == NULL)
+        s->rebalance = old->rebalance;
     if (json_member(body, "VolumeStandby") == NULL)
         s->volume_standby = old->volume_standby;
     if (json_member(body, "Schedule") == NULL)
