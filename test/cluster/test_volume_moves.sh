@@ -69,7 +69,7 @@ eventually 30 "the source's data is set aside" engine_lacks "$first"
 same "and kept" "moved-away $first" "$(volume '{{range .Copies}}{{.Role}} {{.Node}}{{end}}')"
 says "an event tells of it" "volume move ledger .*state=completed" ctl events --since "$began" --until 0s --filter type=volume
 
-says "drain the node" "volume ledger: done" ctl node update --availability drain --wait --wait-timeout 120s "$second"
+says "drain the node" "is empty" ctl node update --availability drain --wait --wait-timeout 120s "$second"
 eventually 60 "the task moves back" only_on ledger "$first" 1
 check "no number is missing" count_is_whole "$first"
 same "it was stopped once" "$((before + 1))" "$(stops "$first")"
