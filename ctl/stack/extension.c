@@ -23,6 +23,8 @@ static const struct {
     { "rollback_progress_deadline", "rollback-progress-deadline" },
     { "constraints", "constraint" },
     { "soft_constraints", "soft-constraint" },
+    { "strategy", "strategy" },
+    { "affinities", "affinity" },
     { "schedule", "schedule" },
     { "schedule_timezone", "schedule-timezone" },
     { "schedule_overlap", "schedule-overlap" },
@@ -42,7 +44,7 @@ const char *extension_flag(const char *key)
 
 bool extension_is_list(const struct member *setting)
 {
-    static const char *const list_keys[] = { "constraints", "soft_constraints" };
+    static const char *const list_keys[] = { "constraints", "soft_constraints", "affinities" };
 
     for (size_t i = 0; setting->value->kind == VALUE_LIST && i < ARRAY_LEN(list_keys); i++) {
         if (strcmp(list_keys[i], setting->key) == 0)

@@ -2,6 +2,7 @@
  * things that have no option are set in the spec afterwards. */
 #include <string.h>
 
+#include "common/affinity.h"
 #include "common/text.h"
 #include "ctl/spec/spec.h"
 #include "ctl/stack/extension.h"
@@ -529,6 +530,35 @@ static int compare_texts(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+static bool is_own_service(const struct service *s, const char *name)
+{
+    for (size_t i = 0; i < s->more->disabled.count; i++) {
+        if (strcmp(s->more->disabled.items[i], name) == 0)
+            return true;
+    }
+    return value_find(value_get(s->stack->file, "services"), name) != NULL;
+}
+
+/* Gives the services of this file that affinities name their names in the cluster. */
+static void scope_affinities(const struct service *s)
+{
+    const Skep__Placement *p = s->spec->task->placement;
+    struct arena *a = &s->stack->ctl->arena;
+    struct affinity rule;
+
+    for (size_t i = 0; p != NULL && i < p->n_affinities; i++) {
+        if (affinity_parse(p->affinities[i], &rule, NULL) < 0 || rule.by_image ||
+            !is_own_service(s, rule.value))
+            continue;
+        const char *name = arena_printf(a, "%s_%s", s->stack->name, rule.value);
+
+        (void)snprintf(rule.value, sizeof(rule.value), "%s", name);
+        for (char *dot = strchr(rule.value, '.'); dot != NULL; dot = strchr(dot, '.'))
+            *dot = '-'; /* as in the names of a project's services */
+        p->affinities[i] = affinity_text(a, &rule);
+    }
+}
+
 static int set_rest(struct service *s, struct err *e)
 {
     Skep__ContainerSpec *k = s->spec->task->container;
@@ -538,6 +568,7 @@ static int set_rest(struct service *s, struct err *e)
     if (rc == 0)
         rc = read_bool(s, s->from->value, "stdin_open", &open_stdin, e);
     k->open_stdin = open_stdin;
+    scope_affinities(s);
     if (k->n_env > 1) /* another order in the file is no change */
         qsort(k->env, k->n_env, sizeof(*k->env), compare_texts);
     return rc;

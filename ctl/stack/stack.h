@@ -68,8 +68,9 @@ int stack_service_spec(const struct stack *s, const struct member *from, Skep__S
                        struct err *e) MUST_CHECK;
 /* What a project adds to the keys of a service. */
 struct stack_additions {
-    const char *name; /* in the cluster; NULL: STACK_KEY */
-    bool no_network;  /* the service does not join the default network */
+    const char *name;        /* in the cluster; NULL: STACK_KEY */
+    bool no_network;         /* the service does not join the default network */
+    struct strings disabled; /* services that the project has, and the file leaves out */
     size_t count;
     struct origin **options;
 };

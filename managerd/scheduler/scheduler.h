@@ -52,22 +52,6 @@ void scheduler_hear(struct scheduler *s, const char *node_id);
  * node's state and the service's volumes aside. */
 char *scheduler_misfit(struct scheduler *s, const Skep__Service *service, const char *node_id);
 
-/* What the scheduler thinks of a node for one more task of a service. Among the nodes that fit it
- * goes by the weight, then by the placement preferences, then by the load. */
-struct scheduler_rank {
-    bool fits;       /* it passes all hard rules; volumes are left aside */
-    bool troubled;   /* it is degraded, or the service's tasks fail there: it comes last */
-    uint32_t weight; /* of the soft constraints and soft affinities that it meets */
-    uint32_t load;   /* by the strategy; lower is better */
-};
-/* Returns false for an unknown node. */
-bool scheduler_rank(struct scheduler *s, const Skep__Service *service, const char *node_id,
-                    int64_t wall_ns, struct scheduler_rank *ret);
-/* Returns the ID of the node that a replacement of t would get if t were gone, provided that this
- * node is strictly better than t's: by a hard affinity, soft rules, placement preferences or the
- * strategy. Else it returns NULL. Leaves volumes aside, and looks at every node once. */
-const char *scheduler_better_node(struct scheduler *s, const Skep__Task *t, int64_t wall_ns);
-
 /* Answers q (managerd/store/rebalance.h). Returns false when it has to be asked again shortly.
  * scheduler is a struct scheduler, so that this function fits core_env. */
 bool scheduler_suggest(void *scheduler, uint64_t now_ms, struct move_query *q);

@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "managerd/scheduler/scheduler.h"
 #include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
 
 enum { ROUNDS = 3 };
 
@@ -26,6 +27,26 @@ static const struct setting {
     { "100 000 tasks, 5 000 nodes, 1 service, constraints", 5000, 100000, 1, true, 300000 },
     { "100 000 tasks, 5 000 nodes, 20 services, constraints", 5000, 100000, 20, true, 300000 },
     { "10 000 tasks, 1 000 nodes, 10 000 services", 1000, 10000, 10000, false, 0 },
+};
+
+/* Each of these is compared with the first. */
+static const struct variant {
+    const char *name;
+    const char *all;    /* what every service sets */
+    const char *others; /* what all but the first service set */
+} variants[] = {
+    { "spread", "", "" },
+    { "binpack", "task.placement.strategy=STRATEGY_BINPACK", "" },
+    { "random", "task.placement.strategy=STRATEGY_RANDOM", "" },
+    { "service==", "", "task.placement.affinities[0]=service==service-0" },
+    { "service!=", "", "task.placement.affinities[0]=service!=service-0" },
+    { "image==", "task.container.image=app:1", "task.placement.affinities[0]=image==app" },
+    { "soft affinities", "task.container.image=app:1 task.placement.affinities[0]=image!=~app",
+      "task.placement.affinities[1]=service==~service-0" },
+    { "soft constraint",
+      "task.placement.soft_constraints[0].key=node.labels.zone "
+      "task.placement.soft_constraints[0].value=east task.placement.soft_constraints[0].weight=1",
+      "" },
 };
 
 static void label(struct fixture *f, Skep__Node *n, const char *key, const char *value)
@@ -64,7 +85,7 @@ static void flush(struct fixture *f, bool all)
     arena_reset(&f->arena);
 }
 
-static void fill(struct fixture *f, const struct setting *c)
+static void fill(struct fixture *f, const struct setting *c, const struct variant *v)
 {
     char(*services)[ID_CHARS + 1] = xcalloc((size_t)c->services, sizeof(*services));
 
@@ -84,6 +105,8 @@ static void fill(struct fixture *f, const struct setting *c)
 
         if (c->constrained)
             constrain(f, s);
+        spec_set_all(&s->spec->base, &f->arena, v->all);
+        spec_set_all(&s->spec->base, &f->arena, i > 0 ? v->others : "");
         memcpy(services[i], id.s, sizeof(services[i]));
         store_tx_create(f->tx, &s->base);
         flush(f, false);
@@ -110,20 +133,21 @@ struct speed {
     double wall, cpu; /* tasks per second */
 };
 
-static struct speed run(const struct setting *c)
+static struct speed run(const struct setting *c, const struct variant *v)
 {
     struct fixture f;
     struct scheduler *s = scheduler_new();
     const struct store_listener to = { event, s };
 
     fixture_init(&f, 1);
-    fill(&f, c);
+    fill(&f, c, v);
     struct core_env env = { .store = f.s, .now_ms = 1, .wall_ns = f.wall_ns, .prng = &f.prng };
     scheduler_ops.start(s, &env);
     uint64_t cpu_began = clock_thread_ns(), began = clock_now_ns();
     for (;;) {
         struct err e = { 0 };
 
+        env.now_ms += SCHEDULER_RETRY_MS; /* tasks may have waited for another service */
         (void)scheduler_ops.run(s, &env, f.tx);
         if (store_tx_action_count(f.tx) == 0)
             break;
@@ -142,7 +166,27 @@ static struct speed run(const struct setting *c)
     return (struct speed){ (double)c->tasks / took, (double)c->tasks / cpu };
 }
 
-/* Argument: only the setting with this number. */
+/* The variants take turns, so that a change of the machine's load affects them alike. */
+static void compare_variants(void)
+{
+    static const struct setting c = {
+        "100 000 tasks, 1 000 nodes, 200 services", 1000, 100000, 200, false, 0
+    };
+    double best[ARRAY_LEN(variants)] = { 0 };
+
+    for (size_t i = 0; i < ROUNDS * ARRAY_LEN(variants); i++) {
+        size_t which = i % ARRAY_LEN(variants);
+        struct speed one = run(&c, &variants[which]);
+
+        best[which] = MAX(best[which], one.cpu);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(variants); i++)
+        printf(
+            "%s, %-15s %8.0f tasks/s by processor time, %.2f times the time of spread (goal 2)\n",
+            c.name, variants[i].name, best[i], best[0] / best[i]);
+}
+
+/* Argument: only the setting with this number; the number after the last is the comparison. */
 int main(int argc, char **argv)
 {
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
@@ -152,7 +196,7 @@ int main(int argc, char **argv)
             continue;
 
         for (int round = 0; round < ROUNDS; round++) {
-            struct speed one = run(&settings[i]);
+            struct speed one = run(&settings[i], &variants[0]);
 
             best.wall = MAX(best.wall, one.wall);
             best.cpu = MAX(best.cpu, one.cpu);
@@ -164,5 +208,7 @@ int main(int argc, char **argv)
         printf("\n");
         (void)fflush(stdout);
     }
+    if (argc == 1 || strtoul(argv[1], NULL, 10) == ARRAY_LEN(settings))
+        compare_variants();
     return 0;
 }

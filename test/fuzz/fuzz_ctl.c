@@ -3,6 +3,7 @@
  * grows without end, and what is accepted is accepted again in its normal form. */
 #include <string.h>
 
+#include "common/affinity.h"
 #include "common/assert.h"
 #include "common/flags.h"
 #include "ctl/client/client.h"
@@ -52,6 +53,18 @@ static void words(struct arena *a, const char *text)
         ASSERT(env.count <= strlen(text));
 }
 
+/* The normal form of an affinity reads as the same rule. */
+static void affinities(struct arena *a, const char *text)
+{
+    struct affinity rule, again;
+
+    if (affinity_parse(text, &rule, NULL) < 0)
+        return;
+    ASSERT(affinity_parse(affinity_text(a, &rule), &again, NULL) == 0);
+    ASSERT(strcmp(affinity_text(a, &rule), affinity_text(a, &again)) == 0);
+    (void)affinity_names(&rule, text, text);
+}
+
 static void images_and_constraints(struct arena *a, const char *text)
 {
     Skep__Constraint *constraint = NULL;
@@ -61,6 +74,7 @@ static void images_and_constraints(struct arena *a, const char *text)
     const char *again = NULL;
     struct err e;
 
+    affinities(a, text);
     (void)image_familiar(a, text);
     (void)image_registry(a, text);
     if (parse_image(a, text, &image, &e) == 0)

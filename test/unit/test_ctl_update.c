@@ -151,6 +151,12 @@ static const struct update_case {
     { "spread",
       { "--placement-pref-add", "spread=node.labels.zone" },
       "\"Preferences\":[{\"Spread\":{\"SpreadDescriptor\":\"node.labels.zone\"}}]" },
+    { "strategy", { "--strategy", "binpack" }, "\"Strategy\":\"binpack\"" },
+    { "the cluster's strategy", { "--strategy", "default" }, "!\"Strategy\"" },
+    { "one affinity per subject",
+      { "--affinity-add", "service==db", "--affinity-add", "service != ~db", "--affinity-add",
+        "image==db" },
+      "\"Affinities\":[\"service!=~db\",\"image==db\"]" },
     { "max per node", { "--replicas-max-per-node", "2" }, "\"MaxReplicas\":2" },
 };
 

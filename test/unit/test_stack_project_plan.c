@@ -168,6 +168,10 @@ static const struct {
       "'Constraints':['node.labels.a in (x,y)','node.labels.b exists']" },
     { WEB("x-skep: {soft_constraints: ['9:node.labels.a>2']}"),
       "'SoftConstraints':['9:node.labels.a>2']" },
+    { WEB("x-skep: {strategy: binpack}"), "'Strategy':'binpack'" },
+    { WEB("x-skep: {affinities: [service!=~web, service==a.b, service==other, image==web]}\n  a.b: "
+          "{image: x, profiles: [off]}"),
+      "'Affinities':['service!=~shop_web','service==shop_a-b','service==other','image==web']" },
     { WEB("x-skep: {volume_policy: fresh}"), "'VolumePolicy':'fresh'" },
     { WEB("x-skep: {rebalance: auto}"), "'Rebalance':'auto'" },
 };

@@ -249,12 +249,13 @@ static void plan_services(struct planner *p)
     const struct value *section = value_at(p->file, "services");
 
     for (size_t i = 0; i < p->service_count && !p->loader.stopped; i++) {
-        const struct conversion *c = &p->services[i];
+        struct conversion *c = &p->services[i];
         Skep__ServiceSpec *spec = NULL;
         struct err e = { 0 };
 
         if (parse_service_name(c->more.name, NULL) < 0)
             continue; /* check_name() has said so */
+        c->more.disabled = c->project->disabled;
         int rc =
             stack_service_spec_with(&p->plan->stack, &section->members[i], &c->more, &spec, &e);
 
