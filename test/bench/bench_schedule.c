@@ -39,7 +39,10 @@ static const struct variant {
     { "binpack", "task.placement.strategy=STRATEGY_BINPACK", "" },
     { "random", "task.placement.strategy=STRATEGY_RANDOM", "" },
     { "service==", "", "task.placement.affinities[0]=service==service-0" },
-    { "service!=", "", "task.placement.affinities[0]=service!=service-0" },
+    /* The zones keep nodes free for the first service, whenever its turn comes. */
+    { "service!=",
+      "task.placement.constraints[0].key=node.labels.zone task.placement.constraints[0].value=east",
+      "task.placement.constraints[0].value=west task.placement.affinities[0]=service!=service-0" },
     { "image==", "task.container.image=app:1", "task.placement.affinities[0]=image==app" },
     { "soft affinities", "task.container.image=app:1 task.placement.affinities[0]=image!=~app",
       "task.placement.affinities[1]=service==~service-0" },
