@@ -7,7 +7,8 @@
 # happened (`result`), in four lines or so. It starts and ends with a complete shop on five Ready nodes, and customers
 # are ordering through $customer_hosts meanwhile.
 set -u
-STEPS=(cluster images deploy order move rotation plan update rollback scale bad_update worker_loss leader_loss drain books)
+STEPS=(cluster images deploy order move rotation plan update rollback scale bad_update why worker_loss rebalance
+    leader_loss drain books)
 [ -z "${DEMO_STEPS:-}" ] || read -ra STEPS <<<"$DEMO_STEPS"
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$here:$PATH
@@ -216,10 +217,30 @@ step_bad_update() {
     none_failed "Skep has rolled it back"
 }
 
+step_why() {
+    explains() { ctl service why reports | grep 'zone=b'; }
+    say "A service that cannot be placed"
+    run ctl service create --detach --no-resolve-image --name reports --constraint node.labels.zone==b busybox:latest sleep 1d
+    within 20 explains
+    show ctl service why reports
+    ctl service why reports >"$orders/output" 2>&1
+    output
+    quietly ctl service rm reports
+    result "the answer names the nearest fix"
+}
+
 step_worker_loss() {
     is_missed() { within 60 node_is "$other_worker" Down && result "$other_worker is Down"; }
     say "A worker loses power"
     power_cut "$other_worker" is_missed
+}
+
+step_rebalance() {
+    say "$other_worker is back, but runs nothing of the shop"
+    run ctl service rebalance
+    output
+    shop_avoids "$other_worker" >/dev/null && failed "no task has moved to $other_worker"
+    none_failed "$other_worker has its share again"
 }
 
 step_leader_loss() {
