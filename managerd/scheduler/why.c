@@ -244,6 +244,12 @@ static char *fix_replicas(const struct refused *r)
                         subject(r->a, r->nodes[0], r->count), r->g->needs.max_replicas);
 }
 
+static char *fix_max_tasks(const struct refused *r)
+{
+    return arena_printf(r->a, "%s at the limit of tasks; raise it with node update --max-tasks",
+                        subject(r->a, r->nodes[0], r->count));
+}
+
 static char *fix_affinities(const struct refused *r)
 {
     CLEANUP_FREE char *unmet = affinities_unmet(r->g);
@@ -263,6 +269,7 @@ static char *(*const fixes[SCHEDULER_FILTER_COUNT])(const struct refused *r) = {
     [SCHEDULER_CONSTRAINT] = fix_constraints, [SCHEDULER_PLUGIN] = fix_plugins,
     [SCHEDULER_PLATFORM] = fix_platform,      [SCHEDULER_HOST_PORT] = fix_ports,
     [SCHEDULER_MAX_REPLICAS] = fix_replicas,  [SCHEDULER_AFFINITY] = fix_affinities,
+    [SCHEDULER_MAX_TASKS] = fix_max_tasks,
 };
 
 /* ---- the answer ---- */

@@ -126,6 +126,16 @@ START_TEST(a_task_with_a_given_node_asks_about_that_one)
 }
 END_TEST
 
+START_TEST(a_node_at_its_limit_of_tasks_is_named)
+{
+    nodes[1]->spec->max_tasks = 1;
+    const char *text = ask(4, "n2");
+
+    ck_assert_str_eq(text,
+                     "1: n2 is at the limit of tasks; raise it with node update --max-tasks\n");
+}
+END_TEST
+
 START_TEST(unknown_services_and_versions_are_refused)
 {
     Skep__PlacementExplainRequest req = SKEP__PLACEMENT_EXPLAIN_REQUEST__INIT;
@@ -152,6 +162,7 @@ int main(void)
     tcase_add_test(t, an_expression_that_no_node_meets);
     tcase_add_test(t, a_drained_node_that_would_fit_comes_first);
     tcase_add_test(t, a_task_with_a_given_node_asks_about_that_one);
+    tcase_add_test(t, a_node_at_its_limit_of_tasks_is_named);
     tcase_add_test(t, unknown_services_and_versions_are_refused);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
