@@ -218,7 +218,7 @@ step_bad_update() {
 }
 
 step_why() {
-    explains() { ctl service why reports | grep 'zone=b'; }
+    explains() { ctl service why reports | grep 'no node has label zone=b'; }
     say "A service that cannot be placed"
     run ctl service create --detach --no-resolve-image --name reports --constraint node.labels.zone==b busybox:latest sleep 1d
     within 20 explains
@@ -259,8 +259,8 @@ step_drain() {
     customers_stop
     customers_start "$name" "$other_worker" m1
     say "The database's host is drained, and then loses power"
-    run ctl node update --availability drain "$db_worker"
-    within 60 is_empty
+    run ctl node update --availability drain --wait "$db_worker"
+    within 10 is_empty
     result "the volume was copied while the database ran, and both are now on $(db_host)"
     run lab kill "$db_worker"
     orders_resume
