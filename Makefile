@@ -95,10 +95,18 @@ $(call lib_of,$(1)): $(patsubst %.c,$(B)/obj/%.o,$(call sources_of,$(1))) $(B)/s
 endef
 $(foreach f,$(FOLDERS),$(eval $(call library,$(f))))
 
+# The files of `ctl ui` are compiled into skep-api.
+UI_FILES := $(sort $(wildcard ctl/api/ui/page/*.* ctl/api/ui/page/*/*.*))
+$(B)/gen/ui_files.c: ctl/api/ui/embed.sh $(UI_FILES) $(B)/ui-files
+	@mkdir -p $(dir $@)
+	$(Q)ctl/api/ui/embed.sh ctl/api/ui/page $(UI_FILES) >$@
+$(call lib_of,ctl/api/ui): $(B)/obj/gen/ui_files.o
+
 # What no file's age tells: another version, or a source file that is gone. Rewritten only when they change.
 $(B)/version: now = $(VERSION)
 $(B)/sources: now = $(foreach f,$(FOLDERS),$(call sources_of,$(f)))
-$(B)/version $(B)/sources: FORCE
+$(B)/ui-files: now = $(UI_FILES)
+$(B)/version $(B)/sources $(B)/ui-files: FORCE
 	@mkdir -p $(dir $@)
 	@echo '$(now)' | cmp -s - $@ || echo '$(now)' >$@
 $(patsubst %.c,$(B)/obj/%.o,$(shell grep -rl --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit)): $(B)/version

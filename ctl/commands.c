@@ -302,6 +302,16 @@ static const struct flag api_flags[] = {
     END,
 };
 
+static const struct flag ui_flags[] = {
+    STR("listen", 0, "address", NULL, "Where to listen, as ADDRESS:PORT; an address other than loopback needs TLS "
+                                      "(default: 127.0.0.1, and the first free port from 8377 on)", NULL),
+    STR("tls-cert", 0, "path", NULL, "Serve HTTPS with this certificate and its chain (PEM)", "@file"),
+    STR("tls-key", 0, "path", NULL, "The key of that certificate (PEM)", "@file"),
+    LIST("tls-name", 0, "name", "A host name that browsers use for this server; other names are refused", NULL),
+    BOOL("write", 0, "Allow the page to scale, restart, roll back, promote and drain"),
+    END,
+};
+
 static const struct flag metrics_flags[] = {
     BOOL("http", 0, "Answer one HTTP request on standard input, for skep-metrics.socket"),
     END,
@@ -726,6 +736,12 @@ static const struct cmd cmds[] = {
       "docker -H unix:///run/skep/docker.sock service ls. Anyone who can open the socket has full access to the cluster, as "
       "with Docker's own; clients of --listen-read-only can only read, and see no join tokens or keys. "
       "systemctl enable --now skep-api.socket starts it on the first request.", NULL, false },
+    { "ui", NULL, 0, 0, CMD_MIXED, ui_serve, ui_flags, "",
+      "Serve a web page that shows the cluster",
+      "Prints the page's address, which contains a random token, and serves the page until it is interrupted. Anyone who "
+      "has the address can see the cluster and its logs, and with --write can change it. Each start makes a new token.\n\n"
+      "To see the page from another machine, run ssh -L 8377:127.0.0.1:8377 MANAGER ctl ui, or use --listen with "
+      "--tls-cert and --tls-key.", NULL, false },
     { "metrics", NULL, 0, 0, CMD_MIXED, system_metrics, metrics_flags, "",
       "Show a manager's metrics in Prometheus' format",
       "Every manager answers for itself, also when the cluster has no leader. What it says of its log, its "

@@ -31,7 +31,7 @@ my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limit
 my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/image' => 2, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
     'ctl/parse' => 1, 'ctl/model' => 2, 'ctl/json' => 3, 'ctl/client' => 3, 'ctl/ops' => 4, 'ctl/cli' => 5, 'ctl/spec' => 6, 'ctl/show' => 6,
     'ctl/stack' => 7, 'ctl/stack/project' => 7.5, 'ctl/compose' => 7.7, 'ctl/cmd' => 8, 'ctl' => 9,
-    'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/api' => 8);
+    'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/api/ui' => 7.5, 'ctl/api' => 8);
 
 my ($clean, $dirty, $bad) = (0, 0, 0);
 

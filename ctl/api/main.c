@@ -1,5 +1,5 @@
-/* Starts skep-api, the server of Docker's API. `ctl api` executes it and passes every option, so
- * the defaults and the help are in ctl/commands.c. */
+/* Starts skep-api, the server of Docker's API and of the web page. `ctl api` and `ctl ui` execute
+ * it and pass every option, so the defaults and the help are in ctl/commands.c. */
 #include <malloc.h>
 #include <signal.h>
 #include <sys/prctl.h>
@@ -16,6 +16,7 @@
 #include "ctl/api/http/idle_tracker.h"
 #include "ctl/api/http/limits.h"
 #include "ctl/api/http/tls_terminator.h"
+#include "ctl/api/ui_server.h"
 
 enum { CHECK_S = 10, CHECKS_PER_RENEWAL = 6, HEAP_STEP_BYTES = 4 << 20 };
 
@@ -28,7 +29,11 @@ static const struct flag options[] = {
     { .name = "log-level", .kind = FLAG_STRING, .help = "" },
     { .name = "node", .kind = FLAG_STRING, .help = "" }, /* ctl/ops/image_docker.c */
     { .name = "timeout", .kind = FLAG_DURATION, .help = "" },
+    { .name = "tls-cert", .kind = FLAG_STRING, .help = "" },
+    { .name = "tls-key", .kind = FLAG_STRING, .help = "" },
     { .name = "tls-name", .kind = FLAG_LIST, .help = "" },
+    { .name = "ui", .kind = FLAG_BOOL, .help = "" },
+    { .name = "write", .kind = FLAG_BOOL, .help = "" },
     { 0 },
 };
 
@@ -96,6 +101,31 @@ static void maintain(struct endpoint *endpoints, size_t count, struct context *c
     }
 }
 
+static struct client_options managers_of(const struct flags *f)
+{
+    return (struct client_options){
+        .host = flags_string(f, "host"),
+        .identity_dir = flags_string(f, "identity"),
+        .timeout_ns = flags_duration(f, "timeout"),
+    };
+}
+
+static void serve_ui(const struct flags *f)
+{
+    const struct client_options o = managers_of(f);
+    struct err e = { 0 };
+
+    share_heap();
+    block_signals();
+    int rc = ui_server_start(f, &o, &e);
+
+    if (rc < 0)
+        (void)fprintf(stderr, "%s\n", err_message(&e, rc));
+    while (rc == 0 && wait_for_end(CHECK_S))
+        (void)idle_tracker_end_late(clock_wall_ns());
+    _exit(rc < 0);
+}
+
 static void serve(const struct flags *f)
 {
     static struct endpoint endpoints[LISTENERS_MAX];
@@ -105,11 +135,7 @@ static void serve(const struct flags *f)
     const struct strings addresses[] = { list_option(&lists, f, "listen"),
                                          list_option(&lists, f, "listen-read-only") };
     const struct strings tls_names = list_option(&lists, f, "tls-name");
-    const struct client_options o = {
-        .host = flags_string(f, "host"),
-        .identity_dir = flags_string(f, "identity"),
-        .timeout_ns = flags_duration(f, "timeout"),
-    };
+    const struct client_options o = managers_of(f);
     struct server s = { .managers = &o,
                         .agent_socket = flags_string(f, "agent"),
                         .node = flags_given(f, "node") ? flags_string(f, "node") : NULL,
@@ -155,7 +181,10 @@ int main(int argc, char **argv)
     if (flags_parse(f, argc - 1, argv + 1, FLAGS_MIXED, &e) == 0 &&
         log_level_parse(flags_string(f, "log-level"), &level) == 0) {
         log_set_level(level);
-        serve(f);
+        if (flags_bool(f, "ui"))
+            serve_ui(f);
+        else
+            serve(f);
     }
     (void)fprintf(stderr, "skep-api is started by 'ctl api'.\nSee 'ctl api --help'.\n");
     flags_free(f);

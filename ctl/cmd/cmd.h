@@ -10,6 +10,7 @@
 
 /* Run the commands, in one file per object; each returns the exit status. */
 int api_serve(struct ctl *c);
+int ui_serve(struct ctl *c);
 int service_create(struct ctl *c);
 int service_inspect(struct ctl *c);
 int service_logs(struct ctl *c);

@@ -1,5 +1,7 @@
 // Requests to the program that serves the page.
 
+import { authHeaders } from './token.js';
+
 /** An answer other than success. The status is 0 when there was no answer. */
 export class ApiError extends Error {
   /** @param {string} message @param {number} status */
@@ -16,7 +18,7 @@ export function errorText(error) {
 
 /** @param {string} path @param {RequestInit} options @returns {Promise<Response>} */
 async function request(path, options) {
-  const response = await fetch(path, options).catch(() => {
+  const response = await fetch(path, { ...options, headers: { ...options.headers, ...authHeaders() } }).catch(() => {
     throw new ApiError('The page cannot reach "ctl ui". Check that it is still running.', 0);
   });
   if (response.ok) return response;
