@@ -154,6 +154,9 @@ static const struct flag force_flags[] = {
 #define FLAGS_CLUSTER                                                                              \
     OPT("snapshot-interval", FLAG_U64, NULL,                                                       \
         "Number of log entries between Raft snapshots (default 10000)"),                           \
+    STR("strategy", 0, "strategy", NULL,                                                           \
+        "Placement strategy of all services that set none (default \"spread\")",                   \
+        "spread|binpack|random"),                                                                  \
     OPT("task-history-limit", FLAG_I64, NULL, "Task history retention limit (default 5)")
 #define FLAG_MAX_SNAPSHOTS                                                                         \
     OPT("max-snapshots", FLAG_U64, NULL,                                                           \
@@ -163,7 +166,6 @@ static const struct flag force_flags[] = {
         "Highest feature level that the managers may go to by themselves (default auto)", "auto")
 #define FLAG_FAST_FAILOVER                                                                         \
     BOOL("fast-failover", 0, "Give up a host that is silent altogether after one heartbeat period, not three (default true)")
-#define FLAG_STRATEGY STR("strategy", 0, "strategy", NULL, "Placement strategy of all services that set none (default \"spread\")", "spread|binpack|random")
 #define FLAG_VOLUME_POLICY                                                                         \
     STR("volume-policy", 0, "policy", NULL,                                                        \
         "Volume policy of all services that set none (\"wait\", \"fresh\"); with \"default\" it depends on the service", "wait|fresh|default")
@@ -189,7 +191,7 @@ static const struct flag swarm_init_flags[] = {
     STR("listen-addr", 0, "node-addr", NULL, "Listen address (format: \"<ip|interface>[:port]\"; default: managerd's, 0.0.0.0:2377)", NULL),
     FLAG_MAX_SNAPSHOTS,
     FLAGS_CLUSTER,
-    FLAG_VOLUME_POLICY, FLAG_STRATEGY,
+    FLAG_VOLUME_POLICY,
     END,
 };
 
@@ -245,7 +247,7 @@ static const struct flag swarm_update_flags[] = {
     LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),
     FLAG_MAX_SNAPSHOTS,
     FLAGS_CLUSTER,
-    FLAG_VOLUME_POLICY, FLAG_STRATEGY,
+    FLAG_VOLUME_POLICY,
     END,
 };
 

@@ -75,7 +75,9 @@ void cluster_files_refer(struct file_model *m, const struct world *w, Skep__Serv
     if (!m->enabled || (file_use_count(spec) > 0 && prng_below(&m->dice, 3) != 0))
         return;
     spec->task->container->n_secrets = 0;
-    for (size_t i = 0, count = prng_below(&m->dice, ARRAY_LEN(names) + 1); i < count; i++) {
+    size_t count = prng_below(&m->dice, ARRAY_LEN(names) + 1);
+
+    for (size_t i = 0; i < count && i < ARRAY_LEN(names); i++) {
         const char *pinned = random_version(m, w, names[i], a);
         bool pins = prng_below(&m->dice, 3) == 0 && file_find(w->store, SECRET, pinned) != NULL;
 
