@@ -1,7 +1,8 @@
 // What surrounds every view: the navigation, the banner, the theme switch and the keyboard shortcuts.
 
 import { byId, h, patch } from './dom.js';
-import { clock } from './format.js';
+import { clock, number } from './format.js';
+import { problems } from './problems.js';
 import { state } from './state.js';
 import { badge, icon, notice } from './widgets.js';
 
@@ -17,8 +18,10 @@ const THEMES = ['system', 'light', 'dark'];
 
 /** @param {string} section the name of the current one */
 export function drawFrame(section) {
+  const [worst] = problems();
   patch(byId('nav'), SECTIONS.map(([name, address, symbol]) =>
-    h('a', { href: address, 'aria-current': name === section && 'page' }, icon(symbol), name)));
+    h('a', { href: address, 'aria-current': name === section && 'page' }, icon(symbol), name,
+      name === 'Overview' && worst && badge(worst.tone, number(problems().length)))));
   const { outage } = state;
   patch(byId('connection'),
     outage ? badge('bad', 'Not live') : badge(state.loaded ? 'ok' : 'busy', state.loaded ? 'Live' : 'Connecting'),

@@ -4,7 +4,9 @@ import { byId, h, patch } from './dom.js';
 import { drawFrame, startFrame } from './frame.js';
 import { connect, state, subscribe } from './state.js';
 import { empty, pageHead } from './widgets.js';
+import * as host from './views/host.js';
 import * as overview from './views/overview.js';
+import * as services from './views/services.js';
 
 /**
  * A view is mounted once the state is loaded. update() is called right after mount(), after
@@ -19,6 +21,8 @@ import * as overview from './views/overview.js';
  */
 const ROUTES = [
   ['', 'Overview', overview],
+  ['hosts/:id', 'Overview', host],
+  ['services', 'Services', services],
 ];
 
 /** @type {ViewModule} */

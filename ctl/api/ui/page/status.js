@@ -12,6 +12,8 @@ import { state, tasksOfService } from './state.js';
 /** Sorts the worst first. @type {Record<Tone, number>} */
 export const SEVERITY = { bad: 0, warn: 1, busy: 2, ok: 3, idle: 4 };
 
+const RECENT_MS = 5 * 60 * 1000;
+const CRASH_LOOP_FAILURES = 3;
 const FAILED = new Set(['failed', 'rejected', 'orphaned']);
 const ENDED = new Set([...FAILED, 'complete', 'shutdown', 'remove']);
 
@@ -79,15 +81,65 @@ export function updatedReplicas(service) {
   return tasksOfService(service.id).filter((task) => task.state === 'running' && isWanted(task) && !task.outdated).length;
 }
 
+/** @param {Task} task @returns {string} why it failed or waits, or "" */
+export function taskReason(task) {
+  return task.error ?? (task.exitCode ? `exit code ${task.exitCode}` : '');
+}
+
+/** The failures of the current spec in the last minutes, newest first. @param {Task[]} tasks */
+export function recentFailures(tasks) {
+  const oldest = Date.now() - RECENT_MS;
+  return tasks.filter((task) => hasFailed(task) && !task.outdated && task.since > oldest).sort((a, b) => b.since - a.since);
+}
+
+/** Whether missing replicas are on their way and nothing has gone wrong. @param {Service} service @param {Task[]} tasks */
+function isStarting(service, tasks) {
+  const oldest = Date.now() - RECENT_MS;
+  const missing = tasks.filter((task) => isWanted(task) && taskStatus(task).tone !== 'ok');
+  if (missing.length === 0) return service.updatedAt > oldest;
+  return recentFailures(tasks).length === 0 &&
+    missing.every((task) => task.since > oldest && taskStatus(task).tone === 'busy');
+}
+
+/** @param {Service} service @param {Task[]} tasks @returns {Status} */
+function jobStatus(service, tasks) {
+  if (service.lastRun === 'failed' || service.lastRun === 'timed_out') return { tone: 'bad', text: 'Last run failed' };
+  if (service.running > 0) return { tone: 'busy', text: 'Running' };
+  const next = tasks.filter((task) => isWanted(task) && !hasEnded(task));
+  if (next.some((task) => task.error)) return { tone: 'warn', text: 'Waiting' };
+  if (next.length > 0) return recentFailures(tasks).length > 0 ? { tone: 'warn', text: 'Retrying' } : { tone: 'busy', text: 'Starting' };
+  if (service.schedule) return { tone: 'idle', text: 'Scheduled' };
+  const complete = service.completed >= (service.mode === 'global-job' ? 1 : service.replicas);
+  if (complete) return { tone: 'ok', text: 'Completed' };
+  return tasks.some(hasFailed) ? { tone: 'bad', text: 'Failed' } : { tone: 'idle', text: 'Not started' };
+}
+
 /** @param {Service} service @returns {Status} */
 export function serviceStatus(service) {
   if (service.stopped) return { tone: 'idle', text: 'Stopped' };
   if (service.updateState === 'paused') return { tone: 'bad', text: 'Update paused' };
   if (service.updateState === 'rollback_paused') return { tone: 'bad', text: 'Rollback paused' };
-  if (service.canary === 'waiting') return { tone: 'busy', text: 'Awaiting promotion' };
-  if (service.updateState === 'updating') return { tone: 'busy', text: 'Updating' };
-  if (service.updateState === 'rollback_started') return { tone: 'busy', text: 'Rolling back' };
+  if (service.error) return { tone: 'bad', text: 'Error' };
+  const tasks = tasksOfService(service.id);
+  if (isJob(service) || service.schedule) return jobStatus(service, tasks);
+  if (service.canary === 'waiting' && service.running >= service.wanted) return { tone: 'busy', text: 'Awaiting promotion' };
+  if (isRolling(service) && service.canary !== 'waiting') {
+    const stuck = tasks.some((task) => isWanted(task) && task.state === 'pending' && task.error);
+    const what = service.updateState === 'updating' ? 'Update' : 'Rollback';
+    if (stuck) return { tone: 'warn', text: `${what} waiting` };
+    return { tone: 'busy', text: what === 'Update' ? 'Updating' : 'Rolling back' };
+  }
   if (service.wanted === 0) return { tone: 'idle', text: 'No replicas' };
-  if (service.running < service.wanted) return { tone: service.running ? 'warn' : 'bad', text: service.running ? 'Degraded' : 'Down' };
+  if (service.running < service.wanted) {
+    if (isStarting(service, tasks)) return { tone: 'busy', text: 'Starting' };
+    return service.running > 0 ? { tone: 'warn', text: 'Degraded' } : { tone: 'bad', text: 'Down' };
+  }
+  // A task that crashes again and again is running for part of the time.
+  if (recentFailures(tasks).length >= CRASH_LOOP_FAILURES) return { tone: 'warn', text: 'Restarting' };
   return { tone: 'ok', text: 'Running' };
+}
+
+/** @param {{tone: Tone}} status */
+export function isProblem({ tone }) {
+  return tone === 'bad' || tone === 'warn';
 }

@@ -114,10 +114,10 @@ export function notice(tone, ...children) {
 }
 
 /** The filter that the key "/" reaches. @param {string} label @param {(text: string) => void} onChange */
-export function filterBox(label, onChange) {
+export function filterBox(label, onChange, value = '') {
   const oninput = (/** @type {Event} */ event) => onChange(/** @type {HTMLInputElement} */ (event.currentTarget).value);
   return h('label', { class: 'filter', key: 'filter' }, icon('search'),
-    h('input', { type: 'search', placeholder: label, 'aria-label': label, spellcheck: 'false', oninput }),
+    h('input', { type: 'search', placeholder: label, 'aria-label': label, spellcheck: 'false', value, oninput }),
     h('kbd', { 'aria-hidden': 'true' }, '/'));
 }
 
@@ -133,4 +133,30 @@ export function showMore(shown, total, onMore) {
   return total > shown && h('div', { class: 'more', key: 'more' },
     h('span', { class: 'muted' }, `Showing ${number(shown)} of ${number(total)}`),
     h('button', { class: 'button', type: 'button', onclick: onMore }, 'Show more'));
+}
+
+/**
+ * The filter and the length of a long list. The browser's history keeps the filter for going back.
+ * @param {number} step how many items to show at first, and to add @param {() => void} redraw
+ */
+export function listControls(step, redraw) {
+  let limit = step;
+  let text = String(history.state?.filter ?? '');
+  return {
+    text: () => text,
+    /** @param {string} label */
+    box: (label) => filterBox(label, (value) => {
+      text = value;
+      limit = step;
+      redraw();
+      history.replaceState({ filter: value }, '');
+    }, text),
+    /** @template T @param {T[]} items */
+    shown: (items) => items.slice(0, limit),
+    /** @param {unknown[]} items */
+    more: (items) => showMore(limit, items.length, () => {
+      limit += step;
+      redraw();
+    }),
+  };
 }

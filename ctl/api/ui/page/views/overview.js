@@ -1,9 +1,173 @@
-// The overview of the cluster.
+// The overview: whether everything is well, the cluster's totals, and the hosts with their tasks.
 
-import { patch } from '../dom.js';
-import { pageHead } from '../widgets.js';
+import { h, patch } from '../dom.js';
+import { compareNames, number, plural } from '../format.js';
+import { problems } from '../problems.js';
+import { state } from '../state.js';
+import { SEVERITY, isProblem, nodeName, nodeStatus, serviceStatus, taskName, taskStatus } from '../status.js';
+import { badge, empty, href, icon, listControls, matches, pageHead, showMore } from '../widgets.js';
+import {
+  RESERVATION_NOTE, currentTasks, describeTasks, reservationStats, reservations, roleTag, stat, tile,
+} from './host-parts.js';
+
+/** @typedef {import('../types.js').Node} Node */
+/** @typedef {import('../types.js').Task} Task */
+/** @typedef {import('../widgets.js').Tone} Tone */
+
+const HOSTS_AT_ONCE = 24;
+const PROBLEMS_AT_FIRST = 5;
+const PROBLEMS_AT_ONCE = 50;
+const TILES_PER_HOST = 12;
+
+/** @type {[Tone, string][]} */
+const LEGEND = [['ok', 'Running'], ['busy', 'Starting'], ['warn', 'Waiting or not ready'], ['bad', 'Failed or lost'], ['idle', 'Stopping']];
+
+/** @param {number} busy how many services are starting or updating @returns {[Tone, string, string]} */
+function verdict(busy) {
+  const found = problems();
+  const count = plural(found.length, 'problem');
+  if (state.outage) return ['warn', 'The current state is unknown', `The last known state had ${found.length > 0 ? count : 'no problems'}.`];
+  if (found[0]) return [found[0].tone, `${count} ${found.length === 1 ? 'needs' : 'need'} attention`, ''];
+  if (busy > 0) return ['ok', 'No problems', `${plural(busy, 'service is', 'services are')} starting, updating or running a job.`];
+  return ['ok', 'Everything is healthy',
+    state.services.size > 0 ? 'All hosts are connected, and every service has its replicas.' : 'All hosts are connected. There are no services yet.'];
+}
+
+/** @param {import('../problems.js').Problem} problem */
+function problemRow({ tone, kind, name, what, reason, link }) {
+  return h('li', { key: `${link} ${name} ${what.replace(/\d/g, '')}` },
+    h('a', { class: `problem ${tone}`, href: link }, icon(tone),
+      h('span', null, `${kind} `, h('strong', null, name), ` ${what}`),
+      h('span', { class: 'reason muted', title: reason }, reason)));
+}
+
+/** @param {number} busy @param {number} limit @param {() => void} onMore */
+function healthCard(busy, limit, onMore) {
+  const [tone, title, text] = verdict(busy);
+  const found = problems();
+  return h('section', { class: 'card health' },
+    h('div', { class: `verdict ${tone}` }, h('span', { class: 'verdict-mark' }, icon(tone === 'bad' ? 'warn' : tone)),
+      h('div', { role: 'status' }, h('h2', null, title), text && h('p', { class: 'muted' }, text))),
+    found.length > 0 && h('ul', { class: 'problems' }, found.slice(0, limit).map(problemRow)),
+    showMore(limit, found.length, onMore));
+}
+
+/** @param {number} part @param {number} whole */
+function ratio(part, whole) {
+  return [number(part), h('small', null, ` of ${number(whole)}`)];
+}
+
+/** @param {...(string | false)} texts */
+function note(...texts) {
+  return h('span', { class: 'muted small' }, texts.filter(Boolean).join(', '));
+}
+
+/** @param {Node[]} nodes @param {import('../status.js').Status[]} statuses of all services */
+function totals(nodes, statuses) {
+  const ready = nodes.filter((node) => node.state === 'ready');
+  const managers = nodes.filter((node) => node.role === 'manager');
+  const reachable = managers.filter((node) => node.reachability === 'reachable').length;
+  const leader = nodes.find((node) => node.leader);
+  const stacks = new Set([...state.services.values()].map((service) => service.stack).filter(Boolean));
+  let running = 0;
+  let starting = 0;
+  for (const task of state.tasks.values()) {
+    const { tone } = taskStatus(task);
+    if (tone === 'ok') running++;
+    else if (tone === 'busy' || tone === 'warn') starting++;
+  }
+  return h('div', { class: 'stats totals' },
+    stat('Hosts ready', ratio(ready.length, nodes.length), note(plural(managers.length, 'manager'), plural(nodes.length - managers.length, 'worker'))),
+    stat('Services healthy', ratio(statuses.filter((status) => !isProblem(status)).length, statuses.length), note(plural(stacks.size, 'stack'))),
+    stat('Tasks running', number(running), note(starting > 0 ? `${number(starting)} waiting or starting` : 'None waiting')),
+    stat(state.outage ? 'Last known leader' : 'Leader', leader ? h('a', { href: href('hosts', leader.id) }, nodeName(leader.id)) : 'None',
+      note(`${number(reachable)} of ${plural(managers.length, 'manager')} reachable`)),
+    reservationStats(ready));
+}
+
+/** @param {Task[]} tasks @param {string} link where all of them are listed */
+function tiles(tasks, link) {
+  if (tasks.length === 0) return h('p', { class: 'no-tiles muted small' }, 'No tasks');
+  const shown = tasks.length > TILES_PER_HOST ? TILES_PER_HOST - 1 : tasks.length;
+  return h('div', { class: 'tiles' }, describeTasks(tasks).slice(0, shown).map(tile),
+    tasks.length > shown && h('a', { key: 'more', class: 'tile idle', href: link, tabindex: -1 }, `+ ${number(tasks.length - shown)} more`));
+}
+
+/** @param {{node: Node, tasks: Task[]}} host */
+function hostCard({ node, tasks }) {
+  const status = nodeStatus(node);
+  const link = href('hosts', node.id);
+  return h('article', { key: node.id, class: `card host ${isProblem(status) ? `troubled ${status.tone}` : ''}` },
+    h('header', null,
+      h('h3', { class: 'truncate' }, h('a', { href: link, title: node.name }, nodeName(node.id))), roleTag(node), badge(status.tone, status.text)),
+    h('p', { class: 'muted small truncate' }, [node.address, plural(currentTasks(node.id).length, 'task')].filter(Boolean).join(' · ')),
+    h('div', { class: 'reservations small', title: RESERVATION_NOTE }, reservations([node]).map(({ name, text, bar }) =>
+      h('div', null, h('div', { class: 'toolbar' }, h('span', null, name), h('span', { class: 'muted' }, text)), bar))),
+    tiles(tasks, link));
+}
+
+/** @param {Task[]} tasks */
+function unassignedCard(tasks) {
+  return tasks.length > 0 && h('article', { key: 'unassigned', class: 'card host unassigned' },
+    h('header', null, h('h3', null, 'Without a host')),
+    h('p', { class: 'muted small' }, `${plural(tasks.length, 'task waits', 'tasks wait')} to be scheduled`),
+    tiles(tasks, href('services')));
+}
+
+/** @param {string} nodeId @param {string} filter */
+function matchingTasks(nodeId, filter) {
+  return currentTasks(nodeId).filter((task) => !filter || matches(filter, taskName(task), taskStatus(task).text));
+}
+
+/** The hosts that match, with all their tasks, and the other hosts with those that match. @param {Node[]} nodes @param {string} filter */
+function selectHosts(nodes, filter) {
+  const hosts = [];
+  for (const node of nodes) {
+    const status = nodeStatus(node);
+    const itself = !filter || matches(filter, node.name, node.address, node.role, node.leader ? 'leader' : '', status.text,
+      ...Object.entries(node.labels).map(([name, value]) => `${name}=${value}`));
+    const tasks = matchingTasks(node.id, itself ? '' : filter);
+    if (!itself && tasks.length === 0) continue;
+    const rank = isProblem(status) ? SEVERITY[status.tone] : SEVERITY.ok - Number(tasks.some((task) => isProblem(taskStatus(task))));
+    hosts.push({ node, tasks, rank });
+  }
+  return hosts.sort((a, b) => a.rank - b.rank || compareNames(a.node.role, b.node.role) || compareNames(a.node.name, b.node.name));
+}
+
+/** @param {Node[]} nodes @param {ReturnType<typeof listControls>} list */
+function hostsSection(nodes, list) {
+  const hosts = selectHosts(nodes, list.text());
+  const unassigned = matchingTasks('', list.text());
+  return h('section', { class: 'column hosts-section' },
+    h('div', { class: 'toolbar' },
+      h('div', null, h('h2', null, 'Hosts'), h('p', { class: 'muted small' }, RESERVATION_NOTE)),
+      list.box('Filter by host, label or task')),
+    hosts.length + unassigned.length > 0
+      ? h('div', { class: 'hosts' }, list.shown(hosts).map(hostCard), unassignedCard(unassigned))
+      : h('div', { class: 'card' }, empty('Nothing matches the filter', 'It looks at the names, addresses, roles, labels and states of hosts, and at their tasks.')),
+    h('div', { class: 'row legend small muted' }, 'Tasks:', LEGEND.map(([tone, text]) => h('span', { class: tone }, icon(tone), text))),
+    list.more(hosts));
+}
 
 /** @param {HTMLElement} root */
 export function mount(root) {
-  return { update: () => patch(root, pageHead('Overview')), close() {} };
+  const list = listControls(HOSTS_AT_ONCE, update);
+  let problemLimit = PROBLEMS_AT_FIRST;
+
+  function moreProblems() {
+    problemLimit += PROBLEMS_AT_ONCE;
+    update();
+  }
+
+  function update() {
+    const nodes = [...state.nodes.values()];
+    const statuses = [...state.services.values()].map(serviceStatus);
+    patch(root,
+      pageHead('Overview', { subtitle: state.cluster && `Cluster ${state.cluster.name} · ${state.cluster.id}` }),
+      healthCard(statuses.filter(({ tone }) => tone === 'busy').length, problemLimit, moreProblems),
+      totals(nodes, statuses),
+      hostsSection(nodes, list));
+  }
+
+  return { update, close() {} };
 }
