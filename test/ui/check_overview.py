@@ -92,7 +92,7 @@ def check_long_lists(browser: Browser) -> None:
     names, more = draw(browser, "services", state, [".name", ".more span"])
     expect((len(names), names[0], more), (50, "z", ["Showing 50 of 201"]))
     tasks, = draw(browser, "host", state, [".host-tasks tbody a"])
-    expect((len(tasks), tasks[0]), (50, "s0.99"))
+    expect((len(tasks), tasks[0]), (25, "s0.99"))
 
 
 def check_markup_stays_text(browser: Browser) -> None:

@@ -12,7 +12,7 @@ const ICONS = {
   ok: 'M5 12.5l4.5 4.5L19 7.5',
   busy: `${CIRCLE}M12 7v5l3 2`,
   warn: 'M12 3.5L2.5 20h19zM12 10v4M12 17v.1',
-  bad: 'M6.5 6.5l11 11M17.5 6.5l-11 11',
+  bad: 'M8 2.5h8L21.5 8v8L16 21.5H8L2.5 16V8zM9 9l6 6M15 9l-6 6',
   idle: 'M7 12h10',
   overview: 'M4 4h7v9H4zM15 4h5v5h-5zM15 13h5v7h-5zM4 17h7v3H4z',
   host: 'M4 4h16v7H4zM4 13h16v7H4zM8 7.5v.1M8 16.5v.1',

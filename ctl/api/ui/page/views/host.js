@@ -1,6 +1,5 @@
 // The page of one host: its problems, details, labels, volumes and tasks.
 
-import { nodeActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, capitalize, clock, compareNames, number, plural } from '../format.js';
 import { nodeFindings, sentence } from '../problems.js';
@@ -11,12 +10,12 @@ import { currentTasks, describeTasks, reservationStats, roleTag, stat } from './
 
 /** @typedef {import('../types.js').Node} Node */
 
-const TASKS_AT_ONCE = 50;
+const TASKS_AT_ONCE = 25;
 const VOLUMES_AT_MOST = 20;
 /** @type {[string, string][]} */
 const CRUMBS = [['Overview', '#/']];
 /** @type {Record<string, string>} */
-const AVAILABILITY = { active: 'It accepts new tasks', pause: 'It keeps its tasks and gets no new ones', drain: 'Its tasks move to other hosts' };
+const AVAILABILITY = { active: 'It gets new tasks while it is ready', pause: 'It keeps its tasks and gets no new ones', drain: 'Its tasks move to other hosts' };
 
 /** @param {Node} node */
 function hostStats(node) {
@@ -113,11 +112,11 @@ export function mount(root, { id }) {
     }
     const { tone, text } = nodeStatus(node);
     patch(root,
-      pageHead(nodeName(id), { crumbs: CRUMBS, badges: [roleTag(node), badge(tone, text)], actions: nodeActions(node) }),
+      pageHead(nodeName(id), { crumbs: CRUMBS, badges: [roleTag(node), badge(tone, text)] }),
       [...nodeFindings(node)].map(([severity, what, reason]) => notice(severity, h('strong', null, `This host ${what}.`), ' ', sentence(reason))),
       hostStats(node),
-      h('div', { key: 'details', class: 'columns' }, detailsCard(node), h('div', { class: 'column host-side' }, labelsCard(node), volumesCard(node))),
-      tasksCard());
+      tasksCard(),
+      h('div', { key: 'details', class: 'columns' }, detailsCard(node), h('div', { class: 'column host-side' }, labelsCard(node), volumesCard(node))));
   }
 
   return { update, close() {} };

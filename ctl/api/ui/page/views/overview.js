@@ -46,7 +46,7 @@ function healthCard(busy, limit, onMore) {
   const [tone, title, text] = verdict(busy);
   const found = problems();
   return h('section', { class: 'card health' },
-    h('div', { class: `verdict ${tone}` }, h('span', { class: 'verdict-mark' }, icon(tone === 'bad' ? 'warn' : tone)),
+    h('div', { class: `verdict ${tone}` }, h('span', { class: 'verdict-mark' }, icon(tone)),
       h('div', { role: 'status' }, h('h2', null, title), text && h('p', { class: 'muted' }, text))),
     found.length > 0 && h('ul', { class: 'problems' }, found.slice(0, limit).map(problemRow)),
     showMore(limit, found.length, onMore));
@@ -57,9 +57,17 @@ function ratio(part, whole) {
   return [number(part), h('small', null, ` of ${number(whole)}`)];
 }
 
-/** @param {...(string | false)} texts */
-function note(...texts) {
-  return h('span', { class: 'muted small' }, texts.filter(Boolean).join(', '));
+/** @param {string} text */
+function note(text) {
+  return h('span', { class: 'muted small' }, text);
+}
+
+/** @param {Node[]} nodes */
+function hostsNote(nodes) {
+  const down = nodes.filter((node) => node.state === 'down').length;
+  const inactive = nodes.filter((node) => node.availability !== 'active').length;
+  if (down > 0) return `${number(down)} down`;
+  return inactive > 0 ? `${number(inactive)} paused or drained` : 'None down';
 }
 
 /** @param {Node[]} nodes @param {import('../status.js').Status[]} statuses of all services */
@@ -77,11 +85,11 @@ function totals(nodes, statuses) {
     else if (tone === 'busy' || tone === 'warn') starting++;
   }
   return h('div', { class: 'stats totals' },
-    stat('Hosts ready', ratio(ready.length, nodes.length), note(plural(managers.length, 'manager'), plural(nodes.length - managers.length, 'worker'))),
+    stat('Hosts ready', ratio(ready.length, nodes.length), note(hostsNote(nodes))),
     stat('Services healthy', ratio(statuses.filter((status) => !isProblem(status)).length, statuses.length), note(plural(stacks.size, 'stack'))),
-    stat('Tasks running', number(running), note(starting > 0 ? `${number(starting)} waiting or starting` : 'None waiting')),
+    stat('Tasks running', number(running), note(starting > 0 ? `${number(starting)} more to come` : 'None waiting')),
     stat(state.outage ? 'Last known leader' : 'Leader', leader ? h('a', { href: href('hosts', leader.id) }, nodeName(leader.id)) : 'None',
-      note(`${number(reachable)} of ${plural(managers.length, 'manager')} reachable`)),
+      note(`${number(reachable)} of ${plural(managers.length, 'manager')} up`)),
     reservationStats(ready));
 }
 
