@@ -233,6 +233,7 @@ DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libcla
             docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
             procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
             systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
+            chromium chromium-driver python3-selenium fonts-dejavu-core nodejs npm \
             flake8 mypy python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
@@ -259,7 +260,7 @@ help:
 	@echo "make fuzz      a short run of every fuzz target"
 	@echo "make bench     figures against stated goals"
 	@echo "make tidy      layering, banned calls, sizes, formatting"
-	@echo "make analyze   clang-tidy, shellcheck, flake8 and mypy on what is new since the latest release"
+	@echo "make analyze   clang-tidy, shellcheck, flake8, mypy, eslint and tsc on what is new since the latest release"
 	@echo "make reference regenerate docs/reference.md: metrics and log events"
 	@echo "make format    clang-format every source"
 	@echo "make install   DESTDIR= PREFIX=/usr/local"

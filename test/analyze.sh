@@ -3,6 +3,7 @@
 #   C       clang-tidy (bugprone, analyzer, performance) on new lines, in the product and in tests
 #   shell   shellcheck at every severity on new lines; `make tidy` checks all scripts for warnings and errors
 #   Python  flake8 on new files, and mypy --strict on new files outside test/
+#   JavaScript  eslint and tsc on the whole page of `ctl ui` (test/ui/lint.sh)
 # A C file that had no finding is checked again only when what the compiler sees of it has changed (build/analyze).
 #   test/analyze.sh [FILE...]     only these files     BASE=COMMIT JOBS=N NODES=N
 set -u
@@ -127,6 +128,10 @@ done < <(if [ $# -gt 0 ]; then printf '%s\n' "$@"; else
 fi)
 # An array is not exported: every process is given the flags anew.
 printf '%s\n' "${files[@]}" | xargs -r -P "$jobs" -I '{}' bash -c "$(declare -p flags); analyze '{}'" | tee $clean/found
+if [ $# -eq 0 ] || [[ $* == *.js* ]]; then
+    files+=(ctl/api/ui/page)
+    { test/ui/lint.sh 2>&1 || echo "FAILED ctl/api/ui/page"; } | tee -a $clean/found
+fi
 bad=$(grep -ac '^FAILED ' $clean/found)
 echo "$((${#files[@]} - bad)) passed, $bad failed"
 [ "$bad" -eq 0 ]
