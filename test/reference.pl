@@ -156,6 +156,10 @@ Metrics are in the Prometheus text format. agentd exports none.
 them at `http://HOST:4781/metrics`. Each manager answers for itself, even without a leader. The metrics of Raft, its log and
 the stored objects are present only while the host is an active manager.
 
+Only the leader reports `skep_service_*` and `skep_node_*`, for at most 2000 services and 2000 nodes. Those with a problem come
+first. It counts the replicas of as many services as have 100 000 tasks together, and the tasks per node only in a cluster with no
+more tasks than that. [deploy/monitoring](../deploy/monitoring/README.md) has alert rules and a dashboard.
+
 ${\ metrics_table(@manager_metrics)}
 ### API server
 `GET /metrics` on a [Docker API](docker-api.md) endpoint returns the metrics of that endpoint.

@@ -1,5 +1,5 @@
 /* Writes metrics for Prometheus: this manager's counters, Raft's state, and counts of the store's
- * objects. Works without a quorum, and never walks all tasks. */
+ * objects. Works without a quorum, and leaves single services and nodes to object_metrics.c. */
 #include <ctype.h>
 #include <string.h>
 
@@ -8,6 +8,7 @@
 #include "managerd/ca/ca.h"
 #include "managerd/calls/exposition.h"
 #include "managerd/calls/internal.h"
+#include "managerd/calls/object_metrics.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/local/state.h"
@@ -319,6 +320,14 @@ static void put_volumes(struct exposition *x, const struct store *s)
         if (volume_settings_of(s, v).standby_ns > 0)
             put_volume_time(x, v, volume_standby(v) != NULL ? volume_standby(v)->taken_at : 0);
     }
+    exposition_family(x, "skep_volume_standby_interval_seconds",
+                      "Configured time between refreshes of a volume's standby copy.");
+    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
+        int64_t interval_ns = volume_settings_of(s, v).standby_ns;
+
+        if (interval_ns > 0)
+            put_volume_time(x, v, interval_ns);
+    }
     exposition_value(x, "skep_volumes_moving", "Volumes with a move or a failover under way.",
                      (double)moving);
 }
@@ -344,7 +353,9 @@ void metrics_call(struct incoming *in)
     CLEANUP_FREE char *text = NULL;
     size_t size;
     struct exposition x = { .out = open_memstream(&text, &size) };
+    const struct object_metrics_limits limits = { OBJECT_METRICS_ROWS, OBJECT_METRICS_TASKS };
     struct raft_node_stats stats;
+    struct raft_status status;
 
     put_manager(&x, calls);
     put_rpc(&x, calls);
@@ -357,6 +368,9 @@ void metrics_call(struct incoming *in)
         put_raft(&x, calls, &stats);
         put_log(&x, &stats);
         put_store(&x, replica_store(calls->replica));
+        raft_node_status(replica_raft(calls->replica), &status);
+        if (status.state == RAFT_LEADER)
+            object_metrics_write(&x, replica_store(calls->replica), &limits);
     }
     (void)fclose(x.out);
     answer.text = text;

@@ -174,9 +174,9 @@ static bool waits_beside_another(const struct store *s, const Skep__Task *t)
     return false;
 }
 
-static Skep__ServiceStatus *count_tasks(const struct control_env *env, const Skep__Service *service)
+void control_service_status(const struct store *s, const Skep__Service *service,
+                            Skep__ServiceStatus *status)
 {
-    Skep__ServiceStatus *status = ARENA_NEW(env->arena, Skep__ServiceStatus);
     struct store_iter it;
     const Skep__Task *t;
     bool job = service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB ||
@@ -185,14 +185,13 @@ static Skep__ServiceStatus *count_tasks(const struct control_env *env, const Ske
 
     skep__service_status__init(status);
     status->service_id = service->id;
-    for (t = store_service_tasks(env->core->store, service->id, &it); t != NULL;
-         t = store_iter_next(&it)) {
-        const Skep__Node *node = store_node(env->core->store, t->node_id);
+    for (t = store_service_tasks(s, service->id, &it); t != NULL; t = store_iter_next(&it)) {
+        const Skep__Node *node = store_node(s, t->node_id);
         bool lost = node != NULL && node->status != NULL &&
                     node->status->state == SKEP__NODE_STATE__NODE_DOWN;
 
         if (t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE && !lost &&
-            !waits_beside_another(env->core->store, t) &&
+            !waits_beside_another(s, t) &&
             !(job && t->status->state >= SKEP__TASK_STATE__TASK_COMPLETE))
             wanted++;
         if (task_serves(t) && !lost && t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE)
@@ -207,14 +206,15 @@ static Skep__ServiceStatus *count_tasks(const struct control_env *env, const Ske
         status->desired = service->spec->replicated_job->max_concurrent;
     else
         status->desired = wanted;
-    return status;
 }
 
 static void add_statuses(const struct control_env *env, Skep__ObjectListResponse *out)
 {
     out->statuses = arena_array(env->arena, out->n_objects, sizeof(*out->statuses));
-    for (size_t i = 0; i < out->n_objects; i++)
-        out->statuses[i] = count_tasks(env, out->objects[i]->service);
+    for (size_t i = 0; i < out->n_objects; i++) {
+        out->statuses[i] = ARENA_NEW(env->arena, Skep__ServiceStatus);
+        control_service_status(env->core->store, out->objects[i]->service, out->statuses[i]);
+    }
     out->n_statuses = out->n_objects;
 }
 

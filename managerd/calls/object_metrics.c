@@ -1,0 +1,277 @@
+#include "managerd/calls/object_metrics.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/arena.h"
+#include "managerd/control/control.h"
+#include "managerd/store/spec.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
+
+enum { LABEL_BYTES = 64 };
+
+/* Copies the start of a text that anybody may have chosen. Bytes outside printable ASCII are
+ * replaced, because Prometheus rejects a whole scrape for one invalid UTF-8 sequence. */
+static void copy_label(const char *text, char ret[LABEL_BYTES])
+{
+    size_t i;
+
+    for (i = 0; i + 1 < LABEL_BYTES && text[i] != '\0'; i++) {
+        ret[i] = text[i];
+        if ((unsigned char)text[i] < ' ' || (unsigned char)text[i] > '~')
+            ret[i] = '?';
+    }
+    ret[i] = '\0';
+}
+
+/* ---- services ---- */
+
+struct service_row {
+    const char *name;
+    char stack[LABEL_BYTES];
+    const char *update; /* NULL: there is none to report */
+    bool counted;       /* desired and running are known */
+    uint64_t desired, running;
+};
+
+static const char *stack_of(const Skep__Service *service)
+{
+    const Skep__Annotations *a = service->spec->annotations;
+
+    for (size_t i = 0; i < a->n_labels; i++)
+        if (strcmp(a->labels[i]->key, STACK_LABEL) == 0)
+            return a->labels[i]->value;
+    return "";
+}
+
+static const char *update_of(const Skep__Service *service)
+{
+    const Skep__UpdateStatus *u = service->update_status;
+
+    if (u == NULL)
+        return NULL;
+    if (u->state == SKEP__UPDATE_STATUS__STATE__UPDATING)
+        return "updating";
+    if (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED)
+        return u->awaits_promotion ? "awaiting_promotion" : "paused";
+    if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED)
+        return "rollback_started";
+    return u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED ? "rollback_paused" : NULL;
+}
+
+/* Counts the slots whose last task exited with code 0 and, by the restart policy, stays ended. */
+static uint64_t finished_slots(const struct store *s, const Skep__Service *service)
+{
+    const Skep__RestartPolicy *restart = service->spec->task->restart;
+    struct store_iter it;
+    uint64_t count = 0;
+
+    if (service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED || restart == NULL ||
+        restart->condition == SKEP__RESTART_CONDITION__RESTART_ANY)
+        return 0;
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;) {
+        const Skep__Task *last = t;
+
+        for (; t != NULL && t->slot == last->slot; t = store_iter_next(&it))
+            if (t->attempt > last->attempt)
+                last = t;
+        count += last->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
+                 last->desired_state != SKEP__TASK_STATE__TASK_REMOVE;
+    }
+    return count;
+}
+
+/* Fills the row, and takes the tasks that it visits from the budget. */
+static void describe_service(const struct store *s, const Skep__Service *service, size_t *budget,
+                             struct service_row *row)
+{
+    size_t tasks = store_service_task_count(s, service->id);
+    Skep__ServiceStatus status;
+
+    *row = (struct service_row){ .name = object_name(&service->base), .counted = true };
+    copy_label(stack_of(service), row->stack);
+    if (service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
+        return;
+    row->update = update_of(service);
+    row->counted = tasks <= *budget;
+    if (!row->counted)
+        return;
+    *budget -= tasks;
+    control_service_status(s, service, &status);
+    row->running = status.running;
+    row->desired = status.desired - MIN(finished_slots(s, service), status.desired);
+}
+
+static bool service_needs_attention(const struct service_row *row)
+{
+    return row->running < row->desired || row->update != NULL;
+}
+
+static int compare_services(const void *left, const void *right)
+{
+    const struct service_row *a = left, *b = right;
+    int order = service_needs_attention(b) - service_needs_attention(a);
+
+    return order != 0 ? order : strcmp(a->name, b->name);
+}
+
+static void put_service(struct exposition *x, const struct service_row *row, uint64_t value)
+{
+    if (row->counted)
+        exposition_sample(x, (double)value, "service", row->name, "stack", row->stack, NULL);
+}
+
+/* Returns the number of services whose replicas were left out. */
+static size_t put_services(struct exposition *x, const struct store *s,
+                           const struct object_metrics_limits *limits)
+{
+    CLEANUP_ARENA struct arena arena = { 0 };
+    struct service_row *rows =
+        arena_array(&arena, store_count(s, SKEP__KIND__KIND_SERVICE) + 1, sizeof(*rows));
+    size_t count = 0, budget = limits->tasks;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Service *service = (const Skep__Service *)o;
+
+        if (!service_spec_is_job(service->spec))
+            describe_service(s, service, &budget, &rows[count++]);
+    }
+    qsort(rows, count, sizeof(*rows), compare_services);
+    size_t shown = MIN(count, limits->rows), omitted = count - shown;
+
+    exposition_family(x, "skep_service_replicas_desired",
+                      "Replicas that should run: none of a stopped service, and not those that "
+                      "exited with code 0 and are not restarted. Jobs are not reported.");
+    for (size_t i = 0; i < shown; i++) {
+        put_service(x, &rows[i], rows[i].desired);
+        omitted += !rows[i].counted;
+    }
+    exposition_family(x, "skep_service_replicas_running",
+                      "Replicas that run and are ready, on nodes that are not down.");
+    for (size_t i = 0; i < shown; i++)
+        put_service(x, &rows[i], rows[i].running);
+    exposition_family(x, "skep_service_update",
+                      "1 while an update is unfinished. The state is updating, paused, "
+                      "awaiting_promotion, rollback_started or rollback_paused.");
+    for (size_t i = 0; i < shown; i++)
+        if (rows[i].update != NULL)
+            exposition_sample(x, 1, "service", rows[i].name, "stack", rows[i].stack, "state",
+                              rows[i].update, NULL);
+    return omitted;
+}
+
+/* ---- nodes ---- */
+
+struct node_row {
+    const Skep__Node *node;
+    char name[LABEL_BYTES];
+    bool down, disk_full;
+};
+
+/* Among healthy nodes, the certificates that expire first matter most. */
+static int compare_nodes(const void *left, const void *right)
+{
+    const struct node_row *a = left, *b = right;
+    int order = (b->down || b->disk_full) - (a->down || a->disk_full);
+
+    if (order != 0)
+        return order;
+    if (a->node->certificate_expires_at != b->node->certificate_expires_at)
+        return a->node->certificate_expires_at < b->node->certificate_expires_at ? -1 : 1;
+    return strcmp(a->node->id, b->node->id);
+}
+
+static size_t running_on(const struct store *s, const struct node_row *row)
+{
+    struct store_iter it;
+    size_t count = 0;
+
+    if (row->down)
+        return 0;
+    for (const Skep__Task *t = store_node_tasks(s, row->node->id, &it); t != NULL;
+         t = store_iter_next(&it))
+        count += t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
+    return count;
+}
+
+/* Hostnames may repeat, so only the id makes the labels unique. */
+static void put_node(struct exposition *x, const struct node_row *row, double value)
+{
+    exposition_sample(x, value, "node", row->name, "node_id", row->node->id, NULL);
+}
+
+static void put_node_states(struct exposition *x, const struct node_row *rows, size_t count)
+{
+    exposition_family(x, "skep_node_down", "1 if the node is down.");
+    for (size_t i = 0; i < count; i++)
+        put_node(x, &rows[i], rows[i].down);
+    exposition_family(x, "skep_node_drained", "1 if the node is drained. Absent otherwise.");
+    for (size_t i = 0; i < count; i++)
+        if (rows[i].node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)
+            put_node(x, &rows[i], 1);
+    exposition_family(x, "skep_node_disk_full",
+                      "1 if the node is not down and its disk is full. Absent otherwise.");
+    for (size_t i = 0; i < count; i++)
+        if (rows[i].disk_full)
+            put_node(x, &rows[i], 1);
+}
+
+static void put_node_certificates(struct exposition *x, const struct node_row *rows, size_t count)
+{
+    exposition_family(x, "skep_node_certificate_expiry_timestamp_seconds",
+                      "Time at which the last of the node's certificates expires.");
+    for (size_t i = 0; i < count; i++)
+        if (rows[i].node->certificate_expires_at != 0)
+            put_node(x, &rows[i], (double)rows[i].node->certificate_expires_at / 1e9);
+    exposition_family(x, "skep_node_certificate_issued_timestamp_seconds",
+                      "Time at which the node's newest certificate was issued.");
+    for (size_t i = 0; i < count; i++)
+        if (rows[i].node->certificate_issued_at != 0)
+            put_node(x, &rows[i], (double)rows[i].node->certificate_issued_at / 1e9);
+}
+
+/* Returns the number of nodes that were left out. */
+static size_t put_nodes(struct exposition *x, const struct store *s,
+                        const struct object_metrics_limits *limits)
+{
+    CLEANUP_ARENA struct arena arena = { 0 };
+    struct node_row *rows =
+        arena_array(&arena, store_count(s, SKEP__KIND__KIND_NODE) + 1, sizeof(*rows));
+    size_t count = 0;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+        struct node_row *row = &rows[count++];
+
+        row->node = node;
+        row->down = node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+        row->disk_full = !row->down && node_disk_full(node);
+        copy_label(object_name(o)[0] != '\0' ? object_name(o) : node->id, row->name);
+    }
+    qsort(rows, count, sizeof(*rows), compare_nodes);
+    size_t shown = MIN(count, limits->rows);
+
+    put_node_states(x, rows, shown);
+    put_node_certificates(x, rows, shown);
+    exposition_family(x, "skep_node_tasks_running", "Tasks that run on the node.");
+    if (store_count(s, SKEP__KIND__KIND_TASK) <= limits->tasks)
+        for (size_t i = 0; i < shown; i++)
+            put_node(x, &rows[i], (double)running_on(s, &rows[i]));
+    return count - shown;
+}
+
+void object_metrics_write(struct exposition *x, const struct store *s,
+                          const struct object_metrics_limits *limits)
+{
+    size_t services = put_services(x, s, limits);
+    size_t nodes = put_nodes(x, s, limits);
+
+    exposition_family(x, "skep_metrics_omitted",
+                      "Services and nodes that lack their own metrics because of a limit. Only "
+                      "the leader reports this.");
+    exposition_sample(x, (double)services, "kind", "service", NULL);
+    exposition_sample(x, (double)nodes, "kind", "node", NULL);
+}
