@@ -68,11 +68,15 @@ def check_problems(browser: Browser) -> None:
          service("job", mode="replicated-job", running=0, completed=1)],
         [task("big", 1, "", state="pending", error="no suitable node"), task("loop", 1, "a"), *crashes,
          task("new", 1, "a", state="preparing"), task("job", 1, "a", state="complete", desired="complete")])
-    verdict, subjects, reasons = draw(browser, "overview", state, [".verdict h2", ".problem > :nth-child(2)", ".reason"])
+    selectors = [".verdict h2", ".problem > :nth-child(2)", ".reason"]
+    verdict, subjects, reasons = draw(browser, "overview", state, selectors)
     expect(verdict, ["3 problems need attention"])
     expect(subjects, ["Host z is down", "Service big runs 0 of 1 replica", "Service loop keeps restarting"])
     expect(reasons[:2], ["No heartbeat", "No suitable node"])
     assert reasons[2].endswith(": exit code 3"), reasons
+    # A new service whose only task has failed for good is down, and not still starting.
+    state = snapshot([node("a")], [service("loop", running=0, updatedAt=time.time() * 1000)], crashes[:1])
+    expect(draw(browser, "services", state, [".service .badge"]), [["Down"]])
 
 
 def check_changes(browser: Browser) -> None:
@@ -106,16 +110,16 @@ def check_markup_stays_text(browser: Browser) -> None:
 def check_keyboard_and_theme(browser: Browser) -> None:
     browser.find(".host")
     browser.driver.switch_to.active_element.send_keys("/")
-    for letter in "nowhere":
+    for letter in "@@":
         browser.driver.switch_to.active_element.send_keys(letter)
     browser.wait_text("Nothing matches the filter")
-    expect(browser.js("return document.activeElement.value"), "nowhere")
-    browser.driver.switch_to.active_element.send_keys(Keys.BACKSPACE * len("nowhere"))
+    expect(browser.js("return document.activeElement.value"), "@@")
+    browser.driver.switch_to.active_element.send_keys(Keys.BACKSPACE * len("@@"))
     browser.find(".host")
     colours = []
     for _ in ("light", "dark", "system"):
         browser.click("#theme")
-        colours.append(browser.js("return getComputedStyle(document.body).backgroundColor"))
+        colours.append(browser.js("return getComputedStyle(document.documentElement).backgroundColor"))
     assert colours[0] != colours[1], colours
 
 

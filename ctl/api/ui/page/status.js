@@ -45,13 +45,12 @@ export function taskName(task) {
 
 /** @param {Task} task @returns {Status} */
 export function taskStatus(task) {
-  const text = capitalize(task.state);
-  if (hasEnded(task)) return { tone: hasFailed(task) ? 'bad' : 'idle', text };
+  if (hasEnded(task)) return { tone: hasFailed(task) ? 'bad' : 'idle', text: capitalize(task.state) };
   if (state.nodes.get(task.node)?.state === 'down') return { tone: 'bad', text: 'Host down' };
   if (!isWanted(task)) return { tone: 'idle', text: 'Stopping' };
-  if (task.state === 'running') return task.unready ? { tone: 'warn', text: 'Not ready' } : { tone: 'ok', text };
+  if (task.state === 'running') return task.unready ? { tone: 'warn', text: 'Not ready' } : { tone: 'ok', text: 'Running' };
   // The engine's state "ready" means created but not started, which reads as the opposite.
-  return { tone: task.error ? 'warn' : 'busy', text: task.state === 'ready' ? 'Waiting to start' : text };
+  return { tone: task.error ? 'warn' : 'busy', text: task.state === 'ready' ? 'Waiting to start' : capitalize(task.state) };
 }
 
 /** @param {Node} node @returns {Status} */
@@ -96,9 +95,9 @@ export function recentFailures(tasks) {
 function isStarting(service, tasks) {
   const oldest = Date.now() - RECENT_MS;
   const missing = tasks.filter((task) => isWanted(task) && taskStatus(task).tone !== 'ok');
-  if (missing.length === 0) return service.updatedAt > oldest;
-  return recentFailures(tasks).length === 0 &&
-    missing.every((task) => task.since > oldest && taskStatus(task).tone === 'busy');
+  if (recentFailures(tasks).length > 0) return false;
+  if (missing.length === 0) return service.updatedAt > oldest && !tasks.some((task) => task.state === 'complete' && !task.outdated);
+  return missing.every((task) => task.since > oldest && taskStatus(task).tone === 'busy');
 }
 
 /** @param {Service} service @param {Task[]} tasks @returns {Status} */
