@@ -5,7 +5,7 @@
 # seconds: 900
 # shellcheck disable=SC2016 # inner shells and jq expand these
 . "$(dirname "$0")/../cluster/lib/test.sh"
-source=$here/../../deploy/monitoring raft=/var/lib/skep/raft
+source=$here/../../deploy/monitoring raft=/var/lib/skep/raft prometheus=10.77.0.11
 work=$(mktemp -d)
 trap 'rm -rf "$work"; lab down 2>/dev/null' EXIT
 
@@ -37,7 +37,7 @@ services:
 YAML
     tar -c . | lab exec m1 sh -c 'mkdir /run/monitoring && tar -x -C /run/monitoring'
 }
-load_image() { tar -C "$work/root" -c . | lab docker m1 import -c 'ENTRYPOINT ["/bin/prometheus"]' - prometheus:lab; }
+load_image() { tar -C "$work/root" -c . | lab docker "$1" import -c 'ENTRYPOINT ["/bin/prometheus"]' - prometheus:lab; }
 deploy() {
     lab exec m1 env -C /run/monitoring PROMETHEUS_IMAGE=prometheus:lab GRAFANA_IMAGE=busybox:latest \
         timeout 120 ctl stack deploy --detach --resolve-image never -c compose.yaml -c lab.yaml monitoring
@@ -47,7 +47,7 @@ serve_metrics() {
     lab exec "$1" sh -c 'setsid systemd-socket-activate -l 4781 --inetd -a "$(command -v ctl)" --timeout 5s metrics --http \
         >/dev/null 2>&1 </dev/null &'
 }
-query() { lab exec m1 curl -sS -m 10 http://10.77.0.11:9090/api/v1/query --data-urlencode "query=$1"; }
+query() { lab exec m1 curl -sS -m 10 "http://$prometheus:9090/api/v1/query" --data-urlencode "query=$1"; }
 has_data() { query "$1" | jq -e '[.data.result[].value[1] | select(. != "NaN")] | length > 0'; }
 # firing NAME: the subjects of the alerts with that name, a word for each.
 firing() {
@@ -57,12 +57,12 @@ firing() {
 firing_is() { local got && got=$(firing "$1") && echo "$got" && [ "$got" = "$2" ]; }
 silent() { eventually 30 "$1 is silent" firing_is "$1" ""; }
 fires() {
-    eventually 60 "$1 fires once, for $2" firing_is "$1" "$2"
+    eventually 60 "$1 fires once, for $2" firing_is "$1" "$2" || return 1
     says "and names a command" '[^{]Run `[a-z][^{<]*$' summary "$1"
     echo "$1" >>"$work/fired"
 }
 summary() {
-    lab exec m1 curl -sS http://10.77.0.11:9090/api/v1/alerts |
+    lab exec m1 curl -sS "http://$prometheus:9090/api/v1/alerts" |
         jq -r --arg name "$1" '.data.alerts[] | select(.labels.alertname == $name) | .annotations.summary'
 }
 alert_names() { sed -n 's/.*- alert: //p' "$source/alerts.yml" | sort; }
@@ -87,7 +87,7 @@ rejoin() {
 check "Debian's Prometheus" make_image || finish
 check "promtool accepts the files" "$work/package/usr/bin/promtool" check config "$source/prometheus.yml"
 check "a cluster" lab up -m 3 -w 1 || finish
-check "an image" load_image || finish
+check "an image" load_image m1 || finish
 check "the stack's files" shortened_stack || finish
 check "Docker's API on m1" start_api m1
 for host in m1 m2 m3; do check "metrics on $host" serve_metrics $host; done
@@ -161,8 +161,11 @@ check "m2's manager returns" lab start m2 managerd
 silent SkepNoLeader
 
 silent SkepNoManagersDiscovered
-check "the API stops" lab exec m1 sh -c 'kill $(pgrep -f "^ctl api --listen")'
-check "Prometheus restarts" ctl service update -d --force monitoring_prometheus
+check "the image on w1" load_image w1
+check "Docker's API on w1" start_api w1
+check "Prometheus moves to a worker, whose API lists no nodes" ctl service update -d --no-resolve-image \
+    --constraint-rm 'node.role == manager' --constraint-rm 'node.hostname == m1' --constraint-add node.hostname==w1 monitoring_prometheus
+prometheus=10.77.0.101
 fires SkepNoManagersDiscovered cluster
 same "every alert has fired" "$(alert_names)" "$(sort "$work/fired")"
 finish
