@@ -77,6 +77,8 @@ def check_problems(browser: Browser) -> None:
     # A new service whose only task has failed for good is down, and not still starting.
     state = snapshot([node("a")], [service("loop", running=0, updatedAt=time.time() * 1000)], crashes[:1])
     expect(draw(browser, "services", state, [".service .badge"]), [["Down"]])
+    state = snapshot([node("a")], [service("cron", running=0, schedule="@daily", lastRun="timed out")], [])
+    expect(draw(browser, "services", state, [".service .badge"]), [["Last run failed"]])
 
 
 def check_changes(browser: Browser) -> None:

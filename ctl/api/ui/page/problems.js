@@ -57,6 +57,8 @@ export function* serviceFindings(service) {
       failed ? reasonFromTasks(service) : service.updateMessage];
   } else if (service.error) {
     yield [tone, 'has an error', service.error];
+  } else if (service.lastRun === 'timed out') {
+    yield [tone, 'has failed', 'Its last run timed out.'];
   } else if (isJob(service) || service.schedule) {
     yield [tone, tone === 'bad' ? 'has failed' : 'has not completed', reasonFromTasks(service)];
   } else if (service.running < service.wanted) {

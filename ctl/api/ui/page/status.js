@@ -102,7 +102,7 @@ function isStarting(service, tasks) {
 
 /** @param {Service} service @param {Task[]} tasks @returns {Status} */
 function jobStatus(service, tasks) {
-  if (service.lastRun === 'failed' || service.lastRun === 'timed_out') return { tone: 'bad', text: 'Last run failed' };
+  if (service.lastRun === 'failed' || service.lastRun === 'timed out') return { tone: 'bad', text: 'Last run failed' };
   if (service.running > 0) return { tone: 'busy', text: 'Running' };
   const next = tasks.filter((task) => isWanted(task) && !hasEnded(task));
   if (next.some((task) => task.error)) return { tone: 'warn', text: 'Waiting' };
