@@ -121,24 +121,6 @@ int stack_diff(struct ctl *c)
 
 /* ---- stack rollback ---- */
 
-static int choose_target(struct ctl *c, const Skep__History *h, const Skep__HistoryEntry **ret,
-                         struct err *e)
-{
-    if (flags_given(c->flags, "to"))
-        return history_find(h, flags_string(c->flags, "to"), ret, e);
-    *ret = history_last_good(h);
-    if (*ret != NULL)
-        return 0;
-    if (h->n_entries == 1)
-        return err_set(e, ERR_PRECONDITION,
-                       "stack %s has no earlier revision; 'ctl stack rm %s' removes it", h->stack,
-                       h->stack);
-    return err_set(e, ERR_PRECONDITION,
-                   "all earlier revisions of stack %s have failed; choose one from 'ctl stack "
-                   "history %s' with --to",
-                   h->stack, h->stack);
-}
-
 static const Skep__HistoryMember *member_named(const Skep__HistoryEntry *entry, const char *name)
 {
     for (size_t i = 0; i < entry->n_members; i++) {
@@ -202,7 +184,9 @@ int stack_rollback(struct ctl *c)
     int rc = history_get(context, HISTORY_OF_STACK, stack, &before, &e);
 
     if (rc == 0)
-        rc = choose_target(c, before, &to, &e);
+        rc = flags_given(c->flags, "to")
+                 ? history_find(before, flags_string(c->flags, "to"), &to, &e)
+                 : history_stack_target(before, &to, &e);
     if (rc == 0)
         rc = history_send_rollback(context, before, to, &e);
     if (rc == 0 && history_get(context, HISTORY_OF_STACK, stack, &after, &e) < 0)

@@ -12,8 +12,6 @@
 #include "ctl/ops/network.h"
 #include "ctl/spec/network_spec.h"
 
-enum { CHECK_WAIT_MS = 10 * 1000, CHECK_GRACE_MS = 5000 };
-
 /* ---- create ---- */
 
 int network_create(struct ctl *c)
@@ -170,28 +168,18 @@ static int check_print(struct ctl *c, const Skep__NetworkCheckResponse *answer,
 
 int network_check(struct ctl *c)
 {
-    Skep__NetworkCheckRequest body = SKEP__NETWORK_CHECK_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_NETWORK_CHECK,
-        .body = &body.base,
-        .answer = &skep__network_check_response__descriptor,
-        .wait_ms = CHECK_WAIT_MS,
-        .grace_ms = CHECK_GRACE_MS,
-    };
+    const char *ref = flags_arg_count(c->flags) > 0 ? flags_arg(c->flags, 0) : "";
+    const Skep__NetworkCheckResponse *answer = NULL;
     struct objects networks;
-    ProtobufCMessage *m = NULL;
     struct err e = { 0 };
-    int rc;
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    body.wait_ms = CHECK_WAIT_MS;
-    if (flags_arg_count(c->flags) > 0)
-        body.ref = arena_strdup(&c->arena, flags_arg(c->flags, 0));
-    rc = context_call(ctl_context(c), &r, &m, &e);
+    int rc = network_send_check(ctl_context(c), ref, &answer, &e);
+
     if (rc == 0)
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_NETWORK, NULL, &networks, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    return check_print(c, (const Skep__NetworkCheckResponse *)m, &networks);
+    return check_print(c, answer, &networks);
 }

@@ -174,31 +174,22 @@ static int node_change(struct ctl *c, const char *ref, node_change_fn *change, c
                        struct err *e)
 {
     for (int attempt = 0;; attempt++) {
-        Skep__NodeUpdateRequest body = SKEP__NODE_UPDATE_REQUEST__INIT;
-        struct client_request r = {
-            .method = SKEP__METHOD__METHOD_NODE_UPDATE,
-            .body = &body.base,
-            .answer = &skep__node_update_response__descriptor,
-            .mutation = true,
-        };
         Skep__Node *n = NULL;
+        int64_t drain_within_ns = 0;
         int rc = node_get(ctl_context(c), ref, &n, e);
 
         if (rc < 0)
             return rc;
-        body.id = n->id;
-        body.spec_version = n->meta != NULL ? n->meta->spec_version : 0;
-        body.spec = n->spec;
-        if (body.spec->annotations == NULL) {
-            body.spec->annotations = ARENA_NEW(&c->arena, Skep__Annotations);
-            skep__annotations__init(body.spec->annotations);
+        if (n->spec->annotations == NULL) {
+            n->spec->annotations = ARENA_NEW(&c->arena, Skep__Annotations);
+            skep__annotations__init(n->spec->annotations);
         }
-        rc = change(c, body.spec, ctx, e);
+        rc = change(c, n->spec, ctx, e);
         if (rc != 0)
             return rc;
         if (flags_exists(c->flags, "deadline") && flags_given(c->flags, "deadline"))
-            body.drain_within = MAX(flags_duration(c->flags, "deadline"), (int64_t)1);
-        rc = context_call(ctl_context(c), &r, NULL, e);
+            drain_within_ns = MAX(flags_duration(c->flags, "deadline"), (int64_t)1);
+        rc = node_send_spec(ctl_context(c), n, drain_within_ns, e);
         if (rc != -ERR_CONFLICT || attempt == CONFLICT_RETRIES)
             return rc;
     }

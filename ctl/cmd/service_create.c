@@ -60,18 +60,12 @@ static int change_service(struct ctl *c, const char *ref, spec_change_fn *change
     struct err e = { 0 };
 
     for (int attempt = 0;; attempt++) {
-        Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
         int rc = service_get(ctl_context(c), ref, ret, &e);
 
         if (rc == 0)
             rc = change(c, (*ret)->spec, arg, &e);
-        if (rc == 0) {
-            body.id = (*ret)->id;
-            body.spec_version = (*ret)->meta != NULL ? (*ret)->meta->spec_version : 0;
-            body.spec = (*ret)->spec;
-            body.keep_registry_auth = (*ret)->spec->task->container->registry_auth[0] == '\0';
-            rc = service_send_update(ctl_context(c), &body, NULL, &e);
-        }
+        if (rc == 0)
+            rc = service_send_spec(ctl_context(c), *ret, &e);
         if (rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES)
             continue;
         return rc < 0 ? ctl_error(c, rc, &e) : 0;
@@ -80,16 +74,11 @@ static int change_service(struct ctl *c, const char *ref, spec_change_fn *change
 
 static int roll_back(struct ctl *c, const char *ref, Skep__Service **ret)
 {
-    Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
     struct err e = { 0 };
     int rc = service_get(ctl_context(c), ref, ret, &e);
 
-    if (rc == 0) {
-        body.id = (*ret)->id;
-        body.spec_version = (*ret)->meta != NULL ? (*ret)->meta->spec_version : 0;
-        body.rollback = true;
-        rc = service_send_update(ctl_context(c), &body, NULL, &e);
-    }
+    if (rc == 0)
+        rc = service_send_rollback(ctl_context(c), *ret, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
 
@@ -208,17 +197,8 @@ int service_rollback(struct ctl *c)
 
 static int change_replicas(struct ctl *c, Skep__ServiceSpec *spec, const void *arg, struct err *e)
 {
-    uint64_t replicas = *(const uint64_t *)arg;
-
     spec_fill(&c->arena, spec);
-    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
-        spec->replicated->replicas = replicas;
-    else if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)
-        spec->replicated_job->total_completions = replicas;
-    else
-        return err_set(e, ERR_INVALID,
-                       "scale can only be used with replicated or replicated-job mode");
-    return 0;
+    return service_spec_scale(spec, *(const uint64_t *)arg, e);
 }
 
 struct scale {

@@ -137,6 +137,21 @@ const Skep__HistoryEntry *history_last_good(const Skep__History *h)
     return NULL;
 }
 
+int history_stack_target(const Skep__History *h, const Skep__HistoryEntry **ret, struct err *e)
+{
+    *ret = history_last_good(h);
+    if (*ret != NULL)
+        return 0;
+    if (h->n_entries == 1)
+        return err_set(e, ERR_PRECONDITION,
+                       "stack %s has no earlier revision; 'ctl stack rm %s' removes it", h->stack,
+                       h->stack);
+    return err_set(e, ERR_PRECONDITION,
+                   "all earlier revisions of stack %s have failed; choose one from 'ctl stack "
+                   "history %s' with --to",
+                   h->stack, h->stack);
+}
+
 const char *history_rival(struct context *c, const char *service_id)
 {
     const Skep__History *h = NULL;

@@ -19,6 +19,9 @@ int history_find(const Skep__History *h, const char *text, const Skep__HistoryEn
                  struct err *e) MUST_CHECK;
 /* Returns the newest earlier revision without a spec whose update failed, or NULL. */
 const Skep__HistoryEntry *history_last_good(const Skep__History *h);
+/* Finds the revision that a stack rolls back to when the user names none. */
+int history_stack_target(const Skep__History *h, const Skep__HistoryEntry **ret,
+                         struct err *e) MUST_CHECK;
 
 /* How one service differs between two revisions. */
 struct history_change {

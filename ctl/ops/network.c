@@ -380,6 +380,29 @@ int network_send_create(struct context *c, Skep__NetworkSpec *spec, const Skep__
     return 0;
 }
 
+int network_send_check(struct context *c, const char *ref, const Skep__NetworkCheckResponse **ret,
+                       struct err *e)
+{
+    enum { WAIT_MS = 10 * 1000, GRACE_MS = 5000 };
+    Skep__NetworkCheckRequest body = SKEP__NETWORK_CHECK_REQUEST__INIT;
+    const struct client_request r = {
+        .method = SKEP__METHOD__METHOD_NETWORK_CHECK,
+        .body = &body.base,
+        .answer = &skep__network_check_response__descriptor,
+        .wait_ms = WAIT_MS,
+        .grace_ms = GRACE_MS,
+    };
+    ProtobufCMessage *m = NULL;
+
+    body.wait_ms = WAIT_MS;
+    body.ref = arena_strdup(c->arena, ref);
+    int rc = context_call(c, &r, &m, e);
+
+    if (rc == 0)
+        *ret = (const Skep__NetworkCheckResponse *)m;
+    return rc;
+}
+
 int network_send_remove(struct context *c, const char *ref, struct err *e)
 {
     Skep__NetworkRemoveRequest body = SKEP__NETWORK_REMOVE_REQUEST__INIT;

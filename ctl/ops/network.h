@@ -29,6 +29,10 @@ int network_add_users(struct context *c, const Skep__Network *n, json_t *o,
 int network_send_create(struct context *c, Skep__NetworkSpec *spec, const Skep__Network **ret,
                         struct err *e) MUST_CHECK;
 int network_send_remove(struct context *c, const char *ref, struct err *e) MUST_CHECK;
+/* Makes the nodes compare their kernels with the plan and probe the paths between them, which takes
+ * seconds. ref names a network; "" checks all. */
+int network_send_check(struct context *c, const char *ref, const Skep__NetworkCheckResponse **ret,
+                       struct err *e) MUST_CHECK;
 int networks_prune_filter(struct context *c, Skep__ObjectFilter *f, int64_t *ret_until,
                           struct err *e);
 /* Removes the networks that no service uses and that match c->filters; their

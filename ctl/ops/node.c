@@ -84,6 +84,23 @@ json_t *node_json(struct context *c, const Skep__Node *n)
 
 /* Removes a node, retrying on conflicts: concurrent removals all write the list of revoked
  * certificates. */
+int node_send_spec(struct context *c, const Skep__Node *n, int64_t drain_within_ns, struct err *e)
+{
+    Skep__NodeUpdateRequest body = SKEP__NODE_UPDATE_REQUEST__INIT;
+    const struct client_request r = {
+        .method = SKEP__METHOD__METHOD_NODE_UPDATE,
+        .body = &body.base,
+        .answer = &skep__node_update_response__descriptor,
+        .mutation = true,
+    };
+
+    body.id = n->id;
+    body.spec_version = n->meta != NULL ? n->meta->spec_version : 0;
+    body.spec = n->spec;
+    body.drain_within = drain_within_ns;
+    return context_call(c, &r, NULL, e);
+}
+
 int node_send_remove(struct context *c, const char *ref, bool force, struct err *e)
 {
     int rc = -ERR_CONFLICT;

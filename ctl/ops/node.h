@@ -10,6 +10,10 @@
 json_t *node_json(struct context *c, const Skep__Node *n);
 /* Works like node_json() with a given cluster; omits the root CA when cluster is NULL. */
 json_t *node_json_in(const Skep__Node *n, const Skep__Cluster *cluster);
+/* Stores the changes that the caller has made to n->spec. Returns -ERR_CONFLICT if the spec has
+ * changed since n was read. drain_within_ns sets the deadline of a drain; 0 keeps it. */
+int node_send_spec(struct context *c, const Skep__Node *n, int64_t drain_within_ns,
+                   struct err *e) MUST_CHECK;
 int node_send_remove(struct context *c, const char *ref, bool force, struct err *e) MUST_CHECK;
 /* Fills f from c->filters: id, label, membership, name, node.label, role.
  * *ret_none: no node can match. */

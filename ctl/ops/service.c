@@ -134,6 +134,39 @@ int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *bod
     return 0;
 }
 
+int service_send_spec(struct context *c, const Skep__Service *s, struct err *e)
+{
+    Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+
+    body.id = s->id;
+    body.spec_version = s->meta != NULL ? s->meta->spec_version : 0;
+    body.spec = s->spec;
+    body.keep_registry_auth = s->spec->task->container->registry_auth[0] == '\0';
+    return service_send_update(c, &body, NULL, e);
+}
+
+int service_send_rollback(struct context *c, const Skep__Service *s, struct err *e)
+{
+    Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+
+    body.id = s->id;
+    body.spec_version = s->meta != NULL ? s->meta->spec_version : 0;
+    body.rollback = true;
+    return service_send_update(c, &body, NULL, e);
+}
+
+int service_spec_scale(Skep__ServiceSpec *spec, uint64_t replicas, struct err *e)
+{
+    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        spec->replicated->replicas = replicas;
+    else if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)
+        spec->replicated_job->total_completions = replicas;
+    else
+        return err_set(e, ERR_INVALID,
+                       "scale can only be used with replicated or replicated-job mode");
+    return 0;
+}
+
 int services_filter(struct context *c, Skep__ObjectFilter *f, struct err *e)
 {
     static const char *const keys[] = { "id", "label", "mode", "name", NULL };

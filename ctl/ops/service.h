@@ -12,6 +12,12 @@ int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Servic
 /* *ret is the service afterwards, NULL when the manager did not send it; ret may be NULL. */
 int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *body,
                         Skep__Service **ret, struct err *e) MUST_CHECK;
+/* These two take a service as it was read, and return -ERR_CONFLICT if its spec has changed since.
+ * The first stores the changes that the caller has made to s->spec. */
+int service_send_spec(struct context *c, const Skep__Service *s, struct err *e) MUST_CHECK;
+int service_send_rollback(struct context *c, const Skep__Service *s, struct err *e) MUST_CHECK;
+/* Sets the number of replicas, or of a job's completions. Pure. */
+int service_spec_scale(Skep__ServiceSpec *spec, uint64_t replicas, struct err *e) MUST_CHECK;
 int service_send_remove(struct context *c, const char *ref, struct err *e) MUST_CHECK;
 /* Works like service_send_create() for a service that does not start yet. */
 int service_send_create_in(struct context *c, Skep__ServiceSpec *spec, Skep__RunState state,
