@@ -1,9 +1,16 @@
 /* Lists the routes of `ctl ui`. The server itself answers the static files and GET /api/state. */
+#include "ctl/api/ui/changes.h"
+#include "ctl/api/ui/event_stream.h"
+#include "ctl/api/ui/network_check.h"
 #include "ctl/api/ui/ui.h"
 
 /* clang-format off */
 const struct ui_route ui_routes[] = {
     /* method, path, needs --write, handler */
+    { "POST", "/api/changes/plan",   true,  ui_change_plan },
+    { "POST", "/api/changes/apply",  true,  ui_change_apply },
+    { "POST", "/api/networks/check", false, ui_network_check },
+    { "GET",  "/api/events",         false, ui_event_stream },
     { 0 },
 };
 /* clang-format on */

@@ -5,7 +5,10 @@ import { drawFrame, startFrame } from './frame.js';
 import { connect, state, subscribe } from './state.js';
 import { empty, pageHead } from './widgets.js';
 import * as host from './views/host.js';
+import * as events from './views/events.js';
+import * as networks from './views/networks.js';
 import * as overview from './views/overview.js';
+import * as volumes from './views/volumes.js';
 import * as services from './views/services.js';
 
 /**
@@ -23,6 +26,9 @@ const ROUTES = [
   ['', 'Overview', overview],
   ['hosts/:id', 'Overview', host],
   ['services', 'Services', services],
+  ['volumes', 'Volumes', volumes],
+  ['networks', 'Networks', networks],
+  ['events', 'Events', events],
 ];
 
 /** @type {ViewModule} */

@@ -1,0 +1,97 @@
+// Volumes: which host holds each, and how recent its standby copy and its backup are.
+
+import { h, patch } from '../dom.js';
+import { bytes, compareNames, number, plural } from '../format.js';
+import { state } from '../state.js';
+import { badge, empty, filterBox, matches, notice, pageHead, showMore, timeAgo } from '../widgets.js';
+import { cell, hostLink, muted, PAGE_ROWS, records, serviceLinks } from './records.js';
+
+/** @typedef {import('../types.js').Volume} Volume */
+/** @typedef {{volume: Volume, users: import('../types.js').Service[], tone: import('../widgets.js').Tone, status: string}} Row */
+
+const HEADINGS = ['Name', 'Status', 'Holder', 'Size', 'Used by', 'Standby', 'Last backup'];
+
+/** @param {Volume} volume @param {boolean} used @returns {[import('../widgets.js').Tone, string]} */
+function statusOf(volume, used) {
+  const node = state.nodes.get(volume.holder);
+  if (volume.move) return ['busy', volume.move === 'move' ? 'Moving' : 'Failing over'];
+  if (!node) return ['bad', 'Host removed'];
+  if (node.state === 'down') return ['bad', 'Host down'];
+  if (volume.missing) return ['bad', 'Missing'];
+  return used ? ['ok', 'In use'] : ['idle', 'Unused'];
+}
+
+/** @param {Row} row */
+function needsAttention({ volume, tone }) {
+  return tone === 'bad' || Boolean(volume.moveError || volume.standbyError);
+}
+
+/** @returns {Row[]} those that need attention first */
+function allRows() {
+  const services = new Map([...state.services.values()].map((service) => [service.name, service]));
+  return [...state.volumes.values()].map((volume) => {
+    const users = [...new Set(volume.services)].flatMap((name) => services.get(name) ?? []);
+    const [tone, status] = statusOf(volume, users.length > 0);
+    return { volume, users, tone, status };
+  }).sort((a, b) => Number(needsAttention(b)) - Number(needsAttention(a))
+    || compareNames(a.volume.name, b.volume.name) || compareNames(a.volume.holderName, b.volume.holderName));
+}
+
+/** @param {Row} row */
+function rowView({ volume, users, tone, status }) {
+  const errors = [volume.moveError && `It could not be moved: ${volume.moveError}`,
+    volume.standbyError && `Its standby copy could not be refreshed: ${volume.standbyError}`].filter(Boolean);
+  return [
+    h('tr', { key: volume.id },
+      h('td', null, h('strong', null, volume.name)),
+      cell('Status', badge(tone, status),
+        volume.move && h('div', { class: 'muted small' }, `to ${volume.moveTo}, ${volume.movePhase}`)),
+      cell('Holder', hostLink(volume.holder, volume.holderName)),
+      // An empty volume is recorded as one byte.
+      cell('Size', volume.size > 0 ? bytes(volume.size > 1 ? volume.size : 0) : muted('Not measured')),
+      cell('Used by', serviceLinks(users)),
+      cell('Standby', volume.standby || muted('None'),
+        volume.standbyAt > 0 && h('span', { class: 'muted' }, ', copied ', timeAgo(volume.standbyAt))),
+      cell('Last backup', volume.backedUpAt > 0 ? timeAgo(volume.backedUpAt) : muted('Never'))),
+    errors.length > 0 && h('tr', { key: `${volume.id} errors`, class: 'detail' },
+      h('td', { colspan: HEADINGS.length }, notice('warn', errors.map((text) => h('p', null, text))))),
+  ];
+}
+
+/** @param {Row[]} rows */
+function summary(rows) {
+  const count = (/** @type {(row: Row) => unknown} */ test) => number(rows.filter(test).length);
+  const size = rows.reduce((sum, row) => sum + (row.volume.size > 1 ? row.volume.size : 0), 0);
+  const stat = (/** @type {string} */ label, /** @type {string} */ value, rest = '') => h('div', { class: 'card stat' },
+    h('span', { class: 'stat-label' }, label), h('span', { class: 'stat-value' }, value, h('small', null, rest)));
+  const ofAll = ` of ${number(rows.length)}`;
+  return h('div', { class: 'stats', key: 'summary' },
+    stat('Data', bytes(size), ` in ${plural(rows.length, 'volume')}`),
+    stat('With a standby copy', count((row) => row.volume.standbyAt), ofAll),
+    stat('With a backup', count((row) => row.volume.backedUpAt), ofAll),
+    stat('Need attention', count(needsAttention)));
+}
+
+/** @param {HTMLElement} root */
+export function mount(root) {
+  let filter = '';
+  let limit = PAGE_ROWS;
+
+  function update() {
+    const all = allRows();
+    const rows = all.filter(({ volume, status }) =>
+      matches(filter, volume.name, volume.holderName, volume.standby, status, ...volume.services));
+    const box = filterBox('Filter volumes', (text) => { filter = text; update(); });
+    patch(root,
+      pageHead('Volumes', { subtitle: 'The local volumes of services, and the hosts that hold their data.', actions: box }),
+      all.length > 0 && summary(all),
+      h('div', { class: 'card', key: 'list' },
+        all.length === 0 && empty('There are no volumes', 'A volume appears here when a service has mounted it.',
+          'ctl service update --mount-add source=data,target=/data SERVICE'),
+        all.length > 0 && rows.length === 0 && empty('No volume matches the filter'),
+        rows.length > 0 && records(HEADINGS, rows.slice(0, limit).map(rowView)),
+        showMore(limit, rows.length, () => { limit += PAGE_ROWS; update(); })));
+  }
+
+  return { update, close() {} };
+}

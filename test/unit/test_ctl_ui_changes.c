@@ -1,0 +1,225 @@
+/* Tests the actions of `ctl ui`, its network check and its events against a fake manager. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ctl/api/ui/action.h"
+#include "ctl/api/ui/changes.h"
+#include "ctl/api/ui/event_stream.h"
+#include "ctl/api/ui/network_check.h"
+#include "test/lib/ctl_fake.h"
+
+static struct fake k;
+static struct arena arena;
+static struct context c;
+static struct api_answer a;
+static struct err e;
+
+static void setup(void)
+{
+    k = (struct fake){ 0 };
+    arena = (struct arena){ 0 };
+    a = (struct api_answer){ 0 };
+    fake_fill(&k);
+    c = (struct context){ .client = fake_client(&k), .arena = &arena, .warnings = stderr };
+}
+
+static void teardown(void)
+{
+    api_answer_deinit(&a);
+    client_close(c.client);
+    fake_deinit(&k);
+    arena_deinit(&arena);
+}
+
+static int call(api_handler *handler, const char *body)
+{
+    struct api_request r = { .c = &c, .body = body, .body_size = strlen(body) };
+
+    api_answer_deinit(&a);
+    a = (struct api_answer){ 0 };
+    return handler(&r, &a, &e);
+}
+
+static const char *answered(const char *key)
+{
+    const char *text = json_string_value(json_object_get(a.json, key));
+
+    return arena_strdup(&arena, text != NULL ? text : "");
+}
+
+/* Asks for the plan of an action on FAKE_WEB, and returns the body that applies it. */
+static const char *planned(const char *members)
+{
+    const char *head = arena_printf(&arena, "{\"target\":\"" FAKE_WEB "\",%s", members);
+
+    ck_assert_int_eq(call(ui_change_plan, arena_printf(&arena, "%s}", head)), 0);
+    ck_assert_int_eq(k.mutations, 0);
+    return arena_printf(&arena, "%s,\"version\":\"%s\"}", head, answered("version"));
+}
+
+static const struct {
+    struct ui_action action;
+    const char *name, *command;
+} commands[] = {
+    { { UI_SCALE, "", 3, "", "" }, "web", "ctl service scale web=3" },
+    { { UI_RESTART, "", 0, "", "" }, "a_b", "ctl service update --force a_b" },
+    { { UI_ROLLBACK, "", 0, "", "" }, "web", "ctl service rollback web" },
+    { { UI_ROLLBACK, "", 0, "2", "" }, "web", "ctl service rollback --to 2 web" },
+    { { UI_PROMOTE, "", 0, "", "" }, "web", "ctl service promote web" },
+    { { UI_DRAIN, "", 0, "", "" }, "w1.lan", "ctl node update --availability drain w1.lan" },
+    { { UI_ACTIVATE, "", 0, "", "" }, "-w", "ctl node update --availability active -- -w" },
+    { { UI_ROLLBACK_STACK, "", 0, "1", "" }, "a $b;", "ctl stack rollback --to 1 'a $b;'" },
+    { { UI_ROLLBACK_STACK, "", 0, "", "" }, "it's", "ctl stack rollback 'it'\\''s'" },
+    { { UI_ROLLBACK_STACK, "", 0, "", "" }, "a\n'\\", "ctl stack rollback $'a\\012\\047\\134'" },
+    { { UI_ROLLBACK_STACK, "", 0, "", "" }, "\xc3\xa9", "ctl stack rollback $'\\303\\251'" },
+};
+
+START_TEST(commands_are_quoted_for_a_shell)
+{
+    ck_assert_str_eq(ui_action_command(&arena, &commands[_i].action, commands[_i].name),
+                     commands[_i].command);
+}
+END_TEST
+
+static const struct {
+    const char *body, *named;
+} bad[] = {
+    { "{\"target\":\"web\"}", "\"action\"" },
+    { "{\"action\":\"remove\",\"target\":\"web\"}", "\"action\"" },
+    { "{\"action\":\"restart\"}", "\"target\"" },
+    { "{\"action\":\"restart\",\"target\":7}", "\"target\"" },
+    { "{\"action\":\"restart\",\"target\":\"web\"}", "\"version\"" },
+    { "{\"action\":\"scale\",\"target\":\"web\"}", "\"replicas\"" },
+    { "{\"action\":\"scale\",\"target\":\"web\",\"replicas\":-1}", "\"replicas\"" },
+    { "{\"action\":\"scale\",\"target\":\"web\",\"replicas\":1.5}", "\"replicas\"" },
+    { "{\"action\":\"rollback\",\"target\":\"web\",\"revision\":\"1 2\"}", "\"revision\"" },
+};
+
+START_TEST(a_bad_request_names_its_fault)
+{
+    ck_assert_int_eq(call(ui_change_apply, bad[_i].body), -ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(e.message, bad[_i].named));
+    ck_assert_int_eq(k.mutations, 0);
+}
+END_TEST
+
+START_TEST(scaling_survives_a_lost_race_with_the_leader)
+{
+    const char *body = planned("\"action\":\"scale\",\"replicas\":7");
+
+    ck_assert_str_eq(answered("command"), "ctl service scale api9=7");
+    ck_assert_ptr_nonnull(strstr(answered("refusal"), "too old")); /* the fake cannot plan */
+    k.conflicts = 1;
+    ck_assert_int_eq(call(ui_change_apply, body), 0);
+    ck_assert_int_eq(a.status, 200);
+    ck_assert_uint_eq(k.sent->replicated->replicas, 7);
+    ck_assert_uint_eq(k.sent->task->force_update, 0);
+    ck_assert_uint_eq(k.sent_version, fake_service(&k, FAKE_WEB)->meta->spec_version);
+}
+END_TEST
+
+START_TEST(a_restart_forces_an_update)
+{
+    ck_assert_int_eq(call(ui_change_apply, planned("\"action\":\"restart\"")), 0);
+    ck_assert_uint_eq(k.sent->task->force_update, 1);
+}
+END_TEST
+
+START_TEST(an_outdated_plan_is_not_applied)
+{
+    const char *body = planned("\"action\":\"rollback\"");
+    Skep__Service *web = fake_service(&k, FAKE_WEB);
+
+    if (_i == 0)
+        web->meta->spec_version++;
+    else
+        web->run_state = SKEP__RUN_STATE__RUN_STOPPED;
+    ck_assert_int_eq(call(ui_change_apply, body), 0);
+    ck_assert_int_eq(a.status, 409);
+    ck_assert_int_eq(k.mutations, 0);
+    ck_assert_int_eq(call(ui_change_apply, planned("\"action\":\"rollback\"")), 0);
+    ck_assert(k.sent_rollback);
+}
+END_TEST
+
+START_TEST(the_network_check_tells_what_it_has_left_out)
+{
+    Skep__NetworkCheckNode one = SKEP__NETWORK_CHECK_NODE__INIT, two = one;
+    Skep__NetworkDifference path = SKEP__NETWORK_DIFFERENCE__INIT;
+    Skep__NetworkCheckResponse check = SKEP__NETWORK_CHECK_RESPONSE__INIT;
+
+    one.difference_count = 3;
+    two.node_id = (char *)"two";
+    two.error = (char *)"no answer";
+    path.node_id = (char *)"one";
+    path.what = (char *)"path";
+    path.object = (char *)"to \xff";
+    check.n_nodes = 2;
+    check.nodes = (Skep__NetworkCheckNode *[]){ &one, &two };
+    check.n_differences = 1;
+    check.differences = (Skep__NetworkDifference *[]){ &path };
+    k.check = &check;
+    ck_assert_int_eq(call(ui_network_check, "{}"), 0);
+    CLEANUP_FREE char *text = json_dumps(a.json, JSON_COMPACT);
+
+    ck_assert_str_eq(text,
+                     "{\"checked\":1,\"unchecked\":[{\"node\":\"two\",\"error\":\"no answer\"}],"
+                     "\"problems\":[{\"node\":\"one\",\"network\":\"\",\"what\":\"path\","
+                     "\"object\":\"to \\\\xff\",\"problem\":\"\"}],\"omitted\":2}");
+}
+END_TEST
+
+START_TEST(the_stream_has_the_newest_events_once)
+{
+    static const char head[] = "event: events\ndata: ";
+    Skep__EventsResponse recent = SKEP__EVENTS_RESPONSE__INIT;
+    CLEANUP_BUF struct buf text = BUF_INIT(1 << 20);
+    char piece[4096];
+    ssize_t size;
+
+    for (int64_t i = 0; i <= UI_EVENTS_MAX; i++) {
+        Skep__Event *event = ARENA_NEW(&arena, Skep__Event);
+
+        skep__event__init(event);
+        event->time_ns = i * 1000000;
+        LIST_ADD(&arena, recent.n_events, recent.events, event);
+    }
+    recent.version = 7;
+    k.events = &recent;
+    ck_assert_int_eq(call(ui_event_stream, ""), 0);
+    while ((size = a.stream->read(a.stream, piece, sizeof(piece))) > 0)
+        ck_assert_int_eq(buf_printf(&text, "%.*s", (int)size, piece), 0);
+    ck_assert_int_eq(size, 0);
+    ck_assert_mem_eq(buf_str(&text), head, strlen(head));
+    json_t *message = json_loads(buf_str(&text) + strlen(head), 0, NULL);
+    const json_t *events = json_object_get(message, "events");
+
+    ck_assert_uint_eq(json_array_size(events), UI_EVENTS_MAX);
+    ck_assert_int_eq(json_integer_value(json_object_get(json_array_get(events, 0), "time")), 1);
+    json_decref(message);
+    k.events = NULL; /* the manager fails */
+    ck_assert_int_eq(a.stream->read(a.stream, piece, sizeof(piece)), API_STREAM_END);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("ctl_ui_changes");
+    TCase *t = tcase_create("changes");
+
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_add_loop_test(t, commands_are_quoted_for_a_shell, 0, (int)ARRAY_LEN(commands));
+    tcase_add_loop_test(t, a_bad_request_names_its_fault, 0, (int)ARRAY_LEN(bad));
+    tcase_add_test(t, scaling_survives_a_lost_race_with_the_leader);
+    tcase_add_test(t, a_restart_forces_an_update);
+    tcase_add_loop_test(t, an_outdated_plan_is_not_applied, 0, 2);
+    tcase_add_test(t, the_network_check_tells_what_it_has_left_out);
+    tcase_add_test(t, the_stream_has_the_newest_events_once);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failures = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failures == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
