@@ -1,5 +1,6 @@
 // The page of one host: its problems, details, labels, volumes and tasks.
 
+import { nodeActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, capitalize, clock, compareNames, number, plural } from '../format.js';
 import { nodeFindings, sentence } from '../problems.js';
@@ -112,7 +113,7 @@ export function mount(root, { id }) {
     }
     const { tone, text } = nodeStatus(node);
     patch(root,
-      pageHead(nodeName(id), { crumbs: CRUMBS, badges: [roleTag(node), badge(tone, text)] }),
+      pageHead(nodeName(id), { crumbs: CRUMBS, badges: [roleTag(node), badge(tone, text)], actions: nodeActions(node) }),
       [...nodeFindings(node)].map(([severity, what, reason]) => notice(severity, h('strong', null, `This host ${what}.`), ' ', sentence(reason))),
       hostStats(node),
       tasksCard(),
