@@ -8,6 +8,7 @@
 #include "ctl/api/clients.h"
 #include "ctl/api/ui/feed.h"
 #include "ctl/api/ui/listen.h"
+#include "ctl/api/ui/watcher.h"
 #include "ctl/api/ui/web.h"
 
 enum { PEM_BYTES_MAX = 1 << 20 };
@@ -106,6 +107,9 @@ int ui_server_start(const struct flags *f, const struct client_options *managers
     set_guard(&s, f, &at);
     s.clients = clients_new(managers);
     s.feed = ui_feed_new(s.guard.write);
+    rc = ui_watcher_start(managers, s.feed, e);
+    if (rc < 0)
+        return rc;
     const struct ui_web_options o = { .fd = at.fd,
                                       .guard = &s.guard,
                                       .certificate_pem = buf_str(&s.certificate),
