@@ -155,12 +155,13 @@ bool ui_mirror_node_is_down(const struct ui_mirror *m, const char *id)
 /* ---- what rows say of other objects ---- */
 
 /* Ignores the placement, because a task that still fits a new one is not replaced. */
-static bool same_task_spec(const Skep__TaskSpec *a, const Skep__TaskSpec *b)
+static bool same_task_spec(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
-    Skep__TaskSpec x = *a, y = *b;
+    Skep__TaskSpec x = *a->task, y = *b->task;
 
     x.placement = y.placement = NULL;
-    return message_equal(&x.base, &y.base);
+    return message_equal(&x.base, &y.base) && message_equal((const ProtobufCMessage *)a->endpoint,
+                                                            (const ProtobufCMessage *)b->endpoint);
 }
 
 static void compare_revisions(const struct ui_mirror *m)
@@ -172,7 +173,7 @@ static void compare_revisions(const struct ui_mirror *m)
         const struct entry *service = r != NULL ? find(m, UI_SERVICES, r->service_id) : NULL;
 
         if (service != NULL && (v->changed || service->changed))
-            v->outdated = !same_task_spec(r->spec->task, service->object->service->spec->task);
+            v->outdated = !same_task_spec(r->spec, service->object->service->spec);
     }
 }
 

@@ -7,6 +7,7 @@
 #   join     all agents join
 #   connect  they connect at once; idle cost
 #   scale    TASKS tasks start in SERVICES services; the script ends then, or after LIMIT seconds (scale.sh)
+#   ui       `ctl ui` with TASKS tasks in SERVICES services; the script ends then (ui.sh)
 #   many     100 000 tasks come and go
 #   remove   TASKS tasks (default two for each agent) come and go
 #   rounds   the same ROUNDS times (default 15), measured without looking on
@@ -202,6 +203,12 @@ end_tasks() {
 # shellcheck disable=SC2046 # a list
 [ -z "$(ctl_on "$lead" service ls -q)" ] || ctl_on "$lead" service rm $(ctl_on "$lead" service ls -q) >/dev/null
 wait_for "no tasks" no_tasks
+if has_part ui; then
+    # shellcheck source=test/bench/agents/ui.sh
+    . test/bench/agents/ui.sh
+    ui
+    exit
+fi
 if has_part many; then
     start_tasks 100000
     row "the leader with them" "$(rss_mb "$lead") MB"
