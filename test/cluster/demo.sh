@@ -287,7 +287,7 @@ step_books() {
 # ---- running them -----------------------------------------------------------------------------------
 
 finish() {
-    local rc=$?
+    local rc=$? page
     trap - EXIT
     customers_stop
     rm -rf "$orders"
@@ -300,6 +300,7 @@ The lab is up. Try:
   lab kill w2                lab ctl service logs --tail 5 shop_worker      lab help
 and when done: lab down
 TEXT
+        page=$(lab ui m1 --write) && echo "Open ${bold}$page${off} in a browser. m1 serves this page; 'lab ui m2' starts another."
     else
         lab down || rc=1
     fi

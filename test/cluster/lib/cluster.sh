@@ -261,3 +261,20 @@ lab_leftovers() {
     echo "$found"
     return 1
 }
+
+# lab_ui HOST [OPTION...]: the server is a process of the host and ends with it, but it listens in this machine's network.
+lab_ui() {
+    local host=$1 out server
+    shift
+    out=$(mktemp "$LAB/hosts/$host/log/ui.XXXX") || return 1
+    (
+        close_fds
+        echo 0 >"$(cgroup_dir "$host")/init/cgroup.procs" || exit 1
+        unset DOCKER_HOST DOCKER_CONTEXT SKEP_HOST
+        PATH=$HOST_PATH exec setsid nsenter -t "$(host_init_pid "$host")" -m -u -i -p -- ctl ui "$@"
+    ) </dev/null >"$out" 2>&1 &
+    server=$!
+    has_answered() { grep -q '^https\?://' "$out" || ! kill -0 "$server" 2>/dev/null; }
+    wait_until 60 has_answered
+    grep '^https\?://' "$out" || die "ctl ui did not start: $(cat "$out")"
+}
