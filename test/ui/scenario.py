@@ -147,7 +147,7 @@ class Scenario:
         ctl("node", "promote", "w1")
         self.browser.wait_text("2 of 2 managers up")
         # A new manager has no vote until it has caught up, and m1 would go on leading without it.
-        self.browser.wait("the vote of w1", lambda: "skep_raft_voters 2" in ctl("metrics"))
+        self.browser.wait("the vote of w1", lambda: 'skep_raft_members{role="voter"} 2' in ctl("metrics"))
         lab("kill", "w1", "managerd")
         self.browser.wait_text("no leader", "#banner")
         self.browser.wait_text("last knew", "#banner")
