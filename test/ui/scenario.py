@@ -69,7 +69,8 @@ class Scenario:
                "--env", f"DB_PASSWORD={PASSWORD}", "--env", f"NOTE={MARKUP}", "--constraint", "node.hostname==m1",
                "--mount", "type=volume,source=notes,target=/notes", IMAGE, "sh", "-c", 'echo "$NOTE"; exec sleep 1d')
         create("broken", "--restart-condition", "none", IMAGE, "/" + MARKUP)
-        ctl("service", "update", "-d", "--label-add", f"note={MARKUP}", "talker")
+        ctl("service", "update", "-d", "--label-add", f"note={MARKUP}", "--env-add", f"DB_PASSWORD={PASSWORD}-2",
+            "talker")
         for route, selector in ((self.host_route("w1"), "main"), ("#/services", "main"), ("#/services/broken", "main"),
                                 ("#/services/talker/logs", "#log"), ("#/services/talker/history", "#differences")):
             browser.go(route)
@@ -118,7 +119,7 @@ class Scenario:
             else:
                 raise AssertionError(f"the Tab key does not reach {name}")
             ActionChains(self.browser.driver).send_keys(Keys.ENTER).perform()
-            self.browser.wait_text(name, "h1")
+            self.browser.wait(f"the page {name}", lambda: name.lower() in self.browser.text("h1").lower())
 
     def read_only_page(self) -> None:
         """only a page that may write offers changes"""
