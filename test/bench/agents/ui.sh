@@ -40,6 +40,7 @@ ui() {
     url=$(cat "$dir/ui.url")
     row "the first snapshot after the start" "$(test/bench/ui_pages.py snapshot "$url")"
     row "the snapshot for another page (goal: 1 s on screen)" "$(test/bench/ui_pages.py snapshot "$url")"
+    row "the overview is painted in Chromium (goal: 1000 ms)" "$(test/ui/time_to_usable.py "$url") ms"
     test/bench/ui_pages.py follow "$url" 10 "$dir/page" &
     pids+=($!)
     disown $!
