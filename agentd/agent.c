@@ -473,6 +473,7 @@ static struct executor *new_executor(struct agent *ag)
         .engine_socket = ag->o.engine_socket,
         .files_dir = ag->files_dir,
         .pull_only_missing = ag->o.pull == AGENT_PULL_MISSING,
+        .image_policy = host_policy_images(&ag->o.policy),
         .allow_engine_access = ag->o.allow_engine_access,
         .task_api = ag->o.task_api != AGENT_API_NONE,
         .task_api_writes = ag->o.task_api == AGENT_API_ALL,
@@ -574,6 +575,7 @@ static struct exchange *new_exchange(struct agent *ag, struct err *e)
         .run_dir = ag->o.run_dir,
         .engine_socket = ag->o.engine_socket,
         .engine_calls = ag->o.engine_calls,
+        .image_policy = host_policy_images(&ag->o.policy),
     };
 
     return exchange_new(&o, e);

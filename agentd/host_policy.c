@@ -172,11 +172,16 @@ static char **sorted(struct list_of_names *l, struct arena *a, size_t *ret_count
                          : (char **)arena_dup(a, (void *)l->items, l->count * sizeof(char *));
 }
 
+struct image_policy host_policy_images(const struct host_policy *p)
+{
+    return (struct image_policy){ p->require_digest, p->registries, p->registry_count };
+}
+
 Skep__HostAccess *host_policy_describe(const struct host_policy *p, const char *info, size_t size,
                                        const char *root, struct arena *a)
 {
     Skep__HostAccess *h = ARENA_NEW(a, Skep__HostAccess);
-    struct list_of_names allowed = { 0 }, devices = { 0 };
+    struct list_of_names allowed = { 0 }, devices = { 0 }, registries = { 0 };
     json_t *o = docker_json_parse(info, size, NULL);
 
     for (size_t i = 0; i < ARRAY_LEN(defaults); i++)
@@ -197,7 +202,11 @@ Skep__HostAccess *host_policy_describe(const struct host_policy *p, const char *
             add_devices(&devices, a, root, permission + strlen(HOST_ACCESS_DEVICE));
         }
     }
+    for (size_t i = 0; i < p->registry_count; i++)
+        add(&registries, a, p->registries[i]);
     skep__host_access__init(h);
+    h->require_digest = p->require_digest;
+    h->registries = sorted(&registries, a, &h->n_registries);
     h->allowed = sorted(&allowed, a, &h->n_allowed);
     h->devices = sorted(&devices, a, &h->n_devices);
     return h;

@@ -1,5 +1,6 @@
 /* Builds the part of the node's description that says what tasks may use of this host
- * (common/host_access.h): the permissions, and the allowed devices that exist now. */
+ * (common/host_access.h): the permissions, the allowed devices that exist now, and the image
+ * policy. */
 #ifndef SKEP_AGENTD_HOST_POLICY_H
 #define SKEP_AGENTD_HOST_POLICY_H
 
@@ -7,6 +8,7 @@
 
 #include "common/arena.h"
 #include "common/err.h"
+#include "common/image_policy.h"
 #include "proto/types.pb-c.h"
 
 enum { HOST_POLICY_LINES_MAX = 64 };
@@ -15,7 +17,13 @@ enum { HOST_POLICY_LINES_MAX = 64 };
 struct host_policy {
     const char *allow[HOST_POLICY_LINES_MAX], *deny[HOST_POLICY_LINES_MAX];
     size_t allow_count, deny_count;
+    const char *registries[HOST_POLICY_LINES_MAX];
+    size_t registry_count;
+    bool require_digest;
 };
+
+/* The result borrows from p. */
+struct image_policy host_policy_images(const struct host_policy *p);
 
 /* Fails if an allowed permission includes a denied one, which would then stay allowed. */
 int host_policy_check(const struct host_policy *p, struct err *e) MUST_CHECK;

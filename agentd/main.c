@@ -114,6 +114,14 @@ static const struct flag table[] = {
       .value_name = "PERMISSION",
       .help = "Withdraw a permission that tasks have by default, such as gpus or "
               "device=/dev/kvm" },
+    { .name = "allow-registry",
+      .kind = FLAG_LIST,
+      .value_name = "HOST[:PORT][/PATH]",
+      .help = "Accept images only from these registries; skep.internal stands for the images that "
+              "were built in the cluster or pushed into it (default: all registries)" },
+    { .name = "require-digest",
+      .kind = FLAG_BOOL,
+      .help = "Accept only images that are named by a digest" },
     { .name = "engine-calls",
       .kind = FLAG_STRING,
       .default_text = "all",
@@ -219,6 +227,28 @@ static int take_permissions(const struct flags *f, const char *flag, const char 
     return 0;
 }
 
+static int take_policy(struct host_policy *p, const struct flags *f, struct err *e)
+{
+    int rc = take_permissions(f, "allow", p->allow, &p->allow_count, e);
+
+    if (rc == 0)
+        rc = take_permissions(f, "deny", p->deny, &p->deny_count, e);
+    if (rc < 0)
+        return rc;
+    p->require_digest = flags_bool(f, "require-digest");
+    p->registry_count = flags_list_count(f, "allow-registry");
+    if (p->registry_count > HOST_POLICY_LINES_MAX)
+        return err_set(e, ERR_INVALID, "--allow-registry may be given %d times",
+                       HOST_POLICY_LINES_MAX);
+    for (size_t i = 0; i < p->registry_count; i++) {
+        p->registries[i] = flags_list_at(f, "allow-registry", i);
+        if (image_policy_check_registry(p->registries[i], e) < 0)
+            return flags_locate(f, "allow-registry", i,
+                                err_wrap(e, -ERR_INVALID, "--allow-registry"), e);
+    }
+    return host_policy_check(p, e);
+}
+
 static int settings_take(struct settings *s, const struct flags *f, struct err *e)
 {
     static const char *const availabilities[] = { "active", "pause", "drain", NULL };
@@ -257,11 +287,7 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
         rc = pick(f, "task-api", apis, &api, e);
     s->agent.task_api = (enum agent_task_api)api;
     if (rc == 0)
-        rc = take_permissions(f, "allow", s->agent.policy.allow, &s->agent.policy.allow_count, e);
-    if (rc == 0)
-        rc = take_permissions(f, "deny", s->agent.policy.deny, &s->agent.policy.deny_count, e);
-    if (rc == 0)
-        rc = host_policy_check(&s->agent.policy, e);
+        rc = take_policy(&s->agent.policy, f, e);
     if (rc == 0)
         rc = settings_networks(s, f, e);
     if (rc == 0)

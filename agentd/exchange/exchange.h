@@ -14,6 +14,7 @@
 #include "agentd/sharing/sharing.h"
 #include "agentd/worker/engine_calls.h"
 #include "agentd/worker/task_table.h"
+#include "common/image_policy.h"
 
 struct exchange_options { /* pointers are borrowed */
     struct loop *loop;
@@ -26,6 +27,7 @@ struct exchange_options { /* pointers are borrowed */
     struct net *net; /* NULL: this host has no overlay networks */
     const char *run_dir, *engine_socket;
     enum engine_calls engine_calls; /* the calls that operators may make */
+    struct image_policy image_policy;
 };
 
 struct exchange;

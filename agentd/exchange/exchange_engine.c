@@ -14,6 +14,7 @@
 #include "agentd/docker/http_answer.h"
 #include "agentd/worker/engine_bodies.h"
 #include "agentd/worker/engine_calls.h"
+#include "agentd/worker/engine_images.h"
 #include "common/assert.h"
 #include "common/image_name.h"
 #include "common/rpc/exchange_local.h"
@@ -340,7 +341,11 @@ static bool judge_body(struct exchange_call *c)
 {
     enum engine_body kind = c->execs ? ENGINE_BODY_EXEC : ENGINE_BODY_CREATE;
     bool judged = c->execs || (c->only_attached && c->network == NULL);
+    bool container = !c->execs && !c->plain && c->network == NULL;
 
+    if (container && engine_images_check_create(&c->o.x->o.image_policy, buf_str(&c->body),
+                                                c->body.size, &c->refused) < 0)
+        return false;
     return !judged || engine_body_rebuild(kind, &c->body, &c->refused) == 0;
 }
 
@@ -501,6 +506,8 @@ static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
     CLEANUP_FREE char *path = NULL;
     int rc = check_policy(c, r);
 
+    if (rc == 0)
+        rc = engine_images_check_call(&c->o.x->o.image_policy, r->method, r->path, &c->refused);
     if (rc == 0 && c->o.full)
         rc = err_set(&c->refused, ERR_UNAVAILABLE,
                      "%d calls to its engine are open already, its limit; try again later",

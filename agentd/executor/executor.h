@@ -10,6 +10,7 @@
 #include "agentd/node_ids.h"
 #include "agentd/watch.h"
 #include "agentd/worker/task_table.h"
+#include "common/image_policy.h"
 
 struct executor_options { /* pointers are borrowed */
     struct loop *loop;
@@ -18,6 +19,7 @@ struct executor_options { /* pointers are borrowed */
     const struct node_ids *ids;
     const struct task_table *table;
     struct description *description;
+    struct image_policy image_policy;
     struct networks *networks;
     struct images *images;
     struct sharing *sharing;

@@ -431,6 +431,11 @@ void job_pull(struct job *j)
         job_end(j, TASK_RESULT_FATAL, e.message);
         return;
     }
+    if (image_policy_check(&j->ex->o.image_policy, a->spec->task->container->image, &e) < 0) {
+        (void)err_wrap(&e, -ERR_PERMISSION, "this host does not accept the image");
+        job_end(j, TASK_RESULT_FATAL, e.message);
+        return;
+    }
     image_ref_full(a->spec->task->container->image, &ref, full, sizeof(full));
     images_note_task(j->ex->o.images);
     j->entry->image_is_copy = false;

@@ -137,15 +137,21 @@ const char *engine_calls_started(const char *method, const char *path, size_t *r
     return p.at[1];
 }
 
+bool engine_calls_creates_image(const char *method, const char *path)
+{
+    struct parts p;
+
+    split(path, &p);
+    return strcmp(method, "POST") == 0 && p.count == 2 && part_is(&p, 0, "images") &&
+           part_is(&p, 1, "create");
+}
+
 /* Follows the engine, which pulls when the first parameter called fromImage has a value. */
 bool engine_calls_pulls(const char *method, const char *path)
 {
     static const char name[] = "fromImage=";
-    struct parts p;
 
-    split(path, &p);
-    if (strcmp(method, "POST") != 0 || p.count != 2 || !part_is(&p, 0, "images") ||
-        !part_is(&p, 1, "create"))
+    if (!engine_calls_creates_image(method, path))
         return false;
     for (const char *at = strchr(path, '?'); at != NULL; at = strchr(at + 1, '&')) {
         if (strncmp(at + 1, name, strlen(name)) == 0)

@@ -32,6 +32,8 @@ char *engine_calls_path(enum engine_calls allowed, const char *path);
  * as *ret_size bytes within path; NULL for other calls. */
 const char *engine_calls_connected(const char *method, const char *path, size_t *ret_size,
                                    bool *ret_leave);
+/* Returns whether the call pulls or imports an image. */
+bool engine_calls_creates_image(const char *method, const char *path);
 /* Returns whether the call pulls an image from a registry, rather than importing an archive. */
 bool engine_calls_pulls(const char *method, const char *path);
 /* Returns whether the call asks for a container's stats. */

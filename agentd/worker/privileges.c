@@ -3,6 +3,7 @@
 
 #include "agentd/worker/build.h"
 #include "common/host_access.h"
+#include "common/image_policy.h"
 
 static void add_security_option(struct build *b, json_t *host, const char *prefix,
                                 const char *value)
@@ -85,7 +86,12 @@ void build_privileges(struct build *b, json_t *host)
 {
     const Skep__ContainerSpec *c = b->spec;
     CLEANUP_FREE char *denied = host_access_denied(c, b->node->host_access);
+    const struct image_policy policy = image_policy_of(b->node->host_access);
+    struct err e = { 0 };
 
+    /* The agent may have restarted with a new policy since it pulled the image. */
+    if (image_policy_check(&policy, c->image, &e) < 0)
+        build_fail(b, "this host does not accept the image: %s", e.message);
     if (denied != NULL)
         build_fail(b, "this host does not allow what the task needs: %s", denied);
     add_security_options(b, host);

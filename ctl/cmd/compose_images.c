@@ -6,6 +6,7 @@
 #include "ctl/compose/build.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/pulled.h"
+#include "ctl/spec/content_trust.h"
 #include "ctl/spec/spec.h"
 
 static int load(struct ctl *c, bool with_dependencies, struct project *p, struct err *e)
@@ -105,6 +106,8 @@ static int pull_service(struct pulled *pulled, struct images *known,
     const char *asked = NULL;
     int rc = parse_image(&c->arena, s->image, &asked, e);
 
+    if (rc == 0)
+        rc = content_trust_check(asked, e);
     if (rc < 0)
         return rc;
     k.image = arena_strdup(&c->arena, asked);

@@ -7,6 +7,7 @@
 #include "ctl/ops/image.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/output.h"
+#include "ctl/spec/content_trust.h"
 
 enum { SHORT_DIGITS = 12 };
 
@@ -101,6 +102,10 @@ static int offer(struct ctl *c, const struct cluster_image *image, Skep__Service
                           service_name(s), name, service_name(s));
         return 0;
     }
+    int rc = content_trust_check(name, e);
+
+    if (rc < 0)
+        return err_wrap(e, rc, "service %s", service_name(s));
     (void)fprintf(c->err, "Updating service %s\n", service_name(s));
     image_pin(ctl_context(c), image, s->spec->task);
     body.id = s->id;

@@ -13,6 +13,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
+#include "ctl/spec/content_trust.h"
 
 enum { INPUT_BYTES_MAX = 64 << 20 };
 
@@ -262,6 +263,8 @@ static int make_service(struct import *im, json_t *o, struct err *e)
     skep__service_spec__init(&s);
     if (rc == 0)
         rc = json_read_service_spec(&im->c->arena, spec, &s, e);
+    if (rc == 0 && s.task != NULL && s.task->container != NULL)
+        rc = content_trust_check(s.task->container->image, e);
     return rc < 0 || im->dry ? rc : service_send_create(ctl_context(im->c), &s, &made, e);
 }
 

@@ -10,6 +10,7 @@
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
 #include "ctl/cmd/session.h"
+#include "ctl/spec/content_trust.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cmd/cmd.h"
 
@@ -210,8 +211,10 @@ int container_run(struct ctl *c)
         return ctl_fail(c, "the input device is not a TTY");
     if (ctl_client(c) == NULL)
         return EXIT_NOT_RUN;
-    int rc = choose_node(&r, &e);
+    int rc = content_trust_check(r.image, &e);
 
+    if (rc == 0)
+        rc = choose_node(&r, &e);
     if (rc == 0)
         rc = create(&r, &e);
     if (rc < 0) {

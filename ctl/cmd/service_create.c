@@ -5,6 +5,7 @@
 
 #include "common/level.h"
 #include "common/text.h"
+#include "ctl/spec/content_trust.h"
 #include "ctl/spec/image.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/progress.h"
@@ -28,6 +29,8 @@ int service_create(struct ctl *c)
     struct err e = { 0 };
     int rc = spec_create(c, &spec, &e);
 
+    if (rc == 0)
+        rc = content_trust_check(spec->task->container->image, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
@@ -153,10 +156,14 @@ int service_update(struct ctl *c)
                                   .rollback_asked = rollback,
                                   .timeout_ns = flags_duration(c->flags, "wait-timeout") };
     Skep__Service *service = NULL;
+    struct err e = { 0 };
     int status;
 
     if (rollback && other_flags(c))
         return ctl_fail(c, "other flags may not be combined with --rollback");
+    if (flags_given(c->flags, "image") &&
+        content_trust_check(flags_string(c->flags, "image"), &e) < 0)
+        return ctl_fail(c, "%s", e.message);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     status = rollback ? roll_back(c, ref, &service)

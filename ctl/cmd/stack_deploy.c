@@ -83,6 +83,8 @@ int stack_deploy(struct ctl *c)
                      flags_string(c->flags, "resolve-image"));
     if (rc == 0)
         rc = stack_plan(&d.plan, &e);
+    if (rc == 0)
+        rc = deployment_check_trust(&d, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)

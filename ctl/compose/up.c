@@ -63,8 +63,10 @@ static int deploy_copy(struct deployment *deployment, const void *ctx, struct er
 int up_prepare(struct up *u, struct err *e)
 {
     struct ctl *c = u->project.ctl;
-    int rc = compose_connect(c, e);
+    int rc = deployment_check_trust(&u->deployment, e);
 
+    if (rc == 0)
+        rc = compose_connect(c, e);
     if (rc == 0)
         rc = deployment_look(&u->deployment, e);
     if (rc == 0)

@@ -174,6 +174,10 @@ static json_t *description_json(const Skep__NodeDescription *d)
         if (d->host_access != NULL) {
             json_set_strings(o, "Allowed", d->host_access->n_allowed, d->host_access->allowed);
             json_set_strings(o, "Devices", d->host_access->n_devices, d->host_access->devices);
+            json_set_strings(o, "AllowedRegistries", d->host_access->n_registries,
+                             d->host_access->registries);
+            if (d->host_access->require_digest)
+                (void)json_object_set_new(o, "RequireDigest", json_true());
         }
         json_set_string(o, "DiskFull", d->disk_full);
         if (d->network != NULL)

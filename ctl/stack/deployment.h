@@ -46,5 +46,7 @@ typedef int deployment_fn(struct deployment *copy, const void *ctx, struct err *
  * is built or changed. Managers that cannot plan do not hold up the deployment. */
 int deployment_rehearse(const struct deployment *d, deployment_fn *deploy, const void *ctx,
                         struct err *e) MUST_CHECK;
+/* Refuses images without a digest while DOCKER_CONTENT_TRUST is set. Call it before any change. */
+int deployment_check_trust(const struct deployment *d, struct err *e) MUST_CHECK;
 
 #endif

@@ -7,6 +7,7 @@
 #include "ctl/ops/dry_run.h"
 #include "ctl/ops/history.h"
 #include "ctl/ops/service.h"
+#include "ctl/spec/content_trust.h"
 #include "ctl/stack/deployment.h"
 
 /* Gives the plan its own copies of what a deployment changes. */
@@ -52,6 +53,18 @@ int deployment_rehearse(const struct deployment *d, deployment_fn *deploy, const
     if (rc == 0 || run.unanswered)
         return 0;
     *e = why;
+    return rc;
+}
+
+int deployment_check_trust(const struct deployment *d, struct err *e)
+{
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < d->plan.services.count; i++) {
+        const Skep__ServiceSpec *spec = d->plan.services.items[i];
+
+        rc = content_trust_check(spec->task->container->image, e);
+    }
     return rc;
 }
 

@@ -136,6 +136,9 @@ int validate_offered_access(const Skep__HostAccess *h, struct err *e)
     int rc =
         check_lines("host_access.allowed", h->allowed, h->n_allowed, HOST_ACCESS_ENTRIES_MAX, e);
 
+    if (rc == 0)
+        rc = check_lines("host_access.registries", h->registries, h->n_registries,
+                         HOST_ACCESS_ENTRIES_MAX, e);
     return rc < 0 ? rc
                   : check_lines("host_access.devices", h->devices, h->n_devices,
                                 HOST_ACCESS_ENTRIES_MAX, e);

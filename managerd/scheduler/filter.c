@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/host_access.h"
+#include "common/image_policy.h"
 #include "managerd/scheduler/affinities.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -100,14 +101,27 @@ static const char *network_error(const struct needs *needs, const Skep__Node *no
     return NULL;
 }
 
+static char *host_denial(const struct needs *needs, const Skep__HostAccess *host)
+{
+    const struct image_policy policy = image_policy_of(host);
+
+    if (needs->image != NULL && image_policy_restricts(&policy)) {
+        struct err e = { 0 };
+
+        if (image_policy_check(&policy, needs->image, &e) < 0)
+            return xstrdup(e.message);
+    }
+    return needs->of_host != NULL ? host_access_denied(needs->of_host, host) : NULL;
+}
+
 char *filter_detail(const struct needs *needs, enum scheduler_filter filter, const Skep__Node *node)
 {
     const Skep__HostAccess *host =
         node->description != NULL ? node->description->host_access : NULL;
 
     if (filter == SCHEDULER_DENIED)
-        return host_access_denied(needs->of_host, host);
-    if (filter == SCHEDULER_DEVICE)
+        return host_denial(needs, host);
+    if (filter == SCHEDULER_DEVICE && needs->of_host != NULL)
         return host_access_missing(needs->of_host, host);
     const char *error = filter == SCHEDULER_NETWORK ? network_error(needs, node) : NULL;
 
@@ -117,7 +131,7 @@ char *filter_detail(const struct needs *needs, enum scheduler_filter filter, con
 static bool host_refuses(const struct needs *needs, enum scheduler_filter filter,
                          const Skep__Node *node)
 {
-    CLEANUP_FREE char *why = needs->of_host != NULL ? filter_detail(needs, filter, node) : NULL;
+    CLEANUP_FREE char *why = filter_detail(needs, filter, node);
 
     return why != NULL;
 }
@@ -295,8 +309,7 @@ void filter_details(const struct scheduler *s, const struct group *g,
 {
     for (size_t i = 0; i < SCHEDULER_FILTER_COUNT; i++)
         ret_details[i] = NULL;
-    for (size_t i = 0; (g->needs.overlay || g->needs.of_host != NULL) && i < s->nodes.capacity;
-         i++) {
+    for (size_t i = 0; i < s->nodes.capacity; i++) {
         const struct snode *n = s->nodes.nodes[i];
         enum scheduler_filter filter = n != NULL ? ask_static(s, g, n) : SCHEDULER_PASS;
 

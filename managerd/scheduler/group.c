@@ -160,6 +160,7 @@ static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const st
         n->features = task_features_find(task);
         if (task->container != NULL && host_access_used(task->container))
             n->of_host = task->container;
+        n->image = task->container != NULL ? task->container->image : NULL;
         if (task->log_driver != NULL)
             n->log_driver = task->log_driver->name;
     }

@@ -129,6 +129,7 @@ struct needs {
     const Skep__Placement *placement;
     struct task_features features;
     const Skep__ContainerSpec *of_host; /* NULL: it asks for no device or privilege */
+    const char *image;                  /* NULL: it has no container */
     uint32_t max_replicas;
     bool has_affinities, has_soft_constraints;
     bool alone; /* max_replicas is 1 because of an anti-affinity against the service itself */

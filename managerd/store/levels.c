@@ -24,6 +24,8 @@ static const struct level_rule rules[] = {
     { FIELD(node_description, "host_access"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(host_access, "allowed"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(host_access, "devices"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(host_access, "require_digest"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(host_access, "registries"), .level = LEVEL_4, .below = LEVEL_KEEP },
     /* Old leaders go by `degraded`, which says the same. */
     { FIELD(node_description, "disk_full"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(node_description, "disk_unknown"), .level = LEVEL_4, .below = LEVEL_KEEP },

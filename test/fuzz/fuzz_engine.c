@@ -11,9 +11,24 @@
 #include "agentd/docker/network.h"
 #include "agentd/docker/volume_list.h"
 #include "agentd/worker/container.h"
+#include "agentd/worker/engine_images.h"
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
 #include "common/text.h"
+
+/* Text without a digest never passes a policy that demands one. */
+static void judge_images(const char *text, size_t size)
+{
+    static const char *const registries[] = { "docker.io/library", "r.example:5000" };
+    const struct image_policy p = { true, registries, ARRAY_LEN(registries) };
+    CLEANUP_FREE char *path = xasprintf("/images/create?fromImage=%s", text);
+
+    if (engine_images_check_call(&p, "POST", path, NULL) == 0 ||
+        engine_images_check_create(&p, text, size, NULL) == 0)
+        ASSERT(size > 64);
+    if (image_policy_check_registry(text, NULL) == 0)
+        ASSERT(size > 0);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -145,6 +160,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     default:
         clean(text);
+        judge_images(text, size - 1);
         break;
     }
     free(text);

@@ -42,7 +42,10 @@ static void teardown(void)
 /* Returns why spec cannot run on a host with these lines, which may be NULL; "" if it can. */
 static const char *verdict(const char *allow, const char *deny)
 {
-    const struct host_policy p = { { allow }, { deny }, allow != NULL, deny != NULL };
+    const struct host_policy p = { .allow = { allow },
+                                   .deny = { deny },
+                                   .allow_count = allow != NULL,
+                                   .deny_count = deny != NULL };
     const Skep__HostAccess *h = host_policy_describe(&p, INFO, strlen(INFO), root, &arena);
     CLEANUP_FREE char *denied = host_access_denied(&spec, h);
     CLEANUP_FREE char *missing = host_access_missing(&spec, h);
@@ -156,7 +159,10 @@ END_TEST
 
 static int check_lines(const char *allow, const char *deny)
 {
-    return host_policy_check(&(struct host_policy){ { allow }, { deny }, 1, 1 }, NULL);
+    return host_policy_check(
+        &(struct host_policy){
+            .allow = { allow }, .deny = { deny }, .allow_count = 1, .deny_count = 1 },
+        NULL);
 }
 
 START_TEST(a_denial_without_effect_is_refused)

@@ -71,6 +71,13 @@ static void no_gpu(Skep__Node *n, Skep__Service *web)
     r->generic[0]->kind = fixture_str(&rig.f, "gpu");
     r->generic[0]->value = 1;
 }
+static void image_by_tag(Skep__Node *n, Skep__Service *web)
+{
+    n->description->host_access = ARENA_NEW(&rig.f.arena, Skep__HostAccess);
+    skep__host_access__init(n->description->host_access);
+    n->description->host_access->require_digest = true;
+    web->spec->task->container->image = fixture_str(&rig.f, "web:1");
+}
 static void no_description(Skep__Node *n, Skep__Service *web)
 {
     n->description = NULL;
@@ -169,6 +176,9 @@ static const struct refusal {
     { "old engine", old_engine,
       "no suitable node (Docker Engine too old on 1 node: a volume subpath needs version 26 or "
       "newer)" },
+    { "image policy", image_by_tag,
+      "no suitable node (not allowed on 1 node: agentd.conf has \"require-digest\", so name the "
+      "image web:1 as NAME@sha256:DIGEST)" },
     { "drained", drain, "no suitable node (1 node not available for new tasks)" },
     { "paused", pause_node, "no suitable node (1 node not available for new tasks)" },
     { "down", down, "no suitable node (1 node not available for new tasks)" },

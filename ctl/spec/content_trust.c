@@ -1,0 +1,31 @@
+#include "ctl/spec/content_trust.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/image_policy.h"
+#include "common/mem.h"
+
+/* As for docker, every value enables it unless it is empty or one of Go's spellings of false. */
+static bool is_enabled(void)
+{
+    static const char *const off[] = { "", "0", "f", "F", "false", "False", "FALSE" };
+    const char *value = getenv("DOCKER_CONTENT_TRUST");
+
+    for (size_t i = 0; value != NULL && i < ARRAY_LEN(off); i++) {
+        if (strcmp(value, off[i]) == 0)
+            return false;
+    }
+    return value != NULL;
+}
+
+int content_trust_check(const char *image, struct err *e)
+{
+    if (!is_enabled() || image_is_pinned(image))
+        return 0;
+    return err_set(
+        e, ERR_PRECONDITION,
+        "DOCKER_CONTENT_TRUST is set, but ctl cannot verify %.60s. Use NAME@DIGEST "
+        "with the digest from 'docker pull', or 'docker service create' through Skep's Docker API",
+        image);
+}
