@@ -10,6 +10,7 @@ raise_session_priority
 . "$here/lib/image.sh"
 . "$here/lib/unpack.sh"
 root=$here/../..
+SKEP_BUILD=${SKEP_BUILD:-$root/build/release}
 MACHINES=$(mktemp -d -p /run) # out of sight of other tests: their tasks mount /
 LAB=$MACHINES # where images are made
 work=$(mktemp -d) server=
