@@ -6,6 +6,7 @@
 #include "common/task_name.h"
 #include "common/text.h"
 #include "ctl/client/client.h"
+#include "ctl/client/container_stats.h"
 #include "ctl/client/engine.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
@@ -51,34 +52,6 @@ static const char *size_text(struct arena *a, double size, bool binary)
     return arena_printf(a, "%.*g%s", binary ? 4 : 3, size, units[binary][i]);
 }
 
-static double cpu_percent(const json_t *s)
-{
-    const json_t *now = json_object_get(s, "cpu_stats"),
-                 *before = json_object_get(s, "precpu_stats");
-    double used =
-        number(now, "cpu_usage", "total_usage") - number(before, "cpu_usage", "total_usage");
-    double passed =
-        number(now, "system_cpu_usage", NULL) - number(before, "system_cpu_usage", NULL);
-    double cpus = number(now, "online_cpus", NULL);
-
-    if (cpus == 0)
-        cpus = (double)json_array_size(
-            json_object_get(json_object_get(now, "cpu_usage"), "percpu_usage"));
-    return used > 0 && passed > 0 ? used / passed * cpus * 100 : 0;
-}
-
-/* Returns memory usage without the inactive page cache, from cgroup v1 or else v2 statistics. */
-static double memory_used(const json_t *s)
-{
-    const json_t *m = json_object_get(s, "memory_stats");
-    double used = number(m, "usage", NULL), v1 = number(m, "stats", "total_inactive_file");
-    double v2 = number(m, "stats", "inactive_file");
-
-    if (v1 > 0 && v1 < used)
-        return used - v1;
-    return v2 < used ? used - v2 : used;
-}
-
 static const char *network_text(struct arena *a, const json_t *s)
 {
     json_t *networks = json_object_get(s, "networks"), *n;
@@ -122,7 +95,7 @@ struct wanted {
 /* Builds a task's row. Shows dashes when the engine gave no statistics, as docker does. */
 static json_t *make_row(struct arena *a, const struct wanted *w, const json_t *s, bool trunc)
 {
-    double used = memory_used(s), limit = number(s, "memory_stats", "limit");
+    double used = container_memory_used(s), limit = number(s, "memory_stats", "limit");
     bool known = s != NULL && json_object_get(s, "cpu_stats") != NULL;
     const char *id = trunc ? arena_printf(a, "%.12s", w->id) : w->id;
 
@@ -132,7 +105,7 @@ static json_t *make_row(struct arena *a, const struct wanted *w, const json_t *s
                          "MemPerc", "--", "NetIO", "--", "BlockIO", "--", "PIDs", "--");
     return json_pack(
         "{ss,ss,ss,ss,ss,ss,ss,ss,ss,ss}", "Container", w->ref, "ID", id, "Name", w->name, "Node",
-        w->node, "CPUPerc", arena_printf(a, "%.2f%%", cpu_percent(s)), "MemUsage",
+        w->node, "CPUPerc", arena_printf(a, "%.2f%%", container_cpu_percent(s)), "MemUsage",
         arena_printf(a, "%s / %s", size_text(a, used, true), size_text(a, limit, true)), "MemPerc",
         arena_printf(a, "%.2f%%", limit > 0 ? used / limit * 100 : 0), "NetIO", network_text(a, s),
         "BlockIO", block_text(a, s), "PIDs",
