@@ -80,9 +80,10 @@ static void clear_store(void)
 static void record(uint64_t now_ms, double used_ms)
 {
     const struct usage_place where = { "n1", "c1" };
-    json_t *stats = json_pack("{s{s{sf}sfsi}s{sis{si}}}", "cpu_stats", "cpu_usage", "total_usage",
-                              used_ms * 1e6, "system_cpu_usage", (double)now_ms * 2e6, "online_cpus",
-                              2, "memory_stats", "usage", 500, "stats", "inactive_file", 100);
+    json_t *stats =
+        json_pack("{s{s{sf}sfsi}s{sis{si}}}", "cpu_stats", "cpu_usage", "total_usage",
+                  used_ms * 1e6, "system_cpu_usage", (double)now_ms * 2e6, "online_cpus", 2,
+                  "memory_stats", "usage", 500, "stats", "inactive_file", 100);
 
     usage_record(&store, "t", &where, stats, now_ms);
     json_decref(stats);
@@ -142,7 +143,8 @@ START_TEST(tasks_and_samples_are_bounded)
     json_decref(usage);
     for (int i = 1; i < USAGE_TASKS_MAX; i++)
         ck_assert(usage_claim(&store, arena_printf(&a, "t%d", i), 1000, &place));
-    ck_assert_uint_eq(usage_interval_ms(&store, 1000), (uint64_t)USAGE_TASKS_MAX * USAGE_MS_PER_TASK);
+    ck_assert_uint_eq(usage_interval_ms(&store, 1000),
+                      (uint64_t)USAGE_TASKS_MAX * USAGE_MS_PER_TASK);
     ck_assert(!usage_claim(&store, "another", 1000, &place));
     ck_assert(usage_claim(&store, "another", USAGE_KEEP_MS, &place));
     ck_assert_ptr_null(usage_json(&store, "t", USAGE_KEEP_MS));

@@ -2,6 +2,7 @@
 #include "ctl/api/ui/changes.h"
 #include "ctl/api/ui/event_stream.h"
 #include "ctl/api/ui/network_check.h"
+#include "ctl/api/ui/service_handlers.h"
 #include "ctl/api/ui/ui.h"
 
 /* clang-format off */
@@ -11,6 +12,13 @@ const struct ui_route ui_routes[] = {
     { "POST", "/api/changes/apply",  true,  ui_change_apply },
     { "POST", "/api/networks/check", false, ui_network_check },
     { "GET",  "/api/events",         false, ui_event_stream },
+    { "GET",  "/api/services/*/why", false, ui_service_why },
+    { "GET",  "/api/services/*/history", false, ui_history },
+    { "GET",  "/api/services/*/changes", false, ui_changes },
+    { "GET",  "/api/stacks/*/history", false, ui_history },
+    { "GET",  "/api/stacks/*/changes", false, ui_changes },
+    { "GET",  "/api/logs", false, ui_logs },
+    { "GET",  "/api/usage", false, ui_usage },
     { 0 },
 };
 /* clang-format on */

@@ -147,15 +147,16 @@ json_t *usage_json(const struct usage_store *s, const char *task, uint64_t now_m
         return NULL;
     json_t *samples = json_array();
 
-    for (size_t i = series->total - MIN(series->total, (size_t)SAMPLES_MAX); i < series->total; i++) {
+    for (size_t i = series->total - MIN(series->total, (size_t)SAMPLES_MAX); i < series->total;
+         i++) {
         const struct sample *p = &series->samples[i % SAMPLES_MAX];
         uint64_t age = now_ms - MIN(now_ms, p->at_ms);
 
         if (age <= USAGE_KEEP_MS)
             (void)json_array_append_new(
-                samples, json_pack("[Io?f]", (json_int_t)age,
-                                   p->cpu < 0 ? NULL : json_real(round(p->cpu * 100) / 100),
-                                   p->memory));
+                samples,
+                json_pack("[Io?f]", (json_int_t)age,
+                          p->cpu < 0 ? NULL : json_real(round(p->cpu * 100) / 100), p->memory));
     }
     return json_pack("{ssso}", "error", series->error != NULL ? series->error : "", "samples",
                      samples);

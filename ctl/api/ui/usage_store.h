@@ -1,5 +1,6 @@
 /* Keeps the last minutes of CPU and memory usage of the tasks that pages show, and decides when
- * each is sampled again. Times are milliseconds of a monotonic clock. Pure; one thread at a time. */
+ * each is sampled again. Times are milliseconds of a monotonic clock. Pure; one thread at a time.
+ */
 #ifndef SKEP_CTL_API_UI_USAGE_STORE_H
 #define SKEP_CTL_API_UI_USAGE_STORE_H
 

@@ -10,6 +10,8 @@ import * as networks from './views/networks.js';
 import * as overview from './views/overview.js';
 import * as volumes from './views/volumes.js';
 import * as services from './views/services.js';
+import * as service from './views/service.js';
+import * as stack from './views/stack.js';
 
 /**
  * A view is mounted once the state is loaded. update() is called right after mount(), after
@@ -29,6 +31,8 @@ const ROUTES = [
   ['volumes', 'Volumes', volumes],
   ['networks', 'Networks', networks],
   ['events', 'Events', events],
+  ['services/:id/:tab?/:task?', 'Services', service],
+  ['stacks/:name/:tab?', 'Services', stack],
 ];
 
 /** @type {ViewModule} */

@@ -1,0 +1,109 @@
+// The page of one service.
+
+import { serviceActions } from '../actions.js';
+import { h, patch } from '../dom.js';
+import { bytes, capitalize, clock, imageName, number, plural, shortId } from '../format.js';
+import { state, tasksOfService } from '../state.js';
+import { isJob, serviceStatus } from '../status.js';
+import { badge, card, empty, facts, href, meter, notice, pageHead, tabs, tag, timeAgo } from '../widgets.js';
+import { historyPanel } from './history.js';
+import { logsPanel } from './logs.js';
+import { taskTable, updateCard } from './tasks.js';
+import { usagePanel } from './usage.js';
+import { whyPanel } from './why.js';
+
+/** @typedef {import('../types.js').Service} Service */
+
+/** @param {Service} service */
+export function replicas(service) {
+  const [count, word] = isJob(service) ? [service.completed, 'completed'] : [service.running, 'running'];
+  const total = service.mode === 'replicated-job' ? service.replicas : isJob(service) ? service.wanted + count : service.wanted;
+  return h('div', { class: 'replicas' }, h('span', { class: 'nowrap' }, h('b', null, number(count)), ` of ${number(total)} ${word}`),
+    meter(count, total, `Tasks that are ${word}`, count >= total ? 'ok' : serviceStatus(service).tone));
+}
+
+/** @param {Service} service */
+export function ports(service) {
+  return service.ports.length > 0 && h('span', { class: 'row' }, service.ports.map((port) =>
+    tag(`${port.published || 'any'} → ${port.target}/${port.protocol}${port.mode === 'host' ? ' on the host' : ''}`)));
+}
+
+/** @param {'services' | 'stacks'} kind @param {string} ref @param {string} tab */
+export function detailTabs(kind, ref, tab) {
+  return tabs([['Overview', href(kind, ref)], ['Logs', href(kind, ref, 'logs')], ['History', href(kind, ref, 'history')]],
+    tab === 'logs' || tab === 'history' ? href(kind, ref, tab) : href(kind, ref));
+}
+
+/** @param {number} cpus @param {number} memory */
+function resources(cpus, memory) {
+  return [cpus > 0 && plural(cpus, 'core'), memory > 0 && bytes(memory)].filter(Boolean).join(', ');
+}
+
+/** @param {Service} service */
+function details(service) {
+  const hosts = new Set(tasksOfService(service.id).filter((task) => task.state === 'running').map((task) => task.node));
+  const volumes = [...state.volumes.values()].filter((volume) => volume.services.includes(service.name));
+  const links = (/** @type {string} */ view, /** @type {string[]} */ names) =>
+    names.length > 0 && h('span', { class: 'row' }, names.map((name) => h('a', { href: href(view) }, name)));
+  return card('Details', h('div', { class: 'card-body' }, facts([
+    [isJob(service) ? 'Tasks' : 'Replicas', replicas(service)],
+    ['Mode', `${capitalize(service.mode.replace('-', ' '))}${hosts.size > 0 ? `, on ${plural(hosts.size, 'host')}` : ''}`],
+    ['Image', h('span', { class: 'mono', title: service.image }, imageName(service.image))],
+    ['Ports', ports(service)],
+    ['Networks', links('networks', service.networks.map((id) => state.networks.get(id)?.name ?? shortId(id)))],
+    ['Volumes', links('volumes', volumes.map((volume) => volume.name))],
+    ['Reserved', resources(service.reservedCpus, service.reservedMemory)],
+    ['Limits', resources(service.limitCpus, service.limitMemory)],
+    ['Schedule', service.schedule && h('code', null, service.schedule)],
+    ['Next run', service.nextRunAt > 0 && clock(service.nextRunAt)],
+    ['Last run', capitalize(service.lastRun)],
+    ['Created', timeAgo(service.createdAt)],
+    ['ID', h('span', { class: 'mono' }, service.id)],
+  ])));
+}
+
+/** @param {HTMLElement} root @param {{id: string, tab?: string, task?: string}} params */
+export function mount(root, { id: ref, tab = '', task = '' }) {
+  const id = state.services.has(ref) ? ref : [...state.services.values()].find((service) => service.name === ref)?.id ?? ref;
+  const services = () => [state.services.get(id) ?? []].flat();
+  const panel = tab === 'logs' ? logsPanel(services, task) : tab === 'history' ? historyPanel('services', id, services) : null;
+  // The other tabs sample too, so that the charts have no gap when the user comes back.
+  const usage = usagePanel(services, () => { if (!panel) update(); });
+  const why = whyPanel(id, update);
+  const tasks = taskTable(usage, update);
+
+  /** @param {Service} service */
+  function overview(service) {
+    return [
+      service.error && h('div', { key: 'error' }, notice('bad', capitalize(service.error))),
+      updateCard(service),
+      h('div', { class: 'summary', key: 'summary' }, why.draw(service), details(service)),
+      usage.draw(),
+      tasks([service]),
+    ];
+  }
+
+  function update() {
+    const service = state.services.get(id);
+    /** @type {[string, string][]} */
+    const crumbs = [['Services', href('services')]];
+    if (!service) {
+      panel?.close();
+      patch(root, pageHead('Service not found', { crumbs }),
+        h('div', { class: 'card' }, empty('There is no such service', 'It may have been removed.')));
+      return;
+    }
+    if (service.stack) crumbs.push([service.stack, href('stacks', service.stack)]);
+    const { tone, text } = serviceStatus(service);
+    patch(root, pageHead(service.name, { crumbs, badges: badge(tone, text), actions: serviceActions(service) }),
+      detailTabs('services', id, tab), panel ? panel.element : overview(service));
+    panel?.update();
+  }
+
+  return {
+    update,
+    close() {
+      for (const part of [panel, usage, why]) part?.close();
+    },
+  };
+}

@@ -1,0 +1,93 @@
+// The page of one stack.
+
+import { stackActions } from '../actions.js';
+import { h, patch } from '../dom.js';
+import { compareNames, imageName, number, plural } from '../format.js';
+import { state, tasksOfService } from '../state.js';
+import { SEVERITY, hasEnded, serviceStatus } from '../status.js';
+import { badge, card, empty, href, pageHead, showMore, table } from '../widgets.js';
+import { historyPanel } from './history.js';
+import { logsPanel } from './logs.js';
+import { detailTabs, ports, replicas } from './service.js';
+import { nameInStack, taskTable, updateCard } from './tasks.js';
+import { usagePanel } from './usage.js';
+
+/** @typedef {import('../types.js').Service} Service */
+
+const UPDATES_MAX = 5;
+
+/** @param {Service} service */
+function serviceRow(service) {
+  const { tone, text } = serviceStatus(service);
+  const failing = tone === 'bad' || tone === 'warn';
+  const reason = failing && (service.error || tasksOfService(service.id).filter((task) => task.error)
+    .sort((a, b) => Number(hasEnded(a)) - Number(hasEnded(b)) || b.since - a.since)[0]?.error);
+  return h('tr', { key: service.id },
+    h('td', null, h('a', { class: 'task-name', href: href('services', service.id) }, h('strong', null, nameInStack(service)))),
+    h('td', null, badge(tone, text), reason && h('p', { class: 'small muted wrap task-error' }, reason)),
+    h('td', null, replicas(service)),
+    h('td', { class: 'mono', title: service.image }, imageName(service.image)),
+    h('td', { class: 'nowrap' }, ports(service)));
+}
+
+/** @param {string} name @param {Service[]} services */
+function subtitle(name, services) {
+  const count = (/** @type {Iterable<{stack: string}>} */ rows) => [...rows].filter((row) => row.stack === name).length;
+  const running = services.reduce((sum, service) => sum + service.running, 0);
+  const wanted = services.reduce((sum, service) => sum + service.wanted, 0);
+  const [networks, volumes] = [count(state.networks.values()), count(state.volumes.values())];
+  return [plural(services.length, 'service'), `${number(running)} of ${plural(wanted, 'task')} running`,
+    networks > 0 && plural(networks, 'network'), volumes > 0 && plural(volumes, 'volume')].filter(Boolean).join(' · ');
+}
+
+/** @param {HTMLElement} root @param {{name: string, tab?: string}} params */
+export function mount(root, { name, tab = '' }) {
+  /** @type {Service[]} */
+  let members = [];
+  let limit = 50;
+  const services = () => members;
+  const newPanel = () => (tab === 'logs' ? logsPanel(services, '') : tab === 'history' ? historyPanel('stacks', name, services) : null);
+  /** @type {ReturnType<typeof newPanel>} */
+  let panel = null;
+  const usage = usagePanel(services, () => { if (!panel) update(); });
+  const tasks = taskTable(usage, update);
+
+  function overview() {
+    return [
+      h('div', { key: 'services', id: 'stack-services' },
+        card('Services', table(['Service', 'State', 'Replicas', 'Image', 'Ports'], members.slice(0, limit).map(serviceRow)),
+          showMore(limit, members.length, () => { limit *= 2; update(); }))),
+      ...members.map((service) => updateCard(service, true)).filter(Boolean).slice(0, UPDATES_MAX),
+      usage.draw(),
+      tasks(members),
+    ];
+  }
+
+  function update() {
+    members = [...state.services.values()].filter((service) => service.stack === name).sort((a, b) => compareNames(a.name, b.name));
+    /** @type {[string, string][]} */
+    const crumbs = [['Services', href('services')]];
+    const [worst] = members.map(serviceStatus).sort((a, b) => SEVERITY[a.tone] - SEVERITY[b.tone]);
+    if (!worst) {
+      panel?.close();
+      panel = null;
+      patch(root, pageHead('Stack not found', { crumbs }),
+        h('div', { class: 'card' }, empty('There is no such stack', 'It may have been removed.')));
+      return;
+    }
+    panel ??= newPanel();
+    const partly = worst.text === 'Down' && members.some((service) => service.running > 0);
+    const badges = partly ? badge('warn', 'Degraded') : badge(worst.tone, worst.text);
+    patch(root, pageHead(name, { crumbs, badges, subtitle: subtitle(name, members), actions: stackActions(name) }),
+      detailTabs('stacks', name, tab), panel ? panel.element : overview());
+    panel?.update();
+  }
+
+  return {
+    update,
+    close() {
+      panel?.close();
+      usage.close();
+    },
+  };
+}
