@@ -51,7 +51,7 @@ export function* serviceFindings(service) {
   const status = serviceStatus(service);
   if (!isProblem(status)) return;
   const { tone } = status;
-  if (service.updateState.endsWith('paused')) {
+  if (service.updateState.endsWith('paused') && service.canary !== 'waiting') {
     const failed = tasksOfService(service.id).some((task) => hasFailed(task) && !task.outdated);
     yield [tone, `has a paused ${service.updateState === 'paused' ? 'update' : 'rollback'}`,
       failed ? reasonFromTasks(service) : service.updateMessage];

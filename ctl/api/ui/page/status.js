@@ -116,7 +116,7 @@ function jobStatus(service, tasks) {
 /** @param {Service} service @returns {Status} */
 export function serviceStatus(service) {
   if (service.stopped) return { tone: 'idle', text: 'Stopped' };
-  if (service.updateState === 'paused') return { tone: 'bad', text: 'Update paused' };
+  if (service.updateState === 'paused' && service.canary !== 'waiting') return { tone: 'bad', text: 'Update paused' };
   if (service.updateState === 'rollback_paused') return { tone: 'bad', text: 'Rollback paused' };
   if (service.error) return { tone: 'bad', text: 'Error' };
   const tasks = tasksOfService(service.id);
