@@ -172,6 +172,8 @@ static const struct flag force_flags[] = {
 #define FLAG_CERT_EXPIRY                                                                           \
     OPT("cert-expiry", FLAG_DURATION, NULL,                                                        \
         "Validity period for node certificates " NS_UNITS " (default 2160h0m0s)")
+#define FLAG_EXTERNAL_CA                                                                           \
+    LIST("external-ca", 0, "external-ca", "Server that signs certificates (format: \"protocol=cfssl,url=URL[,cacert=FILE][,profile=NAME]\")", NULL)
 #define FLAG_HEARTBEAT                                                                             \
     OPT("dispatcher-heartbeat", FLAG_DURATION, NULL, "Dispatcher heartbeat period " NS_UNITS " (default 5s)")
 
@@ -185,6 +187,7 @@ static const struct flag swarm_init_flags[] = {
     LIST("default-addr-pool", 0, NULL, "Default address pool in CIDR format", NULL),
     OPT("default-addr-pool-mask-length", FLAG_U64, NULL, "Default address pool subnet mask length (default 20)"),
     FLAG_HEARTBEAT,
+    FLAG_EXTERNAL_CA,
     FLAG_FAST_FAILOVER,
     FLAG_FEATURE_LEVEL,
     BOOL("force-new-cluster", 0, "Force create a new cluster from current state"),
@@ -223,9 +226,10 @@ static const struct flag swarm_renew_flags[] = {
 
 static const struct flag swarm_ca_flags[] = {
     STR("ca-cert", 0, "pem-file", NULL, "Root CA certificate to go on with, instead of a new one", "@file"),
-    STR("ca-key", 0, "pem-file", NULL, "Its private key", "@file"),
+    STR("ca-key", 0, "pem-file", NULL, "Its private key; not needed with --external-ca", "@file"),
     FLAG_CERT_EXPIRY,
     BOOL("detach", 'd', "Exit immediately instead of waiting for the root rotation to converge"),
+    FLAG_EXTERNAL_CA,
     BOOL("quiet", 'q', "Suppress progress output"),
     BOOL("rotate", 0, "Replace the root CA, and with it every node's certificate and the join tokens"),
     END,
@@ -241,6 +245,7 @@ static const struct flag swarm_update_flags[] = {
     FLAG_AUTOLOCK,
     FLAG_CERT_EXPIRY,
     FLAG_HEARTBEAT,
+    FLAG_EXTERNAL_CA,
     FLAG_FAST_FAILOVER,
     FLAG_FEATURE_LEVEL,
     STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none", NULL),
@@ -400,7 +405,7 @@ static const struct cmd cmds[] = {
       "watching, and rotating again meanwhile goes on to a still newer root. Connections of certificates that "
       "are no longer trusted are cut. A root of one's own (--ca-cert, --ca-key) is one certificate of a CA with "
       "an ECDSA key on P-256, valid for another year at least. Managers keep the key and sign with it, as they "
-      "do with that of a root they made.", NULL, false },
+      "do with that of a root they made. With --external-ca instead of --ca-key, that server signs and no manager has the key.", NULL, false },
 
     { "cluster backup", NULL, 1, 1, CMD_MIXED, cluster_backup, cluster_backup_flags,
       "FILE", "Save the cluster's state to a file (it holds the root CA's key)",

@@ -32,6 +32,9 @@ struct incoming {
     bool has_request_id;
     char author[128]; /* as the client states it (Origin), made printable; may be "" */
     uint64_t batch;
+    /* What a call has got from external CAs (calls/external_calls.h); NULL without them. */
+    const struct external_certificate *certificate;
+    ProtobufCMessage *update;
     struct arena arena;
     struct incoming *next; /* while it waits to be redirected */
 };

@@ -33,7 +33,7 @@ struct manager {
     struct loop *loop;
     struct loop_timer tick_timer;
     struct inbox *inbox;
-    struct worker *worker, *plan_worker;
+    struct worker *worker, *plan_worker, *external_worker;
     struct rpc *rpc;
     struct rpc_server *local;
     int lock_fd;         /* of run_dir */
@@ -237,6 +237,7 @@ static void make_parts(struct manager *m)
                                                 .loop = m->loop,
                                                 .worker = m->worker,
                                                 .plan_worker = m->plan_worker,
+                                                .external_worker = m->external_worker,
                                                 .replica = m->replica,
                                                 .peers = m->peers,
                                                 .host = m->host });
@@ -258,6 +259,9 @@ static int start(struct manager *m, struct err *e)
         return -ERR_IO;
     m->plan_worker = worker_new("plan", m->inbox, 2, e); /* one ends as the next begins */
     if (m->plan_worker == NULL)
+        return -ERR_IO;
+    m->external_worker = worker_new("external-ca", m->inbox, JOBS_MAX, e);
+    if (m->external_worker == NULL)
         return -ERR_IO;
     m->rpc = rpc_new(m->loop, e);
     if (m->rpc == NULL)
@@ -306,6 +310,7 @@ void manager_free(struct manager *m)
     /* These still run callbacks of the parts, so the parts are freed afterwards. */
     worker_free(m->worker);
     worker_free(m->plan_worker);
+    worker_free(m->external_worker);
     rpc_free(m->rpc);
     inbox_free(m->inbox);
     calls_free(m->calls);

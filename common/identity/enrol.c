@@ -38,7 +38,7 @@ struct enrol {
     struct loop_timer step; /* leaves the client's callback before it frees the client */
     void (*next)(struct enrol *en);
     struct buf key, root;
-    struct err last;
+    struct err last, put_off_for;
     struct identity *result;
     bool finished;
     enrol_done_fn *done;
@@ -72,6 +72,11 @@ void enrol_cancel(struct enrol *en)
     xfree_secret(en->token, strlen(en->token));
     free(en->state_dir);
     free(en);
+}
+
+const char *enrol_waits_for(const struct enrol *en)
+{
+    return en->put_off_for.message;
 }
 
 static void on_step(void *ctx, uint64_t now_ms)
@@ -128,13 +133,14 @@ static void ask_again(struct enrol *en)
 }
 
 /* Schedules another attempt if the manager asked to try later. Returns true if it did. */
-static bool put_off(struct enrol *en, int rc, const Skep__Response *response)
+static bool put_off(struct enrol *en, int rc, const Skep__Response *response, const struct err *e)
 {
     unsigned max = rc == -ERR_BUSY || rc == -ERR_RATE ? CROWDED_MAX : PUT_OFF_MAX;
 
     if (response == NULL || !is_put_off(rc) || en->put_off >= max)
         return false;
     en->put_off++;
+    en->put_off_for = *e;
     en->next = ask_again;
     loop_timer_set(en->loop, &en->step, loop_now_ms(en->loop) + PUT_OFF_MS, on_step, en);
     return true;
@@ -202,7 +208,7 @@ static void on_enrolled(void *ctx, int rc, const Skep__Response *response, const
     ProtobufCMessage *answer = NULL;
     struct identity *id = NULL;
 
-    if (en->finished || put_off(en, rc, response))
+    if (en->finished || put_off(en, rc, response, e))
         return;
     if (rc < 0) {
         if (response != NULL && final_refusal(rc))
@@ -291,7 +297,7 @@ static void on_root(void *ctx, int rc, const Skep__Response *response, const str
     struct err err = *e;
     ProtobufCMessage *answer = NULL;
 
-    if (en->finished || put_off(en, rc, response))
+    if (en->finished || put_off(en, rc, response, e))
         return;
     if (rc == 0)
         rc = rpc_decode(&response->body, &skep__root_ca_response__descriptor, &answer, &err);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/text.h"
 
 const char *tls_role_str(enum tls_role role)
 {
@@ -194,11 +195,28 @@ static bool names_equal(const mbedtls_x509_buf *value, const char *text)
     return value->len == strlen(text) && memcmp(value->p, text, value->len) == 0;
 }
 
+/* Returns the time of issue: see struct x509_names. */
+static int64_t issued_ns(const mbedtls_x509_crt *crt)
+{
+    const size_t prefix = strlen(X509_ISSUED_PREFIX);
+    const mbedtls_x509_buf *value = NULL;
+    char digits[16] = "";
+    uint64_t seconds = 0;
+
+    if (one_name(&crt->subject, MBEDTLS_OID_AT_SERIAL_NUMBER, "serialNumber", &value, NULL) == 0 &&
+        value != NULL && value->len > prefix && value->len - prefix < sizeof(digits) &&
+        memcmp(value->p, X509_ISSUED_PREFIX, prefix) == 0)
+        memcpy(digits, value->p + prefix, value->len - prefix);
+    if (text_parse_u64(digits, &seconds, NULL) == 0 && seconds <= INT64_MAX / 1000000000)
+        return (int64_t)seconds * 1000000000;
+    return x509_crt_not_before_ns(crt) + X509_BACKDATE_NS;
+}
+
 int x509_crt_identity(const mbedtls_x509_crt *crt, struct tls_identity *ret, struct err *e)
 {
     const mbedtls_x509_buf *cn, *ou, *o;
     struct tls_identity identity = { .not_after_ns = x509_crt_not_after_ns(crt),
-                                     .issued_ns = x509_crt_not_before_ns(crt) + X509_BACKDATE_NS };
+                                     .issued_ns = issued_ns(crt) };
     int rc = one_name(&crt->subject, MBEDTLS_OID_AT_CN, "CN", &cn, e);
 
     if (rc == 0)
@@ -235,7 +253,7 @@ int x509_crt_user(const mbedtls_x509_crt *crt, struct tls_user *ret, struct err 
     if (cn->len > TLS_USER_NAME_CHARS || memchr(cn->p, '\0', cn->len) != NULL)
         return err_set(e, ERR_INVALID, "certificate: the CN is not a user's name");
     *ret = (struct tls_user){ .read_only = !names_equal(ou, X509_GUEST_USER),
-                              .issued_ns = x509_crt_not_before_ns(crt) + X509_BACKDATE_NS };
+                              .issued_ns = issued_ns(crt) };
     memcpy(ret->name, cn->p, cn->len);
     return 0;
 }

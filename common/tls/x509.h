@@ -39,7 +39,8 @@ int x509_generate_key(struct buf *ret_key_pem, struct err *e) MUST_CHECK;
 int x509_create_root(const char *key_pem, int64_t now_ns, struct buf *ret_pem,
                      struct err *e) MUST_CHECK;
 /* Adopts an operator's root: one certificate of a CA that may sign others, ECDSA P-256, valid now
- * and for another year, and its key. Both texts are then written as this file writes them. */
+ * and for another year, and its key. Both texts are then written as this file writes them.
+ * key_pem is NULL when an external CA keeps the key. */
 int x509_adopt_root(struct buf *root_pem, struct buf *key_pem, int64_t now_ns,
                     struct err *e) MUST_CHECK;
 int x509_create_csr(const char *key_pem, struct buf *ret_pem, struct err *e) MUST_CHECK;
@@ -80,6 +81,29 @@ int x509_ca_issue(const struct x509_ca *ca, const struct x509_issue *issue, stru
  * this issuer, valid until the earlier of both ends. */
 int x509_ca_cross_sign(const struct x509_ca *ca, const char *other_root_pem, int64_t now_ns,
                        struct buf *ret_pem, struct err *e) MUST_CHECK;
+
+/* The names in the certificate that an x509_issue describes. They point into it. */
+struct x509_names {
+    const char *organization, *unit, *common_name;
+    /* The time of issue orders a holder's certificates, and is normally read from notBefore. An
+     * external CA chooses that itself, so its subjects have this text as their serialNumber. */
+    char issued[32];
+    const char *names[X509_GUEST_NAMES_MAX];
+    size_t name_count;
+};
+void x509_names_of(const struct x509_issue *issue, struct x509_names *ret);
+/* Verifies an external CA's answer, which may be any text: the first certificate of chain_pem
+ * signed it, and it has the CSR's key and exactly the names of issue. Returns what x509_ca_issue()
+ * would. */
+int x509_accept_issued(const char *pem, const char *chain_pem, const struct x509_issue *issue,
+                       struct buf *ret_pem, struct err *e) MUST_CHECK;
+/* Verifies that pem is the new root as the old one has signed it. Returns what x509_ca_cross_sign()
+ * would. */
+int x509_accept_cross_signed(const char *pem, const char *old_pem, const char *new_pem,
+                             struct buf *ret_pem, struct err *e) MUST_CHECK;
+/* Copies the first certificate of pem. *ret_rest points to the further ones, or is "". */
+int x509_split_first(const char *pem, struct buf *ret_first, const char **ret_rest,
+                     struct err *e) MUST_CHECK;
 
 /* Extracts the node's identity from the first certificate of pem. -ERR_INVALID unless it has
  * exactly one CN (an id), OU (a role) and O (an id). */

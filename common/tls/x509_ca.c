@@ -1,6 +1,7 @@
 /* Issues root certificates, node certificates, and cross-signed roots. */
 #include "common/tls/x509_internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,8 +31,7 @@ int x509_create_root(const char *key_pem, int64_t now_ns, struct buf *ret_pem, s
     return rc < 0 ? rc : x509_write_certificate(&t, ret_pem, e);
 }
 
-/* The PEM text after the first certificate. */
-static const char *after_first(const char *chain_pem)
+const char *x509_after_first(const char *chain_pem)
 {
     static const char end[] = "-----END CERTIFICATE-----";
     const char *at = strstr(chain_pem, end);
@@ -48,7 +48,7 @@ struct x509_ca *x509_ca_new(const char *chain_pem, const char *key_pem, struct e
 
     mbedtls_x509_crt_init(&ca->chain);
     mbedtls_pk_init(&ca->key);
-    ca->intermediates_pem = xstrdup(after_first(chain_pem));
+    ca->intermediates_pem = xstrdup(x509_after_first(chain_pem));
     int rc = x509_parse_chain(chain_pem, &ca->chain, e);
     if (rc == 0)
         rc = x509_parse_key(key_pem, &ca->key, e);
@@ -86,13 +86,34 @@ static struct x509_template template_of(const struct x509_ca *ca, int64_t now_ns
     };
 }
 
+void x509_names_of(const struct x509_issue *issue, struct x509_names *ret)
+{
+    const struct tls_identity *id = &issue->identity;
+    const struct x509_guest *guest = issue->guest;
+
+    if (guest == NULL) {
+        *ret = (struct x509_names){ .unit = tls_role_str(id->role),
+                                    .common_name = id->node.s,
+                                    .names = { tls_role_str(id->role), id->node.s, ROOT_NAME },
+                                    .name_count = id->role == TLS_ROLE_MANAGER ? 3 : 2 };
+    } else {
+        ASSERT(guest->name_count <= X509_GUEST_NAMES_MAX);
+        *ret = (struct x509_names){ .unit = guest->unit, .common_name = guest->name };
+        for (; ret->name_count < guest->name_count; ret->name_count++)
+            ret->names[ret->name_count] = guest->names[ret->name_count];
+    }
+    ret->organization = id->cluster.s;
+    (void)snprintf(ret->issued, sizeof(ret->issued), X509_ISSUED_PREFIX "%lld",
+                   (long long)(issue->now_ns / 1000000000));
+}
+
 int x509_ca_issue(const struct x509_ca *ca, const struct x509_issue *issue, struct buf *ret_pem,
                   struct err *e)
 {
     CLEANUP_CSR mbedtls_x509_csr csr;
     const struct tls_identity *id = &issue->identity;
     const struct x509_guest *guest = issue->guest;
-    const char *node_names[] = { tls_role_str(id->role), id->node.s, ROOT_NAME };
+    struct x509_names s;
     struct x509_template t = template_of(ca, issue->now_ns, id->not_after_ns);
 
     ASSERT(guest != NULL || id->role != TLS_ROLE_NONE);
@@ -103,15 +124,10 @@ int x509_ca_issue(const struct x509_ca *ca, const struct x509_issue *issue, stru
     if (rc < 0)
         return rc;
     t.subject_key = &csr.pk;
-    if (guest != NULL) {
-        t.subject = (struct x509_name){ NULL, id->cluster.s, guest->unit, guest->name };
-        t.names = (const char *const *)guest->names;
-        t.name_count = guest->name_count;
-    } else {
-        t.subject = (struct x509_name){ NULL, id->cluster.s, tls_role_str(id->role), id->node.s };
-        t.names = node_names;
-        t.name_count = id->role == TLS_ROLE_MANAGER ? 3 : 2;
-    }
+    x509_names_of(issue, &s);
+    t.subject = (struct x509_name){ NULL, s.organization, s.unit, s.common_name };
+    t.names = s.names;
+    t.name_count = s.name_count;
     rc = x509_write_certificate(&t, ret_pem, e);
     return rc < 0 ? rc : buf_append_str(ret_pem, ca->intermediates_pem);
 }

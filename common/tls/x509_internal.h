@@ -26,6 +26,13 @@ int x509_crt_user(const mbedtls_x509_crt *crt, struct tls_user *ret, struct err 
 int64_t x509_crt_not_before_ns(const mbedtls_x509_crt *crt);
 int64_t x509_crt_not_after_ns(const mbedtls_x509_crt *crt);
 
+#define X509_ISSUED_PREFIX "issued-" /* then seconds since 1970: see struct x509_names */
+
+/* ---- x509_ca.c ---- */
+
+/* Returns the PEM text after the first certificate. */
+const char *x509_after_first(const char *chain_pem);
+
 /* ---- x509_der.c: the fields that mbedTLS 3 has no public accessor for ---- */
 
 struct x509_constraints {

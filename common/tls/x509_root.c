@@ -88,6 +88,8 @@ int x509_adopt_root(struct buf *root_pem, struct buf *key_pem, int64_t now_ns, s
     int rc = adopt_certificate(root_pem, now_ns, &crt, e);
     if (rc < 0)
         return err_wrap(e, rc, "CA certificate");
+    if (key_pem == NULL)
+        return 0;
     rc = x509_parse_key(buf_str(key_pem), &pk, e);
     if (rc == 0 && !mbed_is_key_pair(&crt.pk, &pk))
         rc = err_set(e, ERR_INVALID, "it belongs to another certificate");

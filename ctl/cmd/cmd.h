@@ -79,6 +79,11 @@ int swarm_join(struct ctl *c);
 int swarm_join_token(struct ctl *c);
 /* Returns the address at which joining nodes reach the manager that answers. */
 const char *swarm_join_address(struct ctl *c);
+/* Replaces the external CAs of s if --external-ca is given; an empty value leaves none. */
+int swarm_apply_external_cas(struct ctl *c, Skep__ClusterSpec *s, struct err *e) MUST_CHECK;
+/* Refuses external CAs for a cluster with older managers, which would ignore them. */
+int swarm_check_external_cas(const Skep__ClusterSpec *sent, const Skep__Cluster *stored,
+                             struct err *e) MUST_CHECK;
 int swarm_leave(struct ctl *c);
 int swarm_renew(struct ctl *c);
 int swarm_unlock(struct ctl *c);

@@ -69,10 +69,12 @@ static int apply_cluster_flags(struct ctl *c, Skep__ClusterSpec *s, struct err *
         s->task_history_limit = flags_i64(c->flags, "task-history-limit");
     if (flags_given(c->flags, "autolock"))
         s->autolock = flags_bool(c->flags, "autolock");
-    if (flags_given(c->flags, "feature-level"))
+    int rc = swarm_apply_external_cas(c, s, e);
+
+    if (rc == 0 && flags_given(c->flags, "feature-level"))
         return parse_feature_level(flags_string(c->flags, "feature-level"), &s->feature_level_max,
                                    e);
-    return 0;
+    return rc;
 }
 
 /* "" when the option was not given: then managerd's own options decide. */
@@ -100,7 +102,7 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
         "default-addr-pool", "autolock",
         "feature-level",     "max-snapshots",
         "fast-failover",     "volume-policy",
-        "strategy",
+        "strategy",          "external-ca",
     };
     Skep__ClusterSpec *s = cluster_spec_default(ctl_context(c));
     uint64_t port = flags_u64(c->flags, "data-path-port");
@@ -145,6 +147,9 @@ int swarm_init(struct ctl *c)
     body.listen_addr = given_string(c, "listen-addr");
     body.data_path_addr = given_string(c, "data-path-addr");
     body.force_new_cluster = flags_bool(c->flags, "force-new-cluster");
+    if (body.force_new_cluster && flags_given(c->flags, "external-ca"))
+        return ctl_fail(c, "--force-new-cluster keeps the external CAs; change them afterwards "
+                           "with 'ctl swarm update'");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     rc = context_call(ctl_context(c), &r, &m, &e);
@@ -393,6 +398,8 @@ int swarm_update(struct ctl *c)
             rc = apply_cluster_flags(c, cluster->spec, &e);
         if (rc == 0)
             rc = apply_log_driver(c, cluster->spec, &e);
+        if (rc == 0)
+            rc = swarm_check_external_cas(cluster->spec, cluster, &e);
         if (rc < 0)
             return ctl_error(c, rc, &e);
         body.spec_version = cluster->meta != NULL ? cluster->meta->spec_version : 0;

@@ -51,17 +51,24 @@ static int own_root_read(struct ctl *c, struct own_root *ret, struct err *e)
 
     buf_init(&ret->certificate, X509_PEM_BYTES_MAX);
     buf_init(&ret->key, X509_PEM_BYTES_MAX);
-    if (certificate != key)
-        return err_set(e, ERR_INVALID, "--ca-cert and --ca-key go together: managers sign with it");
+    bool external = flags_given(c->flags, "external-ca");
+
+    if (external && !certificate)
+        return err_set(e, ERR_INVALID,
+                       "--external-ca needs --ca-cert with the root that it signs with");
+    if (certificate != key && !external)
+        return err_set(e, ERR_INVALID,
+                       "--ca-cert and --ca-key go together: managers sign with it, unless "
+                       "--external-ca is given");
     if (!certificate)
         return 0;
     int rc = buf_read_file(&ret->certificate, flags_string(c->flags, "ca-cert"), e);
 
-    if (rc == 0)
+    if (rc == 0 && key)
         rc = buf_read_file(&ret->key, flags_string(c->flags, "ca-key"), e);
-    if (rc == 0 && (ret->certificate.size == 0 || ret->key.size == 0))
+    if (rc == 0 && (ret->certificate.size == 0 || (key && ret->key.size == 0)))
         rc = err_set(e, ERR_INVALID, "%s is empty",
-                     flags_string(c->flags, ret->key.size == 0 ? "ca-key" : "ca-cert"));
+                     flags_string(c->flags, key && ret->key.size == 0 ? "ca-key" : "ca-cert"));
     return rc;
 }
 
@@ -77,6 +84,14 @@ static int start(struct ctl *c, const struct own_root *own, Skep__Cluster **clus
             body.spec = (*cluster)->spec;
             body.spec->certificate_expiry = flags_duration(c->flags, "cert-expiry");
         }
+        if (flags_given(c->flags, "external-ca")) {
+            body.spec = (*cluster)->spec;
+            rc = swarm_apply_external_cas(c, body.spec, e);
+        }
+        if (rc == 0)
+            rc = swarm_check_external_cas(body.spec, *cluster, e);
+        if (rc < 0)
+            return rc;
         body.spec_version = (*cluster)->meta != NULL ? (*cluster)->meta->spec_version : 0;
         body.rotate_root_ca = true;
         body.root_certificate_pem =
@@ -178,8 +193,8 @@ static int rotate(struct ctl *c)
 
 int swarm_ca(struct ctl *c)
 {
-    static const char *const only_with_rotate[] = { "ca-cert", "ca-key", "cert-expiry", "detach",
-                                                    "quiet" };
+    static const char *const only_with_rotate[] = { "ca-cert", "ca-key", "cert-expiry",
+                                                    "detach",  "quiet",  "external-ca" };
 
     for (size_t i = 0; i < ARRAY_LEN(only_with_rotate); i++) {
         if (flags_given(c->flags, only_with_rotate[i]) && !flags_bool(c->flags, "rotate"))

@@ -108,9 +108,16 @@ static const struct field dispatcher_fields[] = {
     FIELD("HeartbeatPeriod", "heartbeat_period", .flags = FIELD_ALWAYS, .type = "d"),
     { 0 },
 };
+const struct field external_ca_fields[] = {
+    FIELD("Protocol", "protocol", .flags = FIELD_ALWAYS),
+    FIELD("URL", "url", .flags = FIELD_ALWAYS),
+    FIELD("Options", "options"),
+    FIELD("CACert", "ca_cert", .flags = FIELD_ALWAYS),
+    { 0 },
+};
 static const struct field ca_fields[] = {
     FIELD("NodeCertExpiry", "certificate_expiry", .flags = FIELD_ALWAYS, .type = "d"),
-    REFUSED_FIELD("ExternalCAs", "[]", "the managers sign all certificates"),
+    FIELD("ExternalCAs", "external_cas", .fields = external_ca_fields),
     /* These ask for a new root CA, and are not part of the stored spec. */
     FIELD("SigningCACert", NULL, .read = fields_skip),
     FIELD("SigningCAKey", NULL, .read = fields_skip),

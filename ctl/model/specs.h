@@ -15,9 +15,9 @@ extern const struct field container_fields[];
 extern const struct field service_spec_fields[], task_spec_fields[], endpoint_spec_fields[],
     port_fields[], reservation_fields[], restart_fields[], mode_fields[];
 /* spec_fields.c */
-extern const struct field annotation_fields[], driver_fields[], network_spec_fields[],
-    secret_spec_fields[], config_spec_fields[], node_spec_fields[], placement_fields[],
-    cluster_spec_fields[], volume_spec_fields[];
+extern const struct field annotation_fields[], driver_fields[], external_ca_fields[],
+    network_spec_fields[], secret_spec_fields[], config_spec_fields[], node_spec_fields[],
+    placement_fields[], cluster_spec_fields[], volume_spec_fields[];
 /* The name and labels, which are the first row of a spec. */
 #define ANNOTATIONS                                                                                \
     FIELD("Annotations", "annotations", .fields = annotation_fields, .flags = FIELD_INLINE)

@@ -24,7 +24,7 @@ void ca_issuer_init(struct ca_issuer *i, const Skep__RootCa *root, const Skep__R
     const ProtobufCBinaryData *cross = &newest->cross_signed_pem;
 
     i->chain_pem = joined(&newest->certificate_pem, cross->len > 0 ? cross : &none);
-    i->key_pem = xstrndup((const char *)newest->key_pem.data, newest->key_pem.len);
+    i->key_pem = joined(newest->key_pem.len > 0 ? &newest->key_pem : &none, &none);
     i->trust_pem = joined(&root->certificate_pem, next != NULL ? &next->certificate_pem : &none);
 }
 

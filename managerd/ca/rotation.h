@@ -36,7 +36,7 @@ enum {
  * signed. */
 struct ca_issuer {
     char *chain_pem; /* for x509_ca_new() */
-    char *key_pem;
+    char *key_pem;   /* "": only external CAs have the key */
     char *trust_pem; /* the roots that a certificate's recipient shall trust */
 };
 /* next: NULL unless a rotation is under way. */

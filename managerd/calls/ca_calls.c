@@ -1,6 +1,7 @@
 /* Issues certificates: to new nodes, to nodes that renew, and to users and endpoints of the Docker
  * API. managerd/ca decides who gets which role. The worker thread signs, because P-256 takes
- * milliseconds. */
+ * milliseconds. An external CA signs before anything is stored, so that its failures leave no
+ * trace; its certificate, too, is handed out only after the store has recorded it. */
 #include <string.h>
 #include <utlist.h>
 
@@ -13,6 +14,7 @@
 #include "managerd/ca/ca.h"
 #include "managerd/ca/limited.h"
 #include "managerd/ca/rotation.h"
+#include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
 #include "proto/ca.pb-c.h"
@@ -23,6 +25,7 @@ struct issue_job {
     struct id node_id;
     Skep__NodeRole role;
     bool enrol;
+    bool external;           /* the certificate is in->certificate */
     bool limited;            /* enrols with a limited token, and has the turn until it is stored */
     struct x509_guest guest; /* unit NULL: the certificate is for a node */
     struct ca_issuer ca;
@@ -48,9 +51,25 @@ static void job_fail(struct issue_job *j, int rc, const struct err *e)
     job_free(j);
 }
 
+/* Takes the external CA's certificate, unless the store has recorded another node or role. */
+static int take_external(struct issue_job *j)
+{
+    const struct external_certificate *c = j->in->certificate;
+
+    if (c == NULL || !id_equal(&c->identity.node, &j->identity.node) ||
+        c->identity.role != j->identity.role || c->now_ns != j->now_ns)
+        return err_set(&j->err, ERR_BUSY, "the cluster changed during the signing; try again");
+    return buf_append_str(&j->pem, c->pem);
+}
+
 static void job_sign(void *arg)
 {
     struct issue_job *j = arg;
+
+    if (j->external) {
+        j->rc = take_external(j);
+        return;
+    }
     struct x509_ca *ca = x509_ca_new(j->ca.chain_pem, j->ca.key_pem, &j->err);
     struct x509_issue issue = {
         .csr_pem = j->csr.data,
@@ -203,14 +222,42 @@ static struct issue_job *job_new(struct incoming *in, const char *node_id, Skep_
     j->node_id = id_from_str(node_id);
     j->role = role;
     j->csr = csr;
-    j->now_ns = ca_issue_time(store_node(replica_store(calls->replica), node_id), clock_wall_ns());
+    j->now_ns = ca_issue_time(store_node(replica_store(calls->replica), node_id),
+                              in->certificate != NULL ? in->certificate->now_ns : clock_wall_ns());
     ca_issuer_init(&j->ca, cluster->root_ca, cluster->next_root_ca);
     j->identity.node = j->node_id;
     j->identity.cluster = id_from_str(cluster->id);
     j->identity.role = role == SKEP__NODE_ROLE__ROLE_MANAGER ? TLS_ROLE_MANAGER : TLS_ROLE_WORKER;
     j->identity.not_after_ns = j->now_ns + cluster->spec->certificate_expiry;
+    j->external = cluster->spec->n_external_cas > 0 || in->certificate != NULL;
+    if (in->certificate != NULL)
+        j->identity.not_after_ns = in->certificate->identity.not_after_ns;
     buf_init(&j->pem, X509_PEM_BYTES_MAX);
     return j;
+}
+
+static bool signs_externally(const struct incoming *in)
+{
+    return store_cluster(replica_store(calls_of(in)->replica))->spec->n_external_cas > 0;
+}
+
+/* Gets j's certificate from the external CA, then calls next. Frees j. */
+static void sign_first(struct issue_job *j, handler_fn *next)
+{
+    const struct x509_issue issue = { .csr_pem = j->csr.data,
+                                      .csr_size = j->csr.len,
+                                      .identity = j->identity,
+                                      .now_ns = j->now_ns,
+                                      .guest = j->guest.unit != NULL ? &j->guest : NULL };
+
+    external_sign(j->in, &issue, next);
+    job_free(j);
+}
+
+static Skep__NodeRole certified_role(const struct incoming *in)
+{
+    return in->certificate->identity.role == TLS_ROLE_MANAGER ? SKEP__NODE_ROLE__ROLE_MANAGER
+                                                              : SKEP__NODE_ROLE__ROLE_WORKER;
 }
 
 void root_ca_call(struct incoming *in)
@@ -301,7 +348,8 @@ static int admit(struct incoming *in, Skep__NodeRole role, const struct ca_limit
 
     if (rc < 0)
         return rc;
-    struct id node_id = id_from_prng(&calls->prng);
+    struct id node_id =
+        in->certificate != NULL ? in->certificate->identity.node : id_from_prng(&calls->prng);
     struct issue_job *j =
         job_new(in, node_id.s, role, ((const Skep__EnrolRequest *)in->request)->csr_pem);
     struct store_tx *tx = store_tx_new();
@@ -356,6 +404,59 @@ static void enrol_limited(struct incoming *in)
     }
 }
 
+static void enrol_signed(struct incoming *in)
+{
+    const struct store *s = replica_store(calls_of(in)->replica);
+    const Skep__EnrolRequest *req = (const Skep__EnrolRequest *)in->request;
+    const Skep__Cluster *cluster = store_cluster(s);
+    const char *node_id = in->certificate->identity.node.s;
+    struct err e = { 0 };
+    int rc = 0;
+
+    if (ca_limited_find(cluster, req->token) != NULL) {
+        control_take_turn(in, enrol_limited);
+    } else if (!token_matches(req->token, cluster->join_token_worker) &&
+               !token_matches(req->token, cluster->join_token_manager)) {
+        rc = err_set(&e, ERR_PERMISSION, "the join token was rotated or revoked meanwhile");
+    } else if (store_node(s, node_id) != NULL) { /* the answer to an earlier attempt was lost */
+        struct issue_job *j = job_new(in, node_id, certified_role(in), req->csr_pem);
+
+        j->enrol = true;
+        certify_again(j);
+    } else {
+        rc = admit(in, certified_role(in), NULL, &e);
+    }
+    if (rc < 0)
+        refuse_enrol(in, rc, &e);
+}
+
+/* Asks the external CA for the certificate of a new node, or of the one that an earlier attempt
+ * made. */
+static int enrol_externally(struct incoming *in, Skep__NodeRole role, struct err *e)
+{
+    struct calls *calls = calls_of(in);
+    const Skep__EnrolRequest req = enrol_request(in);
+    struct core_env env = replica_env(calls->replica);
+    struct id node_id = id_from_prng(&calls->prng);
+    struct store_result result;
+
+    if (ca_limited_find(store_cluster(env.store), req.token) != NULL) {
+        struct ca_limited_use use;
+        int rc = ca_limited_check(&env, &req, &use, e);
+
+        if (rc < 0)
+            return rc;
+        role = use.token->role;
+        if (use.earlier != NULL)
+            node_id = id_from_str(use.earlier->id);
+    } else if (in->has_request_id && store_find_result(env.store, in->request_id, &result) &&
+               id_valid(result.object_id)) {
+        node_id = id_from_str(result.object_id);
+    }
+    sign_first(job_new(in, node_id.s, role, req.csr_pem), enrol_signed);
+    return 0;
+}
+
 void enrol_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
@@ -365,12 +466,28 @@ void enrol_call(struct incoming *in)
     struct err e = { 0 };
     int rc = ca_check_enrol(replica_ca(calls->replica), &env, in->caller.address, &req, &role, &e);
 
-    if (rc == 0 && ca_limited_find(store_cluster(env.store), req.token) != NULL)
+    if (rc == 0 && signs_externally(in))
+        rc = enrol_externally(in, role, &e);
+    else if (rc == 0 && ca_limited_find(store_cluster(env.store), req.token) != NULL)
         control_take_turn(in, enrol_limited);
     else if (rc == 0)
         rc = admit(in, role, NULL, &e);
     if (rc < 0)
         refuse_enrol(in, rc, &e);
+}
+
+static void renew_signed(struct incoming *in)
+{
+    const Skep__CertificateRenewRequest *req = (const Skep__CertificateRenewRequest *)in->request;
+    const Skep__Node *node = store_node(replica_store(calls_of(in)->replica), in->caller.node_id);
+    int64_t now_ns = in->certificate->now_ns;
+    struct err e = { 0 };
+
+    if (node == NULL || node->role != certified_role(in) || ca_issue_time(node, now_ns) != now_ns)
+        incoming_fail(in, err_set(&e, ERR_BUSY, "the node changed during the signing; try again"),
+                      &e);
+    else
+        certify_again(job_new(in, node->id, node->role, req->csr_pem));
 }
 
 void renew_call(struct incoming *in)
@@ -388,7 +505,12 @@ void renew_call(struct incoming *in)
         incoming_fail(in, rc, &e);
         return;
     }
-    certify_again(job_new(in, in->caller.node_id, role, req->csr_pem));
+    struct issue_job *j = job_new(in, in->caller.node_id, role, req->csr_pem);
+
+    if (j->external)
+        sign_first(j, renew_signed);
+    else
+        certify_again(j);
 }
 
 /* Dates a user's certificate after those that were revoked under the same name: endpoints of the
@@ -414,7 +536,6 @@ static void note_user(struct issue_job *j, bool read_only)
     struct store_tx *tx = store_tx_new();
     struct err e = { 0 };
 
-    make_younger(j, control_user_find(replica_store(calls->replica), j->guest.name));
     user.name = (char *)(uintptr_t)j->guest.name;
     user.read_only = read_only;
     user.created_at = j->now_ns;
@@ -447,7 +568,11 @@ void guest_certificate_call(struct incoming *in)
                                     .unit = unit,
                                     .names = req->server_names,
                                     .name_count = req->n_server_names };
-    if (req->n_server_names > 0)
+    if (req->n_server_names == 0)
+        make_younger(j, control_user_find(replica_store(calls_of(in)->replica), j->guest.name));
+    if (j->external && in->certificate == NULL)
+        sign_first(j, guest_certificate_call);
+    else if (req->n_server_names > 0)
         send_to_worker(j);
     else
         note_user(j, req->read_only);

@@ -15,6 +15,7 @@ struct calls *calls_new(const struct calls_setup *setup)
     calls->loop = setup->loop;
     calls->worker = setup->worker;
     calls->plan_worker = setup->plan_worker;
+    calls->external_worker = setup->external_worker;
     calls->replica = setup->replica;
     calls->peers = setup->peers;
     calls->host = setup->host;
@@ -30,6 +31,7 @@ void calls_free(struct calls *calls)
         return;
     loop_timer_cancel(calls->loop, &calls->answers_timer);
     plan_calls_free(calls);
+    external_calls_free(calls);
     log_broker_free(calls->logs);
     image_sources_deinit(&calls->image_sources);
     exchanges_free(calls->exchanges);
@@ -75,4 +77,5 @@ void calls_drop(struct calls *calls)
     backup_calls_drop(calls);
     plan_calls_drop(calls);
     ca_calls_drop(calls);
+    external_calls_drop(calls);
 }

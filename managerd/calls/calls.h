@@ -15,6 +15,7 @@ struct calls_setup { /* everything is borrowed */
     struct loop *loop;
     struct worker *worker; /* signs certificates, packs backups */
     struct worker *plan_worker;
+    struct worker *external_worker; /* waits for external CAs */
     struct replica *replica;
     struct peers *peers;
     struct host *host;

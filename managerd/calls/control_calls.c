@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/next_root.h"
 #include "managerd/control/control.h"
@@ -170,6 +171,7 @@ static int make_root(struct incoming *in, struct control_env *env, struct err *e
     struct next_root next = { .old = cluster->root_ca,
                               .certificate_pem = req->root_certificate_pem,
                               .key_pem = req->root_key_pem,
+                              .external = in->update != NULL,
                               .now_ns = env->core->wall_ns };
 
     env->next_root_ca = ARENA_NEW(&in->arena, Skep__RootCa);
@@ -189,7 +191,8 @@ static void change_in_turn(struct control_work *w)
     if (in->author[0] != '\0' || in->batch != 0)
         store_tx_author(tx, in->author, in->batch);
     if (rc == 0)
-        rc = w->method->change(&env, in->request, tx, &w->subject, &e);
+        rc = w->method->change(&env, in->update != NULL ? in->update : in->request, tx, &w->subject,
+                               &e);
     if (rc == 0)
         rc = replica_fit_level(calls->replica, tx, &e);
     if (rc < 0 || store_tx_action_count(tx) == 0)
@@ -322,7 +325,7 @@ bool control_answers_now(const struct incoming *in)
     return false;
 }
 
-void control_call(struct incoming *in)
+static void begin_work(struct incoming *in)
 {
     struct control_work *w = xcalloc(1, sizeof(*w));
 
@@ -336,6 +339,19 @@ void control_call(struct incoming *in)
         work_answer(w);
     else
         raft_node_read(replica_raft(calls_of(in)->replica), on_read_ready, w);
+}
+
+void control_call(struct incoming *in)
+{
+    struct store_result result;
+
+    /* A repeated update gets its first result, whatever the external CAs would say now. */
+    if (in->method == SKEP__METHOD__METHOD_CLUSTER_UPDATE &&
+        !(in->has_request_id &&
+          store_find_result(replica_store(calls_of(in)->replica), in->request_id, &result)))
+        external_check_update(in, begin_work);
+    else
+        begin_work(in);
 }
 
 /* ---- watches ---- */

@@ -15,7 +15,7 @@ struct calls {
     const char *state_dir;
     uint32_t election_ms;
     struct loop *loop;
-    struct worker *worker, *plan_worker;
+    struct worker *worker, *plan_worker, *external_worker;
     struct replica *replica;
     struct peers *peers;
     struct host *host;
@@ -33,11 +33,14 @@ struct calls {
     size_t watch_count;
     uint64_t watched_version, watch_due_ms; /* when they were checked last, and will be next */
     struct issue_job *signing;              /* certificates at the worker thread */
-    struct backups *backups;                /* being read; NULL before the first */
-    struct plan_job *plans;                 /* the first may be running, the others wait */
-    uint64_t logs_due_ms;                   /* when calls for logs are checked next */
-    struct loop_timer answers_timer;        /* when agents still wait for their answers */
-    uint64_t users_refused;                 /* certificates for users beyond CONTROL_USERS_MAX */
+    struct external_job *external_jobs;     /* requests that wait for an external CA */
+    size_t external_first;                  /* the external CA that signed last */
+    uint64_t external_logged_ms;
+    struct backups *backups;         /* being read; NULL before the first */
+    struct plan_job *plans;          /* the first may be running, the others wait */
+    uint64_t logs_due_ms;            /* when calls for logs are checked next */
+    struct loop_timer answers_timer; /* when agents still wait for their answers */
+    uint64_t users_refused;          /* certificates for users beyond CONTROL_USERS_MAX */
 };
 
 static inline struct calls *calls_of(const struct incoming *in)
@@ -116,6 +119,8 @@ void plan_calls_free(struct calls *calls);
 
 void backup_calls_drop(struct calls *calls);
 void ca_calls_drop(struct calls *calls);
+void external_calls_drop(struct calls *calls);
+void external_calls_free(struct calls *calls); /* once their thread has ended */
 
 /* Lists the managers as Raft knows them (info.c). ret has room for RAFT_MEMBERS_MAX. */
 struct control_member;

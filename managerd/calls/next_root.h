@@ -3,14 +3,18 @@
 #ifndef SKEP_MANAGERD_CALLS_NEXT_ROOT_H
 #define SKEP_MANAGERD_CALLS_NEXT_ROOT_H
 
+#include <stdbool.h>
+
 #include "common/arena.h"
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 
 struct next_root {
-    const Skep__RootCa *old; /* signs the new one, so its key is needed */
-    /* An operator's own CA, in PEM. Both empty: make a new one. */
+    const Skep__RootCa *old; /* signs the new one, if it has its key */
+    /* An operator's own CA, in PEM. Both empty: make a new one. If the old root has no key, the
+     * certificate is followed by its cross-signed form. */
     ProtobufCBinaryData certificate_pem, key_pem;
+    bool external; /* an external CA signs, so the key may be missing */
     int64_t now_ns;
 };
 /* Fills *ret, with memory from a. Returns -ERR_INVALID or -ERR_UNSUPPORTED when the operator's

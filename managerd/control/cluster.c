@@ -1,4 +1,6 @@
 /* Implements swarm update, rotation of tokens and the unlock key, and a new cluster's defaults. */
+#include <string.h>
+
 #include "common/recovery/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
@@ -55,6 +57,22 @@ static char *new_token(const struct control_env *env, const Skep__Cluster *clust
     return text;
 }
 
+/* The external CAs were checked against the newest root before this change had its turn. */
+static int check_external_cas(const Skep__Cluster *c, struct err *e)
+{
+    const Skep__RootCa *root = c->next_root_ca != NULL ? c->next_root_ca : c->root_ca;
+
+    for (size_t i = 0; root != NULL && i < c->spec->n_external_cas; i++) {
+        const char *pem = c->spec->external_cas[i]->ca_cert;
+
+        if (strlen(pem) != root->certificate_pem.len ||
+            memcmp(pem, root->certificate_pem.data, root->certificate_pem.len) != 0)
+            return err_set(e, ERR_CONFLICT,
+                           "update out of sequence: the root CA was changed meanwhile");
+    }
+    return 0;
+}
+
 int control_cluster_update(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -94,6 +112,8 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
     }
     int rc = change_unlock_key(env, old, req->rotate_unlock_key, &cluster, e);
 
+    if (rc == 0)
+        rc = check_external_cas(&cluster, e);
     if (rc < 0)
         return rc;
     store_tx_update(tx, &cluster.base, old->meta->version, 0);

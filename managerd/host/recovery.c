@@ -67,6 +67,21 @@ static int check_request(const struct host *host, int64_t duration_ns, struct er
     return 0;
 }
 
+/* The certificates of a recovery are not recorded in the store, so they must expire within minutes.
+ * An external CA chooses the lifetime itself. */
+static int check_key(const struct store *s, struct err *e)
+{
+    const Skep__Cluster *c = store_cluster(s);
+
+    if (c == NULL || c->root_ca == NULL ||
+        (c->next_root_ca != NULL ? c->next_root_ca : c->root_ca)->key_pem.len > 0)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "only the external CA has the root CA's key: nodes with expired certificates "
+                   "must leave and join again; if all managers have expired, first run 'ctl swarm "
+                   "init --force-new-cluster' on one");
+}
+
 static int renew_own(struct host *host, const struct store *disk, const struct founder *o,
                      struct err *e)
 {
@@ -100,6 +115,8 @@ static int restart(struct host *host, struct store *disk, struct err *e)
     if (rc == -ERR_PRECONDITION)
         return err_set(e, ERR_PRECONDITION,
                        "this manager's data is locked; run 'ctl swarm unlock' first");
+    if (rc == 0)
+        rc = check_key(disk, e);
     if (rc == 0 && o.now_ns >= host->identity->tls.not_after_ns)
         rc = renew_own(host, disk, &o, e);
     return rc < 0 ? rc : host_activate(host, RAFT_NODE_EXISTING, e);
@@ -133,6 +150,8 @@ void host_renew_call(struct host *host, struct incoming *in)
     struct err e = { 0 };
     int rc = check_request(host, duration_ns, &e);
 
+    if (rc == 0 && duration_ns > 0)
+        rc = check_key(replica_store(host->replica), &e);
     if (rc == 0)
         recovery_close(host);
     if (rc == 0 && duration_ns > 0)

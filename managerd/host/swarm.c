@@ -199,7 +199,12 @@ static void on_timeout(void *ctx, uint64_t now_ms)
                       SWARM_STEP_MS_MAX / 1000);
         break;
     case SWARM_JOIN_ENROL:
-        (void)err_set(&e, ERR_TIMEOUT, "no manager answered within %d s", SWARM_STEP_MS_MAX / 1000);
+        if (enrol_waits_for(host->swarm->enrol)[0] != '\0')
+            (void)err_set(&e, ERR_TIMEOUT, "not joined within %d s: %s", SWARM_STEP_MS_MAX / 1000,
+                          enrol_waits_for(host->swarm->enrol));
+        else
+            (void)err_set(&e, ERR_TIMEOUT, "no manager answered within %d s",
+                          SWARM_STEP_MS_MAX / 1000);
         break;
     case SWARM_JOIN_ACTIVE:
         (void)err_set(&e, ERR_TIMEOUT,

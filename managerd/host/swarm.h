@@ -29,6 +29,7 @@ struct swarm_task {
     uint64_t until_ms; /* SWARM_LEAVE_REMOVED: then this host leaves without the others' consent */
     char worker_token[TOKEN_CHARS + 1], manager_token[TOKEN_CHARS + 1];
     struct buf root_pem, root_key;
+    Skep__ClusterSpec *spec; /* of a new cluster; in the arena of `in` */
 };
 
 /* swarm.c */

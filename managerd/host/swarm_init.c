@@ -5,16 +5,46 @@
 #include "common/random.h"
 #include "common/tls/x509.h"
 #include "managerd/allocator/allocator.h"
+#include "managerd/ca/external.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
 #include "managerd/host/swarm.h"
+#include "managerd/local/external_ca.h"
 #include "managerd/local/founder.h"
 #include "managerd/local/state.h"
 #include "managerd/roles/roles.h"
 
-static int make_root(struct swarm_task *t, int64_t now, struct err *e)
+/* Takes the root of the external CAs, and tests them. That blocks, but nothing is served yet. */
+static int take_external_root(struct host *host, struct swarm_task *t, int64_t now, struct err *e)
 {
+    Skep__RootCa root;
+    struct ca_issuer issuer;
+
+    if (t->spec->feature_level_max != 0 && t->spec->feature_level_max < LEVEL_4)
+        return err_set(e, ERR_INVALID, "--external-ca needs feature level %d", LEVEL_4);
+    int rc = ca_external_root(t->spec, now, &t->in->arena, &root, e);
+
+    if (rc == 0)
+        rc = ca_external_settle(t->spec, &root, NULL, &t->in->arena, e);
+    if (rc < 0)
+        return rc;
+    ca_issuer_init(&issuer, &root, NULL);
+    const struct external_ca external = { .list = t->spec->external_cas,
+                                          .count = t->spec->n_external_cas,
+                                          .issuer = &issuer,
+                                          .until_ms = external_ca_deadline() };
+
+    rc = external_ca_test(&external, id_from_prng(&host->prng), e);
+    ca_issuer_deinit(&issuer);
+    return rc < 0 ? rc
+                  : buf_append(&t->root_pem, root.certificate_pem.data, root.certificate_pem.len);
+}
+
+static int make_root(struct host *host, struct swarm_task *t, int64_t now, struct err *e)
+{
+    if (t->spec->n_external_cas > 0)
+        return take_external_root(host, t, now, e);
     int rc = x509_generate_key(&t->root_key, e);
 
     if (rc == 0)
@@ -34,6 +64,7 @@ static int make_own_certificate(struct host *host, struct swarm_task *t, int64_t
     const struct founder o = { .state_dir = host->state_dir,
                                .advertise = host->advertise,
                                .ca = &ca,
+                               .spec = t->spec,
                                .now_ns = now,
                                .life_ns = life,
                                .node = id_from_prng(&host->prng),
@@ -138,12 +169,13 @@ void host_init_call(struct host *host, struct incoming *in)
     Skep__ClusterSpec *spec = control_cluster_defaults(&in->arena);
     int rc = req->spec != NULL ? control_validate_cluster(req->spec, &in->arena, &spec, &e) : 0;
 
+    t->spec = spec;
     if (rc == 0)
         rc = swarm_set_free_addresses(host, req->listen_addr, req->advertise_addr, "192.0.2.1", &e);
     if (rc == 0)
         rc = swarm_save_data_path(host, req->data_path_addr, &e);
     if (rc == 0)
-        rc = make_root(t, now, &e);
+        rc = make_root(host, t, now, &e);
     if (rc == 0)
         rc = state_begin_init(host->state_dir, &e);
     if (rc == 0)
@@ -195,7 +227,6 @@ static void on_cluster_stored(void *ctx, int rc, const struct err *e)
 
 static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx *tx)
 {
-    const Skep__SwarmInitRequest *req = (const Skep__SwarmInitRequest *)t->in->request;
     Skep__Cluster cluster = SKEP__CLUSTER__INIT;
     Skep__RootCa root = SKEP__ROOT_CA__INIT;
     char digest[TOKEN_DIGEST_CHARS + 1] = "";
@@ -203,10 +234,7 @@ static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx
     struct core_env env = replica_env(host->replica);
     struct err e = { 0 };
 
-    cluster.spec = control_cluster_defaults(&t->in->arena);
-    if (req->spec != NULL &&
-        control_validate_cluster(req->spec, &t->in->arena, &cluster.spec, &e) < 0)
-        return; /* cannot fail: it was valid when the call came */
+    cluster.spec = t->spec;
     if (x509_root_digest(buf_str(&t->root_pem), digest, &e) < 0)
         return; /* cannot fail: this host has just made it */
     core_token(&env, digest, t->worker_token);

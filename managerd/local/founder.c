@@ -13,13 +13,31 @@
 #include "common/identity/identity.h"
 #include "common/tls/x509.h"
 #include "managerd/local/disk_store.h"
+#include "managerd/local/external_ca.h"
+
+static int sign(const struct founder *o, const struct x509_issue *issue, struct buf *ret_pem,
+                struct err *e)
+{
+    if (o->ca->key_pem[0] == '\0' && o->spec != NULL && o->spec->n_external_cas > 0) {
+        struct external_ca external = { .list = o->spec->external_cas,
+                                        .count = o->spec->n_external_cas,
+                                        .issuer = o->ca,
+                                        .until_ms = external_ca_deadline() };
+
+        return external_ca_issue(&external, issue, ret_pem, e);
+    }
+    struct x509_ca *ca = x509_ca_new(o->ca->chain_pem, o->ca->key_pem, e);
+    int rc = ca == NULL ? -ERR_INTERNAL : x509_ca_issue(ca, issue, ret_pem, e);
+
+    x509_ca_free(ca);
+    return rc;
+}
 
 static int issue(const struct founder *o, const struct buf *key, struct buf *ret_pem, struct err *e)
 {
     CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX);
-    struct x509_ca *ca = x509_ca_new(o->ca->chain_pem, o->ca->key_pem, e);
     struct x509_issue issue = { .now_ns = o->now_ns };
-    int rc = ca == NULL ? -ERR_INTERNAL : x509_create_csr(buf_str(key), &csr, e);
+    int rc = x509_create_csr(buf_str(key), &csr, e);
 
     if (rc == 0) {
         issue.csr_pem = csr.data;
@@ -28,9 +46,8 @@ static int issue(const struct founder *o, const struct buf *key, struct buf *ret
                                                 .cluster = o->cluster,
                                                 .role = TLS_ROLE_MANAGER,
                                                 .not_after_ns = o->now_ns + o->life_ns };
-        rc = x509_ca_issue(ca, &issue, ret_pem, e);
+        rc = sign(o, &issue, ret_pem, e);
     }
-    x509_ca_free(ca);
     return rc;
 }
 
@@ -65,6 +82,7 @@ int founder_renew_from(const struct store *s, const struct founder *o, struct er
         return err_set(e, ERR_NOT_FOUND, "the CA's key is not in this manager's data");
     ca_issuer_init(&ca, cluster->root_ca, cluster->next_root_ca);
     full.ca = &ca;
+    full.spec = cluster->spec;
     if (full.life_ns == 0)
         full.life_ns = cluster->spec->certificate_expiry;
     int rc = founder_save_identity(&full, e);

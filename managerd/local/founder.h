@@ -15,6 +15,7 @@ struct founder {
     const char *state_dir;
     const char *advertise; /* host:port */
     const struct ca_issuer *ca;
+    const Skep__ClusterSpec *spec; /* its external CAs sign if ca has no key; that blocks */
     int64_t now_ns, life_ns;
     struct id node, cluster;
 };

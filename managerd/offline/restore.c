@@ -121,7 +121,7 @@ static int load(struct restore *r, struct err *e)
         return err_set(e, ERR_CORRUPT, "%s holds no cluster", r->file);
     if (strcmp(c->id, r->header.cluster_id.s) != 0)
         return err_set(e, ERR_CORRUPT, "%s names another cluster than it holds", r->file);
-    if (c->root_ca->key_pem.len == 0)
+    if (c->root_ca->key_pem.len == 0 && c->next_root_ca == NULL && c->spec->n_external_cas == 0)
         return err_set(e, ERR_PRECONDITION,
                        "%s does not hold the CA's key, and a manager needs a certificate of it",
                        r->file);
@@ -184,6 +184,7 @@ static int write_identity(const struct restore *r, struct err *e)
     const struct founder o = { .state_dir = r->state_dir,
                                .advertise = r->advertise,
                                .ca = &ca,
+                               .spec = c->spec,
                                .now_ns = r->now_ns,
                                .life_ns = c->spec->certificate_expiry,
                                .node = r->node,

@@ -42,6 +42,11 @@ static const struct level_rule rules[] = {
     { FIELD(file_rollout, "started_at"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(file_rollout, "stack"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(file_rollout, "failure"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(cluster_spec, "external_cas"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--external-ca" },
+    { FIELD(external_ca, "protocol"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(external_ca, "url"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(external_ca, "options"), .level = LEVEL_4, .below = LEVEL_KEEP },
+    { FIELD(external_ca, "ca_cert"), .level = LEVEL_4, .below = LEVEL_KEEP },
     /* Managers only show the names; agents choose among them. */
     { FIELD(named_count, "names"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(container_spec, "oom_score_adj"), .level = LEVEL_2, .below = LEVEL_REFUSE, .text = "--oom-score-adj" },

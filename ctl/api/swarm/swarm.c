@@ -58,6 +58,10 @@ static void read_number(const json_t *spec, const char *part, const char *key, i
 static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpec **ret,
                      struct err *e)
 {
+    static const struct field external_cas[] = {
+        FIELD("ExternalCAs", "external_cas", .fields = external_ca_fields),
+        { 0 },
+    };
     const json_t *history =
         json_member(json_member(spec, "Orchestration"), "TaskHistoryRetentionLimit");
     const json_t *driver = json_member(json_member(spec, "TaskDefaults"), "LogDriver");
@@ -65,8 +69,9 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
     int64_t interval = (int64_t)s->snapshot_interval, old_snapshots = 0, entries = 0, rotation = 0;
     int rc = json_read_annotations(r->c->arena, spec, &s->annotations, e);
 
-    if (json_array_size(json_member(json_member(spec, "CAConfig"), "ExternalCAs")) > 0)
-        return err_set(e, ERR_UNSUPPORTED, "external CAs are not supported");
+    if (rc == 0 && json_is_object(json_member(spec, "CAConfig")))
+        rc =
+            fields_read_part(r->c->arena, json_member(spec, "CAConfig"), external_cas, &s->base, e);
     if (s->annotations->name[0] == '\0')
         s->annotations->name = arena_strdup(r->c->arena, "default");
     if (json_is_integer(history))
