@@ -102,16 +102,50 @@ static bool waits_in_vain(struct run *r, const Skep__Volume *v)
            !run_in_use(r, v, v->holder->node_id);
 }
 
+/* Returns the first suitable node whose ID follows after_id, or NULL. */
+static const Skep__Node *next_target(const struct plan *p, const char *after_id)
+{
+    const struct store *s = p->env->store;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+        struct err why = { 0 };
+
+        if (strcmp(node->id, after_id) > 0 &&
+            strcmp(node->id, p->volumes[0]->holder->node_id) != 0 &&
+            plan_check_target(p, node, &why) == 0)
+            return node;
+    }
+    return NULL;
+}
+
+/* Only the last failed target is stored, so the two best nodes would alternate for ever. After the
+ * second failure, all suitable nodes therefore take turns in the order of their IDs. */
+static int choose_target(const struct plan *p, const Skep__VolumeOperation *last,
+                         const Skep__Node **ret, struct err *e)
+{
+    const char *avoid = last != NULL && last->error[0] != '\0' ? last->target->node_id : "";
+
+    if (avoid[0] != '\0' && last->failures > 0) {
+        *ret = next_target(p, avoid);
+        if (*ret == NULL)
+            *ret = next_target(p, "");
+        if (*ret != NULL)
+            return 0;
+    }
+    return plan_choose(p, avoid, ret, e);
+}
+
 static void leave_drained_node(struct round *o, const Skep__Volume *v)
 {
     struct run *r = o->r;
     const Skep__VolumeOperation *last = v->last_move;
-    const char *avoid = last != NULL && last->error[0] != '\0' ? last->target->node_id : "";
     struct plan p = plan_gather(r->env, &r->arena, v);
     const Skep__Node *target = NULL;
     struct err e = { 0 };
 
-    if (plan_choose(&p, avoid, &target, &e) < 0 || plan_move(&p, target, &e) < 0) {
+    if (choose_target(&p, last, &target, &e) < 0 || plan_move(&p, target, &e) < 0) {
         set_errors(r, v, v->standby_error, e.message);
         (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
     } else if (retry_is_due(r, v, VOLUME_TYPE(MOVE)) && source_has_room(o, v, VOLUME_TYPE(MOVE))) {

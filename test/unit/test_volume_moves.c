@@ -179,6 +179,17 @@ START_TEST(a_drain_keeps_the_task_until_its_data_is_copied)
 }
 END_TEST
 
+START_TEST(a_drain_tries_every_node)
+{
+    create("db", DATA "data");
+    for (int i = 1; i < DISKS_HOSTS; i++)
+        disks_set_full(d, nodes[i], i != _i);
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(60 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), nodes[_i]);
+}
+END_TEST
+
 START_TEST(a_drain_stops_a_task_whose_data_cannot_leave)
 {
     create("db", DATA "data");
@@ -576,6 +587,7 @@ int main(void)
     tcase_add_test(stories, a_cancelled_move_restarts_the_task_on_the_source);
     tcase_add_loop_test(stories, a_move_ends_with_one_owner_whoever_dies, 0, 12);
     tcase_add_test(stories, a_drain_keeps_the_task_until_its_data_is_copied);
+    tcase_add_loop_test(stories, a_drain_tries_every_node, 1, DISKS_HOSTS);
     tcase_add_test(stories, a_drain_stops_a_task_whose_data_cannot_leave);
     tcase_add_test(stories, a_deadline_stops_the_task_and_its_data_still_moves);
     tcase_add_test(stories, ending_a_drain_cancels_its_move);
