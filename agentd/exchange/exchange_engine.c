@@ -508,6 +508,9 @@ static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
 
     if (rc == 0)
         rc = engine_images_check_call(&c->o.x->o.image_policy, r->method, r->path, &c->refused);
+    /* judge_body() never sees this create, but the engine could take a raw stream for its body. */
+    if (rc == 0 && !r->has_body && engine_calls_creates(r->method, r->path))
+        rc = engine_images_check_create(&c->o.x->o.image_policy, "", 0, &c->refused);
     if (rc == 0 && c->o.full)
         rc = err_set(&c->refused, ERR_UNAVAILABLE,
                      "%d calls to its engine are open already, its limit; try again later",

@@ -172,6 +172,21 @@ START_TEST(a_pull_carries_no_form)
 }
 END_TEST
 
+/* The engine could take the raw stream for the body, which the image policy has not seen. */
+START_TEST(an_image_policy_refuses_a_create_without_a_body)
+{
+    agent_crash();
+    options.policy.require_digest = true;
+    agent_start();
+    rule("POST /containers/create", FAKE_ANSWER, 201, "{}");
+    caller.upgrade = true;
+    call("POST", "/v1.41/containers/create", NULL);
+    UNTIL(caller.ended || caller.failed);
+    ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/create"), 0);
+    ck_assert_msg(strstr(caller.why.message, "one Image") != NULL, "%s", caller.why.message);
+}
+END_TEST
+
 /* An engine that declines an upgrade would take the raw stream for more requests. */
 START_TEST(a_connection_serves_one_request)
 {
@@ -481,6 +496,7 @@ int main(void)
     tcase_add_test(t, a_request_and_its_answer_pass);
     tcase_add_test(t, a_body_passes);
     tcase_add_test(t, a_pull_carries_no_form);
+    tcase_add_test(t, an_image_policy_refuses_a_create_without_a_body);
     tcase_add_loop_test(t, a_connection_serves_one_request, 0, 2);
     tcase_add_test(t, stats_include_the_networks);
     tcase_add_test(t, a_slow_caller_stops_the_engine);

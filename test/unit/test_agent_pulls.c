@@ -1,6 +1,7 @@
 /* agentd/executor/pulls.c: images from a registry. */
 #include <check.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "test/lib/agent_rig.h"
 
@@ -35,6 +36,27 @@ START_TEST(waits_shortly_for_a_silent_registry)
 }
 END_TEST
 
+/* The fake manager assigns the task as one would that does not know the policy. */
+START_TEST(refuses_an_image_that_the_policy_forbids)
+{
+    struct fake_task_options o = { .service = "web", .number = 2, .image = "box2:1" };
+    Skep__TaskAssignment *a = fake_manager_make_task(manager, &o);
+
+    agent_crash();
+    options.policy =
+        (struct host_policy){ .registries = { "docker.io/library/box" }, .registry_count = 1 };
+    agent_start();
+    assign_task(1);
+    fake_manager_assign(manager, a);
+    free(a);
+    UNTIL(state(1) == RUNNING && state(2) >= RUNNING);
+    ck_assert_int_eq(state(2), SKEP__TASK_STATE__TASK_REJECTED);
+    ck_assert_ptr_nonnull(strstr(fake_manager_status(manager, 2)->error, "allow-registry"));
+    ck_assert_uint_eq(fake_engine_count(fake, "POST /images/create"), 1);
+    ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/create"), 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent pulls");
@@ -44,6 +66,7 @@ int main(void)
     tcase_add_checked_fixture(tc, rig_start, rig_teardown);
     tcase_add_test(tc, pulls_once_for_many);
     tcase_add_test(tc, waits_shortly_for_a_silent_registry);
+    tcase_add_test(tc, refuses_an_image_that_the_policy_forbids);
     suite_add_tcase(suite, tc);
     SRunner *sr = srunner_create(suite);
     srunner_run_all(sr, CK_NORMAL);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agentd/host_policy.h"
+#include "agentd/worker/container.h"
 #include "agentd/worker/engine_images.h"
 #include "common/image_name.h"
 #include "ctl/spec/content_trust.h"
@@ -91,6 +92,39 @@ START_TEST(the_description_carries_the_policy)
 }
 END_TEST
 
+/* The image may have been pulled before the host had its policy. */
+START_TEST(no_container_is_planned_for_a_forbidden_image)
+{
+    Skep__HostAccess host = SKEP__HOST_ACCESS__INIT;
+    Skep__ContainerSpec container = SKEP__CONTAINER_SPEC__INIT;
+    Skep__TaskSpec spec = SKEP__TASK_SPEC__INIT;
+    Skep__ServiceSpec service = SKEP__SERVICE_SPEC__INIT;
+    Skep__Task task = SKEP__TASK__INIT;
+    Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
+    const struct container_node node = { .cluster_id = "cluster1",
+                                         .node_id = "node1",
+                                         .hostname = "host1",
+                                         .architecture = "x86_64",
+                                         .os = "linux",
+                                         .files_dir = "/run/skep/tasks/t1",
+                                         .host_access = &host };
+    struct container_plan plan = { 0 };
+    struct err e = { 0 };
+
+    container.image = (char *)"app:1";
+    spec.container = &container;
+    service.task = &spec;
+    assignment.task = &task;
+    assignment.spec = &service;
+    ck_assert_msg(container_plan_make(&assignment, &node, &plan, &e) == 0, "%s", e.message);
+    container_plan_deinit(&plan);
+    host.require_digest = true;
+    ck_assert_int_lt(container_plan_make(&assignment, &node, &plan, &e), 0);
+    ck_assert_ptr_nonnull(strstr(e.message, "require-digest"));
+    container_plan_deinit(&plan);
+}
+END_TEST
+
 static const char *const team[] = { "r.example/team" };
 static const struct image_policy strict = { true, team, 1 }, none = { 0 };
 
@@ -173,6 +207,7 @@ int main(void)
     tcase_add_loop_test(t, an_entry_covers_its_repositories, 0, ARRAY_LEN(sources));
     tcase_add_test(t, mistyped_entries_are_refused);
     tcase_add_test(t, the_description_carries_the_policy);
+    tcase_add_test(t, no_container_is_planned_for_a_forbidden_image);
     tcase_add_loop_test(t, pulls_are_judged, 0, ARRAY_LEN(calls));
     tcase_add_loop_test(t, new_containers_are_judged, 0, ARRAY_LEN(bodies));
     tcase_add_loop_test(t, content_trust_is_read_as_docker_reads_it, 0, ARRAY_LEN(variables));
