@@ -62,9 +62,8 @@ function details(service) {
   ])));
 }
 
-/** @param {HTMLElement} root @param {{id: string, tab?: string, task?: string}} params */
-export function mount(root, { id: ref, tab = '', task = '' }) {
-  const id = state.services.has(ref) ? ref : [...state.services.values()].find((service) => service.name === ref)?.id ?? ref;
+/** @param {HTMLElement} root @param {string} id @param {string} tab @param {string} task */
+function mountService(root, id, tab, task) {
   const services = () => [state.services.get(id) ?? []].flat();
   const panel = tab === 'logs' ? logsPanel(services, task) : tab === 'history' ? historyPanel('services', id, services) : null;
   // The other tabs sample too, so that the charts have no gap when the user comes back.
@@ -85,14 +84,9 @@ export function mount(root, { id: ref, tab = '', task = '' }) {
 
   function update() {
     const service = state.services.get(id);
+    if (!service) return;
     /** @type {[string, string][]} */
     const crumbs = [['Services', href('services')]];
-    if (!service) {
-      panel?.close();
-      patch(root, pageHead('Service not found', { crumbs }),
-        h('div', { class: 'card' }, empty('There is no such service', 'It may have been removed.')));
-      return;
-    }
     if (service.stack) crumbs.push([service.stack, href('stacks', service.stack)]);
     const { tone, text } = serviceStatus(service);
     patch(root, pageHead(service.name, { crumbs, badges: badge(tone, text), actions: serviceActions(service) }),
@@ -105,5 +99,33 @@ export function mount(root, { id: ref, tab = '', task = '' }) {
     close() {
       for (const part of [panel, usage, why]) part?.close();
     },
+  };
+}
+
+/**
+ * The address may hold a name, whose service can be created or replaced while the page is open.
+ * @param {HTMLElement} root @param {{id: string, tab?: string, task?: string}} params
+ */
+export function mount(root, { id: ref, tab = '', task = '' }) {
+  let id = '';
+  /** @type {ReturnType<typeof mountService> | null} */
+  let view = null;
+  return {
+    update() {
+      const found = (state.services.get(ref) ?? [...state.services.values()].find((service) => service.name === ref))?.id ?? '';
+      if (found !== id) {
+        id = found;
+        view?.close();
+        root.replaceChildren();
+        view = id ? mountService(root, id, tab, task) : null;
+      }
+      if (view) {
+        view.update();
+        return;
+      }
+      patch(root, pageHead('Service not found', { crumbs: [['Services', href('services')]] }),
+        h('div', { class: 'card' }, empty('There is no such service', 'It may have been removed.')));
+    },
+    close: () => view?.close(),
   };
 }
