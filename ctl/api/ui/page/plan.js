@@ -40,8 +40,10 @@ function fieldLines(changes) {
       h('span', { class: 'muted' }, `${field} ${item}`.trim()),
       h('span', { class: 'mono' },
         before !== null && h('del', null, before || (after === null ? 'removed' : '""')),
+        before && after === null && h('span', { class: 'muted' }, ' removed'),
         before !== null && after !== null && ' → ',
-        after !== null && h('ins', null, after || (before === null ? 'added' : '""'))))),
+        after !== null && h('ins', null, after || (before === null ? 'added' : '""')),
+        after && before === null && h('span', { class: 'muted' }, ' added')))),
     more(listed.length - FIELDS_MAX, 'field'),
   ];
 }
