@@ -6,7 +6,7 @@
 URL is the address that `ctl ui` printed, and a ROUTE is a view such as '#/services'. With --all, every view is
 saved three times: NAME.png, NAME-dark.png and NAME-phone.png. Errors in the browser's console are printed.
 
-A file test/ui/check_TOPIC.py has a function check(browser), which test/cluster/test_ui.sh calls with the page of
+A file test/ui/check_TOPIC.py has a function check(browser), which test/ui/scenario.py calls with the page of
 `ctl ui --write` open. It raises an exception when the page is wrong, and it removes what it has created.
 """
 import argparse
@@ -22,7 +22,7 @@ from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 
-PATIENCE = 120  # seconds; the machine may be very busy
+PATIENCE = 180  # seconds; the machine may be very busy
 FLAGS = [
     "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars",
     "--no-first-run", "--no-default-browser-check", "--no-pings", "--no-proxy-server", "--password-store=basic",
@@ -32,6 +32,26 @@ FLAGS = [
     "--disable-features=Translate,OptimizationHints,MediaRouter,AutofillServerCommunication,NetworkTimeServiceQuerying",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 ]
+FIND = """
+const found = [...document.querySelectorAll(arguments[0])].find(
+  e => e.getClientRects().length && !e.disabled && e.textContent.includes(arguments[1]));
+"""
+# WebDriver's own click aims first and presses later, so it misses when a live page moves the element in between.
+CLICK = FIND + """
+if (!found) return false;
+found.scrollIntoView({block: 'center'});
+const {x, y, width, height} = found.getClientRects()[0];
+if (!found.contains(document.elementFromPoint(x + width / 2, y + height / 2))) return false;
+found.focus();
+found.click();
+return true;
+"""
+CHOOSE = """
+const select = document.querySelector(arguments[0]);
+if (![...select?.options ?? []].some(option => option.value === arguments[1])) return false;
+select.value = arguments[1];
+return select.dispatchEvent(new Event('change'));
+"""
 
 
 class Browser:
@@ -104,12 +124,15 @@ class Browser:
 
     def find(self, selector: str, text: str = "") -> Any:
         """Waits for a visible, enabled element that matches and contains the text."""
-        return self.wait(f"{selector} with {text!r}", lambda: self.js(
-            "return [...document.querySelectorAll(arguments[0])].find("
-            "e => e.getClientRects().length && !e.disabled && e.textContent.includes(arguments[1]))", selector, text))
+        return self.wait(f"{selector} with {text!r}", lambda: self.js(FIND + "return found;", selector, text))
 
     def click(self, selector: str, text: str = "") -> None:
-        self.wait(f"a click on {selector}", lambda: self.find(selector, text).click() is None)
+        """Waits for an element as find() does, and clicks it as soon as nothing covers it."""
+        self.wait(f"a click on {selector} with {text!r}", lambda: self.js(CLICK, selector, text))
+
+    def choose(self, selector: str, value: str) -> None:
+        """Waits for an option of a select element, and chooses it."""
+        self.wait(f"the option {value!r} of {selector}", lambda: self.js(CHOOSE, selector, value))
 
     def errors(self) -> list[str]:
         """Returns the console's errors since the last call. They include violations of the content security policy."""

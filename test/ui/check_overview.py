@@ -128,6 +128,8 @@ def check_keyboard_and_theme(browser: Browser) -> None:
 def check(browser: Browser) -> None:
     browser.go("#/")
     check_keyboard_and_theme(browser)
+    # The open view is redrawn by a timer. This one reads no rows, so the made-up ones cannot disturb it.
+    browser.go("#/none")
     try:
         check_problems(browser)
         check_changes(browser)
@@ -135,4 +137,5 @@ def check(browser: Browser) -> None:
         check_markup_stays_text(browser)
     finally:
         browser.driver.refresh()
+    browser.go("#/")
     browser.find(".host")

@@ -20,3 +20,8 @@ def ctl(*arguments: str, stdin: str = "") -> str:
 def create(name: str, *arguments: str) -> None:
     """Creates a service without waiting for it."""
     ctl("service", "create", "-d", "--no-resolve-image", "--stop-grace-period", "0s", "--name", name, *arguments)
+
+
+def field(kind: str, name: str, path: str) -> str:
+    """Returns a field of an object, such as .Spec.Availability of a node."""
+    return ctl(kind, "inspect", "--format", "{{" + path + "}}", name).strip()

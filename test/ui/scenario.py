@@ -3,7 +3,8 @@
 
     test/ui/scenario.py READ_ONLY_URL WRITE_URL [STEP...]
 
-The lab has the hosts m1, w1 and w2. The last steps leave it without a leader.
+The lab has the hosts m1, w1 and w2. The last steps kill w2 and make w1 a manager.
+The steps in LONG_STEPS run only when they are named, as test/proofs/ui.sh does.
 """
 import base64
 import importlib
@@ -15,11 +16,12 @@ from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
 from browser import Browser
-from cluster import IMAGE, create, ctl, lab
+from cluster import IMAGE, create, ctl, field, lab
 
 MARKUP = "<img/src=x/id=injected><script>alert(1)</script>"
 SECRET = "the-data-of-a-secret"
 PASSWORD = "the-password-in-the-environment"
+LONG_STEPS = ("check_actions", "check_service")
 
 # Keeps a copy of all that the page receives, streams included, and of every violation of its policy.
 RECORDER = """
@@ -56,7 +58,8 @@ class Scenario:
         """a new cluster is shown as healthy, with its hosts and its leader"""
         self.load(self.write)
         self.browser.wait_text("Everything is healthy")
-        assert "Leader" in self.host_card("m1") and self.host_card("w1") and self.host_card("w2"), self.browser.text()
+        self.browser.wait("the hosts", lambda: "Leader" in self.host_card("m1") and self.host_card("w2"))
+        assert self.host_card("w1"), self.browser.text()
         assert "token" not in self.browser.driver.current_url
 
     def hostile_text(self) -> None:
@@ -79,7 +82,7 @@ class Scenario:
             self.assert_no_markup()
 
     def host_route(self, name: str) -> str:
-        return "#/hosts/" + ctl("node", "inspect", "--format", "{{.ID}}", name).strip()
+        return "#/hosts/" + field("node", name, ".ID")
 
     def assert_no_markup(self) -> None:
         assert not self.browser.js("return document.querySelector('body script, img[src^=x]')?.outerHTML")
@@ -95,8 +98,7 @@ class Scenario:
             browser.go(route)
             browser.wait(f"the content of {route}", lambda: browser.text("h1") and "Loading" not in browser.text())
             assert "Page not found" not in browser.text("h1"), route
-            width = browser.js("return document.documentElement.scrollWidth")
-            assert width <= 390, f"{route} is {width} pixels wide"
+            browser.wait(f"{route} to fit", lambda: browser.js("return document.documentElement.scrollWidth") <= 390)
             self.assert_no_markup()
         browser.resize(1280)
 
@@ -196,7 +198,7 @@ def main() -> None:
     with Browser() as browser:
         scenario = Scenario(browser, read_only, write)
         for step in scenario.steps():
-            if chosen and step.__name__ not in chosen:
+            if step.__name__ not in chosen and (chosen or step.__name__ in LONG_STEPS):
                 continue
             try:
                 step()
