@@ -7,6 +7,7 @@
 set -u
 SECOND_TRIES_MAX=4 # more failures than this are no accident
 OUTPUT_LINES_MAX=60
+SECONDS_MAX=900 # only ends a program that hangs; the simulations take minutes under sanitizers on a busy machine
 [ "${CI:-}" != true ] || SECOND_TRIES_MAX=0
 
 # Each program has a host's ports to itself, and a folder of its own for the names of network namespaces.
@@ -34,7 +35,7 @@ run_one() {
     dir=$(mktemp -d)
     : >"$dir/check"
     (export ASAN_OPTIONS=detect_leaks=1 CK_FORK="${CK_FORK:-no}" CK_LOG_FILE_NAME=$dir/check &&
-        apart timeout 300 "$t") >"$dir/output" 2>&1
+        apart timeout $SECONDS_MAX "$t") >"$dir/output" 2>&1
     rc=$?
     # check closes with "NN%: Checks: C, Failures: F, Errors: E"
     line=$(grep -aE '^[0-9]+%: Checks: ' "$dir/output" | tail -n 1)
@@ -49,7 +50,7 @@ run_one() {
             tail -n $OUTPUT_LINES_MAX "$dir/output" | awk '{ print "  | " $0 }'
             echo "FAILED ${t##*/} (exit $rc): $bad of $checks"
             failed_assertions "$dir/check" "$dir/output" | sed 's/^/          /'
-            [ $rc -ne 124 ] || echo "          it took longer than 300 s"
+            [ $rc -ne 124 ] || echo "          it took longer than $SECONDS_MAX s"
         } >"$dir/report"
         flock "$0" cat "$dir/report" # in one piece: other programs report at the same time
     fi
