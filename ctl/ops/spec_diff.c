@@ -444,7 +444,7 @@ const char *spec_change_line(struct arena *a, const struct spec_change *change)
     if (version != NULL)
         return arena_printf(a, "~ %s", version);
     if (c->before == NULL)
-        return arena_printf(a, "+ %s", joined(a, name, ": ", c->after));
+        return arena_printf(a, "+ %s", c->after != NULL ? joined(a, name, ": ", c->after) : name);
     if (c->after == NULL)
         return arena_printf(a, "- %s", joined(a, name, ": ", c->before));
     if (strcmp(c->before, c->after) == 0)

@@ -90,7 +90,8 @@ int deployment_check_rivals(const struct deployment *d, struct err *e)
     for (size_t i = 0; i < d->made_count; i++) {
         const Skep__Service *made = d->made[i], *now = find_by_id(&services, made->id);
 
-        if (now != NULL && message_equal(&now->spec->base, &made->spec->base))
+        if (now != NULL && message_equal((const ProtobufCMessage *)now->spec,
+                                         (const ProtobufCMessage *)made->spec))
             continue;
         const char *rival =
             now != NULL ? history_rival(ctl_context(c), made->id) : "another command";
