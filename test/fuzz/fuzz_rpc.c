@@ -155,6 +155,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__volume_progress_request__descriptor,
     &skep__plan_request__descriptor,
     &skep__plan_response__descriptor,
+    &skep__stack_rollback_response__descriptor,
     &skep__volume_progress_response__descriptor,
     &skep__volume_step_report__descriptor,
     &skep__volume_pass__descriptor,
