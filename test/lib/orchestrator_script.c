@@ -328,7 +328,7 @@ static bool node_command(struct world *w, const char *verb, char *rest)
         const char *key = strsep(&rest, "=");
 
         world_node_label(w, id, key, rest);
-    } else if (strcmp(verb, "max-tasks") == 0) {
+    } else if (strcmp(verb, "max-tasks") == 0 && rest != NULL) {
         world_node_max_tasks(w, id, (uint32_t)strtoul(rest, NULL, 10));
     } else if (strcmp(verb, "memory") == 0) {
         int64_t bytes = 0;

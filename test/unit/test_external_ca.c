@@ -138,7 +138,7 @@ END_TEST
 
 START_TEST(a_request_leaves_no_name_to_the_csr)
 {
-    const struct x509_guest user = { .name = "ann", .unit = X509_GUEST_READER };
+    static const struct x509_guest user = { .name = "ann", .unit = X509_GUEST_READER };
     const Skep__ExternalCa ca = SKEP__EXTERNAL_CA__INIT;
     const char *name = NULL, *unit = NULL;
 

@@ -217,7 +217,7 @@ static bool released_parse(struct arena *a, const char *text, Skep__Constraint *
 START_TEST(released_texts_keep_their_meaning)
 {
     /* clang-format off */
-    static const char *const keys[] = { L "a", "node.id", " node.role ", "a", "_b", "or", "9:x" };
+    static const char *const keys[] = { "node.labels.a", "node.id", " node.role ", "a", "_b", "or", "9:x" };
     static const char *const operators[] = { "==", "!=", " == ", "\t!= ", " in ", "=~", ">" };
     static const char *const pieces[] = {
         "x", "1.2", " ", " or ", " or node.id exists", " or node.id in (a)", " not ", "(", ")", "(a)",
