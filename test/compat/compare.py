@@ -117,6 +117,8 @@ class Side:
 
     def plain(self, text):
         """Identifiers become the names of what they stand for, moments <time>."""
+        # Keys and tokens go first, because a part of a random one can match the patterns below.
+        text = re.sub(r"SWM(TKN|KEY)-1-[0-9A-Za-z+/-]+", r"<SWM\1>", text)
         for i, name in self.ids.items():
             text = text.replace(i, f"<{name}>")
             text = re.sub(rf"\b{i[:12]}\b", f"<{name}:12>", text)
@@ -127,7 +129,6 @@ class Side:
         text = re.sub(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", "<certificate>", text, flags=re.S)
         text = re.sub(r"\bM[A-Z][A-Za-z0-9+/]{20,}=*", "<base64>", text)  # of an ASN.1 sequence
         text = text.replace(":2387", ":2377").replace("docker swarm", "ctl swarm")
-        text = re.sub(r"SWM(TKN|KEY)-1-[0-9A-Za-z+/-]+", r"<SWM\1>", text)
         return text
 
 
