@@ -63,6 +63,13 @@ static void on_snapshot(void *ctx)
     calls_on_snapshot(m->calls);
 }
 
+static void on_leading(void *ctx)
+{
+    const struct manager *m = ctx;
+
+    host_on_leading(m->host);
+}
+
 static void on_leader_event(void *ctx, const struct store_event *ev)
 {
     const struct manager *m = ctx;
@@ -129,6 +136,7 @@ static void on_fatal(void *ctx, const struct err *e)
 static const struct replica_events replica_events = {
     .on_applied = on_applied,
     .on_snapshot = on_snapshot,
+    .on_leading = on_leading,
     .on_leader_event = on_leader_event,
     .on_step_down = on_step_down,
 };

@@ -144,8 +144,6 @@ static void read_all(struct allocator *a, Skep__Kind kind)
         struct store_event ev = { .action = STORE_CREATE, .kind = kind, .after = o };
 
         core_on_event(a, &ev);
-        if (kind == SKEP__KIND__KIND_TASK)
-            cursors_task(a, (const Skep__Task *)o);
     }
 }
 
@@ -164,7 +162,19 @@ static void core_start(void *core, const struct core_env *env)
     read_all(a, SKEP__KIND__KIND_NETWORK);
     read_all(a, SKEP__KIND__KIND_NODE);
     read_all(a, SKEP__KIND__KIND_SERVICE);
-    read_all(a, SKEP__KIND__KIND_TASK);
+}
+
+static void core_load_task(void *core, const struct store *s, const Skep__Task *task)
+{
+    (void)s;
+    task_event(core, NULL, task);
+    cursors_task(core, task);
+}
+
+static void core_loaded(void *core)
+{
+    struct allocator *a = core;
+
     cursors_networks(a);
     former_load(a);
     a->nets_due = a->nodes_due = a->predefined_due = true;
@@ -173,6 +183,8 @@ static void core_start(void *core, const struct core_env *env)
 const struct core_ops allocator_ops = {
     .name = "allocator",
     .start = core_start,
+    .load_task = core_load_task,
+    .loaded = core_loaded,
     .stop = core_stop,
     .on_event = core_on_event,
     .run = core_run,

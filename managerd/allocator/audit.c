@@ -93,7 +93,7 @@ int allocator_audit(const struct allocator *a, const struct store *s, struct err
     struct allocator *fresh = allocator_new();
     const struct core_env env = { .store = s };
 
-    allocator_ops.start(fresh, &env);
+    core_load(&allocator_ops, fresh, &env);
     for (struct net *n = fresh->nets; n != NULL; n = n->next)
         if (n->pool_count > 0)
             fixed_mark(fresh, n, &n->pools[0]);

@@ -75,6 +75,16 @@ static void dispatcher_start(void *core, const struct core_env *env)
         node_note_left(d, NULL, (const Skep__Node *)o);
 }
 
+static void dispatcher_load_task(void *core, const struct store *s, const Skep__Task *task)
+{
+    const struct store_event ev = { .action = STORE_CREATE,
+                                    .kind = SKEP__KIND__KIND_TASK,
+                                    .after = &task->base };
+
+    (void)s;
+    events_apply(core, &ev);
+}
+
 static void dispatcher_on_event(void *core, const struct store_event *ev)
 {
     struct dispatcher *d = core;
@@ -159,6 +169,7 @@ static uint64_t dispatcher_run(void *core, const struct core_env *env, struct st
 const struct core_ops dispatcher_ops = {
     .name = "dispatcher",
     .start = dispatcher_start,
+    .load_task = dispatcher_load_task,
     .stop = dispatcher_stop,
     .on_event = dispatcher_on_event,
     .run = dispatcher_run,

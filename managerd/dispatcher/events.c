@@ -385,7 +385,7 @@ void events_apply(struct dispatcher *d, const struct store_event *ev)
 void events_start(struct dispatcher *d, const struct store *s)
 {
     static const Skep__Kind kinds[] = { SKEP__KIND__KIND_NETWORK, SKEP__KIND__KIND_NODE,
-                                        SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_TASK };
+                                        SKEP__KIND__KIND_SERVICE };
 
     d->index.store = s;
     on_cluster(d, store_cluster(s));

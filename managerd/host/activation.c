@@ -191,7 +191,6 @@ static void on_leader(void *ctx, const struct raft_status *status)
     log_info("raft.state", "state=%s term=%lu leader=%lx", raft_state_str(status->state),
              (unsigned long)status->term, (unsigned long)status->leader);
     host->events->on_leader(host->ctx);
-    swarm_on_leader(host);
 }
 
 static void remember_managers(struct host *host, const struct raft_config *config)

@@ -37,6 +37,8 @@ int host_start(struct host *host, struct err *e);
 void host_stop(struct host *host);
 /* Applies the cluster object's settings to this process soon, if the object has changed. */
 void host_cluster_changed(struct host *host);
+/* Continues a `swarm init` that waits until this manager leads. */
+void host_on_leading(struct host *host);
 /* Returns -ERR_PRECONDITION when this host has a cluster's data but its certificate has expired or
  * is lost; e says what to do. */
 int host_check_identity(const struct host *host, struct err *e);

@@ -110,7 +110,6 @@ bool swarm_enrolling(const struct host *host);
 /* Removes what an interrupted init left: a leader whose store has no cluster, so that no host can
  * join. */
 void swarm_drop_unfinished(struct host *host);
-void swarm_on_leader(struct host *host);
 void swarm_on_active(struct host *host);
 void swarm_on_removed(struct host *host);
 void swarm_free(struct host *host);

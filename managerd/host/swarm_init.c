@@ -258,11 +258,11 @@ static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx
     allocator_predefined(replica_store(host->replica), &host->prng, true, tx);
 }
 
-void swarm_on_leader(struct host *host)
+void host_on_leading(struct host *host)
 {
     struct swarm_task *t = host->swarm;
 
-    if (t == NULL || t->step != SWARM_INIT_ELECTION || !replica_leading(host->replica))
+    if (t == NULL || t->step != SWARM_INIT_ELECTION)
         return;
     struct store_tx *tx = store_tx_new();
 

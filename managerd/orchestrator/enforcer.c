@@ -168,7 +168,9 @@ static bool reject_misfits(const struct core_env *env, struct store_tx *tx, cons
         if (!concerns(t) || r == NULL || r->spec->task == NULL ||
             running != (t->status->state == SKEP__TASK_STATE__TASK_RUNNING))
             continue;
-        const Skep__Resources *needs = shares_reservation(env, t) ? NULL : reserved(r->spec->task);
+        const Skep__Resources *needs = reserved(r->spec->task);
+        if (needs != NULL && shares_reservation(env, t))
+            needs = NULL;
         if (may_stay(env, t, r->spec->task, node) && fits(left, needs)) {
             take(left, needs);
             continue;

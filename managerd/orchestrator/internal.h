@@ -395,8 +395,10 @@ void global_job_pass(struct pass *p);
 bool enforcer_node(const struct core_env *env, struct store_tx *tx, const char *node_id);
 /* Tells whether the tasks that are or will be on the node reserve more than it has. */
 bool enforcer_overbooked(const struct core_env *env, const char *node_id);
-/* Watches all services and all tasks without one. */
+/* Watches all services and nodes. */
 void taskinit_watch_all(struct orchestrator *o, const struct store *s);
+/* Watches a task's service and node if they are gone (core_ops.load_task). */
+void taskinit_load(void *core, const struct store *s, const Skep__Task *t);
 struct watched *orchestrator_watch(struct orchestrator *o, const char *service_id);
 /* Makes the next change of this service's tasks wake the services that watch others. */
 void orchestrator_await(struct orchestrator *o, const char *service_id);

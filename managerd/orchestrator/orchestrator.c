@@ -404,33 +404,39 @@ static void mark_rebalancing(struct orchestrator *o, const struct store *s)
     }
 }
 
-/* The services whose tasks are on a node that changed. */
-static void mark_node(struct orchestrator *o, const struct core_env *env, const char *node_id)
+/* Marks the services whose tasks are on a node that changed. Returns the number of those tasks. */
+static size_t mark_node(struct orchestrator *o, const struct core_env *env, const char *node_id)
 {
     struct store_iter it;
+    size_t count = 0;
 
     for (const Skep__Task *t = store_node_tasks(env->store, node_id, &it); t != NULL;
          t = store_iter_next(&it)) {
         struct watched *w = find(o, t->service_id);
 
+        count++;
         if (w == NULL)
             continue;
         w->sweep |= store_node(env->store, node_id) == NULL;
         set_due(o, w);
     }
+    return count;
 }
 
-/* False when tx is full. */
+/* Returns false when tx is full, or when this run has looked at enough tasks. */
 static bool run_nodes(struct orchestrator *o, const struct core_env *env, struct store_tx *tx)
 {
     struct tree_node *next;
+    size_t seen = 0;
 
     for (struct tree_node *n = tree_first(&o->nodes); n != NULL; n = next) {
         struct touched *t = CONTAINER_OF(n, struct touched, by_id);
         size_t before = store_tx_action_count(tx);
 
         next = tree_next(n);
-        mark_node(o, env, t->id);
+        if (seen >= ORCHESTRATOR_RUN_TASKS)
+            return false;
+        seen += mark_node(o, env, t->id);
         if (!enforcer_node(env, tx, t->id))
             return false;
         if (store_tx_action_count(tx) == before)
@@ -655,6 +661,7 @@ static void core_on_result(void *core, int rc)
 const struct core_ops orchestrator_ops = {
     .name = "orchestrator",
     .start = core_start,
+    .load_task = taskinit_load,
     .stop = core_stop,
     .on_event = core_on_event,
     .run = core_run,

@@ -239,7 +239,7 @@ struct sandbox *sandbox_new(const struct sandbox_setup *setup)
     struct core_env env = sandbox_env(b);
 
     for (size_t i = 0; i < CORE_COUNT; i++)
-        b->cores[i].ops->start(b->cores[i].core, &env);
+        core_load(b->cores[i].ops, b->cores[i].core, &env);
     return b;
 }
 

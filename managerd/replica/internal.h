@@ -17,6 +17,7 @@ struct core_slot {
     bool batch;              /* a series of big transactions is not fully committed yet */
     struct core_slot *holds; /* a core that contributed to tx and waits for the result */
     uint64_t wake_ms;
+    uint64_t paced_until_ms; /* applies only while agents are behind with their reports */
     struct replica *replica;
 };
 
@@ -40,10 +41,18 @@ struct replica {
     uint64_t managers_hash;       /* of all managers' addresses in the configuration */
     uint64_t managers_changed_ms; /* when that hash last changed */
 
+    /* Between the election and `leading`, the cores read the store's tasks in portions. */
+    bool loading;
+    size_t load_tasks; /* per portion */
+    uint64_t load_version;
+    const ProtobufCMessage *load_next;
+    struct loop_timer load_timer;
+
     bool leading;
-    uint64_t term;       /* of this leadership */
-    uint64_t leadership; /* a random id of this leadership */
-    bool cores_due;      /* a call gave a core something to do */
+    uint64_t term;         /* of this leadership */
+    uint64_t leadership;   /* a random id of this leadership */
+    bool cores_due;        /* a call gave a core something to do */
+    size_t unreported_max; /* assigned tasks without a report, above which the cores are paced */
     struct scheduler *scheduler;
     struct dispatcher *dispatcher;
     struct ca_policy *ca;
@@ -66,6 +75,11 @@ struct replica {
 /* leader.c */
 void leader_init(struct replica *replica);
 void leader_deinit(struct replica *replica);
+/* Passes a committed change to the cores, if this manager leads. */
+void leader_on_event(struct replica *replica, const struct store_event *ev);
+
+/* Forgets the store's refusals, whose proposers are gone (state_machine.c). */
+void refusals_clear(struct replica *replica);
 
 /* Logs a committed change when operators have to know of it (leader_log.c). */
 void leader_log_event(const struct store_event *ev);

@@ -1,11 +1,5 @@
-/* Runs the replicated state machine, and the cores that work on the leader only.
- *
- * Every manager applies each committed entry to its store. On the leader, the cores
- * (managerd/store/core.h) also see the changes. Each core that is due then fills one transaction.
- * It is proposed under the term of this leadership and dropped if that is over, so a former leader
- * cannot change anything. */
-#include <string.h>
-
+/* Runs the cores (managerd/store/core.h) while this manager leads. They see every committed change,
+ * and each core that is due then fills one transaction. */
 #include "common/assert.h"
 #include "common/clock.h"
 #include "common/failpoint.h"
@@ -19,210 +13,18 @@
 #include "managerd/replica/internal.h"
 #include "managerd/replica/silence.h"
 #include "managerd/scheduler/scheduler.h"
-#include "managerd/store/levels.h"
 #include "managerd/volumes/mover.h"
 
 enum {
     CORE_RETRY_MS = 500,
     BIG_ACTIONS = 1024, /* a transaction this big is likely to be followed by more */
+    LOAD_TASKS = 16384, /* given to the cores of a new leader in one iteration of the event loop */
+    /* While more tasks than this wait for their agent's first report, the cores that assign tasks
+     * pause for PACE_MS_PER_ACTION after each transaction. Otherwise reports and heartbeats would
+     * queue up until their deadlines pass. */
+    UNREPORTED_TASKS_MAX = 16384,
+    PACE_MS_PER_ACTION = 1,
 };
-
-/* ---- state machine ---- */
-
-/* A refusal by the store, kept until its proposer's callback takes it. */
-struct refusal {
-    uint64_t index;
-    int rc;
-    struct err err;
-    struct refusal *next;
-};
-
-static void refusal_keep(struct replica *replica, uint64_t index, int rc, const struct err *e)
-{
-    struct refusal *r = xcalloc(1, sizeof(*r));
-
-    r->index = index;
-    r->rc = rc;
-    r->err = *e;
-    *replica->refusals_last = r;
-    replica->refusals_last = &r->next;
-}
-
-/* Takes the refusal at index; returns 0 when there is none. Frees older ones, whose proposers
- * belong to a former leadership. */
-static int refusal_take(struct replica *replica, uint64_t index, struct err *e)
-{
-    int rc = 0;
-
-    while (replica->refusals != NULL && replica->refusals->index <= index) {
-        struct refusal *r = replica->refusals;
-
-        if (r->index == index) {
-            rc = r->rc;
-            *e = r->err;
-        }
-        replica->refusals = r->next;
-        free(r);
-    }
-    if (replica->refusals == NULL)
-        replica->refusals_last = &replica->refusals;
-    return rc;
-}
-
-static void leader_on_event(struct replica *replica, const struct store_event *ev);
-
-static void on_store_event(void *ctx, const struct store_event *ev)
-{
-    leader_on_event(ctx, ev);
-}
-
-static int fsm_apply(void *ctx, uint64_t index, uint64_t term, const uint8_t *data, size_t size)
-{
-    struct replica *replica = ctx;
-    struct err e = { 0 };
-    const struct store_listener listener = { .fn = on_store_event, .ctx = replica };
-    const ProtobufCBinaryData packed = { .len = size, .data = (uint8_t *)data };
-    int rc = store_apply_packed(replica->store, index, packed, &listener, &e);
-
-    if (rc == -ERR_PROTO) {
-        log_error("store.apply", "index=%lu term=%lu error=\"%s\" remedy=\"upgrade this manager\"",
-                  (unsigned long)index, (unsigned long)term, e.message);
-        return rc;
-    }
-    if (rc < 0 && replica->leading)
-        refusal_keep(replica, index, rc, &e);
-    replica->events->on_applied(replica->ctx);
-    if (store_differs(replica->store) != replica->differs_logged) {
-        replica->differs_logged = store_differs(replica->store);
-        if (replica->differs_logged != 0)
-            log_error("store.differs", "since=%lu error=\"%s\"",
-                      (unsigned long)replica->differs_logged, MANAGER_DIFFERS);
-    }
-    return 0;
-}
-
-static void *fsm_snapshot_begin(void *ctx)
-{
-    struct replica *replica = ctx;
-
-    return store_snapshot_take(replica->store);
-}
-
-static size_t fsm_snapshot_next(void *snapshot, uint8_t *mem, size_t max)
-{
-    return store_snapshot_next(snapshot, mem, max);
-}
-
-static void fsm_snapshot_end(void *ctx, void *snapshot)
-{
-    (void)ctx; /* the snapshot holds its own references */
-    store_snapshot_free(snapshot);
-}
-
-static int fsm_install_begin(void *ctx, uint64_t index)
-{
-    struct replica *replica = ctx;
-
-    (void)index; /* fsm_install_finish() gets it again */
-    store_loader_free(replica->loader);
-    replica->loader = store_loader_new();
-    return 0;
-}
-
-static int fsm_install_feed(void *ctx, const uint8_t *mem, size_t size, struct err *e)
-{
-    struct replica *replica = ctx;
-
-    return store_loader_feed(replica->loader, mem, size, e);
-}
-
-static int fsm_install_finish(void *ctx, uint64_t index, struct err *e)
-{
-    struct replica *replica = ctx;
-    int rc = store_loader_finish(replica->loader, index, replica->store, e);
-
-    store_loader_free(TAKE_PTR(replica->loader));
-    replica->events->on_snapshot(replica->ctx);
-    return rc;
-}
-
-const struct raft_fsm_ops replica_fsm = {
-    .apply = fsm_apply,
-    .snapshot_begin = fsm_snapshot_begin,
-    .snapshot_next = fsm_snapshot_next,
-    .snapshot_end = fsm_snapshot_end,
-    .install_begin = fsm_install_begin,
-    .install_feed = fsm_install_feed,
-    .install_finish = fsm_install_finish,
-};
-
-/* ---- proposing ---- */
-
-struct proposal {
-    struct replica *replica;
-    replica_done_fn *done;
-    void *ctx;
-    struct err unfit; /* why the transaction exceeds the feature level; code 0: it was proposed */
-};
-
-static void on_proposed(void *ctx, int rc, uint64_t index)
-{
-    struct proposal *p = ctx;
-    struct raft_node_stats stats = { 0 };
-    struct err e = { 0 };
-
-    if (p->unfit.code != 0) {
-        e = p->unfit;
-        rc = -e.code;
-    } else if (rc == 0) {
-        rc = refusal_take(p->replica, index, &e);
-    } else if (rc == -ERR_NO_SPACE) {
-        if (p->replica->raft != NULL) /* NULL: Raft is being stopped */
-            raft_node_stats(p->replica->raft, &stats);
-        (void)err_set(
-            &e, ERR_NO_SPACE,
-            stats.short_of_space
-                ? "the leader's disk is full: reads and removals still work; make space "
-                  "in %s, changes are accepted again by themselves"
-                : "the disks of too many other managers are full, or hang: reads still "
-                  "work; make space in their %s, changes are accepted again by themselves",
-            p->replica->state_dir);
-    }
-    p->done(p->ctx, rc, &e);
-    free(p);
-}
-
-/* Calls done later, as a proposal would: proposes for term 0, which always fails. */
-static void refuse_unfit(struct replica *replica, struct proposal *p)
-{
-    log_error("leader.unfit",
-              "error=\"%s\" next=\"nothing is written; this is a fault of managerd\"",
-              p->unfit.message);
-    raft_node_propose(replica->raft, 0, xmalloc(1), 0, on_proposed, p);
-}
-
-void replica_propose(struct replica *replica, struct store_tx *tx, const uint8_t *request_id,
-                     replica_done_fn *done, void *ctx)
-{
-    struct proposal *p = xcalloc(1, sizeof(*p));
-    uint8_t *data;
-    size_t size;
-
-    p->replica = replica;
-    p->done = done;
-    p->ctx = ctx;
-    if (store_tx_fit(tx, level_of_cluster(replica->store), &p->unfit) < 0) {
-        refuse_unfit(replica, p);
-        return;
-    }
-    store_tx_pack(tx, clock_wall_ns(), request_id, &data, &size);
-    if (store_tx_removes(tx)) /* removals are accepted even when the disk is nearly full */
-        raft_node_propose_removal(replica->raft, replica->term, data, size, on_proposed, p);
-    else
-        raft_node_propose(replica->raft, replica->term, data, size, on_proposed, p);
-}
-
-/* ---- cores ---- */
 
 static void add_core(struct replica *replica, const struct core_ops *ops, void *core)
 {
@@ -235,6 +37,8 @@ static void add_core(struct replica *replica, const struct core_ops *ops, void *
 void leader_init(struct replica *replica)
 {
     replica->refusals_last = &replica->refusals;
+    replica->load_tasks = LOAD_TASKS;
+    replica->unreported_max = UNREPORTED_TASKS_MAX;
     replica->silence = silence_new();
     replica->orchestrator = orchestrator_new();
     replica->allocator = allocator_new();
@@ -296,43 +100,102 @@ struct core_env replica_env(struct replica *replica)
                               .misfit_ctx = replica->scheduler };
 }
 
-static void leader_start(struct replica *replica, uint64_t term)
+/* ---- beginning and ending a leadership ---- */
+
+static void begin_loading(struct replica *replica)
 {
     struct core_env env = replica_env(replica);
 
-    if (replica->leading && replica->term == term)
-        return;
-    replica_step_down(replica);
-    (void)FAILPOINT("leader.start");
-    replica->leading = true;
-    replica->term = term;
-    replica->leadership = prng_next(&replica->prng);
-    replica->check_number = 0;
-    replica->roles_version = replica->roles_index = 0;
-    log_info("leader.start", "term=%lu version=%lu", (unsigned long)term,
-             (unsigned long)store_version(replica->store));
-    for (size_t i = 0; i < replica->core_count; i++) {
+    replica->loading = true;
+    replica->load_version = store_version(replica->store);
+    replica->load_next = store_first(replica->store, SKEP__KIND__KIND_TASK);
+    for (size_t i = 0; i < replica->core_count; i++)
         replica->cores[i].ops->start(replica->cores[i].core, &env);
-        replica->cores[i].in_flight = replica->cores[i].batch = false;
-        replica->cores[i].holds = NULL;
-        replica->cores[i].wake_ms = env.now_ms;
-    }
 }
 
-void replica_step_down(struct replica *replica)
+static void stop_cores(struct replica *replica)
 {
-    if (!replica->leading)
-        return;
-    log_info("leader.stop", "term=%lu", (unsigned long)replica->term);
-    (void)FAILPOINT("leader.stop");
-    (void)refusal_take(replica, UINT64_MAX,
-                       &(struct err){ 0 }); /* the refusals' proposers are gone */
-    replica->leading = false;
-    replica->events->on_step_down(replica->ctx);
     for (size_t i = 0; i < replica->core_count; i++) {
         replica->cores[i].ops->stop(replica->cores[i].core);
         replica->cores[i].wake_ms = CORE_NEVER;
     }
+}
+
+static void begin_leading(struct replica *replica)
+{
+    replica->loading = false;
+    replica->leading = true;
+    log_info("leader.start", "term=%lu version=%lu", (unsigned long)replica->term,
+             (unsigned long)store_version(replica->store));
+    for (size_t i = 0; i < replica->core_count; i++) {
+        struct core_slot *slot = &replica->cores[i];
+
+        if (slot->ops->loaded != NULL)
+            slot->ops->loaded(slot->core);
+        slot->in_flight = slot->batch = false;
+        slot->holds = NULL;
+        slot->wake_ms = loop_now_ms(replica->loop);
+        slot->paced_until_ms = 0;
+    }
+    replica->events->on_leading(replica->ctx);
+}
+
+/* Gives the cores the next tasks. Reading all tasks of a large cluster at once would take longer
+ * than the election timeout, for this leader and for each of its successors. */
+static void load_some(void *ctx, uint64_t now_ms)
+{
+    struct replica *replica = ctx;
+    const struct store *s = replica->store;
+
+    /* Nothing is proposed before leadership begins, but load_next must never dangle. */
+    if (store_version(s) != replica->load_version) {
+        stop_cores(replica);
+        begin_loading(replica);
+    }
+    for (size_t n = 0; n < replica->load_tasks && replica->load_next != NULL; n++) {
+        for (size_t i = 0; i < replica->core_count; i++) {
+            const struct core_slot *slot = &replica->cores[i];
+
+            if (slot->ops->load_task != NULL)
+                slot->ops->load_task(slot->core, s, (const Skep__Task *)replica->load_next);
+        }
+        replica->load_next = store_next(s, replica->load_next);
+    }
+    if (replica->load_next != NULL)
+        loop_timer_set(replica->loop, &replica->load_timer, now_ms, load_some, replica);
+    else
+        begin_leading(replica);
+}
+
+static void leader_start(struct replica *replica, uint64_t term)
+{
+    if ((replica->leading || replica->loading) && replica->term == term)
+        return;
+    replica_step_down(replica);
+    (void)FAILPOINT("leader.start");
+    replica->term = term;
+    replica->leadership = prng_next(&replica->prng);
+    replica->check_number = 0;
+    replica->roles_version = replica->roles_index = 0;
+    begin_loading(replica);
+    load_some(replica, loop_now_ms(replica->loop));
+}
+
+void replica_step_down(struct replica *replica)
+{
+    if (replica->loading) {
+        replica->loading = false;
+        loop_timer_cancel(replica->loop, &replica->load_timer);
+        stop_cores(replica);
+    }
+    if (!replica->leading)
+        return;
+    log_info("leader.stop", "term=%lu", (unsigned long)replica->term);
+    (void)FAILPOINT("leader.stop");
+    refusals_clear(replica);
+    replica->leading = false;
+    replica->events->on_step_down(replica->ctx);
+    stop_cores(replica);
 }
 
 void replica_on_raft_state(struct replica *replica, const struct raft_status *status)
@@ -343,7 +206,9 @@ void replica_on_raft_state(struct replica *replica, const struct raft_status *st
         replica_step_down(replica);
 }
 
-static void leader_on_event(struct replica *replica, const struct store_event *ev)
+/* ---- running ---- */
+
+void leader_on_event(struct replica *replica, const struct store_event *ev)
 {
     if (!replica->leading)
         return;
@@ -419,6 +284,8 @@ static void run_core(struct replica *replica, struct core_slot *slot)
         slot->batch = false;
         return;
     }
+    if (slot->core == replica->orchestrator || slot->core == replica->scheduler)
+        slot->paced_until_ms = env.now_ms + store_tx_action_count(slot->tx) * PACE_MS_PER_ACTION;
     place_early(replica, slot, &env);
     struct core_result *r = xcalloc(1, sizeof(*r));
 
@@ -458,6 +325,14 @@ bool replica_in_batch(const struct replica *replica)
     return false;
 }
 
+/* The manager's tick ends the pause: it runs the cores at least every 50 ms. */
+static bool is_paced(const struct replica *replica, const struct core_slot *slot)
+{
+    return loop_now_ms(replica->loop) < slot->paced_until_ms &&
+           store_task_count(replica->store, SKEP__TASK_STATE__TASK_ASSIGNED) >
+               replica->unreported_max;
+}
+
 void replica_run(struct replica *replica)
 {
     uint64_t now = loop_now_ms(replica->loop);
@@ -468,8 +343,10 @@ void replica_run(struct replica *replica)
             replica->cores[i].wake_ms = MIN(replica->cores[i].wake_ms, now);
     }
     for (size_t i = 0; replica->leading && i < replica->core_count; i++) {
-        if (!replica->cores[i].in_flight && replica->cores[i].wake_ms <= now)
-            run_core(replica, &replica->cores[i]);
+        struct core_slot *slot = &replica->cores[i];
+
+        if (!slot->in_flight && slot->wake_ms <= now && !is_paced(replica, slot))
+            run_core(replica, slot);
     }
     if (replica->leading)
         propose_check(replica);

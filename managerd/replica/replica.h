@@ -19,6 +19,7 @@
 struct replica_events {
     void (*on_applied)(void *ctx);   /* an entry was applied to the store */
     void (*on_snapshot)(void *ctx);  /* a snapshot has replaced the store's contents */
+    void (*on_leading)(void *ctx);   /* replica_leading() has become true */
     store_event_fn *on_leader_event; /* an object has changed while this manager leads */
     void (*on_step_down)(void *ctx); /* leadership is over; the cores stop after this */
 };

@@ -321,8 +321,19 @@ static void scheduler_start(void *core, const struct core_env *env)
     on_cluster(s, store_cluster(s->store));
     for (o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL; o = store_next(s->store, o))
         (void)nodeset_add(&s->nodes, (const Skep__Node *)o);
-    for (o = store_first(s->store, SKEP__KIND__KIND_TASK); o != NULL; o = store_next(s->store, o))
-        on_task(s, NULL, (const Skep__Task *)o);
+}
+
+static void scheduler_load_task(void *core, const struct store *store, const Skep__Task *task)
+{
+    (void)store;
+    on_task(core, NULL, task);
+}
+
+static void scheduler_loaded(void *core)
+{
+    struct scheduler *s = core;
+    const ProtobufCMessage *o;
+
     s->sidecar_count = 0;
     for (o = store_first(s->store, SKEP__KIND__KIND_SERVICE); o != NULL;
          o = store_next(s->store, o))
@@ -490,6 +501,8 @@ static void scheduler_on_result(void *core, int rc)
 const struct core_ops scheduler_ops = {
     .name = "scheduler",
     .start = scheduler_start,
+    .load_task = scheduler_load_task,
+    .loaded = scheduler_loaded,
     .stop = scheduler_stop,
     .on_event = scheduler_on_event,
     .run = scheduler_run,

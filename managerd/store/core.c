@@ -23,3 +23,13 @@ void core_token(const struct core_env *env, const char *digest, char ret_text[TO
     struct token token = token_make(digest, secret);
     token_format(&token, ret_text);
 }
+
+void core_load(const struct core_ops *ops, void *core, const struct core_env *env)
+{
+    ops->start(core, env);
+    for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_TASK);
+         o != NULL && ops->load_task != NULL; o = store_next(env->store, o))
+        ops->load_task(core, env->store, (const Skep__Task *)o);
+    if (ops->loaded != NULL)
+        ops->loaded(core);
+}

@@ -48,9 +48,13 @@ void core_token(const struct core_env *env, const char *digest, char ret_text[TO
 
 struct core_ops {
     const char *name;
-    /* This manager became leader and has applied everything up to its own no-op: rebuild all
-     * in-memory state from the store. */
+    /* This manager became leader and has applied everything up to its own no-op, so the core
+     * rebuilds its state from the store. start() reads all objects but the tasks, load_task() gets
+     * each task in the order of their ids, and loaded() follows the last one. The store does not
+     * change in between, but the event loop runs. The last two may be NULL. */
     void (*start)(void *core, const struct core_env *env);
+    void (*load_task)(void *core, const struct store *s, const Skep__Task *task);
+    void (*loaded)(void *core);
     /* Leadership is over: drop state and timers. A transaction in flight gets no on_result(). */
     void (*stop)(void *core);
     /* A committed change. Only marks what has to be looked at. */
@@ -63,5 +67,8 @@ struct core_ops {
      * refused. */
     void (*on_result)(void *core, int rc);
 };
+
+/* Takes a core through start(), load_task() and loaded() in one call. */
+void core_load(const struct core_ops *ops, void *core, const struct core_env *env);
 
 #endif

@@ -137,7 +137,7 @@ static struct speed run(const struct setting *c)
     fixture_init(&f, 1);
     fill(&f, c);
     struct core_env env = { .store = f.s, .now_ms = 1, .wall_ns = f.wall_ns, .prng = &f.prng };
-    allocator_ops.start(a, &env);
+    core_load(&allocator_ops, a, &env);
     uint64_t cpu_began = clock_thread_ns(), began = clock_now_ns();
     run_all(&f, a, &env);
     double took = (double)(clock_now_ns() - began) / 1e9;
@@ -145,7 +145,7 @@ static struct speed run(const struct setting *c)
     int rc = allocator_audit(a, f.s, &e);
     ASSERT(rc == 0);
     began = clock_now_ns();
-    allocator_ops.start(a, &env);
+    core_load(&allocator_ops, a, &env);
     double start_ms = (double)(clock_now_ns() - began) / 1e6;
     for (const ProtobufCMessage *o = store_first(f.s, SKEP__KIND__KIND_TASK); o != NULL;
          o = store_next(f.s, o)) {

@@ -3,5 +3,5 @@
 # and MANAGERS set another size. It ends after LIMIT seconds with what it has reached.
 # Runs only when named: it needs all processors for minutes, and many gigabytes.
 set -u
-AGENTS=${AGENTS:-5000} SERVICES=${SERVICES:-1000} TASKS=${TASKS:-1000000} LIMIT=${LIMIT:-330} PARTS=scale \
+AGENTS=${AGENTS:-5000} SERVICES=${SERVICES:-1000} TASKS=${TASKS:-1000000} LIMIT=${LIMIT:-1200} PARTS=scale \
     exec "$(dirname "$0")/agents/run.sh"

@@ -146,7 +146,7 @@ static struct speed run(const struct setting *c, const struct variant *v)
     fixture_init(&f, 1);
     fill(&f, c, v);
     struct core_env env = { .store = f.s, .now_ms = 1, .wall_ns = f.wall_ns, .prng = &f.prng };
-    scheduler_ops.start(s, &env);
+    core_load(&scheduler_ops, s, &env);
     uint64_t cpu_began = clock_thread_ns(), began = clock_now_ns();
     for (;;) {
         struct err e = { 0 };

@@ -15,7 +15,7 @@ void core_rig_start(struct core_rig *r)
 {
     struct core_env e = env(r);
 
-    r->ops->start(r->core, &e);
+    core_load(r->ops, r->core, &e);
 }
 
 void core_rig_init(struct core_rig *r, const struct core_ops *ops, void *core)

@@ -31,7 +31,7 @@ void world_use_dispatcher(struct world *w)
 
     w->dispatcher = dispatcher_new();
     w->dispatcher_tx = store_tx_new();
-    dispatcher_ops.start(w->dispatcher, &env);
+    core_load(&dispatcher_ops, w->dispatcher, &env);
 }
 
 void world_networks_restart(struct world *w)
@@ -42,7 +42,7 @@ void world_networks_restart(struct world *w)
         return;
     drop_calls(w);
     dispatcher_ops.stop(w->dispatcher);
-    dispatcher_ops.start(w->dispatcher, &env);
+    core_load(&dispatcher_ops, w->dispatcher, &env);
 }
 
 void world_networks_deinit(struct world *w)

@@ -171,7 +171,7 @@ static void start(struct world *w, struct world_core *c)
 {
     struct core_env env = world_env(w);
 
-    c->ops->start(c->core, &env);
+    core_load(c->ops, c->core, &env);
     c->run_at_ms = w->now_ms;
 }
 

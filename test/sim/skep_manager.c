@@ -119,6 +119,7 @@ static void *manager_create(const struct sim *s)
     static const struct replica_events events = {
         .on_applied = ignore,
         .on_snapshot = ignore,
+        .on_leading = ignore,
         .on_leader_event = ignore_event,
         .on_step_down = on_step_down,
     };
@@ -127,6 +128,7 @@ static void *manager_create(const struct sim *s)
         .state_dir = "skep", .election_ms = ELECTION_MS, .events = &events });
 
     m->ctx = m;
+    m->load_tasks = 3; /* so that faults also hit a leader that is still reading its tasks */
     m->advertise = xcalloc(1, MANAGER_ADDRESS_MAX);
     skep_manager_fill(s, m->store);
     return m;

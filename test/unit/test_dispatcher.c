@@ -160,7 +160,7 @@ static struct fixture *setup(void)
     f->now_ms = 100000;
     prng_init(&f->prng, 1);
     env = env_of(f);
-    dispatcher_ops.start(f->d, &env);
+    core_load(&dispatcher_ops, f->d, &env);
     add_node(f, node_a);
     add_node(f, node_b);
     add_service(f);
@@ -278,7 +278,7 @@ START_TEST(a_change_of_leaders_writes_no_nodes)
     run(f);
     uint64_t version = store_node(f->store, node_a)->meta->version;
     dispatcher_ops.stop(f->d);
-    dispatcher_ops.start(f->d, &env);
+    core_load(&dispatcher_ops, f->d, &env);
     ck_assert_int_eq(open_session(f, node_a, "boot"), 0);
     run(f);
     ck_assert_uint_eq(store_node(f->store, node_a)->meta->version, version);

@@ -68,7 +68,7 @@ static void setup(void)
     fixture_init(&f, 7);
     core = (struct core_env){ .store = f.s, .now_ms = 1000, .prng = &f.prng };
     d = dispatcher_new();
-    dispatcher_ops.start(d, &core);
+    core_load(&dispatcher_ops, d, &core);
     add(fixture_node(&f, NODE, "w1"));
     add(fixture_node(&f, OTHER, "w2"));
     open_session();

@@ -61,7 +61,7 @@ static void setup(void)
     core = (struct core_env){ .store = f.s, .now_ms = 1000, .wall_ns = 1000 * S, .prng = &f.prng };
     env = (struct control_env){ .core = &core, .arena = &f.arena };
     d = dispatcher_new();
-    dispatcher_ops.start(d, &core);
+    core_load(&dispatcher_ops, d, &core);
     add(fixture_cluster(&f, "clusterclusterclusterclus"));
     store_tx_raise(f.tx, LEVEL_4);
     apply();

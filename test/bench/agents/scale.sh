@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # The part `scale` of run.sh, which sources this file: agents join, and TASKS tasks start in SERVICES services. It reports what it has
-# reached when all tasks run, when the script has run for LIMIT seconds, or when the machine has less than 1 GB left.
+# reached when all tasks run, when the script has run for LIMIT seconds, or when the machine has less than 1 GB left. If all tasks
+# run, it then kills the leader.
 # shellcheck disable=SC2154 # run.sh sets them
 
 # memory_mb PID...: the sum of their peaks.
@@ -11,7 +12,7 @@ memory_mb() {
 # Prints why the run has to end, if it has to.
 obstacle() {
     local pid
-    [ $SECONDS -lt "${LIMIT:-330}" ] || echo "the time limit"
+    [ $SECONDS -lt "${LIMIT:-1200}" ] || echo "the time limit"
     awk '$1 == "MemAvailable:" && $2 < 1000000 { print "a lack of memory" }' /proc/meminfo
     for pid in $(cat "$dir"/m?/pid) "${fleet_pids[@]}"; do [ -d "/proc/$pid" ] || echo "the end of process $pid"; done
 }
@@ -50,8 +51,24 @@ join_in_time() {
     local begin
     begin=$(now_ms)
     fleet
-    until all_live || [ $SECONDS -ge $((${LIMIT:-330} * 2 / 3)) ] || [ -n "$(obstacle)" ]; do sleep 0.5; done
+    until all_live || [ $SECONDS -ge $((${LIMIT:-1200} * 2 / 3)) ] || [ -n "$(obstacle)" ]; do sleep 0.5; done
     row "$(total live) of $agents agents join and connect" "$(since "$begin") s"
+}
+leaders_started() { cat "$dir"/m?/log | grep -c '^info leader\.start '; }
+kill_leader() {
+    local begin first_term leaders opened starts dead end=$((SECONDS + 120)) to_leader='' to_agents=''
+    first_term=$(last_term) leaders=$(leaders_started) opened=$(total opened) starts=$(total starts) dead=$(declared_dead)
+    begin=$(now_ms)
+    kill -9 "$(cat "$dir/m$lead/pid")"
+    while [ -z "$to_agents" ] && [ $SECONDS -lt $end ]; do
+        sleep 0.5
+        [ "$(leaders_started)" = "$leaders" ] || to_leader=${to_leader:-$(since "$begin") s}
+        ! all_live || [ "$(total opened)" -lt $((opened + agents)) ] || to_agents="$(since "$begin") s"
+    done
+    sleep 20 # agents are sent all their tasks again
+    row "the leader dies: the next one leads; all agents back" "${to_leader:-not reached}; ${to_agents:-not reached}"
+    row "  elections; agents declared dead; tasks replaced" \
+        "$(($(last_term) - first_term)); $(($(declared_dead) - dead)); $(($(total starts) - starts))"
 }
 scale() {
     local each=$((tasks / ${SERVICES:=1})) created=0 assigned=0 run=0 unanswered=0 shown=0
@@ -88,7 +105,10 @@ scale() {
     row "  stalls of the leader's event loop" "$(timeout 5 "$build/ctl" --host "unix://$dir/m$lead/control.sock" metrics | sed -n 's/^skep_loop_stalls_total //p')"
     echo "the managers' most frequent warnings:"
     cat "$dir"/m?/log | awk '$1 ~ /^(warn|error)/ { print $1, $2 }' | sort | uniq -c | sort -rn | head -n 5
-    [ -z "$to_running" ] || return 0
+    if [ -n "$to_running" ]; then
+        [ "$managers" -lt 3 ] || kill_leader
+        return 0
+    fi
     echo "the last errors of clients, and the managers' last lines:"
     tail -n 3 "$dir/refused" "$dir"/m?/log
     return 1

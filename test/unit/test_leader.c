@@ -1,0 +1,260 @@
+/* A manager's replica on a real Raft node of its own: how it begins to lead a large cluster, and
+ * how it limits the work that it gives to agents. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "common/inbox.h"
+#include "managerd/allocator/allocator.h"
+#include "managerd/replica/internal.h"
+#include "managerd/scheduler/scheduler.h"
+#include "test/lib/fixture.h"
+#include "test/lib/tmpdir.h"
+
+static struct fixture f; /* only builds objects */
+static struct loop *loop;
+static struct inbox *inbox;
+static struct replica *replica;
+static char *base, *directory;
+static int leaderships;
+
+static void ignore(void *ctx)
+{
+    (void)ctx;
+}
+
+static void ignore_event(void *ctx, const struct store_event *ev)
+{
+    (void)ctx, (void)ev;
+}
+
+static void on_leading(void *ctx)
+{
+    (void)ctx;
+    leaderships++;
+}
+
+static void on_leader(void *ctx, const struct raft_status *status)
+{
+    (void)ctx;
+    replica_on_raft_state(replica, status);
+}
+
+static void run_cores(void *ctx, uint64_t now_ms)
+{
+    (void)ctx, (void)now_ms;
+    replica_run(replica);
+}
+
+static void iterate(void)
+{
+    ck_assert_int_eq(loop_run_once(loop, 5, NULL), 0);
+}
+
+static void on_committed(void *ctx, int rc, const struct err *e)
+{
+    ck_assert_msg(rc == 0, "%s", e->message);
+    *(bool *)ctx = true;
+}
+
+static void commit(void)
+{
+    bool done = false;
+
+    replica_propose(replica, f.tx, NULL, on_committed, &done);
+    store_tx_clear(f.tx);
+    while (!done)
+        iterate();
+}
+
+static size_t tasks_in(Skep__TaskState state)
+{
+    return store_task_count(replica->store, state);
+}
+
+static void start_raft(void)
+{
+    static const struct raft_node_events events = { .on_leader = on_leader };
+    static const struct raft_transport_ops no_peers = { 0 };
+    const struct raft_node_options o = { .loop = loop,
+                                         .inbox = inbox,
+                                         .directory = directory,
+                                         .start = RAFT_NODE_BOOTSTRAP,
+                                         .raft_id = 1,
+                                         .cluster_id = id_from_prng(&f.prng),
+                                         .node_id = id_from_prng(&f.prng),
+                                         .address = "127.0.0.1:2377",
+                                         .fsm = &replica_fsm,
+                                         .transport = &no_peers,
+                                         .events = &events,
+                                         .ctx = replica };
+
+    replica_set_raft(replica, raft_node_new(&o, NULL));
+    ck_assert_ptr_nonnull(replica_raft(replica));
+}
+
+static void setup(void)
+{
+    static const struct replica_events events = { .on_applied = ignore,
+                                                  .on_snapshot = ignore,
+                                                  .on_leading = on_leading,
+                                                  .on_leader_event = ignore_event,
+                                                  .on_step_down = ignore };
+
+    fixture_init(&f, 1);
+    base = tmpdir_new_in_memory();
+    directory = xasprintf("%s/raft", base);
+    loop = loop_new(NULL);
+    inbox = inbox_new(loop, RAFT_NODE_INBOX_MAX, NULL);
+    replica = replica_new(&(struct replica_options){
+        .loop = loop, .state_dir = base, .election_ms = 1000, .seed = 1, .events = &events });
+    loop_set_before_sleep(loop, run_cores, NULL);
+    leaderships = 0;
+    start_raft();
+    while (!replica_leading(replica))
+        iterate();
+    store_tx_create(f.tx, &fixture_cluster(&f, "cluster")->base);
+    store_tx_create(f.tx, &fixture_node(&f, "n1", "n1")->base);
+    commit();
+    scheduler_hear(replica->scheduler, "n1");
+}
+
+static void teardown(void)
+{
+    replica_step_down(replica);
+    raft_node_free(replica_take_raft(replica));
+    replica_free(replica);
+    inbox_free(inbox);
+    loop_free(loop);
+    free(directory);
+    tmpdir_remove(base);
+    fixture_deinit(&f);
+}
+
+static void create_service(uint64_t replicas)
+{
+    store_tx_create(f.tx, &fixture_service(&f, "web", "web", replicas)->base);
+    commit();
+}
+
+/* Begins a new leadership of a store with 100 tasks, which the cores read 10 at a time. */
+static void lead_again(void)
+{
+    struct raft_status status;
+
+    if (store_service(replica->store, "web") == NULL)
+        create_service(100);
+    while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 100)
+        iterate();
+    replica->load_tasks = 10;
+    replica_step_down(replica);
+    raft_node_status(replica_raft(replica), &status);
+    replica_on_raft_state(replica, &status);
+}
+
+START_TEST(a_new_leader_reads_its_tasks_in_portions)
+{
+    struct err e = { 0 };
+    int iterations = 0;
+
+    lead_again();
+    for (; !replica_leading(replica); iterations++) {
+        ck_assert_int_eq(leaderships, 1);
+        iterate();
+    }
+    ck_assert_int_eq(iterations, 9);
+    ck_assert_int_eq(leaderships, 2);
+    ck_assert_msg(allocator_audit(replica->allocator, replica->store, &e) == 0, "%s", e.message);
+}
+END_TEST
+
+START_TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)
+{
+    lead_again();
+    iterate();
+    replica_on_raft_state(replica, &(struct raft_status){ .state = RAFT_FOLLOWER });
+    for (int i = 0; i < 20; i++)
+        iterate();
+    ck_assert(!replica_leading(replica));
+    lead_again();
+    while (!replica_leading(replica))
+        iterate();
+    ck_assert_int_eq(leaderships, 2);
+}
+END_TEST
+
+/* Reports for as many assigned tasks as fit into a transaction that they run. */
+static void report_running(void)
+{
+    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+    Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
+    struct store_iter it;
+
+    status.state = SKEP__TASK_STATE__TASK_RUNNING;
+    delta.status = &status;
+    for (const Skep__Task *t = store_service_tasks(replica->store, "web", &it);
+         t != NULL && !store_tx_full(f.tx); t = store_iter_next(&it)) {
+        delta.task_id = t->id;
+        if (t->status->state == SKEP__TASK_STATE__TASK_ASSIGNED)
+            store_tx_task(f.tx, &delta);
+    }
+    if (store_tx_action_count(f.tx) > 0)
+        commit();
+    else
+        iterate();
+}
+
+START_TEST(new_tasks_wait_for_the_reports_of_earlier_ones)
+{
+    enum { REPLICAS = 2 * STORE_TX_ACTIONS_MAX };
+    const struct core_slot *orchestrator = &replica->cores[0];
+
+    replica->unreported_max = 100;
+    create_service(REPLICAS);
+    while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) == 0)
+        iterate();
+    size_t first = store_count(replica->store, SKEP__KIND__KIND_TASK);
+
+    ck_assert_uint_gt(first, replica->unreported_max);
+    /* On a slow machine the pause may be over already, and more tasks are then correct. */
+    uint64_t until_ms = orchestrator->paced_until_ms;
+    for (int i = 0; i < 100 && loop_now_ms(loop) < until_ms; i++) {
+        ck_assert(!orchestrator->in_flight);
+        iterate();
+    }
+    while (tasks_in(SKEP__TASK_STATE__TASK_RUNNING) < REPLICAS)
+        report_running();
+}
+END_TEST
+
+START_TEST(agents_that_never_report_only_slow_new_tasks_down)
+{
+    replica->unreported_max = 10;
+    create_service(100);
+    while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 100)
+        iterate();
+    store_tx_create(f.tx, &fixture_service(&f, "db", "db", 5)->base);
+    commit();
+    while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 105)
+        iterate();
+    ck_assert_uint_eq(store_service_task_count(replica->store, "db"), 5);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("leader");
+    TCase *tc = tcase_create("leader");
+    SRunner *r = srunner_create(s);
+
+    tcase_set_timeout(tc, 120);
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_add_test(tc, a_new_leader_reads_its_tasks_in_portions);
+    tcase_add_test(tc, a_leader_that_is_deposed_while_it_reads_does_not_lead);
+    tcase_add_test(tc, new_tasks_wait_for_the_reports_of_earlier_ones);
+    tcase_add_test(tc, agents_that_never_report_only_slow_new_tasks_down);
+    suite_add_tcase(s, tc);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
