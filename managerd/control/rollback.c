@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/message.h"
+#include "common/registry_name.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
 
@@ -143,6 +145,55 @@ int rollback_find_spec(const struct store *s, const Skep__Service *service, uint
     return rc < 0 ? refuse_revision(e, rc, number) : 0;
 }
 
+/* ---- registry credentials ---- */
+
+static bool has_credentials_for(const Skep__ServiceSpec *spec, const char *image)
+{
+    char own[REGISTRY_NAME_BYTES_MAX], wanted[REGISTRY_NAME_BYTES_MAX];
+
+    registry_name_of_image(spec->task->container->image, own);
+    registry_name_of_image(image, wanted);
+    return spec->task->container->registry_auth[0] != '\0' && strcmp(own, wanted) == 0;
+}
+
+bool rollback_renew_credentials(const struct store *s, const Skep__Service *service,
+                                Skep__ServiceSpec *spec)
+{
+    const Skep__History *h = revisions_of_service(s, service->id);
+    Skep__ContainerSpec *c = spec->task->container;
+
+    for (size_t i = h != NULL ? h->n_entries : 0; i-- > 0;) {
+        const Skep__HistoryEntry *entry = h->entries[i];
+        const Skep__Revision *r =
+            entry->n_members > 0 ? store_revision(s, service->id, entry->members[0]->spec_version)
+                                 : NULL;
+
+        if (r != NULL && has_credentials_for(r->spec, c->image)) {
+            c->registry_auth = r->spec->task->container->registry_auth;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Replaces the credentials of a removed service, which no deployment has renewed since, by those of
+ * the stack's service that was changed last. A service without credentials gets none. */
+static void renew_from_stack(const struct store *s, const Skep__HistoryEntry *now,
+                             Skep__ContainerSpec *c)
+{
+    uint64_t newest = 0;
+
+    for (size_t i = 0; i < now->n_members && c->registry_auth[0] != '\0'; i++) {
+        const Skep__Service *other = store_service(s, now->members[i]->service_id);
+
+        if (other != NULL && other->meta->spec_version > newest &&
+            has_credentials_for(other->spec, c->image)) {
+            newest = other->meta->spec_version;
+            c->registry_auth = other->spec->task->container->registry_auth;
+        }
+    }
+}
+
 /* ---- a stack's rollback ---- */
 
 struct stack_rollback {
@@ -179,8 +230,8 @@ static int find_holder(const struct stack_rollback *b, const Skep__HistoryMember
     return 0;
 }
 
-static int restore_member(const struct stack_rollback *b, const Skep__HistoryMember *m,
-                          struct err *e)
+static int restore_member(const struct stack_rollback *b, const Skep__HistoryEntry *now,
+                          const Skep__HistoryMember *m, struct err *e)
 {
     Skep__ServiceUpdateRequest update = SKEP__SERVICE_UPDATE_REQUEST__INIT;
     Skep__ServiceCreateRequest create = SKEP__SERVICE_CREATE_REQUEST__INIT;
@@ -202,7 +253,9 @@ static int restore_member(const struct stack_rollback *b, const Skep__HistoryMem
     } else {
         if (holder != NULL) /* a service cannot change its mode */
             store_tx_remove(b->tx, SKEP__KIND__KIND_SERVICE, holder->id, 0);
-        create.spec = (Skep__ServiceSpec *)part.spec;
+        create.spec = (Skep__ServiceSpec *)message_clone_arena(env.arena, &part.spec->base);
+        if (holder == NULL || !rollback_renew_credentials(env.core->store, holder, create.spec))
+            renew_from_stack(env.core->store, now, create.spec->task->container);
         create.no_completions = true;
         rc = control_service_create(&env, &create.base, b->tx, &own, e);
     }
@@ -232,7 +285,7 @@ static int restore_all(const struct stack_rollback *b, const Skep__HistoryEntry 
             store_tx_remove(b->tx, SKEP__KIND__KIND_SERVICE, now->members[i]->service_id, 0);
     }
     for (size_t i = 0; rc == 0 && i < then->n_members; i++)
-        rc = restore_member(b, then->members[i], e);
+        rc = restore_member(b, now, then->members[i], e);
     if (rc == 0 && (store_tx_action_count(b->tx) > STORE_TX_ACTIONS_MAX ||
                     skep__transaction__get_packed_size(store_tx_message(b->tx)) >
                         STORE_TX_BYTES_MAX - HEAD_BYTES))

@@ -18,5 +18,10 @@ int rollback_find_history(const struct store *s, const char *ref, struct arena *
  */
 int rollback_find_spec(const struct store *s, const Skep__Service *service, uint64_t number,
                        const Skep__ServiceSpec **ret, struct err *e) MUST_CHECK;
+/* Gives spec the newest credentials that the service has had for the registry of spec's image,
+ * because those of an old revision may have expired. They are borrowed from the store. Returns
+ * false if there are none. */
+bool rollback_renew_credentials(const struct store *s, const Skep__Service *service,
+                                Skep__ServiceSpec *spec);
 
 #endif

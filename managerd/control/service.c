@@ -204,6 +204,7 @@ static int restore(const struct control_env *env, uint64_t number, const Skep__S
     if (rc < 0 || revisions_same_spec(old->spec, spec))
         return rc;
     service->spec = (Skep__ServiceSpec *)message_clone_arena(env->arena, &spec->base);
+    (void)rollback_renew_credentials(s, old, service->spec); /* or it keeps the revision's */
     service->previous_spec = old->spec;
     service->previous_spec_version = old->meta->spec_version;
     service->replaced_spec = NULL;

@@ -126,6 +126,64 @@ START_TEST(a_forced_update_is_not_rolled_back_with_the_stack)
 }
 END_TEST
 
+/* Deploys a service with an image and the credentials for it. */
+static void deploy_image(uint64_t batch, const char *name, const char *image, const char *auth)
+{
+    deploy(batch, name,
+           arena_printf(&arena, "task.container.image=%s task.container.registry_auth=%s", image,
+                        auth));
+}
+
+static void roll_web_back_to(uint64_t number, bool with_stack)
+{
+    ck_assert_int_eq(with_stack ? world_stack_roll_back_to(&w, "app", number)
+                                : world_service_roll_back_to(&w, "web", number),
+                     0);
+}
+
+START_TEST(a_rollback_keeps_the_newest_credentials)
+{
+    deploy_image(1, "web", "a.example/web:1", "expired");
+    deploy_image(2, "web", "a.example/web:2", "fresh");
+    roll_web_back_to(1, _i);
+    ck_assert_str_eq(container_of_service("web")->image, "a.example/web:1");
+    ck_assert_str_eq(container_of_service("web")->registry_auth, "fresh");
+}
+END_TEST
+
+START_TEST(a_rollback_takes_no_credentials_of_another_registry)
+{
+    deploy_image(1, "web", "c.example/web:1", "only");
+    deploy_image(2, "web", "a.example/web:2", "expired");
+    deploy_image(3, "web", "a.example/web:3", "fresh");
+    deploy_image(4, "web", "b.example/web:4", "other");
+    roll_web_back_to(2, _i);
+    ck_assert_str_eq(container_of_service("web")->registry_auth, "fresh");
+    roll_web_back_to(1, _i);
+    ck_assert_str_eq(container_of_service("web")->registry_auth, "only");
+}
+END_TEST
+
+START_TEST(a_service_that_is_created_again_gets_the_newest_credentials_of_its_stack)
+{
+    deploy_image(1, "web", "a.example/web:1", "expired");
+    deploy_image(1, "cron", "a.example/cron:1", "expired");
+    deploy(1, "public", "task.container.image=a.example/public:1");
+    deploy(1, "agent",
+           "global= task.container.image=a.example/agent:1 task.container.registry_auth=expired");
+    ck_assert_int_eq(world_service_remove(&w, "web"), 0);
+    ck_assert_int_eq(world_service_remove(&w, "public"), 0);
+    ck_assert_int_eq(world_service_remove(&w, "agent"), 0);
+    deploy_image(2, "agent", "a.example/agent:2", "own");
+    deploy_image(2, "db", "a.example/db:1", "fresh");
+    deploy_image(2, "cache", "b.example/cache:1", "other");
+    roll_web_back_to(1, true);
+    ck_assert_str_eq(container_of_service("web")->registry_auth, "fresh");
+    ck_assert_str_eq(container_of_service("agent")->registry_auth, "own");
+    ck_assert_str_eq(container_of_service("public")->registry_auth, "");
+}
+END_TEST
+
 static void create_secret(const char *name)
 {
     Skep__SecretCreateRequest request = SKEP__SECRET_CREATE_REQUEST__INIT;
@@ -258,6 +316,9 @@ int main(void)
     tcase_add_test(t, a_one_off_command_is_no_part_of_the_stack);
     tcase_add_test(t, a_rollback_may_change_the_mode_or_replace_every_service);
     tcase_add_test(t, a_forced_update_is_not_rolled_back_with_the_stack);
+    tcase_add_loop_test(t, a_rollback_keeps_the_newest_credentials, 0, 2);
+    tcase_add_loop_test(t, a_rollback_takes_no_credentials_of_another_registry, 0, 2);
+    tcase_add_test(t, a_service_that_is_created_again_gets_the_newest_credentials_of_its_stack);
     tcase_add_loop_test(t, a_revision_whose_secret_is_gone_is_refused, 0, 2);
     tcase_add_test(t, a_rollback_loses_against_a_change_in_flight);
     tcase_add_test(t, the_default_rollback_skips_what_failed);
