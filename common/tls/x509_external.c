@@ -102,6 +102,12 @@ static int check_content(const mbedtls_x509_crt *crt, const struct x509_issue *i
     if (x509_crt_not_after_ns(crt) - issue->now_ns < LIFE_NS_MIN)
         return err_set(e, ERR_INVALID,
                        "its certificate expires within 10 minutes; raise its profile's expiry");
+    /* Nodes renew after 50 to 80 % of the validity, so they would renew this one without end. */
+    if ((issue->now_ns - x509_crt_not_before_ns(crt)) / 2 >
+        x509_crt_not_after_ns(crt) - issue->now_ns)
+        return err_set(e, ERR_INVALID,
+                       "two thirds of its certificate's validity have passed already; lower its "
+                       "profile's backdate, or check the clocks");
     return 0;
 }
 

@@ -96,9 +96,6 @@ static int renew_identity(struct host *host, struct err *e)
                                .now_ns = clock_wall_ns() };
     int rc = founder_renew_identity(&o, host->has_unlock_key ? host->unlock_key : NULL, e);
 
-    if (rc == -ERR_PRECONDITION)
-        return err_set(e, ERR_PRECONDITION,
-                       "this manager's data is locked; run 'ctl swarm unlock' first");
     return rc < 0 ? rc : swarm_load_identity(host, e);
 }
 

@@ -121,6 +121,9 @@ int founder_renew_identity(const struct founder *o, const uint8_t *unlock_key, s
     struct store *store = store_new();
     int rc = founder_load_store(&own, unlock_key, store, e);
 
+    if (rc == -ERR_PRECONDITION)
+        rc = err_set(e, ERR_PRECONDITION,
+                     "this manager's data is locked; run 'ctl swarm unlock' first");
     if (rc == 0)
         rc = founder_renew_from(store, &own, e);
     store_free(store);

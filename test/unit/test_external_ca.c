@@ -67,6 +67,7 @@ static const struct deviation {
     { "client auth", .usage = "serverAuth" },
     { "not valid yet", .starts_s = 900 },
     { "expires within", .shorter_s = 3500 },
+    { "backdate", .starts_s = -7200 },
 };
 
 static void add_extension(X509 *x, int nid, const char *value)
