@@ -483,7 +483,9 @@ static struct watched *next_due(const struct orchestrator *o)
 static void rest(struct orchestrator *o, const struct core_env *env, struct watched *w)
 {
     set_done(o, w);
-    w->next_ms = env->now_ms + store_service_task_count(env->store, w->id) / SERVICE_TASKS_PER_MS;
+    uint64_t pause_ms = store_service_task_count(env->store, w->id) / SERVICE_TASKS_PER_MS;
+
+    w->next_ms = env->now_ms + MAX(pause_ms, env->batch_ms);
 }
 
 /* Cleans up the tasks of a removed service. Returns false when tx is full. */
@@ -515,8 +517,9 @@ static uint64_t revisit_ms(const struct pass *p, const struct watched *w, size_t
     size_t count = store_service_task_count(p->env->store, w->id);
     bool scaled_up = !w->updating && p->started_count == action_count;
 
-    return p->env->now_ms +
-           (scaled_up ? count / WAVE_TASKS_PER_MS : 2 * (count / SERVICE_TASKS_PER_MS));
+    uint64_t pause_ms = scaled_up ? count / WAVE_TASKS_PER_MS : 2 * (count / SERVICE_TASKS_PER_MS);
+
+    return p->env->now_ms + MAX(pause_ms, p->env->batch_ms);
 }
 
 /* False when tx is full. w may be gone afterwards. */
@@ -553,10 +556,11 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
     w->watching = p.watches_others;
     /* Revisits a small changed service right after the result, and a big one later: its new tasks
      * are still on their way to their nodes. */
-    bool big = store_service_task_count(env->store, w->id) >= SERVICE_TASKS_PER_MS;
-    if (!p.full && (big || !p.changed))
+    bool later =
+        env->batch_ms > 0 || store_service_task_count(env->store, w->id) >= SERVICE_TASKS_PER_MS;
+    if (!p.full && (later || !p.changed))
         rest(o, env, w);
-    if (!p.full && big && p.changed)
+    if (!p.full && later && p.changed)
         p.wake_ms = MIN(p.wake_ms, revisit_ms(&p, w, store_tx_action_count(tx) - before));
     timer_cancel(&o->timers, &w->timer);
     if (p.wake_ms != CORE_NEVER)

@@ -52,6 +52,7 @@ struct core_env sandbox_env(struct sandbox *b)
                               .prng = &b->prng,
                               .load_zone = b->setup.load_zone,
                               .no_scheduled_runs = true,
+                              .batch_ms = STEP_MS,
                               .misfit = misfit,
                               .suggest = scheduler_suggest,
                               .misfit_ctx = b->cores[SCHEDULER].core };

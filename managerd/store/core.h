@@ -40,6 +40,9 @@ struct core_env {
     void *misfit_ctx;        /* for both */
     zone_load_fn *load_zone; /* NULL: only UTC is known */
     bool no_scheduled_runs;  /* for plans: a run that comes meanwhile is no result of the change */
+    /* The least time between two looks of the orchestrator at a service's tasks. Plans set it, so
+     * that one look sees all that has happened in a step of their clock. */
+    uint64_t batch_ms;
 };
 
 void core_random(const struct core_env *env, void *mem, size_t size);

@@ -8,6 +8,7 @@ static struct core_env env(struct core_rig *r)
                               .now_ms = r->now_ms,
                               .wall_ns = r->f.wall_ns,
                               .prng = &r->f.prng,
+                              .batch_ms = r->batch_ms,
                               .host_silent_ms = r->host_silent_ms };
 }
 

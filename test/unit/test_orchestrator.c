@@ -149,6 +149,29 @@ START_TEST(ended_tasks_are_gathered)
 }
 END_TEST
 
+/* A plan's speed depends on this: its agents answer every change at once. */
+START_TEST(a_batch_of_changes_takes_one_pass)
+{
+    struct orchestrator *o = orchestrator_new();
+    struct core_rig r;
+
+    core_rig_init(&r, &orchestrator_ops, o);
+    r.batch_ms = 100;
+    core_rig_add(&r, fixture_service(&r.f, "s", "s", 1));
+    ck_assert_uint_eq(core_rig_run(&r), r.now_ms + r.batch_ms);
+    struct id task = id_from_str(object_id(store_first(r.f.s, SKEP__KIND__KIND_TASK)));
+
+    core_rig_delta(&r, task.s, 0, SKEP__TASK_STATE__TASK_FAILED);
+    r.now_ms = core_rig_run(&r);
+    ck_assert_uint_eq(o->pass_count, 1);
+    (void)core_rig_run(&r);
+    ck_assert_uint_eq(o->pass_count, 2);
+    ck_assert_uint_eq(store_service_task_count(r.f.s, "s"), 2);
+    orchestrator_free(o);
+    core_rig_deinit(&r);
+}
+END_TEST
+
 /* Runs until there is nothing to do now. */
 static uint64_t settle(struct core_rig *r)
 {
@@ -254,6 +277,7 @@ int main(void)
     tcase_add_test(tc, there_are_stories);
     tcase_add_test(tc, changed_nodes_are_gathered);
     tcase_add_test(tc, ended_tasks_are_gathered);
+    tcase_add_test(tc, a_batch_of_changes_takes_one_pass);
     tcase_add_loop_test(tc, a_wave_of_new_tasks_is_revisited_late, 0, 2);
     tcase_add_test(tc, removed_tasks_are_swept_in_pieces);
     tcase_add_loop_test(tc, stories_go_as_written, 0, file_count);
