@@ -1,5 +1,5 @@
 #!/bin/bash
-# deploy/monitoring with Debian's Prometheus: each alert is silent at first and then fires once for its real cause, and
+# deploy/monitoring with Debian's Prometheus: each alert fires once for its real cause and is silent without it, and
 # every query of the dashboard returns data. Debian has no Grafana, so its service only shows which files it gets.
 # lab: own
 # seconds: 900
@@ -20,12 +20,12 @@ make_image() (
     mv package/usr/bin/prometheus root/bin/
     ldd root/bin/prometheus | grep -o '/[^ ]*' | xargs cp -L --parents -t root
 )
-# Only durations and thresholds differ from the files that users get.
+# Only durations differ from the files that users get.
 shortened_stack() {
     cp -r "$source" "$work/stack" && cd "$work/stack" || return 1
     sed -i -E 's/(_interval): [0-9]+s/\1: 2s/' prometheus.yml
-    sed -i -E 's/for: [0-9]+[mh]$/for: 4s/; s/\[2m\]/[6s]/; s/> 0\.85$/> 0.003/' alerts.yml
-    sed -i -E '/skep_volume_backup/s/2 \* 86400/15/; s/30 \* 86400/400 * 86400/' alerts.yml # a new root must last a year
+    sed -i -E 's/for: [0-9]+[mh]$/for: 4s/; s/\[2m\]/[6s]/' alerts.yml
+    sed -i -E '/skep_volume_backup/s/2 \* 86400/15/' alerts.yml
     cat >lab.yaml <<YAML
 services:
   prometheus:
@@ -74,19 +74,40 @@ small_disk() {
         mount -t tmpfs -o size=24m,mode=700 tmpfs $raft && rm -f /var/tmp/full/wal-reserve && cp -a /var/tmp/full/. $raft" &&
         lab start "$1" managerd
 }
-short_root() {
-    lab exec m1 sh -c 'cd /run/monitoring && openssl ecparam -name prime256v1 -genkey -noout -out ca.key &&
-        openssl req -x509 -new -key ca.key -days 380 -subj /CN=short -out ca.pem &&
-        timeout 60 ctl swarm ca --rotate --detach --ca-cert ca.pem --ca-key ca.key --cert-expiry 2160h'
+# A cluster of 400 days ago, whose root CA and certificates last 420 days. Files keep their real times, because a manager
+# takes data with another time of creation for a copy.
+old_cluster() {
+    local program past=$work/past faketime
+    faketime=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
+    mkdir "$past"
+    for program in managerd agentd openssl; do
+        cat >"$past/$program" <<END
+#!/bin/sh
+export FAKETIME=-400d FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 ASAN_OPTIONS=verify_asan_link_order=0
+PATH=\${PATH#$past:} LD_PRELOAD=$faketime exec $program "\$@"
+END
+        chmod +x "$past/$program"
+    done
+    openssl ecparam -name prime256v1 -genkey -noout -out "$work/ca.key" &&
+        "$past/openssl" req -x509 -new -key "$work/ca.key" -days 420 -subj /CN=old -out "$work/ca.pem" &&
+        SKEP_BUILD_m1=$past SKEP_BUILD_m2=$past SKEP_BUILD_m3=$past SKEP_BUILD_w1=$past lab up -m 3 -w 1 &&
+        lab exec m1 timeout 180 ctl swarm ca --rotate --quiet --ca-cert "$work/ca.pem" --ca-key "$work/ca.key" --cert-expiry $((420 * 24))h &&
+        ctl swarm update --cert-expiry 2160h
 }
-rejoin() {
-    lab exec "$1" timeout 60 ctl swarm leave && ctl node rm --force "$1" &&
-        lab exec "$1" timeout 60 ctl swarm join --token "$(ctl swarm join-token -q worker)" 10.77.0.11:2377
+# daemons start|stop HOST...
+daemons() {
+    local host
+    for host in "${@:2}"; do
+        lab "$1" "$host" managerd && lab "$1" "$host" agentd || return 1
+    done
 }
 
 check "Debian's Prometheus" make_image || finish
 check "promtool accepts the files" "$work/package/usr/bin/promtool" check config "$source/prometheus.yml"
-check "a cluster" lab up -m 3 -w 1 || finish
+check "a cluster of 400 days ago" old_cluster || finish
+check "it stops" daemons stop w1 m1 m2 m3
+check "its managers start today, and w1's agent does not" daemons start m1 m2 m3
+eventually 60 "they have a leader" has_leader || finish
 check "an image" load_image m1 || finish
 check "the stack's files" shortened_stack || finish
 check "Docker's API on m1" start_api m1
@@ -94,6 +115,14 @@ for host in m1 m2 m3; do check "metrics on $host" serve_metrics $host; done
 refuses "there is no default password" grafana-password deploy
 check "a password" lab exec m1 sh -c 'openssl rand -hex 16 | ctl secret create grafana-password -'
 check "the stack is deployed" deploy || finish
+eventually 60 "three managers are found" has_data 'sum(up{job="skep"}) == 3' || { ctl service logs monitoring_prometheus; finish; }
+
+fires SkepCertificateNotRenewed w1
+fires SkepRootCAExpiring cluster
+check "w1's agent starts" daemons start w1
+silent SkepCertificateNotRenewed
+check "the root CA is rotated" lab exec m1 timeout 180 ctl swarm ca --rotate --quiet
+silent SkepRootCAExpiring
 
 check "a service that asks to be scraped" service app --replicas 2 "${on_m1[@]}" --network monitoring -p 8081:80 -p 8082:81 \
     --label prometheus.io/port=8000 --label prometheus.io/path=/m.txt busybox:latest \
@@ -105,7 +134,6 @@ check "a service to stop" service idle "${on_m1[@]}" busybox:latest sleep 3600
 check "a service to break" service web "${on_m1[@]}" busybox:latest sleep 3600
 check "a volume with a standby copy" service db --constraint node.hostname!=m2 --constraint node.hostname!=m3 \
     --mount src=data,dst=/data --volume-standby 10s busybox:latest sleep 3600
-eventually 60 "three managers are found" has_data 'sum(up{job="skep"}) == 3' || { ctl service logs monitoring_prometheus; finish; }
 eventually 30 "both tasks are scraped, once each" has_data 'sum(app_orders{service="app",node="m1"}) == 14'
 check "and no others" has_data 'count(up{job="services"}) == 2'
 check "Grafana's task has its files" lab exec m1 ctl exec monitoring_grafana.1 cat /run/secrets/grafana-password \
@@ -139,14 +167,7 @@ fires SkepStandbyTooOld data
 check "w1 is drained" ctl node update --availability drain w1
 silent SkepNodeDown
 check "w1 returns" lab start w1
-
-silent SkepCertificateNotRenewed
-check "certificates last an hour" ctl swarm update --cert-expiry 1h
-check "w1 joins again and gets such a certificate" rejoin w1
-fires SkepCertificateNotRenewed w1
-silent SkepRootCAExpiring
-check "a root CA that lasts 380 days" short_root
-fires SkepRootCAExpiring cluster
+check "and may have tasks again" ctl node update --availability active w1
 
 silent SkepManagerDiskFull
 check "m3's disk is too small" small_disk m3
