@@ -7,16 +7,20 @@
 # deploy FROM TO: each round changes the environment of all services of four stacks. They have no tasks.
 deploy() {
     lab exec m1 bash -s "$1" "$2" <<'END'
+jobs=()
 for stack in flat{1..4}; do
     for ((round = $1; round <= $2; round++)); do
         ROUND=$round ctl stack deploy --resolve-image never -c /run/flat.yml $stack >/dev/null || exit
     done &
+    jobs+=($!)
 done
-wait
+for job in "${jobs[@]}"; do wait "$job" || exit; done
 END
 }
-rss_kib() { lab exec m1 sh -c "grep -h VmRSS /proc/\$(pgrep -x managerd)/status" | awk '{ print $2 }'; }
-store_kib() { lab exec m1 sh -c 'ctl cluster backup /run/flat.backup >/dev/null 2>&1 && du -k --apparent-size /run/flat.backup; rm /run/flat.backup' | cut -f1; }
+# The log in memory grows until a snapshot, every 10 000 updates, so only the peaks of the resident memory are comparable.
+peak_kib() { lab exec m1 sh -c "grep -h VmHWM /proc/\$(pgrep -x managerd)/status" | awk '{ print $2 }'; }
+# A backup would add its own memory to the peak, so the newest snapshot measures the store.
+store_kib() { lab exec m1 sh -c 'du -k --apparent-size /var/lib/skep/raft/snap-* 2>/dev/null' | tail -n 1 | cut -f 1; }
 revisions() { ctl "$1" history --format '{{.Revision}}' "$2" | xargs; }
 
 {
@@ -26,15 +30,15 @@ revisions() { ctl "$1" history --format '{{.Revision}}' "$2" | xargs; }
     done
 } | lab exec m1 sh -c 'cat >/run/flat.yml'
 
-# The managers remember the results of the last 32 768 calls, so both measurements come after that many.
-same "400 updates of each service" "" "$(deploy 0 400 2>&1)"
-memory=$(rss_kib) store=$(store_kib)
-same "600 more" "" "$(deploy 401 1000 2>&1)"
-# Memory is read first, because the backup that measures the store takes some.
-memory_after=$(rss_kib) store_after=$(store_kib)
-echo "# after 400 updates: managerd $memory KiB, store $store KiB; after 1000: $memory_after KiB, $store_after KiB"
-at_most "the store in KiB" $((store + store / 20)) "$store_after"
-at_most "managerd's memory in KiB" $((memory + memory / 4)) "$memory_after"
+check "the stacks are created" deploy 0 0
+for ((count = 100; count <= 1000; count += 100)); do
+    check "$count updates of each service" deploy $((count - 99)) $count || finish
+    memory[count]=$(peak_kib) store[count]=$(store_kib)
+    echo "# managerd's peak: ${memory[count]} KiB; store: ${store[count]} KiB"
+done
+# The store remembers the results of the last 32 768 calls, so both figures rise during the first 400 updates.
+at_most "the store in KiB" $((store[500] * 105 / 100)) "${store[1000]}"
+at_most "managerd's peak memory in KiB" $((memory[500] * 105 / 100)) "${memory[1000]}"
 same "a stack has its last ten revisions" "$(seq 992 1001 | xargs)" "$(revisions stack flat1)"
 same "and so has a service" "$(seq 992 1001 | xargs)" "$(revisions service flat4_s25)"
 check "the stacks are removed" ctl stack rm flat{1..4}
