@@ -68,7 +68,7 @@ within() {
     shift
     until "$@" >"$orders/output" 2>&1; do
         [ $SECONDS -lt $end ] || failed "'$*' did not come true in time"
-        sleep 0.3
+        sleep 0.5
     done
 }
 

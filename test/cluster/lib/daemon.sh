@@ -11,7 +11,7 @@ daemon_pids() {
     return $rc
 } 2>/dev/null
 
-daemon_is_up() { [ -n "$(daemon_pids "$1" "$2")" ]; }
+daemon_is_up() { daemon_pids "$1" "$2" >/dev/null; }
 daemon_is_down() { ! daemon_is_up "$1" "$2"; }
 
 # daemon_state HOST DAEMON: running, paused, dead, or - when the host is not meant to run it.
@@ -112,9 +112,9 @@ daemon_serves() {
 
 # Waits until a started daemon serves; gives up early on one that has ended.
 daemon_wait() {
-    local end=$((SECONDS + 180))
+    local end=$((SECONDS + 180)) first=${EPOCHREALTIME/./}
     until daemon_serves "$1" "$2"; do
-        sleep 0.05
+        pause_since "$first"
         daemon_is_up "$1" "$2" || wait_until 5 daemon_is_up "$1" "$2" || break
         [ $SECONDS -lt $end ] || break
     done

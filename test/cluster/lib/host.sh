@@ -175,12 +175,13 @@ host_resume() {
 # host_exec HOST CMD...: everything run in a host also belongs to its cgroup, so that pausing and
 # killing the host covers it.
 host_exec() {
-    local host=$1 pid
+    local host=$1 pid=''
     shift
     [ $# -gt 0 ] || die "exec what?"
-    pid=$(host_init_pid "$host")
+    # Tests come here many times a second, so this does without the subshells of host_init_pid and cgroup_dir.
+    read -r pid 2>/dev/null <"$LAB/hosts/$host/init.pid"
     (
-        echo 0 >"$(cgroup_dir "$host")/init/cgroup.procs" || exit 1
+        echo 0 >"$CGROUP_FREEZER/$LAB_NAME/$host/init/cgroup.procs" || exit 1
         unset DOCKER_HOST DOCKER_CONTEXT SKEP_HOST
         export PATH=$HOST_PATH
         exec nsenter -t "$pid" -m -u -i -n -p -- "$@"

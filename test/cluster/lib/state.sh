@@ -36,14 +36,22 @@ warn() {
     return 1
 }
 
+# pause_since MICROSECONDS: pauses between two attempts of a wait that began then. The pause grows from 0.05 s to 0.5 s,
+# because on a busy machine the attempts take the processors from what they wait for.
+pause_since() {
+    local ms=$((50 + (${EPOCHREALTIME/./} - $1) / 8000))
+    sleep "$((ms < 50 ? 50 : ms > 500 ? 500 : ms))e-3"
+}
+
 # wait_until SECONDS COMMAND...: polls until the command succeeds. An attempt after the time must have
 # failed, too: the machine may have stood still until then.
 wait_until() {
-    local end=$((${EPOCHREALTIME/./} + $1 * 1000000)) began
+    local first=${EPOCHREALTIME/./} began
+    local end=$((first + $1 * 1000000))
     shift
     until began=${EPOCHREALTIME/./} && "$@" 2>/dev/null; do
         [ "$began" -lt $end ] || return 1
-        sleep 0.05
+        pause_since "$first"
     done
 }
 
