@@ -10,6 +10,11 @@
 #include "test/sim/cluster_rebalance.h"
 
 enum { SEED_FIRST = 1, SEED_COUNT = 100, SEEDS_PER_TEST = 10 };
+#ifdef __SANITIZE_ADDRESS__
+enum { SEED_TESTS = 3 }; /* `make unit-plain` runs all seeds in a fraction of the time. */
+#else
+enum { SEED_TESTS = SEED_COUNT / SEEDS_PER_TEST };
+#endif
 
 START_TEST(rules_hold_and_faults_heal)
 {
@@ -96,7 +101,7 @@ int main(void)
     TCase *tc = tcase_create("cluster_random");
 
     tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, rules_hold_and_faults_heal, 0, SEED_COUNT / SEEDS_PER_TEST);
+    tcase_add_loop_test(tc, rules_hold_and_faults_heal, 0, SEED_TESTS);
     tcase_add_test(tc, a_seed_reproduces);
     suite_add_tcase(s, tc);
     tc = tcase_create("max_tasks");

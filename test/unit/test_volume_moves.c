@@ -12,7 +12,12 @@
 #include "managerd/volumes/mover.h"
 #include "test/lib/disks_rig.h"
 
-enum { SEEDS_PER_TEST = 5, SEED_TESTS = 2, CHAOS_TICKS = 1500 };
+enum { SEEDS_PER_TEST = 5, CHAOS_TICKS = 1500 };
+#ifdef __SANITIZE_ADDRESS__
+enum { SEED_TESTS = 1 }; /* `make unit-plain` runs all seeds in a fraction of the time. */
+#else
+enum { SEED_TESTS = 2 };
+#endif
 
 /* Returns the last event with this action as "key=value …", in a. */
 static const char *last_event(struct arena *a, const char *action)
