@@ -5,6 +5,7 @@
 #   Python  flake8 on new files, and mypy --strict on new files outside test/
 #   JavaScript  eslint and tsc on the whole page of `ctl ui` (test/ui/lint.sh)
 # A C file that had no finding is checked again only when what the compiler sees of it has changed (build/analyze).
+# With CI=true every file is checked, which saves a fresh clone the comparison.
 #   test/analyze.sh [FILE...]     only these files     BASE=COMMIT JOBS=N NODES=N
 set -u
 cd "$(dirname "$0")/.." || exit 2
@@ -64,24 +65,28 @@ possible() {
 }
 # analyze_c FILE: prints what clang-tidy finds in the new lines.
 analyze_c() {
-    local lines key out rc
+    local lines key='' old out rc
     lines=$(new_lines "$1")
-    [ -n "$lines" ] && [ "$(code <"$1")" != "$(git show "$base:$1" 2>/dev/null | code)" ] || return 0
+    [ -n "$lines" ] || return 0
+    ! old=$(git show "$base:$1" 2>/dev/null) || [ "$(code <"$1")" != "$(code <<<"$old")" ] || return 0
     case $1 in
     common/err.[ch] | common/pairs.[ch] | test/analyze.h) ;; # these define what analyze.h replaces
     *) flags+=(-include test/analyze.h) ;;
     esac
-    key=$clean/$( (echo "$checks ${flags[*]} $lines" && clang "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
-    [ ! -e "$key" ] || return 0
-    out=$(clang-tidy --quiet -checks="$checks" -line-filter="[{\"name\":\"$1\",\"lines\":[$lines]}]" "$1" -- \
-        "${flags[@]}" 2>/dev/null)
+    if [ "${CI:-}" != true ]; then
+        key=$clean/$( (echo "$checks ${flags[*]} $lines" && clang "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
+        [ ! -e "$key" ] || return 0
+    fi
+    # Huge pages for malloc save page faults, which are slow in virtual machines.
+    out=$(GLIBC_TUNABLES=glibc.malloc.hugetlb=1 clang-tidy --quiet -checks="$checks" \
+        -line-filter="[{\"name\":\"$1\",\"lines\":[$lines]}]" "$1" -- "${flags[@]}" 2>/dev/null)
     rc=$?
     out=$(possible <<<"${out//$PWD\//}")
     if grep -qE '(warning|error): ' <<<"$out"; then
         echo "$out"
     elif [ $rc -ne 0 ]; then
         echo "$1: clang-tidy ended with status $rc"
-    else
+    elif [ -n "$key" ]; then
         touch "$key"
     fi
 }
