@@ -20,7 +20,10 @@ part() {
     elif [ -z "$line" ]; then
         ok=1
     fi
-    printf '%-14s %6d passed %4d failed %5d s\n' "${name// /-}" "$ok" "$bad" $((SECONDS - start)) >>"$logs/sum"
+    # The parts of a part follow it, indented. They are written at once, because other parts may end at the same time.
+    line=$(printf '%-16s %6d passed %4d failed %5d s, from %4d s\n' "${name// /-}" "$ok" "$bad" $((SECONDS - start)) "$start"
+        sed -nE 's/^([^ ]+) {2}( *[0-9]+ passed +[0-9]+ failed +[0-9]+ s, from +[0-9]+ s)$/  \1\2/p' "$log")
+    echo "$line" >>"$logs/sum"
     [ "$bad" -eq 0 ]
 }
 
@@ -35,5 +38,5 @@ summary() {
     cat "$logs/sum"
     echo "all parts together took $SECONDS s"
     grep -ah '^passed only on the second try: ' "$logs"/*.log
-    awk '{ passed += $2; failed += $4 } END { printf "%d passed, %d failed\n", passed, failed; exit (failed > 0) }' "$logs/sum"
+    awk '!/^ / { passed += $2; failed += $4 } END { printf "%d passed, %d failed\n", passed, failed; exit (failed > 0) }' "$logs/sum"
 }

@@ -118,4 +118,7 @@ same "with CI=true the summary has a failure" "1 2 passed, 1 failed" "$status $(
 says "the summary repeats the assertion" "the first try fails" echo "$(last_lines 6)"
 run bash -c '. test/parts.sh; part crash sh -c "echo 5 passed, 0 failed; exit 1"; summary'
 same "a part that exits with an error has failed" "1 5 passed, 1 failed" "$status $(last_lines 1)"
+run bash -c '. test/parts.sh; part outer bash -c ". test/parts.sh; part one true; part two true; summary"; summary'
+same "the summary lists the parts of a part" "outer one two" "$(last_lines 5 | awk 'NR <= 3 { print $1 }' | xargs)"
+same "they count once" "0 2 passed, 0 failed" "$status $(last_lines 1)"
 finish
