@@ -1,6 +1,7 @@
 # Skep's one Makefile. `make help` lists the targets; output goes to build/<variant>/.
 #   SAN=address,undefined | thread   sanitizers (variant asan, tsan)
 #   FAILPOINTS=1                     compiles the named failure points in (variant failpoints)
+#   DEBUG_INFO=-g1                   line numbers only: the same code, built sooner
 #   V=1                              shows the commands
 # Adding a file needs no edit here: every folder below is one static library of its *.c files.
 
@@ -11,6 +12,7 @@ CC := gcc
 SAN ?=
 SAN_OPTIMIZE ?= -O1
 FAILPOINTS ?=
+DEBUG_INFO ?= -g
 V ?=
 Q := $(if $(V),,@)
 
@@ -38,7 +40,7 @@ WARNINGS := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototy
             -Wformat=2 -Wimplicit-fallthrough -Wswitch-enum -Wpointer-arith -Wwrite-strings
 CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DSKEP_VERSION='"$(VERSION)"' -MMD -MP \
             $(if $(FAILPOINTS),-DFAILPOINTS)
-CFLAGS := -std=gnu11 -g $(WARNINGS) $(PKG_CFLAGS)
+CFLAGS := -std=gnu11 -pipe $(DEBUG_INFO) $(WARNINGS) $(PKG_CFLAGS)
 LDLIBS := -lnng -lmbedtls -lmbedx509 -lmbedcrypto $(PKG_LIBS) -lpthread -lm
 ifeq ($(SAN),)
   CFLAGS += -O2 -fstack-protector-strong -fPIE -fno-plt
@@ -168,7 +170,7 @@ $(B)/fuzz/fuzz_stack $(B)/fuzz/fuzz_project $(B)/fuzz/fuzz_ctl: LINK_FIRST = $(C
 
 $(B)/unit/%: $(B)/obj/test/unit/%.o $(LIBS)
 	@mkdir -p $(dir $@)
-	$(LINK) -lssl -lcrypto -lcheck -lsubunit -lrt -lm
+	$(LINK) -Wl,--wrap=_mark_point -lssl -lcrypto -lcheck -lsubunit -lrt -lm
 
 $(B)/bench/%: $(B)/obj/test/bench/%.o $(LIBS)
 	@mkdir -p $(dir $@)
@@ -194,7 +196,7 @@ cluster: all
 	@test/cluster/run.sh
 .PHONY: proofs
 proofs: all
-	@test/cluster/run.sh -j 1 test/proofs/*.sh
+	@FUZZ_RUNS=50000 test/fuzz/run.sh; fuzz=$$?; test/cluster/run.sh -j 1 test/proofs/*.sh && exit $$fuzz
 benches: $(BENCHES)
 bench: all benches
 	@test/bench/run.sh $(B)
@@ -254,7 +256,7 @@ help:
 	@echo "make unit      unit tests under ASan and UBSan"
 	@echo "make sim       build the simulator: $(B)/sim --seed S | --seeds A..B -j2"
 	@echo "make cluster   tests with real daemons and real Docker engines (root)"
-	@echo "make proofs    long cluster tests that make check leaves out, such as the playbook and ten moves of a database (root)"
+	@echo "make proofs    long tests that make check leaves out, such as the playbook, ten moves of a database and more fuzzing (root)"
 	@echo "make torture   build test/torture: real managers under faults, judged (test/torture/README.md)"
 	@echo "make vm        tests of kernel parts in a virtual machine (qemu, a Debian kernel)"
 	@echo "make fuzz      a short run of every fuzz target"

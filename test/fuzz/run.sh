@@ -4,6 +4,7 @@
 # in the corpus. Arguments: names of targets (default all).
 #   FUZZ_SECONDS=10   per target
 #   FUZZ_RUNS=N       N inputs per target however long they take, from a fixed seed and only the corpus
+#   FUZZ_SLOW_RUNS=N  instead of FUZZ_RUNS for the targets that need half a millisecond or more per input
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 seconds=${FUZZ_SECONDS:-10} runs=${FUZZ_RUNS:--1} build=build/fuzz optimize=-O1
@@ -12,7 +13,8 @@ seconds=${FUZZ_SECONDS:-10} runs=${FUZZ_RUNS:--1} build=build/fuzz optimize=-O1
 fuzz() {
     local name=$1 corpus=test/fuzz/corpus/$1 work=build/fuzz/corpus/$1 found=build/fuzz/found/$1 log dict=''
     log=build/fuzz/$name.log
-    local run=() seed=0
+    local run=() seed=0 runs=$runs
+    case $name in project | snapfile | stack | tar | transaction | wal) runs=${FUZZ_SLOW_RUNS:-$runs} ;; esac
     # Makes counted runs repeat: libFuzzer puts values that it saw compared, addresses among them, into
     # its inputs, so neither the layout of memory nor the environment on the stack may vary.
     if [ "$runs" -ge 0 ]; then

@@ -1,14 +1,15 @@
 # Tests on other systems than this machine's; see README.md here.
-.PHONY: platforms unit-arm64 unit-plain deps-emulated unit-emulated
+.PHONY: platforms unit-arm64 unit-plain unit-plain-programs deps-emulated unit-emulated
 
 platforms: deps
 	@test/platforms/run.sh --all
 
 # The unit tests without sanitizers. They link the objects that the programs are made of, so nothing is compiled twice.
+unit-plain-programs: $(UNIT_TESTS)
 unit-plain: $(UNIT_TESTS)
 	@test/run_unit.sh $(UNIT_TESTS)
 
-ifneq ($(filter unit-plain unit-emulated,$(MAKECMDGOALS)),)
+ifneq ($(filter unit-plain unit-plain-programs unit-emulated,$(MAKECMDGOALS)),)
 # Optimizing the tests themselves and linking debug information would take most of the time.
 $(B)/obj/test/unit/%.o: CFLAGS += -O0 -g0 -U_FORTIFY_SOURCE
 $(B)/unit/%: LDFLAGS += -Wl,--strip-debug
@@ -32,4 +33,5 @@ unit-emulated: $(filter-out $(addprefix $(B)/unit/,$(NOT_EMULATED)),$(UNIT_TESTS
 # What run.sh needs on Debian 13: DEB_TEST without the compilers, linters and emulators, which take minutes to install.
 .PHONY: deps-platform
 deps-platform:
-	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO) check libsubunit-dev libssl-dev openssl iputils-ping docker-registry apache2-utils acl attr
+	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO) check libsubunit-dev libssl-dev openssl iputils-ping docker-registry apache2-utils \
+	    acl attr dpkg-dev

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Builds and tests Skep in a Debian 13 of its own; with --all, also for arm64 and with the playbook. See README.md here.
+# --build only builds, when nothing else wants the processors; --no-build runs the tests after that.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 . test/parts.sh
@@ -19,10 +20,17 @@ build12() {
     fi
 }
 
-if ! part "13 build" "${on13[@]}" sh -c "make -s deps-platform && make -s -j$jobs all && make -s deb"; then
-    summary
-    exit
-fi
+# build13 [PREFIX...]: the prefix applies to compiling only, because a download that gets no processor time fails.
+build13() {
+    part "13 packages" "${on13[@]}" make -s deps-platform &&
+        part "13 build" "$@" "${on13[@]}" sh -c "make -s -j$jobs all && make -s deb && make -s -j$jobs unit-plain-programs"
+}
+
+case ${1:-} in
+--build) build13 chrt --idle 0; summary; exit ;;
+--no-build) ;;
+*) build13 || { summary; exit; } ;;
+esac
 # Without sanitizers most unit tests wait more than they compute.
 part "13 unit" "${on13[@]}" env UNIT_JOBS=$((2 * jobs)) make -s -j"$jobs" unit-plain
 part "13 overlay2" "${on13[@]}" make -s demo
