@@ -23,7 +23,7 @@ customers_begin rotation
 shop_set_login app_2
 says "the plan names the secret" db-login shop_up --dry-run
 says_not "and not its content" app_2 shop_up --dry-run
-check "up with a new login" shop_up
+check "up with a new login" shop_up || finish
 eventually 30 "every connection uses it" shop_logs_in_as app_2
 check "the old role is dropped" shop_sql 'DROP ROLE app_1'
 period_holds rotation
