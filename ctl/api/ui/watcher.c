@@ -11,6 +11,7 @@ enum {
     CHECK_MS = 2000,  /* interval of the checks for a leader */
     PUBLISH_MS = 200, /* changes within this time make one event */
     RETRY_MS = 1000,
+    BACKLOG_EVENTS = 64, /* an answer with this many events may have left some out */
 };
 
 struct watcher {
@@ -120,16 +121,16 @@ static void apply(struct watcher *w, const Skep__WatchEvent *event, Skep__Object
         w->check_due_ms = 0; /* a follower's event lacks the leader's view */
 }
 
-/* Waits for changes, and takes all that come within PUBLISH_MS of the first. */
+/* Waits for changes, publishes them, and lets the next ones gather for PUBLISH_MS. The manager thus
+ * answers once in that time, however many transactions it commits, unless there is a backlog. */
 static int follow(struct watcher *w, struct err *e)
 {
     Skep__ObjectFilter flipped = SKEP__OBJECT_FILTER__INIT;
+    const Skep__WatchResponse *news = NULL;
     uint64_t until_ms = 0;
     int rc;
 
     do {
-        const Skep__WatchResponse *news = NULL;
-
         rc = watch(w, until_ms == 0 ? CHECK_MS : 0, &news, e);
         if (rc < 0)
             return rc;
@@ -142,7 +143,7 @@ static int follow(struct watcher *w, struct err *e)
             break;
         if (until_ms == 0)
             until_ms = clock_now_ms() + PUBLISH_MS;
-    } while (clock_now_ms() < until_ms);
+    } while (news->n_events >= BACKLOG_EVENTS && clock_now_ms() < until_ms);
     if (flipped.n_node_ids > 0)
         rc = list(w, SKEP__KIND__KIND_TASK, &flipped, e);
     if (rc == 0)

@@ -4,35 +4,31 @@ import { byId, h, patch } from './dom.js';
 import { drawFrame, startFrame } from './frame.js';
 import { connect, state, subscribe } from './state.js';
 import { empty, pageHead } from './widgets.js';
-import * as host from './views/host.js';
-import * as events from './views/events.js';
-import * as networks from './views/networks.js';
-import * as overview from './views/overview.js';
-import * as volumes from './views/volumes.js';
-import * as services from './views/services.js';
-import * as service from './views/service.js';
-import * as stack from './views/stack.js';
 
 /**
  * A view is mounted once the state is loaded. update() is called right after mount(), after
  * changes of the state, and every few seconds so that relative times stay true.
  * @typedef {{update: () => void, close: () => void}} View
  * @typedef {{mount: (root: HTMLElement, params: any) => View}} ViewModule
+ * @typedef {() => Promise<ViewModule>} Loader
  */
+
+// The first view loads alone. The others follow soon, so that they also open once the server is gone.
+const OTHER_VIEWS_AFTER_MS = 2000;
 
 /**
  * A path, its section in the navigation and its view. ":name" is a parameter, ":name?" an optional one.
- * @type {[string, string, ViewModule][]}
+ * @type {[string, string, Loader][]}
  */
 const ROUTES = [
-  ['', 'Overview', overview],
-  ['hosts/:id', 'Overview', host],
-  ['services', 'Services', services],
-  ['volumes', 'Volumes', volumes],
-  ['networks', 'Networks', networks],
-  ['events', 'Events', events],
-  ['services/:id/:tab?/:task?', 'Services', service],
-  ['stacks/:name/:tab?', 'Services', stack],
+  ['', 'Overview', () => import('./views/overview.js')],
+  ['hosts/:id', 'Overview', () => import('./views/host.js')],
+  ['services', 'Services', () => import('./views/services.js')],
+  ['volumes', 'Volumes', () => import('./views/volumes.js')],
+  ['networks', 'Networks', () => import('./views/networks.js')],
+  ['events', 'Events', () => import('./views/events.js')],
+  ['services/:id/:tab?/:task?', 'Services', () => import('./views/service.js')],
+  ['stacks/:name/:tab?', 'Services', () => import('./views/stack.js')],
 ];
 
 /** @type {ViewModule} */
@@ -43,6 +39,30 @@ const notFound = {
     close() {},
   }),
 };
+
+const loadNotFound = async () => notFound;
+
+/** @type {ViewModule} */
+const notLoaded = {
+  mount: (root) => ({
+    update: () => patch(root, pageHead('This view was not loaded'),
+      h('div', { class: 'card' }, empty('The page could not reach "ctl ui"', 'Check that it is still running, and reload the page.'))),
+    close() {},
+  }),
+};
+
+/** @type {Map<Loader, ViewModule>} */
+const modules = new Map();
+
+/** @param {Loader} loader */
+async function load(loader) {
+  if (modules.has(loader)) return;
+  modules.set(loader, await loader().catch((error) => {
+    reportError(error);
+    return notLoaded;
+  }));
+  if (route.loader === loader) draw();
+}
 
 /** @param {string} pattern @param {string[]} parts @returns {Record<string, string> | null} */
 function matchRoute(pattern, parts) {
@@ -61,14 +81,14 @@ function matchRoute(pattern, parts) {
 function findRoute() {
   try {
     const parts = location.hash.slice(1).split('/').filter(Boolean).map(decodeURIComponent);
-    for (const [pattern, section, module] of ROUTES) {
+    for (const [pattern, section, loader] of ROUTES) {
       const params = matchRoute(pattern, parts);
-      if (params) return { section, module, params };
+      if (params) return { section, loader, params };
     }
   } catch {
     // An address with a broken escape sequence names no view.
   }
-  return { section: '', module: notFound, params: {} };
+  return { section: '', loader: loadNotFound, params: {} };
 }
 
 const root = byId('view');
@@ -78,13 +98,14 @@ let view = null;
 
 function draw() {
   drawFrame(route.section);
-  if (!state.loaded) {
-    patch(root, empty(state.outage ? 'There is nothing to show yet' : 'Loading the cluster…'));
+  const module = modules.get(route.loader);
+  if (!state.loaded || !module) {
+    patch(root, empty(state.outage && module ? 'There is nothing to show yet' : 'Loading the cluster…'));
     return;
   }
   if (!view) {
     root.replaceChildren();
-    view = route.module.mount(root, route.params);
+    view = module.mount(root, route.params);
   }
   view.update();
 }
@@ -94,11 +115,13 @@ window.addEventListener('hashchange', () => {
   view?.close();
   view = null;
   route = findRoute();
+  load(route.loader);
   draw();
   window.scrollTo(0, 0);
   const tab = fromTabs && root.querySelector('.tabs [aria-current]');
   (tab instanceof HTMLElement ? tab : root).focus({ preventScroll: true });
 });
+load(route.loader).then(() => window.setTimeout(() => ROUTES.forEach(([, , loader]) => load(loader)), OTHER_VIEWS_AFTER_MS));
 startFrame();
 subscribe(draw);
 connect();

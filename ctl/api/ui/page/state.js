@@ -35,52 +35,52 @@ export const state = {
   volumes: new Map(),
 };
 
-/** @type {Record<'service' | 'node', Map<string, Map<string, Task>>>} */
+/** Arrays are much faster to fill than maps, and a snapshot fills thousands. @type {Record<'service' | 'node', Map<string, Task[]>>} */
 const tasksBy = { service: new Map(), node: new Map() };
 const INDEXES = /** @type {const} */ (['service', 'node']);
 
 /** @param {string} id @returns {Task[]} */
 export function tasksOfService(id) {
-  return [...(tasksBy.service.get(id)?.values() ?? [])];
+  return tasksBy.service.get(id)?.slice() ?? [];
 }
 
 /** @param {string} id "" gives the tasks without a node @returns {Task[]} */
 export function tasksOfNode(id) {
-  return [...(tasksBy.node.get(id)?.values() ?? [])];
+  return tasksBy.node.get(id)?.slice() ?? [];
 }
 
-/** @param {Task} task */
-function addToIndexes(task) {
-  for (const field of INDEXES) {
-    const group = tasksBy[field].get(task[field]);
-    if (group) group.set(task.id, task);
-    else tasksBy[field].set(task[field], new Map([[task.id, task]]));
-  }
+/** @param {Map<string, Task[]>} groups @param {string} key @param {Task} task */
+function addToGroup(groups, key, task) {
+  const group = groups.get(key);
+  if (group) group.push(task);
+  else groups.set(key, [task]);
 }
 
-/** @param {string} id */
-function removeFromIndexes(id) {
-  const task = state.tasks.get(id);
-  if (!task) return;
+/** Passes once over each group that has one of the tasks. @param {string[]} ids */
+function removeFromIndexes(ids) {
+  const tasks = new Set(ids.flatMap((id) => state.tasks.get(id) ?? []));
   for (const field of INDEXES) {
-    const group = tasksBy[field].get(task[field]);
-    group?.delete(id);
-    if (group?.size === 0) tasksBy[field].delete(task[field]);
+    for (const key of new Set([...tasks].map((task) => task[field]))) {
+      const rest = tasksBy[field].get(key)?.filter((task) => !tasks.has(task)) ?? [];
+      if (rest.length > 0) tasksBy[field].set(key, rest);
+      else tasksBy[field].delete(key);
+    }
   }
 }
 
 /** @param {import('./types.js').Change} change */
 export function applyChange({ version, cluster, put, removed }) {
-  for (const id of removed.tasks ?? []) removeFromIndexes(id);
-  for (const task of put.tasks ?? []) {
-    removeFromIndexes(task.id);
-    addToIndexes(task);
-  }
+  const tasks = put.tasks ?? [];
+  if (state.tasks.size > 0) removeFromIndexes([...removed.tasks ?? [], ...tasks.map((task) => task.id)]);
+  tasks.forEach((task) => {
+    addToGroup(tasksBy.service, task.service, task);
+    addToGroup(tasksBy.node, task.node, task);
+  });
   for (const kind of KINDS) {
     /** @type {Map<string, {id: string}>} */
     const rows = state[kind];
     for (const id of removed[kind] ?? []) rows.delete(id);
-    for (const row of put[kind] ?? []) rows.set(row.id, row);
+    put[kind]?.forEach((row) => rows.set(row.id, row));
   }
   state.cluster = cluster ?? state.cluster;
   state.version = version;

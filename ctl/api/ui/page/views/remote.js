@@ -14,9 +14,10 @@ const RETRY_MS = 10000;
 /**
  * want() fetches when its key differs from that of the last fetch. There is one request at a time,
  * and a pause after each that grows with the time it took.
- * @param {string} path @param {() => void} onChange @returns {Remote<any>}
+ * @param {string} path @param {() => void} onChange @param {() => number} [extraPauseMs] for a costly answer
+ * @returns {Remote<any>}
  */
-export function remote(path, onChange) {
+export function remote(path, onChange, extraPauseMs = () => 0) {
   const abort = new AbortController();
   let wanted = '';
   /** @type {string | null} */
@@ -60,7 +61,7 @@ export function remote(path, onChange) {
       fetched = null;
     }
     self.busy = false;
-    notBefore = Date.now() + (self.error ? RETRY_MS : Math.max(MIN_INTERVAL_MS, Date.now() - start));
+    notBefore = Date.now() + (self.error ? RETRY_MS : Math.max(MIN_INTERVAL_MS, Date.now() - start)) + extraPauseMs();
     if (!abort.signal.aborted) onChange();
   }
 

@@ -15,6 +15,10 @@ import { remote } from './remote.js';
 // What agents see, such as a socket that opens after the start, causes no event. An answer that is
 // not "ok" is therefore checked again this long after the last change.
 const SETTLE_MS = [5000, 20000];
+// For a diagnosis the leader lists all nodes and relays questions to agents. While a service keeps
+// changing, pages of a large cluster therefore ask less often.
+const PAUSE_MS_PER_NODE = 40;
+const PAUSE_MS_MAX = 30000;
 
 /** @param {string} status @returns {import('../widgets.js').Tone} */
 function toneOf(status) {
@@ -56,7 +60,8 @@ function fingerprint(service) {
 /** @param {string} id @param {() => void} redraw */
 export function whyPanel(id, redraw) {
   /** @type {import('./remote.js').Remote<Why>} */
-  const why = remote(`/api/services/${encodeURIComponent(id)}/why`, redraw);
+  const why = remote(`/api/services/${encodeURIComponent(id)}/why`, redraw,
+    () => Math.min(PAUSE_MS_PER_NODE * state.nodes.size, PAUSE_MS_MAX));
   let last = '';
   let changedAt = 0;
   let rechecks = 0;
