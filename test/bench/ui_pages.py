@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
 """Reads the state of `ctl ui` as pages do.
 
-ui_pages.py snapshot URL             prints the time and the size of the snapshot
-ui_pages.py follow URL COUNT PREFIX  holds COUNT streams, and keeps PREFIX.services and PREFIX.status current
+ui_pages.py snapshot URL       prints the time and the size of the snapshot
+ui_pages.py follow URL PREFIX  keeps PREFIX.services and PREFIX.status current
 """
 import json
 import os
 import sys
-import threading
 import time
 import urllib.request
 from typing import Any, Iterator
@@ -40,14 +39,7 @@ def write(path: str, text: str) -> None:
     os.replace(path + '.new', path)
 
 
-def discard(url: str) -> None:
-    for _ in events(url):
-        pass
-
-
-def follow(url: str, count: int, prefix: str) -> None:
-    for _ in range(count - 1):
-        threading.Thread(target=discard, args=(url,), daemon=True).start()
+def follow(url: str, prefix: str) -> None:
     services: dict[str, Any] = {}
     for name, data in events(url):
         event = json.loads(data)
@@ -65,4 +57,4 @@ def follow(url: str, count: int, prefix: str) -> None:
 if sys.argv[1] == 'snapshot':
     snapshot(sys.argv[2])
 else:
-    follow(sys.argv[2], int(sys.argv[3]), sys.argv[4])
+    follow(sys.argv[2], sys.argv[3])

@@ -55,16 +55,20 @@ return select.dispatchEvent(new Event('change'));
 
 
 class Browser:
-    """One browser with one tab. `driver` is Selenium's WebDriver."""
+    """One browser with one tab. `driver` is Selenium's WebDriver.
 
-    def __init__(self, width: int = 1280, height: int = 800, dark: bool = False) -> None:
+    With `record`, errors() and network() work. Recording slows pages down, so measurements go without it.
+    """
+
+    def __init__(self, width: int = 1280, height: int = 800, dark: bool = False, record: bool = True) -> None:
         self._profile = tempfile.mkdtemp(prefix="skep-browser-")
         options = webdriver.ChromeOptions()
         # Debian's /usr/bin/chromium is a script that adds extensions and the keys of online services.
         options.binary_location = "/usr/lib/chromium/chromium"
         for flag in FLAGS + [f"--user-data-dir={self._profile}"]:
             options.add_argument(flag)
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
+        if record:
+            options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         os.environ.update(no_proxy="*", SE_OFFLINE="true", SE_AVOID_STATS="true")
         environment = dict(os.environ, HOME=self._profile, TMPDIR=self._profile)
         self.driver = webdriver.Chrome(service=Service("/usr/bin/chromedriver", env=environment), options=options)
