@@ -1,26 +1,27 @@
 #!/usr/bin/python3
-"""Keeps a page of `ctl ui` open for each ROUTE. Prints a line when all show the cluster, and ends with its input.
+"""Keeps a window of `ctl ui` open for each ROUTE. Prints a line when all show the cluster, and ends with its input.
 
     test/ui/open_pages.py URL ROUTE...
-
-Each page has a window and connections of its own, as if each had its own user.
 """
 import sys
+from contextlib import ExitStack
 
 from browser import Browser
 
+PAGES_PER_BROWSER = 4  # A browser has six connections to a server, and each page keeps one or two.
+
 url, *routes = sys.argv[1:]
-with Browser(record=False) as browser:
-    driver = browser.driver
-    pages = []
-    for route in routes:
-        context = driver.execute_cdp_cmd("Target.createBrowserContext", {})
-        target = {"url": url + route, "width": 1280, "height": 800, "newWindow": True}
-        pages.append(driver.execute_cdp_cmd("Target.createTarget", target | context)["targetId"])
-        driver.switch_to.window(pages[-1])
-        browser.find("h1")
-    for page in pages:
-        driver.switch_to.window(page)
-        assert "not found" not in browser.text("h1") and not browser.js("return document.hidden"), driver.current_url
+with ExitStack() as browsers:
+    for first in range(0, len(routes), PAGES_PER_BROWSER):
+        browser = browsers.enter_context(Browser(record=False))
+        for index, route in enumerate(routes[first:first + PAGES_PER_BROWSER]):
+            if index > 0:
+                browser.driver.switch_to.new_window("window")
+            browser.open(url + route)
+            browser.find("h1")
+        for window in browser.driver.window_handles:
+            browser.driver.switch_to.window(window)
+            assert "not found" not in browser.text("h1"), browser.driver.current_url
+            assert not browser.js("return document.hidden"), "a hidden page makes no requests"
     print("open", flush=True)
     sys.stdin.read()

@@ -45,8 +45,8 @@ added() {
 }
 # open_pages URL: ten real pages, so that all their requests count. They close when descriptor 9 does.
 open_pages() {
-    exec 9> >(nice test/ui/open_pages.py "$1" '#/' '#/' '#/' '#/services' '#/events' '#/services/service-1' \
-        "#/hosts/$(ctl_on "$lead" node ls -q | tail -n 1)" '#/services/rolling'{,,} >"$dir/pages")
+    exec 9> >(nice test/ui/open_pages.py "$1" '#/'{,,} '#/services' '#/services/rolling'{,,} \
+        "#/hosts/$(ctl_on "$lead" node ls -q | tail -n 1)" '#/services/service-1' '#/events' >"$dir/pages")
     wait_for "ten pages" test -s "$dir/pages"
 }
 
