@@ -247,6 +247,50 @@ size_t dns_encode_query(uint8_t *mem, const struct dns_query *asked, bool plain,
     return size;
 }
 
+/* ---- the agent's own lookups ---- */
+
+size_t dns_encode_lookup(uint8_t *mem, const char *name, uint16_t id)
+{
+    size_t size = encode_name(mem + DNS_HEADER_BYTES, DNS_NAME_BYTES_MAX, name);
+
+    if (size == 0)
+        return 0;
+    size += DNS_HEADER_BYTES;
+    memset(mem, 0, DNS_HEADER_BYTES);
+    put16(mem, id);
+    put16(mem + 4, 1);
+    put16(mem + size, DNS_TYPE_A);
+    put16(mem + size + 2, DNS_CLASS_IN);
+    return size + 4;
+}
+
+int dns_decode_lookup(const uint8_t *message, size_t size, uint16_t id, struct dns_lookup *ret)
+{
+    size_t at = DNS_HEADER_BYTES;
+    struct dns_query question;
+
+    if (size < DNS_HEADER_BYTES || get16(message) != id || (get16(message + 2) & FLAG_QR) == 0 ||
+        get16(message + 4) != 1 || read_question(message, size, &at, &question) != 0)
+        return -ERR_PROTO;
+    struct dns_lookup found = { .rcode = get16(message + 2) & 0xf,
+                                .incomplete = (get16(message + 2) & FLAG_TC) != 0 };
+
+    for (unsigned left = get16(message + 6); left > 0; left--) {
+        struct record r;
+
+        if (read_record(message, size, &at, &r) < 0)
+            return -ERR_PROTO;
+        if (r.type != DNS_TYPE_A || r.data_bytes != 4)
+            continue;
+        if (found.count < ARRAY_LEN(found.addresses))
+            found.addresses[found.count++] = ip_from_v4(message + at - 4);
+        else
+            found.incomplete = true;
+    }
+    *ret = found;
+    return 0;
+}
+
 /* ---- upstream's answers ---- */
 
 static bool same_question(const uint8_t *a, const uint8_t *b, size_t size)

@@ -85,6 +85,23 @@ int dns_check_answer(uint8_t *message, size_t *size, const struct dns_query *ask
  * DNS_OPT_BYTES. */
 size_t dns_encode_query(uint8_t *mem, const struct dns_query *asked, bool plain, uint16_t id);
 
+/* ---- the agent's own lookups ---- */
+
+/* Writes a query for the IPv4 addresses of a name. It does not ask for recursion, so the server
+ * forwards it to no other. mem has DNS_HEADER_BYTES + DNS_QUESTION_BYTES_MAX. Returns the size, or
+ * 0 if the name is invalid in DNS. */
+size_t dns_encode_lookup(uint8_t *mem, const char *name, uint16_t id);
+
+struct dns_lookup {
+    enum dns_rcode rcode;
+    struct ip addresses[16];
+    size_t count;
+    bool incomplete; /* the name has more addresses */
+};
+/* Returns -ERR_PROTO when the message is malformed, or is no answer with this id. */
+int dns_decode_lookup(const uint8_t *message, size_t size, uint16_t id,
+                      struct dns_lookup *ret) MUST_CHECK;
+
 /* ---- answers ---- */
 
 struct dns_builder {

@@ -43,6 +43,7 @@ struct exchange_call {
     struct attached_start *start;   /* set for a container's start */
     struct exchange_stats *stats;   /* filters the response; NULL: it passes unchanged */
     struct sharing_wait *fetch;     /* set while an image is fetched for the operator */
+    struct reach *reach;            /* set while a service is tested for the operator */
     bool held;                      /* the start's response waits until the program runs */
 };
 
@@ -68,6 +69,7 @@ void exchange_call_free(struct exchange_call *c)
     attached_create_free(c->create);
     attached_start_free(c->start);
     sharing_cancel(c->fetch);
+    exchange_reach_free(c->o.x, c->reach);
     exchange_stats_free(c->stats);
     buf_deinit(&c->body);
     free(c->network);
@@ -551,6 +553,16 @@ static void answer_probe(void *ctx, uint64_t now_ms)
     on_fetched(ctx, 0, NULL);
 }
 
+static void on_reached(void *ctx, const char *json)
+{
+    struct exchange_call *c = ctx;
+
+    exchange_reach_free(c->o.x, TAKE_PTR(c->reach));
+    on_head(c, 200, NULL, 0);
+    exchange_end_write(c->end, json, strlen(json));
+    exchange_end_finish(c->end); /* on_sent() ends the call */
+}
+
 /* Starts the calls that the agent answers itself. Returns false for all others. */
 static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
@@ -558,6 +570,15 @@ static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest 
     size_t prefix = strlen(EXCHANGE_SERVICE_PATH);
     bool service = strncmp(r->path, EXCHANGE_SERVICE_PATH, prefix) == 0;
 
+    if (strncmp(r->path, EXCHANGE_REACH_PATH, strlen(EXCHANGE_REACH_PATH)) == 0) {
+        c->reach = exchange_reach_start(c->o.x, r->path + strlen(EXCHANGE_REACH_PATH), on_reached,
+                                        c, &c->refused);
+        if (c->reach == NULL)
+            refuse_later(c);
+        else /* a read shows the manager that the call is taken up */
+            exchange_end_pause(c->end, false);
+        return true;
+    }
     if (service || (c->o.socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0)) {
         int rc = service ? exchange_service(c->o.x, r->path + prefix, &c->body, &c->refused)
                          : exchange_overlays(c->o.x, &c->body, &c->refused);

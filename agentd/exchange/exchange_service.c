@@ -1,6 +1,6 @@
 /* Tells `ctl service why` what this host knows of a service: on which ports its tasks listen, and
- * what the name server and the balancer have for it. It reads /proc and the network tables, and
- * sends no packet. common/rpc/exchange_local.h describes the answer. */
+ * what the name server and the balancer have for it. It also starts the tests of agentd/reach.
+ * common/rpc/exchange_local.h describes the answers. */
 #include <arpa/inet.h>
 #include <jansson.h>
 #include <netinet/tcp.h>
@@ -174,4 +174,56 @@ int exchange_service(const struct exchange *x, const char *ids, struct buf *to, 
     if (text == NULL || buf_append(to, text, strlen(text)) < 0)
         return err_set(e, ERR_TOO_BIG, "the answer is too long");
     return 0;
+}
+
+static bool has_closed_ports(struct net *net, const char *service_id)
+{
+    Skep__NodeNetwork described;
+
+    net_describe(net, &described);
+    for (size_t i = 0; i < described.n_closed_ports; i++) {
+        if (strcmp(described.closed_ports[i]->service_id, service_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+struct reach *exchange_reach_start(struct exchange *x, const char *rest,
+                                   void (*done)(void *ctx, const char *json), void *ctx,
+                                   struct err *e)
+{
+    CLEANUP_FREE char *service_id = xstrndup(rest, strcspn(rest, "/"));
+    const char *number = rest + strlen(service_id);
+    char *end = NULL;
+    unsigned long port = number[0] == '/' ? strtoul(number + 1, &end, 10) : 0;
+
+    if (!id_valid(service_id) || end == NULL || *end != '\0' || port >= PORT_COUNT) {
+        (void)err_set(e, ERR_INVALID, "the path names no service and port");
+        return NULL;
+    }
+    if (x->reach_count == EXCHANGE_REACHES_MAX) {
+        (void)err_set(e, ERR_UNAVAILABLE, "it is testing %d services already; try again",
+                      EXCHANGE_REACHES_MAX);
+        return NULL;
+    }
+    const struct reach_options o = {
+        .loop = x->o.loop,
+        .table = x->o.table,
+        .tables = x->o.net != NULL ? net_tables(x->o.net) : NULL,
+        .service_id = service_id,
+        .port = (uint16_t)port,
+        .ports_closed = x->o.net != NULL && has_closed_ports(x->o.net, service_id),
+        .done = done,
+        .ctx = ctx,
+    };
+
+    x->reach_count++;
+    return reach_start(&o);
+}
+
+void exchange_reach_free(struct exchange *x, struct reach *r)
+{
+    if (r != NULL)
+        x->reach_count--;
+    reach_free(r);
 }

@@ -3,11 +3,13 @@
 #define SKEP_AGENTD_EXCHANGE_INTERNAL_H
 
 #include "agentd/exchange/exchange.h"
+#include "agentd/reach/reach.h"
 #include "common/rpc/exchange_end.h"
 
 enum {
     EXCHANGE_LINKS_MAX = 16,  /* managers that carry exchanges */
     EXCHANGE_CALLS_MAX = 512, /* concurrent calls to the engine */
+    EXCHANGE_REACHES_MAX = 4, /* concurrent tests of services; each has up to 40 sockets */
     EXCHANGE_KEEPALIVE_MS = 3000,
     EXCHANGE_IDLE_MS = 60 * 1000,    /* until a link without exchanges is closed */
     EXCHANGE_ENGINE_BYTES = 1 << 20, /* buffer towards the engine: one RPC's data and a head */
@@ -17,7 +19,7 @@ enum {
 struct exchange {
     struct exchange_options o;
     struct exchange_link *links; /* connections to managers that carry calls */
-    uint32_t call_count;
+    uint32_t call_count, reach_count;
     int listener_fd; /* listening socket for local programs; 0: closed */
     char *listener_path;
     struct local_call *local_calls;
@@ -64,6 +66,12 @@ int exchange_overlays(const struct exchange *x, struct buf *to, struct err *e) M
  */
 int exchange_service(const struct exchange *x, const char *ids, struct buf *to,
                      struct err *e) MUST_CHECK;
+/* Starts the test for EXCHANGE_REACH_PATH; rest is the rest of the path. Returns NULL with e set if
+ * it cannot. The test must be freed with exchange_reach_free(), which allows NULL. */
+struct reach *exchange_reach_start(struct exchange *x, const char *rest,
+                                   void (*done)(void *ctx, const char *json), void *ctx,
+                                   struct err *e);
+void exchange_reach_free(struct exchange *x, struct reach *r);
 
 /* Creates a filter that completes a container's stats response and writes it to end
  * (exchange_stats.c). Returns NULL when the call is not for stats. */

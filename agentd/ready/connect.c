@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agentd/linux/dial.h"
 #include "agentd/linux/netns.h"
 
 enum { RESPONSE_BYTES_MAX = 64 << 10 };
@@ -103,27 +103,12 @@ static void send_request(struct checker *c)
         checker_skip(c);
 }
 
-/* The kernel connects a socket to itself if it happens to choose the unused target port. */
-static bool is_own_peer(const struct checker *c)
-{
-    struct sockaddr_in own = { 0 };
-    socklen_t size = sizeof(own);
-
-    return getsockname(c->fd, (struct sockaddr *)&own, &size) == 0 &&
-           ntohs(own.sin_port) == c->check.port;
-}
-
 static void connected(void *ctx, int fd, uint32_t events)
 {
     struct checker *c = ctx;
-    int error = 0;
-    socklen_t size = sizeof(error);
+    int error = dial_result(fd);
 
     (void)events;
-    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)
-        error = errno;
-    if (error == 0 && is_own_peer(c))
-        error = ECONNREFUSED;
     if (error != 0)
         conclude_errno(c, error);
     else if (c->check.path != NULL)
@@ -132,24 +117,15 @@ static void connected(void *ctx, int fd, uint32_t events)
         checker_pass(c);
 }
 
-static int open_socket(void *ctx, struct err *e)
-{
-    struct checker *c = ctx;
-
-    c->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    return c->fd < 0 ? err_errno(e, errno, "socket") : 0;
-}
-
 static void dial(struct checker *c)
 {
     struct loop *l = c->ready->o.loop;
-    const struct sockaddr_in to = { .sin_family = AF_INET,
-                                    .sin_port = htons(c->check.port),
-                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    const struct ip loopback = { .family = IP_V4, .bytes = { 127, 0, 0, 1 } };
+    int error = dial_start(c->fd, &loopback, c->check.port);
 
     loop_timer_set(l, &c->timer, loop_now_ms(l) + c->check.timeout_ms, timed_out, c);
-    if (connect(c->fd, (const struct sockaddr *)&to, sizeof(to)) != 0 && errno != EINPROGRESS)
-        conclude_errno(c, errno);
+    if (error != 0)
+        conclude_errno(c, error);
     else if (loop_watch_fd(l, c->fd, EPOLLOUT, connected, c) < 0)
         checker_skip(c);
 }
@@ -228,7 +204,7 @@ void connect_start(struct checker *c)
         checker_fail(c, "the container's process cannot be found");
     else if (ns < 0 || netns_open_own(&own, &e) < 0)
         checker_skip(c);
-    else if (netns_inside(ns, open_socket, c, &e) < 0)
+    else if (dial_socket(ns, SOCK_STREAM, &c->fd, &e) < 0)
         checker_fail(c, "%s", e.message);
     else if (netns_same(ns, own) || c->entry->assignment->spec->task->network_of[0] != '\0')
         search_start(c);

@@ -495,8 +495,7 @@ static void status_ports(const struct task_entry *en, struct arena *a, Skep__Tas
     }
 }
 
-/* The status of one entry, memory in a. */
-static void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskStatus *ret)
+void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskStatus *ret)
 {
     const struct task *t = &en->task;
 

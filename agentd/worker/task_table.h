@@ -104,6 +104,8 @@ void task_table_expect_complete(struct task_table *r);
 
 /* The machine's status changed at at_ns. */
 void task_entry_touch(struct task_entry *en, int64_t at_ns);
+/* Fills in the status of one entry, with memory in a. */
+void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskStatus *ret);
 /* True when a status waits to be reported and none of it is in flight. */
 bool task_table_has_reports(const struct task_table *r);
 /* Fills req->updates (memory in a) with at most TASK_TABLE_REPORT_MAX statuses and marks them as in

@@ -20,6 +20,12 @@
  *   Up      how many of its tasks the name server and the balancer have
  *   Silent  an object whose keys are nodes of these tasks that do not answer this node's probes */
 #define EXCHANGE_SERVICE_PATH "/skep/services/"
+/* At this path, followed by "SERVICE_ID/PORT", an agent tests whether it reaches the service. PORT
+ * is one on which the tasks listen, or 0. The answer is JSON: Results     for each destination:
+ * Kind ("name", "address" or "port"), Address, Port, how many attempts were Tried and how many
+ * Failed, and the first Error. With Tried 0, Error says why. Tests from inside a task have its
+ * service in From, and the Network. Incomplete  whether a limit has left out networks or ports */
+#define EXCHANGE_REACH_PATH "/skep/reach/"
 
 enum { EXCHANGE_FRAME_HEAD_BYTES = 4, EXCHANGE_FRAME_BYTES_MAX = 1 << 20 };
 

@@ -46,14 +46,16 @@ static void print_answer(FILE *out, const json_t *answer)
     print_list(out, "Not checked:  ", answer, "NotChecked");
 }
 
-static int run(struct ctl *c, int (*ask)(struct context *, const char *, json_t **, struct err *))
+static int run(struct ctl *c,
+               int (*ask)(struct context *, const char *, bool, json_t **, struct err *))
 {
     json_t *answer = NULL;
     struct err e = { 0 };
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = ask(ctl_context(c), flags_arg(c->flags, 0), &answer, &e);
+    int rc = ask(ctl_context(c), flags_arg(c->flags, 0), !flags_bool(c->flags, "no-connect"),
+                 &answer, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);

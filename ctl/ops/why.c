@@ -14,6 +14,7 @@
 enum {
     AGENTS_MAX = 16, /* asked at the same time */
     AGENT_WAIT_MS = 5000,
+    REACH_WAIT_MS = AGENT_WAIT_MS + 3000, /* the agent waits that much for the service */
     OUTPUT_LINES_MAX = 10,
     OUTPUT_WIDTH_MAX = 300,
 };
@@ -56,17 +57,18 @@ static void ask_scheduler(struct context *c, struct why_facts *f, const struct w
 
 /* ---- agents ---- */
 
-static void choose_node(struct why_facts *f, const Skep__Node *n)
+static void choose_node(struct why_facts *f, const Skep__Node *n, bool bystander)
 {
     for (size_t i = 0; i < f->report_count; i++) {
         if (f->reports[i].node == n)
             return;
     }
     if (f->report_count < AGENTS_MAX && why_node_is_up(n))
-        f->reports[f->report_count++].node = n;
+        f->reports[f->report_count++] = (struct why_report){ .node = n, .bystander = bystander };
 }
 
-/* Chooses the nodes that run the tasks, and then others that publish the service's ports. */
+/* Chooses the nodes that run the tasks, and then others that publish the service's ports or may
+ * have its clients. */
 static void choose_nodes(struct context *c, struct why_facts *f)
 {
     f->reports = arena_array(c->arena, AGENTS_MAX, sizeof(*f->reports));
@@ -74,59 +76,80 @@ static void choose_nodes(struct context *c, struct why_facts *f)
         const Skep__Task *t = f->tasks.items[i]->task;
 
         if ((f->task == NULL || t == f->task) && why_task_serves(f, t))
-            choose_node(f, objects_node(&f->nodes, t->node_id));
+            choose_node(f, objects_node(&f->nodes, t->node_id), false);
     }
-    if (f->report_count == 0 || !why_uses_mesh(f->service))
+    bool mesh = why_uses_mesh(f->service);
+
+    if (f->report_count == 0 || !(mesh || (f->connect && why_overlay_count(f) > 0)))
         return;
     for (size_t i = 0; i < f->nodes.count; i++) {
         const Skep__Node *n = f->nodes.items[i]->node;
 
         if (n->description != NULL && n->description->network != NULL)
-            choose_node(f, n);
+            choose_node(f, n, !mesh);
     }
 }
 
-static void ask_agents(struct context *c, struct why_facts *f)
+static void take_answer(struct context *c, struct exchange *call, struct why_report *report,
+                        json_t **ret)
+{
+    struct err e = { 0 };
+    int rc = engine_check(call, &e);
+
+    if (rc == 0)
+        rc = engine_take_json(call, ret, &e);
+    else
+        exchange_free(call);
+    report->timed_out = rc == -ERR_TIMEOUT;
+    if (rc == -ERR_TIMEOUT || (rc == 0 && *ret == NULL))
+        report->error = "the agent did not answer";
+    else if (rc == -ERR_NOT_FOUND) /* an older agent passes the path on to its engine */
+        report->error = "the agent is too old for this question";
+    else if (rc < 0)
+        report->error = error_text(c, &e, rc);
+}
+
+/* Asks all chosen agents at the same time, except those that have failed to answer before. */
+static void ask_all(struct context *c, struct why_facts *f, const char *path, bool reach)
 {
     struct exchange *calls[AGENTS_MAX] = { 0 };
-    struct exchange_request r = {
-        .method = "GET",
-        .path = arena_printf(c->arena, EXCHANGE_SERVICE_PATH "%s/%s", f->service->id,
-                             f->task != NULL ? f->task->id : ""),
-    };
 
-    choose_nodes(c, f);
     for (size_t i = 0; i < f->report_count; i++) {
+        const struct exchange_request r = { .method = "GET",
+                                            .path = path,
+                                            .node = f->reports[i].node->id };
         struct err e = { 0 };
 
-        r.node = f->reports[i].node->id;
+        if (f->reports[i].error != NULL)
+            continue;
         int rc = exchange_open(c->client, &r, &calls[i], &e);
 
         if (rc == 0)
-            exchange_limit(calls[i], AGENT_WAIT_MS);
+            exchange_limit(calls[i], reach ? REACH_WAIT_MS : AGENT_WAIT_MS);
         else
             f->reports[i].error = error_text(c, &e, rc);
     }
     for (size_t i = 0; i < f->report_count; i++) {
         struct why_report *report = &f->reports[i];
-        struct err e = { 0 };
 
-        if (calls[i] == NULL)
-            continue;
-        int rc = engine_check(calls[i], &e);
-
-        if (rc == 0)
-            rc = engine_take_json(calls[i], &report->answer, &e);
-        else
-            exchange_free(calls[i]);
-        report->timed_out = rc == -ERR_TIMEOUT;
-        if (rc == -ERR_TIMEOUT || (rc == 0 && report->answer == NULL))
-            report->error = "the agent did not answer";
-        else if (rc == -ERR_NOT_FOUND) /* an older agent passes the path on to its engine */
-            report->error = "the agent is too old for this question";
-        else if (rc < 0)
-            report->error = error_text(c, &e, rc);
+        if (calls[i] != NULL)
+            take_answer(c, calls[i], report, reach ? &report->reached : &report->answer);
     }
+}
+
+/* The second question needs the answers to the first: only a task's node knows its open ports. */
+static void ask_agents(struct context *c, struct why_facts *f)
+{
+    const char *id = f->service->id;
+
+    choose_nodes(c, f);
+    ask_all(c, f,
+            arena_printf(c->arena, EXCHANGE_SERVICE_PATH "%s/%s", id,
+                         f->task != NULL ? f->task->id : ""),
+            false);
+    if (f->connect)
+        ask_all(c, f, arena_printf(c->arena, EXCHANGE_REACH_PATH "%s/%u", id, why_port_to_try(f)),
+                true);
 }
 
 /* ---- the output of the failed task ---- */
@@ -177,12 +200,17 @@ static int list_objects(struct context *c, struct why_facts *f, struct err *e)
     return rc;
 }
 
-static int answer(struct context *c, const char *service_ref, const char *task_id, json_t **ret,
-                  struct err *e)
+struct question {
+    const char *service_ref, *task_id;
+    bool connect;
+};
+
+static int answer(struct context *c, const struct question *q, json_t **ret, struct err *e)
 {
-    struct why_facts f = { .now_ns = c->now_ns };
+    struct why_facts f = { .now_ns = c->now_ns, .connect = q->connect };
+    const char *task_id = q->task_id;
     Skep__Service *service = NULL;
-    int rc = service_get(c, service_ref, &service, e);
+    int rc = service_get(c, q->service_ref, &service, e);
 
     f.service = service;
     if (rc == 0)
@@ -201,18 +229,20 @@ static int answer(struct context *c, const char *service_ref, const char *task_i
     ask_agents(c, &f);
     read_output(c, &f, slots.failed);
     *ret = why_judge(c->arena, &f);
-    for (size_t i = 0; i < f.report_count; i++)
+    for (size_t i = 0; i < f.report_count; i++) {
         json_decref(f.reports[i].answer);
+        json_decref(f.reports[i].reached);
+    }
     json_decref(f.output);
     return 0;
 }
 
-int why_service(struct context *c, const char *ref, json_t **ret, struct err *e)
+int why_service(struct context *c, const char *ref, bool connect, json_t **ret, struct err *e)
 {
-    return answer(c, ref, NULL, ret, e);
+    return answer(c, &(struct question){ ref, NULL, connect }, ret, e);
 }
 
-int why_task(struct context *c, const char *ref, json_t **ret, struct err *e)
+int why_task(struct context *c, const char *ref, bool connect, json_t **ret, struct err *e)
 {
     Skep__Task *t = NULL;
     int rc = task_get(c, ref, &t, e);
@@ -221,5 +251,5 @@ int why_task(struct context *c, const char *ref, json_t **ret, struct err *e)
         return rc;
     if (t->service_id[0] == '\0')
         return err_set(e, ERR_INVALID, "%.100s is a container of no service", ref);
-    return answer(c, t->service_id, t->id, ret, e);
+    return answer(c, &(struct question){ t->service_id, t->id, connect }, ret, e);
 }

@@ -9,16 +9,21 @@
 #include "ctl/client/objects.h"
 #include "proto/why.pb-c.h"
 
-/* These two ask the managers and some agents, and wait a few seconds at most for an agent. */
-int why_service(struct context *c, const char *ref, json_t **ret, struct err *e) MUST_CHECK;
-int why_task(struct context *c, const char *ref, json_t **ret, struct err *e) MUST_CHECK;
+/* These two ask the managers and some agents, and wait a few seconds at most for an agent. With
+ * connect, the agents also look up the service's name and connect to its ports. */
+int why_service(struct context *c, const char *ref, bool connect, json_t **ret,
+                struct err *e) MUST_CHECK;
+int why_task(struct context *c, const char *ref, bool connect, json_t **ret,
+             struct err *e) MUST_CHECK;
 
 /* What one agent said of the service. */
 struct why_report {
     const Skep__Node *node;
     json_t *answer;    /* see EXCHANGE_SERVICE_PATH; NULL: there is none */
-    const char *error; /* why there is none */
+    json_t *reached;   /* see EXCHANGE_REACH_PATH; NULL: there is none */
+    const char *error; /* why one of them is missing, although it was asked for */
     bool timed_out;    /* the node may have failed a moment ago */
+    bool bystander;    /* it has no task or port of the service, but may have its clients */
 };
 
 struct why_facts {
@@ -31,6 +36,7 @@ struct why_facts {
     const char *placement_error;
     struct why_report *reports;
     size_t report_count;
+    bool connect;   /* the agents were asked to connect */
     json_t *output; /* the last lines of the task that failed last; NULL: not read */
     const char *output_error;
 };

@@ -67,6 +67,10 @@ const char *why_count(struct arena *a, size_t count, const char *noun);
 
 /* why_network.c */
 bool why_uses_mesh(const Skep__Service *s);
+size_t why_overlay_count(const struct why_facts *f);
+/* Returns the first TCP target port, or else a port on which all tasks listen that the agents have
+ * looked at, or else 0. */
+unsigned why_port_to_try(const struct why_facts *f);
 void why_add_network(struct why_answer *w, const struct why_slots *slots);
 
 #endif

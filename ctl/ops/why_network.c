@@ -1,14 +1,15 @@
 /* Judges a service's name and ports by what the agents have reported. Pure. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "ctl/ops/why_internal.h"
 
-enum { NAMES_MAX = 3 };
+enum { NAMES_MAX = 3, RESULTS_MAX = 16 };
 
 /* Problems of one check. Those with the same text are counted together. */
 struct problems {
     struct {
-        const char *text, *where;
+        const char *text, *where, *last;
         size_t count;
     } items[WHY_DETAILS_MAX];
     size_t count, other_count;
@@ -24,6 +25,9 @@ static void note(struct arena *a, struct problems *p, const char *text, const ch
         p->other_count++;
         return;
     }
+    if (i < p->count && strcmp(p->items[i].last, where) == 0)
+        return;
+    p->items[i].last = where;
     if (i == p->count) {
         p->items[p->count++].text = text;
         p->items[i].where = where;
@@ -78,6 +82,13 @@ static const char *ports_text(struct arena *a, const json_t *task, const char *k
         text = arena_printf(a, "%s%s%s", text, i > 0 ? ", " : "", port != NULL ? port : "?");
     }
     return text;
+}
+
+static unsigned port_at(const json_t *list, size_t i)
+{
+    const char *text = json_string_value(json_array_get(list, i));
+
+    return text != NULL ? (uint16_t)strtoul(text, NULL, 10) : 0;
 }
 
 static const Skep__Task *task_of(const struct why_facts *f, const json_t *task)
@@ -140,6 +151,125 @@ static void add_sockets(struct why_answer *w, const struct why_slots *slots, boo
                    why_count(w->a, slots->serving_count, "running task"));
 }
 
+static bool all_listen_on(const struct why_facts *f, unsigned port)
+{
+    for (size_t i = 0; i < f->report_count; i++) {
+        const json_t *tasks = json_object_get(f->reports[i].answer, "Tasks");
+
+        for (size_t k = 0; k < json_array_size(tasks); k++) {
+            const json_t *open = json_object_get(json_array_get(tasks, k), "Open");
+            size_t at = 0;
+
+            while (at < json_array_size(open) && port_at(open, at) != port)
+                at++;
+            if (at == json_array_size(open))
+                return false;
+        }
+    }
+    return true;
+}
+
+unsigned why_port_to_try(const struct why_facts *f)
+{
+    const Skep__Endpoint *endpoint = f->service->endpoint;
+
+    for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++) {
+        if (endpoint->ports[i]->protocol == SKEP__PROTOCOL__PROTOCOL_TCP)
+            return endpoint->ports[i]->target_port;
+    }
+    for (size_t i = 0; i < f->report_count; i++) {
+        const json_t *task = json_array_get(json_object_get(f->reports[i].answer, "Tasks"), 0);
+        const json_t *open = json_object_get(task, "Open");
+
+        for (size_t k = 0; k < json_array_size(open) && k < 8; k++) {
+            if (all_listen_on(f, port_at(open, k)))
+                return port_at(open, k);
+        }
+    }
+    return 0;
+}
+
+/* ---- queries and connections ---- */
+
+static const char *text_at(const json_t *o, const char *key)
+{
+    const char *text = json_string_value(json_object_get(o, key));
+
+    return text != NULL ? text : "";
+}
+
+static json_int_t number_at(const json_t *o, const char *key)
+{
+    return json_integer_value(json_object_get(o, key));
+}
+
+/* Returns "10.0.1.2:80 in network shop" or "port 8080". */
+static const char *destination_of(struct arena *a, const json_t *result)
+{
+    const char *network = text_at(result, "Network");
+
+    if (strcmp(text_at(result, "Kind"), "name") == 0)
+        return arena_printf(a, "the name server of network %s", network);
+    if (network[0] == '\0')
+        return arena_printf(a, "port %lld", number_at(result, "Port"));
+    return arena_printf(a, "%s:%lld in network %s", text_at(result, "Address"),
+                        number_at(result, "Port"), network);
+}
+
+static const char *failure_of(struct arena *a, const json_t *result)
+{
+    const char *to = destination_of(a, result), *from = text_at(result, "From");
+    const char *what = "a connection to";
+
+    if (strcmp(text_at(result, "Kind"), "name") == 0)
+        what = "a query to";
+    else if (number_at(result, "Failed") < number_at(result, "Tried"))
+        what = "one of several connections to";
+    return arena_printf(a, "%s %s%s%s failed: %s", what, to,
+                        from[0] != '\0' ? " from a task of " : "", from, text_at(result, "Error"));
+}
+
+struct reached {
+    size_t node_count;    /* nodes on which tests were made, and all have passed */
+    const json_t *passed; /* the first of these tests */
+};
+
+/* Notes the agents' tests of one kind that have failed, or could not be made. */
+static struct reached note_results(struct why_answer *w, struct problems *p, const char *kind)
+{
+    struct reached reached = { 0 };
+    struct problems skipped = { 0 };
+
+    for (size_t i = 0; i < w->f->report_count; i++) {
+        const json_t *all = json_object_get(w->f->reports[i].reached, "Results"), *passed = NULL;
+        const char *node = node_name(w->f->reports[i].node);
+        bool failed = false;
+
+        for (size_t k = 0; k < json_array_size(all) && k < RESULTS_MAX; k++) {
+            const json_t *result = json_array_get(all, k);
+
+            if (strcmp(text_at(result, "Kind"), kind) != 0)
+                continue;
+            if (number_at(result, "Failed") > 0) {
+                note(w->a, p, failure_of(w->a, result), node);
+                failed = true;
+            } else if (number_at(result, "Tried") <= 0) {
+                note(w->a, &skipped,
+                     arena_printf(w->a, "%s: %s", destination_of(w->a, result),
+                                  text_at(result, "Error")),
+                     node);
+            } else if (passed == NULL) {
+                passed = result;
+            }
+        }
+        if (passed != NULL && !failed && reached.node_count++ == 0)
+            reached.passed = passed;
+    }
+    for (size_t i = 0; i < skipped.count; i++)
+        why_append(w, w->unchecked, "%s", line_of(w->a, &skipped, i));
+    return reached;
+}
+
 /* ---- names and published ports ---- */
 
 /* Notes what the agents' tables lack. Returns how many nodes have the service's tasks in them. */
@@ -169,33 +299,72 @@ static size_t note_tables(struct why_answer *w, struct problems *p, bool all_nod
     return good;
 }
 
-static void add_name(struct why_answer *w)
+/* Returns the name of the service's i-th network if that is an overlay network, or else NULL. */
+static const char *overlay_name(const struct why_facts *f, size_t i)
 {
-    const Skep__TaskSpec *task = w->f->service->spec->task;
-    struct problems p = { 0 };
-    const char *network = NULL;
+    const Skep__Network *n =
+        objects_network(&f->networks, f->service->spec->task->networks[i]->target);
+
+    return n != NULL && n->spec->driver != NULL && strcmp(n->spec->driver->name, "overlay") == 0
+               ? n->spec->annotations->name
+               : NULL;
+}
+
+size_t why_overlay_count(const struct why_facts *f)
+{
     size_t count = 0;
 
-    for (size_t i = 0; i < task->n_networks; i++) {
-        const Skep__Network *n = objects_network(&w->f->networks, task->networks[i]->target);
+    for (size_t i = 0; i < f->service->spec->task->n_networks; i++)
+        count += overlay_name(f, i) != NULL;
+    return count;
+}
 
-        if (n != NULL && n->spec->driver != NULL && strcmp(n->spec->driver->name, "overlay") == 0 &&
-            count++ == 0)
-            network = n->spec->annotations->name;
-    }
-    if (network == NULL) {
-        (void)why_add(w, "Name", WHY_NOTE, "none, because the service is in no overlay network");
-        return;
-    }
-    size_t good = note_tables(w, &p, false);
+static void add_name(struct why_answer *w)
+{
+    const char *name = service_name(w->f->service), *network = NULL;
+    size_t count = why_overlay_count(w->f);
+    struct problems p = { 0 };
 
-    if (good + p.count > 0)
+    for (size_t i = 0; network == NULL; i++)
+        network = overlay_name(w->f, i);
+    if (count > 1)
+        network = arena_printf(w->a, "%s and %zu more", network, count - 1);
+    size_t known = note_tables(w, &p, false);
+    size_t resolved = note_results(w, &p, "name").node_count;
+
+    if (resolved > 0)
         add_check(w, "Name", &p,
-                  arena_printf(w->a, "%s is known in network %s%s on %s with its tasks",
-                               service_name(w->f->service), network,
-                               count > 1 ? arena_printf(w->a, " and %zu more", count - 1) : "",
-                               why_count(w->a, good, "node")));
-    why_append(w, w->unchecked, "the name on nodes that run no task of the service");
+                  arena_printf(w->a, "%s resolves in network %s on %s", name, network,
+                               why_count(w->a, resolved, "node")));
+    else if (known + p.count > 0)
+        add_check(w, "Name", &p,
+                  arena_printf(w->a, "%s is known in network %s on %s with its tasks", name,
+                               network, why_count(w->a, known, "node")));
+}
+
+static void add_connection(struct why_answer *w)
+{
+    struct problems p = { 0 };
+    struct reached reached = note_results(w, &p, "address");
+
+    if (reached.node_count + p.count > 0)
+        add_check(w, "Connection", &p,
+                  arena_printf(w->a, "tasks on %s connect to %s",
+                               why_count(w->a, reached.node_count, "node"),
+                               destination_of(w->a, reached.passed)));
+    else if (w->f->connect && why_port_to_try(w->f) == 0)
+        why_append(w, w->unchecked, "connections: no TCP port is known on which all tasks listen");
+}
+
+static void add_host_ports(struct why_answer *w)
+{
+    struct problems p = { 0 };
+    struct reached reached = note_results(w, &p, "port");
+
+    if (reached.node_count + p.count > 0)
+        add_check(w, "Ports", &p,
+                  arena_printf(w->a, "the host ports accept connections on %s",
+                               why_count(w->a, reached.node_count, "node")));
 }
 
 static void add_mesh(struct why_answer *w)
@@ -221,25 +390,71 @@ static void add_mesh(struct why_answer *w)
             open++;
     }
     (void)note_tables(w, &p, true);
+    size_t reached = note_results(w, &p, "port").node_count;
+
     while (endpoint->ports[first]->publish_mode != SKEP__PUBLISH_MODE__PUBLISH_INGRESS)
         first++;
     add_check(w, "Ports", &p,
-              arena_printf(w->a, "%u%s published on %s", endpoint->ports[first]->published_port,
-                           endpoint->n_ports > 1 ? " and others are" : " is",
-                           why_count(w->a, open, "node")));
+              arena_printf(
+                  w->a, "%u%s published on %s%s", endpoint->ports[first]->published_port,
+                  endpoint->n_ports > 1 ? " and others are" : " is", why_count(w->a, open, "node"),
+                  reached > 0 ? arena_printf(w->a, "; connections succeed on %zu", reached) : ""));
     for (size_t i = 0; i < left_out.count; i++)
         (void)why_add(w, "Ports", WHY_NOTE,
                       arena_printf(w->a, "not on %s", line_of(w->a, &left_out, i)));
-    if (open > w->f->report_count)
-        why_append(w, w->unchecked, "the balancers of %s",
-                   why_count(w->a, open - w->f->report_count, "more node"));
+}
+
+static void add_silent_agents(struct why_answer *w)
+{
+    struct problems silent = { 0 }, late = { 0 };
+
+    for (size_t i = 0; i < w->f->report_count; i++) {
+        const struct why_report *r = &w->f->reports[i];
+
+        if (r->error != NULL)
+            note(w->a, r->timed_out && !r->bystander ? &late : &silent, r->error,
+                 node_name(r->node));
+    }
+    if (late.count > 0)
+        (void)why_add(w, "Nodes", WHY_WAITING, line_of(w->a, &late, 0));
+    for (size_t i = 0; i < silent.count; i++)
+        why_append(w, w->unchecked, "%s", line_of(w->a, &silent, i));
+}
+
+/* Lists what the tests of the name and the ports do not cover. */
+static void add_gaps(struct why_answer *w, bool published)
+{
+    const struct why_facts *f = w->f;
+    bool incomplete = false, other_protocol = false;
+    size_t up = 0;
+
+    for (size_t i = 0; i < f->nodes.count; i++)
+        up += why_node_is_up(f->nodes.items[i]->node);
+    for (size_t i = 0; i < f->report_count; i++)
+        incomplete |= json_is_true(json_object_get(f->reports[i].reached, "Incomplete"));
+    for (size_t i = 0; published && i < f->service->endpoint->n_ports; i++)
+        other_protocol |= f->service->endpoint->ports[i]->protocol != SKEP__PROTOCOL__PROTOCOL_TCP;
+    if (up > f->report_count && (why_uses_mesh(f->service) || why_overlay_count(f) > 0))
+        why_append(w, w->unchecked, "the name and the ports on %s",
+                   why_count(w->a, up - f->report_count, "more node"));
+    if (!f->connect) {
+        why_append(w, w->unchecked, "queries and connections: 'ctl service why %s' makes them",
+                   service_name(f->service));
+        return;
+    }
+    if (incomplete)
+        why_append(w, w->unchecked, "further networks or ports, because there are too many");
+    if (other_protocol)
+        why_append(w, w->unchecked, "whether packets reach UDP and SCTP ports");
+    why_append(w, w->unchecked, "%sthe program's replies: no request was sent",
+               published ? "firewalls between clients and the nodes, and " : "");
 }
 
 void why_add_network(struct why_answer *w, const struct why_slots *slots)
 {
     const Skep__Endpoint *endpoint = w->f->service->endpoint;
     bool published = endpoint != NULL && endpoint->n_ports > 0;
-    struct problems silent = { 0 }, late = { 0 };
+    bool named = why_overlay_count(w->f) > 0;
 
     if (endpoint != NULL && endpoint->error[0] != '\0')
         (void)why_add(w, "Endpoint", WHY_FAILED, endpoint->error);
@@ -249,25 +464,17 @@ void why_add_network(struct why_answer *w, const struct why_slots *slots)
         return;
     }
     add_sockets(w, slots, published);
-    add_name(w);
+    if (named) {
+        add_name(w);
+        add_connection(w);
+    } else {
+        (void)why_add(w, "Name", WHY_NOTE, "none, because the service is in no overlay network");
+    }
     if (endpoint != NULL && why_uses_mesh(w->f->service))
         add_mesh(w);
-    for (size_t i = 0; i < w->f->report_count; i++) {
-        if (w->f->reports[i].answer == NULL)
-            note(w->a, w->f->reports[i].timed_out ? &late : &silent, w->f->reports[i].error,
-                 node_name(w->f->reports[i].node));
-    }
-    if (late.count > 0)
-        (void)why_add(w, "Nodes", WHY_WAITING, line_of(w->a, &late, 0));
-    for (size_t i = 0; i < silent.count; i++)
-        why_append(w, w->unchecked, "%s", line_of(w->a, &silent, i));
-    for (size_t i = 0; published && i < endpoint->n_ports; i++) {
-        if (endpoint->ports[i]->protocol == SKEP__PROTOCOL__PROTOCOL_SCTP) {
-            why_append(w, w->unchecked, "SCTP ports");
-            break;
-        }
-    }
-    if (published)
-        why_append(w, w->unchecked,
-                   "firewalls before the nodes, and the program's replies: no request was sent");
+    else
+        add_host_ports(w);
+    add_silent_agents(w);
+    if (named || published)
+        add_gaps(w, published);
 }

@@ -33,13 +33,24 @@ eventually 60 "missing memory is measured" answers task big.1 2 "not placed: w1 
 eventually 60 "a failed task's output is shown" answers service crash 2 "non-zero exit \(3\)" "^  \| no database"
 eventually 60 "an affinity is named" answers service near 2 "affinity not satisfied.*no node has .*zoned"
 eventually 60 "a dependency is named" answers service later 3 "waiting for service zoned"
-eventually 60 "a good service works" answers service web 0 "^web works" "Listening +ok" "Name +ok" \
-    "8481 is published on 2 nodes"
+eventually 60 "a good service works" answers service web 0 "^web works" "Listening +ok" "web resolves in network why on 1 node" \
+    "tasks on 1 node connect to .*:80" "8481 is published on 2 nodes; connections succeed on 2"
 eventually 60 "a wrong target port is found" answers service wrong 2 "nothing listens on .* 80/tcp.* listens on 8080/tcp"
 eventually 60 "a server on localhost is found" answers task local.1 2 "80/tcp only at localhost"
 says "the answer has a JSON form" '"Status":"ok"' ctl service why --format json web
 says "templates work" '^ok 1$' ctl service why --format '{{.Status}} {{.Running}}' web
 refuses "an unknown service is an error" "not found|no such" ctl service why nothing
+
+# The agents' tables and the task's sockets show nothing of these two faults.
+in_web() { lab exec w1 nsenter -t "$(lab docker w1 inspect -f '{{.State.Pid}}' "$(task_on web w1)")" -n "$@"; }
+reject='add table ip fault; add chain ip fault out { type filter hook output priority -300; }; add rule ip fault out'
+lab exec m1 nft "$reject tcp dport 8481 reject with tcp reset"
+in_web nft "$reject meta l4proto { tcp, udp } th dport { 53, 80 } drop"
+eventually 60 "firewall rules in a task and on a host are found" answers service web 2 \
+    "Name +failed +w1: a query to the name server of network why" "Connection +failed +w1: a connection to .*: no answer" \
+    "Ports +failed +m1: a connection to port 8481 failed"
+eventually 60 "--no-connect makes no connection" ctl service why --no-connect web
+lab exec m1 nft delete table ip fault
 
 lab pause w1 agentd
 ctl service why web >"$SKEP_LAB_DIR/why.out"

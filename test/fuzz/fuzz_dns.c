@@ -82,9 +82,13 @@ static void upstream(const uint8_t *data, size_t size)
 {
     struct dns_query q = { .id = 0 };
     struct dns_answer_info info;
+    struct dns_lookup lookup;
     size_t at = DNS_HEADER_BYTES;
     bool plain;
 
+    if (size >= 2 &&
+        dns_decode_lookup(data, size, (uint16_t)(data[0] << 8 | data[1]), &lookup) == 0)
+        ASSERT(lookup.count <= ARRAY_LEN(lookup.addresses));
     if (size < DNS_HEADER_BYTES || dns_decode_name(data, size, &at, q.name, &plain) < 0 ||
         size - at < 4 || at + 4 - DNS_HEADER_BYTES > sizeof(q.question))
         return;

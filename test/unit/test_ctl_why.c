@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "ctl/ops/why.h"
+#include "ctl/ops/why_internal.h"
 #include "test/lib/fixture.h"
 
 #define S(name) SKEP__TASK_STATE__TASK_##name
@@ -70,6 +70,7 @@ static void setup(void)
 static void teardown(void)
 {
     json_decref(report.answer);
+    json_decref(report.reached);
     fixture_deinit(&fx);
 }
 
@@ -218,8 +219,8 @@ static void close_port(Skep__Node *n)
 static void agent_says(const char *text)
 {
     json_decref(report.answer);
-    report =
-        (struct why_report){ w1, json_loads(text, 0, NULL), "the agent did not answer", false };
+    report = (struct why_report){ .node = w1, .answer = json_loads(text, 0, NULL) };
+    report.error = report.answer == NULL ? "the agent did not answer" : NULL;
     facts.reports = &report;
     facts.report_count = 1;
 }
@@ -251,6 +252,84 @@ START_TEST(ports)
 }
 END_TEST
 
+static void join_network(void)
+{
+    static Skep__Annotations name = SKEP__ANNOTATIONS__INIT;
+    static Skep__Driver driver = SKEP__DRIVER__INIT;
+    static Skep__NetworkSpec spec = SKEP__NETWORK_SPEC__INIT;
+    static Skep__Network network = SKEP__NETWORK__INIT;
+    static Skep__NetworkAttachmentConfig config = SKEP__NETWORK_ATTACHMENT_CONFIG__INIT;
+    static Skep__NetworkAttachmentConfig *configs[] = { &config };
+
+    name.name = config.target = network.id = fixture_str(&fx, "back");
+    driver.name = fixture_str(&fx, "overlay");
+    spec.annotations = &name;
+    spec.driver = &driver;
+    network.spec = &spec;
+    append(&facts.networks, SKEP__OBJECT__OBJECT_NETWORK)->network = &network;
+    web->spec->task->networks = configs;
+    web->spec->task->n_networks = 1;
+}
+
+#define IN_TASK "\"Network\":\"back\",\"From\":\"web\",\"Address\":\"10.0.1.2\",\"Port\":80"
+static const struct {
+    const char *kind, *members;
+    int tried, failed;
+    const char *status, *text;
+} results[] = {
+    { "name", IN_TASK, 1, 0, "ok", "web resolves in network back on 1 node" },
+    { "name", IN_TASK, 1, 1, "failed",
+      "problem: w1: a query to the name server of network back from a task of web failed: x" },
+    { "name", IN_TASK, 0, 0, "ok", "\"NotChecked\":[\"w1: the name server of network back: x" },
+    { "address", IN_TASK, 3, 0, "ok", "tasks on 1 node connect to 10.0.1.2:80 in network back" },
+    { "address", IN_TASK, 3, 3, "failed", "w1: a connection to 10.0.1.2:80 in network back from" },
+    { "address", IN_TASK, 3, 1, "failed", "w1: one of several connections to 10.0.1.2:80" },
+    { "port", "\"Port\":8080", 1, 0, "ok", "published on 1 node; connections succeed on 1" },
+    { "port", "\"Port\":8080", 1, 1, "failed", "w1: a connection to port 8080 failed: x" },
+    { "port", "\"Port\":[],\"From\":1", 1, 1, "failed", "a connection to port 0 failed" },
+};
+
+START_TEST(queries_and_connections)
+{
+    publish();
+    join_network();
+    (void)add_task(1, S(RUNNING), "");
+    agent_says("{\"Known\":true,\"Up\":1,\"Tasks\":[{\"ID\":\"t0\"}]}");
+    expect("ok", "queries and connections: 'ctl service why web' makes them");
+    facts.connect = true;
+    report.reached = json_loads(
+        arena_printf(
+            &fx.arena,
+            "{\"Results\":[7,{\"Kind\":\"%s\",%s,\"Tried\":%d,\"Failed\":%d,\"Error\":\"x\"}]}",
+            results[_i].kind, results[_i].members, results[_i].tried, results[_i].failed),
+        0, NULL);
+    expect(results[_i].status, results[_i].text);
+}
+END_TEST
+
+START_TEST(the_port_to_try_is_one_that_all_tasks_have)
+{
+    agent_says(
+        "{\"Tasks\":[{\"Open\":[\"70/tcp\",\"90/tcp\"]},{\"Open\":[\"71/tcp\",\"90/tcp\"]}]}");
+    ck_assert_uint_eq(why_port_to_try(&facts), 90);
+    agent_says("{\"Tasks\":[{\"Open\":[\"70/tcp\"]},{\"Open\":[]}]}");
+    ck_assert_uint_eq(why_port_to_try(&facts), 0);
+    publish();
+    web->endpoint->ports[0]->target_port = 80;
+    ck_assert_uint_eq(why_port_to_try(&facts), 80);
+}
+END_TEST
+
+START_TEST(a_silent_node_without_the_service_changes_no_verdict)
+{
+    join_network();
+    (void)add_task(1, S(RUNNING), "");
+    agent_says("");
+    report.timed_out = report.bystander = true;
+    expect("ok", "w1: the agent did not answer");
+}
+END_TEST
+
 START_TEST(a_large_cluster_gets_a_short_answer)
 {
     publish();
@@ -279,6 +358,9 @@ int main(void)
     tcase_add_test(t, the_service_as_a_whole);
     tcase_add_test(t, jobs_and_schedules);
     tcase_add_test(t, ports);
+    tcase_add_loop_test(t, queries_and_connections, 0, ARRAY_LEN(results));
+    tcase_add_test(t, the_port_to_try_is_one_that_all_tasks_have);
+    tcase_add_test(t, a_silent_node_without_the_service_changes_no_verdict);
     tcase_add_test(t, a_large_cluster_gets_a_short_answer);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);

@@ -26,7 +26,8 @@ int ui_param_ids(const struct api_request *r, const char *name, size_t max, stru
 int ui_service_why(struct api_request *r, struct api_answer *a, struct err *e)
 {
     json_t *answer = NULL;
-    int rc = why_service(r->c, r->names.items[0], &answer, e);
+    /* The page asks again after every change, and the service should not notice who watches it. */
+    int rc = why_service(r->c, r->names.items[0], false, &answer, e);
 
     return rc < 0 ? rc : api_answer_json(a, 200, answer);
 }
