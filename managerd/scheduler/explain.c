@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/text.h"
 #include "managerd/scheduler/internal.h"
 
 enum { TEXT_BYTES_MAX = 1024 };
@@ -31,11 +32,21 @@ static const struct {
 };
 static_assert(SCHEDULER_NODE_TASKS_MAX == 10000, "the text above says so");
 
+/* A text that is too long ends between characters, because clients need valid UTF-8. */
 static void append(char *text, const char *piece)
 {
     size_t used = strlen(text);
 
-    (void)snprintf(text + used, TEXT_BYTES_MAX - used, "%s", piece);
+    while (*piece != '\0') {
+        size_t size = MAX(text_character(piece), (size_t)1);
+
+        if (used + size >= TEXT_BYTES_MAX)
+            break;
+        memcpy(text + used, piece, size);
+        used += size;
+        piece += size;
+    }
+    text[used] = '\0';
 }
 
 static void append_filter(char *text, enum scheduler_filter filter, size_t count,

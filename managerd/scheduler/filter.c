@@ -240,7 +240,7 @@ static bool any_address(const char *ip)
     return ip[0] == '\0' || strcmp(ip, "0.0.0.0") == 0 || strcmp(ip, "::") == 0;
 }
 
-static bool ports_fit(const struct needs *needs, const struct snode *n)
+const Skep__PortConfig *filter_taken_port(const struct needs *needs, const struct snode *n)
 {
     for (size_t k = 0; needs->port_count > 0 && k < n->port_count; k++) {
         const struct used_port *u = &n->ports[k];
@@ -260,10 +260,10 @@ static bool ports_fit(const struct needs *needs, const struct snode *n)
             if (u->protocol == (uint32_t)p->protocol &&
                 (any_address(p->host_ip) || any_address(u->host_ip) ||
                  strcmp(p->host_ip, u->host_ip) == 0))
-                return false;
+                return p;
         }
     }
-    return true;
+    return NULL;
 }
 
 static bool replicas_fit(const struct group *g, const struct snode *n, uint32_t allowance)
@@ -289,7 +289,7 @@ enum scheduler_filter filter_use(const struct group *g, const struct snode *n, u
         return last;
     if (g->needs.alone && !replicas_fit(g, n, allowance))
         return SCHEDULER_AFFINITY;
-    if (!ports_fit(&g->needs, n))
+    if (filter_taken_port(&g->needs, n) != NULL)
         return SCHEDULER_HOST_PORT;
     return replicas_fit(g, n, allowance) ? last : SCHEDULER_MAX_REPLICAS;
 }

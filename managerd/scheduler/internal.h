@@ -284,6 +284,8 @@ uint32_t filter_soft_weight(const struct group *g, const struct snode *n);
 /* Runs the filters that depend on the node's usage: Full, Resource, Affinity, HostPort,
  * MaxReplicas, MaxTasks. allowance: how many of the service's tasks do not count. */
 enum scheduler_filter filter_use(const struct group *g, const struct snode *n, uint32_t allowance);
+/* Returns a host port that the task needs and another task has on n, or NULL. */
+const Skep__PortConfig *filter_taken_port(const struct needs *needs, const struct snode *n);
 /* All of them, in order. */
 enum scheduler_filter filter_all(const struct scheduler *s, const struct group *g,
                                  const struct snode *n, uint32_t allowance);

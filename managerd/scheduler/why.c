@@ -103,8 +103,9 @@ static char *shortage_text(struct arena *a, const struct shortage *x)
     if (x->memory_bytes > 0)
         text = arena_printf(a, "%s of memory", text_format_bytes(mem, x->memory_bytes));
     if (x->nano_cpus > 0)
-        text = arena_printf(a, "%s%s%s CPUs", text, text[0] != '\0' ? " and " : "",
-                            text_format_nano(mem, x->nano_cpus));
+        text = arena_printf(a, "%s%s%s CPU%s", text, text[0] != '\0' ? " and " : "",
+                            text_format_nano(mem, x->nano_cpus),
+                            x->nano_cpus == 1000000000 ? "" : "s");
     if (x->generic > 0)
         text = arena_printf(a, "%s%s%lld %s", text, text[0] != '\0' ? " and " : "",
                             (long long)x->generic, x->kind);
@@ -126,7 +127,7 @@ static char *fix_resources(const struct refused *r)
             alike = 0;
         }
         alike += x.nano_cpus == least.nano_cpus && x.memory_bytes == least.memory_bytes &&
-                 x.generic == least.generic;
+                 x.generic == least.generic && strcmp(x.kind, least.kind) == 0;
     }
     return arena_printf(r->a, "%s %s short", subject(r->a, nearest, alike),
                         shortage_text(r->a, &least));
@@ -209,15 +210,22 @@ static char *fix_plugins(const struct refused *r)
     return NULL;
 }
 
+static char *platform_text(struct arena *a, const char *os, const char *arch)
+{
+    if (os[0] == '\0' && arch[0] == '\0')
+        return arena_strdup(a, "of an unknown platform");
+    return arena_printf(a, "%s%s%s", os, os[0] != '\0' && arch[0] != '\0' ? "/" : "", arch);
+}
+
 static char *fix_platform(const struct refused *r)
 {
     const Skep__Node *node = r->nodes[0]->object;
     const Skep__Platform *p = r->g->needs.placement->platforms[0];
 
-    return arena_printf(r->a, "%s is %s/%s, but the image is for %s/%s%s",
-                        hostname_of(r->a, r->nodes[0]),
-                        node_property_value(node, NODE_PROPERTY_OS, ""),
-                        node_property_value(node, NODE_PROPERTY_ARCH, ""), p->os, p->architecture,
+    return arena_printf(r->a, "%s is %s, but the image is for %s%s", hostname_of(r->a, r->nodes[0]),
+                        platform_text(r->a, node_property_value(node, NODE_PROPERTY_OS, ""),
+                                      node_property_value(node, NODE_PROPERTY_ARCH, "")),
+                        platform_text(r->a, p->os, p->architecture),
                         r->g->needs.placement->n_platforms > 1 ? " and others" : "");
 }
 
@@ -225,17 +233,18 @@ static char *fix_ports(const struct refused *r)
 {
     const struct snode *n = r->nodes[0];
 
-    for (size_t i = 0; i < r->g->needs.port_count; i++) {
-        const Skep__PortConfig *p = r->g->needs.ports[i];
+    /* A node without a task of the service has a port that could be freed. */
+    for (size_t i = 1; i < r->count && service_count(r->g->service, n) > 0; i++)
+        n = r->nodes[i];
+    const Skep__PortConfig *p = filter_taken_port(&r->g->needs, n);
 
-        for (size_t k = 0; k < n->port_count; k++) {
-            if (n->ports[k].port == p->published_port &&
-                n->ports[k].protocol == (uint32_t)p->protocol)
-                return arena_printf(r->a, "another task has port %u on %s", p->published_port,
-                                    hostname_of(r->a, n));
-        }
-    }
-    return NULL;
+    if (p == NULL)
+        return NULL;
+    if (service_count(r->g->service, n) > 0)
+        return arena_printf(r->a, "each task needs host port %u for itself; add a node",
+                            p->published_port);
+    return arena_printf(r->a, "another task has port %u on %s", p->published_port,
+                        hostname_of(r->a, n));
 }
 
 static char *fix_replicas(const struct refused *r)
@@ -244,10 +253,22 @@ static char *fix_replicas(const struct refused *r)
                         subject(r->a, r->nodes[0], r->count), r->g->needs.max_replicas);
 }
 
+/* A node has more tasks than its limit after the limit was lowered. */
 static char *fix_max_tasks(const struct refused *r)
 {
-    return arena_printf(r->a, "%s at the limit of tasks; raise it with node update --max-tasks",
-                        subject(r->a, r->nodes[0], r->count));
+    const struct snode *n = r->nodes[0];
+
+    for (size_t i = 1; i < r->count; i++) {
+        if (r->nodes[i]->task_count - r->nodes[i]->max_tasks < n->task_count - n->max_tasks)
+            n = r->nodes[i];
+    }
+    const char *name = hostname_of(r->a, n);
+
+    return arena_printf(r->a,
+                        "%s has %u task%s and a limit of %u; 'ctl node update --max-tasks %u %s' "
+                        "makes room for one more",
+                        name, n->task_count, n->task_count == 1 ? "" : "s", n->max_tasks,
+                        n->task_count + 1, name);
 }
 
 static char *fix_affinities(const struct refused *r)
@@ -258,9 +279,7 @@ static char *fix_affinities(const struct refused *r)
         return arena_printf(r->a, "no node has %s", unmet);
     CLEANUP_FREE char *rule = affinities_reason(r->g, r->nodes[0]);
 
-    return rule != NULL
-               ? arena_printf(r->a, "%s is excluded: %s", hostname_of(r->a, r->nodes[0]), rule)
-               : NULL;
+    return arena_printf(r->a, "%s is excluded: %s", hostname_of(r->a, r->nodes[0]), rule);
 }
 
 /* A filter without an entry says in its own words what is missing. */
@@ -293,21 +312,31 @@ static Skep__PlacementLoss *loss_of(const struct refused *r)
     return loss;
 }
 
-/* Free memory is of no use on a node that a constraint excludes, so such a node counts for the
- * constraint here. */
+/* A plugin or free memory is of no use on a node that a constraint or an affinity excludes, so such
+ * a node counts for that rule here. */
 static enum scheduler_filter filter_of(struct scheduler *s, struct group *g, const struct snode *n)
 {
-    enum scheduler_filter fixed = filter_static(s, g, n);
+    enum scheduler_filter filter = filter_static(s, g, n);
 
-    return fixed != SCHEDULER_PASS ? fixed : filter_all(s, g, n, 0);
+    if (filter == SCHEDULER_READY || filter == SCHEDULER_CONSTRAINT)
+        return filter;
+    if (filter == SCHEDULER_PLUGIN && !node_constraints_match(g->needs.placement, n->object))
+        return SCHEDULER_CONSTRAINT;
+    if ((affinities_apply(g) && affinities_refuse(g, n)) ||
+        (g->needs.alone && service_count(g->service, n) > 0))
+        return SCHEDULER_AFFINITY;
+    return filter != SCHEDULER_PASS ? filter : filter_use(g, n, 0);
 }
 
-/* The nodes that got furthest are nearest to a fix. A constraint is usually meant as it is. */
+/* The nodes that got furthest are nearest to a fix. Constraints and affinities are usually meant as
+ * they are. */
 static int distance_of(enum scheduler_filter filter, const Skep__PlacementLoss *loss)
 {
     if (filter == SCHEDULER_READY)
-        return loss->fix[0] != '\0' ? 0 : 4;
+        return loss->fix[0] != '\0' ? 0 : 5;
     if (filter == SCHEDULER_CONSTRAINT)
+        return 4;
+    if (filter == SCHEDULER_AFFINITY)
         return 3;
     return filter_is_use(filter) ? 1 : 2;
 }

@@ -1,19 +1,22 @@
 /* Checks what the scheduler tells `service why`: the nodes of each filter, and the nearest fix. */
 #include <check.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "common/text.h"
 #include "managerd/scheduler/why.h"
 #include "test/lib/scheduler_rig.h"
 
 #define GIB ((int64_t)1 << 30)
 
-static Skep__Service *web;
+static Skep__Service *web, *db; /* db has a task on n2, unless it is NULL */
 static Skep__Node *nodes[3];
 
 static void setup(void)
 {
     scheduler_rig_setup();
     web = service("web");
+    db = NULL;
     for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
         const char *name = arena_printf(&rig.f.arena, "n%zu", i + 1);
 
@@ -21,9 +24,9 @@ static void setup(void)
     }
 }
 
-static void constrain(const char *key, const char *value)
+static void constrain_service(Skep__Service *s, const char *key, const char *value)
 {
-    Skep__Placement *p = web->spec->task->placement;
+    Skep__Placement *p = s->spec->task->placement;
     Skep__Constraint *c = ARENA_NEW(&rig.f.arena, Skep__Constraint);
 
     if (p->n_constraints == 0)
@@ -34,25 +37,49 @@ static void constrain(const char *key, const char *value)
     p->constraints[p->n_constraints++] = c;
 }
 
+static void constrain(const char *key, const char *value)
+{
+    constrain_service(web, key, value);
+}
+
+static void affinity(const char *rule)
+{
+    char *text = fixture_str(&rig.f, rule);
+
+    web->spec->task->placement->affinities = arena_dup(&rig.f.arena, &text, sizeof(text));
+    web->spec->task->placement->n_affinities = 1;
+}
+
+static void host_port(Skep__Service *s, const char *address, uint32_t port)
+{
+    Skep__PortConfig *p = ARENA_NEW(&rig.f.arena, Skep__PortConfig);
+
+    if (s->spec->endpoint == NULL || s->spec->endpoint->n_ports == 0) {
+        s->spec->endpoint = ARENA_NEW(&rig.f.arena, Skep__EndpointSpec);
+        skep__endpoint_spec__init(s->spec->endpoint);
+        s->spec->endpoint->ports = arena_array(&rig.f.arena, 2, sizeof(Skep__PortConfig *));
+    }
+    skep__port_config__init(p);
+    p->publish_mode = SKEP__PUBLISH_MODE__PUBLISH_HOST;
+    p->host_ip = fixture_str(&rig.f, address);
+    p->published_port = p->target_port = port;
+    s->spec->endpoint->ports[s->spec->endpoint->n_ports++] = p;
+}
+
 static void label(Skep__Node *n, const char *key, const char *value)
 {
     n->spec->annotations->labels = pair(key, value);
     n->spec->annotations->n_labels = 1;
 }
 
-/* Runs the scheduler on `tasks` tasks, and returns a line for each filter. */
-static const char *ask(int tasks, const char *node_id)
+/* Returns a line for each filter. */
+static const char *explain(const char *node_id)
 {
     Skep__PlacementExplainRequest req = SKEP__PLACEMENT_EXPLAIN_REQUEST__INIT;
     Skep__PlacementExplainResponse r;
     struct err e = { 0 };
     const char *text = "";
 
-    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
-        core_rig_add(&rig, nodes[i]);
-    core_rig_add(&rig, web);
-    add_tasks("web", 1, tasks);
-    core_rig_run(&rig);
     req.service_id = fixture_str(&rig.f, "web");
     req.node_id = fixture_str(&rig.f, node_id);
     ck_assert_int_eq(scheduler_why(scheduler, &req, &rig.f.arena, &r, &e), 0);
@@ -60,6 +87,23 @@ static const char *ask(int tasks, const char *node_id)
         text = arena_printf(&rig.f.arena, "%s%u: %s\n", text, r.losses[i]->node_count,
                             r.losses[i]->fix);
     return text;
+}
+
+/* Runs the scheduler on `tasks` tasks first. */
+static const char *ask(int tasks, const char *node_id)
+{
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
+        core_rig_add(&rig, nodes[i]);
+    if (db != NULL) {
+        constrain_service(db, "node.hostname", "n2");
+        core_rig_add(&rig, db);
+        add_tasks("db", 1, 1);
+        core_rig_run(&rig);
+    }
+    core_rig_add(&rig, web);
+    add_tasks("web", 1, tasks);
+    core_rig_run(&rig);
+    return explain(node_id);
 }
 
 START_TEST(the_least_shortage_is_named)
@@ -131,8 +175,141 @@ START_TEST(a_node_at_its_limit_of_tasks_is_named)
     nodes[1]->spec->max_tasks = 1;
     const char *text = ask(4, "n2");
 
+    ck_assert_str_eq(text, "1: n2 has 1 task and a limit of 1; 'ctl node update --max-tasks 2 n2' "
+                           "makes room for one more\n");
+}
+END_TEST
+
+START_TEST(the_node_that_exceeds_its_limit_least_is_named)
+{
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
+        nodes[i]->spec->max_tasks = 4;
+    (void)ask(13, "");
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+        Skep__Node *n = fixture_edit(&rig.f, SKEP__KIND__KIND_NODE, nodes[i]->id);
+
+        n->spec->max_tasks = i == 1 ? 2 : 1;
+        core_rig_update(&rig, n);
+    }
+    const char *text = explain("");
+
+    ck_assert_str_eq(text, "3: n2 has 4 tasks and a limit of 2; 'ctl node update --max-tasks 5 n2' "
+                           "makes room for one more\n");
+}
+END_TEST
+
+START_TEST(a_plugin_is_missed_only_where_the_constraints_hold)
+{
+    Skep__Driver driver = SKEP__DRIVER__INIT;
+
+    driver.name = fixture_str(&rig.f, "loki");
+    web->spec->task->log_driver = &driver;
+    constrain("node.hostname", "n3");
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+        Skep__EngineDescription *engine = ARENA_NEW(&rig.f.arena, Skep__EngineDescription);
+
+        skep__engine_description__init(engine);
+        engine->plugins = pair("Log", "json-file");
+        engine->n_plugins = 1;
+        nodes[i]->description->engine = engine;
+    }
+    const char *text = ask(1, "");
+
     ck_assert_str_eq(text,
-                     "1: n2 is at the limit of tasks; raise it with node update --max-tasks\n");
+                     "1: n3 lacks the log plugin loki\n2: n1 does not meet node.hostname==n3\n");
+}
+END_TEST
+
+static const struct {
+    const char *os, *text;
+    size_t count;
+} platforms[] = {
+    { "linux", "3: n1 is linux/amd64, but the image is for linux/s390x\n", 1 },
+    { "", "3: n1 is linux/amd64, but the image is for s390x and others\n", 2 },
+};
+
+START_TEST(both_platforms_are_named)
+{
+    Skep__Platform own = SKEP__PLATFORM__INIT, p = SKEP__PLATFORM__INIT, *list[] = { &p, &p };
+
+    own.os = fixture_str(&rig.f, "linux");
+    own.architecture = fixture_str(&rig.f, "amd64");
+    nodes[0]->description->platform = &own;
+    p.os = fixture_str(&rig.f, platforms[_i].os);
+    p.architecture = fixture_str(&rig.f, "s390x");
+    web->spec->task->placement->platforms = list;
+    web->spec->task->placement->n_platforms = platforms[_i].count;
+    const char *text = ask(1, "");
+
+    ck_assert_str_eq(text, platforms[_i].text);
+}
+END_TEST
+
+START_TEST(the_host_port_that_is_in_the_way_is_named)
+{
+    db = service("db");
+    host_port(db, "192.0.2.1", 80);
+    host_port(db, "", 443);
+    host_port(web, "192.0.2.2", 80);
+    host_port(web, "", 443);
+    const char *text = ask(3, "");
+
+    ck_assert_str_eq(text, "3: another task has port 443 on n2\n");
+}
+END_TEST
+
+START_TEST(replicas_cannot_share_a_host_port)
+{
+    host_port(web, "", 80);
+    const char *text = ask(4, "");
+
+    ck_assert_str_eq(text, "3: each task needs host port 80 for itself; add a node\n");
+}
+END_TEST
+
+START_TEST(resources_are_missed_only_where_the_affinities_hold)
+{
+    db = service("db");
+    affinity("service==db");
+    web->spec->task->resources->reservations->memory_bytes = 20 * GIB;
+    nodes[1]->description->resources->memory_bytes = 8 * GIB;
+    const char *text = ask(1, "");
+
+    ck_assert_str_eq(text, "1: n2 is 12GiB of memory short\n2: n1 is excluded: service==db\n");
+}
+END_TEST
+
+START_TEST(a_limit_is_nearer_than_an_affinity)
+{
+    db = service("db");
+    affinity("service==db");
+    nodes[1]->spec->max_tasks = 1;
+    const char *text = ask(1, "");
+
+    ck_assert_msg(strncmp(text, "1: n2 has 1 task", 16) == 0, "%s", text);
+}
+END_TEST
+
+START_TEST(memory_does_not_help_replicas_that_avoid_each_other)
+{
+    affinity("service!=web");
+    web->spec->task->resources->reservations->memory_bytes = 10 * GIB;
+    const char *text = ask(4, "");
+
+    ck_assert_str_eq(text, "3: n1 is excluded: the service's tasks must be on different nodes\n");
+}
+END_TEST
+
+START_TEST(a_long_error_ends_between_characters)
+{
+    const char *value = _i == 0 ? "" : "x";
+
+    for (int i = 0; i < 495; i++)
+        value = arena_printf(&rig.f.arena, "%s\xc3\xa4", value);
+    constrain("node.labels.zone", value);
+    (void)ask(1, "");
+    ck_assert_uint_gt(strlen(error_of("web-1")), 1000);
+    ck_assert(text_printable(error_of("web-1")));
 }
 END_TEST
 
@@ -163,6 +340,15 @@ int main(void)
     tcase_add_test(t, a_drained_node_that_would_fit_comes_first);
     tcase_add_test(t, a_task_with_a_given_node_asks_about_that_one);
     tcase_add_test(t, a_node_at_its_limit_of_tasks_is_named);
+    tcase_add_test(t, the_node_that_exceeds_its_limit_least_is_named);
+    tcase_add_test(t, a_plugin_is_missed_only_where_the_constraints_hold);
+    tcase_add_test(t, the_host_port_that_is_in_the_way_is_named);
+    tcase_add_test(t, replicas_cannot_share_a_host_port);
+    tcase_add_test(t, resources_are_missed_only_where_the_affinities_hold);
+    tcase_add_test(t, a_limit_is_nearer_than_an_affinity);
+    tcase_add_test(t, memory_does_not_help_replicas_that_avoid_each_other);
+    tcase_add_loop_test(t, both_platforms_are_named, 0, ARRAY_LEN(platforms));
+    tcase_add_loop_test(t, a_long_error_ends_between_characters, 0, 2);
     tcase_add_test(t, unknown_services_and_versions_are_refused);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
