@@ -1,11 +1,13 @@
 #include "managerd/scheduler/why.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "common/text.h"
 #include "managerd/scheduler/affinities.h"
+#include "managerd/store/placement.h"
 
-enum { HOSTNAMES_MAX = 3 };
+enum { HOSTNAMES_MAX = 3, RULES_MAX = 3 };
 
 struct refused { /* the nodes of one filter */
     struct scheduler *s;
@@ -271,15 +273,77 @@ static char *fix_max_tasks(const struct refused *r)
                         n->task_count + 1, name);
 }
 
+/* Names a service that a hard affinity needs and that does not exist, or returns NULL. */
+static char *missing_service(const struct refused *r)
+{
+    const struct store *store = r->s->store;
+    struct affinity rules[AFFINITIES_MAX];
+    size_t count = placement_affinities(r->g->revision->spec, rules);
+
+    for (const struct affinity *rule = rules; rule < rules + count; rule++) {
+        if (rule->apart || rule->by_image || rule->weight > 0 ||
+            store_find_name(store, SKEP__KIND__KIND_SERVICE, rule->value) != NULL)
+            continue;
+        char *text = arena_printf(r->a, "there is no service %s", rule->value);
+
+        /* The name of a stack's service has a prefix, which is easy to forget. */
+        for (const ProtobufCMessage *o = store_first(store, SKEP__KIND__KIND_SERVICE); o != NULL;
+             o = store_next(store, o)) {
+            const char *name = object_name(o), *rest = strchr(name, '_');
+
+            if (rest != NULL && strcasecmp(rest + 1, rule->value) == 0)
+                return arena_printf(r->a, "%s; did you mean %s?", text, name);
+        }
+        return text;
+    }
+    return NULL;
+}
+
+/* Names the rules that exclude the nodes: together, they may leave none. */
+static char *excluding_rules(const struct refused *r)
+{
+    struct {
+        const char *rule;
+        const struct snode *first;
+        size_t count;
+    } found[RULES_MAX];
+    size_t count = 0;
+    char *text = NULL;
+
+    for (size_t i = 0; i < r->count; i++) {
+        if (!affinities_refuse(r->g, r->nodes[i]))
+            return arena_strdup(r->a, "each task needs a node of its own; add a node");
+        CLEANUP_FREE char *rule = affinities_reason(r->g, r->nodes[i]);
+        size_t k = 0;
+
+        while (k < count && strcmp(found[k].rule, rule) != 0)
+            k++;
+        if (k == count && count < RULES_MAX) {
+            found[count].rule = arena_strdup(r->a, rule);
+            found[count].first = r->nodes[i];
+            found[count++].count = 0;
+        }
+        if (k < count)
+            found[k].count++;
+    }
+    for (size_t k = 0; k < count; k++) {
+        char *part = arena_printf(r->a, "%s excluded by %s",
+                                  subject(r->a, found[k].first, found[k].count), found[k].rule);
+
+        text = k == 0 ? part : arena_printf(r->a, "%s, and %s", text, part);
+    }
+    return text;
+}
+
 static char *fix_affinities(const struct refused *r)
 {
     CLEANUP_FREE char *unmet = affinities_unmet(r->g);
 
-    if (unmet != NULL)
-        return arena_printf(r->a, "no node has %s", unmet);
-    CLEANUP_FREE char *rule = affinities_reason(r->g, r->nodes[0]);
+    if (unmet == NULL)
+        return excluding_rules(r);
+    char *missing = missing_service(r);
 
-    return arena_printf(r->a, "%s is excluded: %s", hostname_of(r->a, r->nodes[0]), rule);
+    return missing != NULL ? missing : arena_printf(r->a, "no node has %s", unmet);
 }
 
 /* A filter without an entry says in its own words what is missing. */

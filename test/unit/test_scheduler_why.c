@@ -44,10 +44,11 @@ static void constrain(const char *key, const char *value)
 
 static void affinity(const char *rule)
 {
-    char *text = fixture_str(&rig.f, rule);
+    Skep__Placement *p = web->spec->task->placement;
 
-    web->spec->task->placement->affinities = arena_dup(&rig.f.arena, &text, sizeof(text));
-    web->spec->task->placement->n_affinities = 1;
+    if (p->n_affinities == 0)
+        p->affinities = arena_array(&rig.f.arena, 2, sizeof(char *));
+    p->affinities[p->n_affinities++] = fixture_str(&rig.f, rule);
 }
 
 static void host_port(Skep__Service *s, const char *address, uint32_t port)
@@ -275,7 +276,33 @@ START_TEST(resources_are_missed_only_where_the_affinities_hold)
     nodes[1]->description->resources->memory_bytes = 8 * GIB;
     const char *text = ask(1, "");
 
-    ck_assert_str_eq(text, "1: n2 is 12GiB of memory short\n2: n1 is excluded: service==db\n");
+    ck_assert_str_eq(text,
+                     "1: n2 is 12GiB of memory short\n2: 2 nodes are excluded by service==db\n");
+}
+END_TEST
+
+START_TEST(affinities_that_leave_no_node_are_both_named)
+{
+    db = service("db");
+    db->spec->task->container->image = fixture_str(&rig.f, "postgres:17");
+    affinity("service==db");
+    affinity("image!=postgres");
+    const char *text = ask(1, "");
+
+    ck_assert_str_eq(
+        text, "3: 2 nodes are excluded by service==db, and n2 is excluded by image!=postgres\n");
+}
+END_TEST
+
+START_TEST(a_service_that_does_not_exist_is_named)
+{
+    db = service("db");
+    db->spec->annotations->name = fixture_str(&rig.f, _i == 0 ? "shop_db" : "shop_cache");
+    affinity("service==db");
+    const char *text = ask(1, "");
+
+    ck_assert_str_eq(text, _i == 0 ? "3: there is no service db; did you mean shop_db?\n"
+                                   : "3: there is no service db\n");
 }
 END_TEST
 
@@ -296,7 +323,7 @@ START_TEST(memory_does_not_help_replicas_that_avoid_each_other)
     web->spec->task->resources->reservations->memory_bytes = 10 * GIB;
     const char *text = ask(4, "");
 
-    ck_assert_str_eq(text, "3: n1 is excluded: the service's tasks must be on different nodes\n");
+    ck_assert_str_eq(text, "3: each task needs a node of its own; add a node\n");
 }
 END_TEST
 
@@ -345,6 +372,8 @@ int main(void)
     tcase_add_test(t, the_host_port_that_is_in_the_way_is_named);
     tcase_add_test(t, replicas_cannot_share_a_host_port);
     tcase_add_test(t, resources_are_missed_only_where_the_affinities_hold);
+    tcase_add_test(t, affinities_that_leave_no_node_are_both_named);
+    tcase_add_loop_test(t, a_service_that_does_not_exist_is_named, 0, 2);
     tcase_add_test(t, a_limit_is_nearer_than_an_affinity);
     tcase_add_test(t, memory_does_not_help_replicas_that_avoid_each_other);
     tcase_add_loop_test(t, both_platforms_are_named, 0, ARRAY_LEN(platforms));
