@@ -449,6 +449,29 @@ uint32_t affinities_weight(const struct group *g, const struct snode *n)
     return weight;
 }
 
+uint64_t affinities_settle_ms(const struct group *g, int64_t wall_ns)
+{
+    const struct scheduler *s = g->scheduler;
+    const Skep__Service *own =
+        g->needs.has_affinities ? store_service(s->store, g->service->id) : NULL;
+
+    if (own == NULL || !service_is_in_stack(own))
+        return 0;
+    int64_t age_ms = (wall_ns - own->meta->created_at) / 1000000;
+
+    if (age_ms < 0 || age_ms >= AFFINITIES_STACK_SETTLE_MS || !table_of(g)->apply)
+        return 0;
+    struct affinity rules[AFFINITIES_MAX];
+    size_t count = placement_affinities(g->revision->spec, rules);
+
+    for (const struct affinity *rule = rules; rule < rules + count; rule++) {
+        if ((rule->apart || rule->weight > 0) && !placement_names(rule, g->revision->spec) &&
+            !mark_named(s, rule, NULL))
+            return (uint64_t)(AFFINITIES_STACK_SETTLE_MS - age_ms);
+    }
+    return 0;
+}
+
 bool affinities_were_waived(const struct group *g)
 {
     return table_of(g)->first;

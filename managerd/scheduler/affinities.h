@@ -22,6 +22,10 @@ bool affinities_refuse(const struct group *g, const struct snode *n);
 char *affinities_reason(const struct group *g, const struct snode *n);
 /* Returns the total weight of g's soft affinities that n meets. */
 uint32_t affinities_weight(const struct group *g, const struct snode *n);
+/* The services of a stack are created one after another. Returns how much longer g's tasks wait for
+ * a service that a soft rule or an anti-affinity names and that has no task yet; usually 0. */
+enum { AFFINITIES_STACK_SETTLE_MS = 1000 };
+uint64_t affinities_settle_ms(const struct group *g, int64_t wall_ns);
 /* Tells whether a rule is waived only until g has a task. The table must be dropped then. */
 bool affinities_were_waived(const struct group *g);
 /* Returns a malloc'ed text that names a task which g needs beside it and no node has, or NULL. */

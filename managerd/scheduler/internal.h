@@ -253,6 +253,9 @@ void snode_count(struct snode *n, struct group *g, int32_t change);
 void snode_failed(struct snode *n, uint64_t group_hash, int64_t at_ns);
 uint32_t snode_failures(const struct snode *n, uint64_t group_hash, int64_t now_ns);
 
+/* group.c */
+bool service_is_in_stack(const Skep__Service *service);
+
 /* ---- filters ---- */
 
 /* In the order in which they are asked; a node counts for the first that refuses it. */

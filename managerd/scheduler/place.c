@@ -293,8 +293,34 @@ static bool place_waiting_with_volumes(const struct round *r, struct group *g)
     return room;
 }
 
+static void block(const struct round *r, struct group *g)
+{
+    g->node_epoch = r->s->node_epoch;
+    g->use_epoch = r->s->use_epoch;
+    g->volume_epoch = r->s->volume_epoch;
+    g->affinity_epoch = r->s->affinity_epoch;
+    group_queue(r->s, g, true);
+}
+
+/* Holds g back, without an explanation, while the rest of its stack may still be on its way. */
+static bool awaits_stack(const struct round *r, struct group *g)
+{
+    affinities_forget(r->s);
+    uint64_t wait_ms = affinities_settle_ms(g, r->env->wall_ns);
+
+    g->retry_at_ms = wait_ms > 0 ? r->env->now_ms + wait_ms : 0;
+    if (wait_ms == 0)
+        return false;
+    g->with_affinities = true;
+    g->explain_at_ms = CORE_NEVER;
+    block(r, g);
+    return true;
+}
+
 bool place_group(const struct round *r, struct group *g)
 {
+    if (awaits_stack(r, g))
+        return true;
     bool updating = group_is_updating(r->s, g), all;
 
     for (struct list *l = g->waiting.next; updating && l != &g->waiting; l = l->next) {
@@ -316,11 +342,7 @@ bool place_group(const struct round *r, struct group *g)
     }
     if (g->waiting_count == 0)
         return true;
-    g->node_epoch = r->s->node_epoch;
-    g->use_epoch = r->s->use_epoch;
-    g->volume_epoch = r->s->volume_epoch;
-    g->affinity_epoch = r->s->affinity_epoch;
-    group_queue(r->s, g, true);
+    block(r, g);
     explain_group(r, g);
     return g->explain_at_ms > r->env->now_ms;
 }

@@ -8,8 +8,6 @@
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"
 
-#define STACK_LABEL "com.docker.stack.namespace"
-
 enum { RELATIVES_MAX = 64 }; /* services that are considered when a new volume gets its node */
 
 struct volume_list {
@@ -471,13 +469,9 @@ static void stay_with_relatives(struct planner *p)
 
 static bool stack_is_settling(const struct planner *p)
 {
-    const Skep__Annotations *named = p->plan.service->spec->annotations;
     int64_t age_ms = (p->r->env->wall_ns - p->plan.service->meta->created_at) / 1000000;
-    bool in_stack = false;
 
-    for (size_t i = 0; i < named->n_labels; i++)
-        in_stack |= strcmp(named->labels[i]->key, STACK_LABEL) == 0;
-    if (!in_stack || age_ms < 0 || age_ms >= VOLUMES_STACK_SETTLE_MS)
+    if (!service_is_in_stack(p->plan.service) || age_ms < 0 || age_ms >= VOLUMES_STACK_SETTLE_MS)
         return false;
     p->item->group->retry_at_ms = p->r->env->now_ms + (uint64_t)(VOLUMES_STACK_SETTLE_MS - age_ms);
     return true;

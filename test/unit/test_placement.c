@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/affinity.h"
+#include "managerd/scheduler/affinities.h"
 #include "test/lib/scheduler_rig.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_affinities.h"
@@ -237,6 +238,43 @@ START_TEST(a_waiting_task_says_why_and_follows)
 }
 END_TEST
 
+#define IN_STACK " annotations.labels[0].key=com.docker.stack.namespace"
+
+static const struct {
+    const char *web, *db, *node;
+} stacks[] = {
+    { IN_STACK RULE(0, "service==~db"), ON("n3"), "n3" },
+    { IN_STACK RULE(0, "service!=~db"), ON("n1"), "n2" },
+    { IN_STACK RULE(0, "service!=db"), ON("n1"), "n2" },
+    { IN_STACK RULE(0, "service==~db"), NULL, "n1" },
+};
+
+/* The clock is set back, because each transaction of the fixture takes a second. */
+START_TEST(a_stack_waits_briefly_for_the_services_that_it_names)
+{
+    add_zones();
+    define("web", stacks[_i].web);
+    int64_t created = store_service(rig.f.s, "web")->meta->created_at;
+
+    add_tasks("web", 1, 1);
+    rig.f.wall_ns = created;
+    ck_assert_uint_le(core_rig_run(&rig), rig.now_ms + AFFINITIES_STACK_SETTLE_MS);
+    ck_assert_str_eq(node_of("web-1"), "");
+    ck_assert_str_eq(error_of("web-1"), "");
+    if (stacks[_i].db != NULL) {
+        define("db", stacks[_i].db);
+        add_tasks("db", 1, 1);
+        rig.f.wall_ns = created;
+        (void)core_rig_run(&rig);
+        ck_assert_str_ne(node_of("db-1"), "");
+    }
+    rig.f.wall_ns = created + (int64_t)AFFINITIES_STACK_SETTLE_MS * 1000000;
+    rig.now_ms += AFFINITIES_STACK_SETTLE_MS;
+    (void)core_rig_run(&rig);
+    ck_assert_str_eq(node_of("web-1"), stacks[_i].node);
+}
+END_TEST
+
 START_TEST(a_cycle_begins_where_all_can_follow)
 {
     add_zones();
@@ -336,6 +374,8 @@ int main(void)
     tcase_add_test(tc, the_clusters_strategy_is_the_default);
     tcase_add_test(tc, random_is_uniform_but_not_even);
     tcase_add_test(tc, a_waiting_task_says_why_and_follows);
+    tcase_add_loop_test(tc, a_stack_waits_briefly_for_the_services_that_it_names, 0,
+                        ARRAY_LEN(stacks));
     tcase_add_test(tc, a_cycle_begins_where_all_can_follow);
     tcase_add_test(tc, cycles_that_share_a_service_meet_on_one_node);
     tcase_add_test(tc, a_soft_rule_gives_way_to_failures);
