@@ -157,13 +157,22 @@ static const struct flag *find_long(struct flags *f, const char *name, size_t si
 static int unknown_flag(const struct flags *f, const char *name, size_t size, struct err *e)
 {
     struct alike a = { .typed = name, .size = size };
+    const char *adding = NULL; /* whoever types --env for an update does not mean --env-rm */
 
     for (; f != NULL; f = f->parent) {
         for (uint32_t i = 0; i < f->count; i++) {
-            if (!f->table[i].hidden)
-                alike_try(&a, f->table[i].name);
+            const char *known = f->table[i].name;
+
+            if (f->table[i].hidden)
+                continue;
+            alike_try(&a, known);
+            if (strlen(known) > size && memcmp(known, name, size) == 0 &&
+                strcmp(known + size, "-add") == 0)
+                adding = known;
         }
     }
+    if (adding != NULL)
+        a.best = adding;
     return err_set(e, ERR_INVALID, "unknown flag: --%.*s%s%s%s", (int)MIN(size, 100), name,
                    a.best != NULL ? "; did you mean --" : "", a.best != NULL ? a.best : "",
                    a.best != NULL ? "?" : "");

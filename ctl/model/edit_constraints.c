@@ -105,8 +105,15 @@ int apply_constraints(struct edit *c, const struct field *f, ProtobufCMessage *m
     Skep__Constraint *typed = NULL;
 
     for (size_t i = 0; i < removed.count; i++) {
+        size_t before = *l.count;
+
         if (l.parse(c->arena, removed.items[i], &typed, NULL) == 0)
             REMOVE_IF(*l.count, *l.items, same_constraint(typed, item));
+        if (is_soft(f) && *l.count == before &&
+            c->warn != NULL) /* Docker is silent for hard ones */
+            c->warn(c->ctx,
+                    arena_printf(c->arena, "the service has no soft constraint %s to remove",
+                                 removed.items[i]));
     }
     for (size_t i = 0; i < added.count; i++) {
         bool there = false;

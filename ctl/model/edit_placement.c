@@ -21,6 +21,19 @@ static bool same_rule(const struct affinity *rule, const char *text)
            other.apart == rule->apart;
 }
 
+/* A stack gives its services' names a prefix, so the rule may not be as it is in the file. */
+static void warn_of_absent(struct edit *c, const Skep__Placement *p, const struct affinity *rule)
+{
+    const char *all = "";
+
+    for (size_t i = 0; i < p->n_affinities; i++)
+        all = arena_printf(c->arena, "%s%s%s", all, i > 0 ? ", " : "", p->affinities[i]);
+    if (c->warn != NULL)
+        c->warn(c->ctx,
+                arena_printf(c->arena, "the service has no affinity %s to remove; it has %s",
+                             affinity_text(c->arena, rule), all[0] != '\0' ? all : "none"));
+}
+
 int apply_affinities(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
 {
     Skep__Placement *p = (Skep__Placement *)m;
@@ -30,7 +43,11 @@ int apply_affinities(struct edit *c, const struct field *f, ProtobufCMessage *m,
     for (size_t i = 0; i < removed.count; i++) {
         if (affinity_parse(removed.items[i], &rule, e) < 0)
             return edit_bad_value(c, f->remove, removed.items[i]);
+        size_t before = p->n_affinities;
+
         REMOVE_IF(p->n_affinities, p->affinities, same_rule(&rule, item));
+        if (p->n_affinities == before)
+            warn_of_absent(c, p, &rule);
     }
     for (size_t i = 0; i < added.count; i++) {
         size_t at = c->update ? 0 : p->n_affinities;

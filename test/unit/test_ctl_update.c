@@ -190,6 +190,28 @@ START_TEST(update_sends)
 END_TEST
 
 static const struct {
+    const char *flag, *warning;
+} removals[] = {
+    { "--affinity-rm=service==db", "has no affinity service==db to remove; it has none" },
+    { "--soft-constraint-rm=node.id==a", "has no soft constraint node.id==a to remove" },
+};
+
+START_TEST(removing_a_rule_that_is_not_there_warns)
+{
+    const char *args[] = { "service", "update", "-d", removals[_i].flag, "api9", NULL };
+    struct fake fake = { 0 };
+
+    fake_fill(&fake);
+    struct result r = fake_run(&fake, args);
+
+    ck_assert_int_eq(r.status, 0);
+    ck_assert_msg(strstr(r.err, removals[_i].warning) != NULL, "%s", r.err);
+    result_free(&r);
+    fake_deinit(&fake);
+}
+END_TEST
+
+static const struct {
     const char *why;
     const char *args[6];
     const char *err;
@@ -289,6 +311,7 @@ int main(void)
     TCase *t = tcase_create("update");
 
     suite_add_tcase(s, t);
+    tcase_add_loop_test(t, removing_a_rule_that_is_not_there_warns, 0, ARRAY_LEN(removals));
     tcase_add_loop_test(t, update_sends, 0, ARRAY_LEN(updates));
     tcase_add_loop_test(t, update_refuses, 0, ARRAY_LEN(refused));
     tcase_add_test(t, rollback_sends_no_spec);
