@@ -42,15 +42,34 @@ const char *extension_flag(const char *key)
     return NULL;
 }
 
-bool extension_is_list(const struct member *setting)
+static bool takes_list(const char *key)
 {
     static const char *const list_keys[] = { "constraints", "soft_constraints", "affinities" };
 
-    for (size_t i = 0; setting->value->kind == VALUE_LIST && i < ARRAY_LEN(list_keys); i++) {
-        if (strcmp(list_keys[i], setting->key) == 0)
+    for (size_t i = 0; i < ARRAY_LEN(list_keys); i++) {
+        if (strcmp(list_keys[i], key) == 0)
             return true;
     }
     return false;
+}
+
+bool extension_is_list(const struct member *setting)
+{
+    /* A list whose entries are all commented out is null. */
+    return (setting->value->kind == VALUE_LIST || setting->value->kind == VALUE_NULL) &&
+           takes_list(setting->key);
+}
+
+const char *extension_misshapen(const struct member *setting)
+{
+    const struct value *v = setting->value;
+    bool fits = v->kind == VALUE_TEXT || extension_is_list(setting);
+
+    for (size_t i = 0; fits && v->kind == VALUE_LIST && i < v->count; i++)
+        fits = v->members[i].value->kind == VALUE_TEXT;
+    if (fits)
+        return NULL;
+    return takes_list(setting->key) ? "must be a list of strings" : "must be a single value";
 }
 
 const char *extension_unknown(struct arena *a, const char *key)
@@ -59,6 +78,10 @@ const char *extension_unknown(struct arena *a, const char *key)
 
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         alike_try(&alike, keys[i].key);
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        if (strcmp(keys[i].flag, key) == 0) /* the option's name, such as affinity */
+            alike.best = keys[i].key;
+    }
     if (alike.best != NULL)
         return arena_printf(a, "unknown key \"%.60s\"; did you mean \"%s\"?", key, alike.best);
     return arena_printf(a, "unknown key \"%.60s\"; docs/compose.md lists the keys of x-skep", key);
@@ -79,9 +102,7 @@ static int put_list(struct options *o, struct origin option, struct err *e)
     for (size_t i = 0; rc == 0 && i < list->count; i++) {
         option.from = &list->members[i];
         option.text = option.from->value->text;
-        rc = option.from->value->kind == VALUE_TEXT
-                 ? options_put(o, &option, e)
-                 : compose_refuse(option.from, option.where, e, "must be a list of strings");
+        rc = options_put(o, &option, e);
     }
     return rc;
 }
@@ -107,10 +128,10 @@ int extension_put(struct options *o, const struct value *service, const char *wh
         if (option.flag == NULL)
             rc = ignore(o, arena_printf(a, "a key of %s", where),
                         extension_unknown(a, setting->key));
+        else if (extension_misshapen(setting) != NULL)
+            rc = compose_refuse(setting, option.where, e, "%s", extension_misshapen(setting));
         else if (extension_is_list(setting))
             rc = put_list(o, option, e);
-        else if (setting->value->kind != VALUE_TEXT)
-            rc = compose_refuse(setting, option.where, e, "must be a single value");
         else
             rc = options_put(o, &option, e);
     }

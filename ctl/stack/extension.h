@@ -8,6 +8,8 @@
 const char *extension_flag(const char *key);
 /* Tells whether the setting is a list, and its option is given once for each item. */
 bool extension_is_list(const struct member *setting);
+/* Returns what the value of a known key must be if it is not that, or else NULL. */
+const char *extension_misshapen(const struct member *setting);
 /* Returns the error message for a key that has no option. */
 const char *extension_unknown(struct arena *a, const char *key);
 /* Adds the options for the `x-skep` of a service, if it has one. where is the service's path. */

@@ -169,6 +169,7 @@ static const struct {
     { WEB("x-skep: {soft_constraints: ['9:node.labels.a>2']}"),
       "'SoftConstraints':['9:node.labels.a>2']" },
     { WEB("x-skep: {strategy: binpack}"), "'Strategy':'binpack'" },
+    { WEB("x-skep: {affinities: null, strategy: binpack}"), "'Strategy':'binpack'}" },
     { WEB("x-skep: {affinities: [service!=~web, service==a.b, service==other, image==web]}\n  a.b: "
           "{image: x, profiles: [off]}"),
       "'Affinities':['service!=~shop_web','service==shop_a-b','service==other','image==web']" },
@@ -309,6 +310,8 @@ static const struct {
     const char *file, *message;
     bool refused;
 } told[] = {
+    { WEB("x-skep: {strategy: [binpack]}"), "x-skep: strategy must be a single value", true },
+    { WEB("x-skep: {affinities: [{a: b}]}"), "x-skep: affinities must be a list of", true },
     { WEB("network_mode: container:a"),
       ":4: services.web.network_mode: a container belongs to one host; write service:NAME", true },
     { WEB("network_mode: service:db\n    ports: [80]") DB,

@@ -225,6 +225,8 @@ static const struct {
     { "deploy: {placement: {constraints: [node.role]}}",
       "f:4: services.web.deploy.placement.constraints: constraint \"node.role\": column 10: "
       "expected" },
+    { "x-skep: {affinities: {service: db}}",
+      "f:4: services.web.x-skep.affinities: must be a list of strings" },
     { "x-skep: {affinities: [service=db]}",
       "f:4: services.web.x-skep.affinities: column 8: expected" },
     { "x-skep: {soft_constraints: [node.labels.a exists, '0:node.id==a']}",

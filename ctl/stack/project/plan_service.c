@@ -174,6 +174,9 @@ static void convert_extension(struct conversion *c, const struct member *m)
         if (flag == NULL) {
             loader_error(c->loader, setting, conversion_where(c, m->key), "%s",
                          extension_unknown(c->arena, setting->key));
+        } else if (setting->value->kind != VALUE_NULL && extension_misshapen(setting) != NULL) {
+            loader_error(c->loader, setting, conversion_where(c, m->key), "%s %s", setting->key,
+                         extension_misshapen(setting));
         } else if (extension_is_list(setting)) {
             for (size_t k = 0; k < setting->value->count; k++)
                 conversion_option(c, m, flag, setting->value->members[k].value->text);
