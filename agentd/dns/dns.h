@@ -11,6 +11,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "agentd/dns/codec.h" /* also for the lookups of agentd/reach */
 #include "agentd/netplan/tables.h"
 #include "common/err.h"
 #include "common/loop.h"

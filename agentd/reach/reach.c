@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agentd/dns/codec.h"
+#include "agentd/dns/dns.h"
 #include "agentd/linux/dial.h"
 #include "agentd/linux/netns.h"
 #include "common/random.h"
