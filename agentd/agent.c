@@ -12,6 +12,7 @@
 #include "agentd/executor/executor.h"
 #include "agentd/fence.h"
 #include "agentd/files/files.h"
+#include "agentd/host_usage.h"
 #include "agentd/images/images.h"
 #include "agentd/inventory.h"
 #include "agentd/link/link.h"
@@ -35,6 +36,7 @@ struct agent {
     struct rpc *rpc;
     struct engine *engine;
     struct task_table table;
+    struct host_usage usage;
     /* The parts, in the order of their creation. Each uses only parts that come before it. */
     struct membership *membership;
     struct description *description;
@@ -171,6 +173,15 @@ static uint64_t on_networks_reset(void *ctx)
     return networks_expect_complete(ag->networks);
 }
 
+static void on_heartbeat(void *ctx, struct arena *a, Skep__NodeHealth *health)
+{
+    struct agent *ag = ctx;
+
+    health->usage = host_usage_get(&ag->usage, "/proc", loop_now_ms(ag->loop));
+    if (networks_net(ag->networks) != NULL)
+        net_list_silent_paths(networks_net(ag->networks), a, health);
+}
+
 static void on_disconnect(void *ctx)
 {
     struct agent *ag = ctx;
@@ -203,6 +214,7 @@ static struct link *new_link(struct agent *ag)
         .on_subscriptions = on_subscriptions,
         .on_networks = on_networks,
         .on_networks_reset = on_networks_reset,
+        .on_heartbeat = on_heartbeat,
         .on_disconnect = on_disconnect,
         .on_removed = on_removed,
         .ctx = ag,

@@ -179,9 +179,13 @@ static int send_beat(struct link *l)
     struct link_call like = { .l = l, .kind = SESSION_CALL_BEAT };
     Skep__HeartbeatRequest m = SKEP__HEARTBEAT_REQUEST__INIT;
     Skep__CertificateRoots roots = SKEP__CERTIFICATE_ROOTS__INIT;
+    Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;
+    CLEANUP_ARENA struct arena a = { 0 };
     const struct identity *id = membership_identity(l->o.membership);
 
     m.session_id = l->session.id;
+    l->o.on_heartbeat(l->o.ctx, &a, &health);
+    m.health = &health;
     if (id != NULL) {
         m.certificate_role = (uint32_t)id->tls.role;
         roots.signer = (char *)id->roots.signer;

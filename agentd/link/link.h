@@ -28,6 +28,8 @@ struct link_options { /* pointers are borrowed */
     /* The complete set of networks is about to be requested. Returns the digest of those that this
      * node has. */
     uint64_t (*on_networks_reset)(void *ctx);
+    /* A heartbeat is about to be sent. Adds this host's measurements, in the arena a. */
+    void (*on_heartbeat)(void *ctx, struct arena *a, Skep__NodeHealth *health);
     /* The session has ended. Its calls are cancelled after this returns. */
     void (*on_disconnect)(void *ctx);
     /* The managers say that this node was removed from the cluster. */

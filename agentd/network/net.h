@@ -116,6 +116,8 @@ void net_set_engine_bridges(struct net *n, const char *const *names, size_t coun
  * the options when net_check() can report the result: within some seconds, or before this returns.
  * A call during a test joins that test, and done is called once. */
 void net_test_paths(struct net *n, void (*done)(void *ctx));
+/* Lists the first few paths on which probes get no answer now. */
+void net_list_silent_paths(const struct net *n, struct arena *a, Skep__NodeHealth *health);
 /* Compares plan and kernel without repairing anything. Fills up to max differences (owned by n,
  * valid until the next call) and returns how many there are in all. */
 size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max);

@@ -13,6 +13,7 @@ enum {
     PROBES_PER_NETWORK_MIN = 16,
     PROBES_TEST_FACTOR = 4, /* a test has little time for all paths */
     ANSWERS_PER_TICK_MAX = 16384,
+    SILENT_PATHS_MAX = 16, /* in one heartbeat */
 };
 
 static void on_tick(void *ctx, uint64_t loop_ms);
@@ -178,6 +179,28 @@ static void on_tick(void *ctx, uint64_t loop_ms)
     }
     if (n->test_done != NULL && !testing)
         end_test(n);
+}
+
+/* ---- for heartbeats ---- */
+
+void net_list_silent_paths(const struct net *n, struct arena *a, Skep__NodeHealth *health)
+{
+    health->silent_paths = arena_array(a, SILENT_PATHS_MAX, sizeof(Skep__SilentPath *));
+    health->n_silent_paths = 0;
+    for (size_t i = 0; i < n->network_count; i++) {
+        const struct network *w = n->networks[i];
+
+        for (size_t k = 0; k < w->paths.count && health->n_silent_paths < SILENT_PATHS_MAX; k++) {
+            if (!w->paths.items[k].silent)
+                continue;
+            Skep__SilentPath *path = ARENA_NEW(a, Skep__SilentPath);
+
+            skep__silent_path__init(path);
+            path->network_id = arena_strdup(a, w->id);
+            path->node_id = arena_strdup(a, w->paths.items[k].node.s);
+            health->silent_paths[health->n_silent_paths++] = path;
+        }
+    }
 }
 
 /* ---- for `ctl network check` ---- */

@@ -12,6 +12,7 @@
 #include "managerd/ca/rotation.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
+#include "managerd/local/state.h"
 #include "proto/dispatcher.pb-c.h"
 
 enum { ASK_CALL_MS = 700, ASK_MS = 1500 }; /* timeout for one manager, and for all of them */
@@ -295,6 +296,7 @@ static void answer_info(struct incoming *in, const char *refused)
 {
     struct calls *calls = calls_of(in);
     Skep__InfoResponse answer = SKEP__INFO_RESPONSE__INIT;
+    Skep__BackupTime backup = SKEP__BACKUP_TIME__INIT;
     char hostname[HOST_NAME_MAX + 1] = "";
     struct err e = { 0 };
 
@@ -322,6 +324,8 @@ static void answer_info(struct incoming *in, const char *refused)
     if (answer.is_manager) {
         fill_raft(calls, &answer, &in->arena);
         fill_cluster(calls, &answer, &in->arena);
+        backup.taken_at = state_backup_time(calls->state_dir, answer.cluster_id);
+        answer.backup = &backup;
         if (store_differs(replica_store(calls->replica)) != 0)
             answer.error = (char *)MANAGER_DIFFERS;
         if (answer.leader_id[0] == '\0' || !answer.quorum) {

@@ -11,6 +11,16 @@
 #include "managerd/peers/peers.h"
 #include "managerd/replica/replica.h"
 
+/* Only the manager that made a backup knows its time, so the leader asks the others. */
+struct backup_survey {
+    uint64_t due_ms;
+    size_t waiting;    /* managers that have yet to answer */
+    bool failed;       /* one of them could not tell */
+    bool complete;     /* all answered in the last round that has ended */
+    int64_t newest_ns; /* of this round so far */
+    int64_t result_ns; /* of that last round */
+};
+
 struct calls {
     const char *state_dir;
     uint32_t election_ms;
@@ -40,7 +50,8 @@ struct calls {
     struct plan_job *plans;          /* the first may be running, the others wait */
     uint64_t logs_due_ms;            /* when calls for logs are checked next */
     struct loop_timer answers_timer; /* when agents still wait for their answers */
-    uint64_t users_refused;          /* certificates for users beyond CONTROL_USERS_MAX */
+    struct backup_survey survey;
+    uint64_t users_refused; /* certificates for users beyond CONTROL_USERS_MAX */
 };
 
 static inline struct calls *calls_of(const struct incoming *in)
@@ -110,6 +121,7 @@ void volume_steps_attach(struct incoming *in, Skep__AssignmentsResponse *answer)
 void volume_steps_announce(struct calls *calls);
 
 /* why_calls.c */
+handler_fn cluster_health_call; /* health_calls.c */
 handler_fn placement_explain_call;
 
 /* plan_calls.c */

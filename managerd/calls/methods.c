@@ -63,6 +63,7 @@ static const struct method methods[] = {
     { M(NETWORK_CHECK),      OPERATORS, LEADER_FORWARD,  &skep__network_check_request__descriptor,      network_check_call },
     { M(PLAN),               OPERATORS, LEADER_FORWARD,  &skep__plan_request__descriptor,               plan_call },
     { M(PLACEMENT_EXPLAIN),  OPERATORS, LEADER_FORWARD,  &skep__placement_explain_request__descriptor,  placement_explain_call },
+    { M(CLUSTER_HEALTH),     OPERATORS, LEADER_FORWARD,  &skep__cluster_health_request__descriptor,     cluster_health_call },
     { M(SWARM_INIT),         LOCAL,     HERE,            &skep__swarm_init_request__descriptor,         swarm_init_call },
     { M(SWARM_JOIN),         LOCAL,     HERE,            &skep__swarm_join_request__descriptor,         swarm_join_call },
     { M(SWARM_LEAVE),        LOCAL,     HERE,            &skep__swarm_leave_request__descriptor,        swarm_leave_call },

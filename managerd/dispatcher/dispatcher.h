@@ -186,4 +186,10 @@ bool dispatcher_session_valid(const struct dispatcher *d, const char *node_id,
 void dispatcher_limits(const struct dispatcher *d, struct dispatcher_limits *ret);
 size_t dispatcher_session_count(const struct dispatcher *d);
 
+enum { DISPATCHER_NODE_PATHS_MAX = 16, DISPATCHER_PATHS_MAX = 2000 };
+/* Lists what the connected nodes have measured, with a limited number of paths for each and in all.
+ */
+void dispatcher_health(const struct dispatcher *d, struct arena *a,
+                       Skep__ClusterHealthResponse *ret);
+
 #endif

@@ -33,6 +33,17 @@ struct allowance {
     uint64_t since_ms; /* time of the last refill; 0: never used, so full */
 };
 
+/* What the agent's last heartbeat has measured. */
+struct session_health {
+    bool measured;
+    uint32_t cpu_ppm;
+    uint64_t memory_bytes;
+    struct silent_path {
+        struct id network, node;
+    } * paths;
+    size_t path_count;
+};
+
 struct session {
     char node_id[ID_CHARS + 1];
     struct id id;
@@ -91,6 +102,8 @@ struct session {
     char held_address[64];
     uint64_t held_ms; /* when to try storing `held` again */
     struct allowance descriptions, texts;
+
+    struct session_health health;
 
     uint64_t register_window_ms; /* start of the current window */
     uint32_t register_count;
@@ -220,6 +233,9 @@ void files_mark(struct dispatcher *d, const Skep__Task *before, const Skep__Task
 bool files_answer(struct session *s, struct assignments *an, const Skep__Task *t);
 /* Tells the agent to forget what no task of its node needs any more. */
 void files_take_back(struct session *s, struct assignments *an);
+
+/* health.c: replaces h by what an agent has sent, which may be NULL. */
+void health_take(struct session_health *h, const Skep__NodeHealth *sent);
 
 /* logins.c */
 /* Returns the cluster's login for t's image while t may have to pull it, and "" otherwise. */

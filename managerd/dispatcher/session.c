@@ -89,6 +89,7 @@ void session_drop(struct dispatcher *d, struct session *s)
     if (d->taken == s)
         d->taken = NULL;
     free(s->held);
+    free(s->health.paths);
     assign_forget(s);
     networks_forget(d, s);
     free(s);
@@ -277,6 +278,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
 
     session_return_calls(d, s);
     assign_forget(s);
+    health_take(&s->health, NULL);
     s->id = id_from_prng(c->env->prng);
     (void)snprintf(s->boot_id, sizeof(s->boot_id), "%s", req->boot_id);
     s->closed = s->missed = false;
@@ -321,6 +323,7 @@ int dispatcher_beat(struct dispatcher *d, const struct dispatcher_call *c,
     if (s == NULL)
         return -ERR_STALE;
     s->managers_told = d->managers_version;
+    health_take(&s->health, req->health);
     if (req->description != NULL)
         queue_ready(d, c, req->description);
     *ret_beat_ms = s->beat_ms = next_beat_ms(d, c->env);

@@ -125,6 +125,8 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__network_create_response__descriptor,
     &skep__placement_explain_request__descriptor,
     &skep__placement_explain_response__descriptor,
+    &skep__cluster_health_request__descriptor,
+    &skep__cluster_health_response__descriptor,
     &skep__network_check_request__descriptor,
     &skep__network_check_response__descriptor,
     &skep__secret_create_response__descriptor,
