@@ -72,26 +72,39 @@ static int open_socket(const struct addrinfo *at, bool tls, unsigned tries, stru
     return s->fd < 0 ? err_errno(e, -s->fd, "listen at %.60s port %u", number, s->port) : 0;
 }
 
-int ui_listen(struct arena *a, const char *address, bool tls, struct ui_socket *ret, struct err *e)
+int ui_listen_parse(struct arena *a, const char *address, const char **ret_host, int *ret_port,
+                    struct err *e)
 {
-    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
-    struct addrinfo *found = NULL;
     const char *port = NULL;
-    uint64_t number = UI_PORT;
+    uint64_t number = 0;
 
-    if (!split(arena_strdup(a, address), &ret->host, &port) ||
+    *ret_port = -1;
+    if (!split(arena_strdup(a, address), ret_host, &port) ||
         (port != NULL && (text_parse_u64(port, &number, NULL) < 0 || number > UINT16_MAX)))
         return err_set(e, ERR_INVALID,
                        "invalid --listen \"%.100s\": write ADDRESS:PORT, such as 127.0.0.1:%d or "
                        "[::1]:%d",
                        address, UI_PORT, UI_PORT);
-    int rc = getaddrinfo(ret->host[0] != '\0' ? ret->host : NULL, "0", &hints, &found);
+    if (port != NULL)
+        *ret_port = (int)number;
+    return 0;
+}
 
+int ui_listen(struct arena *a, const char *address, bool tls, struct ui_socket *ret, struct err *e)
+{
+    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
+    struct addrinfo *found = NULL;
+    int port = -1;
+    int rc = ui_listen_parse(a, address, &ret->host, &port, e);
+
+    if (rc < 0)
+        return rc;
+    rc = getaddrinfo(ret->host[0] != '\0' ? ret->host : NULL, "0", &hints, &found);
     if (rc != 0)
         return err_set(e, ERR_INVALID, "invalid --listen \"%.100s\": %s", address,
                        gai_strerror(rc));
-    ret->port = (unsigned)number;
-    rc = open_socket(found, tls, port != NULL ? 1 : UI_PORT_TRIES, ret, e);
+    ret->port = port >= 0 ? (unsigned)port : UI_PORT;
+    rc = open_socket(found, tls, port >= 0 ? 1 : UI_PORT_TRIES, ret, e);
     freeaddrinfo(found);
     return rc;
 }
