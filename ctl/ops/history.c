@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/level.h"
+#include "common/message.h"
 #include "common/text.h"
 #include "ctl/model/kinds.h"
 #include "ctl/ops/service.h"
@@ -249,6 +250,58 @@ int history_compare(struct context *c, const Skep__HistoryEntry *from, const Ske
     if (rc == 0)
         *ret = all;
     return rc;
+}
+
+/* A stack's rollback does not undo a restart, so force_update is left out. */
+static int is_alike(struct context *c, const Skep__HistoryEntry *a, const Skep__HistoryEntry *b,
+                    bool *ret, struct err *e)
+{
+    *ret = a->n_members == b->n_members;
+    for (size_t i = 0; *ret && i < a->n_members; i++) {
+        const Skep__HistoryMember *pair[2] = { a->members[i], b->members[i] };
+        Skep__ServiceSpec specs[2];
+        Skep__TaskSpec tasks[2];
+
+        *ret = strcmp(pair[0]->name, pair[1]->name) == 0;
+        if (!*ret || (pair[0]->spec_version == pair[1]->spec_version &&
+                      strcmp(pair[0]->service_id, pair[1]->service_id) == 0))
+            continue;
+        for (size_t k = 0; k < 2; k++) {
+            const Skep__ServiceSpec *spec = NULL;
+            int rc = spec_of(c, pair[k], &spec, e);
+
+            if (spec == NULL)
+                return rc;
+            specs[k] = *spec;
+            tasks[k] = spec->task != NULL ? *spec->task : (Skep__TaskSpec)SKEP__TASK_SPEC__INIT;
+            tasks[k].force_update = 0;
+            specs[k].task = &tasks[k];
+        }
+        specs[1].form = specs[0].form;
+        *ret = message_equal(&specs[0].base, &specs[1].base);
+    }
+    return 0;
+}
+
+int history_stack_alternative(struct context *c, const Skep__History *h,
+                              const Skep__HistoryEntry **ret, struct err *e)
+{
+    int rc = history_stack_target(h, ret, e);
+
+    for (size_t i = h->n_entries - 1; rc == 0 && i-- > 0;) {
+        bool passed_over = holds_failure(h, h->entries[i]);
+
+        if (!passed_over)
+            rc = is_alike(c, h->entries[i], history_latest(h), &passed_over, e);
+        *ret = h->entries[i];
+        if (rc == 0 && !passed_over)
+            return 0;
+    }
+    return rc < 0 ? rc
+                  : err_set(e, ERR_PRECONDITION,
+                            "stack %s has no earlier revision that worked and differs from the "
+                            "current one",
+                            h->stack);
 }
 
 /* ---- rows ---- */

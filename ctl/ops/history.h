@@ -23,6 +23,11 @@ const Skep__HistoryEntry *history_last_good(const Skep__History *h);
 int history_stack_target(const Skep__History *h, const Skep__HistoryEntry **ret,
                          struct err *e) MUST_CHECK;
 
+/* Like history_stack_target(), but passes over revisions to which a rollback would change nothing,
+ * such as the one before a restart. */
+int history_stack_alternative(struct context *c, const Skep__History *h,
+                              const Skep__HistoryEntry **ret, struct err *e) MUST_CHECK;
+
 /* How one service differs between two revisions. */
 struct history_change {
     const char *service;

@@ -33,6 +33,9 @@ def check_service(browser: Browser) -> None:
 
     browser.go("#/stacks/it's%20%3Cb%3E")
     open_dialog(browser, "rollback-stack", "'it'\\''s <b>'")
+    # The revision before the restart would change nothing, so the one before the scaling is proposed.
+    browser.wait_text("ctl stack rollback --to 2 ", "dialog .command")
+    browser.wait_text("1 to stop", "dialog")
     browser.choose("dialog select", "1")
     browser.wait_text("ctl stack rollback --to 1 ", "dialog .command")
     apply(browser)

@@ -100,7 +100,7 @@ static int roll_back_to(struct context *c, struct ui_action *action, const Skep_
 {
     const Skep__HistoryEntry *to = NULL;
     int rc = action->revision[0] != '\0' ? history_find(h, action->revision, &to, e)
-                                         : history_stack_target(h, &to, e);
+                                         : history_stack_alternative(c, h, &to, e);
 
     if (rc < 0)
         return rc;
