@@ -247,6 +247,8 @@ static void fake_rest(struct fake *k, const struct client_wire *w, struct client
         answer(f, &((Skep__InfoRequest)SKEP__INFO_REQUEST__INIT).base);
     } else if (w->method == SKEP__METHOD__METHOD_NETWORK_CHECK && k->check != NULL) {
         answer(f, &k->check->base);
+    } else if (w->method == SKEP__METHOD__METHOD_CLUSTER_HEALTH && k->health != NULL) {
+        answer(f, &k->health->base);
     } else if (w->method == SKEP__METHOD__METHOD_SWARM_JOIN) {
         k->joined_with = arena_strdup(&k->arena, ((const Skep__SwarmJoinRequest *)w->body)->token);
         answer(f, &((Skep__SwarmJoinResponse)SKEP__SWARM_JOIN_RESPONSE__INIT).base);

@@ -46,6 +46,7 @@ struct fake {
     Skep__Method sent_file; /* the last call that makes, changes or removes a secret or config … */
     const ProtobufCMessage *sent_file_request; /* … and its request */
     const Skep__NetworkCheckResponse *check;   /* the answer to network check */
+    const Skep__ClusterHealthResponse *health;
     const Skep__LogsReadResponse *logs;
     const Skep__LogsReadResponse *first_logs; /* before those; then the subscription is lost once */
     bool logs_lost;

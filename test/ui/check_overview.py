@@ -15,7 +15,9 @@ MARKUP = "<img src=x id=injected>"
 # One script loads the snapshot and draws the view, so no event of the real stream can come between.
 DRAW = """
 const [snapshot, change, name, params, selectors, done] = arguments;
-Promise.all([import('/state.js'), import(`/views/${name}.js`)]).then(([{applySnapshot, applyChange}, {mount}]) => {
+const modules = ['/state.js', '/health.js', `/views/${name}.js`].map(path => import(path));
+Promise.all(modules).then(([{applySnapshot, applyChange}, {setHealth}, {mount}]) => {
+  setHealth(snapshot.health ?? {});
   const root = document.createElement('div');
   applySnapshot(snapshot);
   const view = mount(root, params);
@@ -77,8 +79,56 @@ def check_problems(browser: Browser) -> None:
     # A new service whose only task has failed for good is down, and not still starting.
     state = snapshot([node("a")], [service("loop", running=0, updatedAt=time.time() * 1000)], crashes[:1])
     expect(draw(browser, "services", state, [".service .badge"]), [["Down"]])
+    # A Compose project's migration is a replicated service that exits for good.
+    done = task("once", 1, "a", state="complete", desired="shutdown")
+    for may_exit, text in ((True, "Completed"), (False, "Down")):
+        state = snapshot([node("a")], [service("once", running=0, mayExit=may_exit)], [done])
+        expect(draw(browser, "services", state, [".service .badge"]), [[text]])
     state = snapshot([node("a")], [service("cron", running=0, schedule="@daily", lastRun="timed out")], [])
     expect(draw(browser, "services", state, [".service .badge"]), [["Last run failed"]])
+
+
+def check_ages(browser: Browser) -> None:
+    """Each limit of deploy/monitoring/alerts.yml, from both sides."""
+    now, hour, day = time.time() * 1000, 3600e3, 24 * 3600e3
+
+    def volume(name: str, **fields: Any) -> Row:
+        return dict(id=name, name=name, holder="a", holderName="a", services=["db"], backedUpAt=0, missing=False,
+                    standby="b", standbyAt=0, standbyError="", move="", moveError="") | fields
+
+    state = snapshot(
+        [node("a", certificateIssuedAt=now - 84 * day, certificateExpiresAt=now + 16 * day),
+         node("b", certificateIssuedAt=now - 86 * day, certificateExpiresAt=now + 14.5 * day),
+         node("off", state="down", availability="drain")], [service("db")], [task("db", 1, "a")])
+    state["cluster"]["createdAt"] = now - day
+    state["volumes"] = [volume("cache"), volume("fresh", backedUpAt=now - 47 * hour, standbyAt=now - 2 * hour),
+                        volume("old", backedUpAt=now - 49 * hour), volume("late", standbyAt=now - 4 * hour),
+                        volume("unclaimed", backedUpAt=1, services=[]), volume("uncopied")]
+    state["health"] = dict(rootExpiresAt=now + 29.5 * day, backedUpAt=0,
+                           standbyIntervals=dict(fresh=hour, late=hour, uncopied=hour))
+    subjects = [".problem > :nth-child(2)", ".health .more span"]
+    expect(draw(browser, "overview", state, subjects),
+           [["Cluster default has a root CA that expires in 29 days", "Cluster default has no recent backup",
+             "Host b has a certificate that expires in 14 days", "Volume late has no current standby copy",
+             "Volume old has no recent backup"], ["Showing 5 of 6"]])
+    state.update(nodes=state["nodes"][:1], volumes=[])
+    for backup in (now - 47 * hour, None):
+        state["health"] = dict(rootExpiresAt=now + 31 * day, backedUpAt=backup)
+        expect(draw(browser, "overview", state, [".verdict h2"]), [["Everything is healthy"]])
+    state["health"] = dict(error="too old")
+    expect(draw(browser, "overview", state, [".verdict h2"]), [["No known problems"]])
+
+
+def check_paths_and_usage(browser: Browser) -> None:
+    state = snapshot([node("a"), node("b", reservedCpus=2), node("c"), node("z", state="down")], [], [])
+    state["networks"] = [dict(id="n", name="back")]
+    state["health"] = dict(usage=dict(a=dict(cpu=0.25, memory=2 << 30), b=dict(cpu=0.75, memory=1 << 30)),
+                           paths=[{"from": x, "to": y, "network": "n"} for x, y in ("ac", "bc", "ca", "az")])
+    selectors = [".problem > :nth-child(2)", ".resources .muted", ".stat:has(.gauge) .stat-value", ".host .mark"]
+    subjects, hosts, totals, marks = draw(browser, "overview", state, selectors)
+    expect(subjects, ["Host c cannot reach a and b", "Host z is down"])
+    expect(hosts[2:], ["1 of 4 cores", "2 of 8 GiB", "3 of 4 cores", "1 of 8 GiB", "– of 4 cores", "– of 8 GiB"])
+    expect((totals, len(marks)), (["50 %", "19 %"], 1))
 
 
 def check_changes(browser: Browser) -> None:
@@ -132,6 +182,8 @@ def check(browser: Browser) -> None:
     browser.go("#/none")
     try:
         check_problems(browser)
+        check_ages(browser)
+        check_paths_and_usage(browser)
         check_changes(browser)
         check_long_lists(browser)
         check_markup_stays_text(browser)

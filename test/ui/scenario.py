@@ -21,7 +21,7 @@ from cluster import IMAGE, create, ctl, field, lab
 MARKUP = "<img/src=x/id=injected><script>alert(1)</script>"
 SECRET = "the-data-of-a-secret"
 PASSWORD = "the-password-in-the-environment"
-LONG_STEPS = ("check_actions", "check_service")
+LONG_STEPS = ("check_actions", "check_service", "check_trouble")
 
 # Keeps a copy of all that the page receives, streams included, and of every violation of its policy.
 RECORDER = """

@@ -1,4 +1,4 @@
-/* Tests the actions of `ctl ui`, its network check and its events against a fake manager. */
+/* Tests the actions of `ctl ui`, its network check, health and events against a fake manager. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,6 +6,7 @@
 #include "ctl/api/ui/action.h"
 #include "ctl/api/ui/changes.h"
 #include "ctl/api/ui/event_stream.h"
+#include "ctl/api/ui/health.h"
 #include "ctl/api/ui/network_check.h"
 #include "test/lib/ctl_fake.h"
 
@@ -170,6 +171,52 @@ START_TEST(the_network_check_tells_what_it_has_left_out)
 }
 END_TEST
 
+static const char *health_at(uint64_t now_ms)
+{
+    json_t *health = NULL;
+
+    if (ui_health_get(&c, now_ms, &health, &e) < 0)
+        return "failed";
+    CLEANUP_FREE char *text = json_dumps(health, JSON_COMPACT);
+
+    json_decref(health);
+    return arena_strdup(&arena, text);
+}
+
+START_TEST(pages_share_one_answer_about_health)
+{
+    enum { HOUR_MS = 3600 * 1000 };
+    static const char expected[] =
+        "{\"usage\":{\"a\":{\"cpu\":0.25,\"memory\":7}},"
+        "\"paths\":[{\"from\":\"a\",\"to\":\"b\",\"network\":\"n\"}],"
+        "\"standbyIntervals\":{},\"rootExpiresAt\":5,\"backedUpAt\":null}";
+    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    Skep__NodeHealth node = SKEP__NODE_HEALTH__INIT, old_agent = node;
+    Skep__HostUsage usage = SKEP__HOST_USAGE__INIT;
+    Skep__SilentPath path = SKEP__SILENT_PATH__INIT;
+
+    usage.cpu_ppm = 250000;
+    usage.memory_bytes = 7;
+    path.network_id = (char *)"n";
+    path.node_id = old_agent.node_id = (char *)"b";
+    node.node_id = (char *)"a";
+    node.usage = &usage;
+    node.n_silent_paths = 1;
+    node.silent_paths = (Skep__SilentPath *[]){ &path };
+    health.n_nodes = 2;
+    health.nodes = (Skep__NodeHealth *[]){ &node, &old_agent };
+    health.root_ca_expires_at = 5000000;
+    k.health = &health;
+    ck_assert_str_eq(health_at(0), expected);
+    k.health = NULL; /* the manager fails */
+    ck_assert_str_eq(health_at(UI_HEALTH_KEEP_MS - 1), expected);
+    ck_assert_str_eq(health_at(HOUR_MS), "failed");
+    k.health = &health;
+    ck_assert_str_eq(health_at(HOUR_MS + 1), "failed");
+    ck_assert_str_eq(health_at(2 * (uint64_t)HOUR_MS), expected);
+}
+END_TEST
+
 START_TEST(the_stream_has_the_newest_events_once)
 {
     static const char head[] = "event: events\ndata: ";
@@ -215,6 +262,7 @@ int main(void)
     tcase_add_test(t, a_restart_forces_an_update);
     tcase_add_loop_test(t, an_outdated_plan_is_not_applied, 0, 2);
     tcase_add_test(t, the_network_check_tells_what_it_has_left_out);
+    tcase_add_test(t, pages_share_one_answer_about_health);
     tcase_add_test(t, the_stream_has_the_newest_events_once);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);

@@ -1,6 +1,7 @@
 /* Lists the routes of `ctl ui`. The server itself answers the static files and GET /api/state. */
 #include "ctl/api/ui/changes.h"
 #include "ctl/api/ui/event_stream.h"
+#include "ctl/api/ui/health.h"
 #include "ctl/api/ui/network_check.h"
 #include "ctl/api/ui/service_handlers.h"
 #include "ctl/api/ui/ui.h"
@@ -11,6 +12,7 @@ const struct ui_route ui_routes[] = {
     { "POST", "/api/changes/plan",   true,  ui_change_plan },
     { "POST", "/api/changes/apply",  true,  ui_change_apply },
     { "POST", "/api/networks/check", false, ui_network_check },
+    { "GET",  "/api/health",         false, ui_health },
     { "GET",  "/api/events",         false, ui_event_stream },
     { "GET",  "/api/services/*/why", false, ui_service_why },
     { "GET",  "/api/services/*/history", false, ui_history },

@@ -133,6 +133,7 @@ json_t *ui_node_row(const Skep__Node *n, const struct ui_totals *t)
     set_cpus(row, "reservedCpus", t->nano_cpus);
     set_number(row, "reservedMemory", t->memory_bytes);
     set_number(row, "maxTasks", n->spec->max_tasks);
+    set_time(row, "certificateIssuedAt", n->certificate_issued_at);
     set_time(row, "certificateExpiresAt", n->certificate_expires_at);
     set_time(row, "drainDeadline", n->drain_deadline);
     for (size_t i = 0; a != NULL && i < a->n_labels; i++) /* skips a key that is not UTF-8 */
@@ -172,6 +173,9 @@ static void set_task_spec(json_t *row, const Skep__TaskSpec *task)
     set_text(row, "image", task->container != NULL ? task->container->image : "");
     for (size_t i = 0; i < task->n_networks; i++)
         add_text(networks, task->networks[i]->target);
+    set_bool(row, "mayExit",
+             task->restart != NULL &&
+                 task->restart->condition != SKEP__RESTART_CONDITION__RESTART_ANY);
     set_cpus(row, "reservedCpus", reserved.nano_cpus);
     set_number(row, "reservedMemory", reserved.memory_bytes);
     set_cpus(row, "limitCpus", limits.nano_cpus);

@@ -50,12 +50,15 @@ function deliver(block, handlers) {
   if (data.length > 0 && Object.hasOwn(handlers, name)) handlers[name]?.(JSON.parse(data.join('\n')));
 }
 
-/** @param {Response} response @param {EventHandlers} handlers @param {AbortSignal} signal */
-async function readEvents(response, handlers, signal) {
+/** @param {Response} response @param {EventHandlers} handlers @param {AbortSignal} signal @param {number} [silenceMs] */
+async function readEvents(response, handlers, signal, silenceMs) {
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let pending = '';
   while (reader) {
+    // A tunnel that has stalled does not end the stream.
+    const watchdog = silenceMs && window.setTimeout(() => reader.cancel(), silenceMs);
     const { value } = await reader.read().catch(() => ({ value: undefined }));
+    window.clearTimeout(watchdog);
     if (value === undefined) return;
     // A snapshot has megabytes and arrives in many pieces, so only the new piece is searched.
     const complete = value.includes('\n');
@@ -72,7 +75,8 @@ async function readEvents(response, handlers, signal) {
  * Browsers allow six connections per host, so the stream is closed while the tab is hidden.
  * @param {string | (() => string)} path a function is asked again for each connection
  * @param {EventHandlers} handlers by the event's name
- * @param {{onOpen?: () => void, onError?: (error: ApiError) => void}} [hooks] onOpen runs at each connection
+ * @param {{onOpen?: () => void, onError?: (error: ApiError) => void, silenceMs?: number}} [hooks] onOpen runs at each
+ *   connection, and one that brings nothing for silenceMs counts as ended
  * @returns {{close: () => void}}
  */
 export function stream(path, handlers, hooks = {}) {
@@ -84,17 +88,19 @@ export function stream(path, handlers, hooks = {}) {
     abort = new AbortController();
     const { signal } = abort;
     let failure = new ApiError('The connection to "ctl ui" has ended.', 0);
+    let openedAt = Infinity;
     try {
       const response = await request(typeof path === 'string' ? path : path(), { signal });
-      delay = 500;
+      openedAt = Date.now();
       hooks.onOpen?.();
-      await readEvents(response, handlers, signal);
+      await readEvents(response, handlers, signal, hooks.silenceMs);
     } catch (error) {
       failure = error instanceof ApiError ? error : new ApiError(errorText(error), 0);
     }
     if (signal.aborted) return;
     abort.abort();
-    delay = Math.min(delay * 2, 8000);
+    // A stream that ends as soon as it has opened counts as a failure too.
+    delay = Date.now() - openedAt > 5000 ? 1000 : Math.min(delay * 2, 8000);
     timer = window.setTimeout(connect, delay);
     hooks.onError?.(failure);
   }

@@ -4,6 +4,7 @@ import { ApiError, errorText, postJson } from './api.js';
 import { h, patch } from './dom.js';
 import { ago } from './format.js';
 import { isRisky, planView } from './plan.js';
+import { sentence } from './problems.js';
 import { notice } from './widgets.js';
 
 /**
@@ -34,10 +35,11 @@ const TOAST_MS = 5000;
 
 const toasts = document.body.appendChild(h('div', { class: 'toasts', role: 'status' }));
 
-/** @param {string} text */
-function toast(text) {
-  const element = toasts.appendChild(notice('ok', text));
-  window.setTimeout(() => element.remove(), TOAST_MS);
+/** A failure stays until the user dismisses it. @param {'ok' | 'bad'} tone @param {string} text */
+function toast(tone, text) {
+  const element = toasts.appendChild(notice(tone, text));
+  if (tone === 'ok') window.setTimeout(() => element.remove(), TOAST_MS);
+  else element.append(h('button', { class: 'button', type: 'button', onclick: () => element.remove() }, 'Dismiss'));
 }
 
 /** Selects the command instead if the browser denies access to the clipboard. @param {Event} event */
@@ -111,6 +113,7 @@ class ChangeDialog {
     const stepper = (/** @type {number} */ step, /** @type {string} */ name, /** @type {string} */ sign) => h('button', {
       class: 'button', type: 'button', 'aria-label': name,
       onclick: () => {
+        if (this.applying) return;
         this.count.stepUp(step);
         this.edit();
       },
@@ -148,6 +151,7 @@ class ChangeDialog {
     }
     this.asking = false;
     if (edits !== this.edits) {
+      window.clearTimeout(this.timer);
       this.ask();
       return;
     }
@@ -165,11 +169,15 @@ class ChangeDialog {
     try {
       await postJson('/api/changes/apply', { ...request, version, revision });
       this.dialog.close();
-      toast(`${this.change.title}: the managers have accepted the change.`);
+      toast('ok', `${this.change.title}: the managers have accepted the change.`);
       return;
     } catch (error) {
       const outdated = error instanceof ApiError && error.status === 409;
       this.applyError = outdated ? errorText(error) : `The change was not confirmed: ${errorText(error)}`;
+    }
+    if (!this.dialog.open) {
+      toast('bad', `${this.change.title}: ${this.applyError}`);
+      return;
     }
     this.applying = this.current = false;
     this.draw();
@@ -197,7 +205,7 @@ class ChangeDialog {
       this.applyError && notice('warn', this.applyError),
       h('section', { key: 'plan', class: 'plan', 'aria-busy': String(!this.current) },
         h('h3', null, 'Plan'),
-        problem && notice('bad', problem),
+        problem && notice('bad', sentence(problem), ' ', h('button', { class: 'link', type: 'button', onclick: () => this.edit() }, 'Try again')),
         plan && (changes ? planView(plan) : h('p', { class: 'plan-note muted' }, 'Nothing would change.')),
         !problem && !plan && h('p', { class: 'plan-note muted' }, 'The leader is computing the plan…')),
       answer && commandView(answer.command));

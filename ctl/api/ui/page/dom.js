@@ -24,6 +24,8 @@ function dispatch(event) {
 /** @param {HTMLElement | SVGElement} element @param {string} name @param {unknown} value */
 function setProp(element, name, value) {
   if (NOT_ATTRIBUTES.has(name)) return;
+  // An option ignores the attribute once the user has chosen it.
+  if (name === 'selected' && element instanceof HTMLOptionElement) element.selected = Boolean(value);
   if (name.startsWith('on')) {
     element.addEventListener(name.slice(2), dispatch);
   } else if (name === 'style') {

@@ -49,7 +49,11 @@ function startThemeSwitch() {
   button.addEventListener('click', () => {
     theme = THEMES[(THEMES.indexOf(theme) + 1) % THEMES.length] ?? 'system';
     apply();
-    localStorage.setItem('theme', theme);
+    try {
+      localStorage.setItem('theme', theme);
+    } catch {
+      // The choice then lasts until the page is reloaded.
+    }
   });
 }
 

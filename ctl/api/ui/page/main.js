@@ -1,7 +1,9 @@
 // Starts the page and shows the view that the address names.
 
+import { errorText } from './api.js';
 import { byId, h, patch } from './dom.js';
 import { drawFrame, startFrame } from './frame.js';
+import { watchHealth } from './health.js';
 import { connect, state, subscribe } from './state.js';
 import { empty, pageHead } from './widgets.js';
 
@@ -103,11 +105,17 @@ function draw() {
     patch(root, empty(state.outage && module ? 'There is nothing to show yet' : 'Loading the cluster…'));
     return;
   }
-  if (!view) {
-    root.replaceChildren();
-    view = module.mount(root, route.params);
+  try {
+    if (!view) {
+      root.replaceChildren();
+      view = module.mount(root, route.params);
+    }
+    view.update();
+  } catch (error) {
+    // The view would otherwise stay as it was, and look current.
+    root.replaceChildren(empty('This view cannot be shown', errorText(error)));
+    reportError(error);
   }
-  view.update();
 }
 
 window.addEventListener('hashchange', () => {
@@ -125,4 +133,5 @@ load(route.loader).then(() => window.setTimeout(() => ROUTES.forEach(([, , loade
 startFrame();
 subscribe(draw);
 connect();
+watchHealth(draw);
 draw();

@@ -1,9 +1,11 @@
-// Finds what is wrong in the cluster, and why.
+// Finds what is wrong in the cluster, and why. The limits of ages are those of deploy/monitoring/alerts.yml.
 
-import { ago, capitalize, clock, compareNames, number, plural } from './format.js';
+import { ago, capitalize, clock, compareNames, duration, few, number, plural } from './format.js';
+import { failingPaths, health } from './health.js';
 import { state, tasksOfService } from './state.js';
 import {
-  SEVERITY, hasEnded, hasFailed, isJob, isProblem, isWanted, nodeName, recentFailures, serviceStatus, taskReason, taskStatus,
+  SEVERITY, hasEnded, hasFailed, isJob, isProblem, isRetired, isWanted, nodeName, recentFailures, serviceStatus, taskReason,
+  taskStatus,
 } from './status.js';
 import { href } from './widgets.js';
 
@@ -13,10 +15,56 @@ import { href } from './widgets.js';
 /** A tone, the end of a sentence that begins with the subject, and the reason. @typedef {[Tone, string, string]} Finding */
 /** @typedef {{tone: Tone, kind: string, name: string, what: string, reason: string, link: string}} Problem */
 
-const KINDS = ['Host', 'Service', 'Volume', 'Network'];
+const KINDS = ['Cluster', 'Host', 'Service', 'Volume', 'Network'];
+const MINUTE_MS = 60000;
+const DAY_MS = 24 * 60 * MINUTE_MS;
+const BACKUP_AGE_MAX_MS = 2 * DAY_MS;
+const FIRST_BACKUP_MS = 60 * MINUTE_MS;
+const STANDBY_INTERVALS_MAX = 3;
+const FIRST_STANDBY_MS = 15 * MINUTE_MS;
+const ROOT_LIFE_MIN_MS = 30 * DAY_MS;
+// Nodes renew their certificates before 80 % of the lifetime has passed.
+const CERTIFICATE_AGE_MAX = 0.85;
+
+/** @param {import('./types.js').Cluster} cluster @returns {Generator<Finding>} */
+function* clusterFindings(cluster) {
+  const { rootExpiresAt, backedUpAt } = health;
+  const now = Date.now();
+  if (rootExpiresAt > 0 && rootExpiresAt - now < ROOT_LIFE_MIN_MS) {
+    yield ['bad', rootExpiresAt > now ? `has a root CA that expires in ${duration(rootExpiresAt - now)}` : 'has an expired root CA',
+      'All certificates end with it. Run "ctl swarm ca --rotate".'];
+  }
+  if (backedUpAt !== null && now - backedUpAt > BACKUP_AGE_MAX_MS && now - cluster.createdAt > FIRST_BACKUP_MS) {
+    yield ['warn', 'has no recent backup',
+      `${backedUpAt ? `The last one was made ${ago(backedUpAt)}` : 'None was made yet'}. Run "ctl cluster backup FILE" on a manager.`];
+  }
+}
+
+/**
+ * Names the host that has the most failing paths first, because it is their likely cause, and names each path once.
+ * @returns {Generator<[string, Finding]>} with the host's ID
+ */
+function* pathFindings() {
+  let paths = failingPaths();
+  while (paths.length > 0) {
+    /** @type {Map<string, Set<string>>} */
+    const peers = new Map();
+    for (const { from, to } of paths) {
+      peers.set(from, (peers.get(from) ?? new Set()).add(to));
+      peers.set(to, (peers.get(to) ?? new Set()).add(from));
+    }
+    const [host, others] = [...peers].reduce((a, b) => ((b[1].size - a[1].size || compareNames(a[0], b[0])) > 0 ? b : a));
+    const own = (/** @type {{from: string, to: string}} */ path) => path.from === host || path.to === host;
+    const networks = [...new Set(paths.filter(own).map((path) => state.networks.get(path.network)?.name ?? ''))].sort(compareNames);
+    yield [host, ['bad', `cannot reach ${few([...others].map(nodeName).sort(compareNames))}`,
+      `Packets are lost in the ${networks.length > 1 ? 'networks' : 'network'} ${few(networks)}. Check the firewalls between these hosts.`]];
+    paths = paths.filter((path) => !own(path));
+  }
+}
 
 /** @param {Node} node @returns {Generator<Finding>} */
 export function* nodeFindings(node) {
+  if (isRetired(node)) return;
   if (node.state !== 'ready') {
     const since = node.since ? `Since ${clock(node.since)}` : '';
     const reason = [since, node.message].filter(Boolean).join(': ');
@@ -26,8 +74,12 @@ export function* nodeFindings(node) {
     if (node.diskFull) yield ['warn', 'takes no new tasks', node.diskFull];
     if (node.faults.length > 0) yield ['warn', 'is impaired', node.faults.join('; ')];
   }
-  if (node.certificateExpiresAt && node.certificateExpiresAt < Date.now()) {
-    yield ['bad', 'has an expired certificate', `It expired ${ago(node.certificateExpiresAt)}. See "ctl swarm renew".`];
+  const { certificateIssuedAt: issued, certificateExpiresAt: expires } = node;
+  if (expires && expires < Date.now()) {
+    yield ['bad', 'has an expired certificate', `It expired ${ago(expires)}. See "ctl swarm renew".`];
+  } else if (issued && expires && Date.now() - issued > CERTIFICATE_AGE_MAX * (expires - issued)) {
+    yield ['warn', `has a certificate that expires in ${duration(expires - Date.now())}`,
+      'It was not renewed in time. Run "journalctl -u skep-agentd -u skep-managerd" on the host.'];
   }
 }
 
@@ -68,15 +120,35 @@ export function* serviceFindings(service) {
   }
 }
 
+/** @param {import('./types.js').Volume} volume @returns {string} what is wrong with its standby copy, or "" */
+function standbyProblem(volume) {
+  const interval = health.standbyIntervals[volume.id];
+  if (volume.standbyError || !interval) return volume.standbyError;
+  if (volume.standbyAt > 0) {
+    return Date.now() - volume.standbyAt > STANDBY_INTERVALS_MAX * interval
+      ? `The copy on ${volume.standby} was taken ${ago(volume.standbyAt)}, but is due every ${duration(interval)}.` : '';
+  }
+  const young = [...state.services.values()]
+    .some((service) => volume.services.includes(service.name) && Date.now() - service.updatedAt < FIRST_STANDBY_MS);
+  return young || volume.move ? '' : 'No copy was made yet.';
+}
+
 /** @param {import('./types.js').Volume} volume @returns {Generator<Finding>} */
-function* volumeFindings(volume) {
+export function* volumeFindings(volume) {
+  const claimed = volume.services.length > 0;
+  const holder = state.nodes.get(volume.holder);
   if (volume.missing) {
     yield ['bad', 'is missing', `The host ${volume.holderName} no longer has it.`];
-  } else if (state.nodes.get(volume.holder)?.state === 'down') {
-    yield ['bad', 'is not available', `Its data is on ${volume.holderName}, which is down.`];
+  } else if (holder ? holder.state === 'down' && (claimed || !isRetired(holder)) : claimed) {
+    yield ['bad', 'is not available', `Its data is on ${volume.holderName}, which ${holder ? 'is down' : 'was removed'}.`];
   }
   if (volume.moveError) yield ['warn', 'was not moved', volume.moveError];
-  if (volume.standbyError) yield ['warn', 'has no current standby copy', volume.standbyError];
+  const standby = standbyProblem(volume);
+  if (standby) yield ['warn', 'has no current standby copy', standby];
+  // A volume that was never backed up may be a cache.
+  if (claimed && volume.backedUpAt > 0 && Date.now() - volume.backedUpAt > BACKUP_AGE_MAX_MS) {
+    yield ['warn', 'has no recent backup', `The last one was made ${ago(volume.backedUpAt)}. Run "ctl volume backup ${volume.name} FILE".`];
+  }
 }
 
 /** @param {import('./types.js').Network} network @returns {Generator<Finding>} */
@@ -94,6 +166,8 @@ function findProblems() {
   const add = (kind, name, findings, path) => {
     for (const [tone, what, reason] of findings) found.push({ tone, kind, name, what, reason: sentence(reason), link: href(...path) });
   };
+  if (state.cluster) add('Cluster', state.cluster.name, clusterFindings(state.cluster), []);
+  for (const [id, finding] of pathFindings()) add('Host', nodeName(id), [finding], ['networks']);
   for (const node of state.nodes.values()) add('Host', nodeName(node.id), nodeFindings(node), ['hosts', node.id]);
   for (const service of state.services.values()) add('Service', service.name, serviceFindings(service), ['services', service.id]);
   for (const volume of state.volumes.values()) add('Volume', volume.name, volumeFindings(volume), ['volumes']);
@@ -112,7 +186,7 @@ let cache = { key: '', found: /** @type {Problem[]} */ ([]) };
 
 /** All problems, the worst first. */
 export function problems() {
-  const key = `${state.revision} ${Math.floor(Date.now() / 1000)}`;
+  const key = `${state.revision} ${health.revision} ${Math.floor(Date.now() / 1000)}`;
   if (cache.key !== key) cache = { key, found: findProblems() };
   return cache.found;
 }

@@ -148,6 +148,7 @@ export function connect() {
       notify();
     },
   }, {
+    silenceMs: 45000, // A quiet server sends comments.
     onOpen() { pausedAt = 0; },
     onError(error) {
       lost = true;

@@ -1,7 +1,7 @@
 // What the rows of the state mean to a person: a tone and a word for each task, host and service.
 
 import { capitalize, shortId } from './format.js';
-import { state, tasksOfService } from './state.js';
+import { state, tasksOfNode, tasksOfService } from './state.js';
 
 /** @typedef {import('./types.js').Node} Node */
 /** @typedef {import('./types.js').Service} Service */
@@ -53,14 +53,25 @@ export function taskStatus(task) {
   return { tone: task.error ? 'warn' : 'busy', text: task.state === 'ready' ? 'Waiting to start' : capitalize(task.state) };
 }
 
+/** A drained worker may be switched off on purpose. @param {Node} node */
+export function isRetired(node) {
+  return node.state === 'down' && node.availability === 'drain' && node.role !== 'manager';
+}
+
+/** How many tasks a drain has yet to move or stop. @param {Node} node */
+export function tasksToDrain(node) {
+  return node.availability === 'drain' && node.state === 'ready' ? tasksOfNode(node.id).filter((task) => !hasEnded(task)).length : 0;
+}
+
 /** @param {Node} node @returns {Status} */
 export function nodeStatus(node) {
+  if (isRetired(node)) return { tone: 'idle', text: 'Drained, down' };
   if (node.state === 'down') return { tone: 'bad', text: 'Down' };
   if (node.reachability === 'unreachable') return { tone: 'bad', text: 'Unreachable' };
   if (node.state !== 'ready') return { tone: 'warn', text: capitalize(node.state) };
   if (node.diskFull) return { tone: 'warn', text: 'Disk full' };
   if (node.faults.length > 0) return { tone: 'warn', text: 'Impaired' };
-  if (node.availability === 'drain') return { tone: 'idle', text: 'Drain' };
+  if (node.availability === 'drain') return tasksToDrain(node) > 0 ? { tone: 'busy', text: 'Draining' } : { tone: 'idle', text: 'Drained' };
   if (node.availability === 'pause') return { tone: 'idle', text: 'Paused' };
   return { tone: 'ok', text: 'Ready' };
 }
@@ -78,6 +89,19 @@ export function isRolling(service) {
 /** How many replicas run the current spec. @param {Service} service */
 export function updatedReplicas(service) {
   return tasksOfService(service.id).filter((task) => task.state === 'running' && isWanted(task) && !task.outdated).length;
+}
+
+/** How many replicas have exited for good and with success, as a Compose project's migration does. @param {Service} service */
+export function finishedReplicas(service) {
+  if (!service.mayExit || service.mode !== 'replicated' || service.running >= service.wanted) return 0;
+  /** @type {Map<number, Task>} */
+  const latest = new Map();
+  for (const task of tasksOfService(service.id)) {
+    const other = latest.get(task.slot);
+    if (!other || (hasEnded(other) && (!hasEnded(task) || task.since > other.since))) latest.set(task.slot, task);
+  }
+  const count = [...latest.values()].filter((task) => task.state === 'complete' && task.desired !== 'remove').length;
+  return Math.min(count, service.wanted - service.running);
 }
 
 /** @param {Task} task @returns {string} why it failed or waits, or "" */
@@ -129,7 +153,9 @@ export function serviceStatus(service) {
     return { tone: 'busy', text: what === 'Update' ? 'Updating' : 'Rolling back' };
   }
   if (service.wanted === 0) return { tone: 'idle', text: 'No replicas' };
-  if (service.running < service.wanted) {
+  const finished = finishedReplicas(service);
+  if (finished === service.wanted) return { tone: 'ok', text: 'Completed' };
+  if (service.running + finished < service.wanted) {
     if (isStarting(service, tasks)) return { tone: 'busy', text: 'Starting' };
     return service.running > 0 ? { tone: 'warn', text: 'Degraded' } : { tone: 'bad', text: 'Down' };
   }

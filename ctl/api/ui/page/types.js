@@ -32,6 +32,7 @@
  * @property {number} maxTasks 0 means no limit.
  * @property {string} diskFull Why it takes no new tasks, or "".
  * @property {string[]} faults Other problems: its engine, its network, ports that did not open.
+ * @property {number} certificateIssuedAt
  * @property {number} certificateExpiresAt
  * @property {number} drainDeadline
  * @property {Record<string, string>} labels
@@ -65,6 +66,7 @@
  * @property {number} updateStartedAt
  * @property {number} updateCompletedAt
  * @property {string} canary "", pending (the canaries are starting) or waiting (for a promotion).
+ * @property {boolean} mayExit Its restart policy does not replace a task that has succeeded.
  * @property {boolean} canRollBack
  * @property {boolean} stopped
  * @property {string} schedule The cron expression, or "".
@@ -164,6 +166,16 @@
  * @property {boolean} leader The managers have a leader, so the rows are current.
  * @property {string} message What is wrong and what to do, or "".
  * @property {number} since When connected or leader last changed.
+ */
+
+/**
+ * The answer of GET /api/health, as ctl/api/ui/health.c writes it.
+ * @typedef {object} Health
+ * @property {Record<string, {cpu: number, memory: number}>} usage By the node's ID: the busy share of its processors, and bytes.
+ * @property {{from: string, to: string, network: string}[]} paths Where probes get no answer. All three are IDs.
+ * @property {Record<string, number>} standbyIntervals By the ID of each volume that shall have a standby copy.
+ * @property {number} rootExpiresAt
+ * @property {number | null} backedUpAt Of the cluster's state; null while a manager has not said.
  */
 
 export {};

@@ -14,8 +14,7 @@ const EVENTS_MAX = 1000;
 const DRAW_DELAY_MS = 200;
 const TYPES = [['', 'All'], ['service', 'Services'], ['node', 'Hosts'], ['volume', 'Volumes'], ['network', 'Networks'],
   ['secret', 'Secrets'], ['config', 'Configs']];
-/** @type {Record<string, string>} */
-const LABELS = { updatestate: 'update', node: 'host', 'copy.age': 'age of the copy', 'copy.time': 'copied at' };
+const LABELS = new Map([['updatestate', 'update'], ['node', 'host'], ['copy.age', 'age of the copy'], ['copy.time', 'copied at']]);
 
 /** The first row whose attribute has the value describes an event. @type {[string, string, Tone, string][]} */
 const MEANINGS = [
@@ -52,7 +51,7 @@ function details({ attributes }) {
     let values = old === undefined ? [value] : [old, value];
     if (name === 'image' && imageName(old ?? '') !== imageName(value)) values = values.map(imageName);
     if (name === 'updatestate') values = values.map((text) => text.replace('_', ' '));
-    return h('span', { class: 'attribute' }, muted(`${LABELS[name] ?? name} `), values.join(' → '));
+    return h('span', { class: 'attribute' }, muted(`${LABELS.get(name) ?? name} `), values.join(' → '));
   });
 }
 
@@ -123,7 +122,7 @@ export function mount(root) {
         rows.length > 0 && records(['Time', 'Event', 'Object', 'Details'], rows.slice(0, limit).map(eventRow)),
         rows.length === 0 && (loaded
           ? empty(filter || type ? 'No event matches the filter' : 'There are no recent events', 'New events appear here as they happen.')
-          : empty('Loading the events…')),
+          : empty(error || state.outage ? 'The events cannot be read now' : 'Loading the events…')),
         showMore(limit, rows.length, () => { limit += PAGE_ROWS; update(); })));
   }
 

@@ -1,7 +1,8 @@
 // How a host is shown, both in the overview and on its own page.
 
 import { h } from '../dom.js';
-import { bytes, compareNames, number } from '../format.js';
+import { bytes, compareNames, number, plural } from '../format.js';
+import { health } from '../health.js';
 import { tasksOfNode } from '../state.js';
 import { SEVERITY, hasEnded, hasFailed, isWanted, taskName, taskReason, taskStatus } from '../status.js';
 import { href, icon, meter, tag } from '../widgets.js';
@@ -9,7 +10,8 @@ import { href, icon, meter, tag } from '../widgets.js';
 /** @typedef {import('../types.js').Node} Node */
 /** @typedef {import('../types.js').Task} Task */
 
-export const RESERVATION_NOTE = 'Bars show what tasks have reserved of the capacity, not what they use.';
+export const RESOURCE_NOTE = 'Bars show what each host uses of its capacity. A mark shows what its tasks have reserved.';
+const NEARLY_FULL_PERCENT = 90;
 
 /** The tasks that have not ended, and failed ones that nothing replaces. @param {string} nodeId */
 export function currentTasks(nodeId) {
@@ -37,23 +39,52 @@ export function roleTag(node) {
 }
 
 /**
- * What is reserved on some hosts, of their capacity.
- * @param {Node[]} nodes
- * @returns {{name: string, percent: number, text: string, bar: HTMLElement}[]}
+ * @typedef {object} Resource
+ * @property {string} name
+ * @property {(node: Node) => number} capacity
+ * @property {(node: Node) => number} reserved
+ * @property {(node: Node) => number} used
+ * @property {(value: number, capacity: number) => string} amount
+ * @property {(value: number) => string} whole
  */
-export function reservations(nodes) {
-  const sum = (/** @type {'cpus' | 'memory' | 'reservedCpus' | 'reservedMemory'} */ field) =>
-    nodes.reduce((total, node) => total + node[field], 0);
-  /** @param {string} name @param {number} reserved @param {number} capacity @param {string} text */
-  const resource = (name, reserved, capacity, text) => {
-    const percent = capacity > 0 ? Math.round((100 * reserved) / capacity) : 0;
-    return { name, percent, text, bar: meter(reserved, capacity, `${name} reserved`, percent >= 90 ? 'warn' : undefined) };
-  };
-  const cores = sum('cpus');
-  return [
-    resource('CPU', sum('reservedCpus'), cores, `${number(sum('reservedCpus'))} of ${number(cores)} ${cores === 1 ? 'core' : 'cores'}`),
-    resource('Memory', sum('reservedMemory'), sum('memory'), `${bytes(sum('reservedMemory'))} of ${bytes(sum('memory'))}`),
-  ];
+
+/** @type {Resource[]} */
+const RESOURCES = [{
+  name: 'CPU',
+  capacity: (node) => node.cpus,
+  reserved: (node) => node.reservedCpus,
+  used: (node) => node.cpus * (health.usage[node.id]?.cpu ?? 0),
+  amount: (cores) => number(Number(cores.toFixed(cores < 1 ? 2 : 1))),
+  whole: (cores) => plural(cores, 'core'),
+}, {
+  name: 'Memory',
+  capacity: (node) => node.memory,
+  reserved: (node) => node.reservedMemory,
+  used: (node) => health.usage[node.id]?.memory ?? 0,
+  amount: (used, capacity) => bytes(used).replace(bytes(capacity).replace(/^\S+/, ''), ''),
+  whole: bytes,
+}];
+
+/** What some hosts use and have reserved, of their capacity. Hosts whose usage is not known are left out, unless all are. @param {Node[]} nodes */
+export function resources(nodes) {
+  const measured = nodes.filter((node) => node.state === 'ready' && health.usage[node.id]);
+  const known = measured.length > 0;
+  const sum = (/** @type {(node: Node) => number} */ value) => (known ? measured : nodes).reduce((total, node) => total + value(node), 0);
+  return RESOURCES.map((resource) => {
+    const { name, amount, whole } = resource;
+    const [capacity, reserved, used] = [sum(resource.capacity), sum(resource.reserved), known ? sum(resource.used) : 0];
+    const share = (/** @type {number} */ value) => (capacity > 0 ? Math.min(100, Math.round((100 * value) / capacity)) : 0);
+    const reservation = reserved > 0 ? `${whole(reserved)} reserved` : 'Nothing reserved';
+    return {
+      name,
+      reservation,
+      percent: known ? `${share(used)} %` : '–',
+      text: capacity > 0 ? `${known ? amount(used, capacity) : '–'} of ${whole(capacity)}` : '–',
+      bar: h('div', { class: 'gauge', title: known ? reservation : `The usage is not known. ${reservation}.` },
+        meter(used, capacity, `${name} used`, share(used) >= NEARLY_FULL_PERCENT ? 'warn' : undefined),
+        reserved > 0 && h('span', { class: 'mark', role: 'img', 'aria-label': reservation, style: { left: `${share(reserved)}%` } })),
+    };
+  });
 }
 
 /** @param {string} label @param {import('../dom.js').Child} value @param {...import('../dom.js').Child} below */
@@ -62,8 +93,8 @@ export function stat(label, value, ...below) {
     h('span', { class: 'stat-label' }, label), h('span', { class: 'stat-value truncate' }, value), ...below);
 }
 
-/** @param {Node[]} nodes */
-export function reservationStats(nodes) {
-  return reservations(nodes).map(({ name, percent, text, bar }) =>
-    stat(`${name} reserved`, `${percent} %`, bar, h('span', { class: 'muted small' }, text)));
+/** @param {Node[]} nodes @param {boolean} [withReservation] */
+export function resourceStats(nodes, withReservation) {
+  return resources(nodes).map(({ name, percent, text, reservation, bar }) =>
+    stat(`${name} used`, percent, bar, h('span', { class: 'muted small' }, text, withReservation && h('span', { class: 'line' }, reservation))));
 }

@@ -7,7 +7,7 @@ import { nodeFindings, sentence } from '../problems.js';
 import { state, tasksOfNode } from '../state.js';
 import { nodeName, nodeStatus, taskReason, taskStatus } from '../status.js';
 import { badge, card, empty, facts, href, listControls, matches, notice, pageHead, table, tag, timeAgo } from '../widgets.js';
-import { currentTasks, describeTasks, reservationStats, roleTag, stat } from './host-parts.js';
+import { currentTasks, describeTasks, resourceStats, roleTag, stat } from './host-parts.js';
 
 /** @typedef {import('../types.js').Node} Node */
 
@@ -26,7 +26,7 @@ function hostStats(node) {
     stat('Tasks running', [number(running), h('small', null, ` of ${number(tasks.length)}`)],
       h('span', { class: 'muted small' }, node.maxTasks ? `The limit is ${plural(node.maxTasks, 'task')}` : 'No limit')),
     stat('Availability', capitalize(node.availability), h('span', { class: 'muted small' }, AVAILABILITY[node.availability])),
-    reservationStats([node]));
+    resourceStats([node], true));
 }
 
 /** @param {Node} node */

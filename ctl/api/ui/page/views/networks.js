@@ -3,7 +3,9 @@
 import { errorText, postJson } from '../api.js';
 import { h, patch } from '../dom.js';
 import { capitalize, compareNames, plural, shortId } from '../format.js';
+import { failingPaths } from '../health.js';
 import { state } from '../state.js';
+import { nodeName } from '../status.js';
 import { badge, card, empty, filterBox, matches, notice, pageHead, showMore, tag, timeAgo } from '../widgets.js';
 import { cell, hostLink, muted, PAGE_ROWS, records, serviceLinks } from './records.js';
 
@@ -19,7 +21,7 @@ const FRESH_MS = 60000;
 const UNCHECKED_MAX = 5;
 
 /** The last check, which outlives the view. */
-const check = { running: false, time: 0, error: '', result: /** @type {Result | null} */ (null), onChange() {} };
+const check = { running: false, time: 0, error: '', paths: /** @type {string | null} */ (null), result: /** @type {Result | null} */ (null), onChange() {} };
 
 async function runCheck() {
   if (check.running) return;
@@ -41,17 +43,27 @@ function networkName(id) {
   return id ? state.networks.get(id)?.name ?? shortId(id) : '(host)';
 }
 
+/** The problems of the last check, and the paths that hosts report as silent now. @returns {Problem[]} */
+function allProblems() {
+  const checked = check.result?.problems ?? [];
+  const listed = new Set(checked.map(({ node, network, object }) => `${node} ${network} ${object.replace(/ \(.*/, '')}`));
+  const live = failingPaths().map(({ from, to, network }) =>
+    ({ node: from, network, what: 'path', object: `to ${nodeName(to)}`, problem: 'no answer to probes; "Check now" tells more' }));
+  return [...checked, ...live.filter(({ node, network, object }) => !listed.has(`${node} ${network} ${object}`))];
+}
+
 /** @param {Problem} problem */
 function problemRow({ node, network, what, object, problem }) {
-  return h('tr', null,
+  return h('tr', { key: [node, network, what, object, problem].join(' ') },
     cell('Host', hostLink(node, shortId(node))),
     cell('What', what === 'path' ? h('strong', null, `Path ${object}`) : [tag(what), ' ', object]),
     cell('Network', networkName(network)),
     cell('Problem', h('span', { class: 'bad toned' }, capitalize(problem))));
 }
 
-/** @param {Result} result */
-function verdict({ checked, unchecked, problems, omitted }) {
+/** @param {Problem[]} problems */
+function verdict(problems) {
+  const { checked, unchecked, omitted } = check.result ?? { checked: 0, unchecked: [], omitted: 0 };
   const paths = problems.filter((problem) => problem.what === 'path').length;
   const others = problems.length - paths + omitted;
   return [
@@ -72,12 +84,12 @@ function checkCard(problems, limit, onMore) {
       notice('warn', hostLink(host.node, shortId(host.node)), ` was not checked: ${host.error}`)),
     unchecked.length > UNCHECKED_MAX && muted(`and ${plural(unchecked.length - UNCHECKED_MAX, 'more host')}`),
     result?.omitted && muted(`The list leaves out ${plural(result.omitted, 'problem')}.`),
-    !result?.problems.length && h('p', { class: 'muted' }, 'As with ', h('code', null, 'ctl network check'),
+    problems.length === 0 && h('p', { class: 'muted' }, 'As with ', h('code', null, 'ctl network check'),
       ', each host probes the others with small and large packets, and compares its kernel’s configuration with the intended one.'),
   ].filter(Boolean);
   return h('section', { class: 'card', key: 'check', id: 'network-check', 'aria-busy': String(running) },
     h('div', { class: 'card-head check-head' },
-      h('div', { class: 'row', role: 'status' }, h('h2', null, 'Paths between hosts'), result && verdict(result)),
+      h('div', { class: 'row', role: 'status' }, h('h2', null, 'Paths between hosts'), verdict(allProblems())),
       h('div', { class: 'row' },
         result && h('span', { class: 'muted small' }, 'Checked ', timeAgo(time)),
         h('button', { key: 'run', class: 'button', type: 'button', onclick: runCheck }, running ? 'Checking…' : 'Check now'))),
@@ -108,9 +120,9 @@ function statusOf(network, users, problems) {
   return users > 0 ? badge('ok', 'In use') : badge('idle', 'No services');
 }
 
-/** @param {Network} network @param {Service[]} users */
-function networkRow(network, users) {
-  const problems = check.result?.problems.filter((problem) => problem.network === network.id).length ?? 0;
+/** @param {Network} network @param {Service[]} users @param {Problem[]} all */
+function networkRow(network, users, all) {
+  const problems = all.filter((problem) => problem.network === network.id).length;
   const options = /** @type {const} */ (['ingress', 'encrypted', 'internal', 'attachable']).filter((name) => network[name]);
   const message = network.error || network.warning;
   return [
@@ -133,13 +145,23 @@ export function mount(root) {
   let limit = PAGE_ROWS;
   let problemLimit = PAGE_ROWS / 10;
 
+  /** A small cluster is checked again when a path fails or recovers, so that the list does not keep an old result. */
+  function checkIfDue() {
+    const paths = failingPaths().map(({ from, to, network }) => from + to + network).sort().join();
+    if (state.nodes.size > AUTOMATIC_HOSTS_MAX || state.outage || check.running || paths === check.paths) return;
+    check.paths = paths;
+    runCheck();
+  }
+
   function update() {
+    checkIfDue();
     const users = servicesByNetwork();
     const usersOf = (/** @type {Network} */ network) => users.get(network.id) ?? [];
     const networks = [...state.networks.values()]
       .filter((network) => matches(filter, network.name, ...network.subnets, ...usersOf(network).map((service) => service.name)))
       .sort((a, b) => Number(b.driver === 'overlay') - Number(a.driver === 'overlay') || compareNames(a.name, b.name));
-    const problems = (check.result?.problems ?? [])
+    const all = allProblems();
+    const problems = all
       .filter((row) => matches(filter, networkName(row.network), state.nodes.get(row.node)?.name ?? '', row.object))
       .sort((a, b) => Number(b.what === 'path') - Number(a.what === 'path'));
     const box = filterBox('Filter networks', (text) => { filter = text; update(); });
@@ -148,11 +170,11 @@ export function mount(root) {
       checkCard(problems, problemLimit, () => { problemLimit += PAGE_ROWS; update(); }),
       card(plural(networks.length, 'network'),
         networks.length === 0 ? empty(filter ? 'No network matches the filter' : 'There are no networks')
-          : records(HEADINGS, networks.slice(0, limit).map((network) => networkRow(network, usersOf(network)))),
+          : records(HEADINGS, networks.slice(0, limit).map((network) => networkRow(network, usersOf(network), all))),
         showMore(limit, networks.length, () => { limit += PAGE_ROWS; update(); })));
   }
 
-  if (state.nodes.size <= AUTOMATIC_HOSTS_MAX && !state.outage && Date.now() - check.time > FRESH_MS) runCheck();
+  if (Date.now() - check.time > FRESH_MS) check.paths = null;
   check.onChange = update;
   return { update, close() { check.onChange = () => {}; } };
 }

@@ -2,13 +2,17 @@
 
 import { h, patch } from '../dom.js';
 import { compareNames, number, plural } from '../format.js';
+import { health } from '../health.js';
 import { problems } from '../problems.js';
 import { state } from '../state.js';
-import { SEVERITY, isProblem, nodeName, nodeStatus, serviceStatus, taskName, taskStatus } from '../status.js';
+import {
+  SEVERITY, isProblem, isRetired, isRolling, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain, updatedReplicas,
+} from '../status.js';
 import { badge, empty, href, icon, listControls, matches, pageHead, showMore } from '../widgets.js';
 import {
-  RESERVATION_NOTE, currentTasks, describeTasks, reservationStats, reservations, roleTag, stat, tile,
+  RESOURCE_NOTE, currentTasks, describeTasks, resourceStats, resources, roleTag, stat, tile,
 } from './host-parts.js';
+import { movePhase } from './volumes.js';
 
 /** @typedef {import('../types.js').Node} Node */
 /** @typedef {import('../types.js').Task} Task */
@@ -17,6 +21,7 @@ import {
 const HOSTS_AT_ONCE = 24;
 const PROBLEMS_AT_FIRST = 5;
 const PROBLEMS_AT_ONCE = 50;
+const ACTIVITIES_MAX = 5;
 const TILES_PER_HOST = 12;
 
 /** @type {[Tone, string][]} */
@@ -28,9 +33,39 @@ function verdict(busy) {
   const count = plural(found.length, 'problem');
   if (state.outage) return ['warn', 'The current state is unknown', `The last known state had ${found.length > 0 ? count : 'no problems'}.`];
   if (found[0]) return [found[0].tone, `${count} ${found.length === 1 ? 'needs' : 'need'} attention`, ''];
+  if (health.error) return ['warn', 'No known problems', `Usage, network paths and backups were not checked. ${health.error}`];
   if (busy > 0) return ['ok', 'No problems', `${plural(busy, 'service is', 'services are')} starting, updating or running a job.`];
+  const hosts = `All hosts${[...state.nodes.values()].some(isRetired) ? ' that are not drained' : ''} are connected`;
   return ['ok', 'Everything is healthy',
-    state.services.size > 0 ? 'All hosts are connected, and every service has its replicas.' : 'All hosts are connected. There are no services yet.'];
+    state.services.size > 0 ? `${hosts}, and every service has its replicas.` : `${hosts}. There are no services yet.`];
+}
+
+/** Drains, moves and updates that are under way. @returns {Generator<{kind: string, name: string, what: string, detail: string, link: string}>} */
+function* activities() {
+  for (const node of state.nodes.values()) {
+    const left = tasksToDrain(node);
+    if (left > 0) yield { kind: 'Host', name: node.name, what: 'is draining', detail: `${plural(left, 'task is', 'tasks are')} left.`, link: href('hosts', node.id) };
+  }
+  for (const volume of state.volumes.values()) {
+    if (!volume.move) continue;
+    yield { kind: 'Volume', name: volume.name, what: `is ${volume.move === 'move' ? 'moving' : 'failing over'} to ${volume.moveTo}`, detail: movePhase(volume), link: href('volumes') };
+  }
+  for (const service of state.services.values()) {
+    const status = isRolling(service) && serviceStatus(service);
+    if (!status || status.tone !== 'busy') continue;
+    const detail = `${number(Math.min(updatedReplicas(service), service.wanted))} of ${plural(service.wanted, 'replica')} replaced.`;
+    yield { kind: 'Service', name: service.name, what: `is ${status.text.toLowerCase()}`, detail, link: href('services', service.id) };
+  }
+}
+
+function activityList() {
+  const rows = [];
+  for (const { kind, name, what, detail, link } of activities()) {
+    rows.push(h('li', { key: `${link} ${name}` }, h('a', { class: 'activity busy', href: link }, icon('busy'),
+      h('span', null, `${kind} `, h('strong', null, name), ` ${what}`), h('span', { class: 'muted' }, detail))));
+    if (rows.length === ACTIVITIES_MAX) break;
+  }
+  return rows.length > 0 && h('ul', { key: 'activities', class: 'problems', 'aria-label': 'Under way' }, rows);
 }
 
 /** @param {import('../problems.js').Problem} problem */
@@ -49,7 +84,8 @@ function healthCard(busy, limit, onMore) {
     h('div', { class: `verdict ${tone}` }, h('span', { class: 'verdict-mark' }, icon(tone)),
       h('div', { role: 'status' }, h('h2', null, title), text && h('p', { class: 'muted' }, text))),
     found.length > 0 && h('ul', { class: 'problems' }, found.slice(0, limit).map(problemRow)),
-    showMore(limit, found.length, onMore));
+    showMore(limit, found.length, onMore),
+    activityList());
 }
 
 /** @param {number} part @param {number} whole */
@@ -90,7 +126,7 @@ function totals(nodes, statuses) {
     stat('Tasks running', number(running), note(starting > 0 ? `${number(starting)} more to come` : 'None waiting')),
     stat(state.outage ? 'Last known leader' : 'Leader', leader ? h('a', { href: href('hosts', leader.id) }, nodeName(leader.id)) : 'None',
       note(`${number(reachable)} of ${plural(managers.length, 'manager')} up`)),
-    reservationStats(ready));
+    resourceStats(ready));
 }
 
 /** @param {Task[]} tasks @param {string} link where all of them are listed */
@@ -109,7 +145,7 @@ function hostCard({ node, tasks }) {
     h('header', null,
       h('h3', { class: 'truncate' }, h('a', { href: link, title: node.name }, nodeName(node.id))), roleTag(node), badge(status.tone, status.text)),
     h('p', { class: 'muted small truncate' }, [node.address, plural(currentTasks(node.id).length, 'task')].filter(Boolean).join(' · ')),
-    h('div', { class: 'reservations small', title: RESERVATION_NOTE }, reservations([node]).map(({ name, text, bar }) =>
+    h('div', { class: 'resources small' }, resources([node]).map(({ name, text, bar }) =>
       h('div', null, h('div', { class: 'toolbar' }, h('span', null, name), h('span', { class: 'muted' }, text)), bar))),
     tiles(tasks, link));
 }
@@ -148,7 +184,7 @@ function hostsSection(nodes, list) {
   const unassigned = matchingTasks('', list.text());
   return h('section', { class: 'column hosts-section' },
     h('div', { class: 'toolbar' },
-      h('div', null, h('h2', null, 'Hosts'), h('p', { class: 'muted small' }, RESERVATION_NOTE)),
+      h('div', null, h('h2', null, 'Hosts'), h('p', { class: 'muted small' }, health.error ? `The usage is not known. ${health.error}` : RESOURCE_NOTE)),
       list.box('Filter by host, label or task')),
     hosts.length + unassigned.length > 0
       ? h('div', { class: 'hosts' }, list.shown(hosts).map(hostCard), unassignedCard(unassigned))

@@ -4,7 +4,7 @@ import { serviceActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, capitalize, clock, imageName, number, plural, shortId } from '../format.js';
 import { state, tasksOfService } from '../state.js';
-import { isJob, serviceStatus } from '../status.js';
+import { finishedReplicas, isJob, serviceStatus } from '../status.js';
 import { badge, card, empty, facts, href, meter, notice, pageHead, tabs, tag, timeAgo } from '../widgets.js';
 import { historyPanel } from './history.js';
 import { logsPanel } from './logs.js';
@@ -16,7 +16,8 @@ import { whyPanel } from './why.js';
 
 /** @param {Service} service */
 export function replicas(service) {
-  const [count, word] = isJob(service) ? [service.completed, 'completed'] : [service.running, 'running'];
+  const finished = service.running === 0 ? finishedReplicas(service) : 0;
+  const [count, word] = isJob(service) || finished > 0 ? [finished || service.completed, 'completed'] : [service.running, 'running'];
   const total = service.mode === 'replicated-job' ? service.replicas : isJob(service) ? service.wanted + count : service.wanted;
   return h('div', { class: 'replicas' }, h('span', { class: 'nowrap' }, h('b', null, number(count)), ` of ${number(total)} ${word}`),
     meter(count, total, `Tasks that are ${word}`, count >= total ? 'ok' : serviceStatus(service).tone));

@@ -4,7 +4,7 @@ import { h, patch } from '../dom.js';
 import { compareNames, imageName, number, plural } from '../format.js';
 import { sentence, serviceFindings } from '../problems.js';
 import { state } from '../state.js';
-import { SEVERITY, isJob, isProblem, isRolling, serviceStatus, updatedReplicas } from '../status.js';
+import { SEVERITY, finishedReplicas, isJob, isProblem, isRolling, serviceStatus, updatedReplicas } from '../status.js';
 import { badge, empty, href, icon, listControls, matches, meter, pageHead, table, tag } from '../widgets.js';
 
 /** @typedef {import('../types.js').Service} Service */
@@ -22,10 +22,11 @@ function portText({ published, target, protocol }) {
 /** @param {Entry} entry */
 function replicas({ service, tone }) {
   if (service.schedule) return h('code', { class: 'nowrap muted', title: 'Schedule' }, service.schedule);
-  const job = isJob(service);
-  const part = job ? service.completed : service.running;
+  const finished = service.running === 0 ? finishedReplicas(service) : 0;
+  const job = isJob(service) || finished > 0;
+  const part = finished || (job ? service.completed : service.running);
   let whole = service.wanted;
-  if (job) whole = service.mode === 'global-job' ? service.completed + service.wanted : service.replicas;
+  if (isJob(service)) whole = service.mode === 'global-job' ? service.completed + service.wanted : service.replicas;
   return h('div', { class: 'replicas' },
     meter(part, whole, job ? 'Completions' : 'Running replicas', part >= whole ? 'ok' : tone),
     h('span', { class: 'nowrap' }, `${number(part)} / ${number(whole)}`, job && ' done'));

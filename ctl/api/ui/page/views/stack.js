@@ -4,7 +4,7 @@ import { stackActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { compareNames, imageName, number, plural } from '../format.js';
 import { state, tasksOfService } from '../state.js';
-import { SEVERITY, hasEnded, serviceStatus } from '../status.js';
+import { SEVERITY, finishedReplicas, hasEnded, serviceStatus } from '../status.js';
 import { badge, card, empty, href, pageHead, showMore, table } from '../widgets.js';
 import { historyPanel } from './history.js';
 import { logsPanel } from './logs.js';
@@ -32,10 +32,11 @@ function serviceRow(service) {
 
 /** @param {string} name @param {Service[]} services */
 function subtitle(name, services) {
-  const count = (/** @type {Iterable<{stack: string}>} */ rows) => [...rows].filter((row) => row.stack === name).length;
+  const names = new Set(services.map((service) => service.name));
   const running = services.reduce((sum, service) => sum + service.running, 0);
-  const wanted = services.reduce((sum, service) => sum + service.wanted, 0);
-  const [networks, volumes] = [count(state.networks.values()), count(state.volumes.values())];
+  const wanted = services.reduce((sum, service) => sum + service.wanted - finishedReplicas(service), 0);
+  const networks = [...state.networks.values()].filter((network) => network.stack === name).length;
+  const volumes = [...state.volumes.values()].filter((volume) => volume.services.some((user) => names.has(user))).length;
   return [plural(services.length, 'service'), `${number(running)} of ${plural(wanted, 'task')} running`,
     networks > 0 && plural(networks, 'network'), volumes > 0 && plural(volumes, 'volume')].filter(Boolean).join(' · ');
 }
@@ -67,7 +68,8 @@ export function mount(root, { name, tab = '' }) {
     members = [...state.services.values()].filter((service) => service.stack === name).sort((a, b) => compareNames(a.name, b.name));
     /** @type {[string, string][]} */
     const crumbs = [['Services', href('services')]];
-    const [worst] = members.map(serviceStatus).sort((a, b) => SEVERITY[a.tone] - SEVERITY[b.tone]);
+    const [worst] = members.map(serviceStatus)
+      .sort((a, b) => SEVERITY[a.tone] - SEVERITY[b.tone] || Number(a.text === 'Completed') - Number(b.text === 'Completed'));
     if (!worst) {
       panel?.close();
       panel = null;

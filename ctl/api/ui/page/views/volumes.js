@@ -2,14 +2,29 @@
 
 import { h, patch } from '../dom.js';
 import { bytes, compareNames, number, plural } from '../format.js';
+import { sentence, volumeFindings } from '../problems.js';
 import { state } from '../state.js';
 import { badge, empty, filterBox, matches, notice, pageHead, showMore, timeAgo } from '../widgets.js';
 import { cell, hostLink, muted, PAGE_ROWS, records, serviceLinks } from './records.js';
 
 /** @typedef {import('../types.js').Volume} Volume */
-/** @typedef {{volume: Volume, users: import('../types.js').Service[], tone: import('../widgets.js').Tone, status: string}} Row */
+/** @typedef {{volume: Volume, users: import('../types.js').Service[], tone: import('../widgets.js').Tone, status: string,
+ *   findings: import('../problems.js').Finding[]}} Row */
 
 const HEADINGS = ['Name', 'Status', 'Holder', 'Size', 'Used by', 'Standby', 'Last backup'];
+
+/** @type {Record<string, string>} */
+const PHASES = {
+  copying: 'The data is copied while its tasks run.',
+  stopping: 'Its tasks are stopping.',
+  syncing: 'The last changes are copied.',
+  activating: 'The copy becomes the volume.',
+};
+
+/** @param {Volume} volume */
+export function movePhase(volume) {
+  return PHASES[volume.movePhase] ?? '';
+}
 
 /** @param {Volume} volume @param {boolean} used @returns {[import('../widgets.js').Tone, string]} */
 function statusOf(volume, used) {
@@ -22,8 +37,8 @@ function statusOf(volume, used) {
 }
 
 /** @param {Row} row */
-function needsAttention({ volume, tone }) {
-  return tone === 'bad' || Boolean(volume.moveError || volume.standbyError);
+function needsAttention({ findings }) {
+  return findings.length > 0;
 }
 
 /** @returns {Row[]} those that need attention first */
@@ -32,29 +47,27 @@ function allRows() {
   return [...state.volumes.values()].map((volume) => {
     const users = [...new Set(volume.services)].flatMap((name) => services.get(name) ?? []);
     const [tone, status] = statusOf(volume, users.length > 0);
-    return { volume, users, tone, status };
+    return { volume, users, tone, status, findings: [...volumeFindings(volume)] };
   }).sort((a, b) => Number(needsAttention(b)) - Number(needsAttention(a))
     || compareNames(a.volume.name, b.volume.name) || compareNames(a.volume.holderName, b.volume.holderName));
 }
 
 /** @param {Row} row */
-function rowView({ volume, users, tone, status }) {
-  const errors = [volume.moveError && `It could not be moved: ${volume.moveError}`,
-    volume.standbyError && `Its standby copy could not be refreshed: ${volume.standbyError}`].filter(Boolean);
+function rowView({ volume, users, tone, status, findings }) {
   return [
     h('tr', { key: volume.id },
       h('td', null, h('strong', null, volume.name)),
-      cell('Status', badge(tone, status),
-        volume.move && h('div', { class: 'muted small' }, `to ${volume.moveTo}, ${volume.movePhase}`)),
-      cell('Holder', hostLink(volume.holder, volume.holderName)),
+      cell('Status', badge(tone, status), volume.move && h('div', { class: 'muted small' }, movePhase(volume))),
+      cell('Holder', hostLink(volume.holder, volume.holderName), volume.move && ` → ${volume.moveTo}`),
       // An empty volume is recorded as one byte.
       cell('Size', volume.size > 0 ? bytes(volume.size > 1 ? volume.size : 0) : muted('Not measured')),
       cell('Used by', serviceLinks(users)),
       cell('Standby', volume.standby || muted('None'),
         volume.standbyAt > 0 && h('span', { class: 'muted' }, ', copied ', timeAgo(volume.standbyAt))),
       cell('Last backup', volume.backedUpAt > 0 ? timeAgo(volume.backedUpAt) : muted('Never'))),
-    errors.length > 0 && h('tr', { key: `${volume.id} errors`, class: 'detail' },
-      h('td', { colspan: HEADINGS.length }, notice('warn', errors.map((text) => h('p', null, text))))),
+    findings[0] && h('tr', { key: `${volume.id} errors`, class: 'detail' },
+      h('td', { colspan: HEADINGS.length }, notice(findings[0][0],
+        findings.map(([, what, reason]) => h('p', null, h('strong', null, `This volume ${what}.`), ' ', sentence(reason)))))),
   ];
 }
 
