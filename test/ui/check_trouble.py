@@ -38,6 +38,7 @@ def check_usage(browser: Browser) -> None:
 
 def check_backup(browser: Browser) -> None:
     """The leader learns of a backup that another manager has made."""
+    browser.go("#/")
     browser.wait("the answer that there is no backup", lambda: health(browser, "backedUpAt") == 0)
     ctl("node", "promote", "w1")
     try:

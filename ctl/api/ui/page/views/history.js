@@ -59,7 +59,7 @@ export function historyPanel(kind, ref, services) {
     return h('li', { key: row.Revision },
       h('button', { type: 'button', 'aria-pressed': String(row === shown), onclick },
         h('span', { class: 'revision' }, row.Revision),
-        h('span', { class: 'wrap' }, capitalize(row.Change),
+        h('span', { class: 'wrap' }, row.Change,
           h('span', { class: 'muted small line' }, timeAgo(row.Time), row.Author && ` by ${row.Author}`)),
         h('span', { class: 'row' }, row.Current && tag('Current'), badge(TONES[row.Outcome] ?? 'idle', capitalize(row.Outcome)))));
   }

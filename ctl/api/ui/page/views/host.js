@@ -64,7 +64,7 @@ function volumesCard(node) {
       return h('tr', { key: volume.id },
         h('td', { class: 'wrap' }, h('a', { href: href('volumes') }, volume.name)),
         h('td', null, held && volume.missing ? badge('bad', 'Missing') : tag(held ? 'Holder' : 'Standby')),
-        h('td', { class: 'nowrap' }, volume.size ? bytes(volume.size) : '–'),
+        h('td', { class: 'nowrap' }, volume.size ? bytes(volume.size > 1 ? volume.size : 0) : '–'),
         h('td', { class: 'nowrap' }, volume.backedUpAt ? timeAgo(volume.backedUpAt) : 'Never'));
     })),
     volumes.length > VOLUMES_AT_MOST && h('div', { class: 'more' }, h('a', { href: href('volumes') }, `${number(volumes.length - VOLUMES_AT_MOST)} more`)));

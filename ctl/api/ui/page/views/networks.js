@@ -132,7 +132,7 @@ function networkRow(network, users, all) {
       cell('Status', statusOf(network, users.length, problems)),
       cell('Subnets', network.subnets.map((subnet) => h('div', { class: 'mono nowrap' }, subnet)),
         network.subnets.length === 0 && muted('Per host')),
-      cell('Driver', network.driver, network.mtu > 0 && muted(`, MTU ${network.mtu}`)),
+      cell('Driver', network.driver, network.mtu > 0 && h('div', { class: 'muted small nowrap' }, `MTU ${network.mtu}`)),
       cell('Services', serviceLinks(users))),
     message && h('tr', { key: `${network.id} message`, class: 'detail' },
       h('td', { colspan: HEADINGS.length }, notice(network.error ? 'bad' : 'warn', capitalize(message)))),
