@@ -62,17 +62,17 @@ static bool has_other_work(const struct store *s, const Skep__Node *node)
     return false;
 }
 
-static bool is_reachable(const Skep__Node *node)
+/* A node that is only DISCONNECTED probably still runs its tasks. */
+static bool is_down(const Skep__Node *node)
 {
-    return node->status == NULL || (node->status->state != SKEP__NODE_STATE__NODE_DOWN &&
-                                    node->status->state != SKEP__NODE_STATE__NODE_DISCONNECTED);
+    return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN;
 }
 
 bool drain_keeps(const struct pass *p, const Skep__Task *t)
 {
     const Skep__Node *node = drained_node(p, t);
 
-    if (node == NULL || !is_reachable(node) || !handover_enabled(p) || drain_is_overdue(p, t) ||
+    if (node == NULL || is_down(node) || !handover_enabled(p) || drain_is_overdue(p, t) ||
         t->status->state != SKEP__TASK_STATE__TASK_RUNNING)
         return false;
     const Skep__Service *service = store_service(p->env->store, t->service_id);

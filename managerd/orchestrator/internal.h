@@ -49,6 +49,7 @@ struct stamp {
 struct known_node {
     bool usable; /* node_usable() and connected */
     bool drained;
+    bool missing;     /* ACTIVE, but DISCONNECTED */
     uint64_t down_ms; /* orchestrator_down_since_ms(); UINT64_MAX: not set */
     char id[ID_CHARS + 1];
 };
@@ -78,7 +79,11 @@ struct orchestrator {
     char turn[ID_CHARS + 1]; /* the service that was looked at last */
     uint64_t nodes_next_ms;  /* earliest time to look at changed nodes */
     uint64_t ran_ms;
-    size_t drained_count;   /* of the known nodes */
+    size_t drained_count; /* of the known nodes */
+    size_t missing_count; /* likewise */
+    bool node_returned;   /* a missing one, since the last run */
+    uint64_t
+        returning_ms; /* until then the scheduler may not have tried all nodes that are there */
     size_t unsettled_count; /* volumes for which volume_is_unsettled() holds */
     bool all_due, globals_due;
     size_t watching_count;
@@ -210,6 +215,10 @@ static inline bool task_ended_itself(const Skep__Task *t)
 static inline bool task_lacks_address(const Skep__Task *t)
 {
     return t->status->state == SKEP__TASK_STATE__TASK_NEW && t->status->error[0] != '\0';
+}
+static inline bool node_disconnected(const Skep__Node *node)
+{
+    return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED;
 }
 bool node_usable(const Skep__Node *node);
 /* Tells whether t is assigned to a DISCONNECTED node that cannot have received it. */

@@ -6,7 +6,10 @@
 
 #define UNPLACED_NS ((int64_t)ORCHESTRATOR_UNPLACED_MS * 1000000)
 
-enum { DRAIN_FAILURES_MAX = 3 }; /* successors of one task, in a drain without a deadline */
+enum {
+    DRAIN_FAILURES_MAX = 3, /* successors of one task, in a drain without a deadline */
+    MISSING_POLL_MS = 1000,
+};
 
 /* ---- what a service allows ---- */
 
@@ -42,10 +45,28 @@ bool move_may_overlap(const struct pass *p)
 
 /* ---- the pace ---- */
 
+/* Tells whether a refusal by the scheduler may be due to nodes that are out of reach for a moment,
+ * as all are after a change of leader. In a plan, no node returns. */
+static bool nodes_may_return(struct pass *p)
+{
+    uint64_t now_ms = p->env->now_ms;
+    uint64_t until_ms = p->o->missing_count > 0 ? now_ms + MISSING_POLL_MS : p->o->returning_ms;
+
+    if (now_ms >= until_ms || p->env->no_scheduled_runs)
+        return false;
+    p->wake_ms = MIN(p->wake_ms, until_ms);
+    return true;
+}
+
+static bool is_refused(const Skep__Task *t)
+{
+    return task_unassigned(t) && t->status->error[0] != '\0';
+}
+
 static bool finds_no_node(struct pass *p, const Skep__Task *t)
 {
-    return task_unassigned(t) &&
-           (t->status->error[0] != '\0' || pass_waited(p, t->meta->created_at, UNPLACED_NS));
+    return (is_refused(t) && !nodes_may_return(p)) ||
+           (task_unassigned(t) && pass_waited(p, t->meta->created_at, UNPLACED_NS));
 }
 
 /* Tells whether the successor t, which does not serve, is no longer worth waiting for. */
@@ -161,7 +182,8 @@ static void tend_drain(struct pass *p, struct slot *s, const Skep__Task *old)
 static bool has_taken_over(const struct pass *p, const Skep__Task *t)
 {
     return task_serves(t) && !task_lost(p, t) &&
-           (orchestrator_node_well(p->o, t->node_id) || drain_keeps(p, t));
+           (orchestrator_node_well(p->o, t->node_id) ||
+            (drain_keeps(p, t) && !node_disconnected(store_node(p->env->store, t->node_id))));
 }
 
 void move_tend(struct pass *p, struct slot *s)
@@ -174,7 +196,7 @@ void move_tend(struct pass *p, struct slot *s)
 
     if (old == NULL || strcmp(old->id, t->move->from_task_id) != 0) {
         /* The slot must not wait for the move's target when any node would do. */
-        if (t->node_id[0] != '\0' && finds_no_node(p, t))
+        if (t->node_id[0] != '\0' && (is_refused(t) || finds_no_node(p, t)))
             stop(p, s, t);
         return;
     }

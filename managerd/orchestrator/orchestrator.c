@@ -20,6 +20,10 @@ enum {
     SERVICE_TASKS_PER_MS = 200,
     /* Estimates how many new tasks a busy leader gets running per millisecond. */
     WAVE_TASKS_PER_MS = 12,
+    RETURN_MS = 2000, /* for the scheduler to use a node that has returned */
+    /* A new leader marks the nodes that it has not heard from within this many heartbeat periods.
+     */
+    NEW_LEADER_BEATS = 3,
 };
 
 /* ---- sets ---- */
@@ -156,8 +160,12 @@ void orchestrator_know_node(struct orchestrator *o, const Skep__Node *node)
     o->drained_count -= k->drained;
     k->drained = node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
     o->drained_count += k->drained;
-    k->usable = node_usable(node) && (node->status == NULL ||
-                                      node->status->state != SKEP__NODE_STATE__NODE_DISCONNECTED);
+    k->usable = node_usable(node) && !node_disconnected(node);
+    o->node_returned |= k->missing && k->usable;
+    o->missing_count -= k->missing;
+    k->missing = node_disconnected(node) &&
+                 node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
+    o->missing_count += k->missing;
 }
 
 bool orchestrator_node_well(const struct orchestrator *o, const char *node_id)
@@ -193,6 +201,7 @@ static void unknow_node(struct orchestrator *o, const char *node_id)
 
     if (k != NULL) {
         o->drained_count -= k->drained;
+        o->missing_count -= k->missing;
         map_remove(&o->known, hash, k);
         free(k);
     }
@@ -206,7 +215,18 @@ static void unknow_all(struct orchestrator *o)
         free(k);
     map_deinit(&o->known);
     o->known = (struct map){ 0 };
-    o->drained_count = 0;
+    o->drained_count = o->missing_count = 0;
+    o->node_returned = false;
+}
+
+/* Returns when a new leader knows which of the nodes are there. */
+static uint64_t nodes_known_ms(const struct core_env *env)
+{
+    const Skep__Cluster *c = store_cluster(env->store);
+
+    if (c == NULL || c->spec == NULL || store_count(env->store, SKEP__KIND__KIND_NODE) == 0)
+        return 0;
+    return env->now_ms + NEW_LEADER_BEATS * (uint64_t)(c->spec->heartbeat_period / 1000000);
 }
 
 /* A task was given to a node that went out of use, or away, meanwhile. */
@@ -576,6 +596,9 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
 
     ASSERT(o->stamps != NULL);
     o->ran_ms = env->now_ms;
+    if (o->node_returned)
+        o->returning_ms = MAX(o->returning_ms, env->now_ms + RETURN_MS);
+    o->node_returned = false;
     o->rebalanced_tx = false;
     if (arrivals_run(o->arrivals, env->now_ms))
         mark_rebalancing(o, env->store);
@@ -637,6 +660,7 @@ static void core_start(void *core, const struct core_env *env)
     core_stop(o);
     o->stamps = xcalloc(STAMP_CACHE_SIZE, sizeof(*o->stamps));
     o->start_ms = env->now_ms;
+    o->returning_ms = nodes_known_ms(env);
     o->start_version = store_version(env->store);
     o->arrivals = arrivals_new(env);
     o->unsettled_count = 0;

@@ -137,6 +137,29 @@ static int choose_target(const struct plan *p, const Skep__VolumeOperation *last
     return plan_choose(p, avoid, ret, e);
 }
 
+/* Tells whether a suitable node is only DISCONNECTED, as all may be after a change of leader. It
+ * will soon be ready or down, except in a plan. */
+static bool target_may_return(const struct plan *p)
+{
+    const struct store *s = p->env->store;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE);
+         o != NULL && !p->env->no_scheduled_runs; o = store_next(s, o)) {
+        Skep__Node node = *(const Skep__Node *)o;
+        struct err why = { 0 };
+
+        if (node.status == NULL || node.status->state != SKEP__NODE_STATE__NODE_DISCONNECTED)
+            continue;
+        Skep__NodeStatus ready = *node.status;
+
+        ready.state = SKEP__NODE_STATE__NODE_READY;
+        node.status = &ready;
+        if (plan_check_target(p, &node, &why) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void leave_drained_node(struct round *o, const Skep__Volume *v)
 {
     struct run *r = o->r;
@@ -146,7 +169,8 @@ static void leave_drained_node(struct round *o, const Skep__Volume *v)
     struct err e = { 0 };
 
     if (choose_target(&p, last, &target, &e) < 0 || plan_move(&p, target, &e) < 0) {
-        set_errors(r, v, v->standby_error, e.message);
+        if (target != NULL || !target_may_return(&p)) /* the error stops the volume's tasks */
+            set_errors(r, v, v->standby_error, e.message);
         (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
     } else if (retry_is_due(r, v, VOLUME_TYPE(MOVE)) && source_has_room(o, v, VOLUME_TYPE(MOVE))) {
         begin(o, &p, VOLUME_TYPE(MOVE));

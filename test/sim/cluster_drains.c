@@ -19,14 +19,28 @@ static bool is_wanted(const Skep__Task *t)
     return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN;
 }
 
+static bool any_node_may_return(const struct world *w)
+{
+    for (const ProtobufCMessage *m = store_first(w->store, SKEP__KIND__KIND_NODE); m != NULL;
+         m = store_next(w->store, m)) {
+        const Skep__Node *node = (const Skep__Node *)m;
+
+        if (node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE &&
+            node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED)
+            return true;
+    }
+    return false;
+}
+
 /* Tells whether t is a successor that a drain has every reason to wait for. */
 static bool is_on_its_way(const struct world *w, const Skep__Service *s, const Skep__Task *t)
 {
     const Skep__Node *node = store_node(w->store, t->node_id);
 
     return t->move != NULL && is_wanted(t) && t->status->state < SKEP__TASK_STATE__TASK_RUNNING &&
-           t->status->error[0] == '\0' && t->spec_version == s->meta->spec_version &&
-           s->spec->update != NULL && s->spec->update->progress_deadline == 0 &&
+           (t->status->error[0] == '\0' || (t->node_id[0] == '\0' && any_node_may_return(w))) &&
+           t->spec_version == s->meta->spec_version && s->spec->update != NULL &&
+           s->spec->update->progress_deadline == 0 &&
            w->wall_ns - t->meta->created_at < PATIENCE_S * NS_PER_S &&
            (t->node_id[0] == '\0' || (node != NULL && node->spec->availability != DRAIN &&
                                       node->status->state == SKEP__NODE_STATE__NODE_READY));
@@ -50,7 +64,7 @@ static int check_stop(const struct world *w, const Skep__Service *s, const Skep_
     struct store_iter it;
 
     if (node == NULL || node->spec->availability != DRAIN || !task_serves(t) || !is_stateless(s) ||
-        node->status->state != SKEP__NODE_STATE__NODE_READY ||
+        node->status->state == SKEP__NODE_STATE__NODE_DOWN ||
         (node->drain_deadline != 0 && w->wall_ns >= node->drain_deadline))
         return 0;
     for (const Skep__Task *o = store_slot_tasks(w->store, s->id, t->slot, &it);
@@ -61,6 +75,14 @@ static int check_stop(const struct world *w, const Skep__Service *s, const Skep_
     if (has_successor && !early)
         return 0;
     return err_set(e, ERR_INTERNAL, "DR1: a drain stops task %s before it is replaced", t->id);
+}
+
+/* Tells whether the drain has stopped t's old task, because t found no node. */
+static bool was_given_up(const struct world *w, const Skep__Task *t)
+{
+    const Skep__Task *old = store_task(w->store, t->move->from_task_id);
+
+    return t->status->error[0] != '\0' && (old == NULL || !is_wanted(old));
 }
 
 static int check_pace(const struct world *w, const Skep__Service *s, const Skep__Task *t,
@@ -77,7 +99,7 @@ static int check_pace(const struct world *w, const Skep__Service *s, const Skep_
         return 0;
     for (const Skep__Task *o = store_service_tasks(w->store, s->id, &it); o != NULL;
          o = store_iter_next(&it))
-        count += is_on_its_way(w, s, o);
+        count += is_on_its_way(w, s, o) && !was_given_up(w, o);
     if (count <= s->spec->update->parallelism)
         return 0;
     return err_set(e, ERR_INTERNAL, "DR2: task %s is one move more than the parallelism", t->id);

@@ -1,5 +1,6 @@
-/* Drains, deadlines and changes of leader at random, under the rules of test/sim/cluster_drains.c.
- * The services here are never updated, so that the rules apply to every step. */
+/* Drains, deadlines, disconnected nodes and changes of leader at random, under the rules of
+ * test/sim/cluster_drains.c. The services here are never updated, so that the rules apply to every
+ * step. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -7,7 +8,7 @@
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_internal.h"
 
-enum { SEEDS = 10, STEPS = 40 };
+enum { SEEDS = 30, STEPS = 40 };
 
 static const char *const nodes[] = { "a", "b", "c" };
 
@@ -19,18 +20,44 @@ static void on_event(void *ctx, const struct store_event *ev)
         ck_abort_msg("%s", e.message);
 }
 
+static void disconnect(struct world *w, const char *node)
+{
+    world_node_silence(w, node);
+    world_node_disconnect(w, node);
+}
+
+/* A new leader may find all nodes disconnected. They return one by one. */
+static void change_leader_slowly(struct world *w, struct prng *dice)
+{
+    size_t first = prng_below(dice, ARRAY_LEN(nodes));
+
+    world_change_leader(w);
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
+        disconnect(w, nodes[i]);
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+        world_run_ms(w, prng_below(dice, 3000));
+        world_node_connect(w, nodes[(first + i) % ARRAY_LEN(nodes)], true);
+    }
+}
+
 static void step(struct world *w, struct prng *dice)
 {
     const char *node = nodes[prng_below(dice, ARRAY_LEN(nodes))];
-    uint64_t what = prng_below(dice, 6);
+    uint64_t what = prng_below(dice, 10);
 
     if (what == 0)
         world_change_leader(w);
     else if (what == 1)
         world_node_drain_within(w, node, INT64_C(2) * 1000000000);
+    else if (what == 2)
+        change_leader_slowly(w, dice);
+    else if (what == 3)
+        disconnect(w, node);
+    else if (what == 4)
+        world_node_connect(w, node, true);
     else
         world_node_availability(w, node,
-                                what == 2 ? SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN
+                                what <= 6 ? SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN
                                           : SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE);
     world_run_ms(w, prng_below(dice, 3000));
 }
@@ -61,8 +88,10 @@ START_TEST(a_drain_takes_no_more_than_it_may_and_ends)
     w->watch_ctx = w;
     for (int i = 0; i < STEPS; i++)
         step(w, &dice);
-    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+        world_node_connect(w, nodes[i], true);
         world_node_availability(w, nodes[i], SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN);
+    }
     int rc = cluster_rules_drains_end(w, &e);
 
     ck_assert_msg(rc == 0, "%s", e.message);
