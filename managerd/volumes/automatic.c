@@ -120,21 +120,20 @@ static const Skep__Node *next_target(const struct plan *p, const char *after_id)
     return NULL;
 }
 
-/* Only the last failed target is stored, so the two best nodes would alternate for ever. After the
- * second failure, all suitable nodes therefore take turns in the order of their IDs. */
-static int choose_target(const struct plan *p, const Skep__VolumeOperation *last,
+/* Chooses a node after `failures` in a row, the last of them on the node failed_on. Only that one
+ * is known, so the two best nodes would alternate for ever. After the second failure, all suitable
+ * nodes therefore take turns in the order of their IDs. */
+static int choose_target(const struct plan *p, uint32_t failures, const char *failed_on,
                          const Skep__Node **ret, struct err *e)
 {
-    const char *avoid = last != NULL && last->error[0] != '\0' ? last->target->node_id : "";
-
-    if (avoid[0] != '\0' && last->failures > 0) {
-        *ret = next_target(p, avoid);
+    if (failures > 1) {
+        *ret = next_target(p, failed_on);
         if (*ret == NULL)
             *ret = next_target(p, "");
         if (*ret != NULL)
             return 0;
     }
-    return plan_choose(p, avoid, ret, e);
+    return plan_choose(p, failures > 0 ? failed_on : "", ret, e);
 }
 
 /* Tells whether a suitable node is only DISCONNECTED, as all may be after a change of leader. It
@@ -166,9 +165,11 @@ static void leave_drained_node(struct round *o, const Skep__Volume *v)
     const Skep__VolumeOperation *last = v->last_move;
     struct plan p = plan_gather(r->env, &r->arena, v);
     const Skep__Node *target = NULL;
+    uint32_t failures = last != NULL && last->error[0] != '\0' ? last->failures + 1 : 0;
     struct err e = { 0 };
 
-    if (choose_target(&p, last, &target, &e) < 0 || plan_move(&p, target, &e) < 0) {
+    if (choose_target(&p, failures, failures > 0 ? last->target->node_id : "", &target, &e) < 0 ||
+        plan_move(&p, target, &e) < 0) {
         if (target != NULL || !target_may_return(&p)) /* the error stops the volume's tasks */
             set_errors(r, v, v->standby_error, e.message);
         (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
@@ -245,12 +246,13 @@ static int choose_standby(struct run *r, struct plan *p, struct err *e)
     const Skep__Node *present =
         copy != NULL ? store_node(r->env->store, copy->host->node_id) : NULL;
     const struct memo *memo = run_memo(r, v);
-    bool elsewhere = memo->failures >= (copy != NULL ? FAILURES_UNTIL_ELSEWHERE : 1U);
+    uint32_t excused = copy != NULL ? FAILURES_UNTIL_ELSEWHERE - 1 : 0;
 
     if (level_of_node(store_node(r->env->store, v->holder->node_id)) < LEVEL_4)
         return err_set(e, ERR_PRECONDITION, "the agent of node %s is too old; upgrade it",
                        v->holder->hostname);
-    int rc = plan_choose(p, elsewhere ? memo->failed_on.s : "", &p->target, e);
+    int rc = choose_target(p, memo->failures - MIN(memo->failures, excused), memo->failed_on.s,
+                           &p->target, e);
 
     /* A fresh copy on a node that cannot run the service for now is better than an old one. */
     if (rc < 0 && node_is_ready(present)) {

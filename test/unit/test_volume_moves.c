@@ -195,6 +195,23 @@ START_TEST(a_drain_tries_every_node)
 }
 END_TEST
 
+START_TEST(a_drain_waits_for_targets_that_are_only_disconnected)
+{
+    create("db", DATA "data");
+    for (size_t i = 1; i < DISKS_HOSTS; i++) {
+        world_node_silence(w, nodes[i]);
+        world_node_disconnect(w, nodes[i]);
+    }
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(10 * 1000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    for (size_t i = 1; i < DISKS_HOSTS; i++)
+        world_node_connect(w, nodes[i], _i == 0 && i == 2);
+    run_ms(5000);
+    ck_assert_str_eq(disks_writer(d, "data"), _i == 0 ? "n2" : "");
+}
+END_TEST
+
 START_TEST(a_drain_stops_a_task_whose_data_cannot_leave)
 {
     create("db", DATA "data");
@@ -256,6 +273,22 @@ START_TEST(a_standby_copy_is_refreshed_and_replaced)
     settle(2000);
     ck_assert_uint_eq(volume("data")->n_copies, 1);
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
+}
+END_TEST
+
+/* Only one node has room. In the second half of the cases, a copy exists before that. */
+START_TEST(a_standby_copy_tries_every_node)
+{
+    int with_room = 1 + _i % (DISKS_HOSTS - 1);
+
+    create("db", "volume_standby=10s" DATA "data");
+    if (_i >= DISKS_HOSTS - 1)
+        settle(15 * 1000);
+    for (int i = 1; i < DISKS_HOSTS; i++)
+        disks_set_full(d, nodes[i], i != with_room);
+    run_ms(400 * 1000);
+    ck_assert_str_eq(standby_node(), nodes[with_room]);
+    ck_assert_str_eq(volume("data")->standby_error, "");
 }
 END_TEST
 
@@ -593,10 +626,12 @@ int main(void)
     tcase_add_loop_test(stories, a_move_ends_with_one_owner_whoever_dies, 0, 12);
     tcase_add_test(stories, a_drain_keeps_the_task_until_its_data_is_copied);
     tcase_add_loop_test(stories, a_drain_tries_every_node, 1, DISKS_HOSTS);
+    tcase_add_loop_test(stories, a_drain_waits_for_targets_that_are_only_disconnected, 0, 2);
     tcase_add_test(stories, a_drain_stops_a_task_whose_data_cannot_leave);
     tcase_add_test(stories, a_deadline_stops_the_task_and_its_data_still_moves);
     tcase_add_test(stories, ending_a_drain_cancels_its_move);
     tcase_add_test(stories, a_standby_copy_is_refreshed_and_replaced);
+    tcase_add_loop_test(stories, a_standby_copy_tries_every_node, 0, 2 * (DISKS_HOSTS - 1));
     tcase_add_test(stories, an_operator_fails_over_and_the_former_holder_steps_aside);
     tcase_add_test(stories, the_policy_fails_over_but_not_after_a_short_outage);
     tcase_add_test(stories, the_task_starts_right_after_a_failover);
