@@ -67,12 +67,13 @@ struct orchestrator {
     struct tree nodes;    /* struct touched */
     struct timer_heap timers;
     struct file_rollouts file_rollouts;
-    struct arrivals *arrivals; /* NULL while not leading */
-    uint64_t arrival_version;  /* of the store when a node last became stable */
-    uint64_t start_version;    /* and when this leadership began */
-    bool rebalanced_tx;        /* this run has begun moves for a rebalancing */
-    struct map known;          /* struct known_node */
-    struct stamp *stamps;      /* STAMP_CACHE_SIZE; NULL while not leading */
+    struct arrivals *arrivals;         /* NULL while not leading */
+    struct rebalancings *rebalancings; /* likewise */
+    uint64_t arrival_version;          /* of the store when a node last became stable */
+    uint64_t start_version;            /* and when this leadership began */
+    size_t asks_left;     /* questions about moves that this run may still put to the scheduler */
+    struct map known;     /* struct known_node */
+    struct stamp *stamps; /* STAMP_CACHE_SIZE; NULL while not leading */
     uint64_t pass_count;
     uint64_t start_ms;       /* when this leadership began */
     struct arena scratch;    /* one pass */

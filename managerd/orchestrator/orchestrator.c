@@ -8,6 +8,7 @@
 #include "common/message.h"
 #include "managerd/orchestrator/arrivals.h"
 #include "managerd/orchestrator/order.h"
+#include "managerd/orchestrator/rebalancings.h"
 #include "managerd/orchestrator/timetable.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"
@@ -260,6 +261,7 @@ static void on_service(struct orchestrator *o, const struct store_event *ev)
 
     (void)orchestrator_watch(o, ev->after != NULL ? object_id(ev->after) : before->id);
     o->watching_due = true;
+    rebalancings_on_service(o->rebalancings, ev);
 }
 
 /* Tells whether a held-back task has come to a point at which the old task may be stopped. */
@@ -414,8 +416,17 @@ static void mark_watching(struct orchestrator *o)
     o->watching_due = false;
 }
 
-static void mark_rebalancing(struct orchestrator *o, const struct store *s)
+static void mark_rebalancing(struct orchestrator *o, const struct core_env *env)
 {
+    const struct store *s = env->store;
+    const char *id;
+
+    o->asks_left = REBALANCINGS_RUN_ASKS;
+    for (size_t i = 0;
+         i < o->asks_left && (id = rebalancings_take(o->rebalancings, env->now_ms)) != NULL; i++)
+        (void)orchestrator_watch(o, id);
+    if (!arrivals_run(o->arrivals, env->now_ms))
+        return;
     o->arrival_version = store_version(s);
     for (const ProtobufCMessage *m = store_first(s, SKEP__KIND__KIND_SERVICE); m != NULL;
          m = store_next(s, m)) {
@@ -599,9 +610,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     if (o->node_returned)
         o->returning_ms = MAX(o->returning_ms, env->now_ms + RETURN_MS);
     o->node_returned = false;
-    o->rebalanced_tx = false;
-    if (arrivals_run(o->arrivals, env->now_ms))
-        mark_rebalancing(o, env->store);
+    mark_rebalancing(o, env);
     if (file_rollouts_run(o, env, tx))
         return env->now_ms;
     while ((t = timer_pop_due(&o->timers, env->now_ms)) != NULL)
@@ -627,6 +636,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     uint64_t wake_ms = MIN(t != NULL ? t->at_ms : CORE_NEVER, o->file_rollouts.wake_ms);
     if (env->suggest != NULL)
         wake_ms = MIN(wake_ms, arrivals_wake_ms(o->arrivals));
+    wake_ms = MIN(wake_ms, MAX(env->now_ms, rebalancings_wake_ms(o->rebalancings)));
     return o->nodes.count > 0 ? MIN(wake_ms, MAX(env->now_ms, o->nodes_next_ms)) : wake_ms;
 }
 
@@ -646,6 +656,7 @@ static void core_stop(void *core)
     o->stamps = NULL;
     arrivals_free(o->arrivals);
     o->arrivals = NULL;
+    rebalancings_free(TAKE_PTR(o->rebalancings));
     o->arrival_version = 0;
     o->all_due = o->globals_due = false;
     o->nodes_next_ms = 0;
@@ -663,6 +674,7 @@ static void core_start(void *core, const struct core_env *env)
     o->returning_ms = nodes_known_ms(env);
     o->start_version = store_version(env->store);
     o->arrivals = arrivals_new(env);
+    o->rebalancings = rebalancings_new(env->store);
     o->unsettled_count = 0;
     for (const ProtobufCMessage *v = store_first(env->store, SKEP__KIND__KIND_VOLUME); v != NULL;
          v = store_next(env->store, v))

@@ -11,6 +11,7 @@
 #include "common/message.h"
 #include "managerd/orchestrator/arrivals.h"
 #include "managerd/orchestrator/move.h"
+#include "managerd/orchestrator/rebalancings.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_use.h"
 
@@ -18,9 +19,7 @@
 #define NS_PER_S INT64_C(1000000000)
 
 enum {
-    SERVICES_MAX = 8, /* that move tasks at the same time */
-    LISTED_MAX = 50,  /* finished moves in a status */
-    RETRY_MS = 100,
+    LISTED_MAX = 50, /* finished moves in a status */
     POLL_MS = 1000,
     NEW_LEADER_MS = 15 * 1000, /* for the agents to connect to a new leader */
     STARTING_S = 30,           /* how long tasks that do not serve yet are waited for */
@@ -36,10 +35,7 @@ struct work {
     struct move_query query;
     /* The tasks that may not move: */
     size_t with_volumes, not_serving;
-    /* The other services: */
-    size_t moving_count;
-    bool others_go_first;
-    const char *sidecar;
+    size_t moving_count; /* other services with moves under way */
 };
 
 static void end(struct work *w, Skep__RebalanceStatus__State state, const char *message)
@@ -188,19 +184,14 @@ static void note_under_way(struct work *w, const char *service_id,
 
 static void survey_others(struct work *w)
 {
-    const struct store *s = w->p->env->store;
+    const struct rebalancings *all = w->p->o->rebalancings;
 
     note_under_way(w, w->p->service_id, &w->status);
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *other = (const Skep__Service *)o;
-
-        if (strcmp(other->spec->task->network_of, object_name(&w->p->service->base)) == 0)
-            w->sidecar = object_name(o);
-        if (!rebalance_is_running(other) || strcmp(other->id, w->p->service_id) == 0)
+    for (const Skep__Service *other = rebalancings_next_moving(all, NULL); other != NULL;
+         other = rebalancings_next_moving(all, other)) {
+        if (strcmp(other->id, w->p->service_id) == 0)
             continue;
-        w->moving_count += other->rebalance->n_moving > 0;
-        w->others_go_first |= !other->rebalance->replicas_done && !service_is_updating(other);
+        w->moving_count++;
         note_under_way(w, other->id, other->rebalance);
     }
 }
@@ -208,15 +199,18 @@ static void survey_others(struct work *w)
 /* Returns why no task of the service may move, or NULL. */
 static const char *fixed_because(const struct work *w)
 {
+    const char *sidecar =
+        rebalancings_sidecar_of(w->p->o->rebalancings, object_name(&w->p->service->base));
+
     if (w->count == 0)
         return "the service has no tasks";
     if (w->with_volumes > 0 && w->query.task_count == 0)
         return "its tasks stay with their volumes, which 'ctl volume move' moves";
     if (w->p->service->spec->task->network_of[0] != '\0')
         return "its tasks follow those of the service whose network they share";
-    if (w->sidecar != NULL)
+    if (sidecar != NULL)
         return arena_printf(w->arena, "a move would interrupt service %s, which shares its network",
-                            w->sidecar);
+                            sidecar);
     if (service_spec_address(w->p->service->spec, NULL) != NULL)
         return "its fixed address allows no second task";
     if (!move_may_overlap(w->p))
@@ -266,7 +260,7 @@ static void begin_move(struct work *w, const struct suggested_move *found)
     m->reason = found->reason;
     w->status.moving[w->status.n_moving++] = m;
     w->status.spec_version = p->service->meta->spec_version;
-    p->o->rebalanced_tx = true;
+    p->o->asks_left = 0; /* the scheduler does not know this move before it is applied */
 }
 
 /* Decides what follows when the scheduler has no move to suggest. */
@@ -302,14 +296,38 @@ static void ask_scheduler(struct work *w)
     q->max = MIN(w->status.move_limit - MIN(begun, (size_t)w->status.move_limit),
                  REBALANCE_MOVES_MAX - MIN(w->status.n_moving, (size_t)REBALANCE_MOVES_MAX));
     q->max = MIN(q->max, MAX(places, (uint64_t)1)); /* the end need not wait for the update delay */
-    /* The scheduler does not know the moves of a transaction that is not applied yet. */
-    if (p->o->rebalanced_tx || !p->env->suggest(p->env->misfit_ctx, p->env->now_ms, q)) {
-        wait_for(w, RETRY_MS, "");
+    p->o->asks_left--;
+    if (!p->env->suggest(p->env->misfit_ctx, p->env->now_ms, q)) {
+        rebalancings_pause(p->o->rebalancings, p->env->now_ms + REBALANCINGS_RETRY_MS);
+        wait_for(w, REBALANCINGS_RETRY_MS, "");
     } else if (q->found_count > 0) {
         for (size_t i = 0; places > 0 && i < q->found_count; i++)
             begin_move(w, &q->found[i]);
     } else if (w->status.n_moving == 0) {
         conclude(w);
+    }
+}
+
+static void take_turn(struct work *w)
+{
+    struct pass *p = w->p;
+    struct rebalancings *all = p->o->rebalancings;
+    bool idle = w->status.n_moving == 0;
+
+    if (idle && (w->moving_count >= REBALANCINGS_MOVING_MAX ||
+                 (w->status.replicas_done && rebalancings_any_spreading(all)))) {
+        w->status.message = (char *)"waiting for the moves of other services";
+        rebalancings_wait(all, p->service_id);
+    } else if (w->status.replicas_done &&
+               !pass_elapsed(p, w->status.started_at, GATHER_S * NS_PER_S)) {
+        return;
+    } else if (p->o->asks_left > 0) {
+        ask_scheduler(w);
+    } else if (idle) {
+        w->status.message = p->service->rebalance->message; /* not worth a write */
+        rebalancings_wait(all, p->service_id);
+    } else {
+        wait_for(w, REBALANCINGS_RETRY_MS, "");
     }
 }
 
@@ -324,7 +342,9 @@ static void advance(struct work *w)
         return;
     }
     if (service_is_updating(p->service) || is_drained(w)) {
-        wait_for(w, POLL_MS, is_drained(w) ? "waiting for a drain" : "waiting for its update");
+        /* The end of either causes a pass. */
+        w->status.message =
+            (char *)(is_drained(w) ? "waiting for a drain" : "waiting for its update");
         return;
     }
     if (u != NULL && (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
@@ -338,11 +358,8 @@ static void advance(struct work *w)
 
     if (fixed != NULL)
         end(w, STATE(COMPLETED), fixed);
-    else if (w->status.n_moving == 0 &&
-             (w->moving_count >= SERVICES_MAX || (w->status.replicas_done && w->others_go_first)))
-        wait_for(w, POLL_MS, "waiting for the moves of other services");
-    else if (!w->status.replicas_done || pass_elapsed(p, w->status.started_at, GATHER_S * NS_PER_S))
-        ask_scheduler(w);
+    else
+        take_turn(w);
 }
 
 /* ---- entry points ---- */

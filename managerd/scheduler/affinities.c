@@ -62,6 +62,7 @@ static void add_repellers(struct scheduler *s, const Skep__Service *service)
     struct affinity rules[AFFINITIES_MAX];
     size_t count = placement_affinities(service->spec, rules);
 
+    s->affinity_service_count += count > 0;
     for (size_t i = 0; i < count; i++) {
         if (!rules[i].apart || rules[i].weight > 0 ||
             (!rules[i].by_image && placement_names(&rules[i], service->spec)))
@@ -81,7 +82,9 @@ static void add_repellers(struct scheduler *s, const Skep__Service *service)
 static void remove_repellers(struct scheduler *s, const Skep__Service *service)
 {
     struct repeller *all = s->affinities->repellers;
+    struct affinity rules[AFFINITIES_MAX];
 
+    s->affinity_service_count -= placement_affinities(service->spec, rules) > 0;
     for (size_t i = s->repeller_count; i-- > 0;) {
         if (strcmp(all[i].service_id, service->id) == 0)
             all[i] = all[--s->repeller_count];
@@ -91,7 +94,7 @@ static void remove_repellers(struct scheduler *s, const Skep__Service *service)
 void affinities_restart(struct scheduler *s)
 {
     affinities_forget(s);
-    s->repeller_count = 0;
+    s->repeller_count = s->affinity_service_count = 0;
     if (s->store == NULL)
         return;
     for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_SERVICE); o != NULL;

@@ -195,8 +195,9 @@ struct scheduler {
     uint64_t volume_epoch; /* rises with every change that may matter to a task with volumes */
     size_t sidecar_count;  /* services (managerd/store/volume_use.h) */
     struct affinities *affinities;
-    uint64_t affinity_epoch; /* rises with every change that may matter to an affinity */
-    size_t repeller_count;   /* hard anti-affinities against other services */
+    uint64_t affinity_epoch;       /* rises with every change that may matter to an affinity */
+    size_t affinity_service_count; /* services that have affinities */
+    size_t repeller_count;         /* hard anti-affinities against other services */
     struct claims *claims;
     struct upkeep *upkeep;
 };

@@ -391,7 +391,8 @@ bool scheduler_suggest(void *scheduler, uint64_t now_ms, struct move_query *q)
     x.strategy = placement_strategy(s->store, x.g->needs.placement);
     book_under_way(&x);
     gather_sites(&x);
-    mark_others_affinities(&x);
+    if (s->affinity_service_count > 0)
+        mark_others_affinities(&x);
     for (bool found = true; found && q->found_count < MIN(q->max, (size_t)REBALANCE_MOVES_MAX);)
         found = find_move(&x);
     unbook_all(&x);
