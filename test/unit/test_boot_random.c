@@ -1,0 +1,249 @@
+/* Boots a whole cluster at random, with the leader's dispatcher, orchestrator and scheduler, and
+ * checks at every step:
+ *
+ * BW1 while only booted hosts have connected, no node is Down before the wait is over;
+ * BW2 the tasks of a node that was never Down are not moved to another one;
+ * BW3 a missing node is Down when the wait is over, or at the usual time once a host that kept
+ *     running, or a new one, has connected;
+ * BW4 in the end every replica has a task on a host that is there. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "managerd/orchestrator/orchestrator.h"
+#include "managerd/scheduler/scheduler.h"
+#include "managerd/store/levels.h"
+#include "test/lib/dispatcher_rig.h"
+
+enum {
+    SEEDS = 200,
+    HOSTS_MAX = 6,
+    STEP_MS = 500,
+    PERIOD_MS = 5000,
+    WAIT_MS = 60 * 1000,                /* as docs/services.md promises */
+    USUAL_MS = 15 * 1000,               /* from an election until a missing node is Down */
+    SLACK_MS = PERIOD_MS + 2 * STEP_MS, /* a node that connects gives the others another period */
+    END_MS = 3 * WAIT_MS,
+    CORES = 3,
+};
+
+struct host {
+    char id[8];
+    uint64_t arrives_ms; /* after the power has returned */
+    bool booted, connected, was_down;
+    size_t task_count; /* before the power cut */
+};
+
+static struct dispatcher_rig r;
+static struct prng dice;
+static struct host hosts[HOSTS_MAX];
+static size_t host_count;
+static uint64_t elected_ms, arrived_ms;
+static bool survivor_seen;
+static int seed;
+
+/* ---- three cores as one ---- */
+
+static const struct core_ops *const ops[CORES] = { &orchestrator_ops, &scheduler_ops,
+                                                   &dispatcher_ops };
+static void *cores[CORES];
+static size_t decided; /* the core whose transaction is under way */
+
+static void all_start(void *unused, const struct core_env *env)
+{
+    (void)unused;
+    for (size_t i = 0; i < CORES; i++)
+        core_load(ops[i], cores[i], env);
+}
+
+static void all_on_event(void *unused, const struct store_event *ev)
+{
+    (void)unused;
+    for (size_t i = 0; i < CORES; i++)
+        ops[i]->on_event(cores[i], ev);
+}
+
+static uint64_t all_run(void *unused, const struct core_env *env, struct store_tx *tx)
+{
+    (void)unused;
+    for (size_t i = 0; i < CORES && store_tx_action_count(tx) == 0; i++) {
+        decided = i;
+        (void)ops[i]->run(cores[i], env, tx); /* all run again in the next step */
+    }
+    return env->now_ms;
+}
+
+static void all_on_result(void *unused, int rc)
+{
+    (void)unused;
+    ops[decided]->on_result(cores[decided], rc);
+}
+
+static const struct core_ops all_ops = {
+    .start = all_start, .on_event = all_on_event, .run = all_run, .on_result = all_on_result
+};
+
+/* ---- rules ---- */
+
+static size_t wanted_on(const struct host *h)
+{
+    struct store_iter it;
+    size_t count = 0;
+
+    for (const Skep__Task *t = store_node_tasks(r.core.f.s, h->id, &it); t != NULL;
+         t = store_iter_next(&it))
+        count += t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN;
+    return count;
+}
+
+static void require(bool holds, const char *rule, const struct host *h)
+{
+    if (!holds)
+        ck_abort_msg("seed %d, node %s: %s", seed, h->id, rule);
+}
+
+static void check(struct host *h)
+{
+    bool down = store_node(r.core.f.s, h->id)->status->state == SKEP__NODE_STATE__NODE_DOWN;
+    uint64_t due_ms = MAX(elected_ms + (survivor_seen ? USUAL_MS : WAIT_MS), arrived_ms);
+
+    require(!down || h->was_down || survivor_seen || r.core.now_ms >= elected_ms + WAIT_MS,
+            "BW1: it is Down during the wait", h);
+    h->was_down |= down;
+    require(h->was_down || wanted_on(h) >= h->task_count, "BW2: it has lost tasks", h);
+    require(down || h->connected || r.core.now_ms < due_ms + SLACK_MS,
+            "BW3: it is awaited for too long", h);
+}
+
+/* ---- a boot ---- */
+
+static void step(void)
+{
+    r.core.now_ms += STEP_MS;
+    r.core.f.wall_ns += STEP_MS * INT64_C(1000000);
+    dispatcher_rig_step(&r);
+}
+
+static void connect_host(struct host *h)
+{
+    r.booted = h->booted;
+    dispatcher_rig_agent(&r, h->id)->silent = false;
+    h->connected = true;
+    survivor_seen |= !h->booted;
+    arrived_ms = r.core.now_ms;
+}
+
+static void join_new_host(void)
+{
+    Skep__Node *node = fixture_node(&r.core.f, "new", "new");
+
+    node->status->state = SKEP__NODE_STATE__NODE_UNKNOWN;
+    core_rig_add(&r.core, node);
+    r.booted = true;
+    (void)dispatcher_rig_agent(&r, "new");
+    survivor_seen = true;
+    arrived_ms = r.core.now_ms;
+}
+
+static void elect(void)
+{
+    dispatcher_rig_new_leader(&r);
+    elected_ms = r.core.now_ms;
+    survivor_seen = false;
+}
+
+static uint64_t silent_since_election(void *ctx, const char *address, uint64_t now_ms)
+{
+    (void)ctx;
+    return strcmp(address, "10.1.1.1") == 0 ? now_ms - elected_ms : 0;
+}
+
+static void build_cluster(uint64_t replicas)
+{
+    store_tx_raise(r.core.f.tx, LEVEL_NEWEST);
+    core_rig_add(&r.core, fixture_cluster(&r.core.f, "cluster"));
+    for (size_t i = 0; i < host_count; i++) {
+        hosts[i] = (struct host){ .arrives_ms = prng_below(&dice, i == 0 ? USUAL_MS : 2 * WAIT_MS),
+                                  .booted = prng_below(&dice, 8) != 0 };
+        (void)snprintf(hosts[i].id, sizeof(hosts[i].id), "n%u", (unsigned)(i % HOSTS_MAX));
+        if (i > 0 && prng_below(&dice, 5) == 0)
+            hosts[i].arrives_ms = UINT64_MAX;
+        dispatcher_rig_node(&r, hosts[i].id, (unsigned)i + 1);
+        (void)dispatcher_rig_agent(&r, hosts[i].id);
+    }
+    core_rig_add(&r.core, fixture_service(&r.core.f, "web", "web", replicas));
+    step();
+    for (const ProtobufCMessage *t = store_first(r.core.f.s, SKEP__KIND__KIND_TASK); t != NULL;) {
+        const char *id = fixture_str(&r.core.f, object_id(t));
+
+        dispatcher_rig_task_state(&r, id, SKEP__TASK_STATE__TASK_RUNNING);
+        t = store_after(r.core.f.s, SKEP__KIND__KIND_TASK, id);
+    }
+    for (size_t i = 0; i < host_count; i++) {
+        hosts[i].task_count = wanted_on(&hosts[i]);
+        require(hosts[i].task_count > 0, "it gets no task", &hosts[i]);
+        r.agents[i].silent = true;
+    }
+}
+
+static void boot(void)
+{
+    uint64_t replicas = host_count * (1 + prng_below(&dice, 3)), placed = 0;
+    uint64_t joins_ms = prng_below(&dice, 8 * WAIT_MS / STEP_MS) * STEP_MS;
+
+    build_cluster(replicas);
+    elect();
+    if (prng_below(&dice, 2) == 0)
+        r.core.host_silent_ms = silent_since_election;
+    for (uint64_t ms = 0; ms < END_MS; ms += STEP_MS) {
+        for (size_t i = 0; i < host_count; i++) {
+            if (!hosts[i].connected && ms >= hosts[i].arrives_ms)
+                connect_host(&hosts[i]);
+        }
+        if (ms == joins_ms)
+            join_new_host();
+        step();
+        for (size_t i = 0; i < host_count; i++)
+            check(&hosts[i]);
+    }
+    for (size_t i = 0; i < host_count; i++)
+        placed += hosts[i].connected ? wanted_on(&hosts[i]) : 0;
+    placed += wanted_on(&(struct host){ .id = "new" });
+    require(placed == replicas, "BW4: replicas are missing", &hosts[0]);
+}
+
+START_TEST(hosts_are_awaited_but_not_for_ever)
+{
+    for (seed = 1; seed <= SEEDS; seed++) {
+        prng_init(&dice, (uint64_t)seed);
+        host_count = 2 + prng_below(&dice, HOSTS_MAX - 1);
+        dispatcher_rig_init(&r);
+        cores[0] = orchestrator_new();
+        cores[1] = scheduler_new();
+        cores[2] = r.d;
+        r.core.ops = &all_ops;
+        elect();
+        boot();
+        orchestrator_free(cores[0]);
+        scheduler_free(cores[1]);
+        dispatcher_rig_deinit(&r);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("boot_random");
+    TCase *tc = tcase_create("boots");
+
+    tcase_set_timeout(tc, 120);
+    tcase_add_test(tc, hosts_are_awaited_but_not_for_ever);
+    suite_add_tcase(s, tc);
+    SRunner *runner = srunner_create(s);
+
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
