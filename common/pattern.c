@@ -1,5 +1,7 @@
 #include "common/pattern.h"
 
+#include <assert.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +16,9 @@ enum {
     HEAP_KIB_MAX = 1024,
     BYTES_PER_STEP = 8,
     CACHE_ENTRIES = 1 << 17,
-    RESULT_MASK = 3,
+    RESULT_BITS = 2,
+    OUTCOME_MASK = (1 << 14) - 1, /* a search's steps, and its result in the lowest bits */
+    COMPILE_STEPS = 64,           /* what compiling costs, and as much again for every 16 bytes */
 };
 
 static pcre2_code *compile(const char *pattern, int *ret_error, size_t *ret_offset)
@@ -74,9 +78,8 @@ static int count_step(pcre2_callout_block *block, void *arg)
     return ++b->steps > PATTERN_STEPS_MAX ? PCRE2_ERROR_CALLOUT : 0;
 }
 
-static enum pattern_result search(const char *pattern, const char *subject)
+static enum pattern_result search(const char *pattern, const char *subject, struct budget *budget)
 {
-    struct budget budget = { 0 };
     size_t offset = 0;
     int rc = 0;
     pcre2_code *code = compile(pattern, &rc, &offset);
@@ -86,7 +89,7 @@ static enum pattern_result search(const char *pattern, const char *subject)
     pcre2_match_context *context = pcre2_match_context_create(NULL);
     pcre2_match_data *data = pcre2_match_data_create(1, NULL);
 
-    (void)pcre2_set_callout(context, count_step, &budget);
+    (void)pcre2_set_callout(context, count_step, budget);
     (void)pcre2_set_match_limit(context, 2 * PATTERN_STEPS_MAX);
     (void)pcre2_set_depth_limit(context, PATTERN_STEPS_MAX);
     (void)pcre2_set_heap_limit(context, HEAP_KIB_MAX);
@@ -99,18 +102,26 @@ static enum pattern_result search(const char *pattern, const char *subject)
     return rc == PCRE2_ERROR_NOMATCH ? PATTERN_DIFFERS : PATTERN_UNDECIDED;
 }
 
-enum pattern_result pattern_search(const char *pattern, const char *subject)
+enum pattern_result pattern_search(const char *pattern, const char *subject, size_t *work)
 {
-    /* The same nodes are asked again and again. An entry is a hash of both strings, with the result
-     * in its lowest bits. */
-    static uint64_t cache[CACHE_ENTRIES];
+    /* Many nodes and services have the same values. An entry is a hash of both strings, with the
+     * outcome in place of the bits that its index repeats. The thread of plans shares the cache. */
+    static _Atomic uint64_t cache[CACHE_ENTRIES];
+    static_assert(OUTCOME_MASK < CACHE_ENTRIES, "the index has the bits that an entry lacks");
+    static_assert(PATTERN_STEPS_MAX <= OUTCOME_MASK >> RESULT_BITS, "the steps fit");
 
     if (strnlen(subject, PATTERN_SUBJECT_BYTES_MAX + 1) > PATTERN_SUBJECT_BYTES_MAX)
         return PATTERN_UNDECIDED;
     uint64_t hash = hash_str(subject, hash_str(pattern, 0));
-    uint64_t *entry = &cache[(hash >> 2) % CACHE_ENTRIES];
+    uint64_t entry = atomic_load(&cache[hash % CACHE_ENTRIES]);
 
-    if ((*entry | RESULT_MASK) != (hash | RESULT_MASK))
-        *entry = (hash & ~(uint64_t)RESULT_MASK) | search(pattern, subject);
-    return (enum pattern_result)(*entry & RESULT_MASK);
+    if ((entry | OUTCOME_MASK) != (hash | OUTCOME_MASK)) {
+        struct budget budget = { 0 };
+
+        entry = (hash & ~(uint64_t)OUTCOME_MASK) | search(pattern, subject, &budget);
+        entry |= MIN(budget.steps, (size_t)PATTERN_STEPS_MAX) << RESULT_BITS;
+        atomic_store(&cache[hash % CACHE_ENTRIES], entry);
+    }
+    *work += COMPILE_STEPS * (1 + strlen(pattern) / 16) + ((entry & OUTCOME_MASK) >> RESULT_BITS);
+    return (enum pattern_result)(entry % (1 << RESULT_BITS));
 }

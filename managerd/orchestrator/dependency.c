@@ -93,9 +93,9 @@ static void count_slot(struct pass *d, const struct slot *s, condition_t conditi
         y->blocker = ended;
 }
 
-static bool node_counts(const Skep__Service *service, const Skep__Node *node)
+static bool node_counts(const struct pass *d, const Skep__Node *node)
 {
-    return node_usable(node) && service_fits_node(service->spec, node) &&
+    return node_usable(node) && service_fits_node(d, node) &&
            node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
 }
 
@@ -112,7 +112,7 @@ static uint64_t needed_count(const struct pass *d)
         return spec->replicated_job->total_completions;
     for (const ProtobufCMessage *m = store_first(s, SKEP__KIND__KIND_NODE); m != NULL;
          m = store_next(s, m))
-        count += node_counts(d->service, (const Skep__Node *)m);
+        count += node_counts(d, (const Skep__Node *)m);
     return MAX(count, (uint64_t)1);
 }
 
@@ -126,7 +126,7 @@ static struct tally count_slots(struct pass *d, condition_t condition, bool unre
     for (size_t i = 0; i < d->slot_count; i++) {
         const struct slot *s = &d->slots[i];
 
-        if (s->node_id == NULL || node_counts(d->service, store_node(d->env->store, s->node_id)))
+        if (s->node_id == NULL || node_counts(d, store_node(d->env->store, s->node_id)))
             count_slot(d, s, condition, &y);
     }
     return y;
@@ -164,6 +164,8 @@ static const char *judge(struct pass *p, const Skep__Dependency *on)
     /* The old version of a migration completes again, but is not what its dependents need. */
     if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service_rolled_back(service))
         return on->optional ? NULL : describe(p, on, AWAITED_FAILURE "it was rolled back");
+    if (!service_is_matched(p, service))
+        return describe(p, on, "");
     struct pass d = { .o = p->o,
                       .env = p->env,
                       .service_id = service->id,

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "managerd/orchestrator/internal.h"
-#include "managerd/store/constraint.h"
 #include "managerd/store/spec.h"
 
 static void report(const struct core_env *env, struct store_tx *tx, const Skep__Task *t,
@@ -103,15 +102,25 @@ static const Skep__Resources *reserved(const Skep__TaskSpec *t)
     return t->resources != NULL ? t->resources->reservations : NULL;
 }
 
-/* Global services look after their nodes themselves. */
-static bool may_stay(const struct core_env *env, const Skep__Task *t, const Skep__TaskSpec *own,
-                     const Skep__Node *node)
+/* Sets *ret to whether constraints let t stay. Returns false if that is not known yet. Global
+ * services look after their nodes themselves. */
+static bool judge_constraints(const struct core_env *env, const Skep__Revision *own,
+                              const Skep__Node *node, bool *ret)
 {
-    const Skep__Service *s = store_service(env->store, t->service_id);
+    struct matches x = matcher_of_revision(env->matcher, own);
 
-    return node_constraints_match(own->placement, node) ||
-           (s != NULL && (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-                          node_constraints_match(s->spec->task->placement, node)));
+    if (!matches_known(&x, node))
+        return false;
+    *ret = matches_meet(&x, node);
+    const Skep__Service *s = *ret ? NULL : store_service(env->store, own->service_id);
+
+    if (s == NULL)
+        return true;
+    x = matcher_of_service(env->matcher, s);
+    if (!matches_known(&x, node))
+        return false;
+    *ret = s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL || matches_meet(&x, node);
+    return true;
 }
 
 /* Assigned, wanted and not finished. */
@@ -169,9 +178,13 @@ static bool reject_misfits(const struct core_env *env, struct store_tx *tx, cons
             running != (t->status->state == SKEP__TASK_STATE__TASK_RUNNING))
             continue;
         const Skep__Resources *needs = reserved(r->spec->task);
+        bool may_stay = false;
+
         if (needs != NULL && shares_reservation(env, t))
             needs = NULL;
-        if (may_stay(env, t, r->spec->task, node) && fits(left, needs)) {
+        if (!judge_constraints(env, r, node, &may_stay))
+            return false;
+        if (may_stay && fits(left, needs)) {
             take(left, needs);
             continue;
         }

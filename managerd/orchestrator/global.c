@@ -15,7 +15,7 @@ enum claim {
 
 static enum claim claim_of(const struct pass *p, const Skep__Node *node)
 {
-    if (!node_usable(node) || !service_fits_node(p->service->spec, node))
+    if (!node_usable(node) || !service_fits_node(p, node))
         return CLAIM_NONE;
     return node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE ? CLAIM_RUN
                                                                                     : CLAIM_KEEP;
@@ -25,7 +25,7 @@ static enum claim claim_of(const struct pass *p, const Skep__Node *node)
  * On a drained node they stop last. */
 static void stop_slot(struct pass *p, const struct slot *s, const Skep__Node *node)
 {
-    bool fits = service_fits_node(p->service->spec, node);
+    bool fits = service_fits_node(p, node);
 
     for (size_t i = 0; i < s->task_count && pass_room(p); i++) {
         const Skep__Task *t = s->tasks[i];

@@ -7,6 +7,7 @@
 #include "common/timer.h"
 #include "common/tree.h"
 #include "managerd/orchestrator/orchestrator.h"
+#include "managerd/store/matcher.h"
 #include "managerd/store/writer.h"
 
 enum {
@@ -35,6 +36,7 @@ struct watched {
 /* A node that changed. */
 struct touched {
     struct tree_node by_id;
+    bool deferred; /* its services are marked, and the enforcer waits for the matcher */
     char id[ID_CHARS + 1];
 };
 
@@ -168,7 +170,10 @@ bool service_task_stale(struct pass *p, const Skep__Task *t);
 /* Tells whether t's spec is the current one, apart from placement and registry credentials. */
 bool service_task_same_body(struct pass *p, const Skep__Task *t);
 /* Every constraint holds and a platform fits. */
-bool service_fits_node(const Skep__ServiceSpec *spec, const Skep__Node *node);
+bool service_fits_node(const struct pass *p, const Skep__Node *node);
+/* Tells whether the matcher has what a pass needs to judge the tasks of this service, which need
+ * not be p's own. If not, p's service is looked at again shortly. */
+bool service_is_matched(struct pass *p, const Skep__Service *service);
 /* Tells whether the service has a slot per node: it is global, or a global job. */
 bool service_per_node(const Skep__Service *service);
 /* Desired state of a task that is not held back. */
@@ -401,7 +406,7 @@ void global_job_pass(struct pass *p);
 /* ---- enforcer.c, taskinit.c, orchestrator.c ---- */
 
 /* Tasks of a node that changed: given up when it is gone, rejected when it no longer fits them.
- * False when tx is full. */
+ * False when tx is full, or the matcher has reached its limit. */
 bool enforcer_node(const struct core_env *env, struct store_tx *tx, const char *node_id);
 /* Tells whether the tasks that are or will be on the node reserve more than it has. */
 bool enforcer_overbooked(const struct core_env *env, const char *node_id);

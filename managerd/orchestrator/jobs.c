@@ -119,7 +119,7 @@ static bool node_ready(const struct pass *p, const Skep__Node *node)
 {
     return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY &&
            node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE &&
-           service_fits_node(p->service->spec, node);
+           service_fits_node(p, node);
 }
 
 /* Discards the slot's incomplete tasks: the node gets a new task when it is back. */
@@ -137,9 +137,9 @@ static void tend_node(struct pass *p, struct slot *s, const Skep__Node *node)
     if (slot_completed(s))
         stop_others(p, s);
     else if ((s->unreachable != NULL || (s->clean != NULL && drain_keeps(p, s->clean))) &&
-             service_fits_node(p->service->spec, node))
+             service_fits_node(p, node))
         return; /* the task may come back with its host, or finish before the drain's deadline */
-    else if (!node_usable(node) || !service_fits_node(p->service->spec, node))
+    else if (!node_usable(node) || !service_fits_node(p, node))
         give_up(p, s);
     else if (s->task_count > 0)
         restart_slot(p, s);

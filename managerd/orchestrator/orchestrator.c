@@ -125,8 +125,12 @@ static void forget(struct orchestrator *o, struct watched *w)
 
 void orchestrator_touch_node(struct orchestrator *o, const char *node_id)
 {
-    if (tree_find(&o->nodes, node_id, touched_key) != NULL)
+    struct tree_node *n = tree_find(&o->nodes, node_id, touched_key);
+
+    if (n != NULL) {
+        CONTAINER_OF(n, struct touched, by_id)->deferred = false;
         return;
+    }
     struct touched *t = xcalloc(1, sizeof(*t));
     copy_id(t->id, node_id);
     tree_insert(&o->nodes, &t->by_id, touched_order);
@@ -459,18 +463,27 @@ static bool run_nodes(struct orchestrator *o, const struct core_env *env, struct
 {
     struct tree_node *next;
     size_t seen = 0;
+    bool spent = false; /* the matcher has reached its limit */
 
     for (struct tree_node *n = tree_first(&o->nodes); n != NULL; n = next) {
         struct touched *t = CONTAINER_OF(n, struct touched, by_id);
         size_t before = store_tx_action_count(tx);
+        uint64_t deferrals = matcher_deferral_count(env->matcher);
 
         next = tree_next(n);
         if (seen >= ORCHESTRATOR_RUN_TASKS)
             return false;
-        seen += mark_node(o, env, t->id);
-        if (!enforcer_node(env, tx, t->id))
+        if (t->deferred && spent)
+            continue;
+        if (!t->deferred)
+            seen += mark_node(o, env, t->id);
+        bool done = enforcer_node(env, tx, t->id);
+
+        t->deferred = matcher_deferral_count(env->matcher) != deferrals;
+        spent |= t->deferred;
+        if (!done && !t->deferred)
             return false;
-        if (store_tx_action_count(tx) == before)
+        if (done && store_tx_action_count(tx) == before)
             forget_node(o, t); /* else it is looked at again after the result */
     }
     return true;
@@ -496,6 +509,16 @@ static void run_mode(struct pass *p)
     case SKEP__SERVICE_SPEC__MODE__NOT_SET: /* validation fills it in */
     case _SKEP__SERVICE_SPEC__MODE__CASE_IS_INT_SIZE:
         break;
+    }
+}
+
+static void run_active(struct pass *p)
+{
+    if (!order_begin(p)) {
+        rebalance_end_idle(p);
+    } else if (!p->frozen || service_is_matched(p, p->service)) {
+        run_mode(p);
+        order_end(p);
     }
 }
 
@@ -577,11 +600,10 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
     if (p.service->spec->task != NULL && p.service->run_state != SKEP__RUN_STATE__RUN_ACTIVE) {
         stopped_pass(&p);
         rebalance_end_idle(&p);
-    } else if (p.service->spec->task != NULL && order_begin(&p)) {
-        run_mode(&p);
-        order_end(&p);
-    } else {
+    } else if (p.service->spec->task == NULL) {
         rebalance_end_idle(&p);
+    } else if (service_is_matched(&p, p.service)) {
+        run_active(&p);
     }
     o->watching_count = o->watching_count - w->watching + p.watches_others;
     w->watching = p.watches_others;
@@ -610,6 +632,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     if (o->node_returned)
         o->returning_ms = MAX(o->returning_ms, env->now_ms + RETURN_MS);
     o->node_returned = false;
+    matcher_run(env->matcher);
     mark_rebalancing(o, env);
     if (file_rollouts_run(o, env, tx))
         return env->now_ms;

@@ -8,11 +8,44 @@
 #include "managerd/store/placement.h"
 #include "managerd/store/spec.h"
 
-bool service_fits_node(const Skep__ServiceSpec *spec, const Skep__Node *node)
+bool service_fits_node(const struct pass *p, const Skep__Node *node)
 {
-    const Skep__Placement *placement = spec->task->placement;
+    struct matches x = matcher_of_service(p->env->matcher, p->service);
 
-    return node_constraints_match(placement, node) && node_platform_match(placement, node);
+    return matches_meet(&x, node) && node_platform_match(x.placement, node);
+}
+
+/* Tells whether a task may have been placed by other rules than the service's current ones. */
+static bool has_other_placement(const struct store *s, const Skep__Service *service)
+{
+    uint64_t same_version = service->meta->spec_version;
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->spec_version == service->meta->spec_version || t->spec_version == same_version)
+            continue;
+        const Skep__Revision *r = store_task_revision(s, t);
+
+        if (r == NULL || r->spec->task == NULL ||
+            !message_equal((const ProtobufCMessage *)r->spec->task->placement,
+                           (const ProtobufCMessage *)service->spec->task->placement))
+            return true;
+        same_version = t->spec_version;
+    }
+    return false;
+}
+
+bool service_is_matched(struct pass *p, const Skep__Service *service)
+{
+    struct matches x = matcher_of_service(p->env->matcher, service);
+
+    if (x.table == NULL ||
+        (!service_per_node(service) && !has_other_placement(p->env->store, service)) ||
+        matches_complete(&x))
+        return true;
+    p->wake_ms = MIN(p->wake_ms, p->env->now_ms + MATCHER_RETRY_MS);
+    return false;
 }
 
 Skep__TaskState service_goal(const Skep__Service *service)
@@ -109,7 +142,7 @@ bool service_task_stale(struct pass *p, const Skep__Task *t)
     if (d->placement_equal)
         return false;
     const Skep__Node *node = store_node(p->env->store, t->node_id);
-    return node == NULL || !service_fits_node(p->service->spec, node) ||
+    return node == NULL || !service_fits_node(p, node) ||
            placement_breaks_new_affinity(p->env->store, p->service, t);
 }
 

@@ -53,6 +53,7 @@ struct core_env sandbox_env(struct sandbox *b)
                               .load_zone = b->setup.load_zone,
                               .no_scheduled_runs = true,
                               .batch_ms = STEP_MS,
+                              .matcher = scheduler_matcher(b->cores[SCHEDULER].core),
                               .misfit = misfit,
                               .suggest = scheduler_suggest,
                               .misfit_ctx = b->cores[SCHEDULER].core };

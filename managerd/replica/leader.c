@@ -95,6 +95,7 @@ struct core_env replica_env(struct replica *replica)
                               .load_zone = zone_file_load,
                               .host_silent_ms = host_silent_ms,
                               .host_ctx = replica->silence,
+                              .matcher = scheduler_matcher(replica->scheduler),
                               .misfit = misfit,
                               .suggest = scheduler_suggest,
                               .misfit_ctx = replica->scheduler };

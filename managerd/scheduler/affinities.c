@@ -293,14 +293,18 @@ static void apply_hard(const struct scheduler *s, const struct group *g, const s
     }
 }
 
-/* The first task of a cycle goes only where the services that wait for it can follow. */
-static void apply_constraints(const struct scheduler *s, const Skep__ServiceSpec *spec)
+/* The first task of a cycle goes only where the services that wait for it can follow, and nowhere
+ * before that is known. */
+static void apply_constraints(const struct scheduler *s, const Skep__Service *service)
 {
+    const Skep__ServiceSpec *spec = service->spec;
+    struct matches x = matcher_of_service(s->matcher, service);
+    bool known = matches_complete(&x);
+
     for (size_t i = 0; i < s->nodes.capacity; i++) {
         const struct snode *n = s->nodes.nodes[i];
 
-        s->affinities->nodes[i].marked = n != NULL &&
-                                         node_constraints_match(spec->task->placement, n->object) &&
+        s->affinities->nodes[i].marked = known && n != NULL && matches_meet(&x, n->object) &&
                                          node_platform_match(spec->task->placement, n->object);
     }
     refuse(s, false,
@@ -343,7 +347,7 @@ static void apply_own_rules(const struct scheduler *s, const struct group *g)
         if ((waiting >> i & 1) == 0)
             continue;
         apply_hard(s, g, &c, waiting, i);
-        apply_constraints(s, c.members[i].spec);
+        apply_constraints(s, store_service(s->store, c.members[i].id));
     }
     for (size_t i = 0; i < count; i++) {
         if (rules[i].weight > 0)

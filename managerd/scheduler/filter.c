@@ -68,13 +68,27 @@ static bool plugins_fit(const struct scheduler *s, const struct needs *needs,
     return true;
 }
 
-static bool rules_fit(const struct needs *needs, const Skep__Node *node)
+static bool rules_fit(const struct group *g, const Skep__Node *node)
 {
+    const struct needs *needs = &g->needs;
+
+    if (needs->uses_matcher) {
+        struct matches x = group_matches(g);
+
+        return matches_meet(&x, node);
+    }
     for (size_t i = 0; i < needs->rule_count; i++) {
         if (!node_rule_match(&needs->rules[i], node))
             return false;
     }
     return true;
+}
+
+static uint32_t ask_weight(const struct group *g, const struct snode *n)
+{
+    struct matches x = group_matches(g);
+
+    return matches_weight(&x, n->object);
 }
 
 /* An engine whose version is not a number passes: the agent checks its API version. */
@@ -143,7 +157,7 @@ static enum scheduler_filter ask_static(const struct scheduler *s, const struct 
         return SCHEDULER_READY;
     if (!plugins_fit(s, &g->needs, n->object))
         return SCHEDULER_PLUGIN;
-    if (!rules_fit(&g->needs, n->object))
+    if (!rules_fit(g, n->object))
         return SCHEDULER_CONSTRAINT;
     if (!node_platform_match(g->needs.placement, n->object))
         return SCHEDULER_PLATFORM;
@@ -173,7 +187,7 @@ enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const 
     if (g->verdicts[n->index] == NOT_ASKED) {
         g->verdicts[n->index] = (uint8_t)ask_static(s, g, n);
         if (g->weights != NULL)
-            g->weights[n->index] = node_soft_weight(g->needs.placement, n->object);
+            g->weights[n->index] = ask_weight(g, n);
     }
     return (enum scheduler_filter)g->verdicts[n->index];
 }
@@ -182,7 +196,7 @@ uint32_t filter_soft_weight(const struct group *g, const struct snode *n)
 {
     if (g->weights != NULL && n->index < g->verdict_capacity && g->verdicts[n->index] != NOT_ASKED)
         return g->weights[n->index];
-    return node_soft_weight(g->needs.placement, n->object);
+    return ask_weight(g, n);
 }
 
 /* ---- what is left on it ---- */

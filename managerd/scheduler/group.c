@@ -45,6 +45,7 @@ static void learn_placement(struct needs *n, const Skep__Placement *p)
         return;
     n->max_replicas = p->max_replicas;
     n->has_soft_constraints = p->n_soft_constraints > 0;
+    n->uses_matcher = matcher_keeps(p);
     n->rule_count = MIN(p->n_constraints, (size_t)CONSTRAINTS_MAX);
     n->rules = n->rule_count > 0 ? xcalloc(n->rule_count, sizeof(*n->rules)) : NULL;
     for (size_t i = 0; i < n->rule_count; i++)

@@ -12,6 +12,7 @@
 #include "common/task_features.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/constraint.h"
+#include "managerd/store/matcher.h"
 
 enum {
     GENERIC_MAX = 16,      /* kinds of generic resources that one task may reserve */
@@ -132,6 +133,7 @@ struct needs {
     const char *image;                  /* NULL: it has no container */
     uint32_t max_replicas;
     bool has_affinities, has_soft_constraints;
+    bool uses_matcher; /* matcher_keeps() */
     bool alone; /* max_replicas is 1 because of an anti-affinity against the service itself */
     const char *log_driver; /* "": the cluster's */
     size_t volume_driver_count;
@@ -162,6 +164,7 @@ struct group {
     size_t verdict_capacity;
     /* when it last fitted nowhere */
     bool blocked;
+    bool awaits_matches;  /* the matcher had not finished */
     bool with_volumes;    /* volumes_matter() held */
     bool with_affinities; /* affinities_apply() held */
     bool blocked_by_use;  /* at least one node was only full */
@@ -198,6 +201,7 @@ struct scheduler {
     uint64_t affinity_epoch;       /* rises with every change that may matter to an affinity */
     size_t affinity_service_count; /* services that have affinities */
     size_t repeller_count;         /* hard anti-affinities against other services */
+    struct matcher *matcher;
     struct claims *claims;
     struct upkeep *upkeep;
 };
@@ -205,6 +209,19 @@ struct scheduler {
 static inline bool snode_permitted(const struct scheduler *s, const struct snode *n)
 {
     return n != NULL && (!s->restricted || n->permitted);
+}
+
+static inline struct matches group_matches(const struct group *g)
+{
+    return matcher_of_revision(g->scheduler->matcher, g->revision);
+}
+
+/* Call it before many nodes are filtered for g. After false, try again in a later run. */
+static inline bool group_is_matched(const struct group *g)
+{
+    struct matches x = group_matches(g);
+
+    return matches_complete(&x);
 }
 
 /* A quick test before affinities.h is asked. */

@@ -255,9 +255,12 @@ static struct snode *choose_among(const struct round *r, struct item *item,
 static void place_with_volumes(const struct round *r, struct item *item, enum choosing *how)
 {
     CLEANUP_ARENA struct arena a = { 0 };
+    uint64_t deferrals = matcher_deferral_count(r->s->matcher);
     struct volume_plan plan = volumes_plan(r, item, &a);
     struct snode *n = NULL;
 
+    if (matcher_deferral_count(r->s->matcher) != deferrals)
+        return; /* the plan needs the constraints of another service */
     if (!plan.waits && item->preassigned) {
         verify(r, item, &plan);
         return;
@@ -319,9 +322,13 @@ static bool awaits_stack(const struct round *r, struct group *g)
 
 bool place_group(const struct round *r, struct group *g)
 {
-    if (awaits_stack(r, g))
+    g->awaits_matches = !group_is_matched(g);
+    if (g->awaits_matches)
+        group_queue(r->s, g, true);
+    if (g->awaits_matches || awaits_stack(r, g))
         return true;
     bool updating = group_is_updating(r->s, g), all;
+    uint64_t deferrals = matcher_deferral_count(r->s->matcher);
 
     for (struct list *l = g->waiting.next; updating && l != &g->waiting; l = l->next) {
         const struct item *item = CONTAINER_OF(l, struct item, link);
@@ -343,6 +350,9 @@ bool place_group(const struct round *r, struct group *g)
     if (g->waiting_count == 0)
         return true;
     block(r, g);
+    g->awaits_matches = matcher_deferral_count(r->s->matcher) != deferrals;
+    if (g->awaits_matches)
+        return true;
     explain_group(r, g);
     return g->explain_at_ms > r->env->now_ms;
 }

@@ -16,9 +16,15 @@ struct scheduler *scheduler_new(void)
     list_init(&s->blocked);
     s->spread = spread_new();
     s->affinities = affinities_new();
+    s->matcher = matcher_new();
     s->claims = claims_new();
     s->upkeep = upkeep_new();
     return s;
+}
+
+struct matcher *scheduler_matcher(const struct scheduler *s)
+{
+    return s != NULL ? s->matcher : NULL;
 }
 
 static void clear_stopped(struct scheduler *s)
@@ -40,6 +46,7 @@ static void scheduler_stop(void *core)
     s->flight_count = s->flight_confirmed = 0;
     s->stale_count = 0;
     s->store = NULL;
+    matcher_restart(s->matcher, NULL);
     affinities_restart(s);
 }
 
@@ -50,6 +57,7 @@ void scheduler_free(struct scheduler *s)
     scheduler_stop(s);
     spread_free(s->spread);
     affinities_free(s->affinities);
+    matcher_free(s->matcher);
     claims_free(s->claims);
     upkeep_free(s->upkeep);
     free(s->flight);
@@ -252,6 +260,7 @@ static void on_node(struct scheduler *s, const struct store_event *ev)
     const Skep__Node *after = (const Skep__Node *)ev->after;
     struct snode *n = nodeset_find(&s->nodes, before != NULL ? before->id : after->id);
 
+    matcher_on_node(s->matcher, ev);
     if (after == NULL) {
         if (n != NULL)
             remove_node(s, n);
@@ -318,6 +327,7 @@ static void scheduler_start(void *core, const struct core_env *env)
     scheduler_stop(s);
     s->store = env->store;
     s->start_ms = env->now_ms;
+    matcher_restart(s->matcher, s->store);
     on_cluster(s, store_cluster(s->store));
     for (o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL; o = store_next(s->store, o))
         (void)nodeset_add(&s->nodes, (const Skep__Node *)o);
@@ -360,7 +370,10 @@ static uint64_t retry_group(const struct round *r, struct group *g, bool *tried)
     struct scheduler *s = r->s;
     uint64_t now = r->env->now_ms, due = s->retried_ms + SCHEDULER_RETRY_MS;
 
-    if (has_hope(s, g, now)) {
+    if (g->awaits_matches || !group_is_matched(g)) {
+        if (!place_group(r, g))
+            return now;
+    } else if (has_hope(s, g, now)) {
         if (s->retried_ms != 0 && now < due)
             return due; /* with its explanation, if that is due earlier */
         *tried = true;
@@ -371,6 +384,8 @@ static uint64_t retry_group(const struct round *r, struct group *g, bool *tried)
     }
     if (g->waiting_count == 0)
         return CORE_NEVER;
+    if (g->awaits_matches)
+        return now + MATCHER_RETRY_MS;
     return g->retry_at_ms != 0 ? MIN(g->retry_at_ms, g->explain_at_ms) : g->explain_at_ms;
 }
 
@@ -454,6 +469,7 @@ static uint64_t scheduler_run(void *core, const struct core_env *env, struct sto
     ASSERT(s->flight_count == 0 && s->stopped_sent == 0);
     s->store = env->store;
     s->asked_count = 0;
+    matcher_run(s->matcher);
     rebuild_stale(s);
     claims_begin(s->claims, env, tx);
     if (!upkeep_run(s->upkeep, &r) || !end_stopped(&r))

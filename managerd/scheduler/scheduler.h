@@ -48,6 +48,9 @@ void scheduler_listen(struct scheduler *s);
 /* Records that the node has opened a session. */
 void scheduler_hear(struct scheduler *s, const char *node_id);
 
+/* Returns the matcher for core_env; NULL if s is NULL. */
+struct matcher *scheduler_matcher(const struct scheduler *s);
+
 /* Returns why the node cannot take one more task of the service (malloc'ed), or NULL. Leaves the
  * node's state and the service's volumes aside. */
 char *scheduler_misfit(struct scheduler *s, const Skep__Service *service, const char *node_id);

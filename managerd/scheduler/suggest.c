@@ -385,7 +385,10 @@ bool scheduler_suggest(void *scheduler, uint64_t now_ms, struct move_query *q)
     if (s->store == NULL || s->stale_count > 0 || s->flight_count > 0 || !heard_enough(s, now_ms))
         return false;
     struct search x = { .s = s, .q = q };
+    struct matches matches = matcher_of_service(s->matcher, q->service);
 
+    if (!matches_complete(&matches))
+        return false;
     x.g = group_get(s, q->service->id, q->service->meta->spec_version);
     x.g->refs++;
     x.strategy = placement_strategy(s->store, x.g->needs.placement);

@@ -8,23 +8,18 @@
 
 /* ---- constraints ---- */
 
-static char *unmet_constraint(const struct scheduler *s, const struct group *g)
+static char *unmet_constraint(const struct group *g)
 {
-    for (size_t i = 0; i < g->needs.rule_count; i++) {
-        const Skep__Constraint *c = g->needs.placement->constraints[i];
-        bool met = false;
+    struct matches x = group_matches(g);
+    size_t i = 0;
 
-        for (size_t k = 0; k < s->nodes.capacity && !met; k++) {
-            const struct snode *n = s->nodes.nodes[k];
+    if (!matches_find_unmet(&x, &i))
+        return NULL;
+    const Skep__Constraint *c = x.placement->constraints[i];
 
-            met = n != NULL && node_rule_match(&g->needs.rules[i], n->object);
-        }
-        if (!met && c->expression[0] != '\0')
-            return xstrdup(c->expression);
-        if (!met)
-            return xasprintf("%s%s%s", c->key, c->not_equal ? "!=" : "==", c->value);
-    }
-    return NULL;
+    if (c->expression[0] != '\0')
+        return xstrdup(c->expression);
+    return xasprintf("%s%s%s", c->key, c->not_equal ? "!=" : "==", c->value);
 }
 
 /* ---- plugins ---- */
@@ -100,7 +95,7 @@ char *unmet_find(const struct scheduler *s, const struct group *g,
     char *text = NULL;
 
     if (nodes[SCHEDULER_CONSTRAINT] > 0)
-        text = unmet_constraint(s, g);
+        text = unmet_constraint(g);
     if (text == NULL && nodes[SCHEDULER_PLUGIN] > 0)
         text = unmet_plugin(s, g);
     if (text == NULL && nodes[SCHEDULER_RESOURCE] > 0)

@@ -161,10 +161,10 @@ static bool narrow_by(struct planner *p, node_test_fn *test, const void *ctx)
     return count > 0;
 }
 
-static bool meets_constraints(const struct snode *n, const void *service)
+/* While the matcher has not finished, the answer is false and the plan is not used (place.c). */
+static bool meets_constraints(const struct snode *n, const void *matches)
 {
-    return node_constraints_match(((const Skep__Service *)service)->spec->task->placement,
-                                  n->object);
+    return matches_complete(matches) && matches_meet(matches, n->object);
 }
 
 static bool is_other_node(const struct snode *n, const void *node_id)
@@ -177,10 +177,12 @@ static bool is_other_node(const struct snode *n, const void *node_id)
 static bool may_meet(const struct planner *p, const Skep__Service *other)
 {
     const struct nodeset *set = &p->r->s->nodes;
+    struct matches own = group_matches(p->item->group);
+    struct matches others = matcher_of_service(p->r->s->matcher, other);
 
     for (size_t i = 0; i < set->capacity; i++) {
-        if (set->nodes[i] != NULL && meets_constraints(set->nodes[i], other) &&
-            node_constraints_match(p->item->group->needs.placement, set->nodes[i]->object))
+        if (set->nodes[i] != NULL && meets_constraints(set->nodes[i], &others) &&
+            meets_constraints(set->nodes[i], &own))
             return true;
     }
     return false;
@@ -192,8 +194,9 @@ static bool is_unrelated(const struct planner *p, const struct claimed_volume *c
 {
     const struct snode *n = holder_of(p, cv);
     const Skep__Service *last = NULL;
+    struct matches own = group_matches(p->item->group);
 
-    if (n == NULL || node_constraints_match(p->item->group->needs.placement, n->object))
+    if (n == NULL || meets_constraints(n, &own))
         return false;
     for (size_t i = 0; i < cv->v.n_claims; i++) {
         const Skep__Service *user = volume_claimant(p->r->s->store, &cv->v, cv->v.claims[i]);
@@ -462,8 +465,11 @@ static void stay_with_relatives(struct planner *p)
             if (i > 0 && used.count == 1)
                 (void)narrow_to(p, &used);
         }
-        if (i > 0 && placement != NULL && placement->n_constraints > 0)
-            (void)narrow_by(p, meets_constraints, other);
+        if (i > 0 && placement != NULL && placement->n_constraints > 0) {
+            struct matches others = matcher_of_service(p->r->s->matcher, other);
+
+            (void)narrow_by(p, meets_constraints, &others);
+        }
     }
 }
 

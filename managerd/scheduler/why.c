@@ -157,33 +157,19 @@ static char *constraint_words(const struct refused *r, size_t i)
     return arena_printf(r->a, "%s%s%s", c->key, c->not_equal ? "!=" : "==", c->value);
 }
 
-static bool any_node_meets(const struct scheduler *s, const struct node_rule *rule)
-{
-    for (size_t i = 0; i < s->nodes.capacity; i++) {
-        if (s->nodes.nodes[i] != NULL && node_rule_match(rule, s->nodes.nodes[i]->object))
-            return true;
-    }
-    return false;
-}
-
 /* Names a constraint that no node meets, or else what the node with the fewest misses lacks. */
 static char *fix_constraints(const struct refused *r)
 {
     const struct needs *needs = &r->g->needs;
+    struct matches x = group_matches(r->g);
     size_t fewest = SIZE_MAX, node = 0, rule = 0;
 
-    for (size_t k = 0; k < needs->rule_count; k++) {
-        if (!any_node_meets(r->s, &needs->rules[k]))
-            return arena_printf(r->a, "no node %s %s", asks_for_label(needs, k) ? "has" : "meets",
-                                constraint_words(r, k));
-    }
+    if (matches_find_unmet(&x, &rule))
+        return arena_printf(r->a, "no node %s %s", asks_for_label(needs, rule) ? "has" : "meets",
+                            constraint_words(r, rule));
     for (size_t i = 0; i < r->count && fewest > 1; i++) {
-        size_t misses = 0, first = 0;
+        size_t first = 0, misses = matches_misses(&x, r->nodes[i]->object, &first);
 
-        for (size_t k = 0; k < needs->rule_count; k++) {
-            if (!node_rule_match(&needs->rules[k], r->nodes[i]->object) && misses++ == 0)
-                first = k;
-        }
         if (misses > 0 && misses < fewest) {
             fewest = misses;
             node = i;
@@ -381,10 +367,11 @@ static Skep__PlacementLoss *loss_of(const struct refused *r)
 static enum scheduler_filter filter_of(struct scheduler *s, struct group *g, const struct snode *n)
 {
     enum scheduler_filter filter = filter_static(s, g, n);
+    struct matches x = group_matches(g);
 
     if (filter == SCHEDULER_READY || filter == SCHEDULER_CONSTRAINT)
         return filter;
-    if (filter == SCHEDULER_PLUGIN && !node_constraints_match(g->needs.placement, n->object))
+    if (filter == SCHEDULER_PLUGIN && !matches_meet(&x, n->object))
         return SCHEDULER_CONSTRAINT;
     if ((affinities_apply(g) && affinities_refuse(g, n)) ||
         (g->needs.alone && service_count(g->service, n) > 0))
@@ -460,10 +447,16 @@ int scheduler_why(struct scheduler *s, const Skep__PlacementExplainRequest *req,
     r.g->refs++;
     bool known = r.g->revision != NULL;
 
+    matcher_run(s->matcher);
+    bool matched = group_is_matched(r.g);
+
     affinities_forget(s);
-    if (known)
+    if (known && matched)
         explain(&r, req->node_id, ret);
     affinities_forget(s);
     group_unref(s, r.g);
+    if (!matched)
+        return err_set(e, ERR_UNAVAILABLE,
+                       "the leader is still matching the service's constraints; try again");
     return known ? 0 : err_set(e, ERR_NOT_FOUND, "the service no longer has that version");
 }

@@ -5,6 +5,7 @@
 
 #include "common/expression.h"
 #include "common/ip.h"
+#include "common/message.h"
 #include "common/pattern.h"
 
 enum node_property node_property_parse(const char *key, const char **ret_label)
@@ -120,7 +121,19 @@ static bool list_has(const struct term *t, enum node_property property, const ch
     return false;
 }
 
-static bool term_match(const struct term *t, const Skep__Node *node)
+static size_t lookup_work(enum node_property property, const Skep__Node *node)
+{
+    enum { RULE_WORK = 4 };
+    const Skep__NodeDescription *d = node->description;
+
+    if (property == NODE_PROPERTY_LABEL && node->spec != NULL && node->spec->annotations != NULL)
+        return RULE_WORK + node->spec->annotations->n_labels;
+    if (property == NODE_PROPERTY_ENGINE_LABEL && d != NULL && d->engine != NULL)
+        return RULE_WORK + d->engine->n_labels;
+    return RULE_WORK;
+}
+
+static bool term_match(const struct term *t, const Skep__Node *node, size_t *work)
 {
     const char *label;
     enum node_property property = node_property_parse(t->key, &label);
@@ -130,13 +143,14 @@ static bool term_match(const struct term *t, const Skep__Node *node)
     bool exists = label[0] != '\0' ? value != missing : value[0] != '\0';
     int order = 0;
 
+    *work += lookup_work(property, node);
     if (property == NODE_PROPERTY_UNKNOWN)
         return false;
     switch (t->test) {
     case TERM_IN:
         return list_has(t, property, value, node) != t->negated;
     case TERM_PATTERN:
-        return (exists ? pattern_search(t->values, value) : PATTERN_DIFFERS) ==
+        return (exists ? pattern_search(t->values, value, work) : PATTERN_DIFFERS) ==
                (t->negated ? PATTERN_DIFFERS : PATTERN_MATCHES);
     case TERM_EXISTS:
         return exists != t->negated;
@@ -148,23 +162,25 @@ static bool term_match(const struct term *t, const Skep__Node *node)
            (t->test == TERM_LESS ? order < 0 : order > 0) != t->negated;
 }
 
-static bool expression_match(const char *text, const Skep__Node *node)
+static bool expression_match(const char *text, const Skep__Node *node, size_t *work)
 {
     struct expression x;
 
+    *work += strlen(text);
     if (expression_parse(text, 0, &x, NULL) < 0)
         return false;
     for (size_t i = 0; i < x.term_count; i++) {
-        if (term_match(&x.terms[i], node))
+        if (term_match(&x.terms[i], node, work))
             return true;
     }
     return false;
 }
 
-bool node_rule_match(const struct node_rule *rule, const Skep__Node *node)
+bool node_rule_match_counted(const struct node_rule *rule, const Skep__Node *node, size_t *work)
 {
     if (rule->expression != NULL)
-        return expression_match(rule->expression, node);
+        return expression_match(rule->expression, node, work);
+    *work += lookup_work(rule->property, node);
     if (rule->property == NODE_PROPERTY_UNKNOWN)
         return false;
     if (rule->property == NODE_PROPERTY_IP)
@@ -172,6 +188,41 @@ bool node_rule_match(const struct node_rule *rule, const Skep__Node *node)
     const char *value = node_property_value(node, rule->property, rule->label);
 
     return value_equal(rule->property, value, rule->value) != rule->not_equal;
+}
+
+bool node_rule_match(const struct node_rule *rule, const Skep__Node *node)
+{
+    size_t unused = 0;
+
+    return node_rule_match_counted(rule, node, &unused);
+}
+
+static const ProtobufCMessage *labels_of(const Skep__Node *node)
+{
+    return node->spec != NULL ? (const ProtobufCMessage *)node->spec->annotations : NULL;
+}
+
+static const ProtobufCMessage *engine_of(const Skep__Node *node)
+{
+    return node->description != NULL ? (const ProtobufCMessage *)node->description->engine : NULL;
+}
+
+static const char *address_of(const Skep__Node *node)
+{
+    return node->status != NULL ? node->status->address : "";
+}
+
+bool node_properties_equal(const Skep__Node *a, const Skep__Node *b)
+{
+    static const enum node_property plain[] = { NODE_PROPERTY_HOSTNAME, NODE_PROPERTY_ROLE,
+                                                NODE_PROPERTY_OS, NODE_PROPERTY_ARCH };
+
+    for (size_t i = 0; i < ARRAY_LEN(plain); i++) {
+        if (strcmp(node_property_value(a, plain[i], ""), node_property_value(b, plain[i], "")) != 0)
+            return false;
+    }
+    return strcmp(address_of(a), address_of(b)) == 0 && message_equal(labels_of(a), labels_of(b)) &&
+           message_equal(engine_of(a), engine_of(b));
 }
 
 uint32_t node_soft_weight(const Skep__Placement *placement, const Skep__Node *node)

@@ -1,7 +1,8 @@
 /* Placement constraints and platforms against nodes: for the scheduler, the global orchestrators
  * and the constraint enforcer, which meet only in the store. A rule is compiled once and matched
- * against many nodes. Rules: swarmkit manager/constraint.
- * DEVIATION: architecture names are normalised here as in the platform filter (x86_64 is amd64). */
+ * against many nodes. The leader's cores ask through matcher.h, which bounds the work. Rules:
+ * swarmkit manager/constraint. DEVIATION: architecture names are normalised here as in the platform
+ * filter (x86_64 is amd64). */
 #ifndef SKEP_MANAGERD_STORE_CONSTRAINT_H
 #define SKEP_MANAGERD_STORE_CONSTRAINT_H
 
@@ -37,6 +38,11 @@ enum node_property node_property_parse(const char *key, const char **ret_label);
 const char *node_property_value(const Skep__Node *node, enum node_property property,
                                 const char *label);
 bool node_rule_match(const struct node_rule *rule, const Skep__Node *node);
+/* Also adds its work to *work. The unit is about one step of a regular expression, one byte of an
+ * expression, or one label that is passed over. */
+bool node_rule_match_counted(const struct node_rule *rule, const Skep__Node *node, size_t *work);
+/* Tells whether two states of a node meet the same constraints, whatever those are. */
+bool node_properties_equal(const Skep__Node *a, const Skep__Node *b);
 
 /* All constraints of a placement; NULL has none. */
 bool node_constraints_match(const Skep__Placement *placement, const Skep__Node *node);

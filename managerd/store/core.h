@@ -18,6 +18,7 @@
 
 #define CORE_NEVER UINT64_MAX
 
+struct matcher;
 struct move_query;
 
 struct core_env {
@@ -43,6 +44,7 @@ struct core_env {
     /* The least time between two looks of the orchestrator at a service's tasks. Plans set it, so
      * that one look sees all that has happened in a step of their clock. */
     uint64_t batch_ms;
+    struct matcher *matcher; /* matcher.h; may be NULL */
 };
 
 void core_random(const struct core_env *env, void *mem, size_t size);

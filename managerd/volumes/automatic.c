@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "managerd/store/levels.h"
+#include "managerd/store/matcher.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/volumes/internal.h"
 
@@ -90,6 +91,18 @@ static bool retry_is_due(struct run *r, const Skep__Volume *v, Skep__VolumeOpera
            has_passed(r, last->ended_at, (int64_t)run_retry_ms(last->failures + 1) * NS_PER_MS);
 }
 
+/* Tells whether the matcher has what it takes to try all nodes; if not, the core runs again. */
+static bool is_matched(struct run *r, const struct plan *p)
+{
+    for (size_t i = 0; i < p->service_count; i++) {
+        struct matches x = matcher_of_service(r->env->matcher, p->services[i]);
+
+        if (!matches_complete(&x))
+            return run_reached(r, r->env->now_ms + MATCHER_RETRY_MS);
+    }
+    return true;
+}
+
 /* ---- drains and failovers ---- */
 
 /* Tells whether a service with the policy fresh is down only because its volume fails to move. */
@@ -168,6 +181,8 @@ static void leave_drained_node(struct round *o, const Skep__Volume *v)
     uint32_t failures = last != NULL && last->error[0] != '\0' ? last->failures + 1 : 0;
     struct err e = { 0 };
 
+    if (!is_matched(r, &p))
+        return;
     if (choose_target(&p, failures, failures > 0 ? last->target->node_id : "", &target, &e) < 0 ||
         plan_move(&p, target, &e) < 0) {
         if (target != NULL || !target_may_return(&p)) /* the error stops the volume's tasks */
@@ -273,6 +288,8 @@ static void refresh(struct round *o, const Skep__Volume *v)
         return;
     struct plan p = plan_gather(r->env, &r->arena, v);
 
+    if (!is_matched(r, &p))
+        return;
     if (choose_standby(r, &p, &e) < 0) {
         set_errors(r, v, e.message, v->drain_error);
         (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
@@ -324,6 +341,7 @@ void automatic_run(struct run *r)
         .refreshes = arena_array(&r->arena, r->volume_count + 1, sizeof(struct wanted_refresh)),
     };
 
+    matcher_run(r->env->matcher);
     for (size_t i = 0; i < r->volume_count; i++) {
         if (volume_moving(r->volumes[i]) == NULL)
             look_at(&o, r->volumes[i]);

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "managerd/store/constraint.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/matcher.h"
 #include "managerd/store/spec.h"
 #include "managerd/volumes/draft.h"
 
@@ -167,8 +167,9 @@ static int check_service(const struct plan *p, const Skep__Service *service, con
     const struct core_env *env = p->env;
     CLEANUP_FREE char *why =
         env->misfit != NULL ? env->misfit(env->misfit_ctx, service, node) : NULL;
+    struct matches x = matcher_of_service(env->matcher, service);
 
-    if (!node_constraints_match(service->spec->task->placement, node))
+    if (!matches_meet(&x, node))
         return err_set(e, ERR_PRECONDITION, "the constraints of service %s exclude node %s",
                        object_name(&service->base), object_name(&node->base));
     if (why != NULL)

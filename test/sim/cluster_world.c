@@ -23,6 +23,7 @@ struct core_env world_env(struct world *w)
                               .wall_ns = w->wall_ns,
                               .prng = &w->prng,
                               .load_zone = w->lacks_zones ? NULL : zone_file_load,
+                              .matcher = scheduler_matcher(w->scheduler),
                               .misfit = misfit,
                               .suggest = w->scheduler != NULL ? scheduler_suggest : NULL,
                               .misfit_ctx = w->scheduler };

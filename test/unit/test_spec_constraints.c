@@ -173,14 +173,17 @@ END_TEST
 START_TEST(the_work_for_a_node_is_bounded)
 {
     char subject[PATTERN_SUBJECT_BYTES_MAX + 2] = "";
+    size_t work = 0;
     int rc = 0;
 
     memset(subject, 'a', PATTERN_SUBJECT_BYTES_MAX);
-    ck_assert_int_eq(pattern_search("^a+$", subject), PATTERN_MATCHES);
+    ck_assert_int_eq(pattern_search("^a+$", subject, &work), PATTERN_MATCHES);
     /* This one is cheap at each starting position, and expensive in all. */
-    ck_assert_int_eq(pattern_search("a*[0-9]", subject), PATTERN_UNDECIDED);
+    ck_assert_int_eq(pattern_search("a*[0-9]", subject, &work), PATTERN_UNDECIDED);
+    ck_assert_uint_gt(work, PATTERN_STEPS_MAX);
+    ck_assert_uint_lt(work, 2 * PATTERN_STEPS_MAX);
     subject[PATTERN_SUBJECT_BYTES_MAX] = 'a';
-    ck_assert_int_eq(pattern_search("a", subject), PATTERN_UNDECIDED);
+    ck_assert_int_eq(pattern_search("a", subject, &work), PATTERN_UNDECIDED);
     while (rc == 0)
         rc = add(arena_printf(&f.arena, L "a in (%s)", subject), false);
     ck_assert_ptr_nonnull(strstr(e.message, "at most 8192 bytes in all"));
