@@ -170,7 +170,7 @@ $(B)/fuzz/fuzz_stack $(B)/fuzz/fuzz_project $(B)/fuzz/fuzz_ctl: LINK_FIRST = $(C
 
 $(B)/unit/%: $(B)/obj/test/unit/%.o $(LIBS)
 	@mkdir -p $(dir $@)
-	$(LINK) -Wl,--wrap=_mark_point -lssl -lcrypto -lcheck -lsubunit -lrt -lm
+	$(LINK) -lssl -lcrypto -lcheck -lsubunit -lrt -lm
 
 $(B)/bench/%: $(B)/obj/test/bench/%.o $(LIBS)
 	@mkdir -p $(dir $@)

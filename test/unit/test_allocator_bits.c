@@ -29,20 +29,21 @@ static void compare(uint64_t seed, uint64_t base, uint64_t fill)
     for (int step = 0; step < STEPS; step++) {
         uint64_t at = prng_below(&dice, NUMBERS), from = prng_below(&dice, NUMBERS);
         bool add = prng_below(&dice, 100) < fill;
+        bool ok = bits_has(&b, base + at) == in[at];
 
-        ck_assert_int_eq(bits_has(&b, base + at), in[at]);
         if (add) {
-            ck_assert_int_eq(bits_add(&b, base + at), !in[at]);
+            ok = ok && bits_add(&b, base + at) == !in[at];
             count += !in[at];
         } else {
-            ck_assert_int_eq(bits_remove(&b, base + at), in[at]);
+            ok = ok && bits_remove(&b, base + at) == in[at];
             count -= in[at];
         }
         in[at] = add;
-        ck_assert_uint_eq(b.count, count);
         uint64_t end = from + prng_below(&dice, NUMBERS - from + 1);
-        ck_assert_uint_eq(bits_next_free(&b, base + from, base + end),
-                          base + model_next_free(in, from, end));
+        ok = ok && b.count == count &&
+             bits_next_free(&b, base + from, base + end) == base + model_next_free(in, from, end);
+        if (!ok) /* check writes to a file for each assertion that holds, which is slow */
+            ck_abort_msg("step %d differs from the model", step);
     }
     bits_deinit(&b);
     ck_assert_uint_eq(b.count, 0);
