@@ -15,6 +15,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "common/arena.h"
 #include "common/err.h"
 #include "common/ip.h"
 #include "common/loop.h"
