@@ -8,7 +8,7 @@ from contextlib import ExitStack
 
 from browser import Browser
 
-PAGES_PER_BROWSER = 4  # A browser has six connections to a server, and each page keeps one or two.
+PAGES_PER_BROWSER = 2  # A browser has six connections to a server, and a page uses up to three when hosts do not answer.
 
 url, *routes = sys.argv[1:]
 with ExitStack() as browsers:

@@ -164,6 +164,19 @@ export function serviceStatus(service) {
   return { tone: 'ok', text: 'Running' };
 }
 
+/** @type {Record<string, string>} */
+const MOVE_PHASES = {
+  copying: 'The data is copied while its tasks run.',
+  stopping: 'Its tasks are stopping.',
+  syncing: 'The last changes are copied.',
+  activating: 'The copy becomes the volume.',
+};
+
+/** @param {import('./types.js').Volume} volume */
+export function movePhase(volume) {
+  return MOVE_PHASES[volume.movePhase] ?? '';
+}
+
 /** @param {{tone: Tone}} status */
 export function isProblem({ tone }) {
   return tone === 'bad' || tone === 'warn';

@@ -121,11 +121,15 @@ export function filterBox(label, onChange, value = '') {
     h('kbd', { 'aria-hidden': 'true' }, '/'));
 }
 
+/** The last filter's words. One filter is applied to thousands of rows in turn. */
+let parsed = { filter: '', words: [''] };
+
 /** Whether each word of a filter occurs in one of the texts. @param {string} filter @param {...string} texts */
 export function matches(filter, ...texts) {
   if (!filter) return true;
+  if (parsed.filter !== filter) parsed = { filter, words: filter.toLowerCase().split(/\s+/) };
   const all = texts.join(' ').toLowerCase();
-  return filter.toLowerCase().split(/\s+/).every((word) => all.includes(word));
+  return parsed.words.every((word) => all.includes(word));
 }
 
 /** The foot of a list that is drawn in part. @param {number} shown @param {number} total @param {() => void} onMore */

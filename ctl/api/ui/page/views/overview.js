@@ -6,13 +6,13 @@ import { health } from '../health.js';
 import { problems } from '../problems.js';
 import { state } from '../state.js';
 import {
-  SEVERITY, isProblem, isRetired, isRolling, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain, updatedReplicas,
+  SEVERITY, isProblem, isRetired, isRolling, movePhase, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain,
+  updatedReplicas,
 } from '../status.js';
 import { badge, empty, href, icon, listControls, matches, pageHead, showMore } from '../widgets.js';
 import {
   RESOURCE_NOTE, currentTasks, describeTasks, resourceStats, resources, roleTag, stat, tile,
 } from './host-parts.js';
-import { movePhase } from './volumes.js';
 
 /** @typedef {import('../types.js').Node} Node */
 /** @typedef {import('../types.js').Task} Task */
@@ -182,7 +182,7 @@ function selectHosts(nodes, filter) {
 function hostsSection(nodes, list) {
   const hosts = selectHosts(nodes, list.text());
   const unassigned = matchingTasks('', list.text());
-  return h('section', { class: 'column hosts-section' },
+  return [
     h('div', { class: 'toolbar' },
       h('div', null, h('h2', null, 'Hosts'), h('p', { class: 'muted small' }, health.error ? `The usage is not known. ${health.error}` : RESOURCE_NOTE)),
       list.box('Filter by host, label or task')),
@@ -190,12 +190,15 @@ function hostsSection(nodes, list) {
       ? h('div', { class: 'hosts' }, list.shown(hosts).map(hostCard), unassignedCard(unassigned))
       : h('div', { class: 'card' }, empty('Nothing matches the filter', 'It looks at the names, addresses, roles, labels and states of hosts, and at their tasks.')),
     h('div', { class: 'row legend small muted' }, 'Tasks:', LEGEND.map(([tone, text]) => h('span', { class: tone }, icon(tone), text))),
-    list.more(hosts));
+    list.more(hosts),
+  ];
 }
 
 /** @param {HTMLElement} root */
 export function mount(root) {
-  const list = listControls(HOSTS_AT_ONCE, update);
+  const summary = h('div', { class: 'column' });
+  const hosts = h('section', { class: 'column hosts-section' });
+  const list = listControls(HOSTS_AT_ONCE, drawHosts);
   let problemLimit = PROBLEMS_AT_FIRST;
 
   function moreProblems() {
@@ -203,15 +206,21 @@ export function mount(root) {
     update();
   }
 
+  /** Typing into the filter redraws only this part, because the summary visits every task. */
+  function drawHosts() {
+    patch(hosts, hostsSection([...state.nodes.values()], list));
+  }
+
   function update() {
     const nodes = [...state.nodes.values()];
     const statuses = [...state.services.values()].map(serviceStatus);
-    patch(root,
+    patch(summary,
       pageHead('Overview', { subtitle: state.cluster && `Cluster ${state.cluster.name} · ${state.cluster.id}` }),
       healthCard(statuses.filter(({ tone }) => tone === 'busy').length, problemLimit, moreProblems),
-      totals(nodes, statuses),
-      hostsSection(nodes, list));
+      totals(nodes, statuses));
+    drawHosts();
   }
 
+  root.replaceChildren(summary, hosts);
   return { update, close() {} };
 }

@@ -4,6 +4,7 @@ import { h, patch } from '../dom.js';
 import { bytes, compareNames, number, plural } from '../format.js';
 import { sentence, volumeFindings } from '../problems.js';
 import { state } from '../state.js';
+import { movePhase } from '../status.js';
 import { badge, empty, filterBox, matches, notice, pageHead, showMore, timeAgo } from '../widgets.js';
 import { cell, hostLink, muted, PAGE_ROWS, records, serviceLinks } from './records.js';
 
@@ -12,19 +13,6 @@ import { cell, hostLink, muted, PAGE_ROWS, records, serviceLinks } from './recor
  *   findings: import('../problems.js').Finding[]}} Row */
 
 const HEADINGS = ['Name', 'Status', 'Holder', 'Size', 'Used by', 'Standby', 'Last backup'];
-
-/** @type {Record<string, string>} */
-const PHASES = {
-  copying: 'The data is copied while its tasks run.',
-  stopping: 'Its tasks are stopping.',
-  syncing: 'The last changes are copied.',
-  activating: 'The copy becomes the volume.',
-};
-
-/** @param {Volume} volume */
-export function movePhase(volume) {
-  return PHASES[volume.movePhase] ?? '';
-}
 
 /** @param {Volume} volume @param {boolean} used @returns {[import('../widgets.js').Tone, string]} */
 function statusOf(volume, used) {
