@@ -53,6 +53,7 @@ struct replica {
     uint64_t leadership;   /* a random id of this leadership */
     bool cores_due;        /* a call gave a core something to do */
     size_t unreported_max; /* assigned tasks without a report, above which the cores are paced */
+    bool pacing;
     struct scheduler *scheduler;
     struct dispatcher *dispatcher;
     struct ca_policy *ca;
