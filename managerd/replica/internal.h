@@ -42,18 +42,17 @@ struct replica {
     uint64_t managers_changed_ms; /* when that hash last changed */
 
     /* Between the election and `leading`, the cores read the store's tasks in portions. */
-    bool loading;
     size_t load_tasks; /* per portion */
     uint64_t load_version;
     const ProtobufCMessage *load_next;
     struct loop_timer load_timer;
 
-    bool leading;
+    bool loading, leading;
+    bool cores_due;        /* a call gave a core something to do */
+    bool pacing;           /* agents are behind with their reports */
     uint64_t term;         /* of this leadership */
     uint64_t leadership;   /* a random id of this leadership */
-    bool cores_due;        /* a call gave a core something to do */
     size_t unreported_max; /* assigned tasks without a report, above which the cores are paced */
-    bool pacing;
     struct scheduler *scheduler;
     struct dispatcher *dispatcher;
     struct ca_policy *ca;

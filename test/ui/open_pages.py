@@ -8,7 +8,8 @@ from contextlib import ExitStack
 
 from browser import Browser
 
-PAGES_PER_BROWSER = 2  # A browser has six connections to a server, and a page uses up to three when hosts do not answer.
+# A browser has six connections to a server, and a page uses up to three when hosts do not answer.
+PAGES_PER_BROWSER = 2
 
 url, *routes = sys.argv[1:]
 with ExitStack() as browsers:
