@@ -192,6 +192,11 @@ void net_test_paths(struct net *n, void (*done)(void *ctx))
     done(n->o.ctx);
 }
 
+void net_list_silent_paths(const struct net *n, struct arena *a, Skep__NodeHealth *health)
+{
+    (void)n, (void)a, (void)health;
+}
+
 size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
 {
     static Skep__NetworkDifference d;
