@@ -200,11 +200,9 @@ void dispatcher_gather(struct dispatcher *d, bool more_to_come)
 
 static bool answers_wait(struct dispatcher *d, const struct core_env *env)
 {
-    uint64_t wave_ms = MAX((size_t)DISPATCHER_WAVE_MS, d->open_count * DISPATCHER_WAVE_MS_PER_NODE);
-
     if (d->gathering && d->queue != NULL && d->gather_ms == 0)
         d->gather_ms = env->now_ms;
-    if (d->gathering && env->now_ms < d->gather_ms + wave_ms)
+    if (d->gathering && env->now_ms < d->gather_ms + DISPATCHER_WAVE_MS)
         return true;
     if (d->queue == NULL)
         d->gather_ms = 0;

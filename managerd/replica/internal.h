@@ -49,7 +49,6 @@ struct replica {
 
     bool loading, leading;
     bool cores_due;        /* a call gave a core something to do */
-    bool pacing;           /* agents are behind with their reports */
     uint64_t term;         /* of this leadership */
     uint64_t leadership;   /* a random id of this leadership */
     size_t unreported_max; /* assigned tasks without a report, above which the cores are paced */

@@ -19,10 +19,10 @@ enum {
     CORE_RETRY_MS = 500,
     BIG_ACTIONS = 1024, /* a transaction this big is likely to be followed by more */
     LOAD_TASKS = 16384, /* given to the cores of a new leader in one iteration of the event loop */
-    /* When more tasks than this wait for their agent's first report, the cores that assign tasks
+    /* While more tasks than this wait for their agent's first report, the cores that assign tasks
      * pause for PACE_MS_PER_ACTION after each transaction. Otherwise reports and heartbeats would
      * queue up until their deadlines pass. */
-    UNREPORTED_TASKS_MAX = 65536,
+    UNREPORTED_TASKS_MAX = 16384,
     PACE_MS_PER_ACTION = 1,
 };
 
@@ -319,33 +319,25 @@ static void propose_check(struct replica *replica)
 
 bool replica_in_batch(const struct replica *replica)
 {
-    /* Paced cores wait for the agents, so the agents must not wait for them. */
-    for (size_t i = 0; i < replica->core_count && !replica->pacing; i++) {
+    for (size_t i = 0; i < replica->core_count; i++) {
         if (replica->cores[i].batch && replica->cores[i].core != replica->dispatcher)
             return true;
     }
     return false;
 }
 
-/* Pacing lasts until most reports are in, so that each agent then gets many tasks in one answer. */
-static void update_pacing(struct replica *replica)
-{
-    size_t unreported = store_task_count(replica->store, SKEP__TASK_STATE__TASK_ASSIGNED);
-
-    replica->pacing = unreported > replica->unreported_max / (replica->pacing ? 4 : 1);
-}
-
 /* The manager's tick ends the pause: it runs the cores at least every 50 ms. */
 static bool is_paced(const struct replica *replica, const struct core_slot *slot)
 {
-    return replica->pacing && loop_now_ms(replica->loop) < slot->paced_until_ms;
+    return loop_now_ms(replica->loop) < slot->paced_until_ms &&
+           store_task_count(replica->store, SKEP__TASK_STATE__TASK_ASSIGNED) >
+               replica->unreported_max;
 }
 
 void replica_run(struct replica *replica)
 {
     uint64_t now = loop_now_ms(replica->loop);
 
-    update_pacing(replica);
     if (replica->cores_due) { /* a call gave the dispatcher work */
         replica->cores_due = false;
         for (size_t i = 0; i < replica->core_count; i++)

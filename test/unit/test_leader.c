@@ -226,26 +226,6 @@ START_TEST(new_tasks_wait_for_the_reports_of_earlier_ones)
 }
 END_TEST
 
-START_TEST(pacing_lasts_until_most_reports_are_in)
-{
-    static const struct {
-        size_t unreported_max;
-        bool pacing;
-    } steps[] = { { 100, false }, { 99, true }, { 399, true }, { 400, false }, { 100, false } };
-
-    create_service(100);
-    while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 100)
-        iterate();
-    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
-        replica->unreported_max = steps[i].unreported_max;
-        replica->cores[0].batch = true;
-        replica->cores[0].wake_ms = CORE_NEVER;
-        replica_run(replica);
-        ck_assert_int_eq(replica_in_batch(replica), !steps[i].pacing);
-    }
-}
-END_TEST
-
 START_TEST(agents_that_never_report_only_slow_new_tasks_down)
 {
     replica->unreported_max = 10;
@@ -271,7 +251,6 @@ int main(void)
     tcase_add_test(tc, a_new_leader_reads_its_tasks_in_portions);
     tcase_add_test(tc, a_leader_that_is_deposed_while_it_reads_does_not_lead);
     tcase_add_test(tc, new_tasks_wait_for_the_reports_of_earlier_ones);
-    tcase_add_test(tc, pacing_lasts_until_most_reports_are_in);
     tcase_add_test(tc, agents_that_never_report_only_slow_new_tasks_down);
     suite_add_tcase(s, tc);
     srunner_run_all(r, CK_NORMAL);
