@@ -170,7 +170,8 @@ static const struct level_rule *rule_of(const void *type, const char *name)
     return NULL;
 }
 
-static const char *const releases[] = { "test/data/v1/fields", "test/data/v2/fields" };
+static const char *const releases[] = { "test/data/v1/fields", "test/data/v2/fields",
+                                        "test/data/v3/fields" };
 
 START_TEST(what_was_released_is_still_there)
 {
