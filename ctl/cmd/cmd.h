@@ -136,8 +136,6 @@ bool user_confirms(struct ctl *c, const char *warning);
  * Returns the exit status. */
 struct session;
 int task_exec_in(struct session *s, const char *ref, const struct strings *env);
-/* Removes a volume and its data. With `force`, forgets one whose node cannot be reached. */
-int volume_remove(struct ctl *c, const Skep__Volume *v, bool force, struct err *e) MUST_CHECK;
 /* Prints services as `service ls` does. Returns the exit status. */
 int services_print(struct ctl *c, const struct objects *list);
 /* Adds the labels of a JSON object that the node lacks. Returns 1 when it already had them all, 0

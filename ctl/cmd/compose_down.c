@@ -1,24 +1,10 @@
-/* Implements `compose down`, `stop`, `start` and `restart`. Services stop before those that they
- * depend on, and start after them. */
-#include <string.h>
-
+/* Implements `compose down` and `stop`. Services stop before those that they depend on. */
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/deployed.h"
+#include "ctl/compose/volumes.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
-#include "ctl/ops/volume_view.h"
-
-static struct objects without_one_offs(struct ctl *c, const struct objects *services)
-{
-    struct objects list = { 0 };
-
-    for (size_t i = 0; i < services->count; i++) {
-        if (!compose_is_one_off(services->items[i]->service))
-            LIST_ADD(&c->arena, list.count, list.items, services->items[i]);
-    }
-    return list;
-}
 
 /* Stops or removes the services, and waits for their tasks to end. */
 static int end_services(struct ctl *c, struct objects rest, bool remove, struct err *e)
@@ -53,7 +39,7 @@ int compose_stop(struct ctl *c)
     int rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
 
     if (rc == 0)
-        rc = end_services(c, without_one_offs(c, &d.selected), false, &e);
+        rc = end_services(c, compose_without_one_offs(c, &d.selected), false, &e);
     return rc < 0 ? compose_error(c, rc, &e) : 0;
 }
 
@@ -79,97 +65,6 @@ static int remove_kind(struct ctl *c, const char *stack, Skep__Kind kind, struct
         rc = rc == -ERR_PRECONDITION || rc == -ERR_NOT_FOUND ? 0 : rc;
     }
     return rc;
-}
-
-static void add_once(struct ctl *c, struct strings *names, const char *name)
-{
-    if (name[0] != '\0' && !strings_has(names, name))
-        strings_add(&c->arena, names, name);
-}
-
-static bool is_mounted(const struct deployed *d, const char *volume)
-{
-    for (size_t i = 0; i < d->project->service_count; i++) {
-        const struct project_service *s = &d->project->services[i];
-
-        if (strings_has(&d->named, s->name) && strings_has(&s->volumes, volume))
-            return true;
-    }
-    return false;
-}
-
-/* Lists the volumes that the files define, or else those that the services were given by the
- * project. External volumes are in neither list. */
-static struct strings own_volumes(struct ctl *c, const struct deployed *d)
-{
-    const struct value *all = d->project != NULL ? value_get(d->project->model, "volumes") : NULL;
-    struct strings names = { 0 };
-
-    for (size_t i = 0; all != NULL && i < all->count; i++) {
-        const char *name = value_get_text(all->members[i].value, "name");
-
-        if (strcmp(value_get_text(all->members[i].value, "external"), "true") != 0 &&
-            (d->named.count == 0 || is_mounted(d, name)))
-            add_once(c, &names, name);
-    }
-    for (size_t i = 0; d->project == NULL && i < d->selected.count; i++) {
-        const Skep__ContainerSpec *k = d->selected.items[i]->service->spec->task->container;
-
-        for (size_t m = 0; m < k->n_mounts; m++) {
-            const char *stack =
-                kv_get(k->mounts[m]->n_volume_labels, k->mounts[m]->volume_labels, STACK_LABEL);
-
-            if (stack != NULL && strcmp(stack, d->name) == 0)
-                add_once(c, &names, k->mounts[m]->source);
-        }
-    }
-    return names;
-}
-
-/* A name with a template stands for the volumes that the removed services made from it. */
-static bool is_own(const struct deployed *d, const struct strings *names, const Skep__Volume *v)
-{
-    const char *name = v->spec->annotations->name;
-    bool claimed = false;
-
-    for (size_t i = 0; i < v->n_claims; i++) {
-        for (size_t k = 0; k < d->selected.count; k++)
-            claimed |=
-                strcmp(v->claims[i]->service, service_name(d->selected.items[k]->service)) == 0;
-    }
-    for (size_t i = 0; claimed && i < names->count; i++) {
-        const char *template = strstr(names->items[i], "{{");
-
-        if (template != NULL && template != names->items[i] &&
-            strncmp(name, names->items[i], (size_t)(template - names->items[i])) == 0)
-            return true;
-    }
-    return strings_has(names, name);
-}
-
-/* Returns the exit status. */
-static int remove_volumes(struct ctl *c, const struct deployed *d)
-{
-    struct strings names = own_volumes(c, d);
-    struct objects all = { 0 };
-    struct err e = { 0 };
-    int status = 0;
-    int rc =
-        names.count > 0 ? object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &all, &e) : 0;
-
-    if (rc < 0)
-        return ctl_error(c, rc, &e);
-    for (size_t i = 0; i < all.count; i++) {
-        if (!volume_is_whole(all.items[i]) || !is_own(d, &names, all.items[i]->volume))
-            continue;
-        const Skep__Volume *v = all.items[i]->volume;
-
-        (void)fprintf(c->out, "Removing volume %s on %s\n", v->spec->annotations->name,
-                      v->holder->hostname);
-        if (volume_remove(c, v, false, &e) < 0)
-            status = ctl_fail(c, "ctl volume rm: %s", e.message);
-    }
-    return status;
 }
 
 int compose_down(struct ctl *c)
@@ -201,134 +96,5 @@ int compose_down(struct ctl *c)
     }
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    return flags_bool(c->flags, "volumes") ? remove_volumes(c, &d) : 0;
-}
-
-/* ---- start and restart ---- */
-
-static bool has_completed(const Skep__Service *s, const struct objects *tasks)
-{
-    bool completed = false;
-
-    for (size_t i = 0; i < tasks->count; i++) {
-        const Skep__Task *t = tasks->items[i]->task;
-
-        if (strcmp(t->service_id, s->id) != 0 || !compose_is_newest(s->spec, t, tasks))
-            continue;
-        if (t->status == NULL || t->status->state != SKEP__TASK_STATE__TASK_COMPLETE)
-            return false;
-        completed = true;
-    }
-    return completed;
-}
-
-/* Makes the service replace all its tasks, and sets o to the service afterwards. */
-static int force_update(struct ctl *c, Skep__Object *o, struct err *e)
-{
-    Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
-    Skep__Service *after = NULL;
-
-    body.id = o->service->id;
-    body.spec = o->service->spec;
-    body.spec_version = o->service->meta->spec_version;
-    body.keep_registry_auth = true;
-    body.spec->task->force_update++;
-    (void)fprintf(c->out, "Restarting service %s\n", service_name(o->service));
-    int rc = service_send_update(ctl_context(c), &body, &after, e);
-
-    if (rc == 0 && after != NULL)
-        o->service = after;
-    return rc;
-}
-
-static struct objects dependencies_first(struct ctl *c, struct objects rest)
-{
-    struct objects sorted = { .count = rest.count };
-    size_t at = rest.count;
-
-    sorted.items = arena_array(&c->arena, rest.count + 1, sizeof(Skep__Object *));
-    while (rest.count > 0) {
-        struct objects wave = compose_next_wave(&c->arena, &rest);
-
-        at -= wave.count;
-        memcpy(sorted.items + at, wave.items, wave.count * sizeof(Skep__Object *));
-    }
-    return sorted;
-}
-
-/* As in Compose, a service is started together with what it depends on. */
-static void add_dependencies(struct ctl *c, const struct deployed *d, struct objects *services)
-{
-    struct strings names = { 0 };
-
-    for (size_t i = 0; i < services->count; i++)
-        strings_add(&c->arena, &names, service_name(services->items[i]->service));
-    for (size_t i = 0; i < services->count; i++) {
-        const Skep__ServiceSpec *spec = services->items[i]->service->spec;
-
-        for (size_t k = 0; k < spec->n_depends_on; k++) {
-            for (size_t n = 0; n < d->all.count; n++) {
-                const char *name = service_name(d->all.items[n]->service);
-
-                if (strcmp(name, spec->depends_on[k]->service) != 0 || strings_has(&names, name))
-                    continue;
-                strings_add(&c->arena, &names, name);
-                LIST_ADD(&c->arena, services->count, services->items, d->all.items[n]);
-            }
-        }
-    }
-}
-
-static int start_services(struct ctl *c, const struct deployed *d, bool restart, struct err *e)
-{
-    struct objects services = without_one_offs(c, &d->selected), tasks = { 0 };
-    const struct wait_options o = { .stack = d->name,
-                                    .services = &services,
-                                    .since = d->all.version,
-                                    .timeout_s = flags_u64(c->flags, "wait-timeout") };
-    int exit_code = 0;
-
-    if (services.count == 0)
-        return err_set(e, ERR_NOT_FOUND,
-                       "project %s has no such services yet; 'ctl compose up' creates them",
-                       d->name);
-    if (!restart)
-        add_dependencies(c, d, &services);
-    services = dependencies_first(c, services);
-    int rc = compose_tasks(ctl_context(c), &services, &tasks, e);
-
-    for (size_t i = 0; rc == 0 && i < services.count; i++) {
-        const Skep__Service *s = services.items[i]->service;
-        bool stopped = s->run_state != SKEP__RUN_STATE__RUN_ACTIVE;
-        bool replace = restart && (has_completed(s, &tasks) ? d->named.count > 0 : !stopped);
-
-        if (replace)
-            rc = force_update(c, services.items[i], e);
-        if (rc == 0 && (stopped || (!replace && compose_has_given_up(s, &tasks)))) {
-            (void)fprintf(c->out, "Starting service %s\n", service_name(s));
-            rc = service_send_run(ctl_context(c), s->id, false, e);
-        }
-    }
-    return rc < 0 ? rc : wait_started(c, &o, &exit_code, e);
-}
-
-static int start_or_restart(struct ctl *c, bool restart)
-{
-    struct deployed d;
-    struct err e = { 0 };
-    int rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
-
-    if (rc == 0)
-        rc = start_services(c, &d, restart, &e);
-    return rc < 0 ? compose_error(c, rc, &e) : 0;
-}
-
-int compose_start(struct ctl *c)
-{
-    return start_or_restart(c, false);
-}
-
-int compose_restart(struct ctl *c)
-{
-    return start_or_restart(c, true);
+    return flags_bool(c->flags, "volumes") ? compose_remove_volumes(c, &d, false) : 0;
 }

@@ -5,7 +5,6 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/up.h"
-#include "ctl/compose/numbered_files.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
 
@@ -79,9 +78,7 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
         rc = apply_scale(c, u, flags_list_at(c->flags, "scale", i), e);
     if (rc == 0)
         rc = up_prepare(u, e);
-    if (rc == 0)
-        rc = up_services(u, e);
-    return rc < 0 || client_is_dry(c->client) ? rc : numbered_files_prune(c, u->project.name, e);
+    return rc < 0 ? rc : up_services(u, e);
 }
 
 static int stop_all(struct ctl *c, const struct objects *services, struct err *e)

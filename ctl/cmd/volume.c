@@ -7,16 +7,10 @@
 #include "common/text.h"
 #include "ctl/client/engine.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/volume_remove.h"
 #include "ctl/ops/volume_view.h"
 #include "ctl/ops/filter.h"
 #include "ctl/show/output.h"
-
-enum {
-    REMOVE_MS = 10 * 60 * 1000,
-    /* An agent needs a moment to remove the containers of a service that was just removed. */
-    IN_USE_TRIES = 60,
-    IN_USE_PAUSE_MS = 250,
-};
 
 static int fetch_volume(struct ctl *c, const char *ref, Skep__Volume **ret, struct err *e)
 {
@@ -254,67 +248,6 @@ int volume_release(struct ctl *c)
 
 /* ---- rm ---- */
 
-static int call_remove(struct ctl *c, const Skep__Volume *v, bool check_only, struct err *e)
-{
-    Skep__VolumeRemoveRequest body = SKEP__VOLUME_REMOVE_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_REMOVE,
-                                      .body = &body.base,
-                                      .mutation = true,
-                                      .is_new = true };
-
-    body.ref = v->id;
-    body.check_only = check_only;
-    return context_change(ctl_context(c), &r, NULL, e);
-}
-
-static int remove_data(struct ctl *c, const Skep__Volume *v, struct err *e)
-{
-    const char *name = v->spec->annotations->name;
-    const struct engine_request r = {
-        .node = v->holder->node_id,
-        .method = "DELETE",
-        .path = arena_printf(&c->arena, "/volumes/%s", engine_quote(&c->arena, name)),
-        .limit_ms = REMOVE_MS,
-    };
-    const struct timespec pause = { .tv_nsec = IN_USE_PAUSE_MS * 1000000L };
-    int rc = engine_json(ctl_client(c), &r, NULL, e);
-
-    for (int i = 0;
-         i < IN_USE_TRIES && v->n_claims > 0 && rc < 0 && strstr(e->message, "in use") != NULL;
-         i++) {
-        (void)nanosleep(&pause, NULL);
-        rc = engine_json(ctl_client(c), &r, NULL, e);
-    }
-    if (rc == -ERR_NOT_FOUND)
-        return 0;
-    return rc < 0 ? err_wrap(e, rc, "volume %.100s on node %s", name, v->holder->hostname) : 0;
-}
-
-int volume_remove(struct ctl *c, const Skep__Volume *v, bool force, struct err *e)
-{
-    const char *name = v->spec->annotations->name, *host = v->holder->hostname;
-    Skep__Node *node = NULL;
-    int rc = call_remove(c, v, true, e);
-
-    if (rc == 0)
-        rc = node_get(ctl_context(c), v->holder->node_id, &node, e);
-    if (rc < 0 && rc != -ERR_NOT_FOUND)
-        return rc;
-    if (node != NULL && node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY)
-        rc = remove_data(c, v, e);
-    else if (!force)
-        rc =
-            err_set(e, ERR_PRECONDITION,
-                    "volume %.100s is on node %s, which cannot be reached; with --force the volume "
-                    "is forgotten, and its data stays on that host",
-                    name, host);
-    else
-        rc = 0;
-    if (rc == 0)
-        rc = call_remove(c, v, false, e);
-    return rc == -ERR_NOT_FOUND ? 0 : rc; /* the node's agent has reported the removal first */
-}
-
 static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
     Skep__Volume *v = NULL;
@@ -326,7 +259,7 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     if (rc == -ERR_NOT_FOUND && flags_bool(c->flags, "force"))
         return 0;
     if (rc == 0)
-        rc = volume_remove(c, v, flags_bool(c->flags, "force"), e);
+        rc = volume_remove(ctl_context(c), v, flags_bool(c->flags, "force"), e);
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", ref);
     return rc;

@@ -67,6 +67,17 @@ bool compose_is_one_off(const Skep__Service *s)
     return value != NULL && strcmp(value, "True") == 0;
 }
 
+struct objects compose_without_one_offs(struct ctl *c, const struct objects *services)
+{
+    struct objects list = { 0 };
+
+    for (size_t i = 0; i < services->count; i++) {
+        if (!compose_is_one_off(services->items[i]->service))
+            LIST_ADD(&c->arena, list.count, list.items, services->items[i]);
+    }
+    return list;
+}
+
 bool compose_is_orphan(const struct project *p, const Skep__Service *s)
 {
     const char *name = compose_name(s->spec);

@@ -30,6 +30,7 @@ const char *compose_label(const Skep__ServiceSpec *spec, const char *key);
 /* Returns the name that the Compose file has for a service. */
 const char *compose_name(const Skep__ServiceSpec *spec);
 bool compose_is_one_off(const Skep__Service *s);
+struct objects compose_without_one_offs(struct ctl *c, const struct objects *services);
 /* Tells whether the project's files no longer define the service, under any profile. */
 bool compose_is_orphan(const struct project *p, const Skep__Service *s);
 /* Takes out of `rest` the services that none of the others depends on, and returns them. Repeated

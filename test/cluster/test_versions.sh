@@ -94,7 +94,7 @@ same "an older config can be read" red "$(ctl config inspect --pretty vs_site@2 
 check "Docker's client removes the stack" client stack rm vs
 same "no version is left" "" "$(ctl secret ls -q -f name=vs_key@1; ctl config ls -q -f name=vs_site@2 -f name=vs_site)"
 
-# ---- a project whose changed secret was stored as NAME-v2 --------------------------------------------
+# ---- a project whose secret changes ------------------------------------------------------------------
 put compose.yaml <<'YAML'
 name: vp
 services:
@@ -102,15 +102,10 @@ services:
 secrets: {key: {file: ./key}}
 YAML
 up() { skep compose -f $dir/compose.yaml up -d --pull never; }
-check "the numbered secret" skep secret create -l com.docker.stack.namespace=vp -l io.skep.compose.name=vp_key \
-    -l io.skep.compose.version=2 vp_key-v2 $dir/key
-check "and its service" create vp_web source=vp_key-v2,target=key --label com.docker.stack.namespace=vp
-check "up moves the service to the plain name" up
-eventually 60 "that update completes" updated vp_web
+check "up" up
 put key <<<three
-says "the next change is a version" 'Updating secret vp_key \(version 2\)' up
+says "a change is a version" 'Updating secret vp_key \(version 2\)' up
 check "which the task has" has vp_web three
-same "the numbered secret is gone" vp_key "$(ctl secret ls -f name=vp_key --format '{{.Name}}')"
 check "down" skep compose -f $dir/compose.yaml down
 lab exec m1 rm -r $dir
 finish

@@ -1,0 +1,10 @@
+/* Removes a volume from its node and from the records of the cluster. */
+#ifndef SKEP_CTL_OPS_VOLUME_REMOVE_H
+#define SKEP_CTL_OPS_VOLUME_REMOVE_H
+
+#include "ctl/ops/volume_view.h"
+
+/* Removes a volume and its data. With `force`, forgets one whose node cannot be reached. */
+int volume_remove(struct context *c, const Skep__Volume *v, bool force, struct err *e) MUST_CHECK;
+
+#endif
