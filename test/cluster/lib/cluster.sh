@@ -6,7 +6,7 @@ LAB_WORKERS_MAX=99  # addresses .101 to .199
 # ---- up ------------------------------------------------------------------------------------------
 
 lab_up() {
-    local managers=3 workers=2 dedicated='' registry='' live_restore=false
+    local managers=3 workers=2 dedicated='' registry='' live_restore=false standalone=''
     # Without a trap bash forgets an interrupt when the command it waits for ends well all the same.
     trap 'trap "" INT TERM HUP; exit 130' INT
     trap 'trap "" INT TERM HUP; exit 143' TERM HUP
@@ -16,6 +16,7 @@ lab_up() {
         -w) workers=${2:-} && shift ;;
         --dedicated-managers) dedicated=managerd ;;
         --registry) registry=1 ;;
+        --standalone) standalone=1 ;;
         --live-restore) live_restore=true ;;
         *) die "up does not know '$1'; see: lab help" ;;
         esac
@@ -33,7 +34,7 @@ lab_up() {
         die "$LAB exists and is no lab"
     trap 'lab_up_failed' EXIT
     lab_remove # what a crash of the machine left
-    lab_build "$managers" "$workers" "$dedicated" "$registry" "$live_restore" || exit 1
+    lab_build "$managers" "$workers" "$dedicated" "$registry" "$live_restore" "$standalone" || exit 1
     trap - EXIT INT TERM HUP
     echo "lab: $LAB_NAME is up: $(all_hosts | tr '\n' ' ')"
 }
@@ -62,7 +63,7 @@ kill_trees() {
     done
 } 2>/dev/null
 
-# lab_build MANAGERS WORKERS DAEMONS-OF-MANAGERS REGISTRY LIVE-RESTORE; an empty third: all daemons
+# lab_build MANAGERS WORKERS DAEMONS-OF-MANAGERS REGISTRY LIVE-RESTORE STANDALONE; an empty third: all daemons
 lab_build() {
     local i host jobs=() daemons="dockerd managerd agentd"
     [ -z "${LAB_NO_CLUSTER:-}" ] || daemons=dockerd
@@ -77,6 +78,7 @@ lab_build() {
     for ((i = 1; i <= $2; i++)); do host_define "w$i" worker "$NET.$((100 + i))" "$daemons"; done
     host_define client client "$NET.200" ""
     [ -z "$4" ] || host_define registry registry "$NET.250" registry
+    [ -z "$6" ] || host_define standalone standalone "$NET.201" dockerd
     for host in $(all_hosts); do
         engine_config "$5" >"$DATA/$host/etc-docker/daemon.json"
     done
