@@ -1,0 +1,144 @@
+"""The accepted differences from Compose: one class for each row of the table in docs/compose.md.
+
+A rule does not switch a comparison off. It either does to Compose's containers what Skep is meant to do, or it says
+which facts are expected instead of Compose's.
+"""
+from pathlib import Path
+
+from observe import NO_MARKS, STATUS
+from sequence import RESTARTS, STORAGE, service_of
+
+MANUAL = Path(__file__).resolve().parents[2] / 'docs/compose.md'
+HEADING = '## Differences from Compose\n'
+
+
+class Rule:
+    case = None  # the first cell of its row
+
+    def __init__(self, reference, subject):
+        """Takes the observers of Compose and of Skep."""
+        self.reference = reference
+        self.subject = subject
+        self.services = reference.side.project.services
+
+    def align(self, words):
+        """Runs after a step, while the observers still have the containers of the step before."""
+
+    def adjust(self, words, expected, actual):
+        """Changes the facts before they are compared."""
+
+    def remember(self, number, actual):
+        """Runs when a step has been judged."""
+
+
+class FormerVolume(Rule):
+    case = 'A replica returns after `down` or scaling down'
+
+    def __init__(self, *observers):
+        super().__init__(*observers)
+        self.marks = {}
+
+    def align(self, words):
+        if (words[0] == 'up' and '-V' in words) or (words[0] == 'down' and '-v' in words):
+            self.marks.clear()
+
+    def adjust(self, words, expected, actual):
+        expected.update({key: mark for key, mark in self.marks.items() if expected.get(key) == NO_MARKS})
+
+    def remember(self, number, actual):
+        for container in self.subject.containers:
+            for topic in ('marks in anonymous', 'marks in image-volume'):
+                self.marks[container.replica, topic] = f'{container.replica}@{number}'
+
+
+class EditedFile(Rule):
+    case = 'A secret or a file that travels is edited'
+
+    def __init__(self, *observers):
+        super().__init__(*observers)
+        self.shown = {}  # (service, topic): the content that Skep showed last
+        self.running = set()
+
+    def must_be_current(self, words, replica):
+        named = self.services.keys() & words or self.services
+        sends_files = words[0] in ('up', 'restart') or (words[0] == 'start' and replica not in self.running)
+        return replica.endswith('.run') or (sends_files and service_of(replica) in named)
+
+    def adjust(self, words, expected, actual):
+        for (replica, topic), content in list(expected.items()):
+            shown = self.shown.get((service_of(replica), topic), content)
+            if shown == content:
+                continue
+            if actual.get((replica, topic)) == shown and not self.must_be_current(words, replica):
+                expected[replica, topic] = shown
+            elif words[0] in ('up', 'run') and actual.get((replica, 'hostname')) == 'new':
+                expected[replica, 'hostname'] = 'new'
+                expected[replica, 'marks in container'] = expected[replica, 'marks in tmpfs'] = NO_MARKS
+
+    def remember(self, number, actual):
+        self.running = {container.replica for container in self.subject.containers}
+        for (replica, topic), content in actual.items():
+            if topic in ('file', 'secret') and replica in self.running:
+                self.shown[service_of(replica), topic] = content
+
+
+class EngineRestart(Rule):
+    case = 'An engine restarts'
+
+    def align(self, words):
+        if words[0] != 'restart-engines':
+            return
+        before = {container.replica for container in self.reference.containers}
+        for container in self.reference.side.containers():
+            if container.replica not in before:
+                container.post('stop')
+        for container in self.reference.containers:
+            container.post('start')
+
+
+class WaitForHealth(Rule):
+    case = 'A service does not become healthy'
+
+    def adjust(self, words, expected, actual):
+        if words[0] not in ('up', 'start', 'restart'):
+            return
+        named = self.services.keys() & words or self.services
+        for container in self.reference.containers:
+            # A container that was healthy before the command permits the failure, but does not demand it.
+            if container.state == 'unhealthy' and container.service in named:
+                if self.services[container.service].has('broken-check') or actual[STATUS] == '1':
+                    expected[STATUS] = '1'
+
+
+class UnhealthyRestart(Rule):
+    case = 'A healthy container becomes unhealthy'
+
+    def align(self, words):
+        for container in self.reference.containers:
+            if words == ['fail-check', container.replica] and container.state == 'healthy':
+                service = self.services[container.service]
+                if service.has(*RESTARTS) and not service.has(*STORAGE):
+                    container.post('restart')
+
+
+class UnhealthyTraffic(Rule):
+    case = 'One of several replicas is unhealthy'
+
+    def adjust(self, words, expected, actual):
+        containers = self.subject.containers
+        unhealthy = {container.replica for container in containers if container.state == 'unhealthy'}
+        well = {container.service for container in containers if container.state == 'healthy'}
+        for (replica, service), responders in self.subject.responders.items():
+            key = (replica, f'name {service}')
+            if key in actual and service in well and responders & (unhealthy - {replica}):
+                actual[key] = 'an unhealthy replica'
+
+
+RULES = Rule.__subclasses__()
+
+
+def check_manual():
+    section = MANUAL.read_text().partition(HEADING)[2].partition('\n#')[0]
+    rows = [line.split('|')[1].strip() for line in section.splitlines() if line.startswith('|')][2:]
+    if unmatched := set(rows) ^ {rule.case for rule in RULES}:
+        raise ValueError(f'these cases must be both in the table of {MANUAL} and in {__file__}: {sorted(unmatched)}')

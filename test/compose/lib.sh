@@ -1,0 +1,20 @@
+# Finds the programs from conda-forge that the tests of this folder need. Sourced after test/cluster/lib/test.sh.
+compose_tests=$(realpath "$here/../compose")
+clients=$(realpath -m "$here/../../build/clients")
+
+skip() {
+    echo "  SKIPPED $1"
+    finish
+}
+
+# need_from_conda FOLDER PACKAGE: installs it where test/compat/clients.sh does.
+need_from_conda() {
+    [ ! -e "$clients/$1/bin" ] || return 0
+    command -v micromamba >/dev/null || skip "this test needs micromamba, to install $2 from conda-forge"
+    micromamba create -y -q -p "$clients/$1" -c conda-forge "$2" || exit 1
+}
+
+need_compose() {
+    [ -n "${COMPOSE:-}" ] || need_from_conda compose docker-compose=5
+    export COMPOSE=${COMPOSE:-$clients/compose/bin/docker-compose}
+}
