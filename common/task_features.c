@@ -33,6 +33,7 @@ static void add_mount(struct task_features *f, const Skep__Mount *m)
     /* Engines before 25 leave submounts writable in any case. */
     need_agent(f, m->bind_read_only_nonrecursive, LEVEL_4, "bind-recursive=writable");
     need_agent(f, m->n_tmpfs_options > 0, LEVEL_4, "a tmpfs option");
+    need_agent(f, m->n_tmpfs_kernel_options > 0, LEVEL_5, "the owner or relative size of a tmpfs");
 }
 
 static void add_container(struct task_features *f, const Skep__ContainerSpec *c)

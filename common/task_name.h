@@ -9,4 +9,7 @@ enum { TASK_NAME_CHARS = 192 }; /* the longest; a service's name has 63, an id 2
 
 void task_name(const Skep__Task *t, const char *service_name, char ret[TASK_NAME_CHARS + 1]);
 
+/* The label of a service with Compose's container_name, which also names its task. */
+#define LABEL_CONTAINER_NAME "io.skep.container-name"
+
 #endif

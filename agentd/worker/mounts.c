@@ -302,15 +302,19 @@ static void add_tmpfs(struct build *b, const Skep__Mount *m, json_t *o)
 static void add_tmpfs_by_path(struct build *b, json_t *host, const Skep__Mount *m)
 {
     json_t *map = json_object_get(host, "Tmpfs");
-    char size[32] = "", mode[32] = "", text[128];
+    char size[32] = "", mode[32] = "", text[256];
 
     if (m->tmpfs_size_bytes != 0)
         plain_format(size, sizeof(size), ",size=%" PRId64, m->tmpfs_size_bytes);
     if (m->tmpfs_mode != 0)
         plain_format(mode, sizeof(mode), ",mode=%" PRIo32, m->tmpfs_mode);
     /* The options are exec and noexec, of which the last one counts. */
-    plain_format(text, sizeof(text), "%s%s%s%s", m->tmpfs_options[m->n_tmpfs_options - 1],
+    plain_format(text, sizeof(text), "%s%s%s%s",
+                 m->n_tmpfs_options > 0 ? m->tmpfs_options[m->n_tmpfs_options - 1] : "noexec",
                  m->read_only ? ",ro" : "", size, mode);
+    for (size_t i = 0; i < m->n_tmpfs_kernel_options; i++)
+        plain_format(text + strlen(text), sizeof(text) - strlen(text), ",%s",
+                     m->tmpfs_kernel_options[i]);
     if (map == NULL)
         map = build_object(b, host, "Tmpfs");
     build_str(b, map, build_expand(b, "mount target", m->target), text);
@@ -401,7 +405,8 @@ void build_mounts(struct build *b, json_t *host)
         return;
     list = build_array(b, host, "Mounts");
     for (size_t i = 0; i < c->n_mounts; i++) {
-        if (c->mounts[i]->n_tmpfs_options > 0 && b->node->engine_api < API_TMPFS_OPTIONS)
+        if (c->mounts[i]->n_tmpfs_kernel_options > 0 ||
+            (c->mounts[i]->n_tmpfs_options > 0 && b->node->engine_api < API_TMPFS_OPTIONS))
             add_tmpfs_by_path(b, host, c->mounts[i]);
         else
             add_mount(b, list, c->mounts[i]);

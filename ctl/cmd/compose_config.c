@@ -9,12 +9,15 @@
 
 static struct project_options options_of(struct ctl *c)
 {
+    static const char *const without_env[] = { "no-env-resolution", "services", "volumes",
+                                               "networks",          "models",   "profiles" };
     struct project_options o = compose_options(c, flags_arg_count(c->flags));
 
     o.no_interpolate = flags_bool(c->flags, "no-interpolate") || flags_bool(c->flags, "variables");
     o.no_normalize = flags_bool(c->flags, "no-normalize");
     o.no_path_resolution = flags_bool(c->flags, "no-path-resolution");
-    o.no_env_resolution = flags_bool(c->flags, "no-env-resolution");
+    for (size_t i = 0; i < ARRAY_LEN(without_env); i++)
+        o.no_env_resolution |= flags_bool(c->flags, without_env[i]);
     o.no_consistency = flags_bool(c->flags, "no-consistency");
     return o;
 }

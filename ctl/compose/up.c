@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/level.h"
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/wait.h"
@@ -12,7 +13,7 @@ int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct
     const char *pull = flags_string(c->flags, "pull");
 
     if (strcmp(pull, "always") != 0 && strcmp(pull, "missing") != 0 && strcmp(pull, "never") != 0 &&
-        strcmp(pull, "policy") != 0)
+        strcmp(pull, "policy") != 0 && strcmp(pull, "build") != 0)
         return err_set(e, ERR_INVALID, "invalid --pull \"%.40s\": use always, missing or never",
                        pull);
     int rc = project_load(c, o, &u->project, e);
@@ -60,6 +61,23 @@ static int deploy_copy(struct deployment *deployment, const void *ctx, struct er
     return rc < 0 ? rc : up_services(&copy, e);
 }
 
+/* A project with these options ran without them under 0.3.0, so it must deploy during an upgrade.
+ */
+static void fit_tmpfs(struct ctl *c, const Skep__ServiceSpec *spec)
+{
+    for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
+        Skep__Mount *m = spec->task->container->mounts[i];
+        Skep__Cluster *cluster = NULL;
+
+        if (m->n_tmpfs_kernel_options == 0 || cluster_get(ctl_context(c), &cluster, NULL) < 0 ||
+            cluster->feature_level >= LEVEL_5)
+            continue;
+        (void)fprintf(c->err, "%s: tmpfs options such as %s have no effect below feature level 5\n",
+                      compose_name(spec), m->tmpfs_kernel_options[0]);
+        m->n_tmpfs_kernel_options = 0;
+    }
+}
+
 int up_prepare(struct up *u, struct err *e)
 {
     struct ctl *c = u->project.ctl;
@@ -73,6 +91,8 @@ int up_prepare(struct up *u, struct err *e)
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &u->nodes, e);
     if (rc < 0)
         return rc;
+    for (size_t i = 0; i < u->deployment.plan.services.count; i++)
+        fit_tmpfs(c, u->deployment.plan.services.items[i]);
     u->images = (struct image_choice){ .project = &u->project,
                                        .deployment = &u->deployment,
                                        .nodes = &u->nodes,

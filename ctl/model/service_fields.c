@@ -32,6 +32,7 @@ static const struct field tmpfs_fields[] = {
     FIELD("SizeBytes", "tmpfs_size_bytes"),
     FIELD("Mode", "tmpfs_mode"),
     FIELD("Options", "tmpfs_options", .write = write_tmpfs_options, .read = read_tmpfs_options),
+    FIELD("KernelOptions", "tmpfs_kernel_options"),
     { 0 },
 };
 static const struct field mount_fields[] = {

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/tmpfs.h"
 #include "common/text.h"
 #include "ctl/parse/parse.h"
 
@@ -198,6 +199,11 @@ static int mount_tmpfs_field(struct mount_state *s, const struct field *f, struc
     if (key_is(f, "tmpfs-size")) {
         rc = text_parse_bytes(f->value, &s->mount->tmpfs_size_bytes, e);
         return rc < 0 ? err_wrap(e, rc, "invalid value for tmpfs-size") : 0;
+    }
+    if (key_is(f, "tmpfs-opt") && tmpfs_is_kernel_option(f->value)) {
+        LIST_ADD(s->arena, s->mount->n_tmpfs_kernel_options, s->mount->tmpfs_kernel_options,
+                 arena_strdup(s->arena, f->value));
+        return 0;
     }
     if (key_is(f, "tmpfs-opt")) { /* DEVIATION: docker has these options in its API only */
         LIST_ADD(s->arena, s->mount->n_tmpfs_options, s->mount->tmpfs_options,

@@ -237,7 +237,8 @@ static int update_service(struct deployment *d, Skep__Service *there, Skep__Serv
             break;
         before = there->meta != NULL ? there->meta->spec_version : 0;
         body.spec_version = before;
-        spec->task->force_update = there->spec->task->force_update + d->force;
+        spec->task->force_update = there->spec->task->force_update +
+                                   (d->force || strings_has(&d->forced, spec->annotations->name));
         rc = service_send_update(ctl_context(c), &body, &after, e);
     }
     if (rc < 0)

@@ -11,6 +11,7 @@ struct deployment {
     bool shares_networks;       /* a network of the same name outside the stack is used */
     bool builds;                /* images may be built before the services are made */
     bool force;                 /* an update replaces every task */
+    struct strings forced;      /* the same for only the services of these names */
     Skep__RunState first_state; /* of new services */
 
     struct objects there;          /* the stack's services before */

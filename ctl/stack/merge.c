@@ -52,7 +52,8 @@ static const struct value *merge_texts(struct arena *a, const struct value *base
 static const struct value *merge_list(struct arena *a, const struct key *key,
                                       const struct value *base, const struct value *over)
 {
-    struct value *to = value_copy(a, base);
+    bool only_later = (key->flags & KEY_LATER_ITEMS) != 0;
+    struct value *to = value_copy(a, only_later ? over : base);
     const char **ids = arena_array(a, base->count + 1, sizeof(*ids));
 
     for (size_t i = 0; i < base->count; i++)
@@ -63,9 +64,12 @@ static const struct value *merge_list(struct arena *a, const struct key *key,
 
         while (at < base->count && (ids[at] == NULL || strcmp(ids[at], id) != 0))
             at++;
-        if (at < base->count)
+        if (at < base->count && only_later)
+            to->members[i].value =
+                merge_records(a, key->keys, base->members[at].value, over->members[i].value);
+        else if (at < base->count)
             to->members[at] = over->members[i];
-        else
+        else if (!only_later)
             value_add(a, to, &over->members[i]);
     }
     return to;

@@ -55,6 +55,7 @@ enum key_flags {
     KEY_DEFAULT_TRUE = 1 << 5, /* the model omits true and keeps false */
     KEY_IN_JSON = 1 << 6,      /* JSON has the key even when the model omits it */
     KEY_NO_ZERO_IN_JSON = 1 << 7,
+    KEY_LATER_ITEMS = 1 << 8, /* only the later items stay, merged over their earlier selves */
 };
 
 struct key {

@@ -2,6 +2,7 @@
  * things that have no option are set in the spec afterwards. */
 #include <string.h>
 
+#include "common/tmpfs.h"
 #include "common/affinity.h"
 #include "common/text.h"
 #include "ctl/spec/spec.h"
@@ -119,6 +120,9 @@ static const char *tmpfs_field(struct service *s, const char *option)
 {
     static const char *const defaults[] = { "rw", "noexec", "nosuid", "nodev" };
 
+    /* Only projects pass these on; a stack's running tasks must not change by an upgrade. */
+    if (s->more->name != NULL && tmpfs_is_kernel_option(option))
+        return arena_printf(&s->stack->ctl->arena, ",tmpfs-opt=%s", option);
     if (strncmp(option, "size=", 5) == 0 || strncmp(option, "mode=", 5) == 0)
         return arena_printf(&s->stack->ctl->arena, ",tmpfs-%s", option);
     if (strcmp(option, "ro") == 0)
@@ -550,11 +554,9 @@ static void scope_affinities(const struct service *s)
         if (affinity_parse(p->affinities[i], &rule, NULL) < 0 || rule.by_image ||
             !is_own_service(s, rule.value))
             continue;
-        const char *name = arena_printf(a, "%s_%s", s->stack->name, rule.value);
+        const char *name = stack_service_name(a, s->stack->name, rule.value);
 
         (void)snprintf(rule.value, sizeof(rule.value), "%s", name);
-        for (char *dot = strchr(rule.value, '.'); dot != NULL; dot = strchr(dot, '.'))
-            *dot = '-'; /* as in the names of a project's services */
         p->affinities[i] = affinity_text(a, &rule);
     }
 }

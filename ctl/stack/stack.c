@@ -1,8 +1,10 @@
 #include "ctl/stack/stack.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/hash.h"
 #include "common/text.h"
 #include "ctl/cli/cli.h"
 #include "ctl/parse/parse.h"
@@ -97,4 +99,18 @@ int stack_list(struct ctl *c, Skep__Kind kind, const char *stack, struct objects
     if (rc == 0 && ret->count > 1)
         qsort(ret->items, ret->count, sizeof(*ret->items), compare_names);
     return rc;
+}
+
+const char *stack_service_name(struct arena *a, const char *stack, const char *service)
+{
+    enum { NAME_CHARS_MAX = 63, HASH_CHARS = 8 };
+    char *name = arena_printf(a, "%s_%s", stack, service);
+
+    for (char *dot = strchr(name, '.'); dot != NULL; dot = strchr(dot, '.'))
+        *dot = '-';
+    if (strlen(name) <= NAME_CHARS_MAX)
+        return name;
+    /* Deployed services have these names, so the hash must never change. */
+    return arena_printf(a, "%.*s-%08" PRIx32, NAME_CHARS_MAX - HASH_CHARS - 1, name,
+                        (uint32_t)hash_str(name, 0));
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/tmpfs.h"
 #include "common/ready_check.h"
 #include "common/text.h"
 #include "managerd/control/image_ref.h"
@@ -167,7 +168,8 @@ static int check_mount_options(const Skep__Mount *m, struct err *e)
                     m->volume_subpath[0] != '\0'))
         return err_set(e, ERR_INVALID, AT "mounts: %.64s: volume options are for type volume only",
                        m->target);
-    if (!tmpfs && (m->tmpfs_size_bytes != 0 || m->tmpfs_mode != 0 || m->n_tmpfs_options > 0))
+    if (!tmpfs && (m->tmpfs_size_bytes != 0 || m->tmpfs_mode != 0 || m->n_tmpfs_options > 0 ||
+                   m->n_tmpfs_kernel_options > 0))
         return err_set(e, ERR_INVALID, AT "mounts: %.64s: tmpfs options are for type tmpfs only",
                        m->target);
     if (m->tmpfs_size_bytes < 0 || m->tmpfs_mode > 07777)
@@ -225,7 +227,15 @@ static int check_tmpfs_options(const Skep__Mount *m, struct err *e)
                            AT "mounts: %.64s: invalid tmpfs option \"%.40s\"; use exec or noexec",
                            m->target, m->tmpfs_options[i]);
     }
-    return validate_count(AT "mounts.tmpfs_options", m->n_tmpfs_options, 8, e);
+    for (size_t i = 0; i < m->n_tmpfs_kernel_options; i++) {
+        if (!tmpfs_is_kernel_option(m->tmpfs_kernel_options[i]))
+            return err_set(e, ERR_INVALID,
+                           AT "mounts: %.64s: invalid tmpfs option \"%.40s\"; use uid=N, gid=N, "
+                              "nr_inodes=N or size=N%%",
+                           m->target, m->tmpfs_kernel_options[i]);
+    }
+    return validate_count(AT "mounts.tmpfs_options", m->n_tmpfs_options + m->n_tmpfs_kernel_options,
+                          8, e);
 }
 
 /* Sorted by target already. */

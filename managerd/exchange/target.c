@@ -1,6 +1,7 @@
 /* Finds the node and the container that an exchange is for. */
 #include <string.h>
 
+#include "common/task_name.h"
 #include "common/text.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/store/levels.h"
@@ -97,6 +98,42 @@ static int find_attached(const struct store *s, const char *ref, const Skep__Tas
     return 0;
 }
 
+static bool has_container_name(const Skep__Service *service, const char *name)
+{
+    const Skep__Annotations *n = service->spec->annotations;
+
+    for (size_t i = 0; i < n->n_labels; i++) {
+        if (strcmp(n->labels[i]->key, LABEL_CONTAINER_NAME) == 0)
+            return strcmp(n->labels[i]->value, name) == 0;
+    }
+    return false;
+}
+
+static int find_by_container_name(const struct store *s, const char *ref, const Skep__Task **ret,
+                                  struct err *e)
+{
+    const ProtobufCMessage *found = NULL;
+    struct store_iter it;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        if (!has_container_name((const Skep__Service *)o, ref))
+            continue;
+        if (found != NULL)
+            return err_set(e, ERR_INVALID,
+                           "services %s and %s have the same container_name; name a task, as "
+                           "'service ps' does",
+                           object_name(found), object_name(o));
+        found = o;
+    }
+    for (const Skep__Task *t = found != NULL ? store_service_tasks(s, object_id(found), &it) : NULL;
+         t != NULL; t = store_iter_next(&it)) {
+        if (is_better(t, *ret))
+            *ret = t;
+    }
+    return 0;
+}
+
 static int find_task(const struct store *s, const char *ref, struct arena *a,
                      const Skep__Task **ret, struct err *e)
 {
@@ -109,6 +146,8 @@ static int find_task(const struct store *s, const char *ref, struct arena *a,
     rc = find_by_container(s, ref, ret, e);
     if (rc == 0 && *ret == NULL)
         rc = find_attached(s, ref, ret, e);
+    if (rc == 0 && *ret == NULL)
+        rc = find_by_container_name(s, ref, ret, e);
     if (rc < 0 || *ret != NULL)
         return rc;
     if (store_resolve(s, SKEP__KIND__KIND_TASK, ref, &o, NULL) < 0)

@@ -192,6 +192,7 @@ static const struct level_rule rules[] = {
     { FIELD(mount, "volume_subpath"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "a volume subpath" },
     { FIELD(mount, "bind_read_only_nonrecursive"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "bind-recursive=writable" },
     { FIELD(mount, "bind_read_only_force_recursive"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "bind-recursive=readonly" },
+    { FIELD(mount, "tmpfs_kernel_options"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "the owner or relative size of a tmpfs" },
     { FIELD(mount, "tmpfs_options"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "a tmpfs option" },
     { FIELD(resource_requirements, "swap_bytes"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--memory-swap" },
     { FIELD(resource_requirements, "swappiness"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "--memory-swappiness" },

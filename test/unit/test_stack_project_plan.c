@@ -382,6 +382,72 @@ START_TEST(all_refusals_come_at_once)
 }
 END_TEST
 
+START_TEST(only_selected_services_need_their_env_files)
+{
+    write_file("shop/db.env", "FROM=file\n");
+    load("services:\n"
+         "  web: {image: a, depends_on: [db]}\n"
+         "  db: {image: a, env_file: db.env}\n"
+         "  other: {image: a, env_file: missing.env}\n",
+         "web");
+    ck_assert_msg(make_plan() == 0, "%s", said);
+    assert_has(json_of("shop_db"), "FROM=file");
+}
+END_TEST
+
+#define LONG_NAME "a-service-whose-name-leaves-no-room-for-that-of-its-project"
+
+START_TEST(long_names_are_shortened_to_stable_ones)
+{
+    load("services:\n"
+         "  " LONG_NAME "-1: {image: a}\n"
+         "  " LONG_NAME "-2: {image: a, depends_on: [" LONG_NAME "-1]}\n",
+         NULL);
+    ck_assert_msg(make_plan() == 0, "%s", said);
+    const char *first = plan.services.items[0]->annotations->name;
+
+    ck_assert_str_eq(first, "shop_a-service-whose-name-leaves-no-room-for-that-of-i-9c422698");
+    ck_assert_str_eq(plan.services.items[1]->depends_on[0]->service, first);
+    assert_has(json_of(first), "'" LONG_NAME "-1'");
+}
+END_TEST
+
+START_TEST(pull_policies_have_periods)
+{
+    const int64_t hour_ns = 3600LL * 1000 * 1000 * 1000;
+
+    load("services:\n"
+         "  a: {image: a, pull_policy: weekly}\n"
+         "  b: {image: a, pull_policy: every_1d12h}\n"
+         "  c: {image: a, pull_policy: every_99999999999999999999w}\n",
+         NULL);
+    ck_assert_int_eq(project_find(&project, "a")->pull_every_ns, 168 * hour_ns);
+    ck_assert_int_eq(project_find(&project, "b")->pull_every_ns, 36 * hour_ns);
+    ck_assert_int_eq(make_plan(), 0);
+    assert_has(said, "compose.yaml:4: pull_policy: ");
+}
+END_TEST
+
+START_TEST(merging_neither_repeats_nor_loses_items)
+{
+    write_file("shop/gpu.yaml", "services: {web: {image: a, deploy: {resources: {reservations: "
+                                "{devices: [{capabilities: [gpu]}]}}}}}");
+    write_file("shop/other.yaml", "include: [gpu.yaml]");
+    load("include: [gpu.yaml, other.yaml]\n"
+         "networks: {default: {ipam: {config: [{subnet: 10.1.0.0/24, gateway: 10.1.0.9}]}}}\n"
+         "---\n"
+         "networks: {default: {ipam: {config: [{subnet: 10.1.0.0/24}]}}}\n",
+         NULL);
+    const struct value *network = value_at(value_at(project.model, "networks"), "default");
+    const struct value *subnets = value_at(value_at(network, "ipam"), "config");
+
+    ck_assert_msg(make_plan() == 0, "%s", said);
+    ck_assert_uint_eq(spec_of("shop_web")->task->container->n_device_requests, 1);
+    ck_assert_uint_eq(subnets->count, 1);
+    ck_assert_str_eq(value_get_text(subnets->members[0].value, "gateway"), "10.1.0.9");
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("stack_project_plan");
@@ -396,6 +462,10 @@ int main(void)
     tcase_add_test(t, commands_change_images_and_binds);
     tcase_add_loop_test(t, nothing_is_dropped_silently, 0, ARRAY_LEN(told));
     tcase_add_test(t, all_refusals_come_at_once);
+    tcase_add_test(t, only_selected_services_need_their_env_files);
+    tcase_add_test(t, long_names_are_shortened_to_stable_ones);
+    tcase_add_test(t, pull_policies_have_periods);
+    tcase_add_test(t, merging_neither_repeats_nor_loses_items);
     suite_add_tcase(s, t);
     SRunner *runner = srunner_create(s);
 

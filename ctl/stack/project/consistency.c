@@ -102,6 +102,21 @@ static void check_replicas(const struct check *c)
                      m->key);
 }
 
+static void check_contexts(const struct check *c, const struct value *contexts)
+{
+    const struct value *services = value_at(c->project->model, "services");
+
+    for (size_t i = 0; i < contexts->count && loader_spend(c->loader, c->object, services->count);
+         i++) {
+        const char *name = text_after(contexts->members[i].value->text, "service:");
+
+        if (name != NULL && value_get(value_at(services, name), "build") == NULL &&
+            !strings_has(&c->project->disabled, name))
+            loader_error(c->loader, &contexts->members[i], where(c, "build.additional_contexts"),
+                         "\"%.60s\" is not a service with a build section", name);
+    }
+}
+
 static void check_service(const struct check *c)
 {
     static const char *const sections[] = { "networks", "volumes", "secrets", "configs", "models" };
@@ -119,6 +134,7 @@ static void check_service(const struct check *c)
         check_references(c, value_at(s, sections[i]), sections[i]);
     check_references(c, value_at(build, "secrets"), "secrets");
     check_dependencies(c);
+    check_contexts(c, value_at(build, "additional_contexts"));
     check_exclusive(c, build, "dockerfile", "dockerfile_inline");
     check_exclusive(c, s, "networks", "network_mode");
     check_same(c, "scale", "deploy.replicas");

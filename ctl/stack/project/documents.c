@@ -285,6 +285,32 @@ static struct value *load_included(struct loader *l, const struct unit *parent,
     return root;
 }
 
+static bool is_equal(const struct value *a, const struct value *b)
+{
+    bool equal = a->kind == b->kind && a->count == b->count && strcmp(a->text, b->text) == 0;
+
+    for (size_t i = 0; equal && i < a->count; i++)
+        equal = (a->kind != VALUE_MAP || strcmp(a->members[i].key, b->members[i].key) == 0) &&
+                is_equal(a->members[i].value, b->members[i].value);
+    return equal;
+}
+
+/* Drops the services that the document already has through another include. Merging a service with
+ * itself would repeat the items of its lists. */
+static void drop_repeated(struct loader *l, struct value *included, const struct value *document)
+{
+    const struct value *known = value_at(document, "services");
+
+    if (value_get(included, "services") == NULL)
+        return;
+    struct value *services = value_open_key(l->arena, included, "services", NULL);
+
+    for (size_t i = 0; i < known->count && loader_spend(l, NULL, services->count); i++) {
+        if (is_equal(known->members[i].value, value_at(services, known->members[i].key)))
+            value_remove(services, known->members[i].key);
+    }
+}
+
 /* Returns the document merged over the projects that it includes. */
 static struct value *apply_include(struct loader *l, const struct unit *u, const struct member *raw,
                                    struct value *document)
@@ -294,9 +320,12 @@ static struct value *apply_include(struct loader *l, const struct unit *u, const
 
     value_remove(document, "include");
     for (size_t i = 0; i < list->count && !l->stopped; i++) {
-        if (list->members[i].value->kind == VALUE_MAP)
-            document = merge(l, project_keys(), load_included(l, u, &list->members[i], &trail),
-                             document, raw);
+        if (list->members[i].value->kind != VALUE_MAP)
+            continue;
+        struct value *included = load_included(l, u, &list->members[i], &trail);
+
+        drop_repeated(l, included, document);
+        document = merge(l, project_keys(), included, document, raw);
     }
     return document;
 }

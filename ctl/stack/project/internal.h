@@ -24,7 +24,8 @@ struct loader {
     const struct project_options *options; /* NULL while planning */
     struct compose reader;                 /* has the errors and warnings */
     const char *cwd;
-    struct scope variables; /* the environment, then the env files */
+    struct scope variables;  /* the environment, then the env files */
+    struct strings selected; /* see services_select() */
     size_t file_count, steps;
     struct value *extended; /* the parsed files that `extends` names, by path */
     bool stopped;           /* a limit was reached */
@@ -115,7 +116,11 @@ void consistency_check(struct loader *l, const struct project *p);
 
 /* ---- services.c ---- */
 
-/* Fills p->services from p->model, and selects those that the options name. */
+/* Selects the services that the options name, and what they depend on. Without names, all are
+ * selected. */
+void services_select(struct loader *l, const struct value *services);
+bool services_is_selected(const struct loader *l, const char *name);
+/* Fills p->services from p->model. */
 void services_describe(struct loader *l, struct project *p);
 
 /* ---- plan_service.c, plan_networks.c, plan_mounts.c, plan_engine.c ---- */

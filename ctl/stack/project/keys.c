@@ -171,7 +171,8 @@ static const struct key subnet_keys[] = {
     TEXT("subnet"), TEXT("gateway"), TEXT("ip_range"), PAIRS("aux_addresses"), END,
 };
 static const struct key ipam_keys[] = {
-    TEXT("driver"), KEY("config", SHAPE_RECORDS, .keys = subnet_keys, .flags = KEY_REPLACED), PAIRS("options"), END,
+    TEXT("driver"), KEY("config", SHAPE_RECORDS, .keys = subnet_keys, .same_by = "subnet", .flags = KEY_LATER_ITEMS),
+    PAIRS("options"), END,
 };
 static const struct key network_keys[] = {
     TEXT("name"), TEXT("driver"), PAIRS("driver_opts"), SECTION("ipam", ipam_keys), EXTERNAL, BOOL("internal"),

@@ -90,6 +90,7 @@ static void load_model(struct loader *l, struct project *p)
     if (!o->no_normalize)
         normalize_project(l, root);
     apply_profiles(l, p, root);
+    services_select(l, value_at(root, "services"));
     if (!o->no_interpolate) {
         root = canonical_record(l, project_keys(), root); /* lists each env file once */
         normalize_files(l, p->dir, root);
@@ -141,4 +142,30 @@ const char *project_variable(const struct project *p, const char *name)
             return rest + 1;
     }
     return NULL;
+}
+
+int project_read_env(const struct project *p, const char *path, struct strings *env, struct err *e)
+{
+    const struct project_options defaults = { 0 };
+    struct loader l;
+    struct scope read = { .first = &l.variables };
+
+    loader_init(&l, p->ctl, &defaults);
+    for (size_t i = 0; i < p->variables.count; i++) {
+        char *value = arena_strdup(l.arena, p->variables.items[i]);
+        const char *name = strsep(&value, "=");
+
+        kv_set(l.arena, &l.variables.count, &l.variables.items, name, value);
+    }
+    sources_read_env(&l, &(struct env_source){ .path = path, .where = "", .required = true },
+                     &read);
+    for (size_t i = 0; i < read.count; i++) {
+        const Skep__KeyValue *kv = read.items[i];
+
+        env_remove(env, kv->key);
+        strings_add(
+            l.arena, env,
+            arena_printf(l.arena, "%s=%s", kv->key, conversion_literal(l.arena, kv->value)->text));
+    }
+    return loader_finish(&l, true, e);
 }

@@ -290,7 +290,7 @@ static void read_label_files(struct loader *l, const struct member *m, struct va
 static void read_files(struct loader *l, const struct member *m, struct value *s, void *ctx)
 {
     (void)ctx;
-    if (!l->options->no_env_resolution)
+    if (!l->options->no_env_resolution && services_is_selected(l, m->key))
         read_env_files(l, m, s);
     read_label_files(l, m, s);
 }

@@ -76,7 +76,7 @@ void convert_network_mode(struct conversion *c, const struct member *m)
         conversion_option(c, m, "network", mode);
     else if (service != NULL)
         conversion_option(c, m, "network-of",
-                          project_cluster_name(c->arena, c->project->name, service));
+                          stack_service_name(c->arena, c->project->name, service));
     else
         loader_error(c->loader, m, conversion_where(c, m->key), "%s",
                      text_after(mode, "container:") != NULL

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "common/task_name.h"
 #include "ctl/stack/extension.h"
 
 const char *conversion_where(const struct conversion *c, const char *key)
@@ -115,7 +116,7 @@ static void convert_dependencies(struct conversion *c, const struct member *m)
                         d->key, c->service->name);
         conversion_option(c, m, "depends-on",
                           arena_printf(c->arena, "%s:%s%s",
-                                       project_cluster_name(c->arena, c->project->name, d->key),
+                                       stack_service_name(c->arena, c->project->name, d->key),
                                        condition,
                                        value_is(d->value, "required", "false") ? ":optional" : ""));
     }
@@ -271,6 +272,10 @@ void convert_service(struct conversion *c)
     convert_mounts(c);
     add_label(c, PROJECT_LABEL, c->project->name);
     add_label(c, PROJECT_LABEL_SERVICE, s->name);
+    if (value_get(c->from, "container_name") != NULL)
+        conversion_option(
+            c, NULL, "label",
+            kv_pair(c->arena, LABEL_CONTAINER_NAME, value_get_text(c->from, "container_name")));
     for (size_t i = 0; i < s->option_count; i++)
         conversion_option(c, NULL, s->options[i]->flag, s->options[i]->text);
     c->to = value_open(c->arena, compose_move_limits(&c->loader->reader, c->to));

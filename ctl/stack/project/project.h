@@ -67,7 +67,7 @@ struct project_option {
 
 struct project_service {
     const char *name;          /* in the file */
-    const char *cluster_name;  /* PROJECT_NAME, with a '-' for each '.' */
+    const char *cluster_name;  /* see stack_service_name() */
     const struct member *from; /* the service in normal form, as `compose config` prints it */
     bool selected;             /* see project_options.services; true for all when that is empty */
     struct strings depends_on; /* names in the file; links and network_mode count */
@@ -75,6 +75,7 @@ struct project_service {
     const struct project_build *build; /* NULL without that section */
     const char *pull_policy;           /* "" when the file has none */
     const char *platform;              /* "linux/arm64"; "" when the file has none */
+    int64_t pull_every_ns;             /* of a policy such as "daily"; otherwise 0 */
     const struct value *mounts;        /* its `volumes`, and those that `volumes_from` adds */
     size_t bind_count;
     struct project_bind *binds;
@@ -105,12 +106,14 @@ int project_load(struct ctl *c, const struct project_options *o, struct project 
 /* Returns the name that -p or COMPOSE_PROJECT_NAME gives, without reading a Compose file; NULL when
  * neither is set. */
 const char *project_name(const struct project_options *o);
-/* Returns the name in the cluster of the service that a project's file calls `service`. */
-const char *project_cluster_name(struct arena *a, const char *project, const char *service);
 /* Returns NULL when the model has no service of this name. */
 struct project_service *project_find(const struct project *p, const char *name);
 /* Returns the value of a variable in p->variables, or NULL. */
 const char *project_variable(const struct project *p, const char *name);
+
+/* Adds the variables of an env file in Compose's syntax to env, as NAME=value. */
+int project_read_env(const struct project *p, const char *path, struct strings *env,
+                     struct err *e) MUST_CHECK;
 
 /* Adds an option to those that the service's keys are converted to. It comes after them. */
 void project_add_option(struct project *p, struct project_service *s, const char *flag,

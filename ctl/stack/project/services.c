@@ -3,14 +3,7 @@
 
 #include <string.h>
 
-const char *project_cluster_name(struct arena *a, const char *project, const char *service)
-{
-    char *name = arena_printf(a, "%s_%s", project, service);
-
-    for (char *dot = strchr(name, '.'); dot != NULL; dot = strchr(dot, '.'))
-        *dot = '-';
-    return name;
-}
+#include "common/text.h"
 
 struct project_service *project_find(const struct project *p, const char *name)
 {
@@ -61,6 +54,46 @@ static const struct project_build *describe_build(struct arena *a, const struct 
     };
 
     return arena_dup(a, &build, sizeof(build));
+}
+
+/* Parses a period such as "1w2d12h". Returns 0 if it is none. */
+static int64_t period_ns(const char *text)
+{
+    enum { DIGITS_MAX = 9, SECONDS_MAX = INT32_MAX };
+    static const char units[] = "smhdw";
+    static const int64_t unit_seconds[] = { 1, 60, 3600, 86400, 604800 };
+    int64_t seconds = 0;
+
+    while (text[0] != '\0') {
+        size_t digits = strspn(text, "0123456789");
+        const char *unit = text[digits] != '\0' ? strchr(units, text[digits]) : NULL;
+
+        if (digits == 0 || digits > DIGITS_MAX || unit == NULL)
+            return 0;
+        seconds += strtoll(text, NULL, 10) * unit_seconds[unit - units];
+        seconds = MIN(seconds, (int64_t)SECONDS_MAX);
+        text += digits + 1;
+    }
+    return MAX(seconds * TEXT_NS_PER_S, (int64_t)1);
+}
+
+static int64_t pull_period_ns(struct loader *l, const struct member *service)
+{
+    const char *policy = value_get_text(service->value, "pull_policy");
+    const char *period = text_after(policy, "every_");
+
+    if (strcmp(policy, "daily") == 0)
+        period = "1d";
+    else if (strcmp(policy, "weekly") == 0)
+        period = "1w";
+    else if (strcmp(policy, "refresh") == 0)
+        period = value_get_text(service->value, "pull_refresh_after");
+    if (period == NULL || l->options->no_interpolate)
+        return 0;
+    if (period_ns(period) == 0)
+        loader_warn(l, value_find(service->value, "pull_policy"), "pull_policy",
+                    "\"%.40s\" has no effect; write a period such as 12h or 1d6h", period);
+    return period_ns(period);
 }
 
 /* ---- mounts ---- */
@@ -131,11 +164,12 @@ static void describe(struct loader *l, struct project *p, const struct member *m
 {
     struct project_service s = {
         .name = m->key,
-        .cluster_name = project_cluster_name(l->arena, p->name, m->key),
+        .cluster_name = stack_service_name(l->arena, p->name, m->key),
         .from = m,
-        .selected = l->options->services.count == 0 || strings_has(&l->options->services, m->key),
+        .selected = services_is_selected(l, m->key),
         .build = describe_build(l->arena, value_find(m->value, "build")),
         .pull_policy = value_get_text(m->value, "pull_policy"),
+        .pull_every_ns = pull_period_ns(l, m),
         .platform = value_get_text(m->value, "platform"),
         .image = value_get_text(m->value, "image"),
     };
@@ -210,10 +244,28 @@ void services_describe(struct loader *l, struct project *p)
     p->services = arena_array(l->arena, services->count + 1, sizeof(*p->services));
     for (size_t i = 0; i < services->count; i++)
         visit(&s, &services->members[i]);
-    for (size_t i = p->service_count; !l->options->no_deps && i-- > 0;) {
-        const struct project_service *service = &p->services[i];
+}
 
-        for (size_t k = 0; service->selected && k < service->depends_on.count; k++)
-            project_find(p, service->depends_on.items[k])->selected = true;
+/* ---- selection ---- */
+
+void services_select(struct loader *l, const struct value *services)
+{
+    for (size_t i = 0; i < l->options->services.count; i++)
+        strings_add(l->arena, &l->selected, l->options->services.items[i]);
+    for (size_t i = 0; !l->options->no_deps && i < l->selected.count; i++) {
+        const struct value *needed =
+            value_at(value_at(services, l->selected.items[i]), "depends_on");
+
+        for (size_t k = 0; k < needed->count && loader_spend(l, NULL, 2 * services->count); k++) {
+            const char *name = needed->members[k].key;
+
+            if (value_find(services, name) != NULL && !strings_has(&l->selected, name))
+                strings_add(l->arena, &l->selected, name);
+        }
     }
+}
+
+bool services_is_selected(const struct loader *l, const char *name)
+{
+    return l->selected.count == 0 || strings_has(&l->selected, name);
 }
