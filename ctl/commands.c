@@ -3,6 +3,7 @@
 #include "ctl/commands.h"
 
 #include "ctl/cmd/cmd.h"
+#include "ctl/compose_commands.h"
 #include "ctl/flag_tables.h"
 #include "ctl/secret_flags.h"
 #include "ctl/model/specs.h"
@@ -590,47 +591,7 @@ static const struct cmd cmds[] = {
       "refuses what it refuses. Docker takes the output too. No manager is asked; a missing file of a secret "
       "or config is only told.", NULL, false },
 
-    { "compose up", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_up, compose_up_flags,
-      "[SERVICE...]", "Create or update the services of a project, and start them",
-      "Builds missing images, changes only what differs from the files, and waits until the services run and are "
-      "healthy. Exits with 1 and the reason when one cannot start. Without --detach it follows the logs; Ctrl-C "
-      "leaves the project running.\n\nA small read-only bind of the project travels to any host. Any other bind "
-      "keeps its service on one host: this one, or --node.", NULL, false },
-    { "compose down", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_down, compose_down_flags,
-      "[SERVICE...]", "Stop and remove the services and networks of a project",
-      "Named volumes are kept unless --volumes is given. Folders on the hosts are always kept.", NULL, false },
-    { "compose ps", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_ps, compose_ps_flags,
-      "[SERVICE...]", "List the tasks of a project",
-      NULL, NULL, false },
-    { "compose logs", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_logs, compose_logs_flags,
-      "[SERVICE...]", "Show the logs of a project's services",
-      NULL, NULL, false },
-    { "compose exec", NULL, 2, CMD_ARGS_ANY, CMD_ARGS_LAST, compose_exec, compose_exec_flags,
-      "SERVICE COMMAND [ARG...]", "Execute a command in a running task of a service",
-      NULL, NULL, false },
-    { "compose run", NULL, 1, CMD_ARGS_ANY, CMD_ARGS_LAST, compose_run, compose_run_flags,
-      "SERVICE [COMMAND] [ARG...]", "Run a one-off command with a service's settings",
-      "Starts the services that it depends on, and runs the command as a temporary service. Exits with the "
-      "command's status.", NULL, false },
-    { "compose build", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_build, compose_build_flags,
-      "[SERVICE...]", "Build the images of a project",
-      "The next 'ctl compose up' rolls them out.", NULL, false },
-    { "compose pull", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_pull, compose_pull_flags,
-      "[SERVICE...]", "Look up and download the newest images of a project",
-      "The next 'ctl compose up' rolls them out.", NULL, false },
-    { "compose restart", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_restart, compose_restart_flags,
-      "[SERVICE...]", "Replace the tasks of services, in a rolling update",
-      "Changes to the files are not applied. A service that has completed runs again only if it is named.", NULL, false },
-    { "compose stop", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_stop, compose_stop_flags,
-      "[SERVICE...]", "Stop services without removing them",
-      "They keep their settings, their number of replicas and their logs.", NULL, false },
-    { "compose start", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_start, compose_start_flags,
-      "[SERVICE...]", "Start services that are stopped or have failed",
-      NULL, NULL, false },
-    { "compose config", NULL, 0, CMD_ARGS_ANY, CMD_MIXED, compose_config, compose_config_flags,
-      "[SERVICE...]", "Print a project with its files merged and its variables replaced",
-      "Prints the same model as 'docker compose config', and warns of what 'ctl compose up' would refuse. No manager "
-      "is asked.", NULL, false },
+    COMPOSE_COMMANDS,
 
     { "task inspect", NULL, 1, CMD_ARGS_ANY, CMD_MIXED, task_inspect, task_inspect_flags,
       "TASK [TASK...]", "Display detailed information on one or more tasks", TASKS, "task", false },
@@ -788,11 +749,18 @@ static const struct cmd_group groups[] = {
 static const struct cmd_group_flags group_flags[] = { { "compose", compose_flags }, { 0 } };
 /* clang-format on */
 
+static int run_command(struct ctl *c)
+{
+    int status = compose_refuse_missing(c);
+
+    return status != 0 ? status : dry_run_or_run(c);
+}
+
 void commands_register(void)
 {
     static const struct cmd_registry registry = { cmds,        global_flags,
                                                   groups,      ARRAY_LEN(groups),
-                                                  group_flags, dry_run_or_run };
+                                                  group_flags, run_command };
 
     cmd_register(&registry);
 }

@@ -66,7 +66,10 @@ extern const struct flag network_create_flags[], network_ls_flags[], network_ins
 extern const struct flag compose_flags[], compose_build_flags[], compose_config_flags[],
     compose_down_flags[], compose_exec_flags[], compose_logs_flags[], compose_ps_flags[],
     compose_pull_flags[], compose_restart_flags[], compose_run_flags[], compose_start_flags[],
-    compose_stop_flags[], compose_up_flags[];
+    compose_stop_flags[], compose_up_flags[], compose_cp_flags[], compose_events_flags[],
+    compose_images_flags[], compose_kill_flags[], compose_ls_flags[], compose_port_flags[],
+    compose_push_flags[], compose_rm_flags[], compose_scale_flags[], compose_stats_flags[],
+    compose_version_flags[], compose_volumes_flags[], compose_wait_flags[];
 
 /* container_flags.c */
 extern const struct flag copy_flags[], exec_flags[], run_flags[], stats_flags[], top_flags[];

@@ -191,6 +191,8 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
     struct err e = { 0 };
     char wrong[256];
 
+    if (c->cmd->order == CMD_UNPARSED)
+        return cmd_run(c);
     if (flags_parse(c->flags, count, args,
                     c->cmd->order == CMD_ARGS_LAST ? FLAGS_ARGS_LAST : FLAGS_MIXED, &e) < 0)
         return ctl_usage_error(c, FLAGS_EXIT_USAGE, "%s", e.message);
@@ -321,6 +323,12 @@ static int find_and_run(struct ctl *c, struct flags *parent, int count, char *co
                    ? (cmd_print_main_help(c, c->out), 0)
                    : no_cmd(c, count, args);
     c->flags = flags_new(c->cmd->flags, parent);
+    /* The command's own --dry-run hides that of its group. */
+    int rc = flags_exists(parent, "dry-run") && flags_bool(parent, "dry-run")
+                 ? flags_set(c->flags, "dry-run", "true", NULL)
+                 : 0;
+
+    ASSERT(rc == 0);
     int status = run_cmd(c, count - words, args + words);
 
     flags_free(c->flags);

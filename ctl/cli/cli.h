@@ -44,7 +44,8 @@ struct ctl {
 
 enum { CMD_ARGS_ANY = -1, CMD_EXIT_FAILED = 1 };
 
-enum cmd_args_order { CMD_MIXED, CMD_ARGS_LAST };
+/* CMD_UNPARSED is for commands that only say what to use instead. */
+enum cmd_args_order { CMD_MIXED, CMD_ARGS_LAST, CMD_UNPARSED };
 
 struct cmd {
     const char *name;  /* "service create" */
@@ -96,6 +97,8 @@ const struct flag *cmd_group_flags(const char *name);
 /* Returns the name of the command group at index; NULL past the last group. */
 const char *cmd_group(size_t index);
 
+/* Tells whether an option is the command's own, and not its group's or a global one. */
+bool cmd_lists(const struct cmd *cmd, const char *name);
 /* Runs c->cmd, whose options and arguments are parsed. */
 int cmd_run(struct ctl *c);
 /* Parses args (without the program name), runs the command, returns the exit status. */

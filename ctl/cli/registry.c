@@ -49,3 +49,12 @@ const struct flag *cmd_group_flags(const char *name)
     }
     return NULL;
 }
+
+bool cmd_lists(const struct cmd *cmd, const char *name)
+{
+    const struct flag *f = cmd->flags;
+
+    while (f->name != NULL && strcmp(f->name, name) != 0)
+        f++;
+    return f->name != NULL;
+}

@@ -143,29 +143,20 @@ void report_outcome(struct ctl *c, const Skep__Service *s, enum outcome outcome)
 
 /* ---- the command ---- */
 
-static bool lists(const struct cmd *cmd, const char *name)
-{
-    const struct flag *f = cmd->flags;
-
-    while (f->name != NULL && strcmp(f->name, name) != 0)
-        f++;
-    return f->name != NULL;
-}
-
 /* Both options are about a wait, so they turn it on where --detach is the default. Compose's
  * commands have --progress from their group, with more values, and wait even with --detach. */
 static int check_options(struct ctl *c, bool json, struct err *e)
 {
     const char *format = flags_string(c->flags, "progress");
 
-    if (!lists(c->cmd, "progress"))
+    if (!cmd_lists(c->cmd, "progress"))
         return 0;
     if (!json && format[0] != '\0' && strcmp(format, "auto") != 0) {
         c->bad_flag = "progress";
         c->bad_value = format;
         return err_set(e, ERR_INVALID, "use auto or json");
     }
-    if ((!json && !c->report.detailed) || !lists(c->cmd, "detach"))
+    if ((!json && !c->report.detailed) || !cmd_lists(c->cmd, "detach"))
         return 0;
     if (flags_given(c->flags, "detach") && flags_bool(c->flags, "detach"))
         return err_set(e, ERR_INVALID, "--detach conflicts with %s, which reports on the wait",
@@ -195,8 +186,8 @@ int report_run(struct ctl *c, int (*run)(struct ctl *c))
     struct err e = { 0 };
 
     /* A dry run waits for nothing, and has its own output. */
-    if (!lists(c->cmd, "detailed-exit-code") ||
-        (lists(c->cmd, "dry-run") && flags_bool(c->flags, "dry-run")))
+    if (!cmd_lists(c->cmd, "detailed-exit-code") ||
+        (cmd_lists(c->cmd, "dry-run") && flags_bool(c->flags, "dry-run")))
         return run(c);
     bool json = strcmp(flags_string(c->flags, "progress"), "json") == 0;
 

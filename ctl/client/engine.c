@@ -165,15 +165,11 @@ static int await_pull(struct exchange *x, struct err *e)
     return n < 0 ? (int)n : rc;
 }
 
-int engine_pull(struct client *c, const char *node, const char *image, const char *registry_auth,
-                struct err *e)
+static int transfer(struct client *c, const char *node, const char *path, const char *registry_auth,
+                    struct err *e)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
     const struct engine_request q = {
-        .node = node,
-        .method = "POST",
-        .path = arena_printf(&a, "/images/create?fromImage=%s", engine_quote(&a, image)),
-        .registry_auth = registry_auth,
+        .node = node, .method = "POST", .path = path, .registry_auth = registry_auth
     };
     struct exchange *x = NULL;
     int rc = engine_open(c, &q, false, &x, e);
@@ -182,4 +178,24 @@ int engine_pull(struct client *c, const char *node, const char *image, const cha
         rc = await_pull(x, e);
     exchange_free(x);
     return rc;
+}
+
+int engine_pull(struct client *c, const char *node, const char *image, const char *registry_auth,
+                struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    return transfer(c, node,
+                    arena_printf(&a, "/images/create?fromImage=%s", engine_quote(&a, image)),
+                    registry_auth, e);
+}
+
+int engine_push(struct client *c, const char *node, const char *image, const char *registry_auth,
+                struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    /* Engines demand the header; "e30=" is an empty JSON object. */
+    return transfer(c, node, arena_printf(&a, "/images/%s/push", engine_quote(&a, image)),
+                    registry_auth[0] != '\0' ? registry_auth : "e30=", e);
 }

@@ -33,6 +33,9 @@ int engine_check(struct exchange *x, struct err *e) MUST_CHECK;
 /* Makes a node's engine pull an image, which must have a tag or a digest. */
 int engine_pull(struct client *c, const char *node, const char *image, const char *registry_auth,
                 struct err *e) MUST_CHECK;
+/* Makes a node's engine push an image, which must have a tag. */
+int engine_push(struct client *c, const char *node, const char *image, const char *registry_auth,
+                struct err *e) MUST_CHECK;
 /* Percent-encodes text for a path or a query value. The result lives in a. */
 struct arena;
 const char *engine_quote(struct arena *a, const char *text);

@@ -42,6 +42,21 @@ int compose_run(struct ctl *c);
 int compose_start(struct ctl *c);
 int compose_stop(struct ctl *c);
 int compose_up(struct ctl *c);
+int compose_cp(struct ctl *c);
+int compose_create(struct ctl *c);
+int compose_events(struct ctl *c);
+int compose_images(struct ctl *c);
+int compose_kill(struct ctl *c);
+int compose_ls(struct ctl *c);
+int compose_port(struct ctl *c);
+int compose_push(struct ctl *c);
+int compose_rm(struct ctl *c);
+int compose_scale(struct ctl *c);
+int compose_stats(struct ctl *c);
+int compose_top(struct ctl *c);
+int compose_version(struct ctl *c);
+int compose_volumes(struct ctl *c);
+int compose_wait(struct ctl *c);
 int file_create(struct ctl *c); /* secret.c: secrets and configs */
 int file_inspect(struct ctl *c);
 int file_rm(struct ctl *c);
@@ -136,6 +151,18 @@ bool user_confirms(struct ctl *c, const char *warning);
  * Returns the exit status. */
 struct session;
 int task_exec_in(struct session *s, const char *ref, const struct strings *env);
+/* Copies between a path in a task and a local one, with the options of `cp`. Returns the exit
+ * status. */
+int task_copy_between(struct ctl *c, const char *from, const char *to);
+/* Prints `stats` for the running tasks that pass the filter. Returns the exit status. */
+int task_stats_of(struct ctl *c, Skep__ObjectFilter *filter);
+/* Prints the volumes that these services claim, as `volume ls` does. Returns the exit status. */
+int volume_ls_of(struct ctl *c, const struct objects *services);
+/* Returns 0 unless the command line has a command or option of Compose that Skep lacks. */
+int compose_refuse_missing(struct ctl *c);
+/* Removes d->selected, and the networks, secrets and configs if no service is left. */
+struct deployed;
+int compose_take_down(struct ctl *c, const struct deployed *d, struct err *e) MUST_CHECK;
 /* Prints services as `service ls` does. Returns the exit status. */
 int services_print(struct ctl *c, const struct objects *list);
 /* Adds the labels of a JSON object that the node lacks. Returns 1 when it already had them all, 0

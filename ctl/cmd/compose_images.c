@@ -1,11 +1,10 @@
-/* Implements `compose build` and `compose pull`. Neither changes a service; the next `up` does. */
+/* Implements `compose push`, `build` and `pull`. None changes a service; the next `up` does. */
 #include <string.h>
 
-#include "ctl/client/engine.h"
+#include "common/image_name.h"
 #include "ctl/cmd/cmd.h"
-#include "ctl/compose/build.h"
-#include "ctl/compose/deployed.h"
-#include "ctl/compose/pulled.h"
+#include "ctl/compose/containers.h"
+#include "ctl/compose/images.h"
 #include "ctl/spec/content_trust.h"
 #include "ctl/spec/spec.h"
 
@@ -13,18 +12,114 @@ static int load(struct ctl *c, bool with_dependencies, struct project *p, struct
 {
     struct project_options o = compose_options(c, flags_arg_count(c->flags));
 
+    o.no_env_resolution = true;
     o.no_deps = !with_dependencies;
     int rc = project_load(c, &o, p, e);
 
     return rc < 0 ? rc : compose_connect(c, e);
 }
 
+/* ---- push ---- */
+
+static bool is_pushable(const struct project_service *s)
+{
+    return s->build != NULL && value_get(s->from->value, "image") != NULL;
+}
+
+/* Gives the image a name on the first of its keepers that answers, and pushes it from there. */
+static int push_as(struct ctl *c, const Skep__Image *image, const char *name, struct err *e)
+{
+    char tag[IMAGE_LOCAL_BYTES_MAX];
+    const char *auth = "";
+    int rc = parse_image(&c->arena, name, &name, e);
+
+    if (rc == 0)
+        rc = registry_auth_read(c, name, &auth, e);
+    if (rc < 0)
+        return rc;
+    image_name_local(image->reference, tag);
+    struct engine_request r = {
+        .method = "POST",
+        .path = arena_printf(&c->arena, "/images/%s/tag?repo=%s", engine_quote(&c->arena, tag),
+                             engine_quote(&c->arena, name)),
+        .limit_ms = COMPOSE_ENGINE_MS,
+    };
+
+    for (size_t i = 0; i < image->n_keepers; i++) {
+        r.node = image->keepers[i];
+        rc = engine_json(c->client, &r, NULL, e);
+        if (rc == 0)
+            return engine_push(c->client, r.node, name, auth, e);
+    }
+    return rc;
+}
+
+static int push_service(struct ctl *c, const struct project_service *s,
+                        const struct cluster_image *image, struct err *e)
+{
+    for (size_t i = 0; i <= s->build->tags.count; i++) {
+        const char *name = i == 0 ? s->image : s->build->tags.items[i - 1];
+        int rc = push_as(c, image->record, name, e);
+
+        if (rc < 0)
+            return err_wrap(e, rc, "cannot push %.100s", name);
+        if (!flags_bool(c->flags, "quiet"))
+            (void)fprintf(c->out, "%s: pushed %s\n", s->name, name);
+    }
+    return 0;
+}
+
+static int push_last_build(struct image_choice *choice, const struct project_service *s,
+                           struct err *e)
+{
+    struct ctl *c = choice->project->ctl;
+    struct cluster_image image = { 0 };
+    const char *name = NULL;
+    int rc = parse_image(&c->arena, s->image, &name, e);
+
+    if (rc == 0 && is_pushable(s))
+        rc = images_find_built(choice, name, &image, e);
+    if (rc == 0 && image.record != NULL)
+        return push_service(c, s, &image, e);
+    if (rc == 0 && !flags_bool(c->flags, "quiet"))
+        (void)fprintf(c->out, "%s: skipped, because %s\n", s->name,
+                      is_pushable(s) ? "its image was pulled"
+                                     : "a push needs both image and build");
+    return rc;
+}
+
+int compose_push(struct ctl *c)
+{
+    struct project p = { 0 };
+    struct image_choice choice = { .project = &p };
+    struct objects nodes = { 0 };
+    struct err e = { 0 };
+    int status = 0;
+    int rc = load(c, flags_bool(c->flags, "include-deps"), &p, &e);
+
+    if (rc == 0)
+        rc = pulled_read(c, p.name, &choice.pulled, &e);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, &e);
+    if (rc < 0)
+        return compose_error(c, rc, &e);
+    choice.here = compose_this_node(c, &nodes);
+    for (size_t i = 0; i < p.service_count; i++) {
+        if (p.services[i].selected && push_last_build(&choice, &p.services[i], &e) < 0)
+            status = ctl_fail(c, "service %s: %s", p.services[i].name, e.message);
+    }
+    return flags_bool(c->flags, "ignore-push-failures") ? 0 : status;
+}
+
 /* ---- build ---- */
 
-static int read_build_options(struct ctl *c, struct build_options *o, struct err *e)
+static int read_build_options(struct ctl *c, struct builder *o, struct err *e)
 {
     int rc = 0;
 
+    if (flags_given(c->flags, "memory"))
+        strings_add(&c->arena, &o->options,
+                    arena_printf(&c->arena, "--memory=%s", flags_string(c->flags, "memory")));
     o->node = flags_string(c->flags, "node");
     o->no_cache = flags_bool(c->flags, "no-cache");
     o->pull = flags_bool(c->flags, "pull");
@@ -39,14 +134,17 @@ static int read_build_options(struct ctl *c, struct build_options *o, struct err
 
 int compose_build(struct ctl *c)
 {
-    struct build_options o = { 0 };
-    struct strings built = { 0 };
     struct project p = { 0 };
+    struct pulled pulled = { 0 };
+    struct builder o = { .project = &p, .pulled = &pulled };
+    struct strings built = { 0 };
     struct err e = { 0 };
     int rc = read_build_options(c, &o, &e);
 
     if (rc == 0)
         rc = load(c, flags_bool(c->flags, "with-dependencies"), &p, &e);
+    if (rc == 0)
+        rc = pulled_read(c, p.name, &pulled, &e);
     for (size_t i = 0; rc == 0 && i < p.service_count; i++) {
         const struct project_service *s =
             p.services[i].selected ? build_source(&p, &p.services[i]) : NULL;
@@ -55,9 +153,13 @@ int compose_build(struct ctl *c)
         if (s == NULL || strings_has(&built, s->image))
             continue;
         strings_add(&c->arena, &built, s->image);
-        rc = build_service(&p, s, &o, &image, &e);
+        rc = build_service(&o, s, &image, &e);
+        if (rc == 0)
+            rc = pulled_write(&pulled, &e);
         if (rc == 0 && !o.quiet)
             (void)fprintf(c->out, "Built %s on %s\n", s->image, image.node);
+        if (rc == 0 && flags_bool(c->flags, "push") && is_pushable(s))
+            rc = push_service(c, s, &image, &e);
     }
     if (rc == 0 && built.count == 0)
         (void)fprintf(c->err, "No service has a build section.\n");
@@ -121,30 +223,68 @@ static int pull_service(struct pulled *pulled, struct images *known,
                            ? image->reason
                            : "No Docker engine answers on this host to look it up");
     }
-    pulled_set(pulled, image);
+    pulled_set(pulled, image, c->now_ns);
     rc = download(c, s, image->name, e);
     if (rc == 0 && !flags_bool(c->flags, "quiet"))
         (void)fprintf(c->out, "%s: pulled %s\n", s->name, image->name);
     return rc;
 }
 
+static bool is_in_cluster(struct ctl *c, const struct project_service *s)
+{
+    struct cluster_image image;
+
+    return image_find(ctl_context(c), s->image, &image, NULL) == 0;
+}
+
+/* As in Compose, an image with the tag "latest" always counts as missing. */
+static bool is_present(const struct pulled *pulled, const struct project_service *s)
+{
+    struct ctl *c = pulled->c;
+    Skep__Service *service = NULL;
+    const char *name = NULL;
+
+    if (parse_image(&c->arena, s->image, &name, NULL) < 0 ||
+        strcmp(strrchr(name, ':'), ":latest") == 0)
+        return false;
+    const char *deployed = service_get(ctl_context(c), s->cluster_name, &service, NULL) == 0
+                               ? compose_label(service->spec, STACK_LABEL_IMAGE)
+                               : NULL;
+
+    return (deployed != NULL && strcmp(deployed, s->image) == 0) ||
+           pulled_find(pulled, name) != NULL || is_in_cluster(c, s);
+}
+
 int compose_pull(struct ctl *c)
 {
-    struct images known = { .quiet = true };
+    struct images known = { .quiet = true, .registry_only = true };
+    const char *policy = flags_string(c->flags, "policy");
     struct project p = { 0 };
     struct pulled pulled;
     struct err e = { 0 };
     int status = 0;
+
+    if (policy[0] != '\0' && strcmp(policy, "missing") != 0 && strcmp(policy, "always") != 0)
+        return ctl_fail(c, "invalid --policy \"%.40s\": use missing or always", policy);
     int rc = load(c, flags_bool(c->flags, "include-deps"), &p, &e);
 
     if (rc == 0)
         rc = pulled_read(c, p.name, &pulled, &e);
     for (size_t i = 0; rc == 0 && i < p.service_count; i++) {
         const struct project_service *s = &p.services[i];
+        bool buildable = build_source(&p, s) != NULL;
 
-        if (!s->selected || build_source(&p, s) != NULL || strcmp(s->pull_policy, "never") == 0)
+        if (!s->selected || !images_may_pull(s, policy[0] != '\0' ? policy : s->pull_policy) ||
+            (buildable && flags_bool(c->flags, "ignore-buildable")) ||
+            (strcmp(policy, "missing") == 0 && is_present(&pulled, s)))
             continue;
-        if (pull_service(&pulled, &known, s, &e) < 0)
+        if (pull_service(&pulled, &known, s, &e) == 0)
+            continue;
+        if (buildable || is_in_cluster(c, s))
+            (void)fprintf(c->err,
+                          "Warning: service %s uses an image that is built or pushed here: %s\n",
+                          s->name, e.message);
+        else
             status = ctl_fail(c, "service %s: %s", s->name, e.message);
     }
     if (rc == 0)

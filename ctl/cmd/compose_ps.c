@@ -200,7 +200,10 @@ int compose_ps(struct ctl *c)
     if (rc == 0)
         rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
     if (rc == 0)
-        rc = compose_tasks(ctl_context(c), d.named.count > 0 ? &d.selected : &d.all, &tasks, &e);
+        rc = compose_tasks(ctl_context(c),
+                           d.named.count > 0 || !flags_bool(c->flags, "orphans") ? &d.selected
+                                                                                 : &d.all,
+                           &tasks, &e);
     if (rc == 0)
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, &e);
     if (rc < 0)
@@ -227,15 +230,6 @@ int compose_ps(struct ctl *c)
 
 /* ---- logs ---- */
 
-static int read_time(struct ctl *c, const char *flag, int64_t *ret, struct err *e)
-{
-    const char *text = flags_string(c->flags, flag);
-
-    if (text[0] != '\0' && parse_when(text, c->now_ns, ret, e) < 0)
-        return err_wrap(e, -ERR_INVALID, "--%s", flag);
-    return 0;
-}
-
 int compose_logs(struct ctl *c)
 {
     const char *tail = flags_string(c->flags, "tail");
@@ -248,10 +242,10 @@ int compose_logs(struct ctl *c)
                                       .no_prefix = flags_bool(c->flags, "no-log-prefix"),
                                       .wait_ms = LOGS_WAIT_MS };
     struct err e = { 0 };
-    int rc = read_time(c, "since", &o.since_ns, &e);
+    int rc = compose_read_time(c, "since", &o.since_ns, &e);
 
     if (rc == 0)
-        rc = read_time(c, "until", &o.until_ns, &e);
+        rc = compose_read_time(c, "until", &o.until_ns, &e);
     if (rc == 0 && strcmp(tail, "all") != 0 && text_parse_i64(tail, &o.tail, NULL) < 0)
         rc = err_set(&e, ERR_INVALID, "invalid --tail \"%.40s\": use a number or all", tail);
     o.tail = MAX(o.tail, (int64_t)-1);

@@ -178,7 +178,9 @@ static int prepare(struct session *s, Skep__ServiceSpec **ret, struct err *e)
 {
     struct ctl *c = s->c;
     struct project_options o = compose_options(c, 1);
-    struct up u = { .no_recreate = true };
+    struct up u = { .no_recreate = true,
+                    .quiet_build =
+                        flags_bool(c->flags, "quiet-build") || flags_bool(c->flags, "quiet") };
     struct wait_options wait = { .services = &u.services };
     int exit_code = 0;
 
@@ -210,9 +212,12 @@ int compose_run(struct ctl *c)
     struct err e = { 0 };
     int status = 0;
 
-    c->out = c->err; /* standard output belongs to the command */
+    /* Standard output belongs to the command. */
+    c->out = flags_bool(c->flags, "quiet") ? ctl_discard() : c->err;
     int rc = prepare(&s, &spec, &e);
 
+    if (c->out != c->err)
+        (void)fclose(c->out);
     c->out = out;
     for (size_t i = 0; i < ARRAY_LEN(signals); i++)
         (void)signal(signals[i], on_signal);

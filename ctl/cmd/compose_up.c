@@ -1,4 +1,4 @@
-/* Implements `compose up`. */
+/* Implements `compose up`, and its short forms `create` and `scale`. */
 #include <string.h>
 
 #include "common/text.h"
@@ -23,13 +23,16 @@ static bool is_attached(const struct ctl *c)
 static bool stops_at_exit(const struct ctl *c)
 {
     return flags_bool(c->flags, "abort-on-container-exit") ||
+           flags_bool(c->flags, "abort-on-container-failure") ||
            flags_given(c->flags, "exit-code-from");
 }
 
 static int check_options(const struct ctl *c, struct err *e)
 {
     static const char *const conflicts[][2] = { { "build", "no-build" },
-                                                { "force-recreate", "no-recreate" } };
+                                                { "force-recreate", "no-recreate" },
+                                                { "always-recreate-deps", "no-recreate" },
+                                                { "abort-on-container-failure", "detach" } };
 
     for (size_t i = 0; i < ARRAY_LEN(conflicts); i++) {
         if (flags_bool(c->flags, conflicts[i][0]) && flags_bool(c->flags, conflicts[i][1]))
@@ -60,6 +63,36 @@ static int apply_scale(struct ctl *c, const struct up *u, const char *text, stru
     return 0;
 }
 
+/* With a unit, --timeout is ctl's global option, which scripts may write after the command. */
+static int read_timeout(struct ctl *c, uint64_t *ret_kill_ms, struct err *e)
+{
+    const char *text = flags_string(c->flags, "timeout");
+    uint64_t seconds = 0;
+
+    if (!flags_given(c->flags, "timeout"))
+        return 0;
+    if (text_parse_u64(text, &seconds, NULL) < 0)
+        return flags_set(c->globals, "timeout", text, e) < 0
+                   ? err_set(e, ERR_INVALID, "invalid --timeout \"%.40s\": use a number of seconds",
+                             text)
+                   : 0;
+    if (!stops_at_exit(c))
+        (void)fprintf(c->err,
+                      "--timeout has no effect on an update; set stop_grace_period in the file\n");
+    *ret_kill_ms = MIN(seconds, UINT32_MAX) * 1000;
+    return 0;
+}
+
+static void force_dependencies(struct up *u, const struct strings *named)
+{
+    for (size_t i = 0; named->count > 0 && i < u->project.service_count; i++) {
+        const struct project_service *s = &u->project.services[i];
+
+        if (!strings_has(named, s->name))
+            strings_add(&u->project.ctl->arena, &u->deployment.forced, s->cluster_name);
+    }
+}
+
 static int deploy(struct ctl *c, struct up *u, struct err *e)
 {
     struct project_options o = compose_options(c, flags_arg_count(c->flags));
@@ -74,6 +107,14 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
                      "no service is selected; name one, or enable one with --profile");
     if (rc == 0 && awaited[0] != '\0' && up_spec(u, awaited) == NULL)
         rc = err_set(e, ERR_NOT_FOUND, "--exit-code-from: no such service: %.60s", awaited);
+    for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "attach"); i++) {
+        const char *name = flags_list_at(c->flags, "attach", i);
+
+        if (up_spec(u, name) == NULL)
+            rc = err_set(e, ERR_NOT_FOUND, "--attach: no such service: %.60s", name);
+    }
+    if (rc == 0 && flags_bool(c->flags, "always-recreate-deps"))
+        force_dependencies(u, &o.services);
     for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "scale"); i++)
         rc = apply_scale(c, u, flags_list_at(c->flags, "scale", i), e);
     if (rc == 0)
@@ -81,7 +122,7 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
     return rc < 0 ? rc : up_services(u, e);
 }
 
-static int stop_all(struct ctl *c, const struct objects *services, struct err *e)
+static int stop_all(struct ctl *c, const struct objects *services, uint64_t kill_ms, struct err *e)
 {
     int rc = 0;
 
@@ -89,13 +130,29 @@ static int stop_all(struct ctl *c, const struct objects *services, struct err *e
         (void)fprintf(c->out, "Stopping service %s\n", service_name(services->items[i]->service));
         rc = service_send_run(ctl_context(c), services->items[i]->service->id, true, e);
     }
-    return rc < 0 ? rc : wait_stopped(c, services, UINT64_MAX, e);
+    return rc < 0 ? rc : wait_stopped(c, services, kill_ms, e);
+}
+
+/* Returns the names of the services whose logs are not shown. */
+static struct strings muted_services(struct ctl *c, const struct project *p)
+{
+    struct strings only = compose_flag_list(c, "attach"), muted = compose_flag_list(c, "no-attach");
+
+    for (size_t i = 0; i < p->service_count; i++) {
+        const struct project_service *s = &p->services[i];
+
+        if (only.count > 0 ? !strings_has(&only, s->name)
+                           : value_is(s->from->value, "attach", "false"))
+            strings_add(&c->arena, &muted, s->name);
+    }
+    return muted;
 }
 
 static int await(struct ctl *c, const struct up *u, int *ret_status, struct err *e)
 {
     const char *awaited = flags_string(c->flags, "exit-code-from");
     const struct project_logs_options logs = { .services = &u->services,
+                                               .muted = muted_services(c, &u->project),
                                                .tail = -1,
                                                .since_ns = c->now_ns,
                                                .follow = true,
@@ -108,6 +165,7 @@ static int await(struct ctl *c, const struct up *u, int *ret_status, struct err 
                               .verify = verifies(c),
                               .timeout_s = flags_u64(c->flags, "wait-timeout"),
                               .until_any_ends = flags_bool(c->flags, "abort-on-container-exit"),
+                              .until_any_fails = flags_bool(c->flags, "abort-on-container-failure"),
                               .until_this_ends = awaited[0] != '\0' ? awaited : NULL };
 
     client_catch_interrupt(c->client, false);
@@ -129,8 +187,11 @@ int compose_up(struct ctl *c)
                     .deployment.force = flags_bool(c->flags, "force-recreate") };
     struct err e = { 0 };
     int status = 0;
-    int rc = deploy(c, &u, &e);
+    uint64_t kill_ms = UINT64_MAX;
+    int rc = read_timeout(c, &kill_ms, &e);
 
+    if (rc == 0)
+        rc = deploy(c, &u, &e);
     if (rc == 0 && client_is_dry(c->client))
         return 0;
     if (rc == 0 && is_attached(c))
@@ -151,6 +212,42 @@ int compose_up(struct ctl *c)
     }
     if (rc < 0)
         status = ctl_error(c, rc, &e);
-    rc = stops_at_exit(c) ? stop_all(c, &u.services, &e) : 0;
+    rc = stops_at_exit(c) ? stop_all(c, &u.services, kill_ms, &e) : 0;
     return rc < 0 ? ctl_error(c, rc, &e) : status;
+}
+
+int compose_create(struct ctl *c)
+{
+    struct err e = { 0 };
+    int rc = flags_set(c->flags, "no-start", "true", &e);
+
+    return rc < 0 ? ctl_error(c, rc, &e) : compose_up(c);
+}
+
+int compose_scale(struct ctl *c)
+{
+    struct arena *a = &c->arena;
+    struct flags *own = c->flags;
+    const struct cmd *up = cmd_table();
+    struct strings args = { 0 };
+    struct err e = { 0 };
+
+    while (up->run != compose_up)
+        up++;
+    strings_add(a, &args, "--detach");
+    if (flags_bool(own, "no-deps"))
+        strings_add(a, &args, "--no-deps");
+    for (int i = 0; i < flags_arg_count(own); i++) {
+        const char *arg = flags_arg(own, i);
+
+        strings_add(a, &args, arena_printf(a, "--scale=%s", arg));
+        strings_add(a, &args, arena_printf(a, "%.*s", (int)strcspn(arg, "="), arg));
+    }
+    c->flags = flags_new(up->flags, own);
+    int rc = flags_parse(c->flags, (int)args.count, args.items, FLAGS_MIXED, &e);
+    int status = rc < 0 ? ctl_error(c, rc, &e) : compose_up(c);
+
+    flags_free(c->flags);
+    c->flags = own;
+    return status;
 }

@@ -337,7 +337,11 @@ static int copy_in(struct copy *p, const char *from, struct err *e)
 
 int task_copy(struct ctl *c)
 {
-    const char *from = flags_arg(c->flags, 0), *to = flags_arg(c->flags, 1);
+    return task_copy_between(c, flags_arg(c->flags, 0), flags_arg(c->flags, 1));
+}
+
+int task_copy_between(struct ctl *c, const char *from, const char *to)
+{
     struct copy p = { .c = c };
     const char *task, *path;
     struct err e = { 0 };

@@ -26,12 +26,34 @@ static int print_plan(struct ctl *c, struct dry_run *d, bool as_json)
     return 0;
 }
 
+/* A command without --format has no plan, and prints its usual lines. */
+static int run_without_writes(struct ctl *c)
+{
+    struct dry_run d;
+
+    if (!cmd_lists(c->cmd, "dry-run"))
+        return ctl_fail(c,
+                        "'ctl %s' has no --dry-run, and nothing was done; up, create, scale, stop, "
+                        "rm and down have it",
+                        c->cmd->name);
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    (void)fprintf(c->out, "This is a dry run; nothing is changed.\n");
+    dry_run_begin(&d, ctl_context(c));
+    int status = c->cmd->run(c);
+
+    dry_run_end(&d);
+    return status;
+}
+
 int dry_run_or_run(struct ctl *c)
 {
     /* `import` and `service rebalance` have dry runs of their own. */
     if (!flags_exists(c->flags, "dry-run") || c->cmd->run == import_run ||
         c->cmd->run == service_rebalance)
         return c->cmd->run(c);
+    if (!cmd_lists(c->cmd, "dry-run") || !cmd_lists(c->cmd, "format"))
+        return flags_bool(c->flags, "dry-run") ? run_without_writes(c) : c->cmd->run(c);
     const char *format = flags_string(c->flags, "format");
 
     if (!flags_bool(c->flags, "dry-run"))

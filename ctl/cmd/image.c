@@ -162,7 +162,7 @@ int image_prune(struct ctl *c)
         return 0;
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = images_prune(ctl_context(c), all, &gone, &e);
+    int rc = images_prune(ctl_context(c), all, &(struct strings){ 0 }, &gone, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);

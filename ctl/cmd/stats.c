@@ -179,10 +179,11 @@ static int by_name(const void *a, const void *b)
 }
 
 /* Lists all running tasks, sorted by name. */
-static int find_all(struct ctl *c, struct wanted **ret, size_t *ret_count, struct err *e)
+static int find_all(struct ctl *c, Skep__ObjectFilter *filter, struct wanted **ret,
+                    size_t *ret_count, struct err *e)
 {
     struct objects tasks = { 0 }, services = { 0 };
-    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, NULL, &tasks, e);
+    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, filter, &tasks, e);
 
     if (rc == 0)
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &services, e);
@@ -214,16 +215,16 @@ static int find_named(struct ctl *c, struct wanted **ret, size_t *ret_count)
 }
 
 /* Prints one table, using a temporary arena: tables may follow every two seconds for days. */
-static int show(const struct ctl *parent, struct err *e)
+static int show(const struct ctl *parent, Skep__ObjectFilter *filter, struct err *e)
 {
     struct ctl c = *parent;
     struct wanted *list = NULL;
     size_t count = 0;
     json_t *rows = json_array();
-    bool named = flags_arg_count(c.flags) > 0;
+    bool named = filter == NULL && flags_arg_count(c.flags) > 0;
 
     c.arena = (struct arena){ 0 };
-    int rc = named ? find_named(&c, &list, &count) : find_all(&c, &list, &count, e);
+    int rc = named ? find_named(&c, &list, &count) : find_all(&c, filter, &list, &count, e);
 
     if (rc == 0)
         rc = look(&c, list, count, named, rows, e);
@@ -235,11 +236,18 @@ static int show(const struct ctl *parent, struct err *e)
         rc = output_rows(&c, &stats_listing, rows) == 0 ? 0 : -ERR_INVALID;
         (void)fflush(c.out);
     }
+    if (rc == 0 && count == 0 && !flags_bool(c.flags, "no-stream"))
+        rc = client_sleep(c.client, 1000, e); /* otherwise the engines set the pace */
     arena_deinit(&c.arena);
     return rc;
 }
 
 int task_stats(struct ctl *c)
+{
+    return task_stats_of(c, NULL);
+}
+
+int task_stats_of(struct ctl *c, Skep__ObjectFilter *filter)
 {
     bool stream = !flags_bool(c->flags, "no-stream");
     struct err e = { 0 };
@@ -248,7 +256,7 @@ int task_stats(struct ctl *c)
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     do {
-        rc = show(c, &e);
+        rc = show(c, filter, &e);
     } while (rc == 0 && stream);
     if (rc == -ERR_INVALID && e.code == 0)
         return CMD_EXIT_FAILED; /* a bad --format, which output_rows() has reported */

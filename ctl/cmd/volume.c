@@ -166,7 +166,24 @@ static int compare_volumes(const void *a, const void *b)
     return order != 0 ? order : text_compare_natural(x->holder->hostname, y->holder->hostname);
 }
 
+static bool is_claimed_by(const Skep__Volume *v, const struct objects *services)
+{
+    bool claimed = false;
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        for (size_t k = 0; k < services->count; k++)
+            claimed |=
+                strcmp(v->claims[i]->service, service_name(services->items[k]->service)) == 0;
+    }
+    return claimed;
+}
+
 int volume_ls(struct ctl *c)
+{
+    return volume_ls_of(c, NULL);
+}
+
+int volume_ls_of(struct ctl *c, const struct objects *services)
 {
     struct volume_view view;
     struct objects list = { 0 };
@@ -188,7 +205,8 @@ int volume_ls(struct ctl *c)
 
     for (size_t i = 0; i < list.count; i++) {
         if (volume_is_whole(list.items[i]) &&
-            apply_filters(c, list.items[i]->volume, &passes, &e) == 0 && passes)
+            apply_filters(c, list.items[i]->volume, &passes, &e) == 0 && passes &&
+            (services == NULL || is_claimed_by(list.items[i]->volume, services)))
             volumes[count++] = list.items[i]->volume;
     }
     qsort(volumes, count, sizeof(Skep__Volume *), compare_volumes);

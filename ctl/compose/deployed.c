@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static struct strings list_of(struct ctl *c, const char *flag)
+struct strings compose_flag_list(struct ctl *c, const char *flag)
 {
     struct strings list = { 0 };
 
@@ -15,15 +15,24 @@ static struct strings list_of(struct ctl *c, const char *flag)
 
 struct project_options compose_options(struct ctl *c, int count)
 {
-    struct project_options o = { .files = list_of(c, "file"),
+    struct project_options o = { .files = compose_flag_list(c, "file"),
                                  .name = flags_string(c->flags, "project-name"),
                                  .dir = flags_string(c->flags, "project-directory"),
-                                 .env_files = list_of(c, "env-file"),
-                                 .profiles = list_of(c, "profile") };
+                                 .env_files = compose_flag_list(c, "env-file"),
+                                 .profiles = compose_flag_list(c, "profile") };
 
     for (int i = 0; i < count; i++)
         strings_add(&c->arena, &o.services, flags_arg(c->flags, i));
     return o;
+}
+
+int compose_read_time(struct ctl *c, const char *flag, int64_t *ret, struct err *e)
+{
+    const char *text = flags_string(c->flags, flag);
+
+    if (text[0] != '\0' && parse_when(text, c->now_ns, ret, e) < 0)
+        return err_wrap(e, -ERR_INVALID, "--%s", flag);
+    return 0;
 }
 
 int compose_connect(struct ctl *c, struct err *e)
@@ -111,11 +120,15 @@ static int check_names(const struct deployed *d, struct err *e)
 
 int deployed_open(struct ctl *c, int count, struct deployed *ret, struct err *e)
 {
-    struct project_options o = compose_options(c, count);
+    return deployed_open_with(c, compose_options(c, count), ret, e);
+}
+
+int deployed_open_with(struct ctl *c, struct project_options o, struct deployed *ret, struct err *e)
+{
     struct project *p = ARENA_NEW(&c->arena, struct project);
     struct deployed d = { .named = o.services, .name = project_name(&o) };
 
-    o.quiet = true;
+    o.quiet = o.no_env_resolution = true;
     /* As in Compose, -p without -f means that project, whatever file this directory has. */
     bool by_name = o.name[0] != '\0' && o.files.count == 0 && o.dir[0] == '\0';
     int rc = by_name ? -ERR_NOT_FOUND : project_load(c, &o, p, e);
@@ -141,6 +154,15 @@ int deployed_open(struct ctl *c, int count, struct deployed *ret, struct err *e)
     objects_index(&c->arena, &d.selected);
     *ret = d;
     return 0;
+}
+
+void deployed_select_orphans(struct ctl *c, struct deployed *d)
+{
+    for (size_t i = 0; i < d->all.count; i++) {
+        if (compose_is_orphan(d->project, d->all.items[i]->service))
+            LIST_ADD(&c->arena, d->selected.count, d->selected.items, d->all.items[i]);
+    }
+    objects_index(&c->arena, &d->selected);
 }
 
 static bool is_depended_on(const Skep__Service *s, const struct objects *others)

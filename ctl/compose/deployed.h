@@ -15,13 +15,21 @@ struct deployed {
     struct strings named;
 };
 
+/* Returns the values of an option that may be repeated. */
+struct strings compose_flag_list(struct ctl *c, const char *flag);
 /* Returns the options of the command group, with the first `count` arguments as services. */
 struct project_options compose_options(struct ctl *c, int count);
 /* Loads the project without warnings, connects, and lists the services. The first `count` arguments
  * name services. */
 int deployed_open(struct ctl *c, int count, struct deployed *ret, struct err *e) MUST_CHECK;
+int deployed_open_with(struct ctl *c, struct project_options o, struct deployed *ret,
+                       struct err *e) MUST_CHECK;
+/* Adds the services that the files no longer define to d->selected. */
+void deployed_select_orphans(struct ctl *c, struct deployed *d);
 /* Prints an error of any function of this folder. Returns the exit status. */
 int compose_error(struct ctl *c, int rc, const struct err *e);
+/* Reads an option such as --since. Leaves *ret alone if it is not given. */
+int compose_read_time(struct ctl *c, const char *flag, int64_t *ret, struct err *e) MUST_CHECK;
 /* Connects to the manager. On failure, prints why and returns an error without a message. */
 int compose_connect(struct ctl *c, struct err *e) MUST_CHECK;
 

@@ -2,18 +2,17 @@
 
 #include <string.h>
 
-#include "ctl/client/engine.h"
-#include "ctl/compose/deployed.h"
-#include "ctl/compose/pulled.h"
-
-enum { ENGINE_ANSWER_MS = 10 * 1000, NODES_ASKED_MAX = 20 };
+#include "ctl/compose/local_image.h"
 
 struct chosen_image {
     struct chosen_image *next;
     const char *name;
+    const struct local_image
+        *local;                 /* NULL: this host has none, or it is older than the last pull */
     struct cluster_image image; /* without a reference: the cluster has none of this name */
+    const struct image *pulled; /* if set, the name stands for this image of a registry */
+    bool compared;              /* `local` was compared with the images of the other nodes */
     bool used;
-    bool shared; /* share_local() has seen it */
 };
 
 static const char *policy_of(const struct image_choice *c, const struct project_service *s)
@@ -21,119 +20,225 @@ static const char *policy_of(const struct image_choice *c, const struct project_
     return strcmp(c->pull, "policy") != 0 ? c->pull : s->pull_policy;
 }
 
-/* Finds the cluster's image of this service, and builds it if that is due. Does so once per name.
- */
-static int find_or_build(struct image_choice *c, const struct project_service *s,
-                         struct chosen_image **ret, struct err *e)
+bool images_may_pull(const struct project_service *s, const char *policy)
 {
-    struct ctl *ctl = c->project->ctl;
-    const struct project_service *source = c->no_build ? NULL : build_source(c->project, s);
-    struct chosen_image *x = c->first;
-
-    while (x != NULL && strcmp(x->name, s->image) != 0)
-        x = x->next;
-    if (x != NULL) {
-        *ret = x;
-        return 0;
-    }
-    x = ARENA_NEW(&ctl->arena, struct chosen_image);
-    *x = (struct chosen_image){ .next = c->first, .name = s->image };
-    bool again = source != NULL && (c->build || strcmp(source->pull_policy, "build") == 0);
-    int rc = again ? -ERR_NOT_FOUND : image_find(ctl_context(ctl), s->image, &x->image, e);
-
-    if (rc == -ERR_NOT_FOUND && source != NULL)
-        rc = build_service(c->project, source, &(struct build_options){ .quiet = c->quiet },
-                           &x->image, e);
-    else if (rc == -ERR_NOT_FOUND)
-        rc = 0;
-    if (rc == 0)
-        *ret = c->first = x;
-    return rc;
+    return value_get(s->from->value, "image") != NULL && strcmp(policy, "never") != 0 &&
+           (strcmp(policy, "build") != 0 || s->build == NULL) &&
+           strncmp(s->image, IMAGE_NAME_PREFIX, strlen(IMAGE_NAME_PREFIX)) != 0;
 }
 
-static int node_has_image(struct ctl *c, const Skep__Node *node, const char *image)
-{
-    const struct engine_request r = {
-        .node = node->id,
-        .method = "GET",
-        .path = arena_printf(&c->arena, "/images/%s/json", image),
-        .limit_ms = ENGINE_ANSWER_MS,
-    };
-
-    return engine_json(c->client, &r, NULL, NULL);
-}
-
-/* Brings an image into the cluster that no registry has, but this host's engine: one from `docker
- * build` or `docker load`. That is not needed when every node has an image of its name. */
-static int share_local(const struct image_choice *c, const char *image, struct chosen_image *x,
-                       struct err *e)
+static int push_local(struct image_choice *c, struct chosen_image *x, struct err *e)
 {
     struct ctl *ctl = c->project->ctl;
-    bool missing = c->nodes->count > NODES_ASKED_MAX;
 
-    if (x->shared || c->here == NULL || c->nodes->count == 1)
-        return 0;
-    x->shared = true;
-    if (node_has_image(ctl, c->here, image) < 0)
-        return 0;
-    for (size_t i = 0; !missing && i < c->nodes->count; i++) {
-        const Skep__Node *n = c->nodes->items[i]->node;
-
-        missing = n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_READY &&
-                  node_has_image(ctl, n, image) == -ERR_NOT_FOUND;
-    }
-    if (!missing)
-        return 0;
     (void)fprintf(ctl->out, "Pushing %s from this host's engine into the cluster\n", x->name);
+    x->pulled = NULL;
+    x->local = NULL;
+    pulled_outdate(&c->pulled, x->name);
     return image_push(ctl_context(ctl), x->name, &x->image, e);
 }
 
-static int choose(struct image_choice *c, struct pulled *pulled, Skep__ServiceSpec *spec,
-                  struct err *e)
+/* Finds out what the name stands for so far. Does so once per name. */
+static int look_up(struct image_choice *c, const char *name, struct chosen_image **ret,
+                   struct err *e)
+{
+    struct ctl *ctl = c->project->ctl;
+    const struct image *pulled = pulled_find(&c->pulled, name);
+
+    for (*ret = c->first; *ret != NULL; *ret = (*ret)->next) {
+        if (strcmp((*ret)->name, name) == 0)
+            return 0;
+    }
+    struct chosen_image *x = ARENA_NEW(&ctl->arena, struct chosen_image);
+
+    *x = (struct chosen_image){ .next = c->first, .name = name };
+    *ret = c->first = x;
+    int rc = image_find(ctl_context(ctl), name, &x->image, e);
+
+    if (pulled_is_newer(pulled, x->image.record))
+        x->pulled = pulled;
+    if (strchr(name, '@') == NULL)
+        x->local = local_image_find(ctl, c->here, name, x->image.record);
+    /* A pull of 0.3.0 has no time, but its record has one. */
+    if (x->local != NULL && x->pulled != NULL &&
+        x->local->changed_at <= (pulled->pulled_at != 0 ? pulled->pulled_at : c->pulled.written_at))
+        x->local = NULL;
+    return rc == -ERR_NOT_FOUND ? 0 : rc;
+}
+
+/* Lets the name stand for the registry's image. It is recorded where the next `up` would otherwise
+ * go back to another image, or pull too soon. */
+static void take_pulled(struct image_choice *c, struct chosen_image *x, const struct image *newest,
+                        bool periodic)
+{
+    bool changes =
+        x->pulled != NULL ? strcmp(x->pulled->name, newest->name) != 0 : x->image.record != NULL;
+
+    if (changes || periodic || x->local != NULL)
+        pulled_set(&c->pulled, newest, c->project->ctl->now_ns);
+    x->pulled = newest;
+    x->local = NULL;
+}
+
+static bool is_pull_due(const struct image_choice *c, const struct project_service *s,
+                        const struct chosen_image *x)
+{
+    int64_t last = x->image.record != NULL ? x->image.record->tagged_at : 0;
+
+    if (x->pulled != NULL)
+        last = x->pulled->pulled_at;
+    return strcmp(policy_of(c, s), "always") == 0 ||
+           (strcmp(c->pull, "policy") == 0 && s->pull_every_ns > 0 &&
+            c->project->ctl->now_ns - last >= s->pull_every_ns);
+}
+
+/* Returns the deployed service if its file named the same image. */
+static Skep__Service *deployed_with(const struct image_choice *c, const Skep__ServiceSpec *spec)
+{
+    Skep__Service *there = deployment_find(c->deployment, spec->annotations->name);
+    const char *before = there != NULL ? compose_label(there->spec, STACK_LABEL_IMAGE) : NULL;
+
+    return before != NULL && strcmp(before, compose_label(spec, STACK_LABEL_IMAGE)) == 0 ? there
+                                                                                         : NULL;
+}
+
+/* Returns NULL if the service's policy forbids asking, or the registry does not have the image. */
+static const struct image *ask_registry(struct image_choice *c, const Skep__ServiceSpec *spec)
+{
+    const struct project_service *s = project_find(c->project, compose_name(spec));
+
+    return images_may_pull(s, policy_of(c, s))
+               ? image_resolve(&c->deployment->images, c->project->ctl, spec->task->container)
+               : NULL;
+}
+
+static bool is_local_due(struct image_choice *c, const Skep__ServiceSpec *spec,
+                         struct chosen_image *x)
+{
+    struct ctl *ctl = c->project->ctl;
+    Skep__Service *there = deployed_with(c, spec);
+
+    if (x->pulled != NULL)
+        return true; /* look_up() has compared the times */
+    if (x->image.record != NULL)
+        return local_image_replaces_record(x->local, x->image.record);
+    if (there != NULL)
+        return local_image_replaces_running(ctl, x->local, there);
+    if (ask_registry(c, spec) != NULL)
+        return x->local->registry_hexes.count == 0;
+    if (x->compared ||
+        (!c->no_build &&
+         build_source(c->project, project_find(c->project, compose_name(spec))) != NULL))
+        return false;
+    x->compared = true;
+    return local_image_is_needed(ctl, x->local, c->nodes);
+}
+
+/* Takes this host's image from the registry if that has the same, and pushes it otherwise. */
+static int take_local(struct image_choice *c, const Skep__ServiceSpec *spec, struct chosen_image *x,
+                      struct err *e)
+{
+    const struct image *newest = x->local->registry_hexes.count > 0 ? ask_registry(c, spec) : NULL;
+    const char *hex = newest != NULL ? image_name_hex(newest->name) : NULL;
+
+    if (hex == NULL || !strings_has(&x->local->registry_hexes, hex))
+        return push_local(c, x, e);
+    take_pulled(c, x, newest, false);
+    return 0;
+}
+
+static int build(struct image_choice *c, const struct project_service *source,
+                 struct chosen_image *x, struct err *e)
+{
+    x->pulled = NULL;
+    x->local = NULL;
+    return build_service(&c->builder, source, &x->image, e);
+}
+
+/* Pulls, pushes or builds the service's image if that is due. */
+static int provide(struct image_choice *c, const Skep__ServiceSpec *spec, struct chosen_image *x,
+                   struct err *e)
+{
+    const struct project_service *s = project_find(c->project, compose_name(spec));
+    const struct project_service *source = c->no_build ? NULL : build_source(c->project, s);
+    const Skep__Service *there = deployed_with(c, spec);
+
+    if (source != NULL && (c->build || strcmp(policy_of(c, source), "build") == 0))
+        return build(c, source, x, e);
+    const struct image *newest = is_pull_due(c, s, x) ? ask_registry(c, spec) : NULL;
+
+    if (newest != NULL)
+        take_pulled(c, x, newest, s->pull_every_ns > 0);
+    if (x->local != NULL && is_local_due(c, spec, x))
+        return take_local(c, spec, x, e);
+    if (source == NULL || x->pulled != NULL || x->image.record != NULL)
+        return 0;
+    if (there != NULL && image_name_hex(there->spec->task->container->image) != NULL)
+        return 0;
+    x->pulled = ask_registry(c, spec);
+    return x->pulled != NULL ? 0 : build(c, source, x, e);
+}
+
+static void pin(struct image_choice *c, Skep__ServiceSpec *spec, struct chosen_image *x)
 {
     struct ctl *ctl = c->project->ctl;
     const struct project_service *s = project_find(c->project, compose_name(spec));
-    const char *asked = spec->task->container->image, *policy = policy_of(c, s);
-    const struct image *known = pulled_find(pulled, asked);
-    bool always = strcmp(policy, "always") == 0;
-    struct chosen_image *x = NULL;
-    int rc = find_or_build(c, s, &x, e);
 
-    if (rc < 0)
-        return rc;
-    const struct image *newest =
-        always && (build_source(c->project, s) == NULL || c->no_build)
-            ? image_resolve(&c->deployment->images, ctl, spec->task->container)
-            : NULL;
-
-    if (newest != NULL && known != NULL)
-        pulled_set(pulled, newest); /* or the next `up` would go back to the pulled one */
-    if (newest != NULL || (known != NULL && x->image.reference == NULL)) {
-        image_put(newest != NULL ? newest : known, &ctl->arena, spec->task);
-        return 0;
-    }
-    if (x->image.reference == NULL &&
-        !deployment_choose_image(c->deployment, strcmp(policy, "never") == 0 ? "never" : "changed",
-                                 spec))
-        rc = share_local(c, asked, x, e);
-    if (rc == 0 && x->image.reference != NULL) {
+    if (x->pulled != NULL) {
+        image_put(x->pulled, &ctl->arena, spec->task);
+    } else if (x->image.record == NULL) {
+        (void)deployment_choose_image(
+            c->deployment, images_may_pull(s, policy_of(c, s)) ? "changed" : "never", spec);
+    } else {
+        if (!x->used && x->local != NULL && x->image.record->pushed &&
+            strcmp(x->local->hex, image_name_hex(x->image.reference)) != 0)
+            (void)fprintf(ctl->err,
+                          "This host's image %s is not used, because it is older than the "
+                          "cluster's or for another platform; 'ctl image push' overrides that\n",
+                          x->name);
         image_pin(ctl_context(ctl), &x->image, spec->task);
         x->used = true;
     }
-    return rc;
 }
 
 int images_choose(struct image_choice *c, struct err *e)
 {
     const struct stack_plan *plan = &c->deployment->plan;
-    struct pulled pulled;
-    int rc = pulled_read(c->project->ctl, c->project->name, &pulled, e);
+    struct ctl *ctl = c->project->ctl;
+    struct chosen_image **chosen =
+        arena_array(&ctl->arena, plan->services.count + 1, sizeof(struct chosen_image *));
+    int rc = pulled_read(ctl, c->project->name, &c->pulled, e);
 
+    c->builder = (struct builder){ .project = c->project, .pulled = &c->pulled, .quiet = c->quiet };
     /* A node that cannot get the image says why, and `up` reports that. */
     c->deployment->images.quiet = true;
+    c->deployment->images.registry_only = true;
+    for (size_t i = 0; rc == 0 && i < plan->services.count; i++) {
+        rc = look_up(c, plan->services.items[i]->task->container->image, &chosen[i], e);
+        if (rc == 0)
+            rc = provide(c, plan->services.items[i], chosen[i], e);
+    }
+    /* Pinning comes last, so that services with one image get the same version. */
     for (size_t i = 0; rc == 0 && i < plan->services.count; i++)
-        rc = choose(c, &pulled, plan->services.items[i], e);
-    return rc < 0 ? rc : pulled_write(&pulled, e);
+        pin(c, plan->services.items[i], chosen[i]);
+    return rc < 0 ? rc : pulled_write(&c->pulled, e);
+}
+
+int images_find_built(struct image_choice *c, const char *name, struct cluster_image *ret,
+                      struct err *e)
+{
+    struct chosen_image *x = NULL;
+    int rc = look_up(c, name, &x, e);
+
+    if (rc == 0 && x->local != NULL &&
+        (x->pulled != NULL || x->image.record == NULL ||
+         local_image_replaces_record(x->local, x->image.record)))
+        rc = push_local(c, x, e);
+    if (rc == 0 && x->pulled == NULL && x->image.record == NULL)
+        return err_set(e, ERR_NOT_FOUND, "%.150s was not built yet; run 'ctl compose build'", name);
+    if (rc == 0)
+        *ret = x->pulled == NULL ? x->image : (struct cluster_image){ 0 };
+    return rc;
 }
 
 int images_replicate(const struct image_choice *c, struct err *e)

@@ -15,6 +15,7 @@ enum { SOURCES_MAX = 10000 }; /* tasks whose prefixes are remembered */
 struct source {
     const char *task_id, *prefix;
     uint64_t slot;
+    bool muted;
 };
 
 struct project_logs {
@@ -61,6 +62,7 @@ static void add_source(struct project_logs *l, const Skep__LogMessage *m)
         s->slot = o->task->slot;
         replica = arena_printf(&scratch, "%" PRIu64, s->slot);
     }
+    s->muted = spec != NULL && strings_has(&l->o.muted, compose_name(spec));
     s->task_id = arena_strdup(&l->arena, m->task_id);
     s->prefix = arena_printf(&l->arena, "%s-%s", spec != NULL ? compose_name(spec) : m->service_id,
                              replica);
@@ -77,7 +79,7 @@ static void print_message(const struct project_logs *l, const Skep__LogMessage *
     const struct source *s = find_source(l, m);
     char time[TEXT_TIME_MAX];
 
-    if ((l->o.slot != 0 && s->slot != l->o.slot) ||
+    if (s->muted || (l->o.slot != 0 && s->slot != l->o.slot) ||
         (l->o.until_ns != 0 && m->timestamp >= l->o.until_ns))
         return;
     if (!l->o.no_prefix)

@@ -10,6 +10,7 @@ struct project_logs;
 struct project_logs_options {
     const struct objects *services; /* must outlive the reader */
     const char *task_id;            /* only this task, or NULL */
+    struct strings muted;           /* names in the file; their lines are left out */
     uint64_t slot;                  /* only this replica, or 0 */
     int64_t tail;                   /* lines of each task; -1: all */
     int64_t since_ns, until_ns;     /* 0: no limit */

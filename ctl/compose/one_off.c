@@ -4,8 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/task_name.h"
 #include "common/hash.h"
 #include "ctl/compose/deployed.h"
+#include "ctl/stack/options.h"
 
 static Skep__ServiceSpec *spec_of(const struct up *u)
 {
@@ -20,30 +22,50 @@ static const char *volume_name(const struct project *p, const char *source)
     return volume != NULL ? value_get_text(volume, "name") : source;
 }
 
-/* Adds the mount of --volume SOURCE:TARGET[:ro], in place of one with the same target. */
+/* Converts --volume [SOURCE:]TARGET[:OPTIONS] to a mount. */
+static int parse_volume(const struct project *p, const char *text, Skep__Mount **ret, struct err *e)
+{
+    struct arena *a = &p->ctl->arena;
+    CLEANUP_FREE char *cwd = getcwd(NULL, 0);
+    char *rest = arena_strdup(a, text);
+    const char *source = strchr(text, ':') != NULL ? strsep(&rest, ":") : "";
+    bool is_bind = source[0] == '/' || source[0] == '.';
+    const char *fields =
+        options_field(a, is_bind ? "type=bind" : "type=volume", "target", strsep(&rest, ":"));
+
+    if (rest != NULL && strlen(rest) > MOUNT_OPTIONS_BYTES_MAX)
+        return err_set(e, ERR_INVALID, "the options are too long");
+    if (source[0] != '\0')
+        fields = options_field(a, fields, "source", is_bind ? source : volume_name(p, source));
+    for (const char *word; (word = strsep(&rest, ",")) != NULL;) {
+        if (strcmp(word, "ro") == 0)
+            fields = options_field(a, fields, "readonly", "true");
+        else if (strcmp(word, "nocopy") == 0)
+            fields = options_field(a, fields, "volume-nocopy", "true");
+        else if (strcasecmp(word, "z") == 0)
+            (void)fprintf(p->ctl->err, "--volume: z and Z have no effect; on a host with SELinux, "
+                                       "label the folder with chcon\n");
+        else if (strcmp(word, "rw") != 0 && strcmp(word, "cached") != 0 &&
+                 strcmp(word, "delegated") != 0 && strcmp(word, "consistent") != 0)
+            fields = options_field(a, fields, "bind-propagation", word);
+    }
+    return parse_mount(a, fields, cwd != NULL ? cwd : "/", ret, e);
+}
+
+/* Adds the mount of a --volume, in place of one with the same target. */
 static int add_volume(struct up *u, const char *text, struct err *e)
 {
     struct arena *a = &u->project.ctl->arena;
     struct project_service *s = project_find(&u->project, compose_name(spec_of(u)));
     Skep__ContainerSpec *k = spec_of(u)->task->container;
-    char *mode = arena_strdup(a, text);
-    const char *source = strsep(&mode, ":"), *target = strsep(&mode, ":");
-    CLEANUP_FREE char *cwd = getcwd(NULL, 0);
-    bool is_bind = source[0] == '/' || source[0] == '.';
     Skep__Mount *m = NULL;
     size_t at = 0;
+    int rc = parse_volume(&u->project, text, &m, e);
 
-    if (target == NULL || (mode != NULL && strcmp(mode, "ro") != 0 && strcmp(mode, "rw") != 0))
-        return err_set(e, ERR_INVALID, "invalid --volume \"%.60s\": use SOURCE:TARGET[:ro]", text);
-    int rc = parse_mount(a,
-                         arena_printf(a, "type=%s,\"source=%s\",\"target=%s\"",
-                                      is_bind ? "bind" : "volume",
-                                      is_bind ? source : volume_name(&u->project, source), target),
-                         cwd != NULL ? cwd : "/", &m, e);
-
-    if (rc < 0)
+    if (rc < 0 || m == NULL)
         return err_wrap(e, rc, "--volume %.60s", text);
-    m->read_only = mode != NULL && strcmp(mode, "ro") == 0;
+    bool is_bind = m->type == SKEP__MOUNT__TYPE__BIND;
+
     m->bind_create = is_bind;
     while (at < k->n_mounts && strcmp(k->mounts[at]->target, m->target) != 0)
         at++;
@@ -63,6 +85,42 @@ static int add_volume(struct up *u, const char *text, struct err *e)
     return 0;
 }
 
+/* Adds the capabilities of an option to one list, and takes them out of the opposite one. */
+static int move_capabilities(struct ctl *c, const char *flag, struct strings *to,
+                             struct strings *from, struct err *e)
+{
+    for (size_t i = 0; i < flags_list_count(c->flags, flag); i++) {
+        const char *name = NULL;
+        int rc = parse_capability(&c->arena, flags_list_at(c->flags, flag, i), &name, e);
+
+        if (rc < 0)
+            return err_wrap(e, rc, "--%s", flag);
+        env_remove(from, name);
+        if (!strings_has(to, name))
+            strings_add(&c->arena, to, name);
+    }
+    return 0;
+}
+
+static int apply_capabilities(struct ctl *c, Skep__ContainerSpec *k, struct err *e)
+{
+    struct strings added = { 0 }, dropped = { 0 };
+
+    for (size_t i = 0; i < k->n_cap_add; i++)
+        strings_add(&c->arena, &added, k->cap_add[i]);
+    for (size_t i = 0; i < k->n_cap_drop; i++)
+        strings_add(&c->arena, &dropped, k->cap_drop[i]);
+    int rc = move_capabilities(c, "cap-add", &added, &dropped, e);
+
+    if (rc == 0)
+        rc = move_capabilities(c, "cap-drop", &dropped, &added, e);
+    k->n_cap_add = added.count;
+    k->cap_add = added.items;
+    k->n_cap_drop = dropped.count;
+    k->cap_drop = dropped.items;
+    return rc;
+}
+
 static int apply_lists(struct up *u, Skep__ServiceSpec *spec, struct err *e)
 {
     const struct flags *f = u->project.ctl->flags;
@@ -74,6 +132,8 @@ static int apply_lists(struct up *u, Skep__ServiceSpec *spec, struct err *e)
 
     for (size_t i = 0; i < k->n_env; i++)
         strings_add(a, &env, k->env[i]);
+    for (size_t i = 0; rc == 0 && i < flags_list_count(f, "env-from-file"); i++)
+        rc = project_read_env(&u->project, flags_list_at(f, "env-from-file", i), &env, e);
     for (size_t i = 0; rc == 0 && i < flags_list_count(f, "env"); i++)
         rc = parse_env(a, flags_list_at(f, "env", i), getenv, &env, e);
     k->n_env = env.count;
@@ -133,6 +193,8 @@ int one_off_apply_options(struct up *u, bool tty, bool interactive, struct err *
         k->dir = arena_strdup(&c->arena, flags_string(c->flags, "workdir"));
     int rc = apply_command(c, k, e);
 
+    if (rc == 0)
+        rc = apply_capabilities(c, k, e);
     return rc < 0 ? rc : apply_lists(u, spec, e);
 }
 
@@ -173,6 +235,7 @@ Skep__ServiceSpec *one_off_take(struct up *u, struct strings *must_complete)
     }
     n->name = name[0] != '\0' ? arena_strdup(&c->arena, name)
                               : arena_printf(&c->arena, "%.50s-run-%08" PRIx32, n->name, unique);
+    (void)kv_remove(&n->n_labels, n->labels, LABEL_CONTAINER_NAME);
     kv_set(&c->arena, &n->n_labels, &n->labels, COMPOSE_LABEL_ONE_OFF, "True");
     kv_set(&c->arena, &k->n_labels, &k->labels, COMPOSE_LABEL_ONE_OFF, "True");
     for (size_t i = 0; i < spec->n_depends_on; i++) {

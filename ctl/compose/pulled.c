@@ -1,9 +1,12 @@
 /* The record has one line per image: its name in the file, its name with the digest, and its
- * platforms as OS/ARCHITECTURE. */
+ * platforms as OS/ARCHITECTURE. A line before it has the time of the pull in nanoseconds, which
+ * 0.3.0 skips. */
 #include "ctl/compose/pulled.h"
 
+#include <inttypes.h>
 #include <string.h>
 
+#include "common/text.h"
 #include "ctl/parse/parse.h"
 #include "ctl/stack/stack.h"
 
@@ -12,7 +15,7 @@ static char *config_name(const struct pulled *p)
     return arena_printf(&p->c->arena, "%.57s.pulled", p->stack);
 }
 
-static void read_line(struct pulled *p, char *line)
+static void read_line(struct pulled *p, char *line, int64_t pulled_at)
 {
     struct arena *a = &p->c->arena;
     struct image *image = ARENA_NEW(a, struct image);
@@ -29,7 +32,7 @@ static void read_line(struct pulled *p, char *line)
         LIST_ADD(a, image->platform_count, image->platforms, platform);
     }
     if (image->name != NULL)
-        pulled_set(p, image);
+        pulled_set(p, image, pulled_at);
 }
 
 int pulled_read(struct ctl *c, const char *stack, struct pulled *ret, struct err *e)
@@ -45,8 +48,13 @@ int pulled_read(struct ctl *c, const char *stack, struct pulled *ret, struct err
             arena_printf(&c->arena, "%.*s", (int)config.data.len, (char *)config.data.data);
 
         p.config_id = config.id;
-        while (text != NULL)
-            read_line(&p, strsep(&text, "\n"));
+        p.written_at = config.meta->created_at;
+        for (int64_t pulled_at = 0; text != NULL;) {
+            char *line = strsep(&text, "\n");
+
+            if (text_parse_i64(line, &pulled_at, NULL) < 0)
+                read_line(&p, line, MAX(pulled_at, (int64_t)0));
+        }
     }
     p.changed = false;
     *ret = p;
@@ -62,19 +70,31 @@ const struct image *pulled_find(const struct pulled *p, const char *asked)
     return image;
 }
 
-void pulled_set(struct pulled *p, const struct image *image)
+void pulled_set(struct pulled *p, const struct image *image, int64_t pulled_at)
 {
     struct image **at = &p->first;
 
     while (*at != NULL && strcmp((*at)->asked, image->asked) != 0)
         at = &(*at)->next;
-    if (*at != NULL && strcmp((*at)->name, image->name) == 0)
-        return;
     struct image *copy = arena_dup(&p->c->arena, image, sizeof(*image));
 
+    copy->pulled_at = pulled_at;
     copy->next = *at != NULL ? (*at)->next : NULL;
     *at = copy;
     p->changed = true;
+}
+
+void pulled_outdate(struct pulled *p, const char *asked)
+{
+    const struct image *image = pulled_find(p, asked);
+
+    if (image != NULL && image->pulled_at != 0)
+        pulled_set(p, image, 0);
+}
+
+bool pulled_is_newer(const struct image *pulled, const Skep__Image *record)
+{
+    return pulled != NULL && (record == NULL || pulled->pulled_at > record->tagged_at);
 }
 
 int pulled_write(struct pulled *p, struct err *e)
@@ -88,7 +108,8 @@ int pulled_write(struct pulled *p, struct err *e)
     if (!p->changed)
         return 0;
     for (const struct image *image = p->first; image != NULL; image = image->next) {
-        char *line = arena_printf(a, "%s %s", image->asked, image->name);
+        char *line =
+            arena_printf(a, "%" PRId64 "\n%s %s", image->pulled_at, image->asked, image->name);
 
         for (size_t i = 0; i < image->platform_count; i++)
             line = arena_printf(a, "%s %s/%s", line, image->platforms[i]->os,
@@ -100,5 +121,6 @@ int pulled_write(struct pulled *p, struct err *e)
     config.data = (ProtobufCBinaryData){ strlen(text), (uint8_t *)text };
     if (p->config_id != NULL)
         rc = file_object_remove(ctl_context(p->c), config.kind, p->config_id, e);
+    p->changed = false;
     return rc < 0 ? rc : file_object_create(ctl_context(p->c), &config, &p->config_id, e);
 }

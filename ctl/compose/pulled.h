@@ -9,6 +9,7 @@ struct pulled {
     struct ctl *c;
     const char *stack;
     const char *config_id; /* NULL: there is no record yet */
+    int64_t written_at;
     struct image *first;
     bool changed;
 };
@@ -16,7 +17,13 @@ struct pulled {
 int pulled_read(struct ctl *c, const char *stack, struct pulled *ret, struct err *e) MUST_CHECK;
 /* Returns NULL when the image, as the file names it, was never pulled. */
 const struct image *pulled_find(const struct pulled *p, const char *asked);
-void pulled_set(struct pulled *p, const struct image *image);
+void pulled_set(struct pulled *p, const struct image *image, int64_t pulled_at);
+/* Notes that the name was built or pushed since its pull. The time of the cluster's record does not
+ * show that when the content is the same as before. */
+void pulled_outdate(struct pulled *p, const char *asked);
+/* Tells whether the name stands for the pulled image, and not for the cluster's. Both may be NULL.
+ */
+bool pulled_is_newer(const struct image *pulled, const Skep__Image *record);
 /* Stores the record if it has changed. */
 int pulled_write(struct pulled *p, struct err *e) MUST_CHECK;
 

@@ -357,6 +357,7 @@ static bool has_ended(const struct waiter *w, int *ret_exit_code)
         bool awaited = w->o->until_this_ends != NULL ? strcmp(name, w->o->until_this_ends) == 0
                                                      : w->o->until_any_ends && !x->must_complete;
 
+        awaited |= w->o->until_any_fails && x->verdict.exit_code != 0;
         if (awaited && x->verdict.ended && x->verdict.state != VERDICT_WAITING) {
             *ret_exit_code = x->verdict.exit_code;
             return true;

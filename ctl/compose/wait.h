@@ -14,7 +14,8 @@ struct wait_options {
 
     /* With logs, they are printed meanwhile, and the wait goes on until all services have ended. */
     struct project_logs *logs;
-    bool until_any_ends;         /* one is enough, unless others wait for it to complete */
+    bool until_any_ends; /* one is enough, unless others wait for it to complete */
+    bool until_any_fails;
     const char *until_this_ends; /* the name of a service in the file, or NULL */
 };
 

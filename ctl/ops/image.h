@@ -76,9 +76,10 @@ struct image_inventory {
 int images_list(struct context *c, struct image_inventory *ret, struct err *e) MUST_CHECK;
 
 /* Removes the earlier versions that no service or kept revision needs, and with `all` the current
- * ones too. *ret has the records and copies that were removed. Warns of copies that stay. */
-int images_prune(struct context *c, bool all, struct image_inventory *ret,
-                 struct err *e) MUST_CHECK;
+ * ones too. *ret has the records and copies that were removed. Warns of copies that stay. If there
+ * are names, removes the unneeded versions of just these images, current or not. */
+int images_prune(struct context *c, bool all, const struct strings *names,
+                 struct image_inventory *ret, struct err *e) MUST_CHECK;
 
 /* Makes a task spec run the image, on nodes of its platform. */
 void image_pin(struct context *c, const struct cluster_image *image, Skep__TaskSpec *task);

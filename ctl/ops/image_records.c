@@ -150,7 +150,8 @@ static bool remove_copy(struct context *c, const struct image_copy *copy)
     return rc == 0;
 }
 
-int images_prune(struct context *c, bool all, struct image_inventory *ret, struct err *e)
+int images_prune(struct context *c, bool all, const struct strings *names,
+                 struct image_inventory *ret, struct err *e)
 {
     Skep__ImagePruneRequest body = SKEP__IMAGE_PRUNE_REQUEST__INIT;
     const struct client_request r = { .method = SKEP__METHOD__METHOD_IMAGE_PRUNE,
@@ -166,6 +167,8 @@ int images_prune(struct context *c, bool all, struct image_inventory *ret, struc
     int rc = images_list(c, &before, e);
 
     body.all = all;
+    body.n_names = names->count;
+    body.names = names->items;
     if (rc == 0)
         rc = context_change(c, &r, &m, e);
     if (rc == 0)

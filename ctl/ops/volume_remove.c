@@ -52,6 +52,9 @@ int volume_remove(struct context *c, const Skep__Volume *v, bool force, struct e
 {
     const char *name = v->spec->annotations->name, *host = v->holder->hostname;
     Skep__Node *node = NULL;
+
+    if (client_is_dry(c->client))
+        return 0;
     int rc = call_remove(c, v, true, e);
 
     if (rc == 0)

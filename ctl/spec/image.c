@@ -139,7 +139,7 @@ const struct image *image_resolve(struct images *known, struct ctl *c, const Ske
         image = ARENA_NEW(&c->arena, struct image);
         *image = (struct image){ .next = known->first, .asked = k->image, .name = "" };
         known->first = image;
-        if (ask_cluster(c, image))
+        if (!known->registry_only && ask_cluster(c, image))
             return image;
         if (strchr(k->image, '@') != NULL)
             image->name = k->image;

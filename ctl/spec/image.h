@@ -11,13 +11,15 @@ struct image {
     const char *asked;  /* "nginx:1" */
     const char *name;   /* "nginx:1@sha256:…"; "": no registry could be asked */
     const char *reason; /* why not; NULL when no engine runs on this host */
+    int64_t pulled_at;  /* see ctl/compose/pulled.h */
     size_t platform_count;
     Skep__Platform **platforms; /* any of them; none: not known */
 };
 /* The images that were looked up so far. */
 struct images {
     struct image *first;
-    bool quiet; /* a failed lookup prints no warning */
+    bool registry_only; /* images of the cluster do not hide those of registries */
+    bool quiet;         /* a failed lookup prints no warning */
 };
 
 /* NULL after a warning when no registry could be asked. */

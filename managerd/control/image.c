@@ -87,6 +87,16 @@ int control_image_put(const struct control_env *env, const ProtobufCMessage *req
     return 0;
 }
 
+static bool is_asked_for(const struct store *s, const Skep__ImagePruneRequest *req,
+                         const Skep__Image *m)
+{
+    for (size_t i = 0; i < MIN(req->n_names, (size_t)IMAGES_MAX); i++) {
+        if (strcmp(req->names[i], m->name) == 0)
+            return true;
+    }
+    return req->n_names == 0 && (req->all || m != image_current(s, m->name));
+}
+
 int control_image_prune(const struct control_env *env, const ProtobufCMessage *request,
                         struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -97,8 +107,7 @@ int control_image_prune(const struct control_env *env, const ProtobufCMessage *r
     (void)subject; /* it concerns many objects, and cannot fail */
     (void)e;
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
-        if (!image_digests_have(&needed, image_name_hex(m->reference)) &&
-            (req->all || m != image_current(s, m->name)))
+        if (!image_digests_have(&needed, image_name_hex(m->reference)) && is_asked_for(s, req, m))
             store_tx_remove(tx, SKEP__KIND__KIND_IMAGE, m->id, m->meta->version);
     }
     return 0;

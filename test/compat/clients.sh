@@ -68,6 +68,8 @@ two_networks() {
 if wanted compose && [ -e "$clients/compose" ]; then
     check "ctl compose config prints the models of Compose 5" "$here/../compat/compose_model.py" \
         --ctl "${SKEP_BUILD:-$here/../../build/release}/ctl" --compose "$clients/compose/bin/docker-compose" "$here/../data/compose"
+    check "ctl compose knows every command and option of Compose 5" "$here/../compat/compose_options.py" \
+        --ctl "${SKEP_BUILD:-$here/../../build/release}/ctl" --compose "$clients/compose/bin/docker-compose"
     says "Compose 5 starts a service in two networks" "^networks: 2$" two_networks
 fi
 tokens=('' '')

@@ -1,0 +1,100 @@
+#include "ctl/compose/containers.h"
+
+#include "common/task_name.h"
+#include "common/text.h"
+
+static int compare_names(const void *a, const void *b)
+{
+    const struct compose_container *x = a, *y = b;
+
+    return text_compare_natural(x->name, y->name);
+}
+
+int containers_list(struct ctl *c, const struct objects *services, enum compose_which which,
+                    struct compose_containers *ret, struct err *e)
+{
+    uint64_t index = flags_exists(c->flags, "index") ? flags_u64(c->flags, "index") : 0;
+    struct objects tasks = { 0 }, indexed = { .count = services->count, .items = services->items };
+    int rc = compose_tasks(ctl_context(c), services, &tasks, e);
+
+    if (rc < 0)
+        return rc;
+    objects_index(&c->arena, &indexed);
+    ret->count = 0;
+    ret->items = arena_array(&c->arena, tasks.count + 1, sizeof(*ret->items));
+    for (size_t i = 0; i < tasks.count; i++) {
+        const Skep__Task *t = tasks.items[i]->task;
+        const Skep__Service *s = objects_service(&indexed, t->service_id);
+        char name[TASK_NAME_CHARS + 1];
+
+        if (s == NULL || t->status == NULL || t->status->container == NULL ||
+            t->status->container->container_id[0] == '\0' || (index != 0 && t->slot != index))
+            continue;
+        bool running = t->status->state >= SKEP__TASK_STATE__TASK_STARTING &&
+                       t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
+        /* A replaced task of a lost node still has the state Running. */
+        bool replaced = (!running || t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN) &&
+                        !compose_is_newest(s->spec, t, &tasks);
+
+        if (replaced || (!running && which == COMPOSE_RUNNING))
+            continue;
+        task_name(t, service_name(s), name);
+        ret->items[ret->count++] =
+            (struct compose_container){ s, t, t->status->container->container_id,
+                                        arena_strdup(&c->arena, name), running };
+    }
+    qsort(ret->items, ret->count, sizeof(*ret->items), compare_names);
+    return 0;
+}
+
+int containers_open(struct ctl *c, enum compose_which which, struct deployed *ret_project,
+                    struct compose_containers *ret, struct err *e)
+{
+    int rc = deployed_open(c, flags_arg_count(c->flags), ret_project, e);
+
+    return rc < 0 ? rc : containers_list(c, &ret_project->selected, which, ret, e);
+}
+
+struct engine_request containers_request(struct ctl *c, const struct compose_container *k,
+                                         const char *method, const char *what)
+{
+    return (struct engine_request){
+        .node = k->task->node_id,
+        .method = method,
+        .path = arena_printf(&c->arena, "/containers/%s/%s", engine_quote(&c->arena, k->id), what),
+        .limit_ms = COMPOSE_ENGINE_MS,
+    };
+}
+
+int containers_image(struct ctl *c, const struct compose_container *k, json_t **ret, struct err *e)
+{
+    const struct engine_request r = containers_request(c, k, "GET", "json");
+    json_t *container = NULL;
+    int rc = engine_json(c->client, &r, &container, e);
+
+    if (rc == 0)
+        rc = compose_node_image(c, k->task->node_id, compose_text(container, "Image"), ret, e);
+    json_decref(container);
+    return rc;
+}
+
+int compose_node_image(struct ctl *c, const char *node_id, const char *image, json_t **ret,
+                       struct err *e)
+{
+    enum { ANSWER_MS = 10 * 1000 };
+    const struct engine_request r = {
+        .node = node_id,
+        .method = "GET",
+        .path = arena_printf(&c->arena, "/images/%s/json", engine_quote(&c->arena, image)),
+        .limit_ms = ANSWER_MS,
+    };
+
+    return engine_json(c->client, &r, ret, e);
+}
+
+const char *compose_text(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+
+    return text != NULL ? text : "";
+}
