@@ -150,6 +150,33 @@ int compose_kill(struct ctl *c)
 
 /* ---- wait ---- */
 
+/* A task that has yet to start would otherwise be overlooked, or count as a success. */
+static int await_starts(struct ctl *c, const struct objects *services, struct err *e)
+{
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    struct context context = *ctl_context(c);
+    uint64_t version = 0;
+    int rc = 0;
+
+    context.arena = &scratch;
+    for (bool waiting = true; rc == 0 && waiting;) {
+        struct objects tasks = { 0 };
+
+        arena_reset(&scratch);
+        rc = wait_for_change(c, &version, e);
+        if (rc == 0)
+            rc = compose_tasks(&context, services, &tasks, e);
+        waiting = false;
+        for (size_t i = 0; i < tasks.count; i++) {
+            const Skep__Task *t = tasks.items[i]->task;
+
+            waiting |= t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN &&
+                       (t->status == NULL || t->status->state < SKEP__TASK_STATE__TASK_RUNNING);
+        }
+    }
+    return rc;
+}
+
 static int await_all(struct ctl *c, const struct compose_containers *list, int *ret_status,
                      struct err *e)
 {
@@ -181,15 +208,14 @@ int compose_wait(struct ctl *c)
     struct deployed d;
     struct err e = { 0 };
     int status = 0;
-    int rc = containers_open(c, COMPOSE_ALL, &d, &list, &e);
+    int rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
 
+    if (rc == 0)
+        rc = await_starts(c, &d.selected, &e);
+    if (rc == 0)
+        rc = containers_list(c, &d.selected, COMPOSE_ALL, &list, &e);
     if (rc == 0 && list.count == 0)
         return ctl_fail(c, "no containers for project \"%s\"", d.name);
-    for (size_t i = 0; i < list.count; i++) {
-        if (list.items[i].task->status->state < SKEP__TASK_STATE__TASK_STARTING)
-            return ctl_fail(c, "%s has not started yet; 'ctl compose ps' says why",
-                            list.items[i].name);
-    }
     if (rc == 0)
         rc = await_all(c, &list, &status, &e);
     if (rc == 0 && flags_bool(c->flags, "down-project")) {

@@ -90,6 +90,8 @@ same "--abort-on-container-failure has the status" 4 $?
 says_not "--no-attach hides the output" noise echo "$out"
 check "rm" compose rm -f web job
 same "removes the named services" "db fails" "$(services -a)"
+check "the job again" eval 'compose up -d job && compose cp note job:/go'
+same "wait --down-project" "3 " "$(exit_status compose wait --down-project job) $(services -a)"
 check "down" compose --profile ci down -v
 
 # ---- only Skep ----
