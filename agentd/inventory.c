@@ -4,6 +4,7 @@
 
 #include "agentd/docker/volume_list.h"
 #include "agentd/volume_sizes.h"
+#include "common/compose_rules.h"
 #include "common/message.h"
 
 enum {
@@ -192,6 +193,8 @@ static int send_list(struct inventory *in, const struct volume_list *list)
 
     req.since = in->listed_after;
     req.truncated = list->truncated;
+    req.has_all_anonymous = !list->random_truncated;
+    req.anonymous = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
     req.volumes = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
     for (size_t i = 0; i < list->count; i++) {
         Skep__InventoryVolume *v = ARENA_NEW(&a, Skep__InventoryVolume);
@@ -200,7 +203,10 @@ static int send_list(struct inventory *in, const struct volume_list *list)
         v->name = list->items[i].name;
         v->remote = list->items[i].remote;
         v->size_bytes = volume_list_size(&in->sizes, v->name);
-        req.volumes[req.n_volumes++] = v;
+        if (volume_name_is_random(v->name))
+            req.anonymous[req.n_anonymous++] = v;
+        else
+            req.volumes[req.n_volumes++] = v;
     }
     return link_call(in->o.link, &r, on_sent, in, NULL);
 }

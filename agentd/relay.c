@@ -198,6 +198,9 @@ static void stream_open(struct stream *st)
     o.tty = en->assignment != NULL && en->assignment->spec != NULL &&
             en->assignment->spec->task != NULL && en->assignment->spec->task->container != NULL &&
             en->assignment->spec->task->container->tty;
+    task_table_log_span(st->rl->o.table, en, &o.since_ns, &o.until_ns);
+    o.since_ns = MAX(o.since_ns, m->since);
+    o.follow = o.follow && o.until_ns == 0;
     if (st->last_ns != 0) { /* after a break: only what came since */
         o.tail = -1;
         o.since_ns = st->last_ns + 1;

@@ -87,7 +87,10 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
     ready_track(t->o.ready, en);
     if (was_leaving && !task_entry_is_leaving(en))
         retry_soon(t); /* the task's successor may start now */
-    if (fx.report) {
+    /* A container at its gate has written nothing, and a report with its pid would say that it
+     * runs. */
+    if (fx.report || (en->mounted_is_news && en->task.state >= SKEP__TASK_STATE__TASK_RUNNING)) {
+        en->mounted_is_news = false;
         task_entry_touch(en, clock_wall_ns());
         task_reported_error(&en->task, error);
         log_info("task.state", "task=%s from=%s to=%s container=%.12s error=\"%s\"", en->id,

@@ -56,6 +56,8 @@ static void add_container(struct task_features *f, const Skep__ContainerSpec *c)
     }
     need_agent(f, image_name_is_cluster(c->image), LEVEL_4, "an image of the cluster");
     need_agent(f, c->ready_check != NULL, LEVEL_4, "a readiness check");
+    need_agent(f, c->on_unhealthy == SKEP__UNHEALTHY_ACTION__UNHEALTHY_REPORT, LEVEL_5,
+               "--on-unhealthy");
     need_agent(f, c->stdin_once, LEVEL_4, "StdinOnce");
     need_agent(f, c->shm_size != 0, LEVEL_4, "--shm-size");
     need_agent(f, c->domainname[0] != '\0', LEVEL_4, "--domainname");

@@ -11,5 +11,9 @@ void task_name(const Skep__Task *t, const char *service_name, char ret[TASK_NAME
 
 /* The label of a service with Compose's container_name, which also names its task. */
 #define LABEL_CONTAINER_NAME "io.skep.container-name"
+#define LABEL_TASK_NAME "com.docker.swarm.task.name"
+/* Returns the id of the task that has inherited a container, or NULL if none has. Such a container
+ * is renamed, but keeps its first name in LABEL_TASK_NAME. `name` may be NULL. */
+const char *task_name_heir(const char *name, const char *first_name);
 
 #endif

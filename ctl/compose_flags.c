@@ -46,6 +46,8 @@ const struct flag compose_flags[] = {
 #define ON(name, letter, help) { name, letter, FLAG_BOOL, NULL, "true", help, NULL, false }
 #define SECONDS(name, letter, help) { name, letter, FLAG_U64, "seconds", NULL, help, NULL, false }
 #define FLAG_TIMEOUT SECONDS("timeout", 't', "Kill containers that have not stopped after this time")
+/* For compose_read_timeout(). */
+#define FLAG_EITHER_TIMEOUT STR("timeout", 't', "seconds", NULL, "Kill containers that have not stopped after this time", NULL)
 #define FLAG_WAIT_TIMEOUT SECONDS("wait-timeout", 0, "Stop waiting for the services after this time, and exit with 1")
 #define FLAG_BUILD BOOL("build", 0, "Build images even if the cluster has them")
 #define FLAG_NODE STR("node", 0, NULL, NULL, "Node for the project's writable folders (default: this host)", "@node")
@@ -81,7 +83,7 @@ const struct flag compose_down_flags[] = {
     BOOL("remove-orphans", 0, "Also remove services that the Compose file does not define"),
     STR("rmi", 0, NULL, NULL, "Also remove images (\"all\", or \"local\" for those without a name in the file)", "local|all"),
     FLAG_TIMEOUT,
-    BOOL("volumes", 'v', "Also remove the project's named volumes, with their data"),
+    BOOL("volumes", 'v', "Also remove the project's named and anonymous volumes, with their data"),
     END,
 };
 
@@ -136,7 +138,7 @@ const struct flag compose_pull_flags[] = {
     END,
 };
 
-const struct flag compose_restart_flags[] = { HIDDEN("no-deps", FLAG_BOOL), FLAG_WAIT_TIMEOUT, END };
+const struct flag compose_restart_flags[] = { HIDDEN("no-deps", FLAG_BOOL), FLAG_EITHER_TIMEOUT, FLAG_WAIT_TIMEOUT, END };
 
 const struct flag compose_run_flags[] = {
     FLAG_BUILD,
@@ -200,9 +202,10 @@ const struct flag compose_up_flags[] = {
     BOOL("quiet-build", 0, "Print a build's output only when it fails"),
     HIDDEN("quiet-pull", FLAG_BOOL),
     BOOL("remove-orphans", 0, "Remove services that the Compose file does not define"),
-    { "renew-anon-volumes", 'V', FLAG_BOOL, NULL, NULL, "", NULL, true }, /* each task has its own */
+    BOOL("renew-anon-volumes", 'V', "Give the replicas new anonymous volumes; the old ones stay on their hosts"),
     LIST("scale", 0, "SERVICE=N", "Run N replicas of a service, whatever the file says", NULL),
-    STR("timeout", 't', "seconds", NULL, "When --abort-on-container-exit stops containers, kill them after this time", NULL),
+    BOOL("take-over", 0, "Replace the containers that docker compose has of this project, and keep their volumes"),
+    FLAG_EITHER_TIMEOUT,
     BOOL("timestamps", 0, "Show timestamps"),
     BOOL("wait", 0, "Like --detach, and also wait until updates can no longer be rolled back"),
     FLAG_WAIT_TIMEOUT,

@@ -34,6 +34,7 @@ const struct flag volume_ls_flags[] = {
 };
 
 const struct flag volume_prune_flags[] = {
+    BOOL("anonymous", 0, "Also delete the anonymous volumes that Compose projects no longer use"),
     LIST("filter", 0, "filter", "Choose volumes by name, node or service (e.g. \"name=data\")", NULL),
     BOOL("force", 'f', "Do not prompt for confirmation"),
     END,

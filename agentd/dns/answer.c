@@ -10,6 +10,7 @@
 enum { ASKER_NETWORKS_MAX = 64 };
 
 struct asker {
+    const Skep__NetworkEndpoint *endpoint; /* NULL: not known */
     const struct answer_request *request;
     const char *networks[ASKER_NETWORKS_MAX]; /* ids, the socket's first */
     size_t network_count;
@@ -20,6 +21,7 @@ static void find_networks(struct asker *a, const struct answer_request *r)
     const Skep__NetworkEndpoint *ep = tables_find_address(r->tables, r->network_id, &r->source);
 
     a->request = r;
+    a->endpoint = ep;
     a->networks[0] = r->network_id;
     a->network_count = 1;
     for (size_t i = 0; ep != NULL && i < ep->n_networks; i++) {
@@ -39,6 +41,8 @@ struct collector {
     uint8_t family; /* 0: the query's type has no addresses */
     size_t limit;
     bool truncated;
+    const Skep__NetworkEndpoint *self; /* the asker, if it always finds itself */
+    bool by_own_name;                  /* the name is that of a task, not of a service */
 };
 
 static void add_address(struct collector *c, uint32_t ttl_s, const struct ip *ip)
@@ -53,8 +57,10 @@ static bool add_endpoint(struct collector *c, const struct tables *t,
 {
     struct ip ip;
 
-    if (ep->state != SKEP__NETWORK_ENDPOINT__STATE__UP ||
-        tables_is_silent(t, c->network_id, ep->node_id) != silent ||
+    bool answers = ep->state == SKEP__NETWORK_ENDPOINT__STATE__UP || ep == c->self ||
+                   (ep->named && c->by_own_name);
+
+    if (!answers || tables_is_silent(t, c->network_id, ep->node_id) != silent ||
         !tables_address(ep->networks, ep->n_networks, c->network_id, c->family, &ip))
         return false;
     add_address(c, ANSWER_TASK_TTL_S, &ip);
@@ -136,6 +142,9 @@ static bool add_name(struct collector *c, const struct tables *t, const char *na
     for (size_t i = 0; i < count; i++) {
         if (services[i]->mode == SKEP__ENDPOINT_MODE__ENDPOINT_DNSRR)
             add_tasks(c, t, services[i]->id);
+        else if (c->family == IP_V4 && c->self != NULL &&
+                 strcmp(c->self->service_id, services[i]->id) == 0)
+            add_endpoints(c, t, &c->self, 1);
         else if (c->family == IP_V4 && tables_vip(services[i], c->network_id, &vip))
             add_address(c, ANSWER_VIP_TTL_S, &vip);
     }
@@ -143,6 +152,7 @@ static bool add_name(struct collector *c, const struct tables *t, const char *na
         /* a service's aliases are also its tasks' aliases: leave out the tasks' addresses */
         return true;
     count = tables_named_endpoints(t, c->network_id, name, &endpoints);
+    c->by_own_name = count > 0;
     add_endpoints(c, t, endpoints, count);
     if (count > 0 || of_tasks == NULL)
         return count > 0;
@@ -180,6 +190,9 @@ static bool find_name(const struct asker *a, struct collector *c)
     const struct tables *t = a->request->tables;
     const char *name = a->request->query->name;
     char inner[DNS_NAME_CHARS_MAX + 1];
+
+    if (a->endpoint != NULL && a->endpoint->finds_itself)
+        c->self = a->endpoint;
 
     for (size_t i = 0; i < a->network_count; i++) {
         c->network_id = a->networks[i];

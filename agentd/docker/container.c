@@ -9,7 +9,9 @@
 #include "agentd/worker/attached.h"
 #include "agentd/worker/plain.h"
 #include "agentd/worker/resources.h"
+#include "common/compose_rules.h"
 #include "common/hash.h"
+#include "common/task_name.h"
 #include "proto/types.pb-c.h"
 
 int url_append(struct buf *b, const char *text)
@@ -111,12 +113,23 @@ struct engine_call *container_wait(struct engine *en, const char *id, struct doc
         en, &q, (const char *[]){ "/containers/", id, "/wait?condition=not-running" }, to, e);
 }
 
-struct engine_call *container_remove(struct engine *en, const char *ref, struct docker_reply to,
-                                     struct err *e)
+struct engine_call *container_remove(struct engine *en, const char *ref, bool with_volumes,
+                                     struct docker_reply to, struct err *e)
 {
     struct engine_request q = { .method = "DELETE", .deadline_ms = CONTAINER_REMOVE_MS_MAX };
 
-    return docker_send(en, &q, (const char *[]){ "/containers/", ref, "?v=1&force=1" }, to, e);
+    return docker_send(
+        en, &q, (const char *[]){ "/containers/", ref, with_volumes ? "?v=1&force=1" : "?force=1" },
+        to, e);
+}
+
+struct engine_call *container_rename(struct engine *en, const char *id, const char *name,
+                                     struct docker_reply to, struct err *e)
+{
+    struct engine_request q = { .method = "POST", .deadline_ms = CONTAINER_LOOK_MS_MAX };
+    CLEANUP_FREE char *head = xasprintf("/containers/%s/rename?name=", id);
+
+    return docker_send(en, &q, (const char *[]){ head, name, "" }, to, e);
 }
 
 struct engine_call *container_list(struct engine *en, const char *cluster_id,
@@ -324,6 +337,16 @@ static void copy_label(const json_t *labels, const char *key, char ret[ID_CHARS 
     plain_format(ret, ID_CHARS + 1, "%s", id_valid(value) ? value : "");
 }
 
+void container_task_id(const json_t *labels, const char *name, char ret[ID_CHARS + 1])
+{
+    const char *heir = task_name_heir(name, docker_json_str(labels, LABEL_TASK_NAME));
+
+    if (heir != NULL)
+        plain_format(ret, ID_CHARS + 1, "%s", heir);
+    else
+        copy_label(labels, LABEL_TASK_ID, ret);
+}
+
 int container_parse_inspect(const struct engine_response *r, const char *ref,
                             struct container_facts *ret_facts,
                             struct container_identity *ret_identity, struct err *e)
@@ -352,10 +375,15 @@ int container_parse_inspect(const struct engine_response *r, const char *ref,
     f.oom_killed = docker_json_bool(state, "OOMKilled");
     f.tty = docker_json_bool(config, "Tty");
     plain_format(f.error, sizeof(f.error), "%s", docker_json_str(state, "Error"));
+    f.start_failed = f.error[0] != '\0';
+    f.start_stamp = hash_str(docker_json_str(state, "StartedAt"), 0) | 1;
+    f.of_project = docker_json_get(labels, PROJECT_LABEL) != NULL &&
+                   docker_json_get(labels, STACK_LABEL) != NULL;
     if (f.health == HEALTH_UNHEALTHY && f.error[0] == '\0')
         copy_complaint(state, f.error);
     plain_clean(f.error);
-    copy_label(labels, LABEL_TASK_ID, ret_identity->task_id);
+    container_task_id(labels, docker_json_str(o, "Name"), ret_identity->task_id);
+    copy_label(labels, LABEL_TASK_ID, ret_identity->first_task_id);
     copy_label(labels, LABEL_CLUSTER, ret_identity->cluster_id);
     if (f.id[0] == '\0' || f.phase == CONTAINER_UNKNOWN)
         rc = err_set(e, ERR_PROTO, "engine's answer to inspect has no id or state");
@@ -477,7 +505,9 @@ int container_parse_list(const struct engine_response *r, struct container_entry
         const char *resources = docker_json_str(labels, LABEL_RESOURCES);
 
         copy_id(list[count].id, docker_json_str(item, "Id"));
-        copy_label(labels, LABEL_TASK_ID, list[count].task_id);
+        container_task_id(labels,
+                          json_string_value(json_array_get(docker_json_get(item, "Names"), 0)),
+                          list[count].task_id);
         if (!is_ours(docker_json_get(item, "Names"), list[count].task_id) ||
             list[count].id[0] == '\0')
             continue;

@@ -49,9 +49,11 @@ struct engine_call *container_kill(struct engine *en, const char *id, struct doc
 /* Answers once the container does not run; the answer itself is not needed. */
 struct engine_call *container_wait(struct engine *en, const char *id, struct docker_reply to,
                                    struct err *e) MUST_CHECK;
-/* Removes a container, running or not, with its anonymous volumes. */
-struct engine_call *container_remove(struct engine *en, const char *ref, struct docker_reply to,
-                                     struct err *e) MUST_CHECK;
+/* Removes a container, running or not, and with_volumes also its anonymous volumes. */
+struct engine_call *container_remove(struct engine *en, const char *ref, bool with_volumes,
+                                     struct docker_reply to, struct err *e) MUST_CHECK;
+struct engine_call *container_rename(struct engine *en, const char *id, const char *name,
+                                     struct docker_reply to, struct err *e) MUST_CHECK;
 /* Lists all containers of cluster_id on this host, in any state, including those that the host
  * created under an earlier node identity. */
 struct engine_call *container_list(struct engine *en, const char *cluster_id,
@@ -69,8 +71,12 @@ struct engine_call *volume_inspect(struct engine *en, const char *name, struct d
 int container_parse_created(const struct engine_response *r, char ret_id[CONTAINER_ID_CHARS + 1],
                             struct err *e) MUST_CHECK;
 
+/* Writes the id of the task that a container with these labels and this name belongs to, or "". */
+void container_task_id(const json_t *labels, const char *name, char ret[ID_CHARS + 1]);
+
 struct container_identity { /* whose container it says it is */
     char task_id[ID_CHARS + 1], cluster_id[ID_CHARS + 1];
+    char first_task_id[ID_CHARS + 1]; /* differs from task_id if the container was inherited */
 };
 /* A 200 or 404 of container_inspect(). ref: what was asked for; an answer about another container
  * is -ERR_PROTO. ret_facts->ports is malloc'ed for the caller. */

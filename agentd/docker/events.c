@@ -27,12 +27,12 @@ bool events_parse(const char *line, size_t size, char ret_id[CONTAINER_ID_CHARS 
     json_t *o = docker_json_parse(line, size, NULL);
     const json_t *actor = docker_json_get(o, "Actor");
     const char *id = docker_json_str(actor, "ID");
-    const char *task = docker_json_str(docker_json_get(actor, "Attributes"), LABEL_TASK_ID);
+    const json_t *attributes = docker_json_get(actor, "Attributes");
     bool matters = strcmp(docker_json_str(o, "Type"), "container") == 0 && container_id_valid(id);
 
     if (matters) {
         plain_format(ret_id, CONTAINER_ID_CHARS + 1, "%s", id);
-        plain_format(ret_task_id, ID_CHARS + 1, "%s", id_valid(task) ? task : "");
+        container_task_id(attributes, docker_json_str(attributes, "name"), ret_task_id);
     }
     json_decref(o);
     return matters;

@@ -65,6 +65,7 @@ int image_parse_config(const struct engine_response *r, struct image_config *ret
     ret->entrypoint_count = take_strings(docker_json_get(config, "Entrypoint"), &ret->entrypoint);
     ret->cmd_count = take_strings(docker_json_get(config, "Cmd"), &ret->cmd);
     ret->exposed_count = take_names(json_object_get(config, "ExposedPorts"), &ret->exposed);
+    ret->volume_count = take_names(json_object_get(config, "Volumes"), &ret->volumes);
     json_decref(o);
     return 0;
 }
@@ -77,6 +78,9 @@ void image_config_deinit(struct image_config *c)
         free(c->cmd[i]);
     for (size_t i = 0; i < c->exposed_count; i++)
         free(c->exposed[i]);
+    for (size_t i = 0; i < c->volume_count; i++)
+        free(c->volumes[i]);
+    free(c->volumes);
     free(c->entrypoint);
     free(c->cmd);
     free(c->exposed);

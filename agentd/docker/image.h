@@ -18,7 +18,8 @@ struct engine_call *image_inspect(struct engine *en, const char *full, struct do
 
 struct image_config { /* an image's entrypoint, command and ports; all may be empty */
     char **entrypoint, **cmd, **exposed; /* "80/tcp" */
-    size_t entrypoint_count, cmd_count, exposed_count;
+    char **volumes;                      /* the paths of VOLUME */
+    size_t entrypoint_count, cmd_count, exposed_count, volume_count;
 };
 /* A 200 of image_inspect(). */
 int image_parse_config(const struct engine_response *r, struct image_config *ret,

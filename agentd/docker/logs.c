@@ -239,6 +239,9 @@ struct log_stream *log_stream_start(struct engine *en, const struct log_options 
     if (rc == 0 && o->since_ns > 0)
         rc = buf_printf(&path, "&since=%" PRId64 ".%09" PRId64, o->since_ns / TEXT_NS_PER_S,
                         o->since_ns % TEXT_NS_PER_S);
+    if (rc == 0 && o->until_ns > 0)
+        rc = buf_printf(&path, "&until=%" PRId64 ".%09" PRId64, o->until_ns / TEXT_NS_PER_S,
+                        o->until_ns % TEXT_NS_PER_S);
     log_demux_init(&s->demux, o->tty, line, ctx);
     s->demux.details = o->details;
     s->done = done;

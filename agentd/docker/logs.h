@@ -51,6 +51,7 @@ struct log_options {
     bool tty, follow, no_stdout, no_stderr, details;
     int64_t tail;     /* lines; negative = all */
     int64_t since_ns; /* 0 = from the start */
+    int64_t until_ns; /* 0 = to the end */
 };
 struct log_stream;
 /* rc 0: the log ended. Not called after log_stream_free(). */

@@ -3,15 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ANONYMOUS_CHARS = 64 };
+#include "common/compose_rules.h"
 
 static bool is_wanted(const json_t *volume)
 {
     const char *name = docker_json_str(volume, "Name");
     size_t chars = strlen(name);
 
-    if (chars == ANONYMOUS_CHARS && strspn(name, "0123456789abcdef") == chars)
-        return false;
     /* No user can create a name with a leading dot, but the engine lists the folder of copies. */
     return chars > 0 && name[0] != '.' && chars <= VOLUME_LIST_NAME_CHARS;
 }
@@ -34,26 +32,28 @@ int volume_list_parse(const char *body, size_t size, struct volume_list *ret, st
     json_t *o = docker_json_parse(body, size, e);
     const json_t *volumes = json_object_get(o, "Volumes");
     struct volume_list list = { 0 };
+    size_t named_count = 0, random_count = 0;
 
     if (!json_is_array(volumes) && !json_is_null(volumes)) {
         json_decref(o);
         return err_set(e, ERR_PROTO, "the engine's answer has no list of volumes");
     }
-    list.items =
-        xcalloc(MIN(json_array_size(volumes), (size_t)VOLUME_LIST_MAX) + 1, sizeof(*list.items));
-    for (size_t i = 0; i < json_array_size(volumes) && !list.truncated; i++) {
+    list.items = xcalloc(MIN(json_array_size(volumes), 2 * (size_t)VOLUME_LIST_MAX) + 1,
+                         sizeof(*list.items));
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
         const json_t *v = json_array_get(volumes, i);
+        size_t *count =
+            volume_name_is_random(docker_json_str(v, "Name")) ? &random_count : &named_count;
 
-        if (!is_wanted(v))
-            continue;
-        list.truncated = list.count == VOLUME_LIST_MAX;
-        if (!list.truncated)
+        if (is_wanted(v) && ++*count <= VOLUME_LIST_MAX)
             list.items[list.count++] =
                 (struct listed_volume){ .name = xstrdup(docker_json_str(v, "Name")),
                                         .folder = xstrdup(docker_json_str(v, "Mountpoint")),
                                         .remote = is_remote(v) };
     }
     json_decref(o);
+    list.truncated = named_count > VOLUME_LIST_MAX;
+    list.random_truncated = random_count > VOLUME_LIST_MAX;
     qsort(list.items, list.count, sizeof(*list.items), compare_names);
     *ret = list;
     return 0;

@@ -1,5 +1,4 @@
-/* Reads the engine's answer to GET /volumes. Leaves out anonymous volumes.
- * Pure. */
+/* Reads the engine's answer to GET /volumes. Pure. */
 #ifndef SKEP_AGENTD_DOCKER_VOLUME_LIST_H
 #define SKEP_AGENTD_DOCKER_VOLUME_LIST_H
 
@@ -15,7 +14,8 @@ struct listed_volume {
 struct volume_list {
     struct listed_volume *items; /* sorted by name */
     size_t count;
-    bool truncated; /* the engine has more */
+    bool truncated;        /* the engine has more than VOLUME_LIST_MAX named volumes */
+    bool random_truncated; /* the same for those whose names it made up */
 };
 
 int volume_list_parse(const char *body, size_t size, struct volume_list *ret,

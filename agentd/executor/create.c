@@ -9,6 +9,7 @@
 #include "agentd/files/files.h"
 #include "agentd/worker/plain.h"
 #include "agentd/worker/volume.h"
+#include "common/compose_rules.h"
 
 /* ---- files ---- */
 
@@ -57,8 +58,6 @@ static void create_files(struct job *j)
 
 /* ---- volumes ---- */
 
-static void create_container(struct job *j);
-
 static void volume_created(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
@@ -83,7 +82,10 @@ void job_create_volumes(struct job *j)
     struct err e = { 0 };
 
     if (j->volumes_done == j->plan.volume_count) {
-        create_container(j);
+        if (j->entry->task.inherits)
+            job_inherit_container(j);
+        else
+            job_create_container(j);
         return;
     }
     job_sent(j,
@@ -140,7 +142,7 @@ static void created(void *ctx, const struct engine_response *r)
     job_end(j, TASK_RESULT_OK, "");
 }
 
-static void create_container(struct job *j)
+void job_create_container(struct job *j)
 {
     struct err e = { 0 };
 
@@ -167,6 +169,8 @@ static void create_planned(struct job *j, const struct container_overlay *overla
     node.files_dir = dir;
     node.resources = j->entry->resources;
     node.overlay = overlay;
+    node.image_volumes = j->image.volumes;
+    node.image_volume_count = j->image.volume_count;
     node.image_is_copy = j->entry->image_is_copy;
     if (container_plan_make(j->entry->assignment, &node, &j->plan, &e) < 0)
         job_end(j, TASK_RESULT_FATAL, e.message);
@@ -208,8 +212,11 @@ static void image_inspected(void *ctx, const struct engine_response *r)
 
     if (!job_answered(j, r))
         return;
-    if (r->status == 200 && image_parse_config(r, &j->image, &e) == 0)
+    bool known = r->status == 200 && image_parse_config(r, &j->image, &e) == 0;
+    if (known && networks_has_overlay(j->entry->assignment))
         create_with_overlay(j);
+    else if (known)
+        create_planned(j, NULL);
     else if (r->status == 404)
         job_end(j, TASK_RESULT_FATAL, r->err.message);
     else
@@ -217,7 +224,7 @@ static void image_inspected(void *ctx, const struct engine_response *r)
 }
 
 /* Plans the container. For a task with overlay networks, inspects the image first: the gate
- * replaces its entrypoint. */
+ * replaces its entrypoint. A Compose project needs the image's volumes. */
 void job_create(struct job *j)
 {
     const Skep__TaskAssignment *a = j->entry->assignment;
@@ -225,8 +232,8 @@ void job_create(struct job *j)
     char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
     struct err e = { 0 };
 
-    if (!networks_has_overlay(a) || a->spec == NULL || a->spec->task == NULL ||
-        a->spec->task->container == NULL) {
+    if ((!networks_has_overlay(a) && !compose_keeps_replicas(a->spec)) || a->spec == NULL ||
+        a->spec->task == NULL || a->spec->task->container == NULL) {
         create_planned(j, NULL);
         return;
     }

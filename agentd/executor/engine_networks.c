@@ -9,6 +9,7 @@
 #include "agentd/docker/network.h"
 #include "agentd/worker/networks.h"
 #include "agentd/worker/plain.h"
+#include "common/compose_rules.h"
 #include "common/log.h"
 
 /* ---- before a container is created ---- */
@@ -204,8 +205,13 @@ void job_start(struct job *j)
     if (!job_guard_ready(j))
         return;
     executor_node(j->ex, &node);
-    if (j->entry->assignment == NULL ||
-        container_plan_start(j->entry->assignment, &node, &j->plan, &e) < 0)
+    /* The image's inherited volumes need the same checks as those of the spec. */
+    const Skep__Task *t = j->entry->assignment != NULL ? j->entry->assignment->task : NULL;
+    char *paths[ANONYMOUS_VOLUMES_MAX];
+    node.image_volumes = paths;
+    for (size_t i = 0; t != NULL && i < MIN(t->n_volumes, ARRAY_LEN(paths)); i++)
+        paths[node.image_volume_count++] = t->volumes[i]->key;
+    if (t == NULL || container_plan_start(j->entry->assignment, &node, &j->plan, &e) < 0)
         job_start_container(j); /* the plan was possible when it was created */
     else
         connect_next(j);

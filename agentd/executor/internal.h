@@ -75,7 +75,7 @@ struct job {
     char name[CONTAINER_NAME_BYTES_MAX]; /* "" for a container without a task */
     struct container_plan plan;          /* CREATE */
     void (*checked)(struct job *j);      /* CREATE, START: runs after the check of mounts */
-    size_t volumes_inspected;
+    size_t volumes_inspected, users_checked;
     struct bind_check *check; /* the check of host paths that runs on a thread */
     struct loop_timer check_timer;
     size_t volumes_done;       /* CREATE */
@@ -115,6 +115,11 @@ const char *job_ref(const struct job *j);
 /* create.c */
 void job_create(struct job *j);
 void job_create_volumes(struct job *j); /* goes on after job_make_networks() */
+void job_create_container(struct job *j);
+
+/* inherit.c */
+/* Takes over the predecessor's container, or else goes on with job_create_container(). */
+void job_inherit_container(struct job *j);
 
 /* node.c */
 /* Describes this node for the plan of a container. */

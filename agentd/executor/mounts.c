@@ -12,11 +12,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agentd/docker/mounted.h"
 #include "agentd/files/files.h"
 #include "agentd/executor/guard.h"
 #include "agentd/worker/plain.h"
 #include "agentd/worker/volume.h"
 #include "common/clock.h"
+#include "common/compose_rules.h"
 
 #define REFUSED "needs allow-engine-access in agentd.conf of this node: "
 
@@ -310,15 +312,57 @@ static void inspect_volume(struct job *j)
         return;
     }
     job_sent(j,
-             volume_inspect(j->ex->o.engine, j->plan.volume_names[j->volumes_inspected],
+             volume_inspect(j->ex->o.engine, j->plan.volume_names[j->volumes_inspected].name,
                             job_reply(j, volume_inspected), &e),
              &e);
+}
+
+/* ---- other writers ---- */
+
+static void check_users(struct job *j);
+
+/* A stack may share a volume with a standalone container, as in Swarm, but not with its own twin
+ * under `docker compose`. */
+static void users_listed(void *ctx, const struct engine_response *r)
+{
+    struct job *j = ctx;
+    const Skep__ServiceSpec *spec = j->entry->assignment->spec;
+    const struct mounted_rivals rivals = { .volume = j->plan.volume_names[j->users_checked++].name,
+                                           .cluster_id = j->ex->o.ids->cluster.s,
+                                           .project = compose_rules_apply(spec)
+                                                          ? NULL
+                                                          : compose_label(spec, STACK_LABEL) };
+    struct err e = { 0 };
+
+    if (!job_answered(j, r))
+        return;
+    if (mounted_check_users(r, &rivals, &e) < 0)
+        job_end(j, TASK_RESULT_RETRY, e.message);
+    else
+        check_users(j);
+}
+
+static void check_users(struct job *j)
+{
+    const struct container_plan *p = &j->plan;
+    struct err e = { 0 };
+
+    while (j->users_checked < p->volume_name_count && !p->volume_names[j->users_checked].writes)
+        j->users_checked++;
+    if (j->users_checked == p->volume_name_count ||
+        compose_label(j->entry->assignment->spec, STACK_LABEL) == NULL)
+        inspect_volume(j);
+    else
+        job_sent(j,
+                 mounted_list_users(j->ex->o.engine, p->volume_names[j->users_checked].name,
+                                    job_reply(j, users_listed), &e),
+                 &e);
 }
 
 void job_check_mounts(struct job *j, void (*then)(struct job *j))
 {
     j->checked = then;
-    inspect_volume(j);
+    check_users(j);
 }
 
 /* ---- what the engine has mounted ---- */

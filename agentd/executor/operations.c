@@ -5,10 +5,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agentd/docker/mounted.h"
 #include "agentd/files/files.h"
 #include "agentd/worker/plain.h"
+#include "common/compose_rules.h"
 
 /* ---- facts ---- */
+
+static bool keeps_replica(const struct job *j)
+{
+    return j->entry->assignment != NULL && compose_keeps_replicas(j->entry->assignment->spec);
+}
 
 int job_take_facts(struct job *j, const struct engine_response *r, const char *ref,
                    bool *ret_foreign, struct err *e)
@@ -29,6 +36,8 @@ int job_take_facts(struct job *j, const struct engine_response *r, const char *r
         free(facts.ports);
         facts = (struct container_facts){ .phase = CONTAINER_ABSENT };
     }
+    if (facts.phase > CONTAINER_CREATED && j->entry->mounted == NULL && keeps_replica(j))
+        task_entry_set_mounted(j->entry, mounted_parse_anonymous(r, j->entry->assignment));
     free(j->facts.ports);
     j->facts = facts;
     j->has_facts = true;
@@ -299,5 +308,10 @@ void job_remove(struct job *j)
         job_end(j, TASK_RESULT_OK, "");
         return;
     }
-    job_sent(j, container_remove(j->ex->o.engine, job_ref(j), job_reply(j, removed), &e), &e);
+    /* The name, unlike the id, cannot hit a container that a successor has inherited. */
+    const char *ref = keeps_replica(j) ? j->name : job_ref(j);
+    bool keeps_volumes =
+        j->entry->assignment != NULL ? keeps_replica(j) : j->entry->task.container.of_project;
+    job_sent(j, container_remove(j->ex->o.engine, ref, !keeps_volumes, job_reply(j, removed), &e),
+             &e);
 }

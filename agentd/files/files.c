@@ -166,6 +166,17 @@ int files_write(const char *dir, const char *task_id, const struct container_pla
     return rc;
 }
 
+int files_redirect(const char *dir, const char *first_id, const char *heir_id, struct err *e)
+{
+    CLEANUP_FREE char *path = files_task_dir(dir, first_id);
+
+    if (!id_valid(first_id))
+        return err_set(e, ERR_INVALID, "the container does not name its first task");
+    files_wipe(dir, first_id);
+    (void)unlink(path); /* the link to an earlier heir */
+    return symlink(heir_id, path) < 0 ? err_errno(e, errno, "link %s", path) : 0;
+}
+
 /* ---- labels ---- */
 
 static int label_one(const char *path, const char *label, struct err *e)
@@ -307,8 +318,11 @@ void files_sweep(const char *dir, bool (*keep)(void *ctx, const char *task_id), 
 
     if (d == NULL)
         return;
-    while ((entry = readdir(d)) != NULL)
-        if (id_valid(entry->d_name) && !keep(ctx, entry->d_name))
+    while ((entry = readdir(d)) != NULL) {
+        if (entry->d_type == DT_LNK && faccessat(dirfd(d), entry->d_name, F_OK, 0) < 0)
+            (void)unlinkat(dirfd(d), entry->d_name, 0); /* the heir is gone */
+        else if (id_valid(entry->d_name) && !keep(ctx, entry->d_name))
             files_wipe(dir, entry->d_name);
+    }
     (void)closedir(d);
 }

@@ -27,6 +27,10 @@ char *files_task_dir(const char *dir, const char *task_id);
 int files_write(const char *dir, const char *task_id, const struct container_plan *plan,
                 const struct payload *contents, struct err *e) MUST_CHECK;
 
+/* Replaces the folder of a container's first task with a link to that of its heir. */
+int files_redirect(const char *dir, const char *first_id, const char *heir_id,
+                   struct err *e) MUST_CHECK;
+
 /* Gives all of a task's files the SELinux label of its container ("" = none). File systems without
  * labels need none. */
 int files_label(const char *dir, const char *task_id, const char *label, struct err *e) MUST_CHECK;

@@ -9,6 +9,7 @@
 #include "agentd/docker/container.h"
 #include "agentd/docker/json.h"
 #include "agentd/worker/container.h"
+#include "common/compose_rules.h"
 
 enum {
     CALL_MS_MAX = 60 * 1000,
@@ -260,7 +261,10 @@ int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
 
     for (size_t i = 0; rc == 0 && i < json_array_size(users); i++) {
         const json_t *user = json_array_get(users, i);
-        CLEANUP_FREE char *path = xasprintf("/containers/%s?v=1", docker_json_str(user, "Id"));
+        bool keeps_volumes =
+            docker_json_get(docker_json_get(user, "Labels"), PROJECT_LABEL) != NULL;
+        CLEANUP_FREE char *path =
+            xasprintf("/containers/%s?v=%d", docker_json_str(user, "Id"), !keeps_volumes);
 
         if (strcmp(docker_json_str(user, "State"), "exited") == 0 &&
             docker_json_str(docker_json_get(user, "Labels"), LABEL_CLUSTER)[0] != '\0')

@@ -33,7 +33,7 @@ static void add_labels(struct build *b, json_t *body)
         build_str(b, o, c->labels[i]->key, c->labels[i]->value);
     build_str(b, o, "com.docker.swarm.task", "");
     build_str(b, o, LABEL_TASK_ID, t->id);
-    build_str(b, o, "com.docker.swarm.task.name", b->plan->name);
+    build_str(b, o, LABEL_TASK_NAME, b->plan->name);
     build_str(b, o, LABEL_NODE_ID, b->node->node_id);
     build_str(b, o, "com.docker.swarm.service.id", t->service_id);
     build_str(b, o, "com.docker.swarm.service.name", b->assignment->service_name);
@@ -392,7 +392,7 @@ void container_plan_deinit(struct container_plan *p)
     for (size_t i = 0; i < p->volume_count; i++)
         free(p->volumes[i]);
     for (size_t i = 0; i < p->volume_name_count; i++)
-        free(p->volume_names[i]);
+        free(p->volume_names[i].name);
     for (size_t i = 0; i < p->bind_count; i++)
         free(p->binds[i].source);
     for (size_t i = 0; i < p->network_count; i++) {

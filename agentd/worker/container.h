@@ -44,7 +44,14 @@ struct container_node { /* what the agent knows about itself; borrowed strings *
     const struct container_overlay *overlay; /* NULL: this node has no overlays */
     const Skep__HostAccess *host_access;     /* NULL: tasks may use nothing of the host */
     struct stand_in stand_in;
-    bool image_is_copy; /* as in struct task_entry */
+    bool image_is_copy;         /* as in struct task_entry */
+    char *const *image_volumes; /* the paths that the image declares with VOLUME */
+    size_t image_volume_count;
+};
+
+struct container_volume {
+    char *name;
+    bool writes;
 };
 
 struct container_bind { /* a host path that is checked before it is mounted */
@@ -74,7 +81,8 @@ struct container_plan { /* owns all: assignments change while it is carried out 
     char *body;     /* JSON */
     char **volumes; /* JSON bodies of POST /volumes/create */
     size_t volume_count;
-    char **volume_names; /* the user's volumes, with or without an entry in `volumes` */
+    struct container_volume
+        *volume_names; /* the user's volumes, with or without an entry in `volumes` */
     size_t volume_name_count;
     struct container_bind *binds; /* of the user; not the files below */
     size_t bind_count;

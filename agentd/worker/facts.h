@@ -33,6 +33,9 @@ struct container_facts {
     int32_t exit_code;
     bool oom_killed;
     bool tty;
+    bool start_failed;                     /* the engine could not start it */
+    bool of_project;                       /* it has the label of a Compose project */
+    uint64_t start_stamp;                  /* differs after every start */
     char error[CONTAINER_ERROR_BYTES_MAX]; /* State.Error, or a failed health check's output */
     struct container_port *ports;
     uint32_t port_count;

@@ -1,12 +1,15 @@
 /* Builds the mounts of a container: binds, volumes, tmpfs, and the files of secrets and configs. */
 #include "agentd/worker/build.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/worker/plain.h"
 #include "agentd/worker/volume.h"
+#include "common/compose_rules.h"
+#include "common/hash.h"
 
 enum { API_TMPFS_OPTIONS = 146 }; /* the first API version with TmpfsOptions.Options */
 
@@ -246,10 +249,11 @@ static void plan_volume(struct build *b, const Skep__Mount *m, const char *name,
     p->volumes[p->volume_count++] = text;
 }
 
-static void plan_name(struct container_plan *p, const char *name)
+static void plan_name(struct container_plan *p, const char *name, bool writes)
 {
-    p->volume_names = xrealloc_array(p->volume_names, p->volume_name_count + 1, sizeof(name));
-    p->volume_names[p->volume_name_count++] = xstrdup(name);
+    p->volume_names =
+        xrealloc_array(p->volume_names, p->volume_name_count + 1, sizeof(p->volume_names[0]));
+    p->volume_names[p->volume_name_count++] = (struct container_volume){ xstrdup(name), writes };
 }
 
 static void add_volume(struct build *b, const Skep__Mount *m, json_t *o)
@@ -259,7 +263,7 @@ static void add_volume(struct build *b, const Skep__Mount *m, json_t *o)
     json_t *options, *labels = NULL, *config;
 
     if (name != NULL && name[0] != '\0')
-        plan_name(b->plan, name);
+        plan_name(b->plan, name, !m->read_only);
     if (!m->volume_nocopy && m->n_volume_labels == 0 && !driver && m->volume_subpath[0] == '\0')
         return;
     options = build_object(b, o, "VolumeOptions");
@@ -320,6 +324,28 @@ static void add_tmpfs_by_path(struct build *b, json_t *host, const Skep__Mount *
     build_str(b, map, build_expand(b, "mount target", m->target), text);
 }
 
+/* Returns the name of the replica's anonymous volume at a path. A new one gets a name that people
+ * can read, such as shop_db.1-data-3f9a1c2e. */
+static char *anonymous_name(const struct build *b, const char *target)
+{
+    const Skep__Task *t = b->assignment->task;
+    CLEANUP_FREE char *path = clean_path(target);
+
+    for (size_t i = 0; i < t->n_volumes; i++) {
+        CLEANUP_FREE char *known = clean_path(t->volumes[i]->key);
+
+        if (strcmp(known, path) == 0)
+            return xstrdup(t->volumes[i]->value);
+    }
+    char *name = xasprintf("%s.%" PRIu64 "-%.20s-%08" PRIx32, b->assignment->service_name, t->slot,
+                           strrchr(path, '/') + 1, (uint32_t)hash_str(path, hash_str(t->id, 0)));
+    for (char *at = name; *at != '\0'; at++) {
+        if (!isalnum((unsigned char)*at) && strchr("_.", *at) == NULL)
+            *at = '-';
+    }
+    return name;
+}
+
 static void add_mount(struct build *b, json_t *list, const Skep__Mount *m)
 {
     static const char *const types[] = { "bind", "volume", "tmpfs" };
@@ -330,8 +356,14 @@ static void add_mount(struct build *b, json_t *list, const Skep__Mount *m)
         return;
     }
     build_str(b, o, "Type", types[m->type]);
-    if (m->source[0] != '\0')
+    if (m->source[0] != '\0') {
         build_str(b, o, "Source", build_expand(b, "mount source", m->source));
+    } else if (m->type == SKEP__MOUNT__TYPE__VOLUME && !has_driver(m) &&
+               compose_keeps_replicas(b->assignment->spec)) {
+        CLEANUP_FREE char *name = anonymous_name(b, m->target);
+
+        build_str(b, o, "Source", name);
+    }
     build_str(b, o, "Target", build_expand(b, "mount target", m->target));
     if (m->read_only)
         build_bool(b, o, "ReadOnly", true);
@@ -396,12 +428,42 @@ static void add_file(struct build *b, json_t *list, const Skep__FileTarget *targ
     build_bool(b, o, "ReadOnly", true);
 }
 
+/* ---- all mounts ---- */
+
+static bool is_same_path(const char *a, const char *b)
+{
+    CLEANUP_FREE char *x = clean_path(a != NULL ? a : "");
+    CLEANUP_FREE char *y = clean_path(b);
+
+    return strcmp(x, y) == 0;
+}
+
+/* Mounts a VOLUME of the image by name, unless something else is mounted there. */
+static void add_image_volume(struct build *b, json_t *list, char *path)
+{
+    Skep__Mount m = SKEP__MOUNT__INIT;
+    bool taken = path[0] != '/' || strstr(path, "{{") != NULL;
+
+    for (size_t i = 0; i < b->spec->n_mounts; i++)
+        taken |= is_same_path(b->spec->mounts[i]->target, path);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        taken |= is_same_path(json_string_value(json_object_get(json_array_get(list, i), "Target")),
+                              path);
+    m.type = SKEP__MOUNT__TYPE__VOLUME;
+    m.target = path;
+    if (!taken)
+        add_mount(b, list, &m);
+}
+
 void build_mounts(struct build *b, json_t *host)
 {
     const Skep__ContainerSpec *c = b->spec;
+    size_t declared = compose_keeps_replicas(b->assignment->spec)
+                          ? MIN(b->node->image_volume_count, (size_t)ANONYMOUS_VOLUMES_MAX)
+                          : 0;
     json_t *list;
 
-    if (c->n_mounts + c->n_secrets + c->n_configs == 0)
+    if (c->n_mounts + c->n_secrets + c->n_configs + declared == 0)
         return;
     list = build_array(b, host, "Mounts");
     for (size_t i = 0; i < c->n_mounts; i++) {
@@ -424,4 +486,6 @@ void build_mounts(struct build *b, json_t *host)
 
         add_file(b, list, c->configs[i]->file, &f, "/");
     }
+    for (size_t i = 0; i < declared; i++)
+        add_image_volume(b, list, b->node->image_volumes[i]);
 }

@@ -20,7 +20,7 @@ void readiness_init(struct readiness *r, const Skep__ReadyCheck *check,
     if (reported == NULL)
         return;
     r->was_ready = reported->state == SKEP__TASK_STATE__TASK_RUNNING;
-    r->ready = r->was_ready && !reported->unready;
+    r->ready = r->was_ready && (!reported->unready || reported->last_resort);
     plain_format(r->reason, sizeof(r->reason), "%s", reported->ready_failure);
 }
 

@@ -10,10 +10,6 @@
 
 enum { STAND_IN_HIDDEN_MAX = 26 };
 
-/* The label of a service or container that chooses whose containers its tasks see through the API:
- * "host" or "cluster". */
-#define LABEL_API_SCOPE "io.skep.api.scope"
-
 struct stand_in_hidden {
     const char *path;
     bool is_dir;

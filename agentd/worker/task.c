@@ -70,12 +70,14 @@ void task_init(struct task *t, const Skep__TaskStatus *reported, enum container_
         if (reported->container != NULL) {
             t->container.exit_code = reported->container->exit_code;
             t->container.pid = reported->container->pid;
+            t->inherited_at_ns = reported->container->inherited_at;
         }
         if (container_id[0] == '\0' && reported->container != NULL)
             container_id = reported->container->container_id;
     }
     t->message = message_of(t->state);
     t->attached = t->state >= SKEP__TASK_STATE__TASK_RUNNING; /* or it would not have run */
+    t->has_run = t->state == SKEP__TASK_STATE__TASK_RUNNING;
     t->container.phase = phase;
     plain_format(t->container.id, sizeof(t->container.id), "%s", container_id);
 }
@@ -94,6 +96,20 @@ void task_configure(struct task *t, const Skep__TaskAssignment *a)
     t->create_late = spec != NULL && spec->resources != NULL &&
                      spec->resources->reservations != NULL &&
                      spec->resources->reservations->n_generic > 0;
+    task_health_init(&t->health, a);
+    /* A container's label fixes its named resources, which another task may have by now. */
+    t->inherits = !t->create_late && a->task->former_container_id[0] != '\0' &&
+                  strcmp(a->task->former_node_id, a->task->node_id) == 0;
+    t->create_late |= t->inherits;
+    /* A restarted agent cannot tell whose exit an inherited container shows, so it takes none for
+     * done. */
+    t->engine_lost = t->inherits && t->state < SKEP__TASK_STATE__TASK_RUNNING;
+}
+
+void task_inherit(struct task *t, uint64_t start_stamp, int64_t wall_ns)
+{
+    t->former_start = start_stamp;
+    t->inherited_at_ns = wall_ns;
 }
 
 void task_deinit(struct task *t)
@@ -135,7 +151,10 @@ static void finish_exited(struct task *t)
 
     if (t->state < SKEP__TASK_STATE__TASK_STARTING) /* adopted: it was started, so it failed */
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
-    if (t->unhealthy || (c->health == HEALTH_UNHEALTHY && c->exit_code != 0)) {
+    if (t->health.failing && !c->start_failed)
+        cause = ""; /* the check's output is not why it ended */
+    if (t->unhealthy ||
+        (c->health == HEALTH_UNHEALTHY && c->exit_code != 0 && !t->health.failing)) {
         plain_format(unhealthy, sizeof(unhealthy), UNHEALTHY_TEXT "%s%s",
                      cause[0] == '\0' ? "" : ": ", cause);
         cause = unhealthy;
@@ -175,6 +194,16 @@ bool task_needs_checks(const struct task *t)
 bool task_is_unready(const struct task *t)
 {
     return readiness_withholds(&t->readiness) && !task_is_terminal(t->state);
+}
+
+void task_reported_flags(const struct task *t, Skep__TaskStatus *status)
+{
+    bool lives = !task_is_terminal(t->state);
+
+    status->unhealthy = lives && t->health.failing;
+    status->unready =
+        task_is_unready(t) || (status->unhealthy && t->state == SKEP__TASK_STATE__TASK_RUNNING);
+    status->last_resort = lives && t->health.compose && t->health.unproven && !task_is_unready(t);
 }
 
 void task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX])
@@ -221,6 +250,12 @@ static enum task_op next_when_unwanted(struct task *t)
     return TASK_OP_NONE;
 }
 
+static bool creates_later(const struct task *t)
+{
+    return t->create_late &&
+           (t->desired < SKEP__TASK_STATE__TASK_RUNNING || (t->inherits && t->place_taken));
+}
+
 static enum task_op next_before_ready(struct task *t)
 {
     if (t->state < SKEP__TASK_STATE__TASK_PREPARING)
@@ -229,7 +264,7 @@ static enum task_op next_before_ready(struct task *t)
     case CONTAINER_UNKNOWN:
         return TASK_OP_INSPECT;
     case CONTAINER_ABSENT:
-        if (t->pulled && t->create_late && t->desired < SKEP__TASK_STATE__TASK_RUNNING)
+        if (t->pulled && creates_later(t))
             break;
         return t->pulled ? TASK_OP_CREATE : TASK_OP_PULL;
     case CONTAINER_CREATED:
@@ -240,7 +275,8 @@ static enum task_op next_before_ready(struct task *t)
         break;
     }
     t->error[0] = '\0';
-    t->pulled = false; /* a prune may remove the image while the task waits */
+    /* A prune may remove the image while the task waits, unless a container holds it. */
+    t->pulled = t->pulled && t->inherits;
     move_to(t, SKEP__TASK_STATE__TASK_READY);
     return TASK_OP_NONE;
 }
@@ -255,7 +291,7 @@ static enum task_op next_when_absent(struct task *t)
         return TASK_OP_NONE;
     }
     t->container.id[0] = '\0';
-    if (t->create_late && t->desired < SKEP__TASK_STATE__TASK_RUNNING)
+    if (creates_later(t))
         return TASK_OP_NONE;
     return t->pulled ? TASK_OP_CREATE : TASK_OP_PULL;
 }
@@ -274,21 +310,51 @@ static enum task_op next_when_created(struct task *t)
     return TASK_OP_START;
 }
 
+static bool stops_if_unhealthy(const struct task *t)
+{
+    const struct restart_end end = { .failed = true };
+
+    return task_health_stops(&t->health, t->state == SKEP__TASK_STATE__TASK_RUNNING,
+                             restart_permits(&t->restart, &end));
+}
+
+/* Reports a failing check with its first output only, because each report is a write to the
+ * managers' log. */
+static void note_health(struct task *t)
+{
+    const struct container_facts *c = &t->container;
+
+    if (c->health == HEALTH_UNHEALTHY && !t->health.failing) {
+        t->health.failing = true;
+        plain_format(t->error, sizeof(t->error), HEALTH_ERROR_PREFIX "%s",
+                     c->error[0] != '\0' ? c->error : "its health check fails");
+    } else if (c->health == HEALTH_HEALTHY && t->health.failing) {
+        t->health.failing = false;
+        t->error[0] = '\0';
+    }
+    t->health.unproven = t->health.failing || (c->health == HEALTH_STARTING &&
+                                               t->state < SKEP__TASK_STATE__TASK_RUNNING);
+}
+
 static enum task_op next_when_running(struct task *t)
 {
     if (t->state < SKEP__TASK_STATE__TASK_STARTING)
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
     if (waits_at_gate(t)) /* what a health check finds there means nothing */
         return t->desired >= SKEP__TASK_STATE__TASK_RUNNING ? TASK_OP_ATTACH : TASK_OP_NONE;
-    if (t->unhealthy || t->container.health == HEALTH_UNHEALTHY) {
+    if (t->unhealthy || (t->container.health == HEALTH_UNHEALTHY && stops_if_unhealthy(t))) {
         t->unhealthy = true;
         return op_stop(t);
     }
+    note_health(t);
     /* After a start without a leader the managers' record is RUNNING, and they would drop a report
      * that says STARTING. */
-    if (t->state == SKEP__TASK_STATE__TASK_STARTING && t->container.health != HEALTH_STARTING &&
+    bool health_known = !t->health.unproven || (t->health.failing && t->has_run);
+    if (t->state == SKEP__TASK_STATE__TASK_STARTING && health_known &&
         (!task_is_unready(t) || t->readiness.was_ready)) {
-        t->error[0] = '\0';
+        if (!t->health.failing)
+            t->error[0] = '\0';
+        t->has_run = true;
         move_to(t, SKEP__TASK_STATE__TASK_RUNNING);
     }
     return TASK_OP_NONE;
@@ -401,6 +467,7 @@ static void start_without_leader(struct task *t, uint64_t now_ms)
     readiness_restart(&t->readiness);
     t->engine_lost = end.evicted; /* the old exit stays an eviction if the start gets lost */
     t->attached = t->unhealthy = t->stop_failed = t->evicted = false;
+    t->health.failing = t->health.unproven = false;
     t->stop_at_ms = t->ended_ms = 0;
 }
 
@@ -433,6 +500,12 @@ static void take_facts(struct task *t, const struct container_facts *facts)
     if (copy.phase == CONTAINER_ABSENT) { /* keep the id and exit code that were reported */
         memcpy(copy.id, t->container.id, sizeof(copy.id));
         copy.exit_code = t->container.exit_code;
+    }
+    if (copy.phase == CONTAINER_EXITED && t->former_start != 0 &&
+        copy.start_stamp == t->former_start) {
+        copy.phase = CONTAINER_CREATED;
+        copy.health = HEALTH_NONE;
+        copy.exit_code = 0;
     }
     /* The container was restarted externally: it has a new namespace and waits at its gate
      * again. */
@@ -572,7 +645,7 @@ static void on_event(struct task *t, const struct task_event *ev)
         t->retry_at_ms = 0;
         break;
     case TASK_EV_ENGINE_LOST:
-        t->engine_lost = t->state >= SKEP__TASK_STATE__TASK_STARTING;
+        t->engine_lost |= t->state >= SKEP__TASK_STATE__TASK_STARTING;
         break;
     case TASK_EV_CHECKED: /* task_step() takes it */
     case TASK_EV_TIMER:

@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 #include "agentd/worker/facts.h"
+#include "agentd/worker/health.h"
 #include "agentd/worker/readiness.h"
 #include "agentd/worker/restart.h"
 #include "proto/types.pb-c.h"
@@ -117,8 +118,13 @@ struct task {
     bool restart_planned; /* retry_at_ms waits for a start without a leader */
     struct restart restart;
     struct readiness readiness;
+    struct task_health health;
+    bool inherits;         /* CREATE takes over its predecessor's container, if it can */
+    uint64_t former_start; /* that container's start_stamp before this task; 0 = none */
+    int64_t inherited_at_ns;
     enum task_lease lease;       /* set by leases_track() before every step */
     uint64_t ready_ms, ended_ms; /* when this machine became READY, and terminal; 0 = not yet */
+    bool has_run;                /* it has been RUNNING */
     bool unassigned;
     bool unhealthy;      /* the health check failed: being stopped for that */
     bool stop_failed;    /* the next stop is a kill */
@@ -135,6 +141,9 @@ void task_init(struct task *t, const Skep__TaskStatus *reported, enum container_
 /* Takes the restart policy and the task's needs from its assignment; call it after task_init(). */
 void task_configure(struct task *t, const Skep__TaskAssignment *a);
 void task_deinit(struct task *t);
+/* Notes that the task gets a container which has run before. It counts as never started until its
+ * start_stamp changes. */
+void task_inherit(struct task *t, uint64_t start_stamp, int64_t wall_ns);
 
 void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx);
 
@@ -142,6 +151,8 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
 bool task_needs_checks(const struct task *t);
 /* Tells whether the task has not ended, and its readiness check keeps it out of service. */
 bool task_is_unready(const struct task *t);
+/* Sets unready, unhealthy and last_resort. */
+void task_reported_flags(const struct task *t, Skep__TaskStatus *status);
 /* Writes the error that the managers are told: the task's own, or else why it is not ready. */
 void task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX]);
 

@@ -108,6 +108,7 @@ static void entry_free(struct task_entry *en)
     task_deinit(&en->task);
     assignment_free(en->assignment);
     free(en->resources);
+    free(en->mounted);
     free(en->container_name);
     free(en);
 }
@@ -140,6 +141,32 @@ static bool same_place(const Skep__TaskAssignment *a, const Skep__TaskAssignment
     return a->task->slot == b->task->slot && strcmp(a->service_name, b->service_name) == 0;
 }
 
+bool task_entry_may_bequeath(const struct task_entry *en, const struct task_entry *heir)
+{
+    return en->assignment != NULL && same_place(en->assignment, heir->assignment) &&
+           !en->task.unassigned && task_is_terminal(en->task.state) && !task_entry_is_leaving(en);
+}
+
+void task_table_log_span(const struct task_table *r, const struct task_entry *en,
+                         int64_t *ret_since_ns, int64_t *ret_until_ns)
+{
+    int64_t own = en->task.inherited_at_ns;
+
+    *ret_since_ns = *ret_until_ns = 0;
+    for (const struct task_entry *o = en->assignment != NULL ? r->places[place_list(en->assignment)]
+                                                             : NULL;
+         o != NULL; o = o->next_place) {
+        int64_t other = o->task.inherited_at_ns;
+
+        if (strcmp(o->task.container.id, en->task.container.id) != 0)
+            continue;
+        if (other < own)
+            *ret_since_ns = own;
+        else if (other > own && (*ret_until_ns == 0 || other < *ret_until_ns))
+            *ret_until_ns = other;
+    }
+}
+
 /* Returns whether a container without a task had the place of assignment a, judging by its name,
  * "web.1.ID". For a task without a slot the place is the host, which may have had another node
  * id. */
@@ -169,7 +196,7 @@ bool task_table_place_taken(const struct task_table *r, const struct task_entry 
 {
     const struct task *t = &en->task;
     bool may_start = t->container.phase == CONTAINER_CREATED || t->op == TASK_OP_CREATE ||
-                     t->op == TASK_OP_INSPECT || t->op == TASK_OP_START;
+                     t->op == TASK_OP_INSPECT || t->op == TASK_OP_START || t->inherits;
 
     if (t->state >= SKEP__TASK_STATE__TASK_RUNNING || !may_start)
         return false;
@@ -312,9 +339,13 @@ static bool status_known(const struct task_entry *en, const Skep__TaskStatus *s)
     const struct task *t = &en->task;
     char error[TASK_ERROR_BYTES_MAX];
 
+    Skep__TaskStatus flags = SKEP__TASK_STATUS__INIT;
+
+    task_reported_flags(t, &flags);
     task_reported_error(t, error);
     return s != NULL && s->state == t->state && strcmp(s->error, error) == 0 &&
-           (s->unready != 0) == task_is_unready(t) && s->container != NULL &&
+           s->unready == flags.unready && s->last_resort == flags.last_resort &&
+           (en->mounted == NULL || s->n_volumes > 0) && s->container != NULL &&
            strcmp(s->container->container_id, t->container.id) == 0 &&
            s->container->exit_code == t->container.exit_code &&
            s->local_restarts == t->restart.local_count;
@@ -427,6 +458,16 @@ void task_entry_touch(struct task_entry *en, int64_t at_ns)
     en->report_seq++;
 }
 
+void task_entry_set_mounted(struct task_entry *en, Skep__TaskStatus *mounted)
+{
+    const Skep__TaskStatus *known = en->assignment->task->status;
+
+    ASSERT(en->mounted == NULL);
+    en->mounted = mounted;
+    en->mounted_is_news = mounted != NULL && (known == NULL || known->n_volumes == 0);
+    en->task.health.writes_data |= mounted != NULL;
+}
+
 static bool wants_report(const struct task_entry *en)
 {
     return en->assignment != NULL && !en->task.unassigned && en->acked_seq != en->report_seq;
@@ -507,13 +548,20 @@ void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskS
     ret->message = arena_strdup(a, t->message);
     ret->error = arena_alloc(a, TASK_ERROR_BYTES_MAX);
     task_reported_error(t, ret->error);
-    ret->unready = task_is_unready(t);
+    task_reported_flags(t, ret);
     ret->ready_failure = arena_strdup(a, t->readiness.reason);
     ret->container = ARENA_NEW(a, Skep__ContainerStatus);
     skep__container_status__init(ret->container);
     ret->container->container_id = arena_strdup(a, t->container.id);
     ret->container->pid = t->container.pid;
     ret->container->exit_code = t->container.exit_code;
+    ret->container->inherited_at = t->inherited_at_ns;
+    const Skep__TaskStatus *mounted =
+        en->mounted != NULL ? en->mounted : en->assignment->task->status;
+    if (mounted != NULL) {
+        ret->n_volumes = mounted->n_volumes;
+        ret->volumes = mounted->volumes;
+    }
     status_ports(en, a, ret);
 }
 

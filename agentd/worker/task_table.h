@@ -34,6 +34,8 @@ struct task_entry {
     void *shell;                   /* the executor's part */
     struct checker *checker;       /* the part of agentd/ready */
     char *resources;               /* named resources (resources.h); owned; NULL: not chosen yet */
+    Skep__TaskStatus *mounted;     /* owned block with only `volumes`; NULL: none were seen */
+    bool mounted_is_news;          /* the managers do not know them yet */
     bool held;                     /* agentd/network manages the interfaces; set by the shell */
     bool image_is_copy;            /* it runs another node's copy, because the registry is down */
     struct task_entry *next_place; /* next entry in the same list of table.places */
@@ -80,6 +82,14 @@ bool task_table_place_taken(const struct task_table *r, const struct task_entry 
 void task_table_before_step(const struct task_table *r, struct task_entry *en, bool leaderless);
 /* Returns whether en's container may still run although its task is no longer wanted. */
 bool task_entry_is_leaving(const struct task_entry *en);
+/* Tells whether `heir` may take over the stopped container of en. */
+bool task_entry_may_bequeath(const struct task_entry *en, const struct task_entry *heir);
+/* Finds the part of its container's log that is en's; 0 is no limit. The oldest task that is left
+ * also has the lines of those before it. */
+void task_table_log_span(const struct task_table *r, const struct task_entry *en,
+                         int64_t *ret_since_ns, int64_t *ret_until_ns);
+/* Takes over the block with the anonymous volumes of en's container; it may be NULL. */
+void task_entry_set_mounted(struct task_entry *en, Skep__TaskStatus *mounted);
 
 const Skep__Secret *task_table_secret(const struct task_table *r, const char *id);
 const Skep__Config *task_table_config(const struct task_table *r, const char *id);

@@ -48,11 +48,12 @@ static const char *state_of(const Skep__Task *t)
     return t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED ? "restarting" : "created";
 }
 
-/* A task is running only while it is healthy. */
 static const char *health_of(const Skep__ServiceSpec *spec, const Skep__Task *t)
 {
     const Skep__HealthConfig *h = spec->task->container->healthcheck;
 
+    if (t->status->unhealthy)
+        return "unhealthy";
     if (h == NULL || h->n_test == 0 || strcmp(h->test[0], "NONE") == 0)
         return "";
     return t->status->state == SKEP__TASK_STATE__TASK_RUNNING    ? "healthy"
@@ -66,11 +67,12 @@ static const char *status_of(struct ctl *c, const Skep__Task *t, const char *hea
     const char *state = text_title(&c->arena, text_task_state(s->state));
     char age[TEXT_SHORT_MAX];
 
-    if (s->state == SKEP__TASK_STATE__TASK_RUNNING)
+    if (s->state == SKEP__TASK_STATE__TASK_RUNNING || s->unhealthy)
         return arena_printf(
             &c->arena, "Up %s%s",
             text_format_age(age, c->now_ns - (t->running_at != 0 ? t->running_at : s->timestamp)),
-            s->unready          ? " (unready)"
+            s->unhealthy        ? " (unhealthy)"
+            : s->unready        ? " (unready)"
             : health[0] != '\0' ? " (healthy)"
                                 : "");
     if (s->state > SKEP__TASK_STATE__TASK_RUNNING && s->state != SKEP__TASK_STATE__TASK_REJECTED &&

@@ -179,6 +179,7 @@ static int prepare(struct session *s, Skep__ServiceSpec **ret, struct err *e)
     struct ctl *c = s->c;
     struct project_options o = compose_options(c, 1);
     struct up u = { .no_recreate = true,
+                    .one_off = true,
                     .quiet_build =
                         flags_bool(c->flags, "quiet-build") || flags_bool(c->flags, "quiet") };
     struct wait_options wait = { .services = &u.services };
@@ -193,7 +194,7 @@ static int prepare(struct session *s, Skep__ServiceSpec **ret, struct err *e)
         rc = up_prepare(&u, e);
     if (rc < 0)
         return rc;
-    *ret = one_off_take(&u, &wait.must_complete);
+    *ret = one_off_take(&u, &wait);
     rc = up_services(&u, e);
     wait.stack = u.project.name;
     wait.since = u.deployment.there.version;

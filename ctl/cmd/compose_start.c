@@ -3,27 +3,12 @@
 
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/deployed.h"
+#include "ctl/compose/edited.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
 
-static bool has_completed(const Skep__Service *s, const struct objects *tasks)
-{
-    bool completed = false;
-
-    for (size_t i = 0; i < tasks->count; i++) {
-        const Skep__Task *t = tasks->items[i]->task;
-
-        if (strcmp(t->service_id, s->id) != 0 || !compose_is_newest(s->spec, t, tasks))
-            continue;
-        if (t->status == NULL || t->status->state != SKEP__TASK_STATE__TASK_COMPLETE)
-            return false;
-        completed = true;
-    }
-    return completed;
-}
-
-/* Makes the service replace all its tasks, and sets o to the service afterwards. */
-static int force_update(struct ctl *c, Skep__Object *o, struct err *e)
+/* Sends the service's spec, and sets o to the service afterwards. */
+static int send_update(struct ctl *c, Skep__Object *o, bool restart, struct err *e)
 {
     Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
     Skep__Service *after = NULL;
@@ -32,8 +17,11 @@ static int force_update(struct ctl *c, Skep__Object *o, struct err *e)
     body.spec = o->service->spec;
     body.spec_version = o->service->meta->spec_version;
     body.keep_registry_auth = true;
-    body.spec->task->force_update++;
-    (void)fprintf(c->out, "Restarting service %s\n", service_name(o->service));
+    body.restart = restart;
+    if (restart) {
+        body.spec->task->force_update++;
+        (void)fprintf(c->out, "Restarting service %s\n", service_name(o->service));
+    }
     int rc = service_send_update(ctl_context(c), &body, &after, e);
 
     if (rc == 0 && after != NULL)
@@ -79,12 +67,45 @@ static void add_dependencies(struct ctl *c, const struct deployed *d, struct obj
     }
 }
 
-static int start_services(struct ctl *c, const struct deployed *d, bool restart, struct err *e)
+struct start {
+    const struct deployed *d;
+    const struct objects *tasks;
+    bool restart;
+};
+
+static int start_service(struct ctl *c, const struct start *how, Skep__Object *o, struct err *e)
+{
+    const struct deployed *d = how->d;
+    const struct objects *tasks = how->tasks;
+    const Skep__Service *s = o->service;
+    bool restart = how->restart;
+    bool stopped = s->run_state != SKEP__RUN_STATE__RUN_ACTIVE;
+    bool completed = compose_has_completed(s, tasks), failed = compose_has_given_up(s, tasks);
+    bool again = completed ? (restart && d->named.count > 0) || compose_reads_host_files(s->spec)
+                           : restart && !stopped;
+    bool edited = false;
+    int rc = 0;
+
+    if (d->project != NULL && (restart || stopped || completed || failed))
+        rc = edited_send(d->project, s->spec, &edited, e);
+    if (rc == 0 && (again || edited))
+        rc = send_update(c, o, again, e);
+    if (rc < 0 || !(stopped || (failed && !again && !edited)))
+        return rc;
+    (void)fprintf(c->out, "Starting service %s\n", service_name(s));
+    return service_send_run(ctl_context(c), s->id, false, e);
+}
+
+static int start_services(struct ctl *c, const struct deployed *d, bool restart, uint64_t kill_ms,
+                          struct err *e)
 {
     struct objects services = compose_without_one_offs(c, &d->selected), tasks = { 0 };
     const struct wait_options o = { .stack = d->name,
                                     .services = &services,
                                     .since = d->all.version,
+                                    .verify = !restart && flags_bool(c->flags, "wait"),
+                                    .kills = kill_ms != UINT64_MAX,
+                                    .kill_ms = kill_ms,
                                     .timeout_s = flags_u64(c->flags, "wait-timeout") };
     int exit_code = 0;
 
@@ -97,18 +118,8 @@ static int start_services(struct ctl *c, const struct deployed *d, bool restart,
     services = dependencies_first(c, services);
     int rc = compose_tasks(ctl_context(c), &services, &tasks, e);
 
-    for (size_t i = 0; rc == 0 && i < services.count; i++) {
-        const Skep__Service *s = services.items[i]->service;
-        bool stopped = s->run_state != SKEP__RUN_STATE__RUN_ACTIVE;
-        bool replace = restart && (has_completed(s, &tasks) ? d->named.count > 0 : !stopped);
-
-        if (replace)
-            rc = force_update(c, services.items[i], e);
-        if (rc == 0 && (stopped || (!replace && compose_has_given_up(s, &tasks)))) {
-            (void)fprintf(c->out, "Starting service %s\n", service_name(s));
-            rc = service_send_run(ctl_context(c), s->id, false, e);
-        }
-    }
+    for (size_t i = 0; rc == 0 && i < services.count; i++)
+        rc = start_service(c, &(struct start){ d, &tasks, restart }, services.items[i], e);
     return rc < 0 ? rc : wait_started(c, &o, &exit_code, e);
 }
 
@@ -116,10 +127,14 @@ static int start_or_restart(struct ctl *c, bool restart)
 {
     struct deployed d;
     struct err e = { 0 };
-    int rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
+    uint64_t kill_ms = UINT64_MAX;
+    int rc = restart ? compose_read_timeout(c, &kill_ms, &e) : 0;
 
     if (rc == 0)
-        rc = start_services(c, &d, restart, &e);
+        rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
+
+    if (rc == 0)
+        rc = start_services(c, &d, restart, kill_ms, &e);
     return rc < 0 ? compose_error(c, rc, &e) : 0;
 }
 

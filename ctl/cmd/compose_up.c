@@ -63,26 +63,6 @@ static int apply_scale(struct ctl *c, const struct up *u, const char *text, stru
     return 0;
 }
 
-/* With a unit, --timeout is ctl's global option, which scripts may write after the command. */
-static int read_timeout(struct ctl *c, uint64_t *ret_kill_ms, struct err *e)
-{
-    const char *text = flags_string(c->flags, "timeout");
-    uint64_t seconds = 0;
-
-    if (!flags_given(c->flags, "timeout"))
-        return 0;
-    if (text_parse_u64(text, &seconds, NULL) < 0)
-        return flags_set(c->globals, "timeout", text, e) < 0
-                   ? err_set(e, ERR_INVALID, "invalid --timeout \"%.40s\": use a number of seconds",
-                             text)
-                   : 0;
-    if (!stops_at_exit(c))
-        (void)fprintf(c->err,
-                      "--timeout has no effect on an update; set stop_grace_period in the file\n");
-    *ret_kill_ms = MIN(seconds, UINT32_MAX) * 1000;
-    return 0;
-}
-
 static void force_dependencies(struct up *u, const struct strings *named)
 {
     for (size_t i = 0; named->count > 0 && i < u->project.service_count; i++) {
@@ -169,7 +149,10 @@ static int await(struct ctl *c, const struct up *u, int *ret_status, struct err 
                               .until_this_ends = awaited[0] != '\0' ? awaited : NULL };
 
     client_catch_interrupt(c->client, false);
-    int rc = is_attached(c) ? project_logs_open(c, &logs, &o.logs, e) : 0;
+    int rc = compose_read_timeout(c, &o.kill_ms, e);
+    o.kills = o.kill_ms != UINT64_MAX;
+    if (rc == 0)
+        rc = is_attached(c) ? project_logs_open(c, &logs, &o.logs, e) : 0;
 
     if (rc == 0)
         rc = wait_started(c, &o, ret_status, e);
@@ -183,12 +166,14 @@ int compose_up(struct ctl *c)
                     .no_start = flags_bool(c->flags, "no-start"),
                     .no_build = flags_bool(c->flags, "no-build"),
                     .quiet_build = flags_bool(c->flags, "quiet-build"),
+                    .take_over = flags_bool(c->flags, "take-over"),
+                    .renew_volumes = flags_bool(c->flags, "renew-anon-volumes"),
                     .rehearses = true,
                     .deployment.force = flags_bool(c->flags, "force-recreate") };
     struct err e = { 0 };
     int status = 0;
     uint64_t kill_ms = UINT64_MAX;
-    int rc = read_timeout(c, &kill_ms, &e);
+    int rc = compose_read_timeout(c, &kill_ms, &e);
 
     if (rc == 0)
         rc = deploy(c, &u, &e);

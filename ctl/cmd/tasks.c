@@ -189,6 +189,8 @@ static const char *error_text(struct ctl *c, const char *error)
 
 static const char *state_text(const Skep__TaskStatus *s)
 {
+    if (s != NULL && s->unhealthy)
+        return "unhealthy";
     if (s != NULL && s->unready && s->state == SKEP__TASK_STATE__TASK_RUNNING)
         return "unready";
     return text_task_state(s != NULL ? s->state : SKEP__TASK_STATE__TASK_NEW);

@@ -322,8 +322,23 @@ static int prune_copies(struct ctl *c, const Skep__Volume *v, struct strings *de
     return rc;
 }
 
+static int prune_anonymous(struct ctl *c, const Skep__Volume *v, struct err *e)
+{
+    int rc = volume_check_unused(ctl_context(c), v, e);
+
+    if (rc == -ERR_PRECONDITION)
+        return 0; /* it is in use */
+    if (rc == 0)
+        rc = volume_remove(ctl_context(c), v, false, e);
+    if (rc == 0)
+        (void)fprintf(c->out, "Deleted volume %s on %s\n", v->spec->annotations->name,
+                      v->holder->hostname);
+    return rc;
+}
+
 int volume_prune(struct ctl *c)
 {
+    bool anonymous = flags_bool(c->flags, "anonymous");
     struct objects list = { 0 };
     struct strings deleted = { 0 };
     struct err e = { 0 };
@@ -333,9 +348,11 @@ int volume_prune(struct ctl *c)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (!flags_bool(c->flags, "force") &&
-        !user_confirms(c,
-                       "WARNING! This will remove the old data that moves and failovers of volumes "
-                       "have left behind.\nAre you sure you want to continue?"))
+        !user_confirms(
+            c, arena_printf(&c->arena,
+                            "WARNING! This will remove the old data that moves and failovers of "
+                            "volumes have left behind%s.\nAre you sure you want to continue?",
+                            anonymous ? ", and all anonymous volumes that no service uses" : "")))
         return 0;
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
@@ -349,6 +366,8 @@ int volume_prune(struct ctl *c)
             apply_filters(c, list.items[i]->volume, &passes, &e) < 0 || !passes)
             continue;
         rc = prune_copies(c, list.items[i]->volume, &deleted, &e);
+        if (rc == 0 && anonymous && list.items[i]->volume->anonymous)
+            rc = prune_anonymous(c, list.items[i]->volume, &e);
         if (rc < 0)
             status = ctl_error(c, rc, &e);
     }

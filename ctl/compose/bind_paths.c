@@ -1,8 +1,13 @@
 #include "ctl/compose/bind_paths.h"
 
+#include <ctype.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "common/hash.h"
+#include "ctl/compose/volumes.h"
 
 const char *bind_path_below(const char *path, const char *dir)
 {
@@ -77,22 +82,59 @@ static const char *resolve(struct arena *a, const char *path)
     return arena_printf(a, "%s%s", real, path + strlen(head));
 }
 
-static void classify(const struct project *p, const char *real_dir, struct bind_path *b)
+bool bind_path_escapes(const struct project *p, const char *path)
+{
+    struct arena *a = &p->ctl->arena;
+
+    return bind_path_below(path, p->dir) != NULL &&
+           bind_path_below(resolve(a, path), resolve(a, p->dir)) == NULL;
+}
+
+static const char *shown_path(const struct project *p, const char *path)
+{
+    const char *below = bind_path_below(path, p->dir);
+
+    return below != NULL ? arena_printf(&p->ctl->arena, ".%s", below) : path;
+}
+
+/* Returns the start of text, with only the characters that a secret's name may have. */
+static const char *name_part(struct arena *a, const char *text)
+{
+    char *part = arena_printf(a, "%.20s", text);
+
+    for (char *at = part; *at != '\0'; at++)
+        *at = isalnum((unsigned char)*at) || strchr("._-", *at) != NULL ? *at : '-';
+    return part;
+}
+
+char *bind_secret_name(const struct project *p, const char *path)
+{
+    struct arena *a = &p->ctl->arena;
+    const char *shown = shown_path(p, path), *slash = strrchr(shown, '/');
+    uint32_t hash = (uint32_t)hash_str(shown, hash_str(p->name, 0));
+
+    return arena_printf(a, "%s_%s-%08" PRIx32, name_part(a, p->name),
+                        name_part(a, slash != NULL ? slash + 1 : "project"), hash);
+}
+
+static void classify(const struct project *p, struct bind_path *b)
 {
     struct arena *a = &p->ctl->arena;
     const char *source = b->bind->source, *below = bind_path_below(source, p->dir);
 
     b->real = resolve(a, source);
-    b->shown = below != NULL ? arena_printf(a, ".%s", below) : source;
+    b->shown = shown_path(p, source);
     b->kind = BIND_STAYS;
     if (below == NULL &&
         (is_system_path(source) || bind_service_is_global(&p->services[b->service])))
         b->kind = BIND_EACH_HOST;
+    else if (b->volume != NULL)
+        b->why = arena_printf(a, "holds the volume %s", b->volume);
     else if (!b->bind->read_only)
         b->why = "is writable";
     else if (below == NULL)
         b->why = "is outside the project";
-    else if (bind_path_below(b->real, real_dir) == NULL)
+    else if (bind_path_escapes(p, source))
         b->why = "is a link that leads out of the project";
     else if ((b->why = pack_path(a, source, &b->pack)) == NULL)
         b->kind = BIND_TRAVELS;
@@ -113,20 +155,38 @@ static void keep_with_writers(const struct project *p, const struct bind_paths *
     }
 }
 
+static void add_path(const struct project *p, struct bind_path path, struct bind_paths *all)
+{
+    struct bind_path *b = arena_dup(&p->ctl->arena, &path, sizeof(path));
+
+    classify(p, b);
+    LIST_ADD(&p->ctl->arena, all->count, all->items, b);
+}
+
+/* Such a volume stays a volume, because the engine copies the image's files into an empty one. */
+static void add_if_bound(const struct project *p, size_t service, const char *name,
+                         struct bind_paths *all)
+{
+    const struct member *volume = compose_volume_find(p, name);
+
+    if (volume == NULL || compose_volume_kind(volume) != COMPOSE_VOLUME_BIND)
+        return;
+    struct project_bind *bind = ARENA_NEW(&p->ctl->arena, struct project_bind);
+    bind->source = value_get_text(value_get(volume->value, "driver_opts"), "device");
+    add_path(p, (struct bind_path){ .service = service, .bind = bind, .volume = name }, all);
+}
+
 struct bind_paths bind_paths_find(const struct project *p)
 {
-    struct arena *a = &p->ctl->arena;
-    const char *real_dir = resolve(a, p->dir);
     struct bind_paths all = { 0 };
 
     for (size_t i = 0; i < p->service_count; i++) {
-        for (size_t k = 0; k < p->services[i].bind_count; k++) {
-            struct bind_path *b = ARENA_NEW(a, struct bind_path);
+        const struct project_service *s = &p->services[i];
 
-            *b = (struct bind_path){ .service = i, .bind = &p->services[i].binds[k] };
-            classify(p, real_dir, b);
-            LIST_ADD(a, all.count, all.items, b);
-        }
+        for (size_t k = 0; k < s->bind_count; k++)
+            add_path(p, (struct bind_path){ .service = i, .bind = &s->binds[k] }, &all);
+        for (size_t k = 0; k < s->volumes.count; k++)
+            add_if_bound(p, i, s->volumes.items[k], &all);
     }
     for (size_t i = 0; i < all.count; i++)
         keep_with_writers(p, &all, all.items[i]);

@@ -14,8 +14,9 @@ enum bind_kind {
 struct bind_path {
     size_t service; /* index in the project */
     const struct project_bind *bind;
-    const char *real;  /* the source without symbolic links, if it exists */
-    const char *shown; /* "./data" */
+    const char *real;   /* the source without symbolic links, if it exists */
+    const char *shown;  /* "./data" */
+    const char *volume; /* the named volume that binds the path; NULL: it is a bind mount */
     enum bind_kind kind;
     const char *why;  /* BIND_STAYS: "is writable" */
     struct pack pack; /* BIND_TRAVELS */
@@ -32,6 +33,11 @@ struct bind_paths bind_paths_find(const struct project *p);
 bool bind_paths_overlap(const struct bind_path *a, const struct bind_path *b);
 /* Returns the rest of path after dir ("" or "/…"), or NULL when path is not in dir. */
 const char *bind_path_below(const char *path, const char *dir);
+/* Tells whether a path appears to lie in the project, but leads out of it through a symbolic link.
+ */
+bool bind_path_escapes(const struct project *p, const char *path);
+/* Returns the name of the secret in which a path travels. */
+char *bind_secret_name(const struct project *p, const char *path);
 bool bind_service_is_global(const struct project_service *s);
 
 #endif

@@ -1,6 +1,5 @@
 #include "ctl/compose/binds.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -8,8 +7,7 @@
 #include "common/hash.h"
 #include "ctl/compose/bind_paths.h"
 #include "ctl/compose/deployed.h"
-
-enum { NAME_PART_CHARS = 20 }; /* of the project's and of the file's name, in a secret's name */
+#include "ctl/compose/volumes.h"
 
 struct placer {
     struct ctl *c;
@@ -39,20 +37,9 @@ static void join(struct placer *pl, size_t a, size_t b)
         pl->group[i] = pl->group[i] == high ? low : pl->group[i];
 }
 
-/* A volume of another driver, or one that mounts a network share, can be used on any host. */
-static bool volume_is_local(const struct placer *pl, const char *name)
+static enum compose_volume_kind kind_of(const struct placer *pl, const char *volume)
 {
-    const struct value *all = value_get(pl->p->model, "volumes");
-
-    for (size_t i = 0; all != NULL && i < all->count; i++) {
-        const struct value *v = all->members[i].value;
-        const char *driver = value_get_text(v, "driver");
-
-        if (strcmp(value_get_text(v, "name"), name) == 0)
-            return (driver[0] == '\0' || strcmp(driver, "local") == 0) &&
-                   value_get(v, "driver_opts") == NULL;
-    }
-    return true;
+    return compose_volume_kind(compose_volume_find(pl->p, volume));
 }
 
 /* Returns the name of a local volume that both services mount, or NULL. */
@@ -62,7 +49,7 @@ static const char *shared_volume(const struct placer *pl, size_t a, size_t b)
 
     for (size_t i = 0; a != b && i < mine->count; i++) {
         if (strings_has(&pl->p->services[b].volumes, mine->items[i]) &&
-            volume_is_local(pl, mine->items[i]))
+            kind_of(pl, mine->items[i]) != COMPOSE_VOLUME_SHARED)
             return mine->items[i];
     }
     return NULL;
@@ -89,8 +76,34 @@ static void find_groups(struct placer *pl)
     }
 }
 
+static Skep__ServiceSpec *planned_spec(const struct placer *pl, size_t service);
+
+/* Returns a tmpfs volume that the service shares with another, or among its replicas. The managers
+ * claim no such volume, so only a tie keeps its users together. */
+static const char *shared_memory(const struct placer *pl, size_t service)
+{
+    const struct strings *mine = &pl->p->services[service].volumes;
+    const Skep__ServiceSpec *spec = planned_spec(pl, service);
+    bool several = spec != NULL && spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+                   spec->replicated->replicas > 1;
+
+    for (size_t i = 0; i < mine->count; i++) {
+        for (size_t k = 0; k < pl->p->service_count; k++) {
+            if ((several || k != service) &&
+                strings_has(&pl->p->services[k].volumes, mine->items[i]) &&
+                kind_of(pl, mine->items[i]) == COMPOSE_VOLUME_TMPFS)
+                return mine->items[i];
+        }
+    }
+    return NULL;
+}
+
 static bool group_is_bound(const struct placer *pl, size_t service)
 {
+    for (size_t i = 0; i < pl->p->service_count; i++) {
+        if (pl->group[i] == pl->group[service] && shared_memory(pl, i) != NULL)
+            return !bind_service_is_global(&pl->p->services[service]);
+    }
     for (size_t i = 0; i < pl->paths.count; i++) {
         const struct bind_path *b = pl->paths.items[i];
 
@@ -124,15 +137,20 @@ static const Skep__Node *find_node(const struct placer *pl, const char *id, cons
     return found;
 }
 
-static const Skep__ServiceSpec *deployed_spec(const struct placer *pl, size_t service)
+const Skep__Service *binds_deployed(const struct binds_cluster *cluster, const char *name)
 {
-    for (size_t i = 0; i < pl->cluster->services->count; i++) {
-        const Skep__Service *s = pl->cluster->services->items[i]->service;
-
-        if (strcmp(service_name(s), pl->p->services[service].cluster_name) == 0)
-            return s->spec;
+    for (size_t i = 0; i < cluster->services->count; i++) {
+        if (strcmp(service_name(cluster->services->items[i]->service), name) == 0)
+            return cluster->services->items[i]->service;
     }
     return NULL;
+}
+
+static const Skep__ServiceSpec *deployed_spec(const struct placer *pl, size_t service)
+{
+    const Skep__Service *s = binds_deployed(pl->cluster, pl->p->services[service].cluster_name);
+
+    return s != NULL ? s->spec : NULL;
 }
 
 static Skep__ServiceSpec *planned_spec(const struct placer *pl, size_t service)
@@ -148,7 +166,8 @@ static Skep__ServiceSpec *planned_spec(const struct placer *pl, size_t service)
 
 static bool is_here(const struct placer *pl, const Skep__Node *n)
 {
-    return pl->cluster->here != NULL && strcmp(pl->cluster->here->id, n->id) == 0;
+    return pl->cluster->here != NULL && !pl->cluster->forwarded &&
+           strcmp(pl->cluster->here->id, n->id) == 0;
 }
 
 /* Sets *home if a service of the group was bound before: its data is on that host. */
@@ -178,7 +197,7 @@ static int find_former_home(const struct placer *pl, size_t service, struct home
                            "them there, and run 'ctl compose down %s' first",
                            pl->p->services[i].name, node_name(node), node_name(home->node),
                            pl->p->services[i].name);
-        *home = (struct home){ node, dir != NULL && !is_here(pl, node) ? dir : pl->p->dir, false };
+        *home = (struct home){ node, dir != NULL ? dir : pl->p->dir, false };
     }
     return 0;
 }
@@ -204,6 +223,50 @@ static const Skep__Node *constrained_node(const struct placer *pl, size_t servic
     return NULL;
 }
 
+/* Returns the node on which a service that has no tie last ran with a volume that binds a path.
+ * Release 0.3.0 made no tie for such a volume. */
+static const Skep__Node *node_of_bound_volume(const struct placer *pl, const struct bind_path *b)
+{
+    const Skep__Service *s = binds_deployed(pl->cluster, pl->p->services[b->service].cluster_name);
+    const Skep__Task *last = NULL;
+    bool mounted = false;
+
+    for (size_t i = 0; s != NULL && b->volume != NULL && i < s->spec->task->container->n_mounts;
+         i++)
+        mounted |= strcmp(s->spec->task->container->mounts[i]->source, b->volume) == 0;
+    for (size_t i = 0; mounted && i < pl->cluster->tasks->count; i++) {
+        const Skep__Task *t = pl->cluster->tasks->items[i]->task;
+
+        if (strcmp(t->service_id, s->id) == 0 &&
+            t->running_at > (last != NULL ? last->running_at : 0))
+            last = t;
+    }
+    return last != NULL ? find_node(pl, last->node_id, last->node_id) : NULL;
+}
+
+/* The folder of a new tie must be on the host that has the group's volumes. */
+static int check_volumes(const struct placer *pl, size_t service, const Skep__Node *node,
+                         struct err *e)
+{
+    for (size_t i = 0; i < pl->p->service_count; i++) {
+        const Skep__ServiceSpec *spec =
+            pl->group[i] == pl->group[service] ? planned_spec(pl, i) : NULL;
+        const Skep__Service *there =
+            pl->cluster->one_off ? NULL
+                                 : binds_deployed(pl->cluster, pl->p->services[i].cluster_name);
+        const Skep__Volume *v =
+            spec != NULL ? compose_volume_of(pl->cluster->volumes, spec, there) : NULL;
+
+        if (v != NULL && strcmp(v->holder->hostname, node_name(node)) != 0)
+            return err_set(e, ERR_PRECONDITION,
+                           "%.30s needs a folder on %.30s, but its data is on %.30s; add '--node "
+                           "%.30s' to use the folder there, or first run 'ctl volume move %s %s'",
+                           pl->p->services[service].name, node_name(node), v->holder->hostname,
+                           v->holder->hostname, v->spec->annotations->name, node_name(node));
+    }
+    return 0;
+}
+
 static int find_home(const struct placer *pl, size_t service, struct home *home, struct err *e)
 {
     const char *name = pl->p->services[service].name;
@@ -211,7 +274,17 @@ static int find_home(const struct placer *pl, size_t service, struct home *home,
 
     if (rc < 0 || home->node != NULL)
         return rc;
+    if (pl->cluster->taken_over != NULL) {
+        const char *dir = pl->cluster->taken_over_dir;
+
+        *home = (struct home){ pl->cluster->taken_over, dir[0] == '/' ? dir : pl->p->dir, false };
+        return 0;
+    }
     *home = (struct home){ constrained_node(pl, service), pl->p->dir, true };
+    for (size_t i = 0; home->node == NULL && i < pl->paths.count; i++) {
+        if (pl->group[pl->paths.items[i]->service] == pl->group[service])
+            home->node = node_of_bound_volume(pl, pl->paths.items[i]);
+    }
     if (home->node == NULL)
         home->node = pl->cluster->asked != NULL ? pl->cluster->asked : pl->cluster->here;
     if (home->node == NULL)
@@ -225,29 +298,120 @@ static int find_home(const struct placer *pl, size_t service, struct home *home,
                        "%s needs a folder on one node, and %s takes no tasks; name another with "
                        "--node",
                        name, node_name(home->node));
+    return check_volumes(pl, service, home->node, e);
+}
+
+/* ---- other checkouts ---- */
+
+/* Returns what the relative path of `path` means in the directory `dir`. */
+static const char *rebase(const struct placer *pl, const char *path, const char *dir)
+{
+    struct arena *a = &pl->c->arena;
+    char *from = arena_strdup(a, pl->p->dir), *to = arena_strdup(a, dir);
+
+    while (bind_path_below(path, from) == NULL && strchr(from, '/') != NULL) {
+        *strrchr(from, '/') = '\0';
+        if (strchr(to, '/') != NULL)
+            *strrchr(to, '/') = '\0';
+    }
+    return bind_path_below(path, from) != NULL
+               ? arena_printf(a, "%s%s", to, bind_path_below(path, from))
+               : path;
+}
+
+/* Returns the host's path in a bind mount or in a volume that binds one, or NULL. */
+static char **host_path(Skep__Mount *m)
+{
+    for (size_t i = 0; m->volume_driver != NULL && i < m->volume_driver->n_options; i++) {
+        if (strcmp(m->volume_driver->options[i]->key, "device") == 0)
+            return &m->volume_driver->options[i]->value;
+    }
+    return m->type == SKEP__MOUNT__TYPE__BIND ? &m->source : NULL;
+}
+
+/* Returns the host's path that the deployed service has at a target, or NULL. */
+static const char *recorded_path(const struct placer *pl, size_t service, const char *target)
+{
+    const Skep__ServiceSpec *was = deployed_spec(pl, service);
+
+    for (size_t i = 0; was != NULL && i < was->task->container->n_mounts; i++) {
+        Skep__Mount *m = was->task->container->mounts[i];
+        char **path = host_path(m);
+
+        if (path != NULL && strcmp(m->target, target) == 0)
+            return *path;
+    }
+    return NULL;
+}
+
+static const char *recorded_dir(const struct placer *pl, size_t service)
+{
+    const char *dir = compose_label(deployed_spec(pl, service), BINDS_LABEL_DIR);
+
+    return dir != NULL ? dir : pl->p->dir;
+}
+
+/* A large folder of the first checkout may be nearly empty in another, and must not begin to
+ * travel. */
+static void keep_recorded_binds(const struct placer *pl)
+{
+    for (size_t i = 0; i < pl->paths.count; i++) {
+        struct bind_path *b = pl->paths.items[i];
+
+        if (b->kind == BIND_TRAVELS && strcmp(recorded_dir(pl, b->service), pl->p->dir) != 0 &&
+            recorded_path(pl, b->service, b->bind->target) != NULL) {
+            b->kind = BIND_STAYS;
+            b->why = "is mounted from the first checkout";
+        }
+    }
+}
+
+/* Points a mount at the recorded directory. The file's text of a path outside the project is no
+ * longer known, so only its former value tells `../data` from an absolute path. */
+static int keep_recorded_path(const struct placer *pl, const struct bind_path *b, const char *dir,
+                              Skep__Mount *m, struct err *e)
+{
+    const char *name = pl->p->services[b->service].name;
+    const char *was = recorded_path(pl, b->service, m->target);
+    char **path = host_path(m);
+
+    if (path == NULL || strcmp(dir, pl->p->dir) == 0 || (was != NULL && strcmp(was, *path) == 0))
+        return 0;
+    const char *rebased = rebase(pl, *path, dir);
+    if (bind_path_below(*path, pl->p->dir) != NULL || (was != NULL && strcmp(was, rebased) == 0)) {
+        *path = arena_strdup(&pl->c->arena, rebased);
+        (void)fprintf(
+            pl->c->err,
+            "%s keeps using %s, not this checkout's %s; 'ctl compose down %s' ends that\n", name,
+            rebased, b->shown, name);
+    } else if (was != NULL && !pl->cluster->one_off) {
+        return err_set(e, ERR_PRECONDITION,
+                       "%.30s has its data in %.50s, but this checkout names %.50s; to change the "
+                       "folder, run the command in %s",
+                       name, was, *path, dir);
+    }
     return 0;
 }
 
 /* ---- changing the specs ---- */
 
-/* Returns the start of text, with only the characters that a secret's name may have. */
-static const char *name_part(struct arena *a, const char *text)
+Skep__Constraint *binds_constrain(struct arena *a, Skep__ServiceSpec *spec, const char *key,
+                                  const char *value)
 {
-    char *part = arena_printf(a, "%.*s", NAME_PART_CHARS, text);
+    Skep__Constraint *x = ARENA_NEW(a, Skep__Constraint);
 
-    for (char *at = part; *at != '\0'; at++)
-        *at = isalnum((unsigned char)*at) || strchr("._-", *at) != NULL ? *at : '-';
-    return part;
+    skep__constraint__init(x);
+    x->key = arena_strdup(a, key);
+    x->value = arena_strdup(a, value);
+    LIST_ADD(a, spec->task->placement->n_constraints, spec->task->placement->constraints, x);
+    return x;
 }
 
 /* Adds the secret with a bind's files to the plan, unless it has it. Returns the secret's name. */
 static char *plan_secret(const struct placer *pl, const struct bind_path *b)
 {
     struct arena *a = &pl->c->arena;
-    const char *slash = strrchr(b->shown, '/');
-    uint32_t hash = (uint32_t)hash_str(b->shown, hash_str(pl->p->name, 0));
-    char *name = arena_printf(a, "%s_%s-%08" PRIx32, name_part(a, pl->p->name),
-                              name_part(a, slash != NULL ? slash + 1 : "project"), hash);
+    char *name = bind_secret_name(pl->p, b->bind->source);
 
     for (size_t i = 0; i < pl->plan->files.count; i++) {
         if (strcmp(pl->plan->files.items[i]->annotations->name, name) == 0)
@@ -289,11 +453,13 @@ static void add_secret(const struct placer *pl, const struct bind_path *b, const
 static const struct bind_path *path_of(const struct placer *pl, size_t service,
                                        const Skep__Mount *m)
 {
-    for (size_t i = 0; m->type == SKEP__MOUNT__TYPE__BIND && i < pl->paths.count; i++) {
+    for (size_t i = 0; i < pl->paths.count; i++) {
         const struct bind_path *b = pl->paths.items[i];
+        bool same = b->volume != NULL ? strcmp(b->volume, m->source) == 0
+                                      : strcmp(b->bind->source, m->source) == 0 &&
+                                            b->bind->read_only == (bool)m->read_only;
 
-        if (b->service == service && strcmp(b->bind->source, m->source) == 0 &&
-            b->bind->read_only == (bool)m->read_only)
+        if (b->service == service && same)
             return b;
     }
     return NULL;
@@ -305,7 +471,7 @@ static void mount_elsewhere(const struct placer *pl, const struct bind_path *b, 
 {
     struct stat st;
 
-    if (stat(b->bind->source, &st) < 0)
+    if (b->volume != NULL || stat(b->bind->source, &st) < 0)
         return;
     /* An empty folder in place of a file, or of data to read, would only fail more obscurely. */
     if (!S_ISDIR(st.st_mode) || m->read_only)
@@ -316,9 +482,11 @@ static void mount_elsewhere(const struct placer *pl, const struct bind_path *b, 
 }
 
 /* `home` is NULL for a service that is bound to no host. */
-static void change_mounts(const struct placer *pl, size_t service, const struct home *home,
-                          Skep__ContainerSpec *k)
+static int change_mounts(const struct placer *pl, size_t service, const struct home *home,
+                         Skep__ServiceSpec *spec, struct err *e)
 {
+    const char *dir = home != NULL ? home->dir : recorded_dir(pl, service);
+    Skep__ContainerSpec *k = spec->task->container;
     size_t count = k->n_mounts;
 
     k->n_mounts = 0;
@@ -333,15 +501,17 @@ static void change_mounts(const struct placer *pl, size_t service, const struct 
         k->mounts[k->n_mounts++] = m;
         if (b == NULL || b->kind != BIND_STAYS)
             continue;
-        const char *below = bind_path_below(m->source, pl->p->dir);
-
-        if (home != NULL && below != NULL)
-            m->source = arena_printf(&pl->c->arena, "%s%s", home->dir, below);
+        int rc = keep_recorded_path(pl, b, dir, m, e);
+        if (rc < 0)
+            return rc;
+        kv_set(&pl->c->arena, &spec->annotations->n_labels, &spec->annotations->labels,
+               BINDS_LABEL_DIR, dir);
         if (home == NULL)
             mount_elsewhere(pl, b, "each host", m);
         else if (!is_here(pl, home->node))
             mount_elsewhere(pl, b, home->is_new ? node_name(home->node) : NULL, m);
     }
+    return 0;
 }
 
 /* ---- saying why ---- */
@@ -374,6 +544,8 @@ static const char *reasons(const struct placer *pl, size_t service)
                         arena_printf(a, "it shares the volume %s with %s", volume,
                                      pl->p->services[i].name));
     }
+    if (list.count == 0)
+        return "its replicas share a tmpfs volume";
     return strings_join(a, &list, "; ");
 }
 
@@ -384,12 +556,8 @@ static void bind_to(const struct placer *pl, size_t service, const struct home *
     const Skep__Node *asked = pl->cluster->asked;
     const char *name = pl->p->services[service].name;
     Skep__Annotations *labels = spec->annotations;
-    Skep__Constraint *x = ARENA_NEW(a, Skep__Constraint);
 
-    skep__constraint__init(x);
-    x->key = arena_strdup(a, "node.id");
-    x->value = home->node->id;
-    LIST_ADD(a, spec->task->placement->n_constraints, spec->task->placement->constraints, x);
+    (void)binds_constrain(a, spec, "node.id", home->node->id);
     kv_set(a, &labels->n_labels, &labels->labels, BINDS_LABEL_NODE, home->node->id);
     kv_set(a, &labels->n_labels, &labels->labels, BINDS_LABEL_HOSTNAME, node_name(home->node));
     kv_set(a, &labels->n_labels, &labels->labels, BINDS_LABEL_DIR, home->dir);
@@ -409,6 +577,7 @@ int binds_place(const struct project *p, const struct binds_cluster *cluster,
         .c = p->ctl, .p = p, .cluster = cluster, .plan = plan, .paths = bind_paths_find(p)
     };
 
+    keep_recorded_binds(&pl);
     find_groups(&pl);
     for (size_t i = 0; i < p->service_count; i++) {
         Skep__ServiceSpec *spec = planned_spec(&pl, i);
@@ -422,7 +591,9 @@ int binds_place(const struct project *p, const struct binds_cluster *cluster,
             return rc;
         if (home.node != NULL)
             bind_to(&pl, i, &home, spec);
-        change_mounts(&pl, i, home.node != NULL ? &home : NULL, spec->task->container);
+        rc = change_mounts(&pl, i, home.node != NULL ? &home : NULL, spec, e);
+        if (rc < 0)
+            return rc;
     }
     return 0;
 }

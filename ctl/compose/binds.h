@@ -14,9 +14,21 @@
 struct binds_cluster {
     const struct objects *nodes;
     const struct objects *services; /* those that the project has now */
-    const Skep__Node *here;         /* where the command runs; NULL: on no node */
-    const Skep__Node *asked;        /* --node, or NULL */
+    const struct objects *tasks;    /* of these services */
+    const struct objects *volumes;
+    const Skep__Node *here;       /* whose socket the command uses, or where it runs; may be NULL */
+    bool forwarded;               /* the command runs on another host than `here` */
+    const Skep__Node *asked;      /* --node, or NULL */
+    const Skep__Node *taken_over; /* where `docker compose` runs the project, or NULL */
+    const char *taken_over_dir;
+    bool one_off; /* the command is `run` */
 };
+
+/* Returns the project's service of this name in the cluster, or NULL. */
+const Skep__Service *binds_deployed(const struct binds_cluster *cluster, const char *name);
+/* Adds the constraint key==value to a spec, and returns it. */
+Skep__Constraint *binds_constrain(struct arena *a, Skep__ServiceSpec *spec, const char *key,
+                                  const char *value);
 
 /* Changes the plan's services, adds secrets to it, and prints which service is bound to which host
  * and why. Reads the project's files, and asks no manager. */

@@ -4,6 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/text.h"
+#include "ctl/compose/binds.h"
+
 struct strings compose_flag_list(struct ctl *c, const char *flag)
 {
     struct strings list = { 0 };
@@ -35,6 +38,20 @@ int compose_read_time(struct ctl *c, const char *flag, int64_t *ret, struct err 
     return 0;
 }
 
+/* With a unit, --timeout is ctl's global option, which scripts may write after the command. */
+int compose_read_timeout(struct ctl *c, uint64_t *ret_kill_ms, struct err *e)
+{
+    const char *text = flags_string(c->flags, "timeout");
+    uint64_t seconds = 0;
+    bool plain = text_parse_u64(text, &seconds, NULL) == 0;
+
+    if (!plain && flags_given(c->flags, "timeout") && flags_set(c->globals, "timeout", text, e) < 0)
+        return err_set(e, ERR_INVALID, "invalid --timeout \"%.40s\": use a number of seconds",
+                       text);
+    *ret_kill_ms = plain ? MIN(seconds, UINT32_MAX) * 1000 : UINT64_MAX;
+    return 0;
+}
+
 int compose_connect(struct ctl *c, struct err *e)
 {
     if (ctl_client(c) != NULL)
@@ -50,11 +67,6 @@ int compose_error(struct ctl *c, int rc, const struct err *e)
 }
 
 /* ---- services ---- */
-
-const char *compose_label(const Skep__ServiceSpec *spec, const char *key)
-{
-    return kv_get(spec->annotations->n_labels, spec->annotations->labels, key);
-}
 
 const char *compose_name(const Skep__ServiceSpec *spec)
 {
@@ -241,17 +253,42 @@ bool compose_has_given_up(const Skep__Service *s, const struct objects *tasks)
     return false;
 }
 
-const Skep__Node *compose_this_node(struct ctl *c, const struct objects *nodes)
+bool compose_has_completed(const Skep__Service *s, const struct objects *tasks)
+{
+    bool completed = false;
+
+    for (size_t i = 0; i < tasks->count; i++) {
+        const Skep__Task *t = tasks->items[i]->task;
+
+        if (strcmp(t->service_id, s->id) != 0 || !compose_is_newest(s->spec, t, tasks))
+            continue;
+        if (t->status == NULL || t->status->state != SKEP__TASK_STATE__TASK_COMPLETE)
+            return false;
+        completed = true;
+    }
+    return completed;
+}
+
+bool compose_reads_host_files(const Skep__ServiceSpec *spec)
+{
+    return compose_keeps_replicas(spec) && compose_label(spec, BINDS_LABEL_DIR) != NULL;
+}
+
+bool compose_runs_on(const Skep__Node *node)
 {
     char host[HOST_NAME_MAX + 1] = "";
+
+    return gethostname(host, sizeof(host) - 1) == 0 && strcmp(node_name(node), host) == 0;
+}
+
+const Skep__Node *compose_this_node(struct ctl *c, const struct objects *nodes)
+{
     Skep__Node *self = NULL;
 
     if (strncmp(client_name(c->client), "unix://", strlen("unix://")) == 0)
         return node_get(ctl_context(c), "self", &self, NULL) == 0 ? self : NULL;
-    if (gethostname(host, sizeof(host) - 1) < 0)
-        return NULL;
     for (size_t i = 0; i < nodes->count; i++) {
-        if (strcmp(node_name(nodes->items[i]->node), host) == 0)
+        if (compose_runs_on(nodes->items[i]->node))
             return nodes->items[i]->node;
     }
     return NULL;

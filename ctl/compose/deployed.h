@@ -4,9 +4,6 @@
 
 #include "ctl/stack/project/project.h"
 
-/* Marks the temporary service of `compose run`. The value is Compose's, "True". */
-#define COMPOSE_LABEL_ONE_OFF "com.docker.compose.oneoff"
-
 struct deployed {
     const char *name;
     const struct project *project; /* NULL when -p names a project that has no file here */
@@ -26,6 +23,8 @@ int deployed_open_with(struct ctl *c, struct project_options o, struct deployed 
                        struct err *e) MUST_CHECK;
 /* Adds the services that the files no longer define to d->selected. */
 void deployed_select_orphans(struct ctl *c, struct deployed *d);
+/* Reads --timeout of `up` and `restart`; UINT64_MAX if it is not given in seconds. */
+int compose_read_timeout(struct ctl *c, uint64_t *ret_kill_ms, struct err *e) MUST_CHECK;
 /* Prints an error of any function of this folder. Returns the exit status. */
 int compose_error(struct ctl *c, int rc, const struct err *e);
 /* Reads an option such as --since. Leaves *ret alone if it is not given. */
@@ -33,8 +32,6 @@ int compose_read_time(struct ctl *c, const char *flag, int64_t *ret, struct err 
 /* Connects to the manager. On failure, prints why and returns an error without a message. */
 int compose_connect(struct ctl *c, struct err *e) MUST_CHECK;
 
-/* Returns a label of the service, or NULL. */
-const char *compose_label(const Skep__ServiceSpec *spec, const char *key);
 /* Returns the name that the Compose file has for a service. */
 const char *compose_name(const Skep__ServiceSpec *spec);
 bool compose_is_one_off(const Skep__Service *s);
@@ -52,6 +49,13 @@ bool compose_is_newest(const Skep__ServiceSpec *spec, const Skep__Task *t,
                        const struct objects *tasks);
 /* Tells whether a replica of the service has failed and gets no further attempt. */
 bool compose_has_given_up(const Skep__Service *s, const struct objects *tasks);
+/* Tells whether the last task of each of the service's replicas has exited with 0. */
+bool compose_has_completed(const Skep__Service *s, const struct objects *tasks);
+/* Tells whether a service that has completed may do something else in another run, because it
+ * mounts files of a host that no spec describes, such as a folder of migrations. */
+bool compose_reads_host_files(const Skep__ServiceSpec *spec);
+/* Tells whether this command runs on the node's host. A control socket may be forwarded by ssh. */
+bool compose_runs_on(const Skep__Node *node);
 /* Returns the node on whose host this command runs, or NULL if it is none of `nodes`. */
 const Skep__Node *compose_this_node(struct ctl *c, const struct objects *nodes);
 

@@ -60,7 +60,10 @@ static bool is_moving(const struct judged_task *j)
 
     if (!is_alive(j) || state_of(t) < SKEP__TASK_STATE__TASK_ASSIGNED)
         return false;
-    return !is_wanted(t) || state_of(t) == SKEP__TASK_STATE__TASK_STARTING ||
+    bool has_process = t->status->container != NULL && t->status->container->pid != 0;
+    return !is_wanted(t) ||
+           (state_of(t) == SKEP__TASK_STATE__TASK_STARTING &&
+            (has_process || t->status->unready)) ||
            (state_of(t) < MIN(t->desired_state, SKEP__TASK_STATE__TASK_RUNNING) &&
             t->status->error[0] == '\0');
 }
@@ -127,6 +130,9 @@ static struct verdict judge_replica(const struct judged_service *s, const struct
 
     if (state_of(t) == SKEP__TASK_STATE__TASK_COMPLETE && may_complete(s->service->spec))
         v.state = VERDICT_COMPLETED;
+    else if (placed && t->status->unhealthy && is_wanted(t) && is_alive(r->newest) &&
+             !s->must_complete)
+        v.state = VERDICT_UNHEALTHY;
     else if (runs && !s->must_complete)
         v.state = r->outdated ? VERDICT_STARTING : VERDICT_RUNNING;
     else if (r->ended != NULL && placed &&
@@ -249,9 +255,11 @@ struct verdict judge(const struct judged_service *s)
     if (update_failed(s) && (last_failure(s) != NULL || s->service->meta->version > s->since)) {
         v.state = VERDICT_FAILED;
         v.task = last_failure(s);
-    } else if (v.state == VERDICT_RUNNING && s->verify && u != NULL &&
-               u->state == SKEP__UPDATE_STATUS__STATE__UPDATING) {
+    } else if ((v.state == VERDICT_UNHEALTHY || (v.state == VERDICT_RUNNING && s->verify)) &&
+               u != NULL && u->state == SKEP__UPDATE_STATUS__STATE__UPDATING) {
         v.state = VERDICT_STARTING;
+    } else if (v.state == VERDICT_UNHEALTHY && (s->verify || s->must_be_healthy)) {
+        v.state = VERDICT_FAILED;
     }
     return v;
 }

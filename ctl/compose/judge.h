@@ -20,6 +20,7 @@ struct judged_service {
     size_t task_count;
     uint64_t spec_version; /* what was deployed; another one may be a rollback */
     bool must_complete;    /* running is not enough: it is a job, or others wait for its end */
+    bool must_be_healthy;  /* others wait for that */
     bool verify;           /* an update must have completed */
     uint64_t since;        /* store version; failures up to it are older than this command */
     /* Store version since which no service of the project is starting, or UINT64_MAX. Before that,
@@ -30,8 +31,10 @@ struct judged_service {
 enum verdict_state { /* of several replicas, the last in this order counts */
                      VERDICT_COMPLETED,
                      VERDICT_RUNNING,
-                     VERDICT_WAITING,  /* nothing happens to it now */
-                     VERDICT_RETRYING, /* it has ended and gets another attempt */
+                     VERDICT_UNHEALTHY, /* it runs, fails its health check, and is not stopped for
+                                           that */
+                     VERDICT_WAITING,   /* nothing happens to it now */
+                     VERDICT_RETRYING,  /* it has ended and gets another attempt */
                      VERDICT_STARTING,
                      VERDICT_FAILED,
 };

@@ -217,7 +217,7 @@ static void run_once(struct arena *a, Skep__ServiceSpec *spec)
     spec->task->container->ready_check = NULL;
 }
 
-Skep__ServiceSpec *one_off_take(struct up *u, struct strings *must_complete)
+Skep__ServiceSpec *one_off_take(struct up *u, struct wait_options *wait)
 {
     struct ctl *c = u->project.ctl;
     struct stack_plan *plan = &u->deployment.plan;
@@ -240,7 +240,10 @@ Skep__ServiceSpec *one_off_take(struct up *u, struct strings *must_complete)
     kv_set(&c->arena, &k->n_labels, &k->labels, COMPOSE_LABEL_ONE_OFF, "True");
     for (size_t i = 0; i < spec->n_depends_on; i++) {
         if (spec->depends_on[i]->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
-            strings_add(&c->arena, must_complete, spec->depends_on[i]->service);
+            strings_add(&c->arena, &wait->must_complete, spec->depends_on[i]->service);
+        if (spec->depends_on[i]->condition == SKEP__DEPENDENCY__CONDITION__HEALTHY &&
+            !spec->depends_on[i]->optional)
+            strings_add(&c->arena, &wait->must_be_healthy, spec->depends_on[i]->service);
     }
     spec->n_depends_on = 0;
     for (size_t i = 0; i < spec->task->n_networks; i++) {

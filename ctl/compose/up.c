@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "common/level.h"
+#include "common/message.h"
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"
+#include "ctl/compose/ties.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
 
@@ -18,6 +20,7 @@ int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct
                        pull);
     int rc = project_load(c, o, &u->project, e);
 
+    u->named = o->services;
     u->deployment.shares_networks = true;
     u->deployment.builds = true;
     u->deployment.plan.stack.with_registry_auth = flags_bool(c->flags, "with-registry-auth");
@@ -33,15 +36,32 @@ Skep__ServiceSpec *up_spec(const struct up *u, const char *name)
     return NULL;
 }
 
-static int place_binds(struct up *u, const Skep__Node *here, struct err *e)
+static int place_services(struct up *u, const Skep__Node *here, struct err *e)
 {
     struct ctl *c = u->project.ctl;
     const char *name = flags_string(c->flags, "node");
+    struct objects volumes = { 0 };
+    struct err old = { 0 };
     Skep__Node *asked = NULL;
     int rc = name[0] != '\0' ? node_get(ctl_context(c), name, &asked, e) : 0;
-    const struct binds_cluster cluster = { &u->nodes, &u->deployment.there, here, asked };
+    const struct binds_cluster cluster = { .nodes = &u->nodes,
+                                           .services = &u->deployment.there,
+                                           .tasks = &u->tasks,
+                                           .volumes = &volumes,
+                                           .here = here,
+                                           .forwarded = here != NULL && !compose_runs_on(here),
+                                           .asked = asked,
+                                           .taken_over = u->foreign.node,
+                                           .taken_over_dir = u->foreign.dir,
+                                           .one_off = u->one_off };
 
-    return rc < 0 ? rc : binds_place(&u->project, &cluster, &u->deployment.plan, e);
+    if (cluster_need_level(ctl_context(c), LEVEL_5, "keeping anonymous volumes", &old) < 0)
+        (void)fprintf(c->err, "Warning: %s\n", old.message);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &volumes, e);
+    if (rc == 0 || rc == -ERR_UNSUPPORTED) /* managers before 0.3.0 know no volumes */
+        rc = binds_place(&u->project, &cluster, &u->deployment.plan, e);
+    return rc < 0 ? rc : ties_place(&u->project, &cluster, &u->deployment.plan, e);
 }
 
 static int make_shared_objects(struct up *u, struct err *e)
@@ -101,7 +121,14 @@ int up_prepare(struct up *u, struct err *e)
                                        .build = flags_bool(c->flags, "build"),
                                        .no_build = u->no_build,
                                        .quiet = u->quiet_build };
-    rc = place_binds(u, u->images.here, e);
+    u->foreign.project = &u->project;
+    rc = foreign_find(&u->foreign, &u->nodes, u->images.here, u->take_over, e);
+    if (rc == 0)
+        rc = compose_tasks(ctl_context(c), &u->deployment.there, &u->tasks, e);
+    if (rc == 0)
+        rc = place_services(u, u->images.here, e);
+    if (rc == 0)
+        rc = foreign_adopt(&u->foreign, &u->deployment, e);
     if (rc == 0 && u->rehearses && !client_is_dry(c->client))
         rc = deployment_rehearse(&u->deployment, deploy_copy, u, e);
     if (rc == 0)
@@ -149,16 +176,53 @@ static int handle_orphans(const struct up *u, struct err *e)
     return rc;
 }
 
-/* `tasks` are those from before the deployment. */
-static int deploy_service(struct up *u, Skep__ServiceSpec *spec, const struct objects *tasks,
-                          struct err *e)
+/* Compose runs a completed service at every `up`. Release 0.3.0 never did, and a script may rely on
+ * that, so it runs again only where the result can differ. */
+static bool runs_again(const struct up *u, const Skep__ServiceSpec *spec)
+{
+    for (size_t i = 0; i < spec->n_depends_on; i++) {
+        if (strings_has(&u->replaced, spec->depends_on[i]->service))
+            return true;
+    }
+    return compose_reads_host_files(spec) || strings_has(&u->named, compose_name(spec));
+}
+
+static int send_service(struct up *u, Skep__ServiceSpec *spec, Skep__Service **now, struct err *e)
+{
+    struct ctl *c = u->project.ctl;
+    struct deployment *d = &u->deployment;
+    const Skep__Service *there = *now;
+    bool completed = there != NULL && !u->no_start && compose_keeps_replicas(spec) &&
+                     compose_has_completed(there, &u->tasks);
+    int rc = 0;
+
+    d->restarts = completed && runs_again(u, spec);
+    d->renews_volumes = u->renew_volumes && !u->no_recreate &&
+                        (u->named.count == 0 || strings_has(&u->named, compose_name(spec)));
+    if (there == NULL || !u->no_recreate)
+        rc = deployment_make_service(d, spec, now, e);
+    else if (d->restarts)
+        rc = deployment_make_service(
+            d, (Skep__ServiceSpec *)message_clone_arena(&c->arena, &there->spec->base), now, e);
+    if (rc < 0)
+        return rc;
+    /* In a dry run the managers have not filled in the spec, so it always seems changed. */
+    if (there == NULL || (!client_is_dry(c->client) && !specs_agree(there->spec, (*now)->spec)))
+        strings_add(&c->arena, &u->replaced, spec->annotations->name);
+    else if (completed && !client_is_dry(c->client) && !u->one_off)
+        (void)fprintf(
+            c->err,
+            "%s has completed before, and does not run again; 'ctl compose up %s' runs it\n",
+            compose_name(spec), compose_name(spec));
+    return 0;
+}
+
+static int deploy_service(struct up *u, Skep__ServiceSpec *spec, struct err *e)
 {
     struct ctl *c = u->project.ctl;
     Skep__Service *there = deployment_find(&u->deployment, spec->annotations->name), *now = there;
     Skep__Object *o = ARENA_NEW(&c->arena, Skep__Object);
-    int rc = there != NULL && u->no_recreate
-                 ? 0
-                 : deployment_make_service(&u->deployment, spec, &now, e);
+    int rc = send_service(u, spec, &now, e);
 
     if (rc < 0)
         return rc;
@@ -171,7 +235,7 @@ static int deploy_service(struct up *u, Skep__ServiceSpec *spec, const struct ob
     /* What failed for good gets another attempt, unless an update gives it one. */
     if (there->run_state == SKEP__RUN_STATE__RUN_ACTIVE &&
         !(specs_agree(there->spec, now->spec) && now->job_iteration == there->job_iteration &&
-          compose_has_given_up(there, tasks)))
+          compose_has_given_up(there, &u->tasks)))
         return 0;
     (void)fprintf(c->out, "Starting service %s\n", service_name(now));
     return service_send_run(ctl_context(c), now->id, false, e);
@@ -180,14 +244,16 @@ static int deploy_service(struct up *u, Skep__ServiceSpec *spec, const struct ob
 int up_services(struct up *u, struct err *e)
 {
     const struct stack_plan *plan = &u->deployment.plan;
-    struct objects tasks = { 0 };
+    bool acts = !client_is_dry(u->project.ctl->client);
     int rc = handle_orphans(u, e);
 
     if (u->no_start)
         u->deployment.first_state = SKEP__RUN_STATE__RUN_STOPPED;
-    if (rc == 0)
-        rc = compose_tasks(ctl_context(u->project.ctl), &u->deployment.there, &tasks, e);
+    if (rc == 0 && acts)
+        rc = foreign_stop(&u->foreign, plan, e);
     for (size_t i = 0; rc == 0 && i < plan->services.count; i++)
-        rc = deploy_service(u, plan->services.items[i], &tasks, e);
+        rc = deploy_service(u, plan->services.items[i], e);
+    if (rc == 0 && acts)
+        rc = foreign_remove(&u->foreign, e);
     return rc < 0 ? rc : deployment_check_rivals(&u->deployment, e);
 }

@@ -3,17 +3,22 @@
 #ifndef SKEP_CTL_COMPOSE_UP_H
 #define SKEP_CTL_COMPOSE_UP_H
 
+#include "ctl/compose/foreign.h"
 #include "ctl/compose/images.h"
 
 struct up {
     bool no_recreate, no_start, no_build, quiet_build; /* set by the caller */
+    bool take_over, renew_volumes, one_off;
     bool rehearses; /* up_prepare() first asks whether the managers would accept every service */
 
     struct project project;
     struct deployment deployment;
     struct image_choice images;
-    struct objects nodes;
-    struct objects services; /* those that up_services() has deployed, dependencies first */
+    struct foreign foreign;
+    struct strings named;        /* the services on the command line */
+    struct objects nodes, tasks; /* from before the deployment */
+    struct strings replaced;     /* services whose tasks up_services() has started anew */
+    struct objects services;     /* those that up_services() has deployed, dependencies first */
 };
 
 /* Loads the project and converts it. Asks no manager; the caller may then change the plan. */

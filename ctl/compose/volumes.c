@@ -5,6 +5,76 @@
 #include "ctl/ops/volume_remove.h"
 #include "ctl/ops/volume_view.h"
 
+const struct member *compose_volume_find(const struct project *p, const char *name)
+{
+    const struct value *all = value_get(p->model, "volumes");
+
+    for (size_t i = 0; all != NULL && i < all->count; i++) {
+        if (strcmp(value_get_text(all->members[i].value, "name"), name) == 0)
+            return &all->members[i];
+    }
+    return NULL;
+}
+
+static bool has_option(const char *options, const char *word)
+{
+    for (size_t size; *options != '\0'; options += size + (options[size] == ',')) {
+        size = strcspn(options, ",");
+        if (size == strlen(word) && memcmp(options, word, size) == 0)
+            return true;
+    }
+    return false;
+}
+
+enum compose_volume_kind compose_volume_kind(const struct member *volume)
+{
+    const char *driver = volume != NULL ? value_get_text(volume->value, "driver") : "";
+    const struct value *options = volume != NULL ? value_get(volume->value, "driver_opts") : NULL;
+
+    if (driver[0] != '\0' && strcmp(driver, "local") != 0)
+        return COMPOSE_VOLUME_SHARED;
+    if (options == NULL ||
+        (value_get(options, "type") == NULL && value_get(options, "device") == NULL))
+        return COMPOSE_VOLUME_LOCAL;
+    const char *o = value_get_text(options, "o");
+    if (has_option(o, "bind") || has_option(o, "rbind") ||
+        strncmp(value_get_text(options, "device"), "/dev/", strlen("/dev/")) == 0)
+        return COMPOSE_VOLUME_BIND;
+    return strcmp(value_get_text(options, "type"), "tmpfs") == 0 ? COMPOSE_VOLUME_TMPFS
+                                                                 : COMPOSE_VOLUME_SHARED;
+}
+
+static bool has_anonymous(const Skep__Service *s, const char *name)
+{
+    for (size_t i = 0; s != NULL && i < s->n_volumes; i++) {
+        if (strcmp(s->volumes[i]->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+const Skep__Volume *compose_volume_of(const struct objects *volumes, const Skep__ServiceSpec *spec,
+                                      const Skep__Service *there)
+{
+    const Skep__ContainerSpec *k = spec->task->container;
+
+    for (size_t i = 0; i < volumes->count; i++) {
+        const Skep__Volume *v = volumes->items[i]->volume;
+        const char *name = v->spec->annotations->name;
+        bool needed = spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
+                      has_anonymous(there, name);
+
+        for (size_t m = 0; m < k->n_mounts; m++)
+            needed |= strcmp(k->mounts[m]->source, name) == 0 &&
+                      compose_shares_volume(spec, k->mounts[m]);
+        if (needed && v->n_claims > 0)
+            return v;
+    }
+    return NULL;
+}
+
+/* ---- removing ---- */
+
 static void add_once(struct ctl *c, struct strings *names, const char *name)
 {
     if (name[0] != '\0' && !strings_has(names, name))
@@ -16,14 +86,15 @@ static bool is_mounted(const struct deployed *d, const char *volume)
     for (size_t i = 0; i < d->project->service_count; i++) {
         const struct project_service *s = &d->project->services[i];
 
-        if (strings_has(&d->named, s->name) && strings_has(&s->volumes, volume))
+        if ((d->named.count == 0 || strings_has(&d->named, s->name)) &&
+            strings_has(&s->volumes, volume))
             return true;
     }
     return false;
 }
 
-/* Lists the volumes that the files define, or else those that the services were given by the
- * project. External volumes are in neither list. */
+/* Lists the volumes that the enabled services mount, or else those that the services were given by
+ * the project. External volumes are in neither list. */
 static struct strings own_volumes(struct ctl *c, const struct deployed *d)
 {
     const struct value *all = d->project != NULL ? value_get(d->project->model, "volumes") : NULL;
@@ -33,7 +104,7 @@ static struct strings own_volumes(struct ctl *c, const struct deployed *d)
         const char *name = value_get_text(all->members[i].value, "name");
 
         if (strcmp(value_get_text(all->members[i].value, "external"), "true") != 0 &&
-            (d->named.count == 0 || is_mounted(d, name)))
+            is_mounted(d, name))
             add_once(c, &names, name);
     }
     for (size_t i = 0; d->project == NULL && i < d->selected.count; i++) {
@@ -71,12 +142,29 @@ static bool is_own(const struct deployed *d, const struct strings *names, const 
     return strings_has(names, name);
 }
 
+/* Compose deletes the anonymous volumes of the containers that it removes, and no earlier ones. */
+static bool is_in_use(const Skep__Service *s, const Skep__ReplicaVolume *v)
+{
+    return v->generation == s->spec->task->volume_generation &&
+           (s->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+            v->slot <= s->spec->replicated->replicas);
+}
+
 int compose_remove_volumes(struct ctl *c, const struct deployed *d, bool only_anonymous)
 {
     struct strings names = only_anonymous ? (struct strings){ 0 } : own_volumes(c, d);
     struct objects all = { 0 };
     struct err e = { 0 };
     int status = 0;
+
+    for (size_t i = 0; i < d->selected.count; i++) {
+        const Skep__Service *s = d->selected.items[i]->service;
+
+        for (size_t k = 0; k < s->n_volumes; k++) {
+            if (is_in_use(s, s->volumes[k]))
+                add_once(c, &names, s->volumes[k]->name);
+        }
+    }
     int rc =
         names.count > 0 ? object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &all, &e) : 0;
 

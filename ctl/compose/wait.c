@@ -9,6 +9,7 @@
 #include "ctl/client/engine.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/judge.h"
+#include "ctl/compose/ties.h"
 #include "ctl/model/words.h"
 #include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
@@ -22,20 +23,30 @@ enum {
     SETTLE_MS = 1000,      /* a new task without a health check must stay up this long */
     STALL_MS = 10 * 1000,  /* without any progress, in addition to the services' own delays */
     OUTAGE_MS = 30 * 1000, /* without an answer from the managers */
+    LINGER_MS = 1000,
     LAST_LINES = 20,
     REASON_BYTES = 400,
 };
 
 struct watched {
     const Skep__Service *deployed;
-    bool must_complete;
+    bool must_complete, must_be_healthy;
+    bool told_of_volume;
     struct verdict verdict; /* valid during one look */
     const Skep__Service *now;
     uint64_t running_ms; /* since when it runs; 0: it does not */
     char said[REASON_BYTES];
 };
 
+struct stopping {
+    struct stopping *next;
+    const char *task_id;
+    uint64_t since_ms;
+    bool killed;
+};
+
 struct waiter {
+    struct stopping *stopping;
     struct ctl *c;
     const struct wait_options *o;
     struct watched *all;
@@ -78,6 +89,12 @@ static bool node_is_down(const struct objects *nodes, const char *id)
            (n == NULL || (n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_DOWN));
 }
 
+/* A timeout counts from the stop signal, which comes only when the task has left the balancers. */
+static uint64_t with_linger(uint64_t kill_ms)
+{
+    return kill_ms == 0 || kill_ms == UINT64_MAX ? kill_ms : kill_ms + LINGER_MS;
+}
+
 /* ---- looking ---- */
 
 static bool is_current(struct waiter *w, struct revisions *known, const Skep__Service *s,
@@ -105,6 +122,7 @@ static void judge_service(struct waiter *w, struct watched *x, const struct obje
         .tasks = arena_array(w->context.arena, tasks->count + 1, sizeof(*j.tasks)),
         .spec_version = x->deployed->meta->spec_version,
         .must_complete = x->must_complete,
+        .must_be_healthy = x->must_be_healthy,
         .verify = w->o->verify,
         .since = w->o->since,
         .calm_since = w->calm_since,
@@ -118,6 +136,29 @@ static void judge_service(struct waiter *w, struct watched *x, const struct obje
                                                             node_is_down(&w->nodes, t->node_id) };
     }
     x->verdict = judge(&j);
+}
+
+static void kill_task(struct ctl *c, struct arena *a, const Skep__Task *t);
+
+static void kill_if_late(struct waiter *w, const Skep__Task *t)
+{
+    uint64_t now_ms = client_now_ms(w->c->client);
+    struct stopping *s = w->stopping;
+
+    if (t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN || t->status == NULL ||
+        t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+        return;
+    while (s != NULL && strcmp(s->task_id, t->id) != 0)
+        s = s->next;
+    if (s == NULL) {
+        s = ARENA_NEW(&w->c->arena, struct stopping);
+        *s = (struct stopping){ w->stopping, arena_strdup(&w->c->arena, t->id), now_ms, false };
+        w->stopping = s;
+    }
+    if (!s->killed && now_ms - s->since_ms >= with_linger(w->o->kill_ms)) {
+        s->killed = true;
+        kill_task(w->c, w->context.arena, t);
+    }
 }
 
 static int look(struct waiter *w, struct err *e)
@@ -134,6 +175,8 @@ static int look(struct waiter *w, struct err *e)
         rc = object_list(&w->context, SKEP__KIND__KIND_SERVICE, &f, &services, e);
     if (rc == 0)
         rc = object_list(&w->context, SKEP__KIND__KIND_NODE, NULL, &w->nodes, e);
+    for (size_t i = 0; rc == 0 && w->o->kills && i < tasks.count; i++)
+        kill_if_late(w, tasks.items[i]->task);
     for (size_t i = 0; rc == 0 && i < w->o->services->count; i++) {
         struct watched *x = &w->all[i];
 
@@ -195,6 +238,12 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
     const char *text = "starting";
     char line[REASON_BYTES];
 
+    /* Only the node learns from the image which volumes it declares. */
+    if (!x->told_of_volume && t != NULL && t->status != NULL && t->status->n_volumes > 0 &&
+        !x->must_complete) {
+        x->told_of_volume = true;
+        ties_tell_anonymous(w->c, x->now->spec, t->status->volumes[0]->key);
+    }
     if (service_awaits_promotion(x->now))
         text = "waits for promotion";
     else if (awaited_canaries(x) != NULL)
@@ -205,6 +254,8 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
         text = t != NULL ? "completed" : "has no replicas";
     else if (x->verdict.state == VERDICT_RUNNING && settled)
         text = "running";
+    else if (x->verdict.state == VERDICT_UNHEALTHY)
+        text = arena_printf(w->context.arena, "runs, but is %s", reason_of(w, x));
     else if (x->verdict.state == VERDICT_RETRYING)
         text = arena_printf(w->context.arena, "restarting after: %s", reason_of(w, x));
     else if (x->verdict.state == VERDICT_STARTING && t != NULL && t->status != NULL &&
@@ -259,6 +310,8 @@ static int fail(struct waiter *w, const struct watched *x, enum outcome cause, s
         if (project_logs_print_all(w->c, &last, e) < 0)
             (void)fprintf(w->c->err, "Its last lines cannot be read: %s\n", e->message);
     }
+    if (t != NULL && t->status != NULL && t->status->unhealthy)
+        outcome = "; it keeps running";
     if (result == OUTCOME_PAUSED)
         outcome = "; its update is paused";
     else if (result == OUTCOME_ROLLED_BACK)
@@ -280,7 +333,7 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
         return true;
     if (x->verdict.state != VERDICT_RUNNING) {
         x->running_ms = 0;
-        return x->verdict.state == VERDICT_COMPLETED;
+        return x->verdict.state == VERDICT_COMPLETED || x->verdict.state == VERDICT_UNHEALTHY;
     }
     if (x->running_ms == 0)
         x->running_ms = now_ms;
@@ -416,18 +469,27 @@ static int follow(struct waiter *w, int *ret_exit_code, struct err *e)
     }
 }
 
-static bool must_complete(const struct wait_options *o, const Skep__Service *s)
+static bool is_awaited(const struct wait_options *o, const Skep__Service *s,
+                       Skep__Dependency__Condition condition)
 {
     for (size_t i = 0; i < o->services->count; i++) {
         const Skep__ServiceSpec *other = o->services->items[i]->service->spec;
 
         for (size_t k = 0; k < other->n_depends_on; k++) {
-            if (other->depends_on[k]->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED &&
-                strcmp(other->depends_on[k]->service, service_name(s)) == 0)
+            const Skep__Dependency *on = other->depends_on[k];
+
+            if (on->condition == condition && strcmp(on->service, service_name(s)) == 0 &&
+                !(on->optional && condition == SKEP__DEPENDENCY__CONDITION__HEALTHY))
                 return true;
         }
     }
-    return s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
+    return false;
+}
+
+static bool must_complete(const struct wait_options *o, const Skep__Service *s)
+{
+    return is_awaited(o, s, SKEP__DEPENDENCY__CONDITION__COMPLETED) ||
+           s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
            s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB ||
            strings_has(&o->must_complete, service_name(s));
 }
@@ -444,7 +506,12 @@ int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code
         const Skep__Service *s = o->services->items[i]->service;
         const Skep__UpdateConfig *u = s->spec->update;
 
-        w.all[i] = (struct watched){ .deployed = s, .must_complete = must_complete(o, s) };
+        w.all[i] = (struct watched){ .deployed = s,
+                                     .must_complete = must_complete(o, s),
+                                     .must_be_healthy =
+                                         is_awaited(o, s, SKEP__DEPENDENCY__CONDITION__HEALTHY) ||
+                                         strings_has(&o->must_be_healthy, service_name(s)),
+                                     .told_of_volume = ties_anonymous_path(s->spec, s) != NULL };
         if (u != NULL && s->update_status != NULL)
             w.stall_ms = MAX(w.stall_ms,
                              (uint64_t)(u->delay / TEXT_NS_PER_MS + u->monitor / TEXT_NS_PER_MS));
@@ -530,7 +597,7 @@ int wait_stopped_within(struct ctl *c, const struct objects *services,
                                "task %s has not stopped within --wait-timeout; it continues to "
                                "stop in the background",
                                t->id);
-            if (waited_ms >= limits->kill_ms && !strings_has(&killed, t->id) &&
+            if (waited_ms >= with_linger(limits->kill_ms) && !strings_has(&killed, t->id) &&
                 t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN) {
                 strings_add(&c->arena, &killed, arena_strdup(&c->arena, t->id));
                 kill_task(c, &scratch, t);

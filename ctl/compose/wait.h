@@ -9,9 +9,12 @@ struct wait_options {
     const struct objects *services; /* as they were deployed; dependencies first */
     uint64_t since;                 /* the store's version before they were changed */
     struct strings must_complete;   /* names of services, besides those that others wait for */
-    bool verify;                    /* updates must complete */
-    uint64_t timeout_s;             /* 0: none */
+    struct strings must_be_healthy;
+    bool verify;        /* updates must complete */
+    uint64_t timeout_s; /* 0: none */
 
+    bool kills; /* a task that has been told to stop is killed after kill_ms */
+    uint64_t kill_ms;
     /* With logs, they are printed meanwhile, and the wait goes on until all services have ended. */
     struct project_logs *logs;
     bool until_any_ends; /* one is enough, unless others wait for it to complete */

@@ -65,6 +65,8 @@ static json_t *status_json(const Skep__TaskStatus *s)
     json_set_string(o, "Err", s->error);
     if (s->unready)
         (void)json_object_set_new(o, "Unready", json_true());
+    if (s->unhealthy)
+        (void)json_object_set_new(o, "Unhealthy", json_true());
     json_set_string(o, "ReadyFailure", s->ready_failure);
     if (s->container != NULL &&
         (s->container->container_id[0] != '\0' || s->container->exit_code != 0))

@@ -320,6 +320,13 @@ const struct word words_rebalance_modes[] = {
     { 0 },
 };
 
+const struct word words_unhealthy_actions[] = {
+    { SKEP__UNHEALTHY_ACTION__UNHEALTHY_DEFAULT, "default" },
+    { SKEP__UNHEALTHY_ACTION__UNHEALTHY_RESTART, "restart" },
+    { SKEP__UNHEALTHY_ACTION__UNHEALTHY_REPORT, "report" },
+    { 0, NULL },
+};
+
 const struct word words_volume_policies[] = {
     { SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET, "default" },
     { SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT, "wait" },

@@ -16,7 +16,8 @@ extern const struct word words_mount_types[], words_restart_conditions[], words_
     words_orders[], words_protocols[], words_publish_modes[], words_sources[],
     words_endpoint_modes[], words_seccomp_modes[], words_apparmor_modes[], words_roles[],
     words_availabilities[], words_volume_policies[];
-extern const struct word words_dependency_conditions[], words_strategies[];
+extern const struct word words_dependency_conditions[], words_strategies[],
+    words_unhealthy_actions[];
 extern const struct word words_overlaps[], words_missed[], words_rebalance_modes[];
 
 /* Enum texts, lower case, as docker writes them. Never NULL. */

@@ -21,17 +21,17 @@ static void print_warnings(struct context *c, size_t count, char *const *warning
         (void)fprintf(c->warnings, "%s\n", warnings[i]);
 }
 
-static int need_level_4(struct context *c, const char *what, struct err *e)
+int cluster_need_level(struct context *c, uint32_t level, const char *what, struct err *e)
 {
     Skep__Cluster *cluster = NULL;
     int rc = cluster_get(c, &cluster, e);
 
-    if (rc < 0 || cluster->feature_level >= LEVEL_4)
+    if (rc < 0 || cluster->feature_level >= level)
         return rc;
     return err_set(
         e, ERR_PRECONDITION,
-        "%s needs feature level %d; 'ctl info' says why the cluster does not have it yet", what,
-        LEVEL_4);
+        "%s needs feature level %u; 'ctl info' says why the cluster does not have it yet", what,
+        level);
 }
 
 /* Tells whether spec is a job that must not run yet. Refuses it while a manager may be too old to
@@ -43,7 +43,7 @@ static int check_no_completions(struct context *c, const Skep__ServiceSpec *spec
         spec->replicated_job->total_completions != 0)
         return 0;
     *ret = true;
-    return need_level_4(c, "a job with 0 replicas", e);
+    return cluster_need_level(c, LEVEL_4, "a job with 0 replicas", e);
 }
 
 /* An older leader would ignore these limits and replace every task. */
@@ -53,9 +53,9 @@ static int check_update_limits(struct context *c, const Skep__ServiceSpec *spec,
     const Skep__UpdateConfig *back = spec != NULL ? spec->rollback : NULL;
 
     if (u != NULL && u->canary != 0)
-        return need_level_4(c, "--update-canary", e);
+        return cluster_need_level(c, LEVEL_4, "--update-canary", e);
     if ((u != NULL && u->progress_deadline != 0) || (back != NULL && back->progress_deadline != 0))
-        return need_level_4(c, "a progress deadline", e);
+        return cluster_need_level(c, LEVEL_4, "a progress deadline", e);
     return 0;
 }
 
@@ -69,6 +69,17 @@ int service_send_create_in(struct context *c, Skep__ServiceSpec *spec, Skep__Run
                            Skep__Service **ret, struct err *e)
 {
     Skep__ServiceCreateRequest body = SKEP__SERVICE_CREATE_REQUEST__INIT;
+
+    body.run_state = state;
+    body.spec = spec;
+    return service_send_request(c, &body, ret, e);
+}
+
+int service_send_request(struct context *c, const Skep__ServiceCreateRequest *request,
+                         Skep__Service **ret, struct err *e)
+{
+    Skep__ServiceCreateRequest body = *request;
+    Skep__ServiceSpec *spec = body.spec;
     struct client_request r = {
         .method = SKEP__METHOD__METHOD_SERVICE_CREATE,
         .body = &body.base,
@@ -80,13 +91,11 @@ int service_send_create_in(struct context *c, Skep__ServiceSpec *spec, Skep__Run
 
     if (rc == 0)
         rc = check_update_limits(c, spec, e);
-    if (rc == 0 && state != SKEP__RUN_STATE__RUN_ACTIVE)
-        rc = need_level_4(c, "a service that does not start at once", e);
+    if (rc == 0 && body.run_state != SKEP__RUN_STATE__RUN_ACTIVE)
+        rc = cluster_need_level(c, LEVEL_4, "a service that does not start at once", e);
     if (rc < 0)
         return rc;
     rc = -ERR_EXISTS;
-    body.run_state = state;
-    body.spec = spec;
     for (int attempt = 0; attempt < NAME_RETRIES && rc == -ERR_EXISTS; attempt++) {
         ProtobufCMessage *m = NULL;
         const Skep__ServiceCreateResponse *answer;
@@ -213,7 +222,7 @@ int service_send_run(struct context *c, const char *ref, bool stop, struct err *
         .body = &body.base,
         .mutation = true,
     };
-    int rc = need_level_4(c, stop ? "stopping a service" : "starting a service", e);
+    int rc = cluster_need_level(c, LEVEL_4, stop ? "stopping a service" : "starting a service", e);
 
     if (rc < 0)
         return rc;

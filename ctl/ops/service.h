@@ -22,6 +22,11 @@ int service_send_remove(struct context *c, const char *ref, struct err *e) MUST_
 /* Works like service_send_create() for a service that does not start yet. */
 int service_send_create_in(struct context *c, Skep__ServiceSpec *spec, Skep__RunState state,
                            Skep__Service **ret, struct err *e) MUST_CHECK;
+int service_send_request(struct context *c, const Skep__ServiceCreateRequest *request,
+                         Skep__Service **ret, struct err *e) MUST_CHECK;
+/* Fails if the cluster is below the feature level that `what` needs. */
+int cluster_need_level(struct context *c, uint32_t level, const char *what,
+                       struct err *e) MUST_CHECK;
 /* Stops all tasks of a service and keeps its spec, or starts it. A start also retries the tasks
  * that have failed for good. Neither waits for the tasks. */
 int service_send_run(struct context *c, const char *ref, bool stop, struct err *e) MUST_CHECK;

@@ -48,6 +48,11 @@ static int remove_data(struct context *c, const Skep__Volume *v, struct err *e)
     return rc < 0 ? err_wrap(e, rc, "volume %.100s on node %s", name, v->holder->hostname) : 0;
 }
 
+int volume_check_unused(struct context *c, const Skep__Volume *v, struct err *e)
+{
+    return call_remove(c, v, true, e);
+}
+
 int volume_remove(struct context *c, const Skep__Volume *v, bool force, struct err *e)
 {
     const char *name = v->spec->annotations->name, *host = v->holder->hostname;
@@ -55,7 +60,7 @@ int volume_remove(struct context *c, const Skep__Volume *v, bool force, struct e
 
     if (client_is_dry(c->client))
         return 0;
-    int rc = call_remove(c, v, true, e);
+    int rc = volume_check_unused(c, v, e);
 
     if (rc == 0)
         rc = node_get(c, v->holder->node_id, &node, e);

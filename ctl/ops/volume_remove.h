@@ -6,5 +6,7 @@
 
 /* Removes a volume and its data. With `force`, forgets one whose node cannot be reached. */
 int volume_remove(struct context *c, const Skep__Volume *v, bool force, struct err *e) MUST_CHECK;
+/* Returns -ERR_PRECONDITION if the managers would refuse to remove the volume. */
+int volume_check_unused(struct context *c, const Skep__Volume *v, struct err *e) MUST_CHECK;
 
 #endif

@@ -116,6 +116,8 @@ static struct why_slot judge_placed(struct arena *a, const Skep__Task *t)
 {
     const Skep__TaskStatus *s = t->status;
 
+    if (s->unhealthy)
+        return at(STEP_HEALTHY, WHY_FAILED, s->error);
     if (s->unready && s->ready_failure[0] != '\0')
         return at(STEP_READY, WHY_FAILED,
                   arena_printf(a, "the readiness check fails: %s", s->ready_failure));
@@ -189,7 +191,7 @@ static struct why_slot judge(struct arena *a, const struct why_facts *f, const S
         return at(STEP_PLACED, WHY_FAILED, "the node has no contact with the managers");
     if (!is_wanted(t))
         return at(STEP_STARTED, WHY_WAITING, "the task is being stopped");
-    if (!repeats(f, t, before) || (s->unready && s->ready_failure[0] != '\0'))
+    if (!repeats(f, t, before) || s->unhealthy || (s->unready && s->ready_failure[0] != '\0'))
         return judge_placed(a, t);
     slot = judge_end(before);
     slot.note = restart_note(a, f, t);

@@ -224,6 +224,7 @@ static int update_service(struct deployment *d, Skep__Service *there, Skep__Serv
     struct ctl *c = d->plan.stack.ctl;
     Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
     Skep__Service *after = NULL;
+    bool force = d->force || strings_has(&d->forced, spec->annotations->name);
     uint64_t before = 0;
     int rc = -ERR_CONFLICT;
 
@@ -231,14 +232,16 @@ static int update_service(struct deployment *d, Skep__Service *there, Skep__Serv
     body.spec = spec;
     body.keep_registry_auth = spec->task->container->registry_auth[0] == '\0';
     body.only_changes = true;
+    body.restart = d->restarts && !force;
+    body.renew_volumes = d->renews_volumes;
     for (int attempt = 0; rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES; attempt++) {
         rc = attempt > 0 ? service_get(ctl_context(c), there->id, &there, e) : 0;
         if (rc < 0)
             break;
         before = there->meta != NULL ? there->meta->spec_version : 0;
         body.spec_version = before;
-        spec->task->force_update = there->spec->task->force_update +
-                                   (d->force || strings_has(&d->forced, spec->annotations->name));
+        spec->task->force_update =
+            there->spec->task->force_update + (force || d->restarts || d->renews_volumes);
         rc = service_send_update(ctl_context(c), &body, &after, e);
     }
     if (rc < 0)
@@ -252,6 +255,21 @@ static int update_service(struct deployment *d, Skep__Service *there, Skep__Serv
     return 0;
 }
 
+static int create_service(const struct deployment *d, Skep__ServiceSpec *spec, Skep__Service **ret,
+                          struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    Skep__ServiceCreateRequest body = SKEP__SERVICE_CREATE_REQUEST__INIT;
+
+    body.spec = spec;
+    body.run_state = d->first_state;
+    for (size_t i = 0; i < d->adopted_count; i++) {
+        if (strcmp(d->adopted[i]->service, spec->annotations->name) == 0)
+            LIST_ADD(&c->arena, body.n_volumes, body.volumes, &d->adopted[i]->record);
+    }
+    return service_send_request(ctl_context(c), &body, ret, e);
+}
+
 int deployment_make_service(struct deployment *d, Skep__ServiceSpec *spec, Skep__Service **ret,
                             struct err *e)
 {
@@ -263,7 +281,7 @@ int deployment_make_service(struct deployment *d, Skep__ServiceSpec *spec, Skep_
         rc = update_service(d, there, spec, ret, e);
     } else {
         (void)fprintf(c->out, "Creating service %s\n", spec->annotations->name);
-        rc = service_send_create_in(ctl_context(c), spec, d->first_state, ret, e);
+        rc = create_service(d, spec, ret, e);
         if (rc < 0)
             return err_wrap(e, rc, "failed to create service %s", spec->annotations->name);
     }

@@ -6,12 +6,22 @@
 #include "ctl/spec/image.h"
 #include "ctl/stack/stack.h"
 
+/* An existing anonymous volume that a new service gets. */
+struct adopted_volume {
+    const char *service;
+    Skep__ReplicaVolume record;
+};
+
 struct deployment {
     struct stack_plan plan;
-    bool shares_networks;       /* a network of the same name outside the stack is used */
-    bool builds;                /* images may be built before the services are made */
-    bool force;                 /* an update replaces every task */
-    struct strings forced;      /* the same for only the services of these names */
+    bool shares_networks;  /* a network of the same name outside the stack is used */
+    bool builds;           /* images may be built before the services are made */
+    bool force;            /* an update replaces every task */
+    struct strings forced; /* the same for only the services of these names */
+    bool restarts;         /* the same, but a project's replicas keep their containers */
+    bool renews_volumes;   /* the same, and they get new anonymous volumes */
+    size_t adopted_count;
+    struct adopted_volume **adopted;
     Skep__RunState first_state; /* of new services */
 
     struct objects there;          /* the stack's services before */

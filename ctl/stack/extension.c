@@ -12,6 +12,7 @@ static const struct {
     { "volume_standby", "volume-standby" },
     { "stop_after_disconnect", "stop-after-disconnect" },
     { "rebalance", "rebalance" },
+    { "on_unhealthy", "on-unhealthy" },
     { "ready_cmd", "ready-cmd" },
     { "ready_http", "ready-http" },
     { "ready_tcp", "ready-tcp" },

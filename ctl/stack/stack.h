@@ -6,12 +6,12 @@
 #ifndef SKEP_CTL_STACK_STACK_H
 #define SKEP_CTL_STACK_STACK_H
 
+#include "common/compose_rules.h"
 #include "ctl/ops/file_object.h"
 #include "ctl/client/objects.h"
 #include "ctl/stack/value.h"
 #include "ctl/cli/cli.h"
 
-#define STACK_LABEL "com.docker.stack.namespace"
 #define STACK_LABEL_IMAGE "com.docker.stack.image" /* as the file has it, without a digest */
 
 struct origin;

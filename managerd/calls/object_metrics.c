@@ -4,10 +4,9 @@
 #include <string.h>
 
 #include "common/arena.h"
+#include "common/compose_rules.h"
 #include "managerd/control/control.h"
 #include "managerd/store/spec.h"
-
-#define STACK_LABEL "com.docker.stack.namespace"
 
 enum { LABEL_BYTES = 64 };
 

@@ -1,6 +1,7 @@
 /* Implements service create, update, rollback and rm. */
 #include <string.h>
 
+#include "common/compose_rules.h"
 #include "common/message.h"
 #include "managerd/control/canary.h"
 #include "managerd/control/control.h"
@@ -9,6 +10,7 @@
 #include "managerd/control/rollback.h"
 #include "managerd/control/validate.h"
 #include "managerd/control/validate_internal.h"
+#include "managerd/store/anonymous.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/constraint.h"
 #include "managerd/store/revisions.h"
@@ -102,6 +104,22 @@ static int check_run_state(Skep__RunState state, const Skep__ServiceSpec *spec, 
     return 0;
 }
 
+static int take_over_volumes(const struct control_env *env, const Skep__ServiceCreateRequest *req,
+                             Skep__Service *service, struct err *e)
+{
+    enum { VOLUMES_MAX = 256 };
+
+    for (size_t i = 0; i < req->n_volumes; i++) {
+        if (i == VOLUMES_MAX || !compose_keeps_replicas(service->spec) ||
+            !anonymous_add(env->core->store, env->arena, service, req->volumes[i]))
+            return err_set(e, ERR_INVALID,
+                           "volumes[%zu]: %.64s cannot become an anonymous volume of this service; "
+                           "give it a name in the Compose file",
+                           i, req->volumes[i]->name);
+    }
+    return 0;
+}
+
 int control_service_create(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -134,7 +152,13 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     service.run_state = req->run_state;
     service.endpoint = &endpoint;
     service.waits_by_default = true;
+    service.spec->task->restart_count = service.spec->task->volume_generation = 0;
+    rc = take_over_volumes(env, req, &service, e);
+    if (rc < 0)
+        return rc;
     store_tx_create(tx, &service.base);
+    for (size_t i = 0; i < service.n_volumes; i++)
+        anonymous_claim(env->core, &service, service.volumes[i], tx);
     subject->id = id;
     return 0;
 }
@@ -260,6 +284,35 @@ static void keep_replaced(const Skep__Service *old, Skep__Service *service)
     service->replaced_spec = service->previous_spec != old->spec && fits ? old->spec : NULL;
 }
 
+/* Sets the counters that decide what a Compose project's new tasks inherit. */
+static void count_requests(const struct control_env *env, const Skep__ServiceUpdateRequest *req,
+                           const Skep__Service *old, Skep__TaskSpec *task)
+{
+    task->restart_count = old->spec->task->restart_count;
+    task->volume_generation = old->spec->task->volume_generation;
+    if (level_of_cluster(env->core->store) < LEVEL_5 || !compose_keeps_replicas(old->spec))
+        return;
+    if (req->restart)
+        task->restart_count++;
+    if (req->renew_volumes)
+        task->volume_generation = old->meta->spec_version; /* unused also after a rollback */
+}
+
+/* A rollback past `up -V` keeps the present data if the former volumes have been given up. */
+static void keep_volume_generation(const struct control_env *env, const Skep__Service *old,
+                                   Skep__Service *service)
+{
+    uint64_t generation = service->spec->task->volume_generation;
+    bool known = generation == old->spec->task->volume_generation;
+
+    for (size_t i = 0; i < old->n_volumes; i++)
+        known |= old->volumes[i]->generation == generation;
+    if (known)
+        return;
+    service->spec = (Skep__ServiceSpec *)message_clone_arena(env->arena, &service->spec->base);
+    service->spec->task->volume_generation = old->spec->task->volume_generation;
+}
+
 static int update(const struct control_env *env, const Skep__ServiceUpdateRequest *req,
                   const Skep__Service *old, Skep__Service *service, struct err *e)
 {
@@ -276,6 +329,7 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
         return rc;
     if (level_of_cluster(env->core->store) < LEVEL_4)
         service->spec->fixed_restart_delay = false; /* it is not stored, so it is no change */
+    count_requests(env, req, old, service->spec->task);
     if (req->keep_registry_auth)
         keep_registry_auth(old->spec, service->spec);
     if (req->no_completions || has_no_completions(old->spec))
@@ -351,6 +405,8 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     }
     if (rc < 0)
         return rc;
+    if (req->rollback)
+        keep_volume_generation(env, old, &service);
     bool retries = order_has_failed(env->core->store, old);
 
     if (!req->rollback && !retries && !begins_update(old, service.spec))

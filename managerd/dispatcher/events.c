@@ -85,19 +85,44 @@ static bool is_assigned(const Skep__Task *t)
            t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
 }
 
+static struct endpoint *endpoint_of(const struct dispatcher *d, const Skep__Task *t)
+{
+    struct endpoint *ep = (struct endpoint *)index_record(&d->index, RECORD_KIND(ENDPOINT), t->id);
+
+    return ep != NULL && ep->place != NULL && !ep->removed ? ep : NULL;
+}
+
+static bool another_serves(const struct dispatcher *d, const char *service_id,
+                           const struct endpoint *except)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(d->index.store, service_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const struct endpoint *ep = endpoint_of(d, t);
+
+        if (ep != NULL && ep != except && ep->serves)
+            return true;
+    }
+    return false;
+}
+
 /* Derives an endpoint's state from its task. A job's running task has the desired state COMPLETE,
  * which is no reason to drain it. A DISCONNECTED node may be dead or only slow: it gets no new
  * connections, and established ones continue. The same holds for a task that is no longer ready. */
-static enum endpoint_state state_of(const struct endpoint *ep, const Skep__Task *t)
+static enum endpoint_state state_of(const struct dispatcher *d, const struct endpoint *ep,
+                                    const Skep__Task *t)
 {
     if (!is_assigned(t) || !ep->place->up)
         return ENDPOINT_NONE;
-    if (t->status->state < SKEP__TASK_STATE__TASK_RUNNING)
+    if (t->status->state < SKEP__TASK_STATE__TASK_RUNNING && !t->status->last_resort)
         return ENDPOINT_STARTING;
-    return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN && !ep->place->missed &&
-                   task_serves(t)
-               ? ENDPOINT_UP
-               : ENDPOINT_DRAINING;
+    if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || ep->place->missed)
+        return ENDPOINT_DRAINING;
+    if (task_serves(t) ||
+        (ep->compose && t->status->last_resort && !another_serves(d, t->service_id, ep)))
+        return ENDPOINT_UP;
+    return ENDPOINT_DRAINING;
 }
 
 static void endpoint_sync(struct dispatcher *d, struct endpoint *ep, bool changed)
@@ -202,6 +227,36 @@ static void endpoint_move(struct dispatcher *d, struct endpoint *ep, enum endpoi
         drain_cancel(d, ep);
 }
 
+/* Notes whether an endpoint serves. When its service gains the first that does or loses the last,
+ * the tasks that are a last resort leave or enter the balancers. */
+static void set_serves(struct dispatcher *d, struct endpoint *ep, bool serves)
+{
+    const char *service_id = ((const Skep__Task *)ep->record.object)->service_id;
+    struct store_iter it;
+
+    if (!ep->compose || ep->serves == serves)
+        return;
+    ep->serves = serves;
+    if (another_serves(d, service_id, ep))
+        return;
+    for (const Skep__Task *t = store_service_tasks(d->index.store, service_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        struct endpoint *other = endpoint_of(d, t);
+
+        if (other != NULL && other != ep && t->status->last_resort)
+            endpoint_move(d, other, state_of(d, other, (const Skep__Task *)other->record.object),
+                          false);
+    }
+}
+
+static void endpoint_update(struct dispatcher *d, struct endpoint *ep, bool changed)
+{
+    const Skep__Task *t = (const Skep__Task *)ep->record.object;
+
+    endpoint_move(d, ep, state_of(d, ep, t), changed);
+    set_serves(d, ep, ep->state == ENDPOINT_UP && task_serves(t));
+}
+
 static void on_task(struct dispatcher *d, const Skep__Task *before, const Skep__Task *after)
 {
     const char *id = after != NULL ? after->id : before->id;
@@ -211,6 +266,8 @@ static void on_task(struct dispatcher *d, const Skep__Task *before, const Skep__
         ep = NULL; /* what is left of it are entries that say so */
     if (ep == NULL && !is_assigned(after))
         return;
+    if (ep != NULL && !is_assigned(after))
+        set_serves(d, ep, false);
     if (ep != NULL && after == NULL && !task_is_attached(before)) {
         endpoint_removed(d, ep);
         return;
@@ -226,10 +283,11 @@ static void on_task(struct dispatcher *d, const Skep__Task *before, const Skep__
     bool same_nets = old != NULL && attachments_equal(old->networks, old->n_networks,
                                                       after->networks, after->n_networks);
 
+    bool same_names = old != NULL && old->status->last_resort == after->status->last_resort;
     index_set_object(&ep->record, &after->base);
     if (!same_nets)
         endpoint_place(d, ep, after);
-    endpoint_move(d, ep, state_of(ep, after), !same_nets);
+    endpoint_update(d, ep, !same_nets || !same_names);
 }
 
 /* ---- nodes ---- */
@@ -252,7 +310,7 @@ static void on_node(struct dispatcher *d, const Skep__Node *before, const Skep__
         DL_FOREACH_SAFE(p->endpoints, ep, next)
         {
             if (!ep->removed)
-                endpoint_move(d, ep, state_of(ep, (const Skep__Task *)ep->record.object), false);
+                endpoint_update(d, ep, false);
             else if (!p->up)
                 endpoint_end(d, ep);
         }

@@ -92,6 +92,8 @@ struct endpoint {
     struct record record; /* first */
     enum endpoint_state state;
     bool removed; /* from the store; kept until its hold is over */
+    bool compose; /* Compose's rules for names and traffic apply */
+    bool serves;  /* it is UP, and not just as a last resort */
     struct place *place;
     struct net **nets; /* of the task; they count in place->nets */
     size_t net_count;

@@ -255,6 +255,8 @@ void endpoint_end(struct dispatcher *d, struct endpoint *ep);
 const char *peer_instance(const Skep__Node *node);
 /* names.c: sets an endpoint's name, hostname ("" = the engine's default) and revision. */
 void endpoint_names(const struct store *s, struct endpoint *ep, const Skep__Task *t);
+/* Tells whether agents accept name as a hostname: they refuse the whole record otherwise. */
+bool endpoint_name_valid(const char *name);
 bool service_is_dnsrr(const Skep__Service *s);
 
 /* records.c */

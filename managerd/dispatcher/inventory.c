@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/compose_rules.h"
 #include "common/message.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/volume_use.h"
@@ -81,7 +82,10 @@ static bool note_absent(struct recorder *r, Skep__Volume *v)
     bool seen = strcmp(v->seen_on, r->node->id) == 0;
     bool kept = v->n_copies > 0 || volume_settings_of(r->env->store, v).in_use;
 
-    if (r->in->request->truncated || (kept && (!seen || v->missing)))
+    bool unlisted = volume_name_is_random(volume_name(v)) ? !r->in->request->has_all_anonymous
+                                                          : r->in->request->truncated;
+
+    if (unlisted || (kept && (!seen || v->missing)))
         return true;
     if (is_inconclusive(r, v)) {
         r->in->again = true;
@@ -182,14 +186,19 @@ static int read_entries(struct recorder *r, struct arena *a, struct err *e)
 {
     const Skep__VolumeInventoryRequest *req = r->in->request;
 
-    if (req->n_volumes > INVENTORY_LISTED_MAX)
+    if (req->n_volumes > INVENTORY_LISTED_MAX || req->n_anonymous > INVENTORY_LISTED_MAX)
         return err_set(e, ERR_TOO_BIG, "volumes: more than %d", INVENTORY_LISTED_MAX);
-    r->entries = arena_array(a, req->n_volumes + 1, sizeof(*r->entries));
-    for (size_t i = 0; i < req->n_volumes; i++) {
-        if (volume_name_valid(req->volumes[i]->name))
-            r->entries[r->count++] = (struct entry){ .name = req->volumes[i]->name,
-                                                     .size_bytes = req->volumes[i]->size_bytes,
-                                                     .remote = req->volumes[i]->remote };
+    r->entries = arena_array(a, req->n_volumes + req->n_anonymous + 1, sizeof(*r->entries));
+    for (size_t i = 0; i < req->n_volumes + req->n_anonymous; i++) {
+        bool named = i < req->n_volumes;
+        const Skep__InventoryVolume *v =
+            named ? req->volumes[i] : req->anonymous[i - req->n_volumes];
+
+        if (volume_name_valid(v->name))
+            r->entries[r->count++] = (struct entry){ .name = v->name,
+                                                     .size_bytes = v->size_bytes,
+                                                     .remote = v->remote,
+                                                     .recorded = !named };
     }
     qsort(r->entries, r->count, sizeof(*r->entries), compare_entries);
     for (size_t i = 1; i < r->count; i++) {

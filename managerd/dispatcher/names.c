@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/compose_rules.h"
 #include "common/task_name.h"
 #include "common/template/task_template.h"
 #include "managerd/dispatcher/internal.h"
@@ -9,8 +10,7 @@
 
 enum { HOSTNAME_CHARS_MAX = 63 }; /* for a task; Linux's HOST_NAME_MAX is one more */
 
-/* Tells whether agents accept name as a hostname: they refuse the whole record otherwise. */
-static bool is_hostname(const char *name)
+bool endpoint_name_valid(const char *name)
 {
     size_t size = 0;
 
@@ -47,7 +47,7 @@ static char *expand(const struct store *s, const Skep__Task *t, const Skep__Serv
     const char *hostname = spec->task->container->hostname;
 
     if (template_expand(hostname, strlen(hostname), &c, &out, NULL) < 0 ||
-        !is_hostname(buf_str(&out)))
+        !endpoint_name_valid(buf_str(&out)))
         return NULL;
     return xstrdup(buf_str(&out));
 }
@@ -70,4 +70,5 @@ void endpoint_names(const struct store *s, struct endpoint *ep, const Skep__Task
     else if (c != NULL && c->hostname[0] != '\0')
         ep->hostname = xstrdup(c->hostname);
     ep->revision = object_ref(r);
+    ep->compose = compose_rules_apply(r->spec);
 }

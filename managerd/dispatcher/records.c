@@ -1,7 +1,9 @@
 /* Builds the index's records for agents. A node sees attachments to its own networks only: other
  * networks' addresses are none of its business. */
+#include <inttypes.h>
 #include <string.h>
 
+#include "common/compose_rules.h"
 #include "common/ports.h"
 #include "managerd/dispatcher/internal.h"
 #include "managerd/store/spec.h"
@@ -197,6 +199,16 @@ static Skep__NetworkAttachment **with_alias(const struct builder *b, Skep__Netwo
     return copies;
 }
 
+/* Returns the name that Compose gives a replica's container, such as shop-web-1, or NULL. */
+static char *compose_alias(const struct builder *b, const Skep__ServiceSpec *spec, uint64_t slot)
+{
+    if (slot == 0 || !compose_keeps_replicas(spec))
+        return NULL;
+    char *name = arena_printf(b->arena, "%s-%s-%" PRIu64, compose_label(spec, PROJECT_LABEL),
+                              compose_label(spec, PROJECT_LABEL_SERVICE), slot);
+    return endpoint_name_valid(name) ? name : NULL;
+}
+
 static Skep__NetworkEndpoint *build_endpoint(const struct builder *b, const struct endpoint *ep)
 {
     static const Skep__NetworkEndpoint__State states[] = {
@@ -229,6 +241,11 @@ static Skep__NetworkEndpoint *build_endpoint(const struct builder *b, const stru
     out->n_networks = visible_attachments(b, t->networks, t->n_networks, &out->networks);
     if (ep->hostname != NULL && container != NULL)
         out->networks = with_alias(b, out->networks, out->n_networks, container);
+    char *alias = ep->revision != NULL ? compose_alias(b, ep->revision->spec, t->slot) : NULL;
+    if (alias != NULL)
+        out->networks = with_alias(b, out->networks, out->n_networks, alias);
+    out->finds_itself = ep->compose;
+    out->named = t->status->last_resort;
     return out;
 }
 

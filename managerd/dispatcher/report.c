@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/compose_rules.h"
 #include "common/message.h"
 
 void report_queue_push(struct report_queue *q, struct report_batch *b)
@@ -77,8 +78,22 @@ static void clean_text(char *text)
     blank_controls(text);
 }
 
+/* Drops the list of volumes from its first entry that no agent would send. Two volumes at one path
+ * would replace each other's record for ever. */
+static void clean_volumes(Skep__TaskStatus *status)
+{
+    status->n_volumes = MIN(status->n_volumes, (size_t)ANONYMOUS_VOLUMES_MAX);
+    for (size_t i = 0; i < status->n_volumes; i++) {
+        clean_text(status->volumes[i]->key);
+        clean_text(status->volumes[i]->value);
+        if (i > 0 && strcmp(status->volumes[i - 1]->key, status->volumes[i]->key) >= 0)
+            status->n_volumes = i;
+    }
+}
+
 static void clean_status(Skep__TaskStatus *status)
 {
+    clean_volumes(status);
     clean_text(status->message);
     clean_text(status->error);
     clean_text(status->ready_failure);

@@ -2,9 +2,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/compose_rules.h"
 #include "managerd/dispatcher/internal.h"
-
-#define STACK_LABEL "com.docker.stack.namespace"
 
 enum { ALIASES_MAX = 1024 }; /* agents refuse a record with more */
 

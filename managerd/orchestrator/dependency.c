@@ -44,7 +44,8 @@ static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t con
     if (condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
         return alive && task_serves(t);
     /* As in Compose, a container has started even if it has exited since. */
-    return (alive && dependency_task_started(t) && (unready_counts || !t->status->unready)) ||
+    return (alive && dependency_task_started(t) &&
+            (unready_counts || !t->status->unready || t->status->last_resort)) ||
            (task_ended_itself(t) && t->status->state != SKEP__TASK_STATE__TASK_REJECTED);
 }
 
@@ -76,6 +77,9 @@ static void count_slot(struct pass *d, const struct slot *s, condition_t conditi
             return;
         }
         alive |= task_wanted(t);
+        if (task_wanted(t) && t->status->unhealthy &&
+            condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
+            y->failed = t; /* an optional dependency is no longer awaited */
         if (ended == NULL && task_ended_itself(t))
             ended = t;
         if (task_wanted(t) && awaited_failure(t->status->error) != NULL)

@@ -388,6 +388,15 @@ void reaper_slots(struct pass *p);
  * Returns false after the last task; else *slot is where to continue. */
 bool reaper_orphans(struct pass *p, uint64_t *slot);
 
+/* ---- inherit.c ---- */
+
+/* Records the anonymous volumes that tasks have reported. Returns true if the service changes; the
+ * pass must then create no task, which would lack them. */
+bool inherit_record(struct pass *p);
+/* Tells whether `compose restart` has yet to stop a task. Its successor needs its container. */
+bool inherit_restarts(const struct pass *p);
+void inherit_fit_task(struct pass *p, const struct slot *s, Skep__Task *t);
+
 /* ---- stopped.c ---- */
 
 /* Takes the place of the mode's pass while the service is stopped or prepared. */

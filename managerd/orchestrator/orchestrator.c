@@ -290,6 +290,9 @@ static bool task_matters(const struct watched *w, const struct store_event *ev)
         return true;
     if (from->desired_state != to->desired_state || successor_advanced(from, to))
         return true;
+    if (to->status->n_volumes != from->status->n_volumes ||
+        to->status->unhealthy != from->status->unhealthy)
+        return true;
     if (to->move != NULL && task_unassigned(to) && to->status->error[0] != '\0')
         return true; /* the move finds no node */
     if (to->awaits_dependencies && to->status->state == SKEP__TASK_STATE__TASK_READY)
@@ -492,7 +495,7 @@ static bool run_nodes(struct orchestrator *o, const struct core_env *env, struct
 static void run_mode(struct pass *p)
 {
     p->single_writer = writer_is_single(p->env->store, p->service);
-    p->stops_first = writer_stops_first(p->env->store, p->service);
+    p->stops_first = writer_stops_first(p->env->store, p->service) || inherit_restarts(p);
     switch (p->service->spec->mode_case) {
     case SKEP__SERVICE_SPEC__MODE_REPLICATED:
         replicated_pass(p);
@@ -576,6 +579,18 @@ static uint64_t revisit_ms(const struct pass *p, const struct watched *w, size_t
     return p->env->now_ms + MAX(pause_ms, p->env->batch_ms);
 }
 
+static void run_in_state(struct pass *p)
+{
+    if (p->service->spec->task == NULL) {
+        rebalance_end_idle(p);
+    } else if (p->service->run_state != SKEP__RUN_STATE__RUN_ACTIVE) {
+        stopped_pass(p);
+        rebalance_end_idle(p);
+    } else if (service_is_matched(p, p->service)) {
+        run_active(p);
+    }
+}
+
 /* False when tx is full. w may be gone afterwards. */
 static bool run_service(struct orchestrator *o, const struct core_env *env, struct store_tx *tx,
                         struct watched *w)
@@ -597,14 +612,8 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
     copy_id(o->turn, w->id);
     if (p.service == NULL)
         return run_gone(o, &p, w);
-    if (p.service->spec->task != NULL && p.service->run_state != SKEP__RUN_STATE__RUN_ACTIVE) {
-        stopped_pass(&p);
-        rebalance_end_idle(&p);
-    } else if (p.service->spec->task == NULL) {
-        rebalance_end_idle(&p);
-    } else if (service_is_matched(&p, p.service)) {
-        run_active(&p);
-    }
+    if (!inherit_record(&p))
+        run_in_state(&p);
     o->watching_count = o->watching_count - w->watching + p.watches_others;
     w->watching = p.watches_others;
     /* Revisits a small changed service right after the result, and a big one later: its new tasks

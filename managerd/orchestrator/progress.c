@@ -20,6 +20,13 @@ static bool ended_early(const struct rollout *r, const Skep__Task *t)
            (t->running_at == 0 || (ran_ns >= 0 && ran_ns <= r->config->monitor));
 }
 
+/* A task that is only reported as unhealthy fails an update as one that is stopped for it would. */
+static bool sickened_early(const struct rollout *r, const Skep__Task *t)
+{
+    return t->status->unhealthy &&
+           (t->running_at == 0 || t->unready_at - t->running_at <= r->config->monitor);
+}
+
 /* Tells whether t ended by itself after the monitor period. Stopped tasks do not count: the time at
  * which they stopped is unknown, e.g. when their node was cut off. */
 static bool ended_late(const struct rollout *r, const Skep__Task *t)
@@ -95,6 +102,8 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
     }
     if (failure != NULL || s->clean == NULL)
         return failure;
+    if (sickened_early(r, s->clean) && !has_stood(p, r, s))
+        return s->clean;
     if (!task_unassigned(s->clean))
         return !has_stood(p, r, s) && deadline_missed(p, r->config, s->clean) ? s->clean : NULL;
     return s->clean->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && unplaced(p, r, s->clean) ? s->clean

@@ -4,6 +4,7 @@
  * completed ones stay until the next iteration, because they are counted.
  * DEVIATION: the newest task of a slot without a wanted one stays whatever the limit says, because
  * it is what tells that the slot is done. */
+#include "common/compose_rules.h"
 #include "managerd/orchestrator/internal.h"
 
 #include "managerd/store/spec.h"
@@ -14,7 +15,9 @@ size_t reaper_limit(const struct pass *p)
     const Skep__RestartPolicy *r = p->service->spec->task->restart;
     int64_t limit = c != NULL ? c->spec->task_history_limit : ORCHESTRATOR_HISTORY_DEFAULT;
 
-    /* Restarts within a window are counted in the history. */
+    if (limit == 0 && compose_keeps_replicas(p->service->spec))
+        limit = 1; /* the next task inherits the container of the last */
+                   /* Restarts within a window are counted in the history. */
     if (r != NULL && r->max_attempts > 0)
         return MIN((size_t)r->max_attempts, (size_t)ORCHESTRATOR_ATTEMPTS_KEPT_MAX) + 1;
     return limit < 0 ? SIZE_MAX : (size_t)limit;

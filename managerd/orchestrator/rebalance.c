@@ -154,7 +154,7 @@ static bool has_moved(const struct work *w, const struct slot *s)
 static void list_candidates(struct work *w)
 {
     struct pass *p = w->p;
-    bool volumes = volume_spec_may_bind(p->service->spec);
+    bool volumes = volume_service_may_bind(p->service);
 
     w->query.tasks = arena_array(w->arena, w->count + 1, sizeof(const Skep__Task *));
     for (size_t i = 0; i < w->count; i++) {

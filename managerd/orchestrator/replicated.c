@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/compose_rules.h"
 #include "managerd/orchestrator/move.h"
 
 /* Scaling down: how much a slot is wanted less than others. */
@@ -88,7 +89,8 @@ static size_t scale_down(struct pass *p, struct slot **live, size_t count, size_
 
     for (size_t i = 0; i < count; i++)
         ranks[i].slot = live[i];
-    rank(ranks, count);
+    if (!compose_rules_apply(p->service->spec)) /* Compose removes the highest numbers */
+        rank(ranks, count);
     for (size_t i = 0; i < count; i++)
         live[i] = ranks[i].slot;
     for (size_t i = replicas; i < count && pass_room(p); i++)

@@ -194,6 +194,7 @@ static void create_task(struct pass *p, struct slot *s, const struct task_plan *
     t.failures = plan->failures;
     t.cause = plan->cause;
     order_fit_task(p, &t);
+    inherit_fit_task(p, s, &t);
     t.start_count = p->service->start_count;
     store_tx_create(p->tx, &t.base);
     p->changed = true;

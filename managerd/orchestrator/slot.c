@@ -42,7 +42,7 @@ bool task_follows_volume(const struct pass *p, const Skep__Task *t)
     if (p->o->watching_count > 0 && volume_any_sidecar(p->env->store, t, volume_evicts_task))
         return true;
     if (p->service != NULL && t->spec_version == p->service->meta->spec_version &&
-        !volume_spec_may_bind(p->service->spec))
+        !volume_service_may_bind(p->service))
         return false;
     return volume_evicts_task(p->env->store, t);
 }

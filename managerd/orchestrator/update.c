@@ -290,6 +290,8 @@ static const char *message(struct pass *p, const char *what, const Skep__Task *f
     const Skep__UpdateConfig *config = config_of(p->service);
     char text[TEXT_SHORT_MAX];
 
+    if (failure->status->unhealthy)
+        return arena_printf(&p->o->scratch, "%s because task %s is unhealthy", what, failure->id);
     if (!task_dead(failure) && (!task_unassigned(failure) || config->progress_deadline != 0) &&
         deadline_missed(p, config, failure))
         return arena_printf(&p->o->scratch,

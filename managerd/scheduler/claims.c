@@ -239,6 +239,7 @@ void claims_take(struct claims *c, const struct volume_use *use, const Skep__Vol
     if (!volume_has_claim(&cv->v, claim->service, claim->slot))
         add_claim(c, cv, claim);
     cv->v.released = false;
+    cv->v.anonymous = use->anonymous;
     if (cv->v.missing) { /* the task makes a new one */
         cv->v.missing = false;
         cv->v.seen_on = (char *)"";

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/compose_rules.h"
 #include "common/hash.h"
 #include "common/host_access.h"
 #include "managerd/scheduler/affinities.h"
@@ -151,7 +152,7 @@ static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const st
 
     n->log_driver = "";
     learn_ports(n, spec->endpoint);
-    n->volumes = volume_spec_may_bind(spec);
+    n->volumes = volume_spec_may_bind(spec) || compose_keeps_replicas(spec);
     learn_networks(n, spec, s);
     if (task != NULL) {
         learn_placement(n, task->placement);

@@ -87,7 +87,7 @@ static bool claim_for_all(const struct round *r)
          o = store_next(s, o)) {
         const Skep__Service *service = (const Skep__Service *)o;
 
-        if (!volume_spec_may_bind(service->spec))
+        if (!volume_service_may_bind(service))
             continue;
         for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
              t = store_iter_next(&it)) {
@@ -202,8 +202,7 @@ void upkeep_on_event(struct upkeep *u, const struct store *s, const struct store
     else if (ev->kind == SKEP__KIND__KIND_NODE)
         u->records_due |= after == NULL || is_new_host(before, after);
     else if (ev->kind == SKEP__KIND__KIND_SERVICE && before != NULL)
-        u->records_due |=
-            after == NULL && volume_spec_may_bind(((const Skep__Service *)before)->spec);
+        u->records_due |= after == NULL && volume_service_may_bind(before);
     else if (ev->kind == SKEP__KIND__KIND_VOLUME && after != NULL && !u->records_due)
         u->records_due = may_be_obsolete(s, before, after);
 }

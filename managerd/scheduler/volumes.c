@@ -172,6 +172,11 @@ static bool is_other_node(const struct snode *n, const void *node_id)
     return strcmp(n->object->id, node_id) != 0;
 }
 
+static bool is_node(const struct snode *n, const void *node_id)
+{
+    return !is_other_node(n, node_id);
+}
+
 /* ---- which volume has a mount's data ---- */
 
 static bool may_meet(const struct planner *p, const Skep__Service *other)
@@ -328,7 +333,7 @@ static struct want find_want(const struct planner *p, const Skep__Service *servi
         return (struct want){ .service = service, .use = use, .void_claim = true };
     if (w.own)
         return w;
-    if (!volume_use_is_exclusive(service, use)) {
+    if (!volume_use_is_exclusive(service, use) && !use->together) {
         find_for_replica(p, &w);
         return w;
     }
@@ -389,7 +394,7 @@ static void follow(struct planner *p, struct want *w)
     if (w->service == p->plan.service)
         leave(p, v);
     /* Its sharers may have started anew already. */
-    if (volume_use_is_exclusive(w->service, w->use))
+    if (volume_use_is_exclusive(w->service, w->use) || w->use->together)
         w->better = others(p, w, CLAIMED_BY_SERVICE);
     else if (is_shared(p, w->use))
         w->better = only_working(p, w);
@@ -578,6 +583,9 @@ struct volume_plan volumes_plan(const struct round *r, const struct item *item, 
         plan_bound(&p, t->node_id);
     else
         plan_unbound(&p);
+    /* The files in a container are worth a preference, but no wait. */
+    if (!item->preassigned && !p.plan.waits && t->former_node_id[0] != '\0')
+        (void)narrow_by(&p, is_node, t->former_node_id);
     return p.plan;
 }
 

@@ -427,6 +427,8 @@ static int apply_update(struct apply *a, const Skep__StoreAction *action)
         /* An older status would make the orchestrator repeat a scheduled run. */
         service.schedule_status = ((const Skep__Service *)e->object)->schedule_status;
         service.rebalance = ((const Skep__Service *)e->object)->rebalance;
+        service.n_volumes = ((const Skep__Service *)e->object)->n_volumes;
+        service.volumes = ((const Skep__Service *)e->object)->volumes;
         object = &service.base;
     }
     put(a, e, object, &meta, NULL);

@@ -406,6 +406,27 @@ static const struct level_rule rules[] = {
     { FIELD(node_network, "closed_ports"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(closed_ports, "service_id"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(closed_ports, "reason"), .level = LEVEL_4, .below = LEVEL_KEEP },
+
+    { FIELD(container_spec, "on_unhealthy"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "--on-unhealthy" },
+    { VALUE(unhealthy_action, "UNHEALTHY_DEFAULT"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { VALUE(unhealthy_action, "UNHEALTHY_RESTART"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { VALUE(unhealthy_action, "UNHEALTHY_REPORT"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(task_status, "unhealthy"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(task_status, "last_resort"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(task_status, "volumes"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(container_status, "inherited_at"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(task_spec, "restart_count"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(task_spec, "volume_generation"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(task, "volumes"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(task, "former_container_id"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(task, "former_node_id"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(volume, "anonymous"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(service, "volumes"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "taking over anonymous volumes" },
+    { FIELD(replica_volume, "slot"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(replica_volume, "node_id"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(replica_volume, "generation"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(replica_volume, "target"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(replica_volume, "name"), .level = LEVEL_5, .below = LEVEL_KEEP },
 };
 #undef FIELD
 #undef VALUE

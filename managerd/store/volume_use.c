@@ -5,8 +5,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/compose_rules.h"
 #include "common/crc32c.h"
 #include "common/template/task_template.h"
+#include "managerd/store/anonymous.h"
 #include "managerd/store/spec.h"
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -43,6 +45,11 @@ bool volume_spec_may_bind(const Skep__ServiceSpec *spec)
             return true;
     }
     return false;
+}
+
+bool volume_service_may_bind(const Skep__Service *service)
+{
+    return service->n_volumes > 0 || volume_spec_may_bind(service->spec);
 }
 
 /* Expands a name as an agent would, with `other` for all that depends on the node or the task's id.
@@ -119,9 +126,10 @@ static Skep__VolumePolicy policy_of(const struct store *s, const Skep__Service *
         return SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT;
     if (cluster != NULL && cluster->spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
         return cluster->spec->volume_policy;
-    return service->waits_by_default && volume_use_is_exclusive(service, use)
-               ? SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT
-               : SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+    bool only_data = use->anonymous ? has_one_task(service->spec)
+                                    : use->together || volume_use_is_exclusive(service, use);
+    return service->waits_by_default && only_data ? SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT
+                                                  : SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
 }
 
 static int strictness(Skep__VolumePolicy policy)
@@ -156,11 +164,10 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
 {
     struct volume_uses uses = { 0 };
 
-    if (!volume_spec_may_bind(spec))
+    if (!volume_spec_may_bind(spec) && service->n_volumes == 0)
         return uses;
     const Skep__ContainerSpec *c = spec->task->container;
-
-    uses.items = arena_array(a, c->n_mounts, sizeof(*uses.items));
+    uses.items = arena_array(a, c->n_mounts + service->n_volumes, sizeof(*uses.items));
     for (size_t i = 0; i < c->n_mounts; i++) {
         const Skep__Mount *m = c->mounts[i];
         struct volume_use use = { .mount = m, .writes = !m->read_only };
@@ -168,6 +175,7 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
         if (!find_name(a, service, slot, &use))
             continue;
         use.standby_ns = m->volume_standby > 0 ? m->volume_standby : service->spec->volume_standby;
+        use.together = !use.per_slot && compose_shares_volume(service->spec, m);
         use.policy = policy_of(s, service, &use);
         struct volume_use *same = find_use(&uses, use.name);
 
@@ -181,10 +189,37 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
     return uses;
 }
 
+/* An anonymous volume gets a standby copy if another volume of its task has one, because it would
+ * otherwise block their failover. */
+static void add_anonymous(const struct store *s, const Skep__Service *service,
+                          const Skep__ReplicaVolume *v, struct volume_uses *uses)
+{
+    static const Skep__Mount unnamed = SKEP__MOUNT__INIT;
+    struct volume_use use = { .name = v->name,
+                              .mount = &unnamed,
+                              .standby_ns = service->spec->volume_standby,
+                              .per_slot = true,
+                              .writes = true,
+                              .anonymous = true };
+
+    for (size_t i = 0; i < uses->count; i++)
+        merge_settings(&uses->items[i], &use.policy, &use.standby_ns);
+    use.policy = policy_of(s, service, &use);
+    uses->items[uses->count++] = use;
+}
+
 struct volume_uses volume_uses_of_slot(struct arena *a, const struct store *s,
                                        const Skep__Service *service, uint64_t slot)
 {
-    return uses_of(a, s, service, service->spec, slot);
+    struct volume_uses uses = uses_of(a, s, service, service->spec, slot);
+
+    for (size_t i = 0; i < service->n_volumes; i++) {
+        const Skep__ReplicaVolume *v = service->volumes[i];
+
+        if (v->slot == slot && v->generation == service->spec->task->volume_generation)
+            add_anonymous(s, service, v, &uses);
+    }
+    return uses;
 }
 
 struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, const Skep__Task *t)
@@ -197,7 +232,14 @@ struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, c
         return (struct volume_uses){ 0 };
     removed.id = t->service_id;
     removed.spec = r->spec;
-    return uses_of(a, s, service != NULL ? service : &removed, r->spec, t->slot);
+    struct volume_uses uses = uses_of(a, s, service != NULL ? service : &removed, r->spec, t->slot);
+    for (size_t i = 0; service != NULL && i < service->n_volumes; i++) {
+        const Skep__ReplicaVolume *v = service->volumes[i];
+
+        if (anonymous_is_of_replica(v, t) && anonymous_is_mounted(t, v->name))
+            add_anonymous(s, service, v, &uses);
+    }
+    return uses;
 }
 
 bool volume_fresh_by_age(const struct store *s, const Skep__Service *service)
@@ -262,8 +304,9 @@ bool volume_is_sidecar(const Skep__Service *service, uint64_t slot)
 {
     const Skep__ServiceSpec *spec = service->spec;
 
-    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && volume_spec_may_bind(spec) &&
-           spec->task->network_of[0] != '\0' && slot != 0 && slot <= spec->replicated->replicas;
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+           volume_service_may_bind(service) && spec->task->network_of[0] != '\0' && slot != 0 &&
+           slot <= spec->replicated->replicas;
 }
 
 const Skep__Service *volume_next_sidecar(const struct store *s, const Skep__Service *owner,

@@ -1,8 +1,9 @@
 /* Relates services and tasks to Volume objects, for all cores. Pure.
  *
  * A mount is "node-bound" when it names a volume whose data is on one host's disk. These are not:
- * anonymous volumes, volumes of other drivers, local volumes with a type or device option (NFS,
- * CIFS, tmpfs, a bound folder), and volumes whose name depends on the node or on the task's id. */
+ * anonymous volumes outside Compose projects, volumes of other drivers, local volumes with a type
+ * or device option (NFS, CIFS, tmpfs, a bound folder), and volumes whose name depends on the node
+ * or on the task's id. */
 #ifndef SKEP_MANAGERD_STORE_VOLUME_USE_H
 #define SKEP_MANAGERD_STORE_VOLUME_USE_H
 
@@ -24,6 +25,8 @@ struct volume_use {
     int64_t standby_ns;        /* 0: no standby copy */
     bool per_slot;             /* the name depends on the slot */
     bool writes;
+    bool anonymous;
+    bool together; /* the service's replicas share it, and so run on one node */
 };
 struct volume_uses {
     struct volume_use *items;
@@ -33,6 +36,7 @@ struct volume_uses {
 /* Tell quickly whether a mount, or any mount of a spec, may be node-bound; false is certain. */
 bool volume_mount_may_bind(const Skep__Mount *m);
 bool volume_spec_may_bind(const Skep__ServiceSpec *spec);
+bool volume_service_may_bind(const Skep__Service *service); /* also by an anonymous volume */
 /* Return the node-bound volumes of a slot under the service's current spec, or of a task under its
  * own revision; each name once. The service's current spec decides the policy in both cases. */
 struct volume_uses volume_uses_of_slot(struct arena *a, const struct store *s,

@@ -193,6 +193,10 @@ int plan_check_target(const struct plan *p, const Skep__Node *node, struct err *
     for (size_t i = 0; i < p->volume_count; i++) {
         const char *name = volume_name(p->volumes[i]);
 
+        if (p->volumes[i]->anonymous && level_of_node(node) < LEVEL_5)
+            return err_set(e, ERR_PRECONDITION,
+                           "the agent of node %s is too old to keep anonymous volumes; upgrade it",
+                           host);
         if (name_is_taken(p, i, node) && !may_stay_behind(p, i))
             return err_set(e, ERR_EXISTS,
                            "node %s has another volume named %s; remove it with 'ctl volume rm "

@@ -126,8 +126,8 @@ static double measure_raw(void)
     run_until(raw_is_done);
     to_ns = clock_now_ns();
     for (unsigned i = 0; i < REPLICAS; i++)
-        ASSERT(container_remove(engine, raw.ids[i], (struct docker_reply){ raw_removed, NULL },
-                                &e) != NULL);
+        ASSERT(container_remove(engine, raw.ids[i], true,
+                                (struct docker_reply){ raw_removed, NULL }, &e) != NULL);
     run_until(raw_is_removed);
     return REPLICAS * 1e9 / (double)(to_ns - from_ns);
 }

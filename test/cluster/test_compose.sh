@@ -5,11 +5,9 @@
 # seconds: 180
 # shellcheck disable=SC2016 # the containers' shells expand these variables
 . "$(dirname "$0")/lib/test.sh"
+. "$here/lib/project.sh"
 dir=/run/compose-test/app # only m1 has it
 
-in_project() { lab exec m1 env -C $dir "$@"; }
-compose() { in_project timeout 240 ctl compose "$@"; }
-put() { in_project sh -c 'cat >"$1"' sh "$1"; }
 versions() { ctl service ls -q --filter label=com.docker.stack.namespace=app | xargs lab ctl service inspect --format '{{.Spec.Name}} {{.Version.Index}}'; }
 secrets() { ctl secret ls --filter label=com.docker.stack.namespace=app --format '{{.Name}}'; }
 state() { versions && secrets | xargs lab ctl secret inspect --format '{{.Spec.Name}} {{.Version.Index}}'; }

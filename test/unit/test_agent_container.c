@@ -648,7 +648,7 @@ START_TEST(volumes_take_paths_of_the_host)
     ck_assert_ptr_nonnull(strstr(plan.volumes[0], "\"Driver\":\"local\""));
     ck_assert_ptr_nonnull(strstr(plan.volumes[0], v->device));
     ck_assert_uint_eq(plan.volume_name_count, 1);
-    ck_assert_str_eq(plan.volume_names[0], "data");
+    ck_assert_str_eq(plan.volume_names[0].name, "data");
     for (size_t i = 0; i < plan.bind_count; i++) {
         size_t at = strlen(paths);
 

@@ -6,10 +6,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/level.h"
 #include "ctl/commands.h"
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/pack.h"
+#include "ctl/compose/ties.h"
 #include "test/lib/tmpdir.h"
 
 static struct ctl c;
@@ -17,6 +19,7 @@ static char *dir, *said;
 static size_t said_size;
 static struct objects nodes, services;
 static struct binds_cluster cluster;
+static const struct objects nothing;
 static struct stack_plan plan;
 static struct err e;
 
@@ -54,6 +57,7 @@ static Skep__Node *add_node(const char *hostname, const char *id)
     o->node->description = NEW(Skep__NodeDescription, node_description);
     o->node->description->hostname = arena_strdup(&c.arena, hostname);
     o->node->description->engine = NEW(Skep__EngineDescription, engine_description);
+    o->node->description->feature_level = LEVEL_NEWEST;
     LIST_ADD(&c.arena, nodes.count, nodes.items, o);
     return o->node;
 }
@@ -65,7 +69,11 @@ static void setup(void)
     c = (struct ctl){ .out = open_memstream(&said, &said_size) };
     c.err = c.out;
     nodes = services = (struct objects){ 0 };
-    cluster = (struct binds_cluster){ &nodes, &services, add_node("m1", "m1id"), NULL };
+    cluster = (struct binds_cluster){ .nodes = &nodes,
+                                      .services = &services,
+                                      .tasks = &nothing,
+                                      .volumes = &nothing,
+                                      .here = add_node("m1", "m1id") };
     (void)add_node("w1", "w1id");
     ck_assert_int_eq(mkdir(path_of("site"), 0755), 0);
     put("site/index", "hello", 0644);
@@ -93,13 +101,17 @@ static int place(const char *a, const char *b)
 
     put("compose.yaml",
         arena_printf(&c.arena,
-                     "services:\n  a: {image: x, %s}\n  b: {image: x, %s}\nvolumes: {v: }\n", a, b),
+                     "services:\n  a: {image: x, %s}\n  b: {image: x, %s}\nvolumes: {v: , memory: "
+                     "{driver_opts: {type: tmpfs, device: tmpfs}}}\n",
+                     a, b),
         0644);
     strings_add(&c.arena, &o.files, path_of("compose.yaml"));
     plan = (struct stack_plan){ 0 };
     ck_assert_msg(project_load(&c, &o, &p, &e) == 0 && project_plan(&p, &plan, &e) == 0, "%s",
                   e.message);
     int rc = binds_place(&p, &cluster, &plan, &e);
+    if (rc == 0)
+        rc = ties_place(&p, &cluster, &plan, &e);
 
     ck_assert_int_eq(fflush(c.out), 0);
     return rc;
@@ -150,7 +162,7 @@ static const struct {
     { "volumes: ['./pipe:/d:ro']", "", "m1id", "", 0, "./pipe is a socket, pipe or device" },
     { "volumes: ['../other:/d:ro']", "", "m1id", "", 0, "/other is outside the project" },
     { "volumes: ['./out:/d:ro']", "", "m1id", "", 0, "./out is a link that leads out of the project" },
-    { "volumes: ['/etc/localtime:/etc/localtime:ro', '/var/run/docker.sock:/s']", "", "", "", 0, "" },
+    { "volumes: ['/etc/localtime:/etc/localtime:ro', '/var/run/docker.sock:/s']", "", "", "", 0, "only on a manager" },
     { "volumes: ['/srv/cache:/d'], deploy: {mode: global}", "", "", "", 0, "" },
     { "volumes: ['./site/uploads:/u']", "volumes: ['./site:/s:ro']", "m1id", "m1id", 0, "b is bound to m1: ./site is written to by a" },
     { "volumes: ['./data:/d', 'v:/v']", "volumes: ['v:/v']", "m1id", "m1id", 0, "b is bound to m1: it shares the volume app_v with a" },
@@ -231,6 +243,52 @@ START_TEST(a_file_of_this_host_is_not_made_a_folder_on_another)
 }
 END_TEST
 
+START_TEST(another_checkout_cannot_change_a_folder)
+{
+    ck_assert_int_eq(place("volumes: ['/home/ann/data:/d']", ""), 0);
+    deploy();
+    ck_assert_int_eq(place("volumes: ['/home/ben/data:/d']", ""), 0);
+    for (size_t i = 0; i < services.count; i++) {
+        Skep__Annotations *n = services.items[i]->service->spec->annotations;
+
+        kv_set(&c.arena, &n->n_labels, &n->labels, BINDS_LABEL_DIR, "/srv/app");
+    }
+    ck_assert_int_eq(place("volumes: ['/home/ann/data:/d']", ""), 0);
+    ck_assert_int_eq(place("volumes: ['/home/ben/data:/d']", ""), -ERR_PRECONDITION);
+    ck_assert_ptr_nonnull(strstr(e.message, "run the command in /srv/app"));
+}
+END_TEST
+
+START_TEST(a_forwarded_socket_is_not_this_host)
+{
+    cluster.forwarded = true;
+    ck_assert_int_eq(place("volumes: ['./app.conf:/c']", ""), 0);
+    ck_assert_str_eq(node_of("a"), "m1id");
+    ck_assert_ptr_nonnull(strstr(said, "./app.conf is not copied from this host"));
+}
+END_TEST
+
+START_TEST(the_users_of_a_tmpfs_volume_run_together)
+{
+    ck_assert_int_eq(place("volumes: ['memory:/m']", "volumes: ['memory:/m']"), 0);
+    ck_assert_str_eq(node_of("a"), "m1id");
+    ck_assert_str_eq(node_of("b"), "m1id");
+}
+END_TEST
+
+START_TEST(a_proxy_is_placed_where_it_sees_all_hosts)
+{
+    static const char proxy[] = "volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']";
+
+    ck_assert_int_eq(place(proxy, ""), 0);
+    ck_assert_ptr_nonnull(strstr(said, "but no manager takes tasks"));
+    nodes.items[0]->node->role = SKEP__NODE_ROLE__ROLE_MANAGER;
+    ck_assert_int_eq(place(proxy, ""), 0);
+    ck_assert_uint_eq(task_of("a")->placement->n_constraints, 1);
+    ck_assert_str_eq(task_of("a")->placement->constraints[0]->value, "manager");
+}
+END_TEST
+
 START_TEST(a_host_that_runs_no_tasks_needs_the_node_option)
 {
     if (_i == 0)
@@ -253,6 +311,10 @@ int main(void)
     tcase_add_loop_test(tc, binds_travel_or_stay, 0, ARRAY_LEN(cases));
     tcase_add_test(tc, a_file_keeps_its_mode_and_a_folder_its_layout);
     tcase_add_test(tc, a_service_stays_with_its_folder);
+    tcase_add_test(tc, another_checkout_cannot_change_a_folder);
+    tcase_add_test(tc, a_forwarded_socket_is_not_this_host);
+    tcase_add_test(tc, the_users_of_a_tmpfs_volume_run_together);
+    tcase_add_test(tc, a_proxy_is_placed_where_it_sees_all_hosts);
     tcase_add_test(tc, a_file_of_this_host_is_not_made_a_folder_on_another);
     tcase_add_loop_test(tc, a_host_that_runs_no_tasks_needs_the_node_option, 0, 2);
     suite_add_tcase(s, tc);

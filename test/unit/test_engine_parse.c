@@ -354,9 +354,9 @@ START_TEST(volumes_are_local_or_remote)
 
     ck_assert_int_eq(volume_list_parse("{}", 2, &list, NULL), -ERR_PROTO);
     ck_assert_int_eq(volume_list_parse(body, strlen(body), &list, NULL), 0);
-    ck_assert_uint_eq(list.count, 3);
-    ck_assert(!list.items[0].remote && list.items[1].remote && list.items[2].remote);
-    ck_assert_str_eq(list.items[0].folder, "/v");
+    ck_assert_uint_eq(list.count, 4);
+    ck_assert(!list.items[1].remote && list.items[2].remote && list.items[3].remote);
+    ck_assert_str_eq(list.items[1].folder, "/v");
     volume_list_deinit(&list);
 }
 END_TEST

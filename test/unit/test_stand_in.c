@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agentd/worker/container.h"
+#include "common/compose_rules.h"
 
 static const struct container_node node = {
     .cluster_id = "cluster1",

@@ -266,12 +266,21 @@ static void ask_managers(struct context *c, const json_t *list, struct known *k)
     index_known(k, &networks);
 }
 
+static const char *task_id_of(const json_t *labels, const json_t *name)
+{
+    const char *heir = task_name_heir(json_string_value(name), text_of(labels, LABEL_TASK_NAME));
+
+    if (text_of(labels, LABEL_ATTACHED_TO)[0] != '\0')
+        return text_of(labels, LABEL_ATTACHED);
+    return heir != NULL ? heir : text_of(labels, LABEL_TASK);
+}
+
 static void show_listed(struct context *c, json_t *o, const struct known *k)
 {
     const json_t *labels = json_object_get(o, "Labels");
     const char *to = text_of(labels, LABEL_ATTACHED_TO);
     const Skep__Task *t =
-        known_task(k, text_of(labels, to[0] != '\0' ? LABEL_ATTACHED : LABEL_TASK));
+        known_task(k, task_id_of(labels, json_array_get(json_object_get(o, "Names"), 0)));
 
     drop_mounts(json_object_get(o, "Mounts"), "Destination");
     if (to[0] != '\0' && strcmp(text_of(o, "State"), "running") == 0)
@@ -304,7 +313,7 @@ void attached_show_inspected(struct api_request *r, json_t *o)
 {
     const json_t *labels = json_object_get(json_object_get(o, "Config"), "Labels");
     const char *to = text_of(labels, LABEL_ATTACHED_TO);
-    const char *id = text_of(labels, to[0] != '\0' ? LABEL_ATTACHED : LABEL_TASK);
+    const char *id = task_id_of(labels, json_object_get(o, "Name"));
     const Skep__Task *t = NULL; /* stays NULL when the container does not run */
     Skep__Object *task = NULL;
     struct known k = { 0 };

@@ -15,8 +15,6 @@
 #include "ctl/stack/stack.h"
 
 /* Compose's labels, which every service and container of a project has. */
-#define PROJECT_LABEL "com.docker.compose.project"
-#define PROJECT_LABEL_SERVICE "com.docker.compose.service" /* the service's name in the file */
 
 /* What the command line says. Members that are NULL or empty have Compose's defaults, which include
  * the COMPOSE_* variables. */

@@ -1,0 +1,335 @@
+#include "ctl/compose/foreign.h"
+
+#include <string.h>
+
+#include "common/level.h"
+#include "common/text.h"
+#include "ctl/client/engine.h"
+#include "ctl/compose/deployed.h"
+#include "ctl/compose/pulled.h"
+#include "ctl/ops/service.h"
+#include "ctl/show/terminal.h"
+
+enum { ANSWER_MS = 5000, NODES_ASKED_MAX = 32 };
+
+struct foreign_container {
+    const char *id, *name, *service;
+    const char *image, *image_id;
+    uint64_t number;
+    bool runs, one_off;
+    size_t volume_count;
+    Skep__KeyValue **volumes; /* the anonymous ones, by their paths */
+};
+
+static const char *text_of(const json_t *o, const char *key)
+{
+    const char *text = json_string_value(json_object_get(o, key));
+
+    return text != NULL ? text : "";
+}
+
+static const char *project_filter(const struct project *p)
+{
+    struct arena *a = &p->ctl->arena;
+
+    return engine_quote(a, arena_printf(a, "{\"label\":[\"" PROJECT_LABEL "=%s\"]}", p->name));
+}
+
+/* Returns NULL if the engine cannot be asked. */
+static json_t *engine_get(struct ctl *c, const Skep__Node *node, const char *path)
+{
+    const struct engine_request r = {
+        .node = node->id, .method = "GET", .path = path, .limit_ms = ANSWER_MS
+    };
+    json_t *answer = NULL;
+
+    return engine_json(c->client, &r, &answer, NULL) == 0 ? answer : NULL;
+}
+
+/* ---- finding ---- */
+
+static void add_container(struct foreign *f, const json_t *o)
+{
+    struct arena *a = &f->project->ctl->arena;
+    const json_t *labels = json_object_get(o, "Labels"), *mounts = json_object_get(o, "Mounts");
+    const char *name = json_string_value(json_array_get(json_object_get(o, "Names"), 0));
+    const char *state = text_of(o, "State");
+    struct foreign_container *k = ARENA_NEW(a, struct foreign_container);
+
+    k->id = engine_quote(a, text_of(o, "Id"));
+    k->name = name != NULL ? terminal_line(a, arena_strdup(a, name + strspn(name, "/"))) : k->id;
+    k->service = arena_strdup(a, text_of(labels, PROJECT_LABEL_SERVICE));
+    k->image = arena_strdup(a, text_of(o, "Image"));
+    k->image_id = engine_quote(a, text_of(o, "ImageID"));
+    k->runs =
+        strcmp(state, "exited") != 0 && strcmp(state, "created") != 0 && strcmp(state, "dead") != 0;
+    k->one_off = strcmp(text_of(labels, COMPOSE_LABEL_ONE_OFF), "True") == 0;
+    if (text_parse_u64(text_of(labels, "com.docker.compose.container-number"), &k->number, NULL) <
+            0 ||
+        k->number == 0)
+        k->number = 1;
+    for (size_t i = 0; i < json_array_size(mounts); i++) {
+        const json_t *mount = json_array_get(mounts, i);
+
+        if (volume_name_is_random(text_of(mount, "Name")))
+            kv_set(a, &k->volume_count, &k->volumes, arena_strdup(a, text_of(mount, "Destination")),
+                   arena_strdup(a, text_of(mount, "Name")));
+    }
+    if (f->dir[0] == '\0')
+        f->dir = arena_strdup(a, text_of(labels, PROJECT_LABEL ".working_dir"));
+    LIST_ADD(a, f->count, f->containers, k);
+}
+
+/* Returns whether the node has containers of the project. On a node that cannot be asked, the agent
+ * still keeps tasks off the volumes of such containers. */
+static bool ask_node(struct foreign *f, const Skep__Node *node)
+{
+    struct ctl *c = f->project->ctl;
+    json_t *list = engine_get(
+        c, node,
+        arena_printf(&c->arena, "/containers/json?all=1&filters=%s", project_filter(f->project)));
+    size_t before = f->count;
+
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *o = json_array_get(list, i);
+
+        if (json_object_get(json_object_get(o, "Labels"), STACK_LABEL) == NULL)
+            add_container(f, o);
+    }
+    json_decref(list);
+    return f->count > before;
+}
+
+int foreign_find(struct foreign *f, const struct objects *nodes, const Skep__Node *here,
+                 bool take_over, struct err *e)
+{
+    f->dir = "";
+    for (size_t i = 0; i < nodes->count; i++) {
+        const Skep__Node *n = nodes->items[i]->node;
+        bool asked = take_over || nodes->count <= NODES_ASKED_MAX ||
+                     (here != NULL && strcmp(here->id, n->id) == 0);
+
+        if (!asked || n->status == NULL || n->status->state != SKEP__NODE_STATE__NODE_READY ||
+            !ask_node(f, n))
+            continue;
+        if (f->node != NULL)
+            return err_set(e, ERR_PRECONDITION,
+                           "docker compose has containers of this project on both %s and %s; run "
+                           "'docker compose down' on the host whose data you do not want",
+                           node_name(f->node), node_name(n));
+        f->node = n;
+    }
+    if (f->node == NULL || take_over)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "docker compose has containers of this project on %.40s, such as %.50s; 'ctl "
+                   "compose up --take-over' replaces them and keeps the data in their volumes",
+                   node_name(f->node), f->containers[0]->name);
+}
+
+/* ---- adopting ---- */
+
+static const Skep__ServiceSpec *planned(const struct stack_plan *plan, const char *service)
+{
+    for (size_t i = 0; i < plan->services.count; i++) {
+        if (strcmp(compose_name(plan->services.items[i]), service) == 0)
+            return plan->services.items[i];
+    }
+    return NULL;
+}
+
+/* Compose leaves gaps in the numbers of replicas, whereas slots begin at 1 and have none. */
+static uint64_t slot_of(const struct foreign *f, const struct foreign_container *k)
+{
+    uint64_t slot = 1;
+
+    for (size_t i = 0; i < f->count; i++) {
+        const struct foreign_container *other = f->containers[i];
+
+        if (!other->one_off && strcmp(other->service, k->service) == 0 && other->number < k->number)
+            slot++;
+    }
+    return slot;
+}
+
+static void adopt_volumes(const struct foreign *f, const struct foreign_container *k,
+                          const Skep__ServiceSpec *spec, struct deployment *d)
+{
+    struct ctl *c = f->project->ctl;
+    const Skep__Service *there = deployment_find(d, spec->annotations->name);
+
+    for (size_t i = 0; compose_keeps_replicas(spec) && i < k->volume_count; i++) {
+        struct adopted_volume *v = ARENA_NEW(&c->arena, struct adopted_volume);
+
+        v->service = spec->annotations->name;
+        skep__replica_volume__init(&v->record);
+        v->record.slot = spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ? 0 : slot_of(f, k);
+        v->record.node_id = f->node->id;
+        v->record.target = k->volumes[i]->key;
+        v->record.name = k->volumes[i]->value;
+        if (there == NULL)
+            LIST_ADD(&c->arena, d->adopted_count, d->adopted, v);
+    }
+}
+
+/* A service that exists has anonymous volumes of its own, unless an earlier take-over created it.
+ */
+static bool has_other_volumes(const Skep__Service *there, const struct foreign_container *k)
+{
+    for (size_t i = 0; there != NULL && k->volume_count > 0 && i < there->n_volumes; i++) {
+        if (strcmp(there->volumes[i]->name, k->volumes[0]->value) == 0)
+            return false;
+    }
+    return there != NULL && k->volume_count > 0;
+}
+
+/* Keeps the version that has written the data: a tag such as `latest` may have moved on since. */
+static void adopt_image(const struct foreign *f, const struct foreign_container *k,
+                        const Skep__ServiceSpec *spec, struct pulled *pulled)
+{
+    struct ctl *c = f->project->ctl;
+    const struct project_service *s = project_find(f->project, k->service);
+    const char *asked = spec->task->container->image;
+
+    if (s->build != NULL || strcmp(k->image, s->image) != 0 || strchr(asked, '@') != NULL)
+        return;
+    json_t *image = engine_get(c, f->node, arena_printf(&c->arena, "/images/%s/json", k->image_id));
+    const json_t *digests = json_object_get(image, "RepoDigests");
+    const char *tagged = image_short(asked);
+    for (size_t i = 0; i < json_array_size(digests); i++) {
+        const char *text = json_string_value(json_array_get(digests, i));
+        const char *digest = text != NULL ? strchr(text, '@') : NULL;
+
+        if (digest != NULL && strncmp(tagged, text, (size_t)(digest - text)) == 0 &&
+            tagged[digest - text] == ':')
+            pulled_set(pulled,
+                       &(struct image){ .asked = asked,
+                                        .name = arena_printf(&c->arena, "%s%s", asked, digest) },
+                       c->now_ns);
+    }
+    json_decref(image);
+}
+
+static int check_container(const struct foreign *f, const struct foreign_container *k,
+                           const struct deployment *d, struct err *e)
+{
+    const Skep__ServiceSpec *spec = planned(&d->plan, k->service);
+
+    if (k->one_off && k->runs)
+        return err_set(e, ERR_PRECONDITION,
+                       "the command in container %.60s on %s still runs; wait for it, or stop it",
+                       k->name, node_name(f->node));
+    if (k->one_off)
+        return 0;
+    if (spec == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "container %.60s on %s belongs to no service that this command starts; name "
+                       "no services and enable its profile, or remove it with 'docker rm'",
+                       k->name, node_name(f->node));
+    if (has_other_volumes(deployment_find(d, spec->annotations->name), k))
+        return err_set(e, ERR_PRECONDITION,
+                       "service %.40s and container %.50s have different anonymous volumes; remove "
+                       "the one whose data you do not want, with 'ctl compose down' or 'docker rm'",
+                       k->service, k->name);
+    return 0;
+}
+
+int foreign_adopt(const struct foreign *f, struct deployment *d, struct err *e)
+{
+    struct ctl *c = f->project->ctl;
+    struct pulled pulled;
+
+    if (f->node == NULL)
+        return 0;
+    if (f->node->description == NULL || f->node->description->feature_level < LEVEL_5)
+        return err_set(e, ERR_PRECONDITION, "--take-over needs agentd 0.4.0 or later on %s",
+                       node_name(f->node));
+    if (f->node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "the project's data is on %s, which takes no tasks; make that node active first",
+            node_name(f->node));
+    int rc = cluster_need_level(ctl_context(c), LEVEL_5, "--take-over", e);
+    for (size_t i = 0; rc == 0 && i < f->count; i++)
+        rc = check_container(f, f->containers[i], d, e);
+    if (rc == 0)
+        rc = pulled_read(c, f->project->name, &pulled, e);
+    for (size_t i = 0; rc == 0 && i < f->count; i++) {
+        const struct foreign_container *k = f->containers[i];
+        const Skep__ServiceSpec *spec = planned(&d->plan, k->service);
+
+        if (k->one_off || spec == NULL)
+            continue;
+        (void)fprintf(c->err, "%s takes over from container %s on %s\n", k->service, k->name,
+                      node_name(f->node));
+        adopt_volumes(f, k, spec, d);
+        adopt_image(f, k, spec, &pulled);
+    }
+    return rc < 0 ? rc : pulled_write(&pulled, e);
+}
+
+/* ---- ending ---- */
+
+static int stop_container(const struct foreign *f, const struct foreign_container *k, struct err *e)
+{
+    struct ctl *c = f->project->ctl;
+    const struct engine_request update = {
+        .node = f->node->id,
+        .method = "POST",
+        .path = arena_printf(&c->arena, "/containers/%s/update", k->id),
+        .body = json_pack("{s{ss}}", "RestartPolicy", "Name", "no")
+    };
+    const struct engine_request stop = { .node = f->node->id,
+                                         .method = "POST",
+                                         .path = arena_printf(&c->arena, "/containers/%s/stop",
+                                                              k->id) };
+
+    (void)fprintf(c->out, "Stopping container %s\n", k->name);
+    int rc = engine_json(c->client, &update, NULL, e);
+    if (rc == 0)
+        rc = engine_json(c->client, &stop, NULL, e);
+    return rc < 0 ? err_wrap(e, rc, "cannot stop container %.60s", k->name) : 0;
+}
+
+int foreign_stop(const struct foreign *f, const struct stack_plan *plan, struct err *e)
+{
+    int rc = 0;
+
+    for (size_t i = plan->services.count; i-- > 0;) {
+        for (size_t k = 0; rc == 0 && k < f->count; k++) {
+            if (!f->containers[k]->one_off &&
+                strcmp(f->containers[k]->service, compose_name(plan->services.items[i])) == 0)
+                rc = stop_container(f, f->containers[k], e);
+        }
+    }
+    return rc;
+}
+
+int foreign_remove(const struct foreign *f, struct err *e)
+{
+    if (f->node == NULL)
+        return 0;
+    struct ctl *c = f->project->ctl;
+    struct engine_request r = { .node = f->node->id, .method = "DELETE" };
+
+    for (size_t i = 0; i < f->count; i++) {
+        r.path = arena_printf(&c->arena, "/containers/%s", f->containers[i]->id);
+        int rc = engine_json(c->client, &r, NULL, e);
+        if (rc < 0 && rc != -ERR_NOT_FOUND)
+            return err_wrap(e, rc, "cannot remove container %.60s", f->containers[i]->name);
+    }
+    json_t *networks = engine_get(
+        c, f->node, arena_printf(&c->arena, "/networks?filters=%s", project_filter(f->project)));
+    for (size_t i = 0; i < json_array_size(networks); i++) {
+        const json_t *o = json_array_get(networks, i);
+        struct err why = { 0 };
+
+        r.path = arena_printf(&c->arena, "/networks/%s", engine_quote(&c->arena, text_of(o, "Id")));
+        if (json_object_get(json_object_get(o, "Labels"), STACK_LABEL) == NULL &&
+            engine_json(c->client, &r, NULL, &why) < 0)
+            (void)fprintf(c->err, "A network of docker compose stays on %s: %s\n",
+                          node_name(f->node), why.message);
+    }
+    json_decref(networks);
+    return 0;
+}

@@ -1,0 +1,226 @@
+/* Passes what Compose keeps from a replica's task to its next: the anonymous volumes
+ * (managerd/store/anonymous.h), and the container itself unless the spec needs a new one. */
+#include <string.h>
+
+#include "common/compose_rules.h"
+#include "common/message.h"
+#include "managerd/orchestrator/internal.h"
+#include "managerd/store/anonymous.h"
+#include "managerd/store/levels.h"
+
+static bool applies(const struct pass *p)
+{
+    return compose_keeps_replicas(p->service->spec) && level_of_cluster(p->env->store) >= LEVEL_5;
+}
+
+static const Skep__ServiceSpec *spec_of(const struct pass *p, const Skep__Task *t)
+{
+    const Skep__Revision *r = store_task_revision(p->env->store, t);
+
+    return r != NULL ? r->spec : p->service->spec;
+}
+
+/* ---- recording volumes ---- */
+
+static bool may_start(const Skep__Task *t)
+{
+    return t->desired_state > SKEP__TASK_STATE__TASK_READY && !task_unassigned(t);
+}
+
+static bool record_task(struct pass *p, const Skep__Task *t, Skep__Service *service)
+{
+    bool added = false;
+
+    for (size_t i = 0; i < t->status->n_volumes; i++) {
+        Skep__ReplicaVolume v = SKEP__REPLICA_VOLUME__INIT;
+
+        v.slot = t->slot;
+        v.node_id = t->node_id;
+        v.generation = spec_of(p, t)->task->volume_generation;
+        v.target = t->status->volumes[i]->key;
+        v.name = t->status->volumes[i]->value;
+        if (!anonymous_add(p->env->store, &p->o->scratch, service, &v))
+            continue;
+        anonymous_claim(p->env, service, &v, p->tx);
+        added = true;
+    }
+    return added;
+}
+
+/* Returns the slot's newest task whose container has run. */
+static const Skep__Task *last_started(const struct slot *s)
+{
+    for (size_t i = s->task_count; i-- > 0;) {
+        if (s->tasks[i]->running_at != 0 || s->tasks[i]->status->n_volumes > 0)
+            return s->tasks[i];
+    }
+    return NULL;
+}
+
+static bool record_slot(struct pass *p, const struct slot *s, Skep__Service *service)
+{
+    const Skep__Task *t = last_started(s);
+
+    if (t == NULL || !record_task(p, t, service))
+        return false;
+    /* A successor that was created before these volumes were known would start without them. */
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (s->tasks[i]->attempt > t->attempt && !may_start(s->tasks[i]))
+            pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_REMOVE);
+    }
+    return true;
+}
+
+/* Tells whether v's replica runs its current spec without v: after `up -V`, or because the image or
+ * the file no longer declares it. An agent that is too old to report volumes proves nothing. */
+static bool is_left(struct pass *p, const Skep__ReplicaVolume *v)
+{
+    if (v->slot == 0 && store_node(p->env->store, v->node_id) == NULL)
+        return true;
+    for (size_t i = 0; i < p->slot_count; i++) {
+        const struct slot *s = &p->slots[i];
+        const Skep__Task *t = slot_newest(s);
+
+        if (!anonymous_is_of_replica(v, t))
+            continue;
+        for (size_t k = 0; k < t->status->n_volumes; k++) {
+            if (strcmp(t->status->volumes[k]->value, v->name) == 0)
+                return false;
+        }
+        const Skep__Node *node = store_node(p->env->store, t->node_id);
+        return t == last_started(s) && !service_task_stale(p, t) && node != NULL &&
+               level_of_node(node) >= LEVEL_5;
+    }
+    return v->generation != p->service->spec->task->volume_generation;
+}
+
+/* Drops the records of volumes that were left, but not while a rollback may still need them. The
+ * volumes themselves stay. */
+static bool forget_left(struct pass *p, Skep__Service *service)
+{
+    const Skep__UpdateStatus *u = service->update_status;
+    size_t before = service->n_volumes, count = 0;
+
+    if (before == 0 || u == NULL || u->state != SKEP__UPDATE_STATUS__STATE__COMPLETED)
+        return false;
+    Skep__ReplicaVolume **kept = arena_array(&p->o->scratch, before, sizeof(Skep__ReplicaVolume *));
+    for (size_t i = 0; i < before; i++) {
+        if (!is_left(p, service->volumes[i]))
+            kept[count++] = service->volumes[i];
+    }
+    service->volumes = kept;
+    service->n_volumes = count;
+    return count != before;
+}
+
+bool inherit_record(struct pass *p)
+{
+    Skep__Service service = *p->service;
+    bool changed = false;
+
+    if (!applies(p))
+        return false;
+    slots_gather(p, service_per_node(p->service));
+    for (size_t i = 0; i < p->slot_count && pass_room(p); i++)
+        changed |= record_slot(p, &p->slots[i], &service);
+    if (!changed && !forget_left(p, &service))
+        return false;
+    store_tx_update(p->tx, &service.base, service.meta->version, 0);
+    p->changed = true;
+    return true;
+}
+
+/* ---- containers ---- */
+
+/* Returns a copy of the spec without what can change while a container stays. The agent writes the
+ * files of secrets and configs again, so their versions do not count. */
+static const ProtobufCMessage *container_part(struct arena *a, const Skep__TaskSpec *spec)
+{
+    Skep__TaskSpec *t = (Skep__TaskSpec *)message_clone_arena(a, &spec->base);
+    Skep__ContainerSpec *c = t->container;
+    char *none = arena_strdup(a, "");
+
+    t->force_update -= t->restart_count;
+    t->restart_count = 0;
+    t->placement = NULL;
+    c->registry_auth = none;
+    for (size_t i = 0; i < c->n_secrets; i++)
+        c->secrets[i]->secret_id = c->secrets[i]->secret_name = none;
+    for (size_t i = 0; i < c->n_configs; i++)
+        c->configs[i]->config_id = c->configs[i]->config_name = none;
+    return &t->base;
+}
+
+static bool container_fits(const struct pass *p, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__ServiceSpec *was = spec_of(p, t), *now = p->service->spec;
+
+    return t->spec_version == p->service->meta->spec_version ||
+           (compose_keeps_replicas(was) &&
+            message_equal(container_part(&a, was->task), container_part(&a, now->task)) &&
+            message_equal((const ProtobufCMessage *)was->endpoint,
+                          (const ProtobufCMessage *)now->endpoint));
+}
+
+bool inherit_restarts(const struct pass *p)
+{
+    uint64_t count = p->service->spec->task->restart_count;
+    struct store_iter it;
+
+    for (const Skep__Task *t = count > 0 ? store_service_tasks(p->env->store, p->service_id, &it)
+                                         : NULL;
+         t != NULL; t = store_iter_next(&it)) {
+        if (!task_dead(t) && spec_of(p, t)->task->restart_count != count && container_fits(p, t))
+            return true;
+    }
+    return false;
+}
+
+static const Skep__Task *last_with_container(const struct slot *s)
+{
+    for (size_t i = s->task_count; i-- > 0;) {
+        const Skep__ContainerStatus *c = s->tasks[i]->status->container;
+
+        if (c != NULL && c->container_id[0] != '\0')
+            return s->tasks[i];
+    }
+    return NULL;
+}
+
+static const char *network_container(const Skep__Task *t)
+{
+    return t->network_owner != NULL ? t->network_owner->container_id : "";
+}
+
+static void pass_container(struct pass *p, const struct slot *s, Skep__Task *t)
+{
+    const Skep__Task *from = last_with_container(s);
+
+    if (from == NULL || from->desired_state >= SKEP__TASK_STATE__TASK_REMOVE || t->move != NULL ||
+        strcmp(network_container(from), network_container(t)) != 0 || !container_fits(p, from))
+        return;
+    if (t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && update_starts_first(p) && !task_dead(from))
+        return; /* the two tasks run side by side */
+    t->former_container_id = from->status->container->container_id;
+    t->former_node_id = from->node_id;
+}
+
+void inherit_fit_task(struct pass *p, const struct slot *s, Skep__Task *t)
+{
+    if (!applies(p))
+        return;
+    pass_container(p, s, t);
+    t->volumes = arena_array(&p->o->scratch, p->service->n_volumes + 1, sizeof(Skep__KeyValue *));
+    for (size_t i = 0; i < p->service->n_volumes; i++) {
+        const Skep__ReplicaVolume *v = p->service->volumes[i];
+        Skep__KeyValue mount = SKEP__KEY_VALUE__INIT;
+
+        if (!anonymous_is_of_replica(v, t) ||
+            v->generation != p->service->spec->task->volume_generation)
+            continue;
+        mount.key = v->target;
+        mount.value = v->name;
+        t->volumes[t->n_volumes++] = arena_dup(&p->o->scratch, &mount, sizeof(mount));
+    }
+}

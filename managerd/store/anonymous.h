@@ -1,0 +1,25 @@
+/* Keeps the anonymous volumes of a Compose project's replicas. Only an agent knows which volumes an
+ * image declares, so it reports those of each container. The leader records them in the service and
+ * claims them, and the replica's next task mounts them by name. Pure. */
+#ifndef SKEP_MANAGERD_STORE_ANONYMOUS_H
+#define SKEP_MANAGERD_STORE_ANONYMOUS_H
+
+#include "managerd/store/core.h"
+
+/* Leaves a service's record room for two specs of the largest size. */
+enum { ANONYMOUS_RECORDS_BYTES_MAX = 96 << 10 };
+
+/* Tells whether v belongs to the replica of t, in any generation. */
+bool anonymous_is_of_replica(const Skep__ReplicaVolume *v, const Skep__Task *t);
+/* Tells whether t was given the volume of this name, or has reported it. */
+bool anonymous_is_mounted(const Skep__Task *t, const char *name);
+
+/* Adds a record to `service`, which is a shallow copy, in place of the replica's record for the
+ * same path. Returns false if the record is invalid, known already, or one too many. */
+bool anonymous_add(const struct store *s, struct arena *a, Skep__Service *service,
+                   const Skep__ReplicaVolume *v);
+/* Claims the volume of a record that was just added. */
+void anonymous_claim(const struct core_env *env, const Skep__Service *service,
+                     const Skep__ReplicaVolume *record, struct store_tx *tx);
+
+#endif

@@ -1,0 +1,66 @@
+#!/bin/bash
+# Health checks and names in a Compose project: which unhealthy containers are stopped, and who gets traffic.
+# lab: -m 1 -w 2
+# seconds: 200
+. "$(dirname "$0")/lib/test.sh"
+. "$here/lib/project.sh"
+dir=/run/compose-health/well
+health_is() { [ "$(compose ps "$1" --format '{{.Health}}' | xargs)" = "$2" ]; }
+starts() { inside "$1" 'wc -l </starts'; }
+restarted() { [ "$(starts "$1")" -gt 1 ]; }
+replica() { compose exec -T --index "$1" web "${@:2}" </dev/null; }
+answers_are() { [ "$(inside client "for i in 1 2 3 4 5 6 7 8 9 10 11 12; do wget -qO- http://$1/name || echo failed; done" | sort -u | xargs)" = "$2" ]; }
+
+put compose.yaml <<'YAML'
+x-server: &server
+  image: busybox
+  init: true
+  restart: always
+  command: sh -c 'echo >>/starts; hostname >/tmp/name; [ -n "$$SICK" ] || touch /tmp/ok; exec httpd -f -h /tmp'
+  healthcheck: {test: test -e /tmp/ok, interval: 1s, retries: 2}
+services:
+  importing: {<<: *server, environment: [SICK=1]}
+  stateless: *server
+  db: {<<: *server, volumes: [/data]}
+  forced: {<<: *server, volumes: [/data], x-skep: {on_unhealthy: restart}}
+  web:
+    <<: *server
+    environment: [SICK]
+    healthcheck: {test: "wget -qO- http://web/ok", interval: 1s, retries: 2}
+    x-skep: {on_unhealthy: report}
+    deploy: {replicas: 2, update_config: {order: start-first}}
+  client: {image: busybox, init: true, command: sleep 999, depends_on: [importing]}
+YAML
+says "up reports a container that has never been healthy" "importing: runs, but is unhealthy" compose up -d
+refuses "up --wait fails for it" "importing cannot start: unhealthy.*keeps running" compose up -d --wait importing
+check "its name answers" inside client 'wget -qO- http://importing/name'
+inside importing 'touch /tmp/ok'
+eventually 20 "it becomes healthy later" health_is importing healthy
+same "it was never stopped" 1 "$(starts importing)"
+
+for service in stateless db forced; do inside $service 'rm /tmp/ok'; done
+eventually 30 "an unhealthy container without data is restarted" restarted stateless
+eventually 30 "so is one with data whose service asks for it" restarted forced
+eventually 20 "any other one with data is reported" health_is db unhealthy
+same "that one keeps running" 1 "$(starts db)"
+says "service why names the health check" "unhealthy" sh -c 'lab ctl service why well_db; true'
+compose down -v importing stateless db forced >/dev/null
+
+eventually 20 "a check that calls its own service passes" health_is web "healthy healthy"
+first=$(replica 1 hostname) second=$(replica 2 hostname)
+both=$(printf '%s\n' "$first" "$second" | sort | xargs)
+replica 1 rm /tmp/ok
+eventually 20 "only the healthy replica gets traffic" answers_are web "$second"
+check "the other answers to Compose's name for it" answers_are well-web-1 "$first"
+replica 2 rm /tmp/ok
+eventually 20 "without a healthy replica, both get traffic" answers_are web "$both"
+replica 1 touch /tmp/ok
+eventually 20 "a replica that recovers gets all traffic" answers_are web "$first"
+replica 2 touch /tmp/ok
+eventually 20 "both replicas recover" health_is web "healthy healthy"
+
+echo SICK=1 | put .env
+refuses "an update that never becomes healthy fails" "web cannot start: unhealthy.*update is paused" compose up -d web
+eventually 10 "the old tasks keep all traffic" answers_are web "$both"
+check "the project is removed" compose down -v
+finish

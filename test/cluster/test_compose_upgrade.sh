@@ -1,0 +1,61 @@
+#!/bin/bash
+# A project of release 0.3.0 keeps its anonymous volumes through the upgrade, the next up, a lost host and a drain.
+# lab: own
+# seconds: 300
+. "$(dirname "$0")/lib/test.sh"
+. "$here/lib/project.sh"
+. "$here/lib/releases.sh"
+needs_release e52eb085
+dir=/run/compose-upgrade/old
+new=${SKEP_BUILD:-$here/../../build/release}
+programs=$old
+compose() { in_project timeout 240 "$programs/ctl" compose "$@"; }
+has_row() { inside "$1" 'grep kept /data/row'; }
+claims_are() { [ "$(ctl volume ls | grep -c ' claimed ')" = "$1" ]; }
+waits() { ctl service ps --no-trunc old_db | grep "is on $host, which is down"; }
+runs_beside_host() { [ "$(node_of cache)" != "$host" ] && inside cache true; }
+
+check "a cluster of release 0.3.0 starts" env SKEP_BUILD="$old" lab up -m 1 -w 2 || finish
+host=w1
+ctl node update --availability pause w2 >/dev/null
+put compose.yaml <<'YAML'
+x-db: &db
+  image: olddb
+  init: true
+  restart: always
+  command: sleep 999
+  environment: [V]
+  deploy: {placement: {constraints: [node.role==worker]}}
+services:
+  db: {<<: *db, build: {dockerfile_inline: "FROM busybox\nVOLUME /data"}}
+  stopped: *db
+  cache: {<<: *db, x-skep: {volume_policy: fresh}}
+YAML
+check "the project starts under 0.3.0" compose up -d
+for service in db stopped; do inside $service 'echo kept >/data/row; touch /own'; done
+compose stop stopped >/dev/null
+ctl node update --availability active w2 >/dev/null
+
+programs=$new
+lab stop m1 managerd && SKEP_BUILD=$new lab start m1 managerd
+for each in m1 w1 w2; do lab stop $each agentd && SKEP_BUILD=$new lab start $each agentd; done
+eventually 30 "the upgrade claims the volumes of running and stopped services" claims_are 3
+check "the first up succeeds" compose up -d
+check "it replaces no container" inside db 'test -e /own'
+check "the stopped service starts in its container" inside stopped 'test -e /own && grep kept /data/row'
+echo V=2 | put .env
+says "a change is deployed" "db keeps /data in an anonymous volume" compose up -d --wait db
+check "the new container has the data" inside db 'test ! -e /own && grep kept /data/row && touch /own && sync'
+
+lab kill $host
+eventually 60 "the database waits for its lost host" waits
+eventually 30 "the cache does not" runs_beside_host
+SKEP_BUILD=$new lab start $host
+eventually 60 "the database starts in its container when the host is back" inside db 'test -e /own && grep kept /data/row'
+check "the host is drained" ctl node update --availability drain --wait $host
+eventually 30 "the drain has moved the volume of db" has_row db
+eventually 30 "it has moved the volume that the old container had created" has_row stopped
+check "down succeeds" compose down
+same "down deletes no volume" 3 "$(lab docker w2 volume ls -q | wc -l)"
+lab down
+finish
