@@ -212,7 +212,7 @@ lab_remove() {
     lab_is_dead() {
         rest=$(lab_processes)
         # shellcheck disable=SC2086
-        [ -z "$rest" ] || { kill -9 $rest; false; }
+        [ -z "$rest" ] || { kill -9 $rest; cgroup_thaw_all ""; false; }
     }
     wait_until 15 lab_is_dead
     cgroup_remove ""

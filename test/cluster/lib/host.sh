@@ -57,6 +57,12 @@ cgroup_freeze() {
     fi
 }
 
+# Thaws a host and its paused containers: under cgroup v1, a frozen process does not die.
+cgroup_thaw_all() {
+    local file
+    find "$(cgroup_dir "$1")" -name freezer.state | while read -r file; do echo THAWED >"$file"; done
+} 2>/dev/null
+
 host_is_frozen() {
     local dir=$CGROUP_FREEZER/$LAB_NAME/$1 state
     { read -r state <"$dir/freezer.state" || read -r state <"$dir/cgroup.freeze"; } &&
@@ -129,7 +135,7 @@ host_processes() {
 }
 
 host_wait_gone() {
-    no_process() { [ ! -e "/proc/$2" ] && [ -z "$(host_processes "$1")" ]; }
+    no_process() { cgroup_thaw_all "$1"; [ ! -e "/proc/$2" ] && [ -z "$(host_processes "$1")" ]; }
     wait_until 15 no_process "$1" "$2" || { warn "$1: processes live on: $(host_processes "$1" | tr '\n' ' ')"; return 1; }
     rm -f "$LAB/hosts/$1/init.pid"
     cgroup_remove "$1"
