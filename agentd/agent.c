@@ -43,6 +43,7 @@ struct agent {
     struct link *link;
     struct relay *relay;
     struct transfer *transfer;
+    struct pauses *pauses;
     struct volumes *volumes;
     struct step_reports *step_reports;
     struct inventory *inventory;
@@ -265,6 +266,13 @@ static void free_pull(void *pull)
     executor_prepull_free(pull);
 }
 
+static void on_stuck(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_TIMER);
+}
+
 static struct volumes *new_volumes(struct agent *ag, struct err *e)
 {
     const struct volumes_options o = {
@@ -272,6 +280,8 @@ static struct volumes *new_volumes(struct agent *ag, struct err *e)
         .transfer = ag->transfer,
         .engine_socket = ag->o.engine_socket,
         .state_dir = ag->o.state_dir,
+        .pauses = ag->pauses,
+        .on_stuck = on_stuck,
         .on_status = on_step_status,
         .pull = pull_for_step,
         .pull_free = free_pull,
@@ -523,6 +533,7 @@ static struct ready *new_ready(struct agent *ag)
     const struct ready_options o = {
         .loop = ag->loop,
         .engine = ag->engine,
+        .pauses = ag->pauses,
         .table = &ag->table,
         .on_event = on_task_event,
         .ctx = ag,
@@ -557,6 +568,7 @@ static struct tasks *new_tasks(struct agent *ag)
         .table = &ag->table,
         .executor = ag->executor,
         .fence = ag->fence,
+        .pauses = ag->pauses,
         .ready = ag->ready,
         .networks = ag->networks,
         .link = ag->link,
@@ -621,6 +633,7 @@ static bool create_parts(struct agent *ag, struct err *e)
     ag->link = new_link(ag);
     ag->relay = new_relay(ag);
     ag->transfer = new_transfer(ag);
+    ag->pauses = pauses_new(ag->o.run_dir);
     ag->volumes = new_volumes(ag, e);
     if (ag->volumes == NULL)
         return false;
@@ -676,6 +689,7 @@ void agent_free(struct agent *ag)
     volumes_free(ag->volumes);
     tasks_destroy(ag->tasks);
     ready_free(ag->ready);
+    pauses_free(ag->pauses);
     fence_free(ag->fence);
     executor_free(ag->executor);
     sharing_free(ag->sharing);

@@ -9,9 +9,11 @@
 #include "common/clock.h"
 #include "common/log.h"
 
+enum { EXCUSED_LOOK_MS = 1000 };
+
 struct tasks {
     struct tasks_options o;
-    struct loop_timer retry_timer;
+    struct loop_timer retry_timer, excused_timer;
     uint64_t retry_at_ms;
     bool draining;
 };
@@ -73,6 +75,48 @@ static void entry_gone(struct tasks *t, struct task_entry *en)
     check_drained(t);
 }
 
+/* The engine sends no further event while a container stays unhealthy. */
+static void look_at_excused(void *ctx, uint64_t now_ms)
+{
+    struct tasks *t = ctx;
+    const struct task_table *table = t->o.table;
+    const struct task_event hint = { .type = TASK_EV_HINT, .now_ms = now_ms };
+
+    for (size_t i = table->count; i-- > 0;) { /* as tasks_feed_all() goes through them */
+        if (i < table->count && table->entries[i]->task.container.excused &&
+            table->entries[i]->task.op == TASK_OP_NONE)
+            tasks_feed(t, table->entries[i], &hint);
+    }
+}
+
+static bool is_stopping(const struct task *task)
+{
+    return task->op == TASK_OP_STOP || task->op == TASK_OP_KILL;
+}
+
+/* Runs a step of a task's machine, with regard to the pauses of its container. */
+static void step(struct tasks *t, struct task *task, struct task_event ev,
+                 struct task_effects *ret_fx)
+{
+    const struct container_facts *c = &task->container;
+    bool was_stopping = is_stopping(task), was_frozen = task->health.frozen;
+    struct container_facts facts;
+
+    if (ev.facts != NULL) {
+        facts = *ev.facts;
+        pauses_excuse(t->o.pauses, &facts);
+        ev.facts = &facts;
+    }
+    task_step(task, &ev, ret_fx);
+    if (is_stopping(task) != was_stopping)
+        pauses_set_stopping(t->o.pauses, c->id, !was_stopping);
+    task->health.frozen = pauses_is_stuck(t->o.pauses, c->id);
+    ret_fx->report |= task->health.frozen != was_frozen && !task->unassigned;
+    if (c->excused && c->phase == CONTAINER_RUNNING && !loop_timer_armed(&t->excused_timer))
+        loop_timer_set(t->o.loop, &t->excused_timer, ev.now_ms + EXCUSED_LOOK_MS, look_at_excused,
+                       t);
+}
+
 void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event *ev)
 {
     struct task_effects fx;
@@ -82,7 +126,7 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
 
     task_table_before_step(t->o.table, en, !link_is_live(t->o.link));
     fence_track(t->o.fence, en);
-    task_step(&en->task, ev, &fx);
+    step(t, &en->task, *ev, &fx);
     fence_track(t->o.fence, en);
     ready_track(t->o.ready, en);
     if (was_leaving && !task_entry_is_leaving(en))
@@ -347,5 +391,6 @@ void tasks_destroy(struct tasks *t)
     if (t == NULL)
         return;
     loop_timer_cancel(t->o.loop, &t->retry_timer);
+    loop_timer_cancel(t->o.loop, &t->excused_timer);
     free(t);
 }

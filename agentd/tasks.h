@@ -21,6 +21,7 @@ struct tasks_options { /* pointers are borrowed */
     struct task_table *table; /* only this part adds and removes entries */
     struct executor *executor;
     struct fence *fence;
+    struct pauses *pauses;
     struct ready *ready;
     struct networks *networks;
     const struct link *link;

@@ -12,6 +12,7 @@
 #include "common/compose_rules.h"
 #include "common/hash.h"
 #include "common/task_name.h"
+#include "common/text.h"
 #include "proto/types.pb-c.h"
 
 int url_append(struct buf *b, const char *text)
@@ -207,15 +208,45 @@ static enum container_phase phase_of(const char *status)
     return CONTAINER_UNKNOWN;
 }
 
-enum { DEFAULT_RETRIES = 3 }; /* of a health check, as the engine has it */
+enum { DEFAULT_RETRIES = 3, DEFAULT_CHECK_S = 30 }; /* of a health check, as the engine has them */
+
+static int64_t positive_or(const json_t *o, const char *key, int64_t otherwise)
+{
+    int64_t value = docker_json_int(o, key);
+
+    return value > 0 ? value : otherwise;
+}
+
+struct health_log container_health_log(const json_t *container)
+{
+    const json_t *check = docker_json_get(docker_json_get(container, "Config"), "Healthcheck");
+    const json_t *health = docker_json_get(docker_json_get(container, "State"), "Health");
+    const json_t *results = docker_json_get(health, "Log");
+    size_t count = json_array_size(results);
+    struct health_log log = {
+        .interval_ns = positive_or(check, "Interval", DEFAULT_CHECK_S * TEXT_NS_PER_S),
+        .timeout_ns = positive_or(check, "Timeout", DEFAULT_CHECK_S * TEXT_NS_PER_S),
+        .retries = (uint32_t)positive_or(check, "Retries", DEFAULT_RETRIES),
+        .streak = (uint32_t)positive_or(health, "FailingStreak", 0),
+    };
+
+    for (size_t i = count - MIN(count, (size_t)HEALTH_RESULTS_MAX); i < count; i++) {
+        const json_t *o = json_array_get(results, i);
+        struct health_result r = { .failed = docker_json_int(o, "ExitCode") != 0 };
+
+        if (text_parse_time(docker_json_str(o, "Start"), &r.start_ns, NULL) == 0 &&
+            text_parse_time(docker_json_str(o, "End"), &r.end_ns, NULL) == 0)
+            log.results[log.count++] = r;
+    }
+    return log;
+}
 
 /* Engines also call a container unhealthy while they do not ask it: paused, as by `docker commit`,
  * just resumed, or exited (moby issue 46203). Only checks that failed count. */
-static enum container_health health_of(const json_t *state, const json_t *config)
+static enum container_health health_of(const json_t *state, const struct health_log *log)
 {
     const json_t *health = docker_json_get(state, "Health");
     const char *status = docker_json_str(health, "Status");
-    int64_t retries = docker_json_int(docker_json_get(config, "Healthcheck"), "Retries");
 
     if (strcmp(status, "starting") == 0)
         return HEALTH_STARTING;
@@ -223,9 +254,7 @@ static enum container_health health_of(const json_t *state, const json_t *config
         return HEALTH_HEALTHY;
     if (strcmp(status, "unhealthy") != 0)
         return HEALTH_NONE;
-    return docker_json_int(health, "FailingStreak") >= (retries > 0 ? retries : DEFAULT_RETRIES)
-               ? HEALTH_UNHEALTHY
-               : HEALTH_STARTING;
+    return log->streak >= log->retries ? HEALTH_UNHEALTHY : HEALTH_STARTING;
 }
 
 /* Copies the last line of the last health check's output, which says why the check failed. */
@@ -369,7 +398,8 @@ int container_parse_inspect(const struct engine_response *r, const char *ref,
     labels = docker_json_get(config, "Labels");
     copy_id(f.id, docker_json_str(o, "Id"));
     f.phase = phase_of(docker_json_str(state, "Status"));
-    f.health = health_of(state, config);
+    f.checks = container_health_log(o);
+    f.health = health_of(state, &f.checks);
     f.pid = clamp_int32(docker_json_int(state, "Pid"));
     f.exit_code = clamp_int32(docker_json_int(state, "ExitCode"));
     f.oom_killed = docker_json_bool(state, "OOMKilled");

@@ -84,6 +84,9 @@ int container_parse_inspect(const struct engine_response *r, const char *ref,
                             struct container_facts *ret_facts,
                             struct container_identity *ret_identity, struct err *e) MUST_CHECK;
 
+/* Reads the latest health checks from a parsed answer of container_inspect(). */
+struct health_log container_health_log(const json_t *container);
+
 struct container_place { /* where its names are */
     char *hosts_path;    /* its /etc/hosts, on the host; malloc'ed; "" when the engine has none */
     char hostname[256];

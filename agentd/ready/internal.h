@@ -10,6 +10,7 @@ enum {
     READY_COMMANDS_MAX = 128, /* at once, so that the engine has calls left for the tasks */
     READY_SEARCHES_MAX = 256, /* for listening sockets, waiting or running */
     READY_AGAIN_MS = 1000,    /* after a check that could not be made */
+    READY_PAUSED_MS = 100,    /* between two looks at a paused container */
     READY_TEXT_BYTES = 2048,
 };
 
@@ -33,6 +34,8 @@ struct checker {
     char text[READY_TEXT_BYTES]; /* the response's start, or the end of the command's output */
     size_t text_size;
     size_t received;
+    uint64_t began_ms;
+    bool excused; /* the last check failed, and had met a pause */
 
     /* HTTP and TCP */
     int fd;

@@ -24,15 +24,24 @@ static bool open_process(struct checker *c)
     return c->looked_up;
 }
 
+static void plan_next(struct checker *c, uint32_t wait_ms);
+
+static bool has_met_pause(const struct checker *c)
+{
+    return pauses_since(c->ready->o.pauses, c->entry->task.container.id, c->began_ms);
+}
+
 static void check_due(void *ctx, uint64_t now_ms)
 {
     struct checker *c = ctx;
     struct err e = { 0 };
 
-    (void)now_ms;
+    c->began_ms = now_ms;
     c->text_size = c->received = 0;
     if (!open_process(c))
         checker_skip(c);
+    else if (has_met_pause(c))
+        plan_next(c, READY_PAUSED_MS);
     else if (ready_check_read(c->spec, &c->check, &e) < 0)
         checker_fail(c, "%s", e.message);
     else if (c->check.command != NULL)
@@ -57,6 +66,12 @@ static void deliver(struct checker *c, const char *reason)
                                    .now_ms = loop_now_ms(o->loop),
                                    .error = reason };
 
+    /* A check is repeated only once: that of a task that hangs may last into every next pause. */
+    c->excused = reason != NULL && !c->excused && has_met_pause(c);
+    if (c->excused) {
+        plan_next(c, READY_PAUSED_MS);
+        return;
+    }
     plan_next(c, readiness_interval_ms(&c->entry->task.readiness));
     o->on_event(o->ctx, c->entry, &ev);
 }

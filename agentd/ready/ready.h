@@ -4,11 +4,13 @@
 #define SKEP_AGENTD_READY_READY_H
 
 #include "agentd/docker/engine.h"
+#include "agentd/pause/pauses.h"
 #include "agentd/worker/task_table.h"
 
 struct ready_options { /* pointers are borrowed */
     struct loop *loop;
     struct engine *engine;
+    struct pauses *pauses;
     const struct task_table *table;
     /* Delivers TASK_EV_CHECKED. It never runs inside ready_track(). */
     void (*on_event)(void *ctx, struct task_entry *en, const struct task_event *ev);

@@ -236,6 +236,14 @@ json_t *engine_users(struct volumes_job *job, struct err *e)
     return NULL;
 }
 
+json_t *engine_inspect(struct volumes_job *job, const char *id, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("/containers/%s/json", id);
+    struct call c = { .method = "GET" };
+
+    return call_engine(job, &c, path, e) < 0 && c.status == 404 ? json_object() : c.answer;
+}
+
 int engine_check_unused(struct volumes_job *job, struct err *e)
 {
     json_t *users = engine_users(job, e);

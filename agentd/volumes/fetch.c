@@ -20,7 +20,7 @@
 #include "common/disk_room.h"
 #include "common/text.h"
 
-enum { WAIT_MS = 200, LIVE_PASSES_MAX = 3 };
+enum { WAIT_MS = 200, LIVE_PASSES_MAX = 3, PAUSE_GROWTH = 3 };
 
 struct pass {
     struct volumes_job *job;
@@ -110,6 +110,7 @@ static int receive_listings(struct pass *p, struct err *e)
     Skep__VolumePass request = SKEP__VOLUME_PASS__INIT;
 
     request.consistency = p->kind;
+    request.pause_ms = p->job->pause_ms;
     int rc = job_send(p->job, p->fd, &request.base, e);
     while (rc == 0 && p->summary == NULL) {
         Skep__VolumeListing *l =
@@ -278,7 +279,8 @@ static int run_pass(struct volumes_job *job, const struct copy *c,
 
 /* What changes during the last live pass is copied while the tasks are stopped or paused. So a long
  * pass is followed by another, as long as the passes get much shorter. */
-static int run_live_passes(struct volumes_job *job, const struct copy *c, struct err *e)
+static int run_live_passes(struct volumes_job *job, const struct copy *c, uint64_t *ret_last_ms,
+                           struct err *e)
 {
     uint64_t former_ms = UINT64_MAX;
 
@@ -287,11 +289,47 @@ static int run_live_passes(struct volumes_job *job, const struct copy *c, struct
         int rc = run_pass(job, c, CONSISTENCY_LIVE, e);
         uint64_t took_ms = clock_now_ms() - began_ms;
 
+        *ret_last_ms = took_ms;
         if (rc < 0 || count == LIVE_PASSES_MAX || took_ms < job->v->o.long_pass_ms ||
             took_ms > former_ms / 2)
             return rc;
         former_ms = took_ms;
     }
+}
+
+/* The last live pass shows how long the pause should take. One that takes much longer is given up,
+ * and is tried again after more live passes. Its limit then grows, so that every volume gets its
+ * copy in the end. A peer that stalls completes no live pass, and so causes no longer pause. */
+static int run_paused_passes(struct volumes_job *job, const struct copy *c, struct err *e)
+{
+    const struct volumes_options *o = &job->v->o;
+
+    for (uint64_t limit_ms = o->short_pause_ms;; limit_ms *= PAUSE_GROWTH) {
+        uint64_t live_ms = 0;
+        int rc = run_live_passes(job, c, &live_ms, e);
+        uint64_t began_ms = clock_now_ms();
+
+        if (rc < 0)
+            return rc;
+        limit_ms = MAX(limit_ms, 2 * live_ms);
+        job->pause_ms = (uint32_t)MIN(limit_ms, (uint64_t)o->pause_ms);
+        rc = run_pass(job, c, CONSISTENCY_PAUSED, e);
+        bool expired = (rc == -ERR_TIMEOUT || rc == -ERR_UNAVAILABLE) &&
+                       clock_now_ms() - began_ms >= job->pause_ms;
+
+        if (!expired || job->pause_ms == o->pause_ms)
+            return rc;
+    }
+}
+
+static int run_passes(struct volumes_job *job, const struct copy *c, struct err *e)
+{
+    uint64_t live_ms = 0;
+
+    if (job->consistency == CONSISTENCY_LIVE)
+        return run_live_passes(job, c, &live_ms, e);
+    return job->consistency == CONSISTENCY_PAUSED ? run_paused_passes(job, c, e)
+                                                  : run_pass(job, c, CONSISTENCY_STOPPED, e);
 }
 
 /* Fills a new partial state from the whole one, so that only the difference has to travel. */
@@ -331,10 +369,8 @@ static int fetch(struct volumes_job *job, struct err *e)
         rc = make_folder(folders[i], 0700, e);
     if (rc == 0 && needs_seed)
         rc = seed(job, &c, e);
-    if (rc == 0 && job->consistency != CONSISTENCY_STOPPED)
-        rc = run_live_passes(job, &c, e);
-    if (rc == 0 && job->consistency != CONSISTENCY_LIVE)
-        rc = run_pass(job, &c, job->consistency, e);
+    if (rc == 0)
+        rc = run_passes(job, &c, e);
     if (rc == 0 && job->consistency != CONSISTENCY_LIVE)
         rc = copy_commit(&c, e);
     /* What was copied in vain must not keep the disk full for the host's tasks. */

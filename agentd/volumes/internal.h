@@ -15,12 +15,13 @@
 #define CONSISTENCY_PAUSED SKEP__VOLUME_STEP__CONSISTENCY__PAUSED
 #define CONSISTENCY_STOPPED SKEP__VOLUME_STEP__CONSISTENCY__STOPPED
 
+struct pause;
 struct step;
 
 struct volumes {
     struct volumes_options o;
     char *own_dir;    /* in state_dir; exists once a job has run on this host */
-    char *paused_dir; /* has a file for each container that may be paused by us */
+    char *paused_dir; /* has a file for each container that the engine may have paused for us */
     struct inbox *inbox;
     struct volumes_job *jobs; /* in the order of their start */
     struct loop_timer start_timer;
@@ -51,9 +52,10 @@ struct volumes_job {
 
     bool started, has_thread;
     pthread_t thread;
-    int cancel_fd;          /* an eventfd */
-    uint64_t pause_end_ms;  /* while containers are paused: when the job gives up */
-    json_t *users_at_pause; /* and what engine_users() returned before the pause */
+    int cancel_fd;         /* an eventfd */
+    uint64_t pause_end_ms; /* while containers are paused: when the job gives up */
+    uint32_t pause_ms;     /* the limit of the next pause */
+    struct pause *pause;
     _Atomic uint64_t bytes_done, bytes_total;
     char *path;
     struct volumes_result result;
@@ -104,6 +106,8 @@ int engine_volume_create(struct volumes_job *job, const char *description,
 int engine_volume_remove(struct volumes_job *job, struct err *e) MUST_CHECK;
 /* Returns the engine's list of the containers that mount job->volume, in any state. */
 json_t *engine_users(struct volumes_job *job, struct err *e);
+/* Returns the engine's description of a container, which is empty if the container is gone. */
+json_t *engine_inspect(struct volumes_job *job, const char *id, struct err *e);
 /* Fails if a container that mounts job->volume runs or is paused. */
 int engine_check_unused(struct volumes_job *job, struct err *e) MUST_CHECK;
 /* Removes the containers of ended tasks, which keep the engine from removing job->volume. */
@@ -114,14 +118,22 @@ int engine_set_paused(struct volumes_job *job, const char *id, bool paused,
 /* Returns the engine's data folder, to be freed. */
 char *engine_root(struct volumes_job *job, struct err *e);
 
+/* ---- engine_pause.c ---- */
+
+int engine_pause(struct volumes_job *job, const char *id, struct err *e) MUST_CHECK;
+/* Returns whether no container is left paused. */
+bool engine_resume_all(struct volumes_job *job);
+
 /* ---- pause.c ---- */
 
 /* Pauses the running containers of job->volume. After success, call pause_end(). */
 int pause_begin(struct volumes_job *job, struct err *e) MUST_CHECK;
-/* Fails if a container of job->volume may have run since pause_begin(). */
+/* Fails if a container of job->volume may have run since pause_begin(). The containers may run
+ * again from here on. */
 int pause_check(struct volumes_job *job, struct err *e) MUST_CHECK;
-void pause_end(struct volumes_job *job);
-/* A job that resumes what was left paused, and tries until the engine answers. */
+/* Returns rc, the result of the pass, unless a container cannot be resumed. */
+int pause_end(struct volumes_job *job, int rc, struct err *e) MUST_CHECK;
+/* A job that resumes what was left paused. After a failure it sets left_paused again. */
 int pause_recover(struct volumes_job *job, struct err *e);
 
 /* ---- programs.c ---- */

@@ -30,7 +30,7 @@ int job_wait(struct volumes_job *job, int fd, short events, int ms, struct err *
     if (fds[0].revents != 0)
         return err_set(e, ERR_CANCELED, "the work was canceled");
     if (job->pause_end_ms != 0 && clock_now_ms() >= job->pause_end_ms)
-        return job_pause_expired(job->v->o.pause_ms, e);
+        return job_pause_expired(job->pause_ms, e);
     return fds[1].revents != 0;
 }
 

@@ -60,7 +60,7 @@ static int send_volume(struct pass *p, struct err *e)
     p->listing.sparse = walk.sparse;
     p->listing.taken_at = taken_at_ns;
     p->listing.description = p->volume.description;
-    p->listing.pause_ms = p->job->v->o.pause_ms;
+    p->listing.pause_ms = p->job->pause_ms;
     p->listed = true;
     rc = job_send(p->job, p->fd, &p->listing.base, e);
     if (rc == 0)
@@ -105,7 +105,7 @@ static int serve(struct pass *p, struct err *e)
         return rc;
     rc = send_volume(p, e);
     if (p->kind == CONSISTENCY_PAUSED)
-        pause_end(job);
+        rc = pause_end(job, rc, e);
     return rc;
 }
 
@@ -122,6 +122,9 @@ int serve_pass(struct volumes_job *job, int fd, bool *ret_told, struct err *e)
     p->job = job;
     p->fd = fd;
     p->kind = ((Skep__VolumePass *)request)->consistency;
+    job->pause_ms = ((Skep__VolumePass *)request)->pause_ms;
+    if (job->pause_ms == 0 || job->pause_ms > job->v->o.pause_ms)
+        job->pause_ms = job->v->o.pause_ms;
     skep__volume_listing__init(&p->listing);
     p->listing.stamps = p->numbers;
     protobuf_c_message_free_unpacked(request, NULL);

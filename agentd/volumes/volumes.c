@@ -15,6 +15,7 @@ enum {
     FETCHES_MAX = 4,          /* more would only compete for the disk */
     STOPPED_FETCHES_MAX = 12, /* a stopped task waits for each of these */
     LONG_PASS_MS_DEFAULT = 10 * 1000,
+    SHORT_PAUSE_MS_DEFAULT = 5 * 1000,
     PAUSE_MS_DEFAULT = 5 * 60 * 1000,
 };
 
@@ -58,6 +59,15 @@ static bool changes_volume(const struct volumes_job *job)
     return job->run == copy_activate || job->run == copy_set_aside;
 }
 
+static bool is_recovering(const struct volumes *v)
+{
+    const struct volumes_job *job = v->jobs;
+
+    while (job != NULL && job->run != pause_recover)
+        job = job->next;
+    return job != NULL;
+}
+
 static void on_finished(void *ctx, void *arg)
 {
     struct volumes *v = ctx;
@@ -68,7 +78,9 @@ static void on_finished(void *ctx, void *arg)
         (void)pthread_join(job->thread, NULL);
     DL_DELETE(v->jobs, job);
     start_jobs_soon(v);
-    if (atomic_exchange(&v->left_paused, false))
+    if (job->run == pause_recover && v->o.on_stuck != NULL)
+        v->o.on_stuck(v->o.ctx);
+    if (!is_recovering(v) && atomic_exchange(&v->left_paused, false))
         (void)job_new(v, pause_recover, NULL, NULL);
     if (job->run == copy_activate && r->rc == 0)
         (void)job_new(v, copy_remove_rest, NULL, job->copy_id);
@@ -203,12 +215,13 @@ struct volumes *volumes_new(const struct volumes_options *o, struct err *e)
     v->o = *o;
     v->o.rsync = o->rsync != NULL ? o->rsync : "/usr/bin/rsync";
     v->o.pause_ms = o->pause_ms != 0 ? o->pause_ms : PAUSE_MS_DEFAULT;
+    v->o.short_pause_ms = o->short_pause_ms != 0 ? o->short_pause_ms : SHORT_PAUSE_MS_DEFAULT;
     v->o.long_pass_ms = o->long_pass_ms != 0 ? o->long_pass_ms : LONG_PASS_MS_DEFAULT;
     v->inbox = inbox;
     v->own_dir = xasprintf("%s/volume-jobs", o->state_dir);
     v->paused_dir = xasprintf("%s/paused", v->own_dir);
     ASSERT(pthread_mutex_init(&v->root_lock, NULL) == 0);
-    if (folder_has_entries(v->paused_dir))
+    if (!pauses_thaw_all(o->pauses) || folder_has_entries(v->paused_dir))
         (void)job_new(v, pause_recover, NULL, NULL);
     if (folder_exists(v->own_dir))
         (void)job_new(v, copy_remove_temporary, NULL, NULL);

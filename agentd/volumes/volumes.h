@@ -8,6 +8,7 @@
 #ifndef SKEP_AGENTD_VOLUMES_VOLUMES_H
 #define SKEP_AGENTD_VOLUMES_VOLUMES_H
 
+#include "agentd/pause/pauses.h"
 #include "agentd/transfer/transfer.h"
 #include "proto/volume_steps.pb-c.h"
 
@@ -24,16 +25,21 @@ typedef void volumes_pulled_fn(void *ctx, int rc, const struct err *why);
 struct volumes_options { /* strings are borrowed for the life of the part */
     struct loop *loop;
     struct transfer *transfer;
+    struct pauses *pauses;
     const char *engine_socket;
     const char *state_dir;
     const char *rsync; /* the program's path; NULL = /usr/bin/rsync */
     uint32_t pause_ms; /* the longest pause of a container; 0 = 5 min */
+    /* The least time after which a pause is given up and tried again; 0 = 5 s. */
+    uint32_t short_pause_ms;
     /* A live pass that takes this long is followed by another; 0 = 10 s. */
     uint32_t long_pass_ms;
     /* A step has ended, or has made progress (at most once a second). May be NULL. */
     void (*on_status)(void *ctx, const Skep__VolumeStepStatus *status);
     /* A job has created or removed a volume of the engine. May be NULL. */
     void (*on_change)(void *ctx);
+    /* The result of pauses_is_stuck() may have changed. May be NULL. */
+    void (*on_stuck)(void *ctx);
     /* Gets the image of a PULL step, and may call done before it returns. The step lives until
      * pull_free() gets the result. Without these functions such steps fail. */
     void *(*pull)(void *ctx, const Skep__VolumeStep *step, volumes_pulled_fn *done, void *done_ctx);

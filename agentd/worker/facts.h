@@ -25,9 +25,26 @@ struct container_port { /* a port of the container as the engine bound it on the
     uint8_t protocol; /* Skep__Protocol */
 };
 
+enum { HEALTH_RESULTS_MAX = 5 }; /* the engine keeps no more */
+
+struct health_result {
+    int64_t start_ns, end_ns;
+    bool failed;
+};
+
+struct health_log {
+    int64_t interval_ns, timeout_ns;
+    uint32_t retries;
+    uint32_t streak; /* failures in a row */
+    uint32_t count;
+    struct health_result results[HEALTH_RESULTS_MAX]; /* the newest is the last */
+};
+
 struct container_facts {
     enum container_phase phase;
     enum container_health health;
+    struct health_log checks;
+    bool excused; /* the engine calls it unhealthy, but only because of pauses */
     char id[CONTAINER_ID_CHARS + 1];
     int32_t pid;
     int32_t exit_code;

@@ -9,6 +9,9 @@
 #include "proto/dispatcher.pb-c.h"
 
 #define HEALTH_ERROR_PREFIX "unhealthy: "
+#define HEALTH_FROZEN_ERROR                                                                        \
+    HEALTH_ERROR_PREFIX "the container is still paused after the copy of a volume; see "           \
+                        "volume.resume in the log of its node's agentd"
 
 /* All zero: an unhealthy container is stopped. */
 struct task_health {
@@ -16,6 +19,7 @@ struct task_health {
     bool compose;
     bool writes_data;
     bool failing;  /* the container is unhealthy, and is left running */
+    bool frozen;   /* a pause could not be ended */
     bool unproven; /* its process runs, but it is not healthy */
 };
 

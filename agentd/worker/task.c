@@ -200,7 +200,7 @@ void task_reported_flags(const struct task *t, Skep__TaskStatus *status)
 {
     bool lives = !task_is_terminal(t->state);
 
-    status->unhealthy = lives && t->health.failing;
+    status->unhealthy = lives && (t->health.failing || t->health.frozen);
     status->unready =
         task_is_unready(t) || (status->unhealthy && t->state == SKEP__TASK_STATE__TASK_RUNNING);
     status->last_resort = lives && t->health.compose && t->health.unproven && !task_is_unready(t);
@@ -208,7 +208,9 @@ void task_reported_flags(const struct task *t, Skep__TaskStatus *status)
 
 void task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX])
 {
-    if (t->error[0] == '\0' && task_is_unready(t) && t->readiness.reason[0] != '\0')
+    if (t->health.frozen && !task_is_terminal(t->state))
+        plain_format(ret, TASK_ERROR_BYTES_MAX, HEALTH_FROZEN_ERROR);
+    else if (t->error[0] == '\0' && task_is_unready(t) && t->readiness.reason[0] != '\0')
         plain_format(ret, TASK_ERROR_BYTES_MAX, READY_ERROR_PREFIX "%s", t->readiness.reason);
     else
         plain_format(ret, TASK_ERROR_BYTES_MAX, "%s", t->error);

@@ -5,8 +5,7 @@
 . "$(dirname "$0")/lib/test.sh"
 
 state_is() { [ "$(lab docker w1 inspect --format '{{.State.Status}}' "$container")" = "$1" ]; }
-pauses() { lab docker w1 events --since 1 --until "$(date +%s.%N)" --filter "container=$container" --filter event=unpause | wc -l; }
-paused_more_than() { [ "$(pauses)" -gt "$1" ]; }
+was_paused() { lab logs w1 agentd | grep "volume.pause.*volume=paused"; }
 is_healthy() { [ "$(lab docker w1 inspect --format '{{.State.Health.Status}}' "$container")" = healthy ]; }
 listens() { lab exec "$1" ss -Hltn sport = 4782 | grep .; }
 is_idle() { ! listens w1 && ! lab exec w1 pidof rsync; }
@@ -22,12 +21,12 @@ check "a task that fails with its first failed health check" ctl service create 
 check "let it run on both workers, with a standby copy" ctl service update -q --wait-timeout 120s --volume-standby 10s \
     --constraint-rm node.hostname==w1 --constraint-add node.role==worker paused
 container=$(task_on paused w1)
-eventually 60 "the task is paused for a copy, and resumed" paused_more_than 0
+eventually 60 "the task is paused for a copy, and resumed" was_paused
 eventually 30 "the copy is complete" has_copy
 eventually 30 "the task is healthy again" is_healthy
 same "it is the same container" "$container" "$(task_on paused w1)"
 
-# A pause is too short to aim a signal at, so the test leaves what an agent leaves when it dies in one.
+# An agent of 0.3.0 pauses through the engine, and leaves this when it dies in a pause.
 check "agentd dies" lab kill w1 agentd
 lab docker w1 pause "$container" >/dev/null 2>&1
 check "while the container is paused" state_is paused

@@ -41,6 +41,9 @@ part "13 containerd" "${on13[@]}" env LAB_IMAGE_STORE=containerd DEBIAN12_BUILD=
     DEMO_STEPS="cluster images deploy order move scale worker_loss books" \
     test/cluster/run.sh test_demo.sh test_registry.sh test_engine_data.sh test/platforms/test_mixed.sh
 if [ "${1:-}" = --all ]; then
+    part "13 pause" "${on13[@]}" test/cluster/run.sh test_volume_pause.sh
+    part "13 cgroup v2" test/platforms/cgroup2.sh "${on13[@]}" test/cluster/run.sh test_volume_pause.sh
+    part "12 cgroup v2" test/platforms/cgroup2.sh test/cluster/run.sh test_volume_pause.sh
     part "arm64 unit" make -s unit-arm64
     part playbook test/platforms/emulate.sh test/platforms/test_playbook.sh
 fi

@@ -85,7 +85,9 @@ START_TEST(the_hosts_setting_limits_backup_and_restore)
     struct err e = { 0 };
     struct loop *loop = loop_new(&e);
     struct fake_engine *engine = fake_engine_new(loop, socket);
-    const struct volumes_options o = { .loop = loop, .engine_socket = socket, .state_dir = dir };
+    const struct volumes_options o = {
+        .loop = loop, .pauses = pauses_new(dir), .engine_socket = socket, .state_dir = dir
+    };
     struct exchange x = {
         .o = { .loop = loop, .volumes = volumes_new(&o, &e), .engine_calls = calls[_i].setting }
     };
@@ -99,6 +101,7 @@ START_TEST(the_hosts_setting_limits_backup_and_restore)
         ck_assert_msg(strstr(manager.reason, calls[_i].refusal) != NULL, "%s", manager.reason);
     fake_engine_free(engine);
     volumes_free(x.o.volumes);
+    pauses_free(o.pauses);
     loop_free(loop);
     tmpdir_remove(dir);
 }

@@ -164,6 +164,8 @@ static void host_init(struct host *h, const char *name, uint64_t node)
     answer(h, "DELETE /", 200, "{}");
     h->options = (struct volumes_options){ .loop = loop,
                                            .transfer = transfer_rig_node(&pki, node, &o),
+                                           .pauses = pauses_new(h->state_dir),
+                                           .short_pause_ms = UINT32_MAX,
                                            .engine_socket = h->socket,
                                            .state_dir = h->state_dir,
                                            .long_pass_ms = UINT32_MAX,
@@ -175,6 +177,7 @@ static void host_deinit(struct host *h)
 {
     fake_engine_free(h->engine); /* first, because no loop would answer the jobs' last calls */
     volumes_free(h->volumes);
+    pauses_free(h->options.pauses);
     transfer_free(h->options.transfer);
     free(h->socket);
     free(h->state_dir);
@@ -532,6 +535,18 @@ START_TEST(a_pause_has_a_limit)
 }
 END_TEST
 
+START_TEST(a_long_pause_is_given_up_and_tried_again)
+{
+    b.options.short_pause_ms = 3000;
+    restart(&b);
+    fake_engine_rule(a.engine, &(struct fake_rule){ .match = LIST, .how = FAKE_HANG, .times = 1 });
+    answer_once(&a, LIST, "[" USER(RUNNER, "running") "]");
+    succeeds(fetch(PAUSED));
+    ck_assert_uint_eq(fake_engine_count(a.engine, RESUME), 1);
+    expect_equal(DATA, WHOLE);
+}
+END_TEST
+
 static void on_result(void *ctx, const struct volumes_result *r)
 {
     ck_assert_msg(r->rc == 0, "%s", r->err.message);
@@ -710,6 +725,7 @@ int main(void)
     tcase_add_checked_fixture(passes, setup_in_memory, teardown);
     tcase_add_test(passes, only_a_move_of_many_files_syncs_the_whole_file_system);
     tcase_add_test(passes, setting_aside_on_a_full_disk_may_be_tried_again);
+    tcase_add_test(passes, a_long_pause_is_given_up_and_tried_again);
     tcase_add_test(passes, a_long_live_pass_is_followed_by_another);
     suite_add_tcase(s, passes);
     SRunner *r = srunner_create(s);
