@@ -70,9 +70,12 @@ static int find_by_container(const struct store *s, const char *ref, const Skep_
 
         if (strncmp(container_of(t), ref, size) != 0)
             continue;
-        if (*ret != NULL)
+        /* The tasks of a Compose project's replica pass one container on. */
+        if (*ret != NULL && (strcmp(container_of(*ret), container_of(t)) != 0 ||
+                             strcmp((*ret)->node_id, t->node_id) != 0))
             return err_set(e, ERR_INVALID, "container id prefix %.64s is ambiguous", ref);
-        *ret = t;
+        if (is_better(t, *ret))
+            *ret = t;
     }
     return 0;
 }

@@ -77,6 +77,7 @@ static struct world *world_new(void)
     add_node(w, node_a, "a", LEVEL_NEWEST);
     add_node(w, node_b, "b", LEVEL_1);
     ck_assert_int_eq(fixture_add(&w->f, fixture_service(&w->f, service, "web", 1)), 0);
+    add_task(w, "t0", 0, "abcd0000"); /* t1 has inherited its container */
     add_task(w, "t1", 1, "abcd0000");
     add_task(w, "t2", 2, "abcd1111");
     add_task(w, "t3", 3, "");
