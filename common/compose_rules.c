@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-enum { RANDOM_NAME_CHARS = 64 };
+enum { RANDOM_NAME_CHARS = 64, NAME_HASH_CHARS = 8 };
 
 const char *compose_label(const Skep__ServiceSpec *spec, const char *key)
 {
@@ -46,10 +46,23 @@ bool compose_shares_volume(const Skep__ServiceSpec *spec, const Skep__Mount *m)
            !must_spread;
 }
 
+static bool is_hex(const char *text, size_t chars)
+{
+    return strlen(text) == chars && strspn(text, "0123456789abcdef") == chars;
+}
+
 bool volume_name_is_random(const char *name)
 {
-    return strlen(name) == RANDOM_NAME_CHARS &&
-           strspn(name, "0123456789abcdef") == RANDOM_NAME_CHARS;
+    return is_hex(name, RANDOM_NAME_CHARS);
+}
+
+/* Tells whether text is what an agent appends to a service's name, such as ".1-data-3f9a1c2e". */
+static bool is_agents_suffix(const char *text)
+{
+    const char *hash = strrchr(text, '-');
+
+    return text[0] == '.' && strspn(text + 1, "0123456789") > 0 && hash != NULL &&
+           is_hex(hash + 1, NAME_HASH_CHARS);
 }
 
 bool volume_name_is_anonymous(const char *name, const char *service_name)
@@ -57,7 +70,7 @@ bool volume_name_is_anonymous(const char *name, const char *service_name)
     size_t size = strlen(service_name);
 
     return volume_name_is_random(name) ||
-           (strncmp(name, service_name, size) == 0 && name[size] == '.');
+           (strncmp(name, service_name, size) == 0 && is_agents_suffix(name + size));
 }
 
 bool mount_is_engine_socket(const Skep__Mount *m)

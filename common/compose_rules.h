@@ -28,8 +28,7 @@ bool compose_shares_volume(const Skep__ServiceSpec *spec, const Skep__Mount *m);
 
 /* Tells whether the engine made up this name for an anonymous volume. */
 bool volume_name_is_random(const char *name);
-/* Tells whether the engine or an agent may have made up this name for a replica of the service. An
- * agent's names begin with the service's name and a dot. */
+/* Tells whether the engine or an agent may have made up this name for a replica of the service. */
 bool volume_name_is_anonymous(const char *name, const char *service_name);
 /* Tells whether a mount gives its container Docker's API. */
 bool mount_is_engine_socket(const Skep__Mount *m);

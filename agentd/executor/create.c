@@ -9,7 +9,6 @@
 #include "agentd/files/files.h"
 #include "agentd/worker/plain.h"
 #include "agentd/worker/volume.h"
-#include "common/compose_rules.h"
 
 /* ---- files ---- */
 
@@ -232,7 +231,7 @@ void job_create(struct job *j)
     char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
     struct err e = { 0 };
 
-    if ((!networks_has_overlay(a) && !compose_keeps_replicas(a->spec)) || a->spec == NULL ||
+    if ((!networks_has_overlay(a) && !a->task->keeps_volumes) || a->spec == NULL ||
         a->spec->task == NULL || a->spec->task->container == NULL) {
         create_planned(j, NULL);
         return;

@@ -17,6 +17,20 @@ static bool keeps_replica(const struct job *j)
     return j->entry->assignment != NULL && compose_keeps_replicas(j->entry->assignment->spec);
 }
 
+/* After `docker rename`, an inherited container names only its first task. If its present task gave
+ * it up for that, the next one would start beside it on the same volumes. */
+static bool is_own(const struct job *j, const struct container_facts *facts,
+                   const struct container_identity *who)
+{
+    bool renamed =
+        j->entry->task.inherits && strcmp(who->task_id, who->first_task_id) == 0 &&
+        strcmp(facts->id, j->entry->task.container.id) == 0 &&
+        !(task_is_terminal(j->entry->task.state) && task_table_has_heir(j->ex->o.table, j->entry));
+
+    return (renamed || strcmp(who->task_id, j->entry->id) == 0) &&
+           strcmp(who->cluster_id, j->ex->o.ids->cluster.s) == 0;
+}
+
 int job_take_facts(struct job *j, const struct engine_response *r, const char *ref,
                    bool *ret_foreign, struct err *e)
 {
@@ -30,13 +44,14 @@ int job_take_facts(struct job *j, const struct engine_response *r, const char *r
     rc = container_parse_inspect(r, ref, &facts, &who, e);
     if (rc < 0)
         return rc;
-    if (facts.phase != CONTAINER_ABSENT && (strcmp(who.task_id, j->entry->id) != 0 ||
-                                            strcmp(who.cluster_id, j->ex->o.ids->cluster.s) != 0)) {
+    if (facts.phase != CONTAINER_ABSENT && !is_own(j, &facts, &who)) {
         *ret_foreign = true;
         free(facts.ports);
         facts = (struct container_facts){ .phase = CONTAINER_ABSENT };
     }
-    if (facts.phase > CONTAINER_CREATED && j->entry->mounted == NULL && keeps_replica(j))
+    /* Each attempt after a failed start would otherwise leave new volumes behind. */
+    if ((facts.phase > CONTAINER_CREATED || facts.start_failed) && j->entry->mounted == NULL &&
+        keeps_replica(j))
         task_entry_set_mounted(j->entry, mounted_parse_anonymous(r, j->entry->assignment));
     free(j->facts.ports);
     j->facts = facts;
@@ -309,9 +324,10 @@ void job_remove(struct job *j)
         return;
     }
     /* The name, unlike the id, cannot hit a container that a successor has inherited. */
-    const char *ref = keeps_replica(j) ? j->name : job_ref(j);
-    bool keeps_volumes =
-        j->entry->assignment != NULL ? keeps_replica(j) : j->entry->task.container.of_project;
+    bool passed_on = keeps_replica(j) && (j->entry->task.container.phase == CONTAINER_ABSENT ||
+                                          task_table_has_heir(j->ex->o.table, j->entry));
+    const char *ref = passed_on ? j->name : job_ref(j);
+    bool keeps_volumes = task_table_keeps_volumes(j->ex->o.table, j->entry);
     job_sent(j, container_remove(j->ex->o.engine, ref, !keeps_volumes, job_reply(j, removed), &e),
              &e);
 }

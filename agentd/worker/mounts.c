@@ -359,7 +359,7 @@ static void add_mount(struct build *b, json_t *list, const Skep__Mount *m)
     if (m->source[0] != '\0') {
         build_str(b, o, "Source", build_expand(b, "mount source", m->source));
     } else if (m->type == SKEP__MOUNT__TYPE__VOLUME && !has_driver(m) &&
-               compose_keeps_replicas(b->assignment->spec)) {
+               b->assignment->task->keeps_volumes) {
         CLEANUP_FREE char *name = anonymous_name(b, m->target);
 
         build_str(b, o, "Source", name);
@@ -458,7 +458,7 @@ static void add_image_volume(struct build *b, json_t *list, char *path)
 void build_mounts(struct build *b, json_t *host)
 {
     const Skep__ContainerSpec *c = b->spec;
-    size_t declared = compose_keeps_replicas(b->assignment->spec)
+    size_t declared = b->assignment->task->keeps_volumes
                           ? MIN(b->node->image_volume_count, (size_t)ANONYMOUS_VOLUMES_MAX)
                           : 0;
     json_t *list;

@@ -5,6 +5,7 @@
 
 #include "agentd/worker/networks.h"
 #include "common/assert.h"
+#include "common/compose_rules.h"
 #include "common/hash.h"
 #include "common/message.h"
 #include "common/task_name.h"
@@ -144,7 +145,41 @@ static bool same_place(const Skep__TaskAssignment *a, const Skep__TaskAssignment
 bool task_entry_may_bequeath(const struct task_entry *en, const struct task_entry *heir)
 {
     return en->assignment != NULL && same_place(en->assignment, heir->assignment) &&
-           !en->task.unassigned && task_is_terminal(en->task.state) && !task_entry_is_leaving(en);
+           !en->task.unassigned && task_is_terminal(en->task.state) &&
+           en->task.container.phase != CONTAINER_RUNNING;
+}
+
+bool task_table_has_heir(const struct task_table *r, const struct task_entry *en)
+{
+    for (const struct task_entry *o = r->places[place_list(en->assignment)]; o != NULL;
+         o = o->next_place) {
+        const Skep__Task *next = o->assignment->task;
+
+        if (next->attempt > en->assignment->task->attempt &&
+            strcmp(next->former_container_id, en->task.container.id) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool task_table_keeps_volumes(const struct task_table *r, const struct task_entry *en)
+{
+    if (en->assignment == NULL)
+        return en->task.container.of_project;
+    const Skep__Task *own = en->assignment->task;
+
+    /* Below feature level 5 every restart gets new volumes, so a crash loop would fill the disk. */
+    for (const struct task_entry *o = r->places[place_list(en->assignment)]; o != NULL;
+         o = o->next_place) {
+        const Skep__Task *next = o->assignment->task;
+
+        if (!next->keeps_volumes && o->mounted != NULL &&
+            next->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED &&
+            same_place(o->assignment, en->assignment) && next->spec_version == own->spec_version &&
+            next->attempt > own->attempt)
+            return false;
+    }
+    return compose_keeps_replicas(en->assignment->spec);
 }
 
 void task_table_log_span(const struct task_table *r, const struct task_entry *en,

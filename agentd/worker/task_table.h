@@ -84,6 +84,10 @@ void task_table_before_step(const struct task_table *r, struct task_entry *en, b
 bool task_entry_is_leaving(const struct task_entry *en);
 /* Tells whether `heir` may take over the stopped container of en. */
 bool task_entry_may_bequeath(const struct task_entry *en, const struct task_entry *heir);
+/* Tells whether a later task has or will get the container of en, which must have an assignment. */
+bool task_table_has_heir(const struct task_table *r, const struct task_entry *en);
+/* Tells whether the anonymous volumes of en's container stay when that is removed. */
+bool task_table_keeps_volumes(const struct task_table *r, const struct task_entry *en);
 /* Finds the part of its container's log that is en's; 0 is no limit. The oldest task that is left
  * also has the lines of those before it. */
 void task_table_log_span(const struct task_table *r, const struct task_entry *en,

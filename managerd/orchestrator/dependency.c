@@ -29,6 +29,23 @@ bool dependency_task_started(const Skep__Task *t)
             s->container->pid != 0);
 }
 
+bool dependency_must_complete(const struct pass *p)
+{
+    const struct store *s = p->env->store;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__ServiceSpec *spec = ((const Skep__Service *)o)->spec;
+
+        for (size_t i = 0; i < spec->n_depends_on; i++) {
+            if (spec->depends_on[i]->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED &&
+                strcmp(spec->depends_on[i]->service, p->service->spec->annotations->name) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 static bool is_current(struct pass *d, const Skep__Task *t)
 {
     return t->job_iteration == d->service->job_iteration && !service_task_stale(d, t);

@@ -20,6 +20,41 @@ static const Skep__ServiceSpec *spec_of(const struct pass *p, const Skep__Task *
     return r != NULL ? r->spec : p->service->spec;
 }
 
+static bool has_started(const Skep__Task *t)
+{
+    return t->running_at != 0 || t->status->n_volumes > 0;
+}
+
+/* Returns the started task that the slot still relies on, or NULL. It need not be the newest: a
+ * failed start-first update leaves the old task running. */
+static const Skep__Task *incumbent(const struct slot *s)
+{
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (task_wanted(s->tasks[i]) && has_started(s->tasks[i]))
+            return s->tasks[i];
+    }
+    return NULL;
+}
+
+/* Tells whether t has run with another volume than the one that is recorded for that path. Only
+ * tasks of release 0.3.0 do. */
+static bool has_other_volume(const struct pass *p, const Skep__Task *t)
+{
+    for (size_t i = 0; i < p->service->n_volumes; i++) {
+        const Skep__ReplicaVolume *v = p->service->volumes[i];
+
+        if (!anonymous_is_of_replica(v, t) ||
+            v->generation != spec_of(p, t)->task->volume_generation)
+            continue;
+        for (size_t k = 0; k < t->status->n_volumes; k++) {
+            if (strcmp(t->status->volumes[k]->key, v->target) == 0 &&
+                strcmp(t->status->volumes[k]->value, v->name) != 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 /* ---- recording volumes ---- */
 
 static bool may_start(const Skep__Task *t)
@@ -47,19 +82,21 @@ static bool record_task(struct pass *p, const Skep__Task *t, Skep__Service *serv
     return added;
 }
 
-/* Returns the slot's newest task whose container has run. */
-static const Skep__Task *last_started(const struct slot *s)
+/* Returns the task whose volumes have the replica's data, or NULL if the records know better. */
+static const Skep__Task *data_holder(const struct pass *p, const struct slot *s)
 {
+    if (incumbent(s) != NULL)
+        return incumbent(s);
     for (size_t i = s->task_count; i-- > 0;) {
-        if (s->tasks[i]->running_at != 0 || s->tasks[i]->status->n_volumes > 0)
-            return s->tasks[i];
+        if (has_started(s->tasks[i]))
+            return has_other_volume(p, s->tasks[i]) ? NULL : s->tasks[i];
     }
     return NULL;
 }
 
 static bool record_slot(struct pass *p, const struct slot *s, Skep__Service *service)
 {
-    const Skep__Task *t = last_started(s);
+    const Skep__Task *t = data_holder(p, s);
 
     if (t == NULL || !record_task(p, t, service))
         return false;
@@ -72,7 +109,8 @@ static bool record_slot(struct pass *p, const struct slot *s, Skep__Service *ser
 }
 
 /* Tells whether v's replica runs its current spec without v: after `up -V`, or because the image or
- * the file no longer declares it. An agent that is too old to report volumes proves nothing. */
+ * the file no longer declares it. An agent that is too old to report volumes proves nothing, nor
+ * does a task that the managers may have ended, because their status lists no volumes. */
 static bool is_left(struct pass *p, const Skep__ReplicaVolume *v)
 {
     if (v->slot == 0 && store_node(p->env->store, v->node_id) == NULL)
@@ -88,8 +126,8 @@ static bool is_left(struct pass *p, const Skep__ReplicaVolume *v)
                 return false;
         }
         const Skep__Node *node = store_node(p->env->store, t->node_id);
-        return t == last_started(s) && !service_task_stale(p, t) && node != NULL &&
-               level_of_node(node) >= LEVEL_5;
+        return t == data_holder(p, s) && t->status->state <= SKEP__TASK_STATE__TASK_COMPLETE &&
+               !service_task_stale(p, t) && node != NULL && level_of_node(node) >= LEVEL_5;
     }
     return v->generation != p->service->spec->task->volume_generation;
 }
@@ -177,12 +215,18 @@ bool inherit_restarts(const struct pass *p)
     return false;
 }
 
-static const Skep__Task *last_with_container(const struct slot *s)
+static bool has_container(const Skep__Task *t)
 {
-    for (size_t i = s->task_count; i-- > 0;) {
-        const Skep__ContainerStatus *c = s->tasks[i]->status->container;
+    return t != NULL && t->status->container != NULL &&
+           t->status->container->container_id[0] != '\0';
+}
 
-        if (c != NULL && c->container_id[0] != '\0')
+static const Skep__Task *container_holder(const struct slot *s)
+{
+    if (has_container(incumbent(s)))
+        return incumbent(s);
+    for (size_t i = s->task_count; i-- > 0;) {
+        if (has_container(s->tasks[i]))
             return s->tasks[i];
     }
     return NULL;
@@ -195,10 +239,11 @@ static const char *network_container(const Skep__Task *t)
 
 static void pass_container(struct pass *p, const struct slot *s, Skep__Task *t)
 {
-    const Skep__Task *from = last_with_container(s);
+    const Skep__Task *from = container_holder(s);
 
     if (from == NULL || from->desired_state >= SKEP__TASK_STATE__TASK_REMOVE || t->move != NULL ||
-        strcmp(network_container(from), network_container(t)) != 0 || !container_fits(p, from))
+        strcmp(network_container(from), network_container(t)) != 0 || !container_fits(p, from) ||
+        has_other_volume(p, from))
         return;
     if (t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && update_starts_first(p) && !task_dead(from))
         return; /* the two tasks run side by side */
@@ -206,18 +251,33 @@ static void pass_container(struct pass *p, const struct slot *s, Skep__Task *t)
     t->former_node_id = from->node_id;
 }
 
+/* Tells whether the spec has put other storage in v's place, or has made v a named volume. */
+static bool is_superseded(const Skep__ContainerSpec *c, const Skep__ReplicaVolume *v)
+{
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        const Skep__Mount *m = c->mounts[i];
+        bool anonymous = m->type == SKEP__MOUNT__TYPE__VOLUME && m->source[0] == '\0';
+
+        if (!anonymous && (strcmp(m->target, v->target) == 0 || strcmp(m->source, v->name) == 0))
+            return true;
+    }
+    return false;
+}
+
 void inherit_fit_task(struct pass *p, const struct slot *s, Skep__Task *t)
 {
     if (!applies(p))
         return;
     pass_container(p, s, t);
+    t->keeps_volumes = true;
     t->volumes = arena_array(&p->o->scratch, p->service->n_volumes + 1, sizeof(Skep__KeyValue *));
     for (size_t i = 0; i < p->service->n_volumes; i++) {
         const Skep__ReplicaVolume *v = p->service->volumes[i];
         Skep__KeyValue mount = SKEP__KEY_VALUE__INIT;
 
         if (!anonymous_is_of_replica(v, t) ||
-            v->generation != p->service->spec->task->volume_generation)
+            v->generation != p->service->spec->task->volume_generation ||
+            is_superseded(p->service->spec->task->container, v))
             continue;
         mount.key = v->target;
         mount.value = v->name;

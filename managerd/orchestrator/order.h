@@ -23,6 +23,8 @@ const Skep__Service *order_watch(struct pass *p, const char *name);
 const char *dependency_awaited(struct pass *p);
 /* Tells whether t's process runs, healthy or not. */
 bool dependency_task_started(const Skep__Task *t);
+/* Tells whether another service waits for this one to complete. */
+bool dependency_must_complete(const struct pass *p);
 
 /* ---- shared_network.c ---- */
 

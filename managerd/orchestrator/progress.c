@@ -8,6 +8,7 @@
  * for without end, but shows nothing either. */
 #include "managerd/orchestrator/internal.h"
 
+#include "managerd/orchestrator/order.h"
 #include "managerd/store/spec.h"
 
 #define UNPLACED_NS ((int64_t)ORCHESTRATOR_UNPLACED_MS * 1000000)
@@ -20,11 +21,13 @@ static bool ended_early(const struct rollout *r, const Skep__Task *t)
            (t->running_at == 0 || (ran_ns >= 0 && ran_ns <= r->config->monitor));
 }
 
-/* A task that is only reported as unhealthy fails an update as one that is stopped for it would. */
-static bool sickened_early(const struct rollout *r, const Skep__Task *t)
+/* A task that is only reported as unhealthy fails an update as one that is stopped for it would. A
+ * migration does not: it often has the image of a server, and with it a check that cannot pass. */
+static bool sickened_early(const struct pass *p, const struct rollout *r, const Skep__Task *t)
 {
     return t->status->unhealthy &&
-           (t->running_at == 0 || t->unready_at - t->running_at <= r->config->monitor);
+           (t->running_at == 0 || t->unready_at - t->running_at <= r->config->monitor) &&
+           !dependency_must_complete(p);
 }
 
 /* Tells whether t ended by itself after the monitor period. Stopped tasks do not count: the time at
@@ -102,7 +105,7 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
     }
     if (failure != NULL || s->clean == NULL)
         return failure;
-    if (sickened_early(r, s->clean) && !has_stood(p, r, s))
+    if (sickened_early(p, r, s->clean) && !has_stood(p, r, s))
         return s->clean;
     if (!task_unassigned(s->clean))
         return !has_stood(p, r, s) && deadline_missed(p, r->config, s->clean) ? s->clean : NULL;

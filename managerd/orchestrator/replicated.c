@@ -100,6 +100,40 @@ static size_t scale_down(struct pass *p, struct slot **live, size_t count, size_
     return replicas;
 }
 
+static void fill_slot(struct pass *p, struct slot *s)
+{
+    const struct task_plan plan = { .cause = SKEP__TASK_CAUSE__CAUSE_CREATED,
+                                    .desired = restart_stopping(p, s)
+                                                   ? SKEP__TASK_STATE__TASK_READY
+                                                   : SKEP__TASK_STATE__TASK_RUNNING };
+
+    service_add_task(p, s, &plan);
+}
+
+static bool is_discarded(const struct slot *s)
+{
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (s->tasks[i]->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
+            return false;
+    }
+    return true;
+}
+
+/* Starts a project's stopped replicas under their numbers, to which their data belongs. Release
+ * 0.3.0 left gaps in the numbers. Returns how many replicas are still missing. */
+static size_t resume_slots(struct pass *p, size_t missing)
+{
+    for (size_t i = 0; i < p->slot_count && missing > 0 && pass_room(p); i++) {
+        struct slot *s = &p->slots[i];
+
+        if (!slot_live(s) && !s->touched && !is_discarded(s)) {
+            fill_slot(p, s);
+            missing--;
+        }
+    }
+    return missing;
+}
+
 /* Adds tasks in the lowest numbers that no live slot has. After `scale db=0` and `scale db=1` the
  * new task waits until the former is gone: they may share a volume. DEVIATION: SwarmKit runs both.
  */
@@ -117,12 +151,7 @@ static void scale_up(struct pass *p, size_t missing)
             continue;
         if (!pass_room(p))
             return;
-        struct task_plan plan = { .cause = SKEP__TASK_CAUSE__CAUSE_CREATED,
-                                  .desired = known && restart_stopping(p, &p->slots[at])
-                                                 ? SKEP__TASK_STATE__TASK_READY
-                                                 : SKEP__TASK_STATE__TASK_RUNNING };
-
-        service_add_task(p, known ? &p->slots[at] : &fresh, &plan);
+        fill_slot(p, known ? &p->slots[at] : &fresh);
         missing--;
     }
 }
@@ -158,6 +187,8 @@ void replicated_pass(struct pass *p)
     for (size_t i = 0; i < count && pass_room(p); i++)
         restart_slot(p, live[i]);
     drain_slots(p, live, count);
+    if (compose_rules_apply(p->service->spec))
+        missing = resume_slots(p, missing);
     scale_up(p, missing);
     discard_dead(p);
     update_end(p);

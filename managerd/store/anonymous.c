@@ -61,6 +61,18 @@ void anonymous_claim(const struct core_env *env, const Skep__Service *service,
         store_tx_create(tx, &v.base);
 }
 
+static bool node_is_full(const struct store *s, const char *node_id)
+{
+    size_t count = 0;
+
+    if (store_count(s, SKEP__KIND__KIND_VOLUME) < ANONYMOUS_NODE_VOLUMES_MAX)
+        return false;
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
+         o = store_next(s, o))
+        count += strcmp(((const Skep__Volume *)o)->holder->node_id, node_id) == 0;
+    return count >= ANONYMOUS_NODE_VOLUMES_MAX;
+}
+
 bool anonymous_add(const struct store *s, struct arena *a, Skep__Service *service,
                    const Skep__ReplicaVolume *v)
 {
@@ -76,7 +88,7 @@ bool anonymous_add(const struct store *s, struct arena *a, Skep__Service *servic
     }
     for (size_t i = 0; i < service->n_volumes; i++)
         bytes += skep__replica_volume__get_packed_size(service->volumes[i]);
-    if (bytes > ANONYMOUS_RECORDS_BYTES_MAX)
+    if (bytes > ANONYMOUS_RECORDS_BYTES_MAX || node_is_full(s, v->node_id))
         return false;
 
     Skep__ReplicaVolume **list =

@@ -8,6 +8,8 @@
 
 /* Leaves a service's record room for two specs of the largest size. */
 enum { ANONYMOUS_RECORDS_BYTES_MAX = 96 << 10 };
+/* A node with so many volumes gets no further record, so that its reports cannot fill the store. */
+enum { ANONYMOUS_NODE_VOLUMES_MAX = 10000 };
 
 /* Tells whether v belongs to the replica of t, in any generation. */
 bool anonymous_is_of_replica(const Skep__ReplicaVolume *v, const Skep__Task *t);

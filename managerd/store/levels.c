@@ -420,6 +420,7 @@ static const struct level_rule rules[] = {
     { FIELD(task, "volumes"), .level = LEVEL_5, .below = LEVEL_OMIT },
     { FIELD(task, "former_container_id"), .level = LEVEL_5, .below = LEVEL_OMIT },
     { FIELD(task, "former_node_id"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(task, "keeps_volumes"), .level = LEVEL_5, .below = LEVEL_OMIT },
     { FIELD(volume, "anonymous"), .level = LEVEL_5, .below = LEVEL_OMIT },
     { FIELD(service, "volumes"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "taking over anonymous volumes" },
     { FIELD(replica_volume, "slot"), .level = LEVEL_5, .below = LEVEL_KEEP },

@@ -225,6 +225,10 @@ static Skep__NetworkEndpoint *endpoint(struct arena *a, const struct words *w)
     for (size_t i = 6; i < w->count; i++) {
         if (strncmp(w->w[i], "hostname=", 9) == 0)
             ep->hostname = w->w[i] + 9;
+        else if (strcmp(w->w[i], "finds_itself") == 0)
+            ep->finds_itself = true;
+        else if (strcmp(w->w[i], "named") == 0)
+            ep->named = true;
         else if (strncmp(w->w[i], "publish=", 8) == 0)
             add(a, &ep->ports, &ep->n_ports, published(a, w->w[i]));
         else

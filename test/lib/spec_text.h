@@ -9,6 +9,11 @@
 #include "common/arena.h"
 #include "proto/specs.pb-c.h"
 
+/* Makes a service's spec that of a Compose project. */
+#define SPEC_OF_PROJECT                                                                            \
+    "annotations.labels[0].key=com.docker.compose.project annotations.labels[0].value=shop "       \
+    "annotations.labels[1].key=com.docker.compose.service annotations.labels[1].value=web "
+
 /* Aborts with a message on a path or value that does not exist: the test is wrong. */
 void spec_set(ProtobufCMessage *m, struct arena *a, const char *assignment);
 /* Several assignments separated by spaces; values then hold none. */

@@ -2,7 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "agentd/worker/task.h"
+#include "agentd/worker/task_table.h"
 #include "common/arena.h"
 #include "test/lib/spec_text.h"
 
@@ -18,6 +18,7 @@ static const struct container_facts absent = { .phase = CONTAINER_ABSENT };
 
 static struct task t;
 static uint64_t now_ms;
+static const char *former_container = "";
 
 static enum task_op feed(struct task_event ev)
 {
@@ -63,6 +64,7 @@ static enum task_op pull(const char *settings, uint64_t restarts)
     Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
 
     task.restarts = restarts;
+    task.former_container_id = (char *)former_container;
     assignment.task = &task;
     assignment.spec = spec_service(&a, "web", "task.restart.delay=5s");
     spec_set_all(&assignment.spec->base, &a, settings);
@@ -212,12 +214,135 @@ START_TEST(without_a_leader_a_restart_delay_ends)
 }
 END_TEST
 
+/* ---- Compose projects ---- */
+
+#define MOUNT(field) "task.container.mounts[0]." field " "
+
+static const struct {
+    const char *settings;
+    bool was_healthy, stopped;
+} sicknesses[] = {
+    { "", false, true },
+    { "task.container.on_unhealthy=UNHEALTHY_REPORT", true, false },
+    { SPEC_OF_PROJECT, true, true },
+    { SPEC_OF_PROJECT, false, false },
+    { SPEC_OF_PROJECT "task.container.on_unhealthy=UNHEALTHY_RESTART", false, true },
+    { SPEC_OF_PROJECT "task.restart.condition=RESTART_NONE", true, false },
+    { SPEC_OF_PROJECT MOUNT("type=VOLUME"), true, false },
+    { SPEC_OF_PROJECT MOUNT("source=/srv"), true, false },
+    { SPEC_OF_PROJECT MOUNT("source=/srv") MOUNT("read_only=true"), true, true },
+    { SPEC_OF_PROJECT MOUNT("source=/var/run/docker.sock"), true, true },
+    { SPEC_OF_PROJECT MOUNT("type=TMPFS"), true, true },
+};
+
+START_TEST(an_unhealthy_container_is_stopped_or_reported)
+{
+    struct container_facts facts = running;
+    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+
+    prepare(sicknesses[_i].settings, 0);
+    ck_assert_int_eq(desire(STATE(RUNNING)), TASK_OP_START);
+    facts.health = sicknesses[_i].was_healthy ? HEALTH_HEALTHY : HEALTH_STARTING;
+    (void)done(&facts);
+    facts.health = HEALTH_UNHEALTHY;
+    ck_assert_int_eq(find(&facts), sicknesses[_i].stopped ? TASK_OP_STOP : TASK_OP_NONE);
+    if (sicknesses[_i].stopped)
+        return;
+    task_reported_flags(&t, &status);
+    ck_assert(status.unhealthy && status.last_resort == t.health.compose);
+    facts.health = HEALTH_HEALTHY;
+    (void)find(&facts);
+    task_reported_flags(&t, &status);
+    ck_assert(t.state == STATE(RUNNING) && !status.unhealthy && !status.unready &&
+              !status.last_resort);
+}
+END_TEST
+
+START_TEST(an_inherited_container_starts_once_after_its_predecessor)
+{
+    struct container_facts facts = exited0;
+
+    former_container = "c1";
+    ck_assert_int_eq(pull(SPEC_OF_PROJECT, 0), TASK_OP_NONE);
+    former_container = "";
+    t.place_taken = true;
+    ck_assert_int_eq(desire(STATE(RUNNING)), TASK_OP_NONE);
+    t.place_taken = false;
+    ck_assert_int_eq(after(1), TASK_OP_CREATE);
+    facts.start_stamp = 1;
+    task_inherit(&t, facts.start_stamp, 1);
+    ck_assert_int_eq(done(&facts), TASK_OP_START);
+    facts.start_stamp = 3;
+    ck_assert_int_eq(done(&facts), TASK_OP_NONE);
+    ck_assert_int_eq(t.state, STATE(COMPLETE));
+}
+END_TEST
+
+/* Assigns a task of a project to the table, and lets it fail after it has mounted a volume. */
+static struct task_entry *add_failed(struct task_table *table, const char *settings)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__AssignmentsResponse resp = SKEP__ASSIGNMENTS_RESPONSE__INIT;
+    struct task_table_change *changes;
+    size_t count;
+
+    spec_set(&resp.base, &a, arena_printf(&a, "tasks[0].task.id=%025zu", table->count));
+    spec_set_all(&resp.tasks[0]->task->base, &a, settings);
+    resp.tasks[0]->spec = spec_service(&a, "web", SPEC_OF_PROJECT);
+    task_table_apply(table, &resp, &a, &changes, &count);
+    changes[0].entry->task.state = STATE(FAILED);
+    task_entry_set_mounted(changes[0].entry, calloc(1, sizeof(Skep__TaskStatus)));
+    return changes[0].entry;
+}
+
+START_TEST(an_event_of_the_engine_does_not_cost_the_container)
+{
+    static struct task_table table;
+    struct task_entry *old = add_failed(&table, "slot=1"), *heir = add_failed(&table, "slot=1");
+
+    old->task.container.phase = CONTAINER_UNKNOWN;
+    ck_assert(task_entry_may_bequeath(old, heir));
+    ck_assert(!task_entry_may_bequeath(old, add_failed(&table, "slot=2")));
+    old->task.container.phase = CONTAINER_RUNNING;
+    ck_assert(!task_entry_may_bequeath(old, heir));
+    task_table_deinit(&table);
+}
+END_TEST
+
+static const struct {
+    const char *settings;
+    bool kept;
+} successors[] = {
+    { "attempt=2 cause=CAUSE_RESTARTED", false },
+    { "attempt=2 cause=CAUSE_RESTARTED keeps_volumes=true", true },
+    { "attempt=2 cause=CAUSE_RESTARTED spec_version=2", true },
+    { "attempt=2 cause=CAUSE_UPDATED", true },
+    { "attempt=0 cause=CAUSE_RESTARTED", true },
+};
+
+START_TEST(only_abandoned_volumes_go_with_their_container)
+{
+    static struct task_table table;
+    const struct task_entry *old = add_failed(&table, "attempt=1");
+
+    (void)add_failed(&table, successors[_i].settings);
+    ck_assert(task_table_keeps_volumes(&table, old) == successors[_i].kept);
+    task_table_deinit(&table);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("agent restart");
     TCase *tc = tcase_create("restart");
 
     tcase_add_test(tc, an_engine_restart_is_an_eviction);
+    tcase_add_loop_test(tc, an_unhealthy_container_is_stopped_or_reported, 0,
+                        ARRAY_LEN(sicknesses));
+    tcase_add_test(tc, an_inherited_container_starts_once_after_its_predecessor);
+    tcase_add_test(tc, an_event_of_the_engine_does_not_cost_the_container);
+    tcase_add_loop_test(tc, only_abandoned_volumes_go_with_their_container, 0,
+                        ARRAY_LEN(successors));
     tcase_add_test(tc, a_container_that_survived_its_engine_ends_by_itself);
     tcase_add_test(tc, a_waiting_task_gets_its_pruned_container_back);
     tcase_add_test(tc, a_task_is_ready_while_its_predecessor_has_its_generic_resources);

@@ -6,6 +6,7 @@
 
 #include "managerd/dispatcher/internal.h"
 #include "test/lib/dispatcher_rig.h"
+#include "test/lib/spec_text.h"
 
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
 enum {
@@ -76,6 +77,48 @@ START_TEST(told_after_all_have_acknowledged)
     dispatcher_rig_task_state(&w->r, "web1", STATE(SHUTDOWN));
     dispatcher_rig_settle(&w->r);
     ck_assert_int_eq(dispatcher_rig_endpoint(w->n2, "web1"), -1);
+    teardown(w);
+}
+END_TEST
+
+static void report_unhealthy(struct dispatcher_rig *r, const char *id)
+{
+    Skep__Task *t = fixture_edit(&r->core.f, SKEP__KIND__KIND_TASK, id);
+
+    t->status->state = MAX(t->status->state, STATE(STARTING));
+    t->status->unready = t->status->last_resort = true;
+    core_rig_update(&r->core, t);
+}
+
+/* The cases are the ways in which a project's service loses its only healthy task. */
+START_TEST(an_unhealthy_task_is_the_last_resort)
+{
+    struct world *w = setup();
+    struct dispatcher_rig *r = &w->r;
+
+    dispatcher_rig_service(r, "app", "a", false);
+    Skep__Service *app = fixture_edit(&r->core.f, SKEP__KIND__KIND_SERVICE, "app");
+
+    spec_set_all(&app->spec->base, &r->core.f.arena, SPEC_OF_PROJECT);
+    core_rig_update(&r->core, app);
+    dispatcher_rig_task(r, "sick", "app", "n1", "a");
+    dispatcher_rig_task(r, "well", "app", "n2", "a");
+    report_unhealthy(r, "sick");
+    dispatcher_rig_settle(r);
+    ck_assert_int_eq(dispatcher_rig_endpoint(w->n1, "sick"), UP);
+    dispatcher_rig_task_state(r, "well", STATE(RUNNING));
+    dispatcher_rig_settle(r);
+    ck_assert_int_eq(dispatcher_rig_endpoint(w->n1, "sick"), DRAINING);
+    if (_i == 0)
+        report_unhealthy(r, "well");
+    else if (_i == 1)
+        dispatcher_rig_task_state(r, "well", STATE(FAILED));
+    else if (_i == 2)
+        dispatcher_rig_task_desired(r, "well", STATE(SHUTDOWN));
+    else
+        core_rig_remove(&r->core, SKEP__KIND__KIND_TASK, "well");
+    dispatcher_rig_settle(r);
+    ck_assert_int_eq(dispatcher_rig_endpoint(w->n1, "sick"), UP);
     teardown(w);
 }
 END_TEST
@@ -728,6 +771,7 @@ int main(void)
     SRunner *r = srunner_create(s);
 
     tcase_add_test(drain, told_after_all_have_acknowledged);
+    tcase_add_loop_test(drain, an_unhealthy_task_is_the_last_resort, 0, 4);
     tcase_add_test(drain, a_lost_answer_is_no_acknowledgement);
     tcase_add_test(drain, an_older_answer_is_no_acknowledgement);
     tcase_add_test(drain, a_piece_is_no_acknowledgement);

@@ -52,6 +52,8 @@ static const char basic[] =
     "endpoint t2 web.2.t2 s1 m2 STARTING n1=10.0.1.6/24 n2=10.0.2.6/24\n"
     "endpoint t3 web.3.t3 s1 m2 DRAINING n1=10.0.1.7/24 n2=10.0.2.7/24\n"
     "endpoint t4 db.1.t4 s2 m2 UP n2=10.0.2.8/24+fd02::8/64\n"
+    "endpoint t7 web.4.t7 s1 m1 STARTING n1=10.0.1.17/24 finds_itself\n"
+    "endpoint t8 web.5.t8 s1 m2 DRAINING n1=10.0.1.18/24 named\n"
     "endpoint t5 lone - m2 UP n1=10.0.1.9/24\n"
     "endpoint t6 shop.1.t6 s5 m2 UP n9=10.255.0.6/16 hostname=till\n";
 
@@ -111,6 +113,12 @@ static const struct answer_case {
     { "n1", "10.0.1.9", "lone", A, "NOERROR aa A 1 10.0.1.9" },
     { "n1", "10.0.1.9", "web.2.t2", A, "NOERROR aa" },
     { "n1", "10.0.1.9", "web.3.t3", A, "NOERROR aa" },
+    /* tasks of a Compose project that are not healthy */
+    { "n1", "10.0.1.17", "www", A, "NOERROR aa A 1 10.0.1.17" },
+    { "n1", "10.0.1.17", "web.4.t7", A, "NOERROR aa A 1 10.0.1.17" },
+    { "n1", "10.0.1.17", "idle", A, "NOERROR aa A 5 10.0.1.3" },
+    { "n1", "10.0.1.9", "web.4.t7", A, "NOERROR aa" },
+    { "n1", "10.0.1.9", "web.5.t8", A, "NOERROR aa A 1 10.0.1.18" },
     /* names of networks that the asker is not in */
     { "n1", "10.0.1.9", "db", A, "forward" },
     { "n1", "10.0.1.9", "db.back", A, "forward" },
