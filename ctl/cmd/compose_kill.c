@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "common/awaited.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/containers.h"
@@ -170,8 +171,12 @@ static int await_starts(struct ctl *c, const struct objects *services, struct er
         for (size_t i = 0; i < tasks.count; i++) {
             const Skep__Task *t = tasks.items[i]->task;
 
-            waiting |= t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN &&
-                       (t->status == NULL || t->status->state < SKEP__TASK_STATE__TASK_RUNNING);
+            if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || t->status == NULL)
+                continue;
+            if (awaited_failure(t->status->error) != NULL)
+                return err_set(e, ERR_PRECONDITION, "a container cannot start: %s",
+                               t->status->error);
+            waiting |= t->status->state < SKEP__TASK_STATE__TASK_RUNNING && !t->status->last_resort;
         }
     }
     return rc;

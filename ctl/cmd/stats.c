@@ -194,7 +194,8 @@ static int find_all(struct ctl *c, Skep__ObjectFilter *filter, struct wanted **r
         const Skep__Service *s = objects_service(&services, t->service_id);
         char name[TASK_NAME_CHARS + 1];
 
-        if (t->status == NULL || t->status->state != SKEP__TASK_STATE__TASK_RUNNING)
+        if (t->status == NULL ||
+            (t->status->state != SKEP__TASK_STATE__TASK_RUNNING && !t->status->last_resort))
             continue;
         task_name(t, s != NULL ? service_name(s) : t->service_id, name);
         (*ret)[(*ret_count)++] =

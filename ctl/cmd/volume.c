@@ -100,8 +100,8 @@ static const char *users_text(struct ctl *c, const struct volume_view *view, con
     for (size_t i = 0; i < v->n_claims; i++) {
         const char *name = v->claims[i]->service;
 
-        if (!volume_view_has_service(view, name))
-            name = arena_printf(&c->arena, "%s (removed)", name);
+        if (!volume_view_has_claimant(view, v, name))
+            name = arena_printf(&c->arena, "%s (%s)", name, v->anonymous ? "formerly" : "removed");
         if (!strings_has(&names, name))
             strings_add(&c->arena, &names, name);
     }

@@ -1,5 +1,7 @@
 #include "ctl/compose/containers.h"
 
+#include <string.h>
+
 #include "common/task_name.h"
 #include "common/text.h"
 
@@ -8,6 +10,27 @@ static int compare_names(const void *a, const void *b)
     const struct compose_container *x = a, *y = b;
 
     return text_compare_natural(x->name, y->name);
+}
+
+static bool has_container(const Skep__Task *t)
+{
+    return t->status != NULL && t->status->container != NULL &&
+           t->status->container->container_id[0] != '\0';
+}
+
+/* Drops the tasks that wait to inherit a container, which until then is their predecessor's. */
+static struct objects without_heirs(struct arena *a, const struct objects *tasks)
+{
+    struct objects rest = { 0 };
+
+    for (size_t i = 0; i < tasks->count; i++) {
+        const Skep__Task *t = tasks->items[i]->task;
+
+        if (has_container(t) || t->former_node_id[0] == '\0' ||
+            (t->node_id[0] != '\0' && strcmp(t->node_id, t->former_node_id) != 0))
+            LIST_ADD(a, rest.count, rest.items, tasks->items[i]);
+    }
+    return rest;
 }
 
 int containers_list(struct ctl *c, const struct objects *services, enum compose_which which,
@@ -19,6 +42,7 @@ int containers_list(struct ctl *c, const struct objects *services, enum compose_
 
     if (rc < 0)
         return rc;
+    tasks = without_heirs(&c->arena, &tasks);
     objects_index(&c->arena, &indexed);
     ret->count = 0;
     ret->items = arena_array(&c->arena, tasks.count + 1, sizeof(*ret->items));
@@ -27,8 +51,7 @@ int containers_list(struct ctl *c, const struct objects *services, enum compose_
         const Skep__Service *s = objects_service(&indexed, t->service_id);
         char name[TASK_NAME_CHARS + 1];
 
-        if (s == NULL || t->status == NULL || t->status->container == NULL ||
-            t->status->container->container_id[0] == '\0' || (index != 0 && t->slot != index))
+        if (s == NULL || !has_container(t) || (index != 0 && t->slot != index))
             continue;
         bool running = t->status->state >= SKEP__TASK_STATE__TASK_STARTING &&
                        t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;

@@ -5,9 +5,12 @@
 #include "common/level.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
+#include "ctl/compose/containers.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/pulled.h"
+#include "ctl/compose/volumes.h"
 #include "ctl/ops/service.h"
+#include "ctl/ops/volume_view.h"
 #include "ctl/show/terminal.h"
 
 enum { ANSWER_MS = 5000, NODES_ASKED_MAX = 32 };
@@ -20,13 +23,6 @@ struct foreign_container {
     size_t volume_count;
     Skep__KeyValue **volumes; /* the anonymous ones, by their paths */
 };
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 static const char *project_filter(const struct project *p)
 {
@@ -53,30 +49,32 @@ static void add_container(struct foreign *f, const json_t *o)
     struct arena *a = &f->project->ctl->arena;
     const json_t *labels = json_object_get(o, "Labels"), *mounts = json_object_get(o, "Mounts");
     const char *name = json_string_value(json_array_get(json_object_get(o, "Names"), 0));
-    const char *state = text_of(o, "State");
+    const char *state = compose_text(o, "State");
     struct foreign_container *k = ARENA_NEW(a, struct foreign_container);
 
-    k->id = engine_quote(a, text_of(o, "Id"));
+    k->id = engine_quote(a, compose_text(o, "Id"));
     k->name = name != NULL ? terminal_line(a, arena_strdup(a, name + strspn(name, "/"))) : k->id;
-    k->service = arena_strdup(a, text_of(labels, PROJECT_LABEL_SERVICE));
-    k->image = arena_strdup(a, text_of(o, "Image"));
-    k->image_id = engine_quote(a, text_of(o, "ImageID"));
+    k->service = arena_strdup(a, compose_text(labels, PROJECT_LABEL_SERVICE));
+    k->image = arena_strdup(a, compose_text(o, "Image"));
+    k->image_id = engine_quote(a, compose_text(o, "ImageID"));
     k->runs =
         strcmp(state, "exited") != 0 && strcmp(state, "created") != 0 && strcmp(state, "dead") != 0;
-    k->one_off = strcmp(text_of(labels, COMPOSE_LABEL_ONE_OFF), "True") == 0;
-    if (text_parse_u64(text_of(labels, "com.docker.compose.container-number"), &k->number, NULL) <
-            0 ||
+    k->one_off = strcmp(compose_text(labels, COMPOSE_LABEL_ONE_OFF), "True") == 0;
+    if (text_parse_u64(compose_text(labels, "com.docker.compose.container-number"), &k->number,
+                       NULL) < 0 ||
         k->number == 0)
         k->number = 1;
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         const json_t *mount = json_array_get(mounts, i);
 
-        if (volume_name_is_random(text_of(mount, "Name")))
-            kv_set(a, &k->volume_count, &k->volumes, arena_strdup(a, text_of(mount, "Destination")),
-                   arena_strdup(a, text_of(mount, "Name")));
+        if (volume_name_is_random(compose_text(mount, "Name")) &&
+            compose_volume_find(f->project, compose_text(mount, "Name")) == NULL)
+            kv_set(a, &k->volume_count, &k->volumes,
+                   arena_strdup(a, compose_text(mount, "Destination")),
+                   arena_strdup(a, compose_text(mount, "Name")));
     }
     if (f->dir[0] == '\0')
-        f->dir = arena_strdup(a, text_of(labels, PROJECT_LABEL ".working_dir"));
+        f->dir = arena_strdup(a, compose_text(labels, PROJECT_LABEL ".working_dir"));
     LIST_ADD(a, f->count, f->containers, k);
 }
 
@@ -91,9 +89,11 @@ static bool ask_node(struct foreign *f, const Skep__Node *node)
     size_t before = f->count;
 
     for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *o = json_array_get(list, i);
+        const json_t *o = json_array_get(list, i), *labels = json_object_get(o, "Labels");
 
-        if (json_object_get(json_object_get(o, "Labels"), STACK_LABEL) == NULL)
+        /* An image that Compose has built passes the project's label on to any container. */
+        if (json_object_get(labels, STACK_LABEL) == NULL &&
+            json_object_get(labels, COMPOSE_LABEL_ONE_OFF) != NULL)
             add_container(f, o);
     }
     json_decref(list);
@@ -176,11 +176,8 @@ static void adopt_volumes(const struct foreign *f, const struct foreign_containe
  */
 static bool has_other_volumes(const Skep__Service *there, const struct foreign_container *k)
 {
-    for (size_t i = 0; there != NULL && k->volume_count > 0 && i < there->n_volumes; i++) {
-        if (strcmp(there->volumes[i]->name, k->volumes[0]->value) == 0)
-            return false;
-    }
-    return there != NULL && k->volume_count > 0;
+    return there != NULL && k->volume_count > 0 &&
+           !volume_is_of_replica(there, k->volumes[0]->value);
 }
 
 /* Keeps the version that has written the data: a tag such as `latest` may have moved on since. */
@@ -324,7 +321,8 @@ int foreign_remove(const struct foreign *f, struct err *e)
         const json_t *o = json_array_get(networks, i);
         struct err why = { 0 };
 
-        r.path = arena_printf(&c->arena, "/networks/%s", engine_quote(&c->arena, text_of(o, "Id")));
+        r.path =
+            arena_printf(&c->arena, "/networks/%s", engine_quote(&c->arena, compose_text(o, "Id")));
         if (json_object_get(json_object_get(o, "Labels"), STACK_LABEL) == NULL &&
             engine_json(c->client, &r, NULL, &why) < 0)
             (void)fprintf(c->err, "A network of docker compose stays on %s: %s\n",

@@ -227,17 +227,19 @@ static void judge_replicas(const struct judged_service *s, struct verdict *all)
         /* Ignores the history of a replica that was scaled away, or of a node that is gone. */
         if (!r.wanted && v.state != VERDICT_COMPLETED && (t == NULL || r.ended != t))
             continue;
-        done += v.state <= VERDICT_RUNNING;
+        done += v.state <= VERDICT_UNHEALTHY;
         if (v.state > all->state || (v.state == all->state && all->task == NULL)) {
             all->state = v.state;
             all->task = v.task;
         }
     }
-    if (all->state <= VERDICT_RUNNING &&
+    if (all->state <= VERDICT_UNHEALTHY &&
         (done < wanted || (done > wanted && !is_global(s->service->spec)))) {
         *all = (struct verdict){ .state = VERDICT_WAITING };
-        for (size_t i = 0; i < s->task_count; i++)
-            all->state = is_moving(&s->tasks[i]) ? VERDICT_STARTING : all->state;
+        for (size_t i = 0; i < s->task_count; i++) {
+            if (is_moving(&s->tasks[i]) && !s->tasks[i].task->status->unhealthy)
+                all->state = VERDICT_STARTING;
+        }
     }
 }
 

@@ -87,10 +87,9 @@ static void fit_tmpfs(struct ctl *c, const Skep__ServiceSpec *spec)
 {
     for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
         Skep__Mount *m = spec->task->container->mounts[i];
-        Skep__Cluster *cluster = NULL;
 
-        if (m->n_tmpfs_kernel_options == 0 || cluster_get(ctl_context(c), &cluster, NULL) < 0 ||
-            cluster->feature_level >= LEVEL_5)
+        if (m->n_tmpfs_kernel_options == 0 ||
+            cluster_need_level(ctl_context(c), LEVEL_5, "tmpfs", NULL) != -ERR_PRECONDITION)
             continue;
         (void)fprintf(c->err, "%s: tmpfs options such as %s have no effect below feature level 5\n",
                       compose_name(spec), m->tmpfs_kernel_options[0]);

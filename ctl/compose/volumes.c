@@ -44,15 +44,6 @@ enum compose_volume_kind compose_volume_kind(const struct member *volume)
                                                                  : COMPOSE_VOLUME_SHARED;
 }
 
-static bool has_anonymous(const Skep__Service *s, const char *name)
-{
-    for (size_t i = 0; s != NULL && i < s->n_volumes; i++) {
-        if (strcmp(s->volumes[i]->name, name) == 0)
-            return true;
-    }
-    return false;
-}
-
 const Skep__Volume *compose_volume_of(const struct objects *volumes, const Skep__ServiceSpec *spec,
                                       const Skep__Service *there)
 {
@@ -62,7 +53,7 @@ const Skep__Volume *compose_volume_of(const struct objects *volumes, const Skep_
         const Skep__Volume *v = volumes->items[i]->volume;
         const char *name = v->spec->annotations->name;
         bool needed = spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
-                      has_anonymous(there, name);
+                      volume_is_of_replica(there, name);
 
         for (size_t m = 0; m < k->n_mounts; m++)
             needed |= strcmp(k->mounts[m]->source, name) == 0 &&
@@ -161,7 +152,11 @@ int compose_remove_volumes(struct ctl *c, const struct deployed *d, bool only_an
         const Skep__Service *s = d->selected.items[i]->service;
 
         for (size_t k = 0; k < s->n_volumes; k++) {
-            if (is_in_use(s, s->volumes[k]))
+            /* A file can give an anonymous volume a name by declaring it as external. */
+            bool declared =
+                d->project != NULL && compose_volume_find(d->project, s->volumes[k]->name) != NULL;
+
+            if (!declared && is_in_use(s, s->volumes[k]))
                 add_once(c, &names, s->volumes[k]->name);
         }
     }

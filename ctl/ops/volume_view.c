@@ -13,11 +13,23 @@ bool volume_is_whole(const Skep__Object *o)
            o->volume->spec->annotations != NULL;
 }
 
-bool volume_view_has_service(const struct volume_view *view, const char *name)
+bool volume_is_of_replica(const Skep__Service *s, const char *name)
+{
+    for (size_t i = 0; s != NULL && i < s->n_volumes; i++) {
+        if (strcmp(s->volumes[i]->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume *v,
+                              const char *name)
 {
     for (size_t i = 0; i < view->services.count; i++) {
-        if (strcmp(service_name(view->services.items[i]->service), name) == 0)
-            return true;
+        const Skep__Service *s = view->services.items[i]->service;
+
+        if (strcmp(service_name(s), name) == 0)
+            return !v->anonymous || volume_is_of_replica(s, v->spec->annotations->name);
     }
     return false;
 }
@@ -35,7 +47,7 @@ const char *volume_view_status(const struct volume_view *view, const Skep__Volum
     if (v->missing && strcmp(v->seen_on, node->id) == 0)
         return v->released ? "removing" : "missing";
     for (size_t i = 0; i < v->n_claims; i++) {
-        if (volume_view_has_service(view, v->claims[i]->service))
+        if (volume_view_has_claimant(view, v, v->claims[i]->service))
             return "claimed";
     }
     return v->released ? "released" : "unused";

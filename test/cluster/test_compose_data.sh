@@ -32,6 +32,7 @@ eventually 20 "after a crash the same container starts again" starts_are 2
 echo two | put db.conf
 check "restart succeeds" compose restart db
 same "restart keeps the container and shows the edited file" "3 $name two" "$(inside db 'wc -l </starts; hostname; cat /db.conf' | xargs)"
+check "the container is still found by its ID" ctl exec "$name" true
 check "stop succeeds" compose stop db
 check "start succeeds" compose start db
 check "start keeps the container" starts_are 4
@@ -51,6 +52,7 @@ same "every replica sees the upload" "c c c" "$(for i in 1 2 3; do compose exec 
 
 check "up -V succeeds" compose up -d --wait -V db
 check "up -V gives empty volumes" inside db 'test ! -e /data/row && test ! -e /more/row'
+eventually 10 "the former ones are no longer claimed" eval 'ctl volume ls | grep "keep_db.1-data.* unused .*formerly"'
 check "a service of a profile uses its volume" compose run -T --rm tool touch /archive/file
 check "down -v succeeds" compose down -v
 eventually 10 "down -v keeps the profile's volume and the former anonymous ones" volumes_are "keep_archive keep_db.1-data keep_db.1-more"
@@ -90,21 +92,44 @@ dir=/run/compose-data/moved
 put compose.yaml <<'YAML'
 version: "3.8"
 services:
-  db: {image: busybox, init: true, restart: always, command: sleep 999, volumes: ["named:/named", /unnamed]}
-volumes: {named: }
+  db: {image: busybox, init: true, restart: always, command: sleep 999, volumes: ["named:/named", /unnamed, "rescued:/rescued"]}
+volumes: {named: , rescued: {external: true, name: $RESCUED}}
 YAML
+rescued=$(lab docker m1 volume create)
+echo "RESCUED=$rescued" | put .env
 check "docker-compose starts a project" in_project docker-compose up -d
 in_project docker-compose exec -T db sh -c 'echo a >/named/row; echo b >/unnamed/row' </dev/null
+# Every container of an image that Compose has built has these labels.
+lab docker m1 create --name bystander -l com.docker.compose.project=moved -l com.docker.compose.service=db busybox true >/dev/null
 refuses "up refuses to start beside it, and names the way" "ctl compose up --take-over" compose up -d
 check "the project is taken over" compose up -d --take-over
 same "it has the data of both volumes" "a b" "$(inside db 'cat /named/row /unnamed/row' | xargs)"
 same "only the task's container is left" 1 "$(lab docker m1 ps -aq -f volume=moved_named | wc -l)"
+check "a container that Compose did not create is left alone" lab docker m1 rm bystander
 refuses "run names the node of the data" "--node m1" compose run --node w1 -v ./backup:/backup db true
 compose stop >/dev/null
 lab docker m1 run -d --name writer -v moved_named:/v busybox sleep 999 >/dev/null
 refuses "no task starts beside a foreign writer" "container writer writes to volume moved_named" compose start
 lab docker m1 rm -f writer >/dev/null
 eventually 40 "it starts when the writer has gone" inside db 'grep b /unnamed/row'
+ctl swarm update --task-history-limit 1 >/dev/null
+compose restart >/dev/null
+lab docker m1 rename "$(inside db hostname)" renamed
+lab stop m1 agentd && lab start m1 agentd
+eventually 20 "the agent is back" inside db true
+check "a service stops whose inherited container was renamed" compose stop
+same "that container no longer writes to the volume" "" "$(lab docker m1 ps -q -f volume=moved_named)"
+ctl swarm update --task-history-limit 5 >/dev/null
 check "the moved project is removed" compose down -v
+check "its external volume is kept despite its random name" lab docker m1 volume rm "$rescued"
+
+dir=/run/compose-data/broken
+put compose.yaml <<'YAML'
+services:
+  db: {image: busybox, user: unknown, command: sleep 999, volumes: [/data], deploy: {restart_policy: {delay: 100ms}}}
+YAML
+refuses "a container fails to start three times" "unable to find user" compose up -d
+compose down -v >/dev/null
+same "its attempts leave no volumes behind" "" "$(for host in $(lab engines); do lab docker "$host" volume ls -q -f name=broken_; done)"
 ctl image prune -af >/dev/null
 finish

@@ -33,6 +33,7 @@ services:
 YAML
 says "up reports a container that has never been healthy" "importing: runs, but is unhealthy" compose up -d
 refuses "up --wait fails for it" "importing cannot start: unhealthy.*keeps running" compose up -d --wait importing
+says "stats lists it" well_importing compose stats --no-stream importing
 check "its name answers" inside client 'wget -qO- http://importing/name'
 inside importing 'touch /tmp/ok'
 eventually 20 "it becomes healthy later" health_is importing healthy
@@ -63,4 +64,17 @@ echo SICK=1 | put .env
 refuses "an update that never becomes healthy fails" "web cannot start: unhealthy.*update is paused" compose up -d web
 eventually 10 "the old tasks keep all traffic" answers_are web "$both"
 check "the project is removed" compose down -v
+
+put compose.yaml <<'YAML'
+services:
+  migrate: {image: busybox, command: "false"}
+  app: {image: busybox, command: "true", depends_on: {migrate: {condition: service_completed_successfully}}}
+  crashed: {image: busybox, command: "false", deploy: {restart_policy: {delay: 1h}}}
+  sick: {image: busybox, restart: always, command: sleep 3, healthcheck: {test: "false", interval: 1s, retries: 1}}
+YAML
+refuses "a migration fails" "migrate did not complete" compose up -d
+refuses "wait does not wait for its dependent" "migrate has failed" in_project timeout 60 ctl compose wait app
+check "wait sees the exit of a container that is never healthy" in_project timeout 60 ctl compose wait sick
+eventually 10 "cp reaches a container that waits for its restart" compose cp compose.yaml crashed:/
+compose down -t 0 >/dev/null
 finish

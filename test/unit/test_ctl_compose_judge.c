@@ -14,10 +14,12 @@ struct task {
     uint64_t slot; /* 0 ends the list */
     Skep__TaskState state, desired;
     uint64_t version, restarts;
-    bool outdated, node_down;
+    bool outdated, node_down, unhealthy;
 };
 
 /* clang-format off */
+#define UNHEALTHY { 1, S(STARTING), S(RUNNING), .version = NEW, .unhealthy = true }
+
 static const struct {
     const char *why;
     enum verdict_state expected;
@@ -25,7 +27,7 @@ static const struct {
     struct task tasks[TASKS_MAX];
     Skep__RestartCondition restart;
     Skep__UpdateStatus__State update;
-    bool must_complete, others_start, verify, replaced;
+    bool must_complete, must_be_healthy, others_start, verify, replaced;
 } cases[] = {
     { "no task yet", VERDICT_WAITING, .replicas = 1 },
     { "no replicas", VERDICT_COMPLETED, .replicas = 0 },
@@ -58,6 +60,12 @@ static const struct {
       .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW, .restarts = 2 }, { 1, S(RUNNING), S(RUNNING), .version = NEW, .restarts = 3 } } },
     { "its restart finds no node", VERDICT_WAITING, 1,
       .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW }, { 1, S(PENDING), S(RUNNING), .version = NEW, .restarts = 1 } } },
+    { "it is unhealthy", VERDICT_UNHEALTHY, 1, .tasks = { UNHEALTHY } },
+    { "it is unhealthy at --wait", VERDICT_FAILED, 1, .tasks = { UNHEALTHY }, .verify = true },
+    { "others wait for its health", VERDICT_FAILED, 1, .tasks = { UNHEALTHY }, .must_be_healthy = true },
+    { "a migration is unhealthy", VERDICT_STARTING, 1, .tasks = { UNHEALTHY }, .restart = ONCE, .must_complete = true },
+    { "the managers have yet to judge its health", VERDICT_STARTING, 1, .tasks = { UNHEALTHY }, .update = SKEP__UPDATE_STATUS__STATE__UPDATING },
+    { "one is unhealthy, and one is missing", VERDICT_WAITING, 2, .tasks = { UNHEALTHY } },
     { "the update is monitored", VERDICT_STARTING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = NEW } },
       .update = SKEP__UPDATE_STATUS__STATE__UPDATING, .verify = true },
     { "the update is rolled back", VERDICT_FAILED, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD } },
@@ -91,6 +99,7 @@ static struct judged_task task_of(struct arena *a, const struct task *from, uint
     t->status = ARENA_NEW(a, Skep__TaskStatus);
     skep__task_status__init(t->status);
     t->status->state = from->state;
+    t->status->unhealthy = t->status->unready = from->unhealthy;
     return (struct judged_task){ t, !from->outdated, from->node_down };
 }
 
@@ -108,6 +117,7 @@ START_TEST(verdicts)
                                 .tasks = tasks,
                                 .spec_version = cases[_i].replaced ? NEW - 1 : NEW,
                                 .must_complete = cases[_i].must_complete,
+                                .must_be_healthy = cases[_i].must_be_healthy,
                                 .verify = cases[_i].verify,
                                 .since = SINCE,
                                 .calm_since = cases[_i].others_start ? UINT64_MAX : SINCE };
