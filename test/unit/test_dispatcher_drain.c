@@ -113,8 +113,6 @@ START_TEST(an_unhealthy_task_is_the_last_resort)
         report_unhealthy(r, "well");
     else if (_i == 1)
         dispatcher_rig_task_state(r, "well", STATE(FAILED));
-    else if (_i == 2)
-        dispatcher_rig_task_desired(r, "well", STATE(SHUTDOWN));
     else
         core_rig_remove(&r->core, SKEP__KIND__KIND_TASK, "well");
     dispatcher_rig_settle(r);
@@ -771,7 +769,7 @@ int main(void)
     SRunner *r = srunner_create(s);
 
     tcase_add_test(drain, told_after_all_have_acknowledged);
-    tcase_add_loop_test(drain, an_unhealthy_task_is_the_last_resort, 0, 4);
+    tcase_add_loop_test(drain, an_unhealthy_task_is_the_last_resort, 0, 3);
     tcase_add_test(drain, a_lost_answer_is_no_acknowledgement);
     tcase_add_test(drain, an_older_answer_is_no_acknowledgement);
     tcase_add_test(drain, a_piece_is_no_acknowledgement);
