@@ -14,7 +14,10 @@
 #include <utlist.h>
 
 #include "agentd/docker/container.h"
+#include "agentd/docker/json.h"
+#include "agentd/docker/network.h"
 #include "agentd/files/files.h"
+#include "agentd/netplan/tables.h"
 #include "agentd/worker/attached.h"
 #include "agentd/worker/gate.h"
 #include "agentd/worker/plain.h"
@@ -31,28 +34,6 @@ enum {
     FRESH_MS_MAX = 10 * 60 * 1000, /* how long an expected container may take to be created */
 };
 
-struct attached_container {
-    struct attached_container *prev, *next;
-    struct attached *a;
-    char id[ID_CHARS + 1]; /* the task id under which managers know the container */
-    char container_id[CONTAINER_ID_CHARS + 1];
-    char *name;
-    char *label; /* LABEL_ATTACHED_TO, with later connects and disconnects applied */
-    struct arena arena;
-    struct attached_to to;
-    bool foreign; /* not ours: the labels came from an image committed from an attached container */
-    bool running, listed;
-    bool stale;               /* needs an inspect: the pid is unknown or stale */
-    struct engine_call *call; /* the inspect in flight */
-    int32_t pid, run;         /* process id, and a number that identifies this start */
-    struct container_place place;
-    Skep__AttachedStatus *given; /* the managers' answer; NULL: none yet */
-    bool leaves;                 /* a network was disconnected: recreate the interfaces */
-    bool done;                   /* the container has its networks, or never will */
-    struct loop_timer timer;
-    uint32_t wait_ms;
-};
-
 struct attached_fresh {
     struct attached_fresh *prev, *next;
     char id[ID_CHARS + 1];
@@ -60,11 +41,10 @@ struct attached_fresh {
 };
 
 static void step(struct attached_container *c);
-static void tell(struct attached *a);
 
 /* ---- which there are ---- */
 
-static struct attached_container *find(const struct attached *a, const char *container_id)
+struct attached_container *attached_find(const struct attached *a, const char *container_id)
 {
     struct attached_container *c;
 
@@ -82,6 +62,7 @@ static void forget_process(struct attached_container *c)
     free(c->place.hosts_path);
     c->place = (struct container_place){ .hosts_path = NULL };
     c->pid = 0;
+    json_decref(TAKE_PTR(c->inspected));
     c->done = false;
 }
 
@@ -95,7 +76,7 @@ static void stopped(struct attached_container *c)
     c->running = false;
 }
 
-static void container_free(struct attached_container *c)
+void attached_forget(struct attached_container *c)
 {
     DL_DELETE(c->a->containers, c);
     engine_call_cancel(c->call);
@@ -107,33 +88,6 @@ static void container_free(struct attached_container *c)
     free(c);
 }
 
-/* Returns the path of the file that records changes by `docker network connect`: a container's
- * labels are immutable. */
-static char *changes_path(const struct attached_container *c)
-{
-    return xasprintf("%s/%s/networks", c->a->dir, c->id);
-}
-
-static char *read_changes(const struct attached_container *c)
-{
-    CLEANUP_FREE char *path = changes_path(c);
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    CLEANUP_BUF struct buf text = BUF_INIT(ATTACHED_BODY_BYTES_MAX);
-
-    return fd >= 0 && buf_read_all(&text, fd, NULL) == 0 ? xstrdup(buf_str(&text)) : NULL;
-}
-
-static int write_changes(const struct attached_container *c, const char *text, struct err *e)
-{
-    CLEANUP_FREE char *path = changes_path(c), *fresh = xasprintf("%s.new", path);
-    CLEANUP_CLOSE int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-    ssize_t size = (ssize_t)strlen(text);
-
-    if (fd < 0 || write(fd, text, (size_t)size) != size || fsync(fd) < 0 || rename(fresh, path) < 0)
-        return err_errno(e, errno, "write %s", path);
-    return 0;
-}
-
 static int take_label(struct attached_container *c, char *label, struct err *e)
 {
     free(c->label);
@@ -142,17 +96,19 @@ static int take_label(struct attached_container *c, char *label, struct err *e)
     return attached_parse(label, &c->arena, &c->to, e);
 }
 
-/* Stores the label, and makes it the container's. Takes label, also when that fails. */
-static int change_label(struct attached_container *c, char *label, struct err *e)
+int attached_change(struct attached_container *c, char *label, struct err *e)
 {
-    if (write_changes(c, label, e) == 0)
-        return take_label(c, label, e);
-    free(label);
-    return -e->code;
+    if (attached_write(c, "networks", label, e) < 0) {
+        free(label);
+        return -e->code;
+    }
+    c->changed = true;
+    c->done = false;
+    free(TAKE_PTR(c->given));
+    return take_label(c, label, e);
 }
 
-static struct attached_container *container_new(struct attached *a,
-                                                const struct container_entry *from)
+struct attached_container *attached_add(struct attached *a, const struct container_entry *from)
 {
     struct attached_container *c = xcalloc(1, sizeof(*c));
     struct err e = { 0 };
@@ -163,7 +119,8 @@ static struct attached_container *container_new(struct attached *a,
     c->name = xstrdup(from->name);
     c->stale = true;
     DL_APPEND(a->containers, c);
-    char *changed = read_changes(c);
+    char *changed = attached_read(a, c->id, "networks");
+    c->changed = changed != NULL;
     if (take_label(c, changed != NULL ? changed : xstrdup(from->attached_to), &e) < 0) {
         log_warn("attached", "container=%.12s error=\"%s\" next=leave_alone", c->container_id,
                  e.message);
@@ -198,7 +155,8 @@ static struct attached_container *find_ref(const struct attached *a, const char 
     {
         bool id = size >= ID_PREFIX_MIN && strncmp(c->container_id, ref, size) == 0;
 
-        if (!c->foreign && (id || (strlen(c->name) == size && memcmp(c->name, ref, size) == 0)))
+        if (!c->foreign && !c->adopted &&
+            (id || (strlen(c->name) == size && memcmp(c->name, ref, size) == 0)))
             return c;
     }
     return NULL;
@@ -211,7 +169,7 @@ bool attached_is(const struct attached *a, const char *ref, size_t size)
 
 int32_t attached_process(const struct attached *a, const char *container_id)
 {
-    const struct attached_container *c = find(a, container_id);
+    const struct attached_container *c = attached_find(a, container_id);
 
     return c != NULL && c->running ? c->pid : 0;
 }
@@ -273,6 +231,13 @@ static void refuse(struct attached_container *c, int gate_fd, const char *why)
         retry(c);
 }
 
+/* Returns the number of ports that Skep publishes. The engine does that instead while the container
+ * has a local network that is not internal. */
+static size_t count_ports(const struct attached_container *c)
+{
+    return c->engine_ports || c->suspensions > 0 ? 0 : c->to.port_count;
+}
+
 /* Refuses a container whose published port is already in use, as the engine does. */
 static int check_ports(const struct attached_container *c, struct err *e)
 {
@@ -281,8 +246,8 @@ static int check_ports(const struct attached_container *c, struct err *e)
 
     DL_FOREACH(c->a->containers, o)
     {
-        for (size_t i = 0; o != c && o->done && i < o->to.port_count; i++)
-            for (size_t k = 0; k < c->to.port_count; k++)
+        for (size_t i = 0; o != c && o->done && i < count_ports(o); i++)
+            for (size_t k = 0; k < count_ports(c); k++)
                 if (o->to.ports[i]->published_port == c->to.ports[k]->published_port &&
                     o->to.ports[i]->protocol == c->to.ports[k]->protocol &&
                     strcmp(o->to.ports[i]->host_ip, c->to.ports[k]->host_ip) == 0)
@@ -290,29 +255,17 @@ static int check_ports(const struct attached_container *c, struct err *e)
                                    c->to.ports[k]->published_port, o->name);
     }
     ports.ports = c->to.ports;
-    ports.n_ports = c->to.port_count;
+    ports.n_ports = count_ports(c);
     return net_ports_free(networks_net(c->a->o.networks), &ports, e);
-}
-
-static void tell_nameservers(const struct attached_container *c, const struct net_task *t)
-{
-    struct ip servers[NET_NAMESERVERS_MAX];
-    size_t count = net_nameservers(networks_net(c->a->o.networks), t, servers);
-    struct err e = { 0 };
-
-    if (count > 0 && c->place.hosts_path != NULL && c->place.hosts_path[0] == '/' &&
-        attached_set_nameservers(c->place.hosts_path, servers, count, &e) < 0)
-        log_warn("attached.names", "container=%.12s error=\"%s\" next=go_on", c->container_id,
-                 e.message);
 }
 
 static int join_networks(struct attached_container *c, struct err *e)
 {
-    const struct net_task t = { .task_id = c->id,
-                                .networks = c->given->networks,
-                                .network_count = c->given->n_networks,
-                                .nameservers = c->to.nameservers,
-                                .nameserver_count = c->to.nameserver_count };
+    struct net_task t = { .task_id = c->id,
+                          .networks = c->given->networks,
+                          .network_count = c->given->n_networks,
+                          .nameservers = c->to.nameservers,
+                          .nameserver_count = c->to.nameserver_count };
 
     if (networks_net(c->a->o.networks) == NULL)
         return err_set(e, ERR_UNSUPPORTED, "this node has no overlay networks: %s",
@@ -320,17 +273,29 @@ static int join_networks(struct attached_container *c, struct err *e)
     if (c->leaves)
         net_detach(networks_net(c->a->o.networks), c->id);
     c->leaves = false;
+    t.engine_networks = c->local_exit;
+    t.engine_resolver = t.asks_engine = net_has_engine_resolver(c->pid);
+    t.overrides_default = !c->local_exit && attached_count_locals(c->inspected) > 0;
     int rc = net_attach(networks_net(c->a->o.networks), &t, c->pid, e);
-    if (rc == 0)
-        tell_nameservers(c, &t);
-    return rc;
+
+    return rc < 0 ? rc : attached_names_set(c, &t, e);
+}
+
+void attached_detach(struct attached_container *c)
+{
+    c->done = false;
+    if (c->pid == 0 || networks_net(c->a->o.networks) == NULL)
+        return;
+    attached_names_restore(c);
+    net_detach(networks_net(c->a->o.networks), c->id);
 }
 
 static int open_gate(struct attached_container *c, int gate_fd, struct err *e)
 {
     static const char go = GATE_GO;
 
-    files_add_hosts(&c->place, c->given->networks[0], c->id);
+    if (c->to.network_count > 0)
+        files_add_hosts(&c->place, c->given->networks[0], c->id);
     if (files_gate_mark(c->a->dir, c->id, c->run, e) < 0)
         return -ERR_UNAVAILABLE;
     return write(gate_fd, &go, 1) == 1 ? 0 : -ERR_UNAVAILABLE;
@@ -342,22 +307,24 @@ static void step(struct attached_container *c)
 {
     CLEANUP_CLOSE int fd = -1;
     struct err e = { 0 };
+    bool joins = c->to.network_count > 0;
 
-    if (!c->running || c->foreign || c->pid == 0 || c->done || c->given == NULL)
+    if (!c->running || c->foreign || c->pid == 0 || c->done || c->suspensions > 0 ||
+        c->call != NULL || (joins && c->given == NULL))
         return;
-    bool waits = files_gate_open(c->a->dir, c->id, &fd, &e) == 0;
-    bool passed = !waits && files_gate_marked(c->a->dir, c->id, c->run);
+    bool waits = !c->adopted && files_gate_open(c->a->dir, c->id, &fd, &e) == 0;
+    bool passed = c->adopted || (!waits && files_gate_marked(c->a->dir, c->id, c->run));
     if (!waits && !passed) {
         retry(c);
         return;
     }
-    if (c->given->n_networks == 0) {
+    if (joins && c->given->n_networks == 0) {
         if (waits && c->given->error[0] != '\0')
             refuse(c, fd, c->given->error);
         return;
     }
     int rc = waits && networks_net(c->a->o.networks) != NULL ? check_ports(c, &e) : 0;
-    if (rc == 0)
+    if (rc == 0 && joins)
         rc = join_networks(c, &e);
     if (rc == 0 && waits)
         rc = networks_set_sysctls(c->to.sysctls, c->to.sysctl_count, c->pid, &e);
@@ -369,10 +336,37 @@ static void step(struct attached_container *c)
         refuse(c, fd, err_message(&e, rc));
     } else {
         c->done = true;
+        c->failure = rc < 0 ? e : (struct err){ 0 };
         log_info("attached", "container=%.12s name=%s pid=%d networks=%zu error=\"%s\"",
-                 c->container_id, c->name, (int)c->pid, c->given->n_networks,
+                 c->container_id, c->name, (int)c->pid, c->to.network_count,
                  rc < 0 ? e.message : "");
     }
+}
+
+static bool has_its_ports(const struct attached_container *c)
+{
+    const struct net *net = networks_net(c->a->o.networks);
+    const Skep__NetworkEndpoint *endpoint =
+        net != NULL ? tables_endpoint(net_tables(net), c->id) : NULL;
+
+    return c->to.network_count == 0 || (endpoint != NULL ? endpoint->n_ports : 0) == count_ports(c);
+}
+
+bool attached_settled(const struct attached *a, const char *container_id, struct err *why)
+{
+    const struct attached_container *c = attached_find(a, container_id);
+
+    if (c == NULL || c->foreign)
+        return true;
+    if (c->call != NULL || !c->running)
+        return c->call == NULL;
+    if (c->given != NULL && c->given->error[0] != '\0')
+        (void)err_set(why, ERR_INVALID, "%s", c->given->error);
+    else if (c->done && c->failure.code != 0)
+        *why = c->failure;
+    else
+        return (c->done || c->suspensions > 0) && has_its_ports(c);
+    return true;
 }
 
 void attached_networks_changed(struct attached *a)
@@ -387,41 +381,106 @@ void attached_networks_changed(struct attached *a)
 
 /* ---- its process ---- */
 
+static void inspect_if_stale(struct attached_container *c);
+
+static void locals_listed(void *ctx, const struct engine_response *r)
+{
+    struct attached_container *c = ctx;
+    json_t *networks = docker_json_parse(r->body, r->size, NULL);
+
+    c->call = NULL;
+    if (json_is_array(networks))
+        c->local_exit = attached_has_local_exit(c->inspected, networks);
+    json_decref(networks);
+    inspect_if_stale(c);
+    step(c);
+    attached_tell(c->a);
+}
+
+/* Finds out whether the container's local networks are all internal; its inspect does not tell. */
+static void list_locals(struct attached_container *c)
+{
+    struct engine_request q = { .method = "GET",
+                                .deadline_ms = CONTAINER_LOOK_MS_MAX,
+                                .body_bytes_max = NETWORK_BYTES_MAX };
+
+    c->local_exit = attached_count_locals(c->inspected) > 0;
+    if (c->local_exit && !c->engine_ports)
+        c->call = docker_send(c->a->o.engine, &q, (const char *[]){ "/networks", "", "" },
+                              (struct docker_reply){ locals_listed, c }, NULL);
+}
+
+static void take_process(struct attached_container *c, const struct engine_response *r,
+                         const struct container_facts *facts)
+{
+    CLEANUP_FREE char *dir = xasprintf("%s/%s/" CONTAINER_GATE_DIR, c->a->dir, c->id);
+    int32_t run;
+
+    c->foreign = !container_parse_gate(r, dir, &run) && !c->adopted;
+    if (c->foreign)
+        return;
+    if (c->pid != facts->pid || c->run != run) {
+        forget_process(c);
+        if (container_parse_place(r, &c->place, NULL) < 0)
+            return;
+        c->pid = facts->pid;
+        c->run = run;
+        c->wait_ms = 0;
+    }
+    json_decref(c->inspected);
+    c->inspected = docker_json_parse(r->body, r->size, NULL);
+    c->engine_ports = facts->port_count > 0;
+    const char *name = docker_json_str(c->inspected, "Name");
+
+    if (name[0] == '/') {
+        free(c->name);
+        c->name = xstrdup(name + 1);
+    }
+    list_locals(c);
+    step(c);
+}
+
 static void inspected(void *ctx, const struct engine_response *r)
 {
     struct attached_container *c = ctx;
-    CLEANUP_FREE char *dir = xasprintf("%s/%s/" CONTAINER_GATE_DIR, c->a->dir, c->id);
+    struct attached *a = c->a;
     struct container_identity identity;
     struct container_facts facts = { 0 };
     struct err e = { 0 };
-    int32_t run;
+    bool known = r->rc == 0 && (r->status == 200 || r->status == 404) &&
+                 container_parse_inspect(r, c->container_id, &facts, &identity, &e) == 0;
 
     c->call = NULL;
-    if (r->rc < 0 || (r->status != 200 && r->status != 404) ||
-        container_parse_inspect(r, c->container_id, &facts, &identity, &e) < 0)
-        return; /* the next container list inspects it again */
+    if (known && c->stale) {
+        inspect_if_stale(c); /* it has changed meanwhile */
+    } else if (known && facts.phase == CONTAINER_RUNNING && facts.pid > 0) {
+        c->running = c->running || c->adopted;
+        take_process(c, r, &facts);
+    } else if (known && c->adopted) {
+        stopped(c);
+        if (facts.phase == CONTAINER_ABSENT)
+            attached_release(c);
+    } else {
+        c->stale = true; /* the next container list reports its exit, or inspects it again */
+    }
     free(facts.ports);
-    if (facts.phase != CONTAINER_RUNNING || facts.pid <= 0)
-        return; /* an engine event reports the exit */
-    c->stale = false;
-    c->foreign = !container_parse_gate(r, dir, &run);
-    if (c->foreign || (c->pid == facts.pid && c->run == run))
-        return;
-    forget_process(c);
-    if (container_parse_place(r, &c->place, &e) < 0)
-        return;
-    c->pid = facts.pid;
-    c->run = run;
-    c->wait_ms = 0;
-    step(c);
+    attached_tell(a);
 }
 
 static void inspect_if_stale(struct attached_container *c)
 {
     struct docker_reply to = { inspected, c };
 
-    if (c->running && c->stale && c->call == NULL)
-        c->call = container_inspect(c->a->o.engine, c->container_id, to, NULL);
+    if (!(c->running || c->adopted) || !c->stale || c->call != NULL)
+        return;
+    c->call = container_inspect(c->a->o.engine, c->container_id, to, NULL);
+    c->stale = c->call == NULL;
+}
+
+void attached_inspect(struct attached_container *c)
+{
+    c->stale = true;
+    inspect_if_stale(c);
 }
 
 void attached_listed(struct attached *a)
@@ -431,7 +490,9 @@ void attached_listed(struct attached *a)
 
     DL_FOREACH(a->containers, c)
     {
-        c->listed = false;
+        c->listed = c->adopted;
+        if (c->adopted)
+            inspect_if_stale(c);
     }
     for (size_t i = 0; i < a->engine_state->found_count; i++) {
         const struct container_entry *from = &a->engine_state->found[i];
@@ -439,9 +500,11 @@ void attached_listed(struct attached *a)
 
         if (from->attached[0] == '\0')
             continue;
-        c = find(a, from->id);
+        c = attached_find(a, from->id);
         if (c == NULL)
-            c = container_new(a, from);
+            c = attached_add(a, from);
+        if (c->adopted)
+            continue;
         c->listed = true;
         changed = changed || c->running != running;
         if (c->running && !running)
@@ -456,53 +519,13 @@ void attached_listed(struct attached *a)
             continue;
         changed = changed || c->running;
         stopped(c);
-        container_free(c);
+        attached_forget(c);
     }
+    attached_follow(a);
     fresh_drop_old(a, loop_now_ms(a->o.loop));
     files_sweep(a->dir, keep, a);
     if (changed || a->owing)
-        tell(a);
-}
-
-void attached_learn(struct attached *a, const struct container_entry *from)
-{
-    if (find(a, from->id) == NULL)
-        (void)container_new(a, from);
-}
-
-int attached_connect(struct attached *a, const char *ref, const Skep__NetworkHead *h,
-                     const json_t *endpoint, struct err *e)
-{
-    struct attached_container *c = find_ref(a, ref, strlen(ref));
-    char *label = c != NULL ? attached_join(c->label, h, endpoint) : NULL;
-
-    if (label == NULL)
-        return err_set(e, ERR_NOT_FOUND, "No such container: %.80s", ref);
-    if (change_label(c, label, e) < 0)
-        return -e->code;
-    tell(a);
-    return 0;
-}
-
-int attached_disconnect(struct attached *a, const char *ref, const char *network, struct err *e)
-{
-    struct attached_container *c = find_ref(a, ref, strlen(ref));
-    char *label = c != NULL ? attached_leave(c->label, network) : NULL;
-
-    if (label == NULL)
-        return err_set(e, ERR_NOT_FOUND, "container %.80s is not connected to network %.80s", ref,
-                       network);
-    if (c->to.network_count < 2) {
-        free(label);
-        return err_set(e, ERR_PERMISSION,
-                       "network %.80s is the only one of container %.80s: remove the container",
-                       network, ref);
-    }
-    if (change_label(c, label, e) < 0)
-        return -e->code;
-    c->leaves = true;
-    tell(a);
-    return 0;
+        attached_tell(a);
 }
 
 void attached_hint(struct attached *a, const char *container_id)
@@ -521,13 +544,23 @@ void attached_hint(struct attached *a, const char *container_id)
 static void tell_fired(void *ctx, uint64_t now_ms)
 {
     (void)now_ms;
-    tell(ctx);
+    attached_tell(ctx);
 }
 
 static void tell_later(struct attached *a)
 {
     a->wait_ms = MIN(MAX(2 * a->wait_ms, (uint32_t)WAIT_MS_FIRST), (uint32_t)WAIT_MS_MAX);
     loop_timer_set(a->o.loop, &a->timer, loop_now_ms(a->o.loop) + a->wait_ms, tell_fired, a);
+}
+
+/* Tells whether a status answers a request from before the last connect or disconnect. */
+static bool is_outdated(const struct attached_container *c, const Skep__AttachedStatus *status)
+{
+    bool same = status->n_networks == c->to.network_count;
+
+    for (size_t i = 0; same && i < status->n_networks; i++)
+        same = strcmp(status->networks[i]->network_id, c->to.networks[i]->network_id) == 0;
+    return c->a->again && !same;
 }
 
 /* Applies the managers' status of one container. Returns true when it has no networks yet, so that
@@ -538,7 +571,8 @@ static bool take_status(struct attached *a, const Skep__AttachedStatus *status)
 
     DL_FOREACH(a->containers, c)
     {
-        if (strcmp(c->id, status->task_id) != 0 || !c->running || c->foreign)
+        if (strcmp(c->id, status->task_id) != 0 || !c->running || c->foreign ||
+            is_outdated(c, status))
             continue;
         if (c->given == NULL || !message_equal(&c->given->base, &status->base)) {
             free(c->given);
@@ -575,7 +609,7 @@ static void told(void *ctx, int rc, const Skep__Response *response, const struct
     a->owing = answer->n_containers > 0;
     message_free(m);
     if (a->again)
-        tell(a);
+        attached_tell(a);
     else if (wait)
         tell_later(a);
     else
@@ -593,11 +627,11 @@ static Skep__AttachedContainer *describe(struct attached_container *c, struct ar
     m->networks = c->to.networks;
     m->n_networks = c->to.network_count;
     m->ports = c->to.ports;
-    m->n_ports = c->to.port_count;
+    m->n_ports = count_ports(c);
     return m;
 }
 
-static void tell(struct attached *a)
+void attached_tell(struct attached *a)
 {
     Skep__AttachRequest m = SKEP__ATTACH_REQUEST__INIT;
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_ATTACH,
@@ -615,7 +649,9 @@ static void tell(struct attached *a)
     m.containers = arena_array(&arena, count + 1, sizeof(*m.containers));
     DL_FOREACH(a->containers, c)
     {
-        if (c->running && !c->foreign)
+        if (c->running && c->pid == 0 && c->call != NULL)
+            return; /* its ports are not known yet; inspected() calls this again */
+        if (c->running && !c->foreign && c->to.network_count > 0)
             m.containers[m.n_containers++] = describe(c, &arena);
     }
     m.session_id = link_session_id(a->o.link);
@@ -629,7 +665,7 @@ static void tell(struct attached *a)
 void attached_session(struct attached *a)
 {
     if (a->owing && a->epoch != link_epoch(a->o.link))
-        tell(a);
+        attached_tell(a);
 }
 
 void attached_turn_away(struct attached *a)
@@ -681,6 +717,7 @@ struct attached *attached_new(const struct attached_options *o, struct err *e)
         return NULL;
     }
     a->owing = has_any(a->dir);
+    attached_load_adopted(a);
     return a;
 }
 
@@ -690,7 +727,11 @@ void attached_drop(struct attached *a)
 
     DL_FOREACH_SAFE(a->containers, c, next)
     {
-        container_free(c);
+        attached_detach(c);
+        if (c->adopted)
+            attached_release(c);
+        else
+            attached_forget(c);
     }
     a->owing = false;
 }
@@ -699,7 +740,13 @@ void attached_free(struct attached *a)
 {
     if (a == NULL)
         return;
-    attached_drop(a);
+    struct attached_container *c, *next;
+
+    DL_FOREACH_SAFE(a->containers, c, next)
+    {
+        attached_forget(c);
+    }
+    events_free(a->events);
     fresh_drop_old(a, UINT64_MAX);
     loop_timer_cancel(a->o.loop, &a->timer);
     free(a->dir);

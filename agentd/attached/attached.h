@@ -41,10 +41,16 @@ void attached_session(struct attached *a);
 /* Returns whether a container in attachable networks has this task id, or is about to be created
  * with it. */
 bool attached_has(const struct attached *a, const char *task_id);
-/* Returns whether the container of this name or id is an attached one. */
+/* Returns whether the container of this name or id was created in attachable networks. */
 bool attached_is(const struct attached *a, const char *ref, size_t size);
 /* Returns the pid of the attached container with this full id; 0 if none runs. */
 int32_t attached_process(const struct attached *a, const char *container_id);
+/* Tells whether any container has joined or left a cluster network since it was created. */
+bool attached_any_changed(const struct attached *a);
+/* Returns the present values of LABEL_ATTACHED and LABEL_ATTACHED_TO for such a container, as the
+ * malloc'ed JSON members "SkepAttached" and "SkepAttachedTo". Returns NULL for any other. */
+char *attached_changes(const struct attached *a, const char *container_id);
+
 /* ---- create and connect: rewrites an operator's request for the engine ---- */
 
 struct attached_create;
@@ -61,7 +67,7 @@ struct attached_reply {
  * never from inside this function. */
 struct attached_create *attached_create_start(struct attached *a, const struct buf *body,
                                               const struct attached_reply *to);
-/* Connects a container in attachable networks to one more, or disconnects it (leave), as `docker
+/* Connects a container to a local or cluster network, or disconnects it (leave), as `docker
  * network connect` asks. network: name or id. */
 struct attached_create *attached_connect_start(struct attached *a, const char *network, bool leave,
                                                const struct buf *body,
@@ -86,7 +92,7 @@ struct attached_start_ops {
 struct attached_start *attached_start_new(struct attached *a, const char *ref,
                                           const struct attached_start_ops *ops, void *ctx);
 /* Waits for the program after the engine has started the container. on_end follows, at once for a
- * container without a gate. */
+ * container without cluster networks. */
 void attached_start_wait(struct attached_start *s);
 /* Frees s; no callback follows. NULL is allowed. */
 void attached_start_free(struct attached_start *s);

@@ -1,7 +1,7 @@
 /* Handles operators' POST /containers/create. A request that names an attachable network of the
  * cluster is rewritten so that the container waits at the entrypoint gate (worker/attached.h). All
  * others go to the engine unchanged. */
-#include "agentd/attached/internal.h"
+#include "agentd/attached/request.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -17,33 +17,14 @@
 
 enum { ASK_MS_MAX = 10 * 1000 };
 
-struct attached_create {
-    struct attached *a;
-    struct attached_reply to;
-    char *network;        /* the network to connect an existing container to */
-    const char *connects; /* that container; borrowed from body; NULL for a create */
-    bool leaves;          /* disconnect instead of connect */
-    bool answered;        /* handled here: the engine gets no request */
-    bool planned;         /* text is the rewritten body */
-    struct buf text;
-    json_t *body;
-    const char *names[ATTACHED_NETWORKS_MAX]; /* borrowed from body */
-    size_t name_count, inspected;
-    struct engine_call *call;
-    bool asking, dropped; /* a call to the managers is in flight; free this when it ends */
-    Skep__AttachableResponse *networks;
-    struct loop_timer timer;
-    struct err why, refusal; /* refusal: for containers that are not attached; code 0: none */
-};
-
 static void destroy(struct attached_create *c)
 {
     loop_timer_cancel(c->a->o.loop, &c->timer);
     engine_call_cancel(c->call);
+    attached_connect_free(c);
     json_decref(c->body);
     message_free(c->networks != NULL ? &c->networks->base : NULL);
     buf_deinit(&c->text);
-    free(c->network);
     free(c);
 }
 
@@ -75,17 +56,17 @@ static void end_fired(void *ctx, uint64_t now_ms)
                c->why.code != 0 ? &c->why : NULL);
 }
 
-static void end(struct attached_create *c)
+void attached_request_end(struct attached_create *c)
 {
     loop_timer_set(c->a->o.loop, &c->timer, 0, end_fired, c);
 }
 
-static void fail(struct attached_create *c, int rc, const struct err *e)
+void attached_request_fail(struct attached_create *c, int rc, const struct err *e)
 {
     c->why = *e;
     if (c->why.code == 0)
         (void)err_set(&c->why, (enum err_code) - rc, "%s", err_str(rc));
-    end(c);
+    attached_request_end(c);
 }
 
 /* ---- what it becomes ---- */
@@ -111,7 +92,9 @@ static int make_body(struct attached_create *c, const struct image_config *image
                                      .exposed = image->exposed,
                                      .exposed_count = image->exposed_count,
                                      .chance = (uint16_t)prng_next(&c->a->prng),
-                                     .overlay = &overlay };
+                                     .overlay = &overlay,
+                                     .locals = c->locals,
+                                     .local_count = c->local_count };
     const struct container_plan gate = { .gate = true };
     int rc = attached_plan(c->body, c->networks, &n, e);
 
@@ -145,9 +128,9 @@ static void image_inspected(void *ctx, const struct engine_response *r)
         image_config_deinit(&image);
     }
     if (rc < 0)
-        fail(c, rc, &e);
+        attached_request_fail(c, rc, &e);
     else
-        end(c);
+        attached_request_end(c);
 }
 
 static void inspect_image(struct attached_create *c)
@@ -157,29 +140,18 @@ static void inspect_image(struct attached_create *c)
     struct image_ref ref;
     struct err e = { 0 };
 
+    if (c->networks == NULL) {
+        attached_request_end(c); /* it has local networks only */
+        return;
+    }
     if (image_ref_parse(image, &ref, &e) < 0) {
-        end(c); /* the engine gives a better error message */
+        attached_request_end(c); /* the engine gives a better error message */
         return;
     }
     image_ref_full(image, &ref, full, sizeof(full));
     c->call = image_inspect(c->a->o.engine, full, (struct docker_reply){ image_inspected, c }, &e);
     if (c->call == NULL)
-        fail(c, -e.code, &e);
-}
-
-/* ---- a container that is there already ---- */
-
-static void connect(struct attached_create *c)
-{
-    struct err e = { 0 };
-    int rc = attached_connect(c->a, c->connects, c->networks->networks[0],
-                              json_object_get(c->body, "EndpointConfig"), &e);
-
-    c->answered = true;
-    if (rc < 0)
-        fail(c, rc, &e);
-    else
-        end(c);
+        attached_request_fail(c, -e.code, &e);
 }
 
 /* ---- whose networks they are ---- */
@@ -205,13 +177,11 @@ static void answered(void *ctx, int rc, const Skep__Response *response, const st
     if (rc == -ERR_NOT_FOUND) /* clients would take a 404 for a missing image */
         why.code = ERR_INVALID;
     if (rc == -ERR_NOT_FOUND && c->refusal.code == 0)
-        end(c); /* no such network anywhere: the engine reports that */
+        attached_request_end(c); /* no such network anywhere: the engine reports that */
     else if (rc < 0)
-        fail(c, rc, &why);
-    else if (c->connects != NULL)
-        connect(c);
+        attached_request_fail(c, rc, &why);
     else
-        inspect_image(c);
+        c->on_sorted(c);
 }
 
 static void ask_managers(struct attached_create *c)
@@ -222,17 +192,15 @@ static void ask_managers(struct attached_create *c)
                              .deadline_ms = ASK_MS_MAX };
     struct err e = { 0 };
 
-    m.networks = (char **)c->names;
-    m.n_networks = c->name_count;
+    m.networks = (char **)c->others;
+    m.n_networks = c->other_count;
     c->asking = true;
     int rc = link_call(c->a->o.link, &r, answered, c, &e);
     if (rc < 0) {
         c->asking = false;
-        fail(c, rc, &e);
+        attached_request_fail(c, rc, &e);
     }
 }
-
-static void inspect_next(struct attached_create *c);
 
 /* Returns whether a network belongs to a Docker Swarm on the same hosts, from which stacks migrate.
  * The cluster's network of the same name takes precedence; without one, the engine uses its own. */
@@ -250,26 +218,34 @@ static void network_inspected(void *ctx, const struct engine_response *r)
     struct attached_create *c = ctx;
 
     c->call = NULL;
-    if (r->rc < 0)
-        fail(c, r->rc, &r->err);
-    else if (r->status == 404 || is_of_docker_swarm(r))
-        inspect_next(c);
-    else
-        end(c); /* one of the engine's own networks */
+    if (r->rc < 0) {
+        attached_request_fail(c, r->rc, &r->err);
+    } else if (r->status == 404 || is_of_docker_swarm(r)) {
+        c->others[c->other_count++] = c->names[c->inspected - 1];
+        attached_request_sort(c);
+    } else if (c->refusal.code != 0) {
+        attached_request_end(c); /* the host's policy allows no local network */
+    } else {
+        c->locals[c->local_count++] = c->names[c->inspected - 1];
+        attached_request_sort(c);
+    }
 }
 
-static void inspect_next(struct attached_create *c)
+void attached_request_sort(struct attached_create *c)
 {
     struct err e = { 0 };
 
     if (c->inspected == c->name_count) {
-        ask_managers(c);
+        if (c->other_count > 0)
+            ask_managers(c);
+        else
+            c->on_sorted(c);
         return;
     }
     c->call = engine_network_inspect(c->a->o.engine, c->names[c->inspected++],
                                      (struct docker_reply){ network_inspected, c }, &e);
     if (c->call == NULL)
-        fail(c, -e.code, &e);
+        attached_request_fail(c, -e.code, &e);
 }
 
 /* ---- */
@@ -279,8 +255,8 @@ void attached_create_limit(struct attached_create *c, const struct err *refusal)
     c->refusal = *refusal;
 }
 
-static struct attached_create *start(struct attached *a, const struct buf *body,
-                                     const struct attached_reply *to)
+struct attached_create *attached_request_start(struct attached *a, const struct buf *body,
+                                               const struct attached_reply *to)
 {
     struct attached_create *c = xcalloc(1, sizeof(*c));
 
@@ -295,63 +271,13 @@ static struct attached_create *start(struct attached *a, const struct buf *body,
 struct attached_create *attached_create_start(struct attached *a, const struct buf *body,
                                               const struct attached_reply *to)
 {
-    struct attached_create *c = start(a, body, to);
+    struct attached_create *c = attached_request_start(a, body, to);
 
+    c->on_sorted = inspect_image;
     c->name_count = attached_networks(c->body, c->names);
     if (c->name_count == 0 || networks_net(a->o.networks) == NULL || !a->o.ids->member)
-        end(c);
+        attached_request_end(c);
     else
-        inspect_next(c);
-    return c;
-}
-
-static void disconnect(struct attached_create *c)
-{
-    struct err e = { 0 };
-    int rc = attached_disconnect(c->a, c->connects, c->network, &e);
-
-    c->answered = true;
-    if (rc < 0)
-        fail(c, rc, &e);
-    else
-        end(c);
-}
-
-/* Learns the container from the engine: the agent may not have heard of its creation yet. */
-static void container_inspected(void *ctx, const struct engine_response *r)
-{
-    struct attached_create *c = ctx;
-    struct container_entry *found = NULL;
-
-    c->call = NULL;
-    if (r->rc < 0) {
-        fail(c, r->rc, &r->err);
-    } else if (r->status != 200 || !container_parse_attached(r, &found)) {
-        end(c); /* not an attached container: the engine handles the request */
-    } else {
-        attached_learn(c->a, found);
-        container_entries_free(found, 1);
-        if (c->leaves)
-            disconnect(c);
-        else
-            inspect_next(c);
-    }
-}
-
-struct attached_create *attached_connect_start(struct attached *a, const char *network, bool leave,
-                                               const struct buf *body,
-                                               const struct attached_reply *to)
-{
-    struct attached_create *c = start(a, body, to);
-    struct err e = { 0 };
-
-    c->network = xstrdup(network);
-    c->names[c->name_count++] = c->network;
-    c->connects = docker_json_str(c->body, "Container");
-    c->leaves = leave;
-    c->call = container_inspect(a->o.engine, c->connects,
-                                (struct docker_reply){ container_inspected, c }, &e);
-    if (c->call == NULL)
-        fail(c, -e.code, &e);
+        attached_request_sort(c);
     return c;
 }

@@ -7,8 +7,10 @@
 #include <unistd.h>
 
 #include "agentd/docker/container.h"
+#include "agentd/docker/json.h"
 #include "agentd/files/files.h"
 #include "agentd/worker/gate.h"
+#include "agentd/worker/plain.h"
 
 enum { START_MS_MAX = 20 * 1000 }; /* Docker's wait for a network; a later start is possible */
 
@@ -17,6 +19,8 @@ struct attached_start {
     const struct attached_start_ops *ops;
     void *ctx;
     struct engine_call *call;
+    char container_id[CONTAINER_ID_CHARS + 1];
+    uint64_t until_ms;
     int result_fd; /* the gate's result pipe; -1: none */
     char text[GATE_TEXT_BYTES_MAX + 1];
     size_t size;
@@ -52,6 +56,21 @@ static void waited(void *ctx, uint64_t now_ms)
     s->ops->on_end(s->ctx, NULL);
 }
 
+/* Waits until an adopted container has its networks. */
+static void poll_adopted(void *ctx, uint64_t now_ms)
+{
+    struct attached_start *s = ctx;
+    struct err why = { 0 };
+
+    if (!attached_settled(s->a, s->container_id, &why) && now_ms < s->until_ms) {
+        loop_timer_set(s->a->o.loop, &s->timer, now_ms + ATTACHED_POLL_MS, poll_adopted, s);
+        return;
+    }
+    if (why.code != 0)
+        (void)err_wrap(&why, -why.code, "the container runs without its cluster networks");
+    s->ops->on_end(s->ctx, why.code != 0 ? &why : NULL);
+}
+
 /* Reads the gate's result pipe. Text is an error message; EOF without text means that the
  * container's own program runs. */
 static void result_ready(void *ctx, int fd, uint32_t events)
@@ -78,8 +97,11 @@ static void inspected(void *ctx, const struct engine_response *r)
 {
     struct attached_start *s = ctx;
     struct container_entry *found = NULL;
+    json_t *container = docker_json_parse(r->body, r->size, NULL);
 
     s->call = NULL;
+    plain_format(s->container_id, sizeof(s->container_id), "%s", docker_json_str(container, "Id"));
+    json_decref(container);
     if (r->rc == 0 && r->status == 200 && container_parse_attached(r, &found)) {
         int rc = files_gate_result(s->a->dir, found->attached, &s->result_fd, NULL);
 
@@ -91,6 +113,14 @@ static void inspected(void *ctx, const struct engine_response *r)
 
 void attached_start_wait(struct attached_start *s)
 {
+    struct attached_container *c = attached_find(s->a, s->container_id);
+
+    if (c != NULL && c->adopted) {
+        attached_inspect(c);
+        s->until_ms = loop_now_ms(s->a->o.loop) + START_MS_MAX;
+        loop_timer_set(s->a->o.loop, &s->timer, 0, poll_adopted, s);
+        return;
+    }
     bool watched = s->result_fd >= 0 &&
                    loop_watch_fd(s->a->o.loop, s->result_fd, EPOLLIN, result_ready, s) == 0;
 

@@ -23,10 +23,15 @@ enum {
     DNS_OPTIONS_MAX = 16,
 };
 
+/* Queries to the engine's name server in a container come from this address. That tells them from
+ * the container's own queries, which are redirected to this server. */
+#define DNS_ENGINE_CLIENT "127.0.0.12"
+
 /* How external names are resolved for one task. */
 struct dns_asker {
-    bool unknown;  /* no attached task has the address; after a restart, not yet */
-    bool isolated; /* it has internal networks only: nothing is asked from the host for it */
+    bool unknown;     /* no attached task has the address; after a restart, not yet */
+    bool isolated;    /* it has internal networks only: nothing is asked from the host for it */
+    bool asks_engine; /* the engine's name server in its namespace is asked before any other */
     struct ip servers[DNS_SERVERS_MAX]; /* its own, which are asked from its namespace */
     size_t server_count;
     pid_t pid;      /* a process in that namespace; 0: ask from the host's */

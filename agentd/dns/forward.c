@@ -11,6 +11,7 @@
 
 #include "agentd/linux/netns.h"
 #include "common/assert.h"
+#include "common/hash.h"
 #include "common/random.h"
 
 enum { PREFER_MS = 30000 };
@@ -138,7 +139,9 @@ static bool take_answer(struct forward *f, uint8_t *message, size_t size)
 
     if (dns_check_answer(message, &size, &f->query, f->id, &info) < 0)
         return false;
-    if (silent != NULL)
+    if (f->at_engine)
+        d->engine_queries[f->engine_query] = 0;
+    else if (silent != NULL)
         silent->until_ms = 0;
     if (info.rcode == DNS_FORMERR && f->query.edns && !f->plain) {
         try_plain(f);
@@ -174,7 +177,7 @@ static void on_timeout(void *ctx, uint64_t now_ms)
     struct forward *f = ctx;
 
     (void)now_ms;
-    f->timeouts++;
+    f->timeouts += !f->at_engine;
     try_next(f);
 }
 
@@ -261,14 +264,27 @@ static void on_stream(void *ctx, int fd, uint32_t events)
         try_next(f);
 }
 
+static bool bind_as_engine_client(int fd)
+{
+    struct ip client;
+
+    if (ip_parse(DNS_ENGINE_CLIENT, &client, NULL) < 0)
+        return false;
+    const union address from = address_of(&client, 0);
+
+    return bind(fd, &from.any, address_bytes(&from)) == 0;
+}
+
 /* Returns a socket of the thread's namespace that is connected to the server, or -ERR_IO. */
 static int connect_here(const struct forward *f)
 {
-    const union address *to = &f->servers[f->server];
+    const union address engine = address_of(&ENGINE_RESOLVER, DNS_PORT);
+    const union address *to = f->at_engine ? &engine : &f->servers[f->server];
     int type = (f->client != NULL ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK | SOCK_CLOEXEC;
     CLEANUP_CLOSE int fd = socket(to->any.sa_family, type, 0);
 
-    if (fd < 0 || (connect(fd, &to->any, address_bytes(to)) < 0 && errno != EINPROGRESS))
+    if (fd < 0 || (f->at_engine && !bind_as_engine_client(fd)) ||
+        (connect(fd, &to->any, address_bytes(to)) < 0 && errno != EINPROGRESS))
         return -ERR_IO;
     return TAKE_FD(fd);
 }
@@ -302,15 +318,24 @@ static int connect_server(const struct forward *f)
     return fd;
 }
 
+static uint64_t hash_query(const struct dns_query *q, uint16_t id)
+{
+    return hash_str(q->name, id);
+}
+
 static int start_attempt(struct forward *f)
 {
     struct dns *d = f->dns;
-    int fd = connect_server(f);
+    int fd = f->at_engine ? connect_in_task(f) : connect_server(f);
 
     if (fd < 0)
         return fd;
     f->fd = fd;
     f->id = (uint16_t)random_u64();
+    if (f->at_engine) {
+        f->engine_query = d->next_engine_query++ % FORWARDS_MAX;
+        d->engine_queries[f->engine_query] = hash_query(&f->query, f->id);
+    }
     if (f->client != NULL)
         return loop_watch_fd(d->loop, f->fd, EPOLLOUT, on_stream, f);
 
@@ -343,6 +368,7 @@ static bool attempt(struct forward *f)
                              : (unsigned)FORWARD_ATTEMPTS;
 
     f->plain = false;
+    f->at_engine = false;
     while (f->attempt < most && f->server_count > 0) {
         f->server = (f->first + f->attempt) % (unsigned)f->server_count;
         f->attempt++;
@@ -385,6 +411,18 @@ static bool has_room(const struct dns *d, const struct forward_origin *o)
     return of_source < FORWARDS_SOURCE_MAX;
 }
 
+/* Recognizes a query of this server that an engine has passed back, which must not go there again.
+ * Versions up to 0.3.0 created containers with the gateways as the engine's name servers. */
+static bool came_back(const struct dns *d, const struct dns_query *q)
+{
+    uint64_t hash = hash_query(q, q->id);
+
+    for (size_t i = 0; i < FORWARDS_MAX; i++)
+        if (d->engine_queries[i] == hash)
+            return true;
+    return false;
+}
+
 bool forward_start(struct dns *d, const struct forward_origin *o, const struct dns_query *q)
 {
     if (!has_room(d, o))
@@ -408,7 +446,10 @@ bool forward_start(struct dns *d, const struct forward_origin *o, const struct d
     f->listener->network->forward_count++;
     if (f->client != NULL)
         f->client->forward = f;
-    if (attempt(f)) {
+    /* The engine resolves external names too, but not for a container whose local networks are all
+     * internal. So the other servers follow when it fails. */
+    f->at_engine = f->asker.asks_engine && !came_back(d, q);
+    if ((f->at_engine && ask(f)) || attempt(f)) {
         d->stats.forwarded++;
         return true;
     }

@@ -36,6 +36,8 @@ enum {
     RESTART_MS = 30000,     /* after a restart, a name that is not found may only be late */
 };
 
+#define ENGINE_RESOLVER ((struct ip){ .family = IP_V4, .bytes = { 127, 0, 0, 11 } })
+
 union address {
     struct sockaddr any;
     struct sockaddr_in v4;
@@ -95,9 +97,11 @@ struct forward {
     bool early;  /* the tables or the task's own servers are still missing after a restart */
     uint16_t id; /* id of this attempt's query */
     unsigned attempt, server, first;
-    unsigned timeouts; /* attempts without any answer */
-    bool brief;        /* the servers were silent recently: each is asked once */
-    bool plain;        /* without EDNS, which this server does not know */
+    unsigned timeouts;   /* attempts without any answer */
+    bool brief;          /* the servers were silent recently: each is asked once */
+    bool at_engine;      /* the engine's name server is being asked; that counts as no attempt */
+    bool plain;          /* without EDNS, which this server does not know */
+    size_t engine_query; /* index in dns.engine_queries, while at_engine */
     int fd;
     uint8_t *stream; /* TCP: the answer so far, with its two bytes of length */
     size_t stream_bytes;
@@ -151,6 +155,8 @@ struct dns {
     struct resolvers resolvers;
     struct silent_server silent[SILENT_MAX];
     size_t next_silent;
+    uint64_t engine_queries[FORWARDS_MAX]; /* hashes of those that engines have not answered */
+    size_t next_engine_query;
     struct dns_options options;
     struct udp_batch batch;
     uint8_t message[DNS_MESSAGE_BYTES_MAX];

@@ -144,15 +144,13 @@ void resolvers_raise_attempts(struct resolver_options *o)
 
 static bool is_ours(const struct dns *d, const struct ip *ip)
 {
-    const struct ip docker = { .family = IP_V4, .bytes = { 127, 0, 0, 11 } };
-
     for (const struct dns_network *n = d->networks; n != NULL; n = n->next) {
         for (const struct listener *l = n->listeners; l != NULL; l = l->next) {
             if (ip_equal(&l->address, ip))
                 return true;
         }
     }
-    return ip_equal(ip, &docker);
+    return ip_equal(ip, &ENGINE_RESOLVER);
 }
 
 /* Tells whether the file has changed since the last call. */

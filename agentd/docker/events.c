@@ -128,12 +128,14 @@ struct events *events_new(const struct events_options *o)
 {
     CLEANUP_BUF struct buf path = BUF_INIT(ENGINE_PATH_BYTES_MAX);
     struct events *ev = xcalloc(1, sizeof(*ev));
-    char filters[512];
+    char label[128] = "", filters[512];
 
+    if (o->cluster_id != NULL)
+        plain_format(label, sizeof(label), "\"label\":[\"%s=%s\"],", LABEL_CLUSTER, o->cluster_id);
     plain_format(filters, sizeof(filters),
-                 "{\"type\":[\"container\"],\"label\":[\"%s=%s\"],"
+                 "{\"type\":[\"container\"],%s"
                  "\"event\":[\"start\",\"die\",\"oom\",\"destroy\",\"health_status\"]}",
-                 LABEL_CLUSTER, o->cluster_id);
+                 label);
     if (buf_append_str(&path, "/events?filters=") < 0 || url_append(&path, filters) < 0)
         UNREACHABLE(); /* ids are short */
     ev->o = *o;

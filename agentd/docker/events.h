@@ -19,7 +19,7 @@ struct events;
 struct events_options {
     struct engine *engine;
     struct loop *loop;
-    const char *cluster_id; /* copied */
+    const char *cluster_id; /* copied; NULL: all containers of the host */
     void (*up)(void *ctx);  /* the engine accepted the stream: list now */
     void (*down)(void *ctx, const struct err *why);
     /* Something changed: look at the container. task_id is "" when its label is no id. */

@@ -41,7 +41,7 @@ struct exchange_call {
     struct buf body; /* the body so far, while `creating` */
     struct attached_create *create; /* set once the body is complete */
     struct attached_start *start;   /* set for a container's start */
-    struct exchange_stats *stats;   /* filters the response; NULL: it passes unchanged */
+    struct exchange_filter *filter; /* filters the response; NULL: it passes unchanged */
     struct sharing_wait *fetch;     /* set while an image is fetched for the operator */
     struct reach *reach;            /* set while a service is tested for the operator */
     bool held;                      /* the start's response waits until the program runs */
@@ -70,7 +70,7 @@ void exchange_call_free(struct exchange_call *c)
     attached_start_free(c->start);
     sharing_cancel(c->fetch);
     exchange_reach_free(c->o.x, c->reach);
-    exchange_stats_free(c->stats);
+    exchange_filter_free(c->filter);
     buf_deinit(&c->body);
     free(c->network);
     exchange_end_close(c->end, ERR_CANCELED, "the agent has ended the call");
@@ -182,8 +182,8 @@ static void on_head(void *ctx, unsigned status, const struct http_header *header
     if (c->held)
         return;
     for (size_t i = 0; i < count; i++) {
-        if (c->stats != NULL && strcasecmp(headers[i].name, "content-length") == 0)
-            continue; /* the stats filter changes the length */
+        if (c->filter != NULL && strcasecmp(headers[i].name, "content-length") == 0)
+            continue; /* the filter changes the length */
         skep__exchange_header__init(&items[kept]);
         items[kept].name = (char *)headers[i].name; /* name and value are copied later */
         items[kept].value = (char *)headers[i].value;
@@ -201,8 +201,8 @@ static void on_body(void *ctx, const char *data, size_t size)
 {
     struct exchange_call *c = ctx;
 
-    if (c->stats != NULL)
-        exchange_stats_feed(c->stats, data, size);
+    if (c->filter != NULL)
+        exchange_filter_feed(c->filter, data, size);
     else
         exchange_end_write(c->end, data, size);
 }
@@ -233,7 +233,7 @@ static bool receive(struct exchange_call *c)
         return false;
     }
     close_engine(c);
-    exchange_stats_finish(c->stats);
+    exchange_filter_finish(c->filter);
     exchange_end_pause(c->end, true);
     if (c->held)
         attached_start_wait(c->start);
@@ -627,7 +627,7 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
     buf_init(&c->body, ATTACHED_BODY_BYTES_MAX);
     http_answer_init(&c->answer, strcmp(r->method, "HEAD") == 0, &answer_ops, c);
     c->end = exchange_end_new(&eo);
-    c->stats = exchange_stats_new(o->x, r->method, r->path, c->end);
+    c->filter = exchange_filter_new(o->x, r->method, r->path, c->end);
     int rc = prepare(c, r);
     if (rc == 0 && answers_itself(c, r))
         return c;

@@ -73,13 +73,13 @@ struct reach *exchange_reach_start(struct exchange *x, const char *rest,
                                    struct err *e);
 void exchange_reach_free(struct exchange *x, struct reach *r);
 
-/* Creates a filter that completes a container's stats response and writes it to end
- * (exchange_stats.c). Returns NULL when the call is not for stats. */
-struct exchange_stats *exchange_stats_new(struct exchange *x, const char *method, const char *path,
-                                          struct exchange_end *end);
-void exchange_stats_free(struct exchange_stats *s);
-void exchange_stats_feed(struct exchange_stats *s, const char *data, size_t size);
+/* Creates a filter that completes a response about containers and writes it to end
+ * (exchange_filter.c). Returns NULL when the call needs none. */
+struct exchange_filter *exchange_filter_new(struct exchange *x, const char *method,
+                                            const char *path, struct exchange_end *end);
+void exchange_filter_free(struct exchange_filter *s);
+void exchange_filter_feed(struct exchange_filter *s, const char *data, size_t size);
 /* Flushes the filter at the end of the response. s may be NULL. */
-void exchange_stats_finish(struct exchange_stats *s);
+void exchange_filter_finish(struct exchange_filter *s);
 
 #endif

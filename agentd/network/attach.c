@@ -78,6 +78,15 @@ static const struct leg *default_leg(const struct work *w)
     return ingress;
 }
 
+/* Adds a default route as its two halves, which take precedence over the engine's. */
+static void want_halves(struct work *w, struct route half)
+{
+    half.destination.prefix = 1;
+    objects_add_route(&w->state.want, &half);
+    half.destination.address.bytes[0] = 0x80;
+    objects_add_route(&w->state.want, &half);
+}
+
 static void want_routes(struct work *w, const struct leg *leg, const struct ip_net *own,
                         const struct plan_subnet *subnet, uint32_t table)
 {
@@ -100,6 +109,8 @@ static void want_routes(struct work *w, const struct leg *leg, const struct ip_n
     objects_add_route(&w->state.want, &rest);
     if (leg == default_leg(w) && !w->other_default)
         objects_add_route(&w->state.want, &all);
+    else if (leg == default_leg(w) && w->a->overrides_default)
+        want_halves(w, all);
     if (w->count == 1 && !w->other_default)
         return;
     all.table = table;
@@ -110,11 +121,10 @@ static void want_routes(struct work *w, const struct leg *leg, const struct ip_n
                                      .table = table });
 }
 
-/* Finds the network that answers at 127.0.0.11: the first one, as in resolv.conf. Returns NULL when
- * the engine's own name server has that address; it forwards unknown names to the gateways. */
+/* Finds the network that answers at 127.0.0.11: the first one, as in resolv.conf. */
 static const struct leg *resolver_leg(const struct work *w)
 {
-    for (size_t i = 0; !w->a->engine_resolver && i < w->count; i++)
+    for (size_t i = 0; i < w->count; i++)
         if (w->legs[i].subnet4 != NULL)
             return &w->legs[i];
     return NULL;
@@ -122,12 +132,13 @@ static const struct leg *resolver_leg(const struct work *w)
 
 /* Routes 127.0.0.11 to the gateway. The route is in the local table, where it is more specific than
  * the kernel's 127.0.0.0/8. Unlike a socket in the task, it leaves port 53 to the application; and
- * unlike address translation there, it needs no connection tracking. */
+ * unlike address translation there, it needs no connection tracking. There is no such route when
+ * the engine's own name server has the address. */
 static void want_resolver(struct work *w)
 {
     const struct leg *leg = resolver_leg(w);
 
-    if (leg == NULL)
+    if (leg == NULL || w->a->engine_resolver)
         return;
     objects_add_route(&w->state.want, &(struct route){ .destination = { NAMES_RESOLVER, 32 },
                                                        .device = leg->device,

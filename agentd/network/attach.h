@@ -23,7 +23,8 @@ struct attach {
     int host_ns, ns; /* ns: the task's namespace */
     const struct attach_network *networks;
     size_t network_count;
-    bool engine_resolver; /* the engine's own name server listens on 127.0.0.11 in the task */
+    bool engine_resolver;   /* the engine's own name server listens on 127.0.0.11 in the task */
+    bool overrides_default; /* a default route of the engine leads into an internal network */
 };
 /* Programs the task's namespace and its routes in the routers. Sets *ret_changed when something was
  * missing. Errors name the network. */

@@ -66,8 +66,10 @@ struct net_task {
     /* overlay networks with the task's addresses, in the order of its spec */
     Skep__NetworkAttachment *const *networks;
     size_t network_count;
-    bool engine_networks;     /* the task also has networks of the Docker engine */
-    bool engine_resolver;     /* one of those has the engine's name server, on 127.0.0.11 */
+    bool engine_networks;   /* the task also has networks of the Docker engine */
+    bool engine_resolver;   /* one of those has the engine's name server, on 127.0.0.11 */
+    bool asks_engine;       /* unknown names go to that name server: see net_redirect_resolver() */
+    bool overrides_default; /* a default route of the engine leads into an internal network */
     char *const *nameservers; /* of the service's spec: resolve names that no network has */
     size_t nameserver_count;  /* 0: use the host's resolvers */
 };
@@ -95,6 +97,13 @@ void net_keep_only(struct net *n, bool (*has)(void *ctx, const char *task_id), v
 enum { NET_NAMESERVERS_MAX = 3 };
 size_t net_nameservers(const struct net *n, const struct net_task *task,
                        struct ip ret[NET_NAMESERVERS_MAX]);
+
+/* Tells whether the engine's name server listens in the namespace of process pid. It starts with a
+ * container's first user-defined local network, and stays until the container stops. */
+bool net_has_engine_resolver(pid_t pid);
+/* Redirects the queries for that name server to the gateway of the container's first IPv4 network;
+ * gateway NULL ends the redirection. Attach the container with asks_engine first. Idempotent. */
+int net_redirect_resolver(pid_t pid, const struct ip *gateway, struct err *e) MUST_CHECK;
 
 /* Returns the engine's or the host's resolver options, for tasks whose service sets none. Valid
  * until the next call. */

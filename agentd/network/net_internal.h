@@ -64,7 +64,7 @@ struct attachment { /* a task whose namespace has its networks */
     struct arena arena;
     Skep__NetworkAttachment **networks;
     size_t network_count;
-    bool engine_networks, engine_resolver;
+    bool engine_networks, engine_resolver, asks_engine, overrides_default;
     struct ip nameservers[DNS_SERVERS_MAX]; /* libc uses no more either */
     size_t nameserver_count;
     uint64_t checked_ms;

@@ -63,6 +63,8 @@ static void remember(struct net *n, const struct net_task *t, pid_t pid, uint64_
     a->network_count = t->network_count;
     a->engine_networks = t->engine_networks;
     a->engine_resolver = t->engine_resolver;
+    a->asks_engine = t->asks_engine;
+    a->overrides_default = t->overrides_default;
     a->networks = arena_array(&a->arena, t->network_count, sizeof(*a->networks));
     for (size_t i = 0; i < t->network_count; i++)
         a->networks[i] = copy_of(&a->arena, t->networks[i]);
@@ -111,6 +113,7 @@ void tasks_find_asker(void *ctx, const char *network_id, const struct ip *addres
         if (!has_address(a, network_id, address))
             continue;
         ret->isolated = !leads_out(n, a);
+        ret->asks_engine = a->asks_engine;
         memcpy(ret->servers, a->nameservers, sizeof(a->nameservers));
         ret->server_count = a->nameserver_count;
         ret->pid = a->pid;
@@ -165,7 +168,8 @@ static int attach_ns(struct net *n, const struct net_task *t, int ns, bool *ret_
                         .ns = ns,
                         .networks = all,
                         .network_count = t->network_count,
-                        .engine_resolver = t->engine_resolver };
+                        .engine_resolver = t->engine_resolver,
+                        .overrides_default = t->overrides_default };
     int rc = collect(n, t, all, e);
 
     return rc == 0 ? attach_task(&a, ret_changed, e) : rc;
@@ -242,7 +246,8 @@ static void check_one(struct net *n, struct attachment *a, bool lost)
     struct net_task t = { .task_id = a->task_id,
                           .networks = a->networks,
                           .network_count = a->network_count,
-                          .engine_resolver = a->engine_resolver };
+                          .engine_resolver = a->engine_resolver,
+                          .overrides_default = a->overrides_default };
     CLEANUP_CLOSE int ns = -1;
     struct err e = { 0 };
     bool changed = false;

@@ -6,7 +6,6 @@
 #include "agentd/worker/gate.h"
 #include "agentd/worker/networks.h"
 #include "agentd/worker/plain.h"
-#include "common/ip.h"
 
 enum { PORT_OPEN_FIRST = 32768, PORT_OPEN_COUNT = 28232 }; /* Docker's ephemeral port range */
 
@@ -48,6 +47,9 @@ size_t attached_networks(const json_t *body, const char *ret[ATTACHED_NETWORKS_M
         if (count < ATTACHED_NETWORKS_MAX && !is_engines_own(name) && strcmp(name, mode) != 0)
             ret[count++] = name;
     }
+    if (count > 0 && count < ATTACHED_NETWORKS_MAX &&
+        json_object_get(endpoints_of(body), "bridge") != NULL)
+        ret[count++] = "bridge";
     return count;
 }
 
@@ -124,11 +126,13 @@ static void add_mount(json_t *host, const char *source, const char *target)
 static const json_t *endpoint_for(const json_t *endpoints, const Skep__NetworkHead *h)
 {
     const char *name;
-    json_t *endpoint;
+    json_t *endpoint = json_object_get(endpoints, h->name);
 
+    if (endpoint != NULL)
+        return endpoint;
     json_object_foreach((json_t *)endpoints, name, endpoint)
     {
-        if (strcmp(name, h->name) == 0 || strncmp(name, h->id, strlen(name)) == 0)
+        if (strncmp(name, h->id, strlen(name)) == 0)
             return endpoint;
     }
     return NULL;
@@ -163,31 +167,14 @@ static json_t *describe_network(const json_t *endpoint, const char *hostname,
                      addresses);
 }
 
-/* Adds the network's gateway as a name server, as agentd/network/net.h does for tasks. */
-static void add_nameserver(json_t *list, const Skep__NetworkHead *h)
+/* Sets the resolver's options. The name servers follow the networks, so they are set at each start.
+ */
+static void plan_dns(json_t *host, const struct container_overlay *o)
 {
-    char text[IP_CHARS + 1];
-    struct ip_net subnet, gateway;
-
-    if (h->n_ipam == 0 || json_array_size(list) >= ATTACHED_NAMESERVERS_MAX ||
-        ip_net_parse(h->ipam[0]->subnet, &subnet, NULL) < 0)
-        return;
-    subnet = ip_net_base(&subnet);
-    if (ip_net_parse_host(h->ipam[0]->gateway, &gateway, NULL) < 0)
-        gateway.address = ip_add(&subnet.address, 1);
-    (void)json_array_append_new(list, json_string(ip_format(&gateway.address, text)));
-}
-
-static void plan_dns(json_t *host, const Skep__AttachableResponse *networks,
-                     const struct container_overlay *o)
-{
-    json_t *servers = json_array(), *options = array_in(host, "DnsOptions"), *option;
+    json_t *options = array_in(host, "DnsOptions"), *option;
     bool own = json_array_size(options) > 0, ndots = false;
     size_t k;
 
-    for (size_t i = 0; i < networks->n_networks; i++)
-        add_nameserver(servers, networks->networks[i]);
-    (void)json_object_set_new(host, "Dns", servers);
     for (size_t i = 0; !own && i < o->dns_option_count; i++)
         (void)json_array_append_new(options, json_string(o->dns_options[i]));
     json_array_foreach(options, k, option)
@@ -263,13 +250,18 @@ static void move_sysctls(json_t *body, json_t *to)
     }
 }
 
+static json_t *label_without_networks(const json_t *body, const struct attached_node *n)
+{
+    return json_pack("{s[]soso}", "networks", "nameservers",
+                     list_of(json_object_get(body, "HostConfig"), "Dns"), "ports",
+                     describe_ports(body, n));
+}
+
 static int plan_labels(json_t *body, const Skep__AttachableResponse *networks,
                        const struct attached_node *n, struct err *e)
 {
-    json_t *labels = object_in(body, "Labels"), *list = json_array();
-    json_t *to = json_pack("{sososo}", "networks", list, "nameservers",
-                           list_of(json_object_get(body, "HostConfig"), "Dns"), "ports",
-                           describe_ports(body, n));
+    json_t *labels = object_in(body, "Labels"), *to = label_without_networks(body, n);
+    json_t *list = json_object_get(to, "networks");
 
     for (size_t i = 0; i < networks->n_networks; i++)
         (void)json_array_append_new(
@@ -287,6 +279,25 @@ static int plan_labels(json_t *body, const Skep__AttachableResponse *networks,
     return 0;
 }
 
+/* Leaves only the local networks in the body. The first of them becomes the network mode. */
+static void plan_locals(json_t *body, const struct attached_node *n)
+{
+    json_t *mode = json_string(n->local_count > 0 ? n->locals[0] : "none");
+    json_t *kept = json_object();
+
+    for (size_t i = 0; i < n->local_count; i++) {
+        json_t *endpoint = json_object_get(endpoints_of(body), n->locals[i]);
+
+        (void)json_object_set_new(kept, n->locals[i],
+                                  json_is_object(endpoint) ? json_incref(endpoint) : json_object());
+    }
+    (void)json_object_set_new(object_in(body, "HostConfig"), "NetworkMode", mode);
+    (void)json_object_del(body, "NetworkingConfig");
+    if (n->local_count > 0)
+        (void)json_object_set(object_in(body, "NetworkingConfig"), "EndpointsConfig", kept);
+    json_decref(kept);
+}
+
 int attached_plan(json_t *body, const Skep__AttachableResponse *networks,
                   const struct attached_node *n, struct err *e)
 {
@@ -297,15 +308,49 @@ int attached_plan(json_t *body, const Skep__AttachableResponse *networks,
         rc = plan_labels(body, networks, n, e);
     if (rc < 0)
         return rc;
-    plan_dns(host, networks, n->overlay);
+    if (n->local_count == 0)
+        plan_dns(host, n->overlay);
     add_mount(host, n->overlay->gate_program, GATE_PROGRAM);
     add_mount(host, n->gate_dir, GATE_TASK_DIR);
-    (void)json_object_set_new(host, "NetworkMode", json_string("none"));
-    (void)json_object_del(body, "NetworkingConfig");
+    plan_locals(body, n);
     return 0;
 }
 
 /* ---- joining and leaving networks ---- */
+
+char *attached_describe(const json_t *container, uint16_t chance)
+{
+    json_t *body = json_pack("{sO*sO*}", "HostConfig", json_object_get(container, "HostConfig"),
+                             "ExposedPorts",
+                             json_object_get(json_object_get(container, "Config"), "ExposedPorts"));
+    json_t *to = label_without_networks(body, &(struct attached_node){ .chance = chance });
+    char *text = json_dumps(to, JSON_COMPACT);
+
+    json_decref(to);
+    json_decref(body);
+    return text;
+}
+
+size_t attached_count_locals(const json_t *container)
+{
+    const json_t *all = json_object_get(json_object_get(container, "NetworkSettings"), "Networks");
+
+    return json_object_size(all) - (json_object_get(all, "none") != NULL);
+}
+
+bool attached_has_local_exit(const json_t *container, const json_t *networks)
+{
+    const json_t *own = json_object_get(json_object_get(container, "NetworkSettings"), "Networks");
+
+    for (size_t i = 0; i < json_array_size(networks); i++) {
+        const json_t *network = json_array_get(networks, i);
+
+        if (json_object_get(own, text_of(network, "Name")) != NULL &&
+            !json_is_true(json_object_get(network, "Internal")))
+            return true;
+    }
+    return false;
+}
 
 static size_t find_network(const json_t *networks, const char *ref)
 {
@@ -409,6 +454,7 @@ int attached_parse(const char *label, struct arena *a, struct attached_to *ret, 
 {
     json_t *o = json_loads(label, 0, NULL), *networks = json_object_get(o, "networks"), *item;
     size_t count = MIN(json_array_size(networks), (size_t)ATTACHED_NETWORKS_MAX), i;
+    bool valid = json_is_array(networks);
 
     *ret = (struct attached_to){ .networks = arena_array(a, count + 1, sizeof(*ret->networks)) };
     json_array_foreach(networks, i, item)
@@ -433,7 +479,5 @@ int attached_parse(const char *label, struct arena *a, struct attached_to *ret, 
                                        ATTACHED_NAMESERVERS_MAX);
     parse_sysctls(a, json_object_get(o, "sysctls"), ret);
     json_decref(o);
-    return ret->network_count > 0
-               ? 0
-               : err_set(e, ERR_INVALID, "%s names no network", LABEL_ATTACHED_TO);
+    return valid ? 0 : err_set(e, ERR_INVALID, "%s names no network", LABEL_ATTACHED_TO);
 }

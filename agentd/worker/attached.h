@@ -20,8 +20,9 @@ enum {
     ATTACHED_NAMESERVERS_MAX = 3, /* the user's name servers; resolv.conf's limit */
 };
 
-/* Lists the names or ids of the networks that body asks for, except the engine's predefined ones,
- * and returns their number. The strings are borrowed from body. */
+/* Lists the names or ids of the networks that body asks for, and returns their number. Of the
+ * engine's predefined networks, only "bridge" is listed, and only beside others. The strings are
+ * borrowed from body. */
 size_t attached_networks(const json_t *body, const char *ret[ATTACHED_NETWORKS_MAX]);
 
 struct attached_node { /* borrowed */
@@ -31,12 +32,23 @@ struct attached_node { /* borrowed */
     char *const *exposed; /* ports that the image exposes: "80/tcp" */
     size_t exposed_count;
     uint16_t chance;                         /* random start for ephemeral host ports */
-    const struct container_overlay *overlay; /* its nameservers are unused: the plan finds them */
+    const struct container_overlay *overlay; /* its nameservers are unused */
+    const char *const *locals;               /* the body's networks that stay with the engine */
+    size_t local_count;
 };
 /* Rewrites body so that the container waits at the gate for these networks. -ERR_INVALID names what
  * cannot be honoured. */
 int attached_plan(json_t *body, const Skep__AttachableResponse *networks,
                   const struct attached_node *n, struct err *e) MUST_CHECK;
+
+/* Returns a malloc'ed LABEL_ATTACHED_TO without networks for a container that was created without
+ * that label, from the engine's answer to an inspect. */
+char *attached_describe(const json_t *container, uint16_t chance);
+
+/* Returns the number of local networks in the engine's answer to an inspect, without "none". */
+size_t attached_count_locals(const json_t *container);
+/* Tells whether one of them is not internal, given the engine's list of networks. */
+bool attached_has_local_exit(const json_t *container, const json_t *networks);
 
 /* Return a new, malloc'ed LABEL_ATTACHED_TO. attached_join() adds a network as `docker network
  * connect` describes it (endpoint may be NULL). attached_leave() removes one by name or id, and

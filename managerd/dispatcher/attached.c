@@ -241,7 +241,9 @@ int dispatcher_attach(struct dispatcher *d, const struct dispatcher_call *c,
             return rc;
         if (t != NULL && (!task_is_attached(t) || strcmp(t->node_id, c->node_id) != 0))
             continue; /* not an attached container of the calling node */
-        bool changed = t != NULL && !is_over(t) && !in_same_networks(t, a);
+        /* The ports go and come when the engine publishes them through a local network. */
+        bool changed = t != NULL && !is_over(t) &&
+                       (!in_same_networks(t, a) || t->status->n_host_ports != a->n_ports);
         if ((t != NULL && !is_over(t) && !changed) || attachable_error(s, a, c->arena) != NULL)
             continue;
         if (changed) {

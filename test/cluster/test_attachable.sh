@@ -53,6 +53,16 @@ refuses "a network that is not attachable" "not manually attachable" dk run --rm
 refuses "no such network" "network nowhere not found" dk run --rm --network nowhere busybox true
 says "one without a network of the cluster is the engine's affair" "^hi$" dk run --rm busybox echo hi
 
+# ---- local networks too (test/proofs/local_networks.sh has every order) ---------------------------------
+check "a local network" dk network create local
+check "a container there" dk run -d --name near --network local busybox sleep 600
+check "joins the cluster's network" dk network connect back near
+check "and one of the cluster joins the local one" dk network connect local look
+check "the first finds names of both" dk exec near sh -c 'ping -c1 web && ping -c1 look.local'
+check "so does the second" dk exec look sh -c 'ping -c1 web && ping -c1 near.local'
+says "docker shows both addresses" "^10\..* 172\." dk inspect near -f '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}'
+check "the second leaves it" dk network disconnect local look
+
 # ---- ctl run ----------------------------------------------------------------------------------------
 run() { lab exec m2 ctl run --rm --network back "$@"; }
 says "ctl run has a look from any manager" "1 packets received" run busybox ping -c1 look
@@ -116,7 +126,10 @@ check "and is back" lab start m1 agentd
 check "the container starts anew" dk restart -t 0 look
 found() { from_web ping -c1 -w1 look; }
 eventually 10 "it is found again" found
-check "it goes" dk rm -f look
+check "the one from the local network starts anew" dk restart -t 0 near
+eventually 10 "and is found too" from_web ping -c1 -w1 near
+check "it goes, and its network" eval "dk rm -f near && dk network rm local"
+check "the other goes" dk rm -f look
 lost() { ! found; }
 eventually 10 "so does its name" lost
 no_gates() { [ -z "$(lab exec m1 ls /var/lib/skep/attached)" ]; }

@@ -20,13 +20,13 @@ static const struct container_overlay overlay = { .gate_program = "/usr/libexec/
                                                   .dns_options = options,
                                                   .dns_option_count = 2 };
 static char *exposed[] = { (char *)"80/tcp", (char *)"443/tcp" };
-static const struct attached_node node = { .cluster_id = "cluster1",
-                                           .node_id = "node1",
-                                           .task_id = "t1",
-                                           .gate_dir = "/var/lib/skep/attached/t1/gate",
-                                           .exposed = exposed,
-                                           .exposed_count = 2,
-                                           .overlay = &overlay };
+static struct attached_node node = { .cluster_id = "cluster1",
+                                     .node_id = "node1",
+                                     .task_id = "t1",
+                                     .gate_dir = "/var/lib/skep/attached/t1/gate",
+                                     .exposed = exposed,
+                                     .exposed_count = 2,
+                                     .overlay = &overlay };
 static json_t *body;
 static struct err e;
 
@@ -83,9 +83,26 @@ START_TEST(it_waits_at_the_gate)
     ck_assert_str_eq(at("Entrypoint"), "[\"/.skep/gate\",\"/.skep/task\"]");
     ck_assert_str_eq(at("Cmd"), "[\"/entry\",\"serve\"]");
     ck_assert_str_eq(at("HostConfig.NetworkMode"), "\"none\"");
-    ck_assert_str_eq(at("HostConfig.Dns"), "[\"10.1.0.1\"]");
+    ck_assert_str_eq(at("HostConfig.Dns"), "-");
     ck_assert_str_eq(at("HostConfig.DnsOptions"), "[\"timeout:1\",\"rotate\",\"ndots:0\"]");
     ck_assert_ptr_nonnull(strstr(at("HostConfig.Mounts"), node.gate_dir));
+}
+END_TEST
+
+START_TEST(local_networks_stay_with_the_engine)
+{
+    static const char *const locals[] = { "n" }; /* also the start of the cluster network's id */
+
+    node.locals = locals;
+    node.local_count = 1;
+    ck_assert_int_eq(plan("{\"HostConfig\":{\"NetworkMode\":\"back\"},\"NetworkingConfig\":{"
+                          "\"EndpointsConfig\":{\"n\":{\"Aliases\":[\"near\"]},"
+                          "\"back\":{\"Aliases\":[\"far\"]}}}}"),
+                     0);
+    node.local_count = 0;
+    ck_assert_str_eq(at("HostConfig.NetworkMode"), "\"n\"");
+    ck_assert_str_eq(at("NetworkingConfig.EndpointsConfig"), "{\"n\":{\"Aliases\":[\"near\"]}}");
+    ck_assert_ptr_nonnull(strstr(at("Labels"), "far"));
 }
 END_TEST
 
@@ -277,6 +294,7 @@ int main(void)
 
     tcase_add_checked_fixture(tc, NULL, teardown);
     tcase_add_test(tc, it_waits_at_the_gate);
+    tcase_add_test(tc, local_networks_stay_with_the_engine);
     tcase_add_test(tc, commands);
     tcase_add_test(tc, labels_say_what_was_asked_for);
     tcase_add_test(tc, all_exposed_ports_are_published);

@@ -14,6 +14,10 @@
 #define LABEL_ATTACHED "io.skep.attached"       /* task id of a container without a service */
 #define LABEL_ATTACHED_TO "io.skep.attached.to" /* the networks that the container asked for */
 
+/* The agent adds these members when a connect or disconnect has made the two labels outdated. */
+#define MEMBER_ATTACHED "SkepAttached"
+#define MEMBER_ATTACHED_TO "SkepAttachedTo"
+
 enum { SHORT_ID_CHARS = 12 };
 
 static const char *text_of(const json_t *o, const char *key)
@@ -138,6 +142,26 @@ static const char *host_ip(const json_t *port)
     return text_of(port, "host_ip")[0] != '\0' ? text_of(port, "host_ip") : "0.0.0.0";
 }
 
+/* Tells whether the engine publishes the ports of a listed or inspected container, as it does
+ * through a local network. */
+static bool engine_publishes(const json_t *container)
+{
+    json_t *inspected = json_object_get(json_object_get(container, "NetworkSettings"), "Ports");
+    const json_t *listed = json_object_get(container, "Ports");
+    const char *key;
+    json_t *bindings;
+
+    for (size_t i = 0; i < json_array_size(listed); i++)
+        if (json_object_get(json_array_get(listed, i), "PublicPort") != NULL)
+            return true;
+    json_object_foreach(inspected, key, bindings)
+    {
+        if (json_array_size(bindings) > 0)
+            return true;
+    }
+    return false;
+}
+
 /* Sets "Ports" in an entry of the container list. */
 static void list_ports(json_t *container, const char *label)
 {
@@ -151,7 +175,9 @@ static void list_ports(json_t *container, const char *label)
                             json_object_get(port, "target"), "PublicPort",
                             json_object_get(port, "published"), "Type", text_of(port, "protocol")));
     }
-    (void)json_object_set_new(container, "Ports", list);
+    if (json_array_size(list) > 0 && !engine_publishes(container))
+        (void)json_object_set(container, "Ports", list);
+    json_decref(list);
     json_decref(to);
 }
 
@@ -175,7 +201,9 @@ static void inspect_ports(struct context *c, json_t *container, const char *labe
             json_object_get(all, key),
             json_pack("{ssss}", "HostIp", host_ip(port), "HostPort", published));
     }
-    (void)json_object_set_new(json_object_get(container, "NetworkSettings"), "Ports", all);
+    if (json_object_size(all) > 0 && !engine_publishes(container))
+        (void)json_object_set(json_object_get(container, "NetworkSettings"), "Ports", all);
+    json_decref(all);
     json_decref(to);
 }
 
@@ -197,8 +225,9 @@ struct known {
     json_t *networks; /* [{"id", "name"}] */
 };
 
-/* Tells whether a listed container is in networks of the cluster: it has the gate then. */
-static bool has_gate(const json_t *container)
+/* Tells whether a listed container is in networks of the cluster: it has the gate then, unless it
+ * was connected later. */
+static bool has_overlays(const json_t *container)
 {
     json_t *mount;
     size_t i;
@@ -208,7 +237,7 @@ static bool has_gate(const json_t *container)
         if (strncmp(text_of(mount, "Destination"), GATE_FOLDER, strlen(GATE_FOLDER)) == 0)
             return true;
     }
-    return false;
+    return json_object_get(container, MEMBER_ATTACHED) != NULL;
 }
 
 static void index_known(struct known *k, const struct objects *networks)
@@ -255,7 +284,7 @@ static void ask_managers(struct context *c, const json_t *list, struct known *k)
     {
         const char *id = text_of(json_object_get(container, "Labels"), LABEL_SERVICE);
 
-        if (has_gate(container) && json_object_get(seen, id) == NULL &&
+        if (has_overlays(container) && json_object_get(seen, id) == NULL &&
             json_object_set_new(seen, id, json_true()) == 0)
             f.service_ids[f.n_service_ids++] = (char *)id;
     }
@@ -275,12 +304,33 @@ static const char *task_id_of(const json_t *labels, const json_t *name)
     return heir != NULL ? heir : text_of(labels, LABEL_TASK);
 }
 
+struct attachment {
+    const char *task_id;
+    const char *to; /* as LABEL_ATTACHED_TO; "" for a service's task */
+};
+
+/* Reads a container's attachment, and removes the agent's members from its description. */
+static struct attachment take_attachment(struct arena *a, json_t *container, const json_t *labels,
+                                         const json_t *name)
+{
+    struct attachment at = { .to = text_of(labels, LABEL_ATTACHED_TO) };
+
+    at.task_id = task_id_of(labels, name);
+    if (json_object_get(container, MEMBER_ATTACHED) != NULL) {
+        at.task_id = arena_strdup(a, text_of(container, MEMBER_ATTACHED));
+        at.to = arena_strdup(a, text_of(container, MEMBER_ATTACHED_TO));
+        (void)json_object_del(container, MEMBER_ATTACHED);
+        (void)json_object_del(container, MEMBER_ATTACHED_TO);
+    }
+    return at;
+}
+
 static void show_listed(struct context *c, json_t *o, const struct known *k)
 {
-    const json_t *labels = json_object_get(o, "Labels");
-    const char *to = text_of(labels, LABEL_ATTACHED_TO);
-    const Skep__Task *t =
-        known_task(k, task_id_of(labels, json_array_get(json_object_get(o, "Names"), 0)));
+    const struct attachment at = take_attachment(c->arena, o, json_object_get(o, "Labels"),
+                                                 json_array_get(json_object_get(o, "Names"), 0));
+    const char *to = at.to;
+    const Skep__Task *t = known_task(k, at.task_id);
 
     drop_mounts(json_object_get(o, "Mounts"), "Destination");
     if (to[0] != '\0' && strcmp(text_of(o, "State"), "running") == 0)
@@ -300,7 +350,7 @@ void attached_show_listed(struct api_request *r, json_t *list)
         ask_managers(r->c, list, &k);
     json_array_foreach(list, i, container)
     {
-        if (has_gate(container))
+        if (has_overlays(container))
             show_listed(r->c, container, &k);
     }
     json_decref(k.places);
@@ -312,8 +362,9 @@ void attached_show_listed(struct api_request *r, json_t *list)
 void attached_show_inspected(struct api_request *r, json_t *o)
 {
     const json_t *labels = json_object_get(json_object_get(o, "Config"), "Labels");
-    const char *to = text_of(labels, LABEL_ATTACHED_TO);
-    const char *id = task_id_of(labels, json_object_get(o, "Name"));
+    const struct attachment at =
+        take_attachment(r->c->arena, o, labels, json_object_get(o, "Name"));
+    const char *to = at.to, *id = at.task_id;
     const Skep__Task *t = NULL; /* stays NULL when the container does not run */
     Skep__Object *task = NULL;
     struct known k = { 0 };

@@ -7,7 +7,7 @@
 #include "ctl/client/engine.h"
 #include "ctl/api/engine/handlers.h"
 
-#define ONLY_ONE_NETWORK "Container cannot be connected to network endpoints"
+#define ONLY_ONE_NETWORK "Container cannot be connected to network endpoints: "
 
 static int connect_all(struct api_request *r, const char *id, json_t *endpoints, struct err *e)
 {
@@ -31,21 +31,47 @@ static int connect_all(struct api_request *r, const char *id, json_t *endpoints,
     return 0;
 }
 
-/* Creates the container in its first network and connects the others. Leaves no container behind
- * when that fails. */
+/* Moves all but one of the networks that the engine has refused ("a, b") from the body to others,
+ * and tells whether any was moved. The cluster's networks stay, so that the container waits for
+ * them when it starts. */
+static bool take_others(struct arena *a, json_t *body, const char *refused, json_t *others)
+{
+    json_t *all = json_object_get(json_object_get(body, "NetworkingConfig"), "EndpointsConfig");
+    const char *mode = json_text(json_object_get(body, "HostConfig"), "NetworkMode"), *name;
+    const char *list = arena_printf(a, " %s,", refused);
+    bool has_first = strstr(list, arena_printf(a, " %s,", mode)) != NULL;
+    size_t before = json_object_size(others);
+    json_t *endpoint;
+    void *next;
+
+    json_object_foreach_safe(all, next, name, endpoint)
+    {
+        if (strcmp(name, mode) == 0 || strstr(list, arena_printf(a, " %s,", name)) == NULL)
+            continue;
+        if (has_first) {
+            (void)json_object_set(others, name, endpoint);
+            (void)json_object_del(all, name);
+        }
+        has_first = true;
+    }
+    return json_object_size(others) > before;
+}
+
+/* Creates the container in as many networks as the engine takes, and connects the others. Leaves no
+ * container behind when that fails. */
 static int create_in_steps(struct api_request *r, json_t *body, json_t **ret, struct err *e)
 {
-    json_t *config = json_object_get(body, "NetworkingConfig"), *created = NULL;
-    json_t *others = json_incref(json_object_get(config, "EndpointsConfig"));
-    const char *first = json_text(json_object_get(body, "HostConfig"), "NetworkMode");
+    const struct subrequest create = { .method = "POST", .path = r->tail, .body = body };
+    json_t *others = json_object(), *created = NULL;
+    const char *refusal;
+    int rc;
 
-    if (json_object_get(others, first) == NULL)
-        first = arena_strdup(r->c->arena, json_object_iter_key(json_object_iter(others)));
-    (void)json_object_set_new(config, "EndpointsConfig",
-                              json_pack("{sO}", first, json_object_get(others, first)));
-    (void)json_object_del(others, first);
-    int rc = subrequest_send(
-        r, &(struct subrequest){ .method = "POST", .path = r->tail, .body = body }, &created, e);
+    /* Repeats because a long list of refused networks is cut off in the error. */
+    do {
+        rc = subrequest_send(r, &create, &created, e);
+        refusal = rc < 0 ? strstr(e->message, ONLY_ONE_NETWORK) : NULL;
+    } while (refusal != NULL &&
+             take_others(r->c->arena, body, refusal + strlen(ONLY_ONE_NETWORK), others));
     const char *id = json_text(created, "Id");
 
     if (rc == 0)
@@ -77,12 +103,8 @@ int api_container_create(struct api_request *r, struct api_answer *a, struct err
         json_decref(body);
         return engine_pass(r, a, e);
     }
-    /* Tries the request as it is: the agent takes several attachable networks before any engine. */
-    int rc = subrequest_send(
-        r, &(struct subrequest){ .method = "POST", .path = r->tail, .body = body }, &created, e);
+    int rc = create_in_steps(r, body, &created, e);
 
-    if (rc < 0 && strstr(e->message, ONLY_ONE_NETWORK) != NULL)
-        rc = create_in_steps(r, body, &created, e);
     json_decref(body);
     return rc < 0 ? rc : api_answer_json(a, 201, created);
 }
