@@ -259,7 +259,8 @@ static void network_sync(struct network *w)
     rc = program(w, p, &e);
     w->ready = rc == 0;
     w->version = version;
-    n->ingress_ready = n->ingress_ready && !ports;
+    n->ingress_ready = n->ingress_ready && !ports && !w->had_ports;
+    w->had_ports = ports;
     n->egress_ready = n->egress_ready && was_ready;
     if (rc == 0) {
         describe_overlap(w, p);

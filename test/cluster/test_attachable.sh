@@ -31,6 +31,7 @@ check "nor one whose program is not there, with docker's status" no_program
 says "all ports that it exposes are open with -P" "^80/tcp -> " dk_port
 says "docker shows who is in the network" "page" dk network inspect back -f '{{range .Containers}}{{.Name}} {{end}}'
 check "that one goes" dk rm -f page
+eventually 10 "and leaves its port to others" dk run --rm -p 8088:80 busybox true
 check "a second network" ctl network create --attachable front
 check "a service there" web shop 1 --network front --constraint node.hostname==w1
 check "a container that runs joins it" dk network connect --alias lens front look
