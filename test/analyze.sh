@@ -9,7 +9,7 @@
 #   test/analyze.sh [FILE...]     only these files     BASE=COMMIT JOBS=N NODES=N
 set -u
 cd "$(dirname "$0")/.." || exit 2
-base=${BASE:-a46f1a8} jobs=${JOBS:-$(nproc)} clean=build/analyze
+base=${BASE:-e52eb085} jobs=${JOBS:-$(nproc)} clean=build/analyze
 checks='-*,bugprone-*,clang-analyzer-*,performance-*'
 checks+=',-bugprone-easily-swappable-parameters' # every function with two numbers
 checks+=',-bugprone-reserved-identifier'         # _GNU_SOURCE and what the C library wants defined

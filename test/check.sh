@@ -11,7 +11,7 @@ idle=(nice -n 19)
 # Everything in build/release is built here, so that no two parts write to it at the same time.
 part build make -s -j"$jobs" all vm-tests benches sim torture
 
-part releases bash -c 'here=$PWD/test/cluster && . "$here/lib/releases.sh" && build_releases' >"$logs/aside.0" 2>&1 &
+part releases bash -c 'here=$PWD/test/cluster && . "$here/lib/releases.sh" && build_latest_release' >"$logs/aside.0" 2>&1 &
 releases=$!
 part "unit build" "${idle[@]}" make -s -j"$jobs" unit-programs >"$logs/aside.1" 2>&1 &
 unit_build=$!

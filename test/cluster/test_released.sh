@@ -1,5 +1,6 @@
 #!/bin/bash
 # What released versions have written opens whole: a manager's disk, whose services run on, and a backup.
+# test_released_v3.sh opens the data of 0.3.0. FROM_RELEASE names the commit to upgrade from, by default the latest release.
 # lab: own
 # seconds: 150
 . "$(dirname "$0")/lib/test.sh"
@@ -18,7 +19,7 @@ empty() {
     lab stop m1 managerd && m1 sh -c 'rm -rf /var/lib/skep/*; docker ps -aq | xargs -r docker rm -f'
 }
 
-# The services of 0.2.0 keep their containers through an upgrade, and when their stack is deployed again.
+# The services of a release keep their containers through an upgrade, and when their stack is deployed again.
 deploy() {
     m1 ctl stack deploy --detach=true --resolve-image never -c - kept <<'STACK'
 version: "3.9"
@@ -46,19 +47,25 @@ kept() {
     m1 ctl service inspect -f '{{json .UpdateStatus}}' kept_web
     lab docker m1 ps -q
 }
+revisions() { m1 ctl stack history --format '{{.Revision}} {{.Change}}' kept; }
 upgrade() { lab stop m1 agentd && lab stop m1 managerd && lab start m1 managerd && lab start m1 agentd; }
-if old=$(release_build "$LATEST_RELEASE" 2>&1); then
-    check "a host with 0.2.0" env SKEP_BUILD="$old" lab up -m 1 -w 0
+release=${FROM_RELEASE:-$LATEST_RELEASE}
+if old=$(release_build "$release" 2>&1); then
+    check "a host with $release" env SKEP_BUILD="$old" lab up -m 1 -w 0
     SKEP_BUILD=$old check "deploys a stack" deploy
     eventually 60 "which runs" settled
     before=$(kept)
-    refuses "it keeps no history" "the history needs feature level 4" m1 ctl stack history kept
+    if [ "$release" = "$RELEASE_0_2" ]; then
+        refuses "it keeps no history" "the history needs feature level 4" revisions
+        history="1 before the upgrade: 2 services"
+    else
+        says "it keeps a history" "^1 " revisions
+        history=$(revisions)
+    fi
     check "the upgrade" upgrade
-    newest_level() { m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}' | grep '^[4-9]'; }
     eventually 30 "raises the feature level" newest_level
     check "the same stack file is deployed again" deploy
-    same "its history begins with what it had" "1 before the upgrade: 2 services" \
-        "$(m1 ctl stack history --format '{{.Revision}} {{.Change}}' kept)"
+    same "its history begins with what it had" "$history" "$(revisions)"
     check "a later service has started" m1 timeout 180 ctl service create -q --no-resolve-image --name later \
         --mode replicated-job busybox:latest true
     same "no task was replaced or run again" "$before" "$(kept)"
@@ -66,7 +73,8 @@ else
     echo "skipped the upgrade: $old"
     check "a host" lab up -m 1 -w 0
 fi
-for data in "$here"/../data/v*/; do
+for objects in "$here"/../data/v*/objects.json; do
+    data=${objects%/*}
     version=$(basename "$data")
     check "$version: an empty host" empty
     check "the disk of its manager" m1 tar xz -C /var/lib/skep <"$data/data.tar.gz"
@@ -78,7 +86,7 @@ for data in "$here"/../data/v*/; do
     # Containers first: until the agent has looked, its tasks count as running, as they did on the old disk.
     eventually 60 "a task has its secrets, configs and templates" as_configured
     eventually 60 "all tasks run" six_run
-    says "the newest feature level" "^[4-9]" m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}'
+    eventually 30 "the newest feature level" newest_level
 
     check "$version: an empty host again" empty
     check "its backup" m1 sh -c 'cat >/run/backup' <"$data/backup"

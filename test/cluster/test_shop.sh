@@ -44,18 +44,14 @@ replaces() {
 check "a cluster of the last release" env SKEP_BUILD="$old" lab up -m 1 -w 2 || finish
 check "images from Debian's packages" lab debian-images || finish
 check "a node and a password for the database" shop_prepare w1
-# That release has no resolver at 127.0.0.11, so nginx starts with the one of its resolv.conf: the network's gateway.
 shop_copy
 lab exec m1 cp "$here/../data/shop/stack.yml" /run/shop
-lab exec m1 sed -i '/^networks:/,$s|^  front:$|  front: {ipam: {config: [{subnet: 10.99.0.0/24}]}}|' /run/shop/stack.yml
-lab exec m1 sed -i 's/127\.0\.0\.11/10.99.0.1/' /run/shop/nginx.conf
 check "deploy the shop" shop_deploy /run/shop/stack.yml || finish
 customers_start opening m1 w1
 eventually 30 "it takes orders" orders_flow || finish
 
 # ---- an upgrade of every daemon ----------------------------------------------------------------------
 upgrade() { lab stop "$1" "$2" && SKEP_BUILD=$new lab start "$1" "$2"; }
-resolves() { ctl exec "$1" busybox nslookup -type=a "$2" 127.0.0.11; }
 before=$(containers m1 w1 w2)
 customers_begin upgrade
 for daemon in "m1 managerd" "m1 agentd" "w1 agentd" "w2 agentd"; do
@@ -63,16 +59,13 @@ for daemon in "m1 managerd" "m1 agentd" "w1 agentd" "w2 agentd"; do
     check "upgrade $daemon" upgrade $daemon
     eventually 30 "all nodes have their networks" ctl network check
 done
-for task in shop_front.{1,2} shop_api.{1,2} shop_db.1; do
-    eventually 10 "$task, started by the old agent, has the resolver at 127.0.0.11" resolves "$task" "${task%.*}"
-done
 period_holds upgrade
 same "no container was restarted" "" "$(lost "$before" m1 w1 w2)"
 
 # ---- an update of every service ----------------------------------------------------------------------
 customers_begin front
-check "nginx's usual configuration" ctl config create nginx-usual - <"$SHOP/nginx.conf"
-check "update front to it" replaces shop_front --config-rm shop_nginx --config-add source=nginx-usual,target=/etc/nginx/conf.d/default.conf
+check "another config for nginx" ctl config create nginx-2 - <"$SHOP/nginx.conf"
+check "update front to it" replaces shop_front --config-rm shop_nginx --config-add source=nginx-2,target=/etc/nginx/conf.d/default.conf
 period_holds front
 # While the other nodes are paused, new tasks go to w2, which shall have much to lose afterwards.
 for host in m1 w1; do ctl node update --availability pause $host >/dev/null; done

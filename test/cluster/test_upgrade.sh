@@ -1,18 +1,20 @@
 #!/bin/bash
 # An upgrade that nobody notices: every daemon of a cluster of the last release is replaced, one after another in a
 # random order, some of them back and forth, while clients ask its services and change its state.
+# FROM_RELEASE names the commit of another release.
 # lab: own
 # seconds: 400
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
-needs_release "$FIRST_RELEASE"
+needs_release "${FROM_RELEASE:-$LATEST_RELEASE}"
+version=$("$old/managerd" --version | grep -oE '[0-9]+\.[0-9]+\.[0-9]+' | head -n 1)
 new=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release}
 [ -x "$new/torture/client" ] || make -s -C "$here/../.." torture >/dev/null
 record=$(mktemp -d)
 trap 'rm -rf "$record"; lab down' EXIT
 MANAGERS='m1 m2 m3' HOSTS='m1 m2 m3 w1 w2'
 
-check "a cluster of $FIRST_RELEASE" env SKEP_BUILD="$old" lab up -m 3 -w 2
+check "a cluster of $version" env SKEP_BUILD="$old" lab up -m 3 -w 2
 export SKEP_BUILD=$new # asks through today's ctl from here on
 echo swordfish >"$record/secret"
 check "a secret" ctl secret create key - <"$record/secret"
@@ -46,7 +48,8 @@ replace() {
     lab stop "$1" "$2" && SKEP_BUILD=$3 lab start "$1" "$2" || return 1
     if [ "$2" = managerd ]; then eventually 30 "$1 manages" manages "$1"; else eventually 30 "$1 is ready" ready "$1"; fi
 }
-says "the plan names the leader last" "^3 +$(leader) +manager +0.1.0" ctl cluster upgrade --plan
+plan() { ctl cluster upgrade --plan || [ "$version" != 0.1.0 ]; } # Later releases report that there is no backup.
+says "the plan names the leader last" "^3 +$(leader) +manager +${version:?}" plan
 daemons=$({ for h in $MANAGERS; do echo "$h managerd"; done && for h in $HOSTS; do echo "$h agentd"; done; } | shuf)
 last=$(grep managerd <<<"$daemons" | tail -n 1) # the cluster rises to the new level with it
 echo "  order: $(tr '\n' ',' <<<"$daemons")"
@@ -76,5 +79,7 @@ same "no container was restarted" "" "$(lost "$before" $HOSTS)"
 refuses "the next upgrade wants a backup" "no backup of the last 24 hours" ctl cluster upgrade --plan
 check "a backup" ctl cluster backup /run/backup
 eventually 20 "nothing is in the way" ctl cluster upgrade --plan
+eventually 10 "a task of the old agent has the resolver at 127.0.0.11" \
+    in_task web "$(hosts_of web | head -n 1)" nslookup -type=a web 127.0.0.11
 same "the secret is whole" swordfish "$(in_task web "$(hosts_of web | head -n 1)" cat /run/secrets/key)"
 finish

@@ -82,7 +82,7 @@ check "the next update" ctl service update -d --force app
 eventually 90 "succeeds" shows app w2 four
 
 echo "an agent of 0.2.0"
-needs_release "$LATEST_RELEASE"
+needs_release "$RELEASE_0_2"
 check "w1's agent stops" lab stop w1 agentd
 check "and starts as 0.2.0" env "SKEP_BUILD_w1=$old" lab start w1 agentd
 is_old() { ctl node ls --format '{{.Hostname}} {{.Status}} {{.AgentVersion}}' | grep '^w1 Ready 0.2.0'; }

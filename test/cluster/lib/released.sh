@@ -19,3 +19,9 @@ missing() {
         | paths(type != "object" and type != "array") | select(. as $p | ($was | getpath($p)) != (try ($is | getpath($p)) catch null))
         | "\($id) \(map(tostring) | join(".")): \(. as $p | $was | getpath($p))"'
 }
+
+# Tells whether the cluster has the highest feature level of this source tree.
+newest_level() {
+    m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}' |
+        grep -x "$(grep -oP 'LEVEL_\K[0-9]+' "$(dirname "${BASH_SOURCE[0]}")/../../../common/level.h" | sort -n | tail -n 1)"
+}

@@ -1,14 +1,14 @@
 # Binaries of earlier releases, built from the history of this repository. Sourced.
-FIRST_RELEASE=d892eec  # 0.1.0
-LATEST_RELEASE=a46f1a8 # 0.2.0
+# Only the tests in test/proofs use other releases than the latest, so that `make check` builds just one.
+RELEASE_0_1=d892eec
+RELEASE_0_2=a46f1a8
+RELEASE_0_3=e52eb085
+LATEST_RELEASE=$RELEASE_0_3
 RELEASE_CFLAGS='-std=gnu11 -w -fPIE $(PKG_CFLAGS)' # Without optimization a release builds in a third of the time.
 
-# build_releases: builds every release that the history has.
-build_releases() {
-    local release
-    for release in $FIRST_RELEASE $LATEST_RELEASE; do
-        ! git -C "$here" cat-file -e "$release^{commit}" 2>/dev/null || release_build "$release" || return
-    done
+# build_latest_release: builds it if the history has it.
+build_latest_release() {
+    ! git -C "$here" cat-file -e "$LATEST_RELEASE^{commit}" 2>/dev/null || release_build "$LATEST_RELEASE"
 }
 
 # needs_release COMMIT: sets `old` to the folder with the release's binaries, or ends the test. Only a clone whose history is
@@ -36,7 +36,8 @@ release_build() {
     { flock 9 && release_build_locked "$1" 9>&-; } 9>"$root/build/release-$1.lock"
 }
 release_build_locked() {
-    local dir said
+    local dir said targets=(programs)
+    case $1 in "$RELEASE_0_1" | "$RELEASE_0_2") targets=(build/release/{managerd,agentd,ctl,skep-gate}) ;; esac
     dir=$root/build/released/$1
     if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
         dir=$root/build/debian12/released/$1/bundle
@@ -51,7 +52,7 @@ release_build_locked() {
         git -C "$root" cat-file -e "$1^{commit}" 2>/dev/null || { echo "the history does not reach back to $1" >&2 && return 1; }
         rm -rf "$dir" && mkdir -p "$dir" && git -C "$root" archive "$1" | tar x -C "$dir" &&
             make -s -C "$dir" deps DEB_TEST= >/dev/null &&
-            make -s -C "$dir" -j"$(nproc)" CFLAGS="$RELEASE_CFLAGS" build/release/{managerd,agentd,ctl,skep-gate} >/dev/null ||
+            make -s -C "$dir" -j"$(nproc)" CFLAGS="$RELEASE_CFLAGS" "${targets[@]}" >/dev/null ||
             return 1
     fi
     echo "$dir/build/release"
