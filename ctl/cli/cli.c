@@ -285,8 +285,10 @@ static const char *did_you_mean(struct ctl *c, const char *meant)
 static int no_cmd(struct ctl *c, int count, char *const args[])
 {
     const char *group = args[0];
+    /* Docker's client has more commands in a group that both have, such as `image`. */
+    bool wants_own_help = cmd_group_summary(group) != NULL && (count == 1 || args[1][0] == '-');
 
-    if (is_dockers(group))
+    if (is_dockers(group) && !wants_own_help)
         return ctl_fail(
             c,
             "ctl: unknown command: ctl %s%s\n\nDocker's own client has it:\n  docker -H "
