@@ -2,7 +2,7 @@
 # Builds the images nginx:lab, postgres:lab, redis:lab, python:lab and shop:lab (deploy/examples/shop) from the packages
 # of this machine's Debian release, and prints the path of their archive. The packages come from apt's configured
 # sources and are unpacked, not installed. The archive is cached in SKEP_LAB_CACHE until a file that it is made from
-# changes; removing the cache brings newer packages.
+# changes; removing the cache brings newer packages. `build.sh projects` builds the images of projects/images.sh instead.
 set -euo pipefail
 shopt -s inherit_errexit
 umask 022
@@ -125,7 +125,7 @@ set_up_python() {
 
 # pack LAYER: writes $work/LAYER.layer.
 pack() {
-    tar -C "$work/$1" --sort=name --mtime="@$EPOCH" --owner=0 --group=0 --numeric-owner -cf "$work/$1.layer" .
+    tar -C "$work/$1" --sort=name --mtime="@$EPOCH" --numeric-owner -cf "$work/$1.layer" .
     sha256sum <"$work/$1.layer" | cut -d ' ' -f 1 >"$work/$1.sha256"
 }
 
@@ -152,8 +152,26 @@ image() {
         --args "${files[@]}" >"$work/$name.manifest"
 }
 
+common_images() {
+    image nginx 'base nginx' '{"Cmd": ["nginx", "-g", "daemon off;"], "StopSignal": "SIGQUIT", "ExposedPorts": {"80/tcp": {}}}'
+    image postgres 'base postgres' '{"Entrypoint": ["docker-entrypoint.sh"], "Cmd": ["postgres"], "StopSignal": "SIGINT",
+        "Env": ["PGDATA=/var/lib/postgresql/data"], "Volumes": {"/var/lib/postgresql/data": {}}, "ExposedPorts": {"5432/tcp": {}}}'
+    image redis 'base redis' '{"Entrypoint": ["docker-entrypoint.sh"], "Cmd": ["redis-server"], "WorkingDir": "/data",
+        "Volumes": {"/data": {}}, "ExposedPorts": {"6379/tcp": {}}}'
+    image python 'base python' '{"Cmd": ["python3"]}'
+}
+
+images() {
+    local command
+    common_images
+    install -D -m 0644 -t "$work/shop/app" "$app"/*.py
+    pack shop
+    command=$(sed -n 's/^CMD //p' "$app/Dockerfile")
+    image shop 'base python shop' '{"Cmd": '"$command"', "WorkingDir": "/app", "User": "nobody", "Env": ["PYTHONUNBUFFERED=1"]}'
+}
+
 build() {
-    local name jobs=() job command
+    local name jobs=() job
     download 2>"$work/apt.log" || download_with_fresh_lists
     layer base
     for name in "${!PACKAGES[@]}"; do
@@ -161,24 +179,20 @@ build() {
         jobs+=($!)
     done
     for job in "${jobs[@]}"; do wait "$job"; done
-    install -D -m 0644 -t "$work/shop/app" "$app"/*.py
-    pack shop
-
-    image nginx 'base nginx' '{"Cmd": ["nginx", "-g", "daemon off;"], "StopSignal": "SIGQUIT", "ExposedPorts": {"80/tcp": {}}}'
-    image postgres 'base postgres' '{"Entrypoint": ["docker-entrypoint.sh"], "Cmd": ["postgres"], "StopSignal": "SIGINT",
-        "Env": ["PGDATA=/var/lib/postgresql/data"], "Volumes": {"/var/lib/postgresql/data": {}}, "ExposedPorts": {"5432/tcp": {}}}'
-    image redis 'base redis' '{"Entrypoint": ["docker-entrypoint.sh"], "Cmd": ["redis-server"], "WorkingDir": "/data",
-        "Volumes": {"/data": {}}, "ExposedPorts": {"6379/tcp": {}}}'
-    image python 'base python' '{"Cmd": ["python3"]}'
-    command=$(sed -n 's/^CMD //p' "$app/Dockerfile")
-    image shop 'base python shop' '{"Cmd": '"$command"', "WorkingDir": "/app", "User": "nobody", "Env": ["PYTHONUNBUFFERED=1"]}'
+    images
     jq -s . "$work"/*.manifest >"$work/manifest.json"
     (cd "$work" && tar -cf images.tar ./*.json ./*.layer --transform 's|^\./||')
 }
 
+inputs=("$here"/*.* "$app/Dockerfile" "$app"/*.py)
+if [ "${1:-}" = projects ]; then
+    . "$here/projects/images.sh"
+    inputs=("$here"/*.* "$here"/projects/*)
+    cache+=/projects # has its own lock, so that no lab waits for this longer build
+fi
 # shellcheck source=/dev/null
 release=$(. /etc/os-release && echo "$ID-${VERSION_CODENAME:-unknown}")
-archive=$cache/$release-$arch-$(cat "$here"/* "$app/Dockerfile" "$app"/*.py | sha256sum | cut -c 1-16).tar
+archive=$cache/$release-$arch-$(cat "${inputs[@]}" | sha256sum | cut -c 1-16).tar
 mkdir -p "$cache"
 # Labs that start together wait for one build. An archive appears by a rename, so it is never seen in part.
 exec 9>"$cache/lock"
