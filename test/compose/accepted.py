@@ -32,14 +32,14 @@ class Rule:
 
 
 class FormerVolume(Rule):
-    case = 'A replica returns after `down` or scaling down'
+    case = 'A replica returns after scaling down'
 
     def __init__(self, *observers):
         super().__init__(*observers)
         self.marks = {}
 
     def align(self, words):
-        if (words[0] == 'up' and '-V' in words) or (words[0] == 'down' and '-v' in words):
+        if (words[0] == 'up' and '-V' in words) or words[0] == 'down':
             self.marks.clear()
 
     def adjust(self, words, expected, actual):
@@ -71,9 +71,8 @@ class EditedFile(Rule):
                 continue
             if actual.get((replica, topic)) == shown and not self.must_be_current(words, replica):
                 expected[replica, topic] = shown
-            elif words[0] in ('up', 'run') and actual.get((replica, 'hostname')) == 'new':
-                expected[replica, 'hostname'] = 'new'
-                expected[replica, 'marks in container'] = expected[replica, 'marks in tmpfs'] = NO_MARKS
+            elif words[0] in ('up', 'run') and actual.get((replica, 'marks in tmpfs')) == NO_MARKS:
+                expected[replica, 'marks in tmpfs'] = NO_MARKS
 
     def remember(self, number, actual):
         self.running = {container.replica for container in self.subject.containers}
@@ -97,16 +96,20 @@ class EngineRestart(Rule):
 
 
 class WaitForHealth(Rule):
-    case = 'A service does not become healthy'
+    case = 'A container does not become healthy in an update or at `restart`'
+
+    def __init__(self, *observers):
+        super().__init__(*observers)
+        self.pids, self.earlier_pids = {}, {}
+
+    def align(self, words):
+        self.earlier_pids = self.pids
+        self.pids = {container.replica: container.details()['Pid'] for container in self.reference.side.containers()}
 
     def adjust(self, words, expected, actual):
-        if words[0] not in ('up', 'start', 'restart'):
-            return
-        named = self.services.keys() & words or self.services
-        for container in self.reference.containers:
-            # A container that was healthy before the command permits the failure, but does not demand it.
-            if container.state == 'unhealthy' and container.service in named:
-                if self.services[container.service].has('broken-check') or actual[STATUS] == '1':
+        for replica, pid in self.earlier_pids.items():
+            if words[0] in ('up', 'restart') and self.pids.get(replica) != pid:
+                if expected.get((replica, 'container')) == 'unhealthy':
                     expected[STATUS] = '1'
 
 

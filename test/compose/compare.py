@@ -106,8 +106,8 @@ class Comparison:
                  for key in sorted(keys)]
         if STATUS in keys:
             for side in self.sides:
-                output = (side.result.stdout + side.result.stderr).splitlines()
-                lines += [f'{side.hosts[0].name}> {line}' for line in output[-4:]]
+                output = side.result.stdout.splitlines()[-3:] + side.result.stderr.splitlines()[-3:]
+                lines += [f'{side.hosts[0].name}> {line}' for line in output]
         return '\n'.join(lines)
 
     def report(self, number, text):

@@ -131,7 +131,7 @@ step_drain() {
 
 step_down() {
     succeeds down
-    [ "$under:$storage" != compose:anonymous ] || notes=''
+    [ "$storage" != anonymous ] || notes=''
     succeeds up -d
     keeps_notes "down and up"
 }
