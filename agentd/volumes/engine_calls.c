@@ -264,6 +264,11 @@ int engine_check_unused(struct volumes_job *job, struct err *e)
 
 int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
 {
+    /* Two volumes may share a container. The engine would refuse its second removal while the first
+     * is under way, and then keep that job's volume. */
+    static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
+
+    (void)pthread_mutex_lock(&turn);
     json_t *users = engine_users(job, e);
     int rc = users != NULL ? 0 : -e->code;
 
@@ -274,11 +279,13 @@ int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
         CLEANUP_FREE char *path =
             xasprintf("/containers/%s?v=%d", docker_json_str(user, "Id"), !keeps_volumes);
 
-        if (strcmp(docker_json_str(user, "State"), "exited") == 0 &&
+        const char *state = docker_json_str(user, "State");
+        if ((strcmp(state, "exited") == 0 || strcmp(state, "created") == 0) &&
             docker_json_str(docker_json_get(user, "Labels"), LABEL_CLUSTER)[0] != '\0')
             rc = remove_unless_used(job, path, e);
     }
     json_decref(users);
+    (void)pthread_mutex_unlock(&turn);
     return rc;
 }
 
