@@ -140,7 +140,7 @@ static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
     volumes_set_steps(ag->volumes, resp->volume_steps, resp->n_volume_steps);
     if (resp->complete) /* a new session */
         step_reports_due(ag->step_reports);
-    inventory_start(ag->inventory);
+    inventory_start(ag->inventory, resp->complete);
 }
 
 static void on_unknown_task(void *ctx, const char *task_id)
@@ -245,6 +245,13 @@ static struct transfer *new_transfer(struct agent *ag)
     return transfer_new(&o);
 }
 
+static void on_volumes_changed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    inventory_due(ag->inventory);
+}
+
 static void on_step_status(void *ctx, const Skep__VolumeStepStatus *status)
 {
     struct agent *ag = ctx;
@@ -283,6 +290,7 @@ static struct volumes *new_volumes(struct agent *ag, struct err *e)
         .pauses = ag->pauses,
         .on_stuck = on_stuck,
         .on_status = on_step_status,
+        .on_change = on_volumes_changed,
         .pull = pull_for_step,
         .pull_free = free_pull,
         .ctx = ag,
@@ -481,6 +489,8 @@ static void on_task_event(void *ctx, struct task_entry *en, const struct task_ev
 static struct executor *new_executor(struct agent *ag)
 {
     const struct executor_options o = {
+        .on_lost_volume = on_volumes_changed,
+        .lost_volume_ctx = ag,
         .loop = ag->loop,
         .engine = ag->engine,
         .engine_state = watch_state(ag->watch),
@@ -638,7 +648,8 @@ static bool create_parts(struct agent *ag, struct err *e)
     if (ag->volumes == NULL)
         return false;
     ag->step_reports = step_reports_new(ag->loop, ag->link, ag->volumes);
-    ag->inventory = inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link });
+    ag->inventory =
+        inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link, ag->volumes });
     ag->images = new_images(ag);
     ag->sharing = new_sharing(ag, e);
     if (ag->sharing == NULL)
@@ -686,6 +697,8 @@ void agent_free(struct agent *ag)
     link_close(ag->link);    /* ends the calls of other parts while these still exist */
     images_free(ag->images); /* early, because executor_free() may exit the process */
     step_reports_free(ag->step_reports);
+    if (ag->inventory != NULL)
+        inventory_stop(ag->inventory);
     volumes_free(ag->volumes);
     tasks_destroy(ag->tasks);
     ready_free(ag->ready);

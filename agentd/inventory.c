@@ -11,6 +11,7 @@ enum {
     SOON_MS = 20, /* lets a burst of events end */
     AGAIN_MS_MAX = 30 * 1000,
     PERIOD_MS = 5 * 60 * 1000,
+    MISSING_MS = 5000, /* between lists while a volume is missing */
     CALL_MS = 30 * 1000,
     LIST_BYTES_MAX = 8 << 20,
     /* New volumes fill quickly, so the time between measurements starts low and doubles. */
@@ -23,6 +24,11 @@ struct inventory {
     struct inventory_options o;
     bool started;
     bool busy, changed; /* a list is on its way; and it may be outdated already */
+    bool missing;
+    /* The count of breaks in the session or the engine's events: now, when the engine was asked,
+     * and at the last list that the leader took whole. */
+    uint64_t breaks, breaks_listed, breaks_taken;
+    struct volumes_job *survey;
     uint32_t again_ms;
     uint64_t version, listed_after; /* of the leader's store */
     struct engine_call *events, *list;
@@ -109,7 +115,10 @@ static void measure_if_due(struct inventory *in, struct volume_list *list)
 
 static void on_events_open(void *ctx)
 {
-    note_change(ctx); /* events may have been missed */
+    struct inventory *in = ctx;
+
+    in->breaks++;
+    note_change(in); /* events may have been missed */
 }
 
 static int on_events(void *ctx, const char *data, size_t size)
@@ -130,22 +139,24 @@ static void on_events_end(void *ctx, const struct engine_response *r)
 
     (void)r; /* the next list connects again */
     in->events = NULL;
+    in->breaks++;
     if (!in->busy && !in->changed)
         list_in(in, r->status == 200 || r->rc < 0 ? 1000 : AGAIN_MS_MAX);
 }
 
 static void follow_events(struct inventory *in)
 {
-    /* {"type":["volume"],"event":["create","destroy"]} */
-    const struct engine_request q = { .method = "GET",
-                                      .path =
-                                          "/events?filters=%7B%22type%22%3A%5B%22volume%22%5D%2C"
-                                          "%22event%22%3A%5B%22create%22%2C%22destroy%22%5D%7D",
-                                      .once = true,
-                                      .on_head = on_events_open,
-                                      .on_data = on_events,
-                                      .done = on_events_end,
-                                      .ctx = in };
+    /* {"type":["volume"],"event":["create","destroy","unmount"]} */
+    const struct engine_request q = {
+        .method = "GET",
+        .path = "/events?filters=%7B%22type%22%3A%5B%22volume%22%5D%2C"
+                "%22event%22%3A%5B%22create%22%2C%22destroy%22%2C%22unmount%22%5D%7D",
+        .once = true,
+        .on_head = on_events_open,
+        .on_data = on_events,
+        .done = on_events_end,
+        .ctx = in
+    };
 
     if (in->events == NULL)
         in->events = engine_call_start(in->o.engine, &q, NULL);
@@ -161,6 +172,8 @@ static void finish(struct inventory *in, bool again)
     in->again_ms = again ? MIN(2 * in->again_ms, (uint32_t)AGAIN_MS_MAX) : SOON_MS;
     if (again || in->changed)
         list_in(in, in->again_ms);
+    else if (in->missing)
+        list_in(in, MISSING_MS);
     else
         list_in(in, in->events != NULL ? PERIOD_MS : AGAIN_MS_MAX);
 }
@@ -175,16 +188,50 @@ static void on_sent(void *ctx, int rc, const Skep__Response *response, const str
         rc = rpc_decode(&response->body, &skep__volume_inventory_response__descriptor, &m, NULL);
     const Skep__VolumeInventoryResponse *answer = (const Skep__VolumeInventoryResponse *)m;
 
-    if (rc == 0)
+    if (rc == 0) {
         in->version = answer->version;
+        in->missing = answer->missing;
+    }
+    if (rc == 0 && !answer->again)
+        in->breaks_taken = in->breaks_listed;
     if (rc == -ERR_UNSUPPORTED) /* the managers are older */
         in->again_ms = AGAIN_MS_MAX;
     finish(in, rc < 0 || answer->again);
     message_free(m);
 }
 
-static int send_list(struct inventory *in, const struct volume_list *list)
+static bool is_continuous(const struct inventory *in)
 {
+    return in->events != NULL && in->breaks == in->breaks_taken;
+}
+
+static Skep__FoundMark *found_in(struct arena *a, const struct mark *m)
+{
+    const Skep__FoundMark found = mark_found(m);
+
+    return arena_dup(a, &found, sizeof(found));
+}
+
+static void add_copies(struct arena *a, const struct volumes_survey *s,
+                       Skep__VolumeInventoryRequest *req)
+{
+    req->has_all_copies = s->has_all_copies;
+    req->copies = arena_array(a, s->copy_count + 1, sizeof(Skep__InventoryCopy *));
+    for (size_t i = 0; i < s->copy_count; i++) {
+        Skep__InventoryCopy *c = ARENA_NEW(a, Skep__InventoryCopy);
+
+        skep__inventory_copy__init(c);
+        c->id = s->copies[i].id.s;
+        c->volume = s->copies[i].mark.volume;
+        c->mark = found_in(a, &s->copies[i].mark);
+        c->taken_at = s->copies[i].mark.written_at_ns;
+        req->copies[req->n_copies++] = c;
+    }
+}
+
+static int send_list(struct inventory *in, const struct volumes_survey *s)
+{
+    const struct volume_list *list = &s->list;
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__VolumeInventoryRequest req = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
     const struct rpc_request r = { .method = SKEP__METHOD__METHOD_VOLUME_INVENTORY,
@@ -192,6 +239,8 @@ static int send_list(struct inventory *in, const struct volume_list *list)
                                    .deadline_ms = CALL_MS };
 
     req.since = in->listed_after;
+    req.continuous = is_continuous(in);
+    add_copies(&a, s, &req);
     req.truncated = list->truncated;
     req.has_all_anonymous = !list->random_truncated;
     req.anonymous = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
@@ -202,6 +251,7 @@ static int send_list(struct inventory *in, const struct volume_list *list)
         skep__inventory_volume__init(v);
         v->name = list->items[i].name;
         v->remote = list->items[i].remote;
+        v->mark = found_in(&a, &s->marks[i]);
         v->size_bytes = volume_list_size(&in->sizes, v->name);
         if (volume_name_is_random(v->name))
             req.anonymous[req.n_anonymous++] = v;
@@ -209,6 +259,16 @@ static int send_list(struct inventory *in, const struct volume_list *list)
             req.volumes[req.n_volumes++] = v;
     }
     return link_call(in->o.link, &r, on_sent, in, NULL);
+}
+
+static void on_surveyed(void *ctx, const struct volumes_result *r)
+{
+    struct inventory *in = ctx;
+
+    in->survey = NULL;
+    if (r->rc < 0 || send_list(in, r->survey) < 0)
+        finish(in, true);
+    measure_if_due(in, &r->survey->list);
 }
 
 static void on_listed(void *ctx, const struct engine_response *r)
@@ -221,10 +281,12 @@ static void on_listed(void *ctx, const struct engine_response *r)
         finish(in, true);
         return;
     }
-    if (send_list(in, &list) < 0)
-        finish(in, true);
-    measure_if_due(in, &list);
-    volume_list_deinit(&list);
+    const struct volumes_request q = { .action = VOLUMES_SURVEY,
+                                       .list = &list,
+                                       .same_engine = is_continuous(in),
+                                       .done = on_surveyed,
+                                       .ctx = in };
+    in->survey = volumes_start(in->o.volumes, &q);
 }
 
 static void list_now(void *ctx, uint64_t now_ms)
@@ -244,6 +306,7 @@ static void list_now(void *ctx, uint64_t now_ms)
     in->busy = true;
     in->changed = false;
     in->listed_after = in->version;
+    in->breaks_listed = in->breaks;
     in->list = engine_call_start(in->o.engine, &q, NULL);
     if (in->list == NULL)
         finish(in, true);
@@ -259,10 +322,18 @@ struct inventory *inventory_new(const struct inventory_options *o)
     return in;
 }
 
-void inventory_start(struct inventory *in)
+void inventory_due(struct inventory *in)
 {
     if (in->started)
+        note_change(in);
+}
+
+void inventory_start(struct inventory *in, bool new_session)
+{
+    if (in->started && !new_session)
         return;
+    in->breaks++;
+    in->listed_after = 0;
     in->started = true;
     in->version = 0;
     in->changed = false;
@@ -273,7 +344,8 @@ void inventory_start(struct inventory *in)
 void inventory_stop(struct inventory *in)
 {
     in->started = false;
-    in->busy = in->busy && in->list == NULL;
+    in->busy = in->busy && in->list == NULL && in->survey == NULL;
+    volumes_cancel(TAKE_PTR(in->survey));
     engine_call_cancel(TAKE_PTR(in->events));
     engine_call_cancel(TAKE_PTR(in->list));
     volume_sizes_free(TAKE_PTR(in->measure));

@@ -5,11 +5,13 @@
 
 #include "agentd/docker/engine.h"
 #include "agentd/link/link.h"
+#include "agentd/volumes/volumes.h"
 
 struct inventory_options { /* pointers are borrowed */
     struct loop *loop;
     struct engine *engine;
     struct link *link;
+    struct volumes *volumes;
 };
 
 struct inventory;
@@ -17,9 +19,12 @@ struct inventory *inventory_new(const struct inventory_options *o);
 /* Comes after link_close(). NULL is allowed. */
 void inventory_free(struct inventory *in);
 
-/* Notes that the managers have answered. The first call after inventory_stop() sends the list. */
-void inventory_start(struct inventory *in);
-/* Notes that this host has left its cluster. */
+/* Notes that the managers have answered. Each new session gets the list, because its leader may
+ * have been restored from a backup. */
+void inventory_start(struct inventory *in, bool new_session);
+/* Sends the list soon. */
+void inventory_due(struct inventory *in);
+/* Notes that this host has left its cluster. Must also come before volumes_free(). */
 void inventory_stop(struct inventory *in);
 
 #endif

@@ -4,13 +4,14 @@
 /* clang-format off */
 const struct flag volume_backup_flags[] = {
     STR("exec", 0, "command", NULL, "Run this shell command in the volume's task first, such as a checkpoint", NULL),
+    STR("from", 0, "copy", NULL, "Back up the copy with this ID, or on this node, in place of the volume", "@node"),
     STR("user", 'u', "string", NULL, "User that runs the --exec command (format: <name|uid>[:<group|gid>])", NULL),
     END,
 };
 
 const struct flag volume_restore_flags[] = {
     STR("node", 0, "node", NULL, "Node to restore on (default: the volume's node, or else this manager's)", "@node"),
-    BOOL("replace", 0, "Give the restored data to the tasks that use another node's volume of this name"),
+    BOOL("replace", 0, "Give the restored data to the tasks of an existing volume; its present data is kept"),
     END,
 };
 
@@ -18,7 +19,11 @@ const struct flag volume_restore_flags[] = {
     BOOL("detach", 'd', "Exit immediately instead of waiting for the end"),                        \
     BOOL("quiet", 'q', "Suppress progress output")
 
-const struct flag volume_failover_flags[] = { FLAGS_VOLUME_MOVE, END };
+const struct flag volume_failover_flags[] = {
+    STR("from", 0, "copy", NULL, "Use the copy with this ID, or on this node, even if the volume's node is up", "@node"),
+    FLAGS_VOLUME_MOVE,
+    END,
+};
 
 const struct flag volume_move_flags[] = {
     BOOL("cancel", 0, "Give up the move or failover that is under way"),

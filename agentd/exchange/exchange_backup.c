@@ -31,6 +31,8 @@ struct exchange_backup {
     bool restore;
     char *volume;
     char copy_id[sizeof(VOLUMES_TEMPORARY) + ID_CHARS]; /* "": there is no copy */
+    struct id
+        aside; /* restore: the copy that keeps the volume's present data; "": there must be none */
     struct volumes_job *job;
     pid_t pid;         /* of skep-tar; 0: it does not run */
     int data_fd;       /* its standard input or output; -1: closed */
@@ -263,6 +265,7 @@ static void on_exit_of_tar(struct exchange_backup *b)
                                            .volume = b->volume,
                                            .copy_id = b->copy_id,
                                            .description = report,
+                                           .other_id = b->aside.s[0] != '\0' ? b->aside.s : NULL,
                                            .done = on_activated,
                                            .ctx = b };
 
@@ -405,9 +408,14 @@ struct exchange_backup *exchange_backup_start(const struct exchange_call_options
     }
     prng_init(&prng, random_u64());
     plain_format(b->copy_id, sizeof(b->copy_id), VOLUMES_TEMPORARY "%s", id_from_prng(&prng).s);
+    if (archive->replace)
+        b->aside = id_from_prng(&prng);
+    const char *other_id = b->restore ? b->aside.s : archive->copy_id;
     const struct volumes_request q = { .action = b->restore ? VOLUMES_NEW_COPY : VOLUMES_SNAPSHOT,
                                        .volume = b->volume,
                                        .copy_id = b->copy_id,
+                                       .other_id = other_id[0] != '\0' ? other_id : NULL,
+                                       .expected = archive->expected,
                                        .done = on_copy,
                                        .ctx = b };
 

@@ -85,6 +85,7 @@ struct job {
     struct image_config image; /* CREATE, of a task with overlay networks */
     struct attach *attach;     /* ATTACH */
     bool for_networks;         /* job_end() with RETRY: it waits for networks */
+    bool lacks_volume;         /* job_end(): a volume does not have its data */
     bool has_facts;
     struct container_facts facts;
     enum task_result result_after; /* what the operation came to; the facts are still asked for */

@@ -15,14 +15,25 @@
 #include "agentd/docker/mounted.h"
 #include "agentd/files/files.h"
 #include "agentd/executor/guard.h"
+#include "agentd/files/mark.h"
 #include "agentd/worker/plain.h"
 #include "agentd/worker/volume.h"
 #include "common/clock.h"
 #include "common/compose_rules.h"
+#include "common/message.h"
 
 #define REFUSED "needs allow-engine-access in agentd.conf of this node: "
 
 enum { CHECK_NAP_MS = 5 };
+
+/* A task that lacks a volume ends after so many further checks. By then the leader knows why, so
+ * the task's successor waits instead of failing in the same way. */
+enum { VOLUME_RETRIES = 2 };
+
+struct volume_check {
+    Skep__ExpectedVolume *expected; /* a block */
+    char *folder;                   /* NULL: the engine has no such volume */
+};
 
 struct bind_check {
     struct job *job;         /* NULL: it waits no longer */
@@ -32,6 +43,9 @@ struct bind_check {
     struct worker *worker;
     struct container_bind *binds;
     size_t bind_count;
+    struct volume_check *volumes;
+    size_t volume_count;
+    bool lacks_volume; /* `error` is about one of these */
     const struct executor_options *o;
     struct engine_paths engine_paths; /* a copy: the loop thread replaces the agent's */
     char error[TASK_ERROR_BYTES_MAX];
@@ -115,11 +129,24 @@ static void check_bind(struct bind_check *c, const struct guard *g, const struct
                      REFUSED "a mount of %s gives access to the engine or the agent", b->source);
 }
 
+static void check_volume(struct bind_check *c, const struct volume_check *v)
+{
+    const struct mark m = v->folder != NULL ? mark_read(v->folder) : (struct mark){ 0 };
+    struct err e = { 0 };
+
+    c->lacks_volume =
+        mark_check(v->expected->name, v->folder != NULL ? &m : NULL, v->expected->mark, &e) < 0;
+    if (c->lacks_volume)
+        plain_format(c->error, sizeof(c->error), "%s", e.message);
+}
+
 static void check_run(void *job)
 {
     struct bind_check *c = job;
     struct guard *g;
 
+    for (size_t i = 0; i < c->volume_count && !c->lacks_volume; i++)
+        check_volume(c, &c->volumes[i]);
     engine_paths_add_readable(&c->engine_paths);
     g = guard_of(c->o, &c->engine_paths);
     for (size_t i = 0; i < c->bind_count && c->error[0] == '\0'; i++) {
@@ -132,6 +159,19 @@ static void check_run(void *job)
 
 /* ---- before the engine mounts ---- */
 
+static void add_expected(struct bind_check *c, const Skep__TaskAssignment *a,
+                         const struct container_volume *v)
+{
+    for (size_t i = 0; i < a->n_volumes; i++) {
+        if (strcmp(a->volumes[i]->name, v->name) != 0)
+            continue;
+        c->volumes[c->volume_count++] =
+            (struct volume_check){ (Skep__ExpectedVolume *)message_clone(&a->volumes[i]->base),
+                                   v->folder != NULL ? xstrdup(v->folder) : NULL };
+        return;
+    }
+}
+
 static struct bind_check *check_new(struct job *j)
 {
     struct bind_check *c = xcalloc(1, sizeof(*c));
@@ -140,7 +180,10 @@ static struct bind_check *check_new(struct job *j)
     c->o = &j->ex->o;
     engine_paths_copy(&j->ex->o.engine_state->engine_paths, &c->engine_paths);
     c->bind_count = j->plan.bind_count;
-    c->binds = xcalloc(c->bind_count, sizeof(*c->binds));
+    c->volumes = xcalloc(j->plan.volume_name_count + 1, sizeof(*c->volumes));
+    for (size_t i = 0; i < j->plan.volume_name_count; i++)
+        add_expected(c, j->entry->assignment, &j->plan.volume_names[i]);
+    c->binds = xcalloc(c->bind_count + 1, sizeof(*c->binds));
     for (size_t i = 0; i < c->bind_count; i++) {
         c->binds[i] = j->plan.binds[i];
         c->binds[i].source = xstrdup(j->plan.binds[i].source);
@@ -154,6 +197,11 @@ static void check_free(void *job)
 
     for (size_t i = 0; i < c->bind_count; i++)
         free(c->binds[i].source);
+    for (size_t i = 0; i < c->volume_count; i++) {
+        free(c->volumes[i].expected);
+        free(c->volumes[i].folder);
+    }
+    free(c->volumes);
     free(c->binds);
     engine_paths_deinit(&c->engine_paths);
     free(c);
@@ -176,7 +224,12 @@ static void check_done(void *ctx, void *job)
     } else {
         loop_timer_cancel(ex->o.loop, &j->check_timer);
         j->check = NULL;
-        if (c->error[0] != '\0')
+        j->lacks_volume = c->lacks_volume;
+        if (c->lacks_volume)
+            ex->o.on_lost_volume(ex->o.lost_volume_ctx);
+        if (c->lacks_volume && j->entry->task.retries < VOLUME_RETRIES)
+            job_end(j, TASK_RESULT_RETRY, c->error);
+        else if (c->error[0] != '\0')
             job_end(j, TASK_RESULT_FATAL, c->error);
         else
             job_take_place(j, j->checked);
@@ -228,7 +281,7 @@ static bool hangs(const struct job *j)
 {
     for (const struct bind_check *c = j->ex->hung; c != NULL; c = c->next)
         for (size_t i = 0; i < j->plan.bind_count; i++)
-            if (strcmp(c->binds[c->at].source, j->plan.binds[i].source) == 0)
+            if (c->bind_count > 0 && strcmp(c->binds[c->at].source, j->plan.binds[i].source) == 0)
                 return true;
     return false;
 }
@@ -247,7 +300,7 @@ static void check_paths(struct job *j)
 {
     struct err e = { 0 };
 
-    if (j->plan.bind_count == 0) {
+    if (j->plan.bind_count == 0 && j->entry->assignment->n_volumes == 0) {
         j->checked(j);
         return;
     }
@@ -294,6 +347,7 @@ static void volume_inspected(void *ctx, const struct engine_response *r)
     if (r->status == 200) {
         const struct volume_options o = { v.type, v.device, v.o };
 
+        j->plan.volume_names[j->volumes_inspected].folder = xstrdup(v.mountpoint);
         volume_paths(&o, add_path, &j->plan);
         if (v.mountpoint[0] == '/')
             add_path(&j->plan, v.mountpoint);
@@ -307,7 +361,7 @@ static void inspect_volume(struct job *j)
 {
     struct err e = { 0 };
 
-    if (j->volumes_inspected == j->plan.volume_name_count || j->ex->o.allow_engine_access) {
+    if (j->volumes_inspected == j->plan.volume_name_count) {
         check_paths(j);
         return;
     }

@@ -20,7 +20,7 @@
 /* Lies next to the _data of an activated volume, and names the copy that it was. */
 #define ORIGIN_FILE "skep-origin"
 
-enum { COPY_ID_CHARS_MAX = 64, DESCRIPTION_BYTES_MAX = 1 << 20 };
+enum { COPY_ID_CHARS_MAX = 64 };
 
 /* ---- paths ---- */
 
@@ -34,12 +34,12 @@ static bool same_mount(const char *a, const char *b)
            x.stx_dev_minor == y.stx_dev_minor;
 }
 
-static const char *copies_dir(struct volumes_job *job, struct err *e)
+char *copies_folder(struct volumes_job *job, bool as_before, struct err *e)
 {
     struct volumes *v = job->v;
 
     (void)pthread_mutex_lock(&v->root_lock);
-    const char *dir = v->copies_dir;
+    char *dir = as_before && v->copies_dir != NULL ? xstrdup(v->copies_dir) : NULL;
     (void)pthread_mutex_unlock(&v->root_lock);
     if (dir != NULL)
         return dir;
@@ -51,9 +51,9 @@ static const char *copies_dir(struct volumes_job *job, struct err *e)
     const char *name = same_mount(root, volumes) ? "skep-copies" : "volumes/.skep-copies";
 
     (void)pthread_mutex_lock(&v->root_lock);
-    if (v->copies_dir == NULL)
-        v->copies_dir = xasprintf("%s/%s", root, name);
-    dir = v->copies_dir;
+    free(v->copies_dir);
+    v->copies_dir = xasprintf("%s/%s", root, name);
+    dir = xstrdup(v->copies_dir);
     (void)pthread_mutex_unlock(&v->root_lock);
     return dir;
 }
@@ -72,16 +72,15 @@ static int sync_parent(const char *path, struct err *e)
     return sync_folder(parent, e);
 }
 
-int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
+static int locate(struct volumes_job *job, const char *id, struct copy *ret, struct err *e)
 {
-    const char *id = job->copy_id;
     bool valid = id[0] != '\0' && strlen(id) <= COPY_ID_CHARS_MAX;
 
     for (const char *c = id; valid && *c != '\0'; c++)
         valid = isalnum((unsigned char)*c) || *c == '-' || *c == '_';
     if (!valid)
         return err_set(e, ERR_INVALID, "\"%.64s\" is not a valid id of a copy", id);
-    const char *copies = copies_dir(job, e);
+    CLEANUP_FREE char *copies = copies_folder(job, false, e);
     if (copies == NULL)
         return -e->code;
     ret->dir = xasprintf("%s/%s", copies, id);
@@ -93,6 +92,16 @@ int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
         return 0;
     int rc = make_folder(copies, 0700, e);
     return rc < 0 ? rc : sync_parent(copies, e);
+}
+
+int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
+{
+    return locate(job, job->copy_id, ret, e);
+}
+
+int copy_locate_other(struct volumes_job *job, struct copy *ret, struct err *e)
+{
+    return locate(job, job->other_id, ret, e);
 }
 
 void copy_deinit(struct copy *c)
@@ -149,10 +158,10 @@ int copy_remove_rest(struct volumes_job *job, struct err *e)
 int copy_remove_temporary(struct volumes_job *job, struct err *e)
 {
     enum { ENGINE_RETRY_MS = 1000 };
-    const char *copies = NULL;
+    CLEANUP_FREE char *copies = NULL;
     int rc = 0;
 
-    while (rc == 0 && (copies = copies_dir(job, e)) == NULL)
+    while (rc == 0 && (copies = copies_folder(job, false, e)) == NULL)
         rc = job_wait(job, -1, 0, ENGINE_RETRY_MS, e);
     DIR *dir = copies != NULL ? opendir(copies) : NULL;
     if (dir == NULL)
@@ -174,10 +183,11 @@ static int check_no_data(const struct volumes_job *job, const struct engine_volu
 {
     if (!volume->exists || (volume->plain && !folder_has_entries(volume->path)))
         return 0;
-    return err_set(e, ERR_EXISTS,
-                   "the receiving host already has a volume %s with other data; remove that volume "
-                   "or choose another node",
-                   job->volume);
+    return err_set(
+        e, ERR_EXISTS,
+        "the receiving host already has a volume %s with other data; %s or choose another node",
+        job->volume,
+        job->run == copy_new ? "add --replace to set that data aside," : "remove that volume");
 }
 
 int copy_check_name(struct volumes_job *job, struct err *e)
@@ -210,7 +220,7 @@ int copy_new(struct volumes_job *job, struct err *e)
     CLEANUP_COPY struct copy c = { 0 };
     int rc = copy_locate(job, &c, e);
 
-    if (rc == 0)
+    if (rc == 0 && job->other_id == NULL)
         rc = copy_check_name(job, e);
     if (rc == 0)
         rc = remove_copy(job, &c, e);
@@ -263,6 +273,21 @@ static int create_volume(struct volumes_job *job, const struct copy *c,
     return rc < 0 ? rc : engine_volume_need(job, volume, e);
 }
 
+static int set_aside(struct volumes_job *job, const struct copy *c, struct err *e);
+
+/* Sets the volume's data aside if the job asks for that. */
+static int make_way(struct volumes_job *job, struct engine_volume *volume, struct err *e)
+{
+    CLEANUP_COPY struct copy aside = { 0 };
+
+    if (job->other_id == NULL || !volume->plain || !folder_has_entries(volume->path))
+        return 0;
+    int rc = copy_locate_other(job, &aside, e);
+    if (rc == 0)
+        rc = set_aside(job, &aside, e);
+    return rc < 0 ? rc : engine_volume_get(job, volume, e);
+}
+
 int copy_activate(struct volumes_job *job, struct err *e)
 {
     CLEANUP_COPY struct copy c = { 0 };
@@ -279,8 +304,12 @@ int copy_activate(struct volumes_job *job, struct err *e)
         return err_set(e, ERR_NOT_FOUND, "the host has no complete copy %s of volume %s",
                        job->copy_id, job->volume);
     CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c.whole);
-    if (access(stamps, F_OK) < 0) /* a fetch syncs its files, and leaves stamps */
+    const struct mark mark = mark_read(c.whole_data);
+    rc = identity_check_copy(job, &mark, e);
+    if (rc == 0 && access(stamps, F_OK) < 0) /* a fetch syncs its files, and leaves stamps */
         rc = tree_sync(c.whole_data, e);
+    if (rc == 0)
+        rc = make_way(job, &volume, e);
     if (rc == 0)
         rc = create_volume(job, &c, &volume, e);
     if (rc < 0)
@@ -289,6 +318,8 @@ int copy_activate(struct volumes_job *job, struct err *e)
     CLEANUP_FREE char *origin = origin_of(job, c.whole_data);
 
     rc = buf_replace_file(volume_dir, ORIGIN_FILE, origin, e);
+    if (rc == 0)
+        rc = identity_write(job, volume.path, c.whole_data, mark, e);
     /* The kernel replaces a folder only if it is empty. */
     if (rc == 0 && rename(c.whole_data, volume.path) < 0)
         rc = err_errno(e, errno, "cannot move the copy into volume %s", job->volume);
@@ -308,29 +339,37 @@ static int move_aside(const struct volumes_job *job, const struct copy *c,
     if (folder_exists(c->whole_data) || !folder_exists(volume->path))
         return 0;
     int rc = make_whole(c, volume->description, e);
+    if (rc == 0)
+        rc = identity_write(job, c->whole_data, volume->path, mark_read(volume->path), e);
     if (rc == 0 && rename(volume->path, c->whole_data) < 0)
         return err_errno(e, errno, "cannot set volume %s aside", job->volume);
     return rc < 0 ? rc : sync_folder(c->whole, e);
 }
 
-int copy_set_aside(struct volumes_job *job, struct err *e)
+static int set_aside(struct volumes_job *job, const struct copy *c, struct err *e)
 {
-    CLEANUP_COPY struct copy c = { 0 };
     CLEANUP_VOLUME struct engine_volume volume = { 0 };
-    int rc = copy_locate(job, &c, e);
+    int rc = engine_volume_need(job, &volume, e);
 
-    if (rc < 0)
-        return rc;
-    rc = engine_volume_need(job, &volume, e);
     if (rc < 0)
         return rc == -ERR_NOT_FOUND ? 0 : rc;
     rc = engine_check_unused(job, e);
     if (rc == 0)
-        rc = move_aside(job, &c, &volume, e);
+        rc = move_aside(job, c, &volume, e);
+    if (rc == 0)
+        mark_remove(volume.path);
     /* If a stopped container that is no task refers to the volume, the engine keeps it, empty. */
     if (rc == 0)
         rc = make_folder(volume.path, 0755, e);
     if (rc == 0)
         rc = engine_remove_ended_tasks(job, e);
     return rc < 0 ? rc : engine_volume_remove(job, e);
+}
+
+int copy_set_aside(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    return rc < 0 ? rc : set_aside(job, &c, e);
 }

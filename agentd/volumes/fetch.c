@@ -65,6 +65,7 @@ static int source_open(struct pass *p, struct err *e)
     p->server_fd = pair[1];
     p->server.v = job->v;
     p->server.volume = job->volume;
+    p->server.expected = job->expected;
     p->server.consistency = job->consistency;
     p->server.cancel_fd = job->cancel_fd;
     int failure = pthread_create(&p->server.thread, NULL, server_main, p);
@@ -173,6 +174,29 @@ static int mark_file(void *ctx, const struct tree_file *f, struct err *e)
     return rc == 0 ? 0 : err_errno(e, errno, "cannot update %s in the copy", f->name);
 }
 
+static struct mark source_mark(const struct pass *p)
+{
+    const Skep__FoundMark *found = p->summary->mark;
+
+    if (found == NULL || !id_valid(found->identity))
+        return (struct mark){ 0 };
+    return (struct mark){ .identity = id_from_str(found->identity),
+                          .generation = found->generation };
+}
+
+static int check_source(const struct pass *p, struct err *e)
+{
+    CLEANUP_FREE char *id_range = id_range_of(p->copy->dir);
+    const struct mark mark = source_mark(p);
+
+    if (p->summary->mark != NULL && strcmp(id_range, p->summary->id_range) != 0)
+        return err_set(e, ERR_PRECONDITION,
+                       "the two engines differ in userns-remap, so tasks could not use the files "
+                       "of volume %s here",
+                       p->job->volume);
+    return identity_check_replace(p->job, p->copy, &mark, e);
+}
+
 static int receive_files(struct pass *p, struct err *e)
 {
     ASSERT(p->summary != NULL);
@@ -202,6 +226,8 @@ static int receive(struct pass *p, struct err *e)
         return rc;
     p->began_ms = clock_now_ms();
     rc = receive_listings(p, e);
+    if (rc == 0)
+        rc = check_source(p, e);
     if (rc == 0)
         rc = receive_files(p, e);
     int source_rc = source_close(p, &source_err);
@@ -251,6 +277,8 @@ static int finish(struct pass *p, struct err *e)
         rc = stamps_commit(p->stamps, e);
     if (rc == 0 && p->kind != CONSISTENCY_LIVE)
         rc = buf_replace_file(p->copy->partial, DESCRIPTION_FILE, p->summary->description, e);
+    if (rc == 0 && p->kind != CONSISTENCY_LIVE)
+        rc = identity_write(job, p->copy->partial_data, p->copy->partial_data, source_mark(p), e);
     free(job->description);
     job->description = xstrdup(p->summary->description);
     job->result.size_bytes = p->summary->size_bytes;
@@ -353,6 +381,16 @@ static int seed(struct volumes_job *job, const struct copy *c, struct err *e)
     return rc;
 }
 
+static int make_partial(const struct copy *c, struct err *e)
+{
+    const char *const folders[] = { c->dir, c->partial, c->partial_data };
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < ARRAY_LEN(folders); i++)
+        rc = make_folder(folders[i], 0700, e);
+    return rc;
+}
+
 static int fetch(struct volumes_job *job, struct err *e)
 {
     CLEANUP_COPY struct copy c = { 0 };
@@ -363,10 +401,7 @@ static int fetch(struct volumes_job *job, struct err *e)
     if (rc < 0)
         return rc;
     bool needs_seed = folder_exists(c.whole_data) && !folder_exists(c.partial_data);
-    const char *const folders[] = { c.dir, c.partial, c.partial_data };
-
-    for (size_t i = 0; rc == 0 && i < ARRAY_LEN(folders); i++)
-        rc = make_folder(folders[i], 0700, e);
+    rc = make_partial(&c, e);
     if (rc == 0 && needs_seed)
         rc = seed(job, &c, e);
     if (rc == 0)
@@ -388,8 +423,41 @@ int fetch_remote(struct volumes_job *job, struct err *e)
     return rc < 0 ? rc : fetch(job, e);
 }
 
+/* Copies another copy, which a refresh may replace while a slow backup reads the result. */
+static int fetch_other(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    CLEANUP_COPY struct copy other = { 0 };
+    CLEANUP_BUF struct buf description = BUF_INIT(DESCRIPTION_BYTES_MAX);
+    int rc = copy_locate(job, &c, e);
+
+    if (rc == 0)
+        rc = copy_locate_other(job, &other, e);
+    if (rc < 0)
+        return rc;
+    const struct copy both = { .whole = other.whole,
+                               .whole_data = other.whole_data,
+                               .partial = c.partial,
+                               .partial_data = c.partial_data };
+    const struct mark mark = mark_read(other.whole_data);
+    CLEANUP_FREE char *path = xasprintf("%s/" DESCRIPTION_FILE, other.whole);
+    rc = buf_read_file(&description, path, e);
+    if (rc == 0)
+        rc = identity_check_copy(job, &mark, e);
+    if (rc == 0)
+        rc = make_partial(&c, e);
+    if (rc == 0)
+        rc = seed(job, &both, e);
+    job->description = xstrdup(buf_str(&description));
+    job->path = xstrdup(c.partial_data);
+    job->result.taken_at_ns = mark.written_at_ns;
+    return rc;
+}
+
 int fetch_local(struct volumes_job *job, struct err *e)
 {
+    if (job->other_id != NULL)
+        return fetch_other(job, e);
     job->consistency = CONSISTENCY_PAUSED;
     return fetch(job, e);
 }

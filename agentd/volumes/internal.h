@@ -32,7 +32,7 @@ struct volumes {
     /* Shared with the jobs' threads. */
     atomic_bool pausing;       /* one job at a time pauses and resumes containers */
     atomic_bool left_paused;   /* a job could not resume a container */
-    pthread_mutex_t root_lock; /* of copies_dir, which is set once */
+    pthread_mutex_t root_lock; /* of copies_dir, which is where the last job found the copies */
     char *copies_dir;
 };
 
@@ -42,8 +42,12 @@ struct volumes_job {
     struct volumes_job *prev, *next;
     struct volumes *v;
     job_fn *run;
-    char *volume, *copy_id; /* "" if the job has none */
-    char *description;      /* may be NULL */
+    char *volume, *copy_id;     /* "" if the job has none */
+    char *description;          /* may be NULL */
+    char *other_id;             /* as in struct volumes_request */
+    Skep__VolumeMark *expected; /* may be NULL */
+    Skep__VolumeStep *step;     /* of CHECK_PATHS */
+    struct volumes_survey *survey;
     Skep__TransferGrant *grant;
     Skep__VolumeStep__Consistency consistency;
     struct transfer_stream *stream; /* of a job that serves */
@@ -180,6 +184,9 @@ bool tree_sync_file(const struct tree_file *f);
 /* Writes everything on the file system of `path` to disk. */
 int tree_sync(const char *path, struct err *e) MUST_CHECK;
 int sync_folder(const char *path, struct err *e) MUST_CHECK;
+/* Returns "UID.GID" if the path is in the folder of an engine with userns-remap, and else "". To be
+ * freed. */
+char *id_range_of(const char *path);
 int make_folder(const char *path, mode_t mode, struct err *e) MUST_CHECK;
 bool folder_exists(const char *path);
 /* A missing folder has none; one that cannot be read counts as having some. */
@@ -190,6 +197,8 @@ bool folder_has_entries(const char *path);
 #define STAMPS_FILE "stamps"
 #define DESCRIPTION_FILE "volume.json"
 
+enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
+
 struct copy {
     char *dir;
     char *whole, *whole_data;     /* the consistent state, if whole_data exists */
@@ -197,6 +206,11 @@ struct copy {
 };
 /* Sets the paths of job->copy_id. Creates only the folder of all copies. */
 int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e) MUST_CHECK;
+int copy_locate_other(struct volumes_job *job, struct copy *ret,
+                      struct err *e) MUST_CHECK; /* job->other_id */
+/* Returns the folder of all copies, to be freed, or NULL. Unless `as_before` is set it asks the
+ * engine, whose data-root may have changed. */
+char *copies_folder(struct volumes_job *job, bool as_before, struct err *e);
 void copy_deinit(struct copy *c);
 #define CLEANUP_COPY __attribute__((cleanup(copy_deinit)))
 /* Makes the partial state the whole one, and keeps the former as the basis of the next fetch. */
@@ -210,6 +224,24 @@ int copy_set_aside(struct volumes_job *job, struct err *e);
 int copy_remove(struct volumes_job *job, struct err *e);
 int copy_remove_rest(struct volumes_job *job, struct err *e); /* that an activation has left */
 int copy_remove_temporary(struct volumes_job *job, struct err *e);
+
+/* ---- identity.c ---- */
+
+/* Fails unless the volume at `data` is job->expected, and raises its generation as that asks. */
+int identity_confirm(const struct volumes_job *job, const char *data, struct mark *ret,
+                     struct err *e) MUST_CHECK;
+/* Fails if the copy's whole state has other or later data than its source. */
+int identity_check_replace(const struct volumes_job *job, const struct copy *c,
+                           const struct mark *source, struct err *e) MUST_CHECK;
+/* Fails unless a copy has the identity of job->expected. */
+int identity_check_copy(const struct volumes_job *job, const struct mark *m,
+                        struct err *e) MUST_CHECK;
+/* Calls mark_write() with the job's volume. */
+int identity_write(const struct volumes_job *job, const char *data, const char *folder,
+                   struct mark m, struct err *e) MUST_CHECK;
+/* Jobs. */
+int identity_mark(struct volumes_job *job, struct err *e);
+int identity_survey(struct volumes_job *job, struct err *e);
 
 /* ---- serve.c and fetch.c ---- */
 

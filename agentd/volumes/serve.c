@@ -17,6 +17,7 @@ struct pass {
     int fd;
     Skep__VolumeStep__Consistency kind;
     struct engine_volume volume;
+    struct mark mark;
     int64_t since_ns;
     unsigned single_syncs;
     bool needs_full_sync;
@@ -54,6 +55,10 @@ static int send_volume(struct pass *p, struct err *e)
         rc = tree_sync(p->volume.path, e);
     if (rc < 0)
         return rc;
+    CLEANUP_FREE char *id_range = id_range_of(p->volume.path);
+    Skep__FoundMark found = mark_found(&p->mark);
+    p->listing.mark = &found;
+    p->listing.id_range = id_range;
     p->listing.last = true;
     p->listing.digest = walk.digest;
     p->listing.size_bytes = walk.size_bytes;
@@ -89,6 +94,8 @@ static int serve(struct pass *p, struct err *e)
     int rc = rsync_check(job->v, e);
     if (rc == 0)
         rc = engine_volume_need(job, &p->volume, e);
+    if (rc == 0)
+        rc = identity_confirm(job, p->volume.path, &p->mark, e);
     if (rc < 0)
         return rc;
     /* A write through mmap changes a file's times only if the page was clean. After the sync all

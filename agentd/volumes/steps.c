@@ -3,6 +3,7 @@
 #include "agentd/volumes/internal.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "agentd/worker/plain.h"
 #include "common/log.h"
@@ -106,14 +107,37 @@ static void on_pulled(void *ctx, int rc, const struct err *why)
     step_end(ctx, rc, why);
 }
 
+static int check_paths(struct volumes_job *job, struct err *e)
+{
+    for (size_t i = 0; i < job->step->n_paths; i++) {
+        if (access(job->step->paths[i], F_OK) < 0)
+            return err_set(e, ERR_PRECONDITION, "its bind source %.150s does not exist there",
+                           job->step->paths[i]);
+    }
+    return 0;
+}
+
+static void configure(struct volumes_job *job, struct step *s)
+{
+    const Skep__VolumeStep *spec = s->spec;
+
+    job->consistency = spec->consistency;
+    job->ctx = s;
+    if (spec->expected != NULL)
+        job->expected = (Skep__VolumeMark *)message_clone(&spec->expected->base);
+    if (spec->aside_id[0] != '\0')
+        job->other_id = xstrdup(spec->aside_id);
+    if (job->run == check_paths)
+        job->step = (Skep__VolumeStep *)message_clone(&spec->base);
+}
+
 static void on_stream(void *ctx, struct transfer_stream *stream)
 {
     struct step *s = ctx;
     struct volumes_job *job = job_new(s->v, serve_stream, s->spec->volume, NULL);
 
     job->stream = stream;
-    job->consistency = s->spec->consistency;
-    job->ctx = s;
+    configure(job, s);
 }
 
 static void start_serving(struct step *s)
@@ -132,6 +156,8 @@ static struct step *step_new(struct volumes *v, const Skep__VolumeStep *spec)
         [SKEP__VOLUME_STEP__ACTION__ACTIVATE] = copy_activate,
         [SKEP__VOLUME_STEP__ACTION__SET_ASIDE] = copy_set_aside,
         [SKEP__VOLUME_STEP__ACTION__REMOVE_COPY] = copy_remove,
+        [SKEP__VOLUME_STEP__ACTION__MARK] = identity_mark,
+        [SKEP__VOLUME_STEP__ACTION__CHECK_PATHS] = check_paths,
     };
     struct step *s = xcalloc(1, sizeof(*s));
     struct err e = { 0 };
@@ -144,6 +170,7 @@ static struct step *step_new(struct volumes *v, const Skep__VolumeStep *spec)
     if (spec->action == SKEP__VOLUME_STEP__ACTION__PULL && v->o.pull != NULL) {
         s->pull = v->o.pull(v->o.ctx, s->spec, on_pulled, s);
     } else if ((size_t)spec->action >= ARRAY_LEN(functions) ||
+               spec->action == SKEP__VOLUME_STEP__ACTION__PULL ||
                (unsigned)spec->consistency > CONSISTENCY_STOPPED) {
         step_end(s, err_set(&e, ERR_UNSUPPORTED, "agentd is too old for this step; upgrade it"),
                  &e);
@@ -151,9 +178,8 @@ static struct step *step_new(struct volumes *v, const Skep__VolumeStep *spec)
         start_serving(s);
     } else {
         s->job = job_new(v, functions[spec->action], s->spec->volume, s->spec->copy_id);
-        s->job->consistency = spec->consistency;
         s->job->done = on_done;
-        s->job->ctx = s;
+        configure(s->job, s);
         if (spec->grant != NULL)
             s->job->grant = (Skep__TransferGrant *)message_clone(&spec->grant->base);
         report_soon(v);

@@ -179,6 +179,20 @@ int make_folder(const char *path, mode_t mode, struct err *e)
     return err_errno(e, errno, "cannot create %s", path);
 }
 
+char *id_range_of(const char *path)
+{
+    for (const char *at = strchr(path, '/'); at != NULL; at = strchr(at + 1, '/')) {
+        size_t size = strspn(at + 1, "0123456789.");
+        const char *rest = at + 1 + size;
+
+        if (memchr(at + 1, '.', size) != NULL &&
+            (strncmp(rest, "/volumes/", strlen("/volumes/")) == 0 ||
+             strncmp(rest, "/skep-copies/", strlen("/skep-copies/")) == 0))
+            return xasprintf("%.*s", (int)size, at + 1);
+    }
+    return xstrdup("");
+}
+
 bool folder_exists(const char *path)
 {
     struct stat st;

@@ -9,6 +9,7 @@
 
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
+#include "common/message.h"
 
 enum {
     THREADS_MAX = 48,
@@ -50,6 +51,15 @@ static void job_free(struct volumes_job *job)
     free(job->copy_id);
     free(job->description);
     free(job->grant);
+    free(job->other_id);
+    free(job->expected);
+    free(job->step);
+    if (job->survey != NULL) {
+        volume_list_deinit(&job->survey->list);
+        free(job->survey->marks);
+        free(job->survey->copies);
+        free(job->survey);
+    }
     free(job->path);
     free(job);
 }
@@ -88,10 +98,11 @@ static void on_finished(void *ctx, void *arg)
         r->err = (struct err){ 0 };
     plain_clean(r->err.message); /* it may quote a file's name or a peer */
     r->path = job->path;
+    r->survey = job->survey;
     r->description = job->description;
     if (job->done != NULL)
         job->done(job->ctx, r);
-    if (changes_volume(job) && v->o.on_change != NULL)
+    if ((changes_volume(job) || job->expected != NULL) && v->o.on_change != NULL)
         v->o.on_change(v->o.ctx);
     job_free(job);
 }
@@ -101,7 +112,8 @@ static void *job_main(void *arg)
     struct volumes_job *job = arg;
     struct volumes_result *r = &job->result;
 
-    r->rc = make_folder(job->v->own_dir, 0700, &r->err);
+    if (job->run != identity_survey && job->run != identity_mark)
+        r->rc = make_folder(job->v->own_dir, 0700, &r->err);
     if (r->rc == 0)
         r->rc = job->run(job, &r->err);
     inbox_post(job->v->inbox, on_finished, job->v, job);
@@ -134,6 +146,12 @@ static bool must_follow(const struct volumes_job *job, const struct volumes_job 
         return strncmp(job->copy_id, VOLUMES_TEMPORARY, strlen(VOLUMES_TEMPORARY)) == 0;
     if (job->copy_id[0] != '\0' && strcmp(job->copy_id, earlier->copy_id) == 0)
         return true;
+    if ((job->other_id != NULL && strcmp(job->other_id, earlier->copy_id) == 0) ||
+        (earlier->other_id != NULL && strcmp(earlier->other_id, job->copy_id) == 0))
+        return true;
+    /* A survey must not see a volume whose mark and data are about to meet. */
+    if (job->run == identity_survey)
+        return changes_volume(earlier) && earlier->started;
     /* A fetch checks the volume's name, which an earlier job may be about to free. */
     return changes_volume(earlier) && strcmp(job->volume, earlier->volume) == 0;
 }
@@ -177,14 +195,22 @@ static void start_jobs(void *ctx, uint64_t now_ms)
 struct volumes_job *volumes_start(struct volumes *v, const struct volumes_request *q)
 {
     static job_fn *const functions[] = {
-        [VOLUMES_SNAPSHOT] = fetch_local,
-        [VOLUMES_NEW_COPY] = copy_new,
-        [VOLUMES_ACTIVATE] = copy_activate,
-        [VOLUMES_REMOVE_COPY] = copy_remove,
+        [VOLUMES_SNAPSHOT] = fetch_local,   [VOLUMES_NEW_COPY] = copy_new,
+        [VOLUMES_ACTIVATE] = copy_activate, [VOLUMES_REMOVE_COPY] = copy_remove,
+        [VOLUMES_SURVEY] = identity_survey,
     };
     struct volumes_job *job = job_new(v, functions[q->action], q->volume, q->copy_id);
 
     job->description = q->description != NULL ? xstrdup(q->description) : NULL;
+    job->other_id = q->other_id != NULL ? xstrdup(q->other_id) : NULL;
+    if (q->expected != NULL) {
+        job->expected = (Skep__VolumeMark *)message_clone(&q->expected->base);
+        job->expected->wanted_generation = 0; /* only the leader's steps change a mark */
+    }
+    if (q->list != NULL) {
+        job->survey = xcalloc(1, sizeof(*job->survey));
+        *job->survey = (struct volumes_survey){ .list = *q->list, .same_engine = q->same_engine };
+    }
     job->done = q->done;
     job->ctx = q->ctx;
     return job;

@@ -8,6 +8,8 @@
 #ifndef SKEP_AGENTD_VOLUMES_VOLUMES_H
 #define SKEP_AGENTD_VOLUMES_VOLUMES_H
 
+#include "agentd/docker/volume_list.h"
+#include "agentd/files/mark.h"
 #include "agentd/pause/pauses.h"
 #include "agentd/transfer/transfer.h"
 #include "proto/volume_steps.pb-c.h"
@@ -36,7 +38,8 @@ struct volumes_options { /* strings are borrowed for the life of the part */
     uint32_t long_pass_ms;
     /* A step has ended, or has made progress (at most once a second). May be NULL. */
     void (*on_status)(void *ctx, const Skep__VolumeStepStatus *status);
-    /* A job has created or removed a volume of the engine. May be NULL. */
+    /* A job has changed a volume or its mark, or has found that it is not as expected. May be NULL.
+     */
     void (*on_change)(void *ctx);
     /* The result of pauses_is_stuck() may have changed. May be NULL. */
     void (*on_stuck)(void *ctx);
@@ -69,15 +72,30 @@ enum volumes_action {
     VOLUMES_NEW_COPY, /* makes an empty copy to fill; refuses if `volume` has data on this host */
     VOLUMES_ACTIVATE, /* syncs the copy to disk and turns it into `volume` */
     VOLUMES_REMOVE_COPY,
+    VOLUMES_SURVEY, /* reads the marks of the listed volumes and of all copies */
+};
+
+struct surveyed_copy {
+    struct id id;
+    struct mark mark;
+};
+struct volumes_survey {
+    struct volume_list list;
+    bool same_engine;
+    struct mark *marks; /* one for each item of the list */
+    struct surveyed_copy *copies;
+    size_t copy_count;
+    bool has_all_copies;
 };
 
 struct volumes_result { /* borrowed */
     int rc;
     struct err err;
-    const char *path;        /* SNAPSHOT and NEW_COPY: the folder with the copy's files */
-    const char *description; /* SNAPSHOT: {"Labels": {...}, "DriverOpts": {...}} */
-    uint64_t size_bytes;     /* SNAPSHOT */
-    int64_t taken_at_ns;     /* SNAPSHOT */
+    const char *path;              /* SNAPSHOT and NEW_COPY: the folder with the copy's files */
+    const char *description;       /* SNAPSHOT: {"Labels": {...}, "DriverOpts": {...}} */
+    uint64_t size_bytes;           /* SNAPSHOT */
+    int64_t taken_at_ns;           /* SNAPSHOT */
+    struct volumes_survey *survey; /* SURVEY */
 };
 
 struct volumes_request { /* copied */
@@ -85,6 +103,12 @@ struct volumes_request { /* copied */
     const char *volume; /* not for REMOVE_COPY */
     const char *copy_id;
     const char *description; /* ACTIVATE: replaces the copy's own; may be NULL */
+    /* SNAPSHOT reads the copy of this id in place of the volume. ACTIVATE sets the volume's data
+     * aside as this copy, and NEW_COPY therefore accepts such data. May be NULL. */
+    const char *other_id;
+    const Skep__VolumeMark *expected; /* SNAPSHOT; may be NULL */
+    const struct volume_list *list;   /* SURVEY: the job takes its items over */
+    bool same_engine;                 /* SURVEY: the engine has not restarted since the last one */
     void (*done)(void *ctx, const struct volumes_result *r); /* may be NULL */
     void *ctx;
 };

@@ -391,8 +391,10 @@ void container_plan_deinit(struct container_plan *p)
 {
     for (size_t i = 0; i < p->volume_count; i++)
         free(p->volumes[i]);
-    for (size_t i = 0; i < p->volume_name_count; i++)
+    for (size_t i = 0; i < p->volume_name_count; i++) {
         free(p->volume_names[i].name);
+        free(p->volume_names[i].folder);
+    }
     for (size_t i = 0; i < p->bind_count; i++)
         free(p->binds[i].source);
     for (size_t i = 0; i < p->network_count; i++) {

@@ -52,6 +52,7 @@ struct container_node { /* what the agent knows about itself; borrowed strings *
 struct container_volume {
     char *name;
     bool writes;
+    char *folder; /* of its files, once the engine was asked; NULL: it does not exist */
 };
 
 struct container_bind { /* a host path that is checked before it is mounted */

@@ -253,7 +253,8 @@ static void plan_name(struct container_plan *p, const char *name, bool writes)
 {
     p->volume_names =
         xrealloc_array(p->volume_names, p->volume_name_count + 1, sizeof(p->volume_names[0]));
-    p->volume_names[p->volume_name_count++] = (struct container_volume){ xstrdup(name), writes };
+    p->volume_names[p->volume_name_count++] =
+        (struct container_volume){ .name = xstrdup(name), .writes = writes };
 }
 
 static void add_volume(struct build *b, const Skep__Mount *m, json_t *o)

@@ -593,6 +593,7 @@ static void on_done(struct task *t, const struct task_event *ev)
     note_running(t, ev, op);
     if (op == TASK_OP_START && ev->result == TASK_RESULT_FATAL)
         t->evicted = t->container.phase == CONTAINER_ABSENT; /* removed just before its start */
+    t->evicted |= ev->evicted;
     if (ev->result == TASK_RESULT_OK)
         on_success(t, ev, op);
     else if (ev->result == TASK_RESULT_RETRY || op == TASK_OP_STOP || op == TASK_OP_KILL ||

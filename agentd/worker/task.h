@@ -80,10 +80,11 @@ enum task_event_type {
 struct task_event {
     enum task_event_type type;
     uint64_t now_ms;
-    Skep__TaskState desired;             /* DESIRED */
-    enum task_result result;             /* DONE */
-    const char *error;                   /* DONE with RETRY or FATAL; CHECKED: NULL if it passed */
-    bool for_networks;                   /* DONE with RETRY: the networks are not here yet */
+    Skep__TaskState desired; /* DESIRED */
+    enum task_result result; /* DONE */
+    const char *error;       /* DONE with RETRY or FATAL; CHECKED: NULL if it passed */
+    bool evicted;            /* DONE with FATAL: the task is not at fault, and gets a successor */
+    bool for_networks;       /* DONE with RETRY: the networks are not here yet */
     const struct container_facts *facts; /* DONE: what it learnt, or NULL; borrowed */
 };
 

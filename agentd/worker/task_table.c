@@ -433,6 +433,8 @@ static void apply_tasks(struct task_table *r, const Skep__AssignmentsResponse *r
             whole = *resp->tasks[i];
         whole.task = resp->tasks[i]->task;
         whole.waits_for_delay = resp->tasks[i]->waits_for_delay;
+        whole.n_volumes = resp->tasks[i]->n_volumes;
+        whole.volumes = resp->tasks[i]->volumes;
         whole.as_before = false;
         apply_task(r, &whole, c);
     }

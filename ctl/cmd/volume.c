@@ -85,7 +85,7 @@ static const char *standby_text(struct ctl *c, const Skep__Volume *v)
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *copy = v->copies[i];
 
-        if (copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY && copy->host != NULL &&
+        if (copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY && copy->host != NULL && !copy->absent &&
             copy->taken_at != 0)
             return arena_printf(&c->arena, "%s, %s%s", copy->host->hostname, ago(c, copy->taken_at),
                                 v->standby_error[0] != '\0' ? " (failing)" : "");

@@ -130,6 +130,7 @@ static int call_backup(struct ctl *c, const char *ref, bool check_only,
 
     m.ref = (char *)ref;
     m.check_only = check_only;
+    m.from = (char *)flags_string(c->flags, "from");
     int rc = context_change(ctl_context(c), &r, &answer, e);
 
     if (rc < 0)
@@ -143,14 +144,27 @@ static int call_backup(struct ctl *c, const char *ref, bool check_only,
     return -ERR_PROTO;
 }
 
-static int download(struct ctl *c, const Skep__Volume *v, struct whole_file *to, struct err *e)
+static int download(struct ctl *c, const Skep__VolumeBackupResponse *plan, struct whole_file *to,
+                    struct err *e)
 {
+    const Skep__Volume *v = plan->volume;
+    Skep__VolumeMark of_copy = SKEP__VOLUME_MARK__INIT;
     Skep__ExchangeArchive archive = SKEP__EXCHANGE_ARCHIVE__INIT;
     char *data = arena_alloc(&c->arena, CHUNK_BYTES);
     struct exchange *x = NULL;
 
     archive.volume = v->spec->annotations->name;
-    int rc = open_archive(c, v->holder->node_id, &archive, &x, e);
+    archive.expected = v->mark;
+    if (plan->copy != NULL) {
+        archive.copy_id = plan->copy->id;
+        of_copy.identity = plan->copy->identity;
+        archive.expected = &of_copy;
+    } else if (flags_given(c->flags, "from")) {
+        return err_set(e, ERR_UNSUPPORTED,
+                       "--from needs the name of a copy, and managers of version 0.4.0 or later");
+    }
+    int rc = open_archive(c, (plan->copy != NULL ? plan->copy->host : v->holder)->node_id, &archive,
+                          &x, e);
 
     while (rc == 0) {
         ssize_t n = exchange_read(x, data, CHUNK_BYTES, e);
@@ -179,11 +193,11 @@ int volume_backup(struct ctl *c)
     if (rc == 0)
         rc = run_command(c, plan, &e);
     if (rc == 0)
-        rc = download(c, plan->volume, &file, &e);
+        rc = download(c, plan, &file, &e);
     rc = whole_file_close(&file, rc, &e);
     if (rc < 0 || plan == NULL)
         return ctl_error(c, rc, &e);
-    if (call_backup(c, plan->volume->id, false, &recorded, &e) < 0)
+    if (plan->copy == NULL && call_backup(c, plan->volume->id, false, &recorded, &e) < 0)
         (void)fprintf(c->err,
                       "Warning: the backup is complete, but its time was not recorded: %s\n",
                       e.message);
@@ -244,6 +258,7 @@ static int upload(struct ctl *c, int fd, Skep__VolumeRestoreRequest *m, struct e
 
     archive.volume = m->name;
     archive.restore = true;
+    archive.replace = m->replace;
     int rc = open_archive(c, m->node_id, &archive, &x, e);
 
     if (rc == 0)

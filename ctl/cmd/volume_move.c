@@ -2,8 +2,10 @@
  */
 #include <string.h>
 
+#include "common/level.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/service.h"
 #include "ctl/show/screen.h"
 #include "proto/volume_moves.pb-c.h"
 
@@ -237,5 +239,12 @@ int volume_failover(struct ctl *c)
     Skep__VolumeFailoverRequest body = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
 
     body.ref = arena_strdup(&c->arena, flags_arg(c->flags, 0));
+    body.from = arena_strdup(&c->arena, flags_string(c->flags, "from"));
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    struct err e = { 0 };
+    int rc = body.from[0] != '\0' ? cluster_need_level(ctl_context(c), LEVEL_5, "--from", &e) : 0;
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
     return run(c, SKEP__METHOD__METHOD_VOLUME_FAILOVER, &body.base, false);
 }

@@ -285,6 +285,7 @@ static int find_home(const struct placer *pl, size_t service, struct home *home,
         if (pl->group[pl->paths.items[i]->service] == pl->group[service])
             home->node = node_of_bound_volume(pl, pl->paths.items[i]);
     }
+    bool chosen = home->node != NULL || pl->cluster->asked != NULL;
     if (home->node == NULL)
         home->node = pl->cluster->asked != NULL ? pl->cluster->asked : pl->cluster->here;
     if (home->node == NULL)
@@ -298,7 +299,8 @@ static int find_home(const struct placer *pl, size_t service, struct home *home,
                        "%s needs a folder on one node, and %s takes no tasks; name another with "
                        "--node",
                        name, node_name(home->node));
-    return check_volumes(pl, service, home->node, e);
+    /* The volumes of a service follow it to a node that the user has chosen. */
+    return chosen && !pl->cluster->one_off ? 0 : check_volumes(pl, service, home->node, e);
 }
 
 /* ---- other checkouts ---- */

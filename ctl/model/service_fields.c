@@ -564,6 +564,8 @@ const struct field service_spec_fields[] = {
     FIELD("VolumeStandby", "volume_standby", .flags = FIELD_EXTENSION,
           OPTION("volume-standby", FLAG_DURATION,
                  "Keep a copy of each local volume on a second node, refreshed at this interval (0 for none)")),
+    FIELD("VolumeFailoverAfter", "volume_failover_after", .flags = FIELD_EXTENSION,
+          OPTION("volume-failover-after", FLAG_DURATION, "How long a node is down before the volume policy \"failover\" acts (default 2m)")),
     FIELD("DependsOn", "depends_on", .fields = dependency_fields, .flags = FIELD_EXTENSION, .apply = apply_dependencies,
           LIST_OPTION("depends-on", "Start after another service (NAME[:started|healthy|completed][:optional])",
                       "Add or update a dependency (NAME[:started|healthy|completed][:optional])",

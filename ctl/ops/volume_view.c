@@ -96,6 +96,11 @@ static json_t *copy_json(const Skep__VolumeCopy *copy)
     }
     set_time(o, "TakenAt", copy->taken_at);
     set_size(o, copy->size_bytes);
+    set_text(o, "Identity", copy->identity);
+    if (copy->generation != 0)
+        (void)json_object_set_new(o, "Generation", json_integer((json_int_t)copy->generation));
+    if (copy->absent)
+        (void)json_object_set_new(o, "Absent", json_true());
     return o;
 }
 
@@ -135,6 +140,10 @@ json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
     set_time(o, "BackedUpAt", v->backed_up_at);
     set_operation(o, "Operation", v->operation);
     set_operation(o, "LastMove", v->last_move);
+    if (v->mark != NULL && v->mark->identity[0] != '\0') {
+        set_text(o, "Identity", v->mark->identity);
+        (void)json_object_set_new(o, "Generation", json_integer((json_int_t)v->mark->generation));
+    }
     set_text(o, "StandbyError", v->standby_error);
     set_text(o, "DrainError", v->drain_error);
     return o;

@@ -10,6 +10,7 @@ static const struct {
 } keys[] = {
     { "volume_policy", "volume-policy" },
     { "volume_standby", "volume-standby" },
+    { "volume_failover_after", "volume-failover-after" },
     { "stop_after_disconnect", "stop-after-disconnect" },
     { "rebalance", "rebalance" },
     { "on_unhealthy", "on-unhealthy" },

@@ -4,7 +4,7 @@
 
 struct inventory_call {
     struct incoming *in;
-    bool again;
+    bool again, missing;
 };
 
 static void on_recorded(void *ctx, int rc, const struct err *e)
@@ -15,6 +15,7 @@ static void on_recorded(void *ctx, int rc, const struct err *e)
     (void)e; /* whatever the reason, the agent sends a new list */
     answer.version = store_version(replica_store(calls_of(c->in)->replica));
     answer.again = c->again || rc < 0;
+    answer.missing = c->missing;
     incoming_reply(c->in, &answer.base);
 }
 
@@ -28,7 +29,7 @@ void volume_inventory_call(struct incoming *in)
     struct err e = { 0 };
     int rc = inventory_record(&env, &inventory, tx, &e);
 
-    *c = (struct inventory_call){ in, inventory.again };
+    *c = (struct inventory_call){ in, inventory.again, inventory.missing };
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else if (store_tx_action_count(tx) == 0)

@@ -1,5 +1,6 @@
 /* Implements volume release, prune and rm. */
 #include "managerd/control/control.h"
+#include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
 
 enum { INFO_SERVICES_MAX = 10 };
@@ -28,8 +29,13 @@ int control_volume_release(const struct control_env *env, const ProtobufCMessage
         return rc;
     Skep__Volume v = *old;
 
-    v.n_claims = 0;
-    v.released = true;
+    if (volume_is_missing(old) && old->loss >= SKEP__VOLUME_LOSS__LOSS_OTHER) {
+        /* The node has a volume of this name, so the tasks stay there and take that. */
+        volume_start_anew(env->core, env->arena, &v);
+    } else {
+        v.n_claims = 0;
+        v.released = true;
+    }
     subject->id = id_from_str(v.id);
     if (old->n_claims > 0 || !old->released)
         store_tx_update(tx, &v.base, old->meta->version, 0);
@@ -83,6 +89,7 @@ static void remove_later(struct arena *a, const Skep__Volume *old, struct store_
 {
     Skep__Volume v = *old;
 
+    volume_cancel_refresh(a, &v);
     (void)remove_copies(a, &v, true);
     v.n_claims = 0;
     v.size_bytes = 0;
@@ -102,16 +109,15 @@ int control_volume_remove(const struct control_env *env, const ProtobufCMessage 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < v->n_claims; i++) {
-        if (volume_claimant(s, v, v->claims[i]) != NULL)
+        const Skep__Service *service = volume_claimant(s, v, v->claims[i]);
+
+        if (service != NULL &&
+            (v->anonymous || !volume_claim_is_idle(s, service, v->claims[i]->slot)))
             return err_set(e, ERR_PRECONDITION,
                            "volume %.100s is in use by service %s; remove the service or its mount "
                            "first",
                            volume_name(v), v->claims[i]->service);
     }
-    if (v->operation != NULL)
-        return err_set(e, ERR_PRECONDITION,
-                       "the standby copy of volume %.100s is being refreshed; try again later",
-                       volume_name(v));
     subject->id = id_from_str(v->id);
     if (!req->check_only && v->n_copies > 0)
         remove_later(env->arena, v, tx);

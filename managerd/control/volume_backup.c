@@ -2,8 +2,10 @@
  * exchange with the node's agent, between a call that only checks and one that records. */
 #include <string.h>
 
+#include "common/volume_mark.h"
 #include "managerd/control/control.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
 
 static bool is_down(const Skep__Node *node)
@@ -33,6 +35,41 @@ static int check_at_rest(const Skep__Volume *v, struct err *e)
 
 /* ---- backup ---- */
 
+static int check_copy(const struct store *s, const Skep__Volume *v, const char *ref, struct err *e)
+{
+    const Skep__VolumeCopy *copy = NULL;
+    int rc = volume_find_copy(v, ref, &copy, e);
+
+    if (rc < 0)
+        return rc;
+    const Skep__Node *node = store_node(s, copy->host->node_id);
+    rc = check_node(node, copy->host->hostname, e);
+    if (rc == 0 && level_of_node(node) < LEVEL_5)
+        return err_set(e, ERR_PRECONDITION,
+                       "the agent of node %s is too old to back up a copy; upgrade it",
+                       copy->host->hostname);
+    if (rc == 0 && copy->in_engine)
+        return err_set(e, ERR_PRECONDITION, "node %s has not set that data aside yet; try again",
+                       copy->host->hostname);
+    return rc;
+}
+
+static int check_source(const struct store *s, const Skep__Volume *v, struct err *e)
+{
+    const Skep__VolumeCopy *copy = volume_best_copy(s, v);
+    struct err why = { 0 };
+    int rc = check_node(store_node(s, v->holder->node_id), v->holder->hostname, &why);
+
+    if (rc == 0 && volume_is_missing(v))
+        rc = err_set(&why, ERR_PRECONDITION, "it %s %s", volume_loss_text(v->loss),
+                     v->holder->hostname);
+    if (rc == 0)
+        return check_at_rest(v, e);
+    return err_set(e, ERR_PRECONDITION, "cannot back up volume %.100s: %s%s%.12s", volume_name(v),
+                   why.message, copy != NULL ? "; to back up its newest copy, add --from " : "",
+                   copy != NULL ? copy->id : "");
+}
+
 int control_volume_backup(const struct control_env *env, const ProtobufCMessage *request,
                           struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -44,11 +81,10 @@ int control_volume_backup(const struct control_env *env, const ProtobufCMessage 
     if (rc < 0)
         return rc;
     (void)snprintf(subject->id.s, sizeof(subject->id.s), "%s", old->id);
-    if (req->check_only) {
-        rc = check_node(store_node(s, old->holder->node_id), old->holder->hostname, e);
-        return rc < 0 ? err_wrap(e, rc, "cannot back up volume %.100s", volume_name(old))
-                      : check_at_rest(old, e);
-    }
+    if (req->from[0] != '\0')
+        return check_copy(s, old, req->from, e);
+    if (req->check_only)
+        return check_source(s, old, e);
     Skep__Volume v = *old;
 
     v.backed_up_at = env->core->wall_ns;
@@ -84,10 +120,16 @@ int control_volume_backed_up(const struct control_env *env, const ProtobufCMessa
     const Skep__Volume *v = store_volume(env->core->store, subject->id.s);
     Skep__VolumeBackupResponse *answer = ARENA_NEW(env->arena, Skep__VolumeBackupResponse);
 
-    (void)request;
+    const char *from = ((const Skep__VolumeBackupRequest *)request)->from;
+    const Skep__VolumeCopy *copy = NULL;
+
     if (v == NULL)
         return err_set(e, ERR_NOT_FOUND, "the volume was removed meanwhile");
+    int rc = from[0] != '\0' ? volume_find_copy(v, from, &copy, e) : 0;
+    if (rc < 0)
+        return rc;
     skep__volume_backup_response__init(answer);
+    answer->copy = (Skep__VolumeCopy *)copy;
     answer->volume = (Skep__Volume *)v;
     answer->task_id = running_task(env, v);
     *ret_answer = &answer->base;
@@ -145,9 +187,11 @@ static int find_replaced(const struct control_env *env, const Skep__VolumeRestor
          v = volume_next_named(s, v)) {
         bool elsewhere = strcmp(v->holder->node_id, req->node_id) != 0;
 
-        if (!elsewhere && v->n_claims > 0)
+        if (elsewhere && volume_is_dormant(s, v))
+            continue;
+        if (!elsewhere && v->n_claims > 0 && !volume_is_dormant(s, v))
             return 0;
-        claimed_count += v->n_claims > 0;
+        claimed_count += elsewhere && v->n_claims > 0;
         if (elsewhere && (other == NULL || v->n_claims > 0))
             other = v;
     }
@@ -183,7 +227,11 @@ static void record(const struct control_env *env, const Skep__VolumeRestoreReque
     if (old != NULL)
         v = *old;
     v.size_bytes = req->size_bytes;
-    v.released = v.missing = false;
+    v.released = false;
+    volume_start_anew(env->core, env->arena, &v);
+    v.seen_on = req->node_id;
+    if (level_of_cluster(env->core->store) >= LEVEL_5)
+        volume_edit_mark(env->arena, &v)->filled = true;
     if (replaced != NULL) {
         Skep__Volume released = *replaced;
 

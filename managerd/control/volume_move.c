@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/control/control.h"
+#include "managerd/store/volume_identity.h"
 #include "managerd/volumes/plan.h"
 
 static int find_volume(const struct control_env *env, const char *ref,
@@ -78,7 +79,15 @@ int control_volume_failover(const struct control_env *env, const ProtobufCMessag
     struct plan p = plan_gather(env->core, env->arena, v);
 
     failover.type = VOLUME_TYPE(FAILOVER);
-    rc = plan_failover(&p, e);
+    if (req->from[0] != '\0')
+        rc = volume_find_copy(v, req->from, &p.from, e);
+    /* A source that is up may still have tasks on the volume. */
+    const Skep__Node *source = store_node(env->core->store, v->holder->node_id);
+    failover.holds_tasks = source != NULL && source->status != NULL &&
+                           source->status->state != SKEP__NODE_STATE__NODE_DOWN;
+    failover.forced = p.from != NULL && failover.holds_tasks && !volume_is_missing(v);
+    if (rc == 0)
+        rc = plan_failover(&p, e);
     if (rc == 0)
         plan_begin(&p, &failover, tx);
     return rc;

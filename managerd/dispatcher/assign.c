@@ -9,6 +9,8 @@
 
 #include "common/assert.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_identity.h"
+#include "managerd/store/volume_use.h"
 
 /* Tells whether the node's agent has to run t: the task is at least ASSIGNED to that node. Leaves
  * out attached containers, which the agent knows by itself. */
@@ -216,6 +218,26 @@ static bool waits_for_delay(const struct store *s, const Skep__Task *t)
     return true;
 }
 
+/* Lists the task's volumes that must be on its node already. The engine would create them empty. */
+static void add_volumes(const struct assignments *an, Skep__TaskAssignment *as)
+{
+    const struct store *s = an->env->store;
+    struct volume_uses uses = volume_uses_of_task(an->arena, s, as->task);
+
+    if (uses.count > 0)
+        as->volumes = arena_array(an->arena, uses.count, sizeof(Skep__ExpectedVolume *));
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *v = volume_on_node(s, uses.items[i].name, as->task->node_id);
+        Skep__ExpectedVolume expected = SKEP__EXPECTED_VOLUME__INIT;
+
+        if (v == NULL || v->n_claims == 0 || !volume_has_existed(v))
+            continue;
+        expected.name = (char *)uses.items[i].name;
+        expected.mark = volume_expected(an->arena, v);
+        as->volumes[as->n_volumes++] = arena_dup(an->arena, &expected, sizeof(expected));
+    }
+}
+
 /* False when the answer is full and the task has to wait for the next one. */
 static bool answer_task(struct session *s, struct assignments *an, const Skep__Task *t)
 {
@@ -232,6 +254,8 @@ static bool answer_task(struct session *s, struct assignments *an, const Skep__T
     skep__task_assignment__init(as);
     as->task = (Skep__Task *)t;
     as->waits_for_delay = waits_for_delay(an->env->store, t);
+    if (store_count(an->env->store, SKEP__KIND__KIND_VOLUME) > 0)
+        add_volumes(an, as);
     const char *login = logins_for_task(an->env->store, t);
 
     as->as_before =

@@ -5,12 +5,15 @@
 
 #include "common/compose_rules.h"
 #include "common/message.h"
+#include "common/volume_mark.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
 
 struct entry {
     const char *name;
     uint64_t size_bytes;
+    const Skep__FoundMark *mark; /* NULL: the agent or the cluster is too old */
     bool remote, recorded;
 };
 
@@ -20,6 +23,8 @@ struct recorder {
     struct store_tx *tx;
     const Skep__Node *node;
     Skep__VolumeHost host;
+    struct arena *arena;
+    bool knows_marks;
     struct entry *entries; /* sorted by name */
     size_t count;
     size_t record_count; /* of this node */
@@ -38,7 +43,10 @@ static bool is_here(const struct recorder *r, const Skep__VolumeHost *host)
 /* Tells whether the volume may have appeared after the engine was asked for its list. */
 static bool is_inconclusive(const struct recorder *r, const Skep__Volume *v)
 {
-    return v->operation != NULL || v->meta->version > r->in->request->since;
+    bool moving =
+        v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
+
+    return moving || v->meta->version > r->in->request->since;
 }
 
 /* Every change goes through the log, so small ones are left out. */
@@ -47,19 +55,69 @@ static bool size_differs(uint64_t stored, uint64_t now)
     return now != 0 && MAX(stored, now) - MIN(stored, now) > stored / 20;
 }
 
-/* A volume that is removed between `stack rm` and `stack deploy` may be reported only afterwards.
+/* Tells whether a service has run on the volume since it was created or last had 0 replicas. A
+ * volume that is removed just before `stack deploy` or a scale-up may be reported only afterwards.
  */
 static bool is_needed(const struct recorder *r, const Skep__Volume *v)
 {
-    for (size_t i = 0; i < v->n_claims; i++) {
-        const Skep__Service *service = volume_claimant(r->env->store, v, v->claims[i]);
-        int64_t age_s =
-            service != NULL ? (r->env->wall_ns - service->meta->created_at) / 1000000000 : 0;
+    const struct store *s = r->env->store;
+    struct store_iter it;
 
-        if (service != NULL && (age_s < 0 || age_s >= INVENTORY_NEW_SERVICE_S))
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = volume_claimant(s, v, v->claims[i]);
+
+        if (service == NULL)
+            continue;
+        int64_t age_s = (r->env->wall_ns - service->meta->created_at) / 1000000000;
+        if (!r->in->request->continuous && (age_s < 0 || age_s >= INVENTORY_NEW_SERVICE_S))
             return true;
+        for (const Skep__Task *t =
+                 r->in->request->continuous ? store_service_tasks(s, service->id, &it) : NULL;
+             t != NULL; t = store_iter_next(&it)) {
+            if (t->desired_state < SKEP__TASK_STATE__TASK_REMOVE &&
+                (t->running_at != 0 || t->attempt > 2))
+                return true;
+        }
     }
     return false;
+}
+
+/* Tells whether the data is gone because somebody wanted that, and no standby copy says otherwise.
+ */
+static bool was_given_up(const struct recorder *r, const Skep__Volume *v, Skep__VolumeLoss loss)
+{
+    bool removed = loss == SKEP__VOLUME_LOSS__LOSS_REMOVED || loss == SKEP__VOLUME_LOSS__LOSS_OTHER;
+    bool watched = r->in->request->continuous || volume_mark_of(v).identity[0] == '\0';
+
+    return v->n_claims == 0 || (removed && watched && !v->missing && !is_needed(r, v) &&
+                                !volume_expected(r->arena, v)->has_copy);
+}
+
+/* Records that the node does not have v's data. Returns whether v begins anew. */
+static bool note_loss(struct recorder *r, Skep__Volume *v, Skep__VolumeLoss loss)
+{
+    v->size_bytes = 0;
+    if (was_given_up(r, v, loss)) {
+        volume_start_anew(r->env, r->arena, v);
+        if (r->knows_marks && v->n_claims > 0)
+            v->reset_at = r->env->wall_ns;
+        return true;
+    }
+    v->seen_on = r->node->id;
+    v->missing = true;
+    if (r->knows_marks)
+        v->loss = loss;
+    return false;
+}
+
+static void take_mark(const struct recorder *r, Skep__Volume *v, const Skep__FoundMark *found)
+{
+    Skep__VolumeMark *mark = volume_edit_mark(r->arena, v);
+
+    mark->identity = found->identity;
+    mark->generation = found->generation;
+    mark->filled = !found->empty;
+    v->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
 }
 
 static void note_present(const struct recorder *r, Skep__Volume *v, struct entry *listed)
@@ -67,6 +125,8 @@ static void note_present(const struct recorder *r, Skep__Volume *v, struct entry
     listed->recorded = true;
     v->seen_on = r->node->id;
     v->missing = false;
+    if (listed->mark != NULL && !listed->remote)
+        take_mark(r, v, listed->mark);
     if (size_differs(v->size_bytes, listed->size_bytes))
         v->size_bytes = listed->size_bytes;
     /* A mount of an external volume does not say what kind of storage it is. */
@@ -76,10 +136,32 @@ static void note_present(const struct recorder *r, Skep__Volume *v, struct entry
     }
 }
 
+/* Changes v, under whose name the node lists a volume. */
+static void note_listed(struct recorder *r, Skep__Volume *v, struct entry *listed)
+{
+    Skep__VolumeMark *expected = volume_expected(r->arena, v);
+
+    listed->recorded = true;
+    if (listed->mark == NULL) {
+        note_present(r, v, listed);
+        return;
+    }
+    if (r->in->request->continuous && !v->missing)
+        expected->filled = false; /* if it is empty now, its program has emptied it */
+    Skep__VolumeLoss loss = volume_mark_compare(expected, listed->mark);
+    bool news = loss != SKEP__VOLUME_LOSS__LOSS_NONE || v->missing ||
+                strcmp(expected->identity, listed->mark->identity) != 0 ||
+                (listed->mark->empty && volume_mark_of(v).filled);
+    if (news && is_inconclusive(r, v))
+        r->in->again = true;
+    else if (loss == SKEP__VOLUME_LOSS__LOSS_NONE || note_loss(r, v, loss))
+        note_present(r, v, listed);
+}
+
 /* Changes v, which the node does not list. Returns false when its record is to be removed. */
 static bool note_absent(struct recorder *r, Skep__Volume *v)
 {
-    bool seen = strcmp(v->seen_on, r->node->id) == 0;
+    bool seen = volume_has_existed(v);
     bool kept = v->n_copies > 0 || volume_settings_of(r->env->store, v).in_use;
 
     bool unlisted = volume_name_is_random(volume_name(v)) ? !r->in->request->has_all_anonymous
@@ -91,11 +173,7 @@ static bool note_absent(struct recorder *r, Skep__Volume *v)
         r->in->again = true;
         return true;
     }
-    v->size_bytes = 0;
-    v->missing = is_needed(r, v);
-    if (!v->missing)
-        v->seen_on = (char *)"";
-    return kept;
+    return !note_loss(r, v, SKEP__VOLUME_LOSS__LOSS_REMOVED) || kept;
 }
 
 static void rebind_copies(struct recorder *r, Skep__Volume *v, struct arena *a)
@@ -111,6 +189,20 @@ static void rebind_copies(struct recorder *r, Skep__Volume *v, struct arena *a)
     }
 }
 
+static void note_copies(struct recorder *r, Skep__Volume *v)
+{
+    Skep__Volume changed = *v;
+
+    if (!r->knows_marks || !r->in->request->has_all_copies ||
+        v->n_copies + r->in->request->n_copies == 0)
+        return;
+    inventory_copies(r->env, r->in, r->arena, &changed);
+    if (!is_inconclusive(r, v))
+        *v = changed;
+    else if (!message_equal(&changed.base, &v->base))
+        r->in->again = true;
+}
+
 static void update_record(struct recorder *r, const Skep__Volume *old)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -119,6 +211,7 @@ static void update_record(struct recorder *r, const Skep__Volume *old)
     Skep__Volume v = *old;
 
     rebind_copies(r, &v, &a);
+    note_copies(r, &v);
     if (volume_host_is_back(r->env->store, v.holder, r->node, listed != NULL)) {
         if (strcmp(v.seen_on, v.holder->node_id) == 0)
             v.seen_on = r->node->id;
@@ -138,11 +231,12 @@ static void update_record(struct recorder *r, const Skep__Volume *old)
         r->record_count++;
     }
     if (is_here(r, v.holder) && listed != NULL) {
-        note_present(r, &v, listed);
+        note_listed(r, &v, listed);
     } else if (is_here(r, v.holder) && !note_absent(r, &v)) {
         store_tx_remove(r->tx, SKEP__KIND__KIND_VOLUME, v.id, v.meta->version);
         return;
     }
+    r->in->missing |= is_here(r, v.holder) && v.missing && v.n_claims > 0;
     if (!message_equal(&v.base, &old->base))
         store_tx_update(r->tx, &v.base, v.meta->version, 0);
 }
@@ -182,6 +276,22 @@ static void add_record(struct recorder *r, struct entry *listed)
     r->record_count++;
 }
 
+static bool mark_is_valid(const Skep__FoundMark *m)
+{
+    return m != NULL && (m->identity[0] == '\0' || id_valid(m->identity)) &&
+           m->generation < INT64_MAX;
+}
+
+static int check_copies(const Skep__VolumeInventoryRequest *req, struct err *e)
+{
+    for (size_t i = 0; i < req->n_copies; i++) {
+        if (i == INVENTORY_LISTED_MAX || !id_valid(req->copies[i]->id) ||
+            !mark_is_valid(req->copies[i]->mark))
+            return err_set(e, ERR_INVALID, "copies[%zu]: invalid, or one too many", i);
+    }
+    return 0;
+}
+
 static int read_entries(struct recorder *r, struct arena *a, struct err *e)
 {
     const Skep__VolumeInventoryRequest *req = r->in->request;
@@ -195,17 +305,20 @@ static int read_entries(struct recorder *r, struct arena *a, struct err *e)
             named ? req->volumes[i] : req->anonymous[i - req->n_volumes];
 
         if (volume_name_valid(v->name))
-            r->entries[r->count++] = (struct entry){ .name = v->name,
-                                                     .size_bytes = v->size_bytes,
-                                                     .remote = v->remote,
-                                                     .recorded = !named };
+            r->entries[r->count++] =
+                (struct entry){ .name = v->name,
+                                .size_bytes = v->size_bytes,
+                                .remote = v->remote,
+                                .mark = r->knows_marks && mark_is_valid(v->mark) ? v->mark : NULL,
+                                .recorded =
+                                    !named && (v->mark == NULL || v->mark->identity[0] == '\0') };
     }
     qsort(r->entries, r->count, sizeof(*r->entries), compare_entries);
     for (size_t i = 1; i < r->count; i++) {
         if (compare_entries(&r->entries[i - 1], &r->entries[i]) == 0)
             return err_set(e, ERR_INVALID, "volumes: %.100s is listed twice", r->entries[i].name);
     }
-    return 0;
+    return check_copies(req, e);
 }
 
 int inventory_record(const struct core_env *env, struct inventory *in, struct store_tx *tx,
@@ -213,7 +326,12 @@ int inventory_record(const struct core_env *env, struct inventory *in, struct st
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const struct store *s = env->store;
-    struct recorder r = { .env = env, .in = in, .tx = tx, .node = store_node(s, in->node_id) };
+    struct recorder r = { .env = env,
+                          .in = in,
+                          .tx = tx,
+                          .arena = &a,
+                          .knows_marks = level_of_cluster(s) >= LEVEL_5,
+                          .node = store_node(s, in->node_id) };
     size_t total = store_count(s, SKEP__KIND__KIND_VOLUME);
 
     if (r.node == NULL)
@@ -236,6 +354,8 @@ int inventory_record(const struct core_env *env, struct inventory *in, struct st
             total++;
         }
     }
-    in->again |= store_tx_full(tx);
+    /* The marks are taken as soon as the cluster has their level. */
+    in->again |=
+        store_tx_full(tx) || (in->request->has_all_copies && r.count > 0 && !r.knows_marks);
     return 0;
 }

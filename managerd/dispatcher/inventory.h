@@ -15,11 +15,15 @@ enum {
 struct inventory {
     const char *node_id; /* from the verified certificate */
     const Skep__VolumeInventoryRequest *request;
-    bool again; /* set when a part has to wait for another list */
+    bool again;   /* set when a part has to wait for another list */
+    bool missing; /* set when the node lacks a volume that it should have */
 };
 
 /* Adds the changes to tx; none when the store is right. */
 int inventory_record(const struct core_env *env, struct inventory *in, struct store_tx *tx,
                      struct err *e) MUST_CHECK;
+/* For inventory_record(): updates v, a shallow copy, from the node's copies. */
+void inventory_copies(const struct core_env *env, const struct inventory *in, struct arena *a,
+                      Skep__Volume *v);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "managerd/orchestrator/order.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_moves.h"
 
 #define UNPLACED_NS ((int64_t)ORCHESTRATOR_UNPLACED_MS * 1000000)
 
@@ -48,6 +49,10 @@ static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *
 
     if (!task_unassigned(t) || !task_wanted(t))
         return false;
+    if (volume_moves_for(p->env->store, t)) {
+        p->wake_ms = MIN(p->wake_ms, p->env->now_ms + ORCHESTRATOR_UNPLACED_MS);
+        return false;
+    }
     if (r->config->progress_deadline != 0)
         return deadline_missed(p, r->config, t);
     /* Each by itself: of two times by different clocks the later one says nothing. */

@@ -5,6 +5,7 @@
 
 #include "common/compose_rules.h"
 #include "managerd/orchestrator/move.h"
+#include "managerd/store/volume_use.h"
 
 /* Scaling down: how much a slot is wanted less than others. */
 struct rank {
@@ -89,7 +90,8 @@ static size_t scale_down(struct pass *p, struct slot **live, size_t count, size_
 
     for (size_t i = 0; i < count; i++)
         ranks[i].slot = live[i];
-    if (!compose_rules_apply(p->service->spec)) /* Compose removes the highest numbers */
+    /* The lowest numbers have had their data for longest, and Compose keeps them too. */
+    if (!compose_rules_apply(p->service->spec) && !volume_keeps_slots(p->env->store, p->service))
         rank(ranks, count);
     for (size_t i = 0; i < count; i++)
         live[i] = ranks[i].slot;

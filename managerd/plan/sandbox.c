@@ -11,7 +11,7 @@
 enum {
     STEP_MS = 100, /* that an agent takes to act */
     /* Outlasts the cores' own pauses, so that a service without changes for so long is at rest. */
-    QUIET_MS = MOVER_FAILOVER_MS + 5000,
+    QUIET_MS = MOVER_PLANNED_FAILOVER_MS + 5000,
 };
 /* Ten years. A longer update delay could overflow the wall clock. */
 #define TIME_MS_MAX (UINT64_C(3650) * 24 * 3600 * 1000)

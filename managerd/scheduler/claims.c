@@ -4,6 +4,7 @@
 
 #include "common/hash.h"
 #include "common/map.h"
+#include "managerd/store/volume_identity.h"
 
 enum {
     TASK_ACTIONS_MAX = 2100, /* two volumes for each mount, and the task itself */
@@ -240,10 +241,8 @@ void claims_take(struct claims *c, const struct volume_use *use, const Skep__Vol
         add_claim(c, cv, claim);
     cv->v.released = false;
     cv->v.anonymous = use->anonymous;
-    if (cv->v.missing) { /* the task makes a new one */
-        cv->v.missing = false;
-        cv->v.seen_on = (char *)"";
-    }
+    if (cv->v.missing) /* the task makes a new one */
+        volume_start_anew(c->env, &c->arena, &cv->v);
 }
 
 void claims_write(struct claims *c)

@@ -153,7 +153,7 @@ static bool host_refuses(const struct needs *needs, enum scheduler_filter filter
 static enum scheduler_filter ask_static(const struct scheduler *s, const struct group *g,
                                         const struct snode *n)
 {
-    if (!n->ready)
+    if (!n->ready && !n->excused)
         return SCHEDULER_READY;
     if (!plugins_fit(s, &g->needs, n->object))
         return SCHEDULER_PLUGIN;
@@ -171,7 +171,14 @@ static enum scheduler_filter ask_static(const struct scheduler *s, const struct 
         return SCHEDULER_DEVICE;
     if (network_error(&g->needs, n->object) != NULL)
         return SCHEDULER_NETWORK;
-    return node_disk_full(n->object) ? SCHEDULER_DISK : SCHEDULER_PASS;
+    return node_disk_full(n->object) && !n->excused ? SCHEDULER_DISK : SCHEDULER_PASS;
+}
+
+void filter_excuse(struct group *g, struct snode *n, bool excused)
+{
+    n->excused = excused;
+    if (n->index < g->verdict_capacity)
+        g->verdicts[n->index] = NOT_ASKED;
 }
 
 enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const struct snode *n)

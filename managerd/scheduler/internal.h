@@ -47,6 +47,7 @@ struct snode {
     uint64_t rank;                   /* of the id, for ordering: its first 8 characters */
     bool heard;                      /* in this leadership */
     bool ready;                      /* READY, ACTIVE and heard */
+    bool excused;                    /* volume_plan.excused */
     bool permitted;                  /* see scheduler.restricted */
     bool stale;                      /* usage is counted anew by the next run */
     int64_t nano_cpus, memory_bytes; /* reserved */
@@ -300,6 +301,8 @@ enum scheduler_filter {
 /* Runs the filters on the node's properties: Ready, Plugin, Constraint, Platform, Agent, Engine,
  * Network; cached until the node changes. */
 enum scheduler_filter filter_static(struct scheduler *s, struct group *g, const struct snode *n);
+/* Lets n pass for one task of g although it is paused, drained or full, or ends that. */
+void filter_excuse(struct group *g, struct snode *n, bool excused);
 /* Returns the weight of g's soft constraints that n meets; filter_static() caches it. */
 uint32_t filter_soft_weight(const struct group *g, const struct snode *n);
 /* Runs the filters that depend on the node's usage: Full, Resource, Affinity, HostPort,

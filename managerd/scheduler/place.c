@@ -252,15 +252,11 @@ static struct snode *choose_among(const struct round *r, struct item *item,
     return n;
 }
 
-static void place_with_volumes(const struct round *r, struct item *item, enum choosing *how)
+static void place_by_plan(const struct round *r, struct item *item, struct volume_plan plan,
+                          enum choosing *how)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
-    uint64_t deferrals = matcher_deferral_count(r->s->matcher);
-    struct volume_plan plan = volumes_plan(r, item, &a);
     struct snode *n = NULL;
 
-    if (matcher_deferral_count(r->s->matcher) != deferrals)
-        return; /* the plan needs the constraints of another service */
     if (!plan.waits && item->preassigned) {
         verify(r, item, &plan);
         return;
@@ -276,6 +272,20 @@ static void place_with_volumes(const struct round *r, struct item *item, enum ch
         assign(r, item, n, &plan);
     else if (plan.why != NULL && hash_str(plan.why, 0) != item->text_hash)
         explain(r, item, plan.why);
+}
+
+static void place_with_volumes(const struct round *r, struct item *item, enum choosing *how)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    uint64_t deferrals = matcher_deferral_count(r->s->matcher);
+    const struct volume_plan plan = volumes_plan(r, item, &a);
+
+    /* After a deferral, the plan lacks the constraints of another service. */
+    if (matcher_deferral_count(r->s->matcher) == deferrals)
+        place_by_plan(r, item, plan, how);
+    if (plan.excused != NULL)
+        *how = CHOOSE_BEGIN;
+    volumes_plan_end(item, &plan);
 }
 
 /* Like place_waiting(), but each task may have a node of its own to go to. */

@@ -5,6 +5,7 @@
 
 #include "managerd/scheduler/volumes.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_identity.h"
 
 struct upkeep {
     bool claims_due, records_due;
@@ -128,17 +129,21 @@ static bool is_obsolete(const struct store *s, const Skep__Volume *v)
 {
     if (v->n_copies > 0 || v->operation != NULL)
         return false;
+    /* A service that is deployed again must learn that its data was lost meanwhile. */
     if (volume_is_missing(v))
-        return !volume_settings_of(s, v).in_use;
+        return !volume_settings_of(s, v).in_use &&
+               (v->n_claims == 0 || volume_mark_of(v).identity[0] == '\0');
     if (store_node(s, v->holder->node_id) == NULL)
         return only_global_claims(s, v);
     return v->n_claims == 0 && has_twin(s, v);
 }
 
-/* Finds the node that a holder has become, if its agent is too old to send an inventory. */
+/* Finds the node that a holder has become, if its agent is too old to send an inventory. A volume
+ * that an agent has ever listed did not come from such a host. */
 static const Skep__Node *old_agent_of(const struct store *s, const Skep__Volume *v)
 {
-    if (store_node(s, v->holder->node_id) != NULL)
+    if (store_node(s, v->holder->node_id) != NULL || v->seen_on[0] != '\0' || v->n_copies > 0 ||
+        v->mark != NULL)
         return NULL;
     const Skep__Node *node =
         (const Skep__Node *)store_find_name(s, SKEP__KIND__KIND_NODE, v->holder->hostname);

@@ -1,5 +1,7 @@
 /* Explains why a task waits for a volume. */
+#include "common/volume_mark.h"
 #include "managerd/scheduler/volumes.h"
+#include "managerd/store/volume_identity.h"
 
 static char *release_hint(struct arena *a, const Skep__Volume *v)
 {
@@ -13,13 +15,21 @@ static char *move_hint(struct arena *a, const Skep__Volume *v)
 }
 
 /* Returns what to do about a volume that cannot be reached, apart from bringing it back. */
-static char *lost_hint(struct arena *a, const Skep__Volume *v)
+static char *lost_hint(struct arena *a, const struct store *s, const Skep__Volume *v)
 {
-    for (size_t i = 0; i < v->n_copies; i++) {
-        if (v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__STANDBY && v->copies[i]->taken_at != 0)
-            return arena_printf(a, "run 'ctl volume failover %s@%s' to use the standby copy, or %s",
-                                volume_name(v), v->holder->hostname, release_hint(a, v));
-    }
+    const Skep__VolumeCopy *copy = volume_best_copy(s, v);
+    const Skep__Volume *twin = volume_twin(s, v);
+
+    if (twin != NULL)
+        return arena_printf(a, "remove the node with 'ctl node rm' to use the same volume on %s",
+                            twin->holder->hostname);
+    if (copy != NULL && copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED)
+        return arena_printf(
+            a, "run 'ctl volume failover %s@%s --from %.12s' to use the superseded copy on %s",
+            volume_name(v), v->holder->hostname, copy->id, copy->host->hostname);
+    if (copy != NULL)
+        return arena_printf(a, "run 'ctl volume failover %s@%s' to use the standby copy on %s",
+                            volume_name(v), v->holder->hostname, copy->host->hostname);
     return arena_printf(a, "restore a backup with 'ctl volume restore', or %s", release_hint(a, v));
 }
 
@@ -27,37 +37,39 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
                         const Skep__Volume *v)
 {
     const struct snode *n = nodeset_find(&s->nodes, v->holder->node_id);
+    /* Without a copy, the hint is a list of its own. */
+    const char *or_text =
+        volume_best_copy(s->store, v) != NULL || volume_twin(s->store, v) != NULL ? "or " : "";
 
     if (n == NULL)
-        return arena_printf(a, ", which is no longer in the cluster; let the host join again, %s",
-                            lost_hint(a, v));
+        return arena_printf(a, ", which is no longer in the cluster; let the host join again, %s%s",
+                            or_text, lost_hint(a, s->store, v));
     if (n->object->status != NULL && n->object->status->state == SKEP__NODE_STATE__NODE_DOWN)
-        return arena_printf(a, ", which is down; bring the node back, %s", lost_hint(a, v));
+        return arena_printf(a, ", which is down; bring the node back, %s%s", or_text,
+                            lost_hint(a, s->store, v));
     Skep__NodeAvailability availability = n->object->spec->availability;
 
     if (availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN && v->drain_error[0] != '\0')
         return arena_printf(
-            a, ", which is drained, and cannot be moved (%s); make the node active, or %s",
-            v->drain_error, release_hint(a, v));
+            a, ", which is drained, and cannot be moved (%s); change that, or make the node active",
+            v->drain_error);
     if (availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
-        return arena_printf(a, ", which is %s; make the node active, %s, or %s",
+        return arena_printf(a, ", which is %s; make the node active, or %s",
                             availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN ? "drained"
                                                                                         : "paused",
-                            move_hint(a, v), release_hint(a, v));
+                            move_hint(a, v));
     if (!n->ready)
         return arena_strdup(a, ", which does not answer at the moment");
     if (volume_is_in_doubt(v, n->object))
-        return arena_printf(
-            a, ", whose engine has changed and has not listed its volumes yet; wait, or %s",
-            release_hint(a, v));
+        return arena_strdup(a, ", whose engine has changed and has not listed its volumes yet");
     enum scheduler_filter filter = filter_all(s, g, n, 0);
 
     if (filter == SCHEDULER_PASS)
         return arena_strdup(a, "");
     CLEANUP_FREE char *why = explain_one(filter, &g->needs, n->object);
 
-    return arena_printf(a, ", which cannot run the task (%s); change that, %s, or %s", why,
-                        move_hint(a, v), release_hint(a, v));
+    return arena_printf(a, ", which cannot run the task (%s); change that, or %s", why,
+                        move_hint(a, v));
 }
 
 char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
@@ -65,26 +77,36 @@ char *volume_words_blocked(struct arena *a, const struct scheduler *s, const str
 {
     const char *name = volume_name(v), *host = v->holder->hostname;
 
-    if (volume_holds_tasks(v))
+    if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
         return arena_printf(
             a, "volume %s is being moved from %s; the task starts when that is done", name, host);
     if (volume_is_missing(v))
-        return arena_printf(a, "volume %s was removed from %s; %s", name, host, lost_hint(a, v));
+        return arena_printf(a, "volume %s %s %s; %s (or mount its disk there)", name,
+                            volume_loss_text(v->loss), host, lost_hint(a, s->store, v));
     return arena_printf(a, "volume %s is on %s%s", name, host, node_words(a, s, g, v));
 }
 
 char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other)
 {
     return arena_printf(
-        a, "volume %s is on %s, but volume %s is on %s; run 'ctl volume move %s@%s %s', or %s",
+        a, "volume %s is on %s, but volume %s is on %s; run 'ctl volume move %s@%s %s'",
         volume_name(v), v->holder->hostname, volume_name(other), other->holder->hostname,
-        volume_name(v), v->holder->hostname, other->holder->hostname, release_hint(a, v));
+        volume_name(v), v->holder->hostname, other->holder->hostname);
 }
 
 char *volume_words_bound(struct arena *a, const Skep__Volume *v)
 {
-    return arena_printf(a, "volume %s is on %s, but the task must run on another node; %s, or %s",
-                        volume_name(v), v->holder->hostname, move_hint(a, v), release_hint(a, v));
+    return arena_printf(a, "volume %s is on %s, but the task must run on another node; %s",
+                        volume_name(v), v->holder->hostname, move_hint(a, v));
+}
+
+char *volume_words_one_writer(struct arena *a, const Skep__Volume *v)
+{
+    return arena_printf(a,
+                        "another replica writes to volume %s on %s, and its policy allows one "
+                        "writer; name a volume per replica with {{.Task.Slot}}, or set the policy "
+                        "fresh if they can share its files",
+                        volume_name(v), v->holder->hostname);
 }
 
 char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,

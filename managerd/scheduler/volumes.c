@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_moves.h"
 
 enum { RELATIVES_MAX = 64 }; /* services that are considered when a new volume gets its node */
@@ -303,9 +304,30 @@ static bool is_untried(const struct snode *n, const void *planner)
     return true;
 }
 
+static bool writes_to(const struct planner *p, const Skep__Service *service, const char *name)
+{
+    const struct volume_uses uses = volume_uses_of_slot(p->a, p->r->s->store, service, 1);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        if (strcmp(uses.items[i].name, name) == 0)
+            return uses.items[i].writes;
+    }
+    return false;
+}
+
 static bool is_shared(const struct planner *p, const struct volume_use *use)
 {
-    return claims_sharers(p->claims, use->name)->service_count > 1;
+    const struct volume_name *named = claims_sharers(p->claims, use->name);
+    size_t count = 0;
+
+    /* A job, such as a nightly backup, follows the data and draws no further replica to it. */
+    for (size_t i = 0; i < named->service_count; i++) {
+        if (named->services[i] == p->plan.service ||
+            !service_spec_is_job(named->services[i]->spec) ||
+            (!use->one_writer && writes_to(p, named->services[i], use->name)))
+            count++;
+    }
+    return count > 1;
 }
 
 /* Replicas that mount one name are spread, each with the volume of its node, unless they share the
@@ -320,6 +342,22 @@ static void find_for_replica(const struct planner *p, struct want *w)
         w->data = used;
     else
         w->better = used.count > 1 ? only_working(p, w) : unused(p, w);
+}
+
+/* Empty volumes that nobody has claimed are only preferred, because they hold nothing to wait for.
+ */
+static void choose_unused(const struct planner *p, struct want *w)
+{
+    const struct volume_list all = unused(p, w);
+
+    w->data = (struct volume_list){ arena_array(p->a, all.count + 1, sizeof(void *)), 0 };
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.items[i]->v.n_claims > 0 || !volume_is_empty(&all.items[i]->v))
+            w->data.items[w->data.count++] = all.items[i];
+    }
+    w->ambiguous = w->data.count > 1;
+    if (w->data.count == 0)
+        w->better = all;
 }
 
 static struct want find_want(const struct planner *p, const Skep__Service *service,
@@ -341,8 +379,7 @@ static struct want find_want(const struct planner *p, const Skep__Service *servi
     if (w.data.count == 0)
         w.better = others(p, &w, CLAIMED_BY_GLOBAL);
     if (w.data.count == 0 && w.better.count == 0) {
-        w.data = unused(p, &w);
-        w.ambiguous = w.data.count > 1;
+        choose_unused(p, &w);
     }
     return w;
 }
@@ -373,10 +410,39 @@ static bool is_leaving(const struct planner *p, const Skep__Volume *v, const str
            volume_follows_drain(s, stored);
 }
 
+/* Tells whether n takes back a task whose data it has, although it takes no new tasks. */
+static bool takes_back(const struct planner *p, const struct want *w, const struct snode *n)
+{
+    const Skep__Volume *v = &w->data.items[0]->v;
+    const Skep__Node *node = n != NULL ? n->object : NULL;
+
+    if (node == NULL || !w->own || node->status == NULL ||
+        node->status->state != SKEP__NODE_STATE__NODE_READY || node->description == NULL ||
+        node->description->engine == NULL)
+        return false;
+    if (node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)
+        return v->returned &&
+               (node->drain_deadline == 0 || node->drain_deadline > p->r->env->wall_ns);
+    if (node_disk_full(node))
+        return !is_fresh(w->use);
+    return node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE;
+}
+
+void volumes_plan_end(const struct item *item, const struct volume_plan *plan)
+{
+    if (plan->excused != NULL)
+        filter_excuse(item->group, plan->excused, false);
+}
+
 static void follow(struct planner *p, struct want *w)
 {
     const Skep__Volume *v = &w->data.items[0]->v;
-    const struct snode *n = holder_of(p, w->data.items[0]);
+    struct snode *n = holder_of(p, w->data.items[0]);
+
+    if (p->plan.excused == NULL && !volume_is_missing(v) && takes_back(p, w, n)) {
+        p->plan.excused = n;
+        filter_excuse(p->item->group, n, true);
+    }
 
     if (w->ambiguous && !is_fresh(w->use) && p->plan.node_count != 1) {
         wait_for(p, volume_words_ambiguous(p->a, v, &w->data.items[1]->v, w->data.count));
@@ -424,6 +490,27 @@ static void avoid_held(struct planner *p, const struct volume_use *use)
             if (c->in_engine && !narrow_by(p, is_other_node, c->host->node_id))
                 wait_for(p, NULL);
         }
+    }
+}
+
+/* Keeps a new replica of a single writer off the volumes of the others. */
+static void avoid_writers(struct planner *p, const struct want *w)
+{
+    const struct volume_name *named = claims_named(p->claims, w->use->name);
+
+    if (!w->use->one_writer || w->own ||
+        w->service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+        volume_use_is_exclusive(w->service, w->use))
+        return;
+    for (size_t i = 0; i < named->count && !p->plan.waits; i++) {
+        const Skep__Volume *v = &named->volumes[i]->v;
+        bool taken = false;
+
+        for (size_t k = 0; k < v->n_claims; k++)
+            taken |= v->claims[k]->slot != p->item->slot &&
+                     strcmp(v->claims[k]->service, w->service->spec->annotations->name) == 0;
+        if (taken && !narrow_by(p, is_other_node, v->holder->node_id))
+            wait_for(p, volume_words_one_writer(p->a, v));
     }
 }
 
@@ -527,6 +614,8 @@ static void plan_unbound(struct planner *p)
     }
     for (size_t i = 0; i < count && !p->plan.waits; i++)
         avoid_held(p, wants[i].use);
+    for (size_t i = 0; i < count && !p->plan.waits; i++)
+        avoid_writers(p, &wants[i]);
     if (p->plan.waits)
         return;
     for (size_t i = 0; i < count; i++)

@@ -22,12 +22,16 @@ struct volume_plan {
     size_t node_count;
     char *why;              /* to be said on the task if it gets no node; may be NULL */
     Skep__LeftVolume *left; /* the task will start without this volume's data */
+    /* Has the task's own data, and takes the task back although it takes no new ones. It is excused
+     * from those filters until volumes_plan_end(). */
+    struct snode *excused;
     const Skep__Service *service;
     struct volume_uses uses;
 };
 
 /* The result lives in a. */
 struct volume_plan volumes_plan(const struct round *r, const struct item *item, struct arena *a);
+void volumes_plan_end(const struct item *item, const struct volume_plan *plan);
 /* Claims the plan's volumes on n. Returns the volume whose data the task lacks, or NULL. */
 Skep__LeftVolume *volumes_claim(const struct round *r, const struct item *item,
                                 const struct volume_plan *plan, const struct snode *n);
@@ -44,6 +48,8 @@ char *volume_words_blocked(struct arena *a, const struct scheduler *s, const str
 char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other);
 /* The task was created for another node than v's. */
 char *volume_words_bound(struct arena *a, const Skep__Volume *v);
+/* The task could only run beside another replica that writes to v. */
+char *volume_words_one_writer(struct arena *a, const Skep__Volume *v);
 /* Nothing tells which of `count` volumes of one name has the task's data. */
 char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,
                              size_t count);

@@ -428,6 +428,28 @@ static const struct level_rule rules[] = {
     { FIELD(replica_volume, "generation"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { FIELD(replica_volume, "target"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { FIELD(replica_volume, "name"), .level = LEVEL_5, .below = LEVEL_KEEP },
+
+    { FIELD(service_spec, "volume_failover_after"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "--volume-failover-after" },
+    { FIELD(volume, "mark"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(volume, "loss"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(volume, "reset_at"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(volume, "returned"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(volume_copy, "identity"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(volume_copy, "generation"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(volume_copy, "absent"), .level = LEVEL_5, .below = LEVEL_OMIT },
+    { FIELD(volume_mark, "identity"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(volume_mark, "generation"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(volume_mark, "wanted_generation"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(volume_mark, "filled"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(volume_mark, "has_copy"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { FIELD(volume_operation, "forced"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "failover --from" },
+    { FIELD(volume_operation, "aside_id"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "failover --from" },
+    { VALUE(volume_loss, "LOSS_NONE"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { VALUE(volume_loss, "LOSS_REMOVED"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { VALUE(volume_loss, "LOSS_UNREADABLE"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { VALUE(volume_loss, "LOSS_OTHER"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { VALUE(volume_loss, "LOSS_OLDER"), .level = LEVEL_5, .below = LEVEL_KEEP },
+    { VALUE(volume_loss, "LOSS_EMPTY"), .level = LEVEL_5, .below = LEVEL_KEEP },
 };
 #undef FIELD
 #undef VALUE

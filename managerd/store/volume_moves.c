@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
 
 bool volume_follows_drain(const struct store *s, const Skep__Volume *v)
@@ -42,8 +43,28 @@ bool volume_keeps_task(const struct store *s, const Skep__Task *t)
     for (size_t i = 0; i < uses.count; i++) {
         const Skep__Volume *v = volume_on_node(s, uses.items[i].name, t->node_id);
 
-        if (v != NULL && v->drain_error[0] == '\0' && volume_follows_drain(s, v))
+        if (v != NULL && (v->drain_error[0] == '\0' || v->returned) && volume_follows_drain(s, v))
             return true;
+    }
+    return false;
+}
+
+bool volume_moves_for(const struct store *s, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        for (const Skep__Volume *v = volume_first_named(s, uses.items[i].name); v != NULL;
+             v = volume_next_named(s, v)) {
+            const Skep__VolumeOperation *done = v->last_move;
+
+            if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+                return true;
+            /* The scheduler has yet to act on a move that has just ended. */
+            if (done != NULL && done->error[0] == '\0' && done->ended_at > t->meta->updated_at)
+                return true;
+        }
     }
     return false;
 }
@@ -127,6 +148,13 @@ struct volume_news volume_news_of(const Skep__Volume *before, const Skep__Volume
             .error = op->error,
             .operation = op,
         };
+    if (after->reset_at != before->reset_at)
+        return (struct volume_news){ "reset", "completed", "", NULL };
+    if (after->n_claims > 0 && after->missing && !before->missing)
+        return (struct volume_news){ "lost", "failed", "its node no longer has its data", NULL };
+    if (volume_mark_of(after).identity[0] != '\0' && !after->missing &&
+        (before->missing || strcmp(before->holder->hostname, after->holder->hostname) != 0))
+        return (struct volume_news){ "found", "completed", "", NULL };
     if (after->drain_error[0] != '\0' && strcmp(before->drain_error, after->drain_error) != 0)
         return (struct volume_news){ "drain", "failed", after->drain_error, NULL };
     if (after->standby_error[0] != '\0' && strcmp(before->standby_error, after->standby_error) != 0)

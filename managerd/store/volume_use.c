@@ -132,6 +132,12 @@ static Skep__VolumePolicy policy_of(const struct store *s, const Skep__Service *
                                                   : SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
 }
 
+static bool has_own_policy(const Skep__Service *service, const struct volume_use *use)
+{
+    return use->mount->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET ||
+           service->spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET;
+}
+
 static int strictness(Skep__VolumePolicy policy)
 {
     return policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FAILOVER ? 3
@@ -177,6 +183,9 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
         use.standby_ns = m->volume_standby > 0 ? m->volume_standby : service->spec->volume_standby;
         use.together = !use.per_slot && compose_shares_volume(service->spec, m);
         use.policy = policy_of(s, service, &use);
+        use.one_writer = use.writes && !use.together &&
+                         use.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
+                         (has_own_policy(service, &use) || use.standby_ns > 0);
         struct volume_use *same = find_use(&uses, use.name);
 
         if (same == NULL) {
@@ -184,6 +193,7 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
             continue;
         }
         same->writes |= use.writes;
+        same->one_writer |= use.one_writer;
         merge_settings(&use, &same->policy, &same->standby_ns);
     }
     return uses;
@@ -264,9 +274,19 @@ bool volume_fresh_by_age(const struct store *s, const Skep__Service *service)
  */
 static bool chose_fresh(const Skep__Service *service, const struct volume_use *use)
 {
-    return use->policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
-           (use->mount->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET ||
-            service->spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET);
+    return use->policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH && has_own_policy(service, use);
+}
+
+bool volume_keeps_slots(const struct store *s, const Skep__Service *service)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct volume_uses uses = volume_uses_of_slot(&a, s, service, 1);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        if (!chose_fresh(service, &uses.items[i]))
+            return true;
+    }
+    return false;
 }
 
 static bool writes_alone(const struct store *s, const Skep__Service *service,
@@ -410,8 +430,10 @@ int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **
             continue;
         any = v;
         count++;
-        claimed = v->n_claims > 0 ? v : claimed;
-        claimed_count += v->n_claims > 0;
+        if (v->n_claims > 0 && !volume_is_dormant(s, v)) {
+            claimed = v;
+            claimed_count++;
+        }
     }
     if (count > 1 && claimed_count != 1)
         return err_set(
@@ -543,6 +565,39 @@ struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, cons
     return tasks;
 }
 
+bool volume_claim_is_idle(const struct store *s, const Skep__Service *service, uint64_t slot)
+{
+    struct store_iter it;
+
+    if (service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+        slot <= service->spec->replicated->replicas)
+        return false;
+    for (const Skep__Task *t = store_slot_tasks(s, service->id, slot, &it);
+         t != NULL && t->slot == slot; t = store_iter_next(&it)) {
+        if (t->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
+            return false;
+    }
+    return true;
+}
+
+/* The first slot counts also at 0 replicas, so its data is still moved and copied. */
+static bool claim_is_dormant(const struct store *s, const Skep__Service *service, uint64_t slot)
+{
+    return slot > 1 && volume_claim_is_idle(s, service, slot);
+}
+
+bool volume_is_dormant(const struct store *s, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = (const Skep__Service *)store_find_name(
+            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+
+        if (service == NULL || !claim_is_dormant(s, service, v->claims[i]->slot))
+            return false;
+    }
+    return v->n_claims > 0;
+}
+
 /* Returns how the service mounts v in the claim's slot, or NULL. While an update waits or is
  * paused, a task of an earlier version may be the only user. */
 static const struct volume_use *claimed_use(struct arena *a, const struct store *s,
@@ -553,6 +608,8 @@ static const struct volume_use *claimed_use(struct arena *a, const struct store 
     const struct volume_use *use = find_use(&uses, volume_name(v));
     struct store_iter it;
 
+    if (use != NULL && !use->per_slot && claim_is_dormant(s, service, slot))
+        return NULL;
     if (use != NULL || slot == 0)
         return use;
     for (const Skep__Task *t = store_slot_tasks(s, service->id, slot, &it);

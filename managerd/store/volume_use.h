@@ -26,7 +26,9 @@ struct volume_use {
     bool per_slot;             /* the name depends on the slot */
     bool writes;
     bool anonymous;
-    bool together; /* the service's replicas share it, and so run on one node */
+    bool one_writer; /* the service has asked for wait or failover, so no two of its replicas may
+                        write to one volume */
+    bool together;   /* the service's replicas share it, and so run on one node */
 };
 struct volume_uses {
     struct volume_use *items;
@@ -52,6 +54,9 @@ bool volume_single_writer(const struct store *s, const Skep__Service *service);
 /* Tells the same, but also for a policy that is fresh only by default. A new task goes to the node
  * of its volume under every policy, so start-first would put two writers on the same files. */
 bool volume_needs_stop_first(const struct store *s, const Skep__Service *service);
+
+/* Tells whether the replicas have data of their own that they have not declared a cache. */
+bool volume_keeps_slots(const struct store *s, const Skep__Service *service);
 
 /* A "sidecar" is a replicated service with node-bound volumes whose task joins the network of a
  * replicated owner (network_of) in the same slot. Its volumes bind the owner's task too. */
@@ -114,6 +119,12 @@ struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, cons
 /* Returns the service that made this claim on v, if it exists and still mounts v; else NULL. */
 const Skep__Service *volume_claimant(const struct store *s, const Skep__Volume *v,
                                      const Skep__VolumeClaim *claim);
+
+/* Tells whether v is claimed only by slots that their services have lost by scaling down. Such a
+ * claim brings the slot back to its data, and has no other effect. */
+bool volume_is_dormant(const struct store *s, const Skep__Volume *v);
+/* Tells whether a claim's service has no task, and is to have none, in the claim's slot. */
+bool volume_claim_is_idle(const struct store *s, const Skep__Service *service, uint64_t slot);
 
 /* What the existing services that claim a volume ask for. */
 struct volume_settings {

@@ -1,8 +1,9 @@
-/* Begins the operations that no operator asks for: moves off drained nodes, failovers by policy,
- * and refreshes of standby copies. */
+/* Begins the operations that no operator asks for: moves off nodes that are drained or that
+ * constraints exclude, failovers by policy, and refreshes of standby copies. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/matcher.h"
 #include "managerd/store/volume_moves.h"
@@ -12,6 +13,8 @@ enum {
     LOOK_AGAIN_MS = 10 * 1000,    /* for a node, when none fitted: tasks may have made room */
     FAILURES_UNTIL_ELSEWHERE = 3, /* refreshes of an existing copy, before another node is tried */
     FAILURES_UNTIL_FRESH = 3, /* moves, before a task with that policy starts without its data */
+    RECENT_INTERVALS = 3,     /* the policy failover takes no copy that is older, */
+    RECENT_S = 60,            /* unless it is this young */
 };
 
 /* An operation that this run has begun. */
@@ -172,7 +175,7 @@ static bool target_may_return(const struct plan *p)
     return false;
 }
 
-static void leave_drained_node(struct round *o, const Skep__Volume *v)
+static void leave_node(struct round *o, const Skep__Volume *v)
 {
     struct run *r = o->r;
     const Skep__VolumeOperation *last = v->last_move;
@@ -195,15 +198,51 @@ static void leave_drained_node(struct round *o, const Skep__Volume *v)
     }
 }
 
+static uint64_t failover_delay_ms(const struct plan *p)
+{
+    int64_t longest_ns = 0;
+
+    for (size_t i = 0; i < p->service_count; i++)
+        longest_ns = MAX(longest_ns, p->services[i]->spec->volume_failover_after);
+    if (p->env->no_scheduled_runs)
+        return MOVER_PLANNED_FAILOVER_MS;
+    return longest_ns > 0 ? (uint64_t)(longest_ns / NS_PER_MS) : MOVER_FAILOVER_MS;
+}
+
+/* Only an operator may give up more writes than the standby interval led them to expect. */
+static int check_recent(struct run *r, const struct plan *p, struct err *e)
+{
+    const Skep__Node *holder = store_node(r->env->store, p->volumes[0]->holder->node_id);
+    int64_t lost_ms = (int64_t)(r->env->now_ms - run_memo(r, p->volumes[0])->lost_ms);
+    int64_t lost_at = holder != NULL && holder->status != NULL
+                          ? holder->status->since
+                          : r->env->wall_ns - lost_ms * NS_PER_MS;
+
+    for (size_t i = 0; i < p->volume_count; i++) {
+        const Skep__Volume *v = p->volumes[i];
+        const Skep__VolumeCopy *copy = volume_standby(v);
+        int64_t age_ns = copy != NULL ? lost_at - copy->taken_at : INT64_MAX;
+
+        if (age_ns > RECENT_S * TEXT_NS_PER_S &&
+            age_ns / RECENT_INTERVALS > volume_settings_of(r->env->store, v).standby_ns &&
+            !volume_may_stay_behind(r->env->store, v))
+            return err_set(e, ERR_PRECONDITION,
+                           "the copy of volume %.64s is older than %d standby intervals; start "
+                           "node %s, or accept the loss with 'ctl volume failover'",
+                           volume_name(v), RECENT_INTERVALS, v->holder->hostname);
+    }
+    return 0;
+}
+
 static void fail_over(struct round *o, const Skep__Volume *v)
 {
     struct run *r = o->r;
     struct plan p = plan_gather(r->env, &r->arena, v);
     struct err e = { 0 };
 
-    if (!run_fenced(r, &p, MOVER_FAILOVER_MS) || !retry_is_due(r, v, VOLUME_TYPE(FAILOVER)))
+    if (!run_fenced(r, &p, failover_delay_ms(&p)) || !retry_is_due(r, v, VOLUME_TYPE(FAILOVER)))
         return;
-    if (plan_failover(&p, &e) == 0) {
+    if (plan_failover(&p, &e) == 0 && check_recent(r, &p, &e) == 0) {
         begin(o, &p, VOLUME_TYPE(FAILOVER));
         return;
     }
@@ -230,6 +269,8 @@ static void drop_standby(struct run *r, const Skep__Volume *v)
 /* Tells whether the volume has data yet. The engine creates it with the first container. */
 static bool has_data(struct run *r, const Skep__Volume *v)
 {
+    if (v->mark != NULL && level_of_node(store_node(r->env->store, v->holder->node_id)) >= LEVEL_5)
+        return v->mark->identity[0] != '\0' || v->size_bytes > 1;
     if (v->size_bytes > 0 || v->n_copies > 0)
         return true;
     struct volume_tasks tasks =
@@ -317,16 +358,22 @@ static void look_at(struct round *o, const Skep__Volume *v)
     const Skep__Node *holder = store_node(s, v->holder->node_id);
     const struct volume_settings settings = volume_settings_of(s, v);
 
-    if (!node_is_drained(holder) || !volume_follows_drain(s, v))
+    if (v->returned && !node_is_drained(holder) && run_may_change(r, &v, 1)) {
+        Skep__Volume *draft = draft_of(&r->arena, v);
+
+        draft->returned = false;
+        run_commit(r, draft);
+    }
+    if ((!node_is_drained(holder) && !plan_is_misplaced(r->env, v)) || !volume_follows_drain(s, v))
         set_errors(r, v, v->standby_error, "");
     else if (node_is_ready(holder))
-        leave_drained_node(o, v);
+        leave_node(o, v);
     if (v->operation != NULL || !settings.in_use)
         return;
     if (node_is_lost(holder)) {
         if (settings.policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FAILOVER)
             fail_over(o, v);
-    } else if (settings.standby_ns == 0) {
+    } else if (settings.standby_ns == 0 && !volume_is_missing(v)) {
         drop_standby(r, v);
     } else if (node_is_ready(holder) && !volume_is_missing(v) && !volume_is_in_doubt(v, holder)) {
         note_refresh(o, v, settings.standby_ns);

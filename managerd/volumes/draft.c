@@ -14,23 +14,6 @@ void draft_commit(struct store_tx *tx, const Skep__Volume *draft)
     store_tx_update(tx, &draft->base, draft->meta->version, 0);
 }
 
-Skep__VolumeCopy *draft_add_copy(const struct core_env *env, struct arena *a, Skep__Volume *draft,
-                                 const Skep__VolumeHost *host)
-{
-    Skep__VolumeCopy *copy = ARENA_NEW(a, Skep__VolumeCopy);
-    Skep__VolumeCopy **all = arena_array(a, draft->n_copies + 1, sizeof(Skep__VolumeCopy *));
-    const struct id id = id_from_prng(env->prng);
-
-    skep__volume_copy__init(copy);
-    copy->id = arena_strdup(a, id.s);
-    copy->host = arena_dup(a, host, sizeof(*host));
-    for (size_t i = 0; i < draft->n_copies; i++)
-        all[i] = draft->copies[i];
-    all[draft->n_copies++] = copy;
-    draft->copies = all;
-    return copy;
-}
-
 void draft_drop_copy(Skep__Volume *draft, const char *copy_id)
 {
     size_t kept = 0;

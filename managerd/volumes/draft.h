@@ -3,14 +3,13 @@
 #ifndef SKEP_MANAGERD_VOLUMES_DRAFT_H
 #define SKEP_MANAGERD_VOLUMES_DRAFT_H
 
+#include "managerd/store/volume_identity.h"
 #include "managerd/volumes/plan.h"
 
 /* Returns a deep copy of v in a. */
 Skep__Volume *draft_of(struct arena *a, const Skep__Volume *v);
 /* Adds the update to tx. The store refuses it if the volume has changed since draft_of(). */
 void draft_commit(struct store_tx *tx, const Skep__Volume *draft);
-Skep__VolumeCopy *draft_add_copy(const struct core_env *env, struct arena *a, Skep__Volume *draft,
-                                 const Skep__VolumeHost *host);
 void draft_drop_copy(Skep__Volume *draft, const char *copy_id);
 /* Returns NULL when there is no such copy. */
 Skep__VolumeCopy *copy_find(const Skep__Volume *v, const char *copy_id);

@@ -85,6 +85,16 @@ void images_want_steps(struct run *r, const Skep__Volume *v);
 /* Tells whether v's operation need not wait for images. Sets *ret_error if one cannot be had. */
 bool images_ready(struct run *r, const Skep__Volume *v, const char **ret_error);
 
+/* ---- paths.c: as images.c ---- */
+
+void paths_want_steps(struct run *r, const Skep__Volume *v);
+bool paths_ready(struct run *r, const Skep__Volume *v, const char **ret_error);
+
+/* ---- identity.c ---- */
+
+void identity_want_steps(struct run *r, const Skep__Volume *v);
+void identity_advance(struct run *r, const Skep__Volume *v);
+
 /* ---- automatic.c: begins what no operator asks for ---- */
 
 void automatic_run(struct run *r);

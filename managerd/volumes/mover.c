@@ -55,6 +55,8 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         note_loss(&r, r.volumes[i]);
         copies_want_steps(&r, r.volumes[i]);
         images_want_steps(&r, r.volumes[i]);
+        paths_want_steps(&r, r.volumes[i]);
+        identity_want_steps(&r, r.volumes[i]);
     }
     for (size_t i = 0; i < r.busy_count; i++)
         operation_want_steps(&r, r.busy[i]);
@@ -62,8 +64,10 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
 
     for (size_t i = 0; i < r.busy_count; i++)
         operation_advance(&r, r.busy[i]);
-    for (size_t i = 0; i < r.volume_count; i++)
+    for (size_t i = 0; i < r.volume_count; i++) {
         copies_advance(&r, r.volumes[i]);
+        identity_advance(&r, r.volumes[i]);
+    }
     automatic_run(&r);
     arena_deinit(&r.arena);
     m->wake_ms = MIN(m->wake_ms, retry_ms);

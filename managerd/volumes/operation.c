@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 #include "managerd/volumes/internal.h"
 
@@ -64,6 +65,7 @@ static void want_transfer(struct run *r, const Skep__Volume *v, Skep__VolumeStep
                            : SKEP__VOLUME_STEP__CONSISTENCY__LIVE;
     step.id = from.s;
     step.action = STEP_ACTION(SERVE);
+    step.expected = volume_expected(&r->arena, v);
     steps_want(r->m->steps, source->id, &step);
     step.id = to.s;
     step.action = STEP_ACTION(FETCH);
@@ -74,6 +76,7 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
 {
     const Skep__VolumeOperation *op = v->operation;
     Skep__VolumeStep step = SKEP__VOLUME_STEP__INIT;
+    Skep__VolumeMark of_copy = SKEP__VOLUME_MARK__INIT;
     struct key key = key_of(op, "to");
 
     step.volume = (char *)volume_name(v);
@@ -83,6 +86,10 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
     if (op->phase == VOLUME_PHASE(ACTIVATING)) {
         step.id = key.s;
         step.action = STEP_ACTION(ACTIVATE);
+        step.aside_id = op->aside_id;
+        step.expected = &of_copy;
+        if (copy_find(v, op->copy_id) != NULL)
+            of_copy.identity = copy_find(v, op->copy_id)->identity;
         steps_want(r->m->steps, op->target->node_id, &step);
         return;
     }
@@ -92,6 +99,17 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
 }
 
 /* ---- reasons to give up ---- */
+
+static bool is_any_misplaced(struct run *r, const Skep__Volume *v)
+{
+    const struct plan p = plan_gather(r->env, &r->arena, v);
+
+    for (size_t i = 0; i < p.volume_count; i++) {
+        if (plan_is_misplaced(r->env, p.volumes[i]))
+            return true;
+    }
+    return false;
+}
 
 static const char *node_trouble(struct run *r, const Skep__Volume *v)
 {
@@ -103,16 +121,19 @@ static const char *node_trouble(struct run *r, const Skep__Volume *v)
     /* While the tasks are down, a silent target is not waited for: they can run on the source. */
     if (node_is_lost(target) || (move && op->holds_tasks && !node_is_ready(target)))
         return arena_printf(&r->arena, "node %s was lost", op->target->hostname);
-    if (op->phase == VOLUME_PHASE(ACTIVATING))
+    /* From the end of the last pass on, the target has all the data. */
+    if (op->phase == VOLUME_PHASE(ACTIVATING) ||
+        (op->phase == VOLUME_PHASE(SYNCING) && operation_result(r->m, v)->done))
         return NULL;
     if (op->type == VOLUME_TYPE(FAILOVER))
-        return node_is_lost(source) || volume_is_missing(v)
+        return node_is_lost(source) || volume_is_missing(v) || op->forced
                    ? NULL
                    : arena_printf(&r->arena, "node %s is back, with newer data",
                                   op->source->hostname);
     if (node_is_lost(source))
         return arena_printf(&r->arena, "node %s was lost", op->source->hostname);
-    if (move && op->automatic && !op->holds_tasks && !node_is_drained(source))
+    if (move && op->automatic && !op->holds_tasks && !node_is_drained(source) &&
+        !is_any_misplaced(r, v))
         return arena_printf(&r->arena, "node %s is no longer drained", op->source->hostname);
     return NULL;
 }
@@ -184,54 +205,112 @@ static void give_up(struct run *r, Skep__Volume *draft, const char *error)
 {
     Skep__VolumeCopy *copy = copy_find(draft, draft->operation->copy_id);
 
+    const Skep__VolumeOperation *op = draft->operation;
+    const struct store *s = r->env->store;
+
     if (copy != NULL) {
-        copy->in_engine |= draft->operation->phase == VOLUME_PHASE(ACTIVATING);
+        copy->in_engine |= op->phase == VOLUME_PHASE(ACTIVATING) && op->aside_id[0] == '\0';
         copy->removing |= copy->role == VOLUME_ROLE(INCOMING);
     }
+    if (op->type == VOLUME_TYPE(MOVE) && level_of_cluster(s) >= LEVEL_5)
+        draft->returned = node_is_drained(store_node(s, op->source->node_id)) &&
+                          !volume_may_stay_behind(s, draft);
     end(r, draft, error);
+}
+
+/* Records that the operation's copy now has the volume's data. */
+static Skep__VolumeCopy *complete_copy(struct run *r, Skep__Volume *draft)
+{
+    const struct step_result *result = operation_result(r->m, draft);
+    Skep__VolumeCopy *copy = copy_find(draft, draft->operation->copy_id);
+    const Skep__Node *target = store_node(r->env->store, copy->host->node_id);
+
+    if (copy->role == VOLUME_ROLE(INCOMING))
+        copy->role = VOLUME_ROLE(MOVED_AWAY);
+    copy->absent = false;
+    copy->size_bytes = result->bytes_total;
+    /* The source's clock may be wrong. */
+    copy->taken_at = MIN(MAX(result->taken_at, draft->operation->started_at), r->env->wall_ns);
+    if (draft->mark != NULL && target != NULL && level_of_node(target) >= LEVEL_5) {
+        copy->identity = draft->mark->identity;
+        copy->generation = MAX(draft->mark->generation, draft->mark->wanted_generation);
+    }
+    return copy;
 }
 
 static void finish_refresh(struct run *r, Skep__Volume *draft)
 {
-    const struct step_result *result = operation_result(r->m, draft);
-    Skep__VolumeCopy *copy = copy_find(draft, draft->operation->copy_id);
+    Skep__VolumeCopy *copy = complete_copy(r, draft);
 
     for (size_t i = 0; i < draft->n_copies; i++) {
-        if (draft->copies[i]->role == VOLUME_ROLE(STANDBY) && draft->copies[i] != copy)
-            draft->copies[i]->removing = true;
+        Skep__VolumeCopy *other = draft->copies[i];
+
+        if (other->role == VOLUME_ROLE(STANDBY) && other != copy)
+            other->removing = true;
     }
     copy->role = VOLUME_ROLE(STANDBY);
-    copy->size_bytes = result->bytes_total;
-    /* The source's clock may be wrong. */
-    copy->taken_at = MIN(MAX(result->taken_at, draft->operation->started_at), r->env->wall_ns);
     end(r, draft, "");
+}
+
+/* The source has everything up to the move, so it is the best standby copy that there can be. */
+static void leave_after_move(struct run *r, Skep__Volume *draft)
+{
+    bool standby = volume_settings_of(r->env->store, draft).standby_ns > 0;
+
+    for (size_t i = 0; i < draft->n_copies; i++) {
+        Skep__VolumeCopy *older = draft->copies[i];
+
+        older->removing |= older->role == VOLUME_ROLE(MOVED_AWAY) &&
+                           strcmp(older->host->node_id, draft->holder->node_id) == 0;
+        if (older->role == VOLUME_ROLE(STANDBY))
+            older->role = VOLUME_ROLE(MOVED_AWAY);
+    }
+    volume_supersede(r->env, &r->arena, draft, draft)->role =
+        standby ? VOLUME_ROLE(STANDBY) : VOLUME_ROLE(MOVED_AWAY);
+}
+
+/* Whatever has writes that the chosen copy lacks must never be overwritten. */
+static void leave_after_failover(struct run *r, Skep__Volume *draft, const Skep__VolumeCopy *chosen)
+{
+    const Skep__VolumeOperation *op = draft->operation;
+    const Skep__Node *source = store_node(r->env->store, op->source->node_id);
+
+    for (size_t i = 0; i < draft->n_copies; i++) {
+        Skep__VolumeCopy *other = draft->copies[i];
+
+        if (other->role != VOLUME_ROLE(INCOMING) &&
+            (chosen->role == VOLUME_ROLE(SUPERSEDED) || other->taken_at > chosen->taken_at))
+            other->role = VOLUME_ROLE(SUPERSEDED);
+    }
+    /* On a single node, the inventory reports what was set aside. */
+    if (volume_is_missing(draft) || op->aside_id[0] != '\0')
+        return;
+    Skep__VolumeCopy *left = volume_supersede(r->env, &r->arena, draft, draft);
+    if (source != NULL && node_is_lost(source))
+        left->taken_at = source->status->since;
 }
 
 static void switch_holder(struct run *r, Skep__Volume *draft)
 {
     const Skep__VolumeOperation *op = draft->operation;
-    const Skep__Node *source = store_node(r->env->store, op->source->node_id);
-    bool move = op->type == VOLUME_TYPE(MOVE);
+    const Skep__VolumeCopy chosen = *copy_find(draft, op->copy_id);
 
+    volume_outrank(r->env, &r->arena, draft);
     draft_drop_copy(draft, op->copy_id);
-    for (size_t i = 0; move && i < draft->n_copies; i++) {
-        Skep__VolumeCopy *older = draft->copies[i];
-
-        older->removing |= older->role == VOLUME_ROLE(MOVED_AWAY) &&
-                           strcmp(older->host->node_id, op->source->node_id) == 0;
+    if (op->type == VOLUME_TYPE(MOVE))
+        leave_after_move(r, draft);
+    else
+        leave_after_failover(r, draft, &chosen);
+    if (draft->mark != NULL && op->type == VOLUME_TYPE(FAILOVER)) {
+        draft->mark->identity = chosen.identity;
+        draft->mark->generation = 0;
     }
-    if (!volume_is_missing(draft)) {
-        Skep__VolumeCopy *left = draft_add_copy(r->env, &r->arena, draft, op->source);
-
-        left->role = move ? VOLUME_ROLE(MOVED_AWAY) : VOLUME_ROLE(SUPERSEDED);
-        left->in_engine = true;
-        left->size_bytes = draft->size_bytes;
-        left->taken_at = !move && source != NULL && node_is_lost(source) ? source->status->since
-                                                                         : r->env->wall_ns;
-    }
+    if (draft->mark != NULL && chosen.identity[0] != '\0')
+        draft->mark->filled = false; /* not known until the target lists it */
     draft->holder = op->target;
     draft->seen_on = (char *)""; /* an inventory from before the switch says nothing about it */
-    draft->missing = false;
+    draft->missing = draft->returned = false;
+    draft->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
     draft->standby_error = (char *)"";
     end(r, draft, "");
 }
@@ -249,7 +328,7 @@ static void enter_next_phase(struct run *r, Skep__Volume *draft)
         return;
     }
     if (op->phase == VOLUME_PHASE(SYNCING))
-        draft->size_bytes = operation_result(r->m, draft)->bytes_total;
+        draft->size_bytes = complete_copy(r, draft)->size_bytes;
     op->holds_tasks = true;
     op->phase = op->phase == VOLUME_PHASE(COPYING) ? VOLUME_PHASE(STOPPING)
                 : op->phase == VOLUME_PHASE(STOPPING) && op->type == VOLUME_TYPE(MOVE)
@@ -267,6 +346,8 @@ static bool phase_is_done(struct run *r, const Skep__Volume *v)
         return operation_result(r->m, v)->done;
     if (op->type == VOLUME_TYPE(MOVE))
         return !run_in_use(r, v, op->source->node_id);
+    if (!node_is_lost(store_node(r->env->store, op->source->node_id)))
+        return in_the_way(v) == NULL && !run_in_use(r, v, op->source->node_id);
     const struct plan p = plan_gather(r->env, &r->arena, v);
 
     return in_the_way(v) == NULL && (volume_is_missing(v) || run_fenced(r, &p, 0));
@@ -295,7 +376,8 @@ void operation_advance(struct run *r, const Skep__Volume *v)
     bool has_images = error != NULL || images_ready(r, v, &error);
 
     run_memo(r, v)->awaits_images = done && !has_images && error == NULL;
-    done = done && has_images;
+    bool has_paths = error != NULL || paths_ready(r, v, &error);
+    done = done && has_images && has_paths;
     if (error == NULL && done && op->type == VOLUME_TYPE(MOVE) && !op->holds_tasks)
         error = plan_trouble(r, v);
     for (size_t i = 0; i < count && (done || error != NULL); i++) {

@@ -1,5 +1,6 @@
 #include "managerd/volumes/plan.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "managerd/store/levels.h"
@@ -20,7 +21,7 @@ static const Skep__VolumeCopy *find_role(const Skep__Volume *v, Skep__VolumeCopy
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
 
-        if (c->role == role && !c->removing &&
+        if (c->role == role && !c->removing && !c->absent &&
             (node_id == NULL || strcmp(c->host->node_id, node_id) == 0))
             return c;
     }
@@ -142,12 +143,42 @@ static bool may_stay_behind(const struct plan *p, size_t i)
     return i > 0 && volume_may_stay_behind(p->env->store, p->volumes[i]);
 }
 
-/* An empty volume, which is recorded as one byte, makes way. The agent checks that it still is. */
+/* Returns the volume of v's name that a replica has left on the node when it was scaled away, or
+ * NULL. It is set aside if v needs its place. */
+static const Skep__Volume *dormant_on(const struct store *s, const Skep__Volume *v,
+                                      const Skep__Node *node)
+{
+    const Skep__Volume *there = volume_on_node(s, volume_name(v), node->id);
+
+    return there != NULL && there != v && there->operation == NULL && volume_is_dormant(s, there)
+               ? there
+               : NULL;
+}
+
+/* An empty volume makes way. The agent checks that it still is. */
 static bool name_is_taken(const struct plan *p, size_t i, const Skep__Node *node)
 {
     const Skep__Volume *there = volume_on_node(p->env->store, volume_name(p->volumes[i]), node->id);
 
-    return there != NULL && (there->n_claims > 0 || there->size_bytes != 1);
+    return there != NULL && there != p->volumes[i] &&
+           dormant_on(p->env->store, p->volumes[i], node) == NULL &&
+           (there->n_claims > 0 || !volume_is_empty(there));
+}
+
+bool plan_is_misplaced(const struct core_env *env, const Skep__Volume *v)
+{
+    const Skep__Node *holder = store_node(env->store, v->holder->node_id);
+
+    for (size_t i = 0; holder != NULL && i < v->n_claims; i++) {
+        const Skep__Service *service = volume_claimant(env->store, v, v->claims[i]);
+
+        if (service == NULL)
+            continue;
+        struct matches x = matcher_of_service(env->matcher, service);
+        if (!matches_meet(&x, holder))
+            return !volume_may_stay_behind(env->store, v);
+    }
+    return false;
 }
 
 static int check_agent(const Skep__Node *node, struct err *e)
@@ -193,10 +224,12 @@ int plan_check_target(const struct plan *p, const Skep__Node *node, struct err *
     for (size_t i = 0; i < p->volume_count; i++) {
         const char *name = volume_name(p->volumes[i]);
 
-        if (p->volumes[i]->anonymous && level_of_node(node) < LEVEL_5)
-            return err_set(e, ERR_PRECONDITION,
-                           "the agent of node %s is too old to keep anonymous volumes; upgrade it",
-                           host);
+        if ((p->volumes[i]->anonymous || volume_mark_of(p->volumes[i]).identity[0] != '\0') &&
+            level_of_node(node) < LEVEL_5 && p->from == NULL)
+            return err_set(
+                e, ERR_PRECONDITION,
+                "the agent of node %s is too old to keep the identity of volumes; upgrade it",
+                host);
         if (name_is_taken(p, i, node) && !may_stay_behind(p, i))
             return err_set(e, ERR_EXISTS,
                            "node %s has another volume named %s; remove it with 'ctl volume rm "
@@ -236,7 +269,7 @@ static int check_movable(const struct plan *p, struct err *e)
     if (node_is_lost(source))
         return err_set(e, ERR_PRECONDITION, "volume %s is on node %s, which is down; %s",
                        volume_name(v), v->holder->hostname,
-                       volume_standby(v) != NULL
+                       volume_best_copy(p->env->store, v) != NULL
                            ? "start that node, or use the standby copy with 'ctl volume failover'"
                            : "start that node, or restore a backup");
     if (volume_is_missing(v))
@@ -281,24 +314,57 @@ int plan_move(struct plan *p, const Skep__Node *target, struct err *e)
     return 0;
 }
 
-int plan_failover(struct plan *p, struct err *e)
+/* Returns the copy of a further volume that belongs with p->from: on its node, and closest in time.
+ */
+static const Skep__VolumeCopy *copy_beside(const struct plan *p, const Skep__Volume *v)
+{
+    const Skep__VolumeCopy *best = NULL;
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *c = v->copies[i];
+
+        if (volume_copy_is_complete(c) && strcmp(c->host->node_id, p->from->host->node_id) == 0 &&
+            (c->role == VOLUME_ROLE(SUPERSEDED)) == (p->from->role == VOLUME_ROLE(SUPERSEDED)) &&
+            (best == NULL ||
+             llabs(c->taken_at - p->from->taken_at) < llabs(best->taken_at - p->from->taken_at)))
+            best = c;
+    }
+    return best;
+}
+
+static int choose_copy(struct plan *p, bool down, struct err *e)
 {
     const Skep__Volume *v = p->volumes[0];
-    const Skep__VolumeCopy *copy = volume_standby(v);
-    bool down = node_is_lost(store_node(p->env->store, v->holder->node_id));
-    int rc = check_idle(p, e);
 
-    if (rc < 0)
-        return rc;
+    p->from = volume_best_copy(p->env->store, v);
     if (!down && !volume_is_missing(v))
         return err_set(
             e, ERR_PRECONDITION,
             "volume %s is on node %s, which is not down; 'ctl volume move' loses no data",
             volume_name(v), v->holder->hostname);
-    if (copy == NULL)
+    if (p->from == NULL)
         return err_set(e, ERR_PRECONDITION,
                        "volume %s has no standby copy; start node %s, or restore a backup",
                        volume_name(v), v->holder->hostname);
+    if (p->from->role == VOLUME_ROLE(SUPERSEDED))
+        return err_set(
+            e, ERR_PRECONDITION,
+            "volume %s has no standby copy; add '--from %.12s' to use the superseded copy on %s",
+            volume_name(v), p->from->id, p->from->host->hostname);
+    return 0;
+}
+
+int plan_failover(struct plan *p, struct err *e)
+{
+    const Skep__Volume *v = p->volumes[0];
+    bool down = node_is_lost(store_node(p->env->store, v->holder->node_id));
+    int rc = check_idle(p, e);
+
+    if (rc == 0 && p->from == NULL)
+        rc = choose_copy(p, down, e);
+    if (rc < 0 || p->from == NULL)
+        return rc;
+    const Skep__VolumeCopy *copy = p->from;
     const Skep__Node *target = store_node(p->env->store, copy->host->node_id);
 
     if (node_is_lost(target))
@@ -308,7 +374,9 @@ int plan_failover(struct plan *p, struct err *e)
     for (size_t i = p->volume_count; i-- > 1;) {
         bool intact = !down && !volume_is_missing(p->volumes[i]); /* a move loses none of it */
 
-        if (!intact && find_role(p->volumes[i], VOLUME_ROLE(STANDBY), target->id) != NULL)
+        bool goes_back = !volume_is_missing(v) && strcmp(target->id, v->holder->node_id) != 0;
+
+        if ((!intact || goes_back) && copy_beside(p, p->volumes[i]) != NULL)
             continue;
         if (!intact && !may_stay_behind(p, i))
             return err_set(e, ERR_PRECONDITION,
@@ -374,9 +442,10 @@ int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
                 reasons = arena_printf(p->arena, "%s; %s", reasons, why.message);
             continue;
         }
-        size_t cost = strcmp(node->id, avoid) == 0       ? SIZE_MAX
-                      : strcmp(node->id, preferred) == 0 ? 0
-                                                         : 1 + count_tasks(s, node->id);
+        size_t cost = strcmp(node->id, avoid) == 0                 ? SIZE_MAX
+                      : strcmp(node->id, preferred) == 0           ? 0
+                      : dormant_on(s, p->volumes[0], node) != NULL ? SIZE_MAX - 1
+                                                                   : 1 + count_tasks(s, node->id);
 
         if (best == NULL || cost < best_cost) {
             best = node;
@@ -399,17 +468,48 @@ static const Skep__VolumeCopy *take_copy(const struct plan *p, Skep__Volume *dra
 {
     const Skep__VolumeCopy *copy = find_role(draft, VOLUME_ROLE(STANDBY), p->target->id);
 
-    if (copy == NULL && op->type == VOLUME_TYPE(MOVE))
+    if (op->type == VOLUME_TYPE(FAILOVER))
+        return strcmp(draft->id, p->volumes[0]->id) == 0 ? p->from : copy_beside(p, draft);
+    if (copy == NULL)
         copy = find_role(draft, VOLUME_ROLE(MOVED_AWAY), p->target->id);
     if (copy == NULL)
         copy = find_role(draft, VOLUME_ROLE(INCOMING), p->target->id);
     if (copy == NULL)
-        copy = draft_add_copy(p->env, p->arena, draft, op->target);
+        copy = volume_add_copy(p->env, p->arena, draft, op->target);
     for (size_t i = 0; i < draft->n_copies; i++) {
         if (draft->copies[i]->role == VOLUME_ROLE(INCOMING) && draft->copies[i] != copy)
             draft->copies[i]->removing = true;
     }
     return copy;
+}
+
+static void absorb_dormant(const struct plan *p, const Skep__Volume *v, Skep__Volume *draft,
+                           struct store_tx *tx)
+{
+    const Skep__Volume *there = dormant_on(p->env->store, v, p->target);
+
+    if (there == NULL)
+        return;
+    (void)volume_supersede(p->env, p->arena, draft, there);
+    for (size_t i = 0; i < there->n_copies; i++) {
+        Skep__VolumeCopy *c = volume_add_copy(p->env, p->arena, draft, there->copies[i]->host);
+
+        *c = *there->copies[i];
+        c->removing |= c->role == VOLUME_ROLE(INCOMING);
+        c->role = VOLUME_ROLE(SUPERSEDED);
+    }
+    store_tx_remove(tx, SKEP__KIND__KIND_VOLUME, there->id, there->meta->version);
+}
+
+/* Each copy gets a later generation than the one before, so a holder that was set back is noticed.
+ * Attempts that fail do not add up: they would lift such a holder above its copy. */
+static void raise_generation(Skep__Volume *draft)
+{
+    for (size_t i = 0; draft->mark != NULL && i < draft->n_copies; i++) {
+        if (draft->copies[i]->role == VOLUME_ROLE(STANDBY))
+            draft->mark->wanted_generation =
+                MAX(draft->mark->wanted_generation, draft->copies[i]->generation + 1);
+    }
 }
 
 void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct store_tx *tx)
@@ -425,13 +525,19 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
         op.source = draft->holder;
         op.target = &target;
         op.started_at = p->env->wall_ns;
+        if (op.type == VOLUME_TYPE(FAILOVER))
+            volume_cancel_refresh(p->arena, draft);
         const Skep__VolumeCopy *copy = take_copy(p, draft, &op);
+        absorb_dormant(p, p->volumes[i], draft, tx);
+        raise_generation(draft);
 
         op.copy_id = copy->id;
         if (op.type == VOLUME_TYPE(FAILOVER)) {
             op.phase = VOLUME_PHASE(STOPPING);
             op.taken_at = copy->taken_at;
         }
+        if (strcmp(target.node_id, draft->holder->node_id) == 0)
+            op.aside_id = arena_strdup(p->arena, id_from_prng(p->env->prng).s);
         draft->operation = &op;
         draft->drain_error = (char *)"";
         draft_commit(tx, draft);

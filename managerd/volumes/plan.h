@@ -26,6 +26,7 @@ struct plan {
     size_t service_count;
     bool too_many; /* `volumes` is incomplete */
     const Skep__Node *target;
+    const Skep__VolumeCopy *from; /* a failover takes this copy of the first volume */
 };
 
 struct plan plan_gather(const struct core_env *env, struct arena *a, const Skep__Volume *v);
@@ -33,7 +34,11 @@ struct plan plan_gather(const struct core_env *env, struct arena *a, const Skep_
 /* Set the target if the operation is possible, and drop the volumes that stay behind: those with
  * policy fresh that cannot come along. */
 int plan_move(struct plan *p, const Skep__Node *target, struct err *e) MUST_CHECK;
+/* Takes p->from if the caller has set it, whatever the state of the holder, and else the best copy.
+ */
 int plan_failover(struct plan *p, struct err *e) MUST_CHECK;
+/* Tells whether the constraints of a service that waits for the volume exclude its holder. */
+bool plan_is_misplaced(const struct core_env *env, const Skep__Volume *v);
 /* Checks only that the node can take the volumes and run their services. */
 int plan_check_target(const struct plan *p, const Skep__Node *node, struct err *e) MUST_CHECK;
 /* Chooses a node that passes plan_check_target(): the one with the standby copies, or else the one

@@ -239,6 +239,7 @@ static void set_aside(struct disks *d, size_t host, struct job *j)
     }
     rename_folder(volume, j->step->copy_id, true);
     volume->complete = true;
+    volume->data.read_at = INT64_MAX; /* it has every write that was made there */
 }
 
 static void remove_copy(struct disks *d, struct host *h, const char *id)

@@ -224,9 +224,10 @@ START_TEST(wait_says_where_the_volume_is)
 {
     static const char *const cases[][3] = {
         { "status.state=NODE_DOWN", "on n1, which is down", "status.state=NODE_READY" },
-        { "spec.availability=AVAILABILITY_PAUSE", "on n1, which is paused",
-          "spec.availability=AVAILABILITY_ACTIVE" },
-        { "description.disk_full=/", "cannot run the task (disk full", "description.disk_full=" },
+        { "spec.availability=AVAILABILITY_DRAIN", "on n1, which is drained",
+          "spec.availability=AVAILABILITY_PAUSE" },
+        { "status.state=NODE_DOWN description.disk_full=/", "on n1, which is down",
+          "status.state=NODE_READY" },
     };
 
     start("db", "data", "");
@@ -234,7 +235,8 @@ START_TEST(wait_says_where_the_volume_is)
     replace("db-1", "next");
     ck_assert_str_eq(node_of("next"), "");
     ck_assert_has(error_of("next"), cases[_i][1]);
-    ck_assert_has(error_of("next"), "ctl volume release data@n1");
+    ck_assert_int_eq(strstr(error_of("next"), "ctl volume release data@n1") != NULL,
+                     strstr(cases[_i][1], "down") != NULL);
     rig.now_ms += 60000;
     edit(KIND(NODE), "n1", cases[_i][2]);
     ck_assert_str_eq(node_of("next"), "n1");

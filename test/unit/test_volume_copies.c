@@ -423,7 +423,7 @@ START_TEST(the_sending_program_sees_only_the_volume_and_cannot_change_it)
     a.options.rsync = "/usr/probe";
     restart(&a);
     (void)volumes_start(a.volumes, &(struct volumes_request){ VOLUMES_SNAPSHOT, "db", "tmp-1", NULL,
-                                                              on_failure, NULL });
+                                                              .done = on_failure });
     error[0] = '\0';
     while (error[0] == '\0')
         turn();
@@ -559,7 +559,7 @@ static char *run_job(struct host *h, enum volumes_action action, const char *des
     char *path = NULL;
 
     (void)volumes_start(h->volumes, &(struct volumes_request){ action, "db", "tmp-1", description,
-                                                               on_result, &path });
+                                                               .done = on_result, .ctx = &path });
     while (path == NULL)
         turn();
     return path;
@@ -573,8 +573,9 @@ START_TEST(the_next_agent_resumes_a_container_and_removes_temporary_copies)
     if (pid == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
         a.options.loop = loop_new(&e);
-        (void)volumes_start(volumes_new(&a.options, &e),
-                            &(struct volumes_request){ VOLUMES_SNAPSHOT, "db", "tmp-1", 0, 0, 0 });
+        (void)volumes_start(
+            volumes_new(&a.options, &e),
+            &(struct volumes_request){ VOLUMES_SNAPSHOT, "db", .copy_id = "tmp-1" });
         _exit(loop_run(a.options.loop, &e));
     }
     wait_for_requests(&a, LIST, 2);

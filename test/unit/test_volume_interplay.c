@@ -253,10 +253,10 @@ static void scale(const char *name, uint64_t replicas)
 
 START_TEST(a_sidecar_finds_an_owner_whose_first_slot_is_gone)
 {
-    create("vpn", DATA "keys{{.Task.Slot}}");
+    create("vpn", "volume_policy=VOLUME_POLICY_FRESH" DATA "keys{{.Task.Slot}}");
     scale("vpn", 2);
     lose("n0");
-    run_ms(30 * 1000);
+    run_ms(1000);
     scale("vpn", 1);
     create("db", "task.network_of=vpn" DATA "data");
     run_ms(3000);

@@ -322,14 +322,14 @@ START_TEST(the_policy_fails_over_but_not_after_a_short_outage)
     create("db", "volume_standby=5s" FAILOVER DATA "data");
     run_ms(20 * 1000);
     lose("n0");
-    run_ms(10 * 1000);
+    run_ms(100 * 1000);
     world_node_connect(w, "n0", true);
     settle(20 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
     const char *second = standby_node();
 
     lose("n0");
-    run_ms(20 * 1000);
+    run_ms(130 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), second);
 }
 END_TEST

@@ -334,7 +334,8 @@ json_t *ui_volume_row(const Skep__Volume *v)
             add_text(services, v->claims[i]->service);
     }
     for (size_t i = 0; i < v->n_copies; i++) {
-        if (v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__STANDBY && !v->copies[i]->removing)
+        if (v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__STANDBY && !v->copies[i]->removing &&
+            !v->copies[i]->absent)
             standby = v->copies[i];
     }
     set_text(row, "holder", v->holder->node_id);

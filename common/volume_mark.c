@@ -1,0 +1,33 @@
+#include "common/volume_mark.h"
+
+#include <string.h>
+
+Skep__VolumeLoss volume_mark_compare(const Skep__VolumeMark *expected, const Skep__FoundMark *found)
+{
+    if (found == NULL)
+        return SKEP__VOLUME_LOSS__LOSS_REMOVED;
+    if (expected == NULL || expected->identity[0] == '\0')
+        return SKEP__VOLUME_LOSS__LOSS_NONE;
+    if (found->unreadable)
+        return SKEP__VOLUME_LOSS__LOSS_UNREADABLE;
+    if (strcmp(found->identity, expected->identity) != 0)
+        return SKEP__VOLUME_LOSS__LOSS_OTHER;
+    if (found->generation < expected->generation)
+        return SKEP__VOLUME_LOSS__LOSS_OLDER;
+    /* A program may empty its volume. That is suspect only if the folder itself is another one, as
+     * under a disk that is not mounted, or if a copy with the files is at stake. */
+    if (found->empty && expected->filled && (found->other_folder || expected->has_copy))
+        return SKEP__VOLUME_LOSS__LOSS_EMPTY;
+    return SKEP__VOLUME_LOSS__LOSS_NONE;
+}
+
+const char *volume_loss_text(Skep__VolumeLoss loss)
+{
+    if (loss == SKEP__VOLUME_LOSS__LOSS_UNREADABLE)
+        return "cannot be read on";
+    if (loss == SKEP__VOLUME_LOSS__LOSS_OTHER)
+        return "was replaced by another volume on";
+    if (loss == SKEP__VOLUME_LOSS__LOSS_OLDER)
+        return "was set back to an earlier state on";
+    return loss == SKEP__VOLUME_LOSS__LOSS_EMPTY ? "has lost its files on" : "was removed from";
+}

@@ -1,0 +1,74 @@
+#!/bin/bash
+# No task starts on other data than its own, no copy is overwritten by it, and every copy can be used.
+# lab: own
+# seconds: 400
+# shellcheck disable=SC2016 # the container's shell expands these
+. "$(dirname "$0")/lib/test.sh"
+volume=/var/lib/docker/volumes/data
+field() { ctl volume inspect --format "$1" data; }
+in_db() { ctl exec db.1 sh -c "$1" </dev/null; }
+# The engine refuses an exec during the pause of a refresh.
+put() { eventually 10 "the task writes $1" in_db "echo $1 >/d/row"; }
+holds() { [ "$(in_db 'cat /d/row')" = "$1" ]; }
+waits_with() { ctl service ps --no-trunc db --format '{{.CurrentState}} {{.Error}}' | head -n 1 | grep -E "^Pending.*$1"; }
+copy_holds() { ctl volume backup data - --from "$1" | tar xO data/row | grep -x "$2"; }
+superseded() { field '{{range .Copies}}{{.Role}} {{.Node}} {{.ID}}{{"\n"}}{{end}}' | awk -v n="$1" '$1 == "superseded" && $2 == n { id = $3 } END { print id; exit id == "" }'; }
+is_on() { [ "$(field '{{.Node}}')" = "$1" ] && holds "$2"; }
+# behind_its_back HOST LINE: changes the disk as between two boots.
+behind_its_back() {
+    lab stop "$1" agentd && lab stop "$1" dockerd && lab exec "$1" sh -ec "$2" && lab start "$1" >/dev/null
+}
+
+check "a cluster starts" lab up -m 1 -w 2 || finish
+ctl node update --availability pause w2 >/dev/null
+ctl service create -q --name db --init --constraint node.role==worker --mount src=data,dst=/d --volume-standby 2s \
+    busybox sh -c '[ -s /d/row ] || echo empty >/d/row; exec sleep 9999' >/dev/null 2>&1
+ctl node update --availability active w2 >/dev/null
+put one
+eventually 30 "the standby copy can be backed up" copy_holds w2 one
+says "the volume has an identity" '^[0-9a-z]{25}$' field '{{.Identity}}'
+
+behind_its_back w1 "mv $volume /var/lib/docker/unmounted"
+eventually 30 "a task waits for a volume that is gone, and names the copy" waits_with "removed from w1.*failover.*copy on w2"
+says_not "it does not recommend giving the data up" "release|restore" waits_with ""
+behind_its_back w1 "mkdir -p $volume/_data; echo other >$volume/_data/row"
+eventually 30 "it also waits if another volume has the name" waits_with "replaced by another volume on w1"
+check "the standby copy is untouched" copy_holds w2 one
+behind_its_back w1 "rm -r $volume; cp -a /var/lib/docker/unmounted $volume"
+eventually 30 "the task runs when its data is back" holds one
+
+for row in between two; do
+    put $row
+    eventually 30 "the copy is refreshed again" copy_holds w2 $row
+done
+behind_its_back w1 "rm -r $volume; mv /var/lib/docker/unmounted $volume"
+eventually 30 "a host that was set back to a snapshot is noticed" waits_with "earlier state on w1"
+check "the failover succeeds" ctl volume failover data
+eventually 30 "the task has the later data" is_on w2 two
+eventually 30 "the earlier data is kept as a copy" superseded w1
+eventually 30 "a superseded copy can be backed up" copy_holds "$(superseded w1)" one
+
+check "the volume is backed up" lab exec m1 ctl volume backup data /run/two.tar
+put three
+ctl service scale db=0 >/dev/null
+eventually 20 "the task has stopped" sh -c '[ -z "$(lab docker w2 ps -aq -f volume=data)" ]'
+refuses "a damaged archive replaces nothing" "restore failed" lab exec m1 sh -c 'head -c 2000 /run/two.tar | ctl volume restore --replace data -'
+check "a restore replaces the volume on its own node" lab exec m1 ctl volume restore --replace data /run/two.tar
+ctl service scale -d db=1 >/dev/null
+eventually 30 "the task has the restored data" is_on w2 two
+eventually 30 "the replaced data is kept" superseded w2
+check "an operator goes back to it" ctl volume failover data --from "$(superseded w2)"
+eventually 30 "the task has the replaced data again" is_on w2 three
+
+check "the managers are backed up" lab exec m1 ctl cluster backup /run/cluster.backup
+check "a changed constraint is rolled out" ctl service update -q --constraint-add node.hostname==w1 db
+eventually 10 "it has moved the volume" is_on w1 three
+says "the data that it left is the standby copy" "standby w2" field '{{range .Copies}}{{.Role}} {{.Node}} {{end}}'
+put four
+lab stop m1 agentd && lab kill m1 managerd
+check "the managers are restored from before the move" lab exec m1 sh -c \
+    'rm -rf /var/lib/skep/*; managerd restore /run/cluster.backup --state-dir /var/lib/skep --advertise 10.77.0.11:2377'
+lab start m1 >/dev/null
+eventually 60 "the claim finds its data on the other node" is_on w1 four
+lab down
+finish
