@@ -324,8 +324,16 @@ static int prune_copies(struct ctl *c, const Skep__Volume *v, struct strings *de
 
 static int prune_anonymous(struct ctl *c, const Skep__Volume *v, struct err *e)
 {
-    int rc = volume_check_unused(ctl_context(c), v, e);
+    struct volume_view view = { 0 };
+    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &view.services, e);
 
+    /* No task uses the former volume during `up -V`, but a rollback would return to it. */
+    for (size_t i = 0; rc == 0 && i < v->n_claims; i++) {
+        if (volume_view_has_claimant(&view, v, v->claims[i]->service))
+            return 0;
+    }
+    if (rc == 0)
+        rc = volume_check_unused(ctl_context(c), v, e);
     if (rc == -ERR_PRECONDITION)
         return 0; /* it is in use */
     if (rc == 0)

@@ -132,6 +132,18 @@ static bool is_left(struct pass *p, const Skep__ReplicaVolume *v)
     return v->generation != p->service->spec->task->volume_generation;
 }
 
+/* The engine refuses to delete a volume while the container of an ended task mounts it. */
+static void remove_former_users(struct pass *p, const Skep__ReplicaVolume *v)
+{
+    for (const struct slot *s = p->slots; s < p->slots + p->slot_count; s++) {
+        for (size_t i = 0; i + 1 < s->task_count; i++) {
+            if (anonymous_is_mounted(s->tasks[i], v->name) && !task_wanted(s->tasks[i]) &&
+                pass_room(p))
+                pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_REMOVE);
+        }
+    }
+}
+
 /* Drops the records of volumes that were left, but not while a rollback may still need them. The
  * volumes themselves stay. */
 static bool forget_left(struct pass *p, Skep__Service *service)
@@ -143,7 +155,9 @@ static bool forget_left(struct pass *p, Skep__Service *service)
         return false;
     Skep__ReplicaVolume **kept = arena_array(&p->o->scratch, before, sizeof(Skep__ReplicaVolume *));
     for (size_t i = 0; i < before; i++) {
-        if (!is_left(p, service->volumes[i]))
+        if (is_left(p, service->volumes[i]))
+            remove_former_users(p, service->volumes[i]);
+        else
             kept[count++] = service->volumes[i];
     }
     service->volumes = kept;

@@ -131,5 +131,11 @@ YAML
 refuses "a container fails to start three times" "unable to find user" compose up -d
 compose down -v >/dev/null
 same "its attempts leave no volumes behind" "" "$(for host in $(lab engines); do lab docker "$host" volume ls -q -f name=broken_; done)"
+
+dir=/run/compose-data/renewed
+echo 'services: {db: {image: busybox, init: true, command: sleep 999, volumes: [/data], deploy: {update_config: {monitor: 1h}}}}' | put compose.yaml
+check "an update with new volumes is monitored" eval 'compose up -d && compose up -d -V'
+same "a prune leaves the volume that a rollback needs" "" "$(ctl volume prune -f --anonymous 2>&1 | grep renewed_)"
+compose down >/dev/null && ctl volume prune -f --anonymous >/dev/null
 ctl image prune -af >/dev/null
 finish

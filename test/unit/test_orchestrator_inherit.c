@@ -172,6 +172,7 @@ START_TEST(a_rollback_does_not_return_to_a_forgotten_volume)
     update(FORCED, "renew_volumes=true");
     complete_update(old, SECOND);
     ck_assert_uint_eq(db()->n_volumes, 1);
+    ck_assert_ptr_null(store_task(w->store, old->id)); /* its container would block a prune */
     update("", "rollback=true");
     ck_assert_str_eq(inherited_volume(), SECOND);
 }
