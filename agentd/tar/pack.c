@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agentd/tar/pax.h"
 #include "agentd/tar/tar.h"
 #include "common/clock.h"
 #include "common/crc32c.h"
@@ -16,7 +17,8 @@ struct packer {
     struct archive *disk, *out;
     struct archive_entry_linkresolver *links;
     int fd;
-    bool failed; /* nothing more is written, not even the end marker */
+    bool failed;      /* nothing more is written, not even the end marker */
+    struct buf *held; /* if set, it takes the output */
     uint32_t crc;
     uint8_t *buffer; /* TAR_BUFFER_BYTES */
     size_t buffered;
@@ -50,6 +52,8 @@ static la_ssize_t on_write(struct archive *a, void *ctx, const void *data, size_
 
     if (p->failed)
         return -1;
+    if (p->held != NULL)
+        return buf_append(p->held, data, size) == 0 ? (la_ssize_t)size : -1;
     if (p->buffered == TAR_BUFFER_BYTES && !flush(p)) {
         archive_set_error(a, errno, "%s", strerror(errno));
         return -1;
@@ -122,6 +126,51 @@ static int add_content(struct packer *p, const char *name, la_int64_t total, str
     return add_hole(p, total - at) ? 0 : fail(p->out, name, e);
 }
 
+static bool name_large_acl_ids(struct archive_entry *entry)
+{
+    int type, permissions, tag, id;
+    const char *name;
+    bool ok = true;
+
+    if (archive_entry_acl_count(entry, ARCHIVE_ENTRY_ACL_TYPE_POSIX1E) == 0)
+        return true;
+    struct archive_entry *former = archive_entry_clone(entry);
+
+    archive_entry_acl_clear(entry);
+    (void)archive_entry_acl_reset(former, ARCHIVE_ENTRY_ACL_TYPE_POSIX1E);
+    while (ok && archive_entry_acl_next(former, ARCHIVE_ENTRY_ACL_TYPE_POSIX1E, &type, &permissions,
+                                        &tag, &id, &name) == ARCHIVE_OK) {
+        CLEANUP_FREE char *large = id < -1 ? xasprintf(TAR_ACL_ID_PREFIX "%u", (unsigned)id) : NULL;
+
+        ok = archive_entry_acl_add_entry(entry, type, permissions, tag, MAX(id, -1), large) ==
+             ARCHIVE_OK;
+    }
+    archive_entry_free(former);
+    return ok;
+}
+
+static bool add_header(struct packer *p, struct archive_entry *entry)
+{
+    CLEANUP_BUF struct buf header = BUF_INIT(PAX_HEADER_BYTES_MAX);
+
+    p->held = archive_entry_sparse_count(entry) > 0 ? &header : NULL;
+    /* In the C locale, names beyond ASCII cause a warning and are stored as they are. A UTF-8
+     * locale would have them normalized. */
+    int status = archive_write_header(p->out, entry);
+
+    p->held = NULL;
+    if (status < ARCHIVE_WARN || !pax_correct_sparse_name(&header))
+        return false;
+    for (size_t at = 0; at < header.size;) {
+        la_ssize_t n = on_write(p->out, p, header.data + at, header.size - at);
+
+        if (n < 0)
+            return false;
+        at += (size_t)n;
+    }
+    return true;
+}
+
 static int add_entry(struct packer *p, struct archive_entry *entry, struct err *e)
 {
     /* The paths begin with ".". */
@@ -136,9 +185,7 @@ static int add_entry(struct packer *p, struct archive_entry *entry, struct err *
     archive_entry_unset_ctime(entry);
     archive_entry_unset_birthtime(entry);
     archive_entry_linkify(p->links, &entry, &spare);
-    /* In the C locale, names beyond ASCII cause a warning and are stored as they are. A UTF-8
-     * locale would have them normalized. */
-    if (archive_write_header(p->out, entry) < ARCHIVE_WARN)
+    if (!name_large_acl_ids(entry) || !add_header(p, entry))
         return fail(p->out, name, e);
     int rc = archive_entry_size(entry) > 0 ? add_content(p, name, archive_entry_size(entry), e) : 0;
 

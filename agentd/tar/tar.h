@@ -21,6 +21,9 @@
 #define TAR_FIRST_ENTRY "skep-volume.json"
 #define TAR_DATA "data"
 #define TAR_LAST_ENTRY "skep-volume.end"
+/* libarchive holds the id of an ACL entry in an int. A larger one is stored as a name: this prefix
+ * and the number. */
+#define TAR_ACL_ID_PREFIX "id-"
 
 enum {
     TAR_FORMAT = 1,

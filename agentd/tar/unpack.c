@@ -9,7 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/tar/pax.h"
 #include "agentd/tar/tar.h"
+#include "agentd/tar/xattrs.h"
 #include "common/crc32c.h"
 #include "common/disk_room.h"
 #include "common/mem.h"
@@ -31,10 +33,25 @@ struct unpacker {
     size_t buffered; /* the last bytes that were read; `crc` covers all before them */
     uint32_t crc;
     la_int64_t total_bytes; /* read from fd */
+    bool in_header;
+    struct buf header;    /* of the current entry, as the archive has it */
+    la_int64_t header_at; /* where its next byte is in the archive */
     uint64_t size_bytes;
     uint64_t room_bytes;          /* may be written before the disk is measured again */
     struct timespec top_times[2]; /* libarchive sets those of an existing directory too early */
 };
+
+/* Saves the current header up to a position in the archive. */
+static void keep_header(struct unpacker *u, la_int64_t end)
+{
+    la_int64_t buffer_at = u->total_bytes - (la_int64_t)u->buffered;
+
+    /* A header that exceeds the limit has a long map of holes, which follows the names. */
+    if (u->in_header && u->header_at >= buffer_at && end > u->header_at &&
+        buf_append(&u->header, u->buffer + (u->header_at - buffer_at),
+                   (size_t)(end - u->header_at)) == 0)
+        u->header_at = end;
+}
 
 /* Keeps the last TAR_END_BYTES out of the checksum, because they may be the archive's end. */
 static la_ssize_t on_read(struct archive *a, void *ctx, const void **ret_data)
@@ -45,6 +62,7 @@ static la_ssize_t on_read(struct archive *a, void *ctx, const void **ret_data)
     if (u->buffered > TAR_END_BYTES) {
         size_t summed = u->buffered - TAR_END_BYTES;
 
+        keep_header(u, u->total_bytes - TAR_END_BYTES);
         u->crc = crc32c(u->crc, u->buffer, summed);
         memmove(u->buffer, u->buffer + summed, TAR_END_BYTES);
         u->buffered = TAR_END_BYTES;
@@ -128,9 +146,21 @@ static bool is_named(struct archive_entry *entry, const char *name)
 /* Names that are not UTF-8 cause a warning, and are read as they are. */
 static bool next_entry(struct unpacker *u, struct archive_entry **ret)
 {
+    buf_clear(&u->header);
+    u->header_at = (la_int64_t)pax_padded((size_t)archive_filter_bytes(u->in, 0));
+    u->in_header = true;
     int status = archive_read_next_header(u->in, ret);
 
-    return status == ARCHIVE_OK || status == ARCHIVE_WARN;
+    keep_header(u, archive_filter_bytes(u->in, 0));
+    u->in_header = false;
+    if (status != ARCHIVE_OK && status != ARCHIVE_WARN)
+        return false;
+    CLEANUP_FREE char *path = pax_sparse_path(&u->header);
+
+    if (path != NULL)
+        archive_entry_copy_pathname(*ret, path);
+    xattrs_drop_encoded(*ret);
+    return true;
 }
 
 static int read_description(struct unpacker *u, json_t **ret_labels, struct err *e)
@@ -296,6 +326,16 @@ static int unpack(struct unpacker *u, json_t **ret_labels, struct err *e)
     return rc;
 }
 
+static la_int64_t id_of_name(void *ctx, const char *name, la_int64_t id)
+{
+    const size_t size = strlen(TAR_ACL_ID_PREFIX);
+
+    (void)ctx;
+    return name != NULL && strncmp(name, TAR_ACL_ID_PREFIX, size) == 0
+               ? strtoll(name + size, NULL, 10)
+               : id;
+}
+
 int tar_unpack(const char *directory, int fd, struct tar_summary *ret, struct err *e)
 {
     if (directory != NULL && chdir(directory) < 0)
@@ -303,15 +343,20 @@ int tar_unpack(const char *directory, int fd, struct tar_summary *ret, struct er
     struct unpacker u = { .in = archive_read_new(),
                           .disk = directory != NULL ? archive_write_disk_new() : NULL,
                           .fd = fd,
+                          .header = BUF_INIT(PAX_HEADER_BYTES_MAX),
                           .buffer = xcalloc(1, TAR_END_BYTES + TAR_BUFFER_BYTES) };
     json_t *labels = NULL;
 
-    if (u.disk != NULL)
-        (void)archive_write_disk_set_options(u.disk, EXTRACT_FLAGS); /* cannot fail */
+    if (u.disk != NULL) { /* these cannot fail */
+        (void)archive_write_disk_set_options(u.disk, EXTRACT_FLAGS);
+        (void)archive_write_disk_set_user_lookup(u.disk, NULL, id_of_name, NULL);
+        (void)archive_write_disk_set_group_lookup(u.disk, NULL, id_of_name, NULL);
+    }
     int rc = unpack(&u, &labels, e);
 
     (void)archive_read_free(u.in);
     (void)archive_write_free(u.disk);
+    buf_deinit(&u.header);
     free(u.buffer);
     if (rc < 0)
         json_decref(labels);

@@ -3,6 +3,7 @@
 #include <archive_entry.h>
 #include <check.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sched.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -18,6 +19,7 @@
 #include "test/lib/tmpdir.h"
 
 static char *top;
+static char old_archive[PATH_MAX];
 static int archive_fd;
 static struct err e;
 
@@ -102,6 +104,59 @@ START_TEST(everything_about_a_file_survives)
        "find . -type f -size -2048k -print0 | sort -z | xargs -0 cksum; "
        "dd if=sparse bs=1M skip=500 count=1 status=none | cksum; }; "
        "(show from) >a; (show to) >b; diff -a a b >&2; [ $(du -sk to | cut -f1) -lt 2048 ]");
+}
+END_TEST
+
+/* test/data/v3/odd-names.tar.gz is what skep-tar 0.3.0 made of these files. The headers of many
+ * files cross the borders between two reads. */
+#define ODD_NAMES                                                                                  \
+    "cd from; long=$(printf '\\303\\251%.0s' {1..90}); plain=$(printf %0200d 0); "                 \
+    "mkdir $long $plain; truncate -s 1M $long/holes; "                                             \
+    "for f in $long-{1..200} $long/x $plain/$plain; do truncate -s 64K $f; echo $f >>$f; done; "   \
+    "ln $long/x $long/link; touch notes big; setfattr -n 'user.my note' -v $(printf %03000d 1) "   \
+    "big; "                                                                                        \
+    "for n in 'a b' a%20b c%20d e=f $'\\303\\251' plain; do setfattr -n \"user.$n\" -v x notes; "  \
+    "done"
+
+static void expect_same_files(void)
+{
+    sh("diff -r from to >&2; [ $(du -sk to | cut -f1) -lt 2048 ]; "
+       "show() { cd $1; find . | sort | xargs getfattr -d -m - -e hex; }; "
+       "diff -a <(show from) <(show to) >&2");
+}
+
+START_TEST(odd_names_of_sparse_files_and_attributes_survive)
+{
+    CLEANUP_FREE char *gnu_tar = xasprintf(
+        "rm -r to; tar -xf /proc/$PPID/fd/%d --warning=none data; mv data to; diff -r from to >&2",
+        archive_fd);
+
+    sh(ODD_NAMES);
+    ck_assert_int_lt(pack(), 1 << 20);
+    ck_assert_msg(unpack("to") == 0, "%s", e.message);
+    expect_same_files();
+    sh(gnu_tar);
+}
+END_TEST
+
+START_TEST(odd_names_in_an_archive_of_0_3_0_are_restored)
+{
+    CLEANUP_FREE char *load = xasprintf("zcat '%s' >/proc/$PPID/fd/%d", old_archive, archive_fd);
+
+    sh(ODD_NAMES);
+    sh(load);
+    ck_assert_msg(unpack("to") == 0, "%s", e.message);
+    expect_same_files();
+}
+END_TEST
+
+START_TEST(large_ids_in_acls_survive)
+{
+    sh("cd from; touch file; mkdir dir; setfacl -m d:u:4000000000:rx dir; "
+       "setfacl -m u:0:x,u:3000000000:r,u:3000000001:rw,g:4294967294:r file dir");
+    (void)pack();
+    ck_assert_msg(unpack("to") == 0, "%s", e.message);
+    expect_same_files();
 }
 END_TEST
 
@@ -211,10 +266,15 @@ int main(void)
     Suite *suite = suite_create("tar");
     TCase *tc = tcase_create("tar");
 
+    if (realpath("test/data/v3/odd-names.tar.gz", old_archive) == NULL)
+        perror("test/data/v3/odd-names.tar.gz");
     tcase_set_timeout(tc, 300);
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, everything_about_a_file_survives);
     tcase_add_test(tc, an_archive_is_refused_wherever_it_is_cut);
+    tcase_add_test(tc, odd_names_of_sparse_files_and_attributes_survive);
+    tcase_add_test(tc, odd_names_in_an_archive_of_0_3_0_are_restored);
+    tcase_add_test(tc, large_ids_in_acls_survive);
     tcase_add_test(tc, damage_is_found);
     tcase_add_test(tc, a_full_disk_is_named);
     tcase_add_test(tc, a_restore_leaves_space_for_the_tasks_of_its_host);
