@@ -14,7 +14,7 @@ const struct flag node_update_flags[] = {
     FLAG_PROGRESS,
     FLAG_QUIET,
     STR("role", 0, NULL, NULL, "Role of the node (\"worker\", \"manager\")", "worker|manager"),
-    BOOL("wait", 0, "Show the progress of a drain, and return when the node is empty"),
+    BOOL("wait", 0, "Show the progress of a drain, and return when the node is empty and the moved tasks run"),
     OPT("wait-timeout", FLAG_DURATION, NULL, "Stop waiting for the drain after this time, exit with 1 " NS_UNITS),
     END,
 };

@@ -7,12 +7,14 @@
 #include "ctl/ops/drain.h"
 #include "ctl/show/screen.h"
 
-enum { LOOK_MS = 500, OUTAGE_MS = 60 * 1000, WAITING = -1 };
+enum { LOOK_MS = 500, OUTAGE_MS = 60 * 1000, FAILED_MOVES_MAX = 4, WAITING = -1 };
 
 struct follower {
     struct ctl *c;
     const char *node_ref;
     struct screen screen;
+    bool timed_out; /* --wait-timeout is over, so this look is the last */
+    bool empty;
     json_t *reported; /* the last status that --progress=json printed */
 };
 
@@ -83,9 +85,12 @@ static int conclude(struct ctl *c, const struct drain_status *d)
         if (item->kind == DRAIN_UNPLACED)
             (void)fprintf(c->err, "Warning: %s has stopped, and its replacement waits: %s\n",
                           item->name, item->text);
+        else if (item->kind == DRAIN_FAILED)
+            status = ctl_fail(c, "%s has left node %s, but does not run: %s", item->name, node,
+                              item->text);
         else if (item->kind == DRAIN_LEFT_VOLUME)
             status = ctl_fail(c, "volume %s stays on node %s: %s", item->name, node, item->text);
-        else
+        else if (item->kind == DRAIN_VOLUME)
             status = ctl_fail(
                 c,
                 "the deadline has passed, and volume %s has not left node %s yet: %s\nIts move "
@@ -102,6 +107,36 @@ static int conclude(struct ctl *c, const struct drain_status *d)
     else if (status == 0 && !flags_bool(c->flags, "quiet"))
         (void)fprintf(c->out, "Node %s is empty.\n", node);
     return status;
+}
+
+/* The leader repeats a failed move without end, so a wait without a time limit has to give up. */
+static int wait_unless_moves_fail(struct ctl *c, const struct drain_status *d)
+{
+    const char *node = node_name(d->node);
+
+    if (flags_duration(c->flags, "wait-timeout") > 0 || flags_given(c->flags, "deadline"))
+        return WAITING;
+    for (size_t i = 0; i < d->item_count; i++) {
+        const Skep__VolumeOperation *move = d->items[i].failed_move;
+
+        if (move != NULL && move->failures + 1 >= FAILED_MOVES_MAX && move->ended_at > c->now_ns)
+            return ctl_fail(
+                c,
+                "volume %s has failed to leave node %s %u times: %s\nThe drain keeps trying. Keep "
+                "the host running until 'ctl node update --wait %s' succeeds.",
+                d->items[i].name, node, move->failures + 1, move->error, node);
+    }
+    return WAITING;
+}
+
+static void list_remaining(struct ctl *c, const struct drain_status *d)
+{
+    char id[PROGRESS_ID_MAX];
+
+    for (size_t i = 0; i < d->item_count; i++) {
+        line_id(&d->items[i], id);
+        (void)fprintf(c->err, "%s: %s\n", id, d->items[i].text);
+    }
 }
 
 /* Sets *ret_status to the exit status, or to WAITING. */
@@ -124,11 +159,14 @@ static int look(struct follower *f, int *ret_status, struct err *e)
     /* A later wait has no deadline to end it: it is the way to wait for the remaining volumes. */
     bool overdue = flags_given(f->c->flags, "deadline") && d.node->drain_deadline != 0 &&
                    clock_wall_ns() >= d.node->drain_deadline;
+    bool waits = d.counts[DRAIN_TASK] > 0 ||
+                 (d.counts[DRAIN_VOLUME] > 0 ? !overdue : d.counts[DRAIN_STARTING] > 0);
 
     show(f, &d);
-    *ret_status = d.counts[DRAIN_TASK] > 0 || (d.counts[DRAIN_VOLUME] > 0 && !overdue)
-                      ? WAITING
-                      : conclude(f->c, &d);
+    *ret_status = waits ? wait_unless_moves_fail(f->c, &d) : conclude(f->c, &d);
+    if (waits && f->timed_out && f->screen.quiet)
+        list_remaining(f->c, &d);
+    f->empty = d.counts[DRAIN_TASK] + d.counts[DRAIN_VOLUME] + d.counts[DRAIN_LEFT_VOLUME] == 0;
     return 0;
 }
 
@@ -141,6 +179,8 @@ static int follow(struct follower *f, struct err *e)
 
     client_catch_interrupt(client, false);
     for (;;) {
+        f->timed_out = timeout_ns > 0 &&
+                       client_now_ms(client) - began_ms >= (uint64_t)(timeout_ns / TEXT_NS_PER_MS);
         int status = WAITING, rc = look(f, &status, e);
         uint64_t now_ms = client_now_ms(client);
 
@@ -150,10 +190,13 @@ static int follow(struct follower *f, struct err *e)
             heard_ms = now_ms;
         else if (rc == -ERR_CANCELED || rc == -ERR_NOT_FOUND || now_ms - heard_ms > OUTAGE_MS)
             return rc;
-        if (timeout_ns > 0 && now_ms - began_ms >= (uint64_t)(timeout_ns / TEXT_NS_PER_MS)) {
+        if (f->timed_out) {
             report_outcome(f->c, NULL, OUTCOME_TIMED_OUT);
-            return err_set(e, ERR_TIMEOUT, "node %s is not empty at the end of --wait-timeout",
-                           f->node_ref);
+            return err_set(
+                e, ERR_TIMEOUT,
+                f->empty ? "not all tasks that have left node %s run at the end of --wait-timeout"
+                         : "node %s is not empty at the end of --wait-timeout",
+                f->node_ref);
         }
         rc = client_sleep(client, LOOK_MS, e);
         if (rc < 0)

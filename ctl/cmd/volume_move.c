@@ -5,21 +5,24 @@
 #include "common/level.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/arrival.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/screen.h"
 #include "proto/volume_moves.pb-c.h"
 
 #define PHASE(name) SKEP__VOLUME_OPERATION__PHASE__##name
 
-enum { LOOK_MS = 200, OUTAGE_MS = 60 * 1000, BAR_STEPS = 20 };
+enum { LOOK_MS = 200, TASKS_LOOK_MS = 500, OUTAGE_MS = 60 * 1000, BAR_STEPS = 20 };
 
 struct follower {
     struct ctl *c;
     struct screen screen;
     const Skep__Volume *volume;             /* as it was at the start */
     const Skep__VolumeOperation *operation; /* likewise */
-    bool ended;
-    const char *error; /* of the operation, once it has ended */
+    bool ended;                             /* the operation */
+    bool finished;                          /* the wait, which includes the start of the tasks */
+    int tasks_status;                       /* the exit status that they call for */
+    const char *error;                      /* of the operation, once it has ended */
 };
 
 static const char *name_of(const Skep__Volume *v)
@@ -104,10 +107,48 @@ static int look(struct follower *f, struct err *e)
         f->error = arena_strdup(&f->c->arena, p->volume->last_move->error);
     else if (strcmp(host_of(p->volume->holder), host_of(f->operation->target)) != 0)
         f->error = "another move has followed it";
+    f->finished = f->error[0] != '\0';
     return 0;
 }
 
-/* Waits for the end of the operation, through changes of the leader. */
+/* Looks at the replicas of all volumes that the operation has moved. */
+static int look_at_tasks(struct follower *f, struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct context context = *ctl_context(f->c);
+    struct objects services = { 0 }, volumes = { 0 };
+    struct arrivals moved = { 0 };
+
+    context.arena = &a;
+    int rc = object_list(&context, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+
+    if (rc == 0)
+        rc = object_list(&context, SKEP__KIND__KIND_VOLUME, NULL, &volumes, e);
+    for (size_t i = 0; rc == 0 && i < volumes.count; i++) {
+        const Skep__Volume *v = volumes.items[i]->volume;
+
+        if (v != NULL && is_ours(f, v->last_move))
+            arrivals_add_volume(&a, &moved, &services, v);
+    }
+    if (rc == 0)
+        rc = arrivals_look(&context, &moved, e);
+    if (rc < 0)
+        return rc;
+    f->finished = true;
+    for (size_t i = 0; i < moved.count; i++) {
+        screen_say(&f->screen, moved.items[i].name, "%s", moved.items[i].text);
+        f->finished &= moved.items[i].state != ARRIVAL_STARTING;
+    }
+    for (size_t i = 0; f->finished && i < moved.count; i++) {
+        if (moved.items[i].state == ARRIVAL_FAILED)
+            f->tasks_status =
+                ctl_fail(f->c, "%s has moved to node %s, but does not run: %s", moved.items[i].name,
+                         host_of(f->operation->target), moved.items[i].text);
+    }
+    return 0;
+}
+
+/* Waits for the end of the operation and the start of its tasks, through changes of the leader. */
 static int follow(struct follower *f, struct err *e)
 {
     struct client *client = f->c->client;
@@ -116,16 +157,16 @@ static int follow(struct follower *f, struct err *e)
     (void)fflush(f->c->out);
     client_catch_interrupt(client, false);
     for (;;) {
-        int rc = look(f, e);
+        int rc = f->ended ? look_at_tasks(f, e) : look(f, e);
 
-        if (f->ended)
+        if (f->finished)
             return 0;
         if (rc == 0)
             heard_ms = client_now_ms(client);
         else if (rc == -ERR_CANCELED || rc == -ERR_NOT_FOUND ||
                  client_now_ms(client) - heard_ms > OUTAGE_MS)
             return rc;
-        rc = client_sleep(client, LOOK_MS, e);
+        rc = client_sleep(client, f->ended ? TASKS_LOOK_MS : LOOK_MS, e);
         if (rc < 0)
             return rc;
     }
@@ -212,7 +253,7 @@ static int run(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
         return 0;
     rc = follow(&f, &e);
     if (rc == 0)
-        return conclude(&f, cancel);
+        return conclude(&f, cancel) != 0 ? CMD_EXIT_FAILED : f.tasks_status;
     (void)fprintf(c->out,
                   "Operation continuing in background.\n"
                   "Use `ctl volume inspect %s` to check progress.\n",

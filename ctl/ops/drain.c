@@ -5,6 +5,7 @@
 
 #include "common/text.h"
 #include "ctl/json/json.h"
+#include "ctl/ops/arrival.h"
 #include "proto/volume_moves.pb-c.h"
 
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
@@ -16,12 +17,13 @@ struct survey {
     struct drain_status status;
     struct objects tasks, volumes, services;
     struct objects others; /* tasks of the same services, on any node, that are to run */
+    struct arrivals arrivals;
     bool down;
 };
 
 static void add(struct survey *s, enum drain_kind kind, const char *name, const char *text)
 {
-    s->status.items[s->status.item_count++] = (struct drain_item){ kind, name, text };
+    s->status.items[s->status.item_count++] = (struct drain_item){ kind, name, text, NULL };
     s->status.counts[kind]++;
 }
 
@@ -66,6 +68,15 @@ static const char *task_text(const struct survey *s, const Skep__Task *t, const 
     return "waiting for its turn";
 }
 
+static bool is_followed(const struct survey *s, const char *name)
+{
+    for (size_t i = 0; i < s->arrivals.count; i++) {
+        if (strcmp(s->arrivals.items[i].name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void add_task(struct survey *s, const Skep__Task *t)
 {
     const Skep__Service *service = objects_service(&s->services, t->service_id);
@@ -76,7 +87,7 @@ static void add_task(struct survey *s, const Skep__Task *t)
         name = arena_printf(s->c->arena, "%s.%" PRIu64, name, t->slot);
     if (!s->down && t->status->state >= STATE(ASSIGNED) && t->status->state <= STATE(RUNNING))
         add(s, DRAIN_TASK, name, task_text(s, t, next));
-    else if (next != NULL && next->status->state < STATE(ASSIGNED) &&
+    else if (!is_followed(s, name) && next != NULL && next->status->state < STATE(ASSIGNED) &&
              next->status->error[0] != '\0')
         add(s, DRAIN_UNPLACED, name, next->status->error);
 }
@@ -137,6 +148,12 @@ static const char *move_text(struct arena *a, const Skep__VolumeProgressResponse
                         text_format_bytes(total, (int64_t)p->bytes_total));
 }
 
+static void add_failed_move(struct survey *s, const char *name, const Skep__VolumeOperation *move)
+{
+    add(s, DRAIN_VOLUME, name, arena_printf(s->c->arena, "will try again after: %s", move->error));
+    s->status.items[s->status.item_count - 1].failed_move = move;
+}
+
 static int add_volume(struct survey *s, const Skep__Volume *listed, struct err *e)
 {
     Skep__VolumeProgressRequest body = SKEP__VOLUME_PROGRESS_REQUEST__INIT;
@@ -155,17 +172,19 @@ static int add_volume(struct survey *s, const Skep__Volume *listed, struct err *
     const Skep__VolumeProgressResponse *p = (const Skep__VolumeProgressResponse *)answer;
     const Skep__Volume *v = p->volume;
 
-    if (v == NULL || v->holder == NULL || strcmp(v->holder->node_id, s->status.node->id) != 0)
+    if (v == NULL || v->holder == NULL)
         return 0;
-    if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+    if (strcmp(v->holder->node_id, s->status.node->id) != 0) /* the next look follows its tasks */
+        add(s, DRAIN_VOLUME, name,
+            arena_printf(s->c->arena, "switching to %s", v->holder->hostname));
+    else if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
         add(s, DRAIN_VOLUME, name, move_text(s->c->arena, p));
     else if (!p->follows_drain)
         return 0;
     else if (s->down || v->drain_error[0] != '\0')
         add(s, DRAIN_LEFT_VOLUME, name, s->down ? "the node is down" : v->drain_error);
     else if (v->last_move != NULL && v->last_move->error[0] != '\0')
-        add(s, DRAIN_VOLUME, name,
-            arena_printf(s->c->arena, "will try again after: %s", v->last_move->error));
+        add_failed_move(s, name, v->last_move);
     else
         add(s, DRAIN_VOLUME, name, "waiting for its turn");
     return 0;
@@ -175,6 +194,51 @@ static bool is_on_node(const Skep__Volume *v, const Skep__Node *node)
 {
     return v != NULL && v->spec != NULL && v->spec->annotations != NULL && v->holder != NULL &&
            strcmp(v->holder->node_id, node->id) == 0;
+}
+
+/* ---- replicas that have left ---- */
+
+/* A replica that did not run here before the drain need not run after it. */
+static bool was_last_to_run(const struct survey *s, const Skep__Task *t)
+{
+    for (size_t i = 0; i < s->tasks.count; i++) {
+        const Skep__Task *other = s->tasks.items[i]->task;
+
+        if (other != NULL && other->slot == t->slot && other->attempt > t->attempt &&
+            strcmp(other->service_id, t->service_id) == 0)
+            return false;
+    }
+    return t->running_at != 0;
+}
+
+static int find_arrivals(struct survey *s, struct err *e)
+{
+    for (size_t i = 0; i < s->volumes.count; i++) {
+        const Skep__Volume *v = s->volumes.items[i]->volume;
+        const Skep__VolumeOperation *move = v != NULL ? v->last_move : NULL;
+
+        if (move != NULL && move->automatic && move->source != NULL &&
+            strcmp(move->source->node_id, s->status.node->id) == 0)
+            arrivals_add_volume(s->c->arena, &s->arrivals, &s->services, v);
+    }
+    for (size_t i = 0; i < s->tasks.count; i++) {
+        const Skep__Task *t = s->tasks.items[i]->task;
+
+        if (t != NULL && t->status != NULL && t->status->state == STATE(SHUTDOWN) &&
+            was_last_to_run(s, t))
+            arrivals_add_task(s->c->arena, &s->arrivals, &s->services, t);
+    }
+    return arrivals_look(s->c, &s->arrivals, e);
+}
+
+static void add_arrival(struct survey *s, const struct arrival *r)
+{
+    static const enum drain_kind kinds[] = { [ARRIVAL_STARTING] = DRAIN_STARTING,
+                                             [ARRIVAL_UNPLACED] = DRAIN_UNPLACED,
+                                             [ARRIVAL_FAILED] = DRAIN_FAILED };
+
+    if (r->state != ARRIVAL_DONE)
+        add(s, kinds[r->state], r->name, r->text);
 }
 
 /* ---- the whole ---- */
@@ -196,12 +260,17 @@ int drain_status_get(struct context *c, const char *node_ref, struct drain_statu
     rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &s.volumes, e);
     if (rc < 0 && rc != -ERR_UNSUPPORTED && rc != -ERR_INVALID) /* old managers know no volumes */
         return rc;
-    s.status.items =
-        arena_array(c->arena, s.tasks.count + s.volumes.count + 1, sizeof(struct drain_item));
+    rc = find_arrivals(&s, e);
+    if (rc < 0)
+        return rc;
+    s.status.items = arena_array(c->arena, s.tasks.count + s.volumes.count + s.arrivals.count + 1,
+                                 sizeof(struct drain_item));
     for (size_t i = 0; i < s.tasks.count; i++) {
         if (s.tasks.items[i]->task != NULL && s.tasks.items[i]->task->status != NULL)
             add_task(&s, s.tasks.items[i]->task);
     }
+    for (size_t i = 0; i < s.arrivals.count; i++)
+        add_arrival(&s, &s.arrivals.items[i]);
     for (size_t i = 0; i < s.volumes.count; i++) {
         const Skep__Volume *v = s.volumes.items[i]->volume;
 
@@ -215,8 +284,8 @@ int drain_status_get(struct context *c, const char *node_ref, struct drain_statu
 
 json_t *drain_status_json(const struct drain_status *d)
 {
-    static const char *const keys[DRAIN_KIND_COUNT] = { "Tasks", "Volumes", "LeftVolumes",
-                                                        "Unplaced" };
+    static const char *const keys[DRAIN_KIND_COUNT] = { "Tasks",    "Volumes",  "LeftVolumes",
+                                                        "Unplaced", "Starting", "Failed" };
     json_t *o = json_object();
 
     json_set_string(o, "Node", node_name(d->node));

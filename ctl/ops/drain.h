@@ -1,4 +1,5 @@
-/* Tells how far the drain of a node has come: which tasks and volumes are still there, and why. */
+/* Tells how far the drain of a node has come: which tasks and volumes are still there and why,
+ * and which replicas do not run elsewhere yet. */
 #ifndef SKEP_CTL_OPS_DRAIN_H
 #define SKEP_CTL_OPS_DRAIN_H
 
@@ -11,12 +12,15 @@ enum drain_kind {
     DRAIN_VOLUME,      /* is moving, or will */
     DRAIN_LEFT_VOLUME, /* should move and cannot */
     DRAIN_UNPLACED,    /* a replica that has left the node and finds no other */
+    DRAIN_STARTING,    /* a replica that has left the node and does not run yet */
+    DRAIN_FAILED,      /* a replica that has left the node and does not come to run */
     DRAIN_KIND_COUNT,
 };
 
 struct drain_item {
     enum drain_kind kind;
     const char *name, *text;
+    const Skep__VolumeOperation *failed_move; /* of a volume that waits for its next attempt */
 };
 
 struct drain_status {

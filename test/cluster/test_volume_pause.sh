@@ -43,7 +43,8 @@ check "the worker stays a member while its agent is away" ctl swarm update --dis
 echo "  engine $(lab docker w1 info --format '{{.ServerVersion}}, cgroup v{{.CgroupVersion}}')"
 check "an rsync that can stall" lab exec w1 sh -ec 'mkdir -p /run/slow/bin; cd /run/slow/bin; cp /usr/bin/rsync real-rsync
     echo "$0" >rsync; chmod +x rsync; mount -t overlay -o lowerdir=/run/slow:/usr none /usr' "$SLOW_RSYNC"
-check "a task that fails with its first failed check" ctl service create -d --name db --constraint node.hostname==w1 \
+check "a task that fails with its first failed check" ctl service create -d --no-resolve-image --name db \
+    --constraint node.hostname==w1 \
     --mount src=db,dst=/data --restart-delay 0s --stop-grace-period 3s --health-cmd 'test -e /data/well' --health-interval 500ms \
     --health-retries 1 --health-start-period 1h --ready-cmd true --ready-interval 1s --ready-timeout 60s --ready-retries 1 \
     busybox sh -c "$TASK"
