@@ -30,7 +30,7 @@ same "it is the same container" "$container" "$(task_on paused w1)"
 check "agentd dies" lab kill w1 agentd
 lab docker w1 pause "$container" >/dev/null 2>&1
 check "while the container is paused" state_is paused
-check "and recorded" lab exec w1 touch "/var/lib/skep/volume-jobs/paused/$container"
+check "and recorded" lab exec w1 install -D /dev/null "/var/lib/skep/volume-jobs/paused/$container"
 check "agentd starts again" lab start w1 agentd
 eventually 30 "it resumes the container" state_is running
 eventually 60 "all nodes are ready" all_ready 3
