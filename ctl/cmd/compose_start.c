@@ -106,6 +106,7 @@ static int start_services(struct ctl *c, const struct deployed *d, bool restart,
                                     .verify = !restart && flags_bool(c->flags, "wait"),
                                     .kills = kill_ms != UINT64_MAX,
                                     .kill_ms = kill_ms,
+                                    .only_starts = true,
                                     .timeout_s = flags_u64(c->flags, "wait-timeout") };
     int exit_code = 0;
 

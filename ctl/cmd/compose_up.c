@@ -63,13 +63,16 @@ static int apply_scale(struct ctl *c, const struct up *u, const char *text, stru
     return 0;
 }
 
-static void force_dependencies(struct up *u, const struct strings *named)
+static void force_services(struct up *u, const struct strings *named)
 {
-    for (size_t i = 0; named->count > 0 && i < u->project.service_count; i++) {
-        const struct project_service *s = &u->project.services[i];
+    struct ctl *c = u->project.ctl;
 
-        if (!strings_has(named, s->name))
-            strings_add(&u->project.ctl->arena, &u->deployment.forced, s->cluster_name);
+    for (size_t i = 0; i < u->project.service_count; i++) {
+        const struct project_service *s = &u->project.services[i];
+        bool is_dependency = named->count > 0 && !strings_has(named, s->name);
+
+        if (flags_bool(c->flags, is_dependency ? "always-recreate-deps" : "force-recreate"))
+            strings_add(&c->arena, &u->deployment.forced, s->cluster_name);
     }
 }
 
@@ -93,8 +96,8 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
         if (up_spec(u, name) == NULL)
             rc = err_set(e, ERR_NOT_FOUND, "--attach: no such service: %.60s", name);
     }
-    if (rc == 0 && flags_bool(c->flags, "always-recreate-deps"))
-        force_dependencies(u, &o.services);
+    if (rc == 0)
+        force_services(u, &o.services);
     for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "scale"); i++)
         rc = apply_scale(c, u, flags_list_at(c->flags, "scale", i), e);
     if (rc == 0)
@@ -168,8 +171,7 @@ int compose_up(struct ctl *c)
                     .quiet_build = flags_bool(c->flags, "quiet-build"),
                     .take_over = flags_bool(c->flags, "take-over"),
                     .renew_volumes = flags_bool(c->flags, "renew-anon-volumes"),
-                    .rehearses = true,
-                    .deployment.force = flags_bool(c->flags, "force-recreate") };
+                    .rehearses = true };
     struct err e = { 0 };
     int status = 0;
     uint64_t kill_ms = UINT64_MAX;

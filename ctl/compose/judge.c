@@ -254,7 +254,8 @@ struct verdict judge(const struct judged_service *s)
         qsort(s->tasks, s->task_count, sizeof(*s->tasks),
               is_global(s->service->spec) ? compare_nodes : compare_slots);
     judge_replicas(s, &v);
-    if (update_failed(s) && (last_failure(s) != NULL || s->service->meta->version > s->since)) {
+    if (update_failed(s) && !s->only_starts &&
+        (last_failure(s) != NULL || s->service->meta->version > s->since)) {
         v.state = VERDICT_FAILED;
         v.task = last_failure(s);
     } else if ((v.state == VERDICT_UNHEALTHY || (v.state == VERDICT_RUNNING && s->verify)) &&

@@ -21,8 +21,9 @@ struct judged_service {
     uint64_t spec_version; /* what was deployed; another one may be a rollback */
     bool must_complete;    /* running is not enough: it is a job, or others wait for its end */
     bool must_be_healthy;  /* others wait for that */
-    bool verify;           /* an update must have completed */
-    uint64_t since;        /* store version; failures up to it are older than this command */
+    bool only_starts; /* the command has sent no spec, so an earlier update is not its concern */
+    bool verify;      /* an update must have completed */
+    uint64_t since;   /* store version; failures up to it are older than this command */
     /* Store version since which no service of the project is starting, or UINT64_MAX. Before that,
      * a task may fail only because another service is not there yet. */
     uint64_t calm_since;

@@ -124,6 +124,7 @@ static void judge_service(struct waiter *w, struct watched *x, const struct obje
         .must_complete = x->must_complete,
         .must_be_healthy = x->must_be_healthy,
         .verify = w->o->verify,
+        .only_starts = w->o->only_starts && x->deployed->meta->spec_version <= w->o->since,
         .since = w->o->since,
         .calm_since = w->calm_since,
     };

@@ -10,6 +10,7 @@ struct wait_options {
     uint64_t since;                 /* the store's version before they were changed */
     struct strings must_complete;   /* names of services, besides those that others wait for */
     struct strings must_be_healthy;
+    bool only_starts;   /* the command is `start` or `restart` */
     bool verify;        /* updates must complete */
     uint64_t timeout_s; /* 0: none */
 

@@ -224,7 +224,7 @@ static int update_service(struct deployment *d, Skep__Service *there, Skep__Serv
     struct ctl *c = d->plan.stack.ctl;
     Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
     Skep__Service *after = NULL;
-    bool force = d->force || strings_has(&d->forced, spec->annotations->name);
+    bool force = strings_has(&d->forced, spec->annotations->name);
     uint64_t before = 0;
     int rc = -ERR_CONFLICT;
 

@@ -401,7 +401,10 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         rc = update(env, req, old, &service, e);
         status.state = SKEP__UPDATE_STATUS__STATE__UPDATING;
         status.message = (char *)"update in progress";
-        status.canary_pending = rc == 0 && canary_begins(old, &service);
+        /* A restart brings no new version, so it neither needs a promotion nor is one. */
+        bool only_restarts = req->restart && !req->only_changes &&
+                             (old->update_status == NULL || !old->update_status->canary_pending);
+        status.canary_pending = rc == 0 && !only_restarts && canary_begins(old, &service);
     }
     if (rc < 0)
         return rc;
