@@ -2,6 +2,7 @@
  *
  *   <engine's data>/skep-copies/<id>/whole/    a consistent state
  *                                   /partial/  the state that a fetch is working on
+ *                                   /former/   the old whole state, while those two change places
  *
  * Each state has its files in _data, next to DESCRIPTION_FILE and STAMPS_FILE. Data changes its
  * place by one rename, so after a crash it is in exactly one place, and the job can run again. */
@@ -21,6 +22,9 @@
 #define ORIGIN_FILE "skep-origin"
 
 enum { COPY_ID_CHARS_MAX = 64 };
+
+/* Whoever holds this and finds a former state knows that an exchange was interrupted. */
+static pthread_mutex_t exchanging = PTHREAD_MUTEX_INITIALIZER;
 
 /* ---- paths ---- */
 
@@ -72,6 +76,27 @@ static int sync_parent(const char *path, struct err *e)
     return sync_folder(parent, e);
 }
 
+static int rename_state(const char *dir, const char *from, const char *to, struct err *e)
+{
+    CLEANUP_FREE char *from_path = xasprintf("%s/%s", dir, from);
+    CLEANUP_FREE char *to_path = xasprintf("%s/%s", dir, to);
+
+    if (rename(from_path, to_path) < 0)
+        return err_errno(e, errno, "rename %s", from_path);
+    return sync_folder(dir, e);
+}
+
+/* Gives a former state the name that is free, which undoes or completes an exchange. */
+static int settle_exchange(const char *dir, struct err *e)
+{
+    CLEANUP_FREE char *former = xasprintf("%s/former", dir);
+    CLEANUP_FREE char *whole = xasprintf("%s/whole", dir);
+
+    if (!folder_exists(former))
+        return 0;
+    return rename_state(dir, "former", folder_exists(whole) ? "partial" : "whole", e);
+}
+
 static int locate(struct volumes_job *job, const char *id, struct copy *ret, struct err *e)
 {
     bool valid = id[0] != '\0' && strlen(id) <= COPY_ID_CHARS_MAX;
@@ -88,9 +113,12 @@ static int locate(struct volumes_job *job, const char *id, struct copy *ret, str
     ret->whole_data = xasprintf("%s/_data", ret->whole);
     ret->partial = xasprintf("%s/partial", ret->dir);
     ret->partial_data = xasprintf("%s/_data", ret->partial);
-    if (folder_exists(copies))
-        return 0;
-    int rc = make_folder(copies, 0700, e);
+    (void)pthread_mutex_lock(&exchanging);
+    int rc = settle_exchange(ret->dir, e);
+    (void)pthread_mutex_unlock(&exchanging);
+    if (rc < 0 || folder_exists(copies))
+        return rc;
+    rc = make_folder(copies, 0700, e);
     return rc < 0 ? rc : sync_parent(copies, e);
 }
 
@@ -113,14 +141,47 @@ void copy_deinit(struct copy *c)
     free(c->partial_data);
 }
 
+/* Exchanges the states on a file system without RENAME_EXCHANGE, such as OpenZFS before 2.2. */
+static int exchange_in_steps(const char *dir, struct err *e)
+{
+    (void)pthread_mutex_lock(&exchanging);
+    int rc = rename_state(dir, "whole", "former", e);
+
+    if (rc == 0)
+        rc = rename_state(dir, "partial", "whole", e);
+    if (rc == 0)
+        rc = settle_exchange(dir, e);
+    (void)pthread_mutex_unlock(&exchanging);
+    return rc;
+}
+
 int copy_commit(const struct copy *c, struct err *e)
 {
     unsigned flags = folder_exists(c->whole) ? RENAME_EXCHANGE : 0;
+    int rc;
 
-    if (renameat2(AT_FDCWD, c->partial, AT_FDCWD, c->whole, flags) < 0)
-        return err_errno(e, errno, "rename %s", c->partial);
-    int rc = sync_folder(c->dir, e);
+    if (renameat2(AT_FDCWD, c->partial, AT_FDCWD, c->whole, flags) == 0)
+        rc = sync_folder(c->dir, e);
+    else if (flags != 0 && (errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP))
+        rc = exchange_in_steps(c->dir, e);
+    else
+        rc = err_errno(e, errno, "rename %s", c->partial);
     return rc < 0 ? rc : sync_parent(c->dir, e);
+}
+
+int copy_read_mark(const char *dir, struct mark *ret, struct err *e)
+{
+    CLEANUP_FREE char *data = xasprintf("%s/whole/_data", dir);
+
+    (void)pthread_mutex_lock(&exchanging);
+    int rc = settle_exchange(dir, e);
+
+    if (rc == 0 && folder_exists(data)) {
+        *ret = mark_read(data);
+        rc = 1;
+    }
+    (void)pthread_mutex_unlock(&exchanging);
+    return rc;
 }
 
 /* ---- removing ---- */

@@ -27,6 +27,7 @@ struct pass {
     const struct copy *copy;
     Skep__VolumeStep__Consistency kind;
     struct stamps *stamps;
+    struct manifest manifest;
     Skep__VolumeListing *summary; /* the last listing */
     uint64_t began_ms;
     time_t synced_until;
@@ -124,6 +125,7 @@ static int receive_listings(struct pass *p, struct err *e)
                          p->stream != NULL ? "on the source: " : "", l->error);
         for (size_t i = 0; rc == 0 && i + 1 < l->n_stamps; i += 2)
             rc = stamps_add(p->stamps, l->stamps[i], l->stamps[i + 1], e);
+        manifest_add_listing(&p->manifest, l);
         if (rc == 0 && l->last)
             p->summary = l;
         else
@@ -159,12 +161,12 @@ static int check_room(struct volumes_job *job, const struct copy *c, uint64_t si
 }
 
 /* Gives a file that may have changed a time that no file has, so that rsync compares it. */
-static int mark_file(void *ctx, const struct tree_file *f, struct err *e)
+static int mark_file(void *ctx, const struct tree_entry *f, struct err *e)
 {
     static const struct timespec times[] = { { .tv_nsec = UTIME_OMIT }, { 86413, 271828183 } };
     struct stat st;
 
-    if (stamps_unchanged(ctx, f->path_hash))
+    if (!S_ISREG(f->st->st_mode) || stamps_unchanged(ctx, f->path_hash))
         return 0;
     int rc = fstatat(f->dir_fd, f->name, &st, AT_SYMLINK_NOFOLLOW);
     /* rsync writes in place, which would also change names that the source no longer links. */
@@ -200,7 +202,7 @@ static int check_source(const struct pass *p, struct err *e)
 static int receive_files(struct pass *p, struct err *e)
 {
     ASSERT(p->summary != NULL);
-    struct tree_walk marks = { .names_only = true, .on_file = mark_file, .ctx = p->stamps };
+    struct tree_walk marks = { .names_only = true, .on_entry = mark_file, .ctx = p->stamps };
     const struct rsync_run run = { .to = p->copy->partial_data,
                                    .peer_fd = p->fd,
                                    .sparse = p->summary->sparse,
@@ -258,14 +260,20 @@ static int sync_and_verify(struct pass *p, struct err *e)
 {
     ASSERT(p->summary != NULL);
     struct tree_walk walk = { .sync_since = p->synced_until };
-    int rc = tree_walk(p->job, p->copy->partial_data, &walk, e);
+    const char *data = p->copy->partial_data;
+    int rc = manifest_set_modes(p->job, &p->manifest, data, e);
 
-    if (rc == 0 && p->kind != CONSISTENCY_LIVE && walk.digest != p->summary->digest)
-        return err_set(e, ERR_CONFLICT,
-                       "the copy differs from volume %s; a process outside its containers may be "
-                       "writing to it",
-                       p->job->volume);
-    return rc;
+    if (rc == 0)
+        rc = tree_walk(p->job, data, &walk, e);
+    if (rc < 0 || p->kind == CONSISTENCY_LIVE || walk.digest == p->summary->digest)
+        return rc;
+    CLEANUP_FREE char *path = manifest_find_difference(p->job, &p->manifest, data);
+
+    return err_set(
+        e, ERR_CONFLICT,
+        "the copy differs from volume %.64s%s%s; a process outside its containers may be "
+        "writing to it",
+        p->job->volume, path != NULL ? " at " : "", path != NULL ? path : "");
 }
 
 static int finish(struct pass *p, struct err *e)
@@ -293,6 +301,7 @@ static int run_pass(struct volumes_job *job, const struct copy *c,
     struct pass p = { .job = job,
                       .copy = c,
                       .kind = kind,
+                      .manifest = manifest_empty(),
                       .stamps = stamps_open(stamps_path, e),
                       .synced_until = synced_until(stamps_path) };
     int rc = p.stamps != NULL ? receive(&p, e) : -e->code;
@@ -300,6 +309,7 @@ static int run_pass(struct volumes_job *job, const struct copy *c,
     if (rc == 0)
         rc = finish(&p, e);
     stamps_free(p.stamps);
+    manifest_deinit(&p.manifest);
     if (p.summary != NULL)
         skep__volume_listing__free_unpacked(p.summary, NULL);
     return rc;
@@ -360,13 +370,22 @@ static int run_passes(struct volumes_job *job, const struct copy *c, struct err 
                                                   : run_pass(job, c, CONSISTENCY_STOPPED, e);
 }
 
+static int add_to_manifest(void *ctx, const struct tree_entry *f, struct err *e)
+{
+    (void)e;
+    manifest_add(ctx, f);
+    return 0;
+}
+
 /* Fills a new partial state from the whole one, so that only the difference has to travel. */
 static int seed(struct volumes_job *job, const struct copy *c, struct err *e)
 {
     CLEANUP_FREE char *from = xasprintf("%s/" STAMPS_FILE, c->whole);
     CLEANUP_FREE char *to = xasprintf("%s/" STAMPS_FILE, c->partial);
     struct rsync_run run = { .from = c->whole_data, .to = c->partial_data, .peer_fd = -1 };
-    struct tree_walk walk = { 0 }, sync_all = { .sync_since = 1 };
+    struct manifest manifest = manifest_empty();
+    struct tree_walk walk = { .on_entry = add_to_manifest, .ctx = &manifest };
+    struct tree_walk sync_all = { .sync_since = 1 };
     int rc = tree_walk(job, c->whole_data, &walk, e);
 
     run.sparse = walk.sparse;
@@ -374,6 +393,9 @@ static int seed(struct volumes_job *job, const struct copy *c, struct err *e)
         rc = check_room(job, c, walk.size_bytes, e);
     if (rc == 0)
         rc = rsync_run(job, &run, e);
+    if (rc == 0)
+        rc = manifest_set_modes(job, &manifest, c->partial_data, e);
+    manifest_deinit(&manifest);
     if (rc == 0)
         rc = tree_walk(job, c->partial_data, &sync_all, e);
     if (rc == 0 && link(from, to) < 0 && errno != ENOENT && errno != EEXIST)

@@ -83,17 +83,19 @@ static void survey_copies(struct volumes_survey *s, const char *copies)
 
     s->has_all_copies = dir != NULL || !folder_exists(copies);
     for (const struct dirent *d; dir != NULL && (d = readdir(dir)) != NULL;) {
-        CLEANUP_FREE char *data = xasprintf("%s/%s/whole/_data", copies, d->d_name);
+        CLEANUP_FREE char *copy = xasprintf("%s/%s", copies, d->d_name);
+        struct mark m = { 0 };
+        int found = id_valid(d->d_name) ? copy_read_mark(copy, &m, NULL) : 0;
 
-        if (!id_valid(d->d_name) || !folder_exists(data))
+        s->has_all_copies &= found >= 0;
+        if (found <= 0)
             continue;
         if (s->copy_count == VOLUME_LIST_MAX) {
             s->has_all_copies = false;
             break;
         }
         s->copies = xrealloc_array(s->copies, s->copy_count + 1, sizeof(*s->copies));
-        s->copies[s->copy_count++] =
-            (struct surveyed_copy){ id_from_str(d->d_name), mark_read(data) };
+        s->copies[s->copy_count++] = (struct surveyed_copy){ id_from_str(d->d_name), m };
     }
     if (dir != NULL)
         (void)closedir(dir);

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "agentd/volumes/volumes.h"
+#include "common/buf.h"
 #include "common/inbox.h"
 
 #define CONSISTENCY_LIVE SKEP__VOLUME_STEP__CONSISTENCY__LIVE
@@ -160,15 +161,18 @@ int remove_tree(struct volumes_job *job, const char *path, struct err *e) MUST_C
  * the same file system. */
 enum { SINGLE_SYNCS_MAX = 64 };
 
-struct tree_file {
+struct tree_entry {
+    const struct tree_entry *parent; /* NULL at the top */
     int dir_fd;
     const char *name;
     uint64_t path_hash;
-    const struct stat *st; /* NULL with names_only */
+    const struct stat *st; /* has only the type with names_only */
+    uint64_t digest;       /* its share of the total, with all that it contains */
 };
 struct tree_walk {
     bool names_only; /* is faster, and computes no totals */
-    int (*on_file)(void *ctx, const struct tree_file *f, struct err *e); /* regular; may be NULL */
+    /* Gets a folder after its contents, and does not get the top. May be NULL. */
+    int (*on_entry)(void *ctx, const struct tree_entry *f, struct err *e);
     void *ctx;
     /* Not 0: writes to disk what has changed since this second. */
     time_t sync_since;
@@ -179,8 +183,10 @@ struct tree_walk {
 /* Walks a folder without following links. Entries that vanish meanwhile are skipped. */
 int tree_walk(struct volumes_job *job, const char *path, struct tree_walk *w,
               struct err *e) MUST_CHECK;
+/* Returns the path from the top of the walk, with a leading slash. To be freed. */
+char *tree_path(const struct tree_entry *f);
 /* Writes a file of a walk to disk. Fails also if a container has replaced the file meanwhile. */
-bool tree_sync_file(const struct tree_file *f);
+bool tree_sync_file(const struct tree_entry *f);
 /* Writes everything on the file system of `path` to disk. */
 int tree_sync(const char *path, struct err *e) MUST_CHECK;
 int sync_folder(const char *path, struct err *e) MUST_CHECK;
@@ -191,6 +197,25 @@ int make_folder(const char *path, mode_t mode, struct err *e) MUST_CHECK;
 bool folder_exists(const char *path);
 /* A missing folder has none; one that cannot be read counts as having some. */
 bool folder_has_entries(const char *path);
+
+/* ---- manifest.c ---- */
+
+struct manifest {
+    struct buf digests, modes;
+    bool incomplete; /* the tree has too many entries */
+};
+struct manifest manifest_empty(void);
+void manifest_deinit(struct manifest *m);
+void manifest_add(struct manifest *m, const struct tree_entry *f);
+/* The listing borrows from m. */
+void manifest_to_listing(const struct manifest *m, Skep__VolumeListing *l);
+void manifest_add_listing(struct manifest *m, const Skep__VolumeListing *l);
+/* Gives the sockets and devices in the folder `copy` their modes. */
+int manifest_set_modes(struct volumes_job *job, struct manifest *m, const char *copy,
+                       struct err *e) MUST_CHECK;
+/* Returns the first path at which a differing copy differs, shortened for a message, or NULL if it
+ * is unknown. A missing entry shows as its folder. To be freed. */
+char *manifest_find_difference(struct volumes_job *job, struct manifest *m, const char *copy);
 
 /* ---- copies.c ---- */
 
@@ -215,6 +240,9 @@ void copy_deinit(struct copy *c);
 #define CLEANUP_COPY __attribute__((cleanup(copy_deinit)))
 /* Makes the partial state the whole one, and keeps the former as the basis of the next fetch. */
 int copy_commit(const struct copy *c, struct err *e) MUST_CHECK;
+/* Reads the mark of the whole state in a copy's folder, also beside a commit. Returns 1, or 0 if
+ * there is no such state. */
+int copy_read_mark(const char *dir, struct mark *ret, struct err *e) MUST_CHECK;
 /* Fails if a copy could not become job->volume, because that name has other data. */
 int copy_check_name(struct volumes_job *job, struct err *e) MUST_CHECK;
 /* Jobs. */

@@ -105,6 +105,7 @@ static void child_main(const struct program *p, const int fds[PEER_FD + 1], pid_
                   "start a process group");
     if (p->root != NULL)
         child_confine(p);
+    (void)umask(0); /* rsync cannot correct the mode of a socket or a device (manifest.c) */
     (void)signal(SIGPIPE, SIG_DFL);
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);

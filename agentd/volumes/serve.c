@@ -10,7 +10,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 
-enum { NUMBERS_PER_LISTING = 4096 };
+enum { ENTRIES_PER_LISTING = 2048 };
 
 struct pass {
     struct volumes_job *job;
@@ -19,31 +19,42 @@ struct pass {
     struct engine_volume volume;
     struct mark mark;
     int64_t since_ns;
-    unsigned single_syncs;
+    unsigned entries, single_syncs;
     bool needs_full_sync;
     bool listed; /* the stream now belongs to rsync */
     Skep__VolumeListing listing;
-    uint64_t numbers[NUMBERS_PER_LISTING];
+    struct manifest manifest; /* of the entries of that listing */
+    uint64_t numbers[2 * ENTRIES_PER_LISTING];
 };
 
-static int on_file(void *ctx, const struct tree_file *f, struct err *e)
+static int send_listing(struct pass *p, struct err *e)
+{
+    manifest_to_listing(&p->manifest, &p->listing);
+    int rc = job_send(p->job, p->fd, &p->listing.base, e);
+
+    p->listing.n_stamps = 0;
+    manifest_deinit(&p->manifest);
+    p->manifest = manifest_empty();
+    return rc;
+}
+
+static int on_entry(void *ctx, const struct tree_entry *f, struct err *e)
 {
     struct pass *p = ctx;
 
-    if (p->kind == CONSISTENCY_LIVE && !p->needs_full_sync)
-        p->needs_full_sync = ++p->single_syncs > SINGLE_SYNCS_MAX || !tree_sync_file(f);
-    p->numbers[p->listing.n_stamps++] = f->path_hash;
-    p->numbers[p->listing.n_stamps++] = stamp_of(f->st, p->since_ns);
-    if (p->listing.n_stamps < NUMBERS_PER_LISTING)
-        return 0;
-    int rc = job_send(p->job, p->fd, &p->listing.base, e);
-    p->listing.n_stamps = 0;
-    return rc;
+    if (S_ISREG(f->st->st_mode)) {
+        if (p->kind == CONSISTENCY_LIVE && !p->needs_full_sync)
+            p->needs_full_sync = ++p->single_syncs > SINGLE_SYNCS_MAX || !tree_sync_file(f);
+        p->numbers[p->listing.n_stamps++] = f->path_hash;
+        p->numbers[p->listing.n_stamps++] = stamp_of(f->st, p->since_ns);
+    }
+    manifest_add(&p->manifest, f);
+    return ++p->entries % ENTRIES_PER_LISTING == 0 ? send_listing(p, e) : 0;
 }
 
 static int send_volume(struct pass *p, struct err *e)
 {
-    struct tree_walk walk = { .on_file = on_file, .ctx = p };
+    struct tree_walk walk = { .on_entry = on_entry, .ctx = p };
     const struct rsync_run run = { .from = p->volume.path,
                                    .peer_fd = p->fd,
                                    .remote = p->job->stream != NULL,
@@ -67,7 +78,7 @@ static int send_volume(struct pass *p, struct err *e)
     p->listing.description = p->volume.description;
     p->listing.pause_ms = p->job->pause_ms;
     p->listed = true;
-    rc = job_send(p->job, p->fd, &p->listing.base, e);
+    rc = send_listing(p, e);
     if (rc == 0)
         rc = rsync_run(p->job, &run, e);
     if (rc == 0 && p->kind != CONSISTENCY_LIVE) /* a container may have started meanwhile */
@@ -134,9 +145,11 @@ int serve_pass(struct volumes_job *job, int fd, bool *ret_told, struct err *e)
         job->pause_ms = job->v->o.pause_ms;
     skep__volume_listing__init(&p->listing);
     p->listing.stamps = p->numbers;
+    p->manifest = manifest_empty();
     protobuf_c_message_free_unpacked(request, NULL);
     int rc = serve(p, e);
     engine_volume_deinit(&p->volume);
+    manifest_deinit(&p->manifest);
     if (rc < 0 && !p->listed) {
         failure.error_code = (uint32_t)-rc;
         failure.error = e->message;

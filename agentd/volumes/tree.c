@@ -59,38 +59,41 @@ static int sync_if_changed(struct walker *k, int dir_fd, const char *name, const
     return fd >= 0 && fsync(fd) == 0 ? 0 : err_errno(e, errno, "write %s to disk", name);
 }
 
-static int walk_folder(struct walker *k, int fd, uint64_t path_hash, struct err *e);
+static int walk_folder(struct walker *k, int fd, const struct tree_entry *folder, struct err *e);
 
-static int walk_entry(struct walker *k, int dir_fd, const struct dirent *d, uint64_t dir_hash,
-                      struct err *e)
+static int descend(struct walker *k, const struct tree_entry *f, struct err *e)
 {
-    struct tree_file f = { dir_fd, d->d_name, hash_str(d->d_name, dir_hash), NULL };
-    struct stat st = { .st_mode = DTTOIF(d->d_type) };
+    if (k->depth == DEPTH_MAX)
+        return err_set(e, ERR_TOO_BIG, "%s has folders that are nested more than %d deep", k->path,
+                       DEPTH_MAX);
+    int fd = openat(f->dir_fd, f->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0)
+        return walk_folder(k, fd, f, e);
+    if (errno == ENOENT || errno == ENOTDIR || errno == ELOOP)
+        return 0;
+    return err_errno(e, errno, "%s in %s", f->name, k->path);
+}
 
+static int walk_entry(struct walker *k, int dir_fd, const struct dirent *d,
+                      const struct tree_entry *parent, struct err *e)
+{
+    struct stat st = { .st_mode = DTTOIF(d->d_type) };
+    struct tree_entry f = { .parent = parent, .dir_fd = dir_fd, .name = d->d_name, .st = &st };
+    uint64_t digest_before = k->w->digest;
+    int rc = 0;
+
+    f.path_hash = hash_str(f.name, parent != NULL ? parent->path_hash : 0);
     if ((!k->w->names_only || d->d_type == DT_UNKNOWN) &&
         fstatat(dir_fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
         return errno == ENOENT ? 0 : err_errno(e, errno, "%s in %s", d->d_name, k->path);
     if (!k->w->names_only) {
-        int rc = sync_if_changed(k, dir_fd, d->d_name, &st, e);
-
-        if (rc < 0)
-            return rc;
-        f.st = &st;
+        rc = sync_if_changed(k, dir_fd, d->d_name, &st, e);
         add_to_totals(k->w, &st, f.path_hash);
     }
-    if (S_ISREG(st.st_mode) && k->w->on_file != NULL)
-        return k->w->on_file(k->w->ctx, &f, e);
-    if (!S_ISDIR(st.st_mode))
-        return 0;
-    if (k->depth == DEPTH_MAX)
-        return err_set(e, ERR_TOO_BIG, "%s has folders that are nested more than %d deep", k->path,
-                       DEPTH_MAX);
-    int fd = openat(dir_fd, d->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd >= 0)
-        return walk_folder(k, fd, f.path_hash, e);
-    if (errno == ENOENT || errno == ENOTDIR || errno == ELOOP)
-        return 0;
-    return err_errno(e, errno, "%s in %s", d->d_name, k->path);
+    if (rc == 0 && S_ISDIR(st.st_mode))
+        rc = descend(k, &f, e);
+    f.digest = k->w->digest - digest_before;
+    return rc == 0 && k->w->on_entry != NULL ? k->w->on_entry(k->w->ctx, &f, e) : rc;
 }
 
 static bool is_dots(const char *name)
@@ -99,7 +102,7 @@ static bool is_dots(const char *name)
 }
 
 /* Closes fd. */
-static int walk_folder(struct walker *k, int fd, uint64_t path_hash, struct err *e)
+static int walk_folder(struct walker *k, int fd, const struct tree_entry *folder, struct err *e)
 {
     DIR *dir = fdopendir(fd);
     int rc = 0;
@@ -121,7 +124,7 @@ static int walk_folder(struct walker *k, int fd, uint64_t path_hash, struct err 
         if (++k->entries % ENTRIES_PER_CHECK == 0)
             rc = job_check(k->job, e);
         if (rc == 0 && !is_dots(d->d_name))
-            rc = walk_entry(k, fd, d, path_hash, e);
+            rc = walk_entry(k, fd, d, folder, e);
     }
     k->depth--;
     (void)closedir(dir);
@@ -139,11 +142,23 @@ int tree_walk(struct volumes_job *job, const char *path, struct tree_walk *w, st
     add_to_totals(w, &st, 0);
     int rc = sync_if_changed(&k, fd, ".", &st, e);
     if (rc == 0)
-        rc = walk_folder(&k, TAKE_FD(fd), 0, e);
+        rc = walk_folder(&k, TAKE_FD(fd), NULL, e);
     return rc == 0 && k.needs_full_sync ? tree_sync(path, e) : rc;
 }
 
-bool tree_sync_file(const struct tree_file *f)
+char *tree_path(const struct tree_entry *f)
+{
+    char *path = xstrdup("");
+
+    for (; f != NULL; f = f->parent) {
+        CLEANUP_FREE char *rest = path;
+
+        path = xasprintf("/%s%s", f->name, rest);
+    }
+    return path;
+}
+
+bool tree_sync_file(const struct tree_entry *f)
 {
     /* O_PATH, because opening a device or a FIFO in the file's place would have effects. */
     CLEANUP_CLOSE int path_fd = openat(f->dir_fd, f->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
@@ -179,13 +194,22 @@ int make_folder(const char *path, mode_t mode, struct err *e)
     return err_errno(e, errno, "cannot create %s", path);
 }
 
+/* The engine gives its folder UID.GID to that group. A data-root such as /srv/20.10 has another. */
+static bool has_group(const char *path, const char *end, const char *gid)
+{
+    CLEANUP_FREE char *folder = xstrndup(path, (size_t)(end - path));
+    struct stat st;
+
+    return stat(folder, &st) < 0 || (st.st_gid != 0 && st.st_gid == strtoul(gid, NULL, 10));
+}
+
 char *id_range_of(const char *path)
 {
     for (const char *at = strchr(path, '/'); at != NULL; at = strchr(at + 1, '/')) {
         size_t size = strspn(at + 1, "0123456789.");
-        const char *rest = at + 1 + size;
+        const char *rest = at + 1 + size, *dot = memchr(at + 1, '.', size);
 
-        if (memchr(at + 1, '.', size) != NULL &&
+        if (dot != NULL && has_group(path, rest, dot + 1) &&
             (strncmp(rest, "/volumes/", strlen("/volumes/")) == 0 ||
              strncmp(rest, "/skep-copies/", strlen("/skep-copies/")) == 0))
             return xasprintf("%.*s", (int)size, at + 1);
