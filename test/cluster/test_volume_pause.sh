@@ -28,6 +28,8 @@ is_thawed() { grep -qxE 'THAWED|0' "$freezer"; }
 backup() { lab exec m1 timeout 120 ctl volume backup db /dev/null; }
 backups() { for _ in $(seq "$1"); do backup || return; done; }
 agent_said() { lab logs w1 agentd | grep -E "$1"; }
+pauses() { agent_said volume.pause | wc -l; }
+paused_more_than() { [ "$(pauses)" -gt "$1" ]; }
 tasks_say() { ctl service ps --no-trunc db | grep -E "$1"; }
 task_is_well() { [[ $(ctl service ps --format '{{.Error}}{{.CurrentState}}' db | head -n 1) = Running* ]]; }
 # Starts a backup whose pause does not end by itself.
@@ -96,6 +98,8 @@ same "it is still the same container" "$container" "$(task_on db w1)"
 
 # ---- the task ends
 hold_pause
+eventually 30 "that pause is given up" paused_more_than "$(pauses)"
+eventually 30 "for one that outlasts the grace period" is_frozen
 check "an update in a pause" ctl service update -d --force db
 eventually 30 "stops the task" engine_says Status exited
 stall 0
