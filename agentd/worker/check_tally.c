@@ -4,13 +4,12 @@
 #include "common/text.h"
 
 /* Tells whether all failures in a row came after the pause, also those that the log has dropped. */
-static bool streak_follows_pause(const struct check_tally *t, const struct health_log *log,
-                                 int64_t now_ns)
+static bool streak_follows_pause(const struct check_tally *t, const struct health_log *log)
 {
     /* The time that the engine needs to start a check is not part of its timeout. */
     double round_ns = (double)log->interval_ns + (double)log->timeout_ns + (double)TEXT_NS_PER_S;
 
-    return (double)(now_ns - t->resumed_ns) > round_ns * (log->streak + 1.0);
+    return (double)(t->counted_ns - t->resumed_ns) > round_ns * (log->streak + 1.0);
 }
 
 void check_tally_update(struct check_tally *t, const struct health_log *log, int64_t now_ns)
@@ -31,7 +30,7 @@ void check_tally_update(struct check_tally *t, const struct health_log *log, int
         if (!t->last_excused)
             t->failures = r->failed ? t->failures + 1 : 0;
     }
-    if (t->failures > log->streak || streak_follows_pause(t, log, now_ns))
+    if (t->failures > log->streak || streak_follows_pause(t, log))
         t->failures = log->streak;
 }
 

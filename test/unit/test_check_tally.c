@@ -79,6 +79,14 @@ START_TEST(failures_count_after_the_clock_was_set_back)
 }
 END_TEST
 
+START_TEST(a_failure_stays_excused_while_the_engine_makes_no_checks)
+{
+    (void)failures_after("+[-]");
+    now_ns += 3600 * TEXT_NS_PER_S;
+    ck_assert_uint_eq(failures_after(""), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("check_tally");
@@ -88,6 +96,7 @@ int main(void)
     tcase_add_loop_test(tc, only_failures_outside_pauses_count, 0, ARRAY_LEN(cases));
     tcase_add_test(tc, a_pause_waits_only_for_a_check_that_is_due_and_follows_a_spoiled_one);
     tcase_add_test(tc, failures_count_after_the_clock_was_set_back);
+    tcase_add_test(tc, a_failure_stays_excused_while_the_engine_makes_no_checks);
     suite_add_tcase(s, tc);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
