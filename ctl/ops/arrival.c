@@ -111,6 +111,8 @@ static struct history history_of(const struct arrival *r, const struct objects *
             h.failures++;
             if (h.last_ended == NULL || t->attempt > h.last_ended->attempt)
                 h.last_ended = t;
+            /* A program may do its work and end, with a restart delay as its schedule. */
+            h.has_run |= s->state == STATE(COMPLETE);
             /* A failure after a long run has nothing to do with the move. */
             h.has_run |=
                 t->running_at != 0 && s->applied_at - t->running_at >= START_S_MAX * TEXT_NS_PER_S;
@@ -137,7 +139,7 @@ static enum arrival_state state_of(const struct arrival *r, const struct history
     if (h->has_run || r->service->spec->replicated->replicas == 0)
         return ARRIVAL_DONE;
     /* The leader makes a successor in the transaction that shuts the ended task down. */
-    if (t == NULL && ended != NULL && ended->status->state != STATE(COMPLETE))
+    if (t == NULL && ended != NULL)
         return ended->desired_state <= STATE(RUNNING) ? ARRIVAL_STARTING : ARRIVAL_FAILED;
     if (t == NULL)
         return ARRIVAL_DONE;

@@ -27,6 +27,10 @@ static const struct {
 } cases[] = {
     { 101, ARRIVAL_DONE, "done", { TASK(SHUTDOWN, SHUTDOWN, 100, "") } },
     { 102, ARRIVAL_DONE, "done", { TASK(COMPLETE, SHUTDOWN, 101, "") } },
+    { 170,
+      ARRIVAL_DONE,
+      "done",
+      { TASK(COMPLETE, SHUTDOWN, 101, ""), TASK(READY, READY, 101, "") } },
     { 102,
       ARRIVAL_STARTING,
       "verifying that its new task stays up",
