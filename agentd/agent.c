@@ -603,6 +603,7 @@ static struct exchange *new_exchange(struct agent *ag, struct err *e)
         .membership = ag->membership,
         .attached = ag->attached,
         .volumes = ag->volumes,
+        .pauses = ag->pauses,
         .sharing = ag->sharing,
         .table = &ag->table,
         .net = networks_net(ag->networks),

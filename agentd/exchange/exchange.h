@@ -22,6 +22,7 @@ struct exchange_options { /* pointers are borrowed */
     struct membership *membership; /* for connections to managers */
     struct attached *attached;
     struct volumes *volumes;
+    struct pauses *pauses;
     struct sharing *sharing;
     const struct task_table *table;
     struct net *net; /* NULL: this host has no overlay networks */

@@ -35,6 +35,7 @@ struct exchange_call {
     bool only_attached; /* only attached containers are allowed; others get `refused` */
     char *network; /* the network to connect a container to, or disconnect it from; else NULL */
     bool leaves;
+    char *exec_in;   /* the container of a new exec, until its pause allows the response */
     bool execs;      /* creates an exec whose body the policy judges */
     bool creating;   /* that, create, connect or disconnect: the body is checked first */
     bool plain;      /* a network's create: only the API version is checked in the body */
@@ -73,6 +74,7 @@ void exchange_call_free(struct exchange_call *c)
     exchange_filter_free(c->filter);
     buf_deinit(&c->body);
     free(c->network);
+    free(c->exec_in);
     exchange_end_close(c->end, ERR_CANCELED, "the agent has ended the call");
     http_answer_deinit(&c->answer);
     buf_deinit(&c->out);
@@ -242,12 +244,37 @@ static bool receive(struct exchange_call *c)
     return false;
 }
 
+static void watch_again(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    watch(ctx);
+}
+
+/* An exec cannot start in a frozen container, so its caller gets its id only after the pause. */
+static bool waits_for_pause(struct exchange_call *c)
+{
+    const struct exchange_options *o = &c->o.x->o;
+
+    if (c->exec_in == NULL)
+        return false;
+    if (pauses_admit_exec(o->pauses, c->exec_in)) {
+        free(TAKE_PTR(c->exec_in));
+        loop_timer_cancel(o->loop, &c->start_timer);
+        return false;
+    }
+    loop_unwatch_fd(o->loop, c->fd);
+    c->events = 0;
+    loop_timer_set(o->loop, &c->start_timer, loop_now_ms(o->loop) + EXCHANGE_PAUSED_MS, watch_again,
+                   c);
+    return true;
+}
+
 static void on_socket(void *ctx, int fd, uint32_t events)
 {
     struct exchange_call *c = ctx;
 
     (void)fd;
-    if ((events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0 && !receive(c))
+    if ((events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0 && (waits_for_pause(c) || !receive(c)))
         return;
     if ((events & EPOLLOUT) != 0)
         flush(c);
@@ -491,11 +518,13 @@ static int check_policy(struct exchange_call *c, const Skep__ExchangeRequest *r)
 /* Notes whether the call's body has to be read here before the engine gets it. */
 static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
-    size_t size = 0;
+    size_t size = 0, exec_size = 0;
+    const char *exec_in = engine_calls_execs(r->method, r->path, &exec_size);
     const char *network = engine_calls_connected(r->method, r->path, &size, &c->leaves);
 
     c->plain = strcmp(r->method, "POST") == 0 && strcmp(r->path, "/networks/create") == 0;
-    c->execs = c->o.x->o.engine_calls < ENGINE_CALLS_ALL && engine_calls_execs(r->method, r->path);
+    c->exec_in = exec_in != NULL ? xstrndup(exec_in, exec_size) : NULL;
+    c->execs = c->o.x->o.engine_calls < ENGINE_CALLS_ALL && exec_in != NULL;
     c->creating = r->has_body && (c->execs || c->plain || network != NULL ||
                                   engine_calls_creates(r->method, r->path));
     c->network = network != NULL ? xstrndup(network, size) : NULL;

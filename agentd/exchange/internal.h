@@ -10,6 +10,7 @@ enum {
     EXCHANGE_LINKS_MAX = 16,  /* managers that carry exchanges */
     EXCHANGE_CALLS_MAX = 512, /* concurrent calls to the engine */
     EXCHANGE_REACHES_MAX = 4, /* concurrent tests of services; each has up to 40 sockets */
+    EXCHANGE_PAUSED_MS = 100, /* between two looks at a paused container */
     EXCHANGE_KEEPALIVE_MS = 3000,
     EXCHANGE_IDLE_MS = 60 * 1000,    /* until a link without exchanges is closed */
     EXCHANGE_ENGINE_BYTES = 1 << 20, /* buffer towards the engine: one RPC's data and a head */

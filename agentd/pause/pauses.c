@@ -23,12 +23,19 @@
 #define FROZEN ".frozen"
 #define THAWED ".thawed"
 
+enum {
+    EXEC_START_MS = 2000, /* for a caller to start the exec that it has created */
+    ANNOUNCED_MS = 1000,  /* a job that waits to pause asks again within this time */
+};
+
 struct record {
     struct record *next;
     char id[CONTAINER_ID_CHARS + 1];
     char *cgroup; /* NULL if the container was never prepared */
     bool frozen, stopping, stuck;
     uint64_t thawed_ms;
+    uint64_t announced_until_ms; /* a pause is about to begin, so new execs wait */
+    uint64_t execs_started_ms;   /* when the earlier ones will have started */
     struct check_tally tally;
 };
 
@@ -36,6 +43,7 @@ struct pauses {
     pthread_mutex_t lock;
     char *dir;
     struct record *records;
+    uint64_t execs_started_ms; /* for all containers, because most have no record */
 };
 
 /* ---- with the lock held ---- */
@@ -87,6 +95,17 @@ static void forget_ended(struct pauses *p)
     }
 }
 
+/* Holds new execs back. Returns whether the earlier ones have had their time to start. */
+static bool announce(const struct pauses *p, struct record *r)
+{
+    uint64_t now_ms = clock_now_ms();
+
+    if (now_ms >= r->announced_until_ms)
+        r->execs_started_ms = p->execs_started_ms;
+    r->announced_until_ms = MAX(now_ms, r->execs_started_ms) + ANNOUNCED_MS;
+    return now_ms >= r->execs_started_ms;
+}
+
 static int freeze(const struct pauses *p, struct record *r, struct err *e)
 {
     if (r == NULL || r->cgroup == NULL || r->stopping)
@@ -121,6 +140,7 @@ static void thaw(const struct pauses *p, struct record *r)
 
     (void)rename(from, to); /* thawing twice does no harm */
     r->frozen = r->stuck = false;
+    r->announced_until_ms = 0;
     r->thawed_ms = clock_now_ms();
     r->tally.resumed_ns = clock_wall_ns();
 }
@@ -183,8 +203,9 @@ bool pauses_prepare(struct pauses *p, const char *id, const char *cgroup,
     free(r->cgroup);
     r->cgroup = xstrdup(cgroup);
     check_tally_update(&r->tally, log, now_ns);
-    bool waits =
-        r->stopping || check_tally_awaits_check(&r->tally, log, now_ns + limit_ms * TEXT_NS_PER_MS);
+    bool waits = r->stopping ||
+                 check_tally_awaits_check(&r->tally, log, now_ns + limit_ms * TEXT_NS_PER_MS) ||
+                 !announce(p, r);
 
     (void)pthread_mutex_unlock(&p->lock);
     return !waits;
@@ -234,6 +255,19 @@ void pauses_set_stopping(struct pauses *p, const char *id, bool stopping)
     else
         forget_ended(p);
     (void)pthread_mutex_unlock(&p->lock);
+}
+
+bool pauses_admit_exec(struct pauses *p, const char *id)
+{
+    (void)pthread_mutex_lock(&p->lock);
+    const struct record *r = find(p, id);
+    uint64_t now_ms = clock_now_ms();
+    bool admitted = r == NULL || r->stuck || (!r->frozen && now_ms >= r->announced_until_ms);
+
+    if (admitted)
+        p->execs_started_ms = now_ms + EXEC_START_MS;
+    (void)pthread_mutex_unlock(&p->lock);
+    return admitted;
 }
 
 bool pauses_is_stuck(struct pauses *p, const char *id)

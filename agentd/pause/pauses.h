@@ -17,7 +17,7 @@ void pauses_free(struct pauses *p);
 /* ---- for the job that copies a volume ---- */
 
 /* Takes a container's checks before a pause. Returns false if the pause should wait, because the
- * container is being stopped or needs an undisturbed check. */
+ * container is being stopped, needs an undisturbed check, or may be starting an exec. */
 bool pauses_prepare(struct pauses *p, const char *id, const char *cgroup,
                     const struct health_log *log, uint32_t limit_ms);
 /* Asks the kernel to freeze a prepared container. It may be repeated. */
@@ -31,6 +31,8 @@ void pauses_set_stuck(struct pauses *p, const char *id, bool stuck);
 
 /* A container that is being stopped is thawed and not frozen again: it needs its grace period. */
 void pauses_set_stopping(struct pauses *p, const char *id, bool stopping);
+/* Tells whether an exec may be started now. If so, no pause begins in the next moments. */
+bool pauses_admit_exec(struct pauses *p, const char *id);
 /* Tells whether a container is still frozen although its pause is over. */
 bool pauses_is_stuck(struct pauses *p, const char *id);
 /* Tells whether a container is frozen, or was at any time since since_ms. */

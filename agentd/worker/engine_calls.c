@@ -68,12 +68,15 @@ bool engine_calls_creates(const char *method, const char *path)
            part_is(&p, 1, "create");
 }
 
-bool engine_calls_execs(const char *method, const char *path)
+const char *engine_calls_execs(const char *method, const char *path, size_t *ret_size)
 {
     struct parts p;
 
     split(path, &p);
-    return strcmp(method, "POST") == 0 && part_is(&p, 0, "containers") && part_is(&p, 2, "exec");
+    if (strcmp(method, "POST") != 0 || !part_is(&p, 0, "containers") || !part_is(&p, 2, "exec"))
+        return NULL;
+    *ret_size = p.size[1];
+    return p.at[1];
 }
 
 static bool is_top(const struct parts *p)

@@ -23,8 +23,9 @@ extern const char *const engine_calls_names[];
 
 /* Returns whether the call creates a container. */
 bool engine_calls_creates(const char *method, const char *path);
-/* Returns whether the call creates an exec. */
-bool engine_calls_execs(const char *method, const char *path);
+/* Returns the container in which the call creates an exec, as *ret_size bytes within path; NULL for
+ * other calls. */
+const char *engine_calls_execs(const char *method, const char *path, size_t *ret_size);
 /* Returns the path that the engine gets for an allowed call, malloc'ed. Below ENGINE_CALLS_EXEC,
  * `top` is asked for the names of programs only (common/ps_args.h). */
 char *engine_calls_path(enum engine_calls allowed, const char *path);

@@ -64,7 +64,11 @@ lab exec w1 touch /run/enough
 check "leave the task running" is_thawed || finish
 wait
 stall 12
-check "a backup whose last pass is long succeeds" backup
+backup &
+eventually 30 "a backup freezes the task" is_frozen
+check "ctl exec waits for the end of the pause" ctl exec db.1 true
+wait $!
+same "a backup whose last pass is long succeeds" 0 $?
 eventually 30 "the checks pass again" engine_says Health.Status healthy
 says_not "the task was never unready or unhealthy" . agent_said 'task.state.*from=RUNNING'
 

@@ -250,6 +250,23 @@ START_TEST(a_long_pause_is_given_up_and_tried_again)
 }
 END_TEST
 
+START_TEST(a_pause_lets_an_exec_start_and_holds_further_ones_back)
+{
+    const struct health_log checks = { 0 };
+    struct pauses *p = a.options.pauses;
+
+    ck_assert(pauses_admit_exec(p, RUNNER));
+    ck_assert(!pauses_prepare(p, RUNNER, dir, &checks, 1));
+    ck_assert(!pauses_admit_exec(p, RUNNER));
+    while (!pauses_prepare(p, RUNNER, dir, &checks, 1)) {
+        ck_assert(pauses_admit_exec(p, SLEEPER));
+        turn();
+    }
+    while (!pauses_admit_exec(p, RUNNER)) /* the job has ended without a pause */
+        turn();
+}
+END_TEST
+
 static void on_result(void *ctx, const struct volumes_result *r)
 {
     ck_assert_msg(r->rc == 0, "%s", r->err.message);
@@ -418,6 +435,7 @@ int main(void)
     tcase_add_test(passes, setting_aside_on_a_full_disk_may_be_tried_again);
     tcase_add_test(passes, a_long_pause_is_given_up_and_tried_again);
     tcase_add_test(passes, a_long_live_pass_is_followed_by_another);
+    tcase_add_test(passes, a_pause_lets_an_exec_start_and_holds_further_ones_back);
     suite_add_tcase(s, passes);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
