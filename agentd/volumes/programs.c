@@ -292,7 +292,8 @@ int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e)
         "/to/",
         NULL,
     };
-    const char *const local[] = { rsync, keep, "--numeric-ids", "/from/", "/to/", NULL };
+    const char *const local[] = { rsync,  keep, "--numeric-ids", "--modify-window=-1", "/from/",
+                                  "/to/", NULL };
     CLEANUP_FREE char *root = xasprintf("%s/root", job->v->own_dir);
     struct program p = { .argv = local, .root = root, .r = r };
     int rc = make_folder(root, 0700, e);
