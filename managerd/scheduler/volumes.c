@@ -569,7 +569,8 @@ static bool stack_is_settling(const struct planner *p)
 {
     int64_t age_ms = (p->r->env->wall_ns - p->plan.service->meta->created_at) / 1000000;
 
-    if (!service_is_in_stack(p->plan.service) || age_ms < 0 || age_ms >= VOLUMES_STACK_SETTLE_MS)
+    if (p->r->s->nodes.count == 1 || !service_is_in_stack(p->plan.service) || age_ms < 0 ||
+        age_ms >= VOLUMES_STACK_SETTLE_MS)
         return false;
     p->item->group->retry_at_ms = p->r->env->now_ms + (uint64_t)(VOLUMES_STACK_SETTLE_MS - age_ms);
     return true;

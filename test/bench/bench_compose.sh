@@ -48,8 +48,10 @@ DOCKER_BUILDKIT=0 docker build -q -t shop-app --build-arg PYTHON_IMAGE app >/dev
 compose ctl build
 for ((round = 0; round < rounds; round++)); do
     measure docker >>$dir/docker.ms
+    measure docker --wait >>$dir/wait.ms
     measure ctl --pull never >>$dir/ctl.ms # the lab has no registry to ask for digests
 done
 "$program" version | head -n 1
-awk -v docker="$(median docker)" -v ctl="$(median ctl)" 'BEGIN {
-    printf "docker compose up %6d ms\nctl compose up    %6d ms, %.2f of Compose (goal: at most 1.1)\n", docker, ctl, ctl / docker }'
+awk -v docker="$(median docker)" -v wait="$(median wait)" -v ctl="$(median ctl)" 'BEGIN {
+    printf "docker compose up %6d ms\nctl compose up    %6d ms, %.2f of Compose (goal: at most 1.1)\n", docker, ctl, ctl / docker
+    printf "with --wait       %6d ms; ctl, which always waits for health checks, takes %.2f of that\n", wait, ctl / wait }'

@@ -81,6 +81,7 @@ services:
 
   # The queue needs no volume: the worker fills it again from the database.
   redis:
+    x-skep: {volume_policy: fresh} # Its image has a VOLUME, but nothing in it is worth waiting for.
     image: ${REDIS_IMAGE:-redis:7-alpine}
     restart: unless-stopped
     networks: [back]
