@@ -30,6 +30,7 @@ struct inventory {
     uint64_t breaks, breaks_listed, breaks_taken;
     struct volumes_job *survey;
     uint32_t again_ms;
+    bool repeated;                  /* the list follows another one at once */
     uint64_t version, listed_after; /* of the leader's store */
     struct engine_call *events, *list;
     struct volume_sizes *measure;
@@ -170,8 +171,11 @@ static void finish(struct inventory *in, bool again)
     if (!in->started)
         return;
     in->again_ms = again ? MIN(2 * in->again_ms, (uint32_t)AGAIN_MS_MAX) : SOON_MS;
+    /* A list proves nothing about a volume that has changed since the leader's previous answer.
+     * With frequent refreshes, that holds for every list that comes after a long wait. */
+    in->repeated = again && !in->repeated;
     if (again || in->changed)
-        list_in(in, in->again_ms);
+        list_in(in, in->repeated ? SOON_MS : in->again_ms);
     else if (in->missing)
         list_in(in, MISSING_MS);
     else

@@ -15,10 +15,32 @@ Skep__VolumeLoss volume_mark_compare(const Skep__VolumeMark *expected, const Ske
     if (found->generation < expected->generation)
         return SKEP__VOLUME_LOSS__LOSS_OLDER;
     /* A program may empty its volume. That is suspect only if the folder itself is another one, as
-     * under a disk that is not mounted, or if a copy with the files is at stake. */
-    if (found->empty && expected->filled && (found->other_folder || expected->has_copy))
+     * under a disk that is not mounted, or if a copy with the files is at stake and no program
+     * runs. */
+    if (found->empty && expected->filled &&
+        (found->other_folder || (expected->has_copy && !found->in_use)))
         return SKEP__VOLUME_LOSS__LOSS_EMPTY;
     return SKEP__VOLUME_LOSS__LOSS_NONE;
+}
+
+bool volume_mark_is_due(const Skep__VolumeMark *expected, const Skep__FoundMark *found)
+{
+    return expected != NULL && expected->wanted_generation > 0 &&
+           (found->generation < expected->wanted_generation || found->identity[0] == '\0');
+}
+
+bool volume_mark_may_replace(const Skep__FoundMark *copy, const Skep__FoundMark *source)
+{
+    return copy->identity[0] == '\0' || (strcmp(copy->identity, source->identity) == 0 &&
+                                         copy->generation <= source->generation);
+}
+
+bool volume_mark_may_set_aside(const Skep__VolumeMark *expected, const Skep__FoundMark *found)
+{
+    return expected == NULL || expected->identity[0] == '\0' ||
+           (strcmp(found->identity, expected->identity) == 0 &&
+            found->generation >= expected->generation &&
+            found->generation <= expected->wanted_generation);
 }
 
 const char *volume_loss_text(Skep__VolumeLoss loss)

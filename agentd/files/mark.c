@@ -114,6 +114,7 @@ Skep__FoundMark mark_found(const struct mark *m)
     found.generation = m->generation;
     found.unreadable = m->unreadable;
     found.empty = m->empty;
+    found.in_use = m->in_use;
     found.other_folder = m->other_folder;
     return found;
 }

@@ -18,6 +18,7 @@ struct mark {
     /* Only mark_read() sets these. */
     int64_t written_at_ns;
     bool unreadable, empty, other_folder;
+    bool in_use; /* set by a caller that has asked the engine */
 };
 
 /* `data` is the path of the folder `_data`. */

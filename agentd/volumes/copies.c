@@ -399,7 +399,10 @@ static int move_aside(const struct volumes_job *job, const struct copy *c,
                        job->volume, job->copy_id);
     if (folder_exists(c->whole_data) || !folder_exists(volume->path))
         return 0;
-    int rc = make_whole(c, volume->description, e);
+    int rc = identity_check_aside(job, volume->path, e);
+
+    if (rc == 0)
+        rc = make_whole(c, volume->description, e);
     if (rc == 0)
         rc = identity_write(job, c->whole_data, volume->path, mark_read(volume->path), e);
     if (rc == 0 && rename(volume->path, c->whole_data) < 0)

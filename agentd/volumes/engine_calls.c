@@ -262,6 +262,21 @@ int engine_check_unused(struct volumes_job *job, struct err *e)
     return rc;
 }
 
+bool engine_volume_runs(struct volumes_job *job, const char *volume)
+{
+    CLEANUP_FREE char *path =
+        xasprintf("/containers/json?filters=%%7B%%22volume%%22%%3A%%5B%%22%s%%22%%5D%%7D", volume);
+    struct call c = { .method = "GET" };
+    struct err e = { 0 };
+
+    if (check_volume_name(volume, &e) < 0 || call_engine(job, &c, path, &e) < 0)
+        return false;
+    bool runs = json_array_size(c.answer) > 0;
+
+    json_decref(c.answer);
+    return runs;
+}
+
 int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
 {
     /* Two volumes may share a container. The engine would refuse its second removal while the first

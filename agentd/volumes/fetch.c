@@ -291,6 +291,7 @@ static int finish(struct pass *p, struct err *e)
     job->description = xstrdup(p->summary->description);
     job->result.size_bytes = p->summary->size_bytes;
     job->result.taken_at_ns = p->summary->taken_at;
+    job->result.mark = source_mark(p);
     return rc;
 }
 

@@ -7,6 +7,7 @@
 #include "agentd/volumes/internal.h"
 #include "common/mem.h"
 #include "common/random.h"
+#include "common/volume_mark.h"
 
 /* A MARK step and a pass may raise the same generation at once. */
 static pthread_mutex_t marking = PTHREAD_MUTEX_INITIALIZER;
@@ -18,20 +19,28 @@ int identity_write(const struct volumes_job *job, const char *data, const char *
     return mark_write(data, folder, &m, e);
 }
 
-int identity_confirm(const struct volumes_job *job, const char *data, struct mark *ret,
-                     struct err *e)
+static bool is_emptied_in_use(struct volumes_job *job, const char *volume, struct mark m)
 {
-    uint64_t wanted = job->expected != NULL ? job->expected->wanted_generation : 0;
+
+    return m.empty && m.identity.s[0] != '\0' && engine_volume_runs(job, volume);
+}
+
+int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret, struct err *e)
+{
+    bool in_use = is_emptied_in_use(job, job->volume, mark_read(data));
     struct prng prng;
 
     (void)pthread_mutex_lock(&marking);
     struct mark m = mark_read(data);
+    const Skep__FoundMark found = mark_found(&m);
+
+    m.in_use = in_use;
     int rc = mark_check(job->volume, &m, job->expected, e);
-    if (rc == 0 && wanted > 0 && (m.generation < wanted || m.identity.s[0] == '\0')) {
+    if (rc == 0 && volume_mark_is_due(job->expected, &found)) {
         prng_init(&prng, random_u64());
         if (m.identity.s[0] == '\0')
             m.identity = id_from_prng(&prng);
-        m.generation = wanted;
+        m.generation = job->expected->wanted_generation;
         rc = identity_write(job, data, data, m, e);
         if (rc == -ERR_NO_SPACE) { /* the data must still be able to leave a full disk */
             m = mark_read(data);
@@ -56,9 +65,9 @@ int identity_check_replace(const struct volumes_job *job, const struct copy *c,
                            const struct mark *source, struct err *e)
 {
     const struct mark m = mark_read(c->whole_data);
+    const Skep__FoundMark of_copy = mark_found(&m), of_source = mark_found(source);
 
-    if (m.identity.s[0] == '\0' ||
-        (id_equal(&m.identity, &source->identity) && m.generation <= source->generation))
+    if (volume_mark_may_replace(&of_copy, &of_source))
         return 0;
     return err_set(e, ERR_PRECONDITION,
                    "the copy of volume %.100s has %s data than its source, and is not replaced",
@@ -67,11 +76,25 @@ int identity_check_replace(const struct volumes_job *job, const struct copy *c,
 
 int identity_check_copy(const struct volumes_job *job, const struct mark *m, struct err *e)
 {
-    if (job->expected == NULL || job->expected->identity[0] == '\0' ||
-        strcmp(job->expected->identity, m->identity.s) == 0)
+    const Skep__FoundMark found = mark_found(m);
+
+    if (volume_mark_compare(job->expected, &found) == SKEP__VOLUME_LOSS__LOSS_NONE)
+        return 0;
+    return err_set(
+        e, ERR_PRECONDITION,
+        "the copy of volume %.100s has other or earlier data than the cluster has recorded",
+        job->volume);
+}
+
+int identity_check_aside(const struct volumes_job *job, const char *data, struct err *e)
+{
+    const struct mark m = mark_read(data);
+    const Skep__FoundMark found = mark_found(&m);
+
+    if (job->run != copy_set_aside || volume_mark_may_set_aside(job->expected, &found))
         return 0;
     return err_set(e, ERR_PRECONDITION,
-                   "the copy of volume %.100s has other data than the cluster has recorded",
+                   "volume %.100s has other data than the cluster has recorded, and stays",
                    job->volume);
 }
 
@@ -110,6 +133,9 @@ int identity_survey(struct volumes_job *job, struct err *e)
     for (size_t i = 0; i < s->list.count; i++) {
         if (!s->list.items[i].remote)
             s->marks[i] = mark_read(s->list.items[i].folder);
+        /* While the agent watches without a break, the leader needs no such evidence. */
+        s->marks[i].in_use =
+            !s->same_engine && is_emptied_in_use(job, s->list.items[i].name, s->marks[i]);
     }
     if (copies != NULL)
         survey_copies(s, copies);

@@ -115,6 +115,8 @@ json_t *engine_users(struct volumes_job *job, struct err *e);
 json_t *engine_inspect(struct volumes_job *job, const char *id, struct err *e);
 /* Fails if a container that mounts job->volume runs or is paused. */
 int engine_check_unused(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Tells whether the engine confirms that a running container mounts the volume. */
+bool engine_volume_runs(struct volumes_job *job, const char *volume);
 /* Removes the containers of ended tasks, which keep the engine from removing job->volume. */
 int engine_remove_ended_tasks(struct volumes_job *job, struct err *e) MUST_CHECK;
 /* Succeeds also if the container is gone or is in that state already. Cannot be canceled. */
@@ -256,14 +258,16 @@ int copy_remove_temporary(struct volumes_job *job, struct err *e);
 /* ---- identity.c ---- */
 
 /* Fails unless the volume at `data` is job->expected, and raises its generation as that asks. */
-int identity_confirm(const struct volumes_job *job, const char *data, struct mark *ret,
+int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret,
                      struct err *e) MUST_CHECK;
 /* Fails if the copy's whole state has other or later data than its source. */
 int identity_check_replace(const struct volumes_job *job, const struct copy *c,
                            const struct mark *source, struct err *e) MUST_CHECK;
-/* Fails unless a copy has the identity of job->expected. */
+/* Fails unless a copy has the identity of job->expected, and at least its generation. */
 int identity_check_copy(const struct volumes_job *job, const struct mark *m,
                         struct err *e) MUST_CHECK;
+/* Fails if a SET_ASIDE step finds another volume at `data` than it expects. */
+int identity_check_aside(const struct volumes_job *job, const char *data, struct err *e) MUST_CHECK;
 /* Calls mark_write() with the job's volume. */
 int identity_write(const struct volumes_job *job, const char *data, const char *folder,
                    struct mark m, struct err *e) MUST_CHECK;

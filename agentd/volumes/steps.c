@@ -18,6 +18,8 @@ struct step {
     struct transfer_offer *offer;
     void *pull;
     Skep__VolumeStepStatus status;
+    struct mark mark;
+    Skep__FoundMark found; /* borrows from `mark` */
     char error[ERR_MESSAGE_BYTES_MAX];
     bool unreported;
 };
@@ -98,6 +100,9 @@ static void on_done(void *ctx, const struct volumes_result *r)
     if (r->rc == 0) {
         s->status.bytes_done = s->status.bytes_total = r->size_bytes;
         s->status.taken_at = r->taken_at_ns;
+        s->mark = r->mark;
+        s->found = mark_found(&s->mark);
+        s->status.mark = &s->found;
     }
     step_end(s, r->rc, &r->err);
 }

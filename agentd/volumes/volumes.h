@@ -95,6 +95,7 @@ struct volumes_result { /* borrowed */
     const char *description;       /* SNAPSHOT: {"Labels": {...}, "DriverOpts": {...}} */
     uint64_t size_bytes;           /* SNAPSHOT */
     int64_t taken_at_ns;           /* SNAPSHOT */
+    struct mark mark;              /* SNAPSHOT */
     struct volumes_survey *survey; /* SURVEY */
 };
 

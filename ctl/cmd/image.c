@@ -39,7 +39,23 @@ static json_t *size_text(uint64_t bytes)
     return json_sprintf("%.3g%s", value, units[unit]);
 }
 
-static json_t *row(struct ctl *c, const struct image_inventory *all, size_t index)
+/* Adds the keepers that could not be asked, unless their host is listed as a new node. */
+static void add_down_keepers(struct ctl *c, const Skep__Image *m, const struct objects *all,
+                             struct strings *names)
+{
+    const struct strings keepers = { .items = m->keepers, .count = m->n_keepers };
+
+    for (size_t i = 0; i < all->count; i++) {
+        const Skep__Node *n = all->items[i]->node;
+
+        if (strings_has(&keepers, n->id) && n->status != NULL &&
+            n->status->state == SKEP__NODE_STATE__NODE_DOWN && !strings_has(names, node_name(n)))
+            strings_add(&c->arena, names, arena_printf(&c->arena, "%s (down)", node_name(n)));
+    }
+}
+
+static json_t *row(struct ctl *c, const struct image_inventory *all, const struct objects *cluster,
+                   size_t index)
 {
     const Skep__Image *m = all->images[index];
     bool current = index == 0 || strcmp(all->images[index - 1]->name, m->name) != 0;
@@ -52,6 +68,9 @@ static json_t *row(struct ctl *c, const struct image_inventory *all, size_t inde
         if (strcmp(all->copies[i]->tag, tag) == 0)
             strings_add(&c->arena, &nodes, all->copies[i]->node);
     }
+    /* Scripts take Nodes for the names of hosts that can be reached. */
+    if (!flags_given(c->flags, "format"))
+        add_down_keepers(c, m, cluster, &nodes);
     return json_pack("{sssssssosssososssoss}", "ID", m->reference, "Reference", m->reference,
                      "Name", m->name, "Digest",
                      flags_bool(c->flags, "no-trunc") ? json_sprintf("sha256:%s", hex)
@@ -70,14 +89,17 @@ int image_ls(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
+    struct objects nodes = { 0 };
     int rc = images_list(ctl_context(c), &all, &e);
 
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     json_t *rows = json_array();
 
     for (size_t i = 0; i < all.image_count; i++)
-        (void)json_array_append_new(rows, row(c, &all, i));
+        (void)json_array_append_new(rows, row(c, &all, &nodes, i));
     return output_rows(c, &listing, rows);
 }
 

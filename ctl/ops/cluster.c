@@ -68,6 +68,19 @@ static void set_host(json_t *o, const Skep__HostDescription *host)
     json_set_string(o, "OperatingSystem", host->operating_system);
 }
 
+/* Adds the settings that Docker's spec has no place for. */
+static void set_own_settings(json_t *cluster, const Skep__ClusterSpec *s)
+{
+    json_set_string(cluster, "Strategy",
+                    s->strategy != SKEP__STRATEGY__STRATEGY_UNSET ? text_strategy(s->strategy)
+                                                                  : "spread");
+    json_set_string(cluster, "VolumePolicy",
+                    s->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET
+                        ? text_volume_policy(s->volume_policy)
+                        : "default");
+    json_object_set_new(cluster, "FastFailover", json_boolean(!s->no_fast_failover));
+}
+
 json_t *system_info_json(struct context *c, const Skep__InfoResponse *info)
 {
     json_t *swarm = json_object();
@@ -105,6 +118,8 @@ json_t *system_info_json(struct context *c, const Skep__InfoResponse *info)
                             json_boolean(info->root_rotation != NULL));
         json_set_integer(cluster, "FeatureLevel", info_cluster_level(info));
         json_set_string(cluster, "FeatureLevelWaits", info->feature_level_waits);
+        if (info->cluster != NULL)
+            set_own_settings(cluster, info->cluster);
         json_object_set_new(swarm, "Cluster", cluster);
     }
     all = json_pack("{ssssssso}", "Name", info->hostname, "ClientVersion", SKEP_VERSION,

@@ -73,6 +73,20 @@ static void warn_of_start_first(const struct control_env *env, const Skep__Servi
             service->spec->annotations->name);
 }
 
+static void warn_of_scaling(const struct control_env *env, const Skep__Service *old,
+                            const Skep__Service *service, struct control_subject *subject)
+{
+    const char *name = volume_fresh_by_scaling(env->arena, env->core->store, old, service);
+
+    if (name != NULL && subject->warning_count < CONTROL_WARNINGS_MAX)
+        subject->warnings[subject->warning_count++] =
+            arena_printf(env->arena,
+                         "with several replicas, service %s no longer waits for volume %s, and "
+                         "replicas on one node write to the same files; set --volume-policy wait "
+                         "for a database, or fresh for a cache",
+                         service->spec->annotations->name, name);
+}
+
 /* Warns of spread preferences that the scheduler ignores, as SwarmKit's does. */
 static void warn_of_preferences(const struct control_env *env, const Skep__ServiceSpec *spec,
                                 struct control_subject *subject)
@@ -419,6 +433,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         return 0;
     warn_of_preferences(env, service.spec, subject);
     warn_of_start_first(env, &service, subject);
+    warn_of_scaling(env, old, &service, subject);
     order_warn(env, service.spec, subject);
     if (service_spec_is_job(service.spec)) {
         service.job_iteration += service.spec->schedule == NULL; /* runs have their own numbers */

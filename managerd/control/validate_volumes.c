@@ -38,6 +38,8 @@ int validate_volumes(const Skep__ServiceSpec *spec, struct err *e)
     const Skep__ContainerSpec *c = spec->task->container;
     int rc = check_standby("volume_standby", spec->volume_standby, e);
 
+    if (rc == 0)
+        rc = validate_duration("volume_failover_after", spec->volume_failover_after, e);
     for (size_t i = 0; rc == 0 && i < c->n_mounts; i++)
         rc = check_mount(spec, c->mounts[i], e);
     return rc;

@@ -16,7 +16,8 @@ static int find_volume(const struct control_env *env, const char *ref,
     return rc;
 }
 
-static int cancel(const Skep__Volume *v, struct store_tx *tx, struct err *e)
+static int cancel(const struct core_env *env, const Skep__Volume *v, struct store_tx *tx,
+                  struct err *e)
 {
     const Skep__VolumeOperation *op = volume_moving(v);
 
@@ -26,6 +27,11 @@ static int cancel(const Skep__Volume *v, struct store_tx *tx, struct err *e)
         return err_set(e, ERR_PRECONDITION,
                        "volume %s is being switched to node %s; it is too late to cancel",
                        volume_name(v), op->target->hostname);
+    if (op->automatic && op->type == VOLUME_TYPE(MOVE) && plan_is_misplaced(env, v))
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %s is moving because a service's constraints exclude node %s; "
+                       "changing them back cancels the move",
+                       volume_name(v), op->source->hostname);
     if (op->automatic && op->type == VOLUME_TYPE(MOVE))
         return err_set(e, ERR_PRECONDITION,
                        "volume %s is moving because node %s is drained; 'ctl node update "
@@ -52,7 +58,7 @@ int control_volume_move(const struct control_env *env, const ProtobufCMessage *r
     if (rc < 0)
         return rc;
     if (req->cancel)
-        return cancel(v, tx, e);
+        return cancel(env->core, v, tx, e);
     rc = store_resolve(env->core->store, SKEP__KIND__KIND_NODE, req->node, &node, e);
     if (rc < 0)
         return rc;

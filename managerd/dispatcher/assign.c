@@ -227,13 +227,13 @@ static void add_volumes(const struct assignments *an, Skep__TaskAssignment *as)
     if (uses.count > 0)
         as->volumes = arena_array(an->arena, uses.count, sizeof(Skep__ExpectedVolume *));
     for (size_t i = 0; i < uses.count; i++) {
-        const Skep__Volume *v = volume_on_node(s, uses.items[i].name, as->task->node_id);
+
         Skep__ExpectedVolume expected = SKEP__EXPECTED_VOLUME__INIT;
 
-        if (v == NULL || v->n_claims == 0 || !volume_has_existed(v))
+        expected.mark = volume_expected_on(an->arena, s, uses.items[i].name, as->task->node_id);
+        if (expected.mark == NULL)
             continue;
         expected.name = (char *)uses.items[i].name;
-        expected.mark = volume_expected(an->arena, v);
         as->volumes[as->n_volumes++] = arena_dup(an->arena, &expected, sizeof(expected));
     }
 }

@@ -167,6 +167,15 @@ static bool is_recent(const struct search *h, const struct image_note *n, uint64
     return h->call->env->now_ms < n->at_ms + ms;
 }
 
+static void consider_returned_keepers(struct search *h, const Skep__Image *m)
+{
+    for (const ProtobufCMessage *o = store_first(h->store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(h->store, o)) {
+        if (image_is_kept_by(h->store, m, (const Skep__Node *)o))
+            consider(h, object_id(o));
+    }
+}
+
 static void find_candidates(struct search *h)
 {
     for (const Skep__Image *m = image_first(h->store); m != NULL; m = image_next(h->store, m)) {
@@ -179,6 +188,11 @@ static void find_candidates(struct search *h)
     }
     if (h->count < CANDIDATES_MAX)
         consider_tasks(h);
+    for (const Skep__Image *m = image_first(h->store); m != NULL && h->count == 0;
+         m = image_next(h->store, m)) {
+        if (strcmp(m->reference, h->req->image) == 0)
+            consider_returned_keepers(h, m);
+    }
 }
 
 /* Prefers a source that has served the image a moment ago, because it need not export it again.

@@ -59,11 +59,7 @@ static void add_cluster_images(struct keys *k, const struct store *s, const char
             add_spec(k, ((const Skep__Revision *)o)->spec);
     }
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
-        bool keeps = false;
-
-        for (size_t i = 0; i < m->n_keepers; i++)
-            keeps = keeps || strcmp(m->keepers[i], node_id) == 0;
-        if (keeps && m == image_current(s, m->name))
+        if (image_is_kept_by(s, m, store_node(s, node_id)) && m == image_current(s, m->name))
             k->list[k->count++] = key_of(k->arena, m->reference);
     }
 }

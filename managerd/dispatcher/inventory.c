@@ -75,7 +75,8 @@ static bool is_needed(const struct recorder *r, const Skep__Volume *v)
                  r->in->request->continuous ? store_service_tasks(s, service->id, &it) : NULL;
              t != NULL; t = store_iter_next(&it)) {
             if (t->desired_state < SKEP__TASK_STATE__TASK_REMOVE &&
-                (t->running_at != 0 || t->attempt > 2))
+                (t->running_at != 0 ||
+                 t->attempt > MIN(store_service_task_count(s, service->id), (size_t)2)))
                 return true;
         }
     }
@@ -115,7 +116,11 @@ static void take_mark(const struct recorder *r, Skep__Volume *v, const Skep__Fou
     Skep__VolumeMark *mark = volume_edit_mark(r->arena, v);
 
     mark->identity = found->identity;
-    mark->generation = found->generation;
+    mark->generation =
+        MIN(found->generation, (uint64_t)INT64_MAX / 2); /* it must be able to rise */
+    /* The files were copied, as to a new data-root. The next generation names their new folder. */
+    if (found->other_folder && !found->empty && v->n_claims > 0)
+        mark->wanted_generation = MAX(mark->wanted_generation, mark->generation + 1);
     mark->filled = !found->empty;
     v->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
 }
@@ -136,6 +141,20 @@ static void note_present(const struct recorder *r, Skep__Volume *v, struct entry
     }
 }
 
+/* Tells whether the node has another claim's data in place of v, which no service uses. The
+ * managers have missed that move because they were restored. */
+static bool has_made_way(const struct store *s, const Skep__Volume *v, const Skep__FoundMark *found)
+{
+    for (const Skep__Volume *o = volume_first_named(s, volume_name(v)); o != NULL;
+         o = volume_next_named(s, o)) {
+        if (o->n_claims > 0 && found->identity[0] != '\0' &&
+            strcmp(volume_mark_of(o).identity, found->identity) == 0)
+            return strcmp(volume_mark_of(v).identity, found->identity) != 0 &&
+                   !volume_settings_of(s, v).in_use;
+    }
+    return false;
+}
+
 /* Changes v, under whose name the node lists a volume. */
 static void note_listed(struct recorder *r, Skep__Volume *v, struct entry *listed)
 {
@@ -146,15 +165,25 @@ static void note_listed(struct recorder *r, Skep__Volume *v, struct entry *liste
         note_present(r, v, listed);
         return;
     }
-    if (r->in->request->continuous && !v->missing)
+    if (r->in->request->continuous && !v->missing && !listed->mark->other_folder)
         expected->filled = false; /* if it is empty now, its program has emptied it */
     Skep__VolumeLoss loss = volume_mark_compare(expected, listed->mark);
+
+    /* A volume that was lost before it had an identity is not back just because its name is. */
+    if (v->missing && expected->identity[0] == '\0' && expected->has_copy && listed->mark->empty)
+        loss = SKEP__VOLUME_LOSS__LOSS_EMPTY;
     bool news = loss != SKEP__VOLUME_LOSS__LOSS_NONE || v->missing ||
                 strcmp(expected->identity, listed->mark->identity) != 0 ||
                 (listed->mark->empty && volume_mark_of(v).filled);
-    if (news && is_inconclusive(r, v))
+    if (news && is_inconclusive(r, v)) {
         r->in->again = true;
-    else if (loss == SKEP__VOLUME_LOSS__LOSS_NONE || note_loss(r, v, loss))
+        return;
+    }
+    if (news && has_made_way(r->env->store, v, listed->mark)) {
+        v->n_claims = 0;
+        v->released = false;
+    }
+    if (loss == SKEP__VOLUME_LOSS__LOSS_NONE || note_loss(r, v, loss))
         note_present(r, v, listed);
 }
 
@@ -167,7 +196,7 @@ static bool note_absent(struct recorder *r, Skep__Volume *v)
     bool unlisted = volume_name_is_random(volume_name(v)) ? !r->in->request->has_all_anonymous
                                                           : r->in->request->truncated;
 
-    if (unlisted || (kept && (!seen || v->missing)))
+    if (unlisted || (kept && (!seen || (v->missing && v->loss <= SKEP__VOLUME_LOSS__LOSS_REMOVED))))
         return true;
     if (is_inconclusive(r, v)) {
         r->in->again = true;
@@ -194,7 +223,8 @@ static void note_copies(struct recorder *r, Skep__Volume *v)
     Skep__Volume changed = *v;
 
     if (!r->knows_marks || !r->in->request->has_all_copies ||
-        v->n_copies + r->in->request->n_copies == 0)
+        v->n_copies + r->in->request->n_copies == 0 ||
+        (v->n_copies + v->n_claims == 0 && !is_here(r, v->holder)))
         return;
     inventory_copies(r->env, r->in, r->arena, &changed);
     if (!is_inconclusive(r, v))
@@ -241,8 +271,8 @@ static void update_record(struct recorder *r, const Skep__Volume *old)
         store_tx_update(r->tx, &v.base, v.meta->version, 0);
 }
 
-/* Tells whether a volume of this name is on its way to or from the node. The engine's volume there
- * is then no volume of its own. */
+/* Tells whether a volume of this name is, or was when the list was made, on its way to or from the
+ * node. The engine's volume there is then no volume of its own. */
 static bool is_in_transit(const struct recorder *r, const char *name)
 {
     for (const Skep__Volume *v = volume_first_named(r->env->store, name); v != NULL;
@@ -251,9 +281,29 @@ static bool is_in_transit(const struct recorder *r, const char *name)
             v->operation != NULL && v->operation->holds_tasks && is_here(r, v->operation->target);
 
         r->in->again |= found; /* to confirm the volume once it is this node's */
-        for (size_t i = 0; i < v->n_copies; i++)
-            found |= v->copies[i]->in_engine && is_here(r, v->copies[i]->host);
+        for (size_t i = 0; i < v->n_copies; i++) {
+            bool here = is_here(r, v->copies[i]->host);
+            bool outdated = here && v->meta->version > r->in->request->since;
+
+            r->in->again |= outdated;
+            found |= outdated || (here && v->copies[i]->in_engine);
+        }
         if (found)
+            return true;
+    }
+    return false;
+}
+
+/* No task reports the anonymous volume of a container that has never started. */
+static bool is_named_by_agent(const struct store *s, const char *name)
+{
+    for (const char *dot = strchr(name, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
+        CLEANUP_FREE char *owner = xasprintf("%.*s", (int)(dot - name), name);
+        const Skep__Service *service =
+            (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, owner);
+
+        if (service != NULL && compose_keeps_replicas(service->spec) &&
+            volume_name_is_anonymous(name, owner))
             return true;
     }
     return false;
@@ -270,6 +320,7 @@ static void add_record(struct recorder *r, struct entry *listed)
     spec.annotations = &named;
     v.id = id.s;
     v.spec = &spec;
+    v.anonymous = r->knows_marks && is_named_by_agent(r->env->store, listed->name);
     v.holder = &r->host;
     note_present(r, &v, listed);
     store_tx_create(r->tx, &v.base);

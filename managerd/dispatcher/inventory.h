@@ -23,7 +23,7 @@ struct inventory {
 int inventory_record(const struct core_env *env, struct inventory *in, struct store_tx *tx,
                      struct err *e) MUST_CHECK;
 /* For inventory_record(): updates v, a shallow copy, from the node's copies. */
-void inventory_copies(const struct core_env *env, const struct inventory *in, struct arena *a,
+void inventory_copies(const struct core_env *env, struct inventory *in, struct arena *a,
                       Skep__Volume *v);
 
 #endif

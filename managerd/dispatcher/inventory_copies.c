@@ -35,24 +35,32 @@ static bool is_recorded(const struct store *s, const Skep__Volume *v, const char
     return false;
 }
 
-static void take_mark(struct arena *a, Skep__Volume *v, Skep__VolumeCopy *c,
+static void take_mark(const struct store *s, struct arena *a, Skep__Volume *v, Skep__VolumeCopy *c,
                       const Skep__InventoryCopy *listed)
 {
     const Skep__VolumeMark own = volume_mark_of(v);
+    const Skep__FoundMark *found = listed->mark;
+    bool same = own.identity[0] != '\0' && strcmp(found->identity, own.identity) == 0;
+    bool credible = volume_may_have_reached(s, v, found->generation);
+    bool other =
+        !same && own.identity[0] != '\0' && (found->identity[0] != '\0' || c->identity[0] != '\0');
 
-    c->identity = listed->mark->identity;
-    c->generation = listed->mark->generation;
-    if (c->identity[0] == '\0' || own.identity[0] == '\0' || c->role == ROLE(SUPERSEDED))
-        return;
-    if (strcmp(c->identity, own.identity) != 0)
+    if (other || !credible) {
         c->role = ROLE(SUPERSEDED);
-    else if (c->generation >
-             MAX(own.wanted_generation,
-                 own.generation)) /* the managers were set back, and the holder may have been too */
-        volume_edit_mark(a, v)->generation = c->generation;
+    } else if (same && found->generation < c->generation) {
+        /* Its host was set back, so the policy failover must not take it for recent. */
+        c->role = MAX(c->role, ROLE(MOVED_AWAY));
+        c->taken_at = MIN(c->taken_at, MAX(listed->taken_at, (int64_t)1));
+    } else if (same && found->generation > (c->role == ROLE(SUPERSEDED) ? volume_generation_max(v)
+                                                                        : own.generation)) {
+        /* The holder has had this generation, and must not be accepted with an earlier one. */
+        volume_edit_mark(a, v)->generation = found->generation;
+    }
+    c->identity = found->identity;
+    c->generation = credible ? found->generation : 0;
 }
 
-static void update_recorded(const struct store *s, const struct inventory *in, struct arena *a,
+static void update_recorded(const struct store *s, struct inventory *in, struct arena *a,
                             Skep__Volume *v)
 {
     const Skep__VolumeHost here = volume_host_of(store_node(s, in->node_id));
@@ -61,19 +69,29 @@ static void update_recorded(const struct store *s, const struct inventory *in, s
         Skep__VolumeCopy *c = v->copies[i];
         const Skep__InventoryCopy *listed = find_listed(in->request, c->id);
 
+        bool is_here = strcmp(c->host->node_id, in->node_id) == 0;
+
+        if (is_here && listed != NULL && c->role == ROLE(INCOMING) && volume_spares_copy(s, v, c)) {
+            c->role = ROLE(MOVED_AWAY);
+            c->removing = false;
+            c->taken_at = MIN(MAX(listed->taken_at, (int64_t)1), v->meta->updated_at);
+        }
+        /* The leader has yet to learn what has become of these. */
+        in->again |= is_here && (c->in_engine || (listed != NULL && c->role == ROLE(INCOMING)));
         if (c->in_engine || c->removing || c->role == ROLE(INCOMING))
             continue;
         if (listed != NULL && (c->absent || store_node(s, c->host->node_id) == NULL))
             c->host = arena_dup(a, &here, sizeof(here));
         if (strcmp(c->host->node_id, in->node_id) != 0)
             continue;
-        c->absent = listed == NULL;
-        if (listed != NULL)
-            take_mark(a, v, c, listed);
+        c->absent = listed == NULL || listed->mark->unreadable ||
+                    (listed->mark->empty && c->role == ROLE(SUPERSEDED));
+        if (!c->absent)
+            take_mark(s, a, v, c, listed);
     }
 }
 
-void inventory_copies(const struct core_env *env, const struct inventory *in, struct arena *a,
+void inventory_copies(const struct core_env *env, struct inventory *in, struct arena *a,
                       Skep__Volume *v)
 {
     const Skep__VolumeHost here = volume_host_of(store_node(env->store, in->node_id));
@@ -95,7 +113,7 @@ void inventory_copies(const struct core_env *env, const struct inventory *in, st
         Skep__VolumeCopy *c = volume_add_copy(env, a, v, &here);
         c->id = listed->id;
         c->taken_at = MIN(MAX(listed->taken_at, (int64_t)1), env->wall_ns);
-        take_mark(a, v, c, listed);
         c->role = ROLE(SUPERSEDED);
+        take_mark(env->store, a, v, c, listed);
     }
 }

@@ -218,6 +218,21 @@ static void add_claim(struct claims *c, struct claimed_volume *cv, const Skep__V
     cv->v.n_claims = kept;
 }
 
+/* A replica that was scaled away must not come back to a volume that another one has taken over. */
+static void end_idle_claims(struct claims *c, struct claimed_volume *cv, const char *service_name)
+{
+    const Skep__Service *service = (const Skep__Service *)store_find_name(
+        c->env->store, SKEP__KIND__KIND_SERVICE, service_name);
+
+    for (size_t i = cv->v.n_claims; service != NULL && i-- > 0;) {
+        const Skep__VolumeClaim *other = cv->v.claims[i];
+
+        if (strcmp(other->service, service_name) == 0 &&
+            volume_claim_is_idle(c->env->store, service, other->slot))
+            end_claim(c, cv, other);
+    }
+}
+
 void claims_take(struct claims *c, const struct volume_use *use, const Skep__VolumeClaim *claim,
                  const Skep__Node *node, bool only)
 {
@@ -236,12 +251,16 @@ void claims_take(struct claims *c, const struct volume_use *use, const Skep__Vol
     }
     if (cv->v.remote)
         return;
+    bool awaited = volume_is_awaited(c->env->store, &cv->v);
+
+    if (use->one_writer)
+        end_idle_claims(c, cv, claim->service);
     touch(c, cv); /* even without a change: a move must not begin to hold tasks meanwhile */
     if (!volume_has_claim(&cv->v, claim->service, claim->slot))
         add_claim(c, cv, claim);
     cv->v.released = false;
     cv->v.anonymous = use->anonymous;
-    if (cv->v.missing) /* the task makes a new one */
+    if (cv->v.missing && !awaited) /* the task makes a new one */
         volume_start_anew(c->env, &c->arena, &cv->v);
 }
 

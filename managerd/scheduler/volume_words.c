@@ -17,20 +17,11 @@ static char *move_hint(struct arena *a, const Skep__Volume *v)
 /* Returns what to do about a volume that cannot be reached, apart from bringing it back. */
 static char *lost_hint(struct arena *a, const struct store *s, const Skep__Volume *v)
 {
-    const Skep__VolumeCopy *copy = volume_best_copy(s, v);
-    const Skep__Volume *twin = volume_twin(s, v);
+    char *way = volume_way_out(a, s, v);
 
-    if (twin != NULL)
-        return arena_printf(a, "remove the node with 'ctl node rm' to use the same volume on %s",
-                            twin->holder->hostname);
-    if (copy != NULL && copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED)
-        return arena_printf(
-            a, "run 'ctl volume failover %s@%s --from %.12s' to use the superseded copy on %s",
-            volume_name(v), v->holder->hostname, copy->id, copy->host->hostname);
-    if (copy != NULL)
-        return arena_printf(a, "run 'ctl volume failover %s@%s' to use the standby copy on %s",
-                            volume_name(v), v->holder->hostname, copy->host->hostname);
-    return arena_printf(a, "restore a backup with 'ctl volume restore', or %s", release_hint(a, v));
+    return way != NULL ? way
+                       : arena_printf(a, "restore a backup with 'ctl volume restore', or %s",
+                                      release_hint(a, v));
 }
 
 static char *node_words(struct arena *a, const struct scheduler *s, const struct group *g,
@@ -38,8 +29,7 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
 {
     const struct snode *n = nodeset_find(&s->nodes, v->holder->node_id);
     /* Without a copy, the hint is a list of its own. */
-    const char *or_text =
-        volume_best_copy(s->store, v) != NULL || volume_twin(s->store, v) != NULL ? "or " : "";
+    const char *or_text = volume_way_out(a, s->store, v) != NULL ? "or " : "";
 
     if (n == NULL)
         return arena_printf(a, ", which is no longer in the cluster; let the host join again, %s%s",

@@ -410,6 +410,14 @@ static bool is_leaving(const struct planner *p, const Skep__Volume *v, const str
            volume_follows_drain(s, stored);
 }
 
+static bool move_has_just_failed(const struct planner *p, const Skep__Volume *v)
+{
+    const int64_t recent_ns = INT64_C(60) * 1000000000;
+
+    return v->last_move != NULL && v->last_move->error[0] != '\0' &&
+           p->r->env->wall_ns - v->last_move->ended_at < recent_ns;
+}
+
 /* Tells whether n takes back a task whose data it has, although it takes no new tasks. */
 static bool takes_back(const struct planner *p, const struct want *w, const struct snode *n)
 {
@@ -424,7 +432,7 @@ static bool takes_back(const struct planner *p, const struct want *w, const stru
         return v->returned &&
                (node->drain_deadline == 0 || node->drain_deadline > p->r->env->wall_ns);
     if (node_disk_full(node))
-        return !is_fresh(w->use);
+        return !is_fresh(w->use) || move_has_just_failed(p, v);
     return node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE;
 }
 
@@ -450,15 +458,21 @@ static void follow(struct planner *p, struct want *w)
     }
     if (narrow_to(p, &w->data))
         return;
-    bool apart = p->anchor != NULL && !is_chosen(p, n);
+    bool movable = n != NULL && n->object->status != NULL &&
+                   n->object->status->state != SKEP__NODE_STATE__NODE_DOWN && !volume_is_missing(v);
+    bool apart = movable && p->anchor != NULL && !is_chosen(p, n);
 
-    if (!is_fresh(w->use) || is_leaving(p, v, n) || is_undecided(v, n)) {
+    if (!is_fresh(w->use) || volume_is_awaited(p->r->s->store, v) || is_leaving(p, v, n) ||
+        is_undecided(v, n)) {
         wait_for(p, apart && v->operation == NULL ? volume_words_apart(p->a, v, p->anchor)
                                                   : blocked_by(p, v));
         return;
     }
     if (w->service == p->plan.service)
         leave(p, v);
+    /* What the node has under the name instead is better than nothing. */
+    if (volume_is_missing(v) && v->loss >= SKEP__VOLUME_LOSS__LOSS_OTHER)
+        (void)narrow_by(p, is_node, v->holder->node_id);
     /* Its sharers may have started anew already. */
     if (volume_use_is_exclusive(w->service, w->use) || w->use->together)
         w->better = others(p, w, CLAIMED_BY_SERVICE);
@@ -473,17 +487,31 @@ static int rank_of(const struct want *w)
 }
 enum { RANK_COUNT = 6 };
 
-/* Keeps the task off nodes where a volume of one of its names is being moved, or still has to be
- * set aside. */
-static void avoid_held(struct planner *p, const struct volume_use *use)
+static void avoid(struct planner *p, const Skep__Volume *v, const Skep__VolumeHost *host)
 {
-    const struct volume_name *named = claims_named(p->claims, use->name);
+    if (host != NULL && !p->plan.waits && !narrow_by(p, is_other_node, host->node_id))
+        wait_for(p, blocked_by(p, v));
+}
+
+/* Keeps the task off nodes where a volume of one of its names is being moved, is awaited, may be
+ * needed by another claim, or still has to be set aside. */
+static void avoid_held(struct planner *p, const struct want *w)
+{
+    const struct volume_name *named = claims_named(p->claims, w->use->name);
 
     for (size_t i = 0; i < named->count && !p->plan.waits; i++) {
         const Skep__Volume *v = &named->volumes[i]->v;
 
-        if (volume_holds_tasks(v) && !narrow_by(p, is_other_node, v->holder->node_id))
-            wait_for(p, blocked_by(p, v));
+        const Skep__Volume *twin = v->n_claims > 0 && !w->own && w->use->one_writer
+                                       ? volume_twin(p->r->s->store, v)
+                                       : NULL;
+
+        if (volume_holds_tasks(v) || volume_is_awaited(p->r->s->store, v))
+            avoid(p, v, v->holder);
+        if (volume_holds_tasks(v))
+            avoid(p, v, v->operation->target);
+        if (twin != NULL)
+            avoid(p, v, twin->holder);
         for (size_t k = 0; k < v->n_copies && !p->plan.waits; k++) {
             const Skep__VolumeCopy *c = v->copies[k];
 
@@ -614,7 +642,7 @@ static void plan_unbound(struct planner *p)
         }
     }
     for (size_t i = 0; i < count && !p->plan.waits; i++)
-        avoid_held(p, wants[i].use);
+        avoid_held(p, &wants[i]);
     for (size_t i = 0; i < count && !p->plan.waits; i++)
         avoid_writers(p, &wants[i]);
     if (p->plan.waits)
@@ -653,7 +681,8 @@ static void plan_bound(struct planner *p, const char *node_id)
         bool absent =
             volume_is_missing(&cv->v) || (n != NULL && volume_is_in_doubt(&cv->v, n->object));
 
-        if (volume_holds_tasks(&cv->v) || (absent && !is_fresh(use) && !cv->v.released))
+        if (volume_holds_tasks(&cv->v) || volume_is_awaited(p->r->s->store, &cv->v) ||
+            (absent && !is_fresh(use) && !cv->v.released))
             wait_for(p, blocked_by(p, &cv->v));
     }
 }

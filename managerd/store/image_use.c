@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "managerd/store/volume_use.h"
+
 #include "common/image_name.h"
 
 const Skep__Image *image_first(const struct store *s)
@@ -24,6 +26,23 @@ const Skep__Image *image_current(const struct store *s, const char *name)
             last = m;
     }
     return last;
+}
+
+bool image_is_kept_by(const struct store *s, const Skep__Image *image, const Skep__Node *node)
+{
+    for (size_t i = 0; node != NULL && i < image->n_keepers; i++) {
+        const Skep__Node *keeper = store_node(s, image->keepers[i]);
+
+        if (keeper == node || (keeper == NULL && node->meta->created_at > image->meta->created_at))
+            return true;
+        if (keeper == NULL)
+            continue;
+        const Skep__VolumeHost host = volume_host_of(keeper);
+
+        if (volume_host_is_back(s, &host, node, true))
+            return true;
+    }
+    return false;
 }
 
 const char *image_of_spec(const Skep__ServiceSpec *spec)

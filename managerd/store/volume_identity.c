@@ -8,11 +8,26 @@
 
 #define ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
 
-enum { ID_PREFIX_CHARS_MIN = 6 };
+enum { ID_PREFIX_CHARS_MIN = 6, CLOCK_ERROR_S = 24 * 3600 };
 
 Skep__VolumeMark volume_mark_of(const Skep__Volume *v)
 {
     return v->mark != NULL ? *v->mark : (Skep__VolumeMark)SKEP__VOLUME_MARK__INIT;
+}
+
+uint64_t volume_generation_max(const Skep__Volume *v)
+{
+    return MAX(volume_mark_of(v).generation, volume_mark_of(v).wanted_generation);
+}
+
+/* The cluster's generation is the second of its last restore, and a volume's is about the
+ * millisecond at which it got its holder. */
+bool volume_may_have_reached(const struct store *s, const Skep__Volume *v, uint64_t generation)
+{
+    uint64_t restored_s = store_cluster(s)->generation, known = volume_generation_max(v);
+
+    return generation <= known ||
+           (known / 1000 <= restored_s && generation / 1000 <= restored_s + CLOCK_ERROR_S);
 }
 
 Skep__VolumeMark *volume_expected(struct arena *a, const Skep__Volume *v)
@@ -23,6 +38,30 @@ Skep__VolumeMark *volume_expected(struct arena *a, const Skep__Volume *v)
         mark.has_copy |=
             v->copies[i]->role == ROLE(STANDBY) && volume_copy_is_complete(v->copies[i]);
     return arena_dup(a, &mark, sizeof(mark));
+}
+
+/* Returns the volume that has left the node, where its tasks are about to be stopped, or NULL. */
+static const Skep__Volume *volume_leaving(const struct store *s, const char *name,
+                                          const char *node_id)
+{
+    for (const Skep__Volume *v = volume_first_named(s, name); v != NULL;
+         v = volume_next_named(s, v)) {
+        for (size_t i = 0; i < v->n_copies; i++) {
+            if (v->copies[i]->in_engine && strcmp(v->copies[i]->host->node_id, node_id) == 0)
+                return v;
+        }
+    }
+    return NULL;
+}
+
+Skep__VolumeMark *volume_expected_on(struct arena *a, const struct store *s, const char *name,
+                                     const char *node_id)
+{
+    const Skep__Volume *v = volume_on_node(s, name, node_id);
+
+    if (v == NULL)
+        v = volume_leaving(s, name, node_id);
+    return v != NULL && v->n_claims > 0 && volume_has_existed(v) ? volume_expected(a, v) : NULL;
 }
 
 Skep__VolumeMark *volume_edit_mark(struct arena *a, Skep__Volume *v)
@@ -73,13 +112,25 @@ Skep__VolumeCopy *volume_supersede(const struct core_env *env, struct arena *a, 
     return copy;
 }
 
+void volume_take_copies(const struct core_env *env, struct arena *a, Skep__Volume *v,
+                        const Skep__Volume *from)
+{
+    for (size_t i = 0; i < from->n_copies; i++) {
+        Skep__VolumeCopy *c = volume_add_copy(env, a, v, from->copies[i]->host);
+
+        *c = *from->copies[i];
+        c->removing |= c->role == ROLE(INCOMING);
+        c->role = ROLE(SUPERSEDED);
+    }
+}
+
 /* Refreshes add one at most every second, so they never catch up with the clock's milliseconds. */
 void volume_outrank(const struct core_env *env, struct arena *a, Skep__Volume *v)
 {
     if (level_of_cluster(env->store) < LEVEL_5)
         return;
     Skep__VolumeMark *mark = volume_edit_mark(a, v);
-    uint64_t known = MAX(mark->generation, mark->wanted_generation);
+    uint64_t known = volume_generation_max(v);
 
     for (size_t i = 0; i < v->n_copies; i++)
         known = MAX(known, v->copies[i]->generation);
@@ -124,29 +175,34 @@ bool volume_copy_is_complete(const Skep__VolumeCopy *c)
     return c->role != ROLE(INCOMING) && !c->removing && !c->absent;
 }
 
-static int rank_of(const struct store *s, const Skep__VolumeCopy *c)
+static bool is_of_volume(const Skep__Volume *v, const Skep__VolumeCopy *c)
 {
-    const Skep__Node *node = store_node(s, c->host->node_id);
+    return c->role != ROLE(SUPERSEDED) || strcmp(c->identity, volume_mark_of(v).identity) == 0;
+}
 
-    if (node == NULL || !volume_copy_is_complete(c))
-        return 0;
-    return c->role == ROLE(SUPERSEDED) ? 1 : 2;
+/* The time of a SUPERSEDED copy may only tell when it was found, so the generation comes first. */
+static bool is_better(const Skep__Volume *v, const Skep__VolumeCopy *c,
+                      const Skep__VolumeCopy *than)
+{
+    if (is_of_volume(v, c) != is_of_volume(v, than))
+        return is_of_volume(v, c);
+    if (c->generation != than->generation && c->generation != 0 && than->generation != 0)
+        return c->generation > than->generation;
+    if ((c->role == ROLE(SUPERSEDED)) != (than->role == ROLE(SUPERSEDED)))
+        return than->role == ROLE(SUPERSEDED);
+    return c->taken_at > than->taken_at;
 }
 
 const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volume *v)
 {
     const Skep__VolumeCopy *best = NULL;
-    int best_rank = 0;
 
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
-        int rank = rank_of(s, c);
 
-        if (rank > best_rank ||
-            (best != NULL && rank == best_rank && c->taken_at > best->taken_at)) {
+        if (volume_copy_is_complete(c) && store_node(s, c->host->node_id) != NULL &&
+            (best == NULL || is_better(v, c, best)))
             best = c;
-            best_rank = rank;
-        }
     }
     return best;
 }
@@ -176,6 +232,31 @@ int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeC
     return 0;
 }
 
+bool volume_is_gone(const struct store *s, const Skep__Volume *v)
+{
+    return volume_is_missing(v) || store_node(s, v->holder->node_id) == NULL;
+}
+
+bool volume_spares_copy(const struct store *s, const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    const Skep__Node *holder = store_node(s, v->holder->node_id);
+    bool down = holder != NULL && holder->status != NULL &&
+                holder->status->state == SKEP__NODE_STATE__NODE_DOWN;
+
+    return c->removing && !c->in_engine &&
+           (c->role == ROLE(STANDBY) || c->role == ROLE(INCOMING)) && v->n_claims > 0 &&
+           (down || volume_is_gone(s, v));
+}
+
+bool volume_is_awaited(const struct store *s, const Skep__Volume *v)
+{
+    if (!volume_is_missing(v))
+        return false;
+    const struct volume_settings settings = volume_settings_of(s, v);
+
+    return settings.in_use && settings.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+}
+
 const Skep__Volume *volume_twin(const struct store *s, const Skep__Volume *v)
 {
     const char *identity = volume_mark_of(v).identity;
@@ -183,16 +264,56 @@ const Skep__Volume *volume_twin(const struct store *s, const Skep__Volume *v)
 
     for (const Skep__Volume *o = identity[0] != '\0' ? volume_first_named(s, volume_name(v)) : NULL;
          o != NULL; o = volume_next_named(s, o)) {
-        bool free = o->n_claims == 0 && o->n_copies == 0 && o->operation == NULL && !o->released &&
-                    !o->missing;
+        bool free = o->n_claims == 0 && o->operation == NULL && !o->released && !o->missing;
 
         if (free && strcmp(o->holder->node_id, v->holder->node_id) != 0 &&
             store_node(s, o->holder->node_id) != NULL &&
             strcmp(volume_mark_of(o).identity, identity) == 0 &&
+            (volume_is_gone(s, v) || volume_may_have_reached(s, v, o->mark->generation)) &&
             (best == NULL || o->mark->generation > best->mark->generation))
             best = o;
     }
     return best;
+}
+
+static const Skep__Volume *unclaimed_namesake(const struct store *s, const Skep__Volume *v)
+{
+    const Skep__Volume *o = volume_first_named(s, volume_name(v));
+
+    while (o != NULL &&
+           (strcmp(o->id, v->id) == 0 || (o->n_claims > 0 && !volume_is_dormant(s, o)) ||
+            o->released || o->missing || volume_is_empty(o)))
+        o = volume_next_named(s, o);
+    return o;
+}
+
+char *volume_way_out(struct arena *a, const struct store *s, const Skep__Volume *v)
+{
+    const Skep__VolumeCopy *copy = volume_best_copy(s, v);
+    const Skep__Volume *twin = volume_twin(s, v), *namesake = unclaimed_namesake(s, v);
+    const char *name = volume_name(v), *host = v->holder->hostname;
+
+    if (twin != NULL)
+        return arena_printf(a, "remove the node with 'ctl node rm' to use the same volume on %s",
+                            twin->holder->hostname);
+    if (copy != NULL && copy->role == ROLE(SUPERSEDED))
+        return arena_printf(
+            a, "run 'ctl volume failover %s@%s --from %.12s' to use the superseded copy on %s",
+            name, host, copy->id, copy->host->hostname);
+    if (copy != NULL)
+        return arena_printf(a, "run 'ctl volume failover %s@%s' to use the %s copy on %s", name,
+                            host, copy->role == ROLE(STANDBY) ? "standby" : "earlier",
+                            copy->host->hostname);
+    if (v->missing && v->loss == SKEP__VOLUME_LOSS__LOSS_OLDER)
+        return arena_printf(
+            a,
+            "run 'ctl volume release %s@%s' to accept that state, unless you have a later backup",
+            name, host);
+    if (namesake != NULL && v->loss < SKEP__VOLUME_LOSS__LOSS_OTHER)
+        return arena_printf(
+            a, "run 'ctl volume release %s@%s' if the volume of that name on %s has its data", name,
+            host, namesake->holder->hostname);
+    return NULL;
 }
 
 bool volume_has_existed(const Skep__Volume *v)

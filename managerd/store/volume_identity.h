@@ -8,8 +8,16 @@
 
 /* Returns v's mark, which is empty if it has none. */
 Skep__VolumeMark volume_mark_of(const Skep__Volume *v);
+/* Returns the highest generation that these managers have seen on v's holder, or asked it for. */
+uint64_t volume_generation_max(const Skep__Volume *v);
+/* Tells whether to believe another node that it has v's data in this generation. A higher one than
+ * the managers know can exist only if they were restored. */
+bool volume_may_have_reached(const struct store *s, const Skep__Volume *v, uint64_t generation);
 /* Returns what v's holder has to find on its disk. */
 Skep__VolumeMark *volume_expected(struct arena *a, const Skep__Volume *v);
+/* Returns what a task has to find under this name, or NULL if it may create the volume. */
+Skep__VolumeMark *volume_expected_on(struct arena *a, const struct store *s, const char *name,
+                                     const char *node_id);
 /* Return a writable mark, or list of copies. */
 Skep__VolumeMark *volume_edit_mark(struct arena *a, Skep__Volume *v);
 void volume_edit_copies(struct arena *a, Skep__Volume *v);
@@ -19,6 +27,9 @@ Skep__VolumeCopy *volume_add_copy(const struct core_env *env, struct arena *a, S
  * set aside. */
 Skep__VolumeCopy *volume_supersede(const struct core_env *env, struct arena *a, Skep__Volume *v,
                                    const Skep__Volume *from);
+/* Adds the copies of a record that is about to be removed, as SUPERSEDED ones. */
+void volume_take_copies(const struct core_env *env, struct arena *a, Skep__Volume *v,
+                        const Skep__Volume *from);
 
 /* Asks the holder for a generation above that of any other data, also of data that only managers
  * from after a restored backup have known. */
@@ -30,8 +41,7 @@ void volume_start_anew(const struct core_env *env, struct arena *a, Skep__Volume
 void volume_cancel_refresh(struct arena *a, Skep__Volume *v);
 
 bool volume_copy_is_complete(const Skep__VolumeCopy *c);
-/* Returns the copy that a failover should take, or NULL: the newest complete one,
- * and a SUPERSEDED one only if there is no other. */
+/* Returns the newest complete copy, preferably of v's identity, or NULL. */
 const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volume *v);
 /* Finds a complete copy by its id, the start of its id, or its host's name. */
 int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeCopy **ret,
@@ -39,6 +49,15 @@ int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeC
 /* Returns the record of another node that has data of v's identity as a volume of its engine, or
  * NULL. */
 const Skep__Volume *volume_twin(const struct store *s, const Skep__Volume *v);
+/* Tells whether v is missing, or its node was removed. */
+bool volume_is_gone(const struct store *s, const Skep__Volume *v);
+/* Tells whether a copy that no operator has named is not removed after all, because v is out of
+ * reach: a replaced standby copy, or one whose last pass may have completed. */
+bool volume_spares_copy(const struct store *s, const Skep__Volume *v, const Skep__VolumeCopy *c);
+/* Tells whether v is missing, and a service waits for it. No other task may then create it anew. */
+bool volume_is_awaited(const struct store *s, const Skep__Volume *v);
+/* Says how to go on with the best data that is left of v. Returns NULL if there is none. */
+char *volume_way_out(struct arena *a, const struct store *s, const Skep__Volume *v);
 /* Tells whether v is more than a claim on a volume that its first task has yet to create. */
 bool volume_has_existed(const Skep__Volume *v);
 /* Tells whether the holder has reported that the volume has no files. */

@@ -277,6 +277,23 @@ static bool chose_fresh(const Skep__Service *service, const struct volume_use *u
     return use->policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH && has_own_policy(service, use);
 }
 
+const char *volume_fresh_by_scaling(struct arena *a, const struct store *s,
+                                    const Skep__Service *before, const Skep__Service *after)
+{
+    const struct volume_uses was = volume_uses_of_slot(a, s, before, 1);
+    const struct volume_uses is = volume_uses_of_slot(a, s, after, 1);
+
+    for (size_t i = 0; i < is.count && has_one_task(before->spec); i++) {
+        const struct volume_use *use = &is.items[i], *former = find_use(&was, use->name);
+
+        if (former != NULL && former->policy != use->policy && use->writes &&
+            !volume_use_is_exclusive(after, use) &&
+            use->policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH && !has_own_policy(after, use))
+            return use->name;
+    }
+    return NULL;
+}
+
 bool volume_keeps_slots(const struct store *s, const Skep__Service *service)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -402,11 +419,15 @@ const Skep__Volume *volume_next_named(const struct store *s, const Skep__Volume 
 
 const Skep__Volume *volume_on_node(const struct store *s, const char *name, const char *node_id)
 {
-    const Skep__Volume *v = volume_first_named(s, name);
+    const Skep__Volume *found = NULL;
 
-    while (v != NULL && strcmp(v->holder->node_id, node_id) != 0)
-        v = volume_next_named(s, v);
-    return v;
+    /* A move can leave an unclaimed record beside the claimed one. */
+    for (const Skep__Volume *v = volume_first_named(s, name);
+         v != NULL && (found == NULL || found->n_claims == 0); v = volume_next_named(s, v)) {
+        if (strcmp(v->holder->node_id, node_id) == 0)
+            found = v;
+    }
+    return found;
 }
 
 /* node: a hostname, or the beginning of a node's id; NULL matches every node. */

@@ -48,6 +48,10 @@ struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, c
 bool volume_use_is_exclusive(const Skep__Service *service, const struct volume_use *use);
 /* Tells whether one of the service's volumes would have the policy wait if the service were new. */
 bool volume_fresh_by_age(const struct store *s, const Skep__Service *service);
+/* Returns a volume that a single writer no longer waits for because it gets more replicas, or NULL.
+ */
+const char *volume_fresh_by_scaling(struct arena *a, const struct store *s,
+                                    const Skep__Service *before, const Skep__Service *after);
 /* Tells whether each slot of a replicated service writes to a node-bound volume that no other slot
  * uses, and whose policy is not fresh. Two tasks of such a slot must never run at once. */
 bool volume_single_writer(const struct store *s, const Skep__Service *service);

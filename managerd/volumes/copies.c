@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/volumes/internal.h"
+#include "managerd/store/volume_identity.h"
 
 static char *key_of(struct run *r, const Skep__VolumeCopy *c)
 {
@@ -27,8 +28,9 @@ void copies_want_steps(struct run *r, const Skep__Volume *v)
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
         Skep__VolumeStep step = SKEP__VOLUME_STEP__INIT;
+        Skep__VolumeMark former = SKEP__VOLUME_MARK__INIT;
 
-        if ((!c->in_engine && !c->removing) ||
+        if ((!c->in_engine && !c->removing) || volume_spares_copy(r->env->store, v, c) ||
             node_is_lost(store_node(r->env->store, c->host->node_id)))
             continue;
         if (c->in_engine && (is_claimed_there(r, v, c) || run_in_use(r, v, c->host->node_id)))
@@ -37,6 +39,12 @@ void copies_want_steps(struct run *r, const Skep__Volume *v)
         step.action = c->in_engine ? STEP_ACTION(SET_ASIDE) : STEP_ACTION(REMOVE_COPY);
         step.volume = (char *)volume_name(v);
         step.copy_id = c->id;
+        former.identity = c->identity;
+        former.generation = c->generation;
+        former.wanted_generation = strcmp(c->identity, volume_mark_of(v).identity) == 0
+                                       ? MAX(volume_mark_of(v).wanted_generation, c->generation)
+                                       : UINT64_MAX;
+        step.expected = &former;
         steps_want(r->m->steps, c->host->node_id, &step);
     }
 }
@@ -56,14 +64,22 @@ void copies_advance(struct run *r, const Skep__Volume *v)
         bool gone = c->removing && ((!c->in_engine && result->done) ||
                                     store_node(r->env->store, c->host->node_id) == NULL);
 
-        if (!aside && !gone)
+        bool kept = c->role == VOLUME_ROLE(STANDBY) && volume_spares_copy(r->env->store, v, c);
+
+        if (!aside && !gone && !kept)
             continue;
         if (draft == NULL)
             draft = draft_of(&r->arena, v);
-        if (gone)
+        Skep__VolumeCopy *changed = copy_find(draft, c->id);
+
+        if (gone) {
             draft_drop_copy(draft, c->id);
-        else
-            copy_find(draft, c->id)->in_engine = false;
+        } else if (aside) {
+            changed->in_engine = false;
+        } else {
+            changed->removing = false;
+            changed->role = VOLUME_ROLE(MOVED_AWAY);
+        }
     }
     if (draft != NULL && run_may_change(r, &v, 1))
         run_commit(r, draft);

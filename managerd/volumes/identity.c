@@ -31,7 +31,9 @@ void identity_want_steps(struct run *r, const Skep__Volume *v)
 static void follow(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
 {
     volume_cancel_refresh(&r->arena, draft);
-    if (!volume_is_missing(draft) && store_node(r->env->store, draft->holder->node_id) != NULL)
+    /* This also stops the tasks that are still on the former holder. */
+    if (store_node(r->env->store, draft->holder->node_id) != NULL &&
+        (!volume_is_missing(draft) || run_in_use(r, draft, draft->holder->node_id)))
         (void)volume_supersede(r->env, &r->arena, draft, draft);
     for (size_t i = 0; i < draft->n_copies; i++) {
         Skep__VolumeCopy *c = draft->copies[i];
@@ -45,26 +47,35 @@ static void follow(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
     draft->missing = false;
     draft->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
     draft->mark->generation = twin->mark->generation;
-    volume_outrank(r->env, &r->arena, draft);
+    /* It rises only by one, because a third node may have still later data. */
+    draft->mark->wanted_generation = volume_generation_max(draft) + 1;
 }
 
 /* Returns whether the twin has become part of the draft. */
 static bool settle_twin(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
 {
     const Skep__VolumeMark *own = draft->mark, *other = twin->mark;
-    bool gone =
-        volume_is_missing(draft) || store_node(r->env->store, draft->holder->node_id) == NULL;
+    bool gone = volume_is_gone(r->env->store, draft);
     bool has_files = other->filled || !own->filled;
 
-    if (has_files && (other->generation > MAX(own->generation, own->wanted_generation) ||
+    if (has_files && (other->generation > volume_generation_max(draft) ||
                       (gone && own->generation > 0 && other->generation >= own->generation))) {
         follow(r, draft, twin);
         return true;
     }
-    if (other->generation >= own->generation && !gone)
+    if (has_files && other->generation >= own->generation && !gone)
         return false;
-    (void)volume_supersede(r->env, &r->arena, draft, twin);
+    Skep__VolumeCopy *copy = volume_supersede(r->env, &r->arena, draft, twin);
+
+    copy->absent = !has_files; /* nobody is to be sent to it */
     return true;
+}
+
+static void absorb(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
+{
+    volume_take_copies(r->env, &r->arena, draft, twin);
+    run_memo(r, twin)->changed_in = r->m->run_count;
+    store_tx_remove(r->tx, SKEP__KIND__KIND_VOLUME, twin->id, twin->meta->version);
 }
 
 void identity_advance(struct run *r, const Skep__Volume *v)
@@ -82,7 +93,9 @@ void identity_advance(struct run *r, const Skep__Volume *v)
         return;
     Skep__Volume *draft = draft_of(&r->arena, v);
     if (twin != NULL && settle_twin(r, draft, twin))
-        store_tx_remove(r->tx, SKEP__KIND__KIND_VOLUME, twin->id, twin->meta->version);
+        absorb(r, draft, twin);
+    else if (outranks && twin != NULL)
+        draft->mark->wanted_generation = volume_generation_max(v) + 1;
     else if (outranks)
         volume_outrank(r->env, &r->arena, draft);
     else

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/store/levels.h"
+#include "common/text.h"
 #include "managerd/store/spec.h"
 #include "managerd/volumes/internal.h"
 
@@ -72,6 +73,16 @@ static void want_transfer(struct run *r, const Skep__Volume *v, Skep__VolumeStep
     steps_want(r->m->steps, op->target->node_id, &step);
 }
 
+/* An operation in a restored backup has ended long ago, and its copy may be outdated. The cluster's
+ * generation is the second of the restore. */
+static bool is_from_backup(const struct run *r, const Skep__VolumeOperation *op)
+{
+    int64_t restored_s = (int64_t)store_cluster(r->env->store)->generation;
+
+    return restored_s > 1 && op->started_at / TEXT_NS_PER_S < restored_s &&
+           restored_s <= r->env->wall_ns / TEXT_NS_PER_S;
+}
+
 void operation_want_steps(struct run *r, const Skep__Volume *v)
 {
     const Skep__VolumeOperation *op = v->operation;
@@ -81,15 +92,17 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
 
     step.volume = (char *)volume_name(v);
     step.copy_id = op->copy_id;
-    if (op->phase == VOLUME_PHASE(STOPPING) || in_the_way(v) != NULL)
+    if (op->phase == VOLUME_PHASE(STOPPING) || in_the_way(v) != NULL || is_from_backup(r, op))
         return;
     if (op->phase == VOLUME_PHASE(ACTIVATING)) {
         step.id = key.s;
         step.action = STEP_ACTION(ACTIVATE);
         step.aside_id = op->aside_id;
         step.expected = &of_copy;
-        if (copy_find(v, op->copy_id) != NULL)
+        if (copy_find(v, op->copy_id) != NULL) {
             of_copy.identity = copy_find(v, op->copy_id)->identity;
+            of_copy.generation = copy_find(v, op->copy_id)->generation;
+        }
         steps_want(r->m->steps, op->target->node_id, &step);
         return;
     }
@@ -146,6 +159,8 @@ static const char *volume_trouble(struct run *r, const Skep__Volume *v)
 
     if (op->error[0] != '\0')
         return op->error;
+    if (is_from_backup(r, op))
+        return "the managers were restored";
     if (copy == NULL || copy->removing)
         return "the copy was removed";
     if (strcmp(v->holder->node_id, op->source->node_id) != 0)
@@ -231,10 +246,14 @@ static Skep__VolumeCopy *complete_copy(struct run *r, Skep__Volume *draft)
     copy->size_bytes = result->bytes_total;
     /* The source's clock may be wrong. */
     copy->taken_at = MIN(MAX(result->taken_at, draft->operation->started_at), r->env->wall_ns);
-    if (draft->mark != NULL && target != NULL && level_of_node(target) >= LEVEL_5) {
-        copy->identity = draft->mark->identity;
-        copy->generation = MAX(draft->mark->generation, draft->mark->wanted_generation);
-    }
+    if (draft->mark == NULL)
+        return copy;
+    copy->identity = arena_strdup(&r->arena, result->identity.s);
+    copy->generation = MIN(result->generation, volume_generation_max(draft));
+    /* The holder may be set back before it has reported this generation itself. */
+    draft->mark->generation = MAX(draft->mark->generation, copy->generation);
+    run_memo(r, draft)->has_copied_identity =
+        draft->mark->identity[0] != '\0' && target != NULL && level_of_node(target) >= LEVEL_5;
     return copy;
 }
 
@@ -301,9 +320,9 @@ static void switch_holder(struct run *r, Skep__Volume *draft)
         leave_after_move(r, draft);
     else
         leave_after_failover(r, draft, &chosen);
-    if (draft->mark != NULL && op->type == VOLUME_TYPE(FAILOVER)) {
+    if (draft->mark != NULL) {
         draft->mark->identity = chosen.identity;
-        draft->mark->generation = 0;
+        draft->mark->generation = chosen.generation;
     }
     if (draft->mark != NULL && chosen.identity[0] != '\0')
         draft->mark->filled = false; /* not known until the target lists it */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/volume_mark.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/matcher.h"
 #include "managerd/store/spec.h"
@@ -261,20 +262,26 @@ static int check_idle(const struct plan *p, struct err *e)
     return 0;
 }
 
+static const char *way_out(const struct plan *p, const Skep__Volume *v, const char *otherwise)
+{
+    const char *way = volume_way_out(p->arena, p->env->store, v);
+
+    return way != NULL ? way : otherwise;
+}
+
 static int check_movable(const struct plan *p, struct err *e)
 {
     const Skep__Volume *v = p->volumes[0];
     const Skep__Node *source = store_node(p->env->store, v->holder->node_id);
 
     if (node_is_lost(source))
-        return err_set(e, ERR_PRECONDITION, "volume %s is on node %s, which is down; %s",
-                       volume_name(v), v->holder->hostname,
-                       volume_best_copy(p->env->store, v) != NULL
-                           ? "start that node, or use the standby copy with 'ctl volume failover'"
-                           : "start that node, or restore a backup");
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %s is on node %s, which is down; start that node, or %s",
+                       volume_name(v), v->holder->hostname, way_out(p, v, "restore a backup"));
     if (volume_is_missing(v))
-        return err_set(e, ERR_PRECONDITION, "volume %s was removed from node %s", volume_name(v),
-                       v->holder->hostname);
+        return err_set(e, ERR_PRECONDITION, "volume %s %s node %s; %s", volume_name(v),
+                       volume_loss_text(v->loss), v->holder->hostname,
+                       way_out(p, v, "restore a backup"));
     for (size_t i = 0; i < p->service_count; i++) {
         const Skep__ServiceSpec *spec = p->services[i]->spec;
 
@@ -342,22 +349,54 @@ static int choose_copy(struct plan *p, bool down, struct err *e)
             e, ERR_PRECONDITION,
             "volume %s is on node %s, which is not down; 'ctl volume move' loses no data",
             volume_name(v), v->holder->hostname);
-    if (p->from == NULL)
+    if (p->from != NULL && p->from->role != VOLUME_ROLE(SUPERSEDED) &&
+        volume_twin(p->env->store, v) == NULL)
+        return 0;
+    return err_set(e, ERR_PRECONDITION, "volume %s has %s standby copy; start node %s, or %s",
+                   volume_name(v),
+                   volume_standby(v) != NULL && p->from != NULL ? "later data than its" : "no",
+                   v->holder->hostname, way_out(p, v, "restore a backup"));
+}
+
+/* Tells whether a further volume fails over together with the first. */
+static bool fails_over_too(const struct plan *p, const Skep__Volume *other, bool down)
+{
+    const struct store *s = p->env->store;
+    const Skep__Volume *v = p->volumes[0];
+    const Skep__VolumeCopy *beside = copy_beside(p, other);
+
+    if (beside == NULL)
+        return false;
+    /* A move loses nothing of an intact volume, so it comes along only if the operator goes back.
+     */
+    if (!down && !volume_is_missing(other))
+        return !volume_is_missing(v) && strcmp(p->from->host->node_id, v->holder->node_id) != 0;
+    return beside == volume_best_copy(s, other) || p->from != volume_best_copy(s, v);
+}
+
+static int refuse_apart(const struct plan *p, const Skep__Volume *other, struct err *e)
+{
+    const Skep__Volume *v = p->volumes[0];
+    const Skep__VolumeCopy *best = volume_best_copy(p->env->store, other);
+
+    if (best == NULL)
         return err_set(e, ERR_PRECONDITION,
-                       "volume %s has no standby copy; start node %s, or restore a backup",
-                       volume_name(v), v->holder->hostname);
-    if (p->from->role == VOLUME_ROLE(SUPERSEDED))
-        return err_set(
-            e, ERR_PRECONDITION,
-            "volume %s has no standby copy; add '--from %.12s' to use the superseded copy on %s",
-            volume_name(v), p->from->id, p->from->host->hostname);
-    return 0;
+                       "volume %s is used together with %s, which has no standby copy on node %s; "
+                       "run 'ctl volume release %s@%s' to give that one up",
+                       volume_name(v), volume_name(other), p->from->host->hostname,
+                       volume_name(other), other->holder->hostname);
+    return err_set(e, ERR_PRECONDITION,
+                   "volume %s is used together with %s, whose newest copy is on node %s; run 'ctl "
+                   "volume failover %s --from %.12s' to take one at a time",
+                   volume_name(v), volume_name(other), best->host->hostname, volume_name(v),
+                   p->from->id);
 }
 
 int plan_failover(struct plan *p, struct err *e)
 {
     const Skep__Volume *v = p->volumes[0];
     bool down = node_is_lost(store_node(p->env->store, v->holder->node_id));
+    bool named = p->from != NULL;
     int rc = check_idle(p, e);
 
     if (rc == 0 && p->from == NULL)
@@ -372,17 +411,14 @@ int plan_failover(struct plan *p, struct err *e)
                        "the standby copy of volume %s is on node %s, which is down too",
                        volume_name(v), copy->host->hostname);
     for (size_t i = p->volume_count; i-- > 1;) {
-        bool intact = !down && !volume_is_missing(p->volumes[i]); /* a move loses none of it */
+        const Skep__Volume *other = p->volumes[i];
+        bool can_follow = (!down && !volume_is_missing(other)) ||
+                          (named && volume_best_copy(p->env->store, other) != NULL);
 
-        bool goes_back = !volume_is_missing(v) && strcmp(target->id, v->holder->node_id) != 0;
-
-        if ((!intact || goes_back) && copy_beside(p, p->volumes[i]) != NULL)
+        if (fails_over_too(p, other, down))
             continue;
-        if (!intact && !may_stay_behind(p, i))
-            return err_set(e, ERR_PRECONDITION,
-                           "volume %s is used together with %s, which has no standby copy on node "
-                           "%s; give that one up with 'ctl volume release'",
-                           volume_name(v), volume_name(p->volumes[i]), copy->host->hostname);
+        if (!can_follow && !may_stay_behind(p, i))
+            return refuse_apart(p, other, e);
         drop_volume(p, i);
     }
     p->target = target;
@@ -491,13 +527,7 @@ static void absorb_dormant(const struct plan *p, const Skep__Volume *v, Skep__Vo
     if (there == NULL)
         return;
     (void)volume_supersede(p->env, p->arena, draft, there);
-    for (size_t i = 0; i < there->n_copies; i++) {
-        Skep__VolumeCopy *c = volume_add_copy(p->env, p->arena, draft, there->copies[i]->host);
-
-        *c = *there->copies[i];
-        c->removing |= c->role == VOLUME_ROLE(INCOMING);
-        c->role = VOLUME_ROLE(SUPERSEDED);
-    }
+    volume_take_copies(p->env, p->arena, draft, there);
     store_tx_remove(tx, SKEP__KIND__KIND_VOLUME, there->id, there->meta->version);
 }
 
@@ -506,7 +536,8 @@ static void absorb_dormant(const struct plan *p, const Skep__Volume *v, Skep__Vo
 static void raise_generation(Skep__Volume *draft)
 {
     for (size_t i = 0; draft->mark != NULL && i < draft->n_copies; i++) {
-        if (draft->copies[i]->role == VOLUME_ROLE(STANDBY))
+        if (draft->copies[i]->role == VOLUME_ROLE(STANDBY) ||
+            draft->copies[i]->role == VOLUME_ROLE(MOVED_AWAY))
             draft->mark->wanted_generation =
                 MAX(draft->mark->wanted_generation, draft->copies[i]->generation + 1);
     }

@@ -38,10 +38,22 @@ void run_commit(struct run *r, const Skep__Volume *draft)
 
 bool run_begin(struct run *r, const struct plan *p, const Skep__VolumeOperation *like)
 {
-    if (!run_may_change(r, p->volumes, p->volume_count))
+    const Skep__Volume *changed[2 * PLAN_VOLUMES_MAX] = { NULL };
+    size_t count = 0;
+
+    /* A record on the target may have to make way. */
+    for (size_t i = 0; i < p->volume_count; i++) {
+        const Skep__Volume *there =
+            volume_on_node(r->env->store, volume_name(p->volumes[i]), p->target->id);
+
+        changed[count++] = p->volumes[i];
+        if (there != NULL)
+            changed[count++] = there;
+    }
+    if (!run_may_change(r, changed, count))
         return false;
-    for (size_t i = 0; i < p->volume_count; i++)
-        run_memo(r, p->volumes[i])->changed_in = r->m->run_count;
+    for (size_t i = 0; i < count; i++)
+        run_memo(r, changed[i])->changed_in = r->m->run_count;
     plan_begin(p, like, r->tx);
     return true;
 }

@@ -198,6 +198,9 @@ bool steps_report(struct steps *s, const char *node_id, const Skep__VolumeStepSt
     r->bytes_done = MIN(status->bytes_done, (uint64_t)INT64_MAX >> 8);
     r->bytes_total = MIN(status->bytes_total, (uint64_t)INT64_MAX >> 8);
     r->taken_at = status->taken_at;
+    bool marked = status->mark != NULL && id_valid(status->mark->identity);
+    r->identity = id_from_str(marked ? status->mark->identity : "");
+    r->generation = marked ? status->mark->generation : 0;
     r->done = status->state == SKEP__VOLUME_STEP_STATUS__STATE__DONE;
     step->ended = r->done || status->state == SKEP__VOLUME_STEP_STATUS__STATE__FAILED;
     if (step->ended && !r->done) {

@@ -23,6 +23,8 @@ struct step_result {
     bool refused; /* all attempts are used up, and the cause does not pass by itself */
     uint64_t bytes_done, bytes_total;
     int64_t taken_at;
+    struct id identity; /* of a fetched copy */
+    uint64_t generation;
     char error[STEP_ERROR_BYTES_MAX]; /* of the last attempt that failed */
 };
 

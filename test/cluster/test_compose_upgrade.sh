@@ -1,5 +1,6 @@
 #!/bin/bash
 # A project of release 0.3.0 keeps its anonymous volumes through the upgrade, the next up, a lost host and a drain.
+# A named volume and its standby copy get their identity.
 # lab: own
 # seconds: 300
 . "$(dirname "$0")/lib/test.sh"
@@ -12,6 +13,13 @@ programs=$old
 compose() { in_project timeout 240 "$programs/ctl" compose "$@"; }
 has_row() { inside "$1" 'grep kept /data/row'; }
 claims_are() { [ "$(ctl volume ls | grep -c ' claimed ')" = "$1" ]; }
+on_disk() { lab exec "$1" sh -c "cut -d ' ' -f 2 /var/lib/docker/$2/skep-identity"; }
+has_standby() { ctl volume inspect --format '{{range .Copies}}{{.Role}}{{end}}' ledger | grep standby; }
+is_marked() {
+    local identity
+    identity=$(ctl volume inspect --format '{{.Identity}}' ledger) && [ -n "$identity" ] &&
+        [ "$(on_disk w1 volumes/ledger)" = "$identity" ] && [ "$(on_disk w2 'skep-copies/*/whole')" = "$identity" ]
+}
 waits() { ctl service ps --no-trunc old_db | grep "is on $host, which is down"; }
 runs_beside_host() { [ "$(node_of cache)" != "$host" ] && inside cache true; }
 
@@ -34,12 +42,17 @@ YAML
 check "the project starts under 0.3.0" compose up -d
 for service in db stopped; do inside $service 'echo kept >/data/row; touch /own'; done
 compose stop stopped >/dev/null
+ctl service create -q --name ledger --init --constraint node.role==worker --mount src=ledger,dst=/d --volume-standby 24h \
+    busybox sh -c 'touch /d/row; exec sleep 999' >/dev/null 2>&1
 ctl node update --availability active w2 >/dev/null
+eventually 40 "a named volume gets a standby copy under 0.3.0" has_standby
 
 programs=$new
 lab stop m1 managerd && SKEP_BUILD=$new lab start m1 managerd
 for each in m1 w1 w2; do lab stop $each agentd && SKEP_BUILD=$new lab start $each agentd; done
-eventually 30 "the upgrade claims the volumes of running and stopped services" claims_are 3
+eventually 30 "the upgrade claims the volumes of running and stopped services" claims_are 4
+eventually 40 "it gives the named volume and its standby copy an identity" is_marked
+ctl service rm ledger >/dev/null
 check "the first up succeeds" compose up -d
 check "it replaces no container" inside db 'test -e /own'
 check "the stopped service starts in its container" inside stopped 'test -e /own && grep kept /data/row'

@@ -100,4 +100,8 @@ eventually 10 "and w2 keeps no copy" no_copies w2
 check "the registry goes down" lab kill registry
 check "a task on a node that lacks the image" run later "$(image_of inside)" w2
 eventually 40 "gets it from the other node" shows later w2 secret
+
+make_image m1 last:1 last >/dev/null && lab exec m1 ctl image push last:1 >/dev/null
+lab kill w1 w2
+eventually 40 "the list marks a holder that is down" sh -c 'timeout 5 lab ctl image ls | grep "m1,w[12] (down)"'
 finish

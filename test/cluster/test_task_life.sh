@@ -66,6 +66,7 @@ eventually 90 "it hears of the new process, in the one task" reported
 same "which runs on" "$before" "$(process pinned)"
 
 check "switch fast failover off" ctl swarm update --fast-failover=false
+same "scripts can read the settings back" "false spread default" "$(ctl info --format '{{with .Swarm.Cluster}}{{.FastFailover}} {{.Strategy}} {{.VolumePolicy}}{{end}}')"
 says "ctl info shows it" "Fast Failover: false" ctl info
 check "and on again" ctl swarm update --fast-failover
 says_not "as by default" "Fast Failover" ctl info

@@ -4,16 +4,22 @@
 # seconds: 400
 # shellcheck disable=SC2016 # the container's shell expands these
 . "$(dirname "$0")/lib/test.sh"
+. "$here/lib/project.sh"
+dir=/run/volume-identity/spool
 volume=/var/lib/docker/volumes/data
 field() { ctl volume inspect --format "$1" data; }
 in_db() { ctl exec db.1 sh -c "$1" </dev/null; }
 # The engine refuses an exec during the pause of a refresh.
-put() { eventually 10 "the task writes $1" in_db "echo $1 >/d/row"; }
+write_row() { eventually 10 "the task writes $1" in_db "echo $1 >/d/row"; }
 holds() { [ "$(in_db 'cat /d/row')" = "$1" ]; }
 waits_with() { ctl service ps --no-trunc db --format '{{.CurrentState}} {{.Error}}' | head -n 1 | grep -E "^Pending.*$1"; }
 copy_holds() { ctl volume backup data - --from "$1" | tar xO data/row | grep -x "$2"; }
 superseded() { field '{{range .Copies}}{{.Role}} {{.Node}} {{.ID}}{{"\n"}}{{end}}' | awk -v n="$1" '$1 == "superseded" && $2 == n { id = $3 } END { print id; exit id == "" }'; }
 is_on() { [ "$(field '{{.Node}}')" = "$1" ] && holds "$2"; }
+spool_says() { ctl volume inspect --format "$1" spool_queue | grep "$2"; }
+spool_is_copied() { spool_says '{{range .Copies}}{{.Role}}{{end}}' standby; }
+spool_copy_is_empty() { lab exec w2 sh -c 'cd "$(dirname "$(grep -l spool_queue /var/lib/docker/skep-copies/*/whole/skep-identity)")/_data" && test ! -e job'; }
+spool_is_gone() { [ -z "$(ctl volume ls -q --filter name=spool)" ] && ! lab exec w2 grep -rq spool_queue /var/lib/docker/skep-copies; }
 # behind_its_back HOST LINE: changes the disk as between two boots.
 behind_its_back() {
     lab stop "$1" agentd && lab stop "$1" dockerd && lab exec "$1" sh -ec "$2" && lab start "$1" >/dev/null
@@ -24,7 +30,7 @@ ctl node update --availability pause w2 >/dev/null
 ctl service create -q --name db --init --constraint node.role==worker --mount src=data,dst=/d --volume-standby 2s \
     busybox sh -c '[ -s /d/row ] || echo empty >/d/row; exec sleep 9999' >/dev/null 2>&1
 ctl node update --availability active w2 >/dev/null
-put one
+write_row one
 eventually 30 "the standby copy can be backed up" copy_holds w2 one
 says "the volume has an identity" '^[0-9a-z]{25}$' field '{{.Identity}}'
 
@@ -38,7 +44,7 @@ behind_its_back w1 "rm -r $volume; cp -a /var/lib/docker/unmounted $volume"
 eventually 30 "the task runs when its data is back" holds one
 
 for row in between two; do
-    put $row
+    write_row $row
     eventually 30 "the copy is refreshed again" copy_holds w2 $row
 done
 behind_its_back w1 "rm -r $volume; mv /var/lib/docker/unmounted $volume"
@@ -49,7 +55,7 @@ eventually 30 "the earlier data is kept as a copy" superseded w1
 eventually 30 "a superseded copy can be backed up" copy_holds "$(superseded w1)" one
 
 check "the volume is backed up" lab exec m1 ctl volume backup data /run/two.tar
-put three
+write_row three
 ctl service scale db=0 >/dev/null
 eventually 20 "the task has stopped" sh -c '[ -z "$(lab docker w2 ps -aq -f volume=data)" ]'
 refuses "a damaged archive replaces nothing" "restore failed" lab exec m1 sh -c 'head -c 2000 /run/two.tar | ctl volume restore --replace data -'
@@ -64,11 +70,30 @@ check "the managers are backed up" lab exec m1 ctl cluster backup /run/cluster.b
 check "a changed constraint is rolled out" ctl service update -q --constraint-add node.hostname==w1 db
 eventually 10 "it has moved the volume" is_on w1 three
 says "the data that it left is the standby copy" "standby w2" field '{{range .Copies}}{{.Role}} {{.Node}} {{end}}'
-put four
+write_row four
 lab stop m1 agentd && lab kill m1 managerd
 check "the managers are restored from before the move" lab exec m1 sh -c \
     'rm -rf /var/lib/skep/*; managerd restore /run/cluster.backup --state-dir /var/lib/skep --advertise 10.77.0.11:2377'
 lab start m1 >/dev/null
 eventually 60 "the claim finds its data on the other node" is_on w1 four
+
+put compose.yaml <<'YAML'
+services:
+  app: {image: busybox, init: true, command: sh -c 'touch /q/job; exec sleep 999', volumes: [queue:/q], deploy: {placement: {constraints: [node.role==worker]}}}
+volumes:
+  queue: {x-skep: {standby: 1s}}
+YAML
+ctl service rm db >/dev/null
+ctl node update --availability pause w2 >/dev/null
+check "a project with frequent refreshes starts" compose up -d --wait
+ctl node update --availability active w2 >/dev/null
+eventually 30 "its volume is copied" spool_is_copied
+lab stop w1 agentd && lab exec w1 rm /var/lib/docker/volumes/spool_queue/_data/job && lab start w1 agentd
+eventually 40 "a volume that was emptied under a running task is still copied" spool_copy_is_empty
+lab partition w1 w2
+eventually 20 "a refresh hangs" spool_says '{{.Operation.Type}}' refresh
+check "down -v succeeds meanwhile" compose down -v
+lab heal
+eventually 30 "it deletes the volume and its copy" spool_is_gone
 lab down
 finish

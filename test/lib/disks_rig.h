@@ -7,7 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/level.h"
+#include "common/message.h"
 #include "managerd/volumes/plan.h"
+#include "test/sim/cluster_accidents.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_disks.h"
 
@@ -31,16 +34,16 @@ static struct disks *d;
 static struct world *w;
 static uint64_t seed;
 
-static inline void begin(uint64_t number)
+static inline void begin(uint64_t number, uint32_t level)
 {
     seed = number;
-    d = disks_new(seed);
+    d = disks_new(seed, level);
     w = disks_world(d);
 }
 
 static inline void setup(void)
 {
-    begin(1);
+    begin(1, LEVEL_NEWEST);
 }
 
 static inline void teardown(void)
@@ -80,7 +83,7 @@ static inline void create(const char *name, const char *assignments)
 
 static inline const Skep__Volume *volume(const char *name)
 {
-    const Skep__Volume *v = volume_first_named(w->store, name);
+    const Skep__Volume *v = disks_claimed(d, name);
 
     if (v == NULL)
         abort();
@@ -119,7 +122,30 @@ static inline void refused(int rc, const char *why)
 static inline void lose(const char *node)
 {
     disks_power_off(d, node);
-    world_node_connect(w, node, false);
+    world_node_connect(w, disks_node(d, node), false);
+}
+
+static inline void scale(const char *name, uint64_t replicas)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__ServiceSpec *spec =
+        (Skep__ServiceSpec *)message_clone_arena(&a, &world_service(w, name)->spec->base);
+
+    spec->replicated->replicas = replicas;
+    ck_assert_int_eq(world_service_update(w, name, spec), 0);
+}
+
+/* Returns the error of the task that waits for a node. */
+static inline const char *waiting_for(const char *service)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, service)->id, &it);
+         t != NULL; t = store_iter_next(&it)) {
+        if (t->status->state == SKEP__TASK_STATE__TASK_PENDING)
+            return t->status->error;
+    }
+    return "";
 }
 
 static inline const char *standby_node(void)

@@ -1,436 +1,146 @@
 #include "test/sim/cluster_disks.h"
 
-#include <stdarg.h>
 #include <string.h>
 
 #include "common/assert.h"
 #include "common/level.h"
 #include "common/message.h"
+#include "managerd/store/levels.h"
+#include "managerd/store/volume_identity.h"
 #include "managerd/volumes/plan.h"
+#include "test/lib/spec_text.h"
+#include "test/sim/cluster_disks_internal.h"
 #include "test/sim/cluster_internal.h"
 
-#define ACTION(name) SKEP__VOLUME_STEP__ACTION__##name
-#define STATE(name) SKEP__VOLUME_STEP_STATUS__STATE__##name
-
-enum { FOLDERS_MAX = 256, JOBS_MAX = 256, NAMES_MAX = 16, NAME_BYTES = 32 };
-
-struct data {
-    uint64_t last_write; /* a number that no other write has; 0: empty */
-    int64_t read_at;     /* of a copy: when the source had this */
-};
-
-/* An engine's volume, or a copy. */
-struct folder {
-    char name[NAME_BYTES]; /* of the volume, or the copy's id; "": free */
-    bool is_copy;
-    bool complete;   /* a copy that can be activated */
-    bool superseded; /* V4 */
-    bool foreign;
-    char from_copy[NAME_BYTES]; /* makes ACTIVATE idempotent */
-    struct data data;
-};
-
-struct job {
-    Skep__VolumeStep *step; /* one block */
-    Skep__VolumeStepStatus status;
-    uint32_t ticks;
-    bool has_read;
-    struct data read;
-};
-
-struct host {
-    struct folder folders[FOLDERS_MAX];
-    struct job jobs[JOBS_MAX];
-    size_t job_count;
-    char images[NAMES_MAX][2 * NAME_BYTES]; /* "<image> <login>"; "": free */
-    enum disks_pulls pulls;
-    bool full;
-    bool stale; /* it has not asked for its steps in this session */
-};
-
-/* The truth about a volume's name. */
-struct truth {
-    char name[NAME_BYTES];
-    uint64_t last_write;
-    const char *writer; /* in the last tick */
-};
-
-struct disks {
-    struct world world;
-    struct host hosts[DISKS_HOSTS];
-    struct truth truths[NAMES_MAX];
-    struct disks_stats stats;
-    struct prng dice;
-    uint64_t write_count;
-    uint32_t ticks_max, failure_ppm;
-    char broken[256];
-};
-
-static void broken(struct disks *d, const char *format, ...) PRINTF(2, 3);
-static void broken(struct disks *d, const char *format, ...)
+struct disk_host *disks_host(const struct disks *d, const char *name)
 {
-    va_list args;
-
-    va_start(args, format);
-    if (d->broken[0] == '\0')
-        (void)vsnprintf(d->broken, sizeof(d->broken), format, args);
-    va_end(args);
+    ASSERT(name[0] == 'n' && name[1] >= '0' && name[1] < '0' + DISKS_HOSTS);
+    return (struct disk_host *)&d->hosts[name[1] - '0'];
 }
 
-static size_t index_of(const char *node_id)
+const char *disks_node(const struct disks *d, const char *host)
 {
-    ASSERT(node_id[0] == 'n' && node_id[1] >= '0' && node_id[1] < '0' + DISKS_HOSTS);
-    return (size_t)(node_id[1] - '0');
+    return disks_host(d, host)->agent->node_id;
 }
 
-static struct folder *find(const struct host *h, const char *name, bool is_copy)
+struct folder *disks_folder(const struct disks *d, const char *host, const char *volume,
+                            const char *copy)
 {
-    for (size_t i = 0; i < FOLDERS_MAX; i++) {
-        if (h->folders[i].is_copy == is_copy && strcmp(h->folders[i].name, name) == 0)
-            return (struct folder *)&h->folders[i];
-    }
-    return NULL;
-}
-
-static void rename_folder(struct folder *f, const char *name, bool is_copy)
-{
-    (void)snprintf(f->name, sizeof(f->name), "%s", name);
-    f->is_copy = is_copy;
-}
-
-static struct folder *find_or_add(struct host *h, const char *name, bool is_copy)
-{
-    struct folder *f = find(h, name, is_copy);
-
-    if (f == NULL) {
-        f = find(h, "", false);
-        ASSERT(f != NULL);
-        rename_folder(f, name, is_copy);
-    }
-    return f;
-}
-
-static struct truth *truth_of(const struct disks *d, const char *name)
-{
-    struct truth *t = (struct truth *)d->truths;
-
-    while (t->name[0] != '\0' && strcmp(t->name, name) != 0)
-        t++;
-    ASSERT(t < d->truths + NAMES_MAX - 1);
-    (void)snprintf(t->name, sizeof(t->name), "%s", name);
-    return t;
-}
-
-/* ---- containers ---- */
-
-static void write_to(struct disks *d, const char *node_id, struct folder *f)
-{
-    struct truth *t = truth_of(d, f->name);
-
-    if (f->superseded) {
-        f->data.last_write = ++d->write_count;
-        return;
-    }
-    if (t->writer != NULL && strcmp(t->writer, node_id) != 0)
-        broken(d, "V2: %s is in use on %s and on %s", f->name, t->writer, node_id);
-    if (f->data.last_write != t->last_write)
-        broken(d, "V1: %s is used on %s without its last writes", f->name, node_id);
-    t->writer = node_id;
-    t->last_write = f->data.last_write = ++d->write_count;
-}
-
-/* With a name, tells whether a container on the host mounts that volume. Without one, lets the
- * engine create the containers' volumes, and the running containers write to them. */
-static bool run_containers(struct disks *d, size_t host, const char *name)
-{
-    const struct world_agent *a = &d->world.agents[host];
-    CLEANUP_ARENA struct arena arena = { 0 };
-
-    for (size_t i = 0; i < a->container_count; i++) {
-        const struct world_container *c = &a->containers[i];
-        const Skep__Task *t = store_task(d->world.store, c->task_id);
-
-        if (t == NULL || c->state < SKEP__TASK_STATE__TASK_READY ||
-            c->state > SKEP__TASK_STATE__TASK_RUNNING)
-            continue;
-        struct volume_uses uses = volume_uses_of_task(&arena, d->world.store, t);
-
-        for (size_t k = 0; k < uses.count; k++) {
-            if (name != NULL && strcmp(name, uses.items[k].name) == 0)
-                return true;
-            if (name != NULL)
-                continue;
-            struct folder *f = find_or_add(&d->hosts[host], uses.items[k].name, false);
-
-            if (c->state == SKEP__TASK_STATE__TASK_RUNNING)
-                write_to(d, a->node_id, f);
-        }
-    }
-    return false;
-}
-
-/* ---- steps ---- */
-
-static void fail(struct job *j, const char *error, bool retry)
-{
-    j->status.state = STATE(FAILED);
-    j->status.error = (char *)error;
-    j->status.retry = retry;
-}
-
-static const struct folder *offered(const struct disks *d, const Skep__VolumeStep *step)
-{
-    size_t source = index_of(step->grant->source_node_id);
-    const struct host *h = &d->hosts[source];
-
-    for (size_t i = 0; i < h->job_count && d->world.agents[source].connected; i++) {
-        const Skep__VolumeStep *serve = h->jobs[i].step;
-
-        if (serve->action == ACTION(SERVE) && h->jobs[i].status.state == STATE(DONE) &&
-            message_equal(&serve->grant->base, &step->grant->base))
-            return find(h, serve->volume, false);
-    }
-    return NULL;
-}
-
-static void fetch(struct disks *d, struct host *h, struct job *j)
-{
-    struct folder *copy = find_or_add(h, j->step->copy_id, true);
-
-    if (copy->superseded)
-        broken(d, "V4: copy %s is overwritten", copy->name);
-    if (h->full || !j->has_read || offered(d, j->step) == NULL) {
-        fail(j, h->full ? "no space left" : "the source does not answer", !h->full);
-    } else if (j->step->consistency != SKEP__VOLUME_STEP__CONSISTENCY__LIVE) {
-        copy->data = j->read;
-        copy->complete = true;
-        j->status.taken_at = j->read.read_at;
-    }
-}
-
-static void activate(struct host *h, struct job *j)
-{
-    struct folder *copy = find(h, j->step->copy_id, true),
-                  *volume = find(h, j->step->volume, false);
-
-    if (volume != NULL && copy == NULL && strcmp(volume->from_copy, j->step->copy_id) == 0)
-        return;
-    if (volume != NULL || copy == NULL || !copy->complete) {
-        fail(j, volume != NULL ? "the name has other data" : "no complete copy", false);
-        return;
-    }
-    rename_folder(copy, j->step->volume, false);
-    (void)snprintf(copy->from_copy, sizeof(copy->from_copy), "%s", j->step->copy_id);
-}
-
-static void set_aside(struct disks *d, size_t host, struct job *j)
-{
-    struct folder *volume = find(&d->hosts[host], j->step->volume, false);
-
-    if (volume == NULL)
-        return;
-    if (find(&d->hosts[host], j->step->copy_id, true) != NULL) {
-        fail(j, "the copy has other data", false);
-        return;
-    }
-    if (run_containers(d, host, j->step->volume)) {
-        fail(j, "the volume is in use", true);
-        return;
-    }
-    rename_folder(volume, j->step->copy_id, true);
-    volume->complete = true;
-    volume->data.read_at = INT64_MAX; /* it has every write that was made there */
-}
-
-static void remove_copy(struct disks *d, struct host *h, const char *id)
-{
-    struct folder *copy = find(h, id, true);
-
-    if (copy == NULL)
-        return;
-    if (copy->superseded || copy->foreign)
-        broken(d, "V4: copy %s is removed", id);
-    *copy = (struct folder){ .is_copy = false };
-}
-
-static void pull_image(struct disks *d, size_t host, struct job *j)
-{
-    struct host *h = &d->hosts[host];
-    size_t i = 0;
-
-    if (h->pulls == DISKS_PULLS_FAIL) {
-        fail(j, "access denied", false);
-        return;
-    }
-    if (disks_has_image(d, d->world.agents[host].node_id, j->step->image, j->step->registry_auth))
-        return;
-    while (i < NAMES_MAX - 1 && h->images[i][0] != '\0')
-        i++;
-    (void)snprintf(h->images[i], sizeof(h->images[i]), "%s %s", j->step->image,
-                   j->step->registry_auth);
-}
-
-static void run_job(struct disks *d, size_t host, struct job *j)
-{
-    const Skep__VolumeStep *step = j->step;
-    struct host *h = &d->hosts[host];
-
-    if (j->status.state != STATE(RUNNING) ||
-        (step->action == ACTION(PULL) && h->pulls == DISKS_PULLS_HANG))
-        return;
-    /* Reading at the first moment loses the most, if the leader lets a writer run meanwhile. */
-    if (step->action == ACTION(FETCH) && !j->has_read && offered(d, step) != NULL) {
-        j->read = (struct data){ offered(d, step)->data.last_write, d->world.wall_ns };
-        j->has_read = true;
-    }
-    if (j->ticks-- > 0)
-        return;
-    j->status.state = STATE(DONE);
-    j->status.bytes_total = 1;
-    if (prng_chance_ppm(&d->dice, d->failure_ppm))
-        fail(j, "bad luck", true);
-    else if (step->action == ACTION(SERVE) && find(h, step->volume, false) == NULL)
-        fail(j, "no such volume", false);
-    else if (step->action == ACTION(FETCH))
-        fetch(d, h, j);
-    else if (step->action == ACTION(ACTIVATE))
-        activate(h, j);
-    else if (step->action == ACTION(SET_ASIDE))
-        set_aside(d, host, j);
-    else if (step->action == ACTION(REMOVE_COPY))
-        remove_copy(d, h, step->copy_id);
-    else if (step->action == ACTION(PULL))
-        pull_image(d, host, j);
-}
-
-static void forget_jobs(struct host *h)
-{
-    for (size_t i = 0; i < h->job_count; i++)
-        free(h->jobs[i].step);
-    h->job_count = 0;
-    h->stale = true;
-}
-
-static struct job take_job(struct disks *d, struct host *h, const Skep__VolumeStep *step)
-{
-    struct job j = { .status = SKEP__VOLUME_STEP_STATUS__INIT };
-
-    for (size_t i = 0; i < h->job_count; i++) {
-        if (h->jobs[i].step != NULL && strcmp(h->jobs[i].step->id, step->id) == 0) {
-            j = h->jobs[i];
-            h->jobs[i].step = NULL;
-            return j;
-        }
-    }
-    j.step = (Skep__VolumeStep *)message_clone(&step->base);
-    j.status.id = j.step->id;
-    if (step->action != ACTION(SERVE))
-        j.ticks = 2 + (uint32_t)prng_below(&d->dice, d->ticks_max);
-    return j;
-}
-
-static void pull_steps(struct disks *d, size_t host)
-{
-    CLEANUP_ARENA struct arena a = { 0 };
-    struct host *h = &d->hosts[host];
-    Skep__VolumeStep **steps;
-    size_t count = mover_steps(d->world.mover, d->world.agents[host].node_id, &a, &steps);
-    struct job *jobs = arena_array(&a, count + 1, sizeof(*jobs));
-
-    ASSERT(count <= JOBS_MAX);
-    for (size_t i = 0; i < count; i++)
-        jobs[i] = take_job(d, h, steps[i]);
-    forget_jobs(h);
-    memcpy(h->jobs, jobs, count * sizeof(*jobs));
-    h->job_count = count;
-    h->stale = false;
-}
-
-static void run_agent(struct disks *d, size_t host)
-{
-    const struct world_agent *a = &d->world.agents[host];
-    struct host *h = &d->hosts[host];
-    Skep__VolumeStepStatus *statuses[JOBS_MAX];
-    Skep__VolumeStepReport report = SKEP__VOLUME_STEP_REPORT__INIT;
-
-    if (a->connected && h->stale)
-        pull_steps(d, host);
-    for (size_t i = 0; i < h->job_count; i++) {
-        run_job(d, host, &h->jobs[i]);
-        statuses[report.n_statuses++] = &h->jobs[i].status;
-    }
-    report.statuses = statuses;
-    if (a->connected && mover_report(d->world.mover, a->node_id, &report))
-        world_wake_cores(&d->world);
+    return disk_find(disks_host(d, host)->disk, volume, copy);
 }
 
 /* ---- the store ---- */
 
+/* Tells whether v belongs to a further replica, whose writes have no truth in the model. */
+static bool is_of_further_replica(const struct store *s, const Skep__Volume *v)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Service *service = v->n_claims == 1 && v->claims[0]->slot > 1
+                                       ? (const Skep__Service *)store_find_name(
+                                             s, SKEP__KIND__KIND_SERVICE, v->claims[0]->service)
+                                       : NULL;
+    const struct volume_uses first =
+        service != NULL ? volume_uses_of_slot(&a, s, service, 1) : (struct volume_uses){ 0 };
+
+    for (size_t i = 0; i < first.count; i++) {
+        if (strcmp(first.items[i].name, volume_name(v)) == 0)
+            return true;
+    }
+    return false;
+}
+
+const Skep__Volume *disks_claimed(const struct disks *d, const char *name)
+{
+    const struct store *s = d->world->store;
+    const Skep__Volume *v = volume_first_named(s, name);
+
+    while (v != NULL && (v->n_claims == 0 || is_of_further_replica(s, v)))
+        v = volume_next_named(s, v);
+    return v;
+}
+
 static void on_failover(struct disks *d, const Skep__Volume *v)
 {
     const Skep__VolumeOperation *op = v->last_move;
-    struct folder *old = find(&d->hosts[index_of(op->source->node_id)], volume_name(v), false);
-    struct folder *now = find(&d->hosts[index_of(op->target->node_id)], volume_name(v), false);
+    const char *name = volume_name(v);
+    struct folder *old = disks_folder(d, op->source->node_id, name, "");
+    struct folder *now = disks_folder(d, op->target->node_id, name, "");
 
     d->stats.failovers++;
-    if (now == NULL || now->data.read_at < op->taken_at) {
-        broken(d, "V3: %s has failed over to older data than it says", volume_name(v));
+    if (old != NULL)
+        old->left = true;
+    if (now == NULL) { /* an accident has come between the step and its record */
+        data_truth(&d->data, name)->takes_any = true;
         return;
     }
-    if (old != NULL)
-        old->superseded = true;
-    truth_of(d, volume_name(v))->last_write = now->data.last_write;
+    if (!d->wants_best && now->content.read_at < op->taken_at)
+        data_broken(&d->data, "V3: %s has failed over to older data than it says", name);
+    if (d->wants_best && data_has_better(&d->data, name, now))
+        data_broken(&d->data, "V6: %s has failed over to a copy that is not the best", name);
+    now->left = false;
+    data_truth(&d->data, name)->last_write = now->content.last_write;
 }
 
-static void on_event(void *ctx, const struct store_event *ev)
+void disks_on_event(void *disks, const struct store_event *ev)
 {
-    struct disks *d = ctx;
+    struct disks *d = disks;
     const Skep__Volume *before = (const Skep__Volume *)ev->before;
     const Skep__Volume *v = (const Skep__Volume *)ev->after;
 
     if (ev->kind != SKEP__KIND__KIND_VOLUME || before == NULL || v == NULL ||
-        before->operation == NULL || v->operation != NULL)
+        before->operation == NULL || v->operation != NULL ||
+        is_of_further_replica(d->world->store, v))
         return;
-    if (before->operation->type == VOLUME_TYPE(REFRESH))
-        d->stats.refreshes += v->standby_error[0] == '\0';
-    else if (v->last_move->error[0] != '\0')
-        d->stats.failures++;
-    else if (v->last_move->type == VOLUME_TYPE(MOVE))
-        d->stats.moves++;
-    else
+    bool refresh = before->operation->type == VOLUME_TYPE(REFRESH);
+
+    if ((refresh ? v->standby_error : v->last_move->error)[0] != '\0') {
+        d->stats.failures += !refresh;
+    } else if (before->operation->type == VOLUME_TYPE(FAILOVER)) {
         on_failover(d, v);
+    } else {
+        d->stats.refreshes += refresh;
+        d->stats.moves += !refresh;
+        /* A full disk takes no new generation. */
+        data_truth(&d->data, volume_name(v))->copy_count +=
+            !disks_host(d, before->holder->node_id)->full;
+    }
+}
+
+const char *disks_tick(struct disks *d)
+{
+    struct id node;
+
+    while (mover_next_changed(d->world->mover, &node))
+        disks_host(d, node.s)->stale = true;
+    for (size_t i = 0; i < DATA_NAMES_MAX; i++)
+        d->data.truths[i].writer = NULL;
+    for (size_t i = 0; i < DISKS_HOSTS; i++) {
+        d->data.reachable[i] = d->hosts[i].agent->connected;
+        disk_agent_tick(d, &d->hosts[i]);
+    }
+    return d->data.broken;
 }
 
 const char *disks_run_ms(struct disks *d, uint64_t ms)
 {
-    for (uint64_t end = d->world.now_ms + ms; d->world.now_ms < end && d->broken[0] == '\0';) {
-        struct id node;
-
-        world_tick(&d->world);
-        while (mover_next_changed(d->world.mover, &node))
-            d->hosts[index_of(node.s)].stale = true;
-        for (size_t i = 0; i < NAMES_MAX; i++)
-            d->truths[i].writer = NULL;
-        for (size_t i = 0; i < DISKS_HOSTS; i++) {
-            (void)run_containers(d, i, NULL);
-            run_agent(d, i);
-        }
+    for (uint64_t end = d->world->now_ms + ms;
+         d->world->now_ms < end && d->data.broken[0] == '\0';) {
+        world_tick(d->world);
+        (void)disks_tick(d);
     }
-    return d->broken;
+    return d->data.broken;
 }
 
 static bool is_recorded(const struct disks *d, const char *node_id, const struct folder *f)
 {
-    const struct store *s = d->world.store;
+    const struct store *s = d->world->store;
 
-    if (!f->is_copy)
-        return f->foreign || volume_on_node(s, f->name, node_id) != NULL;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
-
+    if (f->copy.s[0] == '\0')
+        return volume_on_node(s, f->volume, node_id) != NULL;
+    for (const Skep__Volume *v = volume_first_named(s, f->volume); v != NULL;
+         v = volume_next_named(s, v)) {
         for (size_t i = 0; i < v->n_copies; i++) {
-            if (strcmp(v->copies[i]->id, f->name) == 0)
+            if (strcmp(v->copies[i]->id, f->copy.s) == 0)
                 return true;
         }
     }
@@ -440,52 +150,54 @@ static bool is_recorded(const struct disks *d, const char *node_id, const struct
 static void check_volume(struct disks *d, const Skep__Volume *v)
 {
     const char *name = volume_name(v);
-    const struct folder *f = find(&d->hosts[index_of(v->holder->node_id)], name, false);
+    const struct folder *f = disks_folder(d, v->holder->node_id, name, "");
 
-    if (volume_moving(v) != NULL || volume_next_named(d->world.store, v) != NULL)
-        broken(d, "%s has no single owner", name);
-    if (f == NULL || f->data.last_write != truth_of(d, name)->last_write)
-        broken(d, "the holder of %s lacks its data", name);
+    if (v->n_claims == 0 && f != NULL && f->content.last_write == 0)
+        return; /* disks_add_foreign() */
+    if (volume_moving(v) != NULL || disks_claimed(d, name) != v)
+        data_broken(&d->data, "%s has no single owner", name);
+    if (f == NULL || f->content.last_write != data_truth(&d->data, name)->last_write)
+        data_broken(&d->data, "the holder of %s lacks its data", name);
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
 
-        if (c->in_engine || (c->role != VOLUME_ROLE(INCOMING) && !c->removing &&
-                             find(&d->hosts[index_of(c->host->node_id)], c->id, true) == NULL))
-            broken(d, "a copy of %s is not on %s", name, c->host->node_id);
+        if (c->in_engine ||
+            (volume_copy_is_complete(c) && disks_folder(d, c->host->node_id, name, c->id) == NULL))
+            data_broken(&d->data, "a copy of %s is not on %s", name, c->host->node_id);
     }
 }
 
 const char *disks_settled(struct disks *d)
 {
-    const struct store *s = d->world.store;
+    const struct store *s = d->world->store;
 
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
          o = store_next(s, o))
         check_volume(d, (const Skep__Volume *)o);
     for (size_t i = 0; i < DISKS_HOSTS; i++) {
-        for (size_t k = 0; k < FOLDERS_MAX; k++) {
-            const struct folder *f = &d->hosts[i].folders[k];
+        for (size_t k = 0; k < DATA_FOLDERS_MAX; k++) {
+            const struct folder *f = &d->hosts[i].disk->folders[k];
 
-            if (f->name[0] != '\0' && !is_recorded(d, d->world.agents[i].node_id, f))
-                broken(d, "n%zu has %s without a record", i, f->name);
+            if (f->volume[0] != '\0' && !is_recorded(d, d->hosts[i].agent->node_id, f))
+                data_broken(&d->data, "n%zu has %s %s without a record", i, f->volume, f->copy.s);
         }
     }
-    return d->broken;
+    return d->data.broken;
 }
 
 /* ---- faults and requests ---- */
 
 void disks_restart_agent(struct disks *d, const char *node_id)
 {
-    forget_jobs(&d->hosts[index_of(node_id)]);
+    disk_agent_restart(disks_host(d, node_id));
 }
 
 void disks_power_off(struct disks *d, const char *node_id)
 {
-    struct world_agent *a = world_agent(&d->world, node_id);
+    struct world_agent *a = disks_host(d, node_id)->agent;
 
     disks_restart_agent(d, node_id);
-    world_node_silence(&d->world, node_id);
+    world_node_silence(d->world, a->node_id);
     for (size_t i = 0; i < a->container_count; i++) {
         if (a->containers[i].state > SKEP__TASK_STATE__TASK_RUNNING)
             continue;
@@ -496,9 +208,9 @@ void disks_power_off(struct disks *d, const char *node_id)
 
 void disks_change_leader(struct disks *d)
 {
-    world_change_leader(&d->world);
+    world_change_leader(d->world);
     for (size_t i = 0; i < DISKS_HOSTS; i++)
-        d->hosts[i].stale = true;
+        disk_agent_new_session(&d->hosts[i]);
 }
 
 void disks_set_steps(struct disks *d, uint32_t ticks_max, uint32_t failure_ppm)
@@ -509,12 +221,12 @@ void disks_set_steps(struct disks *d, uint32_t ticks_max, uint32_t failure_ppm)
 
 void disks_set_full(struct disks *d, const char *node_id, bool full)
 {
-    d->hosts[index_of(node_id)].full = full;
+    disks_host(d, node_id)->full = full;
 }
 
 void disks_set_pulls(struct disks *d, const char *node_id, enum disks_pulls how)
 {
-    d->hosts[index_of(node_id)].pulls = how;
+    disks_host(d, node_id)->pulls = how;
 }
 
 bool disks_has_image(const struct disks *d, const char *node_id, const char *image,
@@ -522,8 +234,8 @@ bool disks_has_image(const struct disks *d, const char *node_id, const char *ima
 {
     CLEANUP_FREE char *wanted = xasprintf("%s %s", image, registry_auth);
 
-    for (size_t i = 0; i < NAMES_MAX; i++) {
-        if (strcmp(d->hosts[index_of(node_id)].images[i], wanted) == 0)
+    for (size_t i = 0; i < DATA_NAMES_MAX; i++) {
+        if (strcmp(disks_host(d, node_id)->images[i], wanted) == 0)
             return true;
     }
     return false;
@@ -531,29 +243,35 @@ bool disks_has_image(const struct disks *d, const char *node_id, const char *ima
 
 void disks_remove_images(struct disks *d, const char *node_id)
 {
-    struct host *h = &d->hosts[index_of(node_id)];
+    struct disk_host *h = disks_host(d, node_id);
 
     memset(h->images, 0, sizeof(h->images));
 }
 
 void disks_add_foreign(struct disks *d, const char *node_id, const char *name)
 {
-    find_or_add(&d->hosts[index_of(node_id)], name, false)->foreign = true;
+    disk_find_or_add(disks_host(d, node_id)->disk, name, "")->content.has_files = true;
 }
 
 void disks_delete(struct disks *d, const char *node_id, const char *name)
 {
-    *find_or_add(&d->hosts[index_of(node_id)], name, false) = (struct folder){ .is_copy = false };
+    *disk_find_or_add(disks_host(d, node_id)->disk, name, "") = (struct folder){ 0 };
+    disks_host(d, node_id)->inventory.due_ms = 0;
 }
 
 bool disks_has_volume(const struct disks *d, const char *node_id, const char *name)
 {
-    return find(&d->hosts[index_of(node_id)], name, false) != NULL;
+    return disks_folder(d, node_id, name, "") != NULL;
+}
+
+struct truth *disks_truth(const struct disks *d, const char *name)
+{
+    return data_truth(&d->data, name);
 }
 
 const char *disks_writer(const struct disks *d, const char *name)
 {
-    const char *writer = truth_of(d, name)->writer;
+    const char *writer = data_truth(&d->data, name)->writer;
 
     return writer != NULL ? writer : "";
 }
@@ -566,7 +284,7 @@ int disks_move(struct disks *d, const char *name, const char *node_id)
     request.cancel = node_id == NULL;
     if (node_id != NULL)
         request.node = (char *)node_id;
-    return world_change(&d->world, control_volume_move, &request.base);
+    return world_change(d->world, control_volume_move, &request.base);
 }
 
 int disks_failover(struct disks *d, const char *name)
@@ -574,85 +292,108 @@ int disks_failover(struct disks *d, const char *name)
     Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
 
     request.ref = (char *)name;
-    return world_change(&d->world, control_volume_failover, &request.base);
-}
-
-static void prune_volume(struct disks *d, const Skep__Volume *stored)
-{
-    CLEANUP_ARENA struct arena a = { 0 };
-    Skep__Volume *v = (Skep__Volume *)message_clone_arena(&a, &stored->base);
-
-    for (size_t i = 0; i < v->n_copies && v->operation == NULL; i++) {
-        Skep__VolumeCopy *c = v->copies[i];
-        struct folder *f = find(&d->hosts[index_of(c->host->node_id)], c->id, true);
-
-        if (f == NULL || c->role < VOLUME_ROLE(MOVED_AWAY))
-            continue;
-        c->removing = true;
-        f->superseded = false;
-    }
-    store_tx_update(d->world.tx, &v->base, 0, 0);
+    return world_change(d->world, control_volume_failover, &request.base);
 }
 
 void disks_prune(struct disks *d)
 {
-    const struct store *s = d->world.store;
+    const struct store *s = d->world->store;
+    Skep__VolumePruneRequest request = SKEP__VOLUME_PRUNE_REQUEST__INIT;
+    struct id id = { "" };
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o))
-        prune_volume(d, (const Skep__Volume *)o);
-    int rc = world_apply(&d->world, d->world.tx);
+    request.ref = id.s;
+    for (const ProtobufCMessage *o; (o = store_after(s, SKEP__KIND__KIND_VOLUME, id.s)) != NULL;) {
+        id = id_from_str(object_id(o));
+        if (world_change(d->world, control_volume_prune, &request.base) < 0)
+            continue;
+        const Skep__Volume *v = store_volume(s, id.s);
 
-    ASSERT(rc == 0);
+        for (size_t i = 0; i < v->n_copies; i++) {
+            if (v->copies[i]->role >= VOLUME_ROLE(MOVED_AWAY))
+                data_name_for_removal(&d->data, v->copies[i]->id);
+        }
+    }
 }
 
 /* ---- life ---- */
 
-void disks_set_level(struct disks *d, const char *node_id, uint32_t level)
+void disks_describe(struct disks *d, const char *host, const char *assignments)
 {
-    Skep__Node node = *store_node(d->world.store, node_id);
-    Skep__NodeDescription description = *node.description;
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__Node *node = (Skep__Node *)message_clone_arena(
+        &a, &store_node(d->world->store, disks_node(d, host))->base);
 
-    description.feature_level = level;
-    node.description = &description;
-    store_tx_update(d->world.tx, &node.base, 0, 0);
-    int rc = world_apply(&d->world, d->world.tx);
+    spec_set_all(&node->description->base, &a, assignments);
+    store_tx_update(d->world->tx, &node->base, 0, 0);
+    int rc = world_apply(d->world, d->world->tx);
 
     ASSERT(rc == 0);
 }
 
-struct disks *disks_new(uint64_t seed)
+void disks_set_level(struct disks *d, const char *node_id, uint32_t level)
+{
+    CLEANUP_FREE char *text = xasprintf("engine.version=28 feature_level=%u", level);
+
+    disks_host(d, node_id)->level = level;
+    disks_describe(d, node_id, text);
+    disks_restart_agent(d, node_id);
+}
+
+struct disks *disks_attach(struct world *w, uint64_t seed)
 {
     struct disks *d = xcalloc(1, sizeof(*d));
 
-    world_init(&d->world, seed);
+    d->world = w;
     prng_init(&d->dice, seed ^ 0xd15c);
     d->ticks_max = 5;
-    d->world.watch = on_event;
-    d->world.watch_ctx = d;
-    world_raise_level(&d->world, LEVEL_NEWEST);
-    world_use_scheduler(&d->world);
-    world_use_mover(&d->world);
     for (size_t i = 0; i < DISKS_HOSTS; i++) {
-        const char id[] = { 'n', (char)('0' + i), '\0' };
+        struct disk_host *h = &d->hosts[i];
+        CLEANUP_FREE char *engine = xasprintf("host_id=engine%zu", i);
 
-        world_node_add(&d->world, id);
-        disks_set_level(d, id, LEVEL_NEWEST);
+        (void)snprintf(h->name, sizeof(h->name), "n%zu", i);
+        world_node_add(w, h->name);
+        h->agent = world_agent(w, h->name);
+        h->disk = &d->data.disks[i];
+        disks_set_level(d, h->name, level_of_cluster(w->store));
+        disks_describe(d, h->name, engine);
     }
     return d;
 }
 
-void disks_free(struct disks *d)
+void disks_detach(struct disks *d)
 {
     for (size_t i = 0; i < DISKS_HOSTS; i++)
-        forget_jobs(&d->hosts[i]);
-    world_deinit(&d->world);
+        disk_agent_restart(&d->hosts[i]);
+    if (d->backup != NULL)
+        store_snapshot_free(d->backup);
+    data_deinit(&d->data);
     free(d);
+}
+
+struct disks *disks_new(uint64_t seed, uint32_t level)
+{
+    struct world *w = xcalloc(1, sizeof(*w));
+
+    world_init(w, seed);
+    world_raise_level(w, level);
+    world_use_scheduler(w);
+    world_use_mover(w);
+    w->watch_ctx = disks_attach(w, seed);
+    w->watch = disks_on_event;
+    return w->watch_ctx;
+}
+
+void disks_free(struct disks *d)
+{
+    CLEANUP_FREE struct world *w = d->world;
+
+    disks_detach(d);
+    world_deinit(w);
 }
 
 struct world *disks_world(struct disks *d)
 {
-    return &d->world;
+    return d->world;
 }
 
 struct disks_stats disks_stats(const struct disks *d)

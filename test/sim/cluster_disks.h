@@ -1,24 +1,26 @@
 /* Gives the hosts of a world (cluster_world.h) disks: volumes that containers write to in every
- * tick, copies, and agents that carry out the mover's steps. The agents check nothing that the
- * leader is responsible for. These rules are checked all the time:
- *   V1 a container sees every write that was made before, unless a failover gave those up;
- *   V2 a volume's containers run on one host, apart from a host that was failed over from;
- *   V3 a failover goes back no further than the time that it reports;
- *   V4 data that a failover left behind stays until an operator removes it. */
+ * tick, copies, and agents that carry out the mover's steps. The rules of cluster_data.h
+ * are checked all the time. A path that tasks bind exists on the hosts whose names it contains. */
 #ifndef SKEP_TEST_SIM_CLUSTER_DISKS_H
 #define SKEP_TEST_SIM_CLUSTER_DISKS_H
 
+#include "test/sim/cluster_data.h"
 #include "test/sim/cluster_world.h"
-
-enum { DISKS_HOSTS = 4 }; /* they are named n0, n1 … */
 
 struct disks;
 struct disks_stats {
     uint64_t moves, failovers, failures, refreshes;
 };
 
-/* Creates a world at the newest feature level with the product's scheduler and mover. */
-struct disks *disks_new(uint64_t seed);
+/* Adds the hosts to a world that has the product's scheduler and mover. The caller passes on every
+ * change of the store, and calls disks_tick() after world_tick(). */
+struct disks *disks_attach(struct world *w, uint64_t seed);
+void disks_detach(struct disks *d);
+void disks_on_event(void *disks, const struct store_event *ev);
+const char *disks_tick(struct disks *d);
+
+/* Creates such a world, with managers and agents of this feature level. */
+struct disks *disks_new(uint64_t seed, uint32_t level);
 void disks_free(struct disks *d);
 struct world *disks_world(struct disks *d);
 struct disks_stats disks_stats(const struct disks *d);
@@ -37,9 +39,11 @@ void disks_restart_agent(struct disks *d, const char *node_id);
 void disks_change_leader(struct disks *d);
 /* Sets the feature level of a node's agent. */
 void disks_set_level(struct disks *d, const char *node_id, uint32_t level);
+/* Changes the description of the host's node (test/lib/spec_text.h). */
+void disks_describe(struct disks *d, const char *host, const char *assignments);
 /* Sets how long steps take at most, and how many in a million fail for a passing reason. */
 void disks_set_steps(struct disks *d, uint32_t ticks_max, uint32_t failure_ppm);
-/* Makes every FETCH on the host fail for good, or no longer. */
+/* Makes every FETCH and MARK on the host fail for good, or no longer. */
 void disks_set_full(struct disks *d, const char *node_id, bool full);
 /* Sets how the host's pulls go from now on. */
 enum disks_pulls { DISKS_PULLS_WORK, DISKS_PULLS_HANG, DISKS_PULLS_FAIL };
@@ -53,6 +57,13 @@ void disks_add_foreign(struct disks *d, const char *node_id, const char *name);
 /* Deletes a volume behind the managers' back. */
 void disks_delete(struct disks *d, const char *node_id, const char *name);
 bool disks_has_volume(const struct disks *d, const char *node_id, const char *name);
+/* Returns the id of the node that the host is now. */
+const char *disks_node(const struct disks *d, const char *host);
+/* Returns the record that the first replica claims, or NULL. */
+const Skep__Volume *disks_claimed(const struct disks *d, const char *name);
+struct folder *disks_folder(const struct disks *d, const char *host, const char *volume,
+                            const char *copy);
+struct truth *disks_truth(const struct disks *d, const char *name);
 /* Returns the node on which a container runs with this volume, or "". */
 const char *disks_writer(const struct disks *d, const char *name);
 

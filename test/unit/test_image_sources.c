@@ -161,6 +161,27 @@ START_TEST(the_last_version_is_current)
 }
 END_TEST
 
+/* In the second case its former node was removed. */
+START_TEST(a_host_that_joins_again_still_offers_and_keeps_its_images)
+{
+    Skep__Node *former = fixture_edit(&f, SKEP__KIND__KIND_NODE, node_id(0));
+    Skep__Node *again = fixture_edit(&f, SKEP__KIND__KIND_NODE, node_id(0));
+
+    ck_assert_int_eq(put(V1, 0), 0);
+    former->status->state = SKEP__NODE_STATE__NODE_DOWN;
+    former->description->host_id = again->description->host_id = fixture_str(&f, "engine");
+    again->id = node_id(NODES);
+    ck_assert_int_eq(_i == 0 ? fixture_update(&f, former)
+                             : fixture_remove(&f, SKEP__KIND__KIND_NODE, former->id),
+                     0);
+    ck_assert_int_eq(fixture_add(&f, again), 0);
+    ck_assert(is_needed(NODES, V1));
+    ck_assert(!is_needed(1, V1));
+    deploy(V1, NODES - 1);
+    ck_assert_str_eq(ask(NODES - 1, WANTED), "n0");
+}
+END_TEST
+
 START_TEST(a_kept_revision_keeps_its_image)
 {
     ck_assert_int_eq(put(V1, 0), 0);
@@ -265,6 +286,7 @@ int main(void)
 
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, the_last_version_is_current);
+    tcase_add_loop_test(tc, a_host_that_joins_again_still_offers_and_keeps_its_images, 0, 2);
     tcase_add_test(tc, a_kept_revision_keeps_its_image);
     tcase_add_test(tc, a_node_gets_only_the_images_of_its_tasks);
     tcase_add_test(tc, a_busy_or_failed_source_gives_way);

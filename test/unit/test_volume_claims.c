@@ -795,7 +795,6 @@ int main(void)
     suite_add_tcase(s, old);
     srunner_run_all(r, CK_NORMAL);
     int failed = srunner_ntests_failed(r);
-
     srunner_free(r);
     return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -373,6 +373,26 @@ START_TEST(setting_aside_on_a_full_disk_may_be_tried_again)
 }
 END_TEST
 
+START_TEST(steps_take_only_the_data_that_the_leader_means)
+{
+    Skep__VolumeMark mark = SKEP__VOLUME_MARK__INIT;
+
+    mark.identity = (char *)"aaaaaaaaaaaaaaaaaaaaaaaaa";
+    mark.wanted_generation = 6;
+    a.expected = b.expected = &mark;
+    fails(run(&a, ACTION(SET_ASIDE), "old"), "other data than", false);
+    sh("echo 1 %s 7 0 db >a/volumes/db/skep-identity", mark.identity);
+    fails(run(&a, ACTION(SET_ASIDE), "old"), "other data than", false);
+    succeeds(fetch(STOPPED));
+    ck_assert_uint_eq(status.mark->generation, 7);
+    mark.generation = mark.wanted_generation = 8;
+    fails(run(&b, ACTION(ACTIVATE), "c1"), "other or earlier data", false);
+    fails(run(&a, ACTION(SET_ASIDE), "old"), "other data than", false);
+    mark.generation = 7;
+    succeeds(run(&a, ACTION(SET_ASIDE), "old"));
+}
+END_TEST
+
 START_TEST(the_source_says_why_it_cannot_serve)
 {
     answer(&a, LIST, 200, "[" USER(RUNNER, "running") "]");
@@ -433,6 +453,7 @@ int main(void)
     tcase_add_checked_fixture(passes, setup_in_memory, teardown);
     tcase_add_test(passes, only_a_move_of_many_files_syncs_the_whole_file_system);
     tcase_add_test(passes, setting_aside_on_a_full_disk_may_be_tried_again);
+    tcase_add_test(passes, steps_take_only_the_data_that_the_leader_means);
     tcase_add_test(passes, a_long_pause_is_given_up_and_tried_again);
     tcase_add_test(passes, a_long_live_pass_is_followed_by_another);
     tcase_add_test(passes, a_pause_lets_an_exec_start_and_holds_further_ones_back);

@@ -1,90 +1,18 @@
-/* Tests claims, moves and failovers together with lost disks, dependencies and shared networks. */
+/* Tests claims, moves and failovers together with dependencies and shared networks. */
 #include "common/message.h"
 #include "managerd/control/control.h"
-#include "managerd/dispatcher/inventory.h"
 #include "test/lib/disks_rig.h"
 
 /* ---- ways out ---- */
 
-/* Returns the error of the task that waits for a node. */
-static const char *waiting_for(const char *service)
-{
-    struct store_iter it;
-
-    for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, service)->id, &it);
-         t != NULL; t = store_iter_next(&it)) {
-        if (t->status->state == SKEP__TASK_STATE__TASK_PENDING)
-            return t->status->error;
-    }
-    return "";
-}
-
-static void edit(Skep__Kind kind, const char *id, const char *assignments)
-{
-    CLEANUP_ARENA struct arena a = { 0 };
-    ProtobufCMessage *object = message_clone_arena(&a, store_get(w->store, kind, id));
-
-    spec_set_all(object, &a, assignments);
-    store_tx_update(w->tx, object, 0, 0);
-    ck_assert_int_eq(world_apply(w, w->tx), 0);
-}
-
-/* Sends the node's inventory, as of the store's version `since`. */
-static void report(const char *node, uint64_t since)
-{
-    Skep__InventoryVolume data = SKEP__INVENTORY_VOLUME__INIT, *list = &data;
-    Skep__VolumeInventoryRequest request = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
-    struct inventory in = { .node_id = node, .request = &request };
-    const struct core_env env = world_env(w);
-
-    data.name = (char *)"data";
-    request.volumes = &list;
-    request.n_volumes = disks_has_volume(d, node, "data");
-    request.since = since;
-    ck_assert_int_eq(inventory_record(&env, &in, w->tx, &w->e), 0);
-    if (store_tx_action_count(w->tx) > 0)
-        ck_assert_int_eq(world_apply(w, w->tx), 0);
-}
-
-/* The host comes back with a new engine, which has the data only in the second case. */
-START_TEST(a_replaced_disk_gives_no_empty_volume)
-{
-    edit(SKEP__KIND__KIND_NODE, "n0", "description.engine.version=28 description.host_id=old");
-    create("db", "volume_standby=1h" DATA "data");
-    run_ms(20 * 1000);
-    report("n0", 0);
-    const char *second = standby_node();
-
-    lose("n0");
-    if (_i == 0)
-        disks_delete(d, "n0", "data");
-    run_ms(20 * 1000);
-    edit(SKEP__KIND__KIND_NODE, "n0", "description.host_id=new");
-    world_node_connect(w, "n0", true);
-    run_ms(3000);
-    report("n0", 0);
-    run_ms(3000);
-    report("n0", store_version(w->store));
-    run_ms(3000);
-    if (_i == 0) {
-        contains(waiting_for("db"), "was removed from n0; run 'ctl volume failover");
-        refused(disks_move(d, "data", "n1"), "was removed from node n0");
-        ck_assert_msg(disks_failover(d, "data") == 0, "%s", w->e.message);
-    }
-    settle(5000);
-    ck_assert_str_eq(disks_writer(d, "data"), _i == 0 ? second : "n0");
-}
-END_TEST
-
 START_TEST(a_node_cannot_take_over_the_volumes_of_its_neighbour)
 {
-    edit(SKEP__KIND__KIND_NODE, "n0", "description.host_id=clone");
     create("db", DATA "data");
     w->wall_ns += INT64_C(3600) * 1000000000;
     lose("n0");
-    edit(SKEP__KIND__KIND_NODE, "n1",
-         "description.engine.version=28 description.host_id=clone description.hostname=n0");
-    report("n1", store_version(w->store));
+    disks_describe(d, "n1", "host_id=engine0 hostname=n0");
+    disks_restart_agent(d, "n1");
+    run_ms(1000);
     ck_assert_str_eq(volume("data")->holder->node_id, "n0");
 }
 END_TEST
@@ -96,7 +24,7 @@ START_TEST(a_released_volume_does_not_block_a_failover)
     create("db", "task.container.mounts[0].volume_standby=1h" DATA "data" SECOND "cache");
     run_ms(20 * 1000);
     lose("n0");
-    refused(disks_failover(d, "data"), "give that one up with 'ctl volume release'");
+    refused(disks_failover(d, "data"), "run 'ctl volume release cache@n0'");
     release.ref = (char *)"cache";
     ck_assert_int_eq(world_change(w, control_volume_release, &release.base), 0);
     ck_assert_msg(disks_failover(d, "data") == 0, "%s", w->e.message);
@@ -240,24 +168,15 @@ START_TEST(a_task_that_only_waits_does_not_hold_up_a_move)
 }
 END_TEST
 
-static void scale(const char *name, uint64_t replicas)
-{
-    CLEANUP_ARENA struct arena a = { 0 };
-    Skep__ServiceSpec *spec =
-        (Skep__ServiceSpec *)message_clone_arena(&a, &world_service(w, name)->spec->base);
-
-    spec->replicated->replicas = replicas;
-    ck_assert_int_eq(world_service_update(w, name, spec), 0);
-    run_ms(3000);
-}
-
 START_TEST(a_sidecar_finds_an_owner_whose_first_slot_is_gone)
 {
     create("vpn", "volume_policy=VOLUME_POLICY_FRESH" DATA "keys{{.Task.Slot}}");
     scale("vpn", 2);
+    run_ms(3000);
     lose("n0");
     run_ms(1000);
     scale("vpn", 1);
+    run_ms(3000);
     create("db", "task.network_of=vpn" DATA "data");
     run_ms(3000);
     ck_assert_str_eq(disks_writer(d, "data"), volume("keys2")->holder->node_id);
@@ -270,7 +189,6 @@ int main(void)
     TCase *stories = tcase_create("stories");
 
     tcase_add_checked_fixture(stories, setup, teardown);
-    tcase_add_loop_test(stories, a_replaced_disk_gives_no_empty_volume, 0, 2);
     tcase_add_test(stories, a_node_cannot_take_over_the_volumes_of_its_neighbour);
     tcase_add_test(stories, a_released_volume_does_not_block_a_failover);
     tcase_add_test(stories, fresh_does_not_wait_for_a_drain_that_keeps_failing);

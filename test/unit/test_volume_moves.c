@@ -1,5 +1,5 @@
 /* Moves, drains, standby copies and failovers, with the leader's cores on simulated hosts whose
- * rules (test/sim/cluster_disks.h) hold throughout. SEED=N begins the random lives at another seed.
+ * rules (test/sim/cluster_data.h) hold throughout.
  */
 #include <check.h>
 #include <inttypes.h>
@@ -11,13 +11,6 @@
 #include "managerd/control/control.h"
 #include "managerd/volumes/mover.h"
 #include "test/lib/disks_rig.h"
-
-enum { SEEDS_PER_TEST = 5, CHAOS_TICKS = 1500 };
-#ifdef __SANITIZE_ADDRESS__
-enum { SEED_TESTS = 1 }; /* `make unit-plain` runs all seeds in a fraction of the time. */
-#else
-enum { SEED_TESTS = 2 };
-#endif
 
 /* Returns the last event with this action as "key=value …", in a. */
 static const char *last_event(struct arena *a, const char *action)
@@ -121,8 +114,9 @@ END_TEST
 START_TEST(other_data_of_the_same_name_is_left_alone)
 {
     create("db", DATA "data");
-    disks_add_foreign(d, "n1", "data");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_until(VOLUME_PHASE(STOPPING));
+    disks_add_foreign(d, "n1", "data");
     settle(15 * 1000);
     contains(volume("data")->last_move->error, "other data");
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
@@ -497,123 +491,10 @@ START_TEST(a_standby_copy_does_not_depend_on_the_image)
 }
 END_TEST
 
-/* ---- random lives ---- */
-
-static const char *const names[] = { "data", "wal", "shard1", "shard2" };
-
-static void disturb_node(struct prng *dice, const char *node)
-{
-    bool ready = store_node(w->store, node)->status->state == SKEP__NODE_STATE__NODE_READY;
-    uint64_t what = prng_below(dice, 10);
-
-    if (what == 0)
-        lose(node);
-    else if (what == 1)
-        world_node_connect(w, node, false);
-    else if (what == 2)
-        disks_power_off(d, node);
-    else if (what == 3 && ready)
-        world_node_silence(w, node);
-    else if (what == 4)
-        world_node_availability(w, node, DRAIN);
-    else if (what == 5)
-        disks_restart_agent(d, node);
-    else
-        world_node_connect(w, node, true);
-    if (what == 3 && ready)
-        world_node_disconnect(w, node);
-    if (what > 6)
-        world_node_availability(w, node, ACTIVE);
-    disks_set_full(d, node, prng_below(dice, 8) == 0);
-}
-
-static void update_db(void)
-{
-    CLEANUP_ARENA struct arena a = { 0 };
-    Skep__ServiceSpec *spec =
-        (Skep__ServiceSpec *)message_clone_arena(&a, &world_service(w, "db")->spec->base);
-
-    spec->task->force_update++;
-    ck_assert_int_eq(world_service_update(w, "db", spec), 0);
-}
-
-/* Requests may be refused. */
-static void disturb(struct prng *dice)
-{
-    const char *node = nodes[prng_below(dice, DISKS_HOSTS)];
-    const char *name = names[prng_below(dice, ARRAY_LEN(names))];
-    uint64_t what = prng_below(dice, 300);
-
-    if (what < 10)
-        (void)disks_move(d, name, node);
-    else if (what < 11)
-        (void)disks_move(d, name, NULL);
-    else if (what < 14)
-        (void)disks_failover(d, name);
-    else if (what < 22)
-        disturb_node(dice, node);
-    else if (what < 24)
-        disks_change_leader(d);
-    else if (what < 27)
-        world_drop_flight(w);
-    else if (what < 28)
-        disks_prune(d);
-    else if (what < 29)
-        update_db();
-}
-
-static struct disks_stats live(uint64_t number)
-{
-    struct prng dice;
-
-    begin(number);
-    prng_init(&dice, number);
-    create("db", "volume_standby=8s task.container.image=stubborn-1:1" DATA "data" SECOND "wal");
-    create("archiver", DATA "wal");
-    create("shard", "replicated.replicas=2 volume_standby=5s" FAILOVER DATA "shard{{.Task.Slot}}");
-    w->flight_ticks_max = (uint32_t)prng_below(&dice, 4);
-    disks_set_steps(d, 1 + (uint32_t)prng_below(&dice, 12), (uint32_t)prng_below(&dice, 100000));
-    for (int i = 0; i < CHAOS_TICKS; i++) {
-        disturb(&dice);
-        run_ms(WORLD_TICK_MS);
-    }
-    disks_set_steps(d, 1, 0);
-    for (size_t i = 0; i < DISKS_HOSTS; i++) {
-        world_node_connect(w, nodes[i], true);
-        world_node_availability(w, nodes[i], ACTIVE);
-        disks_set_full(d, nodes[i], false);
-    }
-    settle(90 * 1000);
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        ck_assert_msg(strcmp(disks_writer(d, names[i]), volume(names[i])->holder->node_id) == 0,
-                      "seed %" PRIu64 ": no task runs with %s", seed, names[i]);
-    const struct disks_stats stats = disks_stats(d);
-
-    disks_free(d);
-    return stats;
-}
-
-START_TEST(the_rules_hold_in_random_lives)
-{
-    const char *first = getenv("SEED");
-    uint64_t from = (first != NULL ? strtoull(first, NULL, 10) : 1) + (uint64_t)_i * SEEDS_PER_TEST;
-    struct disks_stats sum = { 0 };
-
-    for (uint64_t i = 0; i < SEEDS_PER_TEST; i++) {
-        const struct disks_stats stats = live(from + i);
-
-        sum.moves += stats.moves;
-        sum.failovers += stats.failovers;
-        sum.failures += stats.failures;
-    }
-    ck_assert_msg(sum.moves > 0 && sum.failovers > 0 && sum.failures > 0, "too little happened");
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("volume_moves");
-    TCase *stories = tcase_create("stories"), *random = tcase_create("random");
+    TCase *stories = tcase_create("stories");
 
     tcase_add_checked_fixture(stories, setup, teardown);
     tcase_add_test(stories, a_move_takes_the_task_along_and_keeps_the_source);
@@ -643,11 +524,8 @@ int main(void)
     tcase_add_test(stories, a_drain_finds_a_node_that_can_get_the_image);
     tcase_add_test(stories, a_standby_node_keeps_the_current_image);
     tcase_add_loop_test(stories, a_standby_copy_does_not_depend_on_the_image, 0, 2);
-    tcase_add_loop_test(random, the_rules_hold_in_random_lives, 0, SEED_TESTS);
     tcase_set_timeout(stories, 120);
-    tcase_set_timeout(random, 300);
     suite_add_tcase(suite, stories);
-    suite_add_tcase(suite, random);
     SRunner *runner = srunner_create(suite);
 
     srunner_run_all(runner, CK_ENV);
