@@ -1,7 +1,8 @@
 #!/bin/bash
 # Moves a PostgreSQL database of 1 GB under load, and a volume with 100 000 small files, each beside plain rsync over ssh
-# between the same two hosts. Goals: the task is stopped for at most 3 s longer than in a restart; the copy takes at most 1.5
-# times as long as rsync's; agentd stays under 30 MB; no heartbeat is missed. SCALE and FILES make the volumes smaller.
+# between the same two hosts. Goals: the downtime beyond a restart is at most rsync's second pass; the whole move takes at most
+# 1.5 times its first pass; agentd stays under 30 MB; no heartbeat is missed. It also measures the pauses in which the database's
+# standby copy is refreshed. SCALE and FILES make the volumes smaller.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 scale=${SCALE:-60} files=${FILES:-100000}
@@ -19,7 +20,7 @@ wait_until() {
         "$@" >/dev/null 2>&1 && return
         sleep 0.5
     done
-    fail "not within two minutes: $*"
+    fail "waited in vain for: $*"
 }
 runs_on() { [ -n "$(container "$1" "$2")" ]; }
 # event_ms SERVICE HOST EVENT: when its container there last started or ended, by the engine.
@@ -77,18 +78,27 @@ measure() {
     wait_until runs_on "$name" w2
     started=$(event_ms "$name" w2 start)
     whole=$((started - begin - restart)) stopped=$((started - $(event_ms "$name" w1 die) - gap))
-    echo "$name, $size MiB: stopped $stopped ms longer than in a restart (goal 3000);" \
-        "rsync's second pass $second ms, and $second_sync ms to sync"
+    echo "$name, $size MiB: stopped $stopped ms longer than in a restart;" \
+        "rsync's second pass $second ms, and $second_sync ms to sync;" \
+        "$((stopped * 100 / second)) % of that pass without the sync (goal 100)"
     echo "$name, $size MiB: whole copy $whole ms; rsync's first pass $first ms, and $first_sync ms to sync;" \
-        "$((whole * 100 / (first + first_sync + second + second_sync))) % of rsync's two passes (goal 150)," \
-        "$((whole * 100 / first)) % of its first pass without the sync"
-    $lab ctl service rm "$name" >/dev/null
+        "$((whole * 100 / (first + first_sync + second + second_sync))) % of rsync's two passes," \
+        "$((whole * 100 / first)) % of its first pass without the sync (goal 150)"
     $lab exec w2 rm -r /var/lib/docker/plain
 }
 
+pauses_ms() { $lab logs w2 agentd | sed -n 's/.*volume\.pause.* took_ms=\([0-9]*\).*/\1/p'; }
+has_paused() { sleep 2 && [ "$(pauses_ms | wc -l)" -ge "$1" ]; }
+measure_pauses() {
+    start_pgbench w2
+    $lab ctl service update -d --volume-standby 15s database >/dev/null || exit 1
+    wait_until has_paused 5
+    echo "database: the pauses of its refreshes took $(pauses_ms | xargs) ms"
+}
+
 start_pgbench() {
-    wait_until in_task database pg_isready -h 127.0.0.1
-    $lab docker w1 exec -d "$(container database w1)" pgbench -U postgres -n -c 2 -R 100 -T 3600 postgres
+    wait_until $lab docker "$1" exec "$(container database "$1")" pg_isready -h 127.0.0.1
+    $lab docker "$1" exec -d "$(container database "$1")" pgbench -U postgres -n -c 2 -R 100 -T 3600 postgres
 }
 start_writer() {
     # shellcheck disable=SC2016
@@ -101,7 +111,9 @@ if [ "$scale" -gt 0 ]; then
     wait_until in_task database pg_isready -h 127.0.0.1
     said=$(in_task database pgbench -U postgres -q -i -s "$scale" postgres 2>&1) || fail "$said"
     in_task database psql -U postgres -qc CHECKPOINT
-    measure database start_pgbench
+    measure database start_pgbench w1
+    measure_pauses
+    $lab ctl service rm database >/dev/null
 fi
 if [ "$files" -gt 0 ]; then
     create files /data busybox sh -c 'trap exit TERM; sleep 86400 & wait'
