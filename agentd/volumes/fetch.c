@@ -31,6 +31,8 @@ struct pass {
     Skep__VolumeListing *summary; /* the last listing */
     uint64_t began_ms;
     time_t synced_until;
+    bool was_exact; /* see EXACT_FILE */
+    struct rsync_run run;
 
     int fd;
     struct transfer_stream *stream; /* NULL if the source is this node */
@@ -161,19 +163,34 @@ static int check_room(struct volumes_job *job, const struct copy *c, uint64_t si
 }
 
 /* Gives a file that may have changed a time that no file has, so that rsync compares it. */
-static int mark_file(void *ctx, const struct tree_entry *f, struct err *e)
+static int mark_file(struct pass *p, const struct tree_entry *f, struct err *e)
 {
     static const struct timespec times[] = { { .tv_nsec = UTIME_OMIT }, { 86413, 271828183 } };
-    struct stat st;
-
-    if (!S_ISREG(f->st->st_mode) || stamps_unchanged(ctx, f->path_hash))
-        return 0;
+    struct stat st = { 0 };
     int rc = fstatat(f->dir_fd, f->name, &st, AT_SYMLINK_NOFOLLOW);
+
+    p->run.largest_bytes = MAX(p->run.largest_bytes, (uint64_t)st.st_size);
     /* rsync writes in place, which would also change names that the source no longer links. */
     if (rc == 0)
         rc = st.st_nlink > 1 ? unlinkat(f->dir_fd, f->name, 0)
                              : utimensat(f->dir_fd, f->name, times, AT_SYMLINK_NOFOLLOW);
     return rc == 0 ? 0 : err_errno(e, errno, "cannot update %s in the copy", f->name);
+}
+
+/* Decides what rsync does with an entry of the copy. The digest still covers a skipped folder. */
+static int plan_entry(void *ctx, const struct tree_entry *f, struct err *e)
+{
+    struct pass *p = ctx;
+
+    if (!stamps_unchanged(p->stamps, f->path_hash))
+        return S_ISREG(f->st->st_mode) ? mark_file(p, f, e) : 0;
+    if (S_ISDIR(f->st->st_mode) && p->was_exact &&
+        (f->parent == NULL || !stamps_unchanged(p->stamps, f->parent->path_hash))) {
+        CLEANUP_FREE char *path = tree_path(f);
+
+        rsync_skip(&p->run, path);
+    }
+    return 0;
 }
 
 static struct mark source_mark(const struct pass *p)
@@ -202,19 +219,20 @@ static int check_source(const struct pass *p, struct err *e)
 static int receive_files(struct pass *p, struct err *e)
 {
     ASSERT(p->summary != NULL);
-    struct tree_walk marks = { .names_only = true, .on_entry = mark_file, .ctx = p->stamps };
-    const struct rsync_run run = { .to = p->copy->partial_data,
-                                   .peer_fd = p->fd,
-                                   .sparse = p->summary->sparse,
-                                   .live = p->kind == CONSISTENCY_LIVE,
-                                   .remote = p->stream != NULL };
+    struct tree_walk marks = { .names_only = true, .on_entry = plan_entry, .ctx = p };
+
+    p->run = (struct rsync_run){ .to = p->copy->partial_data,
+                                 .peer_fd = p->fd,
+                                 .sparse = p->summary->sparse,
+                                 .live = p->kind == CONSISTENCY_LIVE,
+                                 .remote = p->stream != NULL };
     int rc = check_room(p->job, p->copy, p->summary->size_bytes, e);
 
     p->job->bytes_total = p->summary->size_bytes;
     if (rc == 0)
-        rc = tree_walk(p->job, run.to, &marks, e);
+        rc = tree_walk(p->job, p->run.to, &marks, e);
     if (rc == 0)
-        rc = rsync_run(p->job, &run, e);
+        rc = rsync_run(p->job, &p->run, e);
     return rc == 0 ? source_wait(p, e) : rc;
 }
 
@@ -299,9 +317,11 @@ static int run_pass(struct volumes_job *job, const struct copy *c,
                     Skep__VolumeStep__Consistency kind, struct err *e)
 {
     CLEANUP_FREE char *stamps_path = xasprintf("%s/" STAMPS_FILE, c->partial);
+    CLEANUP_FREE char *exact_path = xasprintf("%s/" EXACT_FILE, c->partial);
     struct pass p = { .job = job,
                       .copy = c,
                       .kind = kind,
+                      .was_exact = unlink(exact_path) == 0,
                       .manifest = manifest_empty(),
                       .stamps = stamps_open(stamps_path, e),
                       .synced_until = synced_until(stamps_path) };
@@ -309,6 +329,9 @@ static int run_pass(struct volumes_job *job, const struct copy *c,
 
     if (rc == 0)
         rc = finish(&p, e);
+    if (rc == 0 && !p.run.missed_files)
+        (void)mknod(exact_path, S_IFREG | 0600, 0); /* or the next pass skips nothing */
+    rsync_run_deinit(&p.run);
     stamps_free(p.stamps);
     manifest_deinit(&p.manifest);
     if (p.summary != NULL)

@@ -145,15 +145,24 @@ int pause_recover(struct volumes_job *job, struct err *e);
 
 /* ---- programs.c ---- */
 
+enum { RSYNC_SKIPS_MAX = 256 }; /* rsync compares every other path with each of them */
+
 struct rsync_run {
     const char *from, *to; /* folders on this host; one of them may be NULL */
     int peer_fd;           /* takes the place of that one */
     bool sparse;
-    bool live;   /* files may change or vanish meanwhile */
-    bool remote; /* the peer is another node */
+    bool live;              /* files may change or vanish meanwhile */
+    bool remote;            /* the peer is another node */
+    uint64_t largest_bytes; /* of the files in `to` that may have changed */
+    char *skips[RSYNC_SKIPS_MAX];
+    size_t skip_count;
+    bool missed_files; /* the result of a live run */
 };
+/* Lets a receiving rsync leave a folder as it is, if possible. `path` is from tree_path(). */
+void rsync_skip(struct rsync_run *r, const char *path);
+void rsync_run_deinit(struct rsync_run *r);
 int rsync_check(const struct volumes *v, struct err *e) MUST_CHECK;
-int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e) MUST_CHECK;
+int rsync_run(struct volumes_job *job, struct rsync_run *r, struct err *e) MUST_CHECK;
 /* Removes a folder with all that it contains. A missing one is no error. */
 int remove_tree(struct volumes_job *job, const char *path, struct err *e) MUST_CHECK;
 
@@ -169,7 +178,10 @@ struct tree_entry {
     const char *name;
     uint64_t path_hash;
     const struct stat *st; /* has only the type with names_only */
-    uint64_t digest;       /* its share of the total, with all that it contains */
+    /* For a folder, these cover all that it contains. */
+    uint64_t digest; /* its share of the total */
+    uint64_t stamp;
+    uint64_t descendants;
 };
 struct tree_walk {
     bool names_only; /* is faster, and computes no totals */
@@ -178,6 +190,7 @@ struct tree_walk {
     void *ctx;
     /* Not 0: writes to disk what has changed since this second. */
     time_t sync_since;
+    int64_t stamps_since_ns; /* for stamp_of() */
     /* The totals. */
     uint64_t digest, size_bytes;
     bool sparse;
@@ -222,6 +235,7 @@ char *manifest_find_difference(struct volumes_job *job, struct manifest *m, cons
 /* ---- copies.c ---- */
 
 #define STAMPS_FILE "stamps"
+#define EXACT_FILE "exact" /* the last pass on this state has copied everything */
 #define DESCRIPTION_FILE "volume.json"
 
 enum { DESCRIPTION_BYTES_MAX = 1 << 20 };

@@ -21,7 +21,9 @@ enum {
     PEER_FD = 3,
     LINE_BYTES_MAX = 1024,
     OUTPUT_BYTES_MAX = 4096,
+    SKIP_BYTES_MAX = 256,
     WAIT_MS = 100,
+    GATHER_MS = 2,
     EXIT_NOT_STARTED = 126,
     RSYNC_EXIT_PARTIAL = 23,
     RSYNC_EXIT_VANISHED = 24,
@@ -153,6 +155,9 @@ static bool read_output(struct program *p, int fd)
         return n < 0 && errno == EINTR;
     for (ssize_t i = 0; i < n; i++)
         take_character(p, chunk[i]);
+    /* rsync prints a line for every file, and would otherwise wake this thread as often. */
+    if (p->progress_bytes > 0 && (size_t)n < sizeof(chunk))
+        (void)poll(NULL, 0, GATHER_MS);
     return true;
 }
 
@@ -252,7 +257,32 @@ static bool may_write_in_place(struct volumes_job *job, const struct rsync_run *
            strverscmp(p.output + strcspn(p.output, "0123456789"), "3.3") >= 0;
 }
 
-int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e)
+void rsync_skip(struct rsync_run *r, const char *path)
+{
+    /* With "p", the rule does not keep rsync from deleting a folder further up. */
+    if (r->skip_count < RSYNC_SKIPS_MAX && strlen(path) <= SKIP_BYTES_MAX &&
+        strpbrk(path, "*?[\\") == NULL)
+        r->skips[r->skip_count++] = xasprintf("--filter=-p %s/", path);
+}
+
+void rsync_run_deinit(struct rsync_run *r)
+{
+    while (r->skip_count > 0)
+        free(r->skips[--r->skip_count]);
+}
+
+/* Databases change single pages, and rsync searches byte by byte through every block that has
+ * changed. By default its blocks are larger than such a page from 64 MiB on. For a huge file they
+ * have to be, because it keeps the checksums of all blocks in memory. */
+static const char *block_size(const struct rsync_run *r)
+{
+    bool by_page =
+        r->largest_bytes > (UINT64_C(64) << 20) && r->largest_bytes <= (UINT64_C(2) << 30);
+
+    return by_page ? "--block-size=8192" : "--block-size=0";
+}
+
+int rsync_run(struct volumes_job *job, struct rsync_run *r, struct err *e)
 {
     const char *rsync = job->v->o.rsync, *keep = r->sparse ? "-aHAXS" : "-aHAX";
     const char *in_place = may_write_in_place(job, r) ? "--inplace" : "--no-inplace";
@@ -281,6 +311,7 @@ int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e)
         in_place,
         compress,
         level,
+        block_size(r),
         "--delete",
         "--modify-window=-1",
         "--info=progress2,flist0,name0",
@@ -290,20 +321,23 @@ int rsync_run(struct volumes_job *job, const struct rsync_run *r, struct err *e)
         REMOTE_SHELL,
         "source:/from/",
         "/to/",
-        NULL,
     };
+    const char *with_skips[ARRAY_LEN(receive) + RSYNC_SKIPS_MAX + 1] = { NULL };
     const char *const local[] = { rsync,  keep, "--numeric-ids", "--modify-window=-1", "/from/",
                                   "/to/", NULL };
     CLEANUP_FREE char *root = xasprintf("%s/root", job->v->own_dir);
     struct program p = { .argv = local, .root = root, .r = r };
     int rc = make_folder(root, 0700, e);
 
+    memcpy(with_skips, receive, sizeof(receive));
+    memcpy(with_skips + ARRAY_LEN(receive), r->skips, r->skip_count * sizeof(r->skips[0]));
     if (r->to == NULL)
         p.argv = send;
     else if (r->from == NULL)
-        p.argv = receive;
+        p.argv = with_skips;
     if (rc == 0)
         rc = run(job, &p, e);
+    r->missed_files = p.status != 0;
     return rc < 0 ? rc : rsync_result(&p, e);
 }
 

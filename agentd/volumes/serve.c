@@ -5,12 +5,11 @@
 #include <linux/magic.h>
 #include <sys/vfs.h>
 
-#include "agentd/volumes/stamps.h"
 #include "agentd/worker/plain.h"
 #include "common/clock.h"
 #include "common/log.h"
 
-enum { ENTRIES_PER_LISTING = 2048 };
+enum { ENTRIES_PER_LISTING = 2048, LARGE_FOLDER_ENTRIES = 100 };
 
 struct pass {
     struct volumes_job *job;
@@ -42,11 +41,11 @@ static int on_entry(void *ctx, const struct tree_entry *f, struct err *e)
 {
     struct pass *p = ctx;
 
-    if (S_ISREG(f->st->st_mode)) {
-        if (p->kind == CONSISTENCY_LIVE && !p->needs_full_sync)
-            p->needs_full_sync = ++p->single_syncs > SINGLE_SYNCS_MAX || !tree_sync_file(f);
+    if (S_ISREG(f->st->st_mode) && p->kind == CONSISTENCY_LIVE && !p->needs_full_sync)
+        p->needs_full_sync = ++p->single_syncs > SINGLE_SYNCS_MAX || !tree_sync_file(f);
+    if (S_ISREG(f->st->st_mode) || f->descendants >= LARGE_FOLDER_ENTRIES) {
         p->numbers[p->listing.n_stamps++] = f->path_hash;
-        p->numbers[p->listing.n_stamps++] = stamp_of(f->st, p->since_ns);
+        p->numbers[p->listing.n_stamps++] = f->stamp;
     }
     manifest_add(&p->manifest, f);
     return ++p->entries % ENTRIES_PER_LISTING == 0 ? send_listing(p, e) : 0;
@@ -54,11 +53,11 @@ static int on_entry(void *ctx, const struct tree_entry *f, struct err *e)
 
 static int send_volume(struct pass *p, struct err *e)
 {
-    struct tree_walk walk = { .on_entry = on_entry, .ctx = p };
-    const struct rsync_run run = { .from = p->volume.path,
-                                   .peer_fd = p->fd,
-                                   .remote = p->job->stream != NULL,
-                                   .live = p->kind == CONSISTENCY_LIVE };
+    struct tree_walk walk = { .on_entry = on_entry, .ctx = p, .stamps_since_ns = p->since_ns };
+    struct rsync_run run = { .from = p->volume.path,
+                             .peer_fd = p->fd,
+                             .remote = p->job->stream != NULL,
+                             .live = p->kind == CONSISTENCY_LIVE };
     int64_t taken_at_ns = clock_wall_ns();
     int rc = tree_walk(p->job, p->volume.path, &walk, e);
 

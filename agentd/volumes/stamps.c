@@ -31,6 +31,14 @@ uint64_t stamp_of(const struct stat *st, int64_t since_ns)
     return hash_u64(st->st_ino, time_hash);
 }
 
+uint64_t stamp_include(uint64_t folder_stamp, uint64_t stamp, const struct stat *st)
+{
+    /* rsync keeps a hard link only if it sees all names of the file. */
+    bool linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1;
+
+    return folder_stamp == 0 || stamp == 0 || linked ? 0 : folder_stamp + stamp;
+}
+
 static int compare_entries(const void *a, const void *b)
 {
     const struct entry *x = a, *y = b;

@@ -6,7 +6,10 @@
  *
  * So the source sends a stamp for each regular file, made of its inode and its change time, which
  * no program can set. The target keeps the stamps of its last pass, and has rsync compare the
- * content of every file whose stamp is new or different. */
+ * content of every file whose stamp is new or different.
+ *
+ * A large folder has a stamp too, made of those of everything in it. While that stays the same,
+ * rsync need not enter the folder. */
 #ifndef SKEP_AGENTD_VOLUMES_STAMPS_H
 #define SKEP_AGENTD_VOLUMES_STAMPS_H
 
@@ -23,6 +26,9 @@ struct stamps;
 /* Returns the stamp of a file, or 0 if it changed so shortly before since_ns, or after it, that a
  * further change could leave the same stamp. */
 uint64_t stamp_of(const struct stat *st, int64_t since_ns);
+
+/* Returns a folder's stamp with that of one more of its entries in it. */
+uint64_t stamp_include(uint64_t folder_stamp, uint64_t stamp, const struct stat *st);
 
 /* Loads the stamps of the last pass from `path`, if it exists, and begins those of a new pass. */
 struct stamps *stamps_open(const char *path, struct err *e);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agentd/volumes/stamps.h"
 #include "common/hash.h"
 
 enum {
@@ -59,9 +60,9 @@ static int sync_if_changed(struct walker *k, int dir_fd, const char *name, const
     return fd >= 0 && fsync(fd) == 0 ? 0 : err_errno(e, errno, "write %s to disk", name);
 }
 
-static int walk_folder(struct walker *k, int fd, const struct tree_entry *folder, struct err *e);
+static int walk_folder(struct walker *k, int fd, struct tree_entry *folder, struct err *e);
 
-static int descend(struct walker *k, const struct tree_entry *f, struct err *e)
+static int descend(struct walker *k, struct tree_entry *f, struct err *e)
 {
     if (k->depth == DEPTH_MAX)
         return err_set(e, ERR_TOO_BIG, "%s has folders that are nested more than %d deep", k->path,
@@ -75,7 +76,7 @@ static int descend(struct walker *k, const struct tree_entry *f, struct err *e)
 }
 
 static int walk_entry(struct walker *k, int dir_fd, const struct dirent *d,
-                      const struct tree_entry *parent, struct err *e)
+                      struct tree_entry *parent, struct err *e)
 {
     struct stat st = { .st_mode = DTTOIF(d->d_type) };
     struct tree_entry f = { .parent = parent, .dir_fd = dir_fd, .name = d->d_name, .st = &st };
@@ -89,10 +90,15 @@ static int walk_entry(struct walker *k, int dir_fd, const struct dirent *d,
     if (!k->w->names_only) {
         rc = sync_if_changed(k, dir_fd, d->d_name, &st, e);
         add_to_totals(k->w, &st, f.path_hash);
+        f.stamp = stamp_of(&st, k->w->stamps_since_ns);
     }
     if (rc == 0 && S_ISDIR(st.st_mode))
         rc = descend(k, &f, e);
     f.digest = k->w->digest - digest_before;
+    if (parent != NULL) {
+        parent->stamp = stamp_include(parent->stamp, f.stamp, &st);
+        parent->descendants += 1 + f.descendants;
+    }
     return rc == 0 && k->w->on_entry != NULL ? k->w->on_entry(k->w->ctx, &f, e) : rc;
 }
 
@@ -102,7 +108,7 @@ static bool is_dots(const char *name)
 }
 
 /* Closes fd. */
-static int walk_folder(struct walker *k, int fd, const struct tree_entry *folder, struct err *e)
+static int walk_folder(struct walker *k, int fd, struct tree_entry *folder, struct err *e)
 {
     DIR *dir = fdopendir(fd);
     int rc = 0;

@@ -1,11 +1,13 @@
 /* Tests the passes and pauses by which a volume is copied between two nodes. */
 #include "test/lib/copies_rig.h"
 
+#include <linux/magic.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 
 static atomic_uint full_syncs;
 
@@ -69,6 +71,34 @@ START_TEST(changes_that_keep_size_and_time_are_copied)
     expect_equal(DATA, WHOLE);
     if (_i == 1) /* on a disk, an unchanged file is not touched */
         sh("[ $(stat -f -c %%T .) = tmpfs ] || stat -c %%z " WHOLE "/same | cmp - before");
+}
+END_TEST
+
+START_TEST(only_unchanged_folders_are_skipped_and_they_are_still_verified)
+{
+    struct statfs fs;
+
+    ck_assert_int_eq(statfs(".", &fs), 0);
+    if (fs.f_type == TMPFS_MAGIC) /* where all files count as changed */
+        return;
+    sh("cd " DATA "; for d in same 'c*' content attribute mode link gone hard x y; do\n"
+       "  mkdir -p \"$d/sub\"; (cd \"$d/sub\"; seq 100 | xargs touch; echo \"$d\" >f); done\n"
+       "mkdir content/same; ln -s 1 link/sub/l; ln hard/sub/f linked; touch -d @1000 */sub/f");
+    let_files_age();
+    succeeds(fetch(LIVE));
+    /* The digest has no fractions of seconds, so this shows whether rsync has been here. */
+    sh("touch -d @1000.5 " PARTIAL "/same/sub/f; cd " DATA "; echo CONTENT >content/sub/f\n"
+       "touch -d @1000 content/sub/f content/same/new; setfattr -n user.a -v 1 attribute/sub/f\n"
+       "chmod 700 mode/sub; ln -sf 2 link/sub/l; rm -r gone; mv x z; mv y x; mv z y\n"
+       "rm ../../../../" PARTIAL "/linked");
+    let_files_age();
+    succeeds(fetch(LIVE));
+    sh("cd " PARTIAL "/same/sub; [ $(stat -c %%.1Y f) = 1000.5 ]; touch -d @1000 f");
+    expect_equal(DATA, PARTIAL);
+    sh("echo damage >>" PARTIAL "/same/sub/f");
+    fails(fetch(STOPPED), "at /same/sub/f;", true);
+    succeeds(fetch(STOPPED));
+    expect_equal(DATA, WHOLE);
 }
 END_TEST
 
@@ -429,6 +459,7 @@ int main(void)
     tcase_add_checked_fixture(disk, setup_on_disk, teardown);
     tcase_add_test(disk, a_move_keeps_all_metadata);
     tcase_add_loop_test(disk, changes_that_keep_size_and_time_are_copied, 0, 2);
+    tcase_add_test(disk, only_unchanged_folders_are_skipped_and_they_are_still_verified);
     suite_add_tcase(s, disk);
     tcase_set_timeout(tc, 180);
     tcase_add_checked_fixture(tc, setup_in_memory, teardown);
