@@ -15,19 +15,20 @@ const struct flag volume_restore_flags[] = {
     END,
 };
 
-#define FLAGS_VOLUME_MOVE                                                                          \
-    BOOL("detach", 'd', "Exit immediately instead of waiting for the end"),                        \
-    BOOL("quiet", 'q', "Suppress progress output")
+#define FLAG_MOVE_DETACH BOOL("detach", 'd', "Exit immediately instead of waiting for the end")
+#define FLAG_MOVE_QUIET BOOL("quiet", 'q', "Suppress progress output")
 
 const struct flag volume_failover_flags[] = {
+    FLAG_MOVE_DETACH,
     STR("from", 0, "copy", NULL, "Use the copy with this ID, or on this node, even if the volume's node is up", "@node"),
-    FLAGS_VOLUME_MOVE,
+    FLAG_MOVE_QUIET,
     END,
 };
 
 const struct flag volume_move_flags[] = {
     BOOL("cancel", 0, "Give up the move or failover that is under way"),
-    FLAGS_VOLUME_MOVE,
+    FLAG_MOVE_DETACH,
+    FLAG_MOVE_QUIET,
     END,
 };
 

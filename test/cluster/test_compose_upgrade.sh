@@ -42,7 +42,7 @@ YAML
 check "the project starts under 0.3.0" compose up -d
 for service in db stopped; do inside $service 'echo kept >/data/row; touch /own'; done
 compose stop stopped >/dev/null
-ctl service create -q --name ledger --init --constraint node.role==worker --mount src=ledger,dst=/d --volume-standby 24h \
+ctl service create -q --no-resolve-image --name ledger --init --constraint node.role==worker --mount src=ledger,dst=/d --volume-standby 24h \
     busybox sh -c 'touch /d/row; exec sleep 999' >/dev/null 2>&1
 ctl node update --availability active w2 >/dev/null
 eventually 40 "a named volume gets a standby copy under 0.3.0" has_standby

@@ -27,7 +27,7 @@ behind_its_back() {
 
 check "a cluster starts" lab up -m 1 -w 2 || finish
 ctl node update --availability pause w2 >/dev/null
-ctl service create -q --name db --init --constraint node.role==worker --mount src=data,dst=/d --volume-standby 2s \
+ctl service create -q --no-resolve-image --name db --init --constraint node.role==worker --mount src=data,dst=/d --volume-standby 2s \
     busybox sh -c '[ -s /d/row ] || echo empty >/d/row; exec sleep 9999' >/dev/null 2>&1
 ctl node update --availability active w2 >/dev/null
 write_row one

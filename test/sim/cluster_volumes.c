@@ -55,6 +55,25 @@ static struct volume_place *place_of(struct volume_model *m, const char *service
     return p;
 }
 
+/* A replica that was scaled away does not return to a volume that another one has used since. */
+static void take_over(struct volume_model *m, const struct store *s, const Skep__Task *t,
+                      const struct volume_place *taken)
+{
+    for (struct volume_place *p = m->places; p < m->places + m->count; p++) {
+        struct store_iter it;
+        bool wanted = false;
+
+        if (p == taken || strcmp(p->service, taken->service) != 0 ||
+            strcmp(p->volume, taken->volume) != 0 || strcmp(p->node_id, taken->node_id) != 0)
+            continue;
+        for (const Skep__Task *o = store_slot_tasks(s, t->service_id, p->slot, &it);
+             o != NULL && o->slot == p->slot; o = store_iter_next(&it))
+            wanted |= o->desired_state < SKEP__TASK_STATE__TASK_REMOVE;
+        if (!wanted)
+            p->node_id[0] = '\0';
+    }
+}
+
 static int on_assigned(struct volume_model *m, const struct store *s, const Skep__Task *t,
                        struct err *e)
 {
@@ -78,6 +97,7 @@ static int on_assigned(struct volume_model *m, const struct store *s, const Skep
         p->task_count = p->node_id[0] != '\0' ? p->task_count + 1 : 1;
         m->returns += !p->unprotected && p->node_id[0] != '\0';
         (void)snprintf(p->node_id, sizeof(p->node_id), "%s", t->node_id);
+        take_over(m, s, t, p);
     }
     return 0;
 }

@@ -253,6 +253,7 @@ END_TEST
 
 START_TEST(reports_come_in_batches)
 {
+    static Skep__Task any_task = SKEP__TASK__INIT;
     Skep__TaskStatusRequest req;
     char id[ID_CHARS + 1];
 
@@ -264,6 +265,7 @@ START_TEST(reports_come_in_batches)
         task_init(&en->task, NULL, CONTAINER_ABSENT, "");
         en->assignment = xcalloc(1, sizeof(*en->assignment));
         skep__task_assignment__init(en->assignment);
+        en->assignment->task = &any_task;
         task_entry_touch(en, 1);
     }
     ck_assert_uint_eq(report(&req), TASK_TABLE_REPORT_MAX);

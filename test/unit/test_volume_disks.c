@@ -12,8 +12,8 @@
 #define OURS "aaaaaaaaaaaaaaaaaaaaaaaaa"
 #define THEIRS "bbbbbbbbbbbbbbbbbbbbbbbbb"
 
-static atomic_bool lacks_exchange, exchange_refused;
-static atomic_int renames_left = -1; /* after a refused exchange; negative: no limit */
+static atomic_bool lacks_exchange;
+static atomic_int renames_left = -1; /* of the states of a copy; negative: no limit */
 
 /* These two take the place of the C library's functions, to act as OpenZFS before 2.2 does, and to
  * stop a job where a crash could. */
@@ -22,18 +22,20 @@ int renameat2(int from_fd, const char *from, int to_fd, const char *to, unsigned
 {
     if (flags == 0 || !lacks_exchange)
         return (int)syscall(SYS_renameat2, from_fd, from, to_fd, to, flags);
-    exchange_refused = true;
     errno = EINVAL;
     return -1;
 }
 
 int rename(const char *from, const char *to)
 {
-    if (exchange_refused && renames_left == 0) {
+    const char *name = strrchr(to, '/');
+    bool of_state = name != NULL && strstr("/whole /partial /former", name) != NULL;
+
+    if (of_state && renames_left == 0) {
         errno = EIO;
         return -1;
     }
-    renames_left -= exchange_refused;
+    renames_left -= of_state;
     return renameat2(AT_FDCWD, from, AT_FDCWD, to, 0);
 }
 // NOLINTEND(readability-inconsistent-declaration-parameter-name)
@@ -297,12 +299,14 @@ START_TEST(only_the_expected_copy_is_backed_up_or_activated)
     set_source(OURS, 2);
     succeeds(fetch(STOPPED));
     expect_mark(&b, THEIRS, 0);
-    fails(snapshot(&b, "c1"), "other data than the cluster has recorded", false);
-    fails(run(&b, ACTION(ACTIVATE), "c1"), "other data than the cluster has recorded", false);
+    fails(snapshot(&b, "c1"), "data than the cluster has recorded", false);
+    fails(run(&b, ACTION(ACTIVATE), "c1"), "data than the cluster has recorded", false);
     ck_assert_uint_eq(b.creates, 0);
     expect_mark(&b, OURS, 0);
     succeeds(snapshot(&b, "c1"));
     succeeds(run(&b, ACTION(ACTIVATE), "c1"));
+    fails(run(&b, ACTION(SET_ASIDE), "old"), "has other data", false);
+    b.expected->wanted_generation = 2;
     succeeds(run(&b, ACTION(SET_ASIDE), "old"));
     const struct mark kept = mark_read("b/skep-copies/old/whole/_data");
 
