@@ -34,6 +34,9 @@ static const struct flag table[] = {
       .help = "Configuration file with one \"name value\" option per line; the command line "
               "takes precedence",
       .choices = "@file" },
+    { .name = "check-config",
+      .kind = FLAG_BOOL,
+      .help = "Check the options and the configuration file, and exit without starting" },
     { .name = "state-dir",
       .kind = FLAG_STRING,
       .default_text = "/var/lib/skep",
@@ -544,7 +547,8 @@ int main(int argc, char **argv)
         }
         log_set_level(s.level);
         log_on_crash();
-        rc = run(&s, &e);
+        if (!flags_bool(f, "check-config"))
+            rc = run(&s, &e);
         if (rc < 0)
             log_error("agentd.failed", "error=\"%s\"", err_message(&e, rc));
     }

@@ -35,6 +35,7 @@ static const struct flag table[] = {
     { "force-new-cluster", 0, FLAG_BOOL, NULL, NULL, "Continue as the only manager after the others are permanently lost; use it for one manual start only", NULL, false },
     { "log-level", 0, FLAG_STRING, NULL, "info", "error, warn, info or debug", "error|warn|info|debug", false },
     { "config", 0, FLAG_STRING, "FILE", "/etc/skep/managerd.conf", "Configuration file with one \"name value\" option per line; the command line takes precedence", "@file", false },
+    { "check-config", 0, FLAG_BOOL, NULL, NULL, "Check the options and the configuration file, and exit without starting", NULL, false },
     { "generate-man", 0, FLAG_BOOL, NULL, NULL, "Print the manual page and exit", NULL, true },
     { "version", 'v', FLAG_BOOL, NULL, NULL, "Print version information and quit", NULL, false },
     { "help", 'h', FLAG_BOOL, NULL, NULL, "Print usage", NULL, false },
@@ -255,10 +256,12 @@ int main(int argc, char **argv)
 
         log_on_crash();
         rc = take_options(f, &o, &e);
-        if (rc == 0)
+        if (rc == 0 && !flags_bool(f, "check-config"))
             rc = run(&o, &e);
         join_flags_deinit(&o.join);
-        if (rc < 0)
+        if (rc < 0 && flags_bool(f, "check-config"))
+            (void)fprintf(stderr, "managerd: %s\n", err_message(&e, rc));
+        else if (rc < 0)
             log_error("manager.exit", "error=\"%s\"", err_message(&e, rc));
     }
     flags_free(f);
