@@ -8,7 +8,10 @@
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "common/assert.h"
@@ -137,6 +140,30 @@ static bool stderr_writable(void)
     return poll(&p, 1, 0) == 1 && (p.revents & POLLOUT) != 0;
 }
 
+/* systemd names the journal's stream in JOURNAL_STREAM. Child processes inherit the variable even
+ * if their output goes elsewhere. */
+static bool stderr_is_journal(void)
+{
+    const char *journal = getenv("JOURNAL_STREAM");
+    char stream[48];
+    struct stat st;
+
+    if (journal == NULL || fstat(STDERR_FILENO, &st) < 0)
+        return false;
+    (void)snprintf(stream, sizeof(stream), "%ju:%ju", (uintmax_t)st.st_dev, (uintmax_t)st.st_ino);
+    return strcmp(stream, journal) == 0;
+}
+
+/* The journal takes a line's syslog priority from a prefix, which it removes. */
+static bool write_line(enum log_level level, char *line, size_t size)
+{
+    static char priorities[][4] = { "<3>", "<4>", "<6>", "<7>" };
+    size_t prefix_size = stderr_is_journal() ? strlen(priorities[level]) : 0;
+    const struct iovec parts[] = { { priorities[level], prefix_size }, { line, size } };
+
+    return writev(STDERR_FILENO, parts, ARRAY_LEN(parts)) == (ssize_t)(prefix_size + size);
+}
+
 void log_write(enum log_level level, const char *event, const char *format, ...)
 {
     va_list args;
@@ -156,7 +183,7 @@ void log_write(enum log_level level, const char *event, const char *format, ...)
     line[size++] = '\n';
     line[size] = '\0';
     if (level <= logger.level) {
-        if (!stderr_writable() || write(STDERR_FILENO, line, size) != (ssize_t)size)
+        if (!stderr_writable() || !write_line(level, line, size))
             logger.dropped++;
     }
     (void)pthread_mutex_unlock(&logger.lock);

@@ -4,8 +4,10 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -47,6 +49,24 @@ START_TEST(writes_one_line_per_event)
     log_set_level(LOG_ERROR);
     log_warn("hidden", "x=1");
     ck_assert_str_eq(written(), "");
+}
+END_TEST
+
+START_TEST(only_the_journal_gets_priorities)
+{
+    char stream[48];
+    struct stat st;
+
+    ck_assert_int_eq(fstat(STDERR_FILENO, &st), 0);
+    (void)snprintf(stream, sizeof(stream), "%ju:%ju", (uintmax_t)st.st_dev, (uintmax_t)st.st_ino);
+    ck_assert_int_eq(setenv("JOURNAL_STREAM", stream, 1), 0);
+    log_error("a", "x=1");
+    log_warn("b", "x=1");
+    log_info("c", "x=1");
+    ck_assert_str_eq(written(), "<3>error a x=1\n<4>warn b x=1\n<6>info c x=1\n");
+    ck_assert_int_eq(setenv("JOURNAL_STREAM", "0:0", 1), 0);
+    log_warn("b", "x=1");
+    ck_assert_str_eq(written(), "warn b x=1\n");
 }
 END_TEST
 
@@ -146,6 +166,7 @@ int main(void)
 
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, writes_one_line_per_event);
+    tcase_add_test(tc, only_the_journal_gets_priorities);
     tcase_add_test(tc, control_characters_are_replaced);
     tcase_add_test(tc, values_do_not_imitate_fields);
     tcase_add_test(tc, long_lines_are_cut);
