@@ -20,7 +20,6 @@
 #include "common/host_access.h"
 #include "common/identity/join_flags.h"
 #include "common/log.h"
-#include "common/trim.h"
 
 #define CONFIG_PATH "/etc/skep/agentd.conf"
 #define ENGINE_PREFIX "unix://"
@@ -360,7 +359,7 @@ static void trim_fired(void *ctx, uint64_t now_ms)
 {
     struct daemon *d = ctx;
 
-    trim_memory();
+    (void)malloc_trim(0); /* the result says only whether memory was released */
     loop_timer_set(d->loop, &d->trim_timer, now_ms + TRIM_MS, trim_fired, d);
 }
 

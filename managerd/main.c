@@ -13,7 +13,6 @@
 #include "common/flags.h"
 #include "common/log.h"
 #include "common/loop.h"
-#include "common/trim.h"
 #include "managerd/manager.h"
 #include "managerd/offline/offline.h"
 
@@ -148,7 +147,7 @@ static void on_trim(void *ctx, uint64_t now_ms)
     uint64_t used_ns = clock_thread_ns();
 
     if (used_ns - before_ns < TRIM_IDLE_NS)
-        trim_memory();
+        (void)malloc_trim(0); /* the result says only whether memory was released */
     before_ns = used_ns;
     loop_timer_set(ctx, &trim_timer, now_ms + TRIM_MS, on_trim, ctx);
 }

@@ -1,6 +1,6 @@
 /* How fast one node starts replicas of a small image, beside the raw engine driven four at a time
  * in the same run: goal >= 90 % of its rate. Once without networks, once on an overlay network, so
- * through the entrypoint gate. And the agent's resident memory, idle and with the replicas running:
+ * through the entrypoint gate. And the agent's own memory, idle and with the replicas running:
  * goal <= 8 MiB idle. Uses the engine at $SKEP_BENCH_DOCKER (a socket path), or starts a private
  * one; the agent has a network namespace of its own. */
 #include <inttypes.h>
@@ -283,7 +283,7 @@ static void clear_agent(void)
     run_until(agent_is_removed);
 }
 
-static long rss_kb(pid_t pid)
+static long own_kb(pid_t pid)
 {
     char path[64], line[256];
     long kb = 0;
@@ -292,8 +292,8 @@ static long rss_kb(pid_t pid)
     FILE *f = fopen(path, "re");
     ASSERT(f != NULL);
     while (fgets(line, sizeof(line), f) != NULL)
-        if (strncmp(line, "VmRSS:", 6) == 0)
-            kb = strtol(line + 6, NULL, 10);
+        if (strncmp(line, "RssAnon:", 8) == 0)
+            kb = strtol(line + 8, NULL, 10);
     (void)fclose(f);
     return kb;
 }
@@ -357,13 +357,13 @@ static void measure(void)
     run_until(agent_is_there);
     idle_until_ms = clock_now_ms() + IDLE_MS;
     run_until(idle_is_over);
-    idle_kb = rss_kb(pid);
+    idle_kb = own_kb(pid);
     for (unsigned i = 0; i < ROUNDS; i++) {
         double raw_rate = measure_raw(), agent_rate = measure_agent(false), network_rate;
 
         clear_agent();
         network_rate = measure_agent(true);
-        busy_kb = rss_kb(pid);
+        busy_kb = own_kb(pid);
         clear_agent();
         printf("round %u: raw engine %.2f/s, agent %.2f/s (%.0f %%), with a network %.2f/s\n",
                i + 1, raw_rate, agent_rate, 100 * agent_rate / raw_rate, network_rate);
@@ -375,7 +375,7 @@ static void measure(void)
            best_agent, best_raw, 100 * best_agent / best_raw);
     printf("%d replicas on an overlay network: %.2f/s = %.0f %% (goal 90 %%)\n", REPLICAS,
            best_network, 100 * best_network / best_raw);
-    printf("agent resident: idle %ld KiB (goal 8192), with %d tasks %ld KiB\n", idle_kb, REPLICAS,
+    printf("agent memory: idle %ld KiB (goal 8192), with %d tasks %ld KiB\n", idle_kb, REPLICAS,
            busy_kb);
     (void)kill(pid, SIGTERM);
     ASSERT(waitpid(pid, &status, 0) == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0);

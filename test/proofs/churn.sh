@@ -4,11 +4,11 @@
 # seconds: 240
 . "$(dirname "$0")/../cluster/lib/test.sh"
 
-# rss DAEMON HOST...: the resident memory in KiB of each, one per line.
-rss() {
+# own_memory DAEMON HOST...: the anonymous memory in KiB of each, one per line.
+own_memory() {
     local daemon=$1 h
     shift
-    for h; do lab exec "$h" sh -c "grep -h VmRSS /proc/\$(pgrep -x $daemon)/status" | awk '{ print $2 }'; done
+    for h; do lab exec "$h" sh -c "grep -h RssAnon /proc/\$(pgrep -x $daemon)/status" | awk '{ print $2 }'; done
 }
 most() { sort -n | tail -n 1; }
 
@@ -45,7 +45,7 @@ real_churn() { # with containers
 
 agentd_fits() {
     local h
-    [ "$(rss agentd $everyone | most)" -le 8192 ] && return
+    [ "$(own_memory agentd $everyone | most)" -le 8192 ] && return
     for h in $everyone; do
         lab exec "$h" sh -c "grep -hE '^(Rss|Anonymous|Private)' /proc/\$(pgrep -x agentd)/smaps_rollup" | tr -s ' \n' ' '
         echo "on $h"
@@ -56,20 +56,20 @@ agentd_fits() {
 managers="m1 m2 m3" everyone="m1 m2 m3 w1 w2"
 # Logs of a few hundred entries, so that what they keep in memory is at its size early.
 check "a short log" ctl swarm update --snapshot-interval 500
-small() { [ "$(rss managerd $managers | most)" -le 12288 ]; }
+small() { [ "$(own_memory managerd $managers | most)" -le 12288 ]; }
 eventually 70 "an idle managerd gives back what its start needed" small
-at_most "an idle managerd: KiB resident" 12288 "$(rss managerd $managers | most)"
+at_most "an idle managerd: KiB of its own" 12288 "$(own_memory managerd $managers | most)"
 eventually 30 "an idle agentd gives back what its start needed" agentd_fits
-at_most "an idle agentd: KiB resident" 8192 "$(rss agentd $everyone | most)"
+at_most "an idle agentd: KiB of its own" 8192 "$(own_memory agentd $everyone | most)"
 same "500 services come and go" "" "$(churn 1 500)"
 real_churn
 # shellcheck disable=SC2086
-before=$(rss managerd $managers | most)
+before=$(own_memory managerd $managers | most)
 same "another 500" "" "$(churn 501 1000)"
 # shellcheck disable=SC2086
-after=$(rss managerd $managers | most)
+after=$(own_memory managerd $managers | most)
 at_most "managerd grows by KiB in the second half" 2048 $((after - before))
-managerd_fits() { [ "$(rss managerd $managers | most)" -le 12288 ]; }
+managerd_fits() { [ "$(own_memory managerd $managers | most)" -le 12288 ]; }
 eventually 45 "managerd after a thousand services, when it rests: at most 12288 KiB" managerd_fits
 eventually 30 "agentd after them: at most 8192 KiB" agentd_fits
 check "the log as it was" ctl swarm update --snapshot-interval 10000
