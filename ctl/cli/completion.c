@@ -1,6 +1,6 @@
 /* Generates completion scripts for bash, zsh and fish from the command table. The scripts complete
- * names of objects (services, nodes, tasks, networks, secrets, configs) by calling ctl while the
- * user types. */
+ * names of objects by calling ctl while the user types. Compose services are those of the project
+ * in the current folder. */
 #include <string.h>
 
 #include "ctl/cli/cli.h"
@@ -20,6 +20,8 @@ static const char *lister(struct ctl *c, const char *what)
     } listers[] = {
         { "stack", "ctl stack ls --format '{{.Name}}'" PLAIN },
         { "node", "ctl node ls --format '{{.Hostname}}'" PLAIN "; echo self" },
+        { "volume", "ctl volume ls --format '{{.Name}}'" PLAIN },
+        { "compose-service", "ctl compose config --services" PLAIN },
         { "task",
           "ctl service ls -q 2>/dev/null | xargs -r ctl service ps -q --no-trunc 2>/dev/null" },
         { "role", "echo worker; echo manager" },

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "ctl/cli/cli.h"
+#include "ctl/cli/service_help.h"
 
 enum { COLUMNS_DEFAULT = 80 };
 
@@ -24,7 +25,8 @@ void cmd_print_help(struct ctl *c, FILE *out, const struct cmd *cmd)
                   cmd->args, cmd->summary);
     if (cmd->alias != NULL)
         (void)fprintf(out, "\nAliases:\n  ctl %s, ctl %s\n", cmd->name, cmd->alias);
-    flags_print_options(out, "Options", cmd->flags, help_columns(c));
+    if (!service_help_print(out, cmd->flags, help_columns(c)))
+        flags_print_options(out, "Options", cmd->flags, help_columns(c));
     if (cmd_group_flags(cmd->name) != NULL)
         flags_print_options(out, "Global Options", cmd_group_flags(cmd->name), help_columns(c));
 }
