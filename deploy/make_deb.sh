@@ -6,7 +6,7 @@ version=$1 arch=$2 build=$3 output=$4
 eval "$(dpkg-architecture -a "$arch" -s 2>/dev/null)" # for dpkg-shlibdeps and the name of strip
 # A later build of the same version is an upgrade too, or apt would not install it. So is a build for a later
 # release of Debian, whose name comes first in the version.
-built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" "$build/skep-tar" deploy/systemd "$0" -type f -printf '%Ts\n' |
+built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" "$build/skep-tar" deploy/systemd deploy/deb_*.sh "$0" -type f -printf '%Ts\n' |
     sort -n | tail -n 1)
 export SOURCE_DATE_EPOCH="$built" # the same build gives the same package
 tree=$(mktemp -d)
@@ -51,18 +51,8 @@ systemctl daemon-reload
 [ "$1" != configure ] || [ -z "$2" ] || [ -n "$SKEP_NO_RESTART" ] || systemctl try-restart skep-managerd skep-agentd \
     skep-api skep-api-read-only skep-api-tls
 POSTINST
-cat >"$tree/DEBIAN/prerm" <<'PRERM'
-#!/bin/sh
-set -e
-[ "$1" != remove ] || [ ! -d /run/systemd/system ] || systemctl disable --now skep-managerd skep-agentd skep-metrics.socket \
-    skep-api.socket skep-api-read-only.socket skep-api-tls.socket skep-api.service skep-api-read-only.service skep-api-tls.service
-PRERM
-cat >"$tree/DEBIAN/postrm" <<'POSTRM'
-#!/bin/sh
-set -e
-[ "$1" != purge ] || rm -rf /etc/systemd/system/skep-metrics.socket.d/10-port.conf
-[ ! -d /run/systemd/system ] || systemctl daemon-reload
-POSTRM
+cp deploy/deb_prerm.sh "$tree/DEBIAN/prerm"
+cp deploy/deb_postrm.sh "$tree/DEBIAN/postrm"
 chmod 0755 "$tree/DEBIAN/preinst" "$tree/DEBIAN/postinst" "$tree/DEBIAN/prerm" "$tree/DEBIAN/postrm"
 mkdir -p "${output%/*}"
 rm -f "${output%/*}"/skep_*+"${output##*+}" # the playbook takes the one that is there

@@ -1,0 +1,16 @@
+#!/bin/sh
+# Runs after a package is removed. Even a purge deletes no data, which may be the cluster's last copy.
+set -e
+stays() { [ -z "$(ls -A "$1" 2>/dev/null)" ] || echo "skep: $1 stays. It contains $2."; }
+
+if [ "$1" = remove ] || [ "$1" = purge ]; then
+    engine=$(timeout 10 docker info --format '{{.DockerRootDir}}' 2>/dev/null) || engine=
+    engine=${engine:-/var/lib/docker}
+    stays /var/lib/skep "this node's keys and, on a manager, the cluster's state and secrets"
+    stays /etc/skep "the daemons' options"
+    stays "$engine/volumes" "the engine's volumes"
+    stays "$engine/skep-copies" "copies of volumes"
+    stays "$engine/volumes/.skep-copies" "copies of volumes"
+fi
+[ "$1" != purge ] || rm -rf /etc/systemd/system/skep-metrics.socket.d/10-port.conf
+[ ! -d /run/systemd/system ] || systemctl daemon-reload
