@@ -236,7 +236,7 @@ DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libcla
             procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
             systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
             chromium chromium-driver python3-selenium fonts-dejavu-core nodejs npm golang-cfssl \
-            flake8 mypy python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata
+            flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
 

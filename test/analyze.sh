@@ -3,6 +3,7 @@
 #   C       clang-tidy (bugprone, analyzer, performance) on new lines, in the product and in tests
 #   shell   shellcheck at every severity on new lines; `make tidy` checks all scripts for warnings and errors
 #   Python  flake8 on new files, and mypy --strict on new files outside test/
+#   YAML    yamllint on changed files of the playbook
 #   JavaScript  eslint and tsc on the whole page of `ctl ui` (test/ui/lint.sh)
 # A C file that had no finding is checked again only when what the compiler sees of it has changed (build/analyze).
 # With CI=true every file is checked, which saves a fresh clone the comparison.
@@ -22,7 +23,7 @@ flags=(-x c -std=gnu11 -I. -Ibuild/release/gen -D_GNU_SOURCE '-DSKEP_VERSION="0"
 # The steps that the analyzer explores per function. With clang's default of 225000, a large change takes half an hour.
 flags+=(-Xclang -analyzer-config -Xclang "max-nodes=${NODES:-12000}")
 
-for program in clang clang-tidy shellcheck flake8 mypy; do
+for program in clang clang-tidy shellcheck flake8 mypy yamllint; do
     command -v $program >/dev/null || { echo "$program is missing (make deps)" && exit 1; }
 done
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null; then
@@ -107,12 +108,17 @@ analyze_python() {
     flake8 --max-line-length 120 "$1" 2>&1
     [[ $1 == test/* ]] || out=$(mypy --strict --no-error-summary --cache-dir "$clean/mypy/$1" "$1" 2>&1) || echo "$out"
 }
-# language FILE: prints c, shell or python, or nothing for any other file.
+analyze_yaml() {
+    yamllint -f parsable -d '{extends: default, rules: {document-start: disable, line-length: {max: 140},
+        comments: {min-spaces-from-content: 1}}}' "$1" 2>&1
+}
+# language FILE: prints c, shell, python or yaml, or nothing for any other file.
 language() {
     case $1 in
     *.[ch]) echo c ;;
     *.sh) echo shell ;;
     *.py) echo python ;;
+    deploy/ansible/*.yml) echo yaml ;;
     *) head -c 64 "$1" | sed -nE '1{s,^#!.*[/ ](ba)?sh\b.*,shell,p; s,^#!.*python.*,python,p}' ;;
     esac
 }
@@ -122,7 +128,7 @@ analyze() {
     out=$("analyze_$(language "$1")" "$1")
     [ -z "$out" ] || printf '%s\nFAILED %s\n' "$out" "$1"
 }
-export -f analyze analyze_c analyze_shell analyze_python language new_lines code possible
+export -f analyze analyze_c analyze_shell analyze_python analyze_yaml language new_lines code possible
 export base clean checks
 
 files=()

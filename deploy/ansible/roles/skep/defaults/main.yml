@@ -13,10 +13,13 @@ skep_metrics: false
 skep_docker_api: true
 # The IP address at which other hosts reach this host. It must not be a DNS name.
 skep_address: "{{ ansible_host if ansible_host | default('') is match('[0-9.]+$|.*:') else ansible_default_ipv4.address }}"
-# Daemon options, as listed by `managerd --help` and `agentd --help`. Example: {log-level: debug}
+# Daemon options, as listed by `managerd --help` and `agentd --help`. A list repeats its option. Lines that you add to
+# the files in /etc/skep by hand are kept. Example: {log-level: debug, allow: [host-pid, host-ipc]}
 skep_managerd_options: {}
 skep_agentd_options: {}
 # Additional options for `ctl swarm init`. They are used only when the cluster is created.
 skep_init_options: ""
 # Node labels for use in placement constraints.
 skep_labels: {}
+# How many seconds a host may take to become Ready.
+skep_ready_seconds: 60

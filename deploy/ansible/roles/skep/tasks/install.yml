@@ -24,74 +24,50 @@
     src: "{{ skep_package_files[0] }}"
     dest: /var/cache/skep.deb
     mode: "0644"
-
-- name: Check whether Skep is installed
-  ansible.builtin.stat:
-    path: /usr/bin/ctl
-  register: skep_there
-
-- name: End a dry run on a host without Skep
-  ansible.builtin.meta: end_host
-  when: ansible_check_mode and not skep_there.stat.exists
+  register: skep_copy
 
 - name: Install the package
   ansible.builtin.apt:
     deb: /var/cache/skep.deb
   environment:
     SKEP_NO_RESTART: "1"
+  when: not (ansible_check_mode and skep_copy is changed)
 
-- name: Create the configuration directory
-  ansible.builtin.file:
-    path: /etc/skep
-    state: directory
-    mode: "0755"
+- name: Check the daemons' options
+  skep_daemon:
+    step: check
+    name: "{{ item }}"
+    options: "{{ skep_options[item] | to_json }}"
+  loop: "{{ skep_daemons }}"
+  when: not (ansible_check_mode and skep_copy is changed)
 
-# The empty string keeps Ansible 2.19 from taking a template without output for no content at all.
-- name: Write managerd.conf
-  ansible.builtin.copy:
-    dest: /etc/skep/managerd.conf
-    content: "{{ '' }}{% for name, value in skep_managerd_options.items() %}{{ name }} {{ value }}\n{% endfor %}"
-    mode: "0600"
+- name: Check them with a package that a dry run does not install
+  ansible.builtin.include_tasks: dry_run.yml
+  when: ansible_check_mode and skep_copy is changed
 
-- name: Write agentd.conf
-  ansible.builtin.copy:
-    dest: /etc/skep/agentd.conf
-    content: "{{ '' }}{% for name, value in skep_agentd_options.items() %}{{ name }} {{ value }}\n{% endfor %}"
-    mode: "0600"
-  when: skep_agent | bool
+- name: Check whether Skep is installed
+  ansible.builtin.stat:
+    path: /usr/bin/ctl
+  register: skep_there
+  when: ansible_check_mode
 
-# The leader restarts last, as in `ctl cluster upgrade --plan`, so that leadership moves only once.
-- name: Restart managers whose program or configuration changed
-  ansible.builtin.include_tasks: restart_manager.yml
-  loop: [followers, leader]
-  loop_control:
-    loop_var: skep_turn
+- name: End a dry run on a host without Skep
+  ansible.builtin.meta: end_host
+  when: ansible_check_mode and not skep_there.stat.exists
 
-# Containers keep running. Only a tenth of the agents restart at a time, because each one reloads its networks and
-# reports all its tasks again.
-- name: Restart agentd if its program or configuration changed
-  ansible.builtin.shell: |
-    systemctl is-active -q skep-agentd || exit 0
-    since=$(systemctl show -P ExecMainStartTimestamp --timestamp=us+utc skep-agentd)
-    find /usr/bin/agentd /etc/skep/agentd.conf -newerct "$since" | grep -q . || exit 0
-    systemctl restart skep-agentd && echo restarted
-  register: skep_restart
-  changed_when: skep_restart.stdout == 'restarted'
-  throttle: "{{ [1, ansible_play_hosts | length // 10] | max }}"
-  when: skep_agent | bool
+- name: Configure and start the daemons that serve no cluster yet
+  skep_daemon:
+    step: start
+    name: "{{ item }}"
+    options: "{{ skep_options[item] | to_json }}"
+  loop: "{{ skep_daemons }}"
+  register: skep_started
 
-# managerd also runs on workers, where it is idle until the node is promoted.
-- name: Start managerd
+- name: Start the daemons at boot
   ansible.builtin.systemd:
-    name: skep-managerd
+    name: skep-{{ item }}
     enabled: true
-    state: started
-
-- name: Start or stop agentd
-  ansible.builtin.systemd:
-    name: skep-agentd
-    enabled: "{{ skep_agent | bool }}"
-    state: "{{ 'started' if skep_agent | bool else 'stopped' }}"
+  loop: "{{ skep_daemons }}"
 
 - name: Start or stop the metrics socket
   ansible.builtin.systemd:

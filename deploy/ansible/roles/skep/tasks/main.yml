@@ -4,9 +4,47 @@
 - name: Install and start the daemons
   ansible.builtin.import_tasks: install.yml
 
-- name: Create or join the cluster
-  ansible.builtin.import_tasks: cluster.yml
+- name: Find the cluster
+  ansible.builtin.import_tasks: survey.yml
+
+- name: Create the cluster if no host belongs to one
+  ansible.builtin.include_tasks: create.yml
+  when: skep_member == '' and not ansible_check_mode
+
+- name: Add new hosts
+  ansible.builtin.include_tasks: join.yml
+  when: skep_known.values() | selectattr('state', 'eq', 'inactive') | list | length > 0 and not ansible_check_mode
+
+- name: Stop agentd on hosts that run no tasks
+  ansible.builtin.include_tasks: no_agent.yml
+  when: not skep_agent | bool
+
+# Containers keep running.
+- name: Restart the daemons whose program or configuration changed
+  ansible.builtin.include_tasks: restart.yml
+  loop: "{{ [] if ansible_check_mode else skep_starts | skep_turns(skep_known) }}"
+  loop_control:
+    loop_var: skep_turn
+
+- name: Restart the Docker API if its program changed
+  ansible.builtin.shell: |
+    for unit in skep-api skep-api-read-only skep-api-tls; do
+        readlink "/proc/$(systemctl show -P MainPID $unit)/exe" | grep -q '(deleted)$' || continue
+        systemctl try-restart $unit && echo $unit || exit
+    done
+  register: skep_api
+  changed_when: skep_api.stdout != ''
+
+- name: Promote workers that are listed as managers
+  ansible.builtin.command: ctl node promote {{ skep_node.id }}
+  delegate_to: "{{ skep_member or inventory_hostname }}"
+  when: inventory_hostname in groups.managers and skep_node.id != '' and not skep_node.manager
+  throttle: 1
 
 - name: Label the node
-  ansible.builtin.import_tasks: labels.yml
-  when: skep_labels | length > 0
+  ansible.builtin.include_tasks: labels.yml
+  when: skep_labels | length > 0 and skep_node.id != ''
+
+- name: Compare the cluster with the inventory
+  ansible.builtin.include_tasks: compare.yml
+  when: skep_member != ''

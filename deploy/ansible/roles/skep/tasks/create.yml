@@ -1,0 +1,14 @@
+- name: Check that a manager can create the cluster
+  ansible.builtin.fail:
+    msg: No host belongs to a cluster yet. Run the playbook with a host of the group "managers".
+  when: groups.managers | intersect(ansible_play_hosts) | length == 0
+  run_once: true
+
+# The output is discarded because it contains a join token.
+- name: Create the cluster
+  ansible.builtin.command: >-
+    sh -c '"$@" >/dev/null' sh ctl swarm init --advertise-addr {{ skep_address }} {{ skep_init_options }}
+  when: inventory_hostname == groups.managers | select('in', ansible_play_hosts) | first
+
+- name: Find the new cluster
+  ansible.builtin.import_tasks: survey.yml

@@ -1,0 +1,28 @@
+- name: Read each host's cluster state
+  skep_daemon:
+    step: survey
+  register: skep_survey
+
+- name: Look for the cluster on the hosts that --limit excludes
+  skep_daemon:
+    step: survey
+  loop: "{{ [] if skep_hosts | skep_provider else skep_excluded }}"
+  delegate_to: "{{ item }}"
+  register: skep_elsewhere
+  run_once: true
+  ignore_unreachable: true
+
+- name: Choose the manager that takes commands
+  vars:
+    found: "{{ skep_elsewhere.results | default([]) | map(attribute='node', default={'state': 'unknown'}) | list }}"
+    known: "{{ skep_hosts | combine(dict(skep_excluded | zip(found))) }}"
+  ansible.builtin.set_fact:
+    skep_known: "{{ known }}"
+    skep_member: "{{ known | skep_provider }}"
+  run_once: true
+
+- name: Check that the hosts can form one cluster
+  ansible.builtin.fail:
+    msg: "{{ skep_known | skep_obstacles }}"
+  when: skep_known | skep_obstacles | length > 0
+  run_once: true

@@ -1,0 +1,48 @@
+#!/bin/bash
+# The parts of the Ansible role that need no systemd: it checks options with the daemons, keeps settings made by hand,
+# and compares the cluster with an inventory. test/proofs/maintenance.sh runs the whole playbook.
+# lab: -m 1 -w 2
+# seconds: 90
+. "$(dirname "$0")/lib/test.sh"
+role=$(cd "$here/../../deploy/ansible/roles/skep" && pwd)
+programs=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release}
+
+module() { lab exec "$1" /usr/bin/python3 "$role/library/skep_daemon.py" <<<"{\"ANSIBLE_MODULE_ARGS\": $2}"; }
+check_options() { module w1 "$(jq -n '{step: "check"} + $ARGS.named' --arg name "$1" --arg options "$2" --arg programs "$programs")"; }
+# rule EXPRESSION: prints its value. It may use the role's functions, each host's survey, and the list of nodes.
+rule() {
+    PYTHONPATH=$role/library:$role/filter_plugins /usr/bin/python3 -B -c "
+import sys
+from skep_inventory import *
+if 'merge' in sys.argv[1]:
+    from skep_daemon import merge
+m1, w1, w2 = map(json.loads, sys.argv[2].splitlines())
+nodes, empty = sys.argv[3].splitlines(), {'state': 'inactive'}
+print(eval(sys.argv[1]))" "$1" "$surveys" "$listing"
+}
+surveys=$(for host in m1 w1 w2; do module $host '{"step": "survey"}' | jq -c .node; done)
+listing=$(ctl node ls --format json)
+
+check "a list is accepted beside the running agent" check_options agentd '{"allow": ["host-pid", "host-ipc"], "keep-images": true}'
+check "options are accepted beside the running manager" lab exec m1 managerd --check-config --raft-election 2s
+refuses "a wrong value is refused with its place" 'agentd.conf:[0-9]+: .*warning.*log-level' check_options agentd '{"log-level": "warning"}'
+refuses "so are options that contradict each other" 'managerd.conf:.*at least twice' check_options managerd '{"raft-election": "100ms"}'
+
+same "lines by hand survive, and former options of the inventory go" "engine-calls none,allow a,allow b,allow c" \
+    "$(rule 'merge("f", merge("f", "engine-calls none", {"pull": "missing"}) + "allow c", {"allow": ["a", "b"]})' | grep '^[a-z]' | paste -sd ,)"
+same "the role adopts the lines that it wrote without markers" "deny gpus" \
+    "$(rule 'merge("f", merge("f", "pull missing\ndeny gpus", {"pull": "missing"}), {})' | grep '^[a-z]')"
+refuses "the inventory does not override a line by hand" 'different values' rule 'merge("f", "engine-calls = none", {"engine-calls": "all"})'
+
+same "a new host may join" "[]" "$(rule 'obstacles(dict(m1=m1, w1=w1, w2=w2, w3=empty))')"
+same "empty hosts may create a cluster" "[]" "$(rule 'obstacles(dict(m1=empty, w1=empty))')"
+says "they may not beside a worker" 'managerd restore' rule 'obstacles(dict(m1=empty, w1=w1))'
+says "or beside a host that does not answer" 'w1 may belong' rule 'obstacles(dict(m1=empty, w1={"state": "unknown"}))'
+says "a clone is found" 'w1 and w3 are the same node' rule 'obstacles(dict(m1=m1, w1=w1, w3=w1))'
+says "a second cluster is found" 'different clusters' rule 'obstacles(dict(m1=dict(m1, cluster="other"), w1=w1))'
+
+same "an equal cluster has no differences" False \
+    "$(rule 'any(compare(nodes, dict(m1=m1, w1=w1, w2=w2), ["m1"], ["w1", "w2"], True).values())')"
+says "an unlisted node is reported" 'node w2 .* not in the inventory' rule 'compare(nodes, dict(m1=m1, w1=w1), ["m1"], [], True)["unlisted"]'
+says "so are wrong roles" 'w1 is not a reachable manager.*ctl node demote' rule 'compare(nodes, dict(m1=m1, w1=w1), ["w1"], [], False)'
+finish
