@@ -13,11 +13,6 @@ LAB=$MACHINES # where images are made
 trap machines_down EXIT
 HOSTS=(old new arm)
 
-play() {
-    ip netns exec "$NETS-switch" env ANSIBLE_SSH_ARGS="-F $MACHINES/ssh_config" ANSIBLE_NOCOLOR=1 ANSIBLE_PIPELINING=1 \
-        ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3 ansible-playbook -i "$MACHINES/hosts.ini" "$@" \
-        "$root/deploy/ansible/skep.yml"
-}
 in_root() { "$root/deploy/debian_root.sh" "$@"; }
 prepare_disks() {
     local host=(systemd systemd-sysv dbus openssh-server python3-apt iproute2 procps)

@@ -12,12 +12,6 @@ MACHINES=$(mktemp -d -p /run) # out of sight of other tests: their tasks mount /
 LAB=$MACHINES # where images are made
 trap 'machines_down; rm -f "$MACHINES.log"' EXIT
 
-# play ARGUMENTS...: the recap of a run; its output when it fails.
-play() {
-    ip netns exec "$NETS-switch" env ANSIBLE_SSH_ARGS="-F $MACHINES/ssh_config" ANSIBLE_NOCOLOR=1 ANSIBLE_PIPELINING=1 \
-        ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3 ansible-playbook -i "$MACHINES/hosts.ini" "$@" \
-        "$root/deploy/ansible/skep.yml"
-}
 if ! machines_up m1 m2 m3 w1 >"$MACHINES.log" 2>&1; then
     echo "  skipped: this kernel or container does not let systemd boot in one of its own:"
     tail -n 20 "$MACHINES.log"
@@ -52,12 +46,12 @@ says "tasks find it on their hosts" '^web\.1\.' on w1 "docker -H unix:///run/ske
 same "nobody opened port 2376" "" "$(on m1 ss -Hltn sport = 2376)"
 check "until it is enabled" on m1 "systemctl enable --now skep-api-tls.socket && ss -Hltn sport = 2376 | grep -q ."
 
-# A later build, and an option that managerd does not take: the first manager fails, and the others are left alone.
+# A later build, and an option that fails only at the start: the first manager fails, and the others are left alone.
 starts() { on "$1" "journalctl -u skep-managerd | grep -c Starting"; }
 touch "$SKEP_BUILD/ctl"
 check "a later build" make -s -C "$root" deb
 leader=$(on m1 "ctl node ls --format '{{.Hostname}} {{.ManagerStatus}}'" | sed -n 's/ Leader//p')
-refuses "the first manager that does not come back ends it" "^m[123] .* failed=1" play -e '{"skep_managerd_options": {"raft-election": "soon"}}'
+refuses "the first manager that does not come back ends it" "^m[123] .* failed=1" play -e '{"skep_managerd_options": {"state-dir": "/usr/skep"}}'
 same "managerd of the leader was left alone" 1 "$(starts "$leader")"
 same "and one other, too" 1 "$(for h in m1 m2 m3; do [ "$h" = "$leader" ] || starts $h; done | grep -cx 1)"
 
@@ -77,7 +71,7 @@ says "a run for one host alone" " failed=0 " play --check -e "$options" --limit 
 on w1 'mv /usr/bin/ctl /usr/bin/ctl.there'
 on w1 'cat >/usr/bin/ctl && chmod +x /usr/bin/ctl' <<'CTL'
 #!/bin/sh
-case $* in *NodeID*) echo --role manager w1 ;; *) exec ctl.there "$@" ;; esac
+case $* in info*) ctl.there "$@" | jq -c '.NodeID = "--role manager w1"' ;; *) exec ctl.there "$@" ;; esac
 CTL
 refuses "a worker that says options for its id" "gives no node id" play -e "$options"
 says "it is a worker still" '^w1 $' on m1 "ctl node ls --format '{{.Hostname}} {{.ManagerStatus}}'"

@@ -13,12 +13,19 @@ on() { # HOST COMMAND...
     ip netns exec "$NETS-switch" ssh -F "$MACHINES/ssh_config" "$host" "$@"
 }
 
+# play ARGUMENTS...: runs the playbook with the inventory $MACHINES/hosts.ini.
+play() {
+    ip netns exec "$NETS-switch" env ANSIBLE_SSH_ARGS="-F $MACHINES/ssh_config" ANSIBLE_NOCOLOR=1 ANSIBLE_PIPELINING=1 \
+        ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3 ansible-playbook -i "$MACHINES/hosts.ini" "$@" \
+        "$here/../../deploy/ansible/skep.yml"
+}
+
 # machines_up NAME...: 10.78.0.1, .2, … at a bridge in a network namespace of its own.
 machines_up() {
     local host i=0
     mount -t tmpfs tmpfs "$MACHINES" || return 1
     ssh-keygen -q -t ed25519 -N '' -f "$MACHINES/key"
-    ip netns add "$NETS-switch" && ip -n "$NETS-switch" link add br0 type bridge &&
+    ip netns add "$NETS-switch" && ip -n "$NETS-switch" link add br0 address 02:00:00:00:00:fe type bridge &&
         ip -n "$NETS-switch" addr add 10.78.0.254/24 dev br0 && ip -n "$NETS-switch" link set br0 up || return 1
     for host; do
         i=$((i + 1))
@@ -32,8 +39,8 @@ machines_up() {
 }
 
 machine_boot() { # HOST ADDRESS
-    local dir=$MACHINES/$1 root=$MACHINES/$1/root net=$NETS-$1
-    mkdir -p "$dir/up" "$dir/work" "$root"
+    local dir=$MACHINES/$1 root=$MACHINES/$1/root
+    mkdir -p "$dir/up" "$dir/work" "$dir/engine" "$root"
     mknod "$dir/up/root" c 0 0 # an overlayfs whiteout: removing a large home folder file by file takes minutes
     mount -t overlay overlay -o "lowerdir=${MACHINE_DISKS[$1]:-/},upperdir=$dir/up,workdir=$dir/work" "$root" || return 1
     # A fresh host: nothing of this one's services, data and identity.
@@ -49,41 +56,77 @@ machine_boot() { # HOST ADDRESS
     echo 'UsePAM no' >"$root/etc/ssh/sshd_config.d/test.conf" # no user manager for each command
     echo "$1" >"$root/etc/hostname"
     systemd-id128 new >"$root/etc/machine-id"
-    ip netns add "$net" && ip -n "$net" link add eth0 type veth peer "$1" netns "$NETS-switch" &&
+    # The engine writes to its control groups.
+    mkdir -p "$root/etc/systemd/system/docker.service.d"
+    cat >"$root/etc/systemd/system/docker.service.d/cgroups.conf" <<'UNIT'
+[Service]
+ExecStartPre=-/bin/sh -c 'for g in /sys/fs/cgroup /sys/fs/cgroup/*/; do mount -o remount,bind,rw $$g; done'
+UNIT
+    machine_start "$1" "$2"
+}
+
+# machine_cgroups HOST: prints the host's control groups. In shared ones, a systemd would wait for the others' processes.
+machine_cgroups() {
+    local tree
+    for tree in /sys/fs/cgroup{,/systemd,/unified,/pids,/devices}; do
+        [ ! -e "$tree/cgroup.procs" ] || echo "$tree/$NETS-$1"
+    done
+}
+
+# machine_start HOST ADDRESS: switches on a host that has a disk.
+machine_start() {
+    local dir=$MACHINES/$1 net=$NETS-$1 group
+    ip netns add "$net" && ip -n "$net" link add eth0 address "$(printf '02:00:00:00:00:%02x' "${2##*.}")" \
+        type veth peer "$1" netns "$NETS-switch" &&
         ip -n "$net" addr add "$2/24" dev eth0 && ip -n "$net" link set lo up && ip -n "$net" link set eth0 up &&
         ip -n "$net" route add default via 10.78.0.254 &&
         ip -n "$NETS-switch" link set "$1" master br0 up || return 1
-    SYSTEMD_NSPAWN_API_VFS_WRITABLE=yes systemd-nspawn -q -D "$root" -M "$1" "${NSPAWN_OPTIONS[@]}" \
-        --network-namespace-path="/run/netns/$net" -b >"$dir/console" 2>&1 </dev/null &
+    (
+        for group in $(machine_cgroups "$1"); do mkdir -p "$group" && echo "$BASHPID" >"$group/cgroup.procs"; done
+        # The engine's overlays cannot lie on the disk's overlay.
+        SYSTEMD_NSPAWN_API_VFS_WRITABLE=yes exec systemd-nspawn -q -D "$dir/root" -M "$1-$NETS" --hostname "$1" \
+            "${NSPAWN_OPTIONS[@]}" --bind "$dir/engine:/var/lib/docker" --network-namespace-path="/run/netns/$net" -b
+    ) >"$dir/console" 2>&1 </dev/null &
     echo $! >"$dir/pid"
 }
 
-# The engine wants to write to its control groups.
 machine_ready() { # HOST
     local i
     for ((i = 0; i < 90; i++)); do
         kill -0 "$(cat "$MACHINES/$1/pid")" 2>/dev/null || break
-        # shellcheck disable=SC2016
-        on "$1" 'for g in /sys/fs/cgroup /sys/fs/cgroup/*/; do mount -o remount,bind,rw $g 2>/dev/null; done; true' &&
-            return
+        on "$1" true 2>/dev/null && return
         sleep 1
     done
     tail -n 20 "$MACHINES/$1/console"
     return 1
 }
 
+machine_is_off() { ! kill -0 "$(cat "$MACHINES/$1/pid")" 2>/dev/null; }
+
+# machine_cut HOST: cuts the power, or clears up after a shutdown. The disk stays.
+machine_cut() {
+    local group
+    ssh -F "$MACHINES/ssh_config" -O exit "$1"
+    kill -9 "$(cat "$MACHINES/$1/pid")"
+    wait "$(cat "$MACHINES/$1/pid")"
+    : >"$MACHINES/$1/pid"
+    ip netns pids "$NETS-$1" | xargs -r kill -9
+    while [ -n "$(ip netns pids "$NETS-$1")" ]; do sleep 0.1; done
+    ip -n "$NETS-switch" link del "$1"
+    ip netns del "$NETS-$1"
+    for group in $(machine_cgroups "$1"); do find "$group" -depth -type d -exec rmdir {} +; done
+} 2>/dev/null
+
+# machine_discard HOST: removes the host with its disk.
+machine_discard() {
+    machine_cut "$1"
+    umount -R "$MACHINES/$1/root" && rm -rf --one-file-system "${MACHINES:?}/$1"
+}
+
 machines_down() {
-    local pid host
-    # shellcheck disable=SC2046
-    kill -9 $(cat "$MACHINES"/*/pid 2>/dev/null) 2>/dev/null
-    wait 2>/dev/null
+    local pid
     for pid in "$MACHINES"/*/pid; do
-        [ -e "$pid" ] || continue
-        host=$(basename "$(dirname "$pid")")
-        ip netns pids "$NETS-$host" | xargs -r kill -9 2>/dev/null
-        while [ -n "$(ip netns pids "$NETS-$host")" ]; do sleep 0.1; done
-        ip netns del "$NETS-$host"
-        umount -R "$MACHINES/$host/root"
+        [ ! -e "$pid" ] || machine_discard "$(basename "$(dirname "$pid")")"
     done
     ip netns del "$NETS-switch" 2>/dev/null
     umount "$MACHINES"
