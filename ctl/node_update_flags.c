@@ -8,6 +8,7 @@ const struct flag node_update_flags[] = {
     FLAG_EXIT_CODE,
     FLAG_DRY_RUN,
     FLAG_DRY_RUN_FORMAT,
+    STR("keep-machine", 0, NULL, NULL, "Address of the machine that is the node when clones claim it too", NULL),
     LIST("label-add", 0, NULL, "Add or update a node label (\"key=value\")", NULL),
     LIST("label-rm", 0, NULL, "Remove a node label if exists", NULL),
     OPT("max-tasks", FLAG_U64, NULL, "Maximum number of tasks on the node (0 = unlimited)"),

@@ -23,6 +23,7 @@ struct link {
     uint64_t epoch; /* number of the newest connection */
     struct local_manager own_manager;
     char boot_id[40];
+    uint64_t fingerprint;
     bool booted; /* the host, since an agent ran here last */
     bool had_session;
     bool renewing;

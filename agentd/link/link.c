@@ -12,6 +12,7 @@
 #include "agentd/worker/plain.h"
 #include "common/assert.h"
 #include "common/clock.h"
+#include "common/hash.h"
 #include "common/identity/enrol.h"
 #include "common/identity/join_flags.h"
 #include "common/log.h"
@@ -169,6 +170,7 @@ static int send_open(struct link *l, size_t try)
 
     m.description = (Skep__NodeDescription *)description_get(l->o.description);
     m.boot_id = l->boot_id;
+    m.fingerprint = l->fingerprint;
     m.booted = l->booted && !l->had_session;
     m.generation = l->session.generation;
     return call_like(&like, SKEP__METHOD__METHOD_SESSION, &m.base, SESSION_CALL_MS);
@@ -508,6 +510,24 @@ static void load_boot_id(struct link *l)
         log_warn("boot_id", "path=%s error=\"%s\" next=a_new_one_per_start", path, strerror(errno));
 }
 
+/* Identifies this machine across reboots. A hypervisor gives a clone another UUID even if nobody
+ * renews its machine ID. */
+static uint64_t read_fingerprint(void)
+{
+    static const char *const paths[] = { "/etc/machine-id", "/sys/class/dmi/id/product_uuid" };
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        char id[64];
+        CLEANUP_CLOSE int fd = open(paths[i], O_RDONLY | O_CLOEXEC);
+        ssize_t n = fd < 0 ? 0 : read(fd, id, sizeof(id));
+
+        if (n > 0)
+            hash = hash_bytes(id, (size_t)n, hash);
+    }
+    return hash;
+}
+
 struct link *link_new(const struct link_options *o)
 {
     struct link *l = xcalloc(1, sizeof(*l));
@@ -516,6 +536,7 @@ struct link *link_new(const struct link_options *o)
     l->ids = membership_ids(o->membership);
     prng_init(&l->prng, random_u64());
     load_boot_id(l);
+    l->fingerprint = read_fingerprint();
     return l;
 }
 

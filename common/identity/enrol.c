@@ -29,6 +29,8 @@ struct enrol {
     size_t remote_count, current;
     unsigned put_off;
     Skep__NodeAvailability availability;
+    char manager_address[IDENTITY_ADDRESS_CHARS_MAX + 1];
+    bool no_agent;
     uint8_t request_id[16]; /* the same over all attempts: one node, however often we ask */
     struct enrol_join_id *join_id;
 
@@ -262,6 +264,8 @@ static void send_csr(struct enrol *en)
     req.token = en->token;
     req.csr_pem = (ProtobufCBinaryData){ .len = csr.size, .data = csr.data };
     req.availability = en->availability;
+    req.manager_address = en->manager_address;
+    req.has_agent = !en->no_agent;
     req.now = clock_wall_ns();
     if (en->join_id != NULL)
         req.join_id =
@@ -380,6 +384,9 @@ struct enrol *enrol_start(struct rpc *rpc, struct loop *l, const struct enrol_op
     en->stamp = identity_stamp(o->state_dir);
     en->token = xstrdup(o->token);
     en->availability = o->availability;
+    en->no_agent = o->no_agent;
+    if (o->manager_address != NULL)
+        (void)snprintf(en->manager_address, sizeof(en->manager_address), "%s", o->manager_address);
     en->done = done;
     en->ctx = ctx;
     buf_init(&en->key, X509_PEM_BYTES_MAX);

@@ -32,6 +32,8 @@ struct enrol_options {
     const char *token;
     Skep__NodeAvailability availability;
     struct enrol_join_id *join_id; /* must outlive the enrolment; may be NULL */
+    const char *manager_address;   /* that this host would advertise; may be NULL */
+    bool no_agent;                 /* agentd does not run on this host */
 };
 /* rc 0: the identity is on disk and *id is it (borrowed). Otherwise e says which remote failed why;
  * nothing was written. */

@@ -14,7 +14,7 @@
 #include "ctl/ops/task.h"
 #include "ctl/show/pretty.h"
 
-enum { CONFLICT_RETRIES = 5 };
+enum { CONFLICT_RETRIES = 5, DEMOTION_POLLS = 40, DEMOTION_POLL_MS = 250 };
 
 /* ---- ls ---- */
 
@@ -36,6 +36,33 @@ static json_int_t node_level(const Skep__Node *n)
     uint32_t manager = n->manager != NULL ? n->manager->feature_level : 0;
 
     return agent == 0 || manager == 0 ? MAX(agent, manager) : MIN(agent, manager);
+}
+
+/* Lists the addresses of the node's clones that still need an operator's attention. */
+static const char *clones_of(struct ctl *c, const Skep__Node *n)
+{
+    const char *list = "";
+
+    for (size_t i = 1; i < n->n_machines; i++) {
+        if (!n->machines[i]->settled)
+            list = arena_printf(&c->arena, "%s%s%s", list, list[0] != '\0' ? "," : "",
+                                n->machines[i]->address);
+    }
+    return list;
+}
+
+static void warn_of_clones(struct ctl *c, const Skep__Node *n)
+{
+    const char *clones = clones_of(c, n);
+
+    if (clones[0] == '\0')
+        return;
+    (void)fflush(c->out);
+    (void)fprintf(c->err,
+                  "\nWARNING: Node %s is the machine at %s. A clone at %s is refused.\n"
+                  "Run 'ctl swarm leave --force' on the clone, or choose the machine with "
+                  "'ctl node update --keep-machine ADDRESS %s'.\n",
+                  n->machines[0]->hostname, n->machines[0]->address, clones, n->id);
 }
 
 static json_t *node_row(struct ctl *c, const Skep__Node *n, const char *self)
@@ -65,6 +92,7 @@ static json_t *node_row(struct ctl *c, const Skep__Node *n, const char *self)
     json_object_set_new(
         o, "DiskFull",
         json_boolean(n->description != NULL && n->description->disk_full[0] != '\0'));
+    json_object_set_new(o, "Clones", json_string(clones_of(c, n)));
     json_object_set_new(o, "_Label", a != NULL ? json_map(a->n_labels, a->labels) : json_object());
     return o;
 }
@@ -104,7 +132,12 @@ int node_ls(struct ctl *c)
         if (list.items[i]->node->spec != NULL)
             json_array_append_new(rows, node_row(c, list.items[i]->node, info->node_id));
     }
-    return output_rows(c, kind_row(SKEP__KIND__KIND_NODE)->listing, rows);
+    int status = output_rows(c, kind_row(SKEP__KIND__KIND_NODE)->listing, rows);
+    bool for_people = !flags_given(c->flags, "format") && !flags_bool(c->flags, "quiet");
+
+    for (size_t i = 0; i < list.count && for_people && !none; i++)
+        warn_of_clones(c, list.items[i]->node);
+    return status;
 }
 
 /* ---- ps ---- */
@@ -247,6 +280,9 @@ int node_update(struct ctl *c)
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     rc = node_change(c, flags_arg(c->flags, 0), change_as_flags, NULL, &e);
+    if (rc == 0 && flags_given(c->flags, "keep-machine"))
+        rc = node_keep_machine(ctl_context(c), flags_arg(c->flags, 0),
+                               flags_string(c->flags, "keep-machine"), &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "%s\n", flags_arg(c->flags, 0));
@@ -337,6 +373,15 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
     int rc = node_send_remove(ctl_context(c), ref, flags_bool(c->flags, "force"), e);
 
+    /* `node demote` returns before Raft has removed the member. */
+    for (int i = 0; i < DEMOTION_POLLS && rc == -ERR_PRECONDITION &&
+                    strstr(e->message, "is being demoted") != NULL;
+         i++) {
+        *e = (struct err){ 0 };
+        rc = client_sleep(ctl_client(c), DEMOTION_POLL_MS, e);
+        if (rc == 0)
+            rc = node_send_remove(ctl_context(c), ref, flags_bool(c->flags, "force"), e);
+    }
     (void)ctx; /* has none */
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", ref);

@@ -188,6 +188,22 @@ static json_t *description_json(const Skep__NodeDescription *d)
     return o;
 }
 
+static json_t *machines_json(const Skep__Node *n)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < n->n_machines; i++) {
+        json_t *o = json_object();
+
+        json_set_string(o, "Hostname", n->machines[i]->hostname);
+        json_set_string(o, "Addr", n->machines[i]->address);
+        json_set_string(o, "BootID", n->machines[i]->boot_id);
+        (void)json_object_set_new(o, "Refused", json_boolean(i > 0));
+        (void)json_array_append_new(list, o);
+    }
+    return list;
+}
+
 json_t *json_node(const Skep__Node *n)
 {
     json_t *o = json_object_head(n->id, n->meta);
@@ -205,6 +221,8 @@ json_t *json_node(const Skep__Node *n)
         json_set_string(status, "Addr", n->status->address);
     }
     (void)json_object_set_new(o, "Status", status);
+    if (n->n_machines > 0)
+        (void)json_object_set_new(o, "Machines", machines_json(n));
     if (n->drain_deadline != 0)
         json_set_string(o, "DrainDeadline", text_format_time(time, n->drain_deadline));
     if (n->manager != NULL) {

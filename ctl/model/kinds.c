@@ -66,6 +66,7 @@ static const struct column node_columns[] = {
     { "ManagerVersion", "MANAGER VERSION" },
     { "FeatureLevel", "FEATURE LEVEL" },
     { "DiskFull", "DISK FULL" },
+    { "Clones", "CLONES" },
     { NULL, NULL },
 };
 static const struct listing node_listing = {

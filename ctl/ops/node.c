@@ -82,9 +82,8 @@ json_t *node_json(struct context *c, const Skep__Node *n)
     return node_json_in(n, cluster_get(c, &cluster, NULL) == 0 ? cluster : NULL);
 }
 
-/* Removes a node, retrying on conflicts: concurrent removals all write the list of revoked
- * certificates. */
-int node_send_spec(struct context *c, const Skep__Node *n, int64_t drain_within_ns, struct err *e)
+static int send_update(struct context *c, const Skep__Node *n, int64_t drain_within_ns,
+                       const char *machine, struct err *e)
 {
     Skep__NodeUpdateRequest body = SKEP__NODE_UPDATE_REQUEST__INIT;
     const struct client_request r = {
@@ -98,9 +97,31 @@ int node_send_spec(struct context *c, const Skep__Node *n, int64_t drain_within_
     body.spec_version = n->meta != NULL ? n->meta->spec_version : 0;
     body.spec = n->spec;
     body.drain_within = drain_within_ns;
+    body.keep_machine = arena_strdup(c->arena, machine);
     return context_call(c, &r, NULL, e);
 }
 
+int node_send_spec(struct context *c, const Skep__Node *n, int64_t drain_within_ns, struct err *e)
+{
+    return send_update(c, n, drain_within_ns, "", e);
+}
+
+int node_keep_machine(struct context *c, const char *ref, const char *machine, struct err *e)
+{
+    Skep__Node *n = NULL;
+    int rc = node_get(c, ref, &n, e);
+
+    if (rc < 0)
+        return rc;
+    if (machine[0] == '\0')
+        return err_set(e, ERR_INVALID, "--keep-machine needs the address of a machine");
+    if (n->n_machines == 0) /* an older manager would ignore the request */
+        return err_set(e, ERR_PRECONDITION, "no clone of node %s is known", n->id);
+    return send_update(c, n, 0, machine, e);
+}
+
+/* Removes a node, retrying on conflicts: concurrent removals all write the list of revoked
+ * certificates. */
 int node_send_remove(struct context *c, const char *ref, bool force, struct err *e)
 {
     int rc = -ERR_CONFLICT;

@@ -19,5 +19,8 @@ int node_send_remove(struct context *c, const char *ref, bool force, struct err 
  * *ret_none: no node can match. */
 int nodes_filter(struct context *c, Skep__ObjectFilter *f, bool *ret_none,
                  struct err *e) MUST_CHECK;
+/* Makes the machine with this address or boot id the node, and keeps its clones refused. */
+int node_keep_machine(struct context *c, const char *ref, const char *machine,
+                      struct err *e) MUST_CHECK;
 
 #endif

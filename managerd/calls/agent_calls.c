@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "common/tls/tls.h"
 #include "managerd/ca/ca.h"
+#include "managerd/calls/clone_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/validate.h"
 #include "managerd/dispatcher/dispatcher.h"
@@ -31,8 +32,13 @@ struct agent_call {
 static bool is_own_agent(const struct incoming *in)
 {
     const struct identity *own = host_identity(calls_of(in)->host);
+    char ip[MANAGER_ADDRESS_MAX];
 
-    return own != NULL && strcmp(own->tls.node.s, in->caller.node_id) == 0;
+    if (own == NULL || strcmp(own->tls.node.s, in->caller.node_id) != 0)
+        return false;
+    /* A clone of this host has the same certificate, but gets no further than registering. */
+    return in->method != SKEP__METHOD__METHOD_SESSION || !address_ip(in->caller.address, ip) ||
+           address_is_own(ip);
 }
 
 /* Fills a. wait_ms: how long the agent wants to wait for news. */
@@ -73,6 +79,7 @@ void session_call(struct incoming *in)
     begin(&a, in, 0);
     if (rc == 0)
         rc = dispatcher_open(replica_dispatcher(calls->replica), &a.c, req, &answer, &e);
+    clone_calls_record(in, &a.c, rc);
     if (rc == 0) {
         answer.n_managers = replica_manager_addresses(calls->replica, &in->arena, &answer.managers);
         scheduler_hear(replica_scheduler(calls->replica), in->caller.node_id);

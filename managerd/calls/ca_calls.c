@@ -17,6 +17,8 @@
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
+#include "managerd/roles/roles.h"
+#include "managerd/store/spec.h"
 #include "proto/ca.pb-c.h"
 
 /* A certificate in the making: request → node or user in the store → signature → answer. */
@@ -296,6 +298,8 @@ static void create_node(struct store_tx *tx, const struct issue_job *j,
         node.description = &description;
     status.since = j->now_ns;
     status.address = address;
+    if (req->has_agent)
+        status.message = (char *)NODE_AWAITS_AGENT_TEXT;
     node.id = (char *)j->node_id.s;
     node.spec = &spec;
     node.status = &status;
@@ -466,6 +470,9 @@ void enrol_call(struct incoming *in)
     struct err e = { 0 };
     int rc = ca_check_enrol(replica_ca(calls->replica), &env, in->caller.address, &req, &role, &e);
 
+    if (rc == 0 && role == SKEP__NODE_ROLE__ROLE_MANAGER)
+        rc = roles_check_address(env.store, raft_node_config(replica_raft(calls->replica)),
+                                 req.manager_address, &e);
     if (rc == 0 && signs_externally(in))
         rc = enrol_externally(in, role, &e);
     else if (rc == 0 && ca_limited_find(store_cluster(env.store), req.token) != NULL)

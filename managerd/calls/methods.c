@@ -10,6 +10,7 @@
 #include "common/log.h"
 #include "common/message.h"
 #include "common/tls/tls.h"
+#include "managerd/calls/clone_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
 #include "managerd/roles/roles.h"
@@ -390,7 +391,10 @@ static void dispatch(struct incoming *in, const struct method *method, const Ske
     in->level = MAX(req->feature_level, (uint32_t)LEVEL_1);
     in->method = req->method;
     take_origin(in, req->origin);
-    if (!sent_to_leader(in, method, req))
+    rc = (method->who & OPERATORS) == 0 ? clone_calls_check(in, &e) : 0;
+    if (rc < 0)
+        incoming_fail(in, rc, &e);
+    else if (!sent_to_leader(in, method, req))
         method->handler(in);
 }
 

@@ -4,6 +4,7 @@
 
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
+#include "managerd/store/machines.h"
 
 /* Certificates are taken for that much longer than they say (TLS_CLOCK_SKEW_NS). */
 #define CERTIFICATE_SKEW_NS (INT64_C(3600) * 1000000000)
@@ -85,6 +86,8 @@ int control_node_update(const struct control_env *env, const ProtobufCMessage *r
         rc = check_demotion(env->core->store, old, node.spec, e);
     if (rc == 0)
         rc = set_drain_deadline(env, req->drain_within, &node, e);
+    if (rc == 0 && req->keep_machine[0] != '\0')
+        rc = machines_keep(&node, req->keep_machine, env->arena, e);
     if (rc < 0)
         return rc;
     store_tx_update(tx, &node.base, old->meta->version, 0);

@@ -1,7 +1,18 @@
 /* Prepares objects for leaving a manager: strips what their kind calls confidential
  * (managerd/store/kinds.c), and adds what is not stored. */
+#include <string.h>
+
 #include "managerd/control/control.h"
 #include "managerd/store/spec.h"
+
+#define AGENT_WAIT_NS (INT64_C(60) * 1000000000)
+
+/* An agent that has not connected within a minute was switched off after its host joined. */
+static bool awaits_agent(const Skep__Node *node, int64_t now_ns)
+{
+    return node->status != NULL && strcmp(node->status->message, NODE_AWAITS_AGENT_TEXT) == 0 &&
+           now_ns - node->meta->created_at < AGENT_WAIT_NS;
+}
 
 /* A dedicated manager has no agent whose heartbeats could say how it is: Raft knows. */
 static void complete_status(struct arena *a, Skep__Node *node)
@@ -38,7 +49,8 @@ static Skep__Node *node_completed(const struct control_env *env, const Skep__Nod
         copy->manager->version = (char *)m->version;
         copy->manager->feature_level = m->feature_level;
     }
-    complete_status(env->arena, copy);
+    if (!awaits_agent(node, env->core->wall_ns))
+        complete_status(env->arena, copy);
     return copy;
 }
 

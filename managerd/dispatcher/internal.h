@@ -48,6 +48,8 @@ struct session {
     char node_id[ID_CHARS + 1];
     struct id id;
     char boot_id[64];
+    uint64_t fingerprint;
+    bool awaits_engine; /* the agent has not reached its engine since it started */
     uint64_t heard_ms;  /* when the agent was last heard */
     uint64_t period_ms; /* heartbeat period at heard_ms */
     uint32_t beat_ms;   /* from heard_ms until the next heartbeat is due */
@@ -101,7 +103,7 @@ struct session {
     Skep__NodeDescription *held;
     char held_address[64];
     uint64_t held_ms; /* when to try storing `held` again */
-    struct allowance descriptions, texts;
+    struct allowance descriptions, texts, machines;
 
     struct session_health health;
 

@@ -54,6 +54,19 @@ static void remove_attached(const struct core_env *env, const char *node_id, str
     }
 }
 
+/* Keeps a node from becoming READY before its engine has answered. One that is READY stays so while
+ * its agent restarts. */
+static void await_engine(const struct session *s, const Skep__NodeStatus *old,
+                         Skep__NodeStatus *status)
+{
+    if (s == NULL || !s->awaits_engine || old == NULL ||
+        status->state != SKEP__NODE_STATE__NODE_READY || old->state == status->state)
+        return;
+    status->state = old->state;
+    status->since = old->since;
+    status->message = (char *)"the Docker engine has not answered yet";
+}
+
 static void update_node(struct dispatcher *d, const Skep__Node *old, struct node_change *c,
                         const struct core_env *env, struct store_tx *tx)
 {
@@ -80,6 +93,7 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
                                           : (char *)protobuf_c_empty_string;
     if (c->address[0] != '\0')
         status.address = (char *)c->address;
+    await_engine(session_find(d, node.id), old->status, &status);
     node.status = &status;
     if (c->left)
         remove_attached(env, node.id, tx);

@@ -7,7 +7,9 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
+#include "managerd/dispatcher/clones.h"
 #include "managerd/dispatcher/internal.h"
+#include "managerd/store/machines.h"
 
 enum { HEARTBEAT_DEFAULT_MS = 5000, HEARTBEAT_MIN_MS = 100 };
 
@@ -203,8 +205,9 @@ static void queue_ready(struct dispatcher *d, const struct dispatcher_call *call
     memcpy(c->node_id, call->node_id, strlen(call->node_id) + 1);
     c->state = SKEP__NODE_STATE__NODE_READY;
     (void)snprintf(c->address, sizeof(c->address), "%s", call->address);
-    if (description != NULL)
-        c->description = (Skep__NodeDescription *)message_clone(&description->base);
+    c->description = (Skep__NodeDescription *)message_clone(&description->base);
+    session_find(d, call->node_id)->awaits_engine =
+        description->engine == NULL && description->agent_version[0] != '\0';
     node_change_add(d, c);
 }
 
@@ -267,9 +270,13 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     if (d->by_node.count >= DISPATCHER_SESSIONS_MAX)
         return err_set(e, ERR_TOO_BIG, "more than %d sessions", DISPATCHER_SESSIONS_MAX);
 
-    if (session_find(d, c->node_id) == NULL)
-        node_first_contact(d, c->env, node, req->booted);
     struct session *s = session_of_node(d, c->node_id);
+    const Skep__Machine caller = clones_caller(c, req);
+
+    if (!machines_admit(node, &caller))
+        return machines_explain(node, c->address, ERR_CONFLICT, e);
+    if (s->id.s[0] == '\0')
+        node_first_contact(d, c->env, node, req->booted);
     int rc = take_over(d, s, c->env, req->boot_id, e);
     if (rc == 0)
         rc = register_allowed(s, c->env, e); /* of which a clone takes none */
@@ -281,6 +288,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     health_take(&s->health, NULL);
     s->id = id_from_prng(c->env->prng);
     (void)snprintf(s->boot_id, sizeof(s->boot_id), "%s", req->boot_id);
+    s->fingerprint = req->fingerprint;
     s->closed = s->missed = false;
     note_heard(d, s, c->env);
     s->rival_ms = 0;
@@ -306,8 +314,11 @@ struct session *session_check(struct dispatcher *d, const struct dispatcher_call
                               const char *session_id, struct err *e)
 {
     struct session *s = session_find(d, c->node_id);
+    const Skep__Node *node = store_node(c->env->store, c->node_id);
 
-    if (s == NULL || s->closed || strcmp(s->id.s, session_id) != 0) {
+    /* An operator may have chosen another machine since the session began. */
+    if (s == NULL || s->closed || strcmp(s->id.s, session_id) != 0 ||
+        (node != NULL && machines_refuse_boot(node, s->boot_id))) {
         (void)err_set(e, ERR_STALE, "session invalid: register again"); /* NULL says so */
         return NULL;
     }

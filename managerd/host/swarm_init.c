@@ -1,6 +1,7 @@
 /* Makes a new swarm for `ctl swarm init`, or with --force-new-cluster one of this manager's old
  * data. Waits until this host leads, then until its store has the cluster object. */
 #include "common/clock.h"
+#include "common/lock.h"
 #include "common/log.h"
 #include "common/random.h"
 #include "common/tls/x509.h"
@@ -272,7 +273,8 @@ void host_on_leading(struct host *host)
         const Skep__SwarmInitRequest *req = (const Skep__SwarmInitRequest *)t->in->request;
 
         add_cluster(host, t, tx);
-        founder_add_node(&host->identity->tls, req->availability, tx);
+        founder_add_node(&host->identity->tls, req->availability,
+                         lock_is_held(host->run_dir, "agentd"), tx);
     }
     replica_propose(host->replica, tx, NULL, on_cluster_stored, host);
     store_tx_free(tx);

@@ -1,5 +1,6 @@
 /* Joins a swarm for `ctl swarm join`: gets a certificate from one of its managers and, with a
  * manager's token, waits until this host is a member of Raft. */
+#include "common/lock.h"
 #include "common/log.h"
 #include "managerd/host/swarm.h"
 #include "managerd/local/state.h"
@@ -77,6 +78,8 @@ void host_join_call(struct host *host, struct incoming *in)
                                    .remote_count = req->n_remotes,
                                    .token = req->token,
                                    .availability = req->availability,
+                                   .manager_address = host->advertise,
+                                   .no_agent = !lock_is_held(host->run_dir, "agentd"),
                                    .join_id = &host->join_id };
 
         t->enrol = enrol_start(host->rpc, host->loop, &o, on_enrolled, host, &e);

@@ -14,6 +14,7 @@
 #include "common/tls/x509.h"
 #include "managerd/local/disk_store.h"
 #include "managerd/local/external_ca.h"
+#include "managerd/store/spec.h"
 
 static int sign(const struct founder *o, const struct x509_issue *issue, struct buf *ret_pem,
                 struct err *e)
@@ -131,7 +132,7 @@ int founder_renew_identity(const struct founder *o, const uint8_t *unlock_key, s
 }
 
 void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability availability,
-                      struct store_tx *tx)
+                      bool has_agent, struct store_tx *tx)
 {
     Skep__Node node = SKEP__NODE__INIT;
     Skep__NodeSpec spec = SKEP__NODE_SPEC__INIT;
@@ -150,6 +151,8 @@ void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability avai
     spec.annotations = &annotations;
     spec.desired_role = SKEP__NODE_ROLE__ROLE_MANAGER;
     spec.availability = availability;
+    if (has_agent)
+        status.message = (char *)NODE_AWAITS_AGENT_TEXT;
     node.id = (char *)(uintptr_t)id->node.s; /* only read: copied */
     node.spec = &spec;
     node.status = &status;

@@ -32,6 +32,6 @@ int founder_load_store(struct founder *o, const uint8_t *unlock_key, struct stor
 int founder_renew_from(const struct store *s, const struct founder *o, struct err *e) MUST_CHECK;
 /* Adds the node object of a first manager. */
 void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability availability,
-                      struct store_tx *tx);
+                      bool has_agent, struct store_tx *tx);
 
 #endif

@@ -141,7 +141,7 @@ static int add_changes(struct restore *r, struct err *e)
 
     r->generation = raft_node_next_generation(MAX(c->generation, (uint64_t)1));
     roles_new_generation(r->store, r->generation, r->node.s, tx);
-    founder_add_node(&id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, tx);
+    founder_add_node(&id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, false, tx);
     store_tx_pack(tx, r->now_ns, NULL, &data, &size);
     store_tx_free(tx);
     const ProtobufCBinaryData packed = { .len = size, .data = data };

@@ -249,6 +249,8 @@ void replica_join_call(struct replica *replica, struct incoming *in)
         return;
     }
     rc = check_promoted(in, req, &e);
+    if (rc == 0)
+        rc = roles_check_address(replica->store, raft_node_config(replica->raft), req->address, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;

@@ -221,6 +221,24 @@ bool roles_certificate_outdated(const struct roles_claim *claim)
            claim->node->certificate_issued_at - claim->issued_ns >= SECOND_NS;
 }
 
+int roles_check_address(const struct store *s, const struct raft_config *config,
+                        const char *address, struct err *e)
+{
+    const struct roles_view v = { .store = s };
+
+    for (uint32_t i = 0; i < config->member_count; i++) {
+        const struct raft_member *member = &config->members[i];
+
+        if (strcmp(member->address, address) == 0 && !member_unwanted(&v, member))
+            return err_set(
+                e, ERR_PRECONDITION,
+                "another manager has the address %s; if this host replaces it, first run "
+                "'ctl node demote %s && ctl node rm --force %s' on a manager",
+                address, member->node_id.s, member->node_id.s);
+    }
+    return 0;
+}
+
 bool roles_leaves_alone(const struct raft_config *config, const char *node_id)
 {
     const struct raft_member *member = raft_config_find_node(config, node_id);

@@ -46,6 +46,12 @@ enum roles_action roles_next(const struct roles_view *view, struct roles_change 
 void roles_new_generation(const struct store *s, uint64_t generation, const char *own_id,
                           struct store_tx *tx);
 
+/* Refuses a new manager at the address of another, as after a reinstallation: the former one would
+ * count towards the majority and never vote. It is not replaced unasked, because the address may be
+ * mistyped. */
+int roles_check_address(const struct store *s, const struct raft_config *config,
+                        const char *address, struct err *e) MUST_CHECK;
+
 /* A certificate's claim that its node is a manager, which stays valid for months after a demotion.
  * leading: the local store decides. A follower may be behind, and is led and called by managers
  * that it does not know yet. So it believes a certificate newer than the last one that it knows of,

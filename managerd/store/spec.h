@@ -21,6 +21,8 @@
 
 /* The status message that tells a node that left from a lost node. */
 #define NODE_LEFT_TEXT "left the swarm"
+/* The status message of a new node on whose host agentd runs: it is no dedicated manager. */
+#define NODE_AWAITS_AGENT_TEXT "the agent has not connected yet"
 
 /* A configuration for other networks is none. */
 bool network_is_overlay(const Skep__NetworkSpec *spec);
