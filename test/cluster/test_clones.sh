@@ -21,8 +21,8 @@ lab start w1 agentd >/dev/null
 eventually 30 "the clone is listed" clones_are 10.77.0.101
 says "node ls says what to do" "keep-machine ADDRESS $id" sh -c 'lab ctl node ls 2>&1'
 lab kill m1 w1
-before=$(refusals)
 lab start w1 >/dev/null
+before=$(refusals)
 eventually 60 "it is refused after its reboot, by another leader, while the original is off" refused_again
 check "the node keeps its address" status_is "$id" ' 10.77.0.11 '
 refuses "an unknown machine cannot be chosen" "names 0 machines" ctl node update --keep-machine 10.77.0.9 "$id"

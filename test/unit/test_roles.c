@@ -392,6 +392,23 @@ START_TEST(a_member_is_a_manager)
 }
 END_TEST
 
+START_TEST(an_address_has_one_manager)
+{
+    static const struct member_case nodes[NODES] = { { true, true, false, true, true, 1000 },
+                                                     { true, true, false, false, true, 0 },
+                                                     { false, true, false, false, true, 0 } };
+    struct world *w = world_new(nodes);
+    struct err e = { 0 };
+
+    ck_assert_int_eq(roles_check_address(w->store, &w->config, "10.0.0.2:2378", &e), 0);
+    ck_assert_int_eq(roles_check_address(w->store, &w->config, "10.0.0.3:2377", &e), 0);
+    ck_assert_int_eq(roles_check_address(w->store, &w->config, "10.0.0.2:2377", &e),
+                     -ERR_PRECONDITION);
+    ck_assert_ptr_nonnull(strstr(e.message, "ctl node demote 2aaaaaaaaaaaaaaaaaaaaaaaa"));
+    world_free(w);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("roles");
@@ -405,6 +422,7 @@ int main(void)
     tcase_add_test(tc, store_follows_a_forced_generation);
     tcase_add_test(tc, a_demoted_managers_certificate);
     tcase_add_test(tc, an_outdated_certificate);
+    tcase_add_test(tc, an_address_has_one_manager);
     tcase_add_test(tc, who_leaves_alone);
     tcase_add_test(tc, a_member_is_a_manager);
     suite_add_tcase(s, tc);
