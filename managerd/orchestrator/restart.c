@@ -208,7 +208,7 @@ void restart_slot(struct pass *p, struct slot *s)
 
     if (s->unreachable != NULL && s->wanted_count == 1 &&
         !handover_waits_for_data(p, s->unreachable))
-        failed = s->unreachable; /* it stays wanted until its successor has a node */
+        failed = s->unreachable; /* it stays wanted while handover_keeps() says so */
     /* Beside a living task of the current spec no other is needed; beside a stale one, which the
      * update is about to replace, only when the new one failed: not when the stale one is the newer
      * of the two, of an update that was taken back. */

@@ -153,6 +153,8 @@ bool slot_live(const struct slot *s)
  * one on a tie. */
 static bool better(const Skep__Task *a, const Skep__Task *b)
 {
+    if (b != NULL && task_serves(a) != task_serves(b))
+        return task_serves(a);
     return b == NULL || a->status->state >= b->status->state;
 }
 

@@ -25,6 +25,7 @@ lab start w1 >/dev/null
 before=$(refusals)
 eventually 60 "it is refused after its reboot, by another leader, while the original is off" refused_again
 check "the node keeps its address" status_is "$id" ' 10.77.0.11 '
+eventually 20 "the clone does not vote for it" node_is m1 ".* Unreachable"
 refuses "an unknown machine cannot be chosen" "names 0 machines" ctl node update --keep-machine 10.77.0.9 "$id"
 check "an operator chooses the clone" ctl node update --keep-machine 10.77.0.101 "$id"
 eventually 30 "it becomes the node" status_is "$id" 'ready 10.77.0.101 '

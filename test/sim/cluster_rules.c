@@ -79,6 +79,39 @@ static bool same_slot(const Skep__Task *a, const Skep__Task *b)
     return a != b && a->slot == b->slot && (a->slot != 0 || strcmp(a->node_id, b->node_id) == 0);
 }
 
+static bool replaces_lost_task(const Skep__Task *t)
+{
+    return t->slot != 0 && t->move == NULL &&
+           (t->cause == SKEP__TASK_CAUSE__CAUSE_EVICTED ||
+            t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED);
+}
+
+static bool may_run_twice(const Skep__ServiceSpec *spec)
+{
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+           spec->replicated->replicas > 1 && spec->task->container->n_mounts == 0 &&
+           spec->task->network_of[0] == '\0';
+}
+
+/* NR1: a healthy task is not stopped for a replacement that does not run yet. That includes a task
+ * on a node that is down, which would stop when the node returns. Checked where O11 is. */
+static int check_return(const struct world *w, const Skep__Task *t, struct err *e)
+{
+    const Skep__Service *s = store_service(w->store, t->service_id);
+    struct store_iter it;
+
+    if (s == NULL || !may_run_twice(s->spec) || t->spec_version != s->meta->spec_version ||
+        t->status->unready)
+        return 0;
+    for (const Skep__Task *o = store_service_tasks(w->store, s->id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        if (same_slot(o, t) && o->attempt > t->attempt && wanted(o) && replaces_lost_task(o) &&
+            o->node_id[0] != '\0' && o->status->state < SKEP__TASK_STATE__TASK_RUNNING)
+            return broken(w, e, "NR1: a task is stopped before its replacement runs", t->id);
+    }
+    return 0;
+}
+
 /* O11: a running task is not stopped for a successor that cannot take over yet: one without a node,
  * or in an update without its image. Checked only where decisions are applied at once. */
 static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
@@ -92,6 +125,10 @@ static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
     if (w->orch == NULL || w->flight_ticks_max > 0 || level_of_cluster(w->store) < LEVEL_4 ||
         node == NULL || node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
         return 0;
+    int rc = check_return(w, t, e);
+
+    if (rc < 0)
+        return rc;
     bool down = node->status->state == SKEP__NODE_STATE__NODE_DOWN;
     for (const Skep__Task *o = store_service_tasks(w->store, t->service_id, &it); o != NULL;
          o = store_iter_next(&it)) {
@@ -191,6 +228,12 @@ static int check_place(const struct world *w, const Skep__Service *s, const Skep
         const Skep__Task *newer = o->attempt > t->attempt ? o : t;
 
         if (held_back(newer) || newer->move != NULL)
+            continue;
+        /* The older one's node is down, or has returned since the newer one was created. */
+        const Skep__Node *node = store_node(w->store, (newer == o ? t : o)->node_id);
+        if (replaces_lost_task(newer) &&
+            (node == NULL || node->status->state == SKEP__NODE_STATE__NODE_DOWN || w->ages_lie ||
+             node->meta->updated_at >= newer->meta->created_at))
             continue;
         if (o->spec_version == t->spec_version)
             return broken(w, e, "O2/O3: two wanted tasks of one spec", t->id);
