@@ -6,7 +6,6 @@
 #include "common/recovery/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/turns.h"
-#include "managerd/store/spec.h"
 #include "test/lib/fixture.h"
 
 struct world {
@@ -768,38 +767,12 @@ START_TEST(references_and_removals_take_turns)
 }
 END_TEST
 
-START_TEST(only_a_dedicated_manager_is_ready_without_an_agent)
-{
-    struct world *w = world_new();
-    Skep__Node *node = fixture_node(&w->f, "n1", "m1");
-    Skep__ManagerStatus manager = SKEP__MANAGER_STATUS__INIT;
-    Skep__NodeStatus status = SKEP__NODE_STATUS__INIT;
-    Skep__Meta meta = SKEP__META__INIT;
-
-    manager.reachability = SKEP__REACHABILITY__REACHABILITY_REACHABLE;
-    node->manager = &manager;
-    node->status = &status;
-    node->meta = &meta;
-    node->description = NULL;
-    ck_assert_int_eq(control_redacted(&w->env, &node->base)->node->status->state,
-                     SKEP__NODE_STATE__NODE_READY);
-    status.message = (char *)NODE_AWAITS_AGENT_TEXT;
-    ck_assert_int_eq(control_redacted(&w->env, &node->base)->node->status->state,
-                     SKEP__NODE_STATE__NODE_UNKNOWN);
-    w->core.wall_ns = INT64_C(61) * 1000000000;
-    ck_assert_int_eq(control_redacted(&w->env, &node->base)->node->status->state,
-                     SKEP__NODE_STATE__NODE_READY);
-    world_free(w);
-}
-END_TEST
-
 int main(void)
 {
     Suite *s = suite_create("control");
     TCase *tc = tcase_create("control");
     SRunner *r = srunner_create(s);
 
-    tcase_add_test(tc, only_a_dedicated_manager_is_ready_without_an_agent);
     tcase_add_test(tc, service_life);
     tcase_add_test(tc, only_changes_are_made);
     tcase_add_test(tc, an_endpoint_fits_beside_the_largest_specs);

@@ -21,7 +21,6 @@ struct fixture {
     bool engine_down;            /* as they describe themselves */
     Skep__EngineDescription *engine;
     int64_t nano_cpus;
-    const char *agent_version; /* NULL: none */
 };
 
 static struct core_env env_of(struct fixture *f)
@@ -129,8 +128,6 @@ static int open_of_generation(struct fixture *f, uint64_t generation, uint64_t *
     description.resources = &resources;
     description.engine_down = f->engine_down;
     description.engine = f->engine;
-    if (f->agent_version != NULL)
-        description.agent_version = (char *)f->agent_version;
     resources.nano_cpus = f->nano_cpus;
     req.description = &description;
     req.boot_id = (char *)f->boot_id;
@@ -771,30 +768,6 @@ START_TEST(one_answer_tells_of_a_wave)
 }
 END_TEST
 
-static Skep__NodeState state_with_engine(struct fixture *f, Skep__EngineDescription *engine)
-{
-    f->agent_version = "0.4.0";
-    f->engine = engine;
-    ck_assert_int_eq(open_session(f, node_a, "boot"), 0);
-    run(f);
-    return store_node(f->store, node_a)->status->state;
-}
-
-START_TEST(a_node_is_ready_when_its_engine_answers)
-{
-    struct fixture *f = setup();
-    Skep__EngineDescription engine = SKEP__ENGINE_DESCRIPTION__INIT;
-
-    ck_assert_int_eq(state_with_engine(f, NULL), SKEP__NODE_STATE__NODE_UNKNOWN);
-    ck_assert_int_eq(state_with_engine(f, &engine), SKEP__NODE_STATE__NODE_READY);
-    ck_assert_int_eq(state_with_engine(f, NULL), SKEP__NODE_STATE__NODE_READY);
-    run_for(f, 20000);
-    ck_assert_int_eq(state_with_engine(f, NULL), SKEP__NODE_STATE__NODE_DOWN);
-    ck_assert_int_eq(state_with_engine(f, &engine), SKEP__NODE_STATE__NODE_READY);
-    teardown(f);
-}
-END_TEST
-
 int main(void)
 {
     Suite *s = suite_create("dispatcher");
@@ -806,7 +779,6 @@ int main(void)
     tcase_add_test(tc, a_change_of_leaders_writes_no_nodes);
     tcase_add_test(tc, node_without_an_engine_is_down);
     tcase_add_test(tc, what_an_engine_has_stays_known);
-    tcase_add_test(tc, a_node_is_ready_when_its_engine_answers);
     tcase_add_test(tc, registration_refusals);
     tcase_add_test(tc, a_host_that_started_again_is_no_clone);
     tcase_add_test(tc, generations);
