@@ -4,7 +4,7 @@ set -e
 [ "$1" = remove ] || exit 0
 node=$(ctl --timeout 5s info --format '{{.Swarm.NodeID}}' 2>/dev/null) || node=
 filter=label=com.docker.swarm.node.id${node:+=$node}
-tasks=$(timeout 10 docker ps --filter "$filter" --format '  {{.Names}}' 2>/dev/null) || tasks=
+tasks=$(timeout 10 docker ps --filter "$filter" --format 'skep:   {{.Names}}' 2>/dev/null) || tasks=
 [ -z "$node" ] || echo "skep: This host is still the node $node. To remove it, use ctl node rm on a manager."
 if [ -n "$tasks" ]; then
     printf 'skep: These containers keep running, with their secrets in /run/skep:\n%s\n' "$tasks"

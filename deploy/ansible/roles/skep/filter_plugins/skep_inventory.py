@@ -33,9 +33,8 @@ def obstacles(hosts: Hosts) -> list[str]:
         if not re.fullmatch("[0-9a-z]{25}", node):
             found.append(f"ctl info on {names[0]} gives no node id: {node!r}.")
         elif len(names) > 1:
-            found.append(f"{' and '.join(names)} are the same node, {node}, so one is a clone. On the clone, run: "
-                         "systemctl stop skep-agentd skep-managerd && rm -r /var/lib/skep. "
-                         "The playbook then adds it as a new node.")
+            found.append(f"{' and '.join(names)} are the same node, {node}, so one is a clone. On the clone, run "
+                         "ctl swarm leave --force. The playbook then adds it as a new node.")
     clusters = names_by(hosts, "cluster")
     if len(clusters) > 1:
         parts = "; ".join(f"{', '.join(names)} in {cluster}" for cluster, names in clusters.items())
