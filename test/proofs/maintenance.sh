@@ -142,6 +142,8 @@ clone_and_lost_manager() {
     on w1 tar -C /var/lib -c skep | on w2 'systemctl stop skep-agentd skep-managerd && tar -C /var/lib -x'
     inventory m1 m2 m3 '[workers]' w1 w2
     refuses "with the worker's state, it is found to be a clone" 'w1 and w2 are the same node.*On the clone, run' play
+    check "the clone leaves, as the error says" on w2 ctl swarm leave --force
+    check "the original stays Ready" node_is w1 Ready
     machine_discard w2
 }
 
@@ -174,7 +176,7 @@ changed_roles() {
 purge() {
     local out
     out=$(on m3 'mkdir -p /var/lib/docker/skep-copies/one && dpkg --purge skep' 2>&1)
-    says "a purge names the containers that still run" '^  shop_db\.1\.' echo "$out"
+    says "a purge names the containers that still run" '^skep: +shop_db\.1\.' echo "$out"
     says "it names the node's state" '/var/lib/skep stays' echo "$out"
     says "it names the copies of volumes" '/var/lib/docker/skep-copies stays' echo "$out"
 }

@@ -114,7 +114,12 @@ machine_cut() {
     while [ -n "$(ip netns pids "$NETS-$1")" ]; do sleep 0.1; done
     ip -n "$NETS-switch" link del "$1"
     ip netns del "$NETS-$1"
-    for group in $(machine_cgroups "$1"); do find "$group" -depth -type d -exec rmdir {} +; done
+    for group in $(machine_cgroups "$1"); do
+        for _ in {1..50}; do # the host's containers end a moment later
+            [ -d "$group" ] || break
+            find "$group" -depth -type d -exec rmdir {} + || sleep 0.1
+        done
+    done
 } 2>/dev/null
 
 # machine_discard HOST: removes the host with its disk.
