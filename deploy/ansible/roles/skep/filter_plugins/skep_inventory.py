@@ -65,10 +65,14 @@ def turns(starts: Starts, hosts: Hosts) -> list[dict[str, str]]:
     Managers come first and their leader last, so that leadership moves only once. An agent that has no connection
     comes before the others, so that a repeated run does not spread its fault.
     """
-    due = [(result["item"] == "agentd", not result["ailing"], hosts[name]["id"] == hosts[name]["leader"],
-            name, result["item"])
-           for name, results in starts.items() for result in results if result.get("due")]
-    return [{"host": name, "daemon": daemon} for _, _, _, name, daemon in sorted(due)]
+    def due(daemon: str) -> dict[str, dict[str, Any]]:
+        return {name: result for name, results in starts.items() for result in results
+                if result["item"] == daemon and result.get("due")}
+
+    agents = due("agentd")
+    order = {"managerd": sorted(due("managerd"), key=lambda name: hosts[name]["id"] == hosts[name]["leader"]),
+             "agentd": sorted(agents, key=lambda name: not agents[name]["ailing"])}
+    return [{"host": name, "daemon": daemon} for daemon, names in order.items() for name in names]
 
 
 def compare(lines: list[str], hosts: Hosts, managers: list[str], agents: list[str],
