@@ -70,7 +70,7 @@ def turns(starts: Starts, hosts: Hosts) -> list[dict[str, str]]:
                 if result["item"] == daemon and result.get("due")}
 
     agents = due("agentd")
-    order = {"managerd": sorted(due("managerd"), key=lambda name: hosts[name]["id"] == hosts[name]["leader"]),
+    order = {"managerd": sorted(due("managerd"), key=lambda name: bool(hosts[name]["id"] == hosts[name]["leader"])),
              "agentd": sorted(agents, key=lambda name: not agents[name]["ailing"])}
     return [{"host": name, "daemon": daemon} for daemon, names in order.items() for name in names]
 
