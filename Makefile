@@ -207,8 +207,8 @@ fuzz:
 tidy:
 	@test/tidy.sh
 .PHONY: reference
-reference:
-	@test/reference.pl write
+reference: programs
+	@test/reference.pl write $(B)
 analyze: $(GEN_H) $(B)/gen/sim_revision.h
 	@test/analyze.sh
 format:
@@ -263,7 +263,7 @@ help:
 	@echo "make bench     figures against stated goals"
 	@echo "make tidy      layering, banned calls, sizes, formatting"
 	@echo "make analyze   clang-tidy, shellcheck, flake8, mypy, eslint and tsc on what is new since the latest release"
-	@echo "make reference regenerate docs/reference.md: metrics and log events"
+	@echo "make reference regenerate the lists of commands, keys, options, metrics and events in docs/reference"
 	@echo "make format    clang-format every source"
 	@echo "make install   DESTDIR= PREFIX=/usr/local"
 	@echo "make deb       install what building needs, and make the same as a Debian package"

@@ -1,5 +1,6 @@
 /* Recognizes the services that `ctl compose` deployed, which follow Compose's rules where Swarm has
- * others (docs/compose.md). Their labels decide, so that projects of 0.3.0 need no migration. */
+ * others (docs/reference/compose.md). Their labels decide, so that projects of 0.3.0 need no
+ * migration. */
 #ifndef SKEP_COMMON_COMPOSE_RULES_H
 #define SKEP_COMMON_COMPOSE_RULES_H
 

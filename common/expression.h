@@ -1,4 +1,4 @@
-/* Parses the placement constraints that Docker lacks (docs/placement.md):
+/* Parses the placement constraints that Docker lacks (docs/reference/placement.md):
  *
  *   expression = term { "or" term }
  *   term       = KEY ( "==" | "!=" | "=~" | "!~" | "<" | "<=" | ">" | ">=" ) VALUE

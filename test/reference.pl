@@ -1,9 +1,11 @@
 #!/usr/bin/perl
-# Generates docs/reference.md from the source. Run it from the root of the tree.
+# Generates the lists in docs/reference. Run it from the root of the tree.
 #
-#   test/reference.pl write    rewrites the page (make reference)
-#   test/reference.pl check    fails if the page is out of date (make tidy)
+#   test/reference.pl write BUILD      rewrites the pages (make reference)
+#   test/reference.pl check [BUILD]    fails if a page is out of date (make tidy, test_reference.sh)
 #
+# Commands and configuration come from the man pages that the programs in BUILD print, and are skipped without BUILD.
+# Compose keys come from the loader's tables.
 # Metrics come from the calls that export them. Log events and their levels come from the log_*() calls, and their
 # meanings from the nearest log_events.txt above each source file. Both modes fail if a logged event has no row in
 # that table, or if a row names an event that is never logged.
@@ -11,8 +13,8 @@ use strict;
 use warnings;
 use File::Basename qw(dirname);
 use File::Find qw(find);
+use File::Temp qw(tempdir);
 
-my $PAGE = 'docs/reference.md';
 my $TABLE = 'log_events.txt';
 my @LEVELS = qw(error warn info debug);
 my $STRING = qr/"(?:[^"\\]|\\.)*"/;
@@ -110,15 +112,112 @@ sub events_section {
     }
     for my $name (sort keys %$logged) {
         push @problems, "$path: add a row for the event $name" unless $meanings{$name};
-        push @rows, [ "`$name`", join(', ', grep { $logged->{$name}{$_} } @LEVELS), cell($meanings{$name} // '') ];
+        my $levels = join ', ', grep { $logged->{$name}{$_} } @LEVELS;
+        push @rows, [ "`$name`", $levels, cell($meanings{$name} // '') ] unless $levels eq 'debug';
     }
-    return "\n### $title\n" . table([qw(Event Level Meaning)], @rows);
+    return "\n## $title\n" . table([qw(Event Level Meaning)], @rows);
 }
 
-# ---- the page ----
+# ---- commands and configuration ----
 
-my $mode = shift // '';
-die "usage: $0 write|check\n" unless $mode =~ /^(write|check)$/;
+sub quoted {
+    return join ', ', map {"`$_`"} @_;
+}
+
+# Returns the sections of a man page by their titles, without fonts and escapes.
+sub man_sections {
+    my ($roff) = @_;
+    $roff =~ s/\\f[BIR]|\\&|^\.B //gm;
+    $roff =~ s/\\-/-/g;
+    return $roff =~ /^\.SH ([^\n]+)\n(.*?)\n(?=\.SH |\z)/gms;
+}
+
+sub commands_page {
+    my ($build) = @_;
+    my $folder = tempdir(CLEANUP => 1);
+    system("$build/ctl", 'generate-man', $folder) == 0 or die "$build/ctl generate-man failed; run make first\n";
+    my %groups;
+    for my $path (sort glob "$folder/ctl-*.1") {
+        my %man = man_sections(read_file($path));
+        my $usage = $man{SYNOPSIS} =~ s/^ctl | \[OPTIONS\]//gr;
+        my $summary = $man{NAME} =~ s/^\S+ - //r;
+        my $group = $usage =~ /^(\w+) [a-z]/ ? "ctl $1" : 'ctl';
+        $groups{$group} .= "- `$usage`: $summary.\n";
+    }
+    return <<'END' . join '', map {"\n## $_\n$groups{$_}"} sort keys %groups;
+# Commands
+`ctl COMMAND --help` lists a command's options, and its man page, such as `man ctl-service-create`, has the details.
+END
+}
+
+sub daemon_section {
+    my ($build, $daemon) = @_;
+    open my $in, '-|', "$build/$daemon", '--generate-man' or die "$build/$daemon: $!\n";
+    my %man = man_sections(join '', <$in>);
+    close $in or die "$build/$daemon --generate-man failed\n";
+    my $text = "\n## $daemon\n";
+    while ($man{OPTIONS} =~ /^\.TP\n(?:-\w, )?--(.+)\n(.+)/gm) {
+        my ($option, $help) = ($1, $2);
+        $text .= "- `$option`: $help\n" unless $option =~ /^(help|version|config|check-config)\b/;
+    }
+    return $text;
+}
+
+sub configuration_page {
+    my ($build) = @_;
+    return <<'END' . join '', map { daemon_section($build, $_) } qw(managerd agentd);
+# Configuration
+`/etc/skep/managerd.conf` and `/etc/skep/agentd.conf` contain one `name value` pair per line, with `true` for a switch. Each name is also
+an option of the daemon. A `#` at the start of a line or after a blank starts a comment, so put a value that contains ` #` in double quotes.
+
+After a change, run the daemon with `--check-config`, which prints nothing if all is valid, and restart it. `--config FILE` names another file.
+END
+}
+
+# ---- Compose keys ----
+
+sub array_in {
+    my ($path, $name) = @_;
+    my ($rows) = read_source($path) =~ /\b$name\[\] = \{(.*?)\};/s or die "$path: cannot find the table $name\n";
+    return $rows;
+}
+
+sub compose_keys_page {
+    my $meanings = 'ctl/stack/project/plan_service.c';
+    my %macros = read_source($meanings) =~ /^#define (\w+) ($STRING)/gm;
+    my %refused = array_in($meanings, 'meanings') =~ /REFUSED\("(\w+)", ($STRING|\w+)\)/g;
+    my %extensions = array_in('ctl/stack/extension.c', 'keys') =~ /"(\w+)", "([\w-]+)"/g;
+    my @places = (
+        [ 'a service', 'service_keys' ], [ '`build`', 'build_keys' ], [ '`deploy`', 'deploy_keys' ],
+        [ 'a network', 'network_keys' ], [ 'a volume', 'top_volume_keys' ], [ 'a secret', 'secret_keys' ],
+        [ 'a config', 'config_keys' ],
+    );
+    for my $place (@places) {
+        my $rows = array_in('ctl/stack/project/keys.c', $place->[1]) =~ s/\bEXTERNAL\b/KEY("external")/r;
+        $place->[1] = quoted(sort grep { !$refused{$_} } $rows =~ /[A-Z]\("(\w+)"/g);
+    }
+    my @refusals = map { [ "`$_`", cell(substr $macros{ $refused{$_} } // $refused{$_}, 1, -1) ] } sort keys %refused;
+    my @settings = map { "`$_`" . (tr/_/-/r eq $extensions{$_} ? '' : " (a list of `--$extensions{$_}`)") } sort keys %extensions;
+    return <<"END";
+# Compose keys
+`ctl compose` reads these keys. Some [mean more on a cluster](compose.md#what-keys-mean-on-a-cluster), and some of their
+[values are refused](compose.md#what-is-refused).
+
+${\ table([qw(In Keys)], @places)}
+## Refused keys
+${\ table([qw(Key Message)], @refusals)}
+## x-skep
+Under `x-skep` in a service, these keys set the option of `ctl service create` with the same name:
+${\ join ', ', @settings}.
+
+`ctl compose up` refuses an unknown key, and `ctl stack deploy` warns of it. A volume has [its own keys](volumes.md#claims-and-policies).
+END
+}
+
+# ---- the pages ----
+
+my ($mode, $build) = @ARGV;
+die "usage: $0 write|check [BUILD]\n" unless ($mode // '') =~ /^(write|check)$/;
 
 my (@sources, %events, @manager_metrics, @api_metrics);
 find({ no_chdir => 1, wanted => sub { push @sources, $_ if /\.c$/; $events{$_} = {} if m{/\Q$TABLE\E$} } },
@@ -144,46 +243,52 @@ sub metrics_table {
     return table([qw(Metric Type Labels Meaning)], sort { $a->[0] =~ tr{`}{}dr cmp $b->[0] =~ tr{`}{}dr } @_);
 }
 
-my $page = <<"END" . join '', map { events_section($_, $events{$_}) } sort keys %events;
-<!-- Generated by `make reference` from the source and the $TABLE files. Do not edit. -->
-# Metrics and log events
-
-## Metrics
+my %pages = ('compose-keys' => compose_keys_page());
+@pages{qw(commands configuration)} = (commands_page($build), configuration_page($build)) if defined $build;
+$pages{metrics} = <<"END";
+# Metrics
 Metrics are in the Prometheus text format. agentd exports none.
 
-### managerd
+## managerd
 `ctl metrics` prints the metrics of one manager. After `systemctl enable --now skep-metrics.socket`, the manager also serves
 them at `http://HOST:4781/metrics`. Each manager answers for itself, even without a leader. The metrics of Raft, its log and
 the stored objects are present only while the host is an active manager.
 
 Only the leader reports `skep_service_*` and `skep_node_*`, for at most 2000 services and 2000 nodes. Those with a problem come
 first. It counts the replicas of as many services as have 100 000 tasks together, and the tasks per node only in a cluster with no
-more tasks than that. [deploy/monitoring](../deploy/monitoring/README.md) has alert rules and a dashboard.
+more tasks than that. [deploy/monitoring](../../deploy/monitoring/README.md) has alert rules and a dashboard.
 
 ${\ metrics_table(@manager_metrics)}
-### API server
+## API server
 `GET /metrics` on a [Docker API](docker-api.md) endpoint returns the metrics of that endpoint.
 
 ${\ metrics_table(@api_metrics)}
-## Log events
+END
+$pages{'log-events'} = <<'END' . join '', map { events_section($_, $events{$_}) } sort keys %events;
+# Log events
 The daemons write one line per event to standard error, which systemd passes to the journal:
 `journalctl -u skep-managerd -u skep-agentd -u skep-api`. A line has a level, an event name and `key=value` fields. Values with
 spaces or quotes are quoted. The field `next` says what the daemon does next, and `remedy` says what you should do.
+`journalctl -p warning` shows only warnings and errors.
 
 | Level | Meaning |
 | --- | --- |
 | error | An operator must act. |
 | warn | Something is degraded. The daemon retries or continues without it. |
 | info | An object changed its state. |
-| debug | A single step. These lines appear only with `--log-level debug`. |
+| debug | A single step. These lines appear only with `--log-level debug`, and the source's `log_events.txt` files describe them. |
 END
 
-if ($mode eq 'write' && !@problems) {
-    open my $out, '>', $PAGE or die "$PAGE: $!\n";
-    print {$out} $page;
-    close $out or die "$PAGE: $!\n";
-} elsif (!@problems && (!-f $PAGE || read_file($PAGE) ne $page)) {
-    push @problems, "$PAGE is out of date (make reference)";
+for my $name (@problems ? () : sort keys %pages) {
+    my $path = "docs/reference/$name.md";
+    my $page = "<!-- Generated by `make reference`. Do not edit. -->\n" . $pages{$name} =~ s/\n+\z/\n/r;
+    if ($mode eq 'write') {
+        open my $out, '>', $path or die "$path: $!\n";
+        print {$out} $page;
+        close $out or die "$path: $!\n";
+    } elsif (!-f $path || read_file($path) ne $page) {
+        push @problems, "$path is out of date (make reference)";
+    }
 }
 print "$_\n" for @problems;
 exit(@problems ? 1 : 0);

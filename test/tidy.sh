@@ -57,9 +57,10 @@ if perl test/sim/plant.pl check; then # the bugs that the simulator must find ha
 else
     failed=$((failed + 1))
 fi
-if [ $# -eq 0 ]; then # These two depend on the whole tree.
+if [ $# -eq 0 ]; then # These depend on the whole tree.
     if out=$(test/cycles.pl); then passed=$((passed + 1)); else head -n -1 <<<"$out" && failed=$((failed + 1)); fi
     if perl test/reference.pl check; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+    if perl test/links.pl; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
 fi
 if [ -n "$scripts" ]; then
     # Sourced parts are followed; a value used by another part, or a function called by name, is no

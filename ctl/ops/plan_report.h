@@ -1,5 +1,5 @@
-/* Describes the plan of a dry run as JSON; docs/changes.md lists the members. Names and values are
- * safe to print, and secrets never appear. */
+/* Describes the plan of a dry run as JSON; docs/reference/updates.md lists the members. Names and
+ * values are safe to print, and secrets never appear. */
 #ifndef SKEP_CTL_OPS_PLAN_REPORT_H
 #define SKEP_CTL_OPS_PLAN_REPORT_H
 

@@ -1,5 +1,6 @@
 /* Asks the leader what would happen if nodes were lost, and describes the answer as JSON;
- * docs/placement.md lists the members. All texts are safe to print. Nothing is written. */
+ * docs/reference/diagnosis.md lists the members. All texts are safe to print. Nothing is written.
+ */
 #ifndef SKEP_CTL_OPS_WHAT_IF_H
 #define SKEP_CTL_OPS_WHAT_IF_H
 

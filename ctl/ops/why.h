@@ -1,6 +1,6 @@
 /* Explains from end to end whether a service or a task works, and why not. The answer is JSON;
- * docs/placement.md lists its members. All its texts are safe to print, and its size does not grow
- * with the number of tasks or nodes. The caller owns it. */
+ * docs/reference/diagnosis.md lists its members. All its texts are safe to print, and its size does
+ * not grow with the number of tasks or nodes. The caller owns it. */
 #ifndef SKEP_CTL_OPS_WHY_H
 #define SKEP_CTL_OPS_WHY_H
 

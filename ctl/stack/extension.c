@@ -86,7 +86,8 @@ const char *extension_unknown(struct arena *a, const char *key)
     }
     if (alike.best != NULL)
         return arena_printf(a, "unknown key \"%.60s\"; did you mean \"%s\"?", key, alike.best);
-    return arena_printf(a, "unknown key \"%.60s\"; docs/compose.md lists the keys of x-skep", key);
+    return arena_printf(
+        a, "unknown key \"%.60s\"; docs/reference/compose-keys.md lists the keys of x-skep", key);
 }
 
 /* Release 0.2.0 ignores x-skep like every extension, and its files must still deploy. */

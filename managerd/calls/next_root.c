@@ -96,7 +96,7 @@ static int adopt_cross_signed(const struct next_root *n, struct buf *root, struc
         return err_set(e, ERR_INVALID,
                        "no manager has the present root CA's key: give --ca-cert a file with the "
                        "new root, followed by the new root as cross-signed by the present one (see "
-                       "\"External certificate authority\" in security.md)");
+                       "\"External certificate authority\" in docs/reference/access.md)");
     if (rc == 0)
         rc = adopt(n, root, key, e);
     if (rc < 0)

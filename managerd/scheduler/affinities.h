@@ -1,7 +1,7 @@
 /* Judges nodes by the affinities of a group, and by the hard anti-affinities that other services
  * have against it. Where the other services' tasks are is read once into a table by node, which
  * holds while only that group's tasks are booked; its own tasks are counted live.
- * docs/placement.md has the rules. */
+ * docs/reference/placement.md has the rules. */
 #ifndef SKEP_MANAGERD_SCHEDULER_AFFINITIES_H
 #define SKEP_MANAGERD_SCHEDULER_AFFINITIES_H
 

@@ -1,7 +1,7 @@
 /* Keeps tasks with the data of their node-bound volumes (managerd/store/volume_use.h). volumes.c
  * finds the nodes that a task may go to, volume_words.c says why it waits, claims.c records where
- * it went, and upkeep.c keeps the records true when no task is placed. docs/volumes.md has the
- * rules. */
+ * it went, and upkeep.c keeps the records true when no task is placed. docs/reference/volumes.md
+ * has the rules. */
 #ifndef SKEP_MANAGERD_SCHEDULER_VOLUMES_H
 #define SKEP_MANAGERD_SCHEDULER_VOLUMES_H
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Prints the table "Many hosts" of docs/performance.md, in about five minutes. agents/run.sh runs single parts, at any size.
+# Prints the table "Many hosts" of test/bench/README.md, in about five minutes. agents/run.sh runs single parts, at any size.
 set -u
 cd "$(dirname "$0")" || exit 1
 rc=0

@@ -1,4 +1,4 @@
-"""The accepted differences from Compose: one class for each row of the table in docs/compose.md.
+"""The accepted differences from Compose: one class for each row of the table in docs/reference/compose.md.
 
 A rule does not switch a comparison off. It either does to Compose's containers what Skep is meant to do, or it says
 which facts are expected instead of Compose's.
@@ -8,7 +8,7 @@ from pathlib import Path
 from observe import NO_MARKS, STATUS
 from sequence import RESTARTS, STORAGE, service_of
 
-MANUAL = Path(__file__).resolve().parents[2] / 'docs/compose.md'
+MANUAL = Path(__file__).resolve().parents[2] / 'docs/reference/compose.md'
 HEADING = '## Differences from Compose\n'
 
 

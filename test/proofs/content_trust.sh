@@ -58,7 +58,7 @@ refuses "an unsigned tag is refused" 'No valid trust data' verifying service cre
 refuses "also in an update" 'No valid trust data' verifying service update -d --image $app:unsigned signed
 same "and nothing has changed" "signed $signed" "$(ctl service ls --format '{{.Name}}') $(image_of signed | cut -d @ -f 2)"
 
-echo "docker stack deploy does not verify, as docs/security.md warns"
+echo "docker stack deploy does not verify, as docs/reference/images.md warns"
 stack_of $app:unsigned
 check "it deploys an unsigned tag" verifying stack deploy -c /run/trust/stack.yml plain
 says "with the registry's digest" "@$unsigned\$" image_of plain_app

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Follows docs/placement.md with the shop on three hosts: tokens, strategies, affinities, limits, and `service why`.
+# Follows docs/reference/placement.md with the shop on three hosts: tokens, strategies, affinities, limits, and `service why`.
 # lab: own
 # seconds: 600
 . "$(dirname "$0")/../cluster/lib/test.sh"

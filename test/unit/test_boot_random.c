@@ -20,7 +20,7 @@ enum {
     HOSTS_MAX = 6,
     STEP_MS = 500,
     PERIOD_MS = 5000,
-    WAIT_MS = 60 * 1000,                /* as docs/services.md promises */
+    WAIT_MS = 60 * 1000,                /* as docs/concepts/host-failures.md promises */
     USUAL_MS = 15 * 1000,               /* from an election until a missing node is Down */
     SLACK_MS = PERIOD_MS + 2 * STEP_MS, /* a node that connects gives the others another period */
     END_MS = 3 * WAIT_MS,

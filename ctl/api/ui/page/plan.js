@@ -1,4 +1,4 @@
-// Shows the plan of a change. docs/changes.md describes its members.
+// Shows the plan of a change. docs/reference/updates.md describes its members.
 
 import { h } from './dom.js';
 import { capitalize, number, plural } from './format.js';

@@ -1,0 +1,115 @@
+#!/bin/bash
+# The tutorial and the how-to pages that go on with its shop are true, on machines with systemd and from the package.
+# The machines have no Internet, so the shop runs on the lab's images. test_operations.sh and from_swarm.sh have the other pages.
+# lab: own
+# seconds: 1800
+# shellcheck disable=SC2317 # the steps are called by name
+. "$(dirname "$0")/../cluster/lib/test.sh"
+raise_session_priority
+. "$here/lib/machines.sh"
+. "$here/lib/page.sh"
+. "$here/lib/shop.sh"
+root=$here/../..
+MACHINES=$(mktemp -d -p /run) # out of sight of other tests: their tasks mount /
+printed=$MACHINES/printed
+trap machines_down EXIT
+
+on_workstation() {
+    ip netns exec "$NETS-switch" env -C "$root" HOME="$MACHINES" ANSIBLE_SSH_ARGS="-F $MACHINES/ssh_config" \
+        ANSIBLE_PIPELINING=1 ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3 no_proxy='*' \
+        bash -c "${1/#scp/scp -F $MACHINES/ssh_config}"
+}
+
+# run HOST COMMAND: a host keeps its current folder from one command to the next.
+run() {
+    local command=${2//10.0.0.1/10.78.0.} folder=$MACHINES/$1.folder
+    case $1:$command in
+    workstation:*) on_workstation "$command" ;;
+    *:"cd "*) on "$1" "$command && pwd" >"$folder" ;;
+    *:reboot) on "$1" reboot || [ $? -eq 255 ] ;; # the host may close the connection first
+    *) on "$1" "cd $(cat "$folder" 2>/dev/null) && set -o pipefail && $command" ;;
+    esac
+}
+
+# ---- what the pages' `lab:` comments bring about -----------------------------------------------------
+
+prepare() { "step_${1//-/_}" "${@:2}"; }
+
+step_offline_images() {
+    local host
+    for host in m1 m2 m3; do on "$host" docker load -q <"$("$here/images/build.sh")" >/dev/null || return; done
+    printf '%s\n' "${SHOP_IMAGES[@]}" | on m1 'cat >shop/.env'
+    on m1 "sed -i -E 's/^( +)image: .*/&\n\1pull_policy: never/' shop/compose.yaml"
+}
+
+step_database_on() {
+    [ "$(on m1 "ctl volume ls --filter name=shop_data --format '{{.Node}}'")" = "$1" ] ||
+        check "the database moves to $1" on m1 ctl volume move shop_data "$1"
+}
+
+step_power_off() {
+    machine_cut "$1"
+    machine_is_off "$1"
+}
+
+step_power_on() {
+    machine_start "$1" "10.78.0.${1#m}" && machine_ready "$1" &&
+        eventually 60 "$1 is back" on "$1" "ctl node ls | grep ' $1 *Ready'"
+}
+
+step_boots() { eventually 60 "$1 shuts down" machine_is_off "$1" && step_power_off "$1" && step_power_on "$1"; }
+
+step_misplaced_service() {
+    on m1 ctl service create -d --no-resolve-image --name reports --constraint node.labels.disk==ssd nginx:lab >/dev/null
+}
+
+step_compose_project() {
+    on m1 'mkdir wiki && cat >wiki/compose.yaml' <<'END'
+services:
+  web:
+    image: python:lab
+    pull_policy: never
+    command: python3 -m http.server -d /pages 80
+    stop_signal: SIGINT
+    ports: ["8081:80"]
+    volumes: ["pages:/pages"]
+volumes:
+  pages:
+END
+    check "Compose runs a project" on m1 "cd wiki && docker-compose up -d && docker-compose exec -T web sh -c 'echo kept >/pages/a'"
+}
+
+step_has_compose_data() {
+    eventually 20 "another host serves its data" on_workstation 'curl -sS http://10.78.0.2:8081/a | grep -x kept'
+}
+
+installed_version() { on m3 dpkg-query -W skep; }
+running_tasks() { on m1 ctl stack ps -q --filter desired-state=running shop | sort; }
+
+step_newer_build() {
+    version_before=$(installed_version) tasks_before=$(running_tasks)
+    touch "$root/build/release/ctl"
+}
+
+step_is_upgraded() {
+    check "the package is another one" test "$(installed_version)" != "$version_before" &&
+        same "the shop has kept its tasks" "$tasks_before" "$(running_tasks)"
+}
+
+step_new_host() {
+    printf 'Host w1\n  HostName 10.78.0.4\n' >>"$MACHINES/ssh_config"
+    machine_boot w1 10.78.0.4 && machine_ready w1 && on w1 systemctl start docker &&
+        on_workstation "scp build/skep_*_$(dpkg --print-architecture).deb w1:"
+}
+
+# ---- the pages ---------------------------------------------------------------------------------------
+
+machines_up m1 m2 m3
+report $? "three empty hosts"
+[ "$failed" -eq 0 ] || finish
+mkdir "$MACHINES/group_vars"
+echo 'skep_agentd_options: {pull: missing}' >"$MACHINES/group_vars/all.yml"
+for page in tutorial how-to/{database,try-a-change,rotate-a-password,patch-a-host,find-out-why,from-compose,upgrade,install}; do
+    follow "$page.md" || break
+done
+finish
