@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Takes the same steps under Docker Compose and under `ctl compose`, and compares the projects after each step.
 
-It needs a lab from `lab up -m 1 -w 2 --standalone`. It exits with 1 if there is a difference that docs/reference/compose.md does
+It needs a lab from `lab up -m 1 -w 2 --standalone`. It exits with 1 if there is a difference that the manual does
 not list.
 """
 import argparse

@@ -11,6 +11,7 @@ raise_session_priority
 . "$here/lib/shop.sh"
 root=$here/../..
 MACHINES=$(mktemp -d -p /run) # out of sight of other tests: their tasks mount /
+# shellcheck disable=SC2034 # page.sh uses it
 printed=$MACHINES/printed
 trap machines_down EXIT
 
