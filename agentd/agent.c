@@ -26,7 +26,9 @@
 #include "agentd/volumes/volumes.h"
 #include "agentd/watch.h"
 #include "agentd/worker/plain.h"
+#include "agentd/worker/shutdown.h"
 #include "common/lock.h"
+#include "common/log.h"
 
 struct agent {
     struct loop *loop;
@@ -37,6 +39,8 @@ struct agent {
     struct engine *engine;
     struct task_table table;
     struct host_usage usage;
+    struct shutdown shutdown;
+    struct loop_timer shutdown_timer;
     /* The parts, in the order of their creation. Each uses only parts that come before it. */
     struct membership *membership;
     struct description *description;
@@ -690,10 +694,42 @@ void agent_stop(struct agent *ag)
     membership_stop_loop(ag->membership);
 }
 
+static void shutdown_fired(void *ctx, uint64_t now_ms)
+{
+    enum { POLL_MS = 100 };
+    struct agent *ag = ctx;
+    const struct shutdown_facts facts = { .now_ms = now_ms,
+                                          .has_leader = link_is_live(ag->link),
+                                          .leader_knows = link_is_described(ag->link),
+                                          .engine_down =
+                                              description_get(ag->description)->engine_down };
+    enum shutdown_step step = shutdown_next(&ag->shutdown, &ag->table, &facts);
+
+    if (step == SHUTDOWN_STOP_TASKS) {
+        ag->table.host_stops = true;
+        tasks_feed_all(ag->tasks, TASK_EV_HOST_STOPS);
+    }
+    if (step == SHUTDOWN_GIVE_UP)
+        log_warn("agentd.shutdown", "error=\"the tasks have not ended in time\"");
+    if (step == SHUTDOWN_DONE || step == SHUTDOWN_GIVE_UP)
+        agent_stop(ag);
+    else
+        loop_timer_set(ag->loop, &ag->shutdown_timer, now_ms + POLL_MS, shutdown_fired, ag);
+}
+
+void agent_shut_down(struct agent *ag)
+{
+    log_info("agentd.shutdown", "next=\"stopping this host's tasks\"");
+    ag->shutdown = shutdown_begin(loop_now_ms(ag->loop));
+    description_set_shutting_down(ag->description);
+    shutdown_fired(ag, loop_now_ms(ag->loop));
+}
+
 void agent_free(struct agent *ag)
 {
     if (ag == NULL)
         return;
+    loop_timer_cancel(ag->loop, &ag->shutdown_timer);
     exchange_destroy(ag->exchange);
     link_close(ag->link);    /* ends the calls of other parts while these still exist */
     images_free(ag->images); /* early, because executor_free() may exit the process */

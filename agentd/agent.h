@@ -53,6 +53,8 @@ struct agent *agent_new(struct loop *l, const struct agent_options *o, struct er
 /* Stops the loop. If this host has left its swarm, first waits until that swarm's containers are
  * removed: a later agent would not know of them. */
 void agent_stop(struct agent *ag);
+/* Stops the tasks because the host shuts down, and then the loop. Call it at most once. */
+void agent_shut_down(struct agent *ag);
 /* Leaves every container as it is. */
 void agent_free(struct agent *ag);
 

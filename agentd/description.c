@@ -104,6 +104,7 @@ void description_set_engine(struct description *ds, struct arena *a, Skep__NodeD
     d->disk_unknown = ds->message->disk_unknown;
     d->network = ds->message->network;
     d->engine_down = ds->message->engine_down;
+    d->shutting_down = ds->message->shutting_down;
     if (message_equal(&d->base, &ds->message->base)) {
         arena_deinit(a);
         return;
@@ -135,6 +136,12 @@ void description_set_engine_down(struct description *ds, bool down)
     ds->message->engine_down = down;
     if (down)
         log_error("engine.down", "next=\"the managers run its tasks elsewhere\"");
+    changed(ds);
+}
+
+void description_set_shutting_down(struct description *ds)
+{
+    ds->message->shutting_down = true;
     changed(ds);
 }
 

@@ -41,6 +41,7 @@ void description_set_fault(struct description *ds, enum fault which, const char 
 /* Sets what the engine says of the node. Takes over the arena a, in which d lives. */
 void description_set_engine(struct description *ds, struct arena *a, Skep__NodeDescription *d);
 void description_set_engine_down(struct description *ds, bool down);
+void description_set_shutting_down(struct description *ds);
 /* why says why the disk is full, or is "". */
 void description_set_disk(struct description *ds, const char *why);
 /* network is borrowed until the next call, and may be NULL. */

@@ -157,6 +157,7 @@ struct daemon {
     uint64_t watchdog_ms, beat_at_ms; /* 0 = no watchdog */
     char status[256];
     int signal_fd;
+    bool host_shuts_down;
 };
 
 /* ---- options ---- */
@@ -330,11 +331,16 @@ static void on_signal(void *ctx, int fd, uint32_t events)
     (void)events;
     if (read(fd, &info, sizeof(info)) != (ssize_t)sizeof(info))
         return;
+    if (d->host_shuts_down) /* systemd sends SIGTERM right after SIGUSR1 */
+        return;
     log_info("agentd.stop", "signal=%u", info.ssi_signo);
-    if (d->agent != NULL)
-        agent_stop(d->agent);
-    else
+    d->host_shuts_down = info.ssi_signo == SIGUSR1;
+    if (d->agent == NULL)
         loop_stop(d->loop);
+    else if (d->host_shuts_down)
+        agent_shut_down(d->agent);
+    else
+        agent_stop(d->agent);
 }
 
 /* Tells systemd how things are; the loop being alive enough to do so is the watchdog's beat. */
@@ -349,6 +355,8 @@ static void status_fired(void *ctx, uint64_t now_ms)
         memcpy(d->status, status, sizeof(d->status));
         (void)sd_notifyf(0, "STATUS=%s", status); /* without systemd it does nothing */
     }
+    if (d->host_shuts_down) /* a grace period may be longer than TimeoutStopSec */
+        (void)sd_notify(0, "EXTEND_TIMEOUT_USEC=30000000");
     if (d->watchdog_ms != 0 && now_ms >= d->beat_at_ms) {
         (void)sd_notify(0, "WATCHDOG=1");
         d->beat_at_ms = now_ms + d->watchdog_ms / 3;
@@ -370,6 +378,7 @@ static int signals_watch(struct daemon *d, struct err *e)
     (void)sigemptyset(&set); /* these cannot fail with valid signals */
     (void)sigaddset(&set, SIGTERM);
     (void)sigaddset(&set, SIGINT);
+    (void)sigaddset(&set, SIGUSR1);
     if (sigprocmask(SIG_BLOCK, &set, NULL) < 0)
         return err_errno(e, errno, "sigprocmask");
     (void)signal(SIGPIPE, SIG_IGN);
@@ -422,6 +431,10 @@ static void print_help(void)
 }
 
 static const char man_sections[] =
+    ".SH SIGNALS\n"
+    "SIGTERM and SIGINT end agentd, and its tasks keep running. SIGUSR1 says that the host shuts "
+    "down: "
+    "agentd tells the leader, and ends when its tasks have stopped. The systemd unit sends it.\n"
     ".SH MOUNTS\n"
     "A task that mounts the engine's socket gets the cluster's Docker API instead, with the "
     "access that \\-\\-task\\-api sets. So does a task that mounts a parent directory of the "

@@ -194,7 +194,7 @@ static int send_beat(struct link *l)
         roots.trusted = (char *)id->roots.trusted;
         m.certificate_roots = &roots;
     }
-    if (l->connection.described_seq != description_seq(l->o.description)) {
+    if (!link_is_described(l)) {
         m.description = (Skep__NodeDescription *)description_get(l->o.description);
         like.described_seq = description_seq(l->o.description);
     }
@@ -464,6 +464,11 @@ void link_certificate_changed(struct link *l)
 bool link_is_live(const struct link *l)
 {
     return l->session.phase == SESSION_LIVE;
+}
+
+bool link_is_described(const struct link *l)
+{
+    return l->connection.described_seq == description_seq(l->o.description);
 }
 
 bool link_is_removed(const struct link *l)

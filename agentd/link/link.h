@@ -66,6 +66,8 @@ int link_call(struct link *l, const struct rpc_request *r, rpc_done_fn *done, vo
               struct err *e) MUST_CHECK;
 
 bool link_is_live(const struct link *l);
+/* Returns whether the manager has the node's current description. */
+bool link_is_described(const struct link *l);
 bool link_is_removed(const struct link *l);
 /* Returns whether the host has booted since an agent last ran here. */
 bool link_host_booted(const struct link *l);

@@ -244,7 +244,10 @@ static enum task_op next_when_unwanted(struct task *t)
         return TASK_OP_NONE;
     if (t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN) {
         t->evicted = true;
-        fail(t, "stopped by --stop-after-disconnect: the node had no contact with the managers");
+        fail(t,
+             t->host_stops
+                 ? "the host was shut down"
+                 : "stopped by --stop-after-disconnect: the node had no contact with the managers");
     } else {
         t->error[0] = '\0';
         move_to(t, SKEP__TASK_STATE__TASK_SHUTDOWN);
@@ -391,7 +394,7 @@ static enum task_op task_next_op(struct task *t)
     if (t->unassigned)
         return next_when_unassigned(t);
     if (task_is_terminal(t->state) || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
-        t->lease == TASK_LEASE_EXPIRED)
+        t->lease == TASK_LEASE_EXPIRED || t->host_stops)
         return next_when_unwanted(t);
     if (t->state < SKEP__TASK_STATE__TASK_READY)
         op = next_before_ready(t);
@@ -433,7 +436,7 @@ static uint64_t own_start_ms(const struct task *t)
 
     /* The managers may have heard that a task with a lease ended, and started its successor. */
     if (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
-        t->lease != TASK_LEASE_NONE)
+        t->lease != TASK_LEASE_NONE || t->host_stops)
         return 0;
     if (t->desired < SKEP__TASK_STATE__TASK_RUNNING)
         return t->waits_for_delay && t->state == SKEP__TASK_STATE__TASK_READY && t->ready_ms != 0
@@ -609,7 +612,7 @@ static void on_done(struct task *t, const struct task_event *ev)
 static bool superseded(const struct task *t)
 {
     return (t->op == TASK_OP_PULL || (t->op == TASK_OP_ATTACH && !t->attached)) &&
-           (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN);
+           (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN || t->host_stops);
 }
 
 static void on_event(struct task *t, const struct task_event *ev)
@@ -644,6 +647,7 @@ static void on_event(struct task *t, const struct task_event *ev)
         if (t->for_networks || t->restart_planned) /* the container may have ended or gone */
             t->retry_at_ms = 0;
         break;
+    case TASK_EV_HOST_STOPS:
     case TASK_EV_ENGINE_BACK:
         t->retry_at_ms = 0;
         break;

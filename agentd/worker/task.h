@@ -75,6 +75,7 @@ enum task_event_type {
     TASK_EV_ENGINE_BACK, /* the engine answers again: no need to wait for the timer */
     TASK_EV_ENGINE_LOST, /* the engine may be restarting, which stops its containers */
     TASK_EV_CHECKED,     /* a readiness check ended */
+    TASK_EV_HOST_STOPS,  /* host_stops has been set */
 };
 
 struct task_event {
@@ -111,6 +112,7 @@ struct task {
     bool cut_short;       /* it ran when the host was restarted; set as `networks` */
     bool place_taken;     /* task_table_place_taken(), set by the owner before every step */
     bool leaderless;      /* the agent has no session; set like place_taken */
+    bool host_stops;      /* as in its table; set like place_taken */
     bool waits_for_delay; /* as in its assignment; set like place_taken */
     bool create_late;     /* the container needs resources that its predecessor may still have */
     bool engine_lost;     /* the engine went away, and the container was not seen running since */

@@ -250,6 +250,7 @@ void task_table_before_step(const struct task_table *r, struct task_entry *en, b
 {
     en->task.place_taken = task_table_place_taken(r, en);
     en->task.leaderless = leaderless;
+    en->task.host_stops = r->host_stops;
     en->task.waits_for_delay = en->assignment != NULL && en->assignment->waits_for_delay;
 }
 

@@ -55,6 +55,7 @@ struct task_table {
     struct task_table_object *secrets, *configs;
     size_t secret_count, config_count;
     uint64_t generation;
+    bool host_stops; /* the host shuts down, so all tasks stop and none starts */
     bool completing; /* between a complete answer and the last one of its set */
     bool complete;   /* at least one complete set was received */
 };

@@ -7,6 +7,7 @@
 #include "common/image_name.h"
 #include "managerd/store/image_use.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/spec.h"
 
 enum {
     CANDIDATES_MAX = 64,
@@ -112,8 +113,9 @@ static const char *architecture(const Skep__Node *n)
 static bool can_serve(const struct search *h, const Skep__Node *n)
 {
     return n != NULL && n != h->asker && n->status != NULL &&
-           n->status->state == SKEP__NODE_STATE__NODE_READY && level_of_node(n) >= LEVEL_4 &&
-           !n->description->engine_down && n->status->address[0] != '\0' &&
+           (n->status->state == SKEP__NODE_STATE__NODE_READY || node_is_shutting_down(n)) &&
+           level_of_node(n) >= LEVEL_4 && !n->description->engine_down &&
+           n->status->address[0] != '\0' &&
            !is_among(n->id, h->req->failed_nodes, h->req->n_failed_nodes) &&
            (image_name_is_cluster(h->req->image) ||
             strcmp(architecture(n), architecture(h->asker)) == 0);

@@ -83,10 +83,17 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
     bool ready = c->state == SKEP__NODE_STATE__NODE_READY;
     bool engine_down = node.description != NULL && node.description->engine_down;
     Skep__NodeState state = engine_down ? SKEP__NODE_STATE__NODE_DOWN : c->state;
+    bool shutdown = node.description != NULL && node.description->shutting_down;
+    const char *shutdown_text = state == SKEP__NODE_STATE__NODE_DOWN ? "the host was shut down"
+                                                                     : "the host is shutting down";
+
+    if (shutdown && state == SKEP__NODE_STATE__NODE_READY)
+        state = SKEP__NODE_STATE__NODE_DISCONNECTED;
     if (status.state != state || status.since == 0)
         status.since = c->since_ns != 0 ? c->since_ns : env->wall_ns;
     status.state = state;
     status.message = c->left              ? (char *)NODE_LEFT_TEXT
+                     : shutdown           ? (char *)shutdown_text
                      : !ready             ? (char *)"heartbeat failure"
                      : engine_down        ? (char *)"no Docker engine runs on this node"
                      : c->problem != NULL ? c->problem

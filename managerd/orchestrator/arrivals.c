@@ -4,6 +4,7 @@
 
 #include "common/hash.h"
 #include "common/map.h"
+#include "managerd/store/spec.h"
 
 enum { CALM_MS = 2 * ARRIVAL_WAIT_MS_MAX, NS_PER_MS = 1000 * 1000 };
 
@@ -87,6 +88,7 @@ void arrivals_on_node(struct arrivals *a, const struct store_event *ev)
     } else if (n != NULL && after != NULL) {
         n->state = ARRIVAL_AWAY;
         n->was_down |= after->status != NULL && after->status->state == SKEP__NODE_STATE__NODE_DOWN;
+        n->was_down |= node_is_shutting_down(after); /* a quick reboot also loses the tasks */
     } else if (n != NULL) {
         map_remove(&a->nodes, hash_str(n->id, 0), n);
         free(n);

@@ -1,10 +1,15 @@
 /* Decides which tasks keep running on a drained node, and moves those of replicated services when
  * it is their turn (move.h). Every other task there is lost, and is replaced at once.
+ * A host that shuts down is drained too, but all its moves begin at once, and its volumes stay.
+ * Their tasks stop after the others, which may need them to the end.
+ *
  *
  * DEVIATION: SwarmKit stops all tasks of a drained node at once. */
+#include "common/host_shutdown.h"
 #include "managerd/orchestrator/move.h"
 
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_use.h"
 
 #define NS_PER_MS INT64_C(1000000)
 
@@ -20,22 +25,27 @@ static int64_t deadline_ns(const struct pass *p, const Skep__Task *t)
 {
     const Skep__Node *node = drained_node(p, t);
 
+    if (node_is_shutting_down(node)) {
+        int64_t end_ns = node->status->since + HOST_HANDOVER_MS * NS_PER_MS;
+
+        return node->drain_deadline != 0 ? MIN(node->drain_deadline, end_ns) : end_ns;
+    }
     return node != NULL ? node->drain_deadline : 0;
 }
 
-bool drain_has_deadline(const struct pass *p, const Skep__Task *t)
+bool drain_is_patient(const struct pass *p, const Skep__Task *t)
 {
-    return deadline_ns(p, t) != 0;
+    return deadline_ns(p, t) != 0 && !node_is_shutting_down(drained_node(p, t));
 }
 
 bool drain_is_overdue(const struct pass *p, const Skep__Task *t)
 {
-    return drain_has_deadline(p, t) && p->env->wall_ns >= deadline_ns(p, t);
+    return deadline_ns(p, t) != 0 && p->env->wall_ns >= deadline_ns(p, t);
 }
 
 void drain_watch(struct pass *p, const Skep__Task *t)
 {
-    if (!drain_has_deadline(p, t) || drain_is_overdue(p, t))
+    if (deadline_ns(p, t) == 0 || drain_is_overdue(p, t))
         return;
     uint64_t left_ms = (uint64_t)((deadline_ns(p, t) - p->env->wall_ns - 1) / NS_PER_MS) + 1;
 
@@ -44,9 +54,32 @@ void drain_watch(struct pass *p, const Skep__Task *t)
 
 /* ---- who stays ---- */
 
-/* Tells whether a task that global services should outlast may still run on the node. Tasks that
- * share another's network do not count, because their owner may be a global task. */
-static bool has_other_work(const struct store *s, const Skep__Node *node)
+/* The tasks of a node stop in this order. */
+enum turn { TURN_MOVING, TURN_WITH_DATA, TURN_GLOBAL };
+
+static enum turn turn_of(const struct store *s, const Skep__Node *node,
+                         const Skep__Service *service, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    if (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL)
+        return TURN_GLOBAL;
+    if (!node_is_shutting_down(node) || service_spec_is_job(service->spec))
+        return TURN_MOVING;
+    const struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *v = volume_on_node(s, uses.items[i].name, node->id);
+
+        if (v != NULL && !v->remote && !volume_use_is_cache(service, &uses.items[i]))
+            return TURN_WITH_DATA;
+    }
+    return TURN_MOVING;
+}
+
+/* Tells whether a task of an earlier turn may still run on the node. Tasks that share another's
+ * network do not count, because their owner may have a later turn. */
+static bool has_work_before(const struct store *s, const Skep__Node *node, enum turn turn)
 {
     struct store_iter it;
 
@@ -56,7 +89,7 @@ static bool has_other_work(const struct store *s, const Skep__Node *node)
             continue;
         const Skep__Service *service = store_service(s, t->service_id);
 
-        if (service != NULL && service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL)
+        if (service != NULL && turn_of(s, node, service, t) < turn)
             return true;
     }
     return false;
@@ -81,8 +114,10 @@ bool drain_keeps(const struct pass *p, const Skep__Task *t)
         return false;
     if (t->network_owner != NULL)
         return true; /* it stops with its owner */
-    if (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL)
-        return has_other_work(p->env->store, node);
+    enum turn turn = turn_of(p->env->store, node, service, t);
+
+    if (turn != TURN_MOVING)
+        return has_work_before(p->env->store, node, turn);
     /* Nothing tells how long a job takes, so only a deadline makes it safe to wait for one. */
     if (service_spec_is_job(service->spec))
         return node->drain_deadline != 0;
@@ -98,7 +133,8 @@ static const Skep__Task *waiting_task(const struct pass *p, const struct slot *s
         const Skep__Task *t = s->tasks[i];
 
         if (task_wanted(t) && t->network_owner == NULL && drain_keeps(p, t) && !task_lost(p, t) &&
-            !task_awaits_volume_move(p->env->store, t))
+            !task_awaits_volume_move(p->env->store, t) &&
+            turn_of(p->env->store, drained_node(p, t), p->service, t) == TURN_MOVING)
             return t;
     }
     return NULL;
@@ -120,6 +156,11 @@ void drain_slots(struct pass *p, struct slot **slots, size_t count)
         if (!restart_allowed(p, s, t) || (s->wanted_count > 1 && !updating)) {
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
             s->touched = true;
+            continue;
+        }
+        if (node_is_shutting_down(drained_node(p, t))) {
+            if (move_candidate(p, s) == t)
+                move_start(p, s, t, NULL);
             continue;
         }
         if (!counted)

@@ -7,6 +7,7 @@
 #include "managerd/orchestrator/internal.h"
 #include "managerd/store/anonymous.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/spec.h"
 
 static bool applies(const struct pass *p)
 {
@@ -255,7 +256,9 @@ static void pass_container(struct pass *p, const struct slot *s, Skep__Task *t)
 {
     const Skep__Task *from = container_holder(s);
 
-    if (from == NULL || from->desired_state >= SKEP__TASK_STATE__TASK_REMOVE || t->move != NULL ||
+    /* A task that finds no other node during a reboot returns to its container. */
+    if (from == NULL || from->desired_state >= SKEP__TASK_STATE__TASK_REMOVE ||
+        (t->move != NULL && !node_is_shutting_down(store_node(p->env->store, from->node_id))) ||
         strcmp(network_container(from), network_container(t)) != 0 || !container_fits(p, from) ||
         has_other_volume(p, from))
         return;

@@ -165,7 +165,7 @@ void move_cancel(struct pass *p, struct slot *s)
 static void tend_drain(struct pass *p, struct slot *s, const Skep__Task *old)
 {
     const Skep__Task *t = s->successor;
-    bool patient = drain_has_deadline(p, old), failed = task_ended_itself(t);
+    bool patient = drain_is_patient(p, old), failed = task_ended_itself(t);
 
     if (!task_dead(t) && !task_lost(p, t)) {
         /* The old task may have the only address that t can get. */

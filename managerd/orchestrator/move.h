@@ -37,8 +37,8 @@ void move_tend(struct pass *p, struct slot *s);
 
 /* Tells whether t's node is drained and its deadline has passed. */
 bool drain_is_overdue(const struct pass *p, const Skep__Task *t);
-/* Tells whether t's node is drained and has a deadline. */
-bool drain_has_deadline(const struct pass *p, const Skep__Task *t);
+/* Tells whether t waits for a successor until a deadline that the operator has set. */
+bool drain_is_patient(const struct pass *p, const Skep__Task *t);
 /* Tells whether t is on a drained node and keeps running there for now. */
 bool drain_keeps(const struct pass *p, const Skep__Task *t);
 /* Makes the service due at the deadline of t's node, if it has one. */

@@ -163,12 +163,13 @@ void orchestrator_know_node(struct orchestrator *o, const Skep__Node *node)
     if (node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN)
         k->down_ms = UINT64_MAX;
     o->drained_count -= k->drained;
-    k->drained = node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    k->drained = node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN ||
+                 node_is_shutting_down(node);
     o->drained_count += k->drained;
     k->usable = node_usable(node) && !node_disconnected(node);
     o->node_returned |= k->missing && k->usable;
     o->missing_count -= k->missing;
-    k->missing = node_disconnected(node) &&
+    k->missing = node_disconnected(node) && !k->drained &&
                  node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
     o->missing_count += k->missing;
 }

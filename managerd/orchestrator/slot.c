@@ -18,7 +18,7 @@ static bool agent_never_seen(const Skep__Node *node)
 
 bool node_usable(const Skep__Node *node)
 {
-    return node != NULL && !agent_never_seen(node) &&
+    return node != NULL && !agent_never_seen(node) && !node_is_shutting_down(node) &&
            (node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN) &&
            node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
 }
@@ -30,7 +30,7 @@ bool task_undelivered(const struct pass *p, const Skep__Task *t)
 
     return node != NULL && node->status != NULL &&
            node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED &&
-           t->status->state == SKEP__TASK_STATE__TASK_ASSIGNED &&
+           !node_is_shutting_down(node) && t->status->state == SKEP__TASK_STATE__TASK_ASSIGNED &&
            t->status->timestamp >= node->status->since;
 }
 
@@ -52,6 +52,7 @@ bool task_awaits_volume_move(const struct store *s, const Skep__Task *t)
     const Skep__Node *node = store_node(s, t->node_id);
 
     if (node == NULL || store_count(s, SKEP__KIND__KIND_VOLUME) == 0 ||
+        node_is_shutting_down(node) ||
         node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)
         return false;
     return volume_keeps_task(s, t) || volume_any_sidecar(s, t, volume_keeps_task);

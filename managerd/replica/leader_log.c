@@ -4,6 +4,7 @@
 #include "common/log.h"
 #include "common/text.h"
 #include "managerd/replica/internal.h"
+#include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"
 
 static void log_network(const Skep__Network *before, const Skep__Network *after)
@@ -45,6 +46,10 @@ static void log_node(const Skep__Node *before, const Skep__Node *after)
         return;
     switch (after->status->state) {
     case SKEP__NODE_STATE__NODE_DISCONNECTED:
+        if (node_is_shutting_down(after)) {
+            log_info("node.shutdown", "node=%s host=%s", after->id, host);
+            break;
+        }
         log_warn("node.disconnected", "node=%s host=%s address=%s next=\"it gets no new tasks\"",
                  after->id, host, after->status->address);
         break;

@@ -1,6 +1,7 @@
 /* Explains why a task waits for a volume. */
 #include "common/volume_mark.h"
 #include "managerd/scheduler/volumes.h"
+#include "managerd/store/spec.h"
 #include "managerd/store/volume_identity.h"
 
 static char *release_hint(struct arena *a, const Skep__Volume *v)
@@ -37,6 +38,8 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
     if (n->object->status != NULL && n->object->status->state == SKEP__NODE_STATE__NODE_DOWN)
         return arena_printf(a, ", which is down; bring the node back, %s%s", or_text,
                             lost_hint(a, s->store, v));
+    if (node_is_shutting_down(n->object))
+        return arena_strdup(a, ", which is shutting down; the task starts when the node is back");
     Skep__NodeAvailability availability = n->object->spec->availability;
 
     if (availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN && v->drain_error[0] != '\0')

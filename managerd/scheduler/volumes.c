@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "common/host_shutdown.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_moves.h"
@@ -60,6 +61,15 @@ static void wait_for(struct planner *p, char *why)
 {
     p->plan.waits = true;
     p->plan.why = why;
+}
+
+static void retry_in(const struct planner *p, uint64_t ms)
+{
+    struct group *g = p->item->group;
+    uint64_t now_ms = p->r->env->now_ms;
+
+    if (g->retry_at_ms <= now_ms || g->retry_at_ms > now_ms + ms)
+        g->retry_at_ms = now_ms + ms;
 }
 
 static char *blocked_by(const struct planner *p, const Skep__Volume *v)
@@ -410,6 +420,26 @@ static bool is_leaving(const struct planner *p, const Skep__Volume *v, const str
            volume_follows_drain(s, stored);
 }
 
+/* Tells whether a task waits for n although its policy is fresh. Only a cache is given up for a
+ * host that was shut down in order, and so is probably rebooting. */
+static bool expects_back(const struct planner *p, const struct want *w, const struct snode *n)
+{
+    const Skep__Node *node = n != NULL ? n->object : NULL;
+
+    if (node == NULL || node->status == NULL || node->description == NULL ||
+        !node->description->shutting_down)
+        return is_undecided(&w->data.items[0]->v, n);
+    if (volume_use_is_cache(w->service, w->use))
+        return false;
+    if (node_is_shutting_down(node))
+        return true;
+    int64_t left_ms = HOST_REBOOT_MS - (p->r->env->wall_ns - node->status->since) / 1000000;
+
+    if (left_ms > 0)
+        retry_in(p, (uint64_t)left_ms);
+    return left_ms > 0;
+}
+
 static bool move_has_just_failed(const struct planner *p, const Skep__Volume *v)
 {
     const int64_t recent_ns = INT64_C(60) * 1000000000;
@@ -463,7 +493,7 @@ static void follow(struct planner *p, struct want *w)
     bool apart = movable && p->anchor != NULL && !is_chosen(p, n);
 
     if (!is_fresh(w->use) || volume_is_awaited(p->r->s->store, v) || is_leaving(p, v, n) ||
-        is_undecided(v, n)) {
+        expects_back(p, w, n)) {
         wait_for(p, apart && v->operation == NULL ? volume_words_apart(p->a, v, p->anchor)
                                                   : blocked_by(p, v));
         return;
@@ -600,7 +630,7 @@ static bool stack_is_settling(const struct planner *p)
     if (p->r->s->nodes.count == 1 || !service_is_in_stack(p->plan.service) || age_ms < 0 ||
         age_ms >= VOLUMES_STACK_SETTLE_MS)
         return false;
-    p->item->group->retry_at_ms = p->r->env->now_ms + (uint64_t)(VOLUMES_STACK_SETTLE_MS - age_ms);
+    retry_in(p, (uint64_t)(VOLUMES_STACK_SETTLE_MS - age_ms));
     return true;
 }
 

@@ -413,6 +413,7 @@ static const struct level_rule rules[] = {
     { FIELD(closed_ports, "service_id"), .level = LEVEL_4, .below = LEVEL_KEEP },
     { FIELD(closed_ports, "reason"), .level = LEVEL_4, .below = LEVEL_KEEP },
 
+    { FIELD(node_description, "shutting_down"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { FIELD(container_spec, "on_unhealthy"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "--on-unhealthy" },
     { VALUE(unhealthy_action, "UNHEALTHY_DEFAULT"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { VALUE(unhealthy_action, "UNHEALTHY_RESTART"), .level = LEVEL_5, .below = LEVEL_KEEP },

@@ -24,6 +24,12 @@ bool network_encrypted(const Skep__NetworkSpec *spec)
     return value != NULL && strcasecmp(value, "false") != 0 && strcmp(value, "0") != 0;
 }
 
+bool node_is_shutting_down(const Skep__Node *node)
+{
+    return node != NULL && node->description != NULL && node->description->shutting_down &&
+           node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED;
+}
+
 bool node_disk_full(const Skep__Node *node)
 {
     return node->description != NULL && node->description->disk_full[0] != '\0';

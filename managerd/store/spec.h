@@ -35,6 +35,9 @@ bool network_encrypted(const Skep__NetworkSpec *spec);
 const char *node_data_path(const Skep__Node *node);
 /* Tells whether the node has said that its engine has no room for more. */
 bool node_disk_full(const Skep__Node *node);
+/* Tells whether the node's host has announced its shutdown, and is not DOWN yet. The node is then
+ * DISCONNECTED, although its agent and its tasks still answer. NULL is allowed. */
+bool node_is_shutting_down(const Skep__Node *node);
 
 /* Some port is published through the ingress network; NULL has none. */
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint);

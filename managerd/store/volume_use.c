@@ -270,9 +270,7 @@ bool volume_fresh_by_age(const struct store *s, const Skep__Service *service)
     return false;
 }
 
-/* Tells whether the policy is fresh because the mount or the service says so, and not by default.
- */
-static bool chose_fresh(const Skep__Service *service, const struct volume_use *use)
+bool volume_use_is_cache(const Skep__Service *service, const struct volume_use *use)
 {
     return use->policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH && has_own_policy(service, use);
 }
@@ -300,7 +298,7 @@ bool volume_keeps_slots(const struct store *s, const Skep__Service *service)
     struct volume_uses uses = volume_uses_of_slot(&a, s, service, 1);
 
     for (size_t i = 0; i < uses.count; i++) {
-        if (!chose_fresh(service, &uses.items[i]))
+        if (!volume_use_is_cache(service, &uses.items[i]))
             return true;
     }
     return false;
@@ -318,7 +316,7 @@ static bool writes_alone(const struct store *s, const Skep__Service *service,
     for (size_t i = 0; i < uses.count; i++) {
         const struct volume_use *use = &uses.items[i];
 
-        bool counts = if_fresh_by_default ? !chose_fresh(service, use)
+        bool counts = if_fresh_by_default ? !volume_use_is_cache(service, use)
                                           : use->policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
 
         if (use->writes && counts && volume_use_is_exclusive(service, use))

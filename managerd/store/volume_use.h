@@ -46,6 +46,9 @@ struct volume_uses volume_uses_of_slot(struct arena *a, const struct store *s,
 struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, const Skep__Task *t);
 /* Tells whether no two tasks that the service wants at one time use this volume's name. */
 bool volume_use_is_exclusive(const Skep__Service *service, const struct volume_use *use);
+/* Tells whether the policy is fresh because the mount or the service says so, and not by default.
+ */
+bool volume_use_is_cache(const Skep__Service *service, const struct volume_use *use);
 /* Tells whether one of the service's volumes would have the policy wait if the service were new. */
 bool volume_fresh_by_age(const struct store *s, const Skep__Service *service);
 /* Returns a volume that a single writer no longer waits for because it gets more replicas, or NULL.

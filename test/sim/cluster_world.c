@@ -417,6 +417,12 @@ void world_node_disconnect(struct world *w, const char *id)
     put(w, &node);
 }
 
+void world_node_shut_down(struct world *w, const char *id)
+{
+    world_agent(w, id)->silent_ns = w->wall_ns;
+    world_node_disconnect(w, id);
+}
+
 void world_node_availability(struct world *w, const char *id, Skep__NodeAvailability availability)
 {
     Skep__Node node;

@@ -123,6 +123,8 @@ void world_node_connect(struct world *w, const char *id, bool connected);
 /* It is cut off, and the managers do not know yet; then they call it DISCONNECTED. */
 void world_node_silence(struct world *w, const char *id);
 void world_node_disconnect(struct world *w, const char *id);
+/* It becomes DISCONNECTED while its agent goes on, as when its description says shutting_down. */
+void world_node_shut_down(struct world *w, const char *id);
 void world_node_availability(struct world *w, const char *id, Skep__NodeAvailability availability);
 /* Drains the node with a deadline. */
 void world_node_drain_within(struct world *w, const char *id, int64_t within_ns);
