@@ -101,6 +101,9 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
     if (c->address[0] != '\0')
         status.address = (char *)c->address;
     await_engine(session_find(d, node.id), old->status, &status);
+    /* Tasks with data go on waiting for a rebooted host until it can run them. */
+    if (status.state != state && old->description != NULL && old->description->shutting_down)
+        node.description = old->description;
     node.status = &status;
     if (c->left)
         remove_attached(env, node.id, tx);

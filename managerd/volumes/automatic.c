@@ -208,7 +208,7 @@ static uint64_t failover_delay_ms(const struct plan *p)
         longest_ns = MAX(longest_ns, p->services[i]->spec->volume_failover_after);
     if (p->env->no_scheduled_runs)
         return MOVER_PLANNED_FAILOVER_MS;
-    return longest_ns > 0 ? (uint64_t)(longest_ns / NS_PER_MS) : MOVER_FAILOVER_MS;
+    return longest_ns > 0 ? (uint64_t)(longest_ns / NS_PER_MS) : HOST_REBOOT_MS;
 }
 
 /* Only an operator may give up more writes than the standby interval led them to expect. */
@@ -286,23 +286,12 @@ static bool has_data(struct run *r, const Skep__Volume *v)
     return false;
 }
 
-/* Tells whether a copy is from before the upgrade, and a refresh would give it its identity. */
-static bool lacks_identity(struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *copy)
-{
-    const Skep__Node *node = store_node(r->env->store, copy->host->node_id);
-
-    return copy->identity[0] == '\0' && volume_mark_of(v).identity[0] != '\0' &&
-           node_is_ready(node) && level_of_node(node) >= LEVEL_5 &&
-           !run_memo(r, v)->has_copied_identity;
-}
-
 static void note_refresh(struct round *o, const Skep__Volume *v, int64_t interval_ns)
 {
     const Skep__VolumeCopy *copy = volume_standby(v);
 
     if (!has_data(o->r, v) || !run_reached(o->r, run_memo(o->r, v)->retry_ms) ||
-        (copy != NULL && !lacks_identity(o->r, v, copy) &&
-         !has_passed(o->r, copy->taken_at, interval_ns)))
+        (copy != NULL && !has_passed(o->r, copy->taken_at, interval_ns)))
         return;
     o->refreshes[o->refresh_count++] =
         (struct wanted_refresh){ v, copy != NULL ? copy->taken_at : 0 };

@@ -14,15 +14,14 @@
 /* What this leader remembers of a volume. It only delays decisions, so it may be lost. */
 struct memo {
     struct id volume;
-    bool lost;                /* the holder is down or removed */
-    uint64_t lost_ms;         /* when this leader first saw that */
-    int64_t lost_since;       /* the node's status.since then */
-    uint32_t failures;        /* refreshes that failed in a row */
-    uint64_t retry_ms;        /* no refresh starts before */
-    struct id failed_on;      /* the target of the last one that failed */
-    bool awaits_images;       /* its move waits for nothing else */
-    bool has_copied_identity; /* if the copy still lacks it, no early refresh helps */
-    uint64_t changed_in;      /* the last run that changed the volume */
+    bool lost;           /* the holder is down or removed */
+    uint64_t lost_ms;    /* when this leader first saw that */
+    int64_t lost_since;  /* the node's status.since then */
+    uint32_t failures;   /* refreshes that failed in a row */
+    uint64_t retry_ms;   /* no refresh starts before */
+    struct id failed_on; /* the target of the last one that failed */
+    bool awaits_images;  /* its move waits for nothing else */
+    uint64_t changed_in; /* the last run that changed the volume */
     UT_hash_handle hh;
 };
 

@@ -24,10 +24,7 @@ enum {
     MOVER_PER_NODE = 2,        /* drain moves, and refreshes, that one node serves at once */
     MOVER_RETRY_MS = 5 * 1000, /* after an automatic operation has failed; it doubles */
     MOVER_RETRY_MS_MAX = 600 * 1000,
-    /* How long a node is down before the policy gives its data up: longer than an ordinary reboot.
-     */
-    MOVER_FAILOVER_MS = 120 * 1000,
-    MOVER_PLANNED_FAILOVER_MS = 15 * 1000, /* in a plan, where no node comes back */
+    MOVER_PLANNED_FAILOVER_MS = 15 * 1000, /* in a plan, no node returns from a reboot */
 };
 
 struct mover;

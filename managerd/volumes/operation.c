@@ -238,7 +238,6 @@ static Skep__VolumeCopy *complete_copy(struct run *r, Skep__Volume *draft)
 {
     const struct step_result *result = operation_result(r->m, draft);
     Skep__VolumeCopy *copy = copy_find(draft, draft->operation->copy_id);
-    const Skep__Node *target = store_node(r->env->store, copy->host->node_id);
 
     if (copy->role == VOLUME_ROLE(INCOMING))
         copy->role = VOLUME_ROLE(MOVED_AWAY);
@@ -252,8 +251,6 @@ static Skep__VolumeCopy *complete_copy(struct run *r, Skep__Volume *draft)
     copy->generation = MIN(result->generation, volume_generation_max(draft));
     /* The holder may be set back before it has reported this generation itself. */
     draft->mark->generation = MAX(draft->mark->generation, copy->generation);
-    run_memo(r, draft)->has_copied_identity =
-        draft->mark->identity[0] != '\0' && target != NULL && level_of_node(target) >= LEVEL_5;
     return copy;
 }
 

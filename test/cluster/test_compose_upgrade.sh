@@ -51,6 +51,7 @@ programs=$new
 lab stop m1 managerd && SKEP_BUILD=$new lab start m1 managerd
 for each in m1 w1 w2; do lab stop $each agentd && SKEP_BUILD=$new lab start $each agentd; done
 eventually 30 "the upgrade claims the volumes of running and stopped services" claims_are 4
+check "a refresh becomes due" ctl service update -d --volume-standby 2s ledger
 eventually 40 "it gives the named volume and its standby copy an identity" is_marked
 ctl service rm ledger >/dev/null
 check "the first up succeeds" compose up -d

@@ -456,7 +456,9 @@ START_TEST(an_upgrade_gives_a_volume_and_its_copy_an_identity)
     create_db(_i == 0 ? "volume_standby=1s" : "volume_standby=24h");
     upgrade();
     ck_assert_str_ne(volume("data")->mark->identity, "");
-    ck_assert_str_eq(volume_standby(volume("data"))->identity, volume("data")->mark->identity);
+    /* The upgrade itself leaves the copy as it is. */
+    ck_assert_str_eq(volume_standby(volume("data"))->identity,
+                     _i == 0 ? volume("data")->mark->identity : "");
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
 }
 END_TEST
