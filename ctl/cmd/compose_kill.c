@@ -191,7 +191,8 @@ static int await_all(struct ctl *c, const struct compose_containers *list, int *
     for (size_t i = 0; rc == 0 && i < list->count; i++)
         rc = list->items[i].running ? watch_exit(c, &list->items[i], &exits[i], e) : 0;
     for (size_t i = 0; i < list->count; i++) {
-        int code = list->items[i].task->status->container->exit_code;
+        const Skep__TaskStatus *status = list->items[i].task->status;
+        int code = status->container->exit_code;
 
         if (rc == 0 && exits[i] != NULL)
             rc = await_exit(&exits[i], 0, &code, e);
@@ -201,6 +202,10 @@ static int await_all(struct ctl *c, const struct compose_containers *list, int *
                           list->items[i].id, code);
         if (code != 0)
             *ret_status = code;
+        else if (status->state == SKEP__TASK_STATE__TASK_FAILED ||
+                 status->state == SKEP__TASK_STATE__TASK_REJECTED)
+            *ret_status =
+                CMD_EXIT_FAILED; /* it was ended from outside, and has not done its work */
     }
     return rc;
 }

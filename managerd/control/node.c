@@ -5,6 +5,7 @@
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/machines.h"
+#include "managerd/store/spec.h"
 
 /* Certificates are taken for that much longer than they say (TLS_CLOCK_SKEW_NS). */
 #define CERTIFICATE_SKEW_NS (INT64_C(3600) * 1000000000)
@@ -114,7 +115,8 @@ int control_node_updated(const struct control_env *env, const ProtobufCMessage *
 
 static int check_removal(const Skep__Node *node, bool force, struct err *e)
 {
-    bool ready = node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY;
+    bool ready = (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY) ||
+                 node_is_shutting_down(node);
 
     if (node->spec->desired_role != SKEP__NODE_ROLE__ROLE_MANAGER && node->manager != NULL)
         return err_set(e, ERR_PRECONDITION,

@@ -102,8 +102,11 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
         status.address = (char *)c->address;
     await_engine(session_find(d, node.id), old->status, &status);
     /* Tasks with data go on waiting for a rebooted host until it can run them. */
-    if (status.state != state && old->description != NULL && old->description->shutting_down)
-        node.description = old->description;
+    if ((engine_down || status.state != state) && old->description != NULL &&
+        old->description->shutting_down) {
+        node.description = arena_dup(&a, node.description, sizeof(*node.description));
+        node.description->shutting_down = true;
+    }
     node.status = &status;
     if (c->left)
         remove_attached(env, node.id, tx);

@@ -5,6 +5,7 @@
  *
  *
  * DEVIATION: SwarmKit stops all tasks of a drained node at once. */
+#include "common/compose_rules.h"
 #include "common/host_shutdown.h"
 #include "managerd/orchestrator/move.h"
 
@@ -57,6 +58,18 @@ void drain_watch(struct pass *p, const Skep__Task *t)
 /* The tasks of a node stop in this order. */
 enum turn { TURN_MOVING, TURN_WITH_DATA, TURN_GLOBAL };
 
+/* A project's folder ties its service to the host, as a volume does. */
+static bool writes_project_folder(const Skep__ServiceSpec *spec)
+{
+    const Skep__ContainerSpec *c = spec->task->container;
+
+    for (size_t i = 0; compose_keeps_replicas(spec) && i < c->n_mounts; i++) {
+        if (c->mounts[i]->type == SKEP__MOUNT__TYPE__BIND && !c->mounts[i]->read_only)
+            return spec->replicated->replicas == 1;
+    }
+    return false;
+}
+
 static enum turn turn_of(const struct store *s, const Skep__Node *node,
                          const Skep__Service *service, const Skep__Task *t)
 {
@@ -74,7 +87,7 @@ static enum turn turn_of(const struct store *s, const Skep__Node *node,
         if (v != NULL && !v->remote && !volume_use_is_cache(service, &uses.items[i]))
             return TURN_WITH_DATA;
     }
-    return TURN_MOVING;
+    return writes_project_folder(service->spec) ? TURN_WITH_DATA : TURN_MOVING;
 }
 
 /* Tells whether a task of an earlier turn may still run on the node. Tasks that share another's

@@ -81,7 +81,7 @@ class Comparison:
     def take(self, number, step):
         """Returns whether further steps make sense."""
         in_parallel(lambda side: side.take(number, step), self.sides)
-        if number == 1 and step == 'up' and self.sides[0].result.returncode != 0:
+        if step == 'up' and self.sides[0].result.returncode != 0 and (number == 1 or not self.sides[0].containers()):
             raise Failure(f'Compose cannot start the project: {self.sides[0].result.stderr}')
         for rule in self.rules:
             rule.align(step.split())

@@ -55,6 +55,20 @@ START_TEST(replicas_move_together_and_then_data_and_global_tasks_stop)
 }
 END_TEST
 
+START_TEST(a_database_in_a_folder_of_its_project_outlasts_its_clients)
+{
+    create("app", "task.container.image=stubborn-5:1");
+    create("db", SPEC_OF_PROJECT
+           " task.container.mounts[0].type=BIND task.container.mounts[0].source=/n0 "
+           "task.container.mounts[0].target=/data");
+    announce("n0");
+    run_ms(3000);
+    ck_assert_uint_eq(running("db", "n0"), 1);
+    run_ms(5000);
+    ck_assert_uint_eq(running("db", "n0"), 0);
+}
+END_TEST
+
 START_TEST(only_a_replacement_that_makes_progress_delays_the_shutdown)
 {
     create("slow", "replicated.replicas=2 task.container.image=slow-50:1");
@@ -162,6 +176,7 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, replicas_move_together_and_then_data_and_global_tasks_stop);
+    tcase_add_test(tc, a_database_in_a_folder_of_its_project_outlasts_its_clients);
     tcase_add_test(tc, only_a_replacement_that_makes_progress_delays_the_shutdown);
     tcase_add_test(tc, data_with_the_default_policy_fresh_waits_out_a_reboot_but_a_cache_does_not);
     tcase_add_loop_test(tc, reboots_during_drains_and_refreshes_lose_no_write, 0, 10);
