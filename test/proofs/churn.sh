@@ -2,6 +2,7 @@
 # A thousand services created and removed: nothing is left of them, in memory neither.
 # lab: -m 3 -w 2
 # seconds: 240
+# shellcheck disable=SC2086 # The lists of hosts are split into words.
 . "$(dirname "$0")/../cluster/lib/test.sh"
 
 # own_memory DAEMON HOST...: the anonymous memory in KiB of each, one per line.

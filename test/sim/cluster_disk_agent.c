@@ -120,7 +120,8 @@ static struct folder *confirm(struct disks *d, struct disk_host *h, const Skep__
         return NULL;
     const Skep__FoundMark found = folder_mark(f);
 
-    if (knows_marks(h) && !h->full && volume_mark_is_due(step->expected, &found)) {
+    if (step->expected != NULL && knows_marks(h) && !h->full &&
+        volume_mark_is_due(step->expected, &found)) {
         if (f->content.identity.s[0] == '\0')
             f->content.identity = id_from_prng(&d->dice);
         f->content.generation = step->expected->wanted_generation;
