@@ -22,7 +22,7 @@ my %only = (
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
 my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|volumes|plan|roles|membership)|agentd/worker|agentd/netplan|ctl/model)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
-my %pure_common = map { ("common/$_.h" => 1) } qw(affinity arena assert awaited buf calendar compose_rules volume_mark crc32c cron err expression pattern file_tree flags hash host_access host_name id image_name image_policy ip level map mem message prng ps_args file_limits ports record_digest registry_name task_features ready_check task_lease task_name tmpfs
+my %pure_common = map { ("common/$_.h" => 1) } qw(affinity arena assert awaited buf calendar compose_rules volume_mark crc32c cron err expression pattern file_tree flags hash host_access host_shutdown host_name id image_name image_policy ip level map mem message prng ps_args file_limits ports record_digest registry_name task_features ready_check task_lease task_name tmpfs
     template/task_template text timer limited_token tls/crypto tls/x509 token tree zone recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdbool.h
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);
