@@ -31,7 +31,11 @@ ask() { on "${clock[@]}" ctl -H "unix://$top/$1/control.sock" "${@:2}"; }
 logs() { on grep -q "$3" "$top/$1/$2.log"; }
 id_of() { on openssl x509 -noout -subject -in "$top/$1/state/identity/node.pem" | sed 's/.*CN *= *\([a-z0-9]*\).*/\1/'; }
 shows() { [ "$(ask a node inspect "$(id_of "$1")" --format "$2")" = "$3" ]; }
-ready() { shows "$1" '{{.Status.State}}' ready; }
+# Without an engine a node is never Ready, but it says so only while its agent is connected.
+connected() {
+    shows "$1" '{{.Status.Message}}' 'the Docker engine has not answered yet' ||
+        shows "$1" '{{.Status.Message}}' 'no Docker engine runs on this node'
+}
 sessions() { ask a metrics | grep -qx "skep_agent_sessions $1"; }
 managers() { [ "$(ask a node ls --format '{{.ManagerStatus}}' | grep -cE 'Leader|Reachable')" -eq "$1" ]; }
 valid_for() { on openssl x509 -noout -checkend "$2" -in "$top/$1/state/identity/node.pem"; }
@@ -100,7 +104,7 @@ start c managerd --listen 127.0.0.1:4397 --join 127.0.0.1:4377 --token "$token"
 eventually 30 "of three managers" managers 3
 token=$(ask a swarm join-token -q worker)
 for host in w late gone; do start $host agentd --join 127.0.0.1:4377 --token "$token"; done
-for host in w late gone; do eventually 30 "and the worker $host" ready $host; done
+for host in w late gone; do eventually 30 "and the worker $host" connected $host; done
 stop gone/agentd
 check "one is removed" ask a node rm --force "$(id_of gone)"
 before=$(ask a node ls -q | sort)
@@ -116,7 +120,7 @@ refuses "the time has a limit" "168h" ask a swarm renew --duration 200h
 says "one command on one manager" "for the next 1h" ask a swarm renew
 eventually 40 "brings all managers back" managers 3
 for host in a b c w; do eventually 40 "$host has a certificate for months" valid_for $host 5000000; done
-eventually 20 "the worker is ready" ready w
+eventually 20 "the worker is connected" connected w
 same "all nodes have their IDs" "$before" "$(ask a node ls -q | sort)"
 eventually 30 "the removed node is refused" logs a managerd "recovery.refused.*$(id_of gone) is not part"
 check "and has no certificate" expired gone
