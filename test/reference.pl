@@ -103,7 +103,7 @@ sub events_section {
     my ($path, $logged) = @_;
     my $text = read_file($path);
     my ($title) = $text =~ /^title: (.+)$/m or die "$path: the line 'title: ...' is missing\n";
-    my (%meanings, @rows);
+    my (%meanings, @rows, @routine);
     for (grep { !/^(#|title: |$)/ } split /\n/, $text) {
         my ($name, $meaning) = /^(\S+)\s+(\S.*\.)$/ or die "$path: expected an event and a sentence: $_\n";
         push @problems, "$path: $name has two rows" if $meanings{$name};
@@ -113,9 +113,10 @@ sub events_section {
     for my $name (sort keys %$logged) {
         push @problems, "$path: add a row for the event $name" unless $meanings{$name};
         my $levels = join ', ', grep { $logged->{$name}{$_} } @LEVELS;
-        push @rows, [ "`$name`", $levels, cell($meanings{$name} // '') ] unless $levels eq 'debug';
+        push @rows, "- `$name` ($levels): " . ($meanings{$name} // '') . "\n" if $levels =~ /^(error|warn)/;
+        push @routine, $name if $levels =~ /^info/;
     }
-    return "\n## $title\n" . table([qw(Event Level Meaning)], @rows);
+    return join '', "\n## $title\n", @rows, "\n[Routine events](../../$path): ", quoted(@routine), ".\n";
 }
 
 # ---- commands and configuration ----
@@ -139,14 +140,14 @@ sub commands_page {
     my %groups;
     for my $path (sort glob "$folder/ctl-*.1") {
         my %man = man_sections(read_file($path));
-        my $usage = $man{SYNOPSIS} =~ s/^ctl | \[OPTIONS\]//gr;
+        my $usage = $man{SYNOPSIS} =~ s/^ctl | \[OPTIONS\]//gr =~ s/ (\S+) \[\1\.\.\.\]/ $1.../r;
         my $summary = $man{NAME} =~ s/^\S+ - //r;
         my $group = $usage =~ /^(\w+) [a-z]/ ? "ctl $1" : 'ctl';
         $groups{$group} .= "- `$usage`: $summary.\n";
     }
     return <<'END' . join '', map {"\n## $_\n$groups{$_}"} sort keys %groups;
 # Commands
-`ctl COMMAND --help` lists a command's options, and its man page, such as `man ctl-service-create`, has the details.
+This page leaves the options out. `ctl COMMAND --help` lists them, and each command's man page, such as `man ctl-service-create`, has the details.
 END
 }
 
@@ -271,12 +272,8 @@ The daemons write one line per event to standard error, which systemd passes to 
 spaces or quotes are quoted. The field `next` says what the daemon does next, and `remedy` says what you should do.
 `journalctl -p warning` shows only warnings and errors.
 
-| Level | Meaning |
-| --- | --- |
-| error | An operator must act. |
-| warn | Something is degraded. The daemon retries or continues without it. |
-| info | An object changed its state. |
-| debug | A single step. These lines appear only with `--log-level debug`, and the source's `log_events.txt` files describe them. |
+After an `error`, an operator must act. With `warn`, something is degraded, and the daemon retries or continues without it. Routine events have
+the level `info`, and single steps appear only with `--log-level debug`. The linked tables describe both.
 END
 
 for my $name (@problems ? () : sort keys %pages) {

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Scheduled services: runs at their times and by hand, the backup of docs/reference/schedules.md, Compose and stack files,
+# Scheduled services: runs at their times and by hand, the backup of docs/how-to/schedule-a-job.md, Compose and stack files,
 # and Docker's client.
 # lab: -m 1 -w 2
 # seconds: 45
@@ -49,7 +49,7 @@ eventually 60 "it runs" only_on shop w2 1
 eventually 60 "its volume is known" ctl volume inspect shop_uploads
 lab exec w2 mkdir -p $dir
 # shellcheck disable=SC2016
-example=$(sed -n '/^```sh/,/^```$/p' "$(dirname "$0")/../../docs/reference/schedules.md" | grep -v '^```' |
+example=$(sed -n '/^```sh/,/^```$/p' "$(dirname "$0")/../../docs/how-to/schedule-a-job.md" | grep -v '^```' |
     sed "s|/mnt/backups|$dir|; s|service create|& --no-resolve-image|")
 says "the example runs" 'Run [0-9]+ of uploads-backup succeeded' at "$example"
 says "and has saved the files" '^picture$' lab exec w2 sh -c "tar -xzOf $dir/uploads-*.tar.gz ./a.png"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The nftables rule in docs/reference/networking.md closes a published port of every kind, with or without DOCKER-USER.
+# The nftables rule in docs/how-to/close-a-port.md closes a published port of every kind, with or without DOCKER-USER.
 # lab: own
 # seconds: 120
 . "$(dirname "$0")/lib/test.sh"
@@ -9,7 +9,7 @@ declare -A ports=([snat]=8080 [preserve]=8081 [local]=8082 [host]=8083)
 
 # The page's own table, with the lab's manager as the network that is let in.
 documented() {
-    sed -n '/^table inet operator {$/,/^}$/p' "$here/../../docs/reference/networking.md" |
+    sed -n '/^table inet operator {$/,/^}$/p' "$here/../../docs/how-to/close-a-port.md" |
         sed "s,192.0.2.0/24,10.77.0.11,; s/dport 8080/dport { 8080-8083 }/"
 }
 load() { documented | lab exec w1 nft -f -; }

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The tutorial and the how-to pages that go on with its shop are true, on machines with systemd and from the package.
-# The machines have no Internet, so the shop runs on the lab's images. test_operations.sh and from_swarm.sh have the other pages.
+# The machines have no Internet, so the shop runs on the lab's images.
+# test_operations.sh, test_cron.sh, test_firewall.sh and from_swarm.sh have the other pages.
 # lab: own
 # seconds: 1800
 # shellcheck disable=SC2317 # the steps are called by name
@@ -16,9 +17,11 @@ printed=$MACHINES/printed
 trap machines_down EXIT
 
 on_workstation() {
+    local command=$1
+    [[ $1 != scp* && $1 != ssh* ]] || command=${1/ / -F $MACHINES/ssh_config }
     ip netns exec "$NETS-switch" env -C "$root" HOME="$MACHINES" ANSIBLE_SSH_ARGS="-F $MACHINES/ssh_config" \
         ANSIBLE_PIPELINING=1 ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3 no_proxy='*' \
-        bash -c "${1/#scp/scp -F $MACHINES/ssh_config}"
+        bash -c "$command"
 }
 
 # run HOST COMMAND: a host keeps its current folder from one command to the next.
@@ -110,7 +113,7 @@ report $? "three empty hosts"
 [ "$failed" -eq 0 ] || finish
 mkdir "$MACHINES/group_vars"
 echo 'skep_agentd_options: {pull: missing}' >"$MACHINES/group_vars/all.yml"
-for page in tutorial how-to/{database,try-a-change,rotate-a-password,patch-a-host,find-out-why,from-compose,upgrade,install}; do
+for page in tutorial how-to/{database,try-a-change,rotate-a-password,patch-a-host,find-out-why,from-compose,remote-access,upgrade,install}; do
     follow "$page.md" || break
 done
 finish
