@@ -143,7 +143,7 @@ int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
                      "longer --timeout",
                      ret->n_results, run->change_count);
     if (rc == 0 && !run->results_only)
-        outcome_play(o, a, ret);
+        outcome_play(o, &run->sandbox, a, ret);
     if (rc == 0 && run->lost_count > 0)
         loss_describe(&loss, ret);
     outcome_free(o);

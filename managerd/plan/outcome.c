@@ -1,5 +1,6 @@
 #include "managerd/plan/outcome.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/awaited.h"
@@ -16,6 +17,7 @@ struct record {
     bool is_new, included, changed;
     bool busy;    /* its tasks would change anyway: in an update, a job, or after a dependency */
     bool touched; /* one of its tasks has changed */
+    bool woken;   /* the plan changes a service that it waits for */
     const char *obstacle; /* the last reason for which a task could not start; NULL: none */
 };
 
@@ -24,12 +26,29 @@ struct outcome {
     const struct store *store;
     struct arena arena;
     struct map records; /* by the service's id */
+    struct map left;    /* ids of the nodes that the plan drains, loses or removes */
     bool playing;
 };
 
 static bool record_match(const void *value, const void *key)
 {
     return strcmp(((const struct record *)value)->before.service->id, key) == 0;
+}
+
+static bool same_text(const void *value, const void *key)
+{
+    return strcmp(value, key) == 0;
+}
+
+static bool set_has(const struct map *set, const char *text)
+{
+    return map_find(set, hash_str(text, 0), same_text, text) != NULL;
+}
+
+static void set_add(struct map *set, char *text)
+{
+    if (!set_has(set, text))
+        map_add(set, hash_str(text, 0), text);
 }
 
 static struct record *find(const struct outcome *o, const char *service_id)
@@ -96,10 +115,13 @@ static void on_service(struct outcome *o, const struct store_event *ev)
 static void on_node(struct outcome *o, const struct store_event *ev)
 {
     const char *node_id = object_id(ev->after != NULL ? ev->after : ev->before);
-    bool fails = !slots_node_down((const Skep__Node *)ev->before) &&
-                 slots_node_down((const Skep__Node *)ev->after);
+    const Skep__Node *after = (const Skep__Node *)ev->after;
+    bool fails = !slots_node_down((const Skep__Node *)ev->before) && slots_node_down(after);
     struct store_iter it;
 
+    if (after == NULL || fails ||
+        after->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)
+        set_add(&o->left, arena_strdup(&o->arena, node_id));
     for (const Skep__Task *t = store_node_tasks(o->store, node_id, &it); t != NULL;
          t = store_iter_next(&it)) {
         struct record *r = find(o, t->service_id);
@@ -125,6 +147,7 @@ static void wake_dependents(struct outcome *o)
                 store_find_name(o->store, SKEP__KIND__KIND_SERVICE, spec->depends_on[i]->service);
 
             r->busy = on == NULL || !find(o, object_id(on))->changed;
+            r->woken = !r->busy;
         }
     }
 }
@@ -179,6 +202,7 @@ void outcome_free(struct outcome *o)
         object_unref(r->written);
     }
     map_deinit(&o->records);
+    map_deinit(&o->left);
     arena_deinit(&o->arena);
     free(o);
 }
@@ -267,6 +291,90 @@ static Skep__PlanService *describe(const struct outcome *o, const struct record 
     return s;
 }
 
+/* ---- what would happen anyway ---- */
+
+/* Tells whether a change of a task may have another cause than the plan's changes. */
+static bool is_doubtful(const struct outcome *o, const Skep__PlanService *s,
+                        const Skep__PlanTask *t)
+{
+    const struct record *r = find(o, s->id);
+
+    return !r->included && !r->woken && !set_has(&o->left, t->old_node_id);
+}
+
+/* Names a change of a task. A replica's new node is left out, because any new task can shift it. */
+static char *key_of(struct arena *a, const Skep__PlanService *s, const Skep__PlanTask *t)
+{
+    return arena_printf(a, "%s %" PRIu64 " %s %s %d %d", s->id, t->slot, t->old_task_id,
+                        t->slot == 0 ? t->node_id : "", (int)t->action, t->waits[0] != '\0');
+}
+
+static bool has_doubtful(const struct outcome *o, const Skep__PlanResponse *answer)
+{
+    for (size_t i = 0; i < answer->n_services; i++) {
+        for (size_t k = 0; k < answer->services[i]->n_tasks; k++) {
+            if (is_doubtful(o, answer->services[i], answer->services[i]->tasks[k]))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Plays the cluster without the changes, and collects what happens to the answer's services. */
+static void play_unchanged(struct outcome *o, const struct sandbox_setup *setup,
+                           const Skep__PlanResponse *answer, struct map *keys)
+{
+    enum { WAIT_MS_MAX = 3600 * 1000 };
+    struct sandbox *b = sandbox_new(setup);
+    struct outcome *plain = outcome_new(b);
+
+    for (size_t i = 0; i < answer->n_services; i++)
+        outcome_include(plain, answer->services[i]->id);
+    plain->playing = true;
+    sandbox_wait(b, MIN(sandbox_env(o->sandbox).now_ms, (uint64_t)WAIT_MS_MAX));
+    (void)sandbox_play(b); /* if it ends early, the plan only names more */
+    for (size_t i = 0; i < answer->n_services; i++) {
+        const struct record *r = find(plain, answer->services[i]->id);
+        const Skep__PlanService *s = r != NULL ? describe(plain, r, false, &plain->arena) : NULL;
+
+        for (size_t k = 0; s != NULL && k < s->n_tasks; k++)
+            set_add(keys, key_of(&o->arena, s, s->tasks[k]));
+    }
+    outcome_free(plain);
+    sandbox_free(b);
+}
+
+/* Leaves out what a plan without changes also shows, such as a stuck task that ideal agents start.
+ */
+static void drop_unrelated(struct outcome *o, const struct sandbox_setup *setup,
+                           Skep__PlanResponse *answer)
+{
+    struct map anyway = { 0 };
+    size_t service_count = 0;
+
+    play_unchanged(o, setup, answer, &anyway);
+    for (size_t i = 0; i < answer->n_services; i++) {
+        Skep__PlanService *s = answer->services[i];
+        size_t count = 0;
+
+        for (size_t k = 0; k < s->n_tasks; k++) {
+            Skep__PlanTask *t = s->tasks[k];
+
+            if (is_doubtful(o, s, t) && set_has(&anyway, key_of(&o->arena, s, t)))
+                slots_uncount(s, t);
+            else
+                s->tasks[count++] = t;
+        }
+        s->n_tasks = count;
+        if (count > 0 || find(o, s->id)->included)
+            answer->services[service_count++] = s;
+    }
+    answer->n_services = service_count;
+    map_deinit(&anyway);
+}
+
+/* ---- the answer ---- */
+
 /* Keeps the first tasks that start or stop, and the first that wait: half of max of each. */
 static void cut_tasks(Skep__PlanService *s, size_t max)
 {
@@ -293,7 +401,8 @@ static int by_name(const void *x, const void *y)
     return order != 0 ? order : strcmp(a->id, b->id);
 }
 
-void outcome_play(struct outcome *o, struct arena *a, Skep__PlanResponse *answer)
+void outcome_play(struct outcome *o, const struct sandbox_setup *setup, struct arena *a,
+                  Skep__PlanResponse *answer)
 {
     size_t at = 0;
 
@@ -315,6 +424,8 @@ void outcome_play(struct outcome *o, struct arena *a, Skep__PlanResponse *answer
         if (s != NULL)
             answer->services[answer->n_services++] = s;
     }
+    if (has_doubtful(o, answer))
+        drop_unrelated(o, setup, answer);
     qsort(answer->services, answer->n_services, sizeof(Skep__PlanService *), by_name);
     for (size_t i = 0; i < answer->n_services; i++)
         cut_tasks(answer->services[i],

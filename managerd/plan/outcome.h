@@ -20,7 +20,9 @@ void outcome_free(struct outcome *o);
 
 /* Has the service with this id described even if nothing happens to it. Ignores other ids. */
 void outcome_include(struct outcome *o, const char *id);
-/* Plays the sandbox and sets the services and `incomplete` of the answer, in the arena. */
-void outcome_play(struct outcome *o, struct arena *a, Skep__PlanResponse *answer);
+/* Plays the sandbox and sets the services and `incomplete` of the answer, in the arena. The
+ * sandbox's setup serves to find out what would also happen without the changes. */
+void outcome_play(struct outcome *o, const struct sandbox_setup *setup, struct arena *a,
+                  Skep__PlanResponse *answer);
 
 #endif

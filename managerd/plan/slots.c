@@ -115,6 +115,15 @@ static void add(struct comparison *c, const Skep__Task *old, const Skep__Task *n
     }
 }
 
+void slots_uncount(Skep__PlanService *s, const Skep__PlanTask *t)
+{
+    s->created -= t->action == SKEP__PLAN_TASK__ACTION__CREATE;
+    s->stopped -= t->action == SKEP__PLAN_TASK__ACTION__STOP;
+    s->replaced -= t->action == SKEP__PLAN_TASK__ACTION__REPLACE;
+    s->kept += t->action == SKEP__PLAN_TASK__ACTION__REPLACE;
+    s->waiting -= t->waits[0] != '\0';
+}
+
 static bool is_outdated(const struct comparison *c, const Skep__Task *t)
 {
     const Skep__UpdateStatus *u = c->service != NULL ? c->service->update_status : NULL;

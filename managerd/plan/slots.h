@@ -16,6 +16,8 @@ struct slots_before {
 /* Sets the counts and the complete list of tasks of ret, in the arena. */
 void slots_compare(const struct slots_before *before, const struct store *now, struct arena *a,
                    Skep__PlanService *ret);
+/* Corrects the counts of s for a change that is taken off its list. */
+void slots_uncount(Skep__PlanService *s, const Skep__PlanTask *t);
 /* node may be NULL. */
 bool slots_node_down(const Skep__Node *node);
 
