@@ -7,6 +7,7 @@
 
 #include "common/arena.h"
 #include "common/message.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
@@ -174,6 +175,7 @@ struct recording {
     struct arena arena;
     Skep__HistoryEntry *added;        /* the service's new revision, or NULL */
     const Skep__HistoryMember *ended; /* a revision with a new outcome, or NULL */
+    uint64_t ended_since; /* the revisions from this number up to it share the outcome */
 };
 
 static Skep__HistoryEntry *last_of(const Skep__History *h)
@@ -206,8 +208,7 @@ static Skep__HistoryEntry *push(struct recording *r, Skep__History *h,
     return entries[h->n_entries++];
 }
 
-/* Appends a copy of `like` under the next number, and drops the oldest entry if there are too many.
- */
+/* Appends a copy of `like` under the next number. */
 static Skep__HistoryEntry *append(struct recording *r, Skep__History *h,
                                   const Skep__HistoryEntry *like)
 {
@@ -215,9 +216,24 @@ static Skep__HistoryEntry *append(struct recording *r, Skep__History *h,
     Skep__HistoryEntry *entry = push(r, h, like);
 
     entry->number = number;
-    if (h->n_entries > REVISIONS_KEPT)
-        drop_oldest(h);
     return entry;
+}
+
+/* Keeps the last entries and the last releases. Returns whether it has dropped any. */
+static bool trim(Skep__History *h)
+{
+    size_t first = h->n_entries, releases = 0;
+
+    for (size_t i = h->n_entries; i-- > 0;) {
+        Skep__HistoryEntry *entry = h->entries[i];
+
+        releases += !entry->scaling;
+        if (h->n_entries - i <= REVISIONS_KEPT || (!entry->scaling && releases <= REVISIONS_KEPT))
+            h->entries[--first] = entry;
+    }
+    h->entries += first;
+    h->n_entries -= first;
+    return first > 0;
 }
 
 /* Removes the object if it has no entries. */
@@ -253,6 +269,38 @@ static void follow_status(struct recording *r, Skep__HistoryMember *m, const Ske
         set_outcome(r, m, SKEP__OUTCOME__OUTCOME_COMPLETED, "");
     else
         set_outcome(r, m, SKEP__OUTCOME__OUTCOME_PAUSED, status->message);
+}
+
+/* Notes that the last revision has a new outcome. If it is a scaling, the outcome also belongs to
+ * the update that was open at that time. */
+static void share_outcome(struct recording *r, const Skep__History *h)
+{
+    r->ended = last_of(h)->members[0];
+    r->ended_since = r->ended->number;
+    for (size_t i = h->n_entries - 1;
+         i > 0 && h->entries[i]->scaling && h->entries[i - 1]->n_members > 0; i--) {
+        Skep__HistoryMember *m = h->entries[i - 1]->members[0];
+
+        if (m->outcome != SKEP__OUTCOME__OUTCOME_IN_PROGRESS &&
+            m->outcome != SKEP__OUTCOME__OUTCOME_PAUSED)
+            break;
+        m->outcome = r->ended->outcome;
+        m->message = r->ended->message;
+        r->ended_since = m->number;
+    }
+}
+
+static bool is_scaling(const struct store *s, const Skep__Service *before,
+                       const Skep__Service *after)
+{
+    if (before == NULL || after == NULL || level_of_cluster(s) < LEVEL_5 ||
+        before->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+        after->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        return false;
+    Skep__ServiceSpec unscaled = *after->spec;
+
+    unscaled.replicated = before->spec->replicated;
+    return revisions_same_spec(before->spec, &unscaled);
 }
 
 /* Returns the number of the newest revision that has this spec, or 0. */
@@ -311,6 +359,10 @@ static Skep__HistoryEntry__Cause cause_of(const struct recording *r, const Skep_
 
     if (before == NULL)
         return SKEP__HISTORY_ENTRY__CAUSE__CREATE;
+    if (r->w->origin->restores == 0 && is_scaling(r->w->store, before, after) &&
+        message_equal((const ProtobufCMessage *)before->update_status,
+                      (const ProtobufCMessage *)status))
+        return SKEP__HISTORY_ENTRY__CAUSE__UPDATE; /* the status is that of an earlier change */
     if (service_rolled_back(after))
         return SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK;
     if (r->w->origin->restores != 0 ||
@@ -320,15 +372,17 @@ static Skep__HistoryEntry__Cause cause_of(const struct recording *r, const Skep_
 }
 
 /* Gives its final outcome to a revision that is replaced. after is NULL if the service is gone. */
-static void end_revision(struct recording *r, Skep__HistoryMember *m, const Skep__Service *after)
+static void end_revision(struct recording *r, const Skep__History *h, const Skep__Service *after)
 {
+    Skep__HistoryMember *m = last_of(h)->members[0];
+
     if (after != NULL && service_rolled_back(after))
         set_outcome(r, m, SKEP__OUTCOME__OUTCOME_ROLLED_BACK, after->update_status->message);
     else if (m->outcome == SKEP__OUTCOME__OUTCOME_IN_PROGRESS)
         set_outcome(r, m, SKEP__OUTCOME__OUTCOME_SUPERSEDED, "");
     else
         return;
-    r->ended = m;
+    share_outcome(r, h);
 }
 
 static void record_service(struct recording *r, const Skep__Service *before,
@@ -345,14 +399,16 @@ static void record_service(struct recording *r, const Skep__Service *before,
          revisions_same_spec(before->spec, after->spec))) {
         follow_status(r, m, after);
         if (!message_equal(&m->base, &last_of(stored)->members[0]->base))
-            r->ended = m;
+            share_outcome(r, h);
         m->spec_version = after->meta->spec_version; /* it has the newest credentials */
         if (!message_equal(&m->base, &last_of(stored)->members[0]->base))
             save(r, h);
         return;
     }
-    if (m != NULL)
-        end_revision(r, m, after);
+    bool scaling = m != NULL && is_scaling(s, before, after);
+
+    if (m != NULL && !scaling)
+        end_revision(r, h, after);
     const Skep__Revision *revision =
         after != NULL ? store_revision(s, id, after->meta->spec_version) : NULL;
 
@@ -362,6 +418,10 @@ static void record_service(struct recording *r, const Skep__Service *before,
     }
     r->added = add_revision(r, h, revision, cause_of(r, before, after));
     follow_status(r, r->added->members[0], after);
+    r->added->scaling = scaling;
+    if (scaling)
+        share_outcome(r, h);
+    (void)trim(h);
     save(r, h);
 }
 
@@ -403,19 +463,23 @@ static Skep__HistoryEntry *open_revision(struct recording *r, Skep__History *h)
         like.cause = SKEP__HISTORY_ENTRY__CAUSE__ROLLBACK;
         like.restores = origin->restores;
     }
-    return continues(r, h, &like) ? last_of(h) : append(r, h, &like);
+    like.scaling = last != NULL && r->added != NULL && r->added->scaling;
+    if (!continues(r, h, &like))
+        return append(r, h, &like);
+    last_of(h)->scaling &= like.scaling;
+    return last_of(h);
 }
 
-/* Returns how many of a part's first entries say nothing about the revisions from `oldest` on. */
-static size_t count_outdated(const Skep__History *part, uint64_t oldest)
+/* Tells whether an entry of a part is in effect in one of the stack's revisions. */
+static bool is_needed(const Skep__History *h, const Skep__History *part, size_t index)
 {
-    size_t count = 0;
+    uint64_t end = index + 1 < part->n_entries ? part->entries[index + 1]->number : UINT64_MAX;
 
-    while (count < part->n_entries &&
-           (part->entries[count]->n_members == 0 ||
-            (count + 1 < part->n_entries && part->entries[count + 1]->number <= oldest)))
-        count++;
-    return count;
+    for (size_t i = 0; i < h->n_entries; i++) {
+        if (h->entries[i]->number >= part->entries[index]->number && h->entries[i]->number < end)
+            return true;
+    }
+    return false;
 }
 
 /* Drops from all parts what the stack's remaining revisions do not need. */
@@ -426,16 +490,17 @@ static void trim_parts(struct recording *r, const Skep__History *h)
     for (const Skep__History *part = next_part(r->w->store, h, h->id); part != NULL;
          part = next_part(r->w->store, h, id)) {
         Skep__History rest = *part;
-        size_t count =
-            h->n_entries > 0 ? count_outdated(part, h->entries[0]->number) : part->n_entries;
 
         (void)snprintf(id, sizeof(id), "%s", part->id);
-        if (count == 0)
-            continue;
         rest.id = id;
-        rest.entries += count;
-        rest.n_entries -= count;
-        save(r, &rest);
+        rest.entries = arena_array(&r->arena, part->n_entries + 1, sizeof(*rest.entries));
+        rest.n_entries = 0;
+        for (size_t i = 0; i < part->n_entries; i++) {
+            if (is_needed(h, part, i) && (rest.n_entries > 0 || part->entries[i]->n_members > 0))
+                rest.entries[rest.n_entries++] = part->entries[i];
+        }
+        if (rest.n_entries < part->n_entries)
+            save(r, &rest);
     }
 }
 
@@ -464,13 +529,15 @@ static void note_change(struct recording *r, Skep__History *part, uint64_t numbe
     (void)push(r, part, &like);
 }
 
-static void copy_outcome(Skep__History *part, const Skep__HistoryMember *from)
+static void copy_outcome(const struct recording *r, Skep__History *part)
 {
+    const Skep__HistoryMember *from = r->ended;
+
     for (size_t i = 0; i < part->n_entries; i++) {
         Skep__HistoryMember *m =
             part->entries[i]->n_members > 0 ? part->entries[i]->members[0] : NULL;
 
-        if (m != NULL && m->number == from->number) {
+        if (m != NULL && m->number >= r->ended_since && m->number <= from->number) {
             m->outcome = from->outcome;
             m->message = from->message;
         }
@@ -491,13 +558,12 @@ static void record_stack(struct recording *r, const char *stack, const char *ser
     Skep__History *part = draft(r, find(s, part_id, ""), part_id);
 
     if (r->ended != NULL)
-        copy_outcome(part, r->ended);
+        copy_outcome(r, part);
     if (!changes) {
         save(r, part);
         return;
     }
     Skep__History *h = draft(r, revisions_of_stack(s, stack), id.s);
-    uint64_t oldest = h->n_entries > 0 ? h->entries[0]->number : 1;
 
     h->stack = (char *)stack;
     Skep__HistoryEntry *entry = open_revision(r, h);
@@ -509,7 +575,7 @@ static void record_stack(struct recording *r, const char *stack, const char *ser
     save(r, part);
     if (leaves && !has_services(s, h))
         h->n_entries = 0;
-    if (h->n_entries == 0 || h->entries[0]->number != oldest)
+    if (h->n_entries == 0 || trim(h))
         trim_parts(r, h);
     save(r, h);
 }

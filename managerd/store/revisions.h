@@ -6,7 +6,7 @@
 
 #include "managerd/store/store.h"
 
-enum { REVISIONS_KEPT = 10 };
+enum { REVISIONS_KEPT = 10 }; /* so many last entries, and so many last ones that are no scaling */
 
 /* These return NULL when there is no such history, as below LEVEL_4. */
 const Skep__History *revisions_of_service(const struct store *s, const char *service_id);

@@ -35,7 +35,7 @@ const char *history_script_text(const struct store *s, const char *ref, struct a
         const Skep__HistoryEntry *entry = h->entries[i];
 
         text = arena_printf(
-            a, "%s%" PRIu64 " %s%s:", text, entry->number,
+            a, "%s%" PRIu64 " %s%s%s:", text, entry->number, entry->scaling ? "scaling " : "",
             lower(a, &skep__history_entry__cause__descriptor, (int)entry->cause, ""),
             entry->restores != 0 ? arena_printf(a, " to %" PRIu64, entry->restores) : "");
         for (size_t k = 0; k < entry->n_members; k++) {

@@ -49,6 +49,46 @@ static uint64_t digest_of(const Skep__ServiceSpec *spec)
     return hash_bytes(packed, skep__service_spec__pack(spec, packed), 0);
 }
 
+static void add_digest(struct history_digest *d, const Skep__Service *service)
+{
+    Skep__ReplicatedMode none = SKEP__REPLICATED_MODE__INIT;
+    Skep__ServiceSpec spec = *service->spec;
+
+    d->whole += digest_of(&spec);
+    if (spec.mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        spec.replicated = &none;
+    d->unscaled += digest_of(&spec);
+}
+
+/* Returns NULL if the history must not have this revision. */
+static const struct history_digest *kept(const struct history_track *t, uint64_t number)
+{
+    for (size_t i = 0; i < REVISIONS_KEPT; i++) {
+        if (t->recent[i].number == number)
+            return &t->recent[i];
+        if (t->releases[i].number == number)
+            return &t->releases[i];
+    }
+    return NULL;
+}
+
+static void note(struct history_track *t, struct history_digest now, bool joined, bool scales)
+{
+    const struct history_digest before = t->recent[t->number % REVISIONS_KEPT];
+    struct history_digest *release =
+        &t->releases[(t->release_count + REVISIONS_KEPT - 1) % REVISIONS_KEPT];
+
+    if (before.whole == now.whole)
+        return;
+    t->number += !joined;
+    now.number = t->number;
+    t->recent[t->number % REVISIONS_KEPT] = now;
+    if (release->number == now.number)
+        *release = now;
+    else if (!scales || before.unscaled != now.unscaled)
+        t->releases[t->release_count++ % REVISIONS_KEPT] = now;
+}
+
 static uint64_t digest_of_entry(const struct store *s, const Skep__HistoryEntry *entry)
 {
     uint64_t sum = 0;
@@ -64,32 +104,35 @@ static uint64_t digest_of_entry(const struct store *s, const Skep__HistoryEntry 
 
 /* now: the digest of what the history is about; 0 if that does not exist. */
 static int follow(struct history_track *t, const struct store *s, const Skep__History *h,
-                  uint64_t now, struct err *e)
+                  struct history_digest now, struct err *e)
 {
-    if (now == 0 || h == NULL) {
-        t->number = 0;
-        return now == 0 && h == NULL ? 0
-                                     : err_set(e, ERR_INTERNAL, "H1: a history is lost or left");
+    if (now.whole == 0 || h == NULL) {
+        *t = (struct history_track){ 0 };
+        return now.whole == 0 && h == NULL
+                   ? 0
+                   : err_set(e, ERR_INTERNAL, "H1: a history is lost or left");
     }
     const Skep__HistoryEntry *last = h->entries[h->n_entries - 1];
     bool joined = h->stack[0] != '\0' && last->number == t->number &&
                   last->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK;
 
-    if (t->number == 0 || (t->digests[t->number % REVISIONS_KEPT] != now && !joined))
-        t->number++;
-    t->digests[t->number % REVISIONS_KEPT] = now;
-    if (h->n_entries != MIN(t->number, (uint64_t)REVISIONS_KEPT))
-        return err_set(e, ERR_INTERNAL, "H1: history %s has %zu of %" PRIu64 " revisions", h->id,
-                       h->n_entries, t->number);
-    for (size_t i = 0; i < h->n_entries; i++) {
-        uint64_t number = t->number - (h->n_entries - 1 - i);
+    size_t at = 0;
 
-        if (h->entries[i]->number != number ||
-            digest_of_entry(s, h->entries[i]) != t->digests[number % REVISIONS_KEPT])
+    note(t, now, joined, level_of_cluster(s) >= LEVEL_5);
+    for (uint64_t number = 1; number <= t->number; number++) {
+        const struct history_digest *d = kept(t, number);
+
+        if (d == NULL)
+            continue;
+        if (at == h->n_entries || h->entries[at]->number != number ||
+            digest_of_entry(s, h->entries[at]) != d->whole)
             return err_set(e, ERR_INTERNAL, "H1: revision %" PRIu64 " of %s is not what it was",
                            number, h->id);
+        at++;
     }
-    return 0;
+    return at == h->n_entries
+               ? 0
+               : err_set(e, ERR_INTERNAL, "H1: history %s has too many revisions", h->id);
 }
 
 static struct history_track *track_of(struct history_model *m, const struct store *s,
@@ -105,14 +148,14 @@ static struct history_track *track_of(struct history_model *m, const struct stor
     }
     ASSERT(unused < HISTORY_MODEL_SERVICES_MAX);
     m->services[unused].id = id_from_str(id);
-    m->services[unused].track.number = 0;
+    m->services[unused].track = (struct history_track){ 0 };
     return &m->services[unused].track;
 }
 
 int cluster_history_check(struct history_model *m, const struct store *s, struct err *e)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    uint64_t of_stack = 0;
+    struct history_digest of_stack = { 0 };
     int rc = 0;
 
     if (!m->due || level_of_cluster(s) < LEVEL_4)
@@ -121,13 +164,15 @@ int cluster_history_check(struct history_model *m, const struct store *s, struct
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL && rc == 0;
          o = store_next(s, o)) {
         const Skep__Service *service = (const Skep__Service *)o;
-        uint64_t digest = digest_of(service->spec);
+        struct history_digest digest = { 0 };
 
-        of_stack += revisions_stack_name(service->spec) != NULL ? digest : 0;
+        add_digest(&digest, service);
+        if (revisions_stack_name(service->spec) != NULL)
+            add_digest(&of_stack, service);
         rc =
             follow(track_of(m, s, service->id), s, revisions_of_service(s, service->id), digest, e);
     }
-    if (rc == 0 && of_stack == 0 &&
+    if (rc == 0 && of_stack.whole == 0 &&
         store_count(s, SKEP__KIND__KIND_HISTORY) != store_count(s, SKEP__KIND__KIND_SERVICE))
         return err_set(e, ERR_INTERNAL, "H1: a history is lost or left");
     return rc < 0 ? rc : follow(&m->stack, s, revisions_assemble(s, STACK, &a), of_stack, e);
@@ -143,13 +188,13 @@ int cluster_history_roll_back(struct history_model *m, struct world *w, struct p
         return 0;
     const struct history_track *t = whole ? &m->stack : track_of(m, w->store, object_id(service));
     uint64_t number = t->number - prng_below(dice, MIN(t->number, (uint64_t)REVISIONS_KEPT));
-    uint64_t before = t->digests[t->number % REVISIONS_KEPT];
-    uint64_t wanted = t->digests[number % REVISIONS_KEPT];
+    uint64_t before = t->recent[t->number % REVISIONS_KEPT].whole;
+    uint64_t wanted = t->recent[number % REVISIONS_KEPT].whole;
     int rc = whole ? world_stack_roll_back_to(w, STACK, number)
                    : world_service_roll_back_to(w, object_id(service), number);
 
     /* A network of the revision may be gone, or its port taken. */
-    if (t->digests[t->number % REVISIONS_KEPT] == (rc == 0 ? wanted : before))
+    if (t->recent[t->number % REVISIONS_KEPT].whole == (rc == 0 ? wanted : before))
         return 0;
     return err_set(e, ERR_INTERNAL, "H1: the rollback to revision %" PRIu64 " is half done",
                    number);

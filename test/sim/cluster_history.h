@@ -8,9 +8,16 @@
 
 enum { HISTORY_MODEL_SERVICES_MAX = 16 };
 
+struct history_digest {
+    uint64_t number;
+    uint64_t whole, unscaled; /* of the specs, with and without their replicas */
+};
+
 struct history_track {
-    uint64_t number;                  /* of the latest revision; 0: it does not exist */
-    uint64_t digests[REVISIONS_KEPT]; /* of the specs, by number */
+    uint64_t number;                              /* of the latest revision; 0: it does not exist */
+    struct history_digest recent[REVISIONS_KEPT]; /* by number */
+    struct history_digest releases[REVISIONS_KEPT];
+    size_t release_count;
 };
 
 struct history_model {

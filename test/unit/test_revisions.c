@@ -84,8 +84,8 @@ START_TEST(a_batch_is_one_revision_of_the_stack)
     ck_assert_str_eq(text_of("stack/app"),
                      "1 create: db nginx:1 superseded, web nginx:1 applied\n"
                      "2 update: cache nginx:1 applied, web nginx:2 in_progress\n"
-                     "3 update: cache nginx:1 applied, web nginx:2\n"
-                     "4 update: cache nginx:1 applied, web nginx:2\n");
+                     "3 scaling update: cache nginx:1 applied, web nginx:2\n"
+                     "4 scaling update: cache nginx:1 applied, web nginx:2\n");
     ck_assert_str_eq(revisions_of_stack(w.store, "app")->entries[1]->author, "ann@m1");
 }
 END_TEST
@@ -267,7 +267,7 @@ START_TEST(a_removed_service_is_forgotten_with_its_last_revision)
     ck_assert_int_eq(world_service_remove(&w, "old"), 0);
     for (int i = 3; i <= REVISIONS_KEPT + 1; i++) {
         ck_assert_ptr_nonnull(strstr(text_of("stack/app"), "1 create: old nginx:1"));
-        deploy(0, "web", arena_printf(&arena, "replicated.replicas=%d", i));
+        deploy(0, "web", arena_printf(&arena, "task.container.image=nginx:%d", i));
     }
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), 3);
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION), REVISIONS_KEPT);
