@@ -245,7 +245,7 @@ PROTOC := protoc-c
 ifeq ($(HOST_SYSTEM),debian13)
   PROTOC := protoc
   DEB_BUILD += protobuf-compiler
-  DEB_TEST += docker-cli docker-buildx binutils-gold
+  DEB_TEST += docker-cli docker-buildx binutils-gold tzdata-legacy
 endif
 
 help:

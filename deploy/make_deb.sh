@@ -24,6 +24,8 @@ needs=$(cd "$tree" && dpkg-shlibdeps -O usr/bin/managerd usr/bin/agentd usr/bin/
     sed -n 's/^shlibs:Depends=//p')
 rm -r "$tree/debian"
 [ -n "$needs" ]
+# After Debian 12, old names of time zones such as US/Eastern have their own package. Every leader must know the same names.
+[ "${version##*+}" = debian12 ] || needs="$needs, tzdata-legacy"
 
 cat >"$tree/DEBIAN/control" <<CONTROL
 Package: skep
