@@ -110,8 +110,8 @@ sub check_layers {
     } elsif ($file =~ m{^agentd/dns/} && $inc =~ m{^agentd/(network|reconcile)/}) {
         finding($file, $n, "agentd/network uses agentd/dns, not the other way round");
     } elsif ($file =~ $core) {
-        my ($own) = $file =~ m{^(.*)/};
-        my ($folder) = $inc =~ m{^(.*)/};
+        my ($own) = $file =~ m{^([^/]+/[^/]+)/}; # a core may have its layers in subfolders
+        my ($folder) = $inc =~ m{^([^/]+/[^/]+|[^/]+)/};
         finding($file, $n, "a pure core does not use $inc") if $to eq 'common' && !$pure_common{$inc};
         # Cores meet in the store, or in the agent's tables: these folders hold the contracts between them.
         finding($file, $n, "a pure core uses common/, its own folder, managerd/store and agentd/netplan, not $inc")

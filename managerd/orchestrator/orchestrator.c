@@ -4,12 +4,10 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/hash.h"
 #include "common/message.h"
-#include "managerd/orchestrator/arrivals.h"
-#include "managerd/orchestrator/order.h"
-#include "managerd/orchestrator/rebalancings.h"
-#include "managerd/orchestrator/timetable.h"
+#include "managerd/orchestrator/modes/arrivals.h"
+#include "managerd/orchestrator/modes/modes.h"
+#include "managerd/orchestrator/modes/rebalancings.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"
 
@@ -27,203 +25,7 @@ enum {
     NEW_LEADER_BEATS = 3,
 };
 
-/* ---- sets ---- */
-
-static int watched_order(const struct tree_node *a, const struct tree_node *b)
-{
-    return strcmp(CONTAINER_OF(a, struct watched, by_id)->id,
-                  CONTAINER_OF(b, struct watched, by_id)->id);
-}
-
-static int watched_key(const void *key, const struct tree_node *n)
-{
-    return strcmp(key, CONTAINER_OF(n, struct watched, by_id)->id);
-}
-
-static int due_order(const struct tree_node *a, const struct tree_node *b)
-{
-    return strcmp(CONTAINER_OF(a, struct watched, by_due)->id,
-                  CONTAINER_OF(b, struct watched, by_due)->id);
-}
-
-static int due_key(const void *key, const struct tree_node *n)
-{
-    return strcmp(key, CONTAINER_OF(n, struct watched, by_due)->id);
-}
-
-static int touched_order(const struct tree_node *a, const struct tree_node *b)
-{
-    return strcmp(CONTAINER_OF(a, struct touched, by_id)->id,
-                  CONTAINER_OF(b, struct touched, by_id)->id);
-}
-
-static int touched_key(const void *key, const struct tree_node *n)
-{
-    return strcmp(key, CONTAINER_OF(n, struct touched, by_id)->id);
-}
-
-static void set_due(struct orchestrator *o, struct watched *w)
-{
-    if (w->due)
-        return;
-    w->due = true;
-    tree_insert(&o->due, &w->by_due, due_order);
-}
-
-static void set_done(struct orchestrator *o, struct watched *w)
-{
-    w->due = false;
-    tree_remove(&o->due, &w->by_due);
-}
-
-static struct watched *find(const struct orchestrator *o, const char *service_id)
-{
-    struct tree_node *n = tree_find(&o->services, service_id, watched_key);
-
-    return n != NULL ? CONTAINER_OF(n, struct watched, by_id) : NULL;
-}
-
-/* The store takes no longer ids. */
-static void copy_id(char to[ID_CHARS + 1], const char *id)
-{
-    size_t size = strlen(id);
-
-    ASSERT(size <= ID_CHARS);
-    memcpy(to, id, size + 1);
-}
-
-struct watched *orchestrator_watch(struct orchestrator *o, const char *service_id)
-{
-    struct watched *w = find(o, service_id);
-
-    if (w == NULL) {
-        w = xcalloc(1, sizeof(*w));
-        copy_id(w->id, service_id);
-        tree_insert(&o->services, &w->by_id, watched_order);
-    }
-    set_due(o, w);
-    return w;
-}
-
-void orchestrator_await(struct orchestrator *o, const char *service_id)
-{
-    struct watched *w = find(o, service_id);
-
-    if (w != NULL)
-        w->awaited = true;
-}
-
-static void forget(struct orchestrator *o, struct watched *w)
-{
-    if (w->due)
-        set_done(o, w);
-    o->watching_count -= w->watching;
-    timer_cancel(&o->timers, &w->timer);
-    tree_remove(&o->services, &w->by_id);
-    free(w);
-}
-
-void orchestrator_touch_node(struct orchestrator *o, const char *node_id)
-{
-    struct tree_node *n = tree_find(&o->nodes, node_id, touched_key);
-
-    if (n != NULL) {
-        CONTAINER_OF(n, struct touched, by_id)->deferred = false;
-        return;
-    }
-    struct touched *t = xcalloc(1, sizeof(*t));
-    copy_id(t->id, node_id);
-    tree_insert(&o->nodes, &t->by_id, touched_order);
-}
-
-static void forget_node(struct orchestrator *o, struct touched *t)
-{
-    tree_remove(&o->nodes, &t->by_id);
-    free(t);
-}
-
 /* ---- nodes ---- */
-
-static bool known_match(const void *value, const void *key)
-{
-    return strcmp(((const struct known_node *)value)->id, key) == 0;
-}
-
-void orchestrator_know_node(struct orchestrator *o, const Skep__Node *node)
-{
-    uint64_t hash = hash_str(node->id, 0);
-    struct known_node *k = map_find(&o->known, hash, known_match, node->id);
-
-    if (k == NULL) {
-        k = xcalloc(1, sizeof(*k));
-        copy_id(k->id, node->id);
-        k->down_ms = UINT64_MAX;
-        map_add(&o->known, hash, k);
-    }
-    if (node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN)
-        k->down_ms = UINT64_MAX;
-    o->drained_count -= k->drained;
-    k->drained = node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN ||
-                 node_is_shutting_down(node);
-    o->drained_count += k->drained;
-    k->usable = node_usable(node) && !node_disconnected(node);
-    o->node_returned |= k->missing && k->usable;
-    o->missing_count -= k->missing;
-    k->missing = node_disconnected(node) && !k->drained &&
-                 node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
-    o->missing_count += k->missing;
-}
-
-bool orchestrator_node_well(const struct orchestrator *o, const char *node_id)
-{
-    const struct known_node *k = map_find(&o->known, hash_str(node_id, 0), known_match, node_id);
-
-    return k != NULL && k->usable;
-}
-
-bool orchestrator_node_drained(const struct orchestrator *o, const char *node_id)
-{
-    const struct known_node *k =
-        o->drained_count > 0 ? map_find(&o->known, hash_str(node_id, 0), known_match, node_id)
-                             : NULL;
-
-    return k != NULL && k->drained;
-}
-
-uint64_t orchestrator_down_since_ms(struct orchestrator *o, const char *node_id, uint64_t now_ms)
-{
-    struct known_node *k = map_find(&o->known, hash_str(node_id, 0), known_match, node_id);
-
-    if (k == NULL)
-        return now_ms;
-    k->down_ms = MIN(k->down_ms, now_ms);
-    return k->down_ms;
-}
-
-static void unknow_node(struct orchestrator *o, const char *node_id)
-{
-    uint64_t hash = hash_str(node_id, 0);
-    struct known_node *k = map_find(&o->known, hash, known_match, node_id);
-
-    if (k != NULL) {
-        o->drained_count -= k->drained;
-        o->missing_count -= k->missing;
-        map_remove(&o->known, hash, k);
-        free(k);
-    }
-}
-
-static void unknow_all(struct orchestrator *o)
-{
-    size_t at = 0;
-
-    for (void *k = map_each(&o->known, &at); k != NULL; k = map_each(&o->known, &at))
-        free(k);
-    map_deinit(&o->known);
-    o->known = (struct map){ 0 };
-    o->drained_count = o->missing_count = 0;
-    o->node_returned = false;
-}
 
 /* Returns when a new leader knows which of the nodes are there. */
 static uint64_t nodes_known_ms(const struct core_env *env)
@@ -243,8 +45,8 @@ static void check_assignment(struct orchestrator *o, const struct store_event *e
     if (to == NULL || to->node_id[0] == '\0' ||
         (from != NULL && strcmp(from->node_id, to->node_id) == 0))
         return;
-    if (!orchestrator_node_well(o, to->node_id))
-        orchestrator_touch_node(o, to->node_id);
+    if (!nodes_is_well(o, to->node_id))
+        queue_touch_node(o, to->node_id);
 }
 
 /* The global tasks of a drained node wait for its other tasks, and a drain keeps a replica only
@@ -253,9 +55,9 @@ static void check_drain(struct orchestrator *o, const struct store_event *ev)
 {
     const Skep__Task *from = (const Skep__Task *)ev->before, *to = (const Skep__Task *)ev->after;
 
-    if (from != NULL && orchestrator_node_drained(o, from->node_id) && !task_over(from) &&
+    if (from != NULL && nodes_is_drained(o, from->node_id) && !task_over(from) &&
         (to == NULL || task_over(to) || task_serves(to) != task_serves(from)))
-        orchestrator_touch_node(o, from->node_id);
+        queue_touch_node(o, from->node_id);
 }
 
 /* ---- events ---- */
@@ -264,7 +66,7 @@ static void on_service(struct orchestrator *o, const struct store_event *ev)
 {
     const Skep__Service *before = (const Skep__Service *)ev->before;
 
-    (void)orchestrator_watch(o, ev->after != NULL ? object_id(ev->after) : before->id);
+    (void)queue_watch(o, ev->after != NULL ? object_id(ev->after) : before->id);
     o->watching_due = true;
     rebalancings_on_service(o->rebalancings, ev);
 }
@@ -316,7 +118,7 @@ static void note_orphan(struct watched *w, const struct store_event *ev)
 static void on_task(struct orchestrator *o, const struct store_event *ev)
 {
     const Skep__Task *t = (const Skep__Task *)(ev->after != NULL ? ev->after : ev->before);
-    struct watched *w = find(o, t->service_id);
+    struct watched *w = queue_find(o, t->service_id);
 
     if (task_is_attached(t))
         return; /* the agent of its node manages the task */
@@ -328,11 +130,11 @@ static void on_task(struct orchestrator *o, const struct store_event *ev)
     }
     if (w == NULL) { /* created while its service was removed */
         if (ev->after != NULL)
-            (void)orchestrator_watch(o, t->service_id);
+            (void)queue_watch(o, t->service_id);
     } else if (w->gone || task_matters(w, ev)) {
         note_orphan(w, ev);
         if (o->ran_ms >= w->next_ms)
-            set_due(o, w);
+            queue_set_due(o, w);
         else if (!w->due && (w->timer.heap_index == 0 || w->timer.at_ms > w->next_ms))
             timer_set(&o->timers, &w->timer, w->next_ms);
     }
@@ -358,12 +160,12 @@ static void on_node(struct orchestrator *o, const struct store_event *ev)
 {
     arrivals_on_node(o->arrivals, ev);
     if (ev->after != NULL)
-        orchestrator_know_node(o, (const Skep__Node *)ev->after);
+        nodes_note(o, (const Skep__Node *)ev->after);
     else
-        unknow_node(o, object_id(ev->before));
+        nodes_forget(o, object_id(ev->before));
     if (!node_matters(ev))
         return;
-    orchestrator_touch_node(o, object_id(ev->after != NULL ? ev->after : ev->before));
+    queue_touch_node(o, object_id(ev->after != NULL ? ev->after : ev->before));
     o->globals_due = o->watching_due = true;
 }
 
@@ -375,8 +177,8 @@ static void on_volume(struct orchestrator *o, const struct store_event *ev)
     o->unsettled_count += volume_is_unsettled((const Skep__Volume *)ev->after);
     o->unsettled_count -= volume_is_unsettled(from);
     if (from != NULL && (volume_is_unsettled((const Skep__Volume *)ev->after) ||
-                         !orchestrator_node_well(o, from->holder->node_id)))
-        orchestrator_touch_node(o, from->holder->node_id);
+                         !nodes_is_well(o, from->holder->node_id)))
+        queue_touch_node(o, from->holder->node_id);
 }
 
 static void core_on_event(void *core, const struct store_event *ev)
@@ -407,7 +209,7 @@ static void mark_services(struct orchestrator *o)
         struct watched *w = CONTAINER_OF(n, struct watched, by_id);
 
         if (o->all_due || w->global)
-            set_due(o, w);
+            queue_set_due(o, w);
     }
     o->all_due = o->globals_due = false;
 }
@@ -419,7 +221,7 @@ static void mark_watching(struct orchestrator *o)
         struct watched *w = CONTAINER_OF(n, struct watched, by_id);
 
         if (w->watching)
-            set_due(o, w);
+            queue_set_due(o, w);
     }
     o->watching_due = false;
 }
@@ -432,14 +234,14 @@ static void mark_rebalancing(struct orchestrator *o, const struct core_env *env)
     o->asks_left = REBALANCINGS_RUN_ASKS;
     for (size_t i = 0;
          i < o->asks_left && (id = rebalancings_take(o->rebalancings, env->now_ms)) != NULL; i++)
-        (void)orchestrator_watch(o, id);
+        (void)queue_watch(o, id);
     if (!arrivals_run(o->arrivals, env->now_ms))
         return;
     o->arrival_version = store_version(s);
     for (const ProtobufCMessage *m = store_first(s, SKEP__KIND__KIND_SERVICE); m != NULL;
          m = store_next(s, m)) {
         if (((const Skep__Service *)m)->spec->rebalance == SKEP__REBALANCE_MODE__REBALANCE_AUTO)
-            (void)orchestrator_watch(o, object_id(m));
+            (void)queue_watch(o, object_id(m));
     }
 }
 
@@ -451,13 +253,13 @@ static size_t mark_node(struct orchestrator *o, const struct core_env *env, cons
 
     for (const Skep__Task *t = store_node_tasks(env->store, node_id, &it); t != NULL;
          t = store_iter_next(&it)) {
-        struct watched *w = find(o, t->service_id);
+        struct watched *w = queue_find(o, t->service_id);
 
         count++;
         if (w == NULL)
             continue;
         w->sweep |= store_node(env->store, node_id) == NULL;
-        set_due(o, w);
+        queue_set_due(o, w);
     }
     return count;
 }
@@ -488,7 +290,7 @@ static bool run_nodes(struct orchestrator *o, const struct core_env *env, struct
         if (!done && !t->deferred)
             return false;
         if (done && store_tx_action_count(tx) == before)
-            forget_node(o, t); /* else it is looked at again after the result */
+            queue_forget_node(o, t); /* else it is looked at again after the result */
     }
     return true;
 }
@@ -526,21 +328,11 @@ static void run_active(struct pass *p)
     }
 }
 
-/* Returns the next due service, round-robin, so that a big service does not starve the others. */
-static struct watched *next_due(const struct orchestrator *o)
-{
-    struct tree_node *n = tree_after(&o->due, o->turn, due_key);
-
-    if (n == NULL)
-        n = tree_first(&o->due);
-    return n != NULL ? CONTAINER_OF(n, struct watched, by_due) : NULL;
-}
-
 /* Marks the service as done and delays its next pass, so that task changes are handled in
  * batches. */
-static void rest(struct orchestrator *o, const struct core_env *env, struct watched *w)
+static void delay_next_pass(struct orchestrator *o, const struct core_env *env, struct watched *w)
 {
-    set_done(o, w);
+    queue_set_done(o, w);
     uint64_t pause_ms = store_service_task_count(env->store, w->id) / SERVICE_TASKS_PER_MS;
 
     w->next_ms = env->now_ms + MAX(pause_ms, env->batch_ms);
@@ -550,7 +342,7 @@ static void rest(struct orchestrator *o, const struct core_env *env, struct watc
 static bool run_gone(struct orchestrator *o, struct pass *p, struct watched *w)
 {
     if (store_service_task_count(p->env->store, w->id) == 0) {
-        forget(o, w);
+        queue_forget(o, w);
         return true;
     }
     if (!w->gone || (w->sweep && !w->sweeping)) {
@@ -561,7 +353,7 @@ static bool run_gone(struct orchestrator *o, struct pass *p, struct watched *w)
     if (w->sweeping)
         w->sweeping = reaper_orphans(p, &w->slot);
     if (!w->sweeping)
-        rest(o, p->env, w);
+        delay_next_pass(o, p->env, w);
     timer_cancel(&o->timers, &w->timer);
     if (!w->sweeping && w->sweep)
         timer_set(&o->timers, &w->timer, w->next_ms);
@@ -622,7 +414,7 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
     bool later =
         env->batch_ms > 0 || store_service_task_count(env->store, w->id) >= SERVICE_TASKS_PER_MS;
     if (!p.full && (later || !p.changed))
-        rest(o, env, w);
+        delay_next_pass(o, env, w);
     if (!p.full && later && p.changed)
         p.wake_ms = MIN(p.wake_ms, revisit_ms(&p, w, store_tx_action_count(tx) - before));
     timer_cancel(&o->timers, &w->timer);
@@ -647,7 +439,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     if (file_rollouts_run(o, env, tx))
         return env->now_ms;
     while ((t = timer_pop_due(&o->timers, env->now_ms)) != NULL)
-        set_due(o, CONTAINER_OF(t, struct watched, timer));
+        queue_set_due(o, CONTAINER_OF(t, struct watched, timer));
     bool changed = o->nodes.count > 0 && env->now_ms >= o->nodes_next_ms;
     if (o->all_due || (o->globals_due && changed))
         mark_services(o);
@@ -656,7 +448,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     bool room = !changed || run_nodes(o, env, tx);
     /* Each at most once, and no more tasks than a loop iteration should take. */
     for (size_t left = o->due.count; left > 0 && room && seen < ORCHESTRATOR_RUN_TASKS; left--) {
-        struct watched *w = next_due(o);
+        struct watched *w = queue_next_due(o);
 
         seen += 1 + store_service_task_count(env->store, w->id);
         room = run_service(o, env, tx, w);
@@ -681,10 +473,10 @@ static void core_stop(void *core)
     struct tree_node *n;
 
     while ((n = tree_first(&o->services)) != NULL)
-        forget(o, CONTAINER_OF(n, struct watched, by_id));
+        queue_forget(o, CONTAINER_OF(n, struct watched, by_id));
     while ((n = tree_first(&o->nodes)) != NULL)
-        forget_node(o, CONTAINER_OF(n, struct touched, by_id));
-    unknow_all(o);
+        queue_forget_node(o, CONTAINER_OF(n, struct touched, by_id));
+    nodes_forget_all(o);
     free(o->stamps);
     o->stamps = NULL;
     arrivals_free(o->arrivals);
@@ -727,7 +519,7 @@ static void core_on_result(void *core, int rc)
 
         w->sweep |= w->gone;
         if (w->gone || w->timer.heap_index != 0)
-            set_due(o, w);
+            queue_set_due(o, w);
     }
 }
 

@@ -34,15 +34,4 @@ extern const struct core_ops orchestrator_ops;
 struct orchestrator *orchestrator_new(void);
 void orchestrator_free(struct orchestrator *o);
 
-enum {
-    ORCHESTRATOR_RUN_TASKS = 50000,        /* looked at in one run; the rest in the next */
-    ORCHESTRATOR_SWEEP_TASKS = 10000,      /* the same for a removed service */
-    ORCHESTRATOR_STOP_WAIT_MS = 60 * 1000, /* how long a start waits for the old task to stop */
-    ORCHESTRATOR_UNPLACED_MS = 60 * 1000,  /* an updated task without a node: a failure, at least */
-    ORCHESTRATOR_DEADLINE_MS = 600 * 1000, /* the default progress deadline, at least */
-    ORCHESTRATOR_BACKOFF_MAX_MS = 60 * 1000, /* the longest back-off; a run this long ends it */
-    ORCHESTRATOR_HISTORY_DEFAULT = 5,        /* dead tasks kept per slot without a cluster object */
-    ORCHESTRATOR_ATTEMPTS_KEPT_MAX = 100,    /* dead tasks kept for counting restarts */
-};
-
 #endif

@@ -10,7 +10,7 @@
 #include "managerd/store/volume_use.h"
 #include "managerd/volumes/plan.h"
 
-enum { FENCE_BEATS = 6 }; /* the longest wait of managerd/orchestrator/handover.c */
+enum { FENCE_BEATS = 6 }; /* the longest wait of managerd/orchestrator/rules/lost.c */
 
 static int by_text(const void *a, const void *b)
 {

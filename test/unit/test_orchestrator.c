@@ -5,7 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/orchestrator.h"
+#include "managerd/orchestrator/rules/rules.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/orchestrator_script.h"

@@ -1,9 +1,10 @@
-/* managerd/orchestrator/restart.c: may a task be replaced? */
+/* managerd/orchestrator/rules/restart.c: may a task be replaced? */
 #include <check.h>
 #include <stdlib.h>
 
 #include "common/text.h"
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/orchestrator.h"
+#include "managerd/orchestrator/rules/rules.h"
 
 enum { VERSION = 10 };
 

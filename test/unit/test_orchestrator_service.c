@@ -1,10 +1,11 @@
-/* managerd/orchestrator/service.c: which tasks are outdated, and what new ones look like. */
+/* managerd/orchestrator/base/service.c: which tasks are outdated, and what new ones look like. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/message.h"
-#include "managerd/orchestrator/internal.h"
+#include "managerd/orchestrator/orchestrator.h"
+#include "managerd/orchestrator/rules/rules.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_world.h"
 
@@ -125,7 +126,7 @@ START_TEST(new_tasks_start_where_they_have_to)
     Skep__Service service = *f->pass.service;
     service.spec = spec_service(&a, "web", c->spec);
     f->pass.service = &service;
-    service_add_task(&f->pass, &slot, &plan);
+    new_task(&f->pass, &slot, &plan);
     const Skep__Transaction *tx = store_tx_message(f->world.tx);
     ck_assert_uint_eq(tx->n_actions, 1);
     const Skep__Task *t = tx->actions[0]->create->task;

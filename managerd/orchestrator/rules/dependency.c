@@ -1,0 +1,218 @@
+/* Judges whether the services that another one depends on are ready. Only tasks of a dependency's
+ * current spec count, so a dependent that is changed after its dependency waits for the new
+ * version.
+ */
+#include <string.h>
+
+#include "common/awaited.h"
+#include "managerd/orchestrator/rules/rules.h"
+#include "managerd/store/spec.h"
+
+typedef Skep__Dependency__Condition condition_t;
+
+/* What the slots of a dependency amount to. */
+struct tally {
+    bool unready_counts; /* a task has started although it is not ready */
+    uint64_t ready_count;
+    const Skep__Task *failed;  /* a task that failed, whether or not it is restarted */
+    const Skep__Task *blocker; /* a task that ended and gets no successor that could be ready */
+    const char *inherited;     /* the failure for which the dependency itself waits */
+};
+
+bool dependency_must_complete(const struct pass *p)
+{
+    const struct store *s = p->env->store;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__ServiceSpec *spec = ((const Skep__Service *)o)->spec;
+
+        for (size_t i = 0; i < spec->n_depends_on; i++) {
+            if (spec->depends_on[i]->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED &&
+                strcmp(spec->depends_on[i]->service, p->service->spec->annotations->name) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool is_current(struct pass *d, const Skep__Task *t)
+{
+    return t->job_iteration == d->service->job_iteration && !service_task_stale(d, t);
+}
+
+static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t condition,
+                      bool unready_counts)
+{
+    bool alive = task_wanted(t) && !task_lost(d, t);
+
+    if (condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
+        return t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
+    if (condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
+        return alive && task_serves(t);
+    /* As in Compose, a container has started even if it has exited since. */
+    return (alive && task_started(t) &&
+            (unready_counts || !t->status->unready || t->status->last_resort)) ||
+           (task_ended_itself(t) && t->status->state != SKEP__TASK_STATE__TASK_REJECTED);
+}
+
+static bool is_paused(const Skep__Service *service)
+{
+    const Skep__UpdateStatus *u = service->update_status;
+
+    return u != NULL && (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
+                         u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED);
+}
+
+static void count_slot(struct pass *d, const struct slot *s, condition_t condition, struct tally *y)
+{
+    const Skep__Task *ended = NULL;
+    bool alive = false;
+
+    for (size_t i = s->task_count; i-- > 0;) {
+        const Skep__Task *t = s->tasks[i];
+
+        if (t->desired_state >= SKEP__TASK_STATE__TASK_REMOVE)
+            continue;
+        if (!is_current(d, t)) {
+            if (task_ended_itself(t) && condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
+                break; /* an earlier run of this spec does not count after a run of another */
+            continue;
+        }
+        if (satisfies(d, t, condition, y->unready_counts)) {
+            y->ready_count++;
+            return;
+        }
+        alive |= task_wanted(t);
+        if (task_wanted(t) && t->status->unhealthy &&
+            condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
+            y->failed = t; /* an optional dependency is no longer awaited */
+        if (ended == NULL && task_ended_itself(t))
+            ended = t;
+        if (task_wanted(t) && awaited_failure(t->status->error) != NULL)
+            y->inherited = awaited_failure(t->status->error);
+    }
+    if (ended == NULL)
+        return;
+    y->failed = ended;
+    /* An update that is under way replaces a failed task of an earlier version. */
+    bool retried =
+        service_is_updating(d->service) && ended->spec_version != d->service->meta->spec_version;
+
+    if ((!alive && !retried) ||
+        (is_paused(d->service) && condition != SKEP__DEPENDENCY__CONDITION__COMPLETED))
+        y->blocker = ended;
+}
+
+static bool node_counts(const struct pass *d, const Skep__Node *node)
+{
+    return node_usable(node) && service_fits_node(d, node) &&
+           node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
+}
+
+/* Returns how many slots have to be ready. */
+static uint64_t needed_count(const struct pass *d)
+{
+    const Skep__ServiceSpec *spec = d->service->spec;
+    const struct store *s = d->env->store;
+    uint64_t count = 0;
+
+    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        return spec->replicated->replicas;
+    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)
+        return spec->replicated_job->total_completions;
+    for (const ProtobufCMessage *m = store_first(s, SKEP__KIND__KIND_NODE); m != NULL;
+         m = store_next(s, m))
+        count += node_counts(d, (const Skep__Node *)m);
+    return MAX(count, (uint64_t)1);
+}
+
+static struct tally count_slots(struct pass *d, condition_t condition, bool unready_counts)
+{
+    const Skep__UpdateStatus *u = d->service->update_status;
+    struct tally y = { .unready_counts = unready_counts,
+                       .inherited = u != NULL ? awaited_failure(u->message) : NULL };
+
+    slots_gather(d, service_per_node(d->service));
+    for (size_t i = 0; i < d->slot_count; i++) {
+        const struct slot *s = &d->slots[i];
+
+        if (s->node_id == NULL || node_counts(d, store_node(d->env->store, s->node_id)))
+            count_slot(d, s, condition, &y);
+    }
+    return y;
+}
+
+/* The readiness check of a service may need those that run in its network, such as a proxy. */
+static bool ignores_readiness(const struct pass *p, const Skep__Dependency *on)
+{
+    return on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ||
+           (on->condition == SKEP__DEPENDENCY__CONDITION__STARTED &&
+            strcmp(on->service, p->service->spec->task->network_of) == 0);
+}
+
+static const char *describe(struct pass *p, const Skep__Dependency *on, const char *suffix)
+{
+    const Skep__Service *service = pass_watch(p, on->service);
+    const char *goal = on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ? "complete"
+                       : on->condition == SKEP__DEPENDENCY__CONDITION__HEALTHY ? "be healthy"
+                                                                               : "start";
+
+    if (!ignores_readiness(p, on) && service != NULL &&
+        service->spec->task->container->ready_check != NULL)
+        goal = "be ready";
+    return arena_printf(&p->o->scratch, AWAITED_PREFIX "%s to %s%s", on->service, goal, suffix);
+}
+
+/* Returns what is awaited of one dependency, or NULL. */
+static const char *judge(struct pass *p, const Skep__Dependency *on)
+{
+    struct arena *a = &p->o->scratch;
+    const Skep__Service *service = pass_watch(p, on->service);
+
+    if (service == NULL)
+        return on->optional ? NULL : describe(p, on, " (no such service)");
+    /* The old version of a migration completes again, but is not what its dependents need. */
+    if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service_rolled_back(service))
+        return on->optional ? NULL : describe(p, on, AWAITED_FAILURE "it was rolled back");
+    if (!service_is_matched(p, service))
+        return describe(p, on, "");
+    struct pass d = { .o = p->o,
+                      .env = p->env,
+                      .service_id = service->id,
+                      .service = service,
+                      .wake_ms = CORE_NEVER };
+    struct tally y = count_slots(&d, on->condition, ignores_readiness(p, on));
+
+    if (y.ready_count >= needed_count(&d) ||
+        (on->optional && (y.failed != NULL || y.inherited != NULL)))
+        return NULL;
+    if (service->update_status != NULL && service->update_status->awaits_promotion)
+        return describe(p, on,
+                        arena_printf(a, AWAITED_FAILURE "%s" AWAITED_PROMOTION, on->service));
+    if (y.blocker == NULL)
+        return describe(p, on, y.inherited != NULL ? y.inherited : "");
+    bool complete = y.blocker->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
+
+    return describe(p, on,
+                    arena_printf(a, AWAITED_FAILURE "%s has %s" AWAITED_TASK "%s)", on->service,
+                                 complete ? "exited" : "failed", y.blocker->id));
+}
+
+const char *dependency_awaited(struct pass *p)
+{
+    const Skep__ServiceSpec *spec = p->service->spec;
+    Skep__Dependency owner = SKEP__DEPENDENCY__INIT;
+    const char *first = NULL;
+
+    owner.service = spec->task->network_of;
+    for (size_t i = 0; i < spec->n_depends_on + (owner.service[0] != '\0'); i++) {
+        const char *text = judge(p, i < spec->n_depends_on ? spec->depends_on[i] : &owner);
+
+        if (text != NULL && awaited_failure(text) != NULL)
+            return text;
+        if (first == NULL)
+            first = text;
+    }
+    return first;
+}

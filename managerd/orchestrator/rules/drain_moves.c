@@ -1,0 +1,50 @@
+/* Moves the tasks of a replicated service off drained nodes when it is their turn. */
+#include "managerd/orchestrator/rules/rules.h"
+#include "managerd/store/spec.h"
+
+/* Returns the slot's task that waits for the drain to move it, or NULL. */
+static const Skep__Task *waiting_task(const struct pass *p, const struct slot *s)
+{
+    for (size_t i = 0; i < s->task_count && !s->touched && s->successor == NULL; i++) {
+        const Skep__Task *t = s->tasks[i];
+
+        if (task_wanted(t) && t->network_owner == NULL && drain_keeps(p, t) && !task_lost(p, t) &&
+            !task_awaits_volume_move(p->env->store, t) && drain_moves_first(p, t))
+            return t;
+    }
+    return NULL;
+}
+
+void drain_slots(struct pass *p, struct slot **slots, size_t count)
+{
+    bool updating = service_is_updating(p->service), counted = false;
+    uint64_t places = 0;
+
+    for (size_t i = 0; p->o->drained_count > 0 && i < count && pass_room(p); i++) {
+        struct slot *s = slots[i];
+        const Skep__Task *t = waiting_task(p, s);
+
+        if (t == NULL)
+            continue;
+        /* No move can help: the restart policy forbids a successor, or a failed update has left
+         * one that does not take over. */
+        if (!restart_allowed(p, s, t) || (s->wanted_count > 1 && !updating)) {
+            pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
+            s->touched = true;
+            continue;
+        }
+        if (node_is_shutting_down(store_node(p->env->store, t->node_id))) {
+            if (move_candidate(p, s) == t)
+                move_start(p, s, t, NULL);
+            continue;
+        }
+        if (!counted)
+            places = move_places(p, slots, count);
+        counted = true;
+        /* A running update already takes away as many tasks as the service allows. */
+        if (places > 0 && move_candidate(p, s) == t && (!updating || settings_allow_overlap(p))) {
+            move_start(p, s, t, NULL);
+            places--;
+        }
+    }
+}

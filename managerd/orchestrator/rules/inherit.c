@@ -1,0 +1,297 @@
+/* Passes what Compose keeps from a replica's task to its next: the anonymous volumes
+ * (managerd/store/anonymous.h), and the container itself unless the spec needs a new one. */
+#include <string.h>
+
+#include "common/compose_rules.h"
+#include "common/message.h"
+#include "managerd/orchestrator/rules/rules.h"
+#include "managerd/store/anonymous.h"
+#include "managerd/store/levels.h"
+#include "managerd/store/spec.h"
+
+static bool applies(const struct pass *p)
+{
+    return compose_keeps_replicas(p->service->spec) && level_of_cluster(p->env->store) >= LEVEL_5;
+}
+
+static bool has_started(const Skep__Task *t)
+{
+    return t->running_at != 0 || t->status->n_volumes > 0;
+}
+
+/* Returns the started task that the slot still relies on, or NULL. It need not be the newest: a
+ * failed start-first update leaves the old task running. */
+static const Skep__Task *incumbent(const struct slot *s)
+{
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (task_wanted(s->tasks[i]) && has_started(s->tasks[i]))
+            return s->tasks[i];
+    }
+    return NULL;
+}
+
+/* Tells whether t has run with another volume than the one that is recorded for that path. Only
+ * tasks of release 0.3.0 do. */
+static bool has_other_volume(const struct pass *p, const Skep__Task *t)
+{
+    for (size_t i = 0; i < p->service->n_volumes; i++) {
+        const Skep__ReplicaVolume *v = p->service->volumes[i];
+
+        if (!anonymous_is_of_replica(v, t) ||
+            v->generation != service_spec_of(p, t)->task->volume_generation)
+            continue;
+        for (size_t k = 0; k < t->status->n_volumes; k++) {
+            if (strcmp(t->status->volumes[k]->key, v->target) == 0 &&
+                strcmp(t->status->volumes[k]->value, v->name) != 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* ---- recording volumes ---- */
+
+static bool may_start(const Skep__Task *t)
+{
+    return t->desired_state > SKEP__TASK_STATE__TASK_READY && !task_unassigned(t);
+}
+
+static bool record_task(struct pass *p, const Skep__Task *t, Skep__Service *service)
+{
+    bool added = false;
+
+    for (size_t i = 0; i < t->status->n_volumes; i++) {
+        Skep__ReplicaVolume v = SKEP__REPLICA_VOLUME__INIT;
+
+        v.slot = t->slot;
+        v.node_id = t->node_id;
+        v.generation = service_spec_of(p, t)->task->volume_generation;
+        v.target = t->status->volumes[i]->key;
+        v.name = t->status->volumes[i]->value;
+        if (!anonymous_add(p->env->store, &p->o->scratch, service, &v))
+            continue;
+        anonymous_claim(p->env, service, &v, p->tx);
+        added = true;
+    }
+    return added;
+}
+
+/* Returns the task whose volumes have the replica's data, or NULL if the records know better. */
+static const Skep__Task *data_holder(const struct pass *p, const struct slot *s)
+{
+    if (incumbent(s) != NULL)
+        return incumbent(s);
+    for (size_t i = s->task_count; i-- > 0;) {
+        if (has_started(s->tasks[i]))
+            return has_other_volume(p, s->tasks[i]) ? NULL : s->tasks[i];
+    }
+    return NULL;
+}
+
+static bool record_slot(struct pass *p, const struct slot *s, Skep__Service *service)
+{
+    const Skep__Task *t = data_holder(p, s);
+
+    if (t == NULL || !record_task(p, t, service))
+        return false;
+    /* A successor that was created before these volumes were known would start without them. */
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (s->tasks[i]->attempt > t->attempt && !may_start(s->tasks[i]))
+            pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_REMOVE);
+    }
+    return true;
+}
+
+/* Tells whether v's replica runs its current spec without v: after `up -V`, or because the image or
+ * the file no longer declares it. An agent that is too old to report volumes proves nothing, nor
+ * does a task that the managers may have ended, because their status lists no volumes. */
+static bool is_left(struct pass *p, const Skep__ReplicaVolume *v)
+{
+    if (v->slot == 0 && store_node(p->env->store, v->node_id) == NULL)
+        return true;
+    for (size_t i = 0; i < p->slot_count; i++) {
+        const struct slot *s = &p->slots[i];
+        const Skep__Task *t = slot_newest(s);
+
+        if (!anonymous_is_of_replica(v, t))
+            continue;
+        for (size_t k = 0; k < t->status->n_volumes; k++) {
+            if (strcmp(t->status->volumes[k]->value, v->name) == 0)
+                return false;
+        }
+        const Skep__Node *node = store_node(p->env->store, t->node_id);
+        return t == data_holder(p, s) && t->status->state <= SKEP__TASK_STATE__TASK_COMPLETE &&
+               !service_task_stale(p, t) && node != NULL && level_of_node(node) >= LEVEL_5;
+    }
+    return v->generation != p->service->spec->task->volume_generation;
+}
+
+/* The engine refuses to delete a volume while the container of an ended task mounts it. */
+static void remove_former_users(struct pass *p, const Skep__ReplicaVolume *v)
+{
+    for (const struct slot *s = p->slots; s < p->slots + p->slot_count; s++) {
+        for (size_t i = 0; i + 1 < s->task_count; i++) {
+            if (anonymous_is_mounted(s->tasks[i], v->name) && !task_wanted(s->tasks[i]) &&
+                pass_room(p))
+                pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_REMOVE);
+        }
+    }
+}
+
+/* Drops the records of volumes that were left, but not while a rollback may still need them. The
+ * volumes themselves stay. */
+static bool forget_left(struct pass *p, Skep__Service *service)
+{
+    const Skep__UpdateStatus *u = service->update_status;
+    size_t before = service->n_volumes, count = 0;
+
+    if (before == 0 || u == NULL || u->state != SKEP__UPDATE_STATUS__STATE__COMPLETED)
+        return false;
+    Skep__ReplicaVolume **kept = arena_array(&p->o->scratch, before, sizeof(Skep__ReplicaVolume *));
+    for (size_t i = 0; i < before; i++) {
+        if (is_left(p, service->volumes[i]))
+            remove_former_users(p, service->volumes[i]);
+        else
+            kept[count++] = service->volumes[i];
+    }
+    service->volumes = kept;
+    service->n_volumes = count;
+    return count != before;
+}
+
+bool inherit_record(struct pass *p)
+{
+    Skep__Service service = *p->service;
+    bool changed = false;
+
+    if (!applies(p))
+        return false;
+    slots_gather(p, service_per_node(p->service));
+    for (size_t i = 0; i < p->slot_count && pass_room(p); i++)
+        changed |= record_slot(p, &p->slots[i], &service);
+    if (!changed && !forget_left(p, &service))
+        return false;
+    store_tx_update(p->tx, &service.base, service.meta->version, 0);
+    p->changed = true;
+    return true;
+}
+
+/* ---- containers ---- */
+
+/* Returns a copy of the spec without what can change while a container stays. The agent writes the
+ * files of secrets and configs again, so their versions do not count. */
+static const ProtobufCMessage *container_part(struct arena *a, const Skep__TaskSpec *spec)
+{
+    Skep__TaskSpec *t = (Skep__TaskSpec *)message_clone_arena(a, &spec->base);
+    Skep__ContainerSpec *c = t->container;
+    char *none = arena_strdup(a, "");
+
+    t->force_update -= t->restart_count;
+    t->restart_count = 0;
+    t->placement = NULL;
+    c->registry_auth = none;
+    for (size_t i = 0; i < c->n_secrets; i++)
+        c->secrets[i]->secret_id = c->secrets[i]->secret_name = none;
+    for (size_t i = 0; i < c->n_configs; i++)
+        c->configs[i]->config_id = c->configs[i]->config_name = none;
+    return &t->base;
+}
+
+static bool container_fits(const struct pass *p, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__ServiceSpec *was = service_spec_of(p, t), *now = p->service->spec;
+
+    return t->spec_version == p->service->meta->spec_version ||
+           (compose_keeps_replicas(was) &&
+            message_equal(container_part(&a, was->task), container_part(&a, now->task)) &&
+            message_equal((const ProtobufCMessage *)was->endpoint,
+                          (const ProtobufCMessage *)now->endpoint));
+}
+
+bool inherit_restarts(const struct pass *p)
+{
+    uint64_t count = p->service->spec->task->restart_count;
+    struct store_iter it;
+
+    for (const Skep__Task *t = count > 0 ? store_service_tasks(p->env->store, p->service_id, &it)
+                                         : NULL;
+         t != NULL; t = store_iter_next(&it)) {
+        if (!task_dead(t) && service_spec_of(p, t)->task->restart_count != count &&
+            container_fits(p, t))
+            return true;
+    }
+    return false;
+}
+
+static bool has_container(const Skep__Task *t)
+{
+    return t != NULL && t->status->container != NULL &&
+           t->status->container->container_id[0] != '\0';
+}
+
+static const Skep__Task *container_holder(const struct slot *s)
+{
+    if (has_container(incumbent(s)))
+        return incumbent(s);
+    for (size_t i = s->task_count; i-- > 0;) {
+        if (has_container(s->tasks[i]))
+            return s->tasks[i];
+    }
+    return NULL;
+}
+
+static const char *network_container(const Skep__Task *t)
+{
+    return t->network_owner != NULL ? t->network_owner->container_id : "";
+}
+
+static void pass_container(struct pass *p, const struct slot *s, Skep__Task *t)
+{
+    const Skep__Task *from = container_holder(s);
+
+    /* A task that finds no other node during a reboot returns to its container. */
+    if (from == NULL || from->desired_state >= SKEP__TASK_STATE__TASK_REMOVE ||
+        (t->move != NULL && !node_is_shutting_down(store_node(p->env->store, from->node_id))) ||
+        strcmp(network_container(from), network_container(t)) != 0 || !container_fits(p, from) ||
+        has_other_volume(p, from))
+        return;
+    if (t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && settings_start_first(p) && !task_dead(from))
+        return; /* the two tasks run side by side */
+    t->former_container_id = from->status->container->container_id;
+    t->former_node_id = from->node_id;
+}
+
+/* Tells whether the spec has put other storage in v's place, or has made v a named volume. */
+static bool is_superseded(const Skep__ContainerSpec *c, const Skep__ReplicaVolume *v)
+{
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        const Skep__Mount *m = c->mounts[i];
+        bool anonymous = m->type == SKEP__MOUNT__TYPE__VOLUME && m->source[0] == '\0';
+
+        if (!anonymous && (strcmp(m->target, v->target) == 0 || strcmp(m->source, v->name) == 0))
+            return true;
+    }
+    return false;
+}
+
+void inherit_fit_task(struct pass *p, const struct slot *s, Skep__Task *t)
+{
+    if (!applies(p))
+        return;
+    pass_container(p, s, t);
+    t->keeps_volumes = true;
+    t->volumes = arena_array(&p->o->scratch, p->service->n_volumes + 1, sizeof(Skep__KeyValue *));
+    for (size_t i = 0; i < p->service->n_volumes; i++) {
+        const Skep__ReplicaVolume *v = p->service->volumes[i];
+        Skep__KeyValue mount = SKEP__KEY_VALUE__INIT;
+
+        if (!anonymous_is_of_replica(v, t) ||
+            v->generation != p->service->spec->task->volume_generation ||
+            is_superseded(p->service->spec->task->container, v))
+            continue;
+        mount.key = v->target;
+        mount.value = v->name;
+        t->volumes[t->n_volumes++] = arena_dup(&p->o->scratch, &mount, sizeof(mount));
+    }
+}

@@ -1,0 +1,193 @@
+/* Starts a version of a service only when its dependencies are ready. Once a task of that version
+ * was let through, the dependencies no longer matter to it: restarts, replacements and more
+ * replicas never wait, and nothing is stopped because a dependency fails.
+ *
+ * - At the first start, and in each run of a job, the tasks are created but held back, so that
+ * their images are pulled meanwhile. They are marked with awaits_dependencies.
+ * - In an update, the pass is frozen: it sees the version that runs as the current one. No task of
+ *   the new version exists that could take an old task's place, and an old task that crashes is
+ *   replaced by one of its own version. */
+#include <string.h>
+
+#include "common/awaited.h"
+#include "managerd/orchestrator/rules/rules.h"
+#include "managerd/store/spec.h"
+
+/* ---- which version was let through ---- */
+
+static bool let_through(const Skep__Task *t)
+{
+    Skep__TaskState state = t->status->state;
+
+    return !t->awaits_dependencies || t->running_at != 0 ||
+           (task_wanted(t) && t->desired_state >= SKEP__TASK_STATE__TASK_RUNNING) ||
+           (state >= SKEP__TASK_STATE__TASK_STARTING && state <= SKEP__TASK_STATE__TASK_COMPLETE) ||
+           state == SKEP__TASK_STATE__TASK_FAILED;
+}
+
+/* A service that is started after a stop waits as it did at its first start. */
+static bool counts(const struct pass *p, const Skep__Task *t)
+{
+    return t->desired_state < SKEP__TASK_STATE__TASK_REMOVE && !task_stopped_before_start(p, t) &&
+           t->job_iteration == p->service->job_iteration;
+}
+
+/* Tells whether a stands for the version that runs rather than b. */
+static bool outranks(const Skep__Task *a, const Skep__Task *b)
+{
+    if (b == NULL)
+        return true;
+    if (task_wanted(a) != task_wanted(b))
+        return task_wanted(a);
+    if (task_wanted(a) && (a->running_at != 0) != (b->running_at != 0))
+        return a->running_at != 0;
+    return a->spec_version > b->spec_version;
+}
+
+/* Tells whether the current spec was let through. If not, *ret_base is a task of the version that
+ * was, or NULL. */
+static bool is_released(struct pass *p, const Skep__Task **ret_base)
+{
+    const Skep__Task *base = NULL;
+
+    for (size_t i = 0; i < p->slot_count; i++) {
+        bool newest = true;
+
+        for (size_t k = p->slots[i].task_count; k-- > 0;) {
+            const Skep__Task *t = p->slots[i].tasks[k];
+
+            if (!counts(p, t) || !let_through(t))
+                continue;
+            if (t->spec_version == p->service->meta->spec_version ||
+                (task_wanted(t) && service_task_same_body(p, t)))
+                return true;
+            if ((newest || task_wanted(t)) && outranks(t, base) &&
+                store_task_revision(p->env->store, t) != NULL)
+                base = t;
+            newest = false;
+        }
+    }
+    *ret_base = base;
+    /* Another attempt after a failure waits like a new version. */
+    return base != NULL && service_task_same_body(p, base) &&
+           (!task_ended_itself(base) || base->status->state == SKEP__TASK_STATE__TASK_COMPLETE);
+}
+
+/* Discards the held-back tasks of a version that was replaced before it started. */
+static void discard_overtaken(struct pass *p)
+{
+    for (size_t i = 0; i < p->slot_count; i++) {
+        for (size_t k = 0; k < p->slots[i].task_count; k++) {
+            const Skep__Task *t = p->slots[i].tasks[k];
+
+            if (counts(p, t) && !let_through(t) && service_task_stale(p, t) && pass_room(p))
+                reaper_discard(p, t);
+        }
+    }
+}
+
+/* ---- waiting ---- */
+
+/* Sets the message of an update that is under way. awaited NULL: the update goes on. Returns true
+ * if that changed the service. */
+static bool tell_update(struct pass *p, const char *awaited)
+{
+    Skep__Service service = *p->service;
+
+    if (!service_is_updating(&service))
+        return false;
+    Skep__UpdateStatus status = *service.update_status;
+
+    if (awaited != NULL ? strcmp(status.message, awaited) == 0 : !awaited_is(status.message))
+        return false;
+    status.message = (char *)(awaited != NULL ? awaited : "update in progress");
+    service.update_status = &status;
+    store_tx_update(p->tx, &service.base, service.meta->version, 0);
+    p->changed = true;
+    return true;
+}
+
+/* Shows the rest of the pass the service with the tasks of base's version, and its current scale.
+ */
+static void freeze(struct pass *p, const Skep__Task *base)
+{
+    p->service = service_at_revision(p, store_task_revision(p->env->store, base));
+    p->diff_count = 0;
+    p->frozen = true;
+}
+
+static bool is_rolling_back(const Skep__Service *service)
+{
+    return service->update_status != NULL &&
+           service->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+}
+
+/* A service whose dependencies were just removed may still have tasks that waited for them. */
+static bool has_order(const struct pass *p)
+{
+    const Skep__ServiceSpec *spec = p->service->spec;
+    struct store_iter it;
+
+    if (spec->n_depends_on > 0 || spec->task->network_of[0] != '\0')
+        return true;
+    const Skep__Task *first = store_service_tasks(p->env->store, p->service_id, &it);
+
+    return first != NULL && !let_through(first);
+}
+
+bool order_begin(struct pass *p)
+{
+    const Skep__Task *base = NULL;
+    const char *awaited = NULL;
+
+    if (!has_order(p))
+        return true;
+    slots_gather(p, service_per_node(p->service));
+    discard_overtaken(p);
+    if (p->changed || p->full)
+        return false;
+    /* A rollback returns to what has worked, often because a dependency is broken. */
+    if (!is_released(p, &base) && (base == NULL || !is_rolling_back(p->service)))
+        awaited = dependency_awaited(p);
+    if (tell_update(p, base != NULL ? awaited : NULL))
+        return false;
+    if (awaited != NULL && base != NULL)
+        freeze(p, base);
+    else
+        p->awaited = awaited;
+    if (p->service->spec->task->network_of[0] != '\0')
+        (void)pass_watch(p, p->service->spec->task->network_of);
+    return true;
+}
+
+void order_fit_task(struct pass *p, Skep__Task *t)
+{
+    if (p->awaited != NULL) {
+        t->awaits_dependencies = true;
+        t->desired_state = SKEP__TASK_STATE__TASK_READY;
+    }
+    shared_network_fit_task(p, t);
+}
+
+void order_end(struct pass *p)
+{
+    for (size_t i = 0; p->awaited != NULL && i < p->slot_count; i++) {
+        for (size_t k = 0; k < p->slots[i].task_count; k++) {
+            const Skep__Task *t = p->slots[i].tasks[k];
+            Skep__TaskStatus status = *t->status;
+            Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
+
+            /* Until a task is prepared, its status belongs to the scheduler and the agent. */
+            bool idle = task_wanted(t) &&
+                        (task_is_placeholder(t) || status.state == SKEP__TASK_STATE__TASK_READY);
+
+            if (!idle || strcmp(status.error, p->awaited) == 0 || !pass_room(p))
+                continue;
+            status.error = (char *)p->awaited;
+            d.task_id = t->id;
+            d.status = &status;
+            store_tx_task(p->tx, &d);
+            p->changed = true;
+        }
+    }
+}
