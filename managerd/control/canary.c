@@ -9,7 +9,7 @@ bool canary_begins(const Skep__Service *old, const Skep__Service *service)
 
     if (to->update == NULL || to->update->canary == 0 || service->previous_spec == NULL)
         return false;
-    /* Scaling, or sending the same spec again, neither promotes nor asks for a second promotion. */
+    /* Sending the same spec again neither promotes nor asks for a second promotion. */
     return (old->update_status != NULL && old->update_status->canary_pending) ||
            !message_equal((const ProtobufCMessage *)from->task,
                           (const ProtobufCMessage *)to->task) ||
@@ -42,7 +42,8 @@ static int check_canaries(const struct store *s, const Skep__Service *service, s
     }
     return any ? 0
                : err_set(e, ERR_PRECONDITION,
-                         "no canary of service %s is running; roll the service back, or promote "
+                         "no canary of service %s is running; roll the service back, update it "
+                         "again, or promote "
                          "it with --force",
                          name);
 }

@@ -10,6 +10,7 @@
 #include "common/message.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/file_versions.h"
+#include "managerd/store/release.h"
 #include "managerd/store/spec.h"
 
 /* The updates of all services are one Raft entry, which has at most 4000 KiB. */
@@ -162,6 +163,32 @@ static const ProtobufCMessage *find_running(const struct store *s, const char *s
     return NULL;
 }
 
+/* Tells whether any update of the service would fail: a task finds no node, or none stays up. */
+static bool is_failing(const struct core_env *env, const Skep__Service *v)
+{
+    int64_t monitor = v->spec->update != NULL ? v->spec->update->monitor : 0;
+    bool fails = false, works = false;
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(env->store, v->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        Skep__TaskState state = t->status->state;
+        bool wanted = t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN;
+        bool just_restarted = t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED &&
+                              env->wall_ns - t->running_at <= monitor;
+
+        if (wanted && state == SKEP__TASK_STATE__TASK_PENDING && t->status->error[0] != '\0')
+            return true;
+        fails |= state == SKEP__TASK_STATE__TASK_FAILED ||
+                 state == SKEP__TASK_STATE__TASK_REJECTED ||
+                 (wanted && (t->status->unready || t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED));
+        works |= wanted && task_serves(t) && !just_restarted;
+        works |= state == SKEP__TASK_STATE__TASK_COMPLETE &&
+                 (service_spec_may_exit(v->spec) || service_spec_is_job(v->spec));
+    }
+    return fails && !works;
+}
+
 /* Returns the rollout that `file` begins, or NULL if no service has to change. */
 static Skep__FileRollout *new_rollout(const struct control_env *env, char *stack,
                                       const ProtobufCMessage *current, const ProtobufCMessage *file)
@@ -184,6 +211,14 @@ static Skep__FileRollout *new_rollout(const struct control_env *env, char *stack
     r->since_version = store_version(s);
     r->started_at = env->core->wall_ns;
     r->stack = stack;
+    r->failing_ids =
+        arena_array(env->arena, store_count(s, SKEP__KIND__KIND_SERVICE), sizeof(char *));
+    /* A deployment is meant to repair its own services, so their failures always count. */
+    for (; v != NULL; v = next_service(s, v)) {
+        if (file_lagging_id(v->spec, file) != NULL &&
+            !file_stack_has(stack, v->spec->annotations) && is_failing(env->core, v))
+            r->failing_ids[r->n_failing_ids++] = v->id;
+    }
     return r;
 }
 
@@ -206,7 +241,8 @@ static int move_services(const struct control_env *env, const char *stack,
     for (const Skep__Service *v = next_service(s, NULL); v != NULL; v = next_service(s, v)) {
         if (file_lagging_id(v->spec, file) == NULL || file_stack_has(stack, v->spec->annotations))
             continue;
-        if (file_update_is_held(env->arena, v, file))
+        /* The new version would bring that update to the remaining tasks. */
+        if (release_is_held(v) && file_update_has_more(env->arena, v, file))
             return refuse_held(v, file, e);
         bytes += ACTION_BYTES +
                  control_service_follow(

@@ -6,6 +6,7 @@
 #include "common/hash.h"
 #include "common/map.h"
 #include "managerd/control/validate_internal.h"
+#include "managerd/store/release.h"
 #include "managerd/store/spec.h"
 
 /* Returns the name of the nth service that spec waits for, or NULL after the last. */
@@ -159,6 +160,31 @@ static bool has_successor(const struct store *s, const Skep__Task *t)
          o != NULL && (per_node || o->slot == t->slot); o = store_iter_next(&it)) {
         if (strcmp(o->service_id, t->service_id) == 0 && o->attempt > t->attempt)
             return true;
+    }
+    return false;
+}
+
+static bool is_waiting(const struct store *s, const Skep__Service *service)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->awaits_dependencies && t->desired_state <= SKEP__TASK_STATE__TASK_READY)
+            return true;
+    }
+    return service_is_updating(service);
+}
+
+bool order_is_stranded(const struct store *s, const Skep__Service *service)
+{
+    const char *name;
+
+    for (size_t i = 0; (name = awaited_name(service->spec, i)) != NULL; i++) {
+        const Skep__Service *dependency = find_service(s, name);
+
+        if (dependency != NULL && release_lost_dependency(service, dependency))
+            return is_waiting(s, service);
     }
     return false;
 }

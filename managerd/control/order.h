@@ -16,4 +16,8 @@ void order_warn(const struct control_env *env, const Skep__ServiceSpec *spec,
  * tries again even if it changes nothing, because the cause may have been in another service. */
 bool order_has_failed(const struct store *s, const Skep__Service *service);
 
+/* Tells whether the service's release waits for a dependency that was rolled back since. Only
+ * sending the release again ends that wait. */
+bool order_is_stranded(const struct store *s, const Skep__Service *service);
+
 #endif

@@ -7,6 +7,7 @@
 #include "managerd/control/file_versions.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/file_versions.h"
+#include "managerd/store/release.h"
 
 enum { SERVICES_NAMED_MAX = 8 };
 
@@ -219,6 +220,48 @@ static bool service_uses(const struct store *s, const Skep__Service *service,
             spec_uses(s, service->previous_spec, file));
 }
 
+/* Tells whether slots that an update has not moved would get their next task with this file. */
+static bool slots_need(const struct store *s, const Skep__Service *service,
+                       const ProtobufCMessage *file)
+{
+    const Skep__Revision *r = release_proven(s, service);
+    struct store_iter it;
+
+    if (!release_is_pending(service))
+        return false;
+    if (r != NULL && release_is_held(service) && spec_uses(s, r->spec, file))
+        return true;
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        r = store_task_revision(s, t);
+        if (t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN && r != NULL &&
+            spec_uses(s, r->spec, file))
+            return true;
+    }
+    return false;
+}
+
+static int refuse_needed(const struct store *s, const ProtobufCMessage *file, struct err *e)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Service *service = (const Skep__Service *)o;
+        const char *advice = "wait until that has completed";
+
+        if (!slots_need(s, service, file))
+            continue;
+        if (service->update_status->awaits_promotion)
+            advice = "first run ctl service promote";
+        else if (release_is_paused(service))
+            advice = "that has failed, so first correct or remove the service";
+        return err_set(
+            e, ERR_PRECONDITION,
+            "%s '%s' is in use by the replicas of service %s that its update has not reached; %s",
+            object_kind_str(object_kind(file)), object_name(file), object_name(o), advice);
+    }
+    return 0;
+}
+
 static int refuse_used(const struct control_env *env, const ProtobufCMessage *file, struct err *e)
 {
     const struct store *s = env->core->store;
@@ -233,7 +276,7 @@ static int refuse_used(const struct control_env *env, const ProtobufCMessage *fi
                 arena_printf(env->arena, "%s%s%s", names, count > 1 ? ", " : "", object_name(o));
     }
     if (count == 0)
-        return 0;
+        return refuse_needed(s, file, e);
     const char *more = count > SERVICES_NAMED_MAX ? " …" : "";
     int plain = (int)strcspn(name, "@");
 

@@ -13,6 +13,7 @@
 #include "managerd/store/anonymous.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/constraint.h"
+#include "managerd/store/release.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -204,11 +205,15 @@ static Skep__UpdateStatus__State update_state(const Skep__Service *service)
 /* Tells whether the service's spec is unproven: an update to it is under way or has failed. */
 static bool is_on_trial(const struct control_env *env, const Skep__Service *service)
 {
-    Skep__UpdateStatus__State state = update_state(service);
+    const struct store *s = env->core->store;
 
-    return (state == SKEP__UPDATE_STATUS__STATE__UPDATING ||
-            state == SKEP__UPDATE_STATUS__STATE__PAUSED) &&
-           service_update_brought_spec(env->core->store, service);
+    if (!release_is_pending(service) || !service_update_brought_spec(s, service))
+        return false;
+    if (update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED)
+        return true;
+    /* A rollback, too, can lead from a spec that worked to one that does not. */
+    return release_has_completed(s, service, service->previous_spec) &&
+           (release_is_paused(service) || !release_has_completed(s, service, service->spec));
 }
 
 /* Restores the previous spec after validating it again: the objects and ports that it names may be
@@ -263,10 +268,20 @@ static bool differs_in_scale_only(const Skep__ServiceSpec *old, const Skep__Serv
 {
     Skep__ServiceSpec as_old = *new;
 
-    if (old->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
+    if (old->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+        old->replicated->replicas == new->replicated->replicas)
         return false;
     as_old.replicated = old->replicated;
     return specs_equal(old, &as_old);
+}
+
+/* Tells whether a rollback would undo a release. If not, it undoes the last scaling, and so does
+ * not return to a release that was rolled back. */
+static bool can_undo_release(const Skep__Service *service)
+{
+    return !release_is_pending(service) &&
+           update_state(service) != SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED &&
+           !differs_in_scale_only(service->previous_spec, service->spec);
 }
 
 /* Sets the spec that a rollback returns to: the last one that worked. DEVIATION: SwarmKit takes the
@@ -274,10 +289,13 @@ static bool differs_in_scale_only(const Skep__ServiceSpec *old, const Skep__Serv
 static void keep_previous(const struct control_env *env, const Skep__Service *old,
                           Skep__Service *service)
 {
-    if (old->previous_spec == NULL || !is_on_trial(env, old)) {
+    bool scales = differs_in_scale_only(old->spec, service->spec);
+
+    if (old->previous_spec == NULL ||
+        !(is_on_trial(env, old) || (scales && can_undo_release(old)))) {
         service->previous_spec = old->spec;
         service->previous_spec_version = old->meta->spec_version;
-    } else if (differs_in_scale_only(old->spec, service->spec)) {
+    } else if (scales) {
         service->previous_spec = ARENA_NEW(env->arena, Skep__ServiceSpec);
         *service->previous_spec = *old->previous_spec;
         service->previous_spec->replicated = service->spec->replicated;
@@ -359,9 +377,7 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
 /* Tells whether spec is already in effect. Submitting the same spec restarts a paused update. */
 static bool is_in_place(const Skep__Service *old, const Skep__ServiceSpec *spec)
 {
-    return update_state(old) != SKEP__UPDATE_STATUS__STATE__PAUSED &&
-           update_state(old) != SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED &&
-           specs_equal(old->spec, spec) &&
+    return !release_is_paused(old) && specs_equal(old->spec, spec) &&
            /* Earlier releases did not record this; deploying their jobs again must not run them. */
            (old->spec->fixed_restart_delay == spec->fixed_restart_delay ||
             service_spec_is_job(spec));
@@ -373,16 +389,62 @@ static bool is_in_place(const Skep__Service *old, const Skep__ServiceSpec *spec)
 static bool begins_update(const Skep__Service *old, const Skep__ServiceSpec *to)
 {
     const Skep__ServiceSpec *from = old->spec;
-    Skep__UpdateStatus__State state = update_state(old);
 
-    if (state != SKEP__UPDATE_STATUS__STATE__NONE &&
-        state != SKEP__UPDATE_STATUS__STATE__COMPLETED &&
-        state != SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED)
+    if (release_is_pending(old))
         return true;
     return !message_equal((const ProtobufCMessage *)from->task,
                           (const ProtobufCMessage *)to->task) ||
            !message_equal((const ProtobufCMessage *)from->endpoint,
                           (const ProtobufCMessage *)to->endpoint);
+}
+
+/* Scaling, a restart and a new version of a secret are no release, so they end no wait. */
+static void keep_release(const struct store *s, const Skep__Service *old, Skep__Service *service)
+{
+    service->deployed_version = order_is_stranded(s, old) ? release_deployed_version(old) : 0;
+}
+
+/* Fills in the status and the marks of a service whose new spec an operator has sent. */
+static void begin_release(const struct control_env *env, const Skep__ServiceUpdateRequest *req,
+                          const Skep__Service *old, Skep__Service *service)
+{
+    const struct store *s = env->core->store;
+    Skep__UpdateStatus *status = service->update_status;
+    bool scales = differs_in_scale_only(old->spec, service->spec);
+    bool restarts = req->restart && !req->only_changes;
+
+    /* DEVIATION: in SwarmKit, scaling resumes a paused update. */
+    if (scales && release_is_pending(old)) {
+        *status = *old->update_status;
+        status->started_at = MIN(status->started_at, env->core->wall_ns);
+        service->deployed_version = release_deployed_version(old);
+        return;
+    }
+    status->state = SKEP__UPDATE_STATUS__STATE__UPDATING;
+    status->message = (char *)"update in progress";
+    /* A restart brings no new version, so it neither needs a promotion nor is one. */
+    if (!restarts || (old->update_status != NULL && old->update_status->canary_pending))
+        status->canary_pending = canary_begins(old, service);
+    service->deployed_version = 0;
+    if (scales || restarts)
+        keep_release(s, old, service);
+    else if (!release_same_tasks(old->spec, service->spec))
+        service->rolled_back_version = 0;
+}
+
+static void begin_rollback(const struct control_env *env, const Skep__Service *old,
+                           Skep__Service *service)
+{
+    const struct store *s = env->core->store;
+
+    service->update_status->state = SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+    service->update_status->message = (char *)"manually requested rollback";
+    keep_volume_generation(env, old, service);
+    release_note_rollback(s, old, service);
+    /* A release that never completed counts as older than every rollback of its dependencies. */
+    if (env->rollback == NULL && service->spec->n_depends_on > 0 &&
+        !release_has_completed(s, old, service->spec))
+        service->deployed_version = 1;
 }
 
 int control_service_update(const struct control_env *env, const ProtobufCMessage *request,
@@ -405,31 +467,25 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
                        old->spec->annotations->name);
     status.started_at = env->core->wall_ns;
     service.update_status = &status;
-    if (req->rollback) {
-        rc = req->to_revision != 0 || env->rollback != NULL
-                 ? restore(env, req->to_revision, old, &service, e)
-                 : rollback(env, old, &service, e);
-        status.state = SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
-        status.message = (char *)"manually requested rollback";
-    } else {
+    if (!req->rollback)
         rc = update(env, req, old, &service, e);
-        status.state = SKEP__UPDATE_STATUS__STATE__UPDATING;
-        status.message = (char *)"update in progress";
-        /* A restart brings no new version, so it neither needs a promotion nor is one. */
-        bool only_restarts = req->restart && !req->only_changes &&
-                             (old->update_status == NULL || !old->update_status->canary_pending);
-        status.canary_pending = rc == 0 && !only_restarts && canary_begins(old, &service);
-    }
+    else if (req->to_revision != 0 || env->rollback != NULL)
+        rc = restore(env, req->to_revision, old, &service, e);
+    else
+        rc = rollback(env, old, &service, e);
     if (rc < 0)
         return rc;
     if (req->rollback)
-        keep_volume_generation(env, old, &service);
+        begin_rollback(env, old, &service);
+    else
+        begin_release(env, req, old, &service);
     bool retries = order_has_failed(env->core->store, old);
 
     if (!req->rollback && !retries && !begins_update(old, service.spec))
         service.update_status = NULL;
     subject->id = id_from_str(old->id);
-    if (req->only_changes && !retries && is_in_place(old, service.spec))
+    if (req->only_changes && !retries && is_in_place(old, service.spec) &&
+        (req->rollback || !order_is_stranded(env->core->store, old)))
         return 0;
     warn_of_preferences(env, service.spec, subject);
     warn_of_start_first(env, &service, subject);
@@ -457,6 +513,7 @@ size_t control_service_follow(const struct control_env *env, const Skep__Service
     service.spec = spec;
     service.update_status = service_spec_is_job(spec) ? NULL : &status;
     service.job_iteration += file_job_runs_again(env->core->store, old);
+    keep_release(env->core->store, old, &service);
     keep_previous(env, old, &service);
     keep_replaced(old, &service);
     status.canary_pending = canary_begins(old, &service);

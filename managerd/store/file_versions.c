@@ -110,16 +110,16 @@ Skep__ServiceSpec *file_spec_moved(struct arena *a, const Skep__ServiceSpec *spe
     return copy;
 }
 
-bool file_update_is_held(struct arena *a, const Skep__Service *service,
-                         const ProtobufCMessage *file)
+bool file_update_has_more(struct arena *a, const Skep__Service *service,
+                          const ProtobufCMessage *file)
 {
     const Skep__UpdateStatus *u = service->update_status;
 
     if (u == NULL || service->previous_spec == NULL ||
         service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
         return false;
-    return (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED || u->awaits_promotion ||
-            (u->canary_pending && service_is_updating(service))) &&
+    return (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
+            u->state == SKEP__UPDATE_STATUS__STATE__UPDATING) &&
            !message_equal(
                (const ProtobufCMessage *)file_spec_moved(a, service->spec, file, "")->task,
                (const ProtobufCMessage *)file_spec_moved(a, service->previous_spec, file, "")

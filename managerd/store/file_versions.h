@@ -34,10 +34,9 @@ bool file_job_runs_again(const struct store *s, const Skep__Service *service);
 /* Returns a copy of the spec whose references that follow file's name hold the given id. */
 Skep__ServiceSpec *file_spec_moved(struct arena *a, const Skep__ServiceSpec *spec,
                                    const ProtobufCMessage *file, const char *id);
-/* Tells whether the service has an update of more than this file that is paused or needs a
- * promotion. A change of the version must not bring that update to the remaining tasks. */
-bool file_update_is_held(struct arena *a, const Skep__Service *service,
-                         const ProtobufCMessage *file);
+/* Tells whether the service has an unfinished update that changes more than this file. */
+bool file_update_has_more(struct arena *a, const Skep__Service *service,
+                          const ProtobufCMessage *file);
 
 bool kind_is_file(Skep__Kind kind);
 /* Never returns NULL: a file that was never updated is version 1. */

@@ -4,6 +4,7 @@
 
 #include "managerd/orchestrator/base/state.h"
 #include "managerd/store/matcher.h"
+#include "managerd/store/release.h"
 #include "managerd/store/writer.h"
 
 /* ---- queue.c ---- */
@@ -124,6 +125,8 @@ bool service_per_node(const Skep__Service *service);
 bool service_task_same_body(struct pass *p, const Skep__Task *t);
 /* Tells whether t's spec differs from the service's current one (swarmkit IsTaskDirty). */
 bool service_task_stale(struct pass *p, const Skep__Task *t);
+/* Tells whether t was made for the current spec, or in the same update before it was scaled. */
+bool service_task_in_update(struct pass *p, const Skep__Task *t);
 /* Returns the spec of t's revision. */
 const Skep__ServiceSpec *service_spec_of(const struct pass *p, const Skep__Task *t);
 /* Returns a copy of the service, for this pass, whose tasks are those of an earlier revision. */
@@ -147,5 +150,7 @@ bool settings_hold_back(const struct pass *p);
 bool settings_write_volume(const Skep__ServiceSpec *spec);
 /* Tells whether two tasks of one slot of this service may run at the same time. */
 bool settings_allow_overlap(const struct pass *p);
+/* Tells whether scaling down removes the highest slots, whatever they run. */
+bool settings_keep_low_slots(const struct pass *p);
 
 #endif

@@ -61,24 +61,6 @@ bool service_per_node(const Skep__Service *service)
 
 /* ---- differences ---- */
 
-static bool body_equal(const Skep__TaskSpec *a, const Skep__TaskSpec *b)
-{
-    Skep__TaskSpec x = *a, y = *b;
-    Skep__ContainerSpec xc = SKEP__CONTAINER_SPEC__INIT, yc = SKEP__CONTAINER_SPEC__INIT;
-
-    if (a->container != NULL) {
-        xc = *a->container;
-        x.container = &xc;
-    }
-    if (b->container != NULL) {
-        yc = *b->container;
-        y.container = &yc;
-    }
-    x.placement = y.placement = NULL;
-    xc.registry_auth = yc.registry_auth = (char *)"";
-    return message_equal(&x.base, &y.base);
-}
-
 static const char *registry_auth(const Skep__TaskSpec *t)
 {
     return t->container != NULL ? t->container->registry_auth : "";
@@ -93,9 +75,7 @@ static struct spec_diff compare(const struct pass *p, uint64_t version)
     if (r == NULL || r->spec->task == NULL || now->task == NULL)
         return d;
     const Skep__TaskSpec *was = r->spec->task;
-    d.body_equal =
-        body_equal(was, now->task) && message_equal((const ProtobufCMessage *)r->spec->endpoint,
-                                                    (const ProtobufCMessage *)now->endpoint);
+    d.body_equal = release_same_tasks(r->spec, now);
     d.auth_equal = strcmp(registry_auth(was), registry_auth(now->task)) == 0;
     d.placement_equal = message_equal((const ProtobufCMessage *)was->placement,
                                       (const ProtobufCMessage *)now->task->placement);
@@ -122,6 +102,16 @@ bool service_task_same_body(struct pass *p, const Skep__Task *t)
 {
     return t->spec_version == p->service->meta->spec_version ||
            diff_of(p, t->spec_version)->body_equal;
+}
+
+bool service_task_in_update(struct pass *p, const Skep__Task *t)
+{
+    const Skep__UpdateStatus *u = p->service->update_status;
+
+    if (t->spec_version == p->service->meta->spec_version)
+        return true;
+    return u != NULL && t->spec_version >= release_deployed_version(p->service) &&
+           t->meta->created_at >= u->started_at && service_task_same_body(p, t);
 }
 
 bool service_task_stale(struct pass *p, const Skep__Task *t)

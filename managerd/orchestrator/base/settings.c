@@ -1,9 +1,11 @@
 /* Tells how a service's settings let one of its tasks take over from another. */
 #include <string.h>
 
+#include "common/compose_rules.h"
 #include "managerd/orchestrator/base/base.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
+#include "managerd/store/volume_use.h"
 
 const Skep__UpdateConfig *settings_of_update(const struct pass *p)
 {
@@ -96,6 +98,13 @@ static bool writes_alone(const Skep__ServiceSpec *spec)
             return true;
     }
     return false;
+}
+
+/* The lowest numbers have had their data for longest, and Compose keeps them too. */
+bool settings_keep_low_slots(const struct pass *p)
+{
+    return !service_per_node(p->service) &&
+           (compose_rules_apply(p->service->spec) || volume_keeps_slots(p->env->store, p->service));
 }
 
 bool settings_allow_overlap(const struct pass *p)

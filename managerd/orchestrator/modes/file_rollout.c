@@ -52,21 +52,40 @@ static bool blocks_rollout(const struct watch *w, const Skep__Service *job)
     return false;
 }
 
+static bool failed_before(const struct watch *w, const Skep__Service *s)
+{
+    for (size_t i = 0; i < w->rollout.n_failing_ids; i++) {
+        if (strcmp(w->rollout.failing_ids[i], s->id) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* An operator who rolls back canaries has judged the version, as a failed update would have. */
+static bool rejected_canaries(const struct watch *w, const Skep__Service *s)
+{
+    return s->update_status != NULL &&
+           s->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED &&
+           file_is_followed(s->previous_spec, object_id(w->file)) &&
+           s->previous_spec->update != NULL && s->previous_spec->update->canary > 0;
+}
+
 static bool has_failed(const struct watch *w, const Skep__Service *s)
 {
     const char *id = object_id(w->file);
 
+    if (failed_before(w, s))
+        return false;
     if (!file_is_followed(s->spec, id))
-        return file_lagging_id(s->spec, w->file) != NULL && service_rolled_back(s) &&
+        return file_lagging_id(s->spec, w->file) != NULL &&
+               (service_rolled_back(s) || rejected_canaries(w, s)) &&
                s->meta->spec_version > w->rollout.since_version;
     if (service_spec_is_job(s->spec)) /* a deployment reports the failure of its own jobs */
         return !file_stack_has(w->rollout.stack, s->spec->annotations) &&
                !file_is_followed(s->previous_spec, id) && blocks_rollout(w, s);
     /* If the previous spec has the version too, the update that failed was a later one. */
-    return s->update_status != NULL && !s->update_status->awaits_promotion &&
-           !file_is_followed(s->previous_spec, id) &&
-           (s->update_status->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
-            s->update_status->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED);
+    return release_is_paused(s) && !s->update_status->awaits_promotion &&
+           !file_is_followed(s->previous_spec, id);
 }
 
 static bool awaits_deploy(const struct watch *w, const Skep__Service *s)
@@ -103,17 +122,51 @@ static uint64_t judge(struct watch *w)
 
 /* ---- going back ---- */
 
-/* A deployment may have changed the image along with the file, and a new image need not work with
- * the old file. Its services therefore return to their whole previous spec, unless that needs ports
- * or objects that may no longer be theirs. */
-static bool returns_whole(const struct watch *w, const Skep__Service *s)
+static bool has_port(Skep__PortConfig *const *ports, size_t count, const Skep__PortConfig *port)
 {
-    return file_stack_has(w->rollout.stack, s->spec->annotations) &&
-           !service_spec_is_job(s->spec) &&
-           file_is_followed(s->previous_spec, w->rollout.previous_id) &&
-           message_equal((const ProtobufCMessage *)s->spec->endpoint,
-                         (const ProtobufCMessage *)s->previous_spec->endpoint) &&
-           update_may_return(w->env->store, s->previous_spec);
+    for (size_t i = 0; i < count && port->published_port != 0; i++) {
+        if (ports[i]->published_port == port->published_port &&
+            ports[i]->protocol == port->protocol &&
+            (ports[i]->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_INGRESS ||
+             port->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_INGRESS))
+            return true;
+    }
+    return false;
+}
+
+/* Tells whether another service has taken a port of the previous spec. */
+static bool has_lost_port(const struct watch *w, const Skep__Service *s)
+{
+    const Skep__EndpointSpec *was = s->previous_spec->endpoint;
+
+    if (was == NULL || message_equal(&was->base, (const ProtobufCMessage *)s->spec->endpoint))
+        return false;
+    for (const Skep__Service *o = next_service(w, NULL); o != NULL; o = next_service(w, o)) {
+        const Skep__EndpointSpec *asked = o->spec->endpoint;
+
+        for (size_t i = 0; o != s && i < was->n_ports; i++) {
+            if ((asked != NULL && has_port(asked->ports, asked->n_ports, was->ports[i])) ||
+                (o->endpoint != NULL &&
+                 has_port(o->endpoint->ports, o->endpoint->n_ports, was->ports[i])))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A deployment may have changed the image along with the file, and a new image need not work with
+ * the old file. Returns the spec that its service ran before, or NULL if only the file can return.
+ */
+static Skep__ServiceSpec *spec_before_deploy(const struct watch *w, const Skep__Service *s)
+{
+    if (!file_stack_has(w->rollout.stack, s->spec->annotations) || service_spec_is_job(s->spec) ||
+        file_is_followed(s->previous_spec, object_id(w->file)) ||
+        !release_can_run(w->env->store, s->previous_spec))
+        return NULL;
+    Skep__ServiceSpec *spec = arena_dup(w->arena, s->previous_spec, sizeof(*spec));
+    if (has_lost_port(w, s))
+        spec->endpoint = s->spec->endpoint;
+    return spec;
 }
 
 static void move_back(const struct watch *w, const Skep__Service *old)
@@ -126,13 +179,17 @@ static void move_back(const struct watch *w, const Skep__Service *old)
     status.message = arena_printf(w->arena, "update rolled back because of %s %s: %s",
                                   object_kind_str(object_kind(w->file)), object_name(w->file),
                                   w->rollout.failure);
-    service.spec = returns_whole(w, old)
-                       ? old->previous_spec
-                       : file_spec_moved(w->arena, old->spec, w->file, w->rollout.previous_id);
     service.replaced_spec = NULL;
-    if (!file_stack_has(w->rollout.stack, old->spec->annotations)) {
+    if (!file_stack_has(w->rollout.stack, old->spec->annotations))
         service.job_iteration += file_job_runs_again(w->env->store, old);
-        if (file_update_is_held(w->arena, old, w->file)) { /* the operator decides about it */
+    service.spec = spec_before_deploy(w, old);
+    if (service.spec != NULL) {
+        release_note_rollback(w->env->store, old, &service);
+    } else {
+        service.spec = file_spec_moved(w->arena, old->spec, w->file, w->rollout.previous_id);
+        service.deployed_version = release_deployed_version(old);
+        /* An update of more than the file stays on trial, and keeps its way back. */
+        if (file_update_has_more(w->arena, old, w->file)) {
             store_tx_update(w->tx, &service.base, old->meta->version, 0);
             return;
         }

@@ -27,9 +27,6 @@ struct progress slot_progress(struct pass *p, const struct rollout *r, const str
 
 /* ---- update.c ---- */
 
-/* Tells whether the secrets, configs and networks of an earlier spec still exist; false for NULL.
- */
-bool update_may_return(const struct store *s, const Skep__ServiceSpec *spec);
 /* Counts the failures of a running update, before anything is restarted: pauses it, or rolls back
  * and returns true. The spec is another one then, and the rest is for the next pass. */
 bool update_judge(struct pass *p, struct slot **slots, size_t n);

@@ -58,35 +58,31 @@ static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *
            (status == NULL || pass_waited(p, status->started_at, wait));
 }
 
-static bool of_version(const struct pass *p, const Skep__Task *t)
-{
-    return t->spec_version == p->service->meta->spec_version;
-}
-
 /* Returns the newest task of the current version that the update made. */
-static const Skep__Task *updated_task(const struct pass *p, const struct slot *s)
+static const Skep__Task *updated_task(struct pass *p, const struct slot *s)
 {
     for (size_t i = s->task_count; i-- > 0;) {
-        if (s->tasks[i]->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && of_version(p, s->tasks[i]))
+        if (s->tasks[i]->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED &&
+            service_task_in_update(p, s->tasks[i]))
             return s->tasks[i];
     }
     return NULL;
 }
 
-static bool has_version(const struct pass *p, const struct slot *s)
+static bool has_version(struct pass *p, const struct slot *s)
 {
     for (size_t i = 0; i < s->task_count; i++) {
-        if (of_version(p, s->tasks[i]))
+        if (service_task_in_update(p, s->tasks[i]))
             return true;
     }
     return false;
 }
 
 /* Tells whether a task of this version has ended in s after the monitor period. */
-static bool has_stood(const struct pass *p, const struct rollout *r, const struct slot *s)
+static bool has_stood(struct pass *p, const struct rollout *r, const struct slot *s)
 {
     for (size_t i = 0; i < s->task_count; i++) {
-        if (of_version(p, s->tasks[i]) && ended_late(r, s->tasks[i]))
+        if (service_task_in_update(p, s->tasks[i]) && ended_late(r, s->tasks[i]))
             return true;
     }
     return false;
@@ -102,7 +98,7 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
         bool done = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
                     service_spec_may_exit(p->service->spec);
 
-        if (of_version(p, t) && !done && ended_early(r, t) &&
+        if (service_task_in_update(p, t) && !done && ended_early(r, t) &&
             (r->whole || (updated != NULL && t->attempt >= updated->attempt)))
             failure = t;
     }

@@ -334,7 +334,6 @@ static void take_turn(struct work *w)
 static void advance(struct work *w)
 {
     struct pass *p = w->p;
-    const Skep__UpdateStatus *u = p->service->update_status;
 
     if (w->status.failure[0] != '\0') {
         if (w->status.n_moving == 0)
@@ -347,8 +346,7 @@ static void advance(struct work *w)
             (char *)(is_drained(w) ? "waiting for a drain" : "waiting for its update");
         return;
     }
-    if (u != NULL && (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
-                      u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED)) {
+    if (release_is_paused(p->service)) {
         end(w, STATE(COMPLETED), "its tasks stay while its update is paused");
         return;
     }

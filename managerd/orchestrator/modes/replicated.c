@@ -5,12 +5,11 @@
 
 #include "common/compose_rules.h"
 #include "managerd/orchestrator/modes/modes.h"
-#include "managerd/store/volume_use.h"
 
 /* Scaling down: how much a slot is wanted less than others. */
 struct rank {
     struct slot *slot;
-    bool idle;
+    bool idle, on_trial;
     uint64_t nth; /* the nth task of this service on its node; UINT64_MAX: on no single node */
     const char *node_id;
 };
@@ -36,6 +35,8 @@ static int by_nth(const void *a, const void *b)
 {
     const struct rank *x = a, *y = b;
 
+    if (x->on_trial != y->on_trial)
+        return x->on_trial ? 1 : -1;
     if (x->nth != y->nth)
         return x->nth < y->nth ? -1 : 1;
     return by_running(a, b);
@@ -56,8 +57,8 @@ static const char *only_node(const struct slot *s)
     return node;
 }
 
-/* Sorts slots so that those to keep come first: by even spread over the nodes, then running before
- * idle, then by lowest number. O(n log n). */
+/* Sorts slots so that those to keep come first: proven ones, then by even spread over the nodes,
+ * then running before idle, then by lowest number. O(n log n). */
 static void rank(struct rank *ranks, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -89,9 +90,8 @@ static size_t scale_down(struct pass *p, struct slot **live, size_t count, size_
     struct rank *ranks = arena_array(&p->o->scratch, count, sizeof(*ranks));
 
     for (size_t i = 0; i < count; i++)
-        ranks[i].slot = live[i];
-    /* The lowest numbers have had their data for longest, and Compose keeps them too. */
-    if (!compose_rules_apply(p->service->spec) && !volume_keeps_slots(p->env->store, p->service))
+        ranks[i] = (struct rank){ .slot = live[i], .on_trial = revision_is_on_trial(p, live[i]) };
+    if (!settings_keep_low_slots(p))
         rank(ranks, count);
     for (size_t i = 0; i < count; i++)
         live[i] = ranks[i].slot;

@@ -28,11 +28,24 @@ static bool has_slot(const struct pass *p, const Skep__ScheduleRun *run)
     return false;
 }
 
-/* Shows the pass the service as a job whose iteration is this run. A run keeps the spec that it
- * began with, so an update does not disturb it. `task` is one of its tasks, or NULL. */
-static void enter_run(struct pass *p, uint64_t number, const Skep__Task *task)
+/* Returns the revision that a run keeps, or NULL if it takes the current one. An update does not
+ * disturb a task that runs, but it corrects a run that cannot start or keeps failing. */
+static const Skep__Revision *kept_revision(const struct pass *p, const struct slot *s)
 {
-    const Skep__Revision *r = task != NULL ? store_task_revision(p->env->store, task) : NULL;
+    const Skep__Task *t = slot_newest(s);
+    const Skep__Revision *r = store_task_revision(p->env->store, t);
+    bool runs = t->status->state >= SKEP__TASK_STATE__TASK_STARTING && !task_dead(t);
+
+    /* Under the same settings, the run goes on counting its attempts. */
+    return r != NULL && (runs || message_equal(&r->spec->task->base, &p->service->spec->task->base))
+               ? r
+               : NULL;
+}
+
+/* Shows the pass the service as a job whose iteration is this run. r NULL: with the current spec.
+ */
+static void enter_run(struct pass *p, uint64_t number, const Skep__Revision *r)
+{
     Skep__Service *view = arena_dup(&p->o->scratch, p->service, sizeof(*view));
 
     view->job_iteration = number;
@@ -80,6 +93,22 @@ static bool is_lost(struct pass *p, const struct slot *s)
            !restart_allowed(p, s, s->unreachable) && lost_host(p, s->unreachable);
 }
 
+static bool awaits_correction(struct pass *p, const Skep__Task *t)
+{
+    return task_wanted(t) && t->status->state < SKEP__TASK_STATE__TASK_STARTING &&
+           service_task_stale(p, t);
+}
+
+/* The new task is held back, because the outdated one may be starting just now. */
+static void correct_run(struct pass *p, struct slot *s)
+{
+    const struct task_plan plan = { .cause = SKEP__TASK_CAUSE__CAUSE_UPDATED,
+                                    .desired = SKEP__TASK_STATE__TASK_READY };
+
+    pass_desire(p, slot_newest(s), SKEP__TASK_STATE__TASK_SHUTDOWN);
+    new_task(p, s, &plan);
+}
+
 static void tend_run(struct pass *p, Skep__ScheduleRun *run, struct slot *s, int64_t deadline)
 {
     const Skep__Task *completed = completed_task(s);
@@ -92,6 +121,8 @@ static void tend_run(struct pass *p, Skep__ScheduleRun *run, struct slot *s, int
         end_run(p, run, SKEP__SCHEDULE_RUN__STATE__FAILED, slot_newest(s));
     else if (deadline > 0 && pass_elapsed(p, run->started_at, deadline))
         end_run(p, run, SKEP__SCHEDULE_RUN__STATE__TIMED_OUT, slot_newest(s));
+    else if (awaits_correction(p, slot_newest(s)))
+        correct_run(p, s);
     else
         replace_ended(p, s);
 }
@@ -116,7 +147,7 @@ static void tend_slots(struct pass *p, Skep__ScheduleStatus *status)
         struct slot *s = &p->slots[i];
         Skep__ScheduleRun *run = run_of(status, s);
 
-        enter_run(p, s->number, slot_newest(s));
+        enter_run(p, s->number, kept_revision(p, s));
         slot_judge(p, s);
         if (run == NULL)
             reaper_discard_slot(p, s);

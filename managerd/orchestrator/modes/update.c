@@ -26,7 +26,7 @@ struct update {
     struct rollout rollout;
     state_t state;
     struct progress *progress; /* one per slot */
-    size_t stale_count, busy_count, watched_count;
+    size_t slot_count, stale_count, busy_count, watched_count;
     size_t concerned_count, failed_count;
     size_t stood_count;
     const Skep__Task *failure; /* the latest */
@@ -42,12 +42,6 @@ static state_t state_of(const Skep__Service *service)
 static bool rolling_back(state_t state)
 {
     return state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED ||
-           state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED;
-}
-
-static bool paused(state_t state)
-{
-    return state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
            state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED;
 }
 
@@ -80,6 +74,7 @@ static void set_status(struct pass *p, state_t state, const char *message,
         service.previous_spec = NULL;
         service.replaced_spec = NULL;
         service.previous_spec_version = 0;
+        release_note_rollback(p->env->store, p->service, &service);
     }
     store_tx_update(p->tx, &service.base, p->service->meta->version, 0);
     p->changed = true;
@@ -107,7 +102,7 @@ static struct update *survey(struct pass *p, struct slot **slots, size_t n)
 {
     struct update *u = arena_array(&p->o->scratch, 1, sizeof(*u));
 
-    *u = (struct update){ .state = state_of(p->service) };
+    *u = (struct update){ .state = state_of(p->service), .slot_count = n };
     u->rollout.config = settings_of_update(p);
     u->rollout.active = service_is_updating(p->service);
     u->rollout.whole = u->rollout.active && service_update_brought_spec(p->env->store, p->service);
@@ -158,6 +153,7 @@ static void keep_one_stale(struct pass *p, struct slot *s)
  * run, or the new one does. */
 static void tidy(struct pass *p, struct slot *s)
 {
+    revision_withdraw_trial(p, s);
     handover_withdraw(p, s);
     if (s->wanted_count < 2 || s->touched)
         return;
@@ -243,11 +239,14 @@ static void start_some(struct pass *p, const struct update *u, struct slot **slo
     uint64_t parallelism = u->rollout.config->parallelism;
     uint64_t places = parallelism == 0 ? UINT64_MAX : parallelism;
     uint64_t used = u->busy_count;
+    /* Scaling down has to remove the canaries first. */
+    bool from_top = canary_limits(p) && settings_keep_low_slots(p);
 
     for (enum turn turn = 0; turn < TURN_COUNT; turn++) {
-        for (size_t i = 0; i < n && used < places; i++) {
-            if (!u->progress[i].stale || turn_of(p, slots[i]) != turn ||
-                !canary_admits(p, slots[i]))
+        for (size_t k = 0; k < n && used < places; k++) {
+            size_t i = from_top ? n - 1 - k : k;
+
+            if (!u->progress[i].stale || turn_of(p, slots[i]) != turn || !canary_claim(p, slots[i]))
                 continue;
             if (!pass_room(p))
                 return;
@@ -276,23 +275,6 @@ static const char *message(struct pass *p, const char *what, const Skep__Task *f
                         failure->id);
 }
 
-/* A task without its secret would wait for ever. */
-bool update_may_return(const struct store *s, const Skep__ServiceSpec *spec)
-{
-    const Skep__ContainerSpec *c =
-        spec != NULL && spec->task != NULL ? spec->task->container : NULL;
-    bool all = spec != NULL;
-
-    for (size_t i = 0; c != NULL && i < c->n_secrets; i++)
-        all = all && store_get(s, SKEP__KIND__KIND_SECRET, c->secrets[i]->secret_id) != NULL;
-    for (size_t i = 0; c != NULL && i < c->n_configs; i++)
-        all = all && store_get(s, SKEP__KIND__KIND_CONFIG, c->configs[i]->config_id) != NULL;
-    for (size_t i = 0; spec != NULL && spec->task != NULL && i < spec->task->n_networks; i++)
-        all =
-            all && store_get(s, SKEP__KIND__KIND_NETWORK, spec->task->networks[i]->target) != NULL;
-    return all;
-}
-
 enum reaction { REACT_NONE, REACT_PAUSE, REACT_ROLL_BACK };
 
 static enum reaction react(struct pass *p, const struct update *u, const Skep__Task *failure)
@@ -303,7 +285,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_CONTINUE:
         return REACT_NONE;
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK:
-        if (!back && update_may_return(p->env->store, p->service->previous_spec)) {
+        if (!back && release_can_run(p->env->store, p->service->previous_spec)) {
             set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED,
                        message(p, "update rolled back", failure), CHANGE_TO_PREVIOUS);
             return REACT_ROLL_BACK;
@@ -338,7 +320,7 @@ void update_slots(struct pass *p, struct slot **slots, size_t n)
         if (!slots[i]->away && slots[i]->successor == NULL)
             tidy(p, slots[i]);
     }
-    if (!pass_room(p) || p->update_paused || p->frozen || paused(state_of(p->service)))
+    if (!pass_room(p) || p->update_paused || p->frozen || release_is_paused(p->service))
         return;
     const struct update *u = survey(p, slots, n);
     p->update = u;
@@ -348,6 +330,15 @@ void update_slots(struct pass *p, struct slot **slots, size_t n)
         start_some(p, u, slots, n);
 }
 
+/* Scaling to zero leaves nothing to update, but does not prove the release. */
+static bool was_scaled_away(const struct pass *p)
+{
+    const Skep__Revision *proven = release_proven(p->env->store, p->service);
+
+    return p->update->slot_count == 0 && proven != NULL && !service_per_node(p->service) &&
+           proven->spec->replicated->replicas > 0;
+}
+
 void update_end(struct pass *p)
 {
     const struct update *u = p->update;
@@ -355,11 +346,13 @@ void update_end(struct pass *p)
     if (u == NULL || !u->rollout.active || (u->stale_count > 0 && !canary_limits(p)) ||
         u->watched_count > 0 || p->changed || !pass_room(p))
         return;
+    if (p->awaited != NULL && was_scaled_away(p))
+        return;
     /* Treats the update as failed if no task of the new spec ever got a node: nothing shows that
      * the spec works. */
     if (u->stood_count == 0 && u->missing != NULL && react(p, u, u->missing) != REACT_NONE)
         return;
-    if (u->stale_count > 0)
+    if (u->stale_count > 0 || canary_needs_promotion(p, u->slot_count))
         set_status(p, SKEP__UPDATE_STATUS__STATE__PAUSED,
                    "update paused until its canaries are promoted", CHANGE_AWAIT_PROMOTION);
     else if (rolling_back(u->state))

@@ -1,5 +1,4 @@
-/* Limits an update that has not been promoted to `canary` slots. All other slots stay on the
- * previous spec, also when their tasks are restarted, moved or added. */
+/* Limits an update that has not been promoted to `canary` slots. */
 #include "managerd/orchestrator/rules/rules.h"
 
 static const Skep__Revision *previous_revision(const struct pass *p)
@@ -39,14 +38,17 @@ bool canary_limits(const struct pass *p)
     return previous_revision(p) != NULL;
 }
 
-bool canary_admits(struct pass *p, const struct slot *s)
+bool canary_claim(struct pass *p, const struct slot *s)
 {
     if (!canary_limits(p) || is_canary(p, s))
         return true;
     for (size_t i = 0; !p->canaries_counted && i < p->slot_count; i++)
         p->canary_count += is_canary(p, &p->slots[i]);
     p->canaries_counted = true;
-    return p->canary_count < p->service->spec->update->canary;
+    if (p->canary_count >= p->service->spec->update->canary)
+        return false;
+    p->canary_count++;
+    return true;
 }
 
 bool canary_is_outdated(const struct pass *p, const struct slot *s)
@@ -54,15 +56,14 @@ bool canary_is_outdated(const struct pass *p, const struct slot *s)
     return canary_limits(p) && s->task_count > 0 && is_new(p, slot_newest(s));
 }
 
-uint64_t canary_version(struct pass *p, const struct slot *s)
+bool canary_needs_promotion(const struct pass *p, size_t slot_count)
 {
-    return canary_admits(p, s) ? p->service->meta->spec_version : p->service->previous_spec_version;
-}
+    const Skep__Revision *previous = previous_revision(p);
 
-const Skep__Service *canary_claim(struct pass *p, const struct slot *s)
-{
-    if (!canary_admits(p, s))
-        return service_at_revision(p, previous_revision(p));
-    p->canary_count += canary_limits(p) && !is_canary(p, s);
-    return p->service;
+    if (previous == NULL || release_same_tasks(previous->spec, p->service->spec))
+        return false;
+    /* An update that was scaled down to its canaries has not reached all replicas. */
+    if (previous->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        slot_count = MAX(slot_count, (size_t)previous->spec->replicated->replicas);
+    return slot_count > p->service->spec->update->canary;
 }

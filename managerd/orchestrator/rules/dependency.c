@@ -56,14 +56,6 @@ static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t con
            (task_ended_itself(t) && t->status->state != SKEP__TASK_STATE__TASK_REJECTED);
 }
 
-static bool is_paused(const Skep__Service *service)
-{
-    const Skep__UpdateStatus *u = service->update_status;
-
-    return u != NULL && (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
-                         u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED);
-}
-
 static void count_slot(struct pass *d, const struct slot *s, condition_t condition, struct tally *y)
 {
     const Skep__Task *ended = NULL;
@@ -100,7 +92,7 @@ static void count_slot(struct pass *d, const struct slot *s, condition_t conditi
         service_is_updating(d->service) && ended->spec_version != d->service->meta->spec_version;
 
     if ((!alive && !retried) ||
-        (is_paused(d->service) && condition != SKEP__DEPENDENCY__CONDITION__COMPLETED))
+        (release_is_paused(d->service) && condition != SKEP__DEPENDENCY__CONDITION__COMPLETED))
         y->blocker = ended;
 }
 
@@ -164,6 +156,33 @@ static const char *describe(struct pass *p, const Skep__Dependency *on, const ch
     return arena_printf(&p->o->scratch, AWAITED_PREFIX "%s to %s%s", on->service, goal, suffix);
 }
 
+static bool has_ever_run(struct pass *p)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(p->env->store, p->service_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if ((t->running_at != 0 || t->status->state == SKEP__TASK_STATE__TASK_COMPLETE) &&
+            service_task_same_body(p, t))
+            return true;
+    }
+    return false;
+}
+
+/* The old version of a dependency gets ready again, but is not what the new release needs. A first
+ * start has no old version that could serve meanwhile, so only a migration holds it back. */
+static bool was_taken_back(struct pass *p, const Skep__Dependency *on, const Skep__Service *service)
+{
+    bool migration = on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED;
+
+    /* A migration may fail before the deployment has reached its dependents. */
+    if (migration && service_rolled_back(service))
+        return service_is_updating(p->service) || !has_ever_run(p);
+    if (!release_lost_dependency(p->service, service))
+        return false;
+    return service_is_updating(p->service) || (migration && !has_ever_run(p));
+}
+
 /* Returns what is awaited of one dependency, or NULL. */
 static const char *judge(struct pass *p, const Skep__Dependency *on)
 {
@@ -172,8 +191,8 @@ static const char *judge(struct pass *p, const Skep__Dependency *on)
 
     if (service == NULL)
         return on->optional ? NULL : describe(p, on, " (no such service)");
-    /* The old version of a migration completes again, but is not what its dependents need. */
-    if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service_rolled_back(service))
+    if (was_taken_back(p, on, service) &&
+        (!on->optional || on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED))
         return on->optional ? NULL : describe(p, on, AWAITED_FAILURE "it was rolled back");
     if (!service_is_matched(p, service))
         return describe(p, on, "");

@@ -26,14 +26,16 @@ void drain_slots(struct pass *p, struct slot **slots, size_t count)
 
         if (t == NULL)
             continue;
-        /* No move can help: the restart policy forbids a successor, or a failed update has left
-         * one that does not take over. */
+        bool shuts_down = node_is_shutting_down(store_node(p->env->store, t->node_id));
+        if (!shuts_down && neighbour_is_awaited(p, t))
+            continue;
+        /* No move can help: the restart policy forbids a successor, or the slot has one already. */
         if (!restart_allowed(p, s, t) || (s->wanted_count > 1 && !updating)) {
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
             s->touched = true;
             continue;
         }
-        if (node_is_shutting_down(store_node(p->env->store, t->node_id))) {
+        if (shuts_down) {
             if (move_candidate(p, s) == t)
                 move_start(p, s, t, NULL);
             continue;

@@ -45,8 +45,9 @@ static bool may_keep_slot(struct pass *p, const struct slot *s, const Skep__Task
     const Skep__ServiceSpec *spec = p->service->spec;
 
     if (spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED || next->move != NULL ||
-        service_task_stale(p, s->unreachable) || service_task_stale(p, next) ||
-        next->left_volume != NULL || task_follows_volume(p, s->unreachable))
+        service_task_stale(p, s->unreachable) != service_task_stale(p, next) ||
+        revision_after(p, s->unreachable) != revision_after(p, next) || next->left_volume != NULL ||
+        task_follows_volume(p, s->unreachable))
         return false;
     return settings_allow_overlap(p) ||
            (!settings_write_volume(spec) && !p->single_writer && !p->stops_first &&

@@ -8,7 +8,7 @@
  * A successor that fails, finds no room, or misses the update's progress deadline ends the move:
  * it is shut down and stays in the slot's history, and the old task keeps running. Drains have
  * their own rules for these cases (drain.c). If the old task ends first, the successor is an
- * ordinary task from then on. A change of the spec cancels the move.
+ * ordinary task from then on. An update cancels the move.
  *
  * To move tasks, call move_places(), move_candidate() and move_start() in replicated_pass(), after
  * drain_slots(). The end of a move, and of its delay, causes another pass. */
@@ -18,6 +18,7 @@
 #include "managerd/store/spec.h"
 
 #define UNPLACED_NS ((int64_t)ORCHESTRATOR_UNPLACED_MS * 1000000)
+#define NEIGHBOUR_NS (INT64_C(5) * 1000000000)
 
 enum {
     DRAIN_FAILURES_MAX = 3, /* successors of one task, in a drain without a deadline */
@@ -46,6 +47,10 @@ static bool is_refused(const Skep__Task *t)
 
 static bool finds_no_node(struct pass *p, const Skep__Task *t)
 {
+    /* The task that t follows may be getting its own node just now. */
+    if (is_refused(t) && neighbour_is_needed(p, t) &&
+        !pass_waited(p, t->meta->created_at, NEIGHBOUR_NS))
+        return false;
     return (is_refused(t) && !nodes_may_return(p)) ||
            (task_unassigned(t) && pass_waited(p, t->meta->created_at, UNPLACED_NS));
 }
@@ -104,7 +109,8 @@ static void add_successor(struct pass *p, struct slot *s, const Skep__Task *old,
     struct task_plan plan = {
         .cause = SKEP__TASK_CAUSE__CAUSE_EVICTED,
         .desired = SKEP__TASK_STATE__TASK_RUNNING,
-        .restarts = restart_total(old, canary_version(p, s)),
+        .replaces = old,
+        .restarts = restart_total(old, revision_after(p, old)),
         .move = &move,
         .node_id = node_id,
     };
@@ -183,7 +189,9 @@ void move_tend(struct pass *p, struct slot *s)
     }
     s->successor = t;
     s->clean = service_task_stale(p, old) ? NULL : old;
-    if ((service_task_stale(p, t) && !canary_limits(p)) || t->move->drain != drain_keeps(p, old))
+    bool overtaken =
+        service_is_updating(p->service) && !canary_limits(p) && service_task_stale(p, t);
+    if (overtaken || t->move->drain != drain_keeps(p, old))
         move_cancel(p, s);
     else if (has_taken_over(p, t))
         stop(p, s, old);

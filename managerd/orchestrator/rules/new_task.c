@@ -47,7 +47,14 @@ void new_task(struct pass *p, struct slot *s, const struct task_plan *plan)
 {
     const Skep__Service *current = p->service;
 
-    p->service = canary_claim(p, s);
+    if (plan->cause != SKEP__TASK_CAUSE__CAUSE_UPDATED) {
+        uint64_t version =
+            plan->replaces != NULL ? revision_after(p, plan->replaces) : revision_for_empty(p, s);
+
+        if (version != current->meta->spec_version)
+            p->service =
+                service_at_revision(p, store_revision(p->env->store, current->id, version));
+    }
     create_task(p, s, plan);
     p->service = current;
 }

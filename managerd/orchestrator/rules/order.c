@@ -4,8 +4,8 @@
  *
  * - At the first start, and in each run of a job, the tasks are created but held back, so that
  * their images are pulled meanwhile. They are marked with awaits_dependencies.
- * - In an update, the pass is frozen: it sees the version that runs as the current one. No task of
- *   the new version exists that could take an old task's place, and an old task that crashes is
+ * - In an update, the pass is frozen: it sees the last proven version as the current one. No task
+ * of the new version exists that could take an old task's place, and an old task that crashes is
  *   replaced by one of its own version. */
 #include <string.h>
 
@@ -58,8 +58,7 @@ static bool is_released(struct pass *p, const Skep__Task **ret_base)
 
             if (!counts(p, t) || !let_through(t))
                 continue;
-            if (t->spec_version == p->service->meta->spec_version ||
-                (task_wanted(t) && service_task_same_body(p, t)))
+            if (service_task_in_update(p, t) || (task_wanted(t) && service_task_same_body(p, t)))
                 return true;
             if ((newest || task_wanted(t)) && outranks(t, base) &&
                 store_task_revision(p->env->store, t) != NULL)
@@ -107,19 +106,28 @@ static bool tell_update(struct pass *p, const char *awaited)
     return true;
 }
 
-/* Shows the rest of the pass the service with the tasks of base's version, and its current scale.
- */
+/* Shows the rest of the pass the service with its current scale, and the tasks of the last proven
+ * revision. Base's may be a canary, or may have failed. */
 static void freeze(struct pass *p, const Skep__Task *base)
 {
-    p->service = service_at_revision(p, store_task_revision(p->env->store, base));
+    const Skep__Revision *r = release_proven(p->env->store, p->service);
+
+    if (r == NULL || !release_can_run(p->env->store, r->spec) ||
+        release_same_tasks(r->spec, p->service->spec))
+        r = store_task_revision(p->env->store, base);
+    p->service = service_at_revision(p, r);
     p->diff_count = 0;
     p->frozen = true;
 }
 
-static bool is_rolling_back(const Skep__Service *service)
+/* Tells whether a rollback returns to what has worked. It is often made because a dependency is
+ * broken, so it must not wait for that. */
+static bool returns_to_proven(const struct pass *p)
 {
-    return service->update_status != NULL &&
-           service->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+    const Skep__UpdateStatus *u = p->service->update_status;
+
+    return u != NULL && u->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED &&
+           release_has_completed(p->env->store, p->service, p->service->spec);
 }
 
 /* A service whose dependencies were just removed may still have tasks that waited for them. */
@@ -146,8 +154,7 @@ bool order_begin(struct pass *p)
     discard_overtaken(p);
     if (p->changed || p->full)
         return false;
-    /* A rollback returns to what has worked, often because a dependency is broken. */
-    if (!is_released(p, &base) && (base == NULL || !is_rolling_back(p->service)))
+    if (!is_released(p, &base) && (base == NULL || !returns_to_proven(p)))
         awaited = dependency_awaited(p);
     if (tell_update(p, base != NULL ? awaited : NULL))
         return false;

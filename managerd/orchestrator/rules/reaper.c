@@ -52,11 +52,10 @@ size_t reaper_limit(const struct pass *p)
 
 /* A running update counts the failures of its tasks. One that ended beside an old task tells that
  * the slot had its turn, or the update would begin again. */
-static bool still_counted(const struct pass *p, const struct slot *s, const Skep__Task *t)
+static bool still_counted(struct pass *p, const struct slot *s, const Skep__Task *t)
 {
     return (service_is_updating(p->service) || s->stale_count > 0) &&
-           t->spec_version == p->service->meta->spec_version &&
-           t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED;
+           service_task_in_update(p, t) && t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED;
 }
 
 static bool to_be_removed(const Skep__Task *t)

@@ -26,10 +26,11 @@ static const Skep__Task *stop_failed(struct pass *p, struct slot *s)
 
 static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
 {
-    uint64_t version = canary_version(p, s);
+    uint64_t version = revision_after(p, failed);
     bool own = task_ended_itself(failed);
     struct task_plan plan = {
         .cause = own ? SKEP__TASK_CAUSE__CAUSE_RESTARTED : SKEP__TASK_CAUSE__CAUSE_EVICTED,
+        .replaces = failed,
         .desired = SKEP__TASK_STATE__TASK_READY,
         .restarts = restart_total(failed, version) + own,
         .failures = backoff_failures(p, failed),
@@ -74,7 +75,7 @@ void replace_ended(struct pass *p, struct slot *s)
     bool moves = failed != NULL && !task_dead(failed) && task_follows_volume(p, failed);
 
     if (failed != NULL && !covered &&
-        (moves || restart_allowed_under(p, s, failed, canary_version(p, s))))
+        (moves || restart_allowed_under(p, s, failed, revision_after(p, failed))))
         replace(p, s, failed);
     for (size_t i = 0; p->awaited == NULL && i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];

@@ -93,6 +93,18 @@ int64_t deadline_of(const struct pass *p, const Skep__UpdateConfig *config);
 /* Tells whether t should have run by now; else the service is looked at again at that time. */
 bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Skep__Task *t);
 
+/* ---- revision.c ---- */
+
+/* Returns the spec version for a task that replaces t outside an update. */
+uint64_t revision_after(struct pass *p, const Skep__Task *t);
+/* Returns the spec version for a slot that is new, or has no wanted task. */
+uint64_t revision_for_empty(struct pass *p, const struct slot *s);
+/* Tells whether s is a canary, or was reached by an update that has failed. */
+bool revision_is_on_trial(struct pass *p, const struct slot *s);
+/* A failed update leaves its new task trying beside the old one. Stops that task when the old one
+ * needs a successor, because it would inherit the slot otherwise. */
+void revision_withdraw_trial(struct pass *p, struct slot *s);
+
 /* ---- handover.c ---- */
 
 /* Tells whether t was started on a host that is down now and may come back with it. */
@@ -151,14 +163,12 @@ void order_end(struct pass *p);
 
 /* Tells whether the update is limited to its canaries. */
 bool canary_limits(const struct pass *p);
-/* Tells whether s may get a task of the current spec. */
-bool canary_admits(struct pass *p, const struct slot *s);
+/* Tells whether the update may move s now, and counts s if that makes it a canary. */
+bool canary_claim(struct pass *p, const struct slot *s);
 /* Tells whether s was a canary of an update that this one has replaced. */
 bool canary_is_outdated(const struct pass *p, const struct slot *s);
-/* Returns the spec version that a new task in s would get. */
-uint64_t canary_version(struct pass *p, const struct slot *s);
-/* Returns the service whose spec a new task in s gets, and counts s if that makes it a canary. */
-const Skep__Service *canary_claim(struct pass *p, const struct slot *s);
+/* Tells whether an update that has no outdated slot left still has to wait for its promotion. */
+bool canary_needs_promotion(const struct pass *p, size_t slot_count);
 
 /* ---- inherit.c ---- */
 
@@ -173,6 +183,7 @@ void inherit_fit_task(struct pass *p, const struct slot *s, Skep__Task *t);
 
 struct task_plan {
     Skep__TaskCause cause;
+    const Skep__Task *replaces; /* NULL: an update makes the task, or the slot is empty */
     Skep__TaskState desired;
     uint64_t restarts;
     uint32_t failures;
@@ -180,13 +191,20 @@ struct task_plan {
     const char *node_id; /* NULL: the slot's, or the scheduler's choice */
 };
 
-/* Adds a task to s: of the current spec, or of the previous one beside canaries. */
+/* Adds a task to s. An update gives it the current spec; revision.c chooses for all others. */
 void new_task(struct pass *p, struct slot *s, const struct task_plan *plan);
 
 /* ---- replace.c ---- */
 
 /* Replaces what died or lost its node, lets held-back tasks start. */
 void replace_ended(struct pass *p, struct slot *s);
+
+/* ---- neighbour.c ---- */
+
+/* Tells whether t can run only beside another task. */
+bool neighbour_is_needed(const struct pass *p, const Skep__Task *t);
+/* Tells whether t, on a drained node, waits for such a task to move first. */
+bool neighbour_is_awaited(const struct pass *p, const Skep__Task *t);
 
 /* ---- move.c ---- */
 
