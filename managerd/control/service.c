@@ -212,7 +212,8 @@ static bool is_on_trial(const struct control_env *env, const Skep__Service *serv
     if (update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED)
         return true;
     /* A rollback, too, can lead from a spec that worked to one that does not. */
-    return release_has_completed(s, service, service->previous_spec) &&
+    return release_proven(s, service) != NULL &&
+           release_has_completed(s, service, service->previous_spec) &&
            (release_is_paused(service) || !release_has_completed(s, service, service->spec));
 }
 
@@ -404,6 +405,17 @@ static void keep_release(const struct store *s, const Skep__Service *old, Skep__
     service->deployed_version = order_is_stranded(s, old) ? release_deployed_version(old) : 0;
 }
 
+/* A forced update only runs the same version again. */
+static bool changes_version(const Skep__ServiceSpec *old, const Skep__ServiceSpec *new)
+{
+    Skep__ServiceSpec unforced = *new;
+    Skep__TaskSpec task = *new->task;
+
+    task.force_update = old->task->force_update;
+    unforced.task = &task;
+    return !release_same_tasks(old, &unforced);
+}
+
 /* Fills in the status and the marks of a service whose new spec an operator has sent. */
 static void begin_release(const struct control_env *env, const Skep__ServiceUpdateRequest *req,
                           const Skep__Service *old, Skep__Service *service)
@@ -428,7 +440,7 @@ static void begin_release(const struct control_env *env, const Skep__ServiceUpda
     service->deployed_version = 0;
     if (scales || restarts)
         keep_release(s, old, service);
-    else if (!release_same_tasks(old->spec, service->spec))
+    else if (changes_version(old->spec, service->spec))
         service->rolled_back_version = 0;
 }
 

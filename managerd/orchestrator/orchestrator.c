@@ -297,8 +297,8 @@ static bool run_nodes(struct orchestrator *o, const struct core_env *env, struct
 
 static void run_mode(struct pass *p)
 {
-    p->single_writer = writer_is_single(p->env->store, p->service);
-    p->stops_first = writer_stops_first(p->env->store, p->service) || inherit_restarts(p);
+    settings_read(p);
+    p->stops_first |= inherit_restarts(p);
     switch (p->service->spec->mode_case) {
     case SKEP__SERVICE_SPEC__MODE_REPLICATED:
         replicated_pass(p);

@@ -72,15 +72,18 @@ static const Skep__Revision *last_completed(const struct store *s, const Skep__S
 bool release_has_completed(const struct store *s, const Skep__Service *service,
                            const Skep__ServiceSpec *spec)
 {
-    return last_completed(s, service, spec) != NULL;
+    return last_completed(s, service, spec) != NULL || last_completed(s, service, NULL) == NULL;
 }
 
 const Skep__Revision *release_proven(const struct store *s, const Skep__Service *service)
 {
     if (!release_is_pending(service) || !service_update_brought_spec(s, service))
         return NULL;
-    /* The previous spec of a rollback is the one that it leaves, which may have failed. */
-    if (service->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED)
+    /* The previous spec of a rollback is the one that it leaves, which may have failed. It stays
+     * when the rollback's spec is sent again. */
+    if (service->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED ||
+        service->previous_spec == NULL ||
+        !release_has_completed(s, service, service->previous_spec))
         return last_completed(s, service, NULL);
     return store_revision(s, service->id, service->previous_spec_version);
 }

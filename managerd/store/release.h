@@ -15,7 +15,9 @@ bool release_is_pending(const Skep__Service *service);
 /* Tells whether the current spec must not spread: it is paused, or limited to its canaries. */
 bool release_is_held(const Skep__Service *service);
 
-/* Tells whether the service's history shows that it has been brought to these tasks before. */
+/* Tells whether the service's history shows that it has been brought to these tasks before. A
+ * history that lacks any completed revision, as after many failures, gives the benefit of the
+ * doubt. */
 bool release_has_completed(const struct store *s, const Skep__Service *service,
                            const Skep__ServiceSpec *spec);
 /* Returns the last proven revision while the current one is on trial or has failed; else NULL. */

@@ -134,6 +134,8 @@ const Skep__Service *service_at_revision(struct pass *p, const Skep__Revision *r
 
 /* ---- settings.c ---- */
 
+/* Sets what p knows of the service's writers. */
+void settings_read(struct pass *p);
 /* Returns the service's update settings, or those of the rollback that is under way. */
 const Skep__UpdateConfig *settings_of_update(const struct pass *p);
 /* Tells whether the cluster's feature level lets a successor wait beside the old task. */

@@ -100,6 +100,38 @@ static bool writes_alone(const Skep__ServiceSpec *spec)
     return false;
 }
 
+static void read_revision(struct pass *p, const Skep__Service *view)
+{
+    p->single_writer |= writer_is_single(p->env->store, view);
+    p->stops_first |= writer_stops_first(p->env->store, view);
+}
+
+void settings_read(struct pass *p)
+{
+    uint64_t current = p->service->meta->spec_version, last = current;
+    struct store_iter it;
+
+    read_revision(p, p->service);
+    if (!p->frozen && !release_is_paused(p->service))
+        return;
+    /* Slots keep older revisions now, whose data needs protection even if the new one has none. */
+    for (const Skep__Task *t = store_service_tasks(p->env->store, p->service_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        bool unseen = task_wanted(t) && t->spec_version != current && t->spec_version != last;
+        const Skep__Revision *r = unseen ? store_task_revision(p->env->store, t) : NULL;
+
+        if (r == NULL)
+            continue;
+        const Skep__Service *view = service_at_revision(p, r);
+        last = t->spec_version;
+        read_revision(p, view);
+        if (view->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+            writes_alone(view->spec) &&
+            r->spec->update->order != SKEP__UPDATE_ORDER__ORDER_START_FIRST)
+            p->older_runs_alone = true;
+    }
+}
+
 /* The lowest numbers have had their data for longest, and Compose keeps them too. */
 bool settings_keep_low_slots(const struct pass *p)
 {
@@ -111,8 +143,8 @@ bool settings_allow_overlap(const struct pass *p)
 {
     const Skep__ServiceSpec *spec = p->service->spec;
 
-    if (p->single_writer || p->stops_first || service_spec_address(spec, NULL) != NULL ||
-        spec->task->network_of[0] != '\0')
+    if (p->single_writer || p->stops_first || p->older_runs_alone ||
+        service_spec_address(spec, NULL) != NULL || spec->task->network_of[0] != '\0')
         return false;
     if (settings_start_first(p))
         return true;

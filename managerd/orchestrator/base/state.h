@@ -147,6 +147,7 @@ struct pass {
     bool changed, full;
     bool single_writer;          /* writer_is_single() */
     bool stops_first;            /* writer_stops_first() */
+    bool older_runs_alone;       /* a revision that slots keep allows no second task */
     size_t started_count;        /* tasks created for more replicas, and wanted RUNNING at once */
     bool update_paused;          /* by update_judge() */
     const struct update *update; /* set by update_slots() for update_end() */

@@ -58,7 +58,7 @@ static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *
            (status == NULL || pass_waited(p, status->started_at, wait));
 }
 
-/* Returns the newest task of the current version that the update made. */
+/* Returns the newest task that the update made. */
 static const Skep__Task *updated_task(struct pass *p, const struct slot *s)
 {
     for (size_t i = s->task_count; i-- > 0;) {

@@ -84,13 +84,23 @@ static int by_number(const void *a, const void *b)
     return x->number < y->number ? -1 : x->number > y->number;
 }
 
+static bool has_version_after(const struct slot *s, uint64_t version)
+{
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (task_wanted(s->tasks[i]) && s->tasks[i]->spec_version > version)
+            return true;
+    }
+    return false;
+}
+
 /* Removes the least wanted of the live slots until `replicas` are left. */
 static size_t scale_down(struct pass *p, struct slot **live, size_t count, size_t replicas)
 {
     struct rank *ranks = arena_array(&p->o->scratch, count, sizeof(*ranks));
+    uint64_t proven = revision_last_proven(p);
 
     for (size_t i = 0; i < count; i++)
-        ranks[i] = (struct rank){ .slot = live[i], .on_trial = revision_is_on_trial(p, live[i]) };
+        ranks[i] = (struct rank){ .slot = live[i], .on_trial = has_version_after(live[i], proven) };
     if (!settings_keep_low_slots(p))
         rank(ranks, count);
     for (size_t i = 0; i < count; i++)

@@ -330,23 +330,12 @@ void update_slots(struct pass *p, struct slot **slots, size_t n)
         start_some(p, u, slots, n);
 }
 
-/* Scaling to zero leaves nothing to update, but does not prove the release. */
-static bool was_scaled_away(const struct pass *p)
-{
-    const Skep__Revision *proven = release_proven(p->env->store, p->service);
-
-    return p->update->slot_count == 0 && proven != NULL && !service_per_node(p->service) &&
-           proven->spec->replicated->replicas > 0;
-}
-
 void update_end(struct pass *p)
 {
     const struct update *u = p->update;
 
     if (u == NULL || !u->rollout.active || (u->stale_count > 0 && !canary_limits(p)) ||
         u->watched_count > 0 || p->changed || !pass_room(p))
-        return;
-    if (p->awaited != NULL && was_scaled_away(p))
         return;
     /* Treats the update as failed if no task of the new spec ever got a node: nothing shows that
      * the spec works. */

@@ -63,7 +63,8 @@ bool canary_needs_promotion(const struct pass *p, size_t slot_count)
     if (previous == NULL || release_same_tasks(previous->spec, p->service->spec))
         return false;
     /* An update that was scaled down to its canaries has not reached all replicas. */
-    if (previous->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+    if (p->service->deployed_version != 0 &&
+        previous->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
         slot_count = MAX(slot_count, (size_t)previous->spec->replicated->replicas);
     return slot_count > p->service->spec->update->canary;
 }

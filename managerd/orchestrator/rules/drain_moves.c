@@ -17,7 +17,8 @@ static const Skep__Task *waiting_task(const struct pass *p, const struct slot *s
 
 void drain_slots(struct pass *p, struct slot **slots, size_t count)
 {
-    bool updating = service_is_updating(p->service), counted = false;
+    bool updating = service_is_updating(p->service), counted = false, awaits_neighbour = false;
+    const Skep__Task *asked = NULL;
     uint64_t places = 0;
 
     for (size_t i = 0; p->o->drained_count > 0 && i < count && pass_room(p); i++) {
@@ -27,10 +28,17 @@ void drain_slots(struct pass *p, struct slot **slots, size_t count)
         if (t == NULL)
             continue;
         bool shuts_down = node_is_shutting_down(store_node(p->env->store, t->node_id));
-        if (!shuts_down && neighbour_is_awaited(p, t))
+        /* The answer takes a look at all tasks of the node, and is the same for a service's
+         * replicas. */
+        if (asked == NULL || asked->spec_version != t->spec_version ||
+            strcmp(asked->node_id, t->node_id) != 0)
+            awaits_neighbour = !shuts_down && neighbour_is_awaited(p, t);
+        asked = t;
+        if (awaits_neighbour)
             continue;
         /* No move can help: the restart policy forbids a successor, or the slot has one already. */
-        if (!restart_allowed(p, s, t) || (s->wanted_count > 1 && !updating)) {
+        if (!restart_allowed_under(p, s, t, revision_after(p, t)) ||
+            (s->wanted_count > 1 && !updating)) {
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
             s->touched = true;
             continue;

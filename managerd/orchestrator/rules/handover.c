@@ -42,7 +42,7 @@ static const Skep__Task *placed_successor(const struct slot *s)
  * if `next` may have taken its data or its address. */
 static bool may_keep_slot(struct pass *p, const struct slot *s, const Skep__Task *next)
 {
-    const Skep__ServiceSpec *spec = p->service->spec;
+    const Skep__ServiceSpec *spec = service_spec_of(p, next);
 
     if (spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED || next->move != NULL ||
         service_task_stale(p, s->unreachable) != service_task_stale(p, next) ||

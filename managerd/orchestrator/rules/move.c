@@ -7,7 +7,7 @@
  *
  * A successor that fails, finds no room, or misses the update's progress deadline ends the move:
  * it is shut down and stays in the slot's history, and the old task keeps running. Drains have
- * their own rules for these cases (drain.c). If the old task ends first, the successor is an
+ * their own rules for these cases (tend_drain()). If the old task ends first, the successor is an
  * ordinary task from then on. An update cancels the move.
  *
  * To move tasks, call move_places(), move_candidate() and move_start() in replicated_pass(), after
@@ -94,7 +94,8 @@ const Skep__Task *move_candidate(struct pass *p, const struct slot *s)
 {
     const Skep__Task *t = s->wanted_count == 1 && !s->touched ? handover_serving(p, s) : NULL;
 
-    if (t == NULL || !task_serves(t) || t->network_owner != NULL || !restart_allowed(p, s, t))
+    if (t == NULL || !task_serves(t) || t->network_owner != NULL ||
+        !restart_allowed_under(p, s, t, revision_after(p, t)))
         return NULL;
     /* An update, which may have begun in this pass, replaces outdated tasks itself. */
     if (service_task_stale(p, t) && (service_is_updating(p->service) || p->changed))

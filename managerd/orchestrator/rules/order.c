@@ -79,7 +79,10 @@ static void discard_overtaken(struct pass *p)
         for (size_t k = 0; k < p->slots[i].task_count; k++) {
             const Skep__Task *t = p->slots[i].tasks[k];
 
-            if (counts(p, t) && !let_through(t) && service_task_stale(p, t) && pass_room(p))
+            if (!counts(p, t) || let_through(t) || !service_task_stale(p, t))
+                continue;
+            /* While an update is held, the slot would only get the same version again. */
+            if (t->spec_version != revision_for_empty(p, &p->slots[i]) && pass_room(p))
                 reaper_discard(p, t);
         }
     }
@@ -106,15 +109,30 @@ static bool tell_update(struct pass *p, const char *awaited)
     return true;
 }
 
-/* Shows the rest of the pass the service with its current scale, and the tasks of the last proven
- * revision. Base's may be a canary, or may have failed. */
-static void freeze(struct pass *p, const Skep__Task *base)
+static bool was_scaled_away(const struct pass *p)
+{
+    for (size_t i = 0; i < p->slot_count; i++) {
+        if (slot_newest(&p->slots[i])->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
+            return false;
+    }
+    return p->service->deployed_version != 0 && service_is_updating(p->service);
+}
+
+/* Returns the revision that serves while an update waits, or NULL at a first start. That of base,
+ * which may be NULL, is the second choice: it may be a canary's, or may have failed. */
+static const Skep__Revision *serving_revision(const struct pass *p, const Skep__Task *base)
 {
     const Skep__Revision *r = release_proven(p->env->store, p->service);
 
-    if (r == NULL || !release_can_run(p->env->store, r->spec) ||
-        release_same_tasks(r->spec, p->service->spec))
-        r = store_task_revision(p->env->store, base);
+    if (r != NULL && (base != NULL || was_scaled_away(p)) &&
+        release_can_run(p->env->store, r->spec) && !release_same_tasks(r->spec, p->service->spec))
+        return r;
+    return base != NULL ? store_task_revision(p->env->store, base) : NULL;
+}
+
+/* Shows the rest of the pass the service with the tasks of r, and its current scale. */
+static void freeze(struct pass *p, const Skep__Revision *r)
+{
     p->service = service_at_revision(p, r);
     p->diff_count = 0;
     p->frozen = true;
@@ -156,10 +174,11 @@ bool order_begin(struct pass *p)
         return false;
     if (!is_released(p, &base) && (base == NULL || !returns_to_proven(p)))
         awaited = dependency_awaited(p);
-    if (tell_update(p, base != NULL ? awaited : NULL))
+    const Skep__Revision *serving = awaited != NULL ? serving_revision(p, base) : NULL;
+    if (tell_update(p, serving != NULL ? awaited : NULL))
         return false;
-    if (awaited != NULL && base != NULL)
-        freeze(p, base);
+    if (serving != NULL)
+        freeze(p, serving);
     else
         p->awaited = awaited;
     if (p->service->spec->task->network_of[0] != '\0')

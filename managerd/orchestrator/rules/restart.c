@@ -19,6 +19,17 @@ const Skep__RestartPolicy *restart_policy(const struct pass *p)
     return t != NULL && t->restart != NULL ? t->restart : &fallback;
 }
 
+static const Skep__RestartPolicy *policy_of(const struct pass *p, uint64_t version)
+{
+    const Skep__Revision *r = version != p->service->meta->spec_version
+                                  ? store_revision(p->env->store, p->service->id, version)
+                                  : NULL;
+
+    return r != NULL && r->spec->task != NULL && r->spec->task->restart != NULL
+               ? r->spec->task->restart
+               : restart_policy(p);
+}
+
 uint64_t restart_total(const Skep__Task *t, uint64_t version)
 {
     return t->spec_version == version ? t->restarts + t->status->local_restarts : 0;
@@ -35,7 +46,7 @@ static uint64_t restarts_within(const struct pass *p, const struct slot *s, cons
         const Skep__Task *r = s->tasks[i];
 
         count += r->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED && r->spec_version == version &&
-                 r->meta->created_at > failed_at - restart_policy(p)->window;
+                 r->meta->created_at > failed_at - policy_of(p, version)->window;
     }
     return count;
 }
@@ -56,7 +67,7 @@ static bool interrupted(const Skep__Task *t)
 bool restart_allowed_under(const struct pass *p, const struct slot *s, const Skep__Task *t,
                            uint64_t version)
 {
-    const Skep__RestartPolicy *r = restart_policy(p);
+    const Skep__RestartPolicy *r = policy_of(p, version);
     bool completed = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
 
     /* The task never ran, and the network that it was to join has changed. */

@@ -53,30 +53,23 @@ uint64_t revision_after(struct pass *p, const Skep__Task *t)
 
 uint64_t revision_for_empty(struct pass *p, const struct slot *s)
 {
-    const Skep__Revision *proven = is_held(p) ? proven_revision(p) : NULL;
+    uint64_t proven = revision_last_proven(p);
 
-    if (proven == NULL)
-        return p->service->meta->spec_version;
     /* The update may have moved the slot before its service was stopped or its node went away. */
     for (size_t i = s->task_count; i-- > 0;) {
         const Skep__Task *t = s->tasks[i];
 
         if (t->running_at != 0 && t->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
-            return t->spec_version > proven->spec_version ? revision_after(p, t)
-                                                          : proven->spec_version;
+            return t->spec_version > proven ? revision_after(p, t) : proven;
     }
-    return proven->spec_version;
+    return proven;
 }
 
-bool revision_is_on_trial(struct pass *p, const struct slot *s)
+uint64_t revision_last_proven(const struct pass *p)
 {
     const Skep__Revision *proven = is_held(p) ? proven_revision(p) : NULL;
 
-    for (size_t i = 0; proven != NULL && i < s->task_count; i++) {
-        if (task_wanted(s->tasks[i]) && s->tasks[i]->spec_version > proven->spec_version)
-            return true;
-    }
-    return false;
+    return proven != NULL ? proven->spec_version : p->service->meta->spec_version;
 }
 
 void revision_withdraw_trial(struct pass *p, struct slot *s)

@@ -99,8 +99,8 @@ bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Ske
 uint64_t revision_after(struct pass *p, const Skep__Task *t);
 /* Returns the spec version for a slot that is new, or has no wanted task. */
 uint64_t revision_for_empty(struct pass *p, const struct slot *s);
-/* Tells whether s is a canary, or was reached by an update that has failed. */
-bool revision_is_on_trial(struct pass *p, const struct slot *s);
+/* Returns the spec version after which tasks are canaries, or of an update that has failed. */
+uint64_t revision_last_proven(const struct pass *p);
 /* A failed update leaves its new task trying beside the old one. Stops that task when the old one
  * needs a successor, because it would inherit the slot otherwise. */
 void revision_withdraw_trial(struct pass *p, struct slot *s);
