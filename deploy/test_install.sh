@@ -1,21 +1,9 @@
 #!/bin/bash
 # `make install` into an empty folder gives the expected tree, and systemd accepts the units.
-set -u
+. "$(dirname "$0")/../test/cluster/lib/test.sh"
 cd "$(dirname "$0")/.." || exit 1
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
-passed=0 failed=0
-
-check() {
-    local why=$1
-    shift
-    if out=$("$@" 2>&1); then
-        passed=$((passed + 1))
-    else
-        failed=$((failed + 1))
-        printf 'FAILED %s: %s\n%s\n' "$why" "$*" "$out"
-    fi
-}
 
 check "install" make -s install DESTDIR="$tree" PREFIX=/usr
 for p in managerd agentd ctl; do
@@ -24,14 +12,14 @@ for p in managerd agentd ctl; do
 done
 check "the kernel's limits are installed" test -s "$tree/usr/lib/sysctl.d/60-skep.conf"
 check "ctl finds the installed API server" sh -c "'$tree/usr/bin/ctl' api 2>&1 | grep -q 'nowhere to listen'"
-check "ctl loads no HTTP server" sh -c "! ldd '$tree/usr/bin/ctl' | grep -q microhttpd"
+says_not "ctl loads no HTTP server" microhttpd ldd "$tree/usr/bin/ctl"
 check "skep-tar is installed" test -x "$tree/usr/libexec/skep/skep-tar"
-check "agentd loads no libarchive" sh -c "! ldd '$tree/usr/bin/agentd' | grep -q libarchive"
+says_not "agentd loads no libarchive" libarchive ldd "$tree/usr/bin/agentd"
 check "the gate is installed" test -x "$tree/usr/libexec/skep/skep-gate"
-check "the gate needs nothing of an image" sh -c "! ldd '$tree/usr/libexec/skep/skep-gate' >/dev/null 2>&1"
+refuses "the gate needs nothing of an image" "not a dynamic" ldd "$tree/usr/libexec/skep/skep-gate"
 for page in man1/ctl.1 man8/managerd.8 man8/agentd.8; do
     check "$page is there" test -s "$tree/usr/share/man/$page"
-    check "$page is well-formed" sh -c "! man --warnings -E UTF-8 -l -Tutf8 -Z '$tree/usr/share/man/$page' 2>&1 >/dev/null | grep ."
+    prints_nothing "$page is well-formed" sh -c "man --warnings -E UTF-8 -l -Tutf8 -Z '$tree/usr/share/man/$page' >/dev/null"
 done
 check "bash completion parses" bash -n "$tree/usr/share/bash-completion/completions/ctl"
 # Completes the last word of a command line, given as bash splits it.
@@ -50,14 +38,14 @@ for u in skep-managerd:managerd skep-agentd:agentd "skep-metrics@:ctl --timeout 
     program=${u#*:} u=${u%%:*}
     unit=$tree/usr/lib/systemd/system/$u.service
     check "$u starts the installed program" grep -q "^ExecStart=/usr/bin/$program\$" "$unit"
-    check "$u has no blanks left to fill" sh -c "! grep -n '@[A-Z]*@' $unit"
+    says_not "$u has no blanks left to fill" '@[A-Z]*@' cat "$unit"
     # systemd-analyze wants the program where the unit says it is.
     sed "s,=/usr/bin/,=$tree/usr/bin/," "$unit" >"$tree/$u.service"
-    check "systemd accepts $u" sh -c "systemd-analyze verify --man=no $tree/$u.service 2>&1 | (! grep .)"
+    prints_nothing "systemd accepts $u" systemd-analyze verify --man=no "$tree/$u.service"
 done
 cp "$tree"/usr/lib/systemd/system/skep-*.socket "$tree"
 for u in skep-metrics skep-api skep-api-read-only skep-api-tls; do
-    check "systemd accepts $u.socket" sh -c "systemd-analyze verify --man=no $tree/$u.socket 2>&1 | (! grep .)"
+    prints_nothing "systemd accepts $u.socket" systemd-analyze verify --man=no "$tree/$u.socket"
 done
 # upgraded ENABLED: what the package makes of the port of an installed 0.1.0.
 upgraded() {
@@ -66,12 +54,12 @@ upgraded() {
     mkdir -p "$old/usr/lib/systemd/system" "$old/etc/systemd/system"
     printf '[Socket]\nListenStream=9323\n[Install]\nWantedBy=sockets.target\n' >"$old/usr/lib/systemd/system/skep-metrics.socket"
     [ "$1" = no ] || systemctl -q --root="$old" enable skep-metrics.socket
-    DPKG_ROOT=$old sh deploy/deb_preinst.sh upgrade 0.1.0
-    grep -hs 'ListenStream=.' "$old"/etc/systemd/system/skep-metrics.socket.d/*.conf
+    DPKG_ROOT=$old sh deploy/deb_preinst.sh upgrade 0.1.0 || return
+    find "$old/etc" -path '*/skep-metrics.socket.d/*.conf' -exec grep -h 'ListenStream=.' {} +
 }
 check "Prometheus has a port that is not the engine's" grep -qx ListenStream=4781 "$tree/usr/lib/systemd/system/skep-metrics.socket"
 check "an upgrade keeps the port that is in use" test "$(upgraded yes)" = ListenStream=9323
-check "an upgrade changes one that is not" test -z "$(upgraded no)"
+prints_nothing "an upgrade changes one that is not" upgraded no
 # edited SOCKETS: what of an edited skep-api is there for port 2376 after an upgrade.
 edited() {
     local old
@@ -79,12 +67,11 @@ edited() {
     mkdir -p "$old/usr/lib/systemd/system" "$old/etc/systemd/system/skep-api.service.d"
     printf '[Service]\n%s\n' "$1" >"$old/usr/lib/systemd/system/skep-api.service"
     echo '[Service]' >"$old/etc/systemd/system/skep-api.service.d/override.conf"
-    DPKG_ROOT=$old sh deploy/deb_preinst.sh upgrade 0.2.0
-    ls "$old/etc/systemd/system/skep-api-tls.service.d" 2>/dev/null
+    DPKG_ROOT=$old sh deploy/deb_preinst.sh upgrade 0.2.0 || return
+    find "$old/etc" -path '*/skep-api-tls.service.d/*' -printf '%f\n'
 }
 check "an upgrade keeps what was set for the one service that had all sockets" test "$(edited Sockets=skep-api.socket)" = override.conf
-check "one from there on does not" test -z "$(edited Type=notify)"
-check "nothing unexpected is installed" sh -c "! find $tree/usr -type f | grep -vE \
+prints_nothing "one from there on does not" edited Type=notify
+prints_nothing "nothing unexpected is installed" eval "find $tree/usr -type f | matches -vE \
     '/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls)\.service\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
-echo "$passed passed, $failed failed"
-[ $failed -eq 0 ]
+finish

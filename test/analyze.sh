@@ -29,7 +29,7 @@ done
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null; then
     base=$(git rev-list --max-parents=0 HEAD 2>/dev/null | tail -n 1)
     [ -n "$base" ] && [ "$base" != "$(git rev-parse HEAD)" ] ||
-        { echo "skipped: this copy has no history to compare with (a shallow clone?)" && echo "0 passed, 0 failed" && exit 0; }
+        { echo "skipped: analyze: this copy has no history to compare with (a shallow clone?)" && echo "0 passed, 0 failed, 1 skipped" && exit 0; }
     echo "this copy does not reach back to the release: only what is new since $(git log -1 --format='%h %s' "$base")"
 fi
 mkdir -p $clean

@@ -77,6 +77,7 @@ within() {
 # none_failed TEXT: ends the step's period of orders, in which no request may have failed.
 none_failed() {
     customers_begin "after-$name"
+    [ "$(orders_taken "$name")" -gt 0 ] || failed "no order was taken"
     [ "$(orders_failed "$name")" -eq 0 ] || failed "$(orders_failed "$name") requests failed"
     result "$*; $(orders_taken "$name") orders meanwhile, 0 failed"
 }
@@ -173,7 +174,7 @@ step_rotation() {
 
 step_plan() {
     local before
-    before=$(tasks_of shop_api)
+    before=$(tasks_of shop_api | grep .) || failed "the API has no tasks"
     say "What would an update do?"
     run ctl service update --dry-run --env-add SHOP_VERSION=2 shop_api
     output
@@ -239,7 +240,8 @@ step_rebalance() {
     say "$other_worker is back, but runs nothing of the shop"
     run ctl service rebalance
     output
-    shop_avoids "$other_worker" >/dev/null && failed "no task has moved to $other_worker"
+    ctl stack ps shop --filter desired-state=running --format '{{.Node}}' | grep -qx "$other_worker" ||
+        failed "no task has moved to $other_worker"
     none_failed "$other_worker has its share again"
 }
 

@@ -2,6 +2,7 @@
 # No acknowledged change is lost, whatever dies while it is made.
 # lab: -m 3 -w 0
 # seconds: 360
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 acks=$(mktemp) stop=$(mktemp)
 trap 'rm -f "$acks" "$acks".* "$stop"' EXIT
@@ -56,8 +57,8 @@ check "at least 50 changes were acknowledged ($count)" test "$count" -ge 50
 for h in m1 m2 m3; do
     known() { lab exec "$1" ctl service ls --format '{{.Name}}' >"$acks.$1"; }
     eventually 20 "$h answers" known $h
-    same "$h knows every one of them" "" "$(comm -23 <(sort "$acks") <(sort "$acks.$h") | head -n 5)"
+    prints_nothing "$h knows every one of them" comm -23 <(sort "$acks") <(sort "$acks.$h")
 done
 ctl service ls -q | xargs -r -n 50 "$here/lab" ctl service rm >/dev/null
-same "all can be removed" "" "$(ctl service ls -q)"
+prints_nothing "all can be removed" ctl service ls -q
 finish

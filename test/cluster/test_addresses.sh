@@ -39,7 +39,7 @@ connected() {
 sessions() { ask a metrics | grep -qx "skep_agent_sessions $1"; }
 managers() { [ "$(ask a node ls --format '{{.ManagerStatus}}' | grep -cE 'Leader|Reachable')" -eq "$1" ]; }
 valid_for() { on openssl x509 -noout -checkend "$2" -in "$top/$1/state/identity/node.pem"; }
-expired() { ! valid_for "$1" 0; }
+expired() { fails_with "will expire" valid_for "$1" 0; }
 conf() { on sh -c "mkdir -p $top; printf '$1' >$top/conf"; }
 
 # ---- a manager behind a one-to-one NAT that translates packets from outside only; the client's host is the router ----

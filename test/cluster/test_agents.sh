@@ -3,6 +3,7 @@
 # removed, or when the leader dies. Then they come back to the next one, and no task is replaced.
 # lab: own
 # seconds: 60
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 cd "$(dirname "$0")/../.." || exit 1
 trap - EXIT

@@ -58,7 +58,7 @@ same "its address is the managers'" "$(of_task '{{index (index .NetworksAttachme
 listed() { lab exec m1 curl -s --unix-socket $socket http://d/containers/json | jq -r ".[] | select(.Id | startswith(\"$task\")) | $1"; }
 same "the list has that address, too" "$(dk inspect --format '{{.NetworkSettings.Networks.shop_front.IPAddress}}' "$task")" \
     "$(listed .NetworkSettings.Networks.shop_front.IPAddress)"
-says_not "and nothing of the gate" skep listed '.Mounts[].Destination'
+same "and nothing of the gate" false "$(listed 'any(.Mounts[].Destination; contains("skep"))')"
 says "logs of all hosts" "shop_web.*@w1 +\| hello" dk service logs --tail 3 shop_web
 
 # Over TCP, with the folder that `ctl user create` writes.
@@ -74,7 +74,7 @@ says "one node's own containers" "shop_web" remote ps
 at=${at%%/*} who=bob
 says "who may look sees the services" "shop_web" remote service ls
 refuses "and removes none" "for reading only" remote service rm shop_web
-refuses "others are not let in" "" lab exec m1 curl -sfk https://10.77.0.11:2376/info
+refuses "others are not let in" '^curl: \((22|35|52|55|56)\)' lab exec m1 curl -sSfk https://10.77.0.11:2376/info
 check "the folders go" lab exec m1 rm -r "$folders"
 
 # A client that stands still for seconds finds the update complete, and then says nothing of "converged".

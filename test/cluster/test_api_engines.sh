@@ -8,7 +8,7 @@ socket=/run/skep/docker.sock
 forever='trap exit TERM; sleep 9999 & wait'
 dk() { lab exec m1 "${DOCKER:-docker}" -H "unix://$socket" "$@"; }
 ask() { lab exec "$1" curl -s --unix-socket $socket -H Content-Type:application/json "http://d$2" "${@:3}"; } # HOST PATH CURL-ARGS
-names() { dk ps --format '{{.Names}}' "$@" | cut -d. -f1 | grep -vx uploads | paste -sd ' '; }
+names() { dk ps --format '{{.Names}}' "$@" | cut -d. -f1 | matches -vx uploads | paste -sd ' '; }
 container() { lab docker "$1" ps -q --no-trunc -f "label=com.docker.swarm.service.name=$2"; }
 scratch=$(mktemp -d)
 
@@ -35,8 +35,8 @@ check "the prune of everything" dk system prune -f --volumes
 same "the named volume is left" kept "$(dk volume ls -q)"
 says "until all are asked for" "^kept$" dk volume prune -af
 check "a named volume on the worker" lab docker w1 volume create named
-says_not "the worker's own endpoint spares it" named ask w1 /v1.51/volumes/prune -X POST
-says_not "and so does the manager's" named ask m1 /node/w1/volumes/prune -X POST
+says_not "the worker's own endpoint spares it" named ask w1 /v1.51/volumes/prune -f -X POST
+says_not "and so does the manager's" named ask m1 /node/w1/volumes/prune -f -X POST
 says "an old client means all volumes" '"named"' ask m1 /node/w1/v1.41/volumes/prune -X POST
 says "an old client gets the fields of its version" '"VirtualSize":[1-9]' ask m1 /v1.41/images/json
 says "the oldest client is served" '"Id"' ask m1 /v1.24/containers/plain/json
@@ -86,7 +86,7 @@ says "a network lists its tasks" "\"IPv4Address\": \"$address/" dk network inspe
 driver=$(lab docker w1 info -f '{{.Driver}}')
 if lab exec w1 test -d "/var/lib/docker/image/$driver"; then
     check "cAdvisor can read a container's layer id" dk exec "$task" test -s "/engine/image/$driver/layerdb/mounts/$task/mount-id"
-    same "the images' configurations stay hidden" "" "$(dk exec "$task" ls "/engine/image/$driver/imagedb")"
+    prints_nothing "the images' configurations stay hidden" dk exec "$task" ls "/engine/image/$driver/imagedb"
 fi
 
 # ---- the merged list
@@ -109,7 +109,7 @@ check "and then the other's" dk rename newer renamed
 check "a prune of containers" dk container prune -f
 same "acts on this host only" renamed "$(names -a -f status=created)"
 check "a prune of the other host" ask m1 /node/w1/containers/prune -f -X POST
-same "removes its container" "" "$(names -a -f status=created)"
+prints_nothing "removes its container" names -a -f status=created
 
 # ---- transfers
 wait $upload
@@ -144,11 +144,11 @@ lab stop m1 managerd
 lab exec m1 sh -c 'setsid ctl api --listen tcp://0.0.0.0:2380 >/run/skep/late.log 2>&1 </dev/null &'
 eventually 20 "an endpoint that starts without its manager says so" lab exec m1 grep -q 'trying again' /run/skep/late.log
 remote() { lab exec m1 env DOCKER_HOST=tcp://127.0.0.1:2380 DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=/run/ann docker node ls; }
-refuses "and turns clients away" "" remote
+refuses "and turns clients away" "error during connect|EOF|connection reset|broken pipe" remote
 lab start m1 managerd
 locked() { lab exec m1 ctl info --format '{{.Swarm.LocalNodeState}}' | grep -x locked; }
 eventually 30 "the manager is back, and locked" locked
-refuses "clients are still turned away" "" remote
+refuses "clients are still turned away" "error during connect|EOF|connection reset|broken pipe" remote
 check "it is unlocked" lab exec m1 ctl swarm unlock <<<"$key"
 eventually 30 "the same endpoint serves them" remote
 lab exec m1 bash -c 'exec 3<>/dev/tcp/127.0.0.1/2380 && ss -Htno "sport = :2380"' >"$scratch/sockets"

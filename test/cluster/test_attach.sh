@@ -30,8 +30,8 @@ in_tasks() {
     return $found
 }
 engine_networks() { for h in m1 w1; do lab docker $h network ls --format '{{.Name}}'; done | grep -c "^$1\$"; }
-no_engine_network() { [ "$(engine_networks "$1")" -eq 0 ]; }
-routers() { for h in m1 w1; do lab exec $h ls /run/skep/netns; done; }
+no_engine_network() { lacks "^$1\$" on_each "m1 w1" docker network ls --format '{{.Name}}'; }
+routers() { on_each "m1 w1" ls /run/skep/netns; }
 
 # Says what the first process finds, before anything else could have happened.
 SEEN='ip -4 -o addr show eth0 && ip route | grep ^default && grep "$(hostname)" /etc/hosts'
@@ -79,7 +79,7 @@ check "remove the services" ctl service rm at-plain at-user at-readonly at-init 
     at-none at-noexec at-health at-many
 eventually 40 "no container is left" no_containers
 id=$(ctl network inspect attach --format '{{.ID}}')
-gone() { ! routers | grep -q "$id"; }
+gone() { lacks "$id" routers; }
 eventually 20 "no namespace of the network is left" gone
 check "remove the network" ctl network rm attach
 

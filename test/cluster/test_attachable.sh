@@ -40,7 +40,7 @@ eventually 10 "and is found there" in_shop
 check "it leaves the other" dk network disconnect back look
 from_look() { dk exec look ping -c1 -w1 shop; }
 eventually 10 "and finds its new neighbours" from_look
-lost_back() { ! from_web ping -c1 -w1 look; }
+lost_back() { fails_with "bad address" from_web ping -c1 -w1 look; }
 eventually 10 "the others do not find it any more" lost_back
 check "it comes back" dk network connect --alias eyes back look
 found_back() { from_web ping -c1 -w1 eyes; }
@@ -75,7 +75,7 @@ eventually 5 "where any manager finds it by its name" by_name
 check "it ends" lab docker w1 kill there
 wait $!
 same "by its signal" 137 $?
-check "and leaves nothing" eval "! there"
+prints_nothing "and leaves nothing" lab docker w1 ps -aq --filter name=^/there$
 exits() { echo in | run -i busybox sh -c 'read a; [ $a = in ] && exit 7'; [ $? -eq 7 ]; }
 check "with input and exit status" exits
 terminal() { lab exec m2 script -qec "stty rows 33 cols 101; ctl run --rm -it --network back busybox sh -c 'sleep 1; stty size'" /dev/null </dev/null; }
@@ -131,9 +131,8 @@ check "the one from the local network starts anew" dk restart -t 0 near
 eventually 10 "and is found too" from_web ping -c1 -w1 near
 check "it goes, and its network" eval "dk rm -f near && dk network rm local"
 check "the other goes" dk rm -f look
-lost() { ! found; }
-eventually 10 "so does its name" lost
-no_gates() { [ -z "$(lab exec m1 ls /var/lib/skep/attached)" ]; }
+eventually 10 "so does its name" lost_back
+no_gates() { no_output lab exec m1 ls /var/lib/skep/attached; }
 eventually 10 "and what its host had for it" no_gates
 check "the service goes" ctl service rm web
 gone() { ctl network rm back; }

@@ -5,17 +5,7 @@
 . "$(dirname "$0")/lib/test.sh"
 
 on_m1() { lab exec m1 timeout 30 ctl "$@"; }
-unlock() { # asks again when a busy machine keeps ctl waiting for too long
-    local said rc _
-    for _ in {1..5}; do
-        said=$(lab exec m1 sh -c "echo $1 | timeout 30 ctl swarm unlock" 2>&1)
-        rc=$?
-        [[ $said == *"No answer"* ]] || break
-    done
-    echo "$said"
-    return $rc
-}
-opens() { unlock "$1" || ! locked; }
+unlock() { lab exec m1 sh -c "echo $1 | ctl --timeout 120s swarm unlock"; }
 locked() { [ "$(on_m1 info --format '{{.Swarm.LocalNodeState}}')" = locked ]; }
 restart() { lab kill m1 managerd && lab start m1 managerd; }
 sealed() { lab exec m1 sh -c 'od -An -tu1 -j12 -N1 /var/lib/skep/raft/keyring' | grep -q 1; }
@@ -28,7 +18,7 @@ first=$(grep -o 'SWMKEY-1-.*' <<<"$on")
 check "the disk was sealed when that was answered" sealed
 check "a new manager process" lab start m1 managerd
 eventually 10 "it waits for the key" locked
-check "the key that the answer gave" opens "$first"
+check "the key that the answer gave" unlock "$first"
 eventually 20 "the cluster is back" ctl service inspect steady
 same "it is the same key" "$first" "$(ctl swarm unlock-key -q)"
 refuses "not locked now" "not locked" unlock "$first"
@@ -41,7 +31,7 @@ eventually 10 "it waits for the key" locked
 refuses "nothing works before" "needs to be unlocked" on_m1 service ls
 refuses "a key of nobody" "invalid key" unlock SWMKEY-1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA
 refuses "no key at all" "does not begin with" unlock hello
-check "the right key" opens "$first"
+check "the right key" unlock "$first"
 eventually 20 "the cluster is back" ctl service inspect steady
 
 second=$(lab exec m1 ctl swarm unlock-key --rotate -q)
@@ -49,7 +39,7 @@ check "a new manager process at once" restart
 check "the key is another one" [ "$first" != "$second" ]
 eventually 10 "it waits again" locked
 refuses "the old key" "invalid key" unlock "$first"
-check "the new one" opens "$second"
+check "the new one" unlock "$second"
 eventually 20 "the cluster is back" ctl service inspect steady
 
 check "off" lab exec m1 ctl swarm update --autolock=false

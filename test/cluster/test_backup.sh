@@ -14,7 +14,7 @@ check "a service of 4" create steady 4
 eventually 30 "4 tasks run" engines_run steady 4
 says "save it" "objects at version" m1 ctl cluster backup /run/backup
 says "for its owner's eyes only" "^600$" m1 stat -c %a /run/backup
-refuses "a worker cannot" "" lab exec w1 ctl cluster backup /run/backup
+refuses "a worker cannot" "not a swarm manager" lab exec w1 ctl cluster backup /run/backup
 refuses "inspect leaves a running manager alone" "managerd runs on it" m1 managerd inspect
 check "stop the manager" lab stop m1 managerd
 says "its data verifies" "everything verifies" m1 managerd inspect
@@ -34,10 +34,10 @@ same "the CA is the same" "$root" "$(m1 cat /var/lib/skep/identity/ca.pem)"
 eventually 20 "it leads" has_leader
 says "it knows the service" "steady" ctl service ls
 eventually 40 "the worker finds it" only_on steady w1 4
-same "no container of the worker was touched" "" "$(lost "$before" w1)"
+prints_nothing "no container of the worker was touched" lost "$before" w1
 check "scale" ctl service scale --detach steady=7
 eventually 40 "7 tasks run" engines_run steady 7
-same "still none was touched" "" "$(lost "$before" w1)"
+prints_nothing "still none was touched" lost "$before" w1
 check "remove the service" ctl service rm steady
 eventually 30 "no container is left" no_containers
 finish

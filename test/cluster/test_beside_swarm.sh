@@ -47,7 +47,7 @@ check "a node with a label" swarm node update --label-add disk=ssd w1
 swarm node inspect w1 m1 >>"$shown"
 import() { ctl import "$@" - <"$shown"; }
 refuses "a dry run tells what is missing" "ctl secret create key FILE" import --dry-run
-same "and makes nothing" "" "$(ctl config ls -q)$(ctl network ls -q -f name=old)"
+prints_nothing "and makes nothing" eval 'ctl config ls -q && ctl network ls -q -f name=old'
 check "the secret" ctl secret create key - <<<"here"
 check "the rest is imported" import
 says "once" "service moving is here already" import

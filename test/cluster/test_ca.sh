@@ -67,6 +67,7 @@ listen honest /var/lib/skep/identity
 eventually 10 "he listens" hears thief
 eventually 10 "others do, too" hears honest
 terms=$(elections)
+check "the logs show the elections so far" test "$terms" -gt 0
 says "rotate, and look on" "rotated CA certificates: 5/5 nodes" ctl swarm ca --rotate
 check "another root" rotated_from "$first"
 eventually 15 "the thief is cut" ended "$thief"
@@ -80,7 +81,7 @@ check "all connections of all managers end at once" cut_all
 sleep 7
 same "no leader was elected for that either" "$terms" "$(elections)"
 refusals=$(refused)
-same "nobody else was refused" "" "$(grep -v "from=10\.77\.0\.12:" <<<"$refusals")"
+prints_nothing "nobody else was refused" matches -v "from=10\.77\.0\.12:" <<<"$refusals"
 second=$(digest)
 says_not "no key is shown" "PRIVATE|KeyPem" ctl swarm ca
 
@@ -98,7 +99,7 @@ check "the old root is trusted until then" old_root_stays
 check "start it again" lab start "$old" managerd
 check "and the agent" lab start "$old" agentd
 eventually 40 "everybody has changed" rotated_from "$second"
-same "nobody was refused" "$refusals" "$(refused)"
+same "nobody was refused" "refused: $refusals" "refused: $(refused)"
 check "new processes everywhere" kill_all managerd m1 m2 m3
 for h in $all; do
     [ "${h#w}" != "$h" ] || lab start "$h" managerd
@@ -106,8 +107,8 @@ for h in $all; do
     lab start "$h" agentd
 done
 eventually 30 "all nodes are ready" all_ready 5
-same "nobody is refused" "$refusals" "$(refused)"
-same "no container was touched" "" "$(lost "$before" $(engines_but "$old"))" # $old may have been down for long
+same "nobody is refused" "refused: $refusals" "refused: $(refused)"
+prints_nothing "no container was touched" lost "$before" $(engines_but "$old") # $old may have been down for long
 
 # A node that is down holds the rotation up. Meanwhile others may join, and a still newer root is made.
 w2_leaves

@@ -114,7 +114,7 @@ same "and it does" writer "$(replicas writer)"
 
 # ---- down --------------------------------------------------------------------------------------------
 check "down -v" compose down -v
-same "nothing is left" "" "$(secrets && ctl network ls -q --filter name=app_ && ctl service ls -q --filter name=app_)"
+prints_nothing "nothing is left" eval 'secrets && ctl network ls -q --filter name=app_ && ctl service ls -q --filter name=app_'
 says_not "the volume is gone" app_cache lab docker w1 volume ls
 check "the folder stays" lab exec w1 test -d $dir/data
 for host in m1 w1; do lab exec $host rm -r "${dir%/*}"; done

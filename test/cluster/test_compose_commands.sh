@@ -45,9 +45,9 @@ YAML
 
 says "version" '^Docker Compose version ' compose version
 check "--dry-run before the command" compose --dry-run create
-same "creates nothing" "" "$(compose ls -aq --filter name=daily)"
+prints_nothing "creates nothing" compose ls -aq --filter name=daily
 check "create" compose create
-same "starts nothing" "" "$(services)"
+prints_nothing "starts nothing" services
 check "up" compose --parallel 2 up -d --menu=false || finish
 same "a tmpfs has its owner" 70:71 "$(compose exec db stat -c %u:%g /scratch)"
 says "run takes an env file, a capability, an anonymous volume and :z" '^from file hello 0+1 1$' \
@@ -84,14 +84,15 @@ check "kill -s TERM" compose kill -s TERM db
 check "a job" compose up -d job
 check "is told to end" compose cp note job:/go
 same "wait has its status" 3 "$(exit_status compose wait job)"
-same "what was killed stays down, despite restart: always" "" "$(services web db)"
+prints_nothing "what was killed stays down, despite restart: always" services web db
 out=$(compose up --abort-on-container-failure --no-attach fails -t 1 fails web 2>&1)
 same "--abort-on-container-failure has the status" 4 $?
 says_not "--no-attach hides the output" noise echo "$out"
 check "rm" compose rm -f web job
 same "removes the named services" "db fails" "$(services -a)"
 check "the job again" eval 'compose up -d job && compose cp note job:/go'
-same "wait --down-project" "3 " "$(exit_status compose wait --down-project job) $(services -a)"
+same "wait --down-project" 3 "$(exit_status compose wait --down-project job)"
+prints_nothing "and no service is left" services -a
 check "down" compose --profile ci down -v
 
 # ---- only Skep ----

@@ -118,7 +118,7 @@ lab docker m1 rename "$(inside db hostname)" renamed
 lab stop m1 agentd && lab start m1 agentd
 eventually 20 "the agent is back" inside db true
 check "a service stops whose inherited container was renamed" compose stop
-same "that container no longer writes to the volume" "" "$(lab docker m1 ps -q -f volume=moved_named)"
+prints_nothing "that container no longer writes to the volume" lab docker m1 ps -q -f volume=moved_named
 ctl swarm update --task-history-limit 5 >/dev/null
 check "the moved project is removed" compose down -v
 check "its external volume is kept despite its random name" lab docker m1 volume rm "$rescued"
@@ -130,12 +130,12 @@ services:
 YAML
 refuses "a container fails to start three times" "unable to find user" compose up -d
 compose down -v >/dev/null
-same "its attempts leave no volumes behind" "" "$(for host in $(lab engines); do lab docker "$host" volume ls -q -f name=broken_; done)"
+prints_nothing "its attempts leave no volumes behind" on_each "m1 w1 w2" docker volume ls -q -f name=broken_
 
 dir=/run/compose-data/renewed
 echo 'services: {db: {image: busybox, init: true, command: sleep 999, volumes: [/data], deploy: {update_config: {monitor: 1h}}}}' | put compose.yaml
 check "an update with new volumes is monitored" eval 'compose up -d && compose up -d -V'
-same "a prune leaves the volume that a rollback needs" "" "$(ctl volume prune -f --anonymous 2>&1 | grep renewed_)"
+says_not "a prune leaves the volume that a rollback needs" renewed_ ctl volume prune -f --anonymous
 compose down >/dev/null && ctl volume prune -f --anonymous >/dev/null
 ctl image prune -af >/dev/null
 finish

@@ -56,7 +56,7 @@ for path in $disk "${private[@]}" "$disk/layers/io.containerd.metadata.v1.bolt" 
 done
 mounts watcher source=/,readonly
 eventually 20 "a task may look at the whole host" is watcher ^Running
-same "it finds the private folders empty" "" "$(hidden "${private[@]}")"
+prints_nothing "it finds the private folders empty" hidden "${private[@]}"
 says "it finds the logs" "$disk/engine/containers/." hidden "$disk/engine/containers"
 check "remove the services" ctl service rm $(ctl service ls -q)
 eventually 30 "no container is left" no_containers

@@ -88,7 +88,7 @@ says "finds the whole cluster there" '"Hostname": ?"w1"' asks m1 traefik.1 /var/
 says "to look at only" "for reading only" asks m1 traefik.1 /var/run/docker.sock /nodes -X POST
 says "on a worker it finds what workers say" "This node is not a swarm manager" asks w1 agent.1 /var/run/docker.sock /nodes
 says "and that host's own containers" '/there\.1' asks w1 agent.1 /var/run/docker.sock /containers/json
-says_not "but no others" 'traefik' asks w1 agent.1 /var/run/docker.sock /containers/json
+says_not "but no others" 'traefik' asks w1 agent.1 /var/run/docker.sock /containers/json -f
 says "to look at only" "for reading only" asks w1 agent.1 /var/run/docker.sock "/containers/$container/stop" -X POST
 for socket in /var/run/docker.sock /rootfs/run/docker.sock; do
     says "cAdvisor finds the cluster at $socket" '"Hostname": ?"w1"' asks m1 cadvisor.1 $socket /nodes
@@ -98,7 +98,8 @@ says "node-exporter neither" "for reading only" asks w1 exporter.1 /rootfs/run/d
 says "both see what they measure" memory at m1 exec cadvisor.1 ls /sys/fs/cgroup /sys/devices/system
 says "of processes too" "^cpu " at m1 exec exporter.1 cat /host/proc/stat
 hidden='/rootfs/var/lib/skep /rootfs/run/skep /rootfs/var/lib/docker/overlay2'
-empty() { [ -z "$(at m1 exec "$1" ls ${2:-$hidden} | grep -v :)" ]; }
+# shellcheck disable=SC2086
+empty() { lacks '^[^:]+$' at m1 exec "$1" ls ${2:-$hidden}; }
 check "no keys, and no other containers' files" empty cadvisor.1 "$hidden /var/lib/docker/overlay2 /var/run/skep"
 check "in the other neither" empty exporter.1
 says "what could be written to is refused" "Rejected.*allow-engine-access" ctl service ps --no-trunc writer

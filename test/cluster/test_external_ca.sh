@@ -13,7 +13,7 @@ cat >"$files/config.json" <<'EOF'
              "profiles": {"web": {"expiry": "720h", "usages": ["signing", "server auth"]}}}}
 EOF
 as_ann() { m1 env DOCKER_HOST=tcp://m1:2376 DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH="/run/skep/$1" docker "${@:2}"; }
-ann_is_refused() { ! as_ann ann node ls; }
+ann_is_refused() { fails_with "certificate|revoked" as_ann ann node ls; }
 
 check "a root CA" make_root first
 check "another one" make_root second

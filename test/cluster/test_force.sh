@@ -22,7 +22,7 @@ check "make m1 the cluster" lab exec m1 ctl swarm init --force-new-cluster --adv
 says "it leads" "m1 .*Leader" lab exec m1 ctl node ls
 says "it knows the service" "steady" lab exec m1 ctl service ls
 check "it takes changes" lab exec m1 ctl service scale --detach steady=4
-same "containers of the worker were not touched" "" "$(lost "$before" w1)"
+prints_nothing "containers of the worker were not touched" lost "$before" w1
 eventually 40 "4 tasks run" engines_run steady 4
 check "m2 comes back" lab start m2
 eventually 30 "as a worker" says_worker m2

@@ -2,6 +2,7 @@
 # Power cuts of whole hosts: their tasks move, the rest is not touched, and everybody comes back.
 # lab: -m 3 -w 2
 # seconds: 480
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 
 on_leader_log() { lab logs "$(leader)" managerd | grep -q "$1"; }
@@ -16,12 +17,12 @@ power_cut() {
     check "a manager's log names it" on_leader_log "node.down .*host=$host "
     eventually 60 "its tasks run elsewhere" none_on steady "$host" 8
     eventually 30 "8 containers run on the others" engines_run steady 8
-    same "no container of the others was touched" "" "$(lost "$before" $others)"
+    prints_nothing "no container of the others was touched" lost "$before" $others
     before=$(containers $others)
     check "boot $host" lab start "$host"
     eventually 30 "all nodes are ready" all_ready 5
     eventually 30 "8 tasks run, no more and no less" engines_run steady 8
-    same "its return touches no container" "" "$(lost "$before" $others)"
+    prints_nothing "its return touches no container" lost "$before" $others
 }
 
 check "a service of 8" create steady 8

@@ -2,6 +2,7 @@
 # Images reach the nodes without a registry, and a registry's layers are downloaded once.
 # lab: own
 # seconds: 240
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/sharing.sh"
 trap 'lab down 2>/dev/null' EXIT
@@ -55,7 +56,8 @@ pruned() { ctl image prune -f && [ "$(ctl image ls -q | grep /app)" = "$second" 
 eventually 30 "prune removes the earlier version" pruned
 says_not "from the engines too" "${first##*:}" lab docker w2 images
 check "prune --all" ctl image prune -af
-same "leaves nothing" "" "$(ctl image ls -q; for host in m1 w1 w2; do lab docker $host images | grep skep.internal; done)"
+prints_nothing "leaves nothing" ctl image ls -q
+says_not "not in the engines either" skep.internal on_each "m1 w1 w2" docker images
 
 echo "a Compose project"
 check "with source" lab exec m1 sh -ec 'mkdir /run/built; cd /run/built; echo built >version; echo no >private; echo private >.dockerignore
@@ -75,15 +77,13 @@ check "the project goes" lab exec m1 ctl compose -f /run/built/compose.yaml down
 echo "images of a registry"
 publish() { make_image m1 "$1" "$2" && lab docker m1 push "$1" && lab docker m1 rmi "$1"; }
 # Starts a new image on both workers, and counts the downloads of the megabyte that make_image adds. A node rightly pulls
-# for itself if the other one is slow to answer, so a busy machine may need another attempt.
+# for itself if the other one does not answer within 5 s, which makes this a test of failover.
 downloads_once() {
-    local name=site$RANDOM
-    ctl service rm site
-    publish "$open/$name:1" "$name" && ctl service create -q --wait-timeout 120s --update-monitor 1s --name site --mode global \
-        --constraint node.role==worker --stop-grace-period 0s "$open/$name:1" sleep 600 || return 1
-    [ "$(lab logs registry registry | grep -cE "\"GET /v2/$name/blobs/[^\"]*\" 200 10[0-9]{5} ")" -eq 1 ]
+    publish $open/site:1 site && ctl service create -q --wait-timeout 120s --update-monitor 1s --name site --mode global \
+        --constraint node.role==worker --stop-grace-period 0s $open/site:1 sleep 600 || return 1
+    [ "$(lab logs registry registry | grep -cE "\"GET /v2/site/blobs/[^\"]*\" 200 10[0-9]{5} ")" -eq 1 ]
 }
-eventually 40 "two workers download a layer once" downloads_once
+check "two workers download a layer once" downloads_once
 eventually 10 "no unconfirmed copy is left" no_copies w1 w2
 check "a tag that a worker has" lab docker w1 tag "$(image_of site)" $open/site:2
 check "and a service that names only the tag" run bare $open/site:2 m1 --no-resolve-image --restart-condition none

@@ -18,8 +18,8 @@ if [ "${1:-}" = --print ]; then
     echo "$now"
     exit
 fi
+missing() { LC_ALL=C comm -23 "$1" - <<<"$now" | matches -vxFf <(sed 's/ # .*//' "$data/corrected.txt"); }
 for release in "$data"/[0-9]*.txt; do
-    missing=$(LC_ALL=C comm -23 "$release" - <<<"$now" | grep -vxFf <(sed 's/ # .*//' "$data/corrected.txt"))
-    same "all $(wc -l <"$release") facts of $(basename "$release" .txt) hold" "" "$missing"
+    prints_nothing "all $(wc -l <"$release") facts of $(basename "$release" .txt) hold" missing "$release"
 done
 finish

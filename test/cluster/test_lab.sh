@@ -34,7 +34,7 @@ check "a published port" lab docker m1 run -d --stop-timeout 1 --name web -p 808
 eventually 5 "is reached from the client" fetch http://m1:8080/
 check "a container elsewhere" lab docker m2 run -d --stop-timeout 1 --name idle busybox sleep 1000
 before=$(run_id m2 idle)
-same "the second lab sees none of it" "" "$(lab2 docker m1 ps -q)"
+prints_nothing "the second lab sees none of it" lab2 docker m1 ps -q
 says "a host lists its own processes only" '^[0-9]{1,3}$' lab exec w1 sh -c 'ls -d /proc/[0-9]* | wc -l'
 
 check "cut one way" lab partition m1 w1 --one-way

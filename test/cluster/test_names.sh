@@ -21,7 +21,7 @@ beside() {
 prints() { "${@:2}" 2>&1 | grep -E -- "$1"; }
 vips() { ctl service inspect --format '{{range .Endpoint.VirtualIPs}}{{$.Spec.Name}}={{.Addr}} {{end}}' "$@" | xargs -n 1 | sort; }
 engine_networks() { lab docker "$1" network ls --format '{{.Name}}' | grep -c "^$2\$"; }
-no_engine_network() { [ "$(engine_networks "$1" "$2")" -eq 0 ]; }
+no_engine_network() { lacks "^$2\$" lab docker "$1" network ls --format '{{.Name}}'; }
 
 # ---- fixed addresses, and virtual addresses across a redeploy ---------------------------------------
 

@@ -2,6 +2,7 @@
 # Networks under faults: what is removed by hand comes back, what dies leaves names and balancers.
 # lab: own
 # seconds: 360
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 trap 'lab down' EXIT
 check "a lab" lab up -m 1 -w 3
@@ -74,7 +75,7 @@ degraded() { ctl node inspect --pretty w1 | grep -q "Degraded.*iptables-legacy";
 eventually 40 "so does the node" degraded
 check "the cure" lab exec w1 sh -ec 'for way in -i -o; do iptables-legacy -A FORWARD $way sk+ -j ACCEPT; done'
 check "the client reaches w1" client_reaches
-well() { ! degraded && ctl net check; }
+well() { lacks "Degraded.*iptables-legacy" ctl node inspect --pretty w1 && ctl net check; }
 eventually 40 "all is well" well
 
 # ---- daemons and hosts ------------------------------------------------------------------------------
@@ -82,7 +83,7 @@ times_down() { lab logs m1 managerd | grep -c 'node\.down .*host=w1 '; }
 before=$(containers $(engines)) downs=$(times_down)
 check "kill agentd of w1" lab kill w1 agentd
 # The balancers leave a node that has fallen silent: all six answer before, and the others' four then.
-nobody_fails() { ! ask 24 | grep failed && ! fetch client 10.77.0.11:8080 24 | grep failed; }
+nobody_fails() { lacks failed ask 24 && lacks failed fetch client 10.77.0.11:8080 24; }
 eventually 10 "nobody's request fails" nobody_fails
 check "start it" lab start w1 agentd
 eventually 30 "w1 is ready" node_is w1 Ready
@@ -90,7 +91,7 @@ eventually 30 "w1 is ready" node_is w1 Ready
 kept=$(engines)
 [ "$(times_down)" -eq "$downs" ] || kept=$(engines_but w1)
 # shellcheck disable=SC2086 # a list of hosts
-same "no container was restarted on ${kept//$'\n'/ }" "" "$(lost "$before" $kept)"
+prints_nothing "no container was restarted on ${kept//$'\n'/ }" lost "$before" $kept
 eventually 10 "all six answer" all_answer 6
 eventually 10 "nothing differs" ctl net check
 

@@ -34,7 +34,7 @@ eventually 15 "the cluster knows of it" route_known
 check "another network may be there" ctl network create --subnet 10.211.3.0/24 routed
 check "remove it" ctl network rm routed
 check "without the route" lab exec w1 ip route del 10.211.0.0/16
-route_gone() { ! route_known; }
+route_gone() { lacks 10.211.0.0/16 ctl node inspect w1; }
 eventually 15 "the cluster knows that" route_gone
 
 for port in 70000:80 80:70000 x:80 8080:80/icmp; do
@@ -43,7 +43,7 @@ done
 refuses "a network that is not there" "not found" ctl service create -d --network nowhere busybox sleep 1
 refuses "ingress by name" "ingress" ctl service create -d --network ingress busybox sleep 1
 refuses "dnsrr with a mesh port" "dnsrr|ingress" ctl service create -d --endpoint-mode dnsrr --publish 8099:80 busybox sleep 1
-same "no service was made" "" "$(ctl service ls -q)"
+prints_nothing "no service was made" ctl service ls -q
 
 check "a subnet of 6" ctl network create --subnet 10.201.0.0/29 tiny
 check "more tasks than it has addresses" ctl service create -d --name many --replicas 9 --network tiny --stop-grace-period 1s busybox sleep 3600

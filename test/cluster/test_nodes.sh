@@ -6,7 +6,7 @@
 stolen=$(mktemp -d)
 trap 'lab down; rm -rf "$stolen"' EXIT
 check "a lab" lab up -m 3 -w 2
-same "no manager calls another one unreachable" "" "$(for h in m1 m2 m3; do lab exec $h ctl info; done | grep unreachable)"
+says_not "no manager calls another one unreachable" unreachable on_each "m1 m2 m3" ctl info
 says "a worker knows the managers" "^ +10.77.0.13:2377" lab exec w1 ctl info
 
 check "a service of 6" create steady 6
@@ -52,8 +52,8 @@ eventually 30 "it hears of it without an agent" node_is m2 "[A-Z][a-z]* Reachabl
 check "start the agent" lab start m2 agentd
 old=$(leader)
 check "demote the leader $old" ctl node demote "$old"
-forced() { for _ in {1..15}; do lab exec "$old" timeout 5 ctl node ls 2>&1; done | grep force-new-cluster; }
-same "it does not call for a new cluster" "" "$(forced)"
+asked_often() { for _ in {1..15}; do lab exec "$old" timeout 5 ctl node ls 2>&1; done; }
+says_not "it does not call for a new cluster" force-new-cluster grep -E 'HOSTNAME|Error|force-new-cluster' <(asked_often)
 eventually 20 "another one leads" has_leader
 eventually 20 "it is a worker" not_manager "$old"
 eventually 20 "it does not answer for the cluster any more" silent "$old"
@@ -92,7 +92,7 @@ check "without it" lab start m3 managerd
 refuses "it says so" "its identity is gone" lab exec m3 ctl node ls
 says "the folder is put back, and it leaves at once" "left the swarm" lab exec m3 sh -c "mv $dir.away $dir && ctl swarm leave --force"
 # It could hardly tell anybody.
-its_place_is_gone() { ctl node demote "$old"; ctl node rm --force "$old"; ! ctl node ls -q | grep -q "$old"; }
+its_place_is_gone() { ctl node demote "$old"; ctl node rm --force "$old"; lacks "$old" ctl node ls -q; }
 eventually 20 "its place is taken away" its_place_is_gone
 check "it joins again" lab exec m3 ctl swarm join --token "$(ctl swarm join-token -q manager)" 10.77.0.11
 eventually 30 "and is a manager again" answers m3
@@ -128,7 +128,7 @@ check "it goes" on_w2 rm -f kept
 
 says "w2 is part of the swarm" "Swarm: active" lab exec w2 ctl info
 check "remove it while it runs" ctl node rm --force w2
-idle() { [ -z "$(containers "$1")" ]; }
+idle() { no_output lab docker "$1" ps -q; }
 eventually 20 "what it ran is stopped, since it runs elsewhere now" idle w2
 check "remove the services" ctl service rm steady everywhere long
 eventually 30 "no container is left" no_containers

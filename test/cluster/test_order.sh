@@ -15,7 +15,6 @@ runs_version() { ctl exec "$(task_of api)" env | grep -x "VERSION=$1"; }
 serves() { ctl exec "$(task_of "$1")" wget -qO- -T 3 "http://$2/" | grep -x "$3"; }
 is_replaced() { [ "$(task_of "$1")" != "$2" ] && tasks_run "$1" 1; }
 interfaces() { ctl exec "$(task_of "$1")" ls /sys/class/net | tr '\n' ' '; }
-is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
 
 ctl network create -d overlay order >/dev/null
 says "a missing dependency is named" "service migrate does not exist" \

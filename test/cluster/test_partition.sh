@@ -3,6 +3,7 @@
 # and gives them up when it returns, and a half-open mesh does not make the leaders change all the time.
 # lab: -m 3 -w 2
 # seconds: 480
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 
 cut_off() { # HOST OTHERS...
@@ -34,7 +35,7 @@ check "cut off the leading manager from everybody" cut_off "$old" m1 m2 m3 w1 w2
 eventually 10 "the majority has another leader" leads_other "$one" "$old"
 check "it takes a change" on "$one" service create --detach --name new --replicas 0 busybox true
 refuses "the old leader takes none" "quorum|leader" on "$old" service create --detach --name lost --replicas 0 busybox true
-says_not "and does not answer from memory" "steady" on "$old" service ls
+refuses "and does not answer from memory" "quorum|leader" on "$old" service ls
 check "heal" lab heal
 eventually 20 "the old leader knows the change" on "$old" service inspect new
 refuses "what it refused did not happen" "no such service|not found" on "$old" service inspect lost
@@ -46,7 +47,7 @@ check "cut off w1 from all managers" cut_off w1 m1 m2 m3
 before=$(containers w1)
 eventually 60 "it is seen as down" node_is w1 Down
 eventually 60 "6 tasks run elsewhere" none_on steady w1 6
-same "its containers run on meanwhile" "" "$(lost "$before" w1)"
+prints_nothing "its containers run on meanwhile" lost "$before" w1
 check "heal" lab heal
 eventually 30 "it is ready again" node_is w1 Ready
 eventually 30 "6 containers run on all hosts, no more" engines_run steady 6

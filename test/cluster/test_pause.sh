@@ -3,16 +3,15 @@
 # does not silence its agent, and its tasks are not doubled; the tasks of one that is gone move.
 # lab: -m 3 -w 2
 # seconds: 400
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 
-# One look may go without an answer; none may show another status.
 stays_ready() {
     local i
     for i in $(seq 20); do
-        ! nodes | grep "^$1 " | grep -qv "^$1 Ready" || return 1
+        ctl --timeout 60s node inspect --format '{{.Status.State}}' "$1" | grep -x ready || return 1
         sleep 1
     done
-    node_is "$1" Ready || node_is "$1" Ready
 }
 
 check "a service of 6" create steady 6
@@ -47,7 +46,7 @@ same "nothing was started elsewhere for its tasks" \
     "$(grep -v '^w1 ' <<<"$before")" "$(containers $(engines_but w1))"
 check "wake it" lab resume w1 dockerd
 eventually 30 "6 containers run" engines_run steady 6
-same "all the same" "" "$(lost "$before" $(engines))"
+prints_nothing "all the same" lost "$before" $(engines)
 
 check "stop the engine of w1 for good" lab kill w1 dockerd
 eventually 90 "its node is seen as down" node_is w1 Down

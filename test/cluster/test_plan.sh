@@ -1,5 +1,5 @@
 #!/bin/bash
-# --dry-run writes nothing and shows no secret, and the real command then does what the plan said.
+# --dry-run changes nothing and shows no secret, and the real command then does what the plan said.
 # lab: -m 1 -w 1
 # seconds: 120
 # shellcheck disable=SC2016 # the host's shell expands these variables
@@ -9,30 +9,26 @@ dir=/run/plan-test
 run() { lab exec m1 env -C $dir timeout 120 ctl "$@"; }
 put() { lab exec m1 sh -c 'cat >"$1"' sh "$dir/$1"; }
 edit() { lab exec m1 sed -i "$1" "$dir/$2"; }
-log_index() { ctl metrics | sed -n 's/^skep_raft_last_index //p'; }
 objects() { lab exec m1 sh -c 'for k in service network secret config image; do ctl $k ls -q; done'; }
 tasks() { ctl service ps "$1" --filter desired-state=running --format '{{.Name}} {{.Node}} {{.ID}}' | sort; }
 updated() { ctl service inspect --format '{{.UpdateStatus.State}}' "$1" | grep -q completed; }
-no_tasks() { [ -z "$(ctl node ps m1 w1 --format '{{.Name}}' | sed -n '/plan/p')" ]; }
+no_tasks() { lacks plan ctl node ps m1 w1 --format '{{.Name}}'; }
 
-# Nodes write too, when they report tasks, so a dry run is repeated until one falls into a quiet moment. What a first
-# attempt had written would be missing from the plan of the next.
-quiet_dry_run() {
-    local before
-    before=$(log_index) && [ -n "$before" ] && plan=$(run "$1" "$2" --dry-run "${@:3}" 2>&1) && [ "$before" = "$(log_index)" ]
+# Prints what commands can change. The index of the log would not do, because nodes and timers write at any time.
+specs() {
+    lab exec m1 sh -ec 'for kind in node service network secret config; do
+        ids=$(ctl $kind ls -q)
+        [ -z "$ids" ] || ctl $kind inspect $ids
+    done' | jq -c '.[] | [.ID // .Id, .Spec, .PreviousSpec]'
+    [ "${PIPESTATUS[*]}" = "0 0" ] && ctl image ls -q
 }
 # dry GROUP COMMAND ARGUMENT...: sets $plan.
 dry() {
-    local attempt
-    for attempt in {1..30}; do
-        plan=''
-        if quiet_dry_run "$@"; then
-            report 0 "$1 $2 --dry-run exits with 0 and writes nothing (attempt $attempt)"
-            return
-        fi
-        sleep 1
-    done
-    report 1 "$1 $2 --dry-run exits with 0 and writes nothing: $plan"
+    local before
+    before=$(specs) || before=''
+    plan=$(run "$1" "$2" --dry-run "${@:3}" 2>&1)
+    same "$1 $2 --dry-run exits with 0" 0 $? || echo "$plan"
+    same "it changes nothing" "$before" "$(specs)"
 }
 shows() { says "the plan shows: $1" "$1" echo "$plan"; }
 hides() { says_not "the plan does not show: $1" "$1" echo "$plan"; }
@@ -63,7 +59,7 @@ same "the plan names the tasks that are replaced" "$(cut -d' ' -f3 <<<"$before")
     "$(grep -o '"OldTask":"[^"]*' <<<"$plan" | cut -c12-23)"
 shows '"Field":"env","Item":"MODE","Old":null,"New":"fast"'
 check "update" run service update -q --env-add MODE=fast plan
-same "and they are" "" "$(comm -12 <(echo "$before") <(tasks plan))"
+says_not "and they are" "$(cut -d ' ' -f 3 <<<"$before")" tasks plan
 eventually 30 "the update ends" updated plan
 dry service rollback plan
 shows '- env MODE: fast'

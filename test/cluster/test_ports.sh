@@ -30,7 +30,7 @@ s.sendto(b"task", (sys.argv[1], int(sys.argv[2]))); print(s.recv(99).decode())' 
 }
 create() { ctl service create -q --wait-timeout 120s --no-resolve-image --stop-grace-period 1s --name "$@"; }
 warns() { ctl service ps taken 2>&1 | grep 'service taken on node w1: port 5300/udp is in use on this host'; }
-no_warning() { ! warns; }
+no_warning() { lacks 'port 5300/udp is in use' ctl service ps taken; }
 deploy() {
     ctl stack deploy --resolve-image never -c - phone <<'END'
 services:

@@ -2,6 +2,7 @@
 # Two of three managers dead: the third says so at once, who was seen when, and what to do.
 # lab: -m 3 -w 1
 # seconds: 300
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 
 check "a service of 4" create steady 4
@@ -69,14 +70,14 @@ says "'service inspect --stale'" '"Name": "steady"' ask service inspect --stale 
 same "'node ls --stale' the nodes" 4 "$(ask node ls --stale -q | wc -l)"
 says_not "and no leader among them" "Leader" ask node ls --stale --format '{{.Hostname}} {{.ManagerStatus}}'
 says "Prometheus hears that there is no quorum" "^skep_raft_quorum 0$" ask metrics
-same "containers run on" "" "$(lost "$before" $(engines))"
+prints_nothing "containers run on" lost "$before" $(engines)
 
 back=$(head -n 1 <<<"$gone")
 check "one of them comes back" lab start "$back" managerd
 eventually 20 "a leader is there, by itself" has_leader
 check "changes are taken" ctl service scale --detach steady=5
 eventually 30 "and carried out" engines_run steady 5
-same "no container was touched by all this" "" "$(lost "$before" $(engines))"
+prints_nothing "no container was touched by all this" lost "$before" $(engines)
 for h in $gone; do [ "$h" = "$back" ] || check "the other one too" lab start "$h" managerd; done
 eventually 30 "all nodes are ready" all_ready 4
 

@@ -23,7 +23,6 @@ name_answers() { answers "$2" "/bin/wget -qO- -T 3 http://$1/" ctl exec "$(task_
 has_hung_twice() { [ "$(ctl exec "$(task_of cmd)" cat /hang | wc -l)" -ge 2 ]; }
 has_no_leftover() { ctl exec "$(task_of cmd)" ps -o stat,args | awk '/^Z|sleep 777$/ { n++ } END { exit n || !NR }'; }
 has_updated() { ctl service inspect -f '{{.UpdateStatus.State}}' "$1" | grep -x completed; }
-is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
 # shellcheck disable=SC2016 # the container's shell expands it
 server='mkdir /w; echo $SLOT >/w/index.html; [ -n "$COLD" ] || touch /w/up; httpd -p ${PORT:-80} -h /w; exec sleep 600'
 

@@ -8,7 +8,6 @@ spread() {
     ctl service ps --filter desired-state=running --format '{{.Node}}' "$@" | sort | uniq -c | awk '{ printf "%s=%s ", $2, $1 }'
 }
 create() { ctl service create -q --stop-grace-period 0s --update-monitor 100ms "$@" busybox sleep 600; }
-is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
 
 ctl node update --availability pause w1 >/dev/null
 check "two replicas start" create --name rb_web --replicas 2 --rebalance manual

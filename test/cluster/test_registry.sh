@@ -84,7 +84,7 @@ check "a service whose own credentials are wrong" lab exec m1 \
     $closed/expired:1 sleep 600
 eventually 30 "pulls with the cluster's login" engines_run expired 1
 encoded=$(printf '{"username":"lab","password":"lab"' | base64 | cut -c1-40)
-not_in_files() { ! lab exec "$1" grep -rlsF -D skip "$encoded" /var/lib/skep /run/skep /etc/skep; }
+not_in_files() { no_output files_with "$encoded" "$1" /var/lib/skep /run/skep /etc/skep; }
 check "the manager's files do not show the login" not_in_files m1
 check "nor do the worker's" not_in_files w1
 

@@ -50,7 +50,8 @@ kept() {
 revisions() { m1 ctl stack history --format '{{.Revision}} {{.Change}}' kept; }
 upgrade() { lab stop m1 agentd && lab stop m1 managerd && lab start m1 managerd && lab start m1 agentd; }
 release=${FROM_RELEASE:-$LATEST_RELEASE}
-if old=$(release_build "$release" 2>&1); then
+if git -C "$here" cat-file -e "$release^{commit}" 2>/dev/null; then
+    needs_release "$release"
     check "a host with $release" env SKEP_BUILD="$old" lab up -m 1 -w 0
     SKEP_BUILD=$old check "deploys a stack" deploy
     eventually 60 "which runs" settled
@@ -70,7 +71,7 @@ if old=$(release_build "$release" 2>&1); then
         --mode replicated-job busybox:latest true
     same "no task was replaced or run again" "$before" "$(kept)"
 else
-    echo "skipped the upgrade: $old"
+    skip "the history does not reach back to $release, so nothing is upgraded"
     check "a host" lab up -m 1 -w 0
 fi
 for objects in "$here"/../data/v*/objects.json; do
@@ -81,7 +82,7 @@ for objects in "$here"/../data/v*/objects.json; do
     says "verifies" "everything verifies" m1 managerd inspect
     check "start on it" lab start m1 managerd
     check "as a cluster of its own" m1 ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11
-    same "every object is there, as it was" "" "$(missing "$data/objects.json" 2>&1)"
+    prints_nothing "every object is there, as it was" missing "$data/objects.json"
     check "the agent starts" lab start m1 agentd
     # Containers first: until the agent has looked, its tasks count as running, as they did on the old disk.
     eventually 60 "a task has its secrets, configs and templates" as_configured
@@ -94,7 +95,7 @@ for objects in "$here"/../data/v*/objects.json; do
     check "start on that" lab start m1 managerd
     eventually 20 "it leads" has_leader
     # The node is another one.
-    same "every object is there, as it was" "" "$(missing <(grep -v '"Role":' "$data/objects.json") 2>&1)"
+    prints_nothing "every object is there, as it was" missing <(grep -v '"Role":' "$data/objects.json")
     check "and can be changed" m1 ctl service update --detach --env-add COLOR=red app
 done
 finish

@@ -5,12 +5,12 @@
 . "$(dirname "$0")/lib/test.sh"
 trap 'lab down' EXIT
 
-runs_nothing() { [ -z "$(lab docker "$1" ps -aq)" ]; }
-no_networks() { ! lab exec "$1" ls /run/skep/netns | grep .; }
+runs_nothing() { no_output lab docker "$1" ps -aq; }
+no_networks() { no_output lab exec "$1" find /run/skep -path '/run/skep/netns/*'; }
 told() { lab logs "$1" agentd | grep -c 'warn node.removed'; }
 told_times() { [ "$(told "$1")" -eq "$2" ]; }
 # Prints what the agent has warned of since it heard of the removal.
-later_warnings() { lab logs "$1" agentd | sed '1,/warn node.removed/d' | grep 'warn session'; }
+later_warnings() { lab logs "$1" agentd | sed '1,/warn node.removed/d' | matches 'warn session'; }
 cut_off() { for h in m1 m2; do lab partition "$1" $h || return 1; done; }
 
 check "a lab" lab up -m 3 -w 2
@@ -37,7 +37,7 @@ for h in w1 w2 m3; do
 done
 for h in w1 w2 m3; do
     same "$h says so once" 1 "$(told $h)"
-    same "and then keeps quiet" "" "$(later_warnings $h)"
+    prints_nothing "and then keeps quiet" later_warnings $h
 done
 same "the other nodes keep their containers" "$before" "$(containers m1 m2)"
 

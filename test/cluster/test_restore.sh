@@ -21,12 +21,12 @@ eventually 20 "it leads" leads
 
 back() { lab start m2 managerd & lab start m3 managerd & wait; }
 check "the others come back" back
-is_worker() { ! lab exec "$1" timeout 5 ctl node ls && lab exec "$1" test ! -e /var/lib/skep/raft/member; }
+is_worker() { fails_with "not a swarm manager" lab exec "$1" timeout 5 ctl node ls && lab exec "$1" test ! -e /var/lib/skep/raft/member; }
 eventually 40 "m2 is a worker" is_worker m2
 eventually 40 "m3 is a worker" is_worker m3
 workers_ready() { [ "$(m1 node ls --format '{{.Hostname}} {{.Status}}' | grep -c '^w[12] Ready')" -eq 2 ]; }
 eventually 60 "the workers have found m1" workers_ready
-same "no container was touched" "" "$(lost "$before" w1 w2)"
+prints_nothing "no container was touched" lost "$before" w1 w2
 
 check "promote both again" m1 node promote m2 m3
 reachable() { [ "$(m1 node ls --format '{{.ManagerStatus}}' | grep -c Reachable)" -eq 2 ]; }

@@ -2,6 +2,7 @@
 # Nodes that were down together keep their tasks, also if one returns later than the other.
 # lab: -m 1 -w 1
 # seconds: 30
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 
 wanted() { ctl service ps -q -f desired-state=running back | sort; }

@@ -14,19 +14,17 @@ template() { printf %s "$3" | ctl config create --template-driver "$1" "$2" -; }
 # reads FILE TEXT: what the task's user finds there.
 reads() { [ "$(in_task reader w1 cat "$1")" = "$2" ]; }
 runs_with() { tasks_run reader 1 && reads "$@"; }
-files_on() { lab exec "$1" find /run/skep/tasks -type f | grep -c /; }
-no_files() { [ "$(files_on w1)" -eq 0 ]; }
+no_files() { no_output lab exec w1 find /run/skep/tasks -type f; }
 # in_clear HOST: the secret in the state of our daemons.
-in_clear() { lab exec "$1" grep -rlaF $secret /var/lib/skep; }
 
 # in_memory HOST DAEMON: the secret in what a daemon has in memory.
 in_memory() {
     lab exec "$1" bash -c 'pid=$(pidof "$1") && while read -r range mode _; do
         from=$((16#${range%-*} / 4096)) to=$((16#${range#*-} / 4096))
         [[ $mode != rw* ]] || dd if=/proc/$pid/mem bs=4096 skip=$from count=$((to - from)) 2>/dev/null
-    done </proc/$pid/maps | grep -aqF "$2"' _ "$2" $secret
+    done </proc/$pid/maps | grep -acF "$2"' _ "$2" $secret
 }
-not_in_memory() { ! in_memory "$@"; }
+not_in_memory() { fails_with '^0$' in_memory "$@"; }
 
 check "a secret" make secret db-key $secret
 check "a config" make config app.conf 'colour = blue'
@@ -57,16 +55,16 @@ same "owner and mode" "1234 55 400" "$(in_task reader w1 stat -c '%u %g %a' /run
 check "the config" reads /etc/app/app.conf 'colour = blue'
 check "and the one that was filled in" reads /site.conf "reader on w1: $secret"
 refuses "nobody writes to them" "read-only" in_task reader w1 sh -c 'echo x >/run/secrets/own'
-same "a node without such tasks has no files" 0 "$(files_on m1)"
+prints_nothing "a node without such tasks has no files" lab exec m1 find /run/skep -ignore_readdir_race -path '/run/skep/tasks/*' -type f
 same "the worker keeps them in memory" tmpfs "$(lab exec w1 stat -f -c %T /run/skep/tasks)"
-for host in m1 w1; do refuses "no disk has it in clear: $host" "" in_clear $host; done
+for host in m1 w1; do prints_nothing "no disk has it in clear: $host" files_with $secret $host /var/lib/skep; done
 check "the agent has it in memory" in_memory w1 agentd
 refuses "what is used stays" "'db-key' is in use by the following service: reader" ctl secret rm db-key
 
 before=$(containers w1)
 check "kill the agent" lab kill w1 agentd
 check "start it" lab start w1 agentd
-same "the container runs on" "" "$(lost "$before" w1)"
+prints_nothing "the container runs on" lost "$before" w1
 check "with its secret" reads /run/secrets/db-key $secret
 check "another secret" make secret db-key.2 staple
 check "takes the place of the first" ctl service update --detach --secret-add source=db-key.2,target=own,uid=1234 \

@@ -86,7 +86,8 @@ says "an external secret that no service uses may be missing" "Unchanged service
 
 same "removed in this order" "service secret config network network" \
     "$(stack rm -d=false shop | sed -nE 's/^Removing ([a-z]+) shop_.*/\1/p' | xargs)"
-same "nothing is left" "" "$(ctl service ls -q; ctl secret ls -q; ctl config ls -q; ctl network ls -q -f label=com.docker.stack.namespace)"
+prints_nothing "nothing is left" eval 'ctl service ls -q && ctl secret ls -q && ctl config ls -q &&
+    ctl network ls -q -f label=com.docker.stack.namespace'
 says "nothing to remove" "Nothing found in stack: shop" stack rm shop
 refuses "nothing to show" "nothing found in stack: shop" stack ps shop
 finish

@@ -3,6 +3,7 @@
 # that is off the network for a while, and a crash while there is no leader.
 # lab: -m 1 -w 1
 # seconds: 400
+# failover: yes
 . "$(dirname "$0")/lib/test.sh"
 
 on_w1=(--constraint node.hostname==w1)

@@ -52,8 +52,7 @@ END
 }
 up() { ctl compose -p limits -f "$work/compose.yml" up "$@"; }
 deploy() { ctl stack deploy --resolve-image never -c "$work/compose.yml" limited "$@"; }
-is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
-no_networks() { ! ctl network ls | grep limit; }
+no_networks() { lacks limit ctl network ls; }
 stuck=(--health-cmd false --health-start-period 10m --update-canary 0 --update-order start-first)
 
 ctl service create --progress=json --name web --replicas 2 --no-resolve-image --stop-grace-period 0s -e V=1 \

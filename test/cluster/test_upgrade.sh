@@ -75,7 +75,7 @@ wait $changes
 "$new/torture/client" final $sockets >>"$record/changes" 2>>"$record/errors"
 check "no acknowledged change of $(grep -c '^c.*ok$' "$record/changes") is lost" "$new/torture/check" "$record/changes"
 # shellcheck disable=SC2086
-same "no container was restarted" "" "$(lost "$before" $HOSTS)"
+prints_nothing "no container was restarted" lost "$before" $HOSTS
 refuses "the next upgrade wants a backup" "no backup of the last 24 hours" ctl cluster upgrade --plan
 check "a backup" ctl cluster backup /run/backup
 eventually 20 "nothing is in the way" ctl cluster upgrade --plan

@@ -92,7 +92,7 @@ check "a rollback" skep service rollback -q vs_web
 check "brings the old content back" has vs_web red /site
 same "an older config can be read" red "$(ctl config inspect --pretty vs_site@2 | sed -n '/^Data:/{n;p}')"
 check "Docker's client removes the stack" client stack rm vs
-same "no version is left" "" "$(ctl secret ls -q -f name=vs_key@1; ctl config ls -q -f name=vs_site@2 -f name=vs_site)"
+prints_nothing "no version is left" eval 'ctl secret ls -q -f name=vs_key@1 && ctl config ls -q -f name=vs_site@2 -f name=vs_site'
 
 # ---- a project whose secret changes ------------------------------------------------------------------
 put compose.yaml <<'YAML'

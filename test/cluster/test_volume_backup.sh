@@ -14,9 +14,10 @@ data() { lab docker "$1" volume inspect --format '{{.Mountpoint}}' "$2"; }
 # in_volume HOST VOLUME SCRIPT
 in_volume() { lab exec "$1" sh -ec "cd $(data "$1" "$2"); $3"; }
 describe() { in_volume "$1" "$2" 'find . ! -name "[ab]" ! -type d -printf "%p %y %m %U %n %s %T@ %l\n" | sort; cksum big; getfacl -n big'; }
-lacks_volume() { ! lab docker "$1" volume inspect "$2" && ! ctl volume inspect "$2"; }
-no_copies() { [ -z "$(lab exec "$1" find /var/lib/docker -maxdepth 3 -path '*skep-copies/*')" ]; }
-has_copy() { ! no_copies "$1"; }
+lacks_volume() { lacks "^$2\$" lab docker "$1" volume ls -q && lacks "^$2\$" ctl volume ls -q; }
+copies() { lab exec "$1" find /var/lib/docker -ignore_readdir_race -maxdepth 2 -path '*skep-copies/*'; }
+no_copies() { no_output copies "$1"; }
+has_copy() { copies "$1" | grep .; }
 
 lab exec m1 mkdir -p $dir
 # The task keeps a at b or one ahead of it, which a backup of one moment must show too.
@@ -40,7 +41,7 @@ same "keeps the previous file, and adds none" "$sum" "$(at 'cksum one.tar*')"
 refuses "a full disk at the client" "No space left" at 'ctl volume backup ledger /dev/full'
 refuses "an unknown volume fails a pipe" "nothing" at 'ctl volume backup nothing - | cat'
 refuses "no archive goes to a terminal" "terminal" at "script -qec 'ctl volume backup ledger -' /dev/null </dev/null"
-refuses "a reader that goes away" "" at 'ctl volume backup ledger - | head -c 1 >/dev/null'
+refuses "a reader that goes away" "^got 1$" at 'ctl volume backup ledger - | head -c 1 | wc -c | sed "s/^/got /"'
 eventually 60 "no copy stays on w1" no_copies w1
 
 # ---- restore --------------------------------------------------------------------------------------------

@@ -22,7 +22,7 @@ STACK
 }
 dk() { lab exec m1 docker -H unix:///run/skep/docker.sock "$@"; }
 join_w2() { lab exec w2 ctl swarm join --token "$(ctl swarm join-token -q worker)" 10.77.0.11:2377; }
-no_tasks() { ! lab containers | grep claims_; }
+no_tasks() { lacks claims_ lab containers; }
 
 check "data that is on w2 already" lab docker w2 run --rm -v claims_data:/data -v claims_cache:/cache busybox:latest \
     sh -c 'echo orders >/data/table && head -c 2097152 /dev/zero >/data/big'
@@ -66,5 +66,5 @@ mapfile -t ids < <(ctl volume ls -q --filter name=claims)
 eventually 30 "all volumes are removed" ctl volume rm --force "${ids[@]}"
 eventually 30 "from the list" lists_none
 says_not "and from the host" claims_ lab docker w2 volume ls
-eventually 30 "the stack's network is gone" sh -c '! lab ctl network inspect claims_default'
+eventually 30 "the stack's network is gone" lacks claims_default ctl network ls
 finish

@@ -12,14 +12,14 @@ in_db() { ctl exec db.1 sh -c "$1" </dev/null; }
 # The engine refuses an exec during the pause of a refresh.
 write_row() { eventually 10 "the task writes $1" in_db "echo $1 >/d/row"; }
 holds() { [ "$(in_db 'cat /d/row')" = "$1" ]; }
-waits_with() { ctl service ps --no-trunc db --format '{{.CurrentState}} {{.Error}}' | head -n 1 | grep -E "^Pending.*$1"; }
+waits_with() { ctl service ps --no-trunc db --format '{{.CurrentState}} {{.Error}}' | sed -n 1p | grep -E "^Pending.*$1"; }
 copy_holds() { ctl volume backup data - --from "$1" | tar xO data/row | grep -x "$2"; }
 superseded() { field '{{range .Copies}}{{.Role}} {{.Node}} {{.ID}}{{"\n"}}{{end}}' | awk -v n="$1" '$1 == "superseded" && $2 == n { id = $3 } END { print id; exit id == "" }'; }
 is_on() { [ "$(field '{{.Node}}')" = "$1" ] && holds "$2"; }
 spool_says() { ctl volume inspect --format "$1" spool_queue | grep "$2"; }
 spool_is_copied() { spool_says '{{range .Copies}}{{.Role}}{{end}}' standby; }
 spool_copy_is_empty() { lab exec w2 sh -c 'cd "$(dirname "$(grep -l spool_queue /var/lib/docker/skep-copies/*/whole/skep-identity)")/_data" && test ! -e job'; }
-spool_is_gone() { [ -z "$(ctl volume ls -q --filter name=spool)" ] && ! lab exec w2 grep -rq spool_queue /var/lib/docker/skep-copies; }
+spool_is_gone() { no_output ctl volume ls -q --filter name=spool && no_output files_with spool_queue w2 /var/lib/docker/skep-copies; }
 # behind_its_back HOST LINE: changes the disk as between two boots.
 behind_its_back() {
     lab stop "$1" agentd && lab stop "$1" dockerd && lab exec "$1" sh -ec "$2" && lab start "$1" >/dev/null
@@ -57,7 +57,7 @@ eventually 30 "a superseded copy can be backed up" copy_holds "$(superseded w1)"
 check "the volume is backed up" lab exec m1 ctl volume backup data /run/two.tar
 write_row three
 ctl service scale db=0 >/dev/null
-eventually 20 "the task has stopped" sh -c '[ -z "$(lab docker w2 ps -aq -f volume=data)" ]'
+eventually 20 "the task has stopped" no_output lab docker w2 ps -aq -f volume=data
 refuses "a damaged archive replaces nothing" "restore failed" lab exec m1 sh -c 'head -c 2000 /run/two.tar | ctl volume restore --replace data -'
 check "a restore replaces the volume on its own node" lab exec m1 ctl volume restore --replace data /run/two.tar
 ctl service scale -d db=1 >/dev/null

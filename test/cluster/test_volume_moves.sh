@@ -14,17 +14,17 @@ has_standby() { ctl volume ls --filter name=ledger --format '{{.Standby}}' | gre
 stops() { in_task ledger "$1" sh -c 'wc -l </data/stops'; }
 # shellcheck disable=SC2016
 count_is_whole() { in_task ledger "$1" awk '$1 != NR { exit 1 } END { exit NR == 0 }' /data/count; }
-engine_lacks() { ! lab docker "$1" volume inspect ledger; }
-no_volume() { ! ctl volume ls --quiet | grep -x ledger; }
+engine_lacks() { lacks '^ledger$' lab docker "$1" volume ls --quiet; }
+no_volume() { lacks '^ledger$' ctl volume ls --quiet; }
 is_listed() { ctl volume inspect "ledger@$1"; }
 # shellcheck disable=SC2016
 new_image() { lab exec "$1" sh -ec 'id=$(docker create busybox true); docker commit -c "ENV IMAGE=$1" "$id" "$1"; docker rm "$id"' - "$2"; }
 reader_runs() { in_task reader "$1" env | grep -x "IMAGE=$2"; }
 has_image() { lab docker "$1" images --quiet skep.internal/reader | grep .; }
-drop_image() { lab docker "$1" images --quiet skep.internal/reader | xargs -r lab docker "$1" rmi --force; ! has_image "$1"; }
+drop_image() { lab docker "$1" images --quiet skep.internal/reader | xargs -r lab docker "$1" rmi --force; lacks skep.internal/reader lab docker "$1" images; }
 steps_of() { lab logs "$1" agentd | grep -oE 'image.fetched.*/reader|action=ACTIVATE volume=ledger'; }
 fetched_before_switch() { steps_of "$1" | tail -n 2 | xargs | grep '^image.fetched.* action=ACTIVATE'; }
-no_images() { ctl image prune --all --force && [ -z "$(ctl image ls --quiet)" ]; }
+no_images() { ctl image prune --all --force && no_output ctl image ls --quiet; }
 reader() { ctl service create -d --name reader --stop-grace-period 0s --mount type=volume,src=ledger,dst=/data,readonly "$@" sleep 600; }
 standby_has() { [ "$(date -d "$(volume '{{range .Copies}}{{if eq .Role "standby"}}{{.TakenAt}}{{end}}{{end}}')" +%s)" -gt "$1" ]; }
 

@@ -70,7 +70,7 @@ check "ctl exec waits for the end of the pause" ctl exec db.1 true
 wait $!
 same "a backup whose last pass is long succeeds" 0 $?
 eventually 30 "the checks pass again" engine_says Health.Status healthy
-says_not "the task was never unready or unhealthy" . agent_said 'task.state.*from=RUNNING'
+says_not "the task was never unready or unhealthy" 'task.state.*from=RUNNING' lab logs w1 agentd
 
 # ---- the engine or the agent fails in a pause
 hold_pause

@@ -8,9 +8,9 @@ state_is() { [ "$(lab docker w1 inspect --format '{{.State.Status}}' "$container
 was_paused() { lab logs w1 agentd | grep "volume.pause.*volume=paused"; }
 is_healthy() { [ "$(lab docker w1 inspect --format '{{.State.Health.Status}}' "$container")" = healthy ]; }
 listens() { lab exec "$1" ss -Hltn sport = 4782 | grep .; }
-is_idle() { ! listens w1 && ! lab exec w1 pidof rsync; }
-no_copies() { ! lab exec "$1" sh -c 'ls /var/lib/docker/skep-copies 2>/dev/null' | grep .; }
-no_volume() { ! ctl volume ls --quiet | grep -x paused; }
+is_idle() { no_output lab exec w1 ss -Hltn sport = 4782 && lab exec w1 sh -c 'pidof rsync; [ $? -eq 1 ]'; }
+no_copies() { no_output lab exec "$1" find /var/lib/docker -ignore_readdir_race -maxdepth 2 -path '*skep-copies/*'; }
+no_volume() { lacks '^paused$' ctl volume ls --quiet; }
 has_copy() { lab exec w2 sh -c 'ls /var/lib/docker/skep-copies/*/whole/_data/file'; }
 
 check "an idle agent does not listen" is_idle

@@ -14,7 +14,6 @@ answers() {
     [ $status -eq "$3" ] || return 1
     for text in "${@:4}"; do grep -qE -- "$text" <<<"$out" || return 1; done
 }
-is_clean() { [ -z "$(ctl node ps -q m1 w1)" ] && no_containers; }
 on_w1=(--constraint node.hostname==w1)
 
 ctl network create -d overlay why >/dev/null

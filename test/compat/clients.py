@@ -113,7 +113,6 @@ def main():
     everyone = sorted(os.path.basename(p) for p in glob.glob(f"{HERE}/clients/*") if os.path.isfile(p) and os.access(p, os.X_OK))
     for name in names or everyone:
         if name in os.environ.get("SKIPPED", "").split():
-            print(f"skipped {name}: it comes from conda-forge, and micromamba is not installed")
             continue
         runs = []
         for socket, claimed in ((real, VERSIONS), (skep, None)):

@@ -19,7 +19,7 @@ get_npm() {
         { mkdir -p "$clients/node" && npm install --prefix "$clients/node" --no-audit --no-fund --ignore-scripts dockerode; }
 }
 
-asked=" $* " skipped=''
+asked=" $* " absent=''
 wanted() { # CLIENT...: tells whether one of them will run
     local client
     [[ $asked =~ ^\ *(-v)?\ *$ ]] && return
@@ -31,7 +31,8 @@ from_conda() { # CLIENT FOLDER PACKAGE...
     if [ -e "$clients/$2" ] || command -v micromamba >/dev/null; then
         check "${*:3} from conda-forge" get_conda "${@:2}"
     else
-        skipped+=" $1"
+        absent+=" $1"
+        skip "$1 comes from conda-forge, and micromamba is not installed"
     fi
 }
 
@@ -52,7 +53,7 @@ check "w1 joins it" lab docker w1 swarm join --listen-addr 0.0.0.0:2387 \
 # compare HOST WHY ARGS...: by clients.py there.
 compare() {
     local host=$1 why=$2 out rc
-    out=$(lab exec "$host" env CLIENTS="$clients" SKIPPED="$skipped" SWARM_docker="10.77.0.11:2387 ${tokens[0]}" SWARM_skep="10.77.0.11:2377 ${tokens[1]}" \
+    out=$(lab exec "$host" env CLIENTS="$clients" SKIPPED="$absent" SWARM_docker="10.77.0.11:2387 ${tokens[0]}" SWARM_skep="10.77.0.11:2377 ${tokens[1]}" \
         "$(realpath "$here/../compat")/clients.py" /run/docker.sock /run/skep/docker.sock "${@:3}")
     rc=$?
     echo "$out"

@@ -2,15 +2,10 @@
 compose_tests=$(realpath "$here/../compose")
 clients=$(realpath -m "$here/../../build/clients")
 
-skip() {
-    echo "  SKIPPED $1"
-    finish
-}
-
 # need_from_conda FOLDER PACKAGE: installs it where test/compat/clients.sh does.
 need_from_conda() {
     [ ! -e "$clients/$1/bin" ] || return 0
-    command -v micromamba >/dev/null || skip "this test needs micromamba, to install $2 from conda-forge"
+    command -v micromamba >/dev/null || { skip "this test needs micromamba, to install $2 from conda-forge" && finish; }
     micromamba create -y -q -p "$clients/$1" -c conda-forge "$2" || exit 1
 }
 

@@ -17,7 +17,7 @@ all_answer() {
     done
 }
 root_ca() { ctl swarm ca; }
-rotated_from() { [ "$(root_ca)" != "$1" ]; }
+rotated_from() { local now && now=$(root_ca) && [ "$now" != "${1:?}" ]; }
 # exercise NAME: uses every kind of connection between the daemons.
 exercise() {
     local host before

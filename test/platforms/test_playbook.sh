@@ -69,7 +69,7 @@ mkdir "$MACHINES/few"
 cp "$root"/build/packages/*_amd64.deb "$MACHINES/few"
 refuses "a missing package stops the run, with the command that makes it" "run: make deb DEBIAN=12 ARCH=arm64" \
     play -e "skep_packages=$MACHINES/few"
-same "no host was changed" "" "$(for host in "${HOSTS[@]}"; do on "$host" ls /var/cache/skep.deb 2>/dev/null; done)"
+for host in "${HOSTS[@]}"; do check "$host was not changed" on "$host" test ! -e /var/cache/skep.deb; done
 
 check "with all packages the hosts become a cluster" play || finish
 says "Debian 12 has its package" '\+debian12\..* amd64$' installed old

@@ -13,7 +13,7 @@ LAB=$MACHINES # where images are made
 trap 'machines_down; rm -f "$MACHINES.log"' EXIT
 
 if ! machines_up m1 m2 m3 w1 >"$MACHINES.log" 2>&1; then
-    echo "  skipped: this kernel or container does not let systemd boot in one of its own:"
+    skip "this kernel or container does not let systemd boot in one of its own"
     tail -n 20 "$MACHINES.log"
     finish
 fi
@@ -43,7 +43,7 @@ before=$(on w1 docker ps -q --no-trunc)
 # Each door to Docker's API is opened by its own unit.
 says "docker works with the cluster" '^web ' on m1 "docker -H unix:///run/skep/docker.sock service ls --format '{{.Name}} {{.Mode}}'"
 says "tasks find it on their hosts" '^web\.1\.' on w1 "docker -H unix:///run/skep/docker-read-only.sock ps --format '{{.Names}}'"
-same "nobody opened port 2376" "" "$(on m1 ss -Hltn sport = 2376)"
+prints_nothing "nobody opened port 2376" on m1 ss -Hltn sport = 2376
 check "until it is enabled" on m1 "systemctl enable --now skep-api-tls.socket && ss -Hltn sport = 2376 | grep -q ."
 
 # A later build, and an option that fails only at the start: the first manager fails, and the others are left alone.
@@ -83,7 +83,7 @@ check "a still later build" make -s -C "$root" deb
 on w1 "cat >/root/skep.deb" <"$(echo "$root"/build/skep_*_"$(dpkg --print-architecture)".deb)"
 agent=$(on w1 pgrep -x agentd)
 check "apt installs it" on w1 "apt-get install -y /root/skep.deb"
-same "agentd was restarted" 0 "$(on w1 pgrep -x agentd | grep -cx "$agent")"
+says_not "agentd was restarted" "^${agent:?}\$" on w1 pgrep -x agentd
 same "the container was not touched" "$before" "$(on w1 docker ps -q --no-trunc)"
 
 # systemd brings back what dies.

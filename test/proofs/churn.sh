@@ -62,11 +62,11 @@ eventually 70 "an idle managerd gives back what its start needed" small
 at_most "an idle managerd: KiB of its own" 12288 "$(own_memory managerd $managers | most)"
 eventually 30 "an idle agentd gives back what its start needed" agentd_fits
 at_most "an idle agentd: KiB of its own" 8192 "$(own_memory agentd $everyone | most)"
-same "500 services come and go" "" "$(churn 1 500)"
+prints_nothing "500 services come and go" churn 1 500
 real_churn
 # shellcheck disable=SC2086
 before=$(own_memory managerd $managers | most)
-same "another 500" "" "$(churn 501 1000)"
+prints_nothing "another 500" churn 501 1000
 # shellcheck disable=SC2086
 after=$(own_memory managerd $managers | most)
 at_most "managerd grows by KiB in the second half" 2048 $((after - before))
@@ -74,5 +74,5 @@ managerd_fits() { [ "$(own_memory managerd $managers | most)" -le 12288 ]; }
 eventually 45 "managerd after a thousand services, when it rests: at most 12288 KiB" managerd_fits
 eventually 30 "agentd after them: at most 8192 KiB" agentd_fits
 check "the log as it was" ctl swarm update --snapshot-interval 10000
-same "nothing is left in the store" "" "$(ctl service ls -q)$(ctl node ps -q m1 m2 m3 w1 w2 2>/dev/null)"
+prints_nothing "nothing is left in the store" eval 'ctl service ls -q && ctl node ps -q m1 m2 m3 w1 w2'
 finish

@@ -9,7 +9,7 @@
 . "$compose_tests/public/projects.sh"
 . "$compose_tests/public/steps.sh"
 
-[ -n "${PUBLIC_PROJECTS:-}" ] || skip "set PUBLIC_PROJECTS to a checkout of github.com/docker/awesome-compose"
+[ -n "${PUBLIC_PROJECTS:-}" ] || { skip "set PUBLIC_PROJECTS to a checkout of github.com/docker/awesome-compose" && finish; }
 need_compose
 under=${UNDER:-skep}
 all=$(compgen -A function project_ | sed 's/^project_//')

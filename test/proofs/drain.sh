@@ -32,7 +32,7 @@ check "all replicas run on w2" only_on web w2 3
 
 says "a deadline empties a node whose tasks find no other" "Warning: web.[1-3] has stopped" \
     drain --deadline 2s --wait --wait-timeout 120s w2
-same "no container runs there" "" "$(task_on web w2)"
+prints_nothing "no container runs there" task_on web w2
 
 check "remove the services" ctl service rm web logs
 check "activate w1" ctl node update --availability active w1

@@ -61,7 +61,7 @@ same "only the new CA is listed" https://10.77.0.200:8002/api/v1/cfssl/sign "$(e
 check "another cross-signed root" cross_sign own second
 check "Docker gives the managers a key again" rotate --ca-cert "$files/own-both.pem" --ca-key "$files/own.key"
 all_signed_by own
-same "no external CA is left" "" "$(external_cas)"
+prints_nothing "no external CA is left" external_cas
 
 # ---- renewals ----
 config=short serve 8004 last last

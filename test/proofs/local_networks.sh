@@ -147,7 +147,7 @@ if [ -x "$compose" ]; then
     layout "[default, edge, front, inner]" edge front inner local
     layout "{default: {}, inner: {}, edge: {priority: 1}}" edge inner local
 else
-    echo "skipped: Compose 5 is not at $compose"
+    skip "Compose 5 is not at $compose"
 fi
 
 check "a restart policy" dk update --restart always box

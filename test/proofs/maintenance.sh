@@ -35,7 +35,7 @@ play_logged() { play "$@" >"$MACHINES/play.log" 2>&1 || ! cat "$MACHINES/play.lo
 reinstall() { machine_discard "$1" && machine_boot "$1" "${address[$1]}" && machine_ready "$1"; }
 node_id() { on "$1" "ctl info --format '{{.Swarm.NodeID}}'"; }
 load_images() { on "$1" docker load -q <"$("$here/images/build.sh")" && on "$1" docker load -q <"$MACHINES/busybox.tar"; }
-has_managers() { [ "$(nodes | grep -cE 'Leader|Reachable')" -eq "$1" ] && ! nodes | grep Unreachable; }
+has_managers() { [ "$(nodes | grep -cE 'Leader|Reachable')" -eq "$1" ] && lacks Unreachable nodes; }
 agents() {
     local host
     for host; do on "$host" 'systemctl show -P InvocationID skep-agentd; cat /etc/skep/agentd.conf 2>/dev/null'; done
@@ -93,7 +93,7 @@ reboot_host() {
     [ "$1" = m3 ] || period_holds "reboot-$1" # m3 has the database
     customers_stop
     check "the replicated services answered" grep -q '^status 404' "$orders/visits-$1"
-    same "no request to them failed" "" "$(grep -v '^status 404' "$orders/visits-$1" | sort | uniq -c)"
+    prints_nothing "no request to them failed" matches -v '^status 404' "$orders/visits-$1"
 }
 
 reboots() {
@@ -138,7 +138,7 @@ upgrade() {
 clone_and_lost_manager() {
     inventory w2 '[workers]' w1
     refuses "an empty host that is a worker's only manager creates no second cluster" 'managerd restore' play --limit w2
-    same "it belongs to none" "" "$(node_id w2)"
+    prints_nothing "it belongs to none" node_id w2
     on w1 tar -C /var/lib -c skep | on w2 'systemctl stop skep-agentd skep-managerd && tar -C /var/lib -x'
     inventory m1 m2 m3 '[workers]' w1 w2
     refuses "with the worker's state, it is found to be a clone" 'w1 and w2 are the same node.*On the clone, run' play
@@ -153,7 +153,7 @@ reinstalled_manager() {
     # Requests to the tasks of a host that loses power fail, whatever the playbook does.
     check "images on w1" load_images w1
     check "drain m1" ctl node update --availability drain m1
-    eventually 60 "its tasks have moved" on m1 '[ -z "$(docker ps -q)" ]'
+    eventually 60 "its tasks have moved" no_output on m1 docker ps -q
     reinstall m1
     inventory m1 m2 m3 '[workers]' w1
     refuses "a reinstalled manager waits for the removal of its former node" "ctl node (demote|rm).*$former" play
@@ -195,6 +195,6 @@ for accident in wrong_options upgrade clone_and_lost_manager reinstalled_manager
     period_holds "$accident"
 done
 customers_stop
-same "none of $(orders_taken) orders is lost" "" "$(orders_lost)"
+prints_nothing "none of $(orders_taken) orders is lost" orders_lost
 purge
 finish

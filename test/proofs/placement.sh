@@ -12,7 +12,7 @@ put() { lab exec m1 tee "$1" >/dev/null; }
 sleeper() { ctl service create -d --no-resolve-image --stop-grace-period 0s --name "$@" busybox sleep 6000; }
 remove() { ctl service rm "$@" >/dev/null; }
 runs_on() { [ "$(running "$1" | sort | xargs)" = "$2" ]; }
-rules() { ctl service inspect --pretty "$@" | grep -E '^ (Constraints|Soft Constraint|Strategy|Affinities):' | xargs; }
+rules() { ctl service inspect --pretty "$@" | matches -E '^ (Constraints|Soft Constraint|Strategy|Affinities):' | xargs; }
 shop_rules() { rules shop_db shop_redis shop_worker shop_api shop_front shop_migrate; }
 shop_tasks() { ctl stack ps -q --filter desired-state=running shop | sort; }
 deploy() { ctl stack deploy -q --detach=false --wait-timeout 120s --resolve-image never -c /run/side.yml side; }
@@ -123,7 +123,7 @@ same "which keeps the rules" "$wanted" "$(rules side_apart side_near)"
 says "removing a rule by the file's name warns" "no affinity service==zoned.*5:service==~side_zoned" \
     ctl service update -d --affinity-rm service==zoned side_near
 check "the rule is removed" ctl service update -d --affinity-rm service==side_zoned --strategy default side_near
-same "and so is the strategy" "" "$(rules side_near)"
+prints_nothing "and so is the strategy" rules side_near
 check "ctl deploys the file" deploy
 same "which restores them" "$wanted" "$(rules side_apart side_near)"
 check "the stack is removed" ctl stack rm side

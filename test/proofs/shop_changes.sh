@@ -46,6 +46,6 @@ period_holds rollback
 
 customers_stop
 same "the database was never restarted" "$database" "$(tasks_of shop_db)"
-same "no request failed at all" "" "$(orders_failures | head)"
-same "none of $(orders_taken) acknowledged orders is lost" "" "$(orders_lost | head)"
+prints_nothing "no request failed at all" orders_failures
+prints_nothing "none of $(orders_taken) acknowledged orders is lost" orders_lost
 finish

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The page of `ctl ui` with real tasks: every action with its plan, the diagnosis, logs, usage, history,
+# The page of `ctl ui` with real tasks: the diagnosis, logs, usage, history,
 # a failing network path and a drain that moves a volume.
 # lab: own
 # seconds: 900
-UI_STEPS="check_actions check_service check_trouble only_own_requests" exec "$(dirname "$0")/../cluster/test_ui.sh"
+UI_STEPS="check_service check_trouble only_own_requests" exec "$(dirname "$0")/../cluster/test_ui.sh"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The torture of `make check`, about a minute: some short rounds, the proof that a lie is found, some
+# The torture of `make check-all`, about a minute: some short rounds, the proof that a lie is found, some
 # failure points. Closes with the sum. Needs `make torture`.
 #   short.sh [SEED]      default: another one every day
 set -u

@@ -21,7 +21,7 @@ from cluster import IMAGE, create, ctl, field, lab
 MARKUP = "<img/src=x/id=injected><script>alert(1)</script>"
 SECRET = "the-data-of-a-secret"
 PASSWORD = "the-password-in-the-environment"
-LONG_STEPS = ("check_actions", "check_service", "check_trouble")
+LONG_STEPS = ("check_service", "check_trouble")
 
 # Keeps a copy of all that the page receives, streams included, and of every violation of its policy.
 RECORDER = """
@@ -197,6 +197,8 @@ def main() -> None:
     read_only, write, *chosen = sys.argv[1:]
     with Browser() as browser:
         scenario = Scenario(browser, read_only, write)
+        unknown = set(chosen) - {step.__name__ for step in scenario.steps()}
+        assert not unknown, f"no such steps: {unknown}"
         for step in scenario.steps():
             if step.__name__ not in chosen and (chosen or step.__name__ in LONG_STEPS):
                 continue

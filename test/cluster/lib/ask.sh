@@ -2,6 +2,41 @@
 
 ctl() { lab ctl "$@"; }
 
+# These three state that something is absent. Unlike `! COMMAND | grep` and `[ -z "$(COMMAND)" ]`, they do not hold for a
+# command that could not look. TEXT is an extended regular expression.
+
+# lacks TEXT COMMAND...: the command succeeds, in every part of a pipeline, and does not print TEXT.
+lacks() {
+    local printed
+    printed=$(set -o pipefail && "${@:2}" 2>&1) || { echo "the command failed with status $?: $printed" && return 1; }
+    grep -aE -- "$1" <<<"$printed"
+    [ $? -eq 1 ]
+}
+no_output() { lacks . "$@"; }
+
+# fails_with TEXT COMMAND...: the command fails, and gives this reason.
+fails_with() {
+    local printed
+    ! printed=$("${@:2}" 2>&1) && grep -qiE -- "${1:?}" <<<"$printed" && return
+    echo "$printed"
+    return 1
+}
+
+# matches ARGUMENT...: a grep that fails only on an error.
+matches() { grep "$@" || [ $? -eq 1 ]; }
+
+# on_each "HOST..." COMMAND...: runs the command in one host after another, until it fails.
+on_each() {
+    local host
+    for host in $1; do lab exec "$host" "${@:2}" || return; done
+}
+
+# files_with TEXT HOST FOLDER...: names the files that contain the text. The daemons may remove files meanwhile.
+files_with() {
+    lab exec "$2" sh -c 'ls -d "$@" >/dev/null &&
+        grep -rlaF -D skip -- "$0" "$@" 2>&1 | sed "/: No such file or directory$/d"' "$1" "${@:3}"
+}
+
 # A command line for containers that ends at once when told to, and says a line per second.
 # shellcheck disable=SC2016
 TALK='trap exit TERM; while :; do echo $GREETING from $HOSTNAME; sleep 1 & wait $!; done'
@@ -40,9 +75,9 @@ running() {
     ctl service ps "$1" --filter desired-state=running --format '{{.Node}} {{.CurrentState}}' |
         sed -n 's/ Running.*//p'
 }
-tasks_run() { [ "$(running "$1" | wc -l)" -eq "$2" ]; }
-none_on() { ! running "$1" | grep -qx "$2" && tasks_run "$1" "$3"; }
-only_on() { ! running "$1" | grep -qvx "$2" && tasks_run "$1" "$3"; }
+tasks_run() (set -o pipefail && count=$(running "$1" | wc -l) && [ "$count" -eq "$2" ])
+none_on() { lacks "^$2\$" running "$1" && tasks_run "$1" "$3"; }
+only_on() { [ "$(running "$1" | sort | uniq -c | xargs)" = "$3 $2" ]; }
 
 # kill_all DAEMON HOST...: at the same moment.
 kill_all() {
@@ -72,16 +107,18 @@ engines() { lab engines; }
 engines_but() { engines | grep -vxF "$(printf '%s\n' "$@")"; }
 
 # engine_count SERVICE: its running containers on all hosts that are up.
-engine_count() { lab containers | grep -c " $1\."; }
-engines_run() { [ "$(engine_count "$1")" -eq "$2" ]; }
-no_containers() { [ -z "$(lab containers)" ]; }
+engine_count() { lab containers | matches -c " $1\."; }
+engines_run() (set -o pipefail && count=$(engine_count "$1") && [ "$count" -eq "$2" ])
+no_containers() { no_output lab containers; }
+is_clean() { no_output ctl node ps -q m1 w1 && no_containers; }
 
 # lost BEFORE HOST...: containers of those hosts that stand in BEFORE and are gone or restarted, and
 # what the cluster knows of their services' tasks, which says why.
 lost() {
     local before=$1 gone
     shift
-    gone=$(comm -23 <(grep -E "^($(tr ' ' '|' <<<"$*")) " <<<"$before") <(containers "$@"))
+    before=$(grep -E "^($(tr ' ' '|' <<<"$*")) " <<<"$before") || { echo "no container was recorded on: $*" && return 1; }
+    gone=$(comm -23 - <(containers "$@" 2>/dev/null) <<<"$before")
     [ -n "$gone" ] || return 0
     echo "$gone"
     # shellcheck disable=SC2046

@@ -115,7 +115,8 @@ lab_start_cluster() {
     for host in $(hosts_with managerd); do daemon_wait "$host" managerd || return 1; done
     for host in $(hosts_with agentd); do daemon_start "$host" agentd || return 1; done
     first=$NET.11
-    host_exec m1 ctl swarm init --advertise-addr "$first" >/dev/null || { warn "swarm init failed on m1"; return 1; }
+    host_exec m1 ctl swarm init --advertise-addr "$first" ${LAB_PATIENT:+--fast-failover=false --dispatcher-heartbeat 10s} \
+        >/dev/null || { warn "swarm init failed on m1"; return 1; }
     token=$(host_exec m1 ctl swarm join-token -q manager) || return 1
     for host in $(hosts_of manager); do
         [ "$host" = m1 ] || lab_join "$host" "$token" || return 1
@@ -215,6 +216,7 @@ lab_remove() {
         [ -z "$rest" ] || { kill -9 $rest; cgroup_thaw_all ""; false; }
     }
     wait_until 15 lab_is_dead
+    [ -z "${SKEP_LAB_USAGE:-}" ] || usage_ms "$LAB_NAME" >>"$SKEP_LAB_USAGE"
     cgroup_remove ""
     # What an interrupted `up` had mounted for a look (storage_driver), innermost first.
     awk -v a="$LAB/" -v b="$DATA/" 'index($5, a) == 1 || index($5, b) == 1 { print $5 }' /proc/self/mountinfo |

@@ -172,11 +172,13 @@ lab_engines() {
 
 # "HOST NAME" of every running container, as the engines say: one question each.
 lab_containers() {
-    local host jobs=()
+    local host list jobs=()
     for host in $(lab_engines); do
-        curl -s -m 10 --unix-socket "/proc/$(host_init_pid "$host")/root/run/docker.sock" http://docker/containers/json |
-            grep -oE '"Names":\["/[^"]*' | sed "s|.*/|$host |" &
+        {
+            list=$(curl -fsS -m 30 --unix-socket "/proc/$(host_init_pid "$host")/root/run/docker.sock" http://docker/containers/json) &&
+                grep -oE '"Names":\["/[^"]*' <<<"$list" | sed "s|.*/|$host |"
+        } &
         jobs+=($!)
     done
-    wait "${jobs[@]}"
+    wait_all "${jobs[@]}"
 }

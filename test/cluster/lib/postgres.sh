@@ -35,7 +35,7 @@ verify() {
     acks | awk -v until="${1:-1e12}" -v from="${since:-0}" '$2 + 1 <= until && $2 > from { print $1 }' | sort >"$work/acked"
     sql 'SELECT n FROM acks' | sort >"$work/stored"
     check "rows were acknowledged: $(wc -l <"$work/acked")" test -s "$work/acked"
-    same "none is lost" "" "$(comm -23 "$work/acked" "$work/stored" | head)"
+    prints_nothing "none is lost" comm -23 "$work/acked" "$work/stored"
     same "pgbench's balances agree" t "$(sql "$BALANCED")"
     check "pg_amcheck is clean" in_db pg_amcheck -U postgres --install-missing --heapallindexed postgres
 }

@@ -15,7 +15,7 @@ build_latest_release() {
 # too short skips the test; a build that fails is a failure.
 needs_release() {
     if ! git -C "$here" cat-file -e "$1^{commit}" 2>/dev/null; then
-        echo "skipped: the history does not reach back to $1"
+        skip "the history does not reach back to $1"
     elif old=$(release_build "$1" 2>&1); then
         return
     else

@@ -35,11 +35,11 @@ holders() { ctl image ls --format '{{.Name}} {{.Current}} {{.Nodes}}' | sed -n "
 fetched() { lab logs "$1" agentd | grep -F image.fetched | grep -F "$2"; }
 no_copies() {
     local host
-    for host; do ! lab docker "$host" images | grep skep.internal/copy || return 1; done
+    for host; do lacks skep.internal/copy lab docker "$host" images || return 1; done
 }
 no_task_containers() {
     local host
-    for host in $(engines); do [ -z "$(lab docker "$host" ps -aq --filter label=com.docker.swarm.task.id)" ] || return 1; done
+    for host in $(engines); do no_output lab docker "$host" ps -aq --filter label=com.docker.swarm.task.id || return 1; done
 }
 
 # use_classic_store HOST: in a lab with LAB_IMAGE_STORE=containerd, gives one host the classic store, with no images.

@@ -82,7 +82,7 @@ customers_stop() {
 orders_log() { find "$orders" -name "${1:-*}.*.log" -exec cat {} +; }
 orders_taken() { orders_log "$@" | grep -c '^status 201 '; }
 orders_failed() { orders_failures "$@" | wc -l; }
-orders_failures() { orders_log "$@" | grep '^status ' | grep -v '^status 201 '; }
+orders_failures() { orders_log "$@" | grep '^status ' | matches -v '^status 201 '; }
 
 # orders_flow: the last ten requests of every customer in this period were acknowledged.
 orders_flow() {
@@ -94,6 +94,7 @@ orders_flow() {
 
 # orders_lost: prints the acknowledged orders that PostgreSQL does not have.
 orders_lost() {
+    grep -q '^{"id": "' "$orders"/*.log || echo "no order was acknowledged"
     comm -23 <(sed -n 's/^{"id": "\([^"]*\)".*/\1/p' "$orders"/*.log | sort) <(shop_sql 'SELECT id FROM orders' | sort)
 }
 
@@ -101,5 +102,5 @@ orders_lost() {
 period_holds() {
     customers_begin "after-$1"
     check "orders were taken: $(orders_taken "$1")" test "$(orders_taken "$1")" -gt 0
-    same "no request failed" "" "$(orders_failures "$1" | head)"
+    prints_nothing "no request failed" orders_failures "$1"
 }

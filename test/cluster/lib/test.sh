@@ -1,12 +1,13 @@
 # The vocabulary of cluster tests, sourced by test_*.sh. A test states what must hold, and closes with
 # `finish`. Its header says which lab it wants: `# lab: -m 3 -w 2` (arguments of `lab up`; the runner
 # may share that lab with other tests, so leave it as you found it) or `# lab: own`; and how long it
-# may take: `# seconds: 90`.
+# may take: `# seconds: 90`. A test of failover says `# failover: yes`: its labs keep Skep's default timeouts, and it
+# never runs beside a compiler. The labs of the other tests are patient (LAB_PATIENT in `lab help`).
 set -u
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 PATH=$here:$PATH
 . "$here/lib/ask.sh"
-passed=0 failed=0
+passed=0 failed=0 skipped=0
 PATIENCE=3
 
 # raise_session_priority: for a test that does all its work in the session that the runner made for it. The kernel may share
@@ -51,7 +52,7 @@ refuses() {
     shift 2
     out=$("$@" 2>&1)
     rc=$?
-    if [ $rc -ne 0 ] && grep -qiE -- "$text" <<<"$out"; then
+    if [ $rc -ne 0 ] && [ -n "$text" ] && grep -qiE -- "$text" <<<"$out"; then
         report 0 "$why"
     else
         report 1 "$why"
@@ -66,7 +67,7 @@ says() {
     shift 2
     out=$("$@" 2>&1)
     rc=$?
-    if [ $rc -eq 0 ] && grep -qE -- "$text" <<<"$out"; then
+    if [ $rc -eq 0 ] && [ -n "$text" ] && grep -qE -- "$text" <<<"$out"; then
         report 0 "$why"
     else
         report 1 "$why"
@@ -75,18 +76,11 @@ says() {
     fi
 }
 
-# says_not WHY TEXT COMMAND...: whatever its status, the command does not print TEXT.
-says_not() {
-    local why=$1 text=$2 out
-    shift 2
-    out=$("$@" 2>&1)
-    if grep -qE -- "$text" <<<"$out"; then
-        report 1 "$why"
-        printf '          %s: must not say /%s/:\n%s\n' "$*" "$text" "$out" | excerpt
-        return 1
-    fi
-    report 0 "$why"
-}
+# says_not WHY TEXT COMMAND...: the command succeeds and does not print TEXT.
+says_not() { check "$1" lacks "${@:2}"; }
+
+# prints_nothing WHY COMMAND...: the command succeeds and prints nothing, not even on standard error.
+prints_nothing() { check "$1" no_output "${@:2}"; }
 
 # at_most WHY LIMIT VALUE: a number that has a limit; says both.
 at_most() {
@@ -119,9 +113,12 @@ eventually() {
     report 0 "$why ($took ms)"
 }
 
-# same WHY WANT GOT
+# same WHY WANT GOT: WANT must not be blank, because a command that fails prints nothing either.
 same() {
-    if [ "$2" = "$3" ]; then
+    if [[ $2 != *[![:space:]]* ]]; then
+        report 1 "$1: the expected value is empty (prints_nothing checks for no output)"
+        return 1
+    elif [ "$2" = "$3" ]; then
         report 0 "$1"
     else
         report 1 "$1"
@@ -130,8 +127,15 @@ same() {
     fi
 }
 
+# skip REASON: says that the test, or a part of it, cannot run here.
+skip() {
+    skipped=$((skipped + 1))
+    echo "skipped: $(basename "$0" .sh): $1"
+}
+
 finish() {
-    echo "$passed passed, $failed failed"
+    [ $((passed + failed + skipped)) -gt 0 ] || report 1 "the test checks something"
+    echo "$passed passed, $failed failed$([ $skipped -eq 0 ] || echo ", $skipped skipped")"
     [ $failed -eq 0 ]
     exit
 }

@@ -22,17 +22,18 @@ keeps_notes() {
 
 # inspect SERVICE TEMPLATE: prints the host and these facts for each running container of the service.
 inspect() {
-    local host id
+    local host id ids
     for host in m1 w1 w2; do
-        for id in $(lab docker $host ps -q -f status=running -f "label=com.docker.compose.project=$project" \
-            -f "label=com.docker.compose.service=$1"); do
+        ids=$(lab docker $host ps -q -f status=running -f "label=com.docker.compose.project=$project" \
+            -f "label=com.docker.compose.service=$1") || return
+        for id in $ids; do
             lab docker $host inspect -f "$host $2" "$id"
         done
     done
 }
 process_of() { inspect "$1" '{{.State.Pid}}'; }
 runs() { [ "$(process_of "$1" | wc -l)" -eq "${2:-1}" ]; }
-has_left() { ! process_of "$1" | grep -w "^$2"; }
+has_left() { lacks "^$2\\b" process_of "$1"; }
 has_health() { inspect "$store" '{{.State.Health.Status}}' | grep -w "$1"; }
 signal() { lab exec "${2% *}" kill "-$1" "${2#* }"; }
 
@@ -50,7 +51,7 @@ step_restart() {
 
 step_stop() {
     succeeds stop
-    same "$project: $store has stopped" "" "$(process_of "$store")"
+    prints_nothing "$project: $store has stopped" process_of "$store"
     step_command start
 }
 
