@@ -13,7 +13,7 @@ if [ "$(id -u)" -ne 0 ]; then
     echo "missing packages:$missing; run 'make deps' as root" >&2
     exit 1
 fi
-# apt fails at once if another apt runs, and parts of `make check` install packages at the same time.
+# apt fails at once if another apt runs, and parts of `make check-all` install packages at the same time.
 exec 9>/var/lib/apt/skep-deps.lock && flock 9
 echo "installing:$missing"
 # A package's service must not start here: policy-rc.d answers 101 = "not allowed" while we install.

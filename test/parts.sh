@@ -1,42 +1,69 @@
-# Runs the parts of `make check` and `make quick`, and sums them up. Sourced. Each part ends with the line
-# `N passed, N failed`, or counts as one test.
+# Runs the parts of a check, and sums them up. Sourced. A part's output goes to a file in build/logs. It ends with the
+# line `N passed, N failed[, N skipped]`, or the part counts as one test.
 export LC_ALL=C.UTF-8
-logs=$(mktemp -d)
-trap 'rm -rf "$logs"' EXIT
+logs=${PARTS_LOGS:-build/logs/$(basename "$0" .sh)}
+if [ -z "${PARTS_LOGS:-}" ]; then
+    rm -rf "$logs" && mkdir -p "$logs" && touch "$logs"/{sum,skipped,excerpts,failed} || exit 1
+    echo "$EPOCHSECONDS" >"$logs/began"
+fi
+began=$(<"$logs/began")
 
-# part NAME COMMAND...: runs the command, shows its output, and records a line for the summary.
-part() {
-    local name=$1 log=$logs/${1// /-}.log start=$SECONDS rc line ok bad
-    shift
-    [ -d "$logs" ] || exit 130 # the script was interrupted, and this is one of its background jobs
-    echo "==== $name: $*"
-    # A background job ignores ^C unless it is told otherwise.
-    env --default-signal=INT "$@" 2>&1 | tee "$log"
-    rc=${PIPESTATUS[0]}
-    line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed$' "$log" | tail -n 1)
-    read -r ok _ bad _ <<<"${line:-0 passed, 0}"
-    if [ "$rc" -ne 0 ]; then
-        [ "$bad" -gt 0 ] || bad=1
-    elif [ -z "$line" ]; then
-        ok=1
-    fi
-    # The parts of a part follow it, indented. They are written at once, because other parts may end at the same time.
-    line=$(printf '%-16s %6d passed %4d failed %5d s, from %4d s\n' "${name// /-}" "$ok" "$bad" $((SECONDS - start)) "$start"
-        sed -nE 's/^([^ ]+) {2}( *[0-9]+ passed +[0-9]+ failed +[0-9]+ s, from +[0-9]+ s)$/  \1\2/p' "$log")
-    echo "$line" >>"$logs/sum"
-    [ "$bad" -eq 0 ]
+# failure_excerpt LOG: prints the failed statements with the lines that follow them, or else the end of the log.
+failure_excerpt() {
+    {
+        awk '/^== / { test = $2 " " }
+             /^ *(demo: )?FAILED|^seed [0-9]+ failed|^problem: |^[^ ]+:[0-9]+: (fatal error|error|warning|note): / {
+                 print test $0; found = 1; more = 4; next }
+             /^ *ok |^(failed|skipped): |^[0-9]+ passed/ { more = 0 }
+             more-- > 0
+             END { exit !found }' "$1" || tail -n 15 "$1"
+    } | cut -c 1-240 | sed -n '1,25s/^/    /p'
 }
 
-# summary: repeats what failed, which is hard to find in thousands of lines, and prints the totals. The lines
-# before the last name every test that needed a second try. Fails if a part failed.
+# part NAME COMMAND...: runs the command and prints one line. A failure is explained at once, and again in the summary.
+part() {
+    local name=${1// /-} log=$logs/${1// /-}.log start=$EPOCHSECONDS rc line ok bad skips alone
+    shift
+    kill -0 $$ 2>/dev/null || exit 130 # the script was interrupted, and this is one of its background jobs
+    # A background job ignores ^C unless it is told otherwise.
+    env --default-signal=INT -u PARTS_LOGS "$@" >"$log" 2>&1
+    rc=$?
+    line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed(, [0-9]+ skipped)?$' "$log" | tail -n 1)
+    read -r ok _ bad _ skips _ <<<"${line:-$((rc == 0)) passed, 0}"
+    if [ "$bad" -eq 0 ] && ((rc != 0 || ok + ${skips:-0} == 0)); then bad=1; fi
+    printf '%-14s %6d passed %3d failed %3d skipped %5d s, from %4d s\n' "$name" "$ok" "$bad" "${skips:-0}" \
+        $((EPOCHSECONDS - start)) $((start - began)) | tee -a "$logs/sum"
+    grep -a '^skipped: ' "$log" >>"$logs/skipped"
+    [ "$bad" -gt 0 ] || return 0
+    printf '%s\n%s\n' "---- $name, from $log:" "$(failure_excerpt "$log")" | tee -a "$logs/excerpts"
+    alone=$(sed -n "s|^failed: .*; run it alone with: |&${part_prefix:+$part_prefix }|p" "$log")
+    [ -n "$alone" ] || alone="failed: $name; run it alone with:$(printf ' %q' "$@")"
+    head -n 15 <<<"$alone" | tee -a "$logs/failed"
+    return 1
+}
+
+# part_in "PREFIX" NAME COMMAND...: a part whose tests need this prefix, such as another system, also when they run alone.
+part_in() {
+    local part_prefix=$1
+    # shellcheck disable=SC2086
+    part "$2" $part_prefix "${@:3}"
+}
+
+# parts_of COMMAND...: runs another script of parts, whose parts count as those of this one.
+parts_of() {
+    PARTS_LOGS=$logs "$@" && return
+    echo "script 0 passed 1 failed 0 skipped" >>"$logs/sum"
+    echo "failed: $* ended before its summary; run it alone with: $*" | tee -a "$logs/failed"
+}
+
+# summary: ends the script with what was skipped, what failed, and the totals. The outermost script prints them.
 summary() {
-    echo "===="
-    awk 'FNR == 1 { test = ""; more = 0 } /^== / { test = $2 " " }
-         /^ *FAILED/ || /^seed [0-9]+ failed/ || /^(failed|problem): / { print test $0; more = 4; next }
-         /^  ok/ { more = 0 }
-         /^          / && more-- > 0' "$logs"/*.log | cut -c 1-300 | head -n 60
-    cat "$logs/sum"
-    echo "all parts together took $SECONDS s"
-    grep -ah '^passed only on the second try: ' "$logs"/*.log
-    awk '!/^ / { passed += $2; failed += $4 } END { printf "%d passed, %d failed\n", passed, failed; exit (failed > 0) }' "$logs/sum"
+    wait
+    [ -z "${PARTS_LOGS:-}" ] || exit 0
+    echo "==== all parts took $((EPOCHSECONDS - began)) s; their output is in $logs"
+    sort -u "$logs/skipped"
+    cat "$logs"/{excerpts,failed}
+    awk '{ passed += $2; failed += $4; skipped += $6 }
+         END { printf "%d passed, %d failed%s\n", passed, failed, (skipped ? ", " skipped " skipped" : ""); exit (failed > 0) }' "$logs/sum"
+    exit
 }

@@ -79,46 +79,123 @@ says "an assertion is printed although a crash follows it" "the assertion that m
 run test/run_unit.sh ./test_missing
 same "a program that is missing has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
 
+# ---- the statements of shell tests ------------------------------------------------------------------
+
+# verdict STATEMENT ARGUMENT...: prints ok or FAILED.
+verdict() { "$1" why "${@:2}" | awk 'NR == 1 { print $1 }'; }
+holds() { same "this holds: $*" ok "$(verdict "$@")"; }
+fails() { same "this fails: $*" FAILED "$(verdict "$@")"; }
+broken_pipeline() { false | sort; }
+
+holds says_not secret echo public
+fails says_not secret echo a secret
+fails says_not secret no-such-program
+fails says_not secret broken_pipeline
+fails says_not '(' echo public
+fails says_not '' true
+holds prints_nothing true
+fails prints_nothing echo something
+fails prints_nothing false
+fails prints_nothing broken_pipeline
+fails prints_nothing eval 'cat <(no-such-program)'
+holds prints_nothing matches secret /dev/null
+fails prints_nothing matches -s secret no-such-file
+holds same a a
+fails same a b
+fails same "$(false)" "$(false)"
+fails same "$(false) $(false)" ' '
+fails says '' true
+fails refuses '' no-such-program
+holds check fails_with 'no such file' cat no-such-file
+fails check fails_with denied no-such-program
+fails check fails_with denied echo denied
+# No lab is up in this folder, so none of these questions gets an answer.
+for question in no_containers is_clean 'engines_run web 0' 'tasks_run web 0' 'none_on web w1 0' 'no_output lost nothing w1' \
+    'no_output files_with secret w1 /etc'; do
+    SKEP_LAB_DIR=$tree/no-lab fails check eval "$question"
+done
+
 # ---- cluster tests ----------------------------------------------------------------------------------
 
 # cluster_test NAME COMMANDS: writes a cluster test that needs no lab.
 cluster_test() {
     printf '#!/bin/bash\n# A test.\n# lab: own\n# seconds: 60\n. test/cluster/lib/test.sh\n%s\nfinish\n' "$2" >"test_$1.sh"
 }
-cluster_test good 'check "it holds" true'
+cluster_test good 'same "its lab is patient" 1 "$LAB_PATIENT"'
+cluster_test failover $'# failover: yes\ncheck "its lab has the defaults" test -z "$LAB_PATIENT"'
 cluster_test flaky 'check "it was tried before" test -e tried; touch tried'
 cluster_test noisy 'check "a long output" sh -c "seq 100; echo FAILED in the middle; seq 100; echo the reason; false"'
 cluster_test busy 'pgrep -f "skep-busy $(cat runner)\$" >busy; check "it holds" true'
+cluster_test skips 'skip "a program is missing"'
+cluster_test empty ''
+cluster_test early 'check "it holds" true; exit 0'
+cluster_test daemon 'check "an orphan computes for a second" setsid -f sh -c "ulimit -t 1; while :; do :; done"'
+alone='run it alone with: test/cluster/run.sh test_flaky.sh'
 
+run test/cluster/run.sh -j 1 test_good.sh test_failover.sh test_skips.sh test_daemon.sh
+same "only a test of failover has the default timeouts, and a skipped test is named" \
+    "0 skipped: test_skips: a program is missing"$'\n'"3 passed, 0 failed, 1 skipped" "$status $(last_lines 2)"
+says "the processor time of a test includes its daemons" $'^test_daemon\t(0\\.[5-9]|[1-9])' cat build/times/cluster.tsv
 run test/cluster/run.sh -j 1 test_good.sh test_flaky.sh
-same "a cluster test gets a second try, and the last lines name it" \
-    "0 passed only on the second try: test_flaky"$'\n'"2 passed, 0 failed" "$status $(last_lines 2)"
-run env CI=true test/cluster/run.sh -j 1 test_good.sh test_flaky.sh
-same "with CI=true a cluster test gets no second try" "1 1 passed, 1 failed" "$status $(last_lines 1)"
-run test/cluster/run.sh -j 1 -o test_noisy.sh
-same "a cluster test that fails has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
+same "a cluster test gets no second try" "1 failed: test_flaky; $alone"$'\n'"1 passed, 1 failed" "$status $(last_lines 2)"
+run test/cluster/run.sh -j 1 test_empty.sh test_early.sh
+same "tests that check nothing or end early have failed" "1 0 passed, 2 failed" "$status $(last_lines 1)"
+run test/cluster/run.sh -j 1 test_noisy.sh
 says "a failure in the middle of a long output is printed" "^FAILED in the middle" echo "$out"
 says "the end of a long output is printed" "^the reason" echo "$out"
 run test/cluster/run.sh -j 1 -r 3 test_flaky.sh
-same "with -r every run counts" "1 failed: test_flaky.1"$'\n'"2 passed, 1 failed" "$status $(last_lines 2)"
+same "with -r every run counts" "1 failed: test_flaky.1; $alone"$'\n'"2 passed, 1 failed" "$status $(last_lines 2)"
 # shellcheck disable=SC2016
 run sh -c 'echo $$ >runner && exec test/cluster/run.sh -j 1 -b 2 test_busy.sh'
 same "with -b busy processes run beside the test" 2 "$(wc -l <busy)"
-same "they end with the runner" "" "$(xargs -r ps -o pid= -p <busy)"
+says_not "they end with the runner" "skep-busy $(<runner)\$" ps -eww -o args
 refuses "-r wants a number" "take a number" test/cluster/run.sh -r many test_good.sh
 
-# ---- the summary of make check ----------------------------------------------------------------------
+# ---- parts and their summary ------------------------------------------------------------------------
 
-parts='. test/parts.sh; part unit test/run_unit.sh ./test_flaky; part other true; summary'
-run bash -c "$parts"
-same "the last lines of the summary name a second try" \
-    "0 passed only on the second try: test_flaky"$'\n'"3 passed, 0 failed" "$status $(last_lines 2)"
-run env CI=true bash -c "$parts"
-same "with CI=true the summary has a failure" "1 2 passed, 1 failed" "$status $(last_lines 1)"
-says "the summary repeats the assertion" "the first try fails" echo "$(last_lines 6)"
-run bash -c '. test/parts.sh; part crash sh -c "echo 5 passed, 0 failed; exit 1"; summary'
+parts() { run bash -c ". test/parts.sh; $1; summary"; }
+
+parts 'part one seq 100; part two bash test_skips.sh'
+same "a passing run prints a line per part, and names what was skipped" "0 one two ==== skipped: 1" \
+    "$status $(cut -d ' ' -f 1 <<<"$out" | xargs)"
+same "it counts what was skipped" "1 passed, 0 failed, 1 skipped" "$(last_lines 1)"
+parts 'part_in "env A=b" cluster test/cluster/run.sh -j 1 test_flaky.sh; part other true'
+same "a failing run ends with the command for the test" \
+    "1 failed: test_flaky; ${alone/: /: env A=b }"$'\n'"1 passed, 1 failed" "$status $(last_lines 2)"
+same "the failed statement is printed at once and at the end" 2 "$(grep -c 'test_flaky: *FAILED  it was tried' <<<"$out")"
+parts 'part crash sh -c "echo 5 passed, 0 failed; exit 1"'
 same "a part that exits with an error has failed" "1 5 passed, 1 failed" "$status $(last_lines 1)"
-run bash -c '. test/parts.sh; part outer bash -c ". test/parts.sh; part one true; part two true; summary"; summary'
-same "the summary lists the parts of a part" "outer one two" "$(last_lines 5 | awk 'NR <= 3 { print $1 }' | xargs)"
-same "they count once" "0 2 passed, 0 failed" "$status $(last_lines 1)"
+parts 'part idle echo 0 passed, 0 failed'
+same "a part that has run no test has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
+parts 'parts_of false'
+same "a script of parts that breaks off has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
+
+# ---- .ci/run, with programs that only note their start and their end --------------------------------
+
+mkdir -p .ci bin build/release deploy test/{platforms,fuzz,torture,vm}
+for file in .ci/run test/check.sh test/check_all.sh test/platforms/run.sh; do cp "$here/../../$file" "$file"; done
+cat >bin/make <<'END'
+#!/bin/bash
+case "$*" in
+'-s check') exec test/check.sh ;;
+'-s check-all') exec test/check_all.sh ;;
+esac
+echo "start $0 $*" >>calls
+[[ "$0 $*" != *@(analyze|fuzz/run|-programs)* ]] || sleep 0.5
+echo "end $0 $*" >>calls
+[ "$*" != "${BROKEN:-none}" ]
+END
+chmod +x bin/make
+for file in build/release/sim deploy/{test_install,debian_root}.sh test/{tidy,test_runners,torture/short,platforms/bundle}.sh \
+    test/{cluster,fuzz,vm}/run.sh test/cluster/images/build.sh; do cp bin/make "$file"; done
+mkdir -p build/debian13 build/debian12/bundle
+
+run env PATH="$tree/bin:$PATH" BROKEN='-s unit' .ci/run
+same "CI ends with a failure of make check" "1 failed: unit; run it alone with: make -s unit" "$status $(last_lines 2 | head -n 1)"
+same "it runs every cluster test once" "$(basename -a test/cluster/test_*.sh | sort)" \
+    "$(grep '^start test/cluster/run.sh' calls | grep -o 'test_\w*\.sh' | sort)"
+prints_nothing "no test of failover runs beside a compiler or the analyzer" awk '
+    /make -s -j|analyze|fuzz\/run/ { compilers += $1 == "start" ? 1 : -1 }
+    /demo|test_hosts|test_mixed|short\.sh/ { tests += $1 == "start" ? 1 : -1 }
+    compilers && tests' calls
 finish

@@ -3,6 +3,7 @@
 # Runs on Debian 13; DEBIAN12_BUILD names the other build, as bundle.sh leaves it.
 # lab: own
 # seconds: 150
+# failover: yes
 . "$(dirname "$0")/../cluster/lib/test.sh"
 trap 'lab down 2>/dev/null' EXIT
 SKEP_BUILD_m2=$(realpath "$DEBIAN12_BUILD")
