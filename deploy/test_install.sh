@@ -12,7 +12,7 @@ for p in managerd agentd ctl; do
 done
 check "the kernel's limits are installed" test -s "$tree/usr/lib/sysctl.d/60-skep.conf"
 check "ctl finds the installed API server" sh -c "'$tree/usr/bin/ctl' api 2>&1 | grep -q 'nowhere to listen'"
-says_not "ctl loads no HTTP server" microhttpd ldd "$tree/usr/bin/ctl"
+says_not "ctl loads no HTTP library at its start" 'microhttpd|libcurl' ldd "$tree/usr/bin/ctl"
 check "skep-tar is installed" test -x "$tree/usr/libexec/skep/skep-tar"
 says_not "agentd loads no libarchive" libarchive ldd "$tree/usr/bin/agentd"
 check "the gate is installed" test -x "$tree/usr/libexec/skep/skep-gate"

@@ -1,5 +1,6 @@
 #include "ctl/spec/local_engine.h"
 
+#include <dlfcn.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +12,30 @@
 #define UNIX_PREFIX "unix://"
 
 enum { ANSWER_BYTES_MAX = 1 << 20 };
+
+/* Loads libcurl on first use: with its thirty libraries it would take most of every command's time.
+ */
+static struct {
+    __typeof__(curl_easy_init) *easy_init;
+    __typeof__(curl_easy_setopt) *easy_setopt;
+    __typeof__(curl_easy_perform) *easy_perform;
+    __typeof__(curl_easy_getinfo) *easy_getinfo;
+    __typeof__(curl_easy_strerror) *easy_strerror;
+    __typeof__(curl_easy_cleanup) *easy_cleanup;
+    __typeof__(curl_slist_append) *slist_append;
+    __typeof__(curl_slist_free_all) *slist_free_all;
+} libcurl;
+
+#define LOAD(name) ((libcurl.name = dlsym(library, "curl_" #name)) != NULL)
+
+static bool load_libcurl(void)
+{
+    void *library = dlopen("libcurl.so.4", RTLD_NOW);
+
+    return library != NULL && LOAD(easy_init) && LOAD(easy_setopt) && LOAD(easy_perform) &&
+           LOAD(easy_getinfo) && LOAD(easy_strerror) && LOAD(easy_cleanup) && LOAD(slist_append) &&
+           LOAD(slist_free_all);
+}
 
 static size_t take_answer(char *bytes, size_t size, size_t count, void *to)
 {
@@ -33,21 +58,21 @@ static CURLcode perform(CURL *curl, const struct local_engine_request *r, struct
 
     if (r->registry_auth != NULL && r->registry_auth[0] != '\0')
         headers =
-            curl_slist_append(NULL, arena_printf(&a, "X-Registry-Auth: %s", r->registry_auth));
+            libcurl.slist_append(NULL, arena_printf(&a, "X-Registry-Auth: %s", r->registry_auth));
     if (r->body != NULL) {
-        headers = curl_slist_append(headers, "Content-Type: application/json");
-        (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body);
+        headers = libcurl.slist_append(headers, "Content-Type: application/json");
+        (void)libcurl.easy_setopt(curl, CURLOPT_POSTFIELDS, r->body);
     }
-    (void)curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, engine_socket());
-    (void)curl_easy_setopt(curl, CURLOPT_URL, arena_printf(&a, "http://engine%s", r->path));
-    (void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)LOCAL_ENGINE_SECONDS_MAX);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_answer);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, answer);
-    CURLcode code = curl_easy_perform(curl);
+    (void)libcurl.easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, engine_socket());
+    (void)libcurl.easy_setopt(curl, CURLOPT_URL, arena_printf(&a, "http://engine%s", r->path));
+    (void)libcurl.easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    (void)libcurl.easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    (void)libcurl.easy_setopt(curl, CURLOPT_TIMEOUT, (long)LOCAL_ENGINE_SECONDS_MAX);
+    (void)libcurl.easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_answer);
+    (void)libcurl.easy_setopt(curl, CURLOPT_WRITEDATA, answer);
+    CURLcode code = libcurl.easy_perform(curl);
 
-    curl_slist_free_all(headers);
+    libcurl.slist_free_all(headers);
     return code;
 }
 
@@ -68,20 +93,25 @@ struct local_engine_answer local_engine_call(struct arena *a, const struct local
 {
     CLEANUP_BUF struct buf body = BUF_INIT(ANSWER_BYTES_MAX);
     struct local_engine_answer answer = { 0 };
-    CURL *curl = curl_easy_init();
+
+    if (!load_libcurl()) {
+        answer.error = arena_printf(a, "The request to the engine needs libcurl: %s", dlerror());
+        return answer;
+    }
+    CURL *curl = libcurl.easy_init();
     CURLcode code = curl != NULL ? perform(curl, r, &body) : CURLE_FAILED_INIT;
     long status = 0;
 
     if (code == CURLE_OK) {
-        (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+        (void)libcurl.easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
         answer.json = json_loads(buf_str(&body), 0, NULL);
     } else if (code == CURLE_COULDNT_CONNECT) {
         answer.no_engine = true;
     } else {
         answer.error =
-            arena_printf(a, "The request to the engine failed: %s", curl_easy_strerror(code));
+            arena_printf(a, "The request to the engine failed: %s", libcurl.easy_strerror(code));
     }
-    curl_easy_cleanup(curl);
+    libcurl.easy_cleanup(curl);
     if (status >= 400) {
         answer.error = refusal(a, answer.json, status);
         json_decref(answer.json);
