@@ -36,7 +36,7 @@ mkdir -p $clean
 # Files that moved are compared with what they were.
 git diff -M --name-status --diff-filter=R "$base" | awk '{ print $3, $2 }' >$clean/moved
 
-# new_lines FILE: [[first,last],…] as clang-tidy's filter takes them, without comments and includes.
+# new_lines FILE: [[first,last],…] as clang-tidy's filter takes them, without comments, includes and the heads of tests.
 new_lines() {
     local before
     if [ -z "$(git ls-files -- "$1")" ]; then # git diff does not show a file that was never added
@@ -49,7 +49,7 @@ new_lines() {
         function flush() { if (first) printf "%s[%d,%d]", (count++ ? "," : ""), first, last; first = 0 }
         /^@@/ { flush(); split($3, at, /[+,]/); line = at[2]; next }
         /^\+\+\+/ || !/^\+/ { next }
-        c && /^\+[ \t]*($|\/\*|\* |\*\/|#include)/ { flush(); line++; next }
+        c && /^\+[ \t]*($|\/\*|\* |\*\/|#include|(TEST|TEST_LOOP|FIXTURE|FILE_FIXTURE)\()/ { flush(); line++; next }
         { if (!first) first = line; last = line++ }
         END { flush() }'
 }
