@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 DESTDIR ?=
 CC := gcc
 SAN ?=
-SAN_OPTIMIZE ?= -O1
+SAN_OPTIMIZE ?= -Og
 FAILPOINTS ?=
 DEBUG_INFO ?= -g
 V ?=
@@ -48,8 +48,12 @@ ifeq ($(SAN),)
   LDFLAGS += -pie -Wl,-z,relro,-z,now
 else
   CFLAGS += $(SAN_OPTIMIZE) -g1 -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
-  LDFLAGS += -fsanitize=$(SAN) -fuse-ld=gold# a hundred programs to link: half the time
+  LDFLAGS += -fsanitize=$(SAN) -fuse-ld=gold# links in half the time
 endif
+# UBSan's checks of pointers take two fifths of the compiler's time. ASan sees the accesses that the first two would
+# announce, and the tests' own code needs none of them. The fuzzers' build keeps all.
+build/asan/obj/%.o: CFLAGS += -fno-sanitize=pointer-overflow,object-size
+build/asan/obj/test/%.o: CFLAGS += -fno-sanitize=null,alignment
 
 PROTOS := $(wildcard proto/*.proto)
 GEN_C := $(PROTOS:%.proto=$(B)/gen/%.pb-c.c)
@@ -57,11 +61,10 @@ GEN_H := $(GEN_C:.c=.h)
 lib_of = $(B)/lib/$(subst /,-,$(1)).a
 sources_of = $(filter-out %/main.c,$(wildcard $(1)/*.c))
 LIBS := $(foreach f,$(FOLDERS),$(if $(call sources_of,$(f)),$(call lib_of,$(f)))) $(B)/lib/proto.a
-UNIT_TESTS := $(patsubst test/unit/%.c,$(B)/unit/%,$(wildcard test/unit/test_*.c))
 BENCHES := $(patsubst test/bench/%.c,$(B)/bench/%,$(wildcard test/bench/bench_*.c))
 SIM := $(if $(wildcard test/sim/main.c),$(B)/sim)
 
-.PHONY: all programs demo check quick unit unit-programs sim cluster fuzz vm bench benches tidy analyze format install deps help clean
+.PHONY: all programs demo check check-all quick sim cluster fuzz vm bench benches tidy analyze format install deps help clean
 .PHONY: FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -108,12 +111,13 @@ $(call lib_of,ctl/api/ui): $(B)/obj/gen/ui_files.o
 $(B)/version: now = $(VERSION)
 $(B)/sources: now = $(foreach f,$(FOLDERS),$(call sources_of,$(f)))
 $(B)/ui-files: now = $(UI_FILES)
-$(B)/version $(B)/sources $(B)/ui-files: FORCE
+$(B)/unit-files: now = $(UNIT_SHARED)
+$(B)/version $(B)/sources $(B)/ui-files $(B)/unit-files: FORCE
 	@mkdir -p $(dir $@)
 	@echo '$(now)' | cmp -s - $@ || echo '$(now)' >$@
 $(patsubst %.c,$(B)/obj/%.o,$(shell grep -rl --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit)): $(B)/version
 
-LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LINK_FIRST) -Wl,--start-group $(filter %.a,$^) \
+LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
        -Wl,--end-group -Wl,--as-needed $(LDLIBS)
 
 # Its own folders, common/ and proto/: nothing of another program.
@@ -144,11 +148,6 @@ $(GATE): agentd/gate/gate.c agentd/worker/gate.h
 	$(Q)$(CC) -I. -D_GNU_SOURCE -std=gnu11 -Os $(WARNINGS) -fstack-protector-strong -fno-pie -no-pie -static -s \
 	    -Wl,--gc-sections -o $@ $<
 
-$(B)/unit/test_gate: | $(GATE)
-
-# Optimizing the sanitized tests themselves takes longer than it saves.
-build/asan/obj/test/unit/%.o: CFLAGS += -O0
-
 # Which source a failing seed belongs to; rewritten only when it changes.
 $(B)/gen/sim_revision.h: FORCE
 	@mkdir -p $(dir $@)
@@ -161,17 +160,6 @@ SIM_LINK := $(patsubst %.c,$(B)/obj/%.o,$(wildcard test/sim/link/*.c))
 $(B)/sim: $(B)/obj/test/sim/main.o $(SIM_LINK) $(LIBS)
 	$(LINK) -Wl,--wrap=raft_step -Wl,--wrap=clock_wall_ns
 
-# ctl and the daemons have functions of the same name, so tests of ctl search its libraries first.
-CTL_FIRST = -Wl,--start-group $(filter $(B)/lib/ctl%.a $(B)/lib/test-lib.a,$^) -Wl,--end-group
-$(B)/unit/test_ctl%: LINK_FIRST = $(CTL_FIRST)
-$(B)/unit/test_stack%: LINK_FIRST = $(CTL_FIRST)
-$(B)/unit/test_spec%: LINK_FIRST = $(CTL_FIRST)
-$(B)/fuzz/fuzz_stack $(B)/fuzz/fuzz_project $(B)/fuzz/fuzz_ctl: LINK_FIRST = $(CTL_FIRST)
-
-$(B)/unit/%: $(B)/obj/test/unit/%.o $(LIBS)
-	@mkdir -p $(dir $@)
-	$(LINK) -lssl -lcrypto -lcheck -lsubunit -lrt -lm
-
 $(B)/bench/%: $(B)/obj/test/bench/%.o $(LIBS)
 	@mkdir -p $(dir $@)
 	$(LINK)
@@ -181,17 +169,10 @@ include $(wildcard test/*/module.mk deploy/module.mk)
 
 # ---- testing -------------------------------------------------------------------------------------
 
-# Sanitized by default: `make unit` = the unit tests under ASan and UBSan.
-ifeq ($(SAN),)
-unit unit-programs:
-	@$(MAKE) --no-print-directory SAN=address,undefined $@
-else
-unit-programs: $(UNIT_TESTS)
-unit: $(UNIT_TESTS)
-	@test/run_unit.sh $(UNIT_TESTS)
-endif
-
 sim: $(SIM)
+.PHONY: mutants
+mutants:
+	@test/sim/mutants.sh
 cluster: all
 	@test/cluster/run.sh
 .PHONY: proofs
@@ -215,6 +196,8 @@ format:
 	test/platforms/clang_format.sh -i $$(git ls-files '*.c' '*.h')
 check: deps
 	@test/check.sh
+check-all: deps
+	@test/check_all.sh
 quick:
 	@test/quick.sh
 # Installs and builds only what the demo runs: the compilers and emulators of the tests take minutes more.
@@ -251,15 +234,17 @@ endif
 help:
 	@echo "make all       build managerd, agentd and ctl into $(B)/"
 	@echo "make demo      install what is needed, build, and run a shop on a real cluster (KEEP=1 leaves it up)"
-	@echo "make check     install what is needed, build, run every test"
+	@echo "make check     install what is needed, build, and run the main tests in about ten minutes"
+	@echo "make check-all the tests that make check leaves out"
 	@echo "make quick     build, tidy, the unit tests of what changed, and some seeds of the simulator"
-	@echo "make unit      unit tests under ASan and UBSan"
+	@echo "make unit      unit tests under ASan and UBSan; make unit-plain runs them without, and with all seeds"
 	@echo "make sim       build the simulator: $(B)/sim --seed S | --seeds A..B -j2"
+	@echo "make mutants   plant bugs, one at a time, which the simulator must find"
 	@echo "make cluster   tests with real daemons and real Docker engines (root)"
 	@echo "make proofs    long tests that make check leaves out, such as the playbook, ten moves of a database and more fuzzing (root)"
 	@echo "make torture   build test/torture: real managers under faults, judged (test/torture/README.md)"
 	@echo "make vm        tests of kernel parts in a virtual machine (qemu, a Debian kernel)"
-	@echo "make fuzz      a short run of every fuzz target"
+	@echo "make fuzz      a short run of every fuzz target; make fuzz-corpus only replays their inputs, without clang"
 	@echo "make bench     figures against stated goals"
 	@echo "make tidy      layering, banned calls, sizes, formatting"
 	@echo "make analyze   clang-tidy, shellcheck, flake8, mypy, eslint and tsc on what is new since the latest release"

@@ -1,16 +1,16 @@
 #!/bin/bash
-# Runs the given check programs, several at a time; prints each failing one's output and the totals.
-# Up to four programs that fail get a second try when all others are done, because a busy machine can upset
-# those with deadlines. The last lines name each program that needed it. With CI=true there is no second try.
+# Runs each test file of the given programs (test/unit/main.c) once, in a process of its own, several at a time.
+# Prints the output of those that fail, the tests that failed or were skipped, and the totals.
 #   test/run_unit.sh PROGRAM...
-#   UNIT_JOBS=N   programs at a time (default: one per core)
+#   UNIT_JOBS=N      files at a time (default: three per core, because many of them mostly wait)
+#   UNIT_SECONDS=N   ends a file that hangs (default 900)
+#   UNIT_SKIP=FILE   has lines "test_x reason" for files that cannot run here
+#   UNIT_TIMES=FILE  gets each file's processor time and elapsed time (default build/times/unit.tsv)
 set -u
-SECOND_TRIES_MAX=4 # more failures than this are no accident
 OUTPUT_LINES_MAX=60
-SECONDS_MAX=900 # only ends a program that hangs; the simulations take minutes under sanitizers on a busy machine
-[ "${CI:-}" != true ] || SECOND_TRIES_MAX=0
+seconds_max=${UNIT_SECONDS:-900} times=${UNIT_TIMES:-build/times/unit.tsv}
 
-# Each program has a host's ports to itself, and a folder of its own for the names of network namespaces.
+# Each file has a host's ports to itself, and a folder of its own for the names of network namespaces.
 apart() {
     [ "$(id -u)" -eq 0 ] || { "$@"; return; }
     mkdir -p /run/netns
@@ -18,62 +18,64 @@ apart() {
     unshare --mount --net sh -c 'mount -t tmpfs none /run/netns && ip link set lo up && exec "$@"' sh "$@"
 }
 
-# failed_assertions CHECK-LOG OUTPUT: prints the lines that say why a program failed. The check library prints its
-# failures only at the end of a run, which a crash or a hang never reaches, but it writes each to its log at once.
-failed_assertions() {
-    {
-        awk '/^[^ ]+:[0-9]+:[PFE]:/ { show = ($0 !~ /^[^ ]+:[0-9]+:P:/) ? 20 : 0 }
-             /^(Results for all suites run|Running suite|[0-9]+%: Checks)/ { show = 0 }
-             show-- > 0' "$1"
-        grep -aE '^[^ ]+\.[ch]:[0-9]+:|ERROR: [A-Za-z]+Sanitizer|^SUMMARY: |[Aa]ssertion.* failed' "$2" |
-            grep -avE '^[^ ]+:[0-9]+:P:'
-    } | awk '!seen[$0]++' | head -n 100
+# explain FILE STATUS OUTPUT: prints the end of the output, and the lines in it that say why the file failed.
+explain() {
+    tail -n $OUTPUT_LINES_MAX "$3" | awk '{ print "  | " $0 }'
+    echo "FAILED $1 (exit $2)"
+    grep -aE '^[^ ]+\.[ch]:[0-9]+:|ERROR: [A-Za-z]+Sanitizer|^SUMMARY: |[Aa]ssertion.* failed' "$3" |
+        awk '!seen[$0]++ && ++count <= 100 { print "          " $0 }'
+    [ "$2" -ne 124 ] || echo "          it took longer than $seconds_max s"
 }
 
+# run_one FOLDER PROGRAM FILE: leaves the lines for the summary and a row of times in the folder.
 run_one() {
-    local t=$1 dir rc line checks=0 bad=0 start=$SECONDS
-    dir=$(mktemp -d)
-    : >"$dir/check"
-    (export ASAN_OPTIONS=detect_leaks=1 CK_FORK="${CK_FORK:-no}" CK_LOG_FILE_NAME=$dir/check &&
-        apart timeout $SECONDS_MAX "$t") >"$dir/output" 2>&1
-    rc=$?
-    # check closes with "NN%: Checks: C, Failures: F, Errors: E"
-    line=$(grep -aE '^[0-9]+%: Checks: ' "$dir/output" | tail -n 1)
-    if [[ $line =~ Checks:\ ([0-9]+),\ Failures:\ ([0-9]+),\ Errors:\ ([0-9]+) ]]; then
-        checks=${BASH_REMATCH[1]} bad=$((BASH_REMATCH[2] + BASH_REMATCH[3]))
+    local at=$1/$3 program=$2 file=$3 status passed current TIMEFORMAT='%U %S %R'
+    : >"$at.current"
+    { time ASAN_OPTIONS=detect_leaks=1 UNIT_CURRENT=$at.current \
+        apart timeout -k 10 "$seconds_max" "$program" "$file" >"$at.output" 2>&1; } 2>"$at.time"
+    status=$?
+    passed=$(sed -nE 's/^([0-9]+) passed, [0-9]+ failed.*/\1/p' "$at.output" | tail -n 1)
+    grep -aoE "(failed|skipped): $file .*" "$at.output" >"$at.lines"
+    if [ $status -ne 0 ] || [ -z "$passed" ]; then
+        current=$(<"$at.current")
+        # The program could not report a crash, a hang, an early exit or a leak itself.
+        if [ -n "$current" ] || ! grep -q '^failed: ' "$at.lines"; then
+            echo "failed: $file${current:+ $current}; run it alone with: $program $file${current:+ $current}" >>"$at.lines"
+        fi
+        explain "$file" $status "$at.output" >"$at.report"
+        flock "$1" cat "$at.report" # in one piece: other files report at the same time
     fi
-    if [ $rc -eq 0 ] && [ -n "$line" ] && [ "$bad" -eq 0 ]; then
-        echo "ok ${t##*/}: $checks in $((SECONDS - start)) s"
-    else
-        [ "$bad" -gt 0 ] || bad=1
-        {
-            tail -n $OUTPUT_LINES_MAX "$dir/output" | awk '{ print "  | " $0 }'
-            echo "FAILED ${t##*/} (exit $rc): $bad of $checks"
-            failed_assertions "$dir/check" "$dir/output" | sed 's/^/          /'
-            [ $rc -ne 124 ] || echo "          it took longer than $SECONDS_MAX s"
-        } >"$dir/report"
-        flock "$0" cat "$dir/report" # in one piece: other programs report at the same time
-    fi
-    rm -rf "$dir"
+    tail -n 1 "$at.time" | tr , . |
+        LC_ALL=C awk -v file="$file" -v passed="$passed" '{ printf "%s\t%.2f\t%.2f\t%d\n", file, $1 + $2, $3, passed }' >"$at.row"
 }
 
 if [ "${1-}" = --one ]; then
-    run_one "$2"
-    exit
+    run_one "${@:2}"
+    exit 0
 fi
-log=$(mktemp)
-trap 'rm -f "$log"' EXIT
-printf '%s\n' "$@" | xargs -P "${UNIT_JOBS:-$(nproc)}" -n 1 "$0" --one | tee "$log"
-again=$(awk '/^FAILED test_/ { print $2 }' "$log")
-if [ -n "$again" ] && [ "$(wc -l <<<"$again")" -le $SECOND_TRIES_MAX ]; then
-    for name in $again; do
-        echo "second try, alone: $name"
-        "$0" --one "$(printf '%s\n' "$@" | grep "/$name\$")"
-    done | tee -a "$log"
-fi
-# The last try of each program counts. A program without a result has failed.
-awk -v missing=$# '/^ok test_/ { sub(":", "", $2); if ($2 in f) print "passed only on the second try: " $2; p[$2] = $3; f[$2] = 0 }
-     /^FAILED test_/ { f[$2] = $(NF - 2); p[$2] = $NF > $(NF - 2) ? $NF - $(NF - 2) : 0 }
-     END { for (t in p) { passed += p[t]; failed += f[t]; missing-- }
-           failed += missing
-           printf "%d passed, %d failed\n", passed, failed; exit failed > 0 }' "$log"
+[ $# -gt 0 ] || { echo "usage: $0 PROGRAM..." >&2 && exit 2; }
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+touch "$work"/{queue,all.lines,all.row}
+for program; do
+    files=$("$program" --list) && [ -n "$files" ] || echo "failed: ${program##*/}; run it alone with: $program --list"
+    for file in $files; do
+        if [ -n "${UNIT_SKIP-}" ] && line=$(grep "^$file " "$UNIT_SKIP"); then
+            echo "skipped: $file: ${line#* }"
+        else
+            echo "$program $file" >>"$work/queue"
+        fi
+    done
+done >>"$work/all.lines"
+xargs -r -P "${UNIT_JOBS:-$((3 * $(nproc)))}" -n 2 "$0" --one "$work" <"$work/queue"
+while read -r program file; do
+    [ -s "$work/$file.row" ] || echo "failed: $file; run it alone with: $program $file"
+done <"$work/queue" >>"$work/all.lines"
+
+mkdir -p "$(dirname "$times")"
+{ printf 'file\tprocessor_s\telapsed_s\tpassed\n' && LC_ALL=C sort -k2,2nr "$work"/*.row; } >"$times"
+grep -h '^skipped: ' "$work"/*.lines
+grep -h '^failed: ' "$work"/*.lines
+awk '/^failed: / { failed++; next } /^skipped: / { skipped++; next } { passed += $4 }
+     END { printf "%d passed, %d failed%s\n", passed, failed, skipped ? ", " skipped " skipped" : ""; exit failed > 0 }' \
+    "$work"/*.lines "$work"/*.row

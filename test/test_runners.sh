@@ -19,63 +19,64 @@ last_lines() { tail -n "$1" <<<"$out"; }
 
 # ---- unit tests -------------------------------------------------------------------------------------
 
-cat >program.c <<'END'
-#include <check.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
-
-static const char *name;
-
-START_TEST(first)
-{
-    if (strstr(name, "flaky") != NULL && access("tried", F_OK) != 0) {
-        fclose(fopen("tried", "w"));
-        ck_abort_msg("the first try fails");
-    }
-    ck_assert_msg(strstr(name, "bad") == NULL, "the assertion that matters");
+# unit_file NAME SOURCE: writes a file of unit tests.
+unit_file() { printf '#include <unistd.h>\n#include "test/lib/unit.h"\n%s\n' "$2" >"test_$1.c"; }
+unit_file good 'static int files, open_fixtures;
+static void once(void) { files++; }
+static void up(void) { open_fixtures++; }
+static void down(void) { open_fixtures--; }
+FILE_FIXTURE(once, NULL);
+FIXTURE(up, down);
+TEST_LOOP(inside, 0, 2 * files) { ck_assert(open_fixtures == 1); }
+FIXTURE(NULL, NULL);
+TEST(outside) { ck_assert(open_fixtures == 0 && files == 1); }'
+unit_file flaky 'TEST(first) { ck_assert_msg(fopen("tried", "wx") == NULL, "the first try fails"); }
+TEST(second) { ck_assert(1); }'
+unit_file skip 'TEST(moon) { SKIP_UNLESS(0, "it needs a moon"); abort(); }'
+unit_file idle 'static void up(void) { ck_assert(1); }
+FIXTURE(up, up);
+TEST(silent) {}
+TEST_LOOP(empty, 0, 0) { ck_assert(1); }'
+unit_file crash 'TEST(first) { ck_abort_msg("the assertion that matters"); }
+TEST(second) { for (int i = 0; i < 500; i++) puts("noise"); abort(); }'
+unit_file exit 'TEST(leaves) { exit(0); }'
+unit_file leak 'static void complain(void) { _exit(23); }
+TEST(passes) { ck_assert(atexit(complain) == 0); }'
+unit_file hang 'TEST(waits) { pause(); }'
+build_unit_programs() {
+    local name libs
+    read -ra libs < <(pkg-config --libs check)
+    gcc -c -D_GNU_SOURCE -I"$here/../.." test_*.c "$here"/../{unit/main,lib/expect}.c || return
+    for name in test_*.o; do gcc -o "${name%.o}" "$name" main.o expect.o "${libs[@]}" || return; done
+    gcc -o several test_{exit,good,skip}.o main.o expect.o "${libs[@]}"
 }
-END_TEST
-
-START_TEST(second)
-{
-    if (strstr(name, "crash") != NULL)
-        abort();
-}
-END_TEST
-
-int main(int argc, char **argv)
-{
-    Suite *s = suite_create("runner");
-    TCase *tc = tcase_create("all");
-
-    name = argv[0];
-    tcase_add_test(tc, first);
-    tcase_add_test(tc, second);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    for (int i = 0; strstr(name, "noisy") != NULL && i < 500; i++)
-        fprintf(stderr, "    #%d 0x1234 in a long report\n", i);
-    return srunner_ntests_failed(r) != 0;
-}
-END
-check "a check program builds" gcc -o test_good program.c $(pkg-config --cflags --libs check)
-for name in flaky bad_noisy bad_crash; do cp test_good test_$name; done
+check "programs of unit tests build" build_unit_programs
 
 run test/run_unit.sh ./test_good
-same "a unit test passes" "0 2 passed, 0 failed" "$status $(last_lines 1)"
+same "unit tests pass, each in its fixture" "0 3 passed, 0 failed" "$status $out"
+check "their processor time is recorded" grep -qP '^test_good\t[0-9.]+\t[0-9.]+\t3$' build/times/unit.tsv
 run test/run_unit.sh ./test_good ./test_flaky
-same "a unit test gets a second try, and the last lines name it" \
-    "0 passed only on the second try: test_flaky"$'\n'"4 passed, 0 failed" "$status $(last_lines 2)"
-run env CI=true test/run_unit.sh ./test_good ./test_flaky
-same "with CI=true a unit test gets no second try" "1 3 passed, 1 failed" "$status $(last_lines 1)"
-run test/run_unit.sh ./test_bad_noisy
-same "a unit test that fails twice has failed" "1 1 passed, 1 failed" "$status $(last_lines 1)"
-says "its assertion is printed although 500 lines follow it" "the assertion that matters" echo "$out"
-run env CI=true test/run_unit.sh ./test_bad_crash
-says "an assertion is printed although a crash follows it" "the assertion that matters" echo "$out"
+same "a unit test gets no second try" \
+    "1 failed: test_flaky first; run it alone with: ./test_flaky test_flaky first"$'\n'"4 passed, 1 failed" "$status $(last_lines 2)"
+run test/run_unit.sh ./several
+same "an early exit fails only its own file, and a skipped test is named" "1 skipped: test_skip moon: it needs a moon
+failed: test_exit leaves; run it alone with: ./several test_exit leaves
+3 passed, 1 failed, 1 skipped" "$status $(last_lines 3)"
+echo "test_exit has a reason" >not_here
+run env UNIT_SKIP=not_here test/run_unit.sh ./several
+same "a whole file can be skipped" "0 3 passed, 0 failed, 2 skipped" "$status $(last_lines 1)"
+run ./several test_good inside:1
+same "one round of a loop runs alone" "0 1 passed, 0 failed" "$status $out"
+refuses "a misspelt unit test does not pass" "has no test" ./test_good insid
+run test/run_unit.sh ./test_idle
+same "a test without an assertion and an empty loop have failed" "1 0 passed, 2 failed" "$status $(last_lines 1)"
+run test/run_unit.sh ./test_crash
+says "an assertion is printed although 500 lines and a crash follow it" "the assertion that matters" echo "$out"
+says "the test that crashed is named" "^failed: test_crash second;" echo "$out"
+run test/run_unit.sh ./test_leak
+same "an error after the last test, such as a leak, is a failure" "1 1 passed, 1 failed" "$status $(last_lines 1)"
+run env UNIT_SECONDS=1 test/run_unit.sh ./test_hang
+same "a test that hangs has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
 run test/run_unit.sh ./test_missing
 same "a program that is missing has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
 

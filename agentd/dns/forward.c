@@ -104,7 +104,7 @@ static void reply_truncated(struct forward *f)
 /* Returns the record of a server that recently failed to answer, or NULL. */
 static struct silent_server *find_silent(struct dns *d, const union address *server)
 {
-    struct ip address = address_ip(server);
+    struct ip address = ip_of_address(server);
 
     for (size_t i = 0; i < SILENT_MAX; i++) {
         struct silent_server *s = &d->silent[i];
@@ -121,7 +121,7 @@ static void note_silent(struct dns *d, const union address *server)
 
     if (s == NULL)
         s = &d->silent[d->next_silent++ % SILENT_MAX];
-    s->address = address_ip(server);
+    s->address = ip_of_address(server);
     s->until_ms = loop_now_ms(d->loop) + SILENT_MS;
 }
 
@@ -307,7 +307,7 @@ static int connect_in_task(const struct forward *f)
  * other tasks mean what the user meant. The host asks an IPv6 server for a task without IPv6. */
 static int connect_server(const struct forward *f)
 {
-    struct ip server = address_ip(&f->servers[f->server]);
+    struct ip server = ip_of_address(&f->servers[f->server]);
 
     if (f->asker.server_count == 0 || f->asker.pid == 0)
         return connect_here(f);

@@ -44,7 +44,7 @@ union address {
     struct sockaddr_in6 v6;
 };
 socklen_t address_bytes(const union address *a);
-struct ip address_ip(const union address *a);
+struct ip ip_of_address(const union address *a);
 union address address_of(const struct ip *ip, uint16_t port);
 
 struct listener {

@@ -25,7 +25,7 @@ socklen_t address_bytes(const union address *a)
     return a->any.sa_family == AF_INET ? sizeof(a->v4) : sizeof(a->v6);
 }
 
-struct ip address_ip(const union address *a)
+struct ip ip_of_address(const union address *a)
 {
     return a->any.sa_family == AF_INET ? ip_from_v4(&a->v4.sin_addr) : ip_from_v6(&a->v6.sin6_addr);
 }
@@ -133,7 +133,7 @@ static void handle_datagram(struct dns *d, struct listener *l, unsigned i, unsig
 {
     struct udp_batch *b = &d->batch;
     struct incoming in = { .listener = l,
-                           .source = address_ip(&b->from[i]),
+                           .source = ip_of_address(&b->from[i]),
                            .bytes = b->queries[i],
                            .size = b->in[i].msg_len };
     struct dns_query q;
@@ -390,7 +390,7 @@ static int find_standing(void *ctx, struct err *e)
         if (at == NULL || strcmp(a->ifa_name, "lo") != 0 ||
             (at->any.sa_family != AF_INET && at->any.sa_family != AF_INET6))
             continue;
-        struct ip ip = address_ip(at);
+        struct ip ip = ip_of_address(at);
         if (!ip_is_loopback(&ip))
             s->addresses[s->count++] = ip;
     }

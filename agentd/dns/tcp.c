@@ -226,7 +226,7 @@ static void client_new(struct listener *l, int fd, const union address *from)
 
     c->listener = l;
     c->fd = fd;
-    c->source = address_ip(from);
+    c->source = ip_of_address(from);
     c->next = n->clients;
     n->clients = c;
     n->client_count++;
@@ -254,7 +254,7 @@ void listener_on_tcp(void *ctx, int fd, uint32_t events)
         }
         if (client < 0)
             return;
-        struct ip source = address_ip(&from);
+        struct ip source = ip_of_address(&from);
 
         if (has_room(l->network, &source)) {
             client_new(l, client, &from);

@@ -156,8 +156,8 @@ struct engine_call *volume_create(struct engine *en, const char *body, struct do
     return docker_send(en, &q, (const char *[]){ "/volumes/create", "", "" }, to, e);
 }
 
-struct engine_call *volume_inspect(struct engine *en, const char *name, struct docker_reply to,
-                                   struct err *e)
+struct engine_call *docker_volume_inspect(struct engine *en, const char *name,
+                                          struct docker_reply to, struct err *e)
 {
     struct engine_request q = { .method = "GET",
                                 .deadline_ms = CONTAINER_LOOK_MS_MAX,

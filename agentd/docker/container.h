@@ -62,8 +62,8 @@ struct engine_call *container_list(struct engine *en, const char *cluster_id,
 struct engine_call *volume_create(struct engine *en, const char *body, struct docker_reply to,
                                   struct err *e) MUST_CHECK;
 
-struct engine_call *volume_inspect(struct engine *en, const char *name, struct docker_reply to,
-                                   struct err *e) MUST_CHECK;
+struct engine_call *docker_volume_inspect(struct engine *en, const char *name,
+                                          struct docker_reply to, struct err *e) MUST_CHECK;
 
 /* ---- answers ---- */
 
@@ -123,7 +123,7 @@ struct volume_entry { /* strings are borrowed from json, which the caller frees;
     const char *mountpoint;
     json_t *json;
 };
-/* Parses a 200 of volume_inspect(). */
+/* Parses a 200 of docker_volume_inspect(). */
 int volume_parse_inspect(const struct engine_response *r, struct volume_entry *ret,
                          struct err *e) MUST_CHECK;
 

@@ -366,8 +366,8 @@ static void inspect_volume(struct job *j)
         return;
     }
     job_sent(j,
-             volume_inspect(j->ex->o.engine, j->plan.volume_names[j->volumes_inspected].name,
-                            job_reply(j, volume_inspected), &e),
+             docker_volume_inspect(j->ex->o.engine, j->plan.volume_names[j->volumes_inspected].name,
+                                   job_reply(j, volume_inspected), &e),
              &e);
 }
 

@@ -356,7 +356,7 @@ uint64_t tables_version(const struct tables *t)
 
 static const struct group *network_group(const struct tables *t, const char *id)
 {
-    return group_find(t, GROUP_NETWORK, NULL, id, strlen(id));
+    return group_with_key(t, GROUP_NETWORK, NULL, id, strlen(id));
 }
 
 uint64_t tables_network_version(const struct tables *t, const char *network_id)
@@ -378,7 +378,8 @@ static struct group *node_group(const struct tables *t, const char *network_id, 
 {
     const struct group *network = network_group(t, network_id);
 
-    return network == NULL ? NULL : group_find(t, GROUP_NODE, network, node_id, strlen(node_id));
+    return network == NULL ? NULL
+                           : group_with_key(t, GROUP_NODE, network, node_id, strlen(node_id));
 }
 
 bool tables_set_silent(struct tables *t, const char *network_id, const char *node_id, bool silent)
@@ -466,7 +467,8 @@ size_t tables_network_endpoints(const struct tables *t, const char *network_id,
 size_t tables_service_endpoints(const struct tables *t, const char *service_id,
                                 const Skep__NetworkEndpoint *const **ret)
 {
-    return endpoints_of(group_find(t, GROUP_SERVICE, NULL, service_id, strlen(service_id)), ret);
+    return endpoints_of(group_with_key(t, GROUP_SERVICE, NULL, service_id, strlen(service_id)),
+                        ret);
 }
 
 size_t tables_named_services(const struct tables *t, const char *network_id, const char *name,

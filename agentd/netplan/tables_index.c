@@ -32,8 +32,8 @@ static uint64_t hash_of(const struct group_key *k)
     return hash_bytes(k->key, k->size, seed);
 }
 
-struct group *group_find(const struct tables *t, enum group_kind kind, const struct group *network,
-                         const char *key, size_t size)
+struct group *group_with_key(const struct tables *t, enum group_kind kind,
+                             const struct group *network, const char *key, size_t size)
 {
     struct group_key k = { kind, network, key, size };
 
@@ -64,20 +64,20 @@ static size_t address_key(char ret[1 + sizeof(struct ip)], const struct ip *a)
 
 struct group *group_find_name(const struct tables *t, const char *network_id, const char *name)
 {
-    const struct group *n = group_find(t, GROUP_NETWORK, NULL, network_id, strlen(network_id));
+    const struct group *n = group_with_key(t, GROUP_NETWORK, NULL, network_id, strlen(network_id));
     char key[TABLES_NAME_CHARS_MAX + 1];
     size_t size = lower(key, name);
 
-    return n == NULL || size == 0 ? NULL : group_find(t, GROUP_NAME, n, key, size);
+    return n == NULL || size == 0 ? NULL : group_with_key(t, GROUP_NAME, n, key, size);
 }
 
 struct group *group_find_address(const struct tables *t, const char *network_id,
                                  const struct ip *address)
 {
-    const struct group *n = group_find(t, GROUP_NETWORK, NULL, network_id, strlen(network_id));
+    const struct group *n = group_with_key(t, GROUP_NETWORK, NULL, network_id, strlen(network_id));
     char key[1 + sizeof(struct ip)];
 
-    return n == NULL ? NULL : group_find(t, GROUP_ADDRESS, n, key, address_key(key, address));
+    return n == NULL ? NULL : group_with_key(t, GROUP_ADDRESS, n, key, address_key(key, address));
 }
 
 static void group_free(struct group *g)
@@ -123,7 +123,7 @@ struct change {
 static struct group *group_open(const struct change *c, enum group_kind kind,
                                 const struct group *network, const char *key, size_t size)
 {
-    struct group *g = group_find(c->t, kind, network, key, size);
+    struct group *g = group_with_key(c->t, kind, network, key, size);
 
     if (g == NULL && c->what == GROUP_ADD) {
         struct group_key k = { kind, network, key, size };
@@ -258,16 +258,16 @@ static void change_peer(const struct change *c)
 
     for (size_t i = 0; i < p->n_networks; i++) {
         const char *id = p->networks[i]->network_id;
-        struct group *n = group_find(t, GROUP_NETWORK, NULL, id, strlen(id));
+        struct group *n = group_with_key(t, GROUP_NETWORK, NULL, id, strlen(id));
 
         if (n != NULL)
             n->version = t->version;
     }
     for (size_t i = 0; i < t->networks.count; i++) {
         const Skep__NetworkHead *head = t->networks.items[i];
-        struct group *n = group_find(t, GROUP_NETWORK, NULL, head->id, strlen(head->id));
+        struct group *n = group_with_key(t, GROUP_NETWORK, NULL, head->id, strlen(head->id));
 
-        if (n != NULL && group_find(t, GROUP_NODE, n, p->node_id, strlen(p->node_id)) != NULL)
+        if (n != NULL && group_with_key(t, GROUP_NODE, n, p->node_id, strlen(p->node_id)) != NULL)
             n->version = t->version;
     }
 }

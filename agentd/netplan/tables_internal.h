@@ -76,8 +76,8 @@ struct tables {
 };
 
 /* NULL when there is none. network: NULL for networks and services. */
-struct group *group_find(const struct tables *t, enum group_kind kind, const struct group *network,
-                         const char *key, size_t size);
+struct group *group_with_key(const struct tables *t, enum group_kind kind,
+                             const struct group *network, const char *key, size_t size);
 struct group *group_find_name(const struct tables *t, const char *network_id, const char *name);
 struct group *group_find_address(const struct tables *t, const char *network_id,
                                  const struct ip *address);

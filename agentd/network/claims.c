@@ -220,7 +220,7 @@ static int take_in(void *ctx, struct err *e)
     return 0;
 }
 
-void claims_take(struct claims *c, int ns)
+void claims_bind(struct claims *c, int ns)
 {
     if (netns_inside(ns, take_in, c, NULL) == 0)
         return;

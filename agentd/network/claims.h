@@ -57,7 +57,7 @@ size_t claims_find(const struct claim_list *list, uint8_t protocol, uint16_t por
 void claims_set(struct claims *c, struct claim_list wanted);
 void claims_deinit(struct claims *c);
 /* Tries every port that is not taken yet, and follows the addresses of the host (namespace ns). */
-void claims_take(struct claims *c, int ns);
+void claims_bind(struct claims *c, int ns);
 /* Tells whether a claim has failed in a way that clients notice. A shared port is expected to be in
  * use on a loopback address. */
 bool claim_failed(const struct claims *c, const struct claim *x);

@@ -290,7 +290,7 @@ static int program(struct ingress *in, struct err *e)
     size_t count;
     int rc;
 
-    claims_take(&in->claims, in->ns);
+    claims_bind(&in->claims, in->ns);
     note_closed(in);
     serve_health(in);
     rc = nft_table_apply(in->table, make, in, &was, e);
@@ -420,7 +420,7 @@ int ingress_port_free(const struct ingress *in, const Skep__PortConfig *c, struc
         if (own->items[i].taken)
             return 0; /* the port's previous task holds it */
     claims_set(&trial, (struct claim_list){ xmemdup(&port, sizeof(port)), 1 });
-    claims_take(&trial, in->ns);
+    claims_bind(&trial, in->ns);
     for (size_t i = 0; rc == 0 && (w = claim_at(&trial, i)) != NULL; i++)
         if (w->error == EADDRINUSE && claim_failed(&trial, w))
             rc = err_set(e, ERR_CONFLICT, "port %u/%s %s", w->port, protocol_name(w->protocol),

@@ -74,7 +74,7 @@ struct volumes_job *job_new(struct volumes *v, job_fn *run, const char *volume,
 
 /* ---- steps.c, on the loop thread ---- */
 
-void steps_free(struct volumes *v);
+void steps_deinit(struct volumes *v);
 
 /* ---- job_io.c ---- */
 

@@ -241,7 +241,7 @@ void volumes_set_steps(struct volumes *v, Skep__VolumeStep *const *steps, size_t
         report_soon(v);
 }
 
-void steps_free(struct volumes *v)
+void steps_deinit(struct volumes *v)
 {
     volumes_set_steps(v, NULL, 0);
     loop_timer_cancel(v->o.loop, &v->report_timer);

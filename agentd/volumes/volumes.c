@@ -258,7 +258,7 @@ void volumes_free(struct volumes *v)
 {
     if (v == NULL)
         return;
-    steps_free(v);
+    steps_deinit(v);
     for (const struct volumes_job *job = v->jobs; job != NULL; job = job->next) {
         if (job->has_thread)
             (void)eventfd_write(job->cancel_fd, 1);

@@ -37,7 +37,7 @@ void exchanges_return(struct exchanges *x, void *call, const struct err *why)
     x->returned[x->returned_count++] = (struct returned){ .call = call, .why = *why };
 }
 
-void exchange_free(struct exchanges *x, struct exchange *ex, const struct err *why)
+void exchange_remove(struct exchanges *x, struct exchange *ex, const struct err *why)
 {
     for (int i = 0; i < WAYS; i++) {
         struct way *w = &ex->ways[i];
@@ -104,7 +104,7 @@ static void party_lost(struct exchanges *x, struct party *p)
         if (ex->client == p) {
             (void)err_set(&why, ERR_CANCELED, "the operator's end is gone");
             x->stats.deserted++;
-            exchange_free(x, ex, &why);
+            exchange_remove(x, ex, &why);
         } else if (ex->agent == p && ex->taken && !ex->over) {
             (void)err_set(&why, ERR_UNAVAILABLE,
                           "node %s is gone: its agent, or the connection to it, ended during the "
@@ -303,7 +303,7 @@ void exchanges_close(struct exchanges *x, const struct exchange_call *c,
         return;
     if (!req->agent) {
         (void)err_set(&why, ERR_CANCELED, "the operator has ended this exchange");
-        exchange_free(x, ex, &why);
+        exchange_remove(x, ex, &why);
         return;
     }
     /* Maps BUSY to UNAVAILABLE: BUSY would make the operator's end read again
@@ -367,11 +367,11 @@ bool exchanges_next_call(struct exchanges *x, const struct core_env *env, struct
     while (x->due != NULL) {
         struct exchange *ex = x->due;
 
-        if (exchange_answer(x, ex, a, ret)) {
+        if (exchange_next_answer(x, ex, a, ret)) {
             /* Frees the exchange without waiting for the client to close it: the client may exit at
              * once, and if it has no ATTEND call then, it counts as alive for a minute. */
             if (ex->why_told)
-                exchange_free(x, ex, &ret->why);
+                exchange_remove(x, ex, &ret->why);
             return true;
         }
         ex->due = false;
@@ -420,7 +420,7 @@ void *exchanges_take_call(struct exchanges *x)
 
     (void)err_set(&why, ERR_UNAVAILABLE, "this manager leaves");
     while (x->all != NULL)
-        exchange_free(x, x->all, &why);
+        exchange_remove(x, x->all, &why);
     HASH_ITER(hh, x->parties, p, next)
     {
         exchanges_return(x, p->parked, &why);

@@ -69,7 +69,7 @@ struct exchanges {
 
 /* exchanges.c */
 void exchange_mark(struct exchanges *x, struct exchange *ex);
-void exchange_free(struct exchanges *x, struct exchange *ex, const struct err *why);
+void exchange_remove(struct exchanges *x, struct exchange *ex, const struct err *why);
 /* Closes the agent's end of ex; why is NULL on success. */
 void exchange_finish(struct exchanges *x, struct exchange *ex, const struct err *why);
 void exchanges_return(struct exchanges *x, void *call, const struct err *why);
@@ -78,7 +78,7 @@ struct exchange *exchange_get(struct exchanges *x, const struct exchange_call *c
                               bool agent, struct err *e);
 
 /* ways.c: sets *ret to the next answer that is due in ex; false if there is none. */
-bool exchange_answer(struct exchanges *x, struct exchange *ex, struct arena *a,
-                     struct exchange_due *ret);
+bool exchange_next_answer(struct exchanges *x, struct exchange *ex, struct arena *a,
+                          struct exchange_due *ret);
 
 #endif

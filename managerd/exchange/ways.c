@@ -152,8 +152,8 @@ static bool answer_writer(const struct exchanges *x, struct exchange *ex, enum e
     return true;
 }
 
-bool exchange_answer(struct exchanges *x, struct exchange *ex, struct arena *a,
-                     struct exchange_due *ret)
+bool exchange_next_answer(struct exchanges *x, struct exchange *ex, struct arena *a,
+                          struct exchange_due *ret)
 {
     for (enum exchange_way way = TO_AGENT; way < WAYS; way++) {
         if (answer_reader(x, ex, way, a, ret) || answer_writer(x, ex, way, a, ret))

@@ -10,4 +10,21 @@ fuzzers: $(FUZZERS)
 
 $(B)/fuzz/%: $(B)/obj/test/fuzz/%.o $(FUZZ_LIBS)
 	@mkdir -p $(dir $@)
-	$(Q)$(CC) -fsanitize=fuzzer,address,undefined -o $@ $< $(LINK_FIRST) -Wl,--start-group $(FUZZ_LIBS) -Wl,--end-group $(LDLIBS)
+	$(Q)$(CC) -fsanitize=fuzzer,address,undefined -o $@ $< -Wl,--start-group $(FUZZ_LIBS) -Wl,--end-group $(LDLIBS)
+
+# The corpus alone needs no clang: replay.h makes unit tests of it.
+$(B)/obj/replay/%.o: test/fuzz/fuzz_%.c | $(GEN_H)
+	@mkdir -p $(dir $@)
+	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -O0 -include test/fuzz/replay.h -DFUZZ_CORPUS='"test/fuzz/corpus/$*"' -c -o $@ $<
+$(B)/fuzz-corpus: $(FUZZERS:$(B)/fuzz/fuzz_%=$(B)/obj/replay/%.o) $(B)/obj/test/unit/main.o $(LIBS)
+	$(LINK) $(UNIT_LIBS)
+
+.PHONY: fuzz-corpus
+ifeq ($(SAN),)
+fuzz-corpus:
+	@$(MAKE) --no-print-directory SAN=address,undefined $@
+else
+unit-programs: $(B)/fuzz-corpus
+fuzz-corpus: $(B)/fuzz-corpus
+	@UNIT_TIMES=build/times/fuzz-corpus.tsv test/run_unit.sh $<
+endif

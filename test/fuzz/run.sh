@@ -24,10 +24,9 @@ fuzz() {
     fi
     mkdir -p "$work" "$found"
     [ ! -e "$corpus.dict" ] || dict=-dict=$corpus.dict
-    [ -d "$corpus" ] || corpus=
     # shellcheck disable=SC2086
     if "${run[@]}" "$build/fuzz/fuzz_$name" -seed=$seed -runs="$runs" -max_total_time="$seconds" -reload=0 -timeout=60 \
-        -rss_limit_mb=1024 -verbosity=1 -print_final_stats=1 -artifact_prefix="$found/" $dict "$work" $corpus >"$log" 2>&1; then
+        -rss_limit_mb=1024 -verbosity=1 -print_final_stats=1 -artifact_prefix="$found/" $dict "$work" "$corpus" >"$log" 2>&1; then
         echo "ok $name: $(sed -n 's/^stat::number_of_executed_units: *//p' "$log") inputs," \
             "$(grep -oE 'cov: [0-9]+' "$log" | tail -n 1)"
     else
@@ -62,6 +61,11 @@ log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 # shellcheck disable=SC2086
 printf '%s\n' $names | xargs -P "$(nproc)" -n 1 "$0" --one | tee "$log"
-failed=$(grep -c '^FAILED ' "$log")
-echo "$(grep -c '^ok ' "$log") passed, $failed failed"
+failed=0
+for name in $names; do
+    grep -q "^ok $name: [1-9]" "$log" && continue
+    failed=$((failed + 1))
+    echo "failed: fuzz_$name; run it alone with: ${FUZZ_RUNS:+FUZZ_RUNS=$FUZZ_RUNS }test/fuzz/run.sh $name"
+done
+echo "$(($(wc -w <<<"$names") - failed)) passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -3,11 +3,10 @@
 #ifndef SKEP_TEST_LIB_AGENT_RIG_H
 #define SKEP_TEST_LIB_AGENT_RIG_H
 
-#include <check.h>
-
 #include "agentd/agent.h"
 #include "test/lib/fake_engine.h"
 #include "test/lib/fake_manager.h"
+#include "test/lib/unit.h"
 
 enum { RIG_TURNS_MAX = 6000 }; /* of at most 10 ms */
 

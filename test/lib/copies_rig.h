@@ -3,7 +3,6 @@
 #ifndef SKEP_TEST_LIB_COPIES_RIG_H
 #define SKEP_TEST_LIB_COPIES_RIG_H
 
-#include <check.h>
 #include <fcntl.h>
 #include <sched.h>
 #include <spawn.h>
@@ -18,6 +17,7 @@
 #include "test/lib/fake_engine.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/transfer_rig.h"
+#include "test/lib/unit.h"
 
 #define HEX16 "0123456789abcdef"
 #define RUNNER "aaaaaaaaaaaaaaaa" HEX16 HEX16 HEX16
@@ -177,6 +177,7 @@ static inline void host_deinit(struct host *h)
 
 static inline void set_up(bool in_memory)
 {
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
     log_set_level(LOG_ERROR);
     char *made = tmpdir_new();
 

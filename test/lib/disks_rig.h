@@ -2,7 +2,6 @@
 #ifndef SKEP_TEST_LIB_DISKS_RIG_H
 #define SKEP_TEST_LIB_DISKS_RIG_H
 
-#include <check.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "common/level.h"
 #include "common/message.h"
 #include "managerd/volumes/plan.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_accidents.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_disks.h"

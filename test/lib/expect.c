@@ -1,6 +1,19 @@
 #include "test/lib/expect.h"
 
 #include <stdarg.h>
+#include <stdatomic.h>
+
+static atomic_bool any_held;
+
+void expect_held(void)
+{
+    atomic_store_explicit(&any_held, true, memory_order_relaxed);
+}
+
+bool expect_any_held(void)
+{
+    return atomic_exchange(&any_held, false);
+}
 
 void expect_failed(const char *file, int line, const char *condition, const char *format, ...)
 {

@@ -10,6 +10,7 @@
 /* Connection tracking and IPVS tell how many seconds are left. Waits for what is only under way. */
 static void want_remembered(void)
 {
+    EXPECT(access("/proc/net/nf_conntrack", R_OK) == 0, "%s", "the kernel lists no connections");
     netrig_shell("for try in $(seq 100); do\n"
                  "short=$(for n in /run/netns/*; do nsenter --net=$n "
                  "cat /proc/net/nf_conntrack /proc/net/ip_vs_conn 2>/dev/null || :; done |"

@@ -11,6 +11,9 @@ build() { make -s -C $copy -j"${JOBS:-2}" WARNINGS= sim >$copy/make.log 2>&1; }
 # restore FILE...: the product's lines again; newer than what was built with the bug.
 restore() { for f; do [ ! -f "$copy/$f.product" ] || { mv "$copy/$f.product" "$copy/$f" && touch "$copy/$f"; }; done; }
 
+for name; do
+    $plant list | grep -q "^$name " || { echo "there is no bug $name" >&2 && exit 2; }
+done
 # The product as it was built, with the ages of its files: only what a bug touches is built again.
 $plant check && make -s -j"${JOBS:-2}" sim || exit 2
 rm -rf $copy && mkdir -p $copy/build || exit 2
@@ -37,6 +40,7 @@ while read -r name text; do
     if [ -z "$line" ]; then
         missed=$((missed + 1))
         echo "NOT FOUND in $seeds seeds: $name: $text"
+        echo "failed: $name; run it alone with: test/sim/mutants.sh $name"
         continue
     fi
     found=$((found + 1))
@@ -45,5 +49,5 @@ while read -r name text; do
     printf '%-18s seed %4s  %s\n' "$name" "$seed" \
         "$(sed 's/^seed [0-9]* failed after [0-9]* events: //' <<<"$line" | cut -c 1-90)"
 done < <($plant list)
-echo "$found found, $missed not found"
+echo "$found passed, $missed failed"
 [ $missed -eq 0 ] && [ $found -gt 0 ]

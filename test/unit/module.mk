@@ -1,4 +1,41 @@
+# The unit tests (test/lib/unit.h). $(B)/unit/test_x is a program with one file, and $(B)/unit/all has nearly all of them.
+UNIT_SOURCES := $(wildcard test/unit/test_*.c)
+# A function that is not static replaces one of the product or of a library, so its file needs a program of its own.
+UNIT_REPLACING := ^(?!static|typedef|extern)[a-z][\w *]*[ *]\w+[(][^)]
+UNIT_APART := $(if $(UNIT_SOURCES),$(shell grep -lP '$(UNIT_REPLACING)' $(UNIT_SOURCES)))
+UNIT_SHARED := $(filter-out $(UNIT_APART),$(UNIT_SOURCES))
+UNIT_PROGRAMS := $(UNIT_APART:test/unit/%.c=$(B)/unit/%) $(B)/unit/all
+UNIT_LIBS := -lssl -lcrypto -lcheck -lsubunit -lrt -lm
+
+$(B)/unit/all: $(UNIT_SHARED:%.c=$(B)/obj/%.o) $(B)/obj/test/unit/main.o $(LIBS) $(B)/unit-files
+	@mkdir -p $(dir $@)
+	$(LINK) $(UNIT_LIBS)
+$(B)/unit/%: $(B)/obj/test/unit/%.o $(B)/obj/test/unit/main.o $(LIBS)
+	@mkdir -p $(dir $@)
+	$(LINK) $(UNIT_LIBS)
+$(B)/unit/all $(B)/unit/test_gate: | $(GATE)
+
+# Optimizing the tests themselves takes longer than it saves.
+$(B)/obj/test/unit/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE
+
 # Answers of calls arrive at the test instead of a client.
 $(B)/unit/test_raft_calls: LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incoming_fail
+# The kernel appears unable to encrypt.
+$(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
 # The test counts these calls.
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
+
+.PHONY: unit unit-programs unit-plain unit-plain-programs
+ifeq ($(SAN),)
+unit unit-programs:
+	@$(MAKE) --no-print-directory SAN=address,undefined $@
+else
+unit-programs: $(UNIT_PROGRAMS)
+unit: $(UNIT_PROGRAMS)
+	@test/run_unit.sh $^
+endif
+
+# Without sanitizers the tests link the objects that the programs are made of, and run all of their seeds.
+unit-plain-programs: $(UNIT_PROGRAMS)
+unit-plain: $(UNIT_PROGRAMS)
+	@UNIT_TIMES=build/times/unit-plain.tsv test/run_unit.sh $^

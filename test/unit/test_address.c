@@ -1,7 +1,6 @@
 /* managerd/address and managerd's options: what people give as a manager's addresses. */
 #include "managerd/local/address.h"
 
-#include <check.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "managerd/options.h"
 #include "managerd/local/state.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static const struct {
     const char *why, *given;
@@ -32,7 +32,7 @@ static const struct {
     { "nothing", "", NULL, "\"\" is neither" },
 };
 
-START_TEST(completed)
+TEST_LOOP(completed, 0, ARRAY_LEN(cases))
 {
     char got[MANAGER_ADDRESS_MAX] = "";
     struct err e = { 0 };
@@ -47,7 +47,6 @@ START_TEST(completed)
         ck_assert_str_eq(got, "");
     }
 }
-END_TEST
 
 static const struct {
     const char *why, *listen, *advertise, *toward;
@@ -60,7 +59,7 @@ static const struct {
     { "one address of several", "127.0.0.9:99", "", "127.0.0.1", "127.0.0.9:99", "127.0.0.9:99" },
 };
 
-START_TEST(settled)
+TEST_LOOP(settled, 0, ARRAY_LEN(open_cases))
 {
     char listen_at[MANAGER_ADDRESS_MAX] = "", advertise[MANAGER_ADDRESS_MAX] = "";
     struct err e = { 0 };
@@ -72,7 +71,6 @@ START_TEST(settled)
     ck_assert_str_eq(listen_at, open_cases[_i].want_listen);
     ck_assert_str_eq(advertise, open_cases[_i].want_advertise);
 }
-END_TEST
 
 static const struct {
     struct manager_options options;
@@ -92,7 +90,7 @@ static const struct {
 };
 
 /* Raft asserts what it is given: these must not get there. */
-START_TEST(options_checked)
+TEST_LOOP(options_checked, 0, ARRAY_LEN(option_cases))
 {
     struct err e = { 0 };
     const char *wrong = NULL;
@@ -104,10 +102,9 @@ START_TEST(options_checked)
         ck_assert_msg(rc == -ERR_INVALID && strstr(e.message, option_cases[_i].error) != NULL, "%s",
                       e.message);
 }
-END_TEST
 
 /* Before a host joins: an address of another host, and a port that somebody has. */
-START_TEST(listening_tried)
+TEST(listening_tried)
 {
     struct sockaddr_in own = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
     socklen_t size = sizeof(own);
@@ -128,10 +125,9 @@ START_TEST(listening_tried)
     (void)close(TAKE_FD(fd));
     ck_assert_int_eq(address_check_listen(text, &e), 0);
 }
-END_TEST
 
 /* What a host that left was in its former cluster is nothing to the next one. */
-START_TEST(saved_until_it_leaves)
+TEST(saved_until_it_leaves)
 {
     char *dir = tmpdir_new();
     CLEANUP_FREE char *path = xasprintf("%s/managerd.addresses", dir);
@@ -143,25 +139,4 @@ START_TEST(saved_until_it_leaves)
     ck_assert_int_ne(access(path, F_OK), 0);
     ck_assert_int_eq(state_remove_addresses(dir, &e), 0);
     tmpdir_remove(dir);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("address");
-    TCase *tc = tcase_create("address");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_loop_test(tc, completed, 0, (int)ARRAY_LEN(cases));
-    tcase_add_loop_test(tc, settled, 0, ARRAY_LEN(open_cases));
-    tcase_add_loop_test(tc, options_checked, 0, (int)ARRAY_LEN(option_cases));
-    tcase_add_test(tc, listening_tried);
-    tcase_add_test(tc, saved_until_it_leaves);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

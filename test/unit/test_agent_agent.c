@@ -31,7 +31,62 @@ enum {
 
 /* ---- stories ---- */
 
-START_TEST(runs_stops_and_removes)
+/* ---- a file server that is gone ---- */
+
+#define DEAD_PATH "/usr"
+
+static atomic_bool server_dead;
+static atomic_uint server_asked;
+
+/* Instead of libc's: whoever looks at DEAD_PATH waits until the server is back. */
+int mkdir(const char *path, mode_t mode)
+{
+    if (strcmp(path, DEAD_PATH) != 0)
+        return mkdirat(AT_FDCWD, path, mode);
+    for (server_asked++; server_dead;)
+        (void)usleep(1000);
+    errno = EEXIST;
+    return -1;
+}
+
+static void assign_dead(unsigned number)
+{
+    Skep__Mount m = SKEP__MOUNT__INIT, *mounts[] = { &m };
+    Skep__TaskAssignment *a = make_task(number);
+
+    m.source = (char *)DEAD_PATH;
+    m.target = (char *)"/mnt";
+    m.bind_create = true;
+    a->spec->task->container->mounts = mounts;
+    a->spec->task->container->n_mounts = 1;
+    fake_manager_assign(manager, a);
+    free(a);
+}
+
+/* The node's tasks go on only if the agent is back before the managers miss it. This test forks, so
+ * it comes before any that starts threads. */
+TEST(stops_in_time_while_a_path_hangs)
+{
+    pid_t pid = fork(); /* the process ends with its agent */
+    int status;
+
+    if (pid > 0) {
+        ck_assert_int_eq(waitpid(pid, &status, 0), pid);
+        ck_assert_int_eq(status, 0);
+        return;
+    }
+    rig_start();
+    server_dead = true;
+    assign_dead(1);
+    UNTIL(server_asked == 1);
+    rig_remove_files(); /* its fixture will not do so */
+    agent_crash();
+    _exit(EXIT_FAILURE); /* the thread that hangs was waited for */
+}
+
+FIXTURE(rig_start, rig_teardown);
+
+TEST(runs_stops_and_removes)
 {
     const Skep__TaskStatus *s;
 
@@ -51,9 +106,8 @@ START_TEST(runs_stops_and_removes)
     ck_assert_uint_eq(container(1)->starts, 1);
     ck_assert_uint_eq(fake_manager_stats(manager).backward, 0);
 }
-END_TEST
 
-START_TEST(holds_a_ready_task_back)
+TEST(holds_a_ready_task_back)
 {
     Skep__TaskAssignment *a = make_task(1);
 
@@ -66,9 +120,8 @@ START_TEST(holds_a_ready_task_back)
     fake_manager_desire(manager, 1, (Skep__TaskState)RUNNING);
     UNTIL(state(1) == RUNNING);
 }
-END_TEST
 
-START_TEST(tells_how_it_ended)
+TEST(tells_how_it_ended)
 {
     assign_task(1);
     assign_task(2);
@@ -79,9 +132,8 @@ START_TEST(tells_how_it_ended)
     ck_assert_str_eq(fake_manager_status(manager, 2)->error, "task: non-zero exit (7)");
     ck_assert_int_eq(fake_manager_status(manager, 2)->container->exit_code, 7);
 }
-END_TEST
 
-START_TEST(waits_for_health)
+TEST(waits_for_health)
 {
     struct fake_rule rule = { .match = "POST /containers/x" };
     Skep__TaskAssignment *a = make_task(1);
@@ -103,10 +155,9 @@ START_TEST(waits_for_health)
     ck_assert_str_eq(fake_manager_status(manager, 1)->error,
                      "task: non-zero exit (143): dockerexec: unhealthy container");
 }
-END_TEST
 
 /* The engine tells of a change once, and nobody may have been listening. */
-START_TEST(learns_of_health_without_its_event)
+TEST(learns_of_health_without_its_event)
 {
     Skep__TaskAssignment *a = make_task(1);
 
@@ -122,9 +173,8 @@ START_TEST(learns_of_health_without_its_event)
     fake_engine_hang_up(fake);
     UNTIL(state(1) == RUNNING);
 }
-END_TEST
 
-START_TEST(rejects_what_cannot_be_had)
+TEST(rejects_what_cannot_be_had)
 {
     struct fake_rule rule = { .match = "POST /containers/create?name=web.2",
                               .status = 500,
@@ -142,10 +192,9 @@ START_TEST(rejects_what_cannot_be_had)
     ck_assert_str_eq(fake_manager_status(manager, 2)->error, "no space left on device");
     ck_assert_str_eq(fake_manager_status(manager, 2)->message, "preparing");
 }
-END_TEST
 
 /* The agent dies and comes back; nothing is restarted, everything is adopted. */
-START_TEST(adopts_after_a_crash)
+TEST(adopts_after_a_crash)
 {
     for (unsigned i = 1; i <= 5; i++)
         assign_task(i);
@@ -162,11 +211,10 @@ START_TEST(adopts_after_a_crash)
     ck_assert(container(1)->running && container(5)->running);
     ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/create"), 5);
 }
-END_TEST
 
 /* Containers whose task nobody knows are removed, whichever node the host was when it made them;
  * those of another cluster never are. */
-START_TEST(removes_leftovers)
+TEST(removes_leftovers)
 {
     const char *cluster = fake_manager_cluster_id(manager), *other = fake_manager_task_id(1);
     struct fake_container *own, *foreign;
@@ -178,10 +226,9 @@ START_TEST(removes_leftovers)
     UNTIL(own->removed);
     ck_assert(foreign->running && fake_engine_count(fake, "POST /containers/") == 1); /* a stop */
 }
-END_TEST
 
 /* Before a manager has said what is wanted, nothing is touched. */
-START_TEST(leaves_containers_alone_without_managers)
+TEST(leaves_containers_alone_without_managers)
 {
     assign_task(1);
     UNTIL(state(1) == RUNNING);
@@ -196,10 +243,9 @@ START_TEST(leaves_containers_alone_without_managers)
     ck_assert(container(1)->running);
     ck_assert_uint_eq(container(1)->starts, 1);
 }
-END_TEST
 
 /* Statuses of a time without managers arrive afterwards. */
-START_TEST(reports_after_reconnecting)
+TEST(reports_after_reconnecting)
 {
     assign_task(1);
     UNTIL(state(1) == RUNNING);
@@ -211,10 +257,9 @@ START_TEST(reports_after_reconnecting)
     UNTIL(state(1) == FAILED);
     ck_assert_int_eq(fake_manager_status(manager, 1)->container->exit_code, 9);
 }
-END_TEST
 
 /* The engine restarts; lists tell what the lost events did not. */
-START_TEST(survives_an_engine_restart)
+TEST(survives_an_engine_restart)
 {
     assign_task(1);
     assign_task(2);
@@ -225,10 +270,9 @@ START_TEST(survives_an_engine_restart)
     UNTIL(state(1) == FAILED);
     ck_assert_int_eq(state(2), RUNNING);
 }
-END_TEST
 
 /* With live-restore (_i == 1), a container that ended meanwhile was not ended by the engine. */
-START_TEST(live_restore_makes_no_eviction)
+TEST_LOOP(live_restore_makes_no_eviction, 0, 2)
 {
     const struct fake_rule info = { .match = "GET /info",
                                     .body = "{\"Name\":\"h\",\"NCPU\":4,\"MemTotal\":1024,"
@@ -244,10 +288,9 @@ START_TEST(live_restore_makes_no_eviction)
     UNTIL(state(1) == FAILED);
     ck_assert_int_eq(fake_manager_status(manager, 1)->evicted, _i == 0);
 }
-END_TEST
 
 /* An engine that accepts and never answers makes the node degraded, not dead. */
-START_TEST(hung_engine_degrades_the_node)
+TEST(hung_engine_degrades_the_node)
 {
     struct fake_rule hang = { .match = "GET /_ping", .how = FAKE_HANG, .times = 3 };
     unsigned beats;
@@ -264,10 +307,9 @@ START_TEST(hung_engine_degrades_the_node)
     ck_assert_uint_eq(fake_manager_stats(manager).sessions, 1);
     UNTIL(fake_manager_description(manager)->degraded[0] == '\0');
 }
-END_TEST
 
 /* An answer beyond every limit degrades the node; the agent's memory stays what it was. */
-START_TEST(flooding_engine_degrades_the_node)
+TEST(flooding_engine_degrades_the_node)
 {
     struct fake_rule flood = { .match = "GET /containers/json", .how = FAKE_FLOOD, .times = 2 };
 
@@ -277,12 +319,12 @@ START_TEST(flooding_engine_degrades_the_node)
     fake_engine_hang_up(fake); /* the event stream comes back and lists again */
     UNTIL(fake_manager_description(manager)->degraded[0] == '\0');
 }
-END_TEST
 
 /* Files are there before the container, with owner and mode, and gone after it.
  */
-START_TEST(delivers_secrets_and_configs)
+TEST_LOOP(delivers_secrets_and_configs, 0, 2)
 {
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
     /* Containers' ids begin at 1000 and 2000, and SELinux watches. */
     struct fake_rule info = {
         .match = "GET /info",
@@ -333,19 +375,16 @@ START_TEST(delivers_secrets_and_configs)
     ck_assert_str_eq(buf_str(&content), "s3cret");
     ck_assert_int_eq(stat(path, &st), 0);
     ck_assert_uint_eq(st.st_mode & 07777, 0440);
-    if (geteuid() == 0) {
-        ck_assert_uint_eq(st.st_uid, _i == 1 ? 1012 : 12);
-        ck_assert_uint_eq(st.st_gid, _i == 1 ? 2000 : 0);
-        ck_assert_int_eq(getxattr(path, "security.selinux", label, sizeof(label)),
-                         _i == 1 ? (int)strlen("u:r:container_file_t:s0:c1,c2") : -1);
-    }
+    ck_assert_uint_eq(st.st_uid, _i == 1 ? 1012 : 12);
+    ck_assert_uint_eq(st.st_gid, _i == 1 ? 2000 : 0);
+    ck_assert_int_eq(getxattr(path, "security.selinux", label, sizeof(label)),
+                     _i == 1 ? (int)strlen("u:r:container_file_t:s0:c1,c2") : -1);
     ck_assert_ptr_nonnull(strstr(container(1)->create_body, mount));
     fake_manager_remove(manager, 1);
     UNTIL(container(1)->removed);
     turns(3);
     ck_assert_int_lt(stat(path, &st), 0);
 }
-END_TEST
 
 /* Bind mounts that are not allowed or have no source: their paths are looked at on another thread,
  * and the task is rejected. */
@@ -362,7 +401,7 @@ static const struct bind_case {
     { "something harmless", "/usr/lib", false, false, RUNNING, "" },
 };
 
-START_TEST(looks_at_bind_sources)
+TEST_LOOP(looks_at_bind_sources, 0, ARRAY_LEN(binds))
 {
     const struct bind_case *c = &binds[_i];
     Skep__Mount m = SKEP__MOUNT__INIT, *mounts[] = { &m };
@@ -382,7 +421,6 @@ START_TEST(looks_at_bind_sources)
     ck_assert_msg(strstr(fake_manager_status(manager, 1)->error, c->want_error) != NULL, "%s: %s",
                   c->why, fake_manager_status(manager, 1)->error);
 }
-END_TEST
 
 /* A volume that is there keeps its options, whatever the service says of it. */
 static const struct volume_case {
@@ -411,7 +449,7 @@ static void assign_mount(Skep__Mount__Type type, const char *source, int desired
     free(a);
 }
 
-START_TEST(looks_at_volumes_that_exist)
+TEST_LOOP(looks_at_volumes_that_exist, 0, ARRAY_LEN(volumes))
 {
     const char *format = volumes[_i].body, *at = strstr(format, "%s");
     CLEANUP_FREE char *own = realpath(options.state_dir, NULL);
@@ -425,10 +463,9 @@ START_TEST(looks_at_volumes_that_exist)
     UNTIL(state(1) == volumes[_i].want);
     ck_assert_uint_eq(fake_engine_existing(fake), volumes[_i].want == RUNNING);
 }
-END_TEST
 
 /* What a link leads to is looked at again before the start. */
-START_TEST(looks_again_before_the_start)
+TEST(looks_again_before_the_start)
 {
     char *folder = tmpdir_new();
     CLEANUP_FREE char *own = realpath(options.state_dir, NULL), *real = realpath(folder, NULL);
@@ -445,10 +482,9 @@ START_TEST(looks_again_before_the_start)
     ck_assert_uint_eq(container(1)->starts, 0);
     tmpdir_remove(folder);
 }
-END_TEST
 
 /* What the engine has mounted in the end counts: this process sees all of the host. */
-START_TEST(kills_what_has_too_much)
+TEST(kills_what_has_too_much)
 {
     fake_engine_pid(fake, getpid());
     assign_task(2); /* without mounts there is nothing to look for */
@@ -459,63 +495,9 @@ START_TEST(kills_what_has_too_much)
                       5); /* created and started two, killed one */
     ck_assert(!container(1)->running);
 }
-END_TEST
-
-/* ---- a file server that is gone ---- */
-
-#define DEAD_PATH "/usr"
-
-static atomic_bool server_dead;
-static atomic_uint server_asked;
-
-/* Instead of libc's: whoever looks at DEAD_PATH waits until the server is back. */
-int mkdir(const char *path, mode_t mode)
-{
-    if (strcmp(path, DEAD_PATH) != 0)
-        return mkdirat(AT_FDCWD, path, mode);
-    for (server_asked++; server_dead;)
-        (void)usleep(1000);
-    errno = EEXIST;
-    return -1;
-}
-
-static void assign_dead(unsigned number)
-{
-    Skep__Mount m = SKEP__MOUNT__INIT, *mounts[] = { &m };
-    Skep__TaskAssignment *a = make_task(number);
-
-    m.source = (char *)DEAD_PATH;
-    m.target = (char *)"/mnt";
-    m.bind_create = true;
-    a->spec->task->container->mounts = mounts;
-    a->spec->task->container->n_mounts = 1;
-    fake_manager_assign(manager, a);
-    free(a);
-}
-
-/* The node's tasks go on only if the agent is back before the managers miss it. */
-START_TEST(stops_in_time_while_a_path_hangs)
-{
-    pid_t pid = fork(); /* the process ends with its agent */
-    int status;
-
-    if (pid > 0) {
-        ck_assert_int_eq(waitpid(pid, &status, 0), pid);
-        ck_assert_int_eq(status, 0);
-        return;
-    }
-    rig_start();
-    server_dead = true;
-    assign_dead(1);
-    UNTIL(server_asked == 1);
-    rig_remove_files(); /* its fixture will not do so */
-    agent_crash();
-    _exit(EXIT_FAILURE); /* the thread that hangs was waited for */
-}
-END_TEST
 
 /* Creates and starts of other tasks go on meanwhile, and theirs when the server is back. */
-START_TEST(paths_that_hang_hold_up_nobody_else)
+TEST(paths_that_hang_hold_up_nobody_else)
 {
     enum { DEAD = 6, ALIVE = 10 };
 
@@ -530,10 +512,9 @@ START_TEST(paths_that_hang_hold_up_nobody_else)
     server_dead = false;
     UNTIL(fake_manager_count(manager, (Skep__TaskState)RUNNING) == DEAD + ALIVE);
 }
-END_TEST
 
 /* A published port of 0 is chosen by the engine and told to the managers. */
-START_TEST(reports_host_ports)
+TEST(reports_host_ports)
 {
     Skep__EndpointSpec ep = SKEP__ENDPOINT_SPEC__INIT;
     Skep__PortConfig port = SKEP__PORT_CONFIG__INIT, *ports[] = { &port };
@@ -553,10 +534,9 @@ START_TEST(reports_host_ports)
     ck_assert_uint_eq(s->host_ports[0]->published_port, 32768);
     ck_assert_ptr_nonnull(strstr(container(1)->create_body, "\"PortBindings\":{\"80/tcp\":[{}]}"));
 }
-END_TEST
 
 /* What the managers do not know is removed, as their answer to a report says. */
-START_TEST(removes_what_managers_do_not_know)
+TEST(removes_what_managers_do_not_know)
 {
     assign_task(1);
     UNTIL(state(1) == RUNNING);
@@ -564,10 +544,9 @@ START_TEST(removes_what_managers_do_not_know)
     fake_engine_exit(fake, container(1), 1);
     UNTIL(container(1)->removed);
 }
-END_TEST
 
 /* Told to renew: another certificate, in seconds other connections, and the session goes on. */
-START_TEST(renews_its_certificate)
+TEST(renews_its_certificate)
 {
     struct identity *id;
     struct err e;
@@ -588,7 +567,6 @@ START_TEST(renews_its_certificate)
     fake_manager_up(manager);
     UNTIL(fake_manager_stats(manager).sessions >= 2); /* a slow attempt may be repeated */
 }
-END_TEST
 
 /* ---- networks of the engine ---- */
 
@@ -626,7 +604,7 @@ static void assign_engine(unsigned number)
     free(a);
 }
 
-START_TEST(engine_networks_come_and_go_with_their_tasks)
+TEST(engine_networks_come_and_go_with_their_tasks)
 {
     fake_engine_foreign_network(fake, "theirs");
     for (unsigned i = 1; i <= 6; i++)
@@ -650,10 +628,9 @@ START_TEST(engine_networks_come_and_go_with_their_tasks)
     UNTIL(fake_engine_network(fake, "lan") == NULL && fake_engine_network(fake, "side") == NULL);
     ck_assert_ptr_nonnull(fake_engine_network(fake, "theirs"));
 }
-END_TEST
 
 /* A network of the user's with that name is neither used nor touched. */
-START_TEST(foreign_networks_are_left_alone)
+TEST(foreign_networks_are_left_alone)
 {
     fake_engine_foreign_network(fake, "side");
     assign_engine(1);
@@ -664,7 +641,6 @@ START_TEST(foreign_networks_are_left_alone)
     UNTIL(fake_engine_network(fake, "lan") == NULL);
     ck_assert_ptr_nonnull(fake_engine_network(fake, "side"));
 }
-END_TEST
 
 /* ---- chaos ---- */
 
@@ -685,7 +661,7 @@ static bool all_settled(unsigned tasks)
 /* Faults on a fifth of the engine's answers, crashes of the agent,
  * restarts of the engine, managers that vanish; at most one container per task ever, none started
  * twice, and in the end everything is as desired. */
-START_TEST(converges_after_chaos)
+TEST_LOOP(converges_after_chaos, 0, 4)
 {
     enum { TASKS = 12, ROUNDS = 120 };
     struct prng p;
@@ -738,51 +714,4 @@ START_TEST(converges_after_chaos)
     for (unsigned i = 1; i <= TASKS; i++)
         fake_manager_remove(manager, i);
     UNTIL(fake_engine_existing(fake) == 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent");
-    TCase *tc = tcase_create("agent"), *dead = tcase_create("dead");
-    SRunner *sr;
-    int failed;
-
-    tcase_set_timeout(dead, 20);
-    tcase_add_test(dead, stops_in_time_while_a_path_hangs); /* before any has threads */
-    suite_add_tcase(s, dead);
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, rig_start, rig_teardown);
-    tcase_add_test(tc, paths_that_hang_hold_up_nobody_else);
-    tcase_add_test(tc, runs_stops_and_removes);
-    tcase_add_test(tc, holds_a_ready_task_back);
-    tcase_add_test(tc, tells_how_it_ended);
-    tcase_add_test(tc, waits_for_health);
-    tcase_add_test(tc, learns_of_health_without_its_event);
-    tcase_add_test(tc, rejects_what_cannot_be_had);
-    tcase_add_test(tc, adopts_after_a_crash);
-    tcase_add_test(tc, removes_leftovers);
-    tcase_add_test(tc, leaves_containers_alone_without_managers);
-    tcase_add_test(tc, reports_after_reconnecting);
-    tcase_add_test(tc, survives_an_engine_restart);
-    tcase_add_loop_test(tc, live_restore_makes_no_eviction, 0, 2);
-    tcase_add_test(tc, hung_engine_degrades_the_node);
-    tcase_add_test(tc, flooding_engine_degrades_the_node);
-    tcase_add_loop_test(tc, delivers_secrets_and_configs, 0, 2);
-    tcase_add_loop_test(tc, looks_at_bind_sources, 0, (int)ARRAY_LEN(binds));
-    tcase_add_loop_test(tc, looks_at_volumes_that_exist, 0, (int)ARRAY_LEN(volumes));
-    tcase_add_test(tc, looks_again_before_the_start);
-    tcase_add_test(tc, kills_what_has_too_much);
-    tcase_add_test(tc, reports_host_ports);
-    tcase_add_test(tc, removes_what_managers_do_not_know);
-    tcase_add_test(tc, renews_its_certificate);
-    tcase_add_test(tc, engine_networks_come_and_go_with_their_tasks);
-    tcase_add_test(tc, foreign_networks_are_left_alone);
-    tcase_add_loop_test(tc, converges_after_chaos, 0, 4);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 #include "agentd/worker/container.h"
 
-#include <check.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/arena.h"
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 static char *image_entrypoint[] = { (char *)"/entry" }, *image_cmd[] = { (char *)"serve" };
 static const char *const nameservers[] = { "10.0.1.1", "10.0.2.1" };
@@ -115,8 +115,10 @@ static void refused(const char *part)
     ck_assert_msg(strstr(e.message, part) != NULL, "%s", e.message);
 }
 
+FIXTURE(setup, teardown);
+
 /* What was asked for, and nothing else. */
-START_TEST(smallest_body)
+TEST(smallest_body)
 {
     make();
     ck_assert_str_eq(plan.name, "web.2.t1");
@@ -129,9 +131,8 @@ START_TEST(smallest_body)
         "\"com.docker.swarm.task.id\":\"t1\","
         "\"com.docker.swarm.task.name\":\"web.2.t1\",\"io.skep.cluster\":\"cluster1\"}}");
 }
-END_TEST
 
-START_TEST(global_tasks_have_their_node_as_slot)
+TEST(global_tasks_have_their_node_as_slot)
 {
     static char *env[] = { (char *)"S={{.Task.Slot}}" };
 
@@ -142,9 +143,8 @@ START_TEST(global_tasks_have_their_node_as_slot)
     ck_assert_str_eq(plan.name, "web.node1.t1");
     ck_assert_str_eq(member("Env"), "[\"S=node1\"]");
 }
-END_TEST
 
-START_TEST(system_labels_win)
+TEST(system_labels_win)
 {
     Skep__KeyValue mine = { .base = PROTOBUF_C_MESSAGE_INIT(&skep__key_value__descriptor),
                             .key = (char *)LABEL_TASK_ID,
@@ -160,9 +160,8 @@ START_TEST(system_labels_win)
     ck_assert_ptr_nonnull(strstr(member("Labels"), "\"com.docker.swarm.task.id\":\"t1\""));
     ck_assert_ptr_nonnull(strstr(member("Labels"), "\"com.docker.stack.namespace\":\"shop\""));
 }
-END_TEST
 
-START_TEST(process_fields)
+TEST(process_fields)
 {
     static char *command[] = { (char *)"/bin/x" }, *args[] = { (char *)"-a", (char *)"{{b}}" };
     static char *env[] = { (char *)"H={{.Node.Hostname}}", (char *)"P=1" };
@@ -200,9 +199,8 @@ START_TEST(process_fields)
     ck_assert_str_eq(member("HostConfig.OomScoreAdj"), "-500");
     ck_assert_str_eq(member("HostConfig.Init"), "false");
 }
-END_TEST
 
-START_TEST(host_fields)
+TEST(host_fields)
 {
     static char *dns[] = { (char *)"10.0.0.1" }, *hosts[] = { (char *)"10.0.0.2 db other" };
     static char *caps[] = { (char *)"CAP_NET_ADMIN" };
@@ -256,9 +254,8 @@ START_TEST(host_fields)
     ck_assert_str_eq(member("HostConfig.PidsLimit"), "100");
     ck_assert_str_eq(member("HostConfig.NetworkMode"), "\"host\"");
 }
-END_TEST
 
-START_TEST(health_check)
+TEST(health_check)
 {
     static char *test[] = { (char *)"CMD", (char *)"true" };
     Skep__HealthConfig h = SKEP__HEALTH_CONFIG__INIT;
@@ -272,9 +269,8 @@ START_TEST(health_check)
     ck_assert_str_eq(member("Healthcheck"),
                      "{\"Interval\":1000000000,\"Retries\":3,\"Test\":[\"CMD\",\"true\"]}");
 }
-END_TEST
 
-START_TEST(host_ports_only)
+TEST(host_ports_only)
 {
     Skep__PortConfig p[4], *ports[4];
 
@@ -299,7 +295,6 @@ START_TEST(host_ports_only)
                      "{\"HostPort\":\"8081\"}],\"80/udp\":[{}]}");
     ck_assert(plan.host_ports);
 }
-END_TEST
 
 /* ---- networks ---- */
 
@@ -359,7 +354,7 @@ static void have_engine_networks(void)
 
 /* The gate is the entrypoint, the real process its arguments; the container
  * sees the gate and its pipes, read-only; names are asked of the gateways. */
-START_TEST(overlays_start_at_the_gate)
+TEST(overlays_start_at_the_gate)
 {
     have_overlays(2);
     want(2, (const char *const[]){ "n1", "n2" });
@@ -378,7 +373,6 @@ START_TEST(overlays_start_at_the_gate)
         "\"Source\":\"/run/skep/tasks/t1/gate\",\"Target\":\"/.skep/task\",\"Type\":\"bind\"}]");
     ck_assert_uint_eq(plan.network_count, 0);
 }
-END_TEST
 
 /* Command and arguments against the image's, as the engine has it: a command drops the image's
  * arguments, arguments alone keep its entrypoint. */
@@ -396,7 +390,7 @@ static const struct argv_case {
     { false, true, false, true, "[\"-a\"]" },
 };
 
-START_TEST(the_real_process_is_put_together)
+TEST_LOOP(the_real_process_is_put_together, 0, ARRAY_LEN(argvs))
 {
     static char *command[] = { (char *)"/bin/x" }, *args[] = { (char *)"-a" };
     const struct argv_case *k = &argvs[_i];
@@ -419,9 +413,8 @@ START_TEST(the_real_process_is_put_together)
     ck_assert_str_eq(member("Cmd"), k->want);
     ck_assert_str_eq(member("HostConfig.DnsOptions"), "[\"ndots:0\"]");
 }
-END_TEST
 
-START_TEST(overlay_options_are_merged)
+TEST(overlay_options_are_merged)
 {
     static char *options[] = { (char *)"ndots:2", (char *)"rotate" };
     static char *search[] = { (char *)"corp" }, *servers[] = { (char *)"9.9.9.9" };
@@ -453,10 +446,9 @@ START_TEST(overlay_options_are_merged)
     ck_assert_ptr_nonnull(strstr(member("HostConfig.Mounts"), "\"/t\""));
     ck_assert_ptr_nonnull(strstr(member("HostConfig.Mounts"), "/.skep/gate"));
 }
-END_TEST
 
 /* What the engine makes: the first is the mode, further ones are connected; labels say whose. */
-START_TEST(the_engine_makes_its_networks)
+TEST(the_engine_makes_its_networks)
 {
     static char *aliases[] = { (char *)"me" };
     Skep__IpamConfig ipam = SKEP__IPAM_CONFIG__INIT, *ipams[] = { &ipam };
@@ -499,10 +491,9 @@ START_TEST(the_engine_makes_its_networks)
     ck_assert_ptr_null(plan.networks[2].create_body);
     ck_assert_ptr_nonnull(plan.networks[2].connect_body);
 }
-END_TEST
 
 /* An overlay beside a network of the engine: the engine's is the mode, ours comes in addition. */
-START_TEST(both_kinds_together)
+TEST_LOOP(both_kinds_together, 0, 2)
 {
     struct container_overlay o = overlay;
 
@@ -520,10 +511,9 @@ START_TEST(both_kinds_together)
     ck_assert_str_eq(member("HostConfig.DnsOptions"),
                      _i == 0 ? "[\"timeout:1\"]" : "[\"timeout:5\"]");
 }
-END_TEST
 
 /* The engine's own networks by name or as objects of the cluster. */
-START_TEST(predefined_networks_are_modes)
+TEST(predefined_networks_are_modes)
 {
     have_engine_networks();
     names[0].name = (char *)"host";
@@ -534,9 +524,8 @@ START_TEST(predefined_networks_are_modes)
     ck_assert_str_eq(member("NetworkingConfig"), "");
     ck_assert_ptr_null(plan.networks[0].create_body);
 }
-END_TEST
 
-START_TEST(impossible_networks_are_refused)
+TEST(impossible_networks_are_refused)
 {
     have_overlays(1);
     want(2, (const char *const[]){ "n1", "host" });
@@ -549,9 +538,8 @@ START_TEST(impossible_networks_are_refused)
     want(2, (const char *const[]){ "n3", "none" });
     refused("network none cannot be combined with others");
 }
-END_TEST
 
-START_TEST(mounts_of_all_kinds)
+TEST(mounts_of_all_kinds)
 {
     Skep__Mount m[4], *mounts[4];
     Skep__KeyValue label = { .base = PROTOBUF_C_MESSAGE_INIT(&skep__key_value__descriptor),
@@ -602,7 +590,6 @@ START_TEST(mounts_of_all_kinds)
     ck_assert_str_eq(plan.volumes[0], "{\"Driver\":\"nfs\",\"DriverOpts\":{\"l\":\"2\"},"
                                       "\"Labels\":{\"l\":\"2\"},\"Name\":\"data-2\"}");
 }
-END_TEST
 
 /* What a volume of the engine's own driver takes of the host: paths=… of what mount(2) gets. */
 static const struct volume_case {
@@ -627,7 +614,7 @@ static Skep__KeyValue pair(const char *key, const char *value)
                              .value = (char *)value };
 }
 
-START_TEST(volumes_take_paths_of_the_host)
+TEST_LOOP(volumes_take_paths_of_the_host, 0, ARRAY_LEN(volume_cases))
 {
     const struct volume_case *v = &volume_cases[_i];
     Skep__Mount m = SKEP__MOUNT__INIT, *mounts[] = { &m };
@@ -657,10 +644,9 @@ START_TEST(volumes_take_paths_of_the_host)
     }
     ck_assert_str_eq(paths, v->paths);
 }
-END_TEST
 
 /* The engine cleans the text before it follows links. */
-START_TEST(bind_sources_are_looked_at_as_the_engine_reads_them)
+TEST(bind_sources_are_looked_at_as_the_engine_reads_them)
 {
     static const char *const sources[][2] = {
         { "/srv", "/srv" },
@@ -683,9 +669,8 @@ START_TEST(bind_sources_are_looked_at_as_the_engine_reads_them)
         teardown();
     }
 }
-END_TEST
 
-START_TEST(files_are_mounted_read_only)
+TEST(files_are_mounted_read_only)
 {
     Skep__FileTarget relative = SKEP__FILE_TARGET__INIT, absolute = SKEP__FILE_TARGET__INIT;
     Skep__SecretReference s = SKEP__SECRET_REFERENCE__INIT, *secrets[] = { &s };
@@ -724,9 +709,8 @@ START_TEST(files_are_mounted_read_only)
     container_plan_deinit(&plan);
     refused("uid and gid must be numbers");
 }
-END_TEST
 
-START_TEST(what_cannot_be_honoured_is_refused)
+TEST(what_cannot_be_honoured_is_refused)
 {
     static char *env[] = { (char *)"A={{.Nope}}" };
     static char *hosts[] = { (char *)"onlyip" }, *ulimits[] = { (char *)"nofile" };
@@ -756,40 +740,4 @@ START_TEST(what_cannot_be_honoured_is_refused)
     refused("mount path must be absolute");
     spec.container = NULL;
     refused("without a container specification");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent container");
-    TCase *tc = tcase_create("container");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, smallest_body);
-    tcase_add_test(tc, global_tasks_have_their_node_as_slot);
-    tcase_add_test(tc, system_labels_win);
-    tcase_add_test(tc, process_fields);
-    tcase_add_test(tc, host_fields);
-    tcase_add_test(tc, health_check);
-    tcase_add_test(tc, host_ports_only);
-    tcase_add_test(tc, overlays_start_at_the_gate);
-    tcase_add_loop_test(tc, the_real_process_is_put_together, 0, (int)ARRAY_LEN(argvs));
-    tcase_add_test(tc, overlay_options_are_merged);
-    tcase_add_test(tc, the_engine_makes_its_networks);
-    tcase_add_loop_test(tc, both_kinds_together, 0, 2);
-    tcase_add_test(tc, predefined_networks_are_modes);
-    tcase_add_test(tc, impossible_networks_are_refused);
-    tcase_add_test(tc, mounts_of_all_kinds);
-    tcase_add_loop_test(tc, volumes_take_paths_of_the_host, 0, (int)ARRAY_LEN(volume_cases));
-    tcase_add_test(tc, bind_sources_are_looked_at_as_the_engine_reads_them);
-    tcase_add_test(tc, files_are_mounted_read_only);
-    tcase_add_test(tc, what_cannot_be_honoured_is_refused);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

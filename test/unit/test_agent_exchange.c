@@ -130,7 +130,9 @@ static void teardown(void)
 
 /* ---- what passes ---- */
 
-START_TEST(a_request_and_its_answer_pass)
+FIXTURE(setup, teardown);
+
+TEST(a_request_and_its_answer_pass)
 {
     rule("GET /containers/x/top", FAKE_ANSWER, 0, "{\"Titles\":[]}");
     call("GET", "/v1.41/containers/x/top", NULL);
@@ -144,9 +146,8 @@ START_TEST(a_request_and_its_answer_pass)
     ck_assert_ptr_null(strstr(head, "keep-alive"));
     ck_assert(!caller.failed);
 }
-END_TEST
 
-START_TEST(a_body_passes)
+TEST(a_body_passes)
 {
     rule("POST /containers/x/exec", FAKE_ANSWER, 201, "{}");
     call("POST", "/containers/x/exec", "10");
@@ -158,10 +159,9 @@ START_TEST(a_body_passes)
     ck_assert_int_eq(caller.status, 201);
     ck_assert_str_eq(fake_engine_body(fake, "POST /containers/x/exec"), "{\"Cmd\":[]}");
 }
-END_TEST
 
 /* The engine prefers a form's fields to the query, which alone the policy has seen. */
-START_TEST(a_pull_carries_no_form)
+TEST(a_pull_carries_no_form)
 {
     rule("POST /images/create", FAKE_ANSWER, 0, "{}");
     call("POST", "/images/create?fromImage=a", "10");
@@ -170,10 +170,9 @@ START_TEST(a_pull_carries_no_form)
     UNTIL(caller.ended);
     ck_assert_ptr_null(strstr(fake_engine_head(fake, "POST /images/create"), "content-type"));
 }
-END_TEST
 
 /* The engine could take the raw stream for the body, which the image policy has not seen. */
-START_TEST(an_image_policy_refuses_a_create_without_a_body)
+TEST(an_image_policy_refuses_a_create_without_a_body)
 {
     agent_crash();
     options.policy.require_digest = true;
@@ -185,10 +184,9 @@ START_TEST(an_image_policy_refuses_a_create_without_a_body)
     ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/create"), 0);
     ck_assert_msg(strstr(caller.why.message, "one Image") != NULL, "%s", caller.why.message);
 }
-END_TEST
 
 /* An engine that declines an upgrade would take the raw stream for more requests. */
-START_TEST(a_connection_serves_one_request)
+TEST_LOOP(a_connection_serves_one_request, 0, 2)
 {
     caller.upgrade = _i;
     rule("GET /containers/x/top", FAKE_ANSWER, 0, "{}");
@@ -197,7 +195,6 @@ START_TEST(a_connection_serves_one_request)
     ck_assert_ptr_nonnull(strstr(fake_engine_head(fake, "GET /containers/x/top"),
                                  _i ? "Connection: Upgrade, close\r" : "Connection: close"));
 }
-END_TEST
 
 /* A process with a network namespace of its own, and eth0 in that. */
 static pid_t start_task(void)
@@ -205,6 +202,7 @@ static pid_t start_task(void)
     int ready[2];
     char byte;
 
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert_int_eq(pipe(ready), 0);
     pid_t pid = fork();
     if (pid == 0) {
@@ -214,13 +212,13 @@ static pid_t start_task(void)
         _exit(1);
     }
     (void)close(ready[1]);
-    ck_assert_msg(read(ready[0], &byte, 1) == 1, "this test needs root, and ip");
+    ck_assert_msg(read(ready[0], &byte, 1) == 1, "this test needs unshare and ip");
     (void)close(ready[0]);
     return pid;
 }
 
 /* The engine does not know the interfaces that the agent made. */
-START_TEST(stats_include_the_networks)
+TEST(stats_include_the_networks)
 {
     pid_t pid = start_task();
 
@@ -237,10 +235,9 @@ START_TEST(stats_include_the_networks)
     ck_assert_msg(strstr(caller.body, "\"networks\":{\"eth0\":{\"rx_bytes\":0,") != NULL, "%s",
                   caller.body);
 }
-END_TEST
 
 /* A reader that stops holds up the engine, which has no more than a few buffers to fill. */
-START_TEST(a_slow_caller_stops_the_engine)
+TEST(a_slow_caller_stops_the_engine)
 {
     rule("GET /containers/x/logs", FAKE_FLOOD, 0, "");
     call("GET", "/containers/x/logs", NULL);
@@ -255,11 +252,10 @@ START_TEST(a_slow_caller_stops_the_engine)
     exchange_end_pause(caller.end, NULL);
     UNTIL(caller.bytes > read + 16 * MB);
 }
-END_TEST
 
 /* ---- how it ends ---- */
 
-START_TEST(who_goes_leaves_nothing)
+TEST(who_goes_leaves_nothing)
 {
     unsigned before;
 
@@ -271,7 +267,6 @@ START_TEST(who_goes_leaves_nothing)
     hang_up();
     UNTIL(fake_engine_connections(fake) <= before);
 }
-END_TEST
 
 static const struct {
     const char *why;
@@ -282,7 +277,7 @@ static const struct {
     { "closed without a word", FAKE_REFUSE, NULL, "engine" },
     { "what is no HTTP", FAKE_RAW, "rubbish\r\n\r\n", "engine" },
 };
-START_TEST(an_engines_faults_are_told)
+TEST_LOOP(an_engines_faults_are_told, 0, ARRAY_LEN(faults))
 {
     rule("GET /containers/x/json", faults[_i].how, 0, faults[_i].body);
     call("GET", "/containers/x/json", NULL);
@@ -291,9 +286,8 @@ START_TEST(an_engines_faults_are_told)
                   caller.why.message);
     ck_assert(!caller.ended);
 }
-END_TEST
 
-START_TEST(no_engine_is_told)
+TEST(no_engine_is_told)
 {
     agent_crash();
     options.engine_socket = "/nowhere/engine.sock";
@@ -302,9 +296,8 @@ START_TEST(no_engine_is_told)
     UNTIL(caller.failed);
     ck_assert_ptr_nonnull(strstr(caller.why.message, options.engine_socket));
 }
-END_TEST
 
-START_TEST(the_hosts_policy_counts)
+TEST(the_hosts_policy_counts)
 {
     agent_crash();
     options.engine_calls = ENGINE_CALLS_READ;
@@ -315,7 +308,6 @@ START_TEST(the_hosts_policy_counts)
     ck_assert_ptr_nonnull(strstr(caller.why.message, "would need \"engine-calls exec\""));
     ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/x/exec"), 0);
 }
-END_TEST
 
 static void post_under(enum engine_calls policy, const char *path, const char *body)
 {
@@ -331,16 +323,15 @@ static void post_under(enum engine_calls policy, const char *path, const char *b
     UNTIL(caller.ended || caller.failed);
 }
 
-START_TEST(a_privileged_exec_needs_all)
+TEST(a_privileged_exec_needs_all)
 {
     rule("POST /containers/x/exec", FAKE_ANSWER, 201, "{}");
     post_under(ENGINE_CALLS_CONTAINERS, "/containers/x/exec", "{\"privileged\":true}");
     ck_assert_int_eq(caller.why.code, ERR_PERMISSION);
     ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/x/exec"), 0);
 }
-END_TEST
 
-START_TEST(the_engine_gets_the_rebuilt_exec)
+TEST(the_engine_gets_the_rebuilt_exec)
 {
     rule("POST /containers/x/exec", FAKE_ANSWER, 201, "{}");
     post_under(ENGINE_CALLS_EXEC, "/containers/x/exec", "{\"Privileged\":false,\"cmd\":[\"id\"]}");
@@ -348,18 +339,16 @@ START_TEST(the_engine_gets_the_rebuilt_exec)
     ck_assert_ptr_nonnull(
         strstr(fake_engine_body(fake, "POST /containers/x/exec"), "{\"Cmd\":[\"id\"]}"));
 }
-END_TEST
 
-START_TEST(a_refused_create_names_the_member)
+TEST(a_refused_create_names_the_member)
 {
     post_under(ENGINE_CALLS_CONTAINERS, "/containers/create",
                "{\"HostConfig\":{\"NetworkMode\":\"back\",\"pidMode\":\"host\"}}");
     ck_assert_int_eq(caller.why.code, ERR_PERMISSION);
     ck_assert_ptr_nonnull(strstr(caller.why.message, "HostConfig.pidMode"));
 }
-END_TEST
 
-START_TEST(top_shows_no_command_lines_below_exec)
+TEST(top_shows_no_command_lines_below_exec)
 {
     agent_crash();
     options.engine_calls = ENGINE_CALLS_READ;
@@ -369,9 +358,8 @@ START_TEST(top_shows_no_command_lines_below_exec)
     UNTIL(caller.ended);
     ck_assert_uint_eq(fake_engine_count(fake, "GET /containers/x/top?ps_args=-eo+user"), 1);
 }
-END_TEST
 
-START_TEST(an_agent_that_ends_says_so)
+TEST(an_agent_that_ends_says_so)
 {
     rule("GET /containers/x/stats", FAKE_HANG, 0, NULL);
     call("GET", "/containers/x/stats", NULL);
@@ -380,10 +368,9 @@ START_TEST(an_agent_that_ends_says_so)
     UNTIL(caller.failed);
     ck_assert_ptr_nonnull(strstr(caller.why.message, "the agent has ended the call"));
 }
-END_TEST
 
 /* What is no request costs nobody else anything. */
-START_TEST(rubbish_is_shown_the_door)
+TEST(rubbish_is_shown_the_door)
 {
     static const char *const texts[] = { "GET / HTTP/1.1\r\n\r\n", "\0\0\0\2xx", "\0\0\0" };
     static const size_t sizes[] = { 18, 6, 3 };
@@ -402,7 +389,6 @@ START_TEST(rubbish_is_shown_the_door)
     call("GET", "/containers/x/top", NULL);
     UNTIL(caller.ended);
 }
-END_TEST
 
 /* ---- a container in attachable networks ---- */
 
@@ -438,7 +424,7 @@ static const struct {
     const char *said;
     int status;
 } starts[] = { { "exec: \"nosuch\": executable file not found in $PATH", 0 }, { "", 204 } };
-START_TEST(a_start_tells_of_the_program)
+TEST_LOOP(a_start_tells_of_the_program, 0, ARRAY_LEN(starts))
 {
     agent_crash(); /* the next agent keeps the gate's files, because it finds their container */
     rule("GET /containers/json", FAKE_ANSWER, 0,
@@ -466,10 +452,9 @@ START_TEST(a_start_tells_of_the_program)
     ck_assert_int_eq(caller.status, starts[_i].status);
     ck_assert_str_eq(caller.why.message, starts[_i].said);
 }
-END_TEST
 
 /* Its networks will never come. */
-START_TEST(who_waits_on_a_host_without_a_swarm_is_turned_away)
+TEST(who_waits_on_a_host_without_a_swarm_is_turned_away)
 {
     CLEANUP_FREE char *identity = xasprintf("%s/identity", options.state_dir);
     CLEANUP_FREE char *gone = xasprintf("%s/left", options.state_dir);
@@ -483,39 +468,4 @@ START_TEST(who_waits_on_a_host_without_a_swarm_is_turned_away)
     ck_assert_int_eq(text[0], GATE_STOP);
     ck_assert_ptr_nonnull(strstr(text, "this host is in no swarm"));
     (void)close(fd);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent_exchange");
-    TCase *t = tcase_create("agent_exchange");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, a_request_and_its_answer_pass);
-    tcase_add_test(t, a_body_passes);
-    tcase_add_test(t, a_pull_carries_no_form);
-    tcase_add_test(t, an_image_policy_refuses_a_create_without_a_body);
-    tcase_add_loop_test(t, a_connection_serves_one_request, 0, 2);
-    tcase_add_test(t, stats_include_the_networks);
-    tcase_add_test(t, a_slow_caller_stops_the_engine);
-    tcase_add_test(t, who_goes_leaves_nothing);
-    tcase_add_loop_test(t, an_engines_faults_are_told, 0, ARRAY_LEN(faults));
-    tcase_add_test(t, no_engine_is_told);
-    tcase_add_test(t, the_hosts_policy_counts);
-    tcase_add_test(t, a_privileged_exec_needs_all);
-    tcase_add_test(t, the_engine_gets_the_rebuilt_exec);
-    tcase_add_test(t, a_refused_create_names_the_member);
-    tcase_add_test(t, top_shows_no_command_lines_below_exec);
-    tcase_add_test(t, an_agent_that_ends_says_so);
-    tcase_add_test(t, rubbish_is_shown_the_door);
-    tcase_add_loop_test(t, a_start_tells_of_the_program, 0, ARRAY_LEN(starts));
-    tcase_add_test(t, who_waits_on_a_host_without_a_swarm_is_turned_away);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failures = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failures == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

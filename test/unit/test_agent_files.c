@@ -1,7 +1,6 @@
 /* Secret and config files on disk, and the text that goes to managers. */
 #include "agentd/files/files.h"
 
-#include <check.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 #include "common/buf.h"
 #include "common/file_tree.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 #define TASK "abcdefghijklmnopqrstuvwxy"
 #define OTHER "bbcdefghijklmnopqrstuvwxy"
@@ -53,7 +53,9 @@ static void write_two(const char *task, const char *first)
     ck_assert_msg(files_write(dir, task, &plan, contents, &e) == 0, "%s", e.message);
 }
 
-START_TEST(written_replaced_wiped)
+FIXTURE(setup, teardown);
+
+TEST(written_replaced_wiped)
 {
     CLEANUP_FREE char *path = xasprintf("%s/" TASK "/s0", dir);
     CLEANUP_BUF struct buf content = BUF_INIT(100);
@@ -72,7 +74,6 @@ START_TEST(written_replaced_wiped)
     ck_assert(!exists(TASK, ""));
     files_wipe(dir, TASK); /* nothing there is success */
 }
-END_TEST
 
 static bool keep_other(void *ctx, const char *task_id)
 {
@@ -81,7 +82,7 @@ static bool keep_other(void *ctx, const char *task_id)
 }
 
 /* What an earlier run left for tasks that are gone is removed, the rest is kept. */
-START_TEST(sweep_keeps_what_is_known)
+TEST(sweep_keeps_what_is_known)
 {
     unsigned asked = 0;
 
@@ -93,9 +94,8 @@ START_TEST(sweep_keeps_what_is_known)
     ck_assert(exists(OTHER, "c1"));
     files_wipe(dir, OTHER);
 }
-END_TEST
 
-START_TEST(no_files_make_no_directory)
+TEST(no_files_make_no_directory)
 {
     struct container_plan plan = { .file_count = 0 };
     struct err e;
@@ -103,11 +103,10 @@ START_TEST(no_files_make_no_directory)
     ck_assert_int_eq(files_write(dir, TASK, &plan, NULL, &e), 0);
     ck_assert(!exists(TASK, ""));
 }
-END_TEST
 
 /* Any user of a container can use the pipes, nobody else can see them; a note survives what a
  * restart of the agent does, and everything goes with the task. */
-START_TEST(gates_are_pipes)
+TEST(gates_are_pipes)
 {
     CLEANUP_FREE char *gate = xasprintf("%s/" TASK "/gate/gate", dir);
     struct container_plan plan = { .gate = true };
@@ -139,7 +138,6 @@ START_TEST(gates_are_pipes)
     files_wipe(dir, TASK);
     ck_assert(!exists(TASK, ""));
 }
-END_TEST
 
 struct entry {
     uint32_t depth;
@@ -193,7 +191,7 @@ static mode_t mode_of(const char *name)
     return st.st_mode;
 }
 
-START_TEST(a_folder_keeps_its_layout_and_modes)
+TEST(a_folder_keeps_its_layout_and_modes)
 {
     static const struct entry entries[] = {
         { 0, "", A_FOLDER, 0755, "" },           { 1, "bin", A_FOLDER, 0750, "" },
@@ -216,7 +214,6 @@ START_TEST(a_folder_keeps_its_layout_and_modes)
     files_wipe(dir, TASK);
     ck_assert(!exists(TASK, ""));
 }
-END_TEST
 
 static const struct entry bad_trees[][4] = {
     { { 0 } },
@@ -230,7 +227,7 @@ static const struct entry bad_trees[][4] = {
       { 2, "x", A_FILE, 0644, "" } },
 };
 
-START_TEST(a_malformed_folder_is_refused)
+TEST_LOOP(a_malformed_folder_is_refused, 0, ARRAY_LEN(bad_trees))
 {
     struct err e;
 
@@ -238,10 +235,9 @@ START_TEST(a_malformed_folder_is_refused)
     ck_assert(!exists(TASK, "s0") && !exists(TASK, "x"));
     files_wipe(dir, TASK);
 }
-END_TEST
 
 /* A task's directory that is a symbolic link is not followed. */
-START_TEST(links_are_not_followed)
+TEST(links_are_not_followed)
 {
     CLEANUP_FREE char *path = xasprintf("%s/" TASK, dir);
     CLEANUP_FREE char *target = xasprintf("%s/target", run_dir);
@@ -257,7 +253,6 @@ START_TEST(links_are_not_followed)
     ck_assert_int_eq(rmdir(inside), 0);
     ck_assert_int_eq(rmdir(target), 0);
 }
-END_TEST
 
 static const struct text_case {
     const char *why, *text;
@@ -282,7 +277,9 @@ static const struct text_case {
     { "the last character", "\xf4\x8f\xbf\xbf", 10, "\xf4\x8f\xbf\xbf" },
 };
 
-START_TEST(text_stays_utf8)
+FIXTURE(NULL, NULL);
+
+TEST_LOOP(text_stays_utf8, 0, ARRAY_LEN(texts))
 {
     const struct text_case *c = &texts[_i];
     char text[16];
@@ -291,38 +288,10 @@ START_TEST(text_stays_utf8)
     plain_clean(text);
     ck_assert_msg(strcmp(text, c->want) == 0, "%s: '%s'", c->why, text);
 }
-END_TEST
 
-START_TEST(quotes_stay_within_quotes)
+TEST(quotes_stay_within_quotes)
 {
     char ret[PLAIN_QUOTABLE_MAX];
 
     ck_assert_str_eq(plain_quotable(ret, "type \"bind\""), "type 'bind'");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent files");
-    TCase *tc = tcase_create("files"), *text = tcase_create("text");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, written_replaced_wiped);
-    tcase_add_test(tc, sweep_keeps_what_is_known);
-    tcase_add_test(tc, no_files_make_no_directory);
-    tcase_add_test(tc, gates_are_pipes);
-    tcase_add_test(tc, a_folder_keeps_its_layout_and_modes);
-    tcase_add_loop_test(tc, a_malformed_folder_is_refused, 0, ARRAY_LEN(bad_trees));
-    tcase_add_test(tc, links_are_not_followed);
-    tcase_add_loop_test(text, text_stays_utf8, 0, (int)ARRAY_LEN(texts));
-    tcase_add_test(text, quotes_stay_within_quotes);
-    suite_add_tcase(s, tc);
-    suite_add_tcase(s, text);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

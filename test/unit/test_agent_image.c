@@ -1,10 +1,10 @@
 #include "agentd/worker/image.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 #define HEX64 "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
@@ -36,7 +36,7 @@ static const struct image_case {
     { "a bad tag before a digest", "a:b c@sha256:" HEX64, NULL, NULL, NULL, false, false },
 };
 
-START_TEST(image_references)
+TEST_LOOP(image_references, 0, ARRAY_LEN(cases))
 {
     const struct image_case *c = &cases[_i];
     char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
@@ -53,9 +53,8 @@ START_TEST(image_references)
     ck_assert_msg(strcmp(full, c->full) == 0, "%s: %s", c->why, full);
     ck_assert_msg(r.by_digest == c->by_digest && r.is_id == c->is_id, "%s", c->why);
 }
-END_TEST
 
-START_TEST(image_references_have_limits)
+TEST(image_references_have_limits)
 {
     char text[IMAGE_REPO_BYTES_MAX + 1];
     struct image_ref r;
@@ -66,22 +65,4 @@ START_TEST(image_references_have_limits)
     ck_assert_int_eq(image_ref_parse(text, &r, &e), -ERR_INVALID);
     text[sizeof(text) - 2] = '\0';
     ck_assert_int_eq(image_ref_parse(text, &r, &e), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent image");
-    TCase *tc = tcase_create("image");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_loop_test(tc, image_references, 0, (int)ARRAY_LEN(cases));
-    tcase_add_test(tc, image_references_have_limits);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

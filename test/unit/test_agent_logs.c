@@ -25,7 +25,9 @@ static Skep__LogSubscription subscription(bool follow)
     return s;
 }
 
-START_TEST(ships_logs_and_ends)
+FIXTURE(rig_start, rig_teardown);
+
+TEST(ships_logs_and_ends)
 {
     static const char text[] = "1970-01-01T00:00:01Z one\n1970-01-01T00:00:02Z two\n";
     struct fake_rule rule = { .match = LOGS_OF_1, .body = text };
@@ -43,10 +45,9 @@ START_TEST(ships_logs_and_ends)
     fake_manager_subscribe(manager, NULL);
     turns(5);
 }
-END_TEST
 
 /* Its engine is being restarted, say. */
-START_TEST(says_that_a_log_is_incomplete)
+TEST(says_that_a_log_is_incomplete)
 {
     struct fake_rule rule = { .match = LOGS_OF_1, .how = FAKE_REFUSE };
     Skep__LogSubscription s = subscription(false);
@@ -60,10 +61,9 @@ START_TEST(says_that_a_log_is_incomplete)
     fake_manager_subscribe(manager, NULL);
     turns(5);
 }
-END_TEST
 
 /* The managers' answer about logs may overtake the one that assigns the task. */
-START_TEST(follows_a_task_that_is_yet_to_come)
+TEST(follows_a_task_that_is_yet_to_come)
 {
     static const char text[] = "1970-01-01T00:00:01Z one\n";
     struct fake_rule rule = { .match = LOGS_OF_1, .how = FAKE_OPEN, .body = text };
@@ -82,10 +82,9 @@ START_TEST(follows_a_task_that_is_yet_to_come)
     fake_manager_subscribe(manager, NULL);
     turns(5);
 }
-END_TEST
 
 /* Whoever wants new lines only does not get old ones because the engine was restarted. */
-START_TEST(a_break_brings_no_old_lines)
+TEST(a_break_brings_no_old_lines)
 {
     static const char request[] = LOGS_OF_1 "?timestamps=1&stdout=1&stderr=1&follow=1&tail=0";
     struct fake_rule rule = { .match = request, .how = FAKE_OPEN, .body = "" };
@@ -103,10 +102,9 @@ START_TEST(a_break_brings_no_old_lines)
     fake_manager_subscribe(manager, NULL);
     turns(5);
 }
-END_TEST
 
 /* A path in a task's id reads nothing. */
-START_TEST(log_request_with_a_path_reads_nothing)
+TEST(log_request_with_a_path_reads_nothing)
 {
     char *ids[] = { (char *)"../../containers/x/json?" };
     Skep__LogSubscription s = subscription(false);
@@ -119,11 +117,10 @@ START_TEST(log_request_with_a_path_reads_nothing)
     ck_assert_uint_eq(fake_engine_count(fake, "GET /containers/x"), 0);
     ck_assert_uint_eq(fake_engine_count(fake, "GET /containers/.."), 0);
 }
-END_TEST
 
 /* A reader that asks to pause holds the engine's stream; nothing is lost, memory is bounded.
  */
-START_TEST(slow_readers_hold_the_stream)
+TEST(slow_readers_hold_the_stream)
 {
     static char text[3 << 20];
     struct fake_rule rule = { .match = LOGS_OF_1, .body = text };
@@ -153,28 +150,4 @@ START_TEST(slow_readers_hold_the_stream)
     ck_assert_uint_eq(lines, (sizeof(text) - 1) / 16);
     fake_manager_subscribe(manager, NULL);
     turns(5);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent logs");
-    TCase *tc = tcase_create("agent logs");
-    SRunner *sr;
-    int failed;
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, rig_start, rig_teardown);
-    tcase_add_test(tc, ships_logs_and_ends);
-    tcase_add_test(tc, says_that_a_log_is_incomplete);
-    tcase_add_test(tc, follows_a_task_that_is_yet_to_come);
-    tcase_add_test(tc, a_break_brings_no_old_lines);
-    tcase_add_test(tc, log_request_with_a_path_reads_nothing);
-    tcase_add_test(tc, slow_readers_hold_the_stream);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

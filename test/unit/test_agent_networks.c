@@ -335,8 +335,10 @@ static void run_through(unsigned number)
 
 /* ---- attaching ---- */
 
+FIXTURE(setup, teardown);
+
 /* In this order: start, interfaces, gate, RUNNING; and the name in /etc/hosts. */
-START_TEST(interfaces_come_before_the_process)
+TEST(interfaces_come_before_the_process)
 {
     CLEANUP_BUF struct buf hosts = BUF_INIT(1000);
     CLEANUP_FREE char *line = NULL;
@@ -368,10 +370,9 @@ START_TEST(interfaces_come_before_the_process)
     ck_assert_uint_eq(fake_manager_status(manager, 1)->n_host_ports, 1);
     ck_assert_uint_eq(fake_manager_status(manager, 1)->host_ports[0]->published_port, 8080);
 }
-END_TEST
 
 /* The orchestrator tries again, here or elsewhere. */
-START_TEST(does_not_run_without_its_port)
+TEST(does_not_run_without_its_port)
 {
     kernel.port_taken = true;
     assign(1);
@@ -381,9 +382,8 @@ START_TEST(does_not_run_without_its_port)
     ck_assert_int_eq(gate_word(), 0);
     gate_leaves();
 }
-END_TEST
 
-START_TEST(waits_until_its_networks_have_come)
+TEST(waits_until_its_networks_have_come)
 {
     kernel.arrived = false;
     kernel.attach_rc = -ERR_UNAVAILABLE;
@@ -401,10 +401,9 @@ START_TEST(waits_until_its_networks_have_come)
     run_through(1);
     ck_assert_str_eq(error(1), "");
 }
-END_TEST
 
 /* Fails closed: the process never runs. */
-START_TEST(a_network_that_cannot_be_had_fails_the_task)
+TEST(a_network_that_cannot_be_had_fails_the_task)
 {
     kernel.attach_rc = -ERR_INVALID;
     assign(1);
@@ -415,10 +414,9 @@ START_TEST(a_network_that_cannot_be_had_fails_the_task)
     ck_assert_uint_eq(requests("POST", "/kill"), 1);
     gate_leaves();
 }
-END_TEST
 
 /* What the gate's program says about the real one is the task's error, in the engine's words. */
-START_TEST(a_program_that_cannot_be_run_is_named)
+TEST(a_program_that_cannot_be_run_is_named)
 {
     static const char text[] = "exec: \"foo\": executable file not found in $PATH";
 
@@ -434,18 +432,16 @@ START_TEST(a_program_that_cannot_be_run_is_named)
                      "in $PATH");
     UNTIL(fake_manager_status(manager, 1)->container->exit_code == GATE_EXIT_NOT_FOUND);
 }
-END_TEST
 
-START_TEST(an_image_without_a_command_is_rejected)
+TEST(an_image_without_a_command_is_rejected)
 {
     assign_image(1, "boxempty:1");
     UNTIL(state(1) == REJECTED);
     ck_assert_str_eq(error(1), "no command specified");
 }
-END_TEST
 
 /* Revoked while it waits: killed there, not asked to stop, and never let through. */
-START_TEST(a_revoked_task_never_runs)
+TEST(a_revoked_task_never_runs)
 {
     kernel.attach_rc = -ERR_UNAVAILABLE;
     assign(1);
@@ -459,10 +455,9 @@ START_TEST(a_revoked_task_never_runs)
     ck_assert_uint_eq(requests("POST", "/stop"), 0);
     gate_leaves();
 }
-END_TEST
 
 /* The program does not get to its gate: the attempt is dropped as soon as the task is revoked. */
-START_TEST(revoking_does_not_wait_for_the_gate)
+TEST(revoking_does_not_wait_for_the_gate)
 {
     assign(1);
     UNTIL(container(1) != NULL && container(1)->running);
@@ -472,9 +467,8 @@ START_TEST(revoking_does_not_wait_for_the_gate)
     ck_assert_uint_eq(kernel.attaches, 0);
     ck_assert_uint_eq(requests("POST", "/kill"), 1);
 }
-END_TEST
 
-START_TEST(a_running_task_is_stopped_gracefully_and_detached)
+TEST(a_running_task_is_stopped_gracefully_and_detached)
 {
     CLEANUP_FREE char *dir = xasprintf("%s/tasks/%s", options.run_dir, fake_manager_task_id(1));
     struct stat st;
@@ -492,11 +486,10 @@ START_TEST(a_running_task_is_stopped_gracefully_and_detached)
     turns(3);
     ck_assert_int_lt(stat(dir, &st), 0);
 }
-END_TEST
 
 /* Revoked when the word was given and the real process is not there yet: it may have begun, so it
  * is asked to stop and not killed. */
-START_TEST(revoked_behind_the_gate_is_stopped_gracefully)
+TEST(revoked_behind_the_gate_is_stopped_gracefully)
 {
     assign(1);
     gate_arrives(1);
@@ -509,11 +502,10 @@ START_TEST(revoked_behind_the_gate_is_stopped_gracefully)
     ck_assert_uint_eq(requests("POST", "/stop"), 1);
     ck_assert_uint_eq(requests("POST", "/kill"), 0);
 }
-END_TEST
 
 /* ---- after a restart of the agent ---- */
 
-START_TEST(adopted_at_the_gate_and_let_through)
+TEST(adopted_at_the_gate_and_let_through)
 {
     kernel.attach_rc = -ERR_UNAVAILABLE;
     assign(1);
@@ -528,10 +520,9 @@ START_TEST(adopted_at_the_gate_and_let_through)
     UNTIL(state(1) == RUNNING);
     ck_assert_uint_eq(container(1)->starts, 1);
 }
-END_TEST
 
 /* The word was given and heard, and the agent died before it could say so. */
-START_TEST(adopted_behind_the_gate)
+TEST(adopted_behind_the_gate)
 {
     assign(1);
     gate_arrives(1);
@@ -544,10 +535,9 @@ START_TEST(adopted_behind_the_gate)
     ck_assert_str_eq(kernel.kept, fake_manager_task_id(1));
     ck_assert_uint_eq(container(1)->starts, 1);
 }
-END_TEST
 
 /* The note that it is being opened is on disk, the word was never given. */
-START_TEST(adopted_between_note_and_word)
+TEST(adopted_between_note_and_word)
 {
     CLEANUP_FREE char *note = NULL;
     int fd;
@@ -567,9 +557,8 @@ START_TEST(adopted_between_note_and_word)
     gate_leaves();
     UNTIL(state(1) == RUNNING);
 }
-END_TEST
 
-START_TEST(adopted_while_running_is_left_alone)
+TEST(adopted_while_running_is_left_alone)
 {
     assign(1);
     run_through(1);
@@ -592,12 +581,11 @@ START_TEST(adopted_while_running_is_left_alone)
     ck_assert_uint_eq(kernel.attaches, 4);
     ck_assert_int_eq(state(1), RUNNING);
 }
-END_TEST
 
 /* ---- the session ---- */
 
 /* Asking again with the token is the acknowledgement: only after the kernel has it. */
-START_TEST(answers_are_applied_and_acknowledged)
+TEST(answers_are_applied_and_acknowledged)
 {
     Skep__NetworksResponse r = SKEP__NETWORKS_RESPONSE__INIT;
 
@@ -625,10 +613,9 @@ START_TEST(answers_are_applied_and_acknowledged)
     fake_manager_up(manager);
     UNTIL(kernel.expects == 1 && fake_manager_networks_since(manager) == 0);
 }
-END_TEST
 
 /* Tasks without networks run although the call for networks fails. */
-START_TEST(tasks_without_networks_do_not_wait_for_them)
+TEST(tasks_without_networks_do_not_wait_for_them)
 {
     struct fake_task_options o = { .service = "web", .number = 1, .image = "box:1" };
     Skep__TaskAssignment *a = fake_manager_make_task(manager, &o);
@@ -639,9 +626,8 @@ START_TEST(tasks_without_networks_do_not_wait_for_them)
     ck_assert_uint_eq(fake_manager_stats(manager).sessions, 1);
     ck_assert_uint_eq(kernel.applies, 0);
 }
-END_TEST
 
-START_TEST(the_node_says_what_it_can)
+TEST(the_node_says_what_it_can)
 {
     const Skep__NodeDescription *d;
 
@@ -662,9 +648,8 @@ START_TEST(the_node_says_what_it_can)
     ck_assert_str_eq(fake_manager_description(manager)->network->error, ""); /* tasks may come */
     ck_assert_str_eq(fake_manager_description(manager)->network->error, "");
 }
-END_TEST
 
-START_TEST(a_host_without_overlays_says_why)
+TEST(a_host_without_overlays_says_why)
 {
     const Skep__NodeDescription *d;
 
@@ -677,9 +662,8 @@ START_TEST(a_host_without_overlays_says_why)
     UNTIL(state(1) == REJECTED);
     ck_assert_str_eq(error(1), "this node has no overlay networks: no VXLAN in this kernel");
 }
-END_TEST
 
-START_TEST(leaving_clears_the_kernel)
+TEST(leaving_clears_the_kernel)
 {
     struct err e;
 
@@ -688,41 +672,4 @@ START_TEST(leaving_clears_the_kernel)
     ck_assert_int_eq(identity_remove(options.state_dir, &e), 0);
     UNTIL(kernel.clears == 1);
     ck_assert_uint_eq(fake_engine_existing(fake), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent networks");
-    TCase *tc = tcase_create("networks");
-    SRunner *sr;
-    int failed;
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, interfaces_come_before_the_process);
-    tcase_add_test(tc, does_not_run_without_its_port);
-    tcase_add_test(tc, waits_until_its_networks_have_come);
-    tcase_add_test(tc, a_network_that_cannot_be_had_fails_the_task);
-    tcase_add_test(tc, a_program_that_cannot_be_run_is_named);
-    tcase_add_test(tc, an_image_without_a_command_is_rejected);
-    tcase_add_test(tc, a_revoked_task_never_runs);
-    tcase_add_test(tc, revoking_does_not_wait_for_the_gate);
-    tcase_add_test(tc, revoked_behind_the_gate_is_stopped_gracefully);
-    tcase_add_test(tc, a_running_task_is_stopped_gracefully_and_detached);
-    tcase_add_test(tc, adopted_at_the_gate_and_let_through);
-    tcase_add_test(tc, adopted_behind_the_gate);
-    tcase_add_test(tc, adopted_between_note_and_word);
-    tcase_add_test(tc, adopted_while_running_is_left_alone);
-    tcase_add_test(tc, answers_are_applied_and_acknowledged);
-    tcase_add_test(tc, tasks_without_networks_do_not_wait_for_them);
-    tcase_add_test(tc, the_node_says_what_it_can);
-    tcase_add_test(tc, a_host_without_overlays_says_why);
-    tcase_add_test(tc, leaving_clears_the_kernel);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* What becomes of secrets and configs that are templates, for one task: agentd/worker/payload.c. */
 #include "agentd/worker/payload.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 static const struct container_node node = { .cluster_id = "cid",
                                             .node_id = "nid",
@@ -120,7 +120,9 @@ static const struct payload_case {
       "config app.conf: this node has no template" },
 };
 
-START_TEST(templates_are_filled_in)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(templates_are_filled_in, 0, ARRAY_LEN(cases))
 {
     const struct payload_case *c = &cases[_i];
 
@@ -138,19 +140,17 @@ START_TEST(templates_are_filled_in)
     ck_assert_uint_eq(list[0].size, 7); /* the others are as they are */
     ck_assert_mem_eq(list[1].data, "{{.Task.ID}}\n", 13);
 }
-END_TEST
 
 /* Also one that only a template asks for: the task waits instead of failing. */
-START_TEST(what_has_not_arrived_is_waited_for)
+TEST(what_has_not_arrived_is_waited_for)
 {
     arrive(NULL, "golang", "{{secret \"key\"}}");
     ck_assert_int_eq(payloads_make(&table, &assignment, &node, &plan, &list, &e), -ERR_UNAVAILABLE);
     ck_assert_str_eq(e.message, "secret db-key has not arrived from the managers");
 }
-END_TEST
 
 /* The error goes to logs and to everybody who looks at the task. */
-START_TEST(errors_do_not_quote_secrets)
+TEST(errors_do_not_quote_secrets)
 {
     secret_driver = "golang";
     arrive("a\n{{join \"\" \"hunter2\" (config \"app\")}}", "", "!");
@@ -164,9 +164,8 @@ START_TEST(errors_do_not_quote_secrets)
     ck_assert_str_eq(e.message,
                      "secret db-key: template: line 2: the task has no config with that target");
 }
-END_TEST
 
-START_TEST(results_are_limited)
+TEST(results_are_limited)
 {
     char *big = arena_alloc(&arena, (500 << 10) + 1);
 
@@ -181,25 +180,4 @@ START_TEST(results_are_limited)
     ck_assert_str_eq(e.message,
                      "config app.conf: template: cannot evaluate 'secret \"key\"': the result is "
                      "longer than 1024000 bytes");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent payload");
-    TCase *tc = tcase_create("payload");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, templates_are_filled_in, 0, (int)ARRAY_LEN(cases));
-    tcase_add_test(tc, what_has_not_arrived_is_waited_for);
-    tcase_add_test(tc, errors_do_not_quote_secrets);
-    tcase_add_test(tc, results_are_limited);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* Two tasks of one slot on one host: the second starts when the first has ended, whatever the
  * managers thought of this node meanwhile. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/agent_rig.h"
+#include "test/lib/unit.h"
 
 static char stop_path[128];
 
@@ -29,9 +29,11 @@ static void assign(unsigned number, unsigned slot, const char *service)
 
 enum { RUNNING = SKEP__TASK_STATE__TASK_RUNNING, READY = SKEP__TASK_STATE__TASK_READY };
 
+FIXTURE(rig_start, rig_teardown);
+
 /* The node was cut off and given up. When it is back, its old task and the replacement come in one
  * answer: stop this, run that. */
-START_TEST(a_successor_waits)
+TEST(a_successor_waits)
 {
     assign(1, 7, "db");
     UNTIL(state(1) == RUNNING);
@@ -51,11 +53,10 @@ START_TEST(a_successor_waits)
     UNTIL(state(2) == RUNNING);
     ck_assert_uint_eq(container(2)->starts, 1);
 }
-END_TEST
 
 /* `stack rm` and `stack deploy` right after: another service, the same name and the same volumes.
  */
-START_TEST(so_does_a_service_of_the_same_name)
+TEST(so_does_a_service_of_the_same_name)
 {
     assign(1, 1, "db");
     UNTIL(state(1) == RUNNING);
@@ -68,10 +69,9 @@ START_TEST(so_does_a_service_of_the_same_name)
     fake_engine_exit(fake, container(1), 0);
     UNTIL(state(2) == RUNNING);
 }
-END_TEST
 
 /* The host lost its identity and joined again: nobody knows the old one's containers. */
-START_TEST(so_does_one_on_a_host_that_joined_again)
+TEST(so_does_one_on_a_host_that_joined_again)
 {
     const char *cluster = fake_manager_cluster_id(manager);
     struct fake_container *former;
@@ -90,34 +90,13 @@ START_TEST(so_does_one_on_a_host_that_joined_again)
     fake_engine_exit(fake, former, 0);
     UNTIL(state(1) == RUNNING);
 }
-END_TEST
 
 /* A start-first update wants both, until the new one runs. */
-START_TEST(wanted_ones_run_side_by_side)
+TEST(wanted_ones_run_side_by_side)
 {
     assign(1, 1, "web");
     UNTIL(state(1) == RUNNING);
     assign(2, 1, "web");
     UNTIL(state(2) == RUNNING);
     ck_assert(container(1)->running);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("agent place");
-    TCase *tc = tcase_create("place");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, rig_start, rig_teardown);
-    tcase_add_test(tc, a_successor_waits);
-    tcase_add_test(tc, so_does_a_service_of_the_same_name);
-    tcase_add_test(tc, so_does_one_on_a_host_that_joined_again);
-    tcase_add_test(tc, wanted_ones_run_side_by_side);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

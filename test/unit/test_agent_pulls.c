@@ -1,24 +1,25 @@
 /* agentd/executor/pulls.c: images from a registry. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/agent_rig.h"
+#include "test/lib/unit.h"
 
 enum { RUNNING = SKEP__TASK_STATE__TASK_RUNNING, READY = SKEP__TASK_STATE__TASK_READY };
 
+FIXTURE(rig_start, rig_teardown);
+
 /* One pull serves all tasks of an image; two images are two pulls. */
-START_TEST(pulls_once_for_many)
+TEST(pulls_once_for_many)
 {
     for (unsigned i = 1; i <= 30; i++)
         assign_task(i);
     UNTIL(fake_manager_count(manager, (Skep__TaskState)RUNNING) == 30);
     ck_assert_uint_eq(fake_engine_count(fake, "POST /images/create?fromImage=box&tag=1"), 1);
 }
-END_TEST
 
 /* A registry that says nothing keeps nobody whose image is here. */
-START_TEST(waits_shortly_for_a_silent_registry)
+TEST(waits_shortly_for_a_silent_registry)
 {
     struct fake_rule rule = { .match = "POST /images/create", .how = FAKE_HANG };
     struct fake_task_options o = { .service = "web", .number = 2, .image = "missing:2" };
@@ -34,10 +35,9 @@ START_TEST(waits_shortly_for_a_silent_registry)
     ck_assert_uint_eq(fake_engine_count(fake, "POST /images/create?fromImage=box&tag=1"), 1);
     ck_assert_int_lt(state(2), READY);
 }
-END_TEST
 
 /* The fake manager assigns the task as one would that does not know the policy. */
-START_TEST(refuses_an_image_that_the_policy_forbids)
+TEST(refuses_an_image_that_the_policy_forbids)
 {
     struct fake_task_options o = { .service = "web", .number = 2, .image = "box2:1" };
     Skep__TaskAssignment *a = fake_manager_make_task(manager, &o);
@@ -54,23 +54,4 @@ START_TEST(refuses_an_image_that_the_policy_forbids)
     ck_assert_ptr_nonnull(strstr(fake_manager_status(manager, 2)->error, "allow-registry"));
     ck_assert_uint_eq(fake_engine_count(fake, "POST /images/create"), 1);
     ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/create"), 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("agent pulls");
-    TCase *tc = tcase_create("pulls");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, rig_start, rig_teardown);
-    tcase_add_test(tc, pulls_once_for_many);
-    tcase_add_test(tc, waits_shortly_for_a_silent_registry);
-    tcase_add_test(tc, refuses_an_image_that_the_policy_forbids);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 /* Readiness checks: their specs, the task machine that takes their results, and what is reported.
  */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "common/ready_check.h"
 #include "common/task_features.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
 #define TASK_ID "aaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -130,7 +130,9 @@ static void fail_thrice(void)
     ck_assert(result("three"));
 }
 
-START_TEST(a_task_is_starting_until_a_check_passes)
+FIXTURE(NULL, teardown);
+
+TEST(a_task_is_starting_until_a_check_passes)
 {
     start();
     assert_report(STATE(STARTING), true, "");
@@ -143,9 +145,8 @@ START_TEST(a_task_is_starting_until_a_check_passes)
     assert_report(STATE(RUNNING), false, "");
     ck_assert_uint_eq(readiness_interval_ms(&t->readiness), READY_INTERVAL_MS);
 }
-END_TEST
 
-START_TEST(only_failures_in_a_row_count)
+TEST(only_failures_in_a_row_count)
 {
     start();
     for (int i = 0; i < 100; i++) {
@@ -159,9 +160,8 @@ START_TEST(only_failures_in_a_row_count)
     assert_report(STATE(RUNNING), false, "");
     ck_assert_str_eq(report()->ready_failure, "three");
 }
-END_TEST
 
-START_TEST(changing_reasons_are_reported_rarely)
+TEST(changing_reasons_are_reported_rarely)
 {
     int reports = 0;
 
@@ -173,9 +173,8 @@ START_TEST(changing_reasons_are_reported_rarely)
     ck_assert_int_eq(reports, 300 * 1000 / READINESS_REASON_MS);
     ck_assert_str_eq(report()->ready_failure, "at 300");
 }
-END_TEST
 
-START_TEST(a_restarted_agent_goes_on_from_the_stored_status)
+TEST(a_restarted_agent_goes_on_from_the_stored_status)
 {
     start();
     (void)result(NULL);
@@ -187,9 +186,8 @@ START_TEST(a_restarted_agent_goes_on_from_the_stored_status)
     ck_assert(result(NULL));
     assert_report(STATE(RUNNING), false, "");
 }
-END_TEST
 
-START_TEST(a_new_leader_hears_only_what_it_missed)
+TEST(a_new_leader_hears_only_what_it_missed)
 {
     start();
     (void)result(NULL);
@@ -201,9 +199,8 @@ START_TEST(a_new_leader_hears_only_what_it_missed)
     assign(ready);
     ck_assert(task_table_has_reports(&table));
 }
-END_TEST
 
-START_TEST(a_new_process_must_pass_a_check)
+TEST(a_new_process_must_pass_a_check)
 {
     start();
     (void)result(NULL);
@@ -218,9 +215,8 @@ START_TEST(a_new_process_must_pass_a_check)
     (void)done(&running);
     assert_report(STATE(RUNNING), true, "not ready: the container was restarted");
 }
-END_TEST
 
-START_TEST(a_stopped_task_keeps_its_last_failure)
+TEST(a_stopped_task_keeps_its_last_failure)
 {
     start();
     (void)result("refused");
@@ -230,14 +226,12 @@ START_TEST(a_stopped_task_keeps_its_last_failure)
     assert_report(STATE(SHUTDOWN), false, "");
     ck_assert_str_eq(report()->ready_failure, "refused");
 }
-END_TEST
 
-START_TEST(older_agents_get_no_task_with_a_check)
+TEST(older_agents_get_no_task_with_a_check)
 {
     assign(NULL);
     ck_assert_uint_eq(task_features_find(en->assignment->spec->task).agent_level, LEVEL_4);
 }
-END_TEST
 
 static const struct {
     const char *http, *path; /* path NULL: refused */
@@ -258,7 +252,7 @@ static const struct {
     { "", NULL, 0 },
 };
 
-START_TEST(an_http_check_has_a_port_and_a_path_and_no_host)
+TEST_LOOP(an_http_check_has_a_port_and_a_path_and_no_host, 0, ARRAY_LEN(targets))
 {
     Skep__ReadyCheck m = SKEP__READY_CHECK__INIT;
     struct ready_check c = { 0 };
@@ -268,7 +262,6 @@ START_TEST(an_http_check_has_a_port_and_a_path_and_no_host)
     ck_assert_pstr_eq(c.path, targets[_i].path);
     ck_assert_uint_eq(c.port, targets[_i].port);
 }
-END_TEST
 
 static const struct {
     const char *text;
@@ -284,34 +277,8 @@ static const struct {
     { "HTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\nHTTP/1.1 503 ", 503 },
 };
 
-START_TEST(the_final_status_counts)
+TEST_LOOP(the_final_status_counts, 0, ARRAY_LEN(responses))
 {
     ck_assert_int_eq(readiness_http_status(responses[_i].text, strlen(responses[_i].text)),
                      responses[_i].status);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent ready");
-    TCase *tc = tcase_create("ready");
-
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_add_test(tc, a_task_is_starting_until_a_check_passes);
-    tcase_add_test(tc, only_failures_in_a_row_count);
-    tcase_add_test(tc, changing_reasons_are_reported_rarely);
-    tcase_add_test(tc, a_restarted_agent_goes_on_from_the_stored_status);
-    tcase_add_test(tc, a_new_leader_hears_only_what_it_missed);
-    tcase_add_test(tc, a_new_process_must_pass_a_check);
-    tcase_add_test(tc, a_stopped_task_keeps_its_last_failure);
-    tcase_add_test(tc, older_agents_get_no_task_with_a_check);
-    tcase_add_loop_test(tc, an_http_check_has_a_port_and_a_path_and_no_host, 0,
-                        (int)ARRAY_LEN(targets));
-    tcase_add_loop_test(tc, the_final_status_counts, 0, (int)ARRAY_LEN(responses));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

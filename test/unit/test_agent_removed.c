@@ -1,6 +1,5 @@
 /* A node that is removed from its cluster stops its tasks, and only its managers can cause that. */
 #include <arpa/inet.h>
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -8,6 +7,7 @@
 
 #include "test/lib/agent_rig.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 enum { RUNNING = SKEP__TASK_STATE__TASK_RUNNING, ATTEMPTS = 3 };
 
@@ -30,15 +30,16 @@ static bool knows_it(void)
     return strstr(status, "was removed from the cluster") != NULL;
 }
 
-START_TEST(removed_while_connected)
+FIXTURE(setup, rig_teardown);
+
+TEST(removed_while_connected)
 {
     fake_manager_remove_node(manager);
     UNTIL(fake_engine_existing(fake) == 0);
     ck_assert(knows_it());
 }
-END_TEST
 
-START_TEST(removed_while_cut_off)
+TEST(removed_while_cut_off)
 {
     fake_manager_down(manager);
     fake_manager_remove_node(manager);
@@ -46,9 +47,8 @@ START_TEST(removed_while_cut_off)
     UNTIL(fake_engine_existing(fake) == 0);
     ck_assert(knows_it());
 }
-END_TEST
 
-START_TEST(removed_while_the_agent_is_down)
+TEST(removed_while_the_agent_is_down)
 {
     agent_crash();
     fake_manager_remove_node(manager);
@@ -56,7 +56,6 @@ START_TEST(removed_while_the_agent_is_down)
     UNTIL(fake_engine_existing(fake) == 0);
     ck_assert(knows_it());
 }
-END_TEST
 
 static void assert_unmoved(void)
 {
@@ -82,7 +81,7 @@ static bool binds(int fd, const struct sockaddr_in *address)
 }
 
 /* An alert during the handshake is not authenticated. */
-START_TEST(an_alert_stops_nothing)
+TEST(an_alert_stops_nothing)
 {
     const struct sockaddr_in address = { .sin_family = AF_INET,
                                          .sin_port = htons((uint16_t)fake_manager_port(manager)),
@@ -97,7 +96,6 @@ START_TEST(an_alert_stops_nothing)
     assert_unmoved();
     ck_assert_int_eq(close(fd), 0);
 }
-END_TEST
 
 static void say_removed(void *ctx, struct rpc_call *call, const struct rpc_peer *peer,
                         const Skep__Request *req)
@@ -114,7 +112,7 @@ static void count_attempt(void *ctx, const char *address, const struct err *why)
     attempts++;
 }
 
-START_TEST(a_manager_of_another_cluster_stops_nothing)
+TEST(a_manager_of_another_cluster_stops_nothing)
 {
     struct pki other = pki_new(8);
     CLEANUP_FREE char *pem = pki_node(&other, pki_id(9), TLS_ROLE_MANAGER);
@@ -136,25 +134,4 @@ START_TEST(a_manager_of_another_cluster_stops_nothing)
     rpc_server_free(server);
     tls_context_free(tls);
     pki_free(&other);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("agent removed");
-    TCase *tc = tcase_create("removed");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, rig_teardown);
-    tcase_add_test(tc, removed_while_connected);
-    tcase_add_test(tc, removed_while_cut_off);
-    tcase_add_test(tc, removed_while_the_agent_is_down);
-    tcase_add_test(tc, an_alert_stops_nothing);
-    tcase_add_test(tc, a_manager_of_another_cluster_stops_nothing);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

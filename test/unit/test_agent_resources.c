@@ -2,13 +2,13 @@
  * agent between a fake manager and a fake engine. */
 #include "agentd/worker/resources.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
 #include "test/lib/agent_rig.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 enum { RUNNING = SKEP__TASK_STATE__TASK_RUNNING };
 
@@ -39,7 +39,7 @@ static const struct choice {
       "generic resource gpu: 3 wanted, 2 of 3 free" },
 };
 
-START_TEST(free_ones_are_chosen)
+TEST_LOOP(free_ones_are_chosen, 0, ARRAY_LEN(choices))
 {
     const struct choice *c = &choices[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -56,7 +56,6 @@ START_TEST(free_ones_are_chosen)
     else
         ck_assert_str_eq(e.message, c->error);
 }
-END_TEST
 
 /* As swarm: ids where the node has them, else the number. */
 static const struct {
@@ -67,7 +66,7 @@ static const struct {
     { "ssd", "", "DOCKER_RESOURCE_SSD=3" },
 };
 
-START_TEST(the_task_is_told)
+TEST_LOOP(the_task_is_told, 0, ARRAY_LEN(variables))
 {
     Skep__NamedCount wanted = SKEP__NAMED_COUNT__INIT;
 
@@ -76,7 +75,6 @@ START_TEST(the_task_is_told)
     CLEANUP_FREE char *text = resources_variable(&wanted, variables[_i].list);
     ck_assert_str_eq(text, variables[_i].text);
 }
-END_TEST
 
 /* ---- in an agent ---- */
 
@@ -104,9 +102,11 @@ static bool has_gpus(unsigned number, const char *which)
     return strstr(container(number)->create_body, text) != NULL;
 }
 
+FIXTURE(rig_start, rig_teardown);
+
 /* No two tasks have the same one, whatever happened to the agent; one whose process has ended is
  * free again. */
-START_TEST(named_resources_belong_to_one_task)
+TEST(named_resources_belong_to_one_task)
 {
     struct fake_rule info = {
         .match = "GET /info",
@@ -138,25 +138,4 @@ START_TEST(named_resources_belong_to_one_task)
     assign_with_gpus(4, 1);
     UNTIL(state(4) == RUNNING);
     ck_assert(has_gpus(4, "G2"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent_resources");
-    TCase *tc = tcase_create("agent_resources");
-
-    tcase_add_loop_test(tc, free_ones_are_chosen, 0, (int)ARRAY_LEN(choices));
-    tcase_add_loop_test(tc, the_task_is_told, 0, (int)ARRAY_LEN(variables));
-    suite_add_tcase(s, tc);
-    tc = tcase_create("agent");
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, rig_start, rig_teardown);
-    tcase_add_test(tc, named_resources_belong_to_one_task);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

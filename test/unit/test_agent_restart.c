@@ -1,10 +1,10 @@
 /* The task machine when its container is ended from outside, and when there is no leader. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "agentd/worker/task_table.h"
 #include "common/arena.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
 
@@ -88,7 +88,7 @@ static void run(const char *settings, uint64_t restarts)
     ck_assert_int_eq(done(&running), TASK_OP_NONE);
 }
 
-START_TEST(an_engine_restart_is_an_eviction)
+TEST(an_engine_restart_is_an_eviction)
 {
     run("", 0);
     (void)event(TASK_EV_ENGINE_LOST);
@@ -97,9 +97,8 @@ START_TEST(an_engine_restart_is_an_eviction)
     ck_assert_str_eq(t.error, "the engine was restarted");
     ck_assert(t.evicted);
 }
-END_TEST
 
-START_TEST(a_container_that_survived_its_engine_ends_by_itself)
+TEST(a_container_that_survived_its_engine_ends_by_itself)
 {
     run("", 0);
     (void)event(TASK_EV_ENGINE_LOST);
@@ -108,9 +107,8 @@ START_TEST(a_container_that_survived_its_engine_ends_by_itself)
     ck_assert_int_eq(t.state, STATE(COMPLETE));
     ck_assert(!t.evicted);
 }
-END_TEST
 
-START_TEST(a_waiting_task_gets_its_pruned_container_back)
+TEST(a_waiting_task_gets_its_pruned_container_back)
 {
     prepare("", 0);
     ck_assert_int_eq(find(&absent), TASK_OP_PULL);
@@ -119,9 +117,8 @@ START_TEST(a_waiting_task_gets_its_pruned_container_back)
     ck_assert_int_eq(t.state, STATE(READY));
     ck_assert_int_eq(desire(STATE(RUNNING)), TASK_OP_START);
 }
-END_TEST
 
-START_TEST(a_task_is_ready_while_its_predecessor_has_its_generic_resources)
+TEST(a_task_is_ready_while_its_predecessor_has_its_generic_resources)
 {
     ck_assert_int_eq(pull("task.resources.reservations.generic[0].kind=gpu", 0), TASK_OP_NONE);
     ck_assert_int_eq(t.state, STATE(READY));
@@ -129,7 +126,6 @@ START_TEST(a_task_is_ready_while_its_predecessor_has_its_generic_resources)
     ck_assert_int_eq(done(NULL), TASK_OP_CREATE);
     ck_assert_int_eq(done(&created), TASK_OP_START);
 }
-END_TEST
 
 static const struct {
     const char *settings;
@@ -148,7 +144,7 @@ static const struct {
     { "task.restart.max_attempts=2 task.restart.window=8s", &exited1, 0, 5 },
 };
 
-START_TEST(without_a_leader_the_agent_follows_the_policy)
+TEST_LOOP(without_a_leader_the_agent_follows_the_policy, 0, ARRAY_LEN(policies))
 {
     uint32_t count = 0;
 
@@ -165,10 +161,9 @@ START_TEST(without_a_leader_the_agent_follows_the_policy)
     ck_assert_uint_eq(count, policies[_i].restarts);
     ck_assert_uint_eq(t.restart.local_count, count);
 }
-END_TEST
 
 /* The agent notices late that its leader is gone; _i == 1: the leader had stopped the task. */
-START_TEST(a_restart_is_the_leaders_while_there_is_one)
+TEST_LOOP(a_restart_is_the_leaders_while_there_is_one, 0, 2)
 {
     run("", 0);
     (void)find(&exited1);
@@ -178,9 +173,8 @@ START_TEST(a_restart_is_the_leaders_while_there_is_one)
     t.leaderless = true;
     ck_assert_int_eq(after(TASK_LEADER_MS), _i == 1 ? TASK_OP_NONE : TASK_OP_START);
 }
-END_TEST
 
-START_TEST(a_restart_whose_answer_is_lost_is_not_repeated)
+TEST(a_restart_whose_answer_is_lost_is_not_repeated)
 {
     run("task.restart.max_attempts=1", 0);
     t.leaderless = true;
@@ -191,9 +185,8 @@ START_TEST(a_restart_whose_answer_is_lost_is_not_repeated)
     ck_assert_int_eq(done(&exited1), TASK_OP_NONE);
     ck_assert_int_eq(t.state, STATE(FAILED));
 }
-END_TEST
 
-START_TEST(a_restarted_container_gets_its_networks_again)
+TEST(a_restarted_container_gets_its_networks_again)
 {
     run("", 0);
     t.networks = t.attached = t.leaderless = true;
@@ -201,10 +194,9 @@ START_TEST(a_restarted_container_gets_its_networks_again)
     ck_assert_int_eq(after(5000), TASK_OP_START);
     ck_assert_int_eq(done(&running), TASK_OP_ATTACH);
 }
-END_TEST
 
 /* _i == 0: the task waits for more than its delay, e.g. for the old task of an update. */
-START_TEST(without_a_leader_a_restart_delay_ends)
+TEST_LOOP(without_a_leader_a_restart_delay_ends, 0, 2)
 {
     prepare("", 1);
     t.leaderless = true;
@@ -212,7 +204,6 @@ START_TEST(without_a_leader_a_restart_delay_ends)
     ck_assert_int_eq(after(4999), TASK_OP_NONE);
     ck_assert_int_eq(after(1), _i == 1 ? TASK_OP_START : TASK_OP_NONE);
 }
-END_TEST
 
 /* ---- Compose projects ---- */
 
@@ -235,7 +226,7 @@ static const struct {
     { SPEC_OF_PROJECT MOUNT("type=TMPFS"), true, true },
 };
 
-START_TEST(an_unhealthy_container_is_stopped_or_reported)
+TEST_LOOP(an_unhealthy_container_is_stopped_or_reported, 0, ARRAY_LEN(sicknesses))
 {
     struct container_facts facts = running;
     Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
@@ -256,9 +247,8 @@ START_TEST(an_unhealthy_container_is_stopped_or_reported)
     ck_assert(t.state == STATE(RUNNING) && !status.unhealthy && !status.unready &&
               !status.last_resort);
 }
-END_TEST
 
-START_TEST(an_inherited_container_starts_once_after_its_predecessor)
+TEST(an_inherited_container_starts_once_after_its_predecessor)
 {
     struct container_facts facts = exited0;
 
@@ -276,7 +266,6 @@ START_TEST(an_inherited_container_starts_once_after_its_predecessor)
     ck_assert_int_eq(done(&facts), TASK_OP_NONE);
     ck_assert_int_eq(t.state, STATE(COMPLETE));
 }
-END_TEST
 
 /* Assigns a task of a project to the table, and lets it fail after it has mounted a volume. */
 static struct task_entry *add_failed(struct task_table *table, const char *settings)
@@ -295,7 +284,7 @@ static struct task_entry *add_failed(struct task_table *table, const char *setti
     return changes[0].entry;
 }
 
-START_TEST(an_event_of_the_engine_does_not_cost_the_container)
+TEST(an_event_of_the_engine_does_not_cost_the_container)
 {
     static struct task_table table;
     struct task_entry *old = add_failed(&table, "slot=1"), *heir = add_failed(&table, "slot=1");
@@ -307,7 +296,6 @@ START_TEST(an_event_of_the_engine_does_not_cost_the_container)
     ck_assert(!task_entry_may_bequeath(old, heir));
     task_table_deinit(&table);
 }
-END_TEST
 
 static const struct {
     const char *settings;
@@ -320,7 +308,7 @@ static const struct {
     { "attempt=0 cause=CAUSE_RESTARTED", true },
 };
 
-START_TEST(only_abandoned_volumes_go_with_their_container)
+TEST_LOOP(only_abandoned_volumes_go_with_their_container, 0, ARRAY_LEN(successors))
 {
     static struct task_table table;
     const struct task_entry *old = add_failed(&table, "attempt=1");
@@ -328,34 +316,4 @@ START_TEST(only_abandoned_volumes_go_with_their_container)
     (void)add_failed(&table, successors[_i].settings);
     ck_assert(task_table_keeps_volumes(&table, old) == successors[_i].kept);
     task_table_deinit(&table);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent restart");
-    TCase *tc = tcase_create("restart");
-
-    tcase_add_test(tc, an_engine_restart_is_an_eviction);
-    tcase_add_loop_test(tc, an_unhealthy_container_is_stopped_or_reported, 0,
-                        ARRAY_LEN(sicknesses));
-    tcase_add_test(tc, an_inherited_container_starts_once_after_its_predecessor);
-    tcase_add_test(tc, an_event_of_the_engine_does_not_cost_the_container);
-    tcase_add_loop_test(tc, only_abandoned_volumes_go_with_their_container, 0,
-                        ARRAY_LEN(successors));
-    tcase_add_test(tc, a_container_that_survived_its_engine_ends_by_itself);
-    tcase_add_test(tc, a_waiting_task_gets_its_pruned_container_back);
-    tcase_add_test(tc, a_task_is_ready_while_its_predecessor_has_its_generic_resources);
-    tcase_add_loop_test(tc, without_a_leader_the_agent_follows_the_policy, 0,
-                        (int)ARRAY_LEN(policies));
-    tcase_add_loop_test(tc, a_restart_is_the_leaders_while_there_is_one, 0, 2);
-    tcase_add_test(tc, a_restart_whose_answer_is_lost_is_not_repeated);
-    tcase_add_test(tc, a_restarted_container_gets_its_networks_again);
-    tcase_add_loop_test(tc, without_a_leader_a_restart_delay_ends, 0, 2);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

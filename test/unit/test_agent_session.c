@@ -1,11 +1,11 @@
 #include "agentd/worker/session.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/err.h"
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 static struct session s;
 static struct session_effects fx;
@@ -82,8 +82,10 @@ static void go_live(void)
     ck_assert_int_eq(fx.tries[0], SESSION_ADOPT);
 }
 
+FIXTURE(setup, NULL);
+
 /* The blocking queries start at once, beats and reports at their time, one of each at most. */
-START_TEST(live_session_makes_its_calls)
+TEST(live_session_makes_its_calls)
 {
     go_live();
     ck_assert(fx.start[SESSION_CALL_ASSIGNMENTS] && fx.start[SESSION_CALL_LOGS]);
@@ -105,7 +107,6 @@ START_TEST(live_session_makes_its_calls)
     ck_assert(fx.start[SESSION_CALL_ASSIGNMENTS]);
     ck_assert_uint_eq(s.assignments_token, 9);
 }
-END_TEST
 
 enum { RETURN_MS = 10000 };
 
@@ -132,7 +133,7 @@ static uint64_t until_tried(void)
 }
 
 /* Thousands ask the lost leader once, at once; when it is gone they come to the others evenly. */
-START_TEST(thousands_return_one_after_another)
+TEST(thousands_return_one_after_another)
 {
     enum { AGENTS = 1000 };
     unsigned in_second[RETURN_MS / 1000 + 1] = { 0 };
@@ -154,11 +155,10 @@ START_TEST(thousands_return_one_after_another)
     for (size_t i = 0; i < ARRAY_LEN(in_second); i++)
         ck_assert_uint_le(in_second[i], AGENTS / 6);
 }
-END_TEST
 
 /* A leader that left a heartbeat unanswered would not refuse a connection either: asking it again
  * costs a whole deadline. */
-START_TEST(thousands_do_not_ask_a_silent_leader_again)
+TEST_LOOP(thousands_do_not_ask_a_silent_leader_again, 0, 10)
 {
     char leader[sizeof(s.address)];
 
@@ -171,10 +171,9 @@ START_TEST(thousands_do_not_ask_a_silent_leader_again)
     ck_assert_uint_le(until_tried(), RETURN_MS / 4);
     ck_assert_str_ne(s.tries[0].address, leader);
 }
-END_TEST
 
 /* Agents that are turned away come less and less often, but within the leader's patience. */
-START_TEST(thousands_back_off_further)
+TEST(thousands_back_off_further)
 {
     uint64_t longest_ms = 0;
 
@@ -190,10 +189,9 @@ START_TEST(thousands_back_off_further)
     tried(0, 0, ""); /* a leader that names no time */
     ck_assert_uint_eq(s.return_ms, 0);
 }
-END_TEST
 
 /* In a large cluster a question and a report travel together. */
-START_TEST(asks_again_with_its_report)
+TEST(asks_again_with_its_report)
 {
     go_live();
     done(SESSION_CALL_REPORT, 0);
@@ -208,10 +206,9 @@ START_TEST(asks_again_with_its_report)
     timer(SESSION_COALESCE_MS);
     ck_assert(fx.start[SESSION_CALL_ASSIGNMENTS] && fx.start[SESSION_CALL_REPORT]);
 }
-END_TEST
 
 /* Managers say with the assignments when they want to hear of the node before its time. */
-START_TEST(beats_when_asked_to)
+TEST(beats_when_asked_to)
 {
     go_live();
     step((struct session_event){
@@ -220,11 +217,10 @@ START_TEST(beats_when_asked_to)
     done(SESSION_CALL_BEAT, 0);
     ck_assert(!fx.start[SESSION_CALL_BEAT]);
 }
-END_TEST
 
 /* NETWORKS is asked for by nodes that can do them, and asked again with the token at once: that is
  * what says that the answer is in the kernel. */
-START_TEST(networks_are_asked_for_again_at_once)
+TEST(networks_are_asked_for_again_at_once)
 {
     go_live();
     ck_assert(!fx.start[SESSION_CALL_NETWORKS]);
@@ -240,9 +236,8 @@ START_TEST(networks_are_asked_for_again_at_once)
     done(SESSION_CALL_NETWORKS, -ERR_STALE);
     ck_assert_uint_eq(s.networks_token, 0); /* the next session begins with everything */
 }
-END_TEST
 
-START_TEST(changed_description_beats_at_once)
+TEST(changed_description_beats_at_once)
 {
     go_live();
     step((struct session_event){ .type = SESSION_EV_DESCRIBE });
@@ -254,7 +249,6 @@ START_TEST(changed_description_beats_at_once)
     done(SESSION_CALL_BEAT, 0);
     ck_assert(!fx.start[SESSION_CALL_BEAT]);
 }
-END_TEST
 
 /* What the end of a call means for the session. */
 static const struct end_case {
@@ -281,7 +275,7 @@ static const struct end_case {
     { "removed from the cluster", SESSION_CALL_BEAT, -ERR_PERMISSION, SESSION_WAIT },
 };
 
-START_TEST(errors_end_the_session_or_the_call)
+TEST_LOOP(errors_end_the_session_or_the_call, 0, ARRAY_LEN(ends))
 {
     const struct end_case *c = &ends[_i];
 
@@ -296,10 +290,9 @@ START_TEST(errors_end_the_session_or_the_call)
         ck_assert_msg(fx.start[c->call], "%s: tried again", c->why);
     }
 }
-END_TEST
 
 /* An answer that comes after the connection was dropped changes nothing. */
-START_TEST(late_answers_are_ignored)
+TEST(late_answers_are_ignored)
 {
     go_live();
     done(SESSION_CALL_ASSIGNMENTS, -ERR_STALE);
@@ -309,11 +302,10 @@ START_TEST(late_answers_are_ignored)
     done(SESSION_CALL_OPEN, 0);
     ck_assert_int_eq(s.phase, SESSION_WAIT);
 }
-END_TEST
 
 /* As in Swarm: (100 ms + 2 x previous), at most 4 s, a random fraction of it; another manager
  * every time; back to the start after a success. */
-START_TEST(backs_off_and_changes_manager)
+TEST(backs_off_and_changes_manager)
 {
     static const uint32_t want_ms[] = { 100, 300, 700, 1500, 3100, 4000, 4000 };
 
@@ -334,9 +326,8 @@ START_TEST(backs_off_and_changes_manager)
     done(SESSION_CALL_BEAT, 0);
     ck_assert_uint_eq(s.backoff_ms, 0);
 }
-END_TEST
 
-START_TEST(one_manager_is_tried_again)
+TEST(one_manager_is_tried_again)
 {
     managers(1);
     done(SESSION_CALL_OPEN, -ERR_UNAVAILABLE);
@@ -344,10 +335,9 @@ START_TEST(one_manager_is_tried_again)
     ck_assert_str_eq(s.address, "m1:2377");
     ck_assert_int_eq(s.phase, SESSION_OPENING);
 }
-END_TEST
 
 /* A follower names the leader: there at once, but not in circles. */
-START_TEST(follows_the_leader)
+TEST(follows_the_leader)
 {
     static const char *const circle[] = { "x:1", "y:1" };
 
@@ -366,7 +356,6 @@ START_TEST(follows_the_leader)
     tried(0, -ERR_NOT_LEADER, "z:1");
     ck_assert_uint_eq(s.backoff_ms, SESSION_BACKOFF_MS_FIRST);
 }
-END_TEST
 
 static size_t begin_beat(void)
 {
@@ -384,7 +373,7 @@ static size_t begin_beat(void)
 }
 
 /* Thousands of agents beat seldom, and have as much patience with their leader. */
-START_TEST(in_large_clusters_a_beat_is_late_later)
+TEST(in_large_clusters_a_beat_is_late_later)
 {
     go_live();
     timer(5000);
@@ -394,11 +383,10 @@ START_TEST(in_large_clusters_a_beat_is_late_later)
     timer(1);
     ck_assert_uint_eq(tries(), 1);
 }
-END_TEST
 
 /* The leader's host has lost its power, so nothing ends the calls. The others name it until they
  * have another one, and then the session goes there. */
-START_TEST(a_late_beat_finds_the_new_leader)
+TEST(a_late_beat_finds_the_new_leader)
 {
     size_t i = begin_beat();
     char old[REMOTES_ADDRESS_BYTES_MAX];
@@ -420,10 +408,9 @@ START_TEST(a_late_beat_finds_the_new_leader)
     ck_assert_uint_eq(s.assignments_token, 0);
     ck_assert_uint_eq(tries(), 0);
 }
-END_TEST
 
 /* Whoever was only slow keeps the session, and the others are not asked any more. */
-START_TEST(a_slow_leader_keeps_its_sessions)
+TEST(a_slow_leader_keeps_its_sessions)
 {
     size_t i = begin_beat();
 
@@ -435,7 +422,6 @@ START_TEST(a_slow_leader_keeps_its_sessions)
     ck_assert(s.phase == SESSION_LIVE && !fx.drop);
     ck_assert_str_eq(s.id, "s1");
 }
-END_TEST
 
 static bool is_asked(const char *address)
 {
@@ -456,7 +442,7 @@ static void all_name(const char *leader, const char *silent)
 }
 
 /* The others say that it still leads: then the connection to it may be what is dead. */
-START_TEST(a_broken_connection_is_made_again)
+TEST(a_broken_connection_is_made_again)
 {
     (void)begin_beat();
     while (now_ms < s.beat_ms + 2 * SESSION_LATE_MS) {
@@ -468,10 +454,9 @@ START_TEST(a_broken_connection_is_made_again)
     ck_assert(is_asked(s.address));
     ck_assert(s.phase == SESSION_LIVE && !fx.drop);
 }
-END_TEST
 
 /* The call ends at its deadline: whoever is asked by then goes on being asked. */
-START_TEST(a_lost_session_goes_on_with_its_tries)
+TEST(a_lost_session_goes_on_with_its_tries)
 {
     (void)begin_beat();
     done(SESSION_CALL_BEAT, -ERR_TIMEOUT);
@@ -480,10 +465,9 @@ START_TEST(a_lost_session_goes_on_with_its_tries)
     tried(0, 0, "");
     ck_assert_int_eq(s.phase, SESSION_LIVE);
 }
-END_TEST
 
 /* Hosts without power among the managers cost SESSION_LATE_MS each, not the deadline of a call. */
-START_TEST(silent_managers_are_not_waited_for_alone)
+TEST(silent_managers_are_not_waited_for_alone)
 {
     managers(3);
     for (size_t i = 1; i < 3; i++) {
@@ -497,10 +481,9 @@ START_TEST(silent_managers_are_not_waited_for_alone)
     ck_assert(fx.tries[0] == SESSION_CLOSE && fx.tries[1] == SESSION_CLOSE);
     ck_assert(fx.tries[2] == SESSION_ADOPT && !fx.drop);
 }
-END_TEST
 
 /* The managers that this node was told of last are all dead: who was one before knows the way. */
-START_TEST(former_managers_are_asked_in_the_end)
+TEST(former_managers_are_asked_in_the_end)
 {
     static const char *const former[] = { "old:2377" }, *const named[] = { "new:2377" };
 
@@ -517,10 +500,9 @@ START_TEST(former_managers_are_asked_in_the_end)
     managers(0);
     ck_assert_uint_eq(s.remotes.count, 3);
 }
-END_TEST
 
 /* It has forgotten the session, and is there: no way round. */
-START_TEST(registers_again_where_it_was)
+TEST(registers_again_where_it_was)
 {
     char address[REMOTES_ADDRESS_BYTES_MAX];
 
@@ -531,9 +513,8 @@ START_TEST(registers_again_where_it_was)
     ck_assert_int_eq(fx.tries[0], SESSION_CONNECT);
     ck_assert_str_eq(s.tries[0].address, address);
 }
-END_TEST
 
-START_TEST(leader_unknown_backs_off)
+TEST(leader_unknown_backs_off)
 {
     go_live();
     done(SESSION_CALL_BEAT, 0); /* ignored: not in flight */
@@ -542,10 +523,9 @@ START_TEST(leader_unknown_backs_off)
     ck_assert(fx.drop);
     ck_assert_uint_eq(s.backoff_ms, SESSION_BACKOFF_MS_FIRST);
 }
-END_TEST
 
 /* Managers that answered are preferred, and an empty list never replaces a good one. */
-START_TEST(weights_prefer_who_answered)
+TEST(weights_prefer_who_answered)
 {
     unsigned good = 0;
 
@@ -566,7 +546,6 @@ START_TEST(weights_prefer_who_answered)
     managers(0);
     ck_assert_uint_eq(s.remotes.count, 2);
 }
-END_TEST
 
 static void opened_by_generation(uint64_t generation)
 {
@@ -578,7 +557,7 @@ static void opened_by_generation(uint64_t generation)
 }
 
 /* The leader failed once; two former managers answer for ever that they know none. */
-START_TEST(who_knows_no_leader_is_not_preferred)
+TEST(who_knows_no_leader_is_not_preferred)
 {
     int soon = 0;
 
@@ -598,10 +577,9 @@ START_TEST(who_knows_no_leader_is_not_preferred)
     }
     ck_assert_int_ge(soon, 90);
 }
-END_TEST
 
 /* After --force-new-cluster a manager of the old generation, still alive, is not obeyed. */
-START_TEST(never_goes_back_a_generation)
+TEST(never_goes_back_a_generation)
 {
     static const char *const one[] = { "m1:2377" };
 
@@ -625,9 +603,8 @@ START_TEST(never_goes_back_a_generation)
     opened_by_generation(1);
     ck_assert_int_eq(s.phase, SESSION_LIVE);
 }
-END_TEST
 
-START_TEST(stop_drops_everything)
+TEST(stop_drops_everything)
 {
     go_live();
     step((struct session_event){ .type = SESSION_EV_STOP });
@@ -637,7 +614,6 @@ START_TEST(stop_drops_everything)
     timer(100000);
     ck_assert_int_eq(s.phase, SESSION_IDLE);
 }
-END_TEST
 
 static void told_removed(enum session_call call)
 {
@@ -645,7 +621,7 @@ static void told_removed(enum session_call call)
         .type = SESSION_EV_DONE, .call = call, .rc = -ERR_PERMISSION, .removed = true });
 }
 
-START_TEST(a_removal_is_acted_on_once)
+TEST(a_removal_is_acted_on_once)
 {
     go_live();
     told_removed(SESSION_CALL_ASSIGNMENTS);
@@ -665,9 +641,8 @@ START_TEST(a_removal_is_acted_on_once)
     told_removed(SESSION_CALL_ASSIGNMENTS);
     ck_assert(fx.removed);
 }
-END_TEST
 
-START_TEST(managers_that_were_left_behind_remove_nobody)
+TEST(managers_that_were_left_behind_remove_nobody)
 {
     static const char *const forced[] = { "m9:2377" };
 
@@ -680,49 +655,4 @@ START_TEST(managers_that_were_left_behind_remove_nobody)
     ck_assert_str_eq(s.tries[0].address, "m9:2377");
     told_removed(SESSION_CALL_OPEN);
     ck_assert(fx.removed);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("agent session");
-    TCase *tc = tcase_create("session");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_checked_fixture(tc, setup, NULL);
-    tcase_add_test(tc, live_session_makes_its_calls);
-    tcase_add_test(tc, thousands_return_one_after_another);
-    tcase_add_loop_test(tc, thousands_do_not_ask_a_silent_leader_again, 0, 10);
-    tcase_add_test(tc, thousands_back_off_further);
-    tcase_add_test(tc, asks_again_with_its_report);
-    tcase_add_test(tc, beats_when_asked_to);
-    tcase_add_test(tc, networks_are_asked_for_again_at_once);
-    tcase_add_test(tc, changed_description_beats_at_once);
-    tcase_add_loop_test(tc, errors_end_the_session_or_the_call, 0, (int)ARRAY_LEN(ends));
-    tcase_add_test(tc, late_answers_are_ignored);
-    tcase_add_test(tc, backs_off_and_changes_manager);
-    tcase_add_test(tc, one_manager_is_tried_again);
-    tcase_add_test(tc, follows_the_leader);
-    tcase_add_test(tc, in_large_clusters_a_beat_is_late_later);
-    tcase_add_test(tc, a_late_beat_finds_the_new_leader);
-    tcase_add_test(tc, a_slow_leader_keeps_its_sessions);
-    tcase_add_test(tc, a_broken_connection_is_made_again);
-    tcase_add_test(tc, a_lost_session_goes_on_with_its_tries);
-    tcase_add_test(tc, silent_managers_are_not_waited_for_alone);
-    tcase_add_test(tc, former_managers_are_asked_in_the_end);
-    tcase_add_test(tc, registers_again_where_it_was);
-    tcase_add_test(tc, leader_unknown_backs_off);
-    tcase_add_test(tc, weights_prefer_who_answered);
-    tcase_add_test(tc, who_knows_no_leader_is_not_preferred);
-    tcase_add_test(tc, never_goes_back_a_generation);
-    tcase_add_test(tc, stop_drops_everything);
-    tcase_add_test(tc, a_removal_is_acted_on_once);
-    tcase_add_test(tc, managers_that_were_left_behind_remove_nobody);
-    suite_add_tcase(suite, tc);
-    sr = srunner_create(suite);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,10 @@
 /* agentd/worker/stats: what a container's interfaces have carried, in the engine's figures. */
 #include "agentd/worker/stats.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 #define ID "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define HEAD                                                                                       \
@@ -28,7 +29,7 @@ static const struct {
     { LINE "}", "", LINE "}" },
 };
 
-START_TEST(interfaces_are_added)
+TEST_LOOP(interfaces_are_added, 0, sizeof(cases) / sizeof(*cases))
 {
     CLEANUP_BUF struct buf out = BUF_INIT(4096);
     char id[CONTAINER_ID_CHARS + 1];
@@ -38,9 +39,8 @@ START_TEST(interfaces_are_added)
     ck_assert_int_eq(stats_append(&out, cases[_i].line, cases[_i].net_dev), 0);
     ck_assert_str_eq(buf_str(&out), cases[_i].want);
 }
-END_TEST
 
-START_TEST(others_stay_as_they_are)
+TEST(others_stay_as_they_are)
 {
     char id[CONTAINER_ID_CHARS + 1];
 
@@ -48,20 +48,4 @@ START_TEST(others_stay_as_they_are)
     ck_assert(!stats_lacks_networks("{\"message\":\"No such container\"}", id));
     ck_assert(!stats_lacks_networks("{\"id\":\"0123\"}", id));
     ck_assert(!stats_lacks_networks("", id));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("stats");
-    TCase *tc = tcase_create("stats");
-
-    tcase_add_loop_test(tc, interfaces_are_added, 0, sizeof(cases) / sizeof(*cases));
-    tcase_add_test(tc, others_stay_as_they_are);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/worker/task.h"
 #include "common/mem.h"
 #include "common/prng.h"
+#include "test/lib/unit.h"
 
 /* Short names: the stories below are read, not searched. */
 enum {
@@ -516,20 +516,18 @@ static void tell(const struct story *s, bool networks)
 }
 
 /* The states of swarmkit's task_model.md. */
-START_TEST(task_tells_the_story)
+TEST_LOOP(task_tells_the_story, 0, ARRAY_LEN(stories))
 {
     tell(&stories[_i], false);
 }
-END_TEST
 
-START_TEST(task_waits_at_the_gate)
+TEST_LOOP(task_waits_at_the_gate, 0, ARRAY_LEN(at_gate))
 {
     tell(&at_gate[_i], true);
 }
-END_TEST
 
 /* Programs that were told to stop with their host mostly end with 0. */
-START_TEST(a_restarted_host_completes_nothing)
+TEST(a_restarted_host_completes_nothing)
 {
     Skep__TaskStatus reported = SKEP__TASK_STATUS__INIT;
     struct task_event ev = { .type = TASK_EV_DESIRED, .desired = (Skep__TaskState)RUNNING };
@@ -547,10 +545,9 @@ START_TEST(a_restarted_host_completes_nothing)
     ck_assert_str_eq(t.error, "the host was restarted");
     task_deinit(&t);
 }
-END_TEST
 
 /* Temporary errors back off from one second to TASK_RETRY_MS_MAX and are visible meanwhile. */
-START_TEST(task_backs_off)
+TEST(task_backs_off)
 {
     static const uint32_t waits_ms[] = { 1000, 2000, 4000, 8000, 16000, 30000, 30000 };
     Skep__TaskStatus reported = SKEP__TASK_STATUS__INIT;
@@ -576,10 +573,9 @@ START_TEST(task_backs_off)
     }
     task_deinit(&t);
 }
-END_TEST
 
 /* Random events never make the machine go back, start twice, or act on a task that is gone. */
-START_TEST(task_survives_any_order)
+TEST_LOOP(task_survives_any_order, 0, 8)
 {
     static const struct container_facts *const facts[] = {
         NULL, &created, &running, &exited0, &exited3, &absent, &unhealthy, &healthy,
@@ -630,25 +626,4 @@ START_TEST(task_survives_any_order)
         }
         task_deinit(&t);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent task");
-    TCase *tc = tcase_create("task");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_loop_test(tc, task_tells_the_story, 0, (int)ARRAY_LEN(stories));
-    tcase_add_loop_test(tc, task_waits_at_the_gate, 0, (int)ARRAY_LEN(at_gate));
-    tcase_add_test(tc, a_restarted_host_completes_nothing);
-    tcase_add_test(tc, task_backs_off);
-    tcase_add_loop_test(tc, task_survives_any_order, 0, 8);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

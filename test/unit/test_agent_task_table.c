@@ -1,11 +1,11 @@
 #include "agentd/worker/task_table.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 static struct task_table r;
 static struct arena arena;
@@ -78,9 +78,11 @@ static const char *apply(const char *tasks, const char *removed, bool complete, 
     return text;
 }
 
+FIXTURE(setup, teardown);
+
 /* proto/dispatcher.proto: a complete set forgets what is not in it, but only once all of it has
  * come; differences only add and remove what they name. */
-START_TEST(applies_sets_and_differences)
+TEST(applies_sets_and_differences)
 {
     ck_assert_str_eq(apply("ba", "", true, false), "+a+b");
     ck_assert_str_eq(apply("c", "", false, false), "+c");
@@ -92,10 +94,9 @@ START_TEST(applies_sets_and_differences)
     ck_assert_str_eq(apply("e", "", false, false), "+e-b"); /* the set ended without b */
     ck_assert(r.complete);
 }
-END_TEST
 
 /* The connection broke within a complete set: nothing may be forgotten for its sake. */
-START_TEST(half_a_complete_set_forgets_nothing)
+TEST(half_a_complete_set_forgets_nothing)
 {
     (void)apply("abc", "", true, false);
     ck_assert_str_eq(apply("a", "", true, true), "~a");
@@ -103,9 +104,8 @@ START_TEST(half_a_complete_set_forgets_nothing)
     ck_assert_str_eq(apply("d", "", false, false), "+d");
     ck_assert_str_eq(apply("abd", "", true, false), "~a~b~d-c");
 }
-END_TEST
 
-START_TEST(bad_ids_are_ignored)
+TEST(bad_ids_are_ignored)
 {
     Skep__AssignmentsResponse resp = SKEP__ASSIGNMENTS_RESPONSE__INIT;
     Skep__TaskAssignment *a = task('a', SKEP__TASK_STATE__TASK_ASSIGNED), none, *list[2];
@@ -121,7 +121,6 @@ START_TEST(bad_ids_are_ignored)
     ck_assert_uint_eq(count, 0);
     ck_assert_uint_eq(r.count, 0);
 }
-END_TEST
 
 static struct task_entry *assign_slot(char c, uint64_t slot, uint32_t phase)
 {
@@ -137,7 +136,7 @@ static struct task_entry *assign_slot(char c, uint64_t slot, uint32_t phase)
     return en;
 }
 
-START_TEST(a_slot_has_one_container_at_a_time)
+TEST(a_slot_has_one_container_at_a_time)
 {
     (void)apply("", "", true, false);
     struct task_entry *old = assign_slot('a', 1, CONTAINER_RUNNING);
@@ -154,9 +153,8 @@ START_TEST(a_slot_has_one_container_at_a_time)
     task_table_remove(&r, old);
     ck_assert(!task_table_place_taken(&r, next));
 }
-END_TEST
 
-START_TEST(secrets_come_and_go)
+TEST(secrets_come_and_go)
 {
     Skep__AssignmentsResponse resp = SKEP__ASSIGNMENTS_RESPONSE__INIT;
     Skep__Secret secret = SKEP__SECRET__INIT, *secrets[] = { &secret };
@@ -187,7 +185,6 @@ START_TEST(secrets_come_and_go)
     task_table_apply(&r, &resp, &arena, &changes, &count);
     ck_assert_ptr_null(task_table_config(&r, "c"));
 }
-END_TEST
 
 static size_t report(Skep__TaskStatusRequest *req)
 {
@@ -196,7 +193,7 @@ static size_t report(Skep__TaskStatusRequest *req)
 }
 
 /* Latest wins per task; what was not acknowledged is sent again; what changed in flight as well. */
-START_TEST(reports_until_acknowledged)
+TEST(reports_until_acknowledged)
 {
     Skep__TaskStatusRequest req;
     struct task_entry *a;
@@ -220,10 +217,9 @@ START_TEST(reports_until_acknowledged)
     task_table_report_done(&r, true);
     ck_assert_uint_eq(report(&req), 0);
 }
-END_TEST
 
 /* After a new session only statuses that differ from what the managers have are sent. */
-START_TEST(complete_sets_show_what_managers_missed)
+TEST(complete_sets_show_what_managers_missed)
 {
     Skep__TaskStatusRequest req;
     struct task_entry *b;
@@ -238,9 +234,8 @@ START_TEST(complete_sets_show_what_managers_missed)
     ck_assert_uint_eq(report(&req), 1);
     ck_assert_str_eq(req.updates[0]->task_id, b->id);
 }
-END_TEST
 
-START_TEST(unassigned_tasks_report_nothing)
+TEST(unassigned_tasks_report_nothing)
 {
     Skep__TaskStatusRequest req;
 
@@ -249,9 +244,8 @@ START_TEST(unassigned_tasks_report_nothing)
     (void)apply("", "a", false, false);
     ck_assert_uint_eq(report(&req), 0);
 }
-END_TEST
 
-START_TEST(reports_come_in_batches)
+TEST(reports_come_in_batches)
 {
     static Skep__Task any_task = SKEP__TASK__INIT;
     Skep__TaskStatusRequest req;
@@ -273,9 +267,8 @@ START_TEST(reports_come_in_batches)
     task_table_report_done(&r, true);
     ck_assert_uint_eq(report(&req), 10);
 }
-END_TEST
 
-START_TEST(entries_are_limited)
+TEST(entries_are_limited)
 {
     char id[ID_CHARS + 1];
 
@@ -284,31 +277,4 @@ START_TEST(entries_are_limited)
         ck_assert_ptr_nonnull(task_table_add(&r, id));
     }
     ck_assert_ptr_null(task_table_add(&r, id_of('z')));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent table");
-    TCase *tc = tcase_create("task_table");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, applies_sets_and_differences);
-    tcase_add_test(tc, half_a_complete_set_forgets_nothing);
-    tcase_add_test(tc, bad_ids_are_ignored);
-    tcase_add_test(tc, a_slot_has_one_container_at_a_time);
-    tcase_add_test(tc, secrets_come_and_go);
-    tcase_add_test(tc, reports_until_acknowledged);
-    tcase_add_test(tc, complete_sets_show_what_managers_missed);
-    tcase_add_test(tc, unassigned_tasks_report_nothing);
-    tcase_add_test(tc, reports_come_in_batches);
-    tcase_add_test(tc, entries_are_limited);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

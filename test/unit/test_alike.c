@@ -1,9 +1,10 @@
 /* common/alike: what somebody meant who typed a word that is none. */
 #include "common/alike.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 static const char *const words[] = {
     "ls",
@@ -44,26 +45,11 @@ static const struct {
     { "", NULL },
 };
 
-START_TEST(the_word_that_was_meant)
+TEST_LOOP(the_word_that_was_meant, 0, sizeof(cases) / sizeof(*cases))
 {
     struct alike a = { .typed = cases[_i].typed, .size = strlen(cases[_i].typed) };
 
     for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
         alike_try(&a, words[i]);
     ck_assert_pstr_eq(a.best, cases[_i].meant);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("alike");
-    TCase *tc = tcase_create("alike");
-
-    tcase_add_loop_test(tc, the_word_that_was_meant, 0, sizeof(cases) / sizeof(*cases));
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

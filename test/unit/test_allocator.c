@@ -2,11 +2,11 @@
  * there is none. */
 #include "managerd/allocator/allocator.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "test/lib/allocator_rig.h"
+#include "test/lib/unit.h"
 
 #define S(x) SKEP__TASK_STATE__TASK_##x
 #define HOUR_NS (INT64_C(3600) * 1000000000)
@@ -40,8 +40,10 @@ static void ingress(void)
 
 /* ---- networks ---- */
 
+FIXTURE(setup, teardown);
+
 /* Every cluster has the networks of its engines; they get nothing. */
-START_TEST(predefined_networks)
+TEST(predefined_networks)
 {
     ck_assert_uint_eq(store_count(rig.core.f.s, SKEP__KIND__KIND_NETWORK), 3);
     ck_assert_str_eq(rig_net(&rig, "host")->spec->driver->name, "host");
@@ -49,10 +51,9 @@ START_TEST(predefined_networks)
     ck_assert_uint_eq(rig_net(&rig, "bridge")->n_ipam, 0);
     ck_assert_uint_eq(rig_net(&rig, "bridge")->vni, 0);
 }
-END_TEST
 
 /* The first two networks of a cluster: subnets of the pool in order, VNIs from 4096. */
-START_TEST(networks_get_subnets)
+TEST(networks_get_subnets)
 {
     ingress();
     (void)allocator_rig_run(&rig);
@@ -69,10 +70,9 @@ START_TEST(networks_get_subnets)
     ck_assert_uint_eq(n->vni, 4097);
     ck_assert_str_eq(n->error, "");
 }
-END_TEST
 
 /* What was freed rests: the next network gets the next subnet and VNI, not the last one's. */
-START_TEST(subnets_rest)
+TEST(subnets_rest)
 {
     rig_network(&rig, "a", "");
     (void)allocator_rig_run(&rig);
@@ -88,10 +88,9 @@ START_TEST(subnets_rest)
     ck_assert_str_eq(rig_net(&rig, "c")->ipam[0]->subnet, "10.0.32.0/20");
     ck_assert_uint_eq(rig_net(&rig, "c")->vni, 4098);
 }
-END_TEST
 
 /* What a user asks for is honoured: range, gateway, reserved addresses. */
-START_TEST(given_subnets)
+TEST(given_subnets)
 {
     rig_network(&rig, "front",
                 "spec.ipam[0].subnet=192.168.5.0/24 spec.ipam[0].range=192.168.5.128/29 "
@@ -120,11 +119,10 @@ START_TEST(given_subnets)
     ck_assert_str_eq(task("t6")->status->error,
                      "network front: no free address in 192.168.5.0/24 (7 in use)");
 }
-END_TEST
 
 /* Two that were asked for at the same time, before either was there: the second says why it is not
  * allocated, and is once the first is gone. */
-START_TEST(clashes_are_conditions)
+TEST(clashes_are_conditions)
 {
     rig_network(&rig, "a",
                 "spec.ipam[0].subnet=10.9.0.0/16 "
@@ -155,10 +153,9 @@ START_TEST(clashes_are_conditions)
     ck_assert_str_eq(task("t")->status->error, "");
     ck_assert_str_eq(rig_ports(&rig, "web"), "");
 }
-END_TEST
 
 /* A pool of two subnets: the third network waits for one of the first two to go, or for a pool. */
-START_TEST(pools_run_out)
+TEST(pools_run_out)
 {
     allocator_rig_deinit(&rig);
     allocator_rig_init(&rig, "10.5.0.0/23", 24);
@@ -182,10 +179,9 @@ START_TEST(pools_run_out)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(rig_net(&rig, "d")->ipam[0]->subnet, "10.5.0.0/24");
 }
-END_TEST
 
 /* Hosts stay reachable: no subnet over their addresses and routes. */
-START_TEST(subnets_avoid_hosts)
+TEST(subnets_avoid_hosts)
 {
     rig_node(&rig, "n1", "status.address=10.0.0.7 description.network.mtu=1500");
     rig_node(&rig, "n2",
@@ -195,7 +191,6 @@ START_TEST(subnets_avoid_hosts)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(rig_net(&rig, "a")->ipam[0]->subnet, "10.0.48.0/20");
 }
-END_TEST
 
 static const char *subnet_of(const char *network)
 {
@@ -213,7 +208,7 @@ static const char *node_address(const char *node)
 
 /* What is chosen here makes room for what people name, as long as nobody uses it: the ingress
  * network, where nodes have addresses, and others. Then the named one is refused. */
-START_TEST(named_subnets_come_first)
+TEST(named_subnets_come_first)
 {
     ingress();
     rig_network(&rig, "auto", "");
@@ -244,11 +239,10 @@ START_TEST(named_subnets_come_first)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(subnet_of("d"), "subnet 10.0.48.0/24 overlaps with network ingress");
 }
-END_TEST
 
 /* In the pool of clusters that were told of no other, choices begin where people do not; a cluster
  * that is older keeps what it has. */
-START_TEST(choices_are_out_of_the_way)
+TEST(choices_are_out_of_the_way)
 {
     allocator_rig_deinit(&rig);
     allocator_rig_init(&rig, "10.0.0.0/8", 10);
@@ -266,11 +260,10 @@ START_TEST(choices_are_out_of_the_way)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(subnet_of("ingress"), "10.176.0.0/20");
 }
-END_TEST
 
 /* A host of a VPN, or with a route for all private addresses, must not keep everybody from having
  * networks: where nothing is free of routes, only hosts' own addresses are avoided. */
-START_TEST(routes_that_lead_everywhere)
+TEST(routes_that_lead_everywhere)
 {
     rig_node(&rig, "n1",
              "status.address=10.0.0.7 description.network.routes[0]=0.0.0.0/1 "
@@ -281,11 +274,10 @@ START_TEST(routes_that_lead_everywhere)
     ck_assert_uint_eq(rig_net(&rig, "a")->n_ipam, 1);
     ck_assert_str_eq(rig_net(&rig, "a")->ipam[0]->subnet, "10.0.16.0/20");
 }
-END_TEST
 
 /* The smallest node decides, and encryption costs more. While nobody uses a network its MTU follows
  * the nodes; then it stays, and a smaller node that comes later is told of. */
-START_TEST(mtu_is_the_smallest)
+TEST(mtu_is_the_smallest)
 {
     ingress();
     (void)allocator_rig_run(&rig);
@@ -313,11 +305,10 @@ START_TEST(mtu_is_the_smallest)
     ck_assert_ptr_nonnull(strstr(rig_net(&rig, "a")->warning, "a node has only 1400"));
     ck_assert_str_eq(rig_net(&rig, "b")->warning, "");
 }
-END_TEST
 
 /* An outer IPv6 header is larger: the node that leaves the least room decides, by either. A network
  * that is in use stays as it is, and tells. */
-START_TEST(mtu_over_ipv6)
+TEST(mtu_over_ipv6)
 {
     ingress();
     rig_network(&rig, "old", "");
@@ -338,10 +329,9 @@ START_TEST(mtu_over_ipv6)
     ck_assert_ptr_nonnull(strstr(rig_net(&rig, "old")->warning, "needs 1520"));
     ck_assert_str_eq(rig_net(&rig, "new")->warning, "");
 }
-END_TEST
 
 /* An unique local subnet, unless one is given; a task has an address of each family. */
-START_TEST(ipv6)
+TEST(ipv6)
 {
     rig_network(&rig, "a", "spec.ipv6=true");
     rig_network(&rig, "b",
@@ -358,10 +348,9 @@ START_TEST(ipv6)
     ck_assert_int_eq(strncmp(rig_addresses(&rig, "t"), "10.3.0.3/24,fd77::2/64,10.0.0.3/20,fd", 37),
                      0);
 }
-END_TEST
 
 /* A key at once; a new one after twelve hours, used a minute later; three at most. */
-START_TEST(keys_rotate)
+TEST(keys_rotate)
 {
     rig_network(&rig, "a", "spec.driver.options[0].key=encrypted");
     rig_network(&rig, "b",
@@ -393,10 +382,9 @@ START_TEST(keys_rotate)
         ck_assert_uint_eq(rig_net(&rig, "a")->key_epoch, epoch);
     }
 }
-END_TEST
 
 /* From 75 % on a network says so, and until it is clearly less. */
-START_TEST(fullness_is_told)
+TEST(fullness_is_told)
 {
     char id[16];
 
@@ -419,12 +407,11 @@ START_TEST(fullness_is_told)
     (void)allocator_rig_run(&rig);
     ck_assert_uint_eq(rig_net(&rig, "a")->fullness_percent, 0);
 }
-END_TEST
 
 /* ---- nodes ---- */
 
 /* One address in the ingress network each, while there is one. */
-START_TEST(nodes_have_ingress_addresses)
+TEST(nodes_have_ingress_addresses)
 {
     rig_node(&rig, "n1", "description.network.mtu=1500");
     rig_node(&rig, "n2", "");
@@ -444,10 +431,9 @@ START_TEST(nodes_have_ingress_addresses)
     core_rig_remove(&rig.core, SKEP__KIND__KIND_NODE, "n1");
     (void)allocator_rig_run(&rig);
 }
-END_TEST
 
 /* More nodes than addresses: the last one gets its address when another goes. */
-START_TEST(nodes_wait_for_addresses)
+TEST(nodes_wait_for_addresses)
 {
     rig_network(&rig, "ingress", "spec.ingress=true spec.ipam[0].subnet=10.1.0.0/29");
     rig_service(&rig, "web", "", "80:80");
@@ -465,12 +451,11 @@ START_TEST(nodes_wait_for_addresses)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(store_node(rig.core.f.s, "n4")->networks[0]->addresses[0], "10.1.0.4/29");
 }
-END_TEST
 
 /* ---- services ---- */
 
 /* A virtual address per network, one in ingress for its ports, kept over updates, freed with it. */
-START_TEST(services_have_addresses)
+TEST(services_have_addresses)
 {
     ingress();
     rig_network(&rig, "a", "");
@@ -490,10 +475,9 @@ START_TEST(services_have_addresses)
     core_rig_remove(&rig.core, SKEP__KIND__KIND_SERVICE, "web");
     (void)allocator_rig_run(&rig);
 }
-END_TEST
 
 /* Without the routing mesh's network there are no published ports; it may come later. */
-START_TEST(ports_need_ingress)
+TEST(ports_need_ingress)
 {
     rig_service(&rig, "web", "", "80:80");
     rig_task(&rig, "t", "web");
@@ -505,10 +489,9 @@ START_TEST(ports_need_ingress)
     ck_assert_int_eq(state_of("t"), S(PENDING));
     ck_assert_str_eq(rig_ports(&rig, "web"), "80:80/tcp");
 }
-END_TEST
 
 /* Numbers from 30000 on, per protocol, not one that hosts publish; the same after an update. */
-START_TEST(ports_are_chosen)
+TEST(ports_are_chosen)
 {
     ingress();
     rig_service(&rig, "hosts", "", "30001:1/host");
@@ -528,11 +511,10 @@ START_TEST(ports_are_chosen)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(rig_ports(&rig, "db"), "30000:1/tcp");
 }
-END_TEST
 
 /* Two services that asked at the same time: one gets it, the other says so and keeps what it has.
  */
-START_TEST(ports_clash)
+TEST(ports_clash)
 {
     ingress();
     rig_service(&rig, "a", "", "80:80");
@@ -551,12 +533,11 @@ START_TEST(ports_clash)
     ck_assert_str_eq(rig_ports(&rig, "c"), "80:80/udp");
     ck_assert_int_eq(state_of("t"), S(PENDING));
 }
-END_TEST
 
 /* ---- tasks ---- */
 
 /* As in the spec, ingress last; the engine's networks without addresses; with aliases. */
-START_TEST(tasks_have_addresses)
+TEST(tasks_have_addresses)
 {
     ingress();
     rig_network(&rig, "a", "");
@@ -578,11 +559,10 @@ START_TEST(tasks_have_addresses)
     ck_assert_int_eq(state_of("u"), S(PENDING));
     ck_assert_str_eq(rig_addresses(&rig, "u"), "");
 }
-END_TEST
 
 /* A /28 has 13 addresses. The tasks beyond wait, say why, and come in as others end. What was
  * freed rests until the others have been handed out. */
-START_TEST(exhaustion)
+TEST(exhaustion)
 {
     char id[16];
 
@@ -620,10 +600,9 @@ START_TEST(exhaustion)
     core_rig_remove(&rig.core, SKEP__KIND__KIND_TASK, "t14"); /* while it has addresses */
     (void)allocator_rig_run(&rig);
 }
-END_TEST
 
 /* Freed addresses rest, under the next leader, too. */
-START_TEST(addresses_rest)
+TEST(addresses_rest)
 {
     rig_network(&rig, "a", "");
     rig_service(&rig, "web", "a", "dnsrr");
@@ -643,10 +622,9 @@ START_TEST(addresses_rest)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(rig_addresses(&rig, "t4"), "10.0.0.5/20");
 }
-END_TEST
 
 /* A transaction that is refused leaves nothing behind, and everything is decided again. */
-START_TEST(refusals_leak_nothing)
+TEST(refusals_leak_nothing)
 {
     struct err e = { 0 };
 
@@ -673,10 +651,9 @@ START_TEST(refusals_leak_nothing)
     ck_assert_int_eq(state_of("t"), S(PENDING));
     ck_assert_str_eq(rig_ports(&rig, "web"), "80:80/tcp,30001:81/tcp");
 }
-END_TEST
 
 /* A task that is given up, or whose service goes, before it has addresses. */
-START_TEST(tasks_that_go)
+TEST(tasks_that_go)
 {
     rig_network(&rig, "a", "spec.ipam[0].subnet=10.1.0.0/29");
     rig_service(&rig, "web", "a", "");
@@ -700,7 +677,6 @@ START_TEST(tasks_that_go)
     (void)allocator_rig_run(&rig);
     ck_assert_ptr_nonnull(strstr(task("w")->status->error, "network a not found"));
 }
-END_TEST
 
 /* A container in attachable networks: no service, no scheduler. address: asked for; "": any. */
 static void attach(const char *id, const char *address)
@@ -724,7 +700,7 @@ static void attach(const char *id, const char *address)
     (void)allocator_rig_run(&rig);
 }
 
-START_TEST(attached_containers_have_addresses)
+TEST(attached_containers_have_addresses)
 {
     rig_network(&rig, "back", "spec.ipam[0].subnet=10.1.0.0/29 spec.attachable=true");
     (void)allocator_rig_run(&rig);
@@ -741,46 +717,4 @@ START_TEST(attached_containers_have_addresses)
     core_rig_remove(&rig.core, SKEP__KIND__KIND_TASK, "fifth");
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(rig_addresses(&rig, "late"), "10.1.0.5/29");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("allocator");
-    TCase *tc = tcase_create("allocator");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, predefined_networks);
-    tcase_add_test(tc, networks_get_subnets);
-    tcase_add_test(tc, subnets_rest);
-    tcase_add_test(tc, given_subnets);
-    tcase_add_test(tc, clashes_are_conditions);
-    tcase_add_test(tc, pools_run_out);
-    tcase_add_test(tc, subnets_avoid_hosts);
-    tcase_add_test(tc, named_subnets_come_first);
-    tcase_add_test(tc, choices_are_out_of_the_way);
-    tcase_add_test(tc, routes_that_lead_everywhere);
-    tcase_add_test(tc, mtu_is_the_smallest);
-    tcase_add_test(tc, mtu_over_ipv6);
-    tcase_add_test(tc, ipv6);
-    tcase_add_test(tc, keys_rotate);
-    tcase_add_test(tc, fullness_is_told);
-    tcase_add_test(tc, nodes_have_ingress_addresses);
-    tcase_add_test(tc, nodes_wait_for_addresses);
-    tcase_add_test(tc, services_have_addresses);
-    tcase_add_test(tc, ports_need_ingress);
-    tcase_add_test(tc, ports_are_chosen);
-    tcase_add_test(tc, ports_clash);
-    tcase_add_test(tc, tasks_have_addresses);
-    tcase_add_test(tc, exhaustion);
-    tcase_add_test(tc, addresses_rest);
-    tcase_add_test(tc, refusals_leak_nothing);
-    tcase_add_test(tc, tasks_that_go);
-    tcase_add_test(tc, attached_containers_have_addresses);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* managerd/allocator/bits.c against a plain array, in places near and far, dense and sparse. */
 #include "managerd/allocator/bits.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/prng.h"
+#include "test/lib/unit.h"
 
 enum { NUMBERS = 4096, STEPS = 20000 };
 
@@ -49,17 +49,16 @@ static void compare(uint64_t seed, uint64_t base, uint64_t fill)
     ck_assert_uint_eq(b.count, 0);
 }
 
-START_TEST(as_an_array)
+TEST_LOOP(as_an_array, 0, 4)
 {
     static const uint64_t bases[] = { 0, 30000, 1 << 20, UINT64_C(1) << 40 };
 
     for (uint64_t fill = 10; fill <= 100; fill += 15)
         compare(fill + 1, bases[_i], fill);
 }
-END_TEST
 
 /* Equal whatever was in between. */
-START_TEST(equality)
+TEST(equality)
 {
     struct bits a = { 0 }, b = { 0 };
 
@@ -80,20 +79,4 @@ START_TEST(equality)
     bits_deinit(&a);
     bits_deinit(&b);
     ck_assert(bits_equal(&a, &b));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("allocator_bits");
-    TCase *tc = tcase_create("allocator_bits");
-
-    tcase_add_loop_test(tc, as_an_array, 0, 4);
-    tcase_add_test(tc, equality);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,12 +2,12 @@
  * and leaders, with transactions that are refused, and ones of others that land in between. After
  * each change the allocator's memory is compared with the store, and the store is searched for
  * anything that was given twice. CHURN=seed runs another life. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/allocator_rig.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_rules.h"
 
 enum { STEPS = 10000, NETWORKS = 12, SERVICES = 10, TASKS = 60, NODES = 4 };
@@ -321,7 +321,7 @@ static void end(struct churn *c)
     check(c, STEPS);
 }
 
-START_TEST(nothing_is_given_twice_or_lost)
+TEST(nothing_is_given_twice_or_lost)
 {
     static struct churn c;
     const char *seed = getenv("CHURN");
@@ -334,10 +334,9 @@ START_TEST(nothing_is_given_twice_or_lost)
     ck_assert_uint_gt(c.refused, 100);
     allocator_rig_deinit(&c.rig);
 }
-END_TEST
 
 /* Thousands of nodes may join one by one: all of them are looked at now and then, not for each. */
-START_TEST(nodes_that_join_are_gathered)
+TEST(nodes_that_join_are_gathered)
 {
     enum { JOIN = 300 };
     struct allocator_rig rig;
@@ -362,21 +361,4 @@ START_TEST(nodes_that_join_are_gathered)
     (void)allocator_rig_run(&rig);
     ck_assert_uint_eq(store_node(rig.core.f.s, "last")->n_networks, 1);
     allocator_rig_deinit(&rig);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("allocator_churn");
-    TCase *tc = tcase_create("allocator_churn");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, nodes_that_join_are_gathered);
-    tcase_add_test(tc, nothing_is_given_twice_or_lost);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,13 +2,13 @@
  * before its removal. */
 #include "managerd/allocator/allocator.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/level.h"
 #include "test/lib/allocator_rig.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define S(x) SKEP__TASK_STATE__TASK_##x
 
@@ -74,9 +74,11 @@ static void raise_to_level_4(void)
     core_rig_apply(&rig.core);
 }
 
+FIXTURE(setup, teardown);
+
 /* The stack's network is made anew, under another leader, and its services come in another order.
  */
-START_TEST(virtual_addresses_come_back)
+TEST(virtual_addresses_come_back)
 {
     raise_to_level_4();
     rig_network(&rig, "back", "");
@@ -97,9 +99,8 @@ START_TEST(virtual_addresses_come_back)
     ck_assert_str_eq(rig_vips(&rig, "admin"), "10.0.0.2/20");
     ck_assert_str_eq(rig_vips(&rig, "shop"), "10.0.0.4/20");
 }
-END_TEST
 
-START_TEST(former_addresses_go_to_others_last)
+TEST(former_addresses_go_to_others_last)
 {
     rig_network(&rig, "back", "spec.ipam[0].subnet=10.1.0.0/30");
     rig_service(&rig, "old", "back", "");
@@ -112,9 +113,8 @@ START_TEST(former_addresses_go_to_others_last)
     ck_assert_str_eq(rig_vips(&rig, "new"), "10.1.0.2/30");
     ck_assert_str_eq(rig_vips(&rig, "old"), "");
 }
-END_TEST
 
-START_TEST(a_former_subnet_may_be_taken)
+TEST(a_former_subnet_may_be_taken)
 {
     rig_network(&rig, "back", "");
     (void)allocator_rig_run(&rig);
@@ -124,9 +124,8 @@ START_TEST(a_former_subnet_may_be_taken)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(rig_net(&rig, "back")->ipam[0]->subnet, "10.0.16.0/20");
 }
-END_TEST
 
-START_TEST(former_addresses_are_bounded)
+TEST(former_addresses_are_bounded)
 {
     char name[16];
 
@@ -147,7 +146,6 @@ START_TEST(former_addresses_are_bounded)
     ck_assert_uint_eq(cluster->n_former_addresses, ALLOCATOR_FORMER_MAX);
     ck_assert_str_eq(cluster->former_addresses[0]->service, "s1");
 }
-END_TEST
 
 static void fixed_service(const char *name, const char *address)
 {
@@ -162,7 +160,7 @@ static void fixed_service(const char *name, const char *address)
     (void)allocator_rig_run(&rig);
 }
 
-START_TEST(fixed_addresses_are_kept_from_others)
+TEST(fixed_addresses_are_kept_from_others)
 {
     rig_network(&rig, "back", "spec.ipam[0].subnet=10.1.0.0/29 spec.attachable=true");
     fixed_service("db", "10.1.0.2");
@@ -178,11 +176,10 @@ START_TEST(fixed_addresses_are_kept_from_others)
     (void)allocator_rig_run(&rig);
     ck_assert_str_eq(rig_addresses(&rig, "d1"), "10.1.0.2/29");
 }
-END_TEST
 
 /* The address lies before the network's range. The next task gets it when the last one has ended,
  * or when that one's node is down. */
-START_TEST(fixed_addresses_are_passed_on)
+TEST(fixed_addresses_are_passed_on)
 {
     rig_node(&rig, "n1", "");
     rig_network(&rig, "back", "spec.ipam[0].subnet=10.1.0.0/24 spec.ipam[0].range=10.1.0.128/25");
@@ -212,25 +209,4 @@ START_TEST(fixed_addresses_are_passed_on)
     rig_task(&rig, "d4", "db");
     (void)allocator_rig_run(&rig);
     ck_assert_int_eq(state_of("d4"), S(NEW));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("allocator_kept");
-    TCase *tc = tcase_create("allocator_kept");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, virtual_addresses_come_back);
-    tcase_add_test(tc, former_addresses_go_to_others_last);
-    tcase_add_test(tc, a_former_subnet_may_be_taken);
-    tcase_add_test(tc, former_addresses_are_bounded);
-    tcase_add_test(tc, fixed_addresses_are_kept_from_others);
-    tcase_add_test(tc, fixed_addresses_are_passed_on);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

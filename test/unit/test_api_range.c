@@ -1,11 +1,11 @@
 /* Operators' requests within the API versions of an engine (agentd/worker/api_range.h). */
 #include "agentd/worker/api_range.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 static const struct {
     struct api_range range;
@@ -33,7 +33,7 @@ static const struct {
       "/v1.41/build/prune?reserved-space=10&all=1&keep-storage=10" },
 };
 
-START_TEST(the_version_is_held_within_the_range)
+TEST_LOOP(the_version_is_held_within_the_range, 0, ARRAY_LEN(paths))
 {
     CLEANUP_FREE char *path = NULL;
     struct err e = { 0 };
@@ -45,7 +45,6 @@ START_TEST(the_version_is_held_within_the_range)
     else
         ck_assert_ptr_eq(strstr(e.message, paths[_i].want), e.message);
 }
-END_TEST
 
 static const struct {
     unsigned since; /* 0: every engine takes it */
@@ -64,7 +63,7 @@ static const struct {
     { 48, "{\"EnableIPv4\":false}" },
 };
 
-START_TEST(what_an_engine_would_ignore_is_refused)
+TEST_LOOP(what_an_engine_would_ignore_is_refused, 0, ARRAY_LEN(bodies))
 {
     json_t *body = json_loads(bodies[_i].body, 0, NULL);
 
@@ -74,9 +73,8 @@ START_TEST(what_an_engine_would_ignore_is_refused)
                          max < bodies[_i].since ? -ERR_INVALID : 0);
     json_decref(body);
 }
-END_TEST
 
-START_TEST(a_mac_address_moves_for_old_engines)
+TEST(a_mac_address_moves_for_old_engines)
 {
     json_t *body = json_pack("{s{s{s{ss}}}}", "NetworkingConfig", "EndpointsConfig", "a",
                              "MacAddress", "02:00:00:00:00:07");
@@ -86,21 +84,4 @@ START_TEST(a_mac_address_moves_for_old_engines)
     ck_assert_int_eq(api_range_body((struct api_range){ 12, 43 }, body, NULL), 1);
     ck_assert_str_eq(json_string_value(json_object_get(body, "MacAddress")), "02:00:00:00:00:07");
     json_decref(body);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("api_range");
-    TCase *tc = tcase_create("api_range");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_loop_test(tc, the_version_is_held_within_the_range, 0, ARRAY_LEN(paths));
-    tcase_add_loop_test(tc, what_an_engine_would_ignore_is_refused, 0, ARRAY_LEN(bodies));
-    tcase_add_test(tc, a_mac_address_moves_for_old_engines);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* agentd/worker/attached.h: what `docker run --network back` becomes, and the host's policy. */
 #include "agentd/worker/attached.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/worker/engine_calls.h"
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 #define BACK "net00000000000000000000ba"
 
@@ -77,7 +77,15 @@ static const char *at(const char *path)
     return text;
 }
 
-START_TEST(it_waits_at_the_gate)
+static void teardown(void)
+{
+    json_decref(body);
+    body = NULL;
+}
+
+FIXTURE(NULL, teardown);
+
+TEST(it_waits_at_the_gate)
 {
     ck_assert_int_eq(plan("{\"Image\":\"a\",\"HostConfig\":{\"NetworkMode\":\"back\"}}"), 0);
     ck_assert_str_eq(at("Entrypoint"), "[\"/.skep/gate\",\"/.skep/task\"]");
@@ -87,9 +95,8 @@ START_TEST(it_waits_at_the_gate)
     ck_assert_str_eq(at("HostConfig.DnsOptions"), "[\"timeout:1\",\"rotate\",\"ndots:0\"]");
     ck_assert_ptr_nonnull(strstr(at("HostConfig.Mounts"), node.gate_dir));
 }
-END_TEST
 
-START_TEST(local_networks_stay_with_the_engine)
+TEST(local_networks_stay_with_the_engine)
 {
     static const char *const locals[] = { "n" }; /* also the start of the cluster network's id */
 
@@ -104,10 +111,9 @@ START_TEST(local_networks_stay_with_the_engine)
     ck_assert_str_eq(at("NetworkingConfig.EndpointsConfig"), "{\"n\":{\"Aliases\":[\"near\"]}}");
     ck_assert_ptr_nonnull(strstr(at("Labels"), "far"));
 }
-END_TEST
 
 /* As the engine puts entrypoint and command together. */
-START_TEST(commands)
+TEST(commands)
 {
     static const char *const cases[][2] = {
         { "\"Cmd\":[\"sh\"]", "[\"/entry\",\"sh\"]" },
@@ -127,9 +133,8 @@ START_TEST(commands)
     ck_assert_int_eq(plan("{\"Entrypoint\":[\"\"]}"), -ERR_INVALID);
     ck_assert_str_eq(e.message, "no command specified");
 }
-END_TEST
 
-START_TEST(labels_say_what_was_asked_for)
+TEST(labels_say_what_was_asked_for)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct attached_to to;
@@ -163,10 +168,9 @@ START_TEST(labels_say_what_was_asked_for)
     ck_assert_uint_ge(to.ports[1]->published_port, 32768);
     ck_assert_int_eq(attached_parse("{", &a, &to, &e), -ERR_INVALID);
 }
-END_TEST
 
 /* docker run -P: what the image exposes, and --expose; each once. */
-START_TEST(all_exposed_ports_are_published)
+TEST(all_exposed_ports_are_published)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct attached_to to;
@@ -185,10 +189,9 @@ START_TEST(all_exposed_ports_are_published)
     ck_assert_uint_eq(to.ports[2]->target_port, 443);
     ck_assert_uint_ne(to.ports[1]->published_port, to.ports[2]->published_port);
 }
-END_TEST
 
 /* Written by 0.2.0: engines keep labels for as long as the container. */
-START_TEST(labels_stay_readable)
+TEST(labels_stay_readable)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct attached_to to;
@@ -203,10 +206,9 @@ START_TEST(labels_stay_readable)
     ck_assert_str_eq(to.networks[0]->addresses[0], "10.1.0.9");
     ck_assert_uint_eq(to.nameserver_count, 1);
 }
-END_TEST
 
 /* docker network connect and disconnect */
-START_TEST(networks_come_and_go)
+TEST(networks_come_and_go)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     static const char one[] = "{\"networks\":[{\"id\":\"" BACK "\",\"name\":\"back\"}]}";
@@ -232,9 +234,8 @@ START_TEST(networks_come_and_go)
     ck_assert_ptr_null(attached_leave(left, "back"));
     json_decref(endpoint);
 }
-END_TEST
 
-START_TEST(networks_of_a_body)
+TEST(networks_of_a_body)
 {
     static const char *const cases[][2] = {
         { "{}", "" },
@@ -257,11 +258,10 @@ START_TEST(networks_of_a_body)
         json_decref(o);
     }
 }
-END_TEST
 
 /* ---- the host's policy ---- */
 
-START_TEST(calls_that_concern_them)
+TEST(calls_that_concern_them)
 {
     size_t size = 0;
     const char *removed = engine_calls_removed("DELETE", "/v1.41/containers/look?force=1", &size);
@@ -278,34 +278,4 @@ START_TEST(calls_that_concern_them)
     ck_assert_ptr_null(engine_calls_connected("POST", "/networks/create", &size, &leave));
     ck_assert(engine_calls_creates("POST", "/v1.41/containers/create?name=a"));
     ck_assert(!engine_calls_creates("POST", "/containers/create/start"));
-}
-END_TEST
-
-static void teardown(void)
-{
-    json_decref(body);
-    body = NULL;
-}
-
-int main(void)
-{
-    Suite *s = suite_create("attached");
-    TCase *tc = tcase_create("attached");
-
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_add_test(tc, it_waits_at_the_gate);
-    tcase_add_test(tc, local_networks_stay_with_the_engine);
-    tcase_add_test(tc, commands);
-    tcase_add_test(tc, labels_say_what_was_asked_for);
-    tcase_add_test(tc, all_exposed_ports_are_published);
-    tcase_add_test(tc, labels_stay_readable);
-    tcase_add_test(tc, networks_come_and_go);
-    tcase_add_test(tc, networks_of_a_body);
-    tcase_add_test(tc, calls_that_concern_them);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 #include "common/recovery/backup_file.h"
 
-#include <check.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "common/tls/crypto.h"
 #include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 enum { BODY_MAX = 1 << 20 };
 
@@ -80,7 +80,9 @@ static const struct body_case {
     { "more than a piece", (256 << 10) + 1 },
 };
 
-START_TEST(what_was_saved_is_read)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(what_was_saved_is_read, 0, ARRAY_LEN(bodies))
 {
     const struct body_case *t = &bodies[_i];
     CLEANUP_BUF struct buf got = BUF_INIT(BODY_MAX);
@@ -101,10 +103,9 @@ START_TEST(what_was_saved_is_read)
     ck_assert_uint_eq(st.st_mode & 0777, 0600); /* it holds the CA's key */
     ck_assert_uint_eq((uint64_t)st.st_size, size);
 }
-END_TEST
 
 /* A file that was cut off anywhere is refused, and nothing of it is handed out. */
-START_TEST(cut_off_anywhere)
+TEST(cut_off_anywhere)
 {
     CLEANUP_BUF struct buf whole = BUF_INIT(BODY_MAX), got = BUF_INIT(BODY_MAX);
 
@@ -119,9 +120,8 @@ START_TEST(cut_off_anywhere)
     put_back(whole.data, whole.size);
     ck_assert_int_eq(load(&got), 0);
 }
-END_TEST
 
-START_TEST(a_flipped_bit_anywhere)
+TEST(a_flipped_bit_anywhere)
 {
     CLEANUP_BUF struct buf whole = BUF_INIT(BODY_MAX), got = BUF_INIT(BODY_MAX);
 
@@ -136,7 +136,6 @@ START_TEST(a_flipped_bit_anywhere)
         whole.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
 }
-END_TEST
 
 /* Whole, with its digest, but of another format's number. */
 static int load_format(struct buf *whole, uint8_t format)
@@ -150,7 +149,7 @@ static int load_format(struct buf *whole, uint8_t format)
     return load(&got);
 }
 
-START_TEST(a_newer_format_is_no_damage)
+TEST(a_newer_format_is_no_damage)
 {
     CLEANUP_BUF struct buf whole = BUF_INIT(BODY_MAX);
 
@@ -161,9 +160,8 @@ START_TEST(a_newer_format_is_no_damage)
     ck_assert_ptr_nonnull(strstr(e.message, "newer version"));
     ck_assert_int_eq(load_format(&whole, 0), -ERR_CORRUPT);
 }
-END_TEST
 
-START_TEST(bytes_behind_the_end)
+TEST(bytes_behind_the_end)
 {
     CLEANUP_BUF struct buf whole = BUF_INIT(BODY_MAX), got = BUF_INIT(BODY_MAX);
 
@@ -173,10 +171,9 @@ START_TEST(bytes_behind_the_end)
     put_back(whole.data, whole.size);
     ck_assert_int_eq(load(&got), -ERR_CORRUPT);
 }
-END_TEST
 
 /* What is under the name stays until the new file is complete. */
-START_TEST(an_interrupted_save_leaves_the_old_one)
+TEST(an_interrupted_save_leaves_the_old_one)
 {
     CLEANUP_BUF struct buf got = BUF_INIT(BODY_MAX);
     struct backup_header h = header();
@@ -193,10 +190,9 @@ START_TEST(an_interrupted_save_leaves_the_old_one)
     ck_assert_int_eq(rmdir(dir), 0); /* nothing else was left in it */
     ck_assert_int_eq(mkdir(dir, 0700), 0);
 }
-END_TEST
 
 /* A link stays, and what it names is replaced. */
-START_TEST(a_link_is_followed)
+TEST(a_link_is_followed)
 {
     CLEANUP_FREE char *link = xasprintf("%s/link", dir);
     char *file = path;
@@ -213,10 +209,9 @@ START_TEST(a_link_is_followed)
     ck_assert_int_eq(load(&got), 0);
     ck_assert_str_eq(buf_str(&got), "newer");
 }
-END_TEST
 
 /* /dev/null must still be a device afterwards. */
-START_TEST(only_files_are_replaced)
+TEST(only_files_are_replaced)
 {
     struct backup_header h = header();
     struct backup_writer *w = NULL;
@@ -228,10 +223,9 @@ START_TEST(only_files_are_replaced)
     ck_assert_int_eq(lstat(path, &st), 0);
     ck_assert(S_ISFIFO(st.st_mode));
 }
-END_TEST
 
 /* "-" is standard output, whatever that is. */
-START_TEST(standard_output)
+TEST(standard_output)
 {
     CLEANUP_CLOSE int old = dup(STDOUT_FILENO), to = open(path, O_WRONLY | O_CREAT, 0600);
     CLEANUP_BUF struct buf got = BUF_INIT(BODY_MAX);
@@ -244,29 +238,4 @@ START_TEST(standard_output)
     ck_assert_int_eq(dup2(old, STDOUT_FILENO), STDOUT_FILENO);
     ck_assert_int_eq(load(&got), 0);
     ck_assert_str_eq(buf_str(&got), "body");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("backup_file");
-    TCase *tc = tcase_create("backup_file");
-    SRunner *r;
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, what_was_saved_is_read, 0, ARRAY_LEN(bodies));
-    tcase_add_test(tc, cut_off_anywhere);
-    tcase_add_test(tc, a_flipped_bit_anywhere);
-    tcase_add_test(tc, a_newer_format_is_no_damage);
-    tcase_add_test(tc, bytes_behind_the_end);
-    tcase_add_test(tc, an_interrupted_save_leaves_the_old_one);
-    tcase_add_test(tc, a_link_is_followed);
-    tcase_add_test(tc, only_files_are_replaced);
-    tcase_add_test(tc, standard_output);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

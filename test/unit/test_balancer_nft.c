@@ -2,30 +2,35 @@
  * The cases that hold for every balancer are in test/lib/balancer_cases.c; the VM runs them with
  * IPVS.
  */
-#include <check.h>
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "agentd/network/balancer.h"
 #include "test/lib/balancer_cases.h"
+#include "test/lib/unit.h"
 
-START_TEST(probe)
+static void setup(void)
+{
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+}
+
+FIXTURE(setup, NULL);
+
+TEST(probe)
 {
     struct err e = { 0 };
 
     ck_assert_msg(balancer_nft.probe(&e) == 0, "%s", e.message);
 }
-END_TEST
 
-START_TEST(case_of_all)
+TEST_LOOP(case_of_all, 0, balancer_case_count)
 {
     balancer_cases[_i].run(&balancer_nft);
 }
-END_TEST
 
 /* What somebody does to the table by hand is seen, named, and mended. */
-START_TEST(repair)
+TEST(repair)
 {
     static const struct {
         const char *by_hand, *object, *problem;
@@ -77,24 +82,4 @@ START_TEST(repair)
         ck_assert_uint_eq(d.count, 0);
     }
     netrig_free(r);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("balancer_nft");
-    TCase *c = tcase_create("all");
-    SRunner *sr;
-    int failed;
-
-    tcase_set_timeout(c, 120);
-    tcase_add_test(c, probe);
-    tcase_add_loop_test(c, case_of_all, 0, (int)balancer_case_count);
-    tcase_add_test(c, repair);
-    suite_add_tcase(s, c);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

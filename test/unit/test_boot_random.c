@@ -6,7 +6,6 @@
  * BW3 a missing node is Down when the wait is over, or at the usual time once a host that kept
  *     running, or a new one, has connected;
  * BW4 in the end every replica has a task on a host that is there. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +13,7 @@
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/levels.h"
 #include "test/lib/dispatcher_rig.h"
+#include "test/lib/unit.h"
 
 enum {
     SEEDS = 200,
@@ -98,8 +98,7 @@ static size_t wanted_on(const struct host *h)
 
 static void require(bool holds, const char *rule, const struct host *h)
 {
-    if (!holds)
-        ck_abort_msg("seed %d, node %s: %s", seed, h->id, rule);
+    ck_assert_msg(holds, "seed %d, node %s: %s", seed, h->id, rule);
 }
 
 static void check(struct host *h)
@@ -212,7 +211,7 @@ static void boot(void)
     require(placed == replicas, "BW4: replicas are missing", &hosts[0]);
 }
 
-START_TEST(hosts_are_awaited_but_not_for_ever)
+TEST(hosts_are_awaited_but_not_for_ever)
 {
     for (seed = 1; seed <= SEEDS; seed++) {
         prng_init(&dice, (uint64_t)seed);
@@ -228,22 +227,4 @@ START_TEST(hosts_are_awaited_but_not_for_ever)
         scheduler_free(cores[1]);
         dispatcher_rig_deinit(&r);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("boot_random");
-    TCase *tc = tcase_create("boots");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, hosts_are_awaited_but_not_for_ever);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

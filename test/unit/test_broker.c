@@ -1,10 +1,10 @@
 /* The log broker: who is asked, what readers get, and what a slow one costs. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/logs/broker.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static const char node_a[] = "aaaaaaaaaaaaaaaaaaaaaaaaa", node_b[] = "bbbbbbbbbbbbbbbbbbbbbbbbb";
 static const char service[] = "sssssssssssssssssssssssss";
@@ -125,7 +125,7 @@ static bool listen_for(struct world *w, const char *node, uint64_t since, void *
 
 /* A node says why its part is missing in as many words as it likes: the answer must still fit, or
  * the lines that are in it would be lost. */
-START_TEST(reasons_are_cut)
+TEST(reasons_are_cut)
 {
     struct world *w = world_new();
     struct id id = open_service(w, true);
@@ -145,10 +145,9 @@ START_TEST(reasons_are_cut)
     ck_assert_uint_eq(limits.reasons, 1);
     world_free(w);
 }
-END_TEST
 
 /* Answers hold what fits and no more; a line that fits into none is left out and counted. */
-START_TEST(answers_have_a_size)
+TEST(answers_have_a_size)
 {
     struct world *w = world_new();
     struct id id = open_service(w, true);
@@ -166,9 +165,8 @@ START_TEST(answers_have_a_size)
     ck_assert_uint_eq(out.messages[0]->data.len, LOGS_ENTRY_BYTES_MAX);
     world_free(w);
 }
-END_TEST
 
-START_TEST(finite_log_ends_when_every_node_is_done)
+TEST(finite_log_ends_when_every_node_is_done)
 {
     struct world *w = world_new();
     struct id id = open_service(w, false);
@@ -191,9 +189,8 @@ START_TEST(finite_log_ends_when_every_node_is_done)
     ck_assert_int_eq(log_broker_read(w->b, &c, id.s, &out, &w->e), -ERR_STALE);
     world_free(w);
 }
-END_TEST
 
-START_TEST(unreachable_node_is_a_warning_not_a_wait)
+TEST(unreachable_node_is_a_warning_not_a_wait)
 {
     struct world *w = world_new();
     Skep__Node *n = fixture_edit(&w->f, SKEP__KIND__KIND_NODE, node_b);
@@ -210,7 +207,6 @@ START_TEST(unreachable_node_is_a_warning_not_a_wait)
     ck_assert_ptr_nonnull(strstr(out.warnings[0], "is not available"));
     world_free(w);
 }
-END_TEST
 
 static void on_event(void *ctx, const struct store_event *ev)
 {
@@ -218,7 +214,7 @@ static void on_event(void *ctx, const struct store_event *ev)
 }
 
 /* A node that fails while its logs are read never says that it is done. */
-START_TEST(node_that_fails_meanwhile_ends_the_wait)
+TEST(node_that_fails_meanwhile_ends_the_wait)
 {
     struct world *w = world_new();
     struct id id = open_service(w, false);
@@ -239,10 +235,9 @@ START_TEST(node_that_fails_meanwhile_ends_the_wait)
     ck_assert_ptr_nonnull(strstr(due.read.warnings[0], "is not available"));
     world_free(w);
 }
-END_TEST
 
 /* Nor does one whose tasks were removed: it is not asked any more. */
-START_TEST(removed_tasks_end_the_wait)
+TEST(removed_tasks_end_the_wait)
 {
     struct world *w = world_new();
     struct id id = open_service(w, false);
@@ -265,10 +260,9 @@ START_TEST(removed_tasks_end_the_wait)
     ck_assert(due.read.done);
     world_free(w);
 }
-END_TEST
 
 /* What cannot be read is said with the first lines that can: it is not said again at the end. */
-START_TEST(an_error_is_kept_until_the_end)
+TEST(an_error_is_kept_until_the_end)
 {
     struct world *w = world_new();
     struct id id = open_service(w, false);
@@ -287,10 +281,9 @@ START_TEST(an_error_is_kept_until_the_end)
     ck_assert_uint_eq(out.n_warnings, 1);
     world_free(w);
 }
-END_TEST
 
 /* Whoever follows a log never comes to its end. */
-START_TEST(followers_hear_what_cannot_be_read)
+TEST(followers_hear_what_cannot_be_read)
 {
     struct world *w = world_new();
     struct log_call c = { .env = &w->env, .node_id = node_a, .arena = &w->f.arena };
@@ -313,9 +306,8 @@ START_TEST(followers_hear_what_cannot_be_read)
     ck_assert(!read_logs(w, id, &call, &out)); /* once is enough */
     world_free(w);
 }
-END_TEST
 
-START_TEST(agents_hear_of_their_tasks_only)
+TEST(agents_hear_of_their_tasks_only)
 {
     struct world *w = world_new();
     Skep__LogSubscriptionsResponse out;
@@ -334,10 +326,9 @@ START_TEST(agents_hear_of_their_tasks_only)
     ck_assert_str_eq(due.subscriptions.subscriptions[0]->task_ids[0], "t1");
     world_free(w);
 }
-END_TEST
 
 /* Agents are looked at when there is news for somebody, or a question has waited long enough. */
-START_TEST(questions_without_news_are_answered_in_time)
+TEST(questions_without_news_are_answered_in_time)
 {
     struct world *w = world_new();
     Skep__LogSubscriptionsResponse out;
@@ -357,9 +348,8 @@ START_TEST(questions_without_news_are_answered_in_time)
     ck_assert_ptr_eq(due.call, &calls[1]);
     world_free(w);
 }
-END_TEST
 
-START_TEST(a_node_cannot_speak_for_another)
+TEST(a_node_cannot_speak_for_another)
 {
     struct world *w = world_new();
     struct id id = open_service(w, true);
@@ -369,10 +359,9 @@ START_TEST(a_node_cannot_speak_for_another)
     ck_assert(!read_logs(w, id, w, &out));
     world_free(w);
 }
-END_TEST
 
 /* A reader that pauses for minutes gets every line that the manager took. */
-START_TEST(a_renewed_subscription_stays)
+TEST(a_renewed_subscription_stays)
 {
     struct world *w = world_new();
     struct id id = open_service(w, false);
@@ -389,9 +378,8 @@ START_TEST(a_renewed_subscription_stays)
     ck_assert_uint_eq(out.n_messages, 1);
     world_free(w);
 }
-END_TEST
 
-START_TEST(a_task_that_goes_during_a_pause_is_reported)
+TEST(a_task_that_goes_during_a_pause_is_reported)
 {
     struct world *w = world_new();
     struct id id = open_service(w, false);
@@ -405,10 +393,9 @@ START_TEST(a_task_that_goes_during_a_pause_is_reported)
     ck_assert_ptr_nonnull(strstr(out.warnings[0], "was removed"));
     world_free(w);
 }
-END_TEST
 
 /* A slow reader slows agents down, and costs neither lines nor memory. */
-START_TEST(slow_reader_is_bounded)
+TEST(slow_reader_is_bounded)
 {
     struct world *w = world_new();
     struct id id = open_service(w, true);
@@ -437,32 +424,4 @@ START_TEST(slow_reader_is_bounded)
     ck_assert(!log_broker_next_call(w->b, &w->env, &w->f.arena, &due));
     ck_assert(publish(w, node_a, id, "t1", 1).stop); /* nobody reads: it has ended */
     world_free(w);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("broker");
-    TCase *tc = tcase_create("broker");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(tc, finite_log_ends_when_every_node_is_done);
-    tcase_add_test(tc, reasons_are_cut);
-    tcase_add_test(tc, answers_have_a_size);
-    tcase_add_test(tc, unreachable_node_is_a_warning_not_a_wait);
-    tcase_add_test(tc, node_that_fails_meanwhile_ends_the_wait);
-    tcase_add_test(tc, removed_tasks_end_the_wait);
-    tcase_add_test(tc, an_error_is_kept_until_the_end);
-    tcase_add_test(tc, followers_hear_what_cannot_be_read);
-    tcase_add_test(tc, agents_hear_of_their_tasks_only);
-    tcase_add_test(tc, questions_without_news_are_answered_in_time);
-    tcase_add_test(tc, a_node_cannot_speak_for_another);
-    tcase_add_test(tc, a_renewed_subscription_stays);
-    tcase_add_test(tc, a_task_that_goes_during_a_pause_is_reported);
-    tcase_add_test(tc, slow_reader_is_bounded);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,14 +1,15 @@
 #include "common/buf.h"
 
-#include <check.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "test/lib/unit.h"
+
 /* Growing beyond the maximum fails and leaves the content alone. */
-START_TEST(never_exceeds_its_maximum)
+TEST(never_exceeds_its_maximum)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(10);
 
@@ -23,9 +24,8 @@ START_TEST(never_exceeds_its_maximum)
     ck_assert_str_eq(buf_str(&b), "0123456789");
     ck_assert_uint_eq(b.size, 10);
 }
-END_TEST
 
-START_TEST(keeps_bytes_and_terminates)
+TEST(keeps_bytes_and_terminates)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(1000);
 
@@ -44,7 +44,6 @@ START_TEST(keeps_bytes_and_terminates)
     buf_commit(&b, 2);
     ck_assert_str_eq(buf_str(&b), "xy");
 }
-END_TEST
 
 static int pipe_with(const char *text)
 {
@@ -57,7 +56,7 @@ static int pipe_with(const char *text)
 }
 
 /* A source that holds exactly the maximum is read; one byte more is an error, not a cut. */
-START_TEST(reads_to_the_end_or_refuses)
+TEST(reads_to_the_end_or_refuses)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(5);
     struct err e = { 0 };
@@ -76,10 +75,9 @@ START_TEST(reads_to_the_end_or_refuses)
     ck_assert_int_eq(buf_read_file(&b, "/proc/self/status", &e), -ERR_TOO_BIG);
     ck_assert_ptr_nonnull(strstr(e.message, "/proc/self/status"));
 }
-END_TEST
 
 /* An empty file is empty text, whatever the heap held before. */
-START_TEST(an_empty_file_is_empty_text)
+TEST(an_empty_file_is_empty_text)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(1000);
     char *dirt[64];
@@ -91,22 +89,4 @@ START_TEST(an_empty_file_is_empty_text)
     ck_assert_int_eq(buf_read_file(&b, "/dev/null", NULL), 0);
     ck_assert_uint_eq(b.size, 0);
     ck_assert_str_eq(buf_str(&b), "");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("buf");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_test(tc, never_exceeds_its_maximum);
-    tcase_add_test(tc, keeps_bytes_and_terminates);
-    tcase_add_test(tc, reads_to_the_end_or_refuses);
-    tcase_add_test(tc, an_empty_file_is_empty_text);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

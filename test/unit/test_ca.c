@@ -1,6 +1,5 @@
 #include "managerd/ca/ca.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +7,7 @@
 #include "common/buf.h"
 #include "common/tls/x509.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 #define DIGEST "0123456789abcdefghijklmnopqrstuvwxyz0123456789abcd"
 #define WORKER "SWMTKN-1-" DIGEST "-aaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -76,7 +76,10 @@ static const struct token_case {
     { "the right one cut", "SWMTKN-1-" DIGEST "-", -ERR_PERMISSION, 0 },
 };
 
-START_TEST(token_decides_the_role)
+FILE_FIXTURE(make_csr, drop_csr);
+FIXTURE(setup, teardown);
+
+TEST_LOOP(token_decides_the_role, 0, ARRAY_LEN(token_cases))
 {
     const struct token_case *c = &token_cases[_i];
     Skep__NodeRole role = SKEP__NODE_ROLE__ROLE_WORKER;
@@ -89,10 +92,9 @@ START_TEST(token_decides_the_role)
     ck_assert_uint_eq(counters.token, c->want != 0);
     ck_assert_msg(c->token[0] == '\0' || strstr(e.message, c->token) == NULL, "repeats the token");
 }
-END_TEST
 
 /* A cluster whose token is unset lets nobody in, whatever they send. */
-START_TEST(unset_token_admits_nobody)
+TEST(unset_token_admits_nobody)
 {
     Skep__Cluster *c = fixture_edit(&f, SKEP__KIND__KIND_CLUSTER, "c1");
     Skep__NodeRole role;
@@ -102,9 +104,8 @@ START_TEST(unset_token_admits_nobody)
     ck_assert_int_eq(fixture_update(&f, c), 0);
     ck_assert_int_eq(enrol("10.0.0.1:4000", "", &role), -ERR_PERMISSION);
 }
-END_TEST
 
-START_TEST(csr_is_checked_after_the_token)
+TEST(csr_is_checked_after_the_token)
 {
     Skep__EnrolRequest req = SKEP__ENROL_REQUEST__INIT;
     Skep__NodeRole role;
@@ -118,11 +119,10 @@ START_TEST(csr_is_checked_after_the_token)
     req.token = fixture_str(&f, ROTATED);
     ck_assert_int_eq(ca_check_enrol(policy, &env, "10.0.0.1:1", &req, &role, &e), -ERR_PERMISSION);
 }
-END_TEST
 
 /* A source has a burst, then so many attempts a second, right token or not; its port does
  * not matter and others are not affected. */
-START_TEST(source_is_limited)
+TEST(source_is_limited)
 {
     Skep__NodeRole role;
     struct ca_counters counters;
@@ -148,10 +148,9 @@ START_TEST(source_is_limited)
     ck_assert_uint_eq(counters.rate, 4);
     ck_assert_uint_eq(counters.token, CA_ENROL_PER_SOURCE / 2);
 }
-END_TEST
 
 /* All sources together are limited, too, and are remembered in bounded memory. */
-START_TEST(total_is_limited)
+TEST(total_is_limited)
 {
     Skep__NodeRole role;
     char source[32];
@@ -170,7 +169,6 @@ START_TEST(total_is_limited)
     }
     ck_assert_int_eq(passed, CA_ENROL_TOTAL_PER_SECOND);
 }
-END_TEST
 
 /* Adds nodes that joined from host at a time and never said a word. */
 static void add_silent(const char *host, int count, int64_t at_ns)
@@ -192,7 +190,7 @@ static void add_silent(const char *host, int count, int64_t at_ns)
 
 /* One token is good for any number of hosts, but each has to start an agent: of those that do not,
  * an address has so many, and when it wants more, the oldest goes. */
-START_TEST(silent_nodes_make_room)
+TEST(silent_nodes_make_room)
 {
     const int64_t minute_ns = INT64_C(60000000000);
     const Skep__Node *gone = NULL;
@@ -221,9 +219,8 @@ START_TEST(silent_nodes_make_room)
     ck_assert_uint_eq(counters.places, 2);
     ck_assert_uint_eq(counters.replaced, 1);
 }
-END_TEST
 
-START_TEST(no_cluster_yet)
+TEST(no_cluster_yet)
 {
     struct fixture empty;
     Skep__NodeRole role;
@@ -233,10 +230,9 @@ START_TEST(no_cluster_yet)
     ck_assert_int_eq(enrol("10.0.0.1:1", WORKER, &role), -ERR_UNAVAILABLE);
     fixture_deinit(&empty);
 }
-END_TEST
 
 /* The caller's own id decides, its role is the store's, a removed node gets nothing. */
-START_TEST(renewal_follows_the_store)
+TEST(renewal_follows_the_store)
 {
     Skep__CertificateRenewRequest req = SKEP__CERTIFICATE_RENEW_REQUEST__INIT;
     Skep__NodeRole role = SKEP__NODE_ROLE__ROLE_WORKER;
@@ -258,10 +254,9 @@ START_TEST(renewal_follows_the_store)
         rc = ca_check_renew(policy, &env, "n1", &req, &role, &e);
     ck_assert_int_eq(rc, -ERR_RATE);
 }
-END_TEST
 
 /* It would not take its certificate, and ask again as another node. */
-START_TEST(a_host_whose_clock_is_behind_is_told)
+TEST(a_host_whose_clock_is_behind_is_told)
 {
     Skep__EnrolRequest req = SKEP__ENROL_REQUEST__INIT;
     Skep__NodeRole role;
@@ -274,11 +269,10 @@ START_TEST(a_host_whose_clock_is_behind_is_told)
     ck_assert_int_eq(ca_check_enrol(policy, &env, "10.0.0.1:1", &req, &role, &e), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.message, "480 minutes behind"));
 }
-END_TEST
 
 /* Drawn over the whole span, so that a cluster's nodes do not come all at once. */
 /* Thousands of nodes do not renew in the same second. */
-START_TEST(rotation_is_spread)
+TEST(rotation_is_spread)
 {
     Skep__CertificateRoots held = SKEP__CERTIFICATE_ROOTS__INIT;
     Skep__RootCa root = SKEP__ROOT_CA__INIT;
@@ -299,9 +293,8 @@ START_TEST(rotation_is_spread)
         told += ca_renewal_due(policy, &env, &held);
     ck_assert_int_eq(told, CA_ROTATE_BURST + CA_ROTATE_PER_SECOND);
 }
-END_TEST
 
-START_TEST(renewal_is_spread_over_half_to_four_fifths)
+TEST(renewal_is_spread_over_half_to_four_fifths)
 {
     const int64_t born = 1000000, life = 10000;
     int64_t low = INT64_MAX, high = 0;
@@ -316,31 +309,4 @@ START_TEST(renewal_is_spread_over_half_to_four_fifths)
     ck_assert_int_lt(low, life * 51 / 100);
     ck_assert_int_gt(high, life * 79 / 100);
     ck_assert_int_le(ca_renew_at(5, 5, &f.prng), 6); /* no life at all: now */
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ca");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_unchecked_fixture(tc, make_csr, drop_csr);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, token_decides_the_role, 0, ARRAY_LEN(token_cases));
-    tcase_add_test(tc, unset_token_admits_nobody);
-    tcase_add_test(tc, csr_is_checked_after_the_token);
-    tcase_add_test(tc, source_is_limited);
-    tcase_add_test(tc, total_is_limited);
-    tcase_add_test(tc, silent_nodes_make_room);
-    tcase_add_test(tc, no_cluster_yet);
-    tcase_add_test(tc, renewal_follows_the_store);
-    tcase_add_test(tc, a_host_whose_clock_is_behind_is_told);
-    tcase_add_test(tc, rotation_is_spread);
-    tcase_add_test(tc, renewal_is_spread_over_half_to_four_fifths);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 #include "managerd/ca/expired.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/fixture.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 #define DAY_NS (24LL * 3600 * 1000000000)
 #define NOW_NS (20000 * DAY_NS)
@@ -37,7 +37,7 @@ static const struct {
     { "the store is behind", WORKER, CLUSTER, TLS_ROLE_MANAGER, 99, true, -ERR_UNAVAILABLE, 0 },
 };
 
-START_TEST(who_may_recover)
+TEST_LOOP(who_may_recover, 0, ARRAY_LEN(cases))
 {
     const int64_t issued_ns = NOW_NS - cases[_i].age_days * DAY_NS;
     const struct ca_expired x = { .certificate = { .node = pki_id(cases[_i].node),
@@ -65,7 +65,6 @@ START_TEST(who_may_recover)
     ck_assert_msg(role == cases[_i].want_role, "%s: role %d", cases[_i].why, role);
     fixture_deinit(&f);
 }
-END_TEST
 
 struct pair { /* a key, and a root certificate or a CSR of it */
     struct buf key, pem;
@@ -82,7 +81,7 @@ static struct pair pair_new(bool root)
     return p;
 }
 
-START_TEST(only_the_holder_of_a_node_certificate_is_believed)
+TEST(only_the_holder_of_a_node_certificate_is_believed)
 {
     struct pair p[] = { pair_new(true), pair_new(true), pair_new(false), pair_new(false) };
     const char *root = buf_str(&p[0].pem), *other_root = buf_str(&p[1].pem);
@@ -116,22 +115,4 @@ START_TEST(only_the_holder_of_a_node_certificate_is_believed)
         buf_deinit(&p[i].key);
         buf_deinit(&p[i].pem);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ca_expired");
-    TCase *tc = tcase_create("ca_expired");
-    SRunner *runner = srunner_create(s);
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, who_may_recover, 0, ARRAY_LEN(cases));
-    tcase_add_test(tc, only_the_holder_of_a_node_certificate_is_believed);
-    suite_add_tcase(s, tc);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,6 @@
  * everybody has changed. */
 #include "managerd/ca/rotation.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +11,7 @@
 #include "common/token.h"
 #include "managerd/calls/next_root.h"
 #include "test/lib/core_rig.h"
+#include "test/lib/unit.h"
 
 /* ---- what certificates are made with ---- */
 
@@ -84,7 +84,7 @@ static void check_trust(const struct stand *a, const struct stand *b, bool want)
                   a->when, want ? "not " : "", b->when);
 }
 
-START_TEST(nobody_distrusts_anybody)
+TEST(nobody_distrusts_anybody)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
@@ -115,9 +115,8 @@ START_TEST(nobody_distrusts_anybody)
     buf_deinit(&node_key);
     buf_deinit(&csr);
 }
-END_TEST
 
-START_TEST(an_operator_may_bring_the_next_root)
+TEST(an_operator_may_bring_the_next_root)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const Skep__RootCa *old = first_root(&a), *own = first_root(&a);
@@ -138,7 +137,6 @@ START_TEST(an_operator_may_bring_the_next_root)
     ck_assert_int_eq(next_root_make(&n, &a, &next, &e), -ERR_INVALID);
     ck_assert_msg(strstr(e.message, "present root CA") != NULL, "%s", e.message);
 }
-END_TEST
 
 /* ---- the end ---- */
 
@@ -213,7 +211,9 @@ static const char *root_later(void)
     return store_cluster(r.f.s)->root_ca->digest;
 }
 
-START_TEST(it_ends_when_everybody_has_changed)
+FIXTURE(setup, teardown);
+
+TEST(it_ends_when_everybody_has_changed)
 {
     struct token worker, manager;
 
@@ -238,9 +238,8 @@ START_TEST(it_ends_when_everybody_has_changed)
     ck_assert_str_eq(manager.digest, NEW);
     ck_assert_str_ne(worker.secret, manager.secret);
 }
-END_TEST
 
-START_TEST(a_removed_node_holds_nobody_up)
+TEST(a_removed_node_holds_nobody_up)
 {
     rotate_to(NEW);
     says("n1", NEW, OLD " " NEW);
@@ -248,9 +247,8 @@ START_TEST(a_removed_node_holds_nobody_up)
     core_rig_remove(&r, SKEP__KIND__KIND_NODE, "n2");
     ck_assert_str_eq(root_later(), NEW);
 }
-END_TEST
 
-START_TEST(rotating_again_begins_anew)
+TEST(rotating_again_begins_anew)
 {
     rotate_to(NEW);
     says("n1", NEW, OLD " " NEW);
@@ -262,9 +260,8 @@ START_TEST(rotating_again_begins_anew)
     says("n2", NEWER, OLD " " NEWER);
     ck_assert_str_eq(root_later(), NEWER);
 }
-END_TEST
 
-START_TEST(a_new_leader_goes_on)
+TEST(a_new_leader_goes_on)
 {
     rotate_to(NEW);
     says("n1", NEW, OLD " " NEW);
@@ -274,10 +271,9 @@ START_TEST(a_new_leader_goes_on)
     core_rig_start(&r);
     ck_assert_str_eq(root_later(), NEW);
 }
-END_TEST
 
 /* The decision was made before the operator changed something: it is made anew. */
-START_TEST(a_refused_end_is_repeated)
+TEST(a_refused_end_is_repeated)
 {
     rotate_to(NEW);
     says("n1", NEW, OLD " " NEW);
@@ -294,7 +290,6 @@ START_TEST(a_refused_end_is_repeated)
     ck_assert_str_eq(root_later(), OLD);
     ck_assert_str_eq(store_cluster(r.f.s)->next_root_ca->digest, NEWER);
 }
-END_TEST
 
 /* ---- what nodes say ---- */
 
@@ -313,7 +308,7 @@ static const struct wanted_case {
     { "it is one rotation behind", NEWER, NEW, OLD " " NEW, false, true },
 };
 
-START_TEST(what_a_node_shall_stand_on)
+TEST_LOOP(what_a_node_shall_stand_on, 0, ARRAY_LEN(wanted_cases))
 {
     const struct wanted_case *c = &wanted_cases[_i];
     Skep__CertificateRoots held = SKEP__CERTIFICATE_ROOTS__INIT;
@@ -328,9 +323,8 @@ START_TEST(what_a_node_shall_stand_on)
     ck_assert_msg(!ca_roots_news(r.f.s, "n1", &held), "%s: told already", c->why);
     ck_assert(!ca_roots_news(r.f.s, "gone", &held));
 }
-END_TEST
 
-START_TEST(noise_is_not_stored)
+TEST(noise_is_not_stored)
 {
     char *huge = xcalloc(1, 1 << 20);
 
@@ -342,7 +336,6 @@ START_TEST(noise_is_not_stored)
     ck_assert_ptr_null(store_node(r.f.s, "n1")->certificate_roots);
     free(huge);
 }
-END_TEST
 
 static void set_down(const char *id)
 {
@@ -352,7 +345,7 @@ static void set_down(const char *id)
     core_rig_update(&r, n);
 }
 
-START_TEST(progress_names_who_is_missing)
+TEST(progress_names_who_is_missing)
 {
     struct ca_progress p = ca_progress(r.f.s);
 
@@ -372,31 +365,4 @@ START_TEST(progress_names_who_is_missing)
     ck_assert_uint_eq(p.waiting_count, 1); /* the one that is up */
     says("n1", NEW, NEW);
     ck_assert_uint_eq(ca_progress(r.f.s).waiting_count, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ca_rotation");
-    TCase *certificates = tcase_create("certificates"), *nodes = tcase_create("nodes");
-
-    tcase_set_timeout(certificates, 60);
-    tcase_add_test(certificates, nobody_distrusts_anybody);
-    tcase_add_test(certificates, an_operator_may_bring_the_next_root);
-    suite_add_tcase(s, certificates);
-    tcase_add_checked_fixture(nodes, setup, teardown);
-    tcase_add_test(nodes, it_ends_when_everybody_has_changed);
-    tcase_add_test(nodes, a_removed_node_holds_nobody_up);
-    tcase_add_test(nodes, rotating_again_begins_anew);
-    tcase_add_test(nodes, a_new_leader_goes_on);
-    tcase_add_test(nodes, a_refused_end_is_repeated);
-    tcase_add_loop_test(nodes, what_a_node_shall_stand_on, 0, ARRAY_LEN(wanted_cases));
-    tcase_add_test(nodes, noise_is_not_stored);
-    tcase_add_test(nodes, progress_names_who_is_missing);
-    suite_add_tcase(s, nodes);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Feeds the tally the logs that an engine writes for a container that is paused now and then. */
 #include "agentd/worker/check_tally.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/text.h"
+#include "test/lib/unit.h"
 
 static struct check_tally tally;
 static struct health_log checks;
@@ -53,14 +53,15 @@ static const struct {
     { "+--[---]-", 3 }, { "-[-]-[-]-[-]", 3 }, { "--[-]+-", 1 },     { "[-]+++++--------", 8 },
 };
 
-START_TEST(only_failures_outside_pauses_count)
+FIXTURE(setup, NULL);
+
+TEST_LOOP(only_failures_outside_pauses_count, 0, ARRAY_LEN(cases))
 {
     ck_assert_uint_eq(failures_after(cases[_i].events), cases[_i].failures);
     ck_assert_uint_eq(failures_after(""), cases[_i].failures);
 }
-END_TEST
 
-START_TEST(a_pause_waits_only_for_a_check_that_is_due_and_follows_a_spoiled_one)
+TEST(a_pause_waits_only_for_a_check_that_is_due_and_follows_a_spoiled_one)
 {
     (void)failures_after("+[-]");
     ck_assert(check_tally_awaits_check(&tally, &checks, now_ns + checks.interval_ns));
@@ -68,39 +69,18 @@ START_TEST(a_pause_waits_only_for_a_check_that_is_due_and_follows_a_spoiled_one)
     (void)failures_after("-");
     ck_assert(!check_tally_awaits_check(&tally, &checks, now_ns + checks.interval_ns));
 }
-END_TEST
 
-START_TEST(failures_count_after_the_clock_was_set_back)
+TEST(failures_count_after_the_clock_was_set_back)
 {
     (void)failures_after("+[-]");
     now_ns -= 3600 * TEXT_NS_PER_S;
     ck_assert_uint_eq(failures_after(""), 0);
     ck_assert_uint_eq(failures_after("--"), 2);
 }
-END_TEST
 
-START_TEST(a_failure_stays_excused_while_the_engine_makes_no_checks)
+TEST(a_failure_stays_excused_while_the_engine_makes_no_checks)
 {
     (void)failures_after("+[-]");
     now_ns += 3600 * TEXT_NS_PER_S;
     ck_assert_uint_eq(failures_after(""), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("check_tally");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_checked_fixture(tc, setup, NULL);
-    tcase_add_loop_test(tc, only_failures_outside_pauses_count, 0, ARRAY_LEN(cases));
-    tcase_add_test(tc, a_pause_waits_only_for_a_check_that_is_due_and_follows_a_spoiled_one);
-    tcase_add_test(tc, failures_count_after_the_clock_was_set_back);
-    tcase_add_test(tc, a_failure_stays_excused_while_the_engine_makes_no_checks);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

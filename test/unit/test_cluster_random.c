@@ -1,10 +1,10 @@
 /* Random lives of the orchestrators (test/sim/cluster_random.h). SEEDS=A..B runs others, SEEDS=A..A
  * prints every change. */
-#include <check.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "test/lib/unit.h"
 #include "test/sim/cluster_max_tasks.h"
 #include "test/sim/cluster_random.h"
 #include "test/sim/cluster_rebalance.h"
@@ -16,7 +16,7 @@ enum { SEED_TESTS = 3 }; /* `make unit-plain` runs all seeds in a fraction of th
 enum { SEED_TESTS = SEED_COUNT / SEEDS_PER_TEST };
 #endif
 
-START_TEST(rules_hold_and_faults_heal)
+TEST_LOOP(rules_hold_and_faults_heal, 0, SEED_TESTS)
 {
     for (int i = 0; i < SEEDS_PER_TEST; i++) {
         uint64_t seed = SEED_FIRST + (uint64_t)(_i * SEEDS_PER_TEST + i);
@@ -27,9 +27,8 @@ START_TEST(rules_hold_and_faults_heal)
                       e.message);
     }
 }
-END_TEST
 
-START_TEST(limits_of_tasks_hold)
+TEST(limits_of_tasks_hold)
 {
     for (uint64_t seed = SEED_FIRST; seed < SEED_FIRST + 2 * SEEDS_PER_TEST; seed++) {
         struct err e = { 0 };
@@ -37,9 +36,8 @@ START_TEST(limits_of_tasks_hold)
         ck_assert_msg(cluster_max_tasks_run(seed, &e) == 0, "seed %" PRIu64 " %s", seed, e.message);
     }
 }
-END_TEST
 
-START_TEST(rebalancing_keeps_its_rules)
+TEST(rebalancing_keeps_its_rules)
 {
     uint64_t moves = 0;
 
@@ -51,10 +49,9 @@ START_TEST(rebalancing_keeps_its_rules)
     }
     ck_assert_uint_gt(moves, SEED_COUNT);
 }
-END_TEST
 
 /* Nothing but the seed decides. */
-START_TEST(a_seed_reproduces)
+TEST(a_seed_reproduces)
 {
     struct random_stats first, second;
 
@@ -64,7 +61,6 @@ START_TEST(a_seed_reproduces)
     ck_assert_uint_eq(first.transactions, second.transactions);
     ck_assert_uint_gt(first.tasks_created, 0);
 }
-END_TEST
 
 /* SEEDS=A..B: a longer search by hand. */
 static int search(const char *range)
@@ -93,28 +89,4 @@ static int search(const char *range)
     return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-int main(void)
-{
-    if (getenv("SEEDS") != NULL)
-        return search(getenv("SEEDS"));
-    Suite *s = suite_create("cluster_random");
-    TCase *tc = tcase_create("cluster_random");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, rules_hold_and_faults_heal, 0, SEED_TESTS);
-    tcase_add_test(tc, a_seed_reproduces);
-    suite_add_tcase(s, tc);
-    tc = tcase_create("max_tasks");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, limits_of_tasks_hold);
-    suite_add_tcase(s, tc);
-    tc = tcase_create("rebalance");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, rebalancing_keeps_its_rules);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
-}
+INSTEAD_OF_TESTS("SEEDS", search);

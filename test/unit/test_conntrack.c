@@ -3,7 +3,6 @@
 #include "agentd/linux/conntrack.h"
 
 #include <arpa/inet.h>
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -11,6 +10,7 @@
 
 #include "agentd/linux/nft.h"
 #include "test/lib/netns_lab.h"
+#include "test/lib/unit.h"
 
 #define VIRTUAL "10.9.0.200"
 
@@ -87,7 +87,7 @@ static bool gone(void *ctx, const struct conntrack_flow *f)
     return true;
 }
 
-START_TEST(a_port_used_again_is_another_connection)
+TEST(a_port_used_again_is_another_connection)
 {
     CLEANUP_CLOSE int ns = netns_lab_new();
     struct world w = { .client = -1 };
@@ -133,22 +133,4 @@ START_TEST(a_port_used_again_is_another_connection)
     (void)close(server_a);
     nl_close(&netfilter);
     nft_close(w.nft);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("conntrack");
-    TCase *c = tcase_create("all");
-    SRunner *sr;
-    int failed;
-
-    tcase_set_timeout(c, 60);
-    tcase_add_test(c, a_port_used_again_is_another_connection);
-    suite_add_tcase(s, c);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

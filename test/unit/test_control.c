@@ -1,5 +1,4 @@
 /* Operators' calls against a store: what they change, refuse and answer. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +6,7 @@
 #include "managerd/control/control.h"
 #include "managerd/control/turns.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 struct world {
     struct fixture f;
@@ -74,7 +74,7 @@ static const Skep__Service *service_named(struct world *w, const char *name)
     return (const Skep__Service *)store_find_name(w->f.s, SKEP__KIND__KIND_SERVICE, name);
 }
 
-START_TEST(service_life)
+TEST(service_life)
 {
     struct world *w = world_new();
     Skep__ServiceUpdateRequest update = SKEP__SERVICE_UPDATE_REQUEST__INIT;
@@ -116,10 +116,9 @@ START_TEST(service_life)
     ck_assert_int_eq(change(w, SKEP__METHOD__METHOD_SERVICE_REMOVE, &removal), -ERR_NOT_FOUND);
     world_free(w);
 }
-END_TEST
 
 /* What a stack's file says again changes nothing, unless the update had stopped half way. */
-START_TEST(only_changes_are_made)
+TEST(only_changes_are_made)
 {
     struct world *w = world_new();
     Skep__ServiceUpdateRequest update = SKEP__SERVICE_UPDATE_REQUEST__INIT;
@@ -150,11 +149,10 @@ START_TEST(only_changes_are_made)
                      SKEP__UPDATE_STATUS__STATE__UPDATING);
     world_free(w);
 }
-END_TEST
 
 /* The largest specs leave room for what the allocator adds: if it could not write that, it would
  * try for ever, and nothing else would be allocated. */
-START_TEST(an_endpoint_fits_beside_the_largest_specs)
+TEST(an_endpoint_fits_beside_the_largest_specs)
 {
     enum { PORTS = 1024, WORD_BYTES = 1 << 14 };
     struct world *w = world_new();
@@ -196,10 +194,9 @@ START_TEST(an_endpoint_fits_beside_the_largest_specs)
     ck_assert_int_eq(fixture_apply(&w->f, NULL, NULL), 0);
     world_free(w);
 }
-END_TEST
 
 /* A job runs anew at once: no update is under way that could end. */
-START_TEST(rollback_of_a_job)
+TEST(rollback_of_a_job)
 {
     struct world *w = world_new();
     Skep__ServiceCreateRequest req = SKEP__SERVICE_CREATE_REQUEST__INIT;
@@ -222,10 +219,9 @@ START_TEST(rollback_of_a_job)
     ck_assert_ptr_null(service_named(w, "job")->update_status);
     world_free(w);
 }
-END_TEST
 
 /* A scale changed while an update is under way; what that may go back to stays what it was. */
-START_TEST(scaling_keeps_what_an_update_goes_back_to)
+TEST(scaling_keeps_what_an_update_goes_back_to)
 {
     struct world *w = world_new();
     Skep__ServiceUpdateRequest update = SKEP__SERVICE_UPDATE_REQUEST__INIT;
@@ -258,9 +254,8 @@ START_TEST(scaling_keeps_what_an_update_goes_back_to)
     ck_assert_str_eq(service_named(w, "web")->spec->task->container->image, "bad:1");
     world_free(w);
 }
-END_TEST
 
-START_TEST(forbidden_service_changes)
+TEST(forbidden_service_changes)
 {
     struct world *w = world_new();
     Skep__ServiceUpdateRequest update = SKEP__SERVICE_UPDATE_REQUEST__INIT;
@@ -280,7 +275,6 @@ START_TEST(forbidden_service_changes)
     ck_assert_int_eq(change(w, SKEP__METHOD__METHOD_SERVICE_UPDATE, &update), -ERR_INVALID);
     world_free(w);
 }
-END_TEST
 
 /* As many removed nodes as are remembered; the certificate of one of them expires first. */
 static void fill_removed(struct world *w)
@@ -329,7 +323,7 @@ static void check_drain_deadline(struct world *w, Skep__NodeUpdateRequest *updat
     update->drain_within = 0;
 }
 
-START_TEST(node_guards)
+TEST(node_guards)
 {
     static const char a[] = "aaaaaaaaaaaaaaaaaaaaaaaaa", b[] = "bbbbbbbbbbbbbbbbbbbbbbbbb";
     struct world *w = world_new();
@@ -394,10 +388,9 @@ START_TEST(node_guards)
     ck_assert_str_eq(after->removed_nodes[after->n_removed_nodes - 1]->node_id, never->id);
     world_free(w);
 }
-END_TEST
 
 /* Each of two demotions sees the other manager stay. */
-START_TEST(two_demotions_at_once_leave_one)
+TEST(two_demotions_at_once_leave_one)
 {
     struct world *w = world_new();
     Skep__NodeUpdateRequest update = SKEP__NODE_UPDATE_REQUEST__INIT;
@@ -420,7 +413,6 @@ START_TEST(two_demotions_at_once_leave_one)
     store_tx_free(second);
     world_free(w);
 }
-END_TEST
 
 static Skep__ObjectListResponse *list(struct world *w, const Skep__ObjectListRequest *req)
 {
@@ -453,7 +445,7 @@ static void check_unlock_key(struct world *w, uint64_t version, uint8_t byte)
         0); /* nobody reads it by the way */
 }
 
-START_TEST(autolock_has_a_key_and_each_change_a_number)
+TEST(autolock_has_a_key_and_each_change_a_number)
 {
     struct world *w = world_new();
     Skep__Cluster cluster = SKEP__CLUSTER__INIT;
@@ -486,9 +478,8 @@ START_TEST(autolock_has_a_key_and_each_change_a_number)
     ck_assert_uint_eq(store_cluster(w->f.s)->unlock_key_version, 3);
     world_free(w);
 }
-END_TEST
 
-START_TEST(lists_filter_and_page)
+TEST(lists_filter_and_page)
 {
     struct world *w = world_new();
     Skep__ObjectListRequest req = SKEP__OBJECT_LIST_REQUEST__INIT;
@@ -514,10 +505,9 @@ START_TEST(lists_filter_and_page)
     ck_assert_str_ne(second->objects[0]->service->id, req.after_id);
     world_free(w);
 }
-END_TEST
 
 /* Pages go by id, also when the tasks of a service are more than fits into one. */
-START_TEST(every_task_is_on_some_page)
+TEST(every_task_is_on_some_page)
 {
     enum { TASKS = 40, ERROR_BYTES = 100000 };
     struct world *w = world_new();
@@ -552,10 +542,9 @@ START_TEST(every_task_is_on_some_page)
     ck_assert_uint_eq(seen, TASKS);
     world_free(w);
 }
-END_TEST
 
 /* docker service ps -f name=web.1 web */
-START_TEST(tasks_have_names)
+TEST(tasks_have_names)
 {
     struct world *w = world_new();
     Skep__ObjectListRequest req = SKEP__OBJECT_LIST_REQUEST__INIT;
@@ -576,9 +565,8 @@ START_TEST(tasks_have_names)
     ck_assert_uint_eq(found->objects[0]->task->slot, 2);
     world_free(w);
 }
-END_TEST
 
-START_TEST(list_counts_tasks)
+TEST(list_counts_tasks)
 {
     struct world *w = world_new();
     Skep__ObjectListRequest req = SKEP__OBJECT_LIST_REQUEST__INIT;
@@ -599,9 +587,8 @@ START_TEST(list_counts_tasks)
     ck_assert_uint_eq(l->statuses[0]->desired, 3);
     world_free(w);
 }
-END_TEST
 
-START_TEST(watch_tells_what_changed)
+TEST(watch_tells_what_changed)
 {
     struct world *w = world_new();
     Skep__WatchRequest req = SKEP__WATCH_REQUEST__INIT;
@@ -629,7 +616,6 @@ START_TEST(watch_tells_what_changed)
     ck_assert_uint_eq(out.version, store_version(w->f.s)); /* seen, need not be looked at again */
     world_free(w);
 }
-END_TEST
 
 static const Skep__Changes *changes(struct world *w)
 {
@@ -640,7 +626,7 @@ static const Skep__Changes *changes(struct world *w)
     return ((Skep__ObjectGetResponse *)answer(w, SKEP__METHOD__METHOD_OBJECT_GET, &req))->changes;
 }
 
-START_TEST(kinds_tell_when_they_changed)
+TEST(kinds_tell_when_they_changed)
 {
     struct world *w = world_new();
     struct control_member member = { .raft_id = 1, .version = "" };
@@ -667,9 +653,8 @@ START_TEST(kinds_tell_when_they_changed)
     ck_assert_uint_ne(changes(w)->view, later->view);
     world_free(w);
 }
-END_TEST
 
-START_TEST(rotation_of_the_root_begins_on_request)
+TEST(rotation_of_the_root_begins_on_request)
 {
     struct world *w = world_new();
     Skep__ClusterUpdateRequest rotate = SKEP__CLUSTER_UPDATE_REQUEST__INIT, other = rotate;
@@ -687,10 +672,9 @@ START_TEST(rotation_of_the_root_begins_on_request)
     ck_assert_str_eq(store_cluster(w->f.s)->next_root_ca->digest, "next");
     world_free(w);
 }
-END_TEST
 
 /* A new token pins the same root; the other one stays. */
-START_TEST(join_tokens_rotate_one_by_one)
+TEST(join_tokens_rotate_one_by_one)
 {
     struct world *w = world_new();
     Skep__ClusterUpdateRequest rotate = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
@@ -712,9 +696,8 @@ START_TEST(join_tokens_rotate_one_by_one)
     ck_assert_str_eq(now->join_token_manager, "old");
     world_free(w);
 }
-END_TEST
 
-START_TEST(private_things_stay_inside)
+TEST(private_things_stay_inside)
 {
     struct world *w = world_new();
     Skep__ObjectGetRequest req = SKEP__OBJECT_GET_REQUEST__INIT;
@@ -737,11 +720,10 @@ START_TEST(private_things_stay_inside)
     ck_assert_uint_eq(got->object->secret->spec->data.len, 0);
     world_free(w);
 }
-END_TEST
 
 /* A service and the removal of what it uses never are on their way together: neither would see the
  * other. First come, first served, so that nobody waits for ever. */
-START_TEST(references_and_removals_take_turns)
+TEST(references_and_removals_take_turns)
 {
     struct control_turns t = { 0 };
     struct control_turn create, update, label, secret, network, late;
@@ -764,37 +746,4 @@ START_TEST(references_and_removals_take_turns)
     ck_assert_ptr_null(control_turns_drop(&t));
     control_turns_leave(&t, &late);
     ck_assert(control_turns_enter(&t, &secret, SKEP__METHOD__METHOD_CONFIG_REMOVE));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("control");
-    TCase *tc = tcase_create("control");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(tc, service_life);
-    tcase_add_test(tc, only_changes_are_made);
-    tcase_add_test(tc, an_endpoint_fits_beside_the_largest_specs);
-    tcase_add_test(tc, rollback_of_a_job);
-    tcase_add_test(tc, scaling_keeps_what_an_update_goes_back_to);
-    tcase_add_test(tc, forbidden_service_changes);
-    tcase_add_test(tc, node_guards);
-    tcase_add_test(tc, two_demotions_at_once_leave_one);
-    tcase_add_test(tc, autolock_has_a_key_and_each_change_a_number);
-    tcase_add_test(tc, lists_filter_and_page);
-    tcase_add_test(tc, every_task_is_on_some_page);
-    tcase_add_test(tc, tasks_have_names);
-    tcase_add_test(tc, list_counts_tasks);
-    tcase_add_test(tc, watch_tells_what_changed);
-    tcase_add_test(tc, kinds_tell_when_they_changed);
-    tcase_add_test(tc, rotation_of_the_root_begins_on_request);
-    tcase_add_test(tc, join_tokens_rotate_one_by_one);
-    tcase_add_test(tc, private_things_stay_inside);
-    tcase_add_test(tc, references_and_removals_take_turns);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

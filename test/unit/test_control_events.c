@@ -1,11 +1,11 @@
 /* What `docker events` would tell of the same changes. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/control/control.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static struct fixture f;
 static Skep__EventsRequest req;
@@ -46,7 +46,9 @@ static void teardown(void)
     fixture_deinit(&f);
 }
 
-START_TEST(changes_name_old_and_new)
+FIXTURE(setup, teardown);
+
+TEST(changes_name_old_and_new)
 {
     Skep__Node *n = fixture_node(&f, "node1", "host-1");
     Skep__Service *s = fixture_service(&f, "web01", "web", 2);
@@ -79,7 +81,6 @@ START_TEST(changes_name_old_and_new)
     ck_assert_ptr_nonnull(strstr(text, "service remove web0 (name=web)\n"));
     ck_assert_uint_eq(answer.version, store_version(f.s));
 }
-END_TEST
 
 static const struct {
     const char *key[3], *value[3];
@@ -98,7 +99,7 @@ static const struct {
     { { "unknown", "type" }, { "x", "service" }, "service create web0 (name=web)\n" },
 };
 
-START_TEST(filters_are_dockers)
+TEST_LOOP(filters_are_dockers, 0, ARRAY_LEN(filters))
 {
     Skep__KeyValue pairs[3], *list[3];
 
@@ -115,10 +116,9 @@ START_TEST(filters_are_dockers)
     ck_assert_str_eq(ask(), filters[_i].want);
     ck_assert(ready);
 }
-END_TEST
 
 /* More than an answer takes, and more than is kept. */
-START_TEST(long_answers_go_on)
+TEST(long_answers_go_on)
 {
     size_t count = 0, wanted = CONTROL_EVENTS_MAX + 100;
     char id[16];
@@ -137,22 +137,4 @@ START_TEST(long_answers_go_on)
         req.since = answer.version;
     } while (answer.n_events > 0);
     ck_assert_uint_eq(count, wanted);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("control_events");
-    TCase *tc = tcase_create("all");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, changes_name_old_and_new);
-    tcase_add_loop_test(tc, filters_are_dockers, 0, ARRAY_LEN(filters));
-    tcase_add_test(tc, long_answers_go_on);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 /* network create and rm, and services that use networks: what is refused, in which words, and what
  * is stored. managerd/control/{validate_network,network,validate_store,service}.c. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "managerd/control/validate.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 /* ---- a network for itself ---- */
 
@@ -97,7 +97,7 @@ static const struct spec_case {
       "is the gateway" },
 };
 
-START_TEST(specs_are_checked)
+TEST_LOOP(specs_are_checked, 0, ARRAY_LEN(spec_cases))
 {
     const struct spec_case *c = &spec_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -118,7 +118,6 @@ START_TEST(specs_are_checked)
     for (size_t i = 0; i < complete->n_ipam; i++)
         ck_assert(strchr(complete->ipam[i]->subnet, ':') == NULL || complete->ipv6);
 }
-END_TEST
 
 /* ---- a cluster: its store, and the allocator as the leader runs it ---- */
 
@@ -147,6 +146,8 @@ static void teardown(void)
     allocator_free(allocator);
     core_rig_deinit(&rig);
 }
+
+FIXTURE(setup, teardown);
 
 static int change(Skep__Method method, const void *request)
 {
@@ -242,7 +243,7 @@ static const Skep__Service *svc(const char *name)
     } while (0)
 
 /* Names are unique, the cluster's own are taken, and so is their label. */
-START_TEST(names_clash)
+TEST(names_clash)
 {
     OK(create("front", ""));
     REFUSED(create("Front", ""), ERR_EXISTS, "network Front already exists");
@@ -255,9 +256,8 @@ START_TEST(names_clash)
     OK(rm("front"));
     ck_assert_ptr_null(net("front"));
 }
-END_TEST
 
-START_TEST(hosts_may_have_the_configuration)
+TEST(hosts_may_have_the_configuration)
 {
     Skep__Node *old = fixture_node(&rig.f, "n1", "alpha");
 
@@ -277,11 +277,10 @@ START_TEST(hosts_may_have_the_configuration)
     REFUSED(create("x", "driver.name=macvlan config_from=wan"), ERR_PRECONDITION,
             "alpha is too old");
 }
-END_TEST
 
 #define FIXED "task.networks[0].target=back task.networks[0].ipv4_address="
 
-START_TEST(fixed_addresses_are_checked)
+TEST(fixed_addresses_are_checked)
 {
     static const char *const refusals[][2] = {
         { FIXED "db", "not an IPv4 address" },
@@ -308,10 +307,9 @@ START_TEST(fixed_addresses_are_checked)
     OK(service_rm("db"));
     OK(service("x", FIXED "10.1.0.8"));
 }
-END_TEST
 
 /* What another network, or a host, has cannot be had. */
-START_TEST(subnets_clash)
+TEST(subnets_clash)
 {
     Skep__Node *n = fixture_node(&rig.f, "n1", "alpha");
 
@@ -338,10 +336,9 @@ START_TEST(subnets_clash)
     OK(create("v", VNI "5000"));
     REFUSED(create("w", VNI "5000"), ERR_INVALID, "VNI 5000 is used by network v");
 }
-END_TEST
 
 /* One ingress network, which goes when nobody publishes through it, and may come back. */
-START_TEST(one_ingress_network)
+TEST(one_ingress_network)
 {
     Skep__Node *n = fixture_node(&rig.f, "n1", "alpha");
 
@@ -362,7 +359,6 @@ START_TEST(one_ingress_network)
     OK(service("web", "endpoint.ports[0].target_port=80"));
     ck_assert_str_eq(svc("web")->endpoint->virtual_ips[0]->address, "10.77.0.3/24"); /* node: .2 */
 }
-END_TEST
 
 static void complete_update(const char *name)
 {
@@ -373,7 +369,7 @@ static void complete_update(const char *name)
 }
 
 /* The error names who uses it: services, then tasks that are still wanted. */
-START_TEST(networks_in_use_stay)
+TEST(networks_in_use_stay)
 {
     OK(create("front", ""));
     OK(service("web", "task.networks[0].target=front"));
@@ -399,10 +395,9 @@ START_TEST(networks_in_use_stay)
     OK(rm("front")); /* its task is on its way out */
     REFUSED(service_update("web", NULL), ERR_INVALID, "the previous spec: task.networks");
 }
-END_TEST
 
 /* Engines choose a port of the host when none is given; the agent, on overlays, does not. */
-START_TEST(host_ports_on_overlays)
+TEST(host_ports_on_overlays)
 {
 #define HOST_PORT "endpoint.ports[0].target_port=80 endpoint.ports[0].publish_mode=PUBLISH_HOST "
     OK(create("front", ""));
@@ -414,10 +409,9 @@ START_TEST(host_ports_on_overlays)
     OK(service("b", HOST_PORT "task.networks[0].target=front "
                               "endpoint.ports[0].published_port=8080"));
 }
-END_TEST
 
 /* The engines' networks are names that services may use, alone. */
-START_TEST(node_local_networks)
+TEST(node_local_networks)
 {
     OK(service("a", "task.networks[0].target=host"));
     ck_assert_str_eq(svc("a")->spec->task->networks[0]->target, net("host")->id);
@@ -439,10 +433,9 @@ START_TEST(node_local_networks)
     OK(rm("m"));
     OK(rm("lan"));
 }
-END_TEST
 
 /* Ports 0 and 70000, one that is taken, and what goes with dnsrr. */
-START_TEST(ports)
+TEST(ports)
 {
     REFUSED(service("a", "endpoint.ports[0].published_port=80"), ERR_INVALID, "target port 0");
     REFUSED(service("a", "endpoint.ports[0].target_port=70000"), ERR_INVALID, "target port 70000");
@@ -468,10 +461,9 @@ START_TEST(ports)
     OK(service_update("b", "endpoint.ports[0].target_port=1 task.force_update=1"));
     ck_assert_uint_eq(svc("b")->endpoint->ports[0]->published_port, 30002);
 }
-END_TEST
 
 /* Keys never leave: neither from create nor from get and list. */
-START_TEST(keys_are_kept)
+TEST(keys_are_kept)
 {
     Skep__ObjectGetRequest get = SKEP__OBJECT_GET_REQUEST__INIT;
     Skep__ObjectListRequest list = SKEP__OBJECT_LIST_REQUEST__INIT;
@@ -493,30 +485,4 @@ START_TEST(keys_are_kept)
     ck_assert_uint_eq(listed->n_objects, 5);
     for (size_t i = 0; i < listed->n_objects; i++)
         ck_assert_uint_eq(listed->objects[i]->network->n_keys, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("control_network");
-    TCase *tc = tcase_create("control_network");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, specs_are_checked, 0, (int)ARRAY_LEN(spec_cases));
-    tcase_add_test(tc, names_clash);
-    tcase_add_test(tc, subnets_clash);
-    tcase_add_test(tc, hosts_may_have_the_configuration);
-    tcase_add_test(tc, fixed_addresses_are_checked);
-    tcase_add_test(tc, one_ingress_network);
-    tcase_add_test(tc, networks_in_use_stay);
-    tcase_add_test(tc, host_ports_on_overlays);
-    tcase_add_test(tc, node_local_networks);
-    tcase_add_test(tc, ports);
-    tcase_add_test(tc, keys_are_kept);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

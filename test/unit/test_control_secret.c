@@ -1,7 +1,6 @@
 /* secret and config create, update and rm against a store, as the leader runs them:
  * managerd/control/secret.c. Every test runs for both kinds: their requests have
  * the same fields, so a secret's, packed, is a config's too. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "managerd/control/control.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 static const struct kind {
     const char *word;
@@ -109,8 +109,10 @@ static ProtobufCBinaryData stored_data(const struct kind *k, const char *name)
                                               : ((const Skep__Config *)o)->spec->data;
 }
 
+FIXTURE(setup, teardown);
+
 /* Names are unique, without case, per kind. */
-START_TEST(create_takes_a_free_name)
+TEST_LOOP(create_takes_a_free_name, 0, ARRAY_LEN(kinds))
 {
     const struct kind *k = &kinds[_i], *other = &kinds[1 - _i];
 
@@ -122,10 +124,9 @@ START_TEST(create_takes_a_free_name)
     ck_assert_ptr_nonnull(strstr(e.message, "Key already exists"));
     ck_assert_int_eq(create(other, "key", "x"), 0);
 }
-END_TEST
 
 /* No call returns a secret's data; a config's is no secret. */
-START_TEST(answer_has_no_secret)
+TEST_LOOP(answer_has_no_secret, 0, ARRAY_LEN(kinds))
 {
     const struct control_method *m = control_method_find(kinds[_i].create);
     Skep__ObjectGetRequest get = SKEP__OBJECT_GET_REQUEST__INIT;
@@ -147,9 +148,8 @@ START_TEST(answer_has_no_secret)
                   (get.kind == SKEP__KIND__KIND_CONFIG));
     }
 }
-END_TEST
 
-START_TEST(size_is_limited)
+TEST_LOOP(size_is_limited, 0, ARRAY_LEN(kinds))
 {
     const struct kind *k = &kinds[_i];
     Skep__SecretCreateRequest r = SKEP__SECRET_CREATE_REQUEST__INIT;
@@ -163,7 +163,6 @@ START_TEST(size_is_limited)
     r.spec->data.len--;
     ck_assert_msg(call(k->create, &r.base) == 0, "%s", e.message);
 }
-END_TEST
 
 static const struct update_case {
     const char *why, *set, *data;
@@ -183,7 +182,7 @@ static const struct update_case {
 };
 
 /* Whoever has the old data in a running container would not see new data: there is none. */
-START_TEST(update_changes_labels_only)
+TEST_LOOP(update_changes_labels_only, 0, 2 * (int)ARRAY_LEN(updates))
 {
     const struct update_case *c = &updates[_i / 2];
     const struct kind *k = &kinds[_i % 2];
@@ -198,10 +197,9 @@ START_TEST(update_changes_labels_only)
     else
         ck_assert_int_eq(update(k, c->set, "", version), -ERR_CONFLICT);
 }
-END_TEST
 
 /* A template stays one, whether the update repeats that or not. */
-START_TEST(labels_of_templates_change)
+TEST_LOOP(labels_of_templates_change, 0, ARRAY_LEN(kinds))
 {
     const struct kind *k = &kinds[_i];
     Skep__SecretCreateRequest r = SKEP__SECRET_CREATE_REQUEST__INIT;
@@ -212,7 +210,6 @@ START_TEST(labels_of_templates_change)
     ck_assert_int_eq(update(k, "annotations.name=key template_driver=golang", "{{env `A`}}", 0), 0);
     ck_assert_int_eq(update(k, "annotations.name=key", "{{env `A`}}", 0), -ERR_INVALID);
 }
-END_TEST
 
 static void add_service(const char *name, const char *set)
 {
@@ -234,7 +231,7 @@ static void set_update_state(const char *name, Skep__UpdateStatus__State state)
     ck_assert_int_eq(fixture_update(&f, s), 0);
 }
 
-START_TEST(remove_names_the_services)
+TEST_LOOP(remove_names_the_services, 0, ARRAY_LEN(kinds))
 {
     const struct kind *k = &kinds[_i];
     Skep__ServiceUpdateRequest r = SKEP__SERVICE_UPDATE_REQUEST__INIT;
@@ -263,9 +260,8 @@ START_TEST(remove_names_the_services)
     ck_assert_msg(rm(k, "key") == 0, "%s", e.message);
     ck_assert_int_eq(rm(k, "key"), -ERR_NOT_FOUND);
 }
-END_TEST
 
-START_TEST(service_needs_what_it_names)
+TEST_LOOP(service_needs_what_it_names, 0, ARRAY_LEN(kinds))
 {
     Skep__ServiceCreateRequest r = SKEP__SERVICE_CREATE_REQUEST__INIT;
 
@@ -274,26 +270,4 @@ START_TEST(service_needs_what_it_names)
     ck_assert_str_eq(e.message,
                      arena_printf(&f.arena, "%s not found: key; make it with ctl %s create",
                                   kinds[_i].word, kinds[_i].word));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("control_secret");
-    TCase *t = tcase_create("both kinds");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, create_takes_a_free_name, 0, ARRAY_LEN(kinds));
-    tcase_add_loop_test(t, answer_has_no_secret, 0, ARRAY_LEN(kinds));
-    tcase_add_loop_test(t, size_is_limited, 0, ARRAY_LEN(kinds));
-    tcase_add_loop_test(t, update_changes_labels_only, 0, 2 * (int)ARRAY_LEN(updates));
-    tcase_add_loop_test(t, labels_of_templates_change, 0, ARRAY_LEN(kinds));
-    tcase_add_loop_test(t, remove_names_the_services, 0, ARRAY_LEN(kinds));
-    tcase_add_loop_test(t, service_needs_what_it_names, 0, ARRAY_LEN(kinds));
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

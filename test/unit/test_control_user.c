@@ -1,11 +1,11 @@
 /* Users of Docker's API on record: managerd/control/user.c. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/control/control.h"
 #include "managerd/store/levels.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 enum { DAY = 86400 };
 #define CLUSTER "clusterclusterclusterclus"
@@ -53,7 +53,9 @@ static int take_back(const char *name)
     return rc < 0 ? rc : fixture_apply(&f, NULL, NULL);
 }
 
-START_TEST(what_was_issued_is_refused_and_what_comes_later_is_not)
+FIXTURE(setup, teardown);
+
+TEST(what_was_issued_is_refused_and_what_comes_later_is_not)
 {
     ck_assert_int_eq(certify("ann", false), 0);
     ck_assert_int_eq(certify("bob", true), 0);
@@ -69,18 +71,16 @@ START_TEST(what_was_issued_is_refused_and_what_comes_later_is_not)
     ck_assert_int_eq(u->created_at, 1010 * S);
     ck_assert(u->read_only);
 }
-END_TEST
 
-START_TEST(a_leader_whose_clock_is_behind_takes_back_too)
+TEST(a_leader_whose_clock_is_behind_takes_back_too)
 {
     ck_assert_int_eq(certify("ann", false), 0);
     core.wall_ns -= 100 * S;
     ck_assert_int_eq(take_back("ann"), 0);
     ck_assert_int_eq(control_user_find(f.s, "ann")->refused_until, 1000 * S);
 }
-END_TEST
 
-START_TEST(they_are_forgotten_with_their_last_certificate)
+TEST(they_are_forgotten_with_their_last_certificate)
 {
     ck_assert_int_eq(certify("ann", false), 0);
     ck_assert_int_eq(take_back("ann"), 0);
@@ -91,7 +91,6 @@ START_TEST(they_are_forgotten_with_their_last_certificate)
     ck_assert_int_eq(certify("bob", false), 0);
     ck_assert_ptr_null(control_user_find(f.s, "ann"));
 }
-END_TEST
 
 static void rotate(void)
 {
@@ -113,7 +112,7 @@ static void end_rotation(void)
     ck_assert_int_eq(fixture_update(&f, cluster), 0);
 }
 
-START_TEST(a_rotation_revokes_all_earlier_certificates)
+TEST(a_rotation_revokes_all_earlier_certificates)
 {
     ck_assert_int_eq(certify("ann", false), 0);
     core.wall_ns += 5 * S;
@@ -124,9 +123,8 @@ START_TEST(a_rotation_revokes_all_earlier_certificates)
     ck_assert_int_eq(control_user_find(f.s, "ann")->refused_until, 1005 * S);
     ck_assert_int_eq(control_user_find(f.s, "bob")->refused_until, 0);
 }
-END_TEST
 
-START_TEST(there_is_a_limit)
+TEST(there_is_a_limit)
 {
     char name[16];
 
@@ -141,9 +139,8 @@ START_TEST(there_is_a_limit)
     end_rotation();
     ck_assert_int_eq(certify("one", false), 0);
 }
-END_TEST
 
-START_TEST(old_managers_would_not_know)
+TEST(old_managers_would_not_know)
 {
     fixture_deinit(&f);
     fixture_init(&f, 7);
@@ -152,25 +149,4 @@ START_TEST(old_managers_would_not_know)
     ck_assert_int_eq(certify("ann", false), -ERR_PRECONDITION);
     ck_assert_int_eq(take_back("ann"), -ERR_PRECONDITION);
     ck_assert_ptr_nonnull(strstr(e.message, "feature level 2"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("control_user");
-    TCase *t = tcase_create("user");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, what_was_issued_is_refused_and_what_comes_later_is_not);
-    tcase_add_test(t, a_leader_whose_clock_is_behind_takes_back_too);
-    tcase_add_test(t, they_are_forgotten_with_their_last_certificate);
-    tcase_add_test(t, a_rotation_revokes_all_earlier_certificates);
-    tcase_add_test(t, there_is_a_limit);
-    tcase_add_test(t, old_managers_would_not_know);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

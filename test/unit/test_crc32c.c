@@ -1,8 +1,8 @@
-#include <check.h>
 #include <string.h>
 
 #include "common/crc32c.h"
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 /* RFC 3720 §B.4 gives the CRCs of these 32-byte blocks. */
 static const struct crc_case {
@@ -16,7 +16,7 @@ static const struct crc_case {
     { "decrementing", 0x1f, 0xff, 0x113fdb5c },
 };
 
-START_TEST(known_vectors)
+TEST_LOOP(known_vectors, 0, ARRAY_LEN(crc_cases))
 {
     const struct crc_case *c = &crc_cases[_i];
     uint8_t block[32];
@@ -26,9 +26,8 @@ START_TEST(known_vectors)
     ck_assert_msg(crc32c(0, block, sizeof(block)) == c->want, "%s", c->why);
     ck_assert_msg(crc32c_portable(0, block, sizeof(block)) == c->want, "%s, by table", c->why);
 }
-END_TEST
 
-START_TEST(continues_at_every_split)
+TEST(continues_at_every_split)
 {
     const char text[] = "123456789 and some more to pass one word";
     uint32_t whole = crc32c(0, text, sizeof(text));
@@ -41,21 +40,4 @@ START_TEST(continues_at_every_split)
         ck_assert_uint_eq(crc32c(crc32c(0, text, cut), rest, sizeof(text) - cut), whole);
         ck_assert_uint_eq(crc32c(crc32c_portable(0, text, cut), rest, sizeof(text) - cut), whole);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("crc32c");
-    TCase *tc = tcase_create("crc32c");
-    SRunner *r;
-
-    tcase_add_loop_test(tc, known_vectors, 0, ARRAY_LEN(crc_cases));
-    tcase_add_test(tc, continues_at_every_split);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

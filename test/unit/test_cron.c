@@ -1,5 +1,4 @@
 /* Tests cron expressions and time zones, and runs the simulation of scheduled services. */
-#include <check.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +8,7 @@
 #include "common/calendar.h"
 #include "common/cron.h"
 #include "common/zone_file.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_schedules.h"
 
 enum { SEED_COUNT = 40, LINE_BYTES = 8192, STEP_S = 450 };
@@ -52,7 +52,7 @@ static void compare_line(char *line)
         ck_assert_int_eq(cron_last(&c, &zone, first, until - 1).utc_s, previous);
 }
 
-START_TEST(times_agree_with_python)
+TEST(times_agree_with_python)
 {
     /* NOLINTNEXTLINE(cert-env33-c): the command is a constant */
     FILE *python = popen("python3 test/unit/cron_times.py", "r");
@@ -65,9 +65,8 @@ START_TEST(times_agree_with_python)
     ck_assert_int_eq(pclose(python), 0);
     ck_assert_uint_gt(count, 1000);
 }
-END_TEST
 
-START_TEST(rare_dates_are_found)
+TEST(rare_dates_are_found)
 {
     const int64_t from = calendar_first_day(2089, 1) * CALENDAR_DAY_S;
     struct cron leap_sunday = parsed("0 0 29 2 */7"), never = parsed("0 0 31 4,6 *");
@@ -81,7 +80,6 @@ START_TEST(rare_dates_are_found)
     ck_assert(cron_after(&seconds, &zone, from + 30, &t));
     ck_assert_int_eq(t.utc_s, from + 50);
 }
-END_TEST
 
 static const char *const refused[][2] = {
     { "", "five fields and has 0" },
@@ -100,7 +98,7 @@ static const char *const refused[][2] = {
     { "0 0 * * monday", "the day of the week \"monday\"" },
 };
 
-START_TEST(errors_name_the_field)
+TEST_LOOP(errors_name_the_field, 0, ARRAY_LEN(refused))
 {
     struct err e = { 0 };
     struct cron c;
@@ -108,9 +106,8 @@ START_TEST(errors_name_the_field)
     ck_assert_int_eq(cron_parse(refused[_i][0], &c, &e), -ERR_INVALID);
     ck_assert_msg(strstr(e.message, refused[_i][1]) != NULL, "%s", e.message);
 }
-END_TEST
 
-START_TEST(only_zones_are_loaded)
+TEST(only_zones_are_loaded)
 {
     static const char *const names[] = { "Europe",        "Europe/Atlantis", "localtime",
                                          "right/UTC",     "Etc/../UTC",      "europe/berlin",
@@ -123,9 +120,8 @@ START_TEST(only_zones_are_loaded)
     for (size_t size = 0; size < file.size; size++)
         ck_assert_int_eq(zone_parse(file.data, size, &zone, NULL), -ERR_INVALID);
 }
-END_TEST
 
-START_TEST(each_time_runs_once_under_faults)
+TEST(each_time_runs_once_under_faults)
 {
     struct schedules_stats stats = { 0 };
     struct err e = { 0 };
@@ -134,24 +130,4 @@ START_TEST(each_time_runs_once_under_faults)
         ck_assert_msg(cluster_schedules_run(seed, &stats, &e) == 0, "seed %" PRIu64 " %s", seed,
                       e.message);
     ck_assert(stats.runs > SEED_COUNT && stats.skipped > 0 && stats.missed > 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("cron");
-    TCase *tc = tcase_create("cron");
-
-    tcase_set_timeout(tc, 300);
-    tcase_add_test(tc, times_agree_with_python);
-    tcase_add_test(tc, rare_dates_are_found);
-    tcase_add_loop_test(tc, errors_name_the_field, 0, ARRAY_LEN(refused));
-    tcase_add_test(tc, only_zones_are_loaded);
-    tcase_add_test(tc, each_time_runs_once_under_faults);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,6 @@
  * on. */
 #include "ctl/api/http/api.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +10,7 @@
 #include "ctl/json/json.h"
 #include "test/lib/ctl_fake.h"
 #include "ctl/api/routes.h"
+#include "test/lib/unit.h"
 
 static struct fake k;
 static struct api_request r;
@@ -238,15 +238,16 @@ static const struct {
     { "half an escape", "GET", "/services/a%4", 400, "invalid URL escape" },
     { "a proxy's form", "GET", "http://x/services/api9", 200, "\"Image\":\"nginx:1\"" },
 };
-START_TEST(reads_are_answered_as_by_dockerd)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(reads_are_answered_as_by_dockerd, 0, ARRAY_LEN(reads))
 {
     ask(reads[_i].method, reads[_i].uri, "");
     expect(reads[_i].status, reads[_i].part);
 }
-END_TEST
 
 /* The client prints raw JSON, or dies, when a list is null. */
-START_TEST(an_empty_list_is_a_list)
+TEST(an_empty_list_is_a_list)
 {
     k.object_count = 0;
     ask("GET", "/services", "");
@@ -254,7 +255,6 @@ START_TEST(an_empty_list_is_a_list)
     ask("GET", "/tasks", "");
     ck_assert_str_eq(buf_str(&a.list), "[]");
 }
-END_TEST
 
 /* How often the manager was asked for objects. */
 static int reads_for(const char *uri, int status, const char *part)
@@ -266,7 +266,7 @@ static int reads_for(const char *uri, int status, const char *part)
     return k.reads - before;
 }
 
-START_TEST(an_answer_stays_while_its_objects_do)
+TEST(an_answer_stays_while_its_objects_do)
 {
     uint64_t kinds[SKEP__KIND__KIND_REVISION + 1] = { 0 };
     Skep__Changes changes = SKEP__CHANGES__INIT;
@@ -297,9 +297,8 @@ START_TEST(an_answer_stays_while_its_objects_do)
     response_cache_free(responses);
     responses = NULL;
 }
-END_TEST
 
-START_TEST(names_may_hold_slashes_and_escapes)
+TEST(names_may_hold_slashes_and_escapes)
 {
     struct err e = { 0 };
 
@@ -315,7 +314,6 @@ START_TEST(names_may_hold_slashes_and_escapes)
     ck_assert_str_eq(r.tail, "/a%2Fb/c?x=1%262&y=a+b&z");
     ck_assert_uint_eq(r.version, 41);
 }
-END_TEST
 
 /* As docker 28 sent it for `service create --name n --label x=y --env A=B --publish 18080:80 …`. */
 #define SPEC                                                                                       \
@@ -341,7 +339,7 @@ END_TEST
     "\"PublishedPort\":18080,\"PublishMode\":\"ingress\"}]}}"
 
 /* A client changes what it has read: nothing that the tables know may get lost on the way. */
-START_TEST(a_specification_survives_both_directions)
+TEST(a_specification_survives_both_directions)
 {
     ask("POST", "/v1.50/services/create", SPEC);
     expect(201, "{\"ID\":\"" FAKE_WEB "\",\"Warnings\":null}");
@@ -353,11 +351,10 @@ START_TEST(a_specification_survives_both_directions)
     json_decref(shown);
     json_decref(meant);
 }
-END_TEST
 
 /* Skep's own status updates raise a service's version; only another's change of the spec is a
  * conflict. */
-START_TEST(only_a_change_of_the_spec_is_out_of_sequence)
+TEST(only_a_change_of_the_spec_is_out_of_sequence)
 {
     static const struct {
         const char *uri;
@@ -384,7 +381,6 @@ START_TEST(only_a_change_of_the_spec_is_out_of_sequence)
     }
     ck_assert_uint_eq(k.sent_version, 7);
 }
-END_TEST
 
 static const struct {
     const char *why, *method, *uri, *body;
@@ -420,15 +416,14 @@ static const struct {
     { "a node without a role", "POST", "/nodes/" FAKE_NODE "/update?version=3", "{}", 400,
       "invalid Role: \\\"\\\"" },
 };
-START_TEST(changes_are_answered_as_by_dockerd)
+TEST_LOOP(changes_are_answered_as_by_dockerd, 0, ARRAY_LEN(changes))
 {
     ask(changes[_i].method, changes[_i].uri, changes[_i].body);
     expect(changes[_i].status, changes[_i].part);
 }
-END_TEST
 
 /* Files of containers hold secrets. */
-START_TEST(a_read_only_door_changes_nothing)
+TEST(a_read_only_door_changes_nothing)
 {
     static const char *const secretive[] = { "/swarm/unlockkey",
                                              "/containers/web.1/archive?path=/",
@@ -458,7 +453,6 @@ START_TEST(a_read_only_door_changes_nothing)
     r.read_only = false;
     ck_assert_int_eq(k.mutations, 0);
 }
-END_TEST
 
 static const struct {
     const char *method, *uri, *node, *container, *path;
@@ -474,7 +468,7 @@ static const struct {
 };
 
 /* Whatever the others run: an empty list is an answer, too. */
-START_TEST(a_host_that_hangs_is_missing_in_the_list)
+TEST(a_host_that_hangs_is_missing_in_the_list)
 {
     Skep__EngineDescription docker = SKEP__ENGINE_DESCRIPTION__INIT;
     Skep__Object second = SKEP__OBJECT__INIT;
@@ -498,9 +492,8 @@ START_TEST(a_host_that_hangs_is_missing_in_the_list)
     ask("GET", "/containers/json", "");
     expect(500, "it hangs");
 }
-END_TEST
 
-START_TEST(engines_are_found_by_container_node_or_command)
+TEST_LOOP(engines_are_found_by_container_node_or_command, 0, ARRAY_LEN(ways))
 {
     ask(ways[_i].method, ways[_i].uri, "");
     ck_assert_int_eq(a.status, 200);
@@ -510,10 +503,9 @@ START_TEST(engines_are_found_by_container_node_or_command)
     forget();
     ck_assert_int_eq(engine.open, 0);
 }
-END_TEST
 
 /* Whichever process is asked next, it finds the command by its id. */
-START_TEST(a_commands_id_tells_the_node)
+TEST(a_commands_id_tells_the_node)
 {
     engine.status = 201;
     engine.body = "{\"Id\":\"" EXEC_ID "\"}";
@@ -521,11 +513,10 @@ START_TEST(a_commands_id_tells_the_node)
     expect(201, "{\"Id\":\"" EXEC_ID FAKE_NODE "\"}");
     ck_assert_str_eq(engine.sent, "{\"Cmd\":[\"sh\"]}");
 }
-END_TEST
 
 /* Those of docker run belong to no task. A name is this host's first: "mine" may be the begin of a
  * task's id, and a container of that name may be in a network on another host. */
-START_TEST(other_containers_are_this_hosts)
+TEST(other_containers_are_this_hosts)
 {
     ask("GET", "/containers/mine/json", "");
     ck_assert_str_eq(engine.node, FAKE_NODE);
@@ -535,7 +526,6 @@ START_TEST(other_containers_are_this_hosts)
     ck_assert_str_eq(engine.node, FAKE_NODE);
     ck_assert_str_eq(engine.path, "/containers/0123456789ab/stop");
 }
-END_TEST
 
 static const struct {
     const char *filters;
@@ -552,7 +542,7 @@ static const struct {
 };
 
 /* Engines do not know the ports of containers in overlay networks. */
-START_TEST(ports_are_filtered_in_the_merged_list)
+TEST_LOOP(ports_are_filtered_in_the_merged_list, 0, ARRAY_LEN(port_filters))
 {
     CLEANUP_FREE char *uri = xasprintf("/containers/json?filters=%s", port_filters[_i].filters);
     Skep__InfoResponse info = SKEP__INFO_RESPONSE__INIT;
@@ -565,9 +555,8 @@ START_TEST(ports_are_filtered_in_the_merged_list)
     expect(port_filters[_i].status, port_filters[_i].part);
     ck_assert_ptr_null(strstr(engine.path, "publish"));
 }
-END_TEST
 
-START_TEST(old_clients_keep_their_meaning_with_a_new_engine)
+TEST(old_clients_keep_their_meaning_with_a_new_engine)
 {
     engine.body = "{\"ApiVersion\":\"1.55\"}";
     ask("POST", "/v1.41/volumes/prune", "");
@@ -579,10 +568,9 @@ START_TEST(old_clients_keep_their_meaning_with_a_new_engine)
     ask("GET", "/v1.41/images/json", "");
     expect(200, "\"VirtualSize\":7");
 }
-END_TEST
 
 /* Whatever concerns containers, with its body, as it came. */
-START_TEST(workers_ask_their_own_engine)
+TEST(workers_ask_their_own_engine)
 {
     static const char *const calls[][3] = {
         { "GET", "/v1.41/containers/json?all=1", "" },
@@ -607,10 +595,9 @@ START_TEST(workers_ask_their_own_engine)
     }
     k.info = NULL;
 }
-END_TEST
 
 /* Compose makes a bridge for each project. */
-START_TEST(networks_of_the_host_are_beside_the_clusters)
+TEST(networks_of_the_host_are_beside_the_clusters)
 {
     engine.body = "[{\"Name\":\"own\",\"Scope\":\"local\"},{\"Name\":\"x\",\"Scope\":\"swarm\"}]";
     ask("GET", "/networks", "");
@@ -631,7 +618,6 @@ START_TEST(networks_of_the_host_are_beside_the_clusters)
     ck_assert_str_eq(engine.sent, "{\"Name\":\"new\"}");
     ck_assert_int_eq(a.status, 200);
 }
-END_TEST
 
 static struct buf *read_all(void)
 {
@@ -648,7 +634,7 @@ static struct buf *read_all(void)
 
 /* Those of the managers, and of containers: `docker compose up` waits for the latter. What has
  * happened comes in the order of its time. */
-START_TEST(engines_tell_events_too)
+TEST(engines_tell_events_too)
 {
     Skep__EventsResponse none = SKEP__EVENTS_RESPONSE__INIT;
 
@@ -668,9 +654,8 @@ START_TEST(engines_tell_events_too)
     forget();
     ck_assert_int_eq(engine.open, 0);
 }
-END_TEST
 
-START_TEST(names_that_this_host_does_not_know_are_looked_for)
+TEST(names_that_this_host_does_not_know_are_looked_for)
 {
     engine.status = 404;
     ask("POST", "/containers/look/stop", "");
@@ -679,37 +664,4 @@ START_TEST(names_that_this_host_does_not_know_are_looked_for)
     engine.unknown = true;
     ask("DELETE", "/containers/look", "");
     expect(404, "No such container: look");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_api");
-    TCase *t = tcase_create("requests");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, reads_are_answered_as_by_dockerd, 0, ARRAY_LEN(reads));
-    tcase_add_test(t, an_empty_list_is_a_list);
-    tcase_add_test(t, an_answer_stays_while_its_objects_do);
-    tcase_add_test(t, names_may_hold_slashes_and_escapes);
-    tcase_add_test(t, a_specification_survives_both_directions);
-    tcase_add_test(t, only_a_change_of_the_spec_is_out_of_sequence);
-    tcase_add_loop_test(t, changes_are_answered_as_by_dockerd, 0, ARRAY_LEN(changes));
-    tcase_add_test(t, a_read_only_door_changes_nothing);
-    tcase_add_test(t, a_host_that_hangs_is_missing_in_the_list);
-    tcase_add_loop_test(t, engines_are_found_by_container_node_or_command, 0, ARRAY_LEN(ways));
-    tcase_add_test(t, a_commands_id_tells_the_node);
-    tcase_add_test(t, other_containers_are_this_hosts);
-    tcase_add_test(t, workers_ask_their_own_engine);
-    tcase_add_loop_test(t, ports_are_filtered_in_the_merged_list, 0, ARRAY_LEN(port_filters));
-    tcase_add_test(t, old_clients_keep_their_meaning_with_a_new_engine);
-    tcase_add_test(t, networks_of_the_host_are_beside_the_clusters);
-    tcase_add_test(t, engines_tell_events_too);
-    tcase_add_test(t, names_that_this_host_does_not_know_are_looked_for);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,13 +1,13 @@
 /* One question to the managers for all requests that wait: ctl/api/cache/confirm.c. */
 #include "ctl/api/cache/confirm.h"
 
-#include <check.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 /* A manager that answers a question when it is told to, by the version that it has then. */
 static struct {
@@ -84,9 +84,11 @@ static void teardown(void)
     confirm_free(f);
 }
 
+FIXTURE(setup, teardown);
+
 /* Two come while a question is under way. Its answer may be older than they are, so they wait for
  * another one, which they share. */
-START_TEST(who_comes_later_shares_the_next_question)
+TEST(who_comes_later_shares_the_next_question)
 {
     pthread_t first, later[2];
     char connections[3];
@@ -105,21 +107,4 @@ START_TEST(who_comes_later_shares_the_next_question)
     ck_assert_uint_eq(version_of(later[0]), 6);
     ck_assert_uint_eq(version_of(later[1]), 6);
     ck_assert_int_eq(manager.questions, 2);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_api_confirm");
-    TCase *t = tcase_create("confirm");
-    SRunner *r = srunner_create(s);
-    int failed;
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, who_comes_later_shares_the_next_question);
-    suite_add_tcase(s, t);
-    srunner_run_all(r, CK_NORMAL);
-    failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

@@ -1,12 +1,12 @@
 /* The frames of exec and attach output (ctl/api/http/frames.h). */
 #include "ctl/api/http/frames.h"
 
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
-START_TEST(only_whole_frames_are_sent_on)
+TEST(only_whole_frames_are_sent_on)
 {
     static const uint8_t data[] = { 1, 0, 0, 0, 0, 0, 0, 2, 'a', 'b', 2, 0, 0, 0, 0, 0, 0, 1, 'c' };
     bool raw = false;
@@ -17,7 +17,6 @@ START_TEST(only_whole_frames_are_sent_on)
                                                                                : 0);
     ck_assert(!raw);
 }
-END_TEST
 
 static const struct {
     uint8_t data[FRAME_HEAD_BYTES];
@@ -29,7 +28,7 @@ static const struct {
     { { 1, 0, 0, 0, 0, 2, 0, 0 }, 8 }, /* a frame that no buffer holds */
 };
 
-START_TEST(other_streams_are_never_held_up)
+TEST_LOOP(other_streams_are_never_held_up, 0, ARRAY_LEN(others))
 {
     bool raw = false;
 
@@ -37,29 +36,11 @@ START_TEST(other_streams_are_never_held_up)
     ck_assert(raw);
     ck_assert_uint_eq(frames_whole((const uint8_t[]){ 1 }, 1, &raw), 1);
 }
-END_TEST
 
-START_TEST(an_error_is_a_frame_of_stream_3)
+TEST(an_error_is_a_frame_of_stream_3)
 {
     static uint8_t frame[FRAME_BYTES_MAX];
 
     ck_assert_uint_eq(frames_error("gone", frame), 12);
     ck_assert_mem_eq(frame, "\3\0\0\0\0\0\0\4gone", 12);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("frames");
-    TCase *tc = tcase_create("frames");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(tc, only_whole_frames_are_sent_on);
-    tcase_add_loop_test(tc, other_streams_are_never_held_up, 0, ARRAY_LEN(others));
-    tcase_add_test(tc, an_error_is_a_frame_of_stream_3);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

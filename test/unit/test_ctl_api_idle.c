@@ -2,12 +2,12 @@
  */
 #include "ctl/api/http/idle_tracker.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/text.h"
+#include "test/lib/unit.h"
 
 enum { NOW = 1000 };
 
@@ -18,7 +18,7 @@ static bool is_open(int fd)
     return recv(fd, &byte, 1, MSG_DONTWAIT) < 0; /* nothing to read, and no end */
 }
 
-START_TEST(only_late_ones_are_ended)
+TEST(only_late_ones_are_ended)
 {
     enum { LATE, SERVED, FRESH, COUNT };
     int64_t end = NOW + IDLE_REQUEST_S_MAX * TEXT_NS_PER_S;
@@ -41,9 +41,8 @@ START_TEST(only_late_ones_are_ended)
         (void)close(pairs[i][1]);
     }
 }
-END_TEST
 
-START_TEST(a_full_door_sends_away_who_has_waited_longest)
+TEST(a_full_door_sends_away_who_has_waited_longest)
 {
     enum { SERVED, OLD, NEW, ELSEWHERE, COUNT };
     static const char door;
@@ -66,20 +65,4 @@ START_TEST(a_full_door_sends_away_who_has_waited_longest)
         (void)close(pairs[i][0]);
         (void)close(pairs[i][1]);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_api_visits");
-    TCase *t = tcase_create("visits");
-
-    tcase_add_test(t, only_late_ones_are_ended);
-    tcase_add_test(t, a_full_door_sends_away_who_has_waited_longest);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failures = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failures == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

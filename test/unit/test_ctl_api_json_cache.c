@@ -1,10 +1,11 @@
 /* Texts of services that are kept from list to list: ctl/api/cache/json_cache.c. */
 #include "ctl/api/cache/json_cache.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 static struct json_cache *t;
 static struct buf b;
@@ -21,7 +22,9 @@ static void teardown(void)
     buf_deinit(&b);
 }
 
-START_TEST(only_of_that_version)
+FIXTURE(setup, teardown);
+
+TEST(only_of_that_version)
 {
     ck_assert(!json_cache_get(t, "a", 1, &b));
     json_cache_put(t, "a", 1, "one", 3);
@@ -34,9 +37,8 @@ START_TEST(only_of_that_version)
     ck_assert(json_cache_get(t, "b", 1, &b));
     ck_assert_str_eq(buf_str(&b), "onetwoother");
 }
-END_TEST
 
-START_TEST(memory_is_bounded)
+TEST(memory_is_bounded)
 {
     enum { BYTES = 1 << 20 };
     char *large = calloc(1, BYTES), id[16];
@@ -49,21 +51,4 @@ START_TEST(memory_is_bounded)
     ck_assert(!json_cache_get(t, "s0", 1, &b));
     ck_assert(json_cache_get(t, "small", 1, &b));
     free(large);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_api_texts");
-    TCase *c = tcase_create("texts");
-
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_add_test(c, only_of_that_version);
-    tcase_add_test(c, memory_is_bounded);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,13 +1,13 @@
 /* Checks that requests which arrive together share one answer. */
 #include "ctl/api/cache/response_cache.h"
 
-#include <check.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 enum { READERS = 8 };
 
@@ -52,7 +52,7 @@ static void *ask(void *ctx)
     return NULL;
 }
 
-START_TEST(concurrent_readers_share_one_answer)
+TEST(concurrent_readers_share_one_answer)
 {
     static struct reader readers[READERS];
     Skep__Changes changes = SKEP__CHANGES__INIT;
@@ -79,20 +79,4 @@ START_TEST(concurrent_readers_share_one_answer)
         fake_deinit(&readers[i].fake);
     }
     response_cache_free(responses);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_api_kept");
-    TCase *t = tcase_create("responses");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, concurrent_readers_share_one_answer);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

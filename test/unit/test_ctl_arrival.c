@@ -1,10 +1,10 @@
 /* Judges a moved replica by its tasks. */
 #include "ctl/ops/arrival.h"
 
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/text.h"
+#include "test/lib/unit.h"
 
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
 #define TASK(state, desired, at_s, error)                                                          \
@@ -56,7 +56,7 @@ static const struct {
     { 800, ARRIVAL_FAILED, "not ready", { TASK(STARTING, RUNNING, 101, "not ready") } },
 };
 
-START_TEST(a_replica_arrives_or_fails_with_a_reason)
+TEST_LOOP(a_replica_arrives_or_fails_with_a_reason, 0, ARRAY_LEN(cases))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__Service service = SKEP__SERVICE__INIT;
@@ -86,19 +86,4 @@ START_TEST(a_replica_arrives_or_fails_with_a_reason)
     arrival_judge(&a, &r, &list, cases[_i].now_s * TEXT_NS_PER_S);
     ck_assert_int_eq(r.state, cases[_i].state);
     ck_assert_str_eq(r.text, cases[_i].text);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_arrival");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_loop_test(tc, a_replica_arrives_or_fails_with_a_reason, 0, ARRAY_LEN(cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Calls that lose against a change by the leader. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "ctl/client/objects.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
-START_TEST(a_change_without_a_version_is_repeated_after_conflicts)
+TEST_LOOP(a_change_without_a_version_is_repeated_after_conflicts, 0, 2)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct fake k = { .conflicts = _i == 0 ? 2 : 1000 };
@@ -20,19 +20,4 @@ START_TEST(a_change_without_a_version_is_repeated_after_conflicts)
     ck_assert_int_eq(k.mutations, _i == 0 ? 3 : 10);
     client_close(c.client);
     fake_deinit(&k);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl change");
-    TCase *t = tcase_create("conflicts");
-
-    tcase_add_loop_test(t, a_change_without_a_version_is_repeated_after_conflicts, 0, 2);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

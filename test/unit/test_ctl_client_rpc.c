@@ -1,5 +1,4 @@
 /* ctl/client_rpc: calls to a real socket, behind which a process of its own answers. */
-#include <check.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -9,6 +8,7 @@
 #include "common/loop.h"
 #include "common/rpc/rpc.h"
 #include "ctl/client/client.h"
+#include "test/lib/unit.h"
 
 enum { TIMEOUT_MS = 1000 };
 
@@ -33,7 +33,7 @@ static void serve(const char *path)
 }
 
 /* ctl asks a person or an engine between two calls, and that takes longer than a call may. */
-START_TEST(time_between_calls_is_not_of_the_next_one)
+TEST(time_between_calls_is_not_of_the_next_one)
 {
     char dir[] = "/tmp/test_ctl_client_rpc.XXXXXX";
     struct client_request r = { .method = SKEP__METHOD__METHOD_INFO };
@@ -63,19 +63,4 @@ START_TEST(time_between_calls_is_not_of_the_next_one)
     (void)kill(pid, SIGKILL);
     ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
     ck_assert_int_eq(unlink(path) | rmdir(dir), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_client_rpc");
-    TCase *tc = tcase_create("ctl_client_rpc");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(tc, time_between_calls_is_not_of_the_next_one);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,6 @@
  * is sent, and with which status they end. */
 #include "ctl/cli/cli.h"
 
-#include <check.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include "test/lib/ctl_fake.h"
 #include "ctl/commands.h"
 #include "ctl/ops/filter.h"
+#include "test/lib/unit.h"
 
 #define WEB FAKE_WEB
 #define API FAKE_API
@@ -21,7 +21,7 @@
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
 
-START_TEST(the_table_is_in_order)
+TEST(the_table_is_in_order)
 {
     commands_register();
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
@@ -38,7 +38,6 @@ START_TEST(the_table_is_in_order)
         }
     }
 }
-END_TEST
 
 static const struct {
     const char *why;
@@ -148,7 +147,7 @@ static const struct {
     { "bad log level", { "-l", "loud", "info" }, 125, "use debug, info, warn or error" },
 };
 
-START_TEST(wrong_usage)
+TEST_LOOP(wrong_usage, 0, ARRAY_LEN(usage))
 {
     struct fake k = { 0 };
     struct result r = fake_run(&k, usage[_i].args);
@@ -158,9 +157,8 @@ START_TEST(wrong_usage)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(no_manager_on_this_host)
+TEST(no_manager_on_this_host)
 {
     struct result r = RUN(NULL, "--host", "unix:///nonexistent/x.sock", "service", "ls");
 
@@ -169,11 +167,10 @@ START_TEST(no_manager_on_this_host)
     ck_assert_ptr_nonnull(strstr(r.err, "--host HOST:PORT"));
     result_free(&r);
 }
-END_TEST
 
 /* ---- lists ---- */
 
-START_TEST(ls_prints_dockers_table)
+TEST(ls_prints_dockers_table)
 {
     struct fake k = { 0 };
     struct result r;
@@ -188,7 +185,6 @@ START_TEST(ls_prints_dockers_table)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 static const struct {
     const char *why;
@@ -267,7 +263,7 @@ static const struct {
     { "removed names are printed", { "service", "rm", "api9", "api10" }, "api9\napi10\n" },
 };
 
-START_TEST(output_formats)
+TEST_LOOP(output_formats, 0, ARRAY_LEN(formats))
 {
     struct fake k = { 0 };
     struct result r;
@@ -279,9 +275,8 @@ START_TEST(output_formats)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(empty_lists_have_a_header)
+TEST(empty_lists_have_a_header)
 {
     struct fake k = { 0 };
     struct result r = RUN(&k, "service", "ls");
@@ -291,9 +286,8 @@ START_TEST(empty_lists_have_a_header)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(inspect_prints_docker_json)
+TEST(inspect_prints_docker_json)
 {
     struct fake k = { 0 };
     struct result r;
@@ -320,10 +314,9 @@ START_TEST(inspect_prints_docker_json)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* Whole ids: a container is called SERVICE.SLOT.ID. */
-START_TEST(ps_of_an_unknown_service)
+TEST(ps_of_an_unknown_service)
 {
     struct fake k = { 0 };
     struct result r;
@@ -339,10 +332,9 @@ START_TEST(ps_of_an_unknown_service)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* The second was stable while the first was waited for. */
-START_TEST(several_are_verified_at_once)
+TEST(several_are_verified_at_once)
 {
     struct fake k = { .now_ms = 1000 };
     struct result r;
@@ -357,10 +349,9 @@ START_TEST(several_are_verified_at_once)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* --wait-timeout is for the command, however many services it changed. */
-START_TEST(several_share_the_timeout)
+TEST(several_share_the_timeout)
 {
     struct fake k = { .now_ms = 1000 };
     struct result r;
@@ -374,11 +365,10 @@ START_TEST(several_share_the_timeout)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* ---- create and update ---- */
 
-START_TEST(create_sends_the_spec)
+TEST(create_sends_the_spec)
 {
     struct fake k = { 0 };
     const Skep__ServiceSpec *s;
@@ -438,9 +428,8 @@ START_TEST(create_sends_the_spec)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(a_missing_name_is_made_up)
+TEST(a_missing_name_is_made_up)
 {
     struct fake k = { 0 };
     const char *const args[] = { "service", "create", "-d", "nginx", NULL };
@@ -451,10 +440,9 @@ START_TEST(a_missing_name_is_made_up)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* An update that another overtook is made again on the new state. */
-START_TEST(update_survives_conflicts)
+TEST(update_survives_conflicts)
 {
     struct fake k = { .conflicts = 2 };
     const char *const args[] = { "service", "update", "-d", "--image", "nginx:2", "api9", NULL };
@@ -469,10 +457,9 @@ START_TEST(update_survives_conflicts)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* Whoever waits learns why: a task that is tried again has no error of its own yet. */
-START_TEST(waiting_ends_with_the_reason)
+TEST(waiting_ends_with_the_reason)
 {
     static const struct {
         Skep__TaskState state, desired; /* of the newest task */
@@ -505,9 +492,8 @@ START_TEST(waiting_ends_with_the_reason)
         fake_deinit(&k);
     }
 }
-END_TEST
 
-START_TEST(waiting_ends_while_verifying)
+TEST(waiting_ends_while_verifying)
 {
     struct fake k = { 0 };
     struct result r;
@@ -522,10 +508,9 @@ START_TEST(waiting_ends_while_verifying)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* id=$(ctl service create -q ...) gets the id and nothing else. */
-START_TEST(quiet_prints_one_thing)
+TEST(quiet_prints_one_thing)
 {
     struct fake k = { .no_watch = true };
     struct result r;
@@ -537,9 +522,8 @@ START_TEST(quiet_prints_one_thing)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(endless_conflicts_are_reported)
+TEST(endless_conflicts_are_reported)
 {
     struct fake k = { .conflicts = 1000 };
     struct result r;
@@ -551,12 +535,11 @@ START_TEST(endless_conflicts_are_reported)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* ---- leaders ---- */
 
 /* While a leader is elected a mutation is repeated with the same request id. */
-START_TEST(an_election_is_waited_for)
+TEST(an_election_is_waited_for)
 {
     struct fake k = { .leaderless = 3 };
     const char *const args[] = { "service", "rm", "api9", NULL };
@@ -570,7 +553,6 @@ START_TEST(an_election_is_waited_for)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 static const struct {
     const char *why;
@@ -582,7 +564,7 @@ static const struct {
     { "node ls too", true, { "node", "ls" } },
 };
 
-START_TEST(no_quorum_is_explained_within_two_seconds)
+TEST_LOOP(no_quorum_is_explained_within_two_seconds, 0, ARRAY_LEN(outages))
 {
     struct fake k = { .silent = outages[_i].silent, .no_leader = true };
     const char *const args[] = { outages[_i].args[0], outages[_i].args[1], NULL };
@@ -599,10 +581,9 @@ START_TEST(no_quorum_is_explained_within_two_seconds)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* Who is not a member yet knows of no quorum: that is not why joining takes long. */
-START_TEST(slow_join_says_why)
+TEST(slow_join_says_why)
 {
     struct fake k = { .silent = true, .joining = "nobody reaches this node" };
     struct result r = RUN(&k, "swarm", "join", "--token", "x", "10.0.0.1");
@@ -613,9 +594,8 @@ START_TEST(slow_join_says_why)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(timeout_with_a_leader_names_what_to_look_at)
+TEST(timeout_with_a_leader_names_what_to_look_at)
 {
     struct fake k = { .silent = true };
     struct result r = RUN(&k, "node", "ls");
@@ -625,7 +605,6 @@ START_TEST(timeout_with_a_leader_names_what_to_look_at)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 static const char *const stale_reads[][5] = {
     { "service", "ls", "--stale" },
@@ -638,7 +617,7 @@ static const char *const stale_reads[][5] = {
     { "network", "inspect", "--stale", "back" },
 };
 
-START_TEST(stale_reads_need_no_leader)
+TEST_LOOP(stale_reads_need_no_leader, 0, ARRAY_LEN(stale_reads))
 {
     struct fake k = { .no_leader = true };
     struct result r;
@@ -650,10 +629,9 @@ START_TEST(stale_reads_need_no_leader)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* docker version's: one object; the client's part also when there is no manager. */
-START_TEST(version_as_json)
+TEST(version_as_json)
 {
     struct fake k = { 0 };
     struct result r = RUN(&k, "version", "--format", "json");
@@ -670,9 +648,8 @@ START_TEST(version_as_json)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(info_answers_without_a_leader)
+TEST(info_answers_without_a_leader)
 {
     struct fake k = { .silent = true, .no_leader = true };
     struct result r = RUN(&k, "info");
@@ -685,7 +662,6 @@ START_TEST(info_answers_without_a_leader)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* ---- addresses and tables ---- */
 
@@ -712,7 +688,7 @@ static const struct {
     { "a b", NULL, "use unix:///PATH" },
 };
 
-START_TEST(hosts_become_urls)
+TEST_LOOP(hosts_become_urls, 0, ARRAY_LEN(urls))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     char *url = NULL;
@@ -724,9 +700,8 @@ START_TEST(hosts_become_urls)
     if (rc == 0)
         ck_assert_str_eq(url, urls[_i].url);
 }
-END_TEST
 
-START_TEST(filters_may_be_spaced)
+TEST(filters_may_be_spaced)
 {
     static const char *const keys[] = { "label", "name", NULL };
     CLEANUP_ARENA struct arena a = { 0 };
@@ -738,9 +713,8 @@ START_TEST(filters_may_be_spaced)
     ck_assert_int_eq(filter_parse(&a, "label=a=b", keys, &key, &value, NULL), 0);
     ck_assert_str_eq(value, "a=b");
 }
-END_TEST
 
-START_TEST(tables_count_characters)
+TEST(tables_count_characters)
 {
     const char *const lines[] = { "ID\tNAME\tX", "a\td\xc3\xbcr und d\xc3\xbcr\t", "\t\tz" };
     char *text = NULL;
@@ -753,45 +727,4 @@ START_TEST(tables_count_characters)
                            "a         d\xc3\xbcr und d\xc3\xbcr   \n"
                            "                        z\n");
     free(text);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_cmd");
-    TCase *t = tcase_create("cmd");
-
-    suite_add_tcase(s, t);
-    tcase_add_test(t, the_table_is_in_order);
-    tcase_add_loop_test(t, wrong_usage, 0, ARRAY_LEN(usage));
-    tcase_add_test(t, no_manager_on_this_host);
-    tcase_add_test(t, ls_prints_dockers_table);
-    tcase_add_loop_test(t, output_formats, 0, ARRAY_LEN(formats));
-    tcase_add_test(t, empty_lists_have_a_header);
-    tcase_add_test(t, inspect_prints_docker_json);
-    tcase_add_test(t, ps_of_an_unknown_service);
-    tcase_add_test(t, several_are_verified_at_once);
-    tcase_add_test(t, several_share_the_timeout);
-    tcase_add_test(t, create_sends_the_spec);
-    tcase_add_test(t, a_missing_name_is_made_up);
-    tcase_add_test(t, update_survives_conflicts);
-    tcase_add_test(t, waiting_ends_with_the_reason);
-    tcase_add_test(t, waiting_ends_while_verifying);
-    tcase_add_test(t, quiet_prints_one_thing);
-    tcase_add_test(t, endless_conflicts_are_reported);
-    tcase_add_test(t, an_election_is_waited_for);
-    tcase_add_loop_test(t, no_quorum_is_explained_within_two_seconds, 0, ARRAY_LEN(outages));
-    tcase_add_test(t, slow_join_says_why);
-    tcase_add_test(t, timeout_with_a_leader_names_what_to_look_at);
-    tcase_add_loop_test(t, stale_reads_need_no_leader, 0, (int)ARRAY_LEN(stale_reads));
-    tcase_add_test(t, version_as_json);
-    tcase_add_test(t, info_answers_without_a_leader);
-    tcase_add_loop_test(t, hosts_become_urls, 0, ARRAY_LEN(urls));
-    tcase_add_test(t, filters_may_be_spaced);
-    tcase_add_test(t, tables_count_characters);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Completion and help have every command and option, and what completion offers is never run. */
-#include <check.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -9,10 +8,11 @@
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
 #include "ctl/commands.h"
+#include "test/lib/unit.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
 
-START_TEST(completion_knows_every_command)
+TEST(completion_knows_every_command)
 {
     static const char *const shells[] = { "bash", "zsh", "fish" };
 
@@ -32,7 +32,6 @@ START_TEST(completion_knows_every_command)
         result_free(&r);
     }
 }
-END_TEST
 
 static const char try_in_bash[] = "compopt() { :; }\n"
                                   "try() {\n"
@@ -70,14 +69,13 @@ static void assert_bash_prints(const char *commands, const char *expected)
     result_free(&r);
 }
 
-START_TEST(bash_expands_no_name)
+TEST(bash_expands_no_name)
 {
     assert_bash_prints(in_bash, "<w1><w.2-b_c><self><w.2-b_c><manager><a b>"
                                 "<$(touch${IFS}ran)><b><nothing was run>\n");
 }
-END_TEST
 
-START_TEST(bash_asks_for_volumes_and_compose_services)
+TEST(bash_asks_for_volumes_and_compose_services)
 {
     assert_bash_prints("ctl() { echo \"$1.$2\"; }\n"
                        "try ctl volume backup ''\n"
@@ -86,7 +84,6 @@ START_TEST(bash_asks_for_volumes_and_compose_services)
                        "try ctl compose ls ''\n",
                        "<volume.ls><compose.config><compose.config><>");
 }
-END_TEST
 
 /* Counts the lines of a help text that introduce an option. */
 static int count_option(const char *help, const struct flag *f)
@@ -100,7 +97,7 @@ static int count_option(const char *help, const struct flag *f)
     return count;
 }
 
-START_TEST(grouped_help_has_every_option_once)
+TEST_LOOP(grouped_help_has_every_option_once, 0, 2)
 {
     struct result r = RUN(NULL, "service", _i == 0 ? "create" : "update", "--help");
     const struct flag *table = _i == 0 ? service_create_flags : service_update_flags;
@@ -114,22 +111,4 @@ START_TEST(grouped_help_has_every_option_once)
     ck_assert_ptr_nonnull(strstr(r.out, "--secret"));
     ck_assert_ptr_null(strstr(r.out, "--cap-add"));
     result_free(&r);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_completion");
-    TCase *t = tcase_create("completion");
-
-    suite_add_tcase(s, t);
-    tcase_add_test(t, completion_knows_every_command);
-    tcase_add_test(t, bash_expands_no_name);
-    tcase_add_test(t, bash_asks_for_volumes_and_compose_services);
-    tcase_add_loop_test(t, grouped_help_has_every_option_once, 0, 2);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Which binds of a project travel, and to which host the others tie their services. */
-#include <check.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include "ctl/compose/pack.h"
 #include "ctl/compose/ties.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static struct ctl c;
 static char *dir, *said;
@@ -171,7 +171,9 @@ static const struct {
 };
 /* clang-format on */
 
-START_TEST(binds_travel_or_stay)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(binds_travel_or_stay, 0, ARRAY_LEN(cases))
 {
     ck_assert_msg(place(cases[_i].a, cases[_i].b) == 0, "%s", e.message);
     ck_assert_str_eq(node_of("a"), cases[_i].a_node);
@@ -181,9 +183,8 @@ START_TEST(binds_travel_or_stay)
                                             : strstr(said, cases[_i].said) != NULL,
                   "%s", said);
 }
-END_TEST
 
-START_TEST(a_file_keeps_its_mode_and_a_folder_its_layout)
+TEST(a_file_keeps_its_mode_and_a_folder_its_layout)
 {
     const Skep__FileTree *tree = NULL;
 
@@ -204,9 +205,8 @@ START_TEST(a_file_keeps_its_mode_and_a_folder_its_layout)
     ck_assert_str_eq(tree->entries[2]->name, "index");
     ck_assert_uint_eq(tree->entries[2]->mode, 0644);
 }
-END_TEST
 
-START_TEST(a_service_stays_with_its_folder)
+TEST(a_service_stays_with_its_folder)
 {
     static const char data[] = "volumes: ['./data:/d']";
 
@@ -231,9 +231,8 @@ START_TEST(a_service_stays_with_its_folder)
     ck_assert_int_eq(place(data, ""), -ERR_PRECONDITION);
     ck_assert_ptr_nonnull(strstr(e.message, "m1, which has left the cluster"));
 }
-END_TEST
 
-START_TEST(a_file_of_this_host_is_not_made_a_folder_on_another)
+TEST(a_file_of_this_host_is_not_made_a_folder_on_another)
 {
     cluster.asked = nodes.items[1]->node;
     ck_assert_int_eq(place("volumes: ['./app.conf:/c']", "volumes: ['./data:/d']"), 0);
@@ -241,9 +240,8 @@ START_TEST(a_file_of_this_host_is_not_made_a_folder_on_another)
     ck_assert(task_of("b")->container->mounts[0]->bind_create);
     ck_assert_ptr_nonnull(strstr(said, "./app.conf is not copied from this host"));
 }
-END_TEST
 
-START_TEST(another_checkout_cannot_change_a_folder)
+TEST(another_checkout_cannot_change_a_folder)
 {
     ck_assert_int_eq(place("volumes: ['/home/ann/data:/d']", ""), 0);
     deploy();
@@ -257,26 +255,23 @@ START_TEST(another_checkout_cannot_change_a_folder)
     ck_assert_int_eq(place("volumes: ['/home/ben/data:/d']", ""), -ERR_PRECONDITION);
     ck_assert_ptr_nonnull(strstr(e.message, "run the command in /srv/app"));
 }
-END_TEST
 
-START_TEST(a_forwarded_socket_is_not_this_host)
+TEST(a_forwarded_socket_is_not_this_host)
 {
     cluster.forwarded = true;
     ck_assert_int_eq(place("volumes: ['./app.conf:/c']", ""), 0);
     ck_assert_str_eq(node_of("a"), "m1id");
     ck_assert_ptr_nonnull(strstr(said, "./app.conf is not copied from this host"));
 }
-END_TEST
 
-START_TEST(the_users_of_a_tmpfs_volume_run_together)
+TEST(the_users_of_a_tmpfs_volume_run_together)
 {
     ck_assert_int_eq(place("volumes: ['memory:/m']", "volumes: ['memory:/m']"), 0);
     ck_assert_str_eq(node_of("a"), "m1id");
     ck_assert_str_eq(node_of("b"), "m1id");
 }
-END_TEST
 
-START_TEST(a_proxy_is_placed_where_it_sees_all_hosts)
+TEST(a_proxy_is_placed_where_it_sees_all_hosts)
 {
     static const char proxy[] = "volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']";
 
@@ -287,9 +282,8 @@ START_TEST(a_proxy_is_placed_where_it_sees_all_hosts)
     ck_assert_uint_eq(task_of("a")->placement->n_constraints, 1);
     ck_assert_str_eq(task_of("a")->placement->constraints[0]->value, "manager");
 }
-END_TEST
 
-START_TEST(a_host_that_runs_no_tasks_needs_the_node_option)
+TEST_LOOP(a_host_that_runs_no_tasks_needs_the_node_option, 0, 2)
 {
     if (_i == 0)
         cluster.here = NULL;
@@ -298,31 +292,4 @@ START_TEST(a_host_that_runs_no_tasks_needs_the_node_option)
     ck_assert_int_eq(place("volumes: ['./site:/s:ro']", ""), 0);
     ck_assert_int_eq(place("volumes: ['./data:/d']", ""), -ERR_PRECONDITION);
     ck_assert_ptr_nonnull(strstr(e.message, "--node"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_compose_binds");
-    TCase *tc = tcase_create("binds");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, binds_travel_or_stay, 0, ARRAY_LEN(cases));
-    tcase_add_test(tc, a_file_keeps_its_mode_and_a_folder_its_layout);
-    tcase_add_test(tc, a_service_stays_with_its_folder);
-    tcase_add_test(tc, another_checkout_cannot_change_a_folder);
-    tcase_add_test(tc, a_forwarded_socket_is_not_this_host);
-    tcase_add_test(tc, the_users_of_a_tmpfs_volume_run_together);
-    tcase_add_test(tc, a_proxy_is_placed_where_it_sees_all_hosts);
-    tcase_add_test(tc, a_file_of_this_host_is_not_made_a_folder_on_another);
-    tcase_add_loop_test(tc, a_host_that_runs_no_tasks_needs_the_node_option, 0, 2);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,9 @@
 /* When `compose up` takes a service for started, and when it gives up. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/arena.h"
 #include "ctl/compose/judge.h"
+#include "test/lib/unit.h"
 
 #define S(name) SKEP__TASK_STATE__TASK_##name
 #define ONCE SKEP__RESTART_CONDITION__RESTART_NONE
@@ -103,7 +103,7 @@ static struct judged_task task_of(struct arena *a, const struct task *from, uint
     return (struct judged_task){ t, !from->outdated, from->node_down };
 }
 
-START_TEST(verdicts)
+TEST_LOOP(verdicts, 0, ARRAY_LEN(cases))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__Service service = SKEP__SERVICE__INIT;
@@ -137,21 +137,4 @@ START_TEST(verdicts)
     enum verdict_state state = judge(&s).state;
 
     ck_assert_msg(state == cases[_i].expected, "%s: verdict %d", cases[_i].why, (int)state);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_compose_judge");
-    TCase *tc = tcase_create("judge");
-
-    tcase_add_loop_test(tc, verdicts, 0, ARRAY_LEN(cases));
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

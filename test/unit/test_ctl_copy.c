@@ -1,9 +1,9 @@
 /* Where `ctl cp` puts things: docker's rules, each with what GNU tar is told. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "ctl/cmd/copy_plan.h"
+#include "test/lib/unit.h"
 
 static const struct {
     struct copy_end from, to;
@@ -28,7 +28,7 @@ static const struct {
     { { "/d/f", true, false }, { "no/", false, false }, NULL, NULL, "no such directory" },
 };
 
-START_TEST(everything_has_its_place)
+TEST_LOOP(everything_has_its_place, 0, sizeof(cases) / sizeof(cases[0]))
 {
     struct arena a = { 0 };
     struct copy_plan plan;
@@ -49,9 +49,8 @@ START_TEST(everything_has_its_place)
     }
     arena_deinit(&a);
 }
-END_TEST
 
-START_TEST(a_colon_names_a_task)
+TEST(a_colon_names_a_task)
 {
     struct arena a = { 0 };
     const char *task = "", *path = "";
@@ -64,20 +63,4 @@ START_TEST(a_colon_names_a_task)
     ck_assert(!copy_parse(&a, "ab", &task, &path));
     ck_assert(!copy_parse(&a, "-", &task, &path));
     arena_deinit(&a);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_copy");
-    TCase *tc = tcase_create("ctl_copy");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_loop_test(tc, everything_has_its_place, 0, sizeof(cases) / sizeof(cases[0]));
-    tcase_add_test(tc, a_colon_names_a_task);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

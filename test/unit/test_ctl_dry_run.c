@@ -1,5 +1,4 @@
 /* Checks that no write leaves the client during a dry run, and that large plans print briefly. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "ctl/ops/service.h"
 #include "ctl/show/plan.h"
 #include "proto/exchange.pb-c.h"
+#include "test/lib/unit.h"
 
 static struct arena arena;
 static struct context context;
@@ -48,8 +48,10 @@ static void teardown(void)
     arena_deinit(&arena);
 }
 
+FIXTURE(setup, teardown);
+
 /* This holds for a future method too, even if its caller forgets to mark it as a mutation. */
-START_TEST(only_reads_are_sent)
+TEST(only_reads_are_sent)
 {
     const ProtobufCEnumDescriptor *methods = &skep__method__descriptor;
     Skep__ExchangeOpenRequest body = SKEP__EXCHANGE_OPEN_REQUEST__INIT;
@@ -70,9 +72,8 @@ START_TEST(only_reads_are_sent)
     ck_assert_str_eq(names, "METHOD_OBJECT_GET METHOD_OBJECT_LIST METHOD_INFO METHOD_PLAN "
                             "METHOD_FILE_VERSION_LIST ");
 }
-END_TEST
 
-START_TEST(an_old_manager_is_named)
+TEST(an_old_manager_is_named)
 {
     struct err e = { 0 };
 
@@ -85,19 +86,17 @@ START_TEST(an_old_manager_is_named)
     ck_assert_int_eq(service_send_remove(&context, "web", &e), -ERR_UNSUPPORTED);
     ck_assert_int_eq(sent, 2);
 }
-END_TEST
 
 /* `compose up` looks for each image in the cluster before it asks for a plan. */
-START_TEST(an_old_manager_has_no_images)
+TEST(an_old_manager_has_no_images)
 {
     struct cluster_image image;
     struct err e = { 0 };
 
     ck_assert_int_eq(image_find(&context, "web", &image, &e), -ERR_NOT_FOUND);
 }
-END_TEST
 
-START_TEST(an_old_manager_has_no_volumes)
+TEST(an_old_manager_has_no_volumes)
 {
     struct objects volumes;
     struct err e = { 0 };
@@ -106,7 +105,6 @@ START_TEST(an_old_manager_has_no_volumes)
                      -ERR_UNSUPPORTED);
     ck_assert_ptr_nonnull(strstr(e.message, "too old to manage volumes"));
 }
-END_TEST
 
 /* Every task is on a node of its own, and the very last one waits. */
 static json_t *report_of(int service_count, int task_count)
@@ -128,7 +126,7 @@ static json_t *report_of(int service_count, int task_count)
     return json_pack("{so}", "Services", services);
 }
 
-START_TEST(a_large_plan_is_short_and_shows_what_waits)
+TEST_LOOP(a_large_plan_is_short_and_shows_what_waits, 0, 2)
 {
     json_t *report = _i == 0 ? report_of(500, 2) : report_of(1, 1000);
     char *text = NULL;
@@ -145,26 +143,4 @@ START_TEST(a_large_plan_is_short_and_shows_what_waits)
     ck_assert_ptr_nonnull(strstr(text, "Tasks: 1000 to start"));
     free(text);
     json_decref(report);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_dry_run");
-    TCase *t = tcase_create("dry_run");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, only_reads_are_sent);
-    tcase_add_test(t, an_old_manager_is_named);
-    tcase_add_test(t, an_old_manager_has_no_images);
-    tcase_add_test(t, an_old_manager_has_no_volumes);
-    tcase_add_loop_test(t, a_large_plan_is_short_and_shows_what_waits, 0, 2);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* ctl events: lines, --format and times as docker's; ends at --until. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
 
@@ -57,7 +57,9 @@ static const struct {
       "service " FAKE_WEB " web swarm 1767366185 1767366185000000001\n" },
 };
 
-START_TEST(lines_are_dockers)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(lines_are_dockers, 0, ARRAY_LEN(formats))
 {
     struct result r = RUN(&k, "events", "--since", "10m", "--until", "0s", "--filter",
                           "type=service", "--format", formats[_i].format);
@@ -69,7 +71,6 @@ START_TEST(lines_are_dockers)
     ck_assert_str_eq(k.events_asked->filters[0]->key, "type");
     result_free(&r);
 }
-END_TEST
 
 static const struct {
     const char *flag, *value, *want;
@@ -80,7 +81,7 @@ static const struct {
     { "--filter", "typ=service", "invalid filter 'typ': keys are", 1 },
 };
 
-START_TEST(bad_values_are_named)
+TEST_LOOP(bad_values_are_named, 0, ARRAY_LEN(refused))
 {
     struct result r = RUN(&k, "events", "--since", "10m", refused[_i].flag, refused[_i].value);
 
@@ -88,10 +89,9 @@ START_TEST(bad_values_are_named)
     ck_assert_int_eq(r.status, refused[_i].status);
     result_free(&r);
 }
-END_TEST
 
 /* An end that is still to come is waited for. */
-START_TEST(waits_until_the_end)
+TEST(waits_until_the_end)
 {
     struct result r = RUN(&k, "events", "--until", "2026-01-02T15:05:45Z");
 
@@ -99,22 +99,4 @@ START_TEST(waits_until_the_end)
     ck_assert_uint_ge(k.now_ms, 100000);
     ck_assert_uint_lt(k.now_ms, 110000);
     result_free(&r);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_events");
-    TCase *tc = tcase_create("all");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, lines_are_dockers, 0, ARRAY_LEN(formats));
-    tcase_add_loop_test(tc, bad_values_are_named, 0, ARRAY_LEN(refused));
-    tcase_add_test(tc, waits_until_the_end);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Who is told that a reader has gone, while others come and go all the time. */
-#include <check.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -8,6 +7,7 @@
 #include <unistd.h>
 
 #include "ctl/api/http/hangup.h"
+#include "test/lib/unit.h"
 
 enum { ROUNDS = 50000 };
 
@@ -17,7 +17,7 @@ static void on_gone(void *ctx)
 }
 
 /* A reader goes at the moment when nobody cares any more, and the next is watched in its place. */
-START_TEST(only_those_whose_reader_went)
+TEST(only_those_whose_reader_went)
 {
     int stays[2], told = 0;
 
@@ -40,10 +40,9 @@ START_TEST(only_those_whose_reader_went)
     (void)close(stays[0]);
     (void)close(stays[1]);
 }
-END_TEST
 
 /* A connection is watched for each of its waits; saying no more is not going. */
-START_TEST(a_connection_may_be_watched_again)
+TEST(a_connection_may_be_watched_again)
 {
     int pair[2];
     atomic_bool gone = false;
@@ -61,21 +60,4 @@ START_TEST(a_connection_may_be_watched_again)
         (void)sched_yield();
     hangup_end(h);
     (void)close(pair[0]);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("ctl_hangup");
-    TCase *tc = tcase_create("hangup");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, only_those_whose_reader_went);
-    tcase_add_test(tc, a_connection_may_be_watched_again);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 #include "ctl/client/http.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -8,6 +7,7 @@
 
 #include "common/mem.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 /* Port 4781 is open to whoever reaches it: nothing that a stranger sends, or leaves out, costs more
  * than one short-lived process. */
@@ -53,7 +53,7 @@ static const struct {
     { "it hangs up early", "GET /metrics HTTP/1.1\r\nHost:", 400 },
     { "it says nothing", "", 400 },
 };
-START_TEST(only_a_get_of_the_path_is_answered)
+TEST_LOOP(only_a_get_of_the_path_is_answered, 0, ARRAY_LEN(requests))
 {
     connect_both();
     say(requests[_i].request, strlen(requests[_i].request));
@@ -62,9 +62,8 @@ START_TEST(only_a_get_of_the_path_is_answered)
                   requests[_i].why);
     hang_up();
 }
-END_TEST
 
-START_TEST(a_head_without_end_is_cut_off)
+TEST(a_head_without_end_is_cut_off)
 {
     static char junk[2 * HTTP_HEAD_BYTES_MAX];
 
@@ -81,16 +80,14 @@ START_TEST(a_head_without_end_is_cut_off)
     ck_assert_int_eq(http_receive(ends[1], 1000, "/metrics"), HTTP_HEAD_TOO_LARGE);
     hang_up();
 }
-END_TEST
 
-START_TEST(a_slow_head_runs_out_of_time)
+TEST(a_slow_head_runs_out_of_time)
 {
     connect_both();
     say("GET /metrics HTTP/1.1\r\n", 23);
     ck_assert_int_eq(http_receive(ends[1], 20, "/metrics"), HTTP_TIMEOUT);
     hang_up();
 }
-END_TEST
 
 /* ---- the command ---- */
 
@@ -109,7 +106,7 @@ static struct result scrape(struct fake *k, const char *request)
     return r;
 }
 
-START_TEST(prometheus_gets_the_managers_figures)
+TEST(prometheus_gets_the_managers_figures)
 {
     struct fake k = { 0 };
     struct result r = scrape(&k, "GET /metrics HTTP/1.1\r\n\r\n");
@@ -126,9 +123,8 @@ START_TEST(prometheus_gets_the_managers_figures)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(a_manager_that_is_gone_is_unavailable)
+TEST(a_manager_that_is_gone_is_unavailable)
 {
     struct result r = scrape(NULL, "GET /metrics HTTP/1.1\r\n\r\n");
 
@@ -137,9 +133,8 @@ START_TEST(a_manager_that_is_gone_is_unavailable)
     ck_assert_str_ne(r.err, "");
     result_free(&r);
 }
-END_TEST
 
-START_TEST(other_requests_do_not_reach_the_manager)
+TEST(other_requests_do_not_reach_the_manager)
 {
     struct fake k = { .silent = true };
     struct result r = scrape(&k, "DELETE /metrics HTTP/1.1\r\n\r\n");
@@ -149,24 +144,4 @@ START_TEST(other_requests_do_not_reach_the_manager)
     ck_assert_uint_eq(k.held_count, 0);
     result_free(&r);
     fake_deinit(&k);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl http");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_loop_test(tc, only_a_get_of_the_path_is_answered, 0, ARRAY_LEN(requests));
-    tcase_add_test(tc, a_head_without_end_is_cut_off);
-    tcase_add_test(tc, a_slow_head_runs_out_of_time);
-    tcase_add_test(tc, prometheus_gets_the_managers_figures);
-    tcase_add_test(tc, a_manager_that_is_gone_is_unavailable);
-    tcase_add_test(tc, other_requests_do_not_reach_the_manager);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Where `ctl swarm join` has its token from. */
-#include <check.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
@@ -7,6 +6,7 @@
 #include "common/buf.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static const struct join_case {
     const char *why;
@@ -23,7 +23,7 @@ static const struct join_case {
     { "both", { "--token=abc", "--token-file=FILE" }, "abc", NULL, "not both" },
 };
 
-START_TEST(the_token_need_not_be_an_argument)
+TEST_LOOP(the_token_need_not_be_an_argument, 0, ARRAY_LEN(join_cases))
 {
     const struct join_case *c = &join_cases[_i];
     char *dir = tmpdir_new();
@@ -51,19 +51,4 @@ START_TEST(the_token_need_not_be_an_argument)
     result_free(&r);
     fake_deinit(&k);
     tmpdir_remove(dir);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_join");
-    TCase *t = tcase_create("join");
-
-    suite_add_tcase(s, t);
-    tcase_add_loop_test(t, the_token_need_not_be_an_argument, 0, (int)ARRAY_LEN(join_cases));
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

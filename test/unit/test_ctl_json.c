@@ -1,7 +1,6 @@
 /* ctl/json*.c and registry_auth.c: objects in the Engine API's shape, credentials for pulls. */
 #include "ctl/json/json.h"
 
-#include <check.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +17,7 @@
 #include "ctl/ops/task.h"
 #include "ctl/show/pretty.h"
 #include "ctl/cli/cli.h"
+#include "test/lib/unit.h"
 
 static struct arena arena;
 
@@ -36,17 +36,18 @@ static char *dump(json_t *value)
     return copy;
 }
 
+FIXTURE(NULL, teardown);
+
 /* Only Labels, ForceUpdate and the structs that Go never omits remain of an empty spec. */
-START_TEST(empty_members_are_left_out)
+TEST(empty_members_are_left_out)
 {
     Skep__ServiceSpec s = SKEP__SERVICE_SPEC__INIT;
 
     ck_assert_str_eq(dump(json_service_spec(&s)),
                      "{\"Labels\":{},\"TaskTemplate\":{\"Runtime\":\"container\"},\"Mode\":{}}");
 }
-END_TEST
 
-START_TEST(a_service)
+TEST(a_service)
 {
     Skep__Service s = SKEP__SERVICE__INIT;
     Skep__Meta meta = SKEP__META__INIT;
@@ -80,10 +81,9 @@ START_TEST(a_service)
         "\"why\"},\"JobStatus\":{\"JobIteration\":{},\"LastExecution\":"
         "\"2026-01-02T15:04:05.5Z\"}}");
 }
-END_TEST
 
 /* Scripts take the first one for the address that publishes. */
-START_TEST(the_address_in_ingress_comes_first)
+TEST(the_address_in_ingress_comes_first)
 {
     Skep__Service s = SKEP__SERVICE__INIT;
     Skep__ServiceSpec spec = SKEP__SERVICE_SPEC__INIT;
@@ -107,9 +107,8 @@ START_TEST(the_address_in_ingress_comes_first)
                                  "\"VirtualIPs\":[{\"NetworkID\":\"ingress\"},"
                                  "{\"NetworkID\":\"back\"}]"));
 }
-END_TEST
 
-START_TEST(what_certificates_stand_on)
+TEST(what_certificates_stand_on)
 {
     CLEANUP_BUF struct buf key = BUF_INIT(X509_PEM_BYTES_MAX), root = BUF_INIT(X509_PEM_BYTES_MAX);
     Skep__RootCa ca = SKEP__ROOT_CA__INIT;
@@ -126,9 +125,8 @@ START_TEST(what_certificates_stand_on)
     ck_assert_ptr_nonnull(
         strstr(text, "\"CertIssuerPublicKey\":\"MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE"));
 }
-END_TEST
 
-START_TEST(a_container)
+TEST(a_container)
 {
     Skep__TaskSpec t = SKEP__TASK_SPEC__INIT;
     Skep__ContainerSpec k = SKEP__CONTAINER_SPEC__INIT;
@@ -155,9 +153,8 @@ START_TEST(a_container)
         "\"StopGracePeriod\":5,\"DNSConfig\":{},\"Isolation\":\"default\",\"Ulimits\":[{\"Name\":"
         "\"nofile\",\"Hard\":2,\"Soft\":1}]},\"ForceUpdate\":0}");
 }
-END_TEST
 
-START_TEST(a_task_and_a_node)
+TEST(a_task_and_a_node)
 {
     Skep__Task t = SKEP__TASK__INIT;
     Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
@@ -182,11 +179,10 @@ START_TEST(a_task_and_a_node)
         "\"active\"},\"Description\":{\"Platform\":{},\"Resources\":{},\"Engine\":{}},\"Status\":{}"
         "}");
 }
-END_TEST
 
 /* docker's: one by one where they have names. */
 /* The second was made under a leader whose clock is late. */
-START_TEST(the_newest_task_comes_first)
+TEST(the_newest_task_comes_first)
 {
     Skep__Meta early = SKEP__META__INIT, late = SKEP__META__INIT;
     Skep__Task first = SKEP__TASK__INIT, second = SKEP__TASK__INIT;
@@ -202,9 +198,8 @@ START_TEST(the_newest_task_comes_first)
     second.attempt = 1; /* nothing but their times differs */
     ck_assert_int_lt(task_compare_age(&first, &second), 0);
 }
-END_TEST
 
-START_TEST(generic_resources)
+TEST(generic_resources)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__Resources r = SKEP__RESOURCES__INIT;
@@ -218,9 +213,8 @@ START_TEST(generic_resources)
         "{\"NamedResourceSpec\":{\"Kind\":\"gpu\",\"Value\":\"B\"}},"
         "{\"DiscreteResourceSpec\":{\"Kind\":\"ssd\",\"Value\":3}}]}");
 }
-END_TEST
 
-START_TEST(enum_texts_go_both_ways)
+TEST(enum_texts_go_both_ways)
 {
     static const Skep__TaskState states[] = {
         SKEP__TASK_STATE__TASK_NEW,      SKEP__TASK_STATE__TASK_PENDING,
@@ -237,7 +231,6 @@ START_TEST(enum_texts_go_both_ways)
     ck_assert_str_eq(text_task_state((Skep__TaskState)999), "unknown");
     ck_assert(!task_state_parse("allocated", &(Skep__TaskState){ 0 }));
 }
-END_TEST
 
 /* ---- credentials ---- */
 
@@ -332,7 +325,7 @@ static void make_helper(char dir[64])
     ck_assert_int_eq(setenv("PATH", arena_printf(&arena, "%s:%s", dir, path), 1), 0);
 }
 
-START_TEST(registry_credentials)
+TEST_LOOP(registry_credentials, 0, ARRAY_LEN(auths))
 {
     char dir[64];
 
@@ -350,7 +343,6 @@ START_TEST(registry_credentials)
     ck_assert_msg(strlen(got) % 4 == 0, "%s: no padding", auths[_i].why);
     ck_assert_str_eq(decode(got), auths[_i].want);
 }
-END_TEST
 
 static const struct {
     const char *variable, *user;
@@ -363,7 +355,7 @@ static const struct {
     { "{\"auths\":{\"ghcr.io\":{\"auth\":\"!!\"}}}", "\"file\"", true },
 };
 
-START_TEST(docker_auth_config_comes_before_the_file)
+TEST_LOOP(docker_auth_config_comes_before_the_file, 0, ARRAY_LEN(variables))
 {
     char dir[] = "/tmp/skep-config-XXXXXX", *warning = NULL;
     const char *got = NULL;
@@ -390,17 +382,15 @@ START_TEST(docker_auth_config_comes_before_the_file)
     free(warning);
     arena_deinit(&c.arena);
 }
-END_TEST
 
-START_TEST(made_up_names_are_valid)
+TEST(made_up_names_are_valid)
 {
     for (int i = 0; i < 200; i++)
         ck_assert_int_eq(parse_service_name(name_random(&arena), NULL), 0);
 }
-END_TEST
 
 /* docker leaves generic resources out. */
-START_TEST(people_read_all_reservations)
+TEST(people_read_all_reservations)
 {
     struct ctl c = { 0 };
     Skep__NamedCount gpu = SKEP__NAMED_COUNT__INIT, *generic[] = { &gpu };
@@ -425,7 +415,6 @@ START_TEST(people_read_all_reservations)
     free(text);
     arena_deinit(&c.arena);
 }
-END_TEST
 
 /* ---- as templates see it ---- */
 
@@ -458,7 +447,7 @@ static int fill_in(json_t *json, const json_t *typed)
 }
 
 /* Every structure can be made, however deep it is. */
-START_TEST(structures_are_whole)
+TEST(structures_are_whole)
 {
     static const char *const objects[] = { "{\"Swarm\":{}}",
                                            "{\"IPAM\":{}}",
@@ -482,33 +471,4 @@ START_TEST(structures_are_whole)
         }
         json_decref(json);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_json");
-    TCase *t = tcase_create("json");
-
-    suite_add_tcase(s, t);
-    tcase_add_checked_fixture(t, NULL, teardown);
-    tcase_add_test(t, empty_members_are_left_out);
-    tcase_add_test(t, a_service);
-    tcase_add_test(t, the_address_in_ingress_comes_first);
-    tcase_add_test(t, what_certificates_stand_on);
-    tcase_add_test(t, a_container);
-    tcase_add_test(t, a_task_and_a_node);
-    tcase_add_test(t, the_newest_task_comes_first);
-    tcase_add_test(t, generic_resources);
-    tcase_add_test(t, enum_texts_go_both_ways);
-    tcase_add_loop_test(t, registry_credentials, 0, ARRAY_LEN(auths));
-    tcase_add_loop_test(t, docker_auth_config_comes_before_the_file, 0, ARRAY_LEN(variables));
-    tcase_add_test(t, made_up_names_are_valid);
-    tcase_add_test(t, people_read_all_reservations);
-    tcase_add_test(t, structures_are_whole);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* Checks that every kind of proto/ has a row in ctl/model/kinds.c, and what the rows rely on. */
-#include <check.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "ctl/model/kinds.h"
+#include "test/lib/unit.h"
 
-START_TEST(every_kind_has_a_row)
+TEST(every_kind_has_a_row)
 {
     for (unsigned i = 0; i < skep__kind__descriptor.n_values; i++) {
         const ProtobufCEnumValue *v = &skep__kind__descriptor.values[i];
@@ -30,9 +30,8 @@ START_TEST(every_kind_has_a_row)
                   (kind_row_spec_type(k) != NULL && k->listing != NULL));
     }
 }
-END_TEST
 
-START_TEST(event_filters_are_sorted_keys)
+TEST(event_filters_are_sorted_keys)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct strings keys = kind_rows_event_filters(&a);
@@ -42,20 +41,4 @@ START_TEST(event_filters_are_sorted_keys)
     for (size_t i = 1; i < keys.count; i++)
         ck_assert_str_lt(keys.items[i - 1], keys.items[i]);
     ck_assert_ptr_null(keys.items[keys.count]);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_kinds");
-    TCase *t = tcase_create("ctl_kinds");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(t, every_kind_has_a_row);
-    tcase_add_test(t, event_filters_are_sorted_keys);
-    suite_add_tcase(s, t);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* ctl service logs: lines as they are printed, and from when they are asked for. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -7,11 +6,12 @@
 
 #include "ctl/client/log_reader.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
 
 /* Managers hand on whole lines, also of a terminal; those have no label, as docker's. */
-START_TEST(logs_are_lines)
+TEST(logs_are_lines)
 {
     struct fake k = { 0 };
     Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
@@ -46,11 +46,10 @@ START_TEST(logs_are_lines)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* The leader that kept the subscription is gone: following goes on at the next one, without a line
  * lost or shown twice. Others are told. */
-START_TEST(following_survives_the_leader)
+TEST(following_survives_the_leader)
 {
     struct fake k = { 0 };
     Skep__LogsReadResponse before = SKEP__LOGS_READ_RESPONSE__INIT, after = before;
@@ -95,9 +94,8 @@ START_TEST(following_survives_the_leader)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(details_have_the_drivers_attributes)
+TEST(details_have_the_drivers_attributes)
 {
     struct fake k = { 0 };
     Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
@@ -119,7 +117,6 @@ START_TEST(details_have_the_drivers_attributes)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 static const struct {
     const char *warning;
@@ -132,7 +129,7 @@ static const struct {
     { NULL, 0, 3, 1 }, /* an earlier answer never arrived */
 };
 
-START_TEST(missing_lines_show_in_the_status)
+TEST_LOOP(missing_lines_show_in_the_status, 0, ARRAY_LEN(endings))
 {
     struct fake k = { 0 };
     Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
@@ -151,9 +148,8 @@ START_TEST(missing_lines_show_in_the_status)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(a_pause_renews_the_subscription)
+TEST(a_pause_renews_the_subscription)
 {
     struct fake k = { 0 };
     const Skep__LogsOpenRequest request = SKEP__LOGS_OPEN_REQUEST__INIT;
@@ -173,7 +169,6 @@ START_TEST(a_pause_renews_the_subscription)
     client_close(o.client);
     fake_deinit(&k);
 }
-END_TEST
 
 static const struct {
     const char *since;
@@ -186,7 +181,7 @@ static const struct {
     { "1767366000", 1767366000 },
 };
 
-START_TEST(since_is_in_the_users_zone)
+TEST_LOOP(since_is_in_the_users_zone, 0, ARRAY_LEN(times))
 {
     struct fake k = { 0 };
     Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
@@ -201,25 +196,4 @@ START_TEST(since_is_in_the_users_zone)
     ck_assert_int_eq(k.logs_since / 1000000000, times[_i].want_s);
     result_free(&r);
     fake_deinit(&k);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_logs");
-    TCase *t = tcase_create("logs");
-
-    tcase_add_test(t, logs_are_lines);
-    tcase_add_test(t, following_survives_the_leader);
-    tcase_add_test(t, details_have_the_drivers_attributes);
-    tcase_add_loop_test(t, missing_lines_show_in_the_status, 0, (int)ARRAY_LEN(endings));
-    tcase_add_test(t, a_pause_renews_the_subscription);
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, since_is_in_the_users_zone, 0, (int)ARRAY_LEN(times));
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* ctl network: what is sent, what is printed, and with which status it ends. */
-#include <check.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "ctl/parse/parse.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ "network", __VA_ARGS__, NULL })
 
@@ -17,7 +17,7 @@ static Skep__Network *network_of(struct fake *k)
     ck_abort_msg("no network");
 }
 
-START_TEST(create_sends_the_whole_spec)
+TEST(create_sends_the_whole_spec)
 {
     struct fake k = { 0 };
     struct result r =
@@ -41,7 +41,6 @@ START_TEST(create_sends_the_whole_spec)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 static const struct {
     const char *why;
@@ -62,7 +61,7 @@ static const struct {
     { "unknown IPAM", { "create", "--ipam-driver", "dhcp", "x" }, "\"dhcp\" is not known" },
 };
 
-START_TEST(create_refuses)
+TEST_LOOP(create_refuses, 0, ARRAY_LEN(refused))
 {
     struct fake k = { 0 };
     struct result r = RUN(&k, refused[_i].args[0], refused[_i].args[1], refused[_i].args[2],
@@ -74,9 +73,8 @@ START_TEST(create_refuses)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(ls_has_dockers_columns_and_filters)
+TEST(ls_has_dockers_columns_and_filters)
 {
     struct fake k = { 0 };
     struct result r;
@@ -100,9 +98,8 @@ START_TEST(ls_has_dockers_columns_and_filters)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(inspect_verbose_shows_services_and_endpoints)
+TEST(inspect_verbose_shows_services_and_endpoints)
 {
     struct fake k = { 0 };
     struct result r;
@@ -122,9 +119,8 @@ START_TEST(inspect_verbose_shows_services_and_endpoints)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(rm_and_prune)
+TEST(rm_and_prune)
 {
     struct fake k = { 0 };
     struct result r;
@@ -146,10 +142,9 @@ START_TEST(rm_and_prune)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* Managers mark the networks that every cluster has with a label without a value. */
-START_TEST(predefined_networks_stay)
+TEST(predefined_networks_stay)
 {
     struct fake k = { 0 };
     Skep__Annotations *a;
@@ -169,9 +164,8 @@ START_TEST(predefined_networks_stay)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
-START_TEST(check_prints_differences_and_silent_nodes)
+TEST(check_prints_differences_and_silent_nodes)
 {
     Skep__NetworkCheckNode one = SKEP__NETWORK_CHECK_NODE__INIT, two = one;
     Skep__NetworkCheckNode *nodes[] = { &one, &two };
@@ -207,26 +201,4 @@ START_TEST(check_prints_differences_and_silent_nodes)
     ck_assert_str_eq(r.err, "host-2: did not answer within 10 s\n");
     result_free(&r);
     fake_deinit(&k);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_network");
-    TCase *tc = tcase_create("network");
-    SRunner *sr = srunner_create(s);
-
-    tcase_add_test(tc, create_sends_the_whole_spec);
-    tcase_add_loop_test(tc, create_refuses, 0, (int)ARRAY_LEN(refused));
-    tcase_add_test(tc, ls_has_dockers_columns_and_filters);
-    tcase_add_test(tc, inspect_verbose_shows_services_and_endpoints);
-    tcase_add_test(tc, rm_and_prune);
-    tcase_add_test(tc, predefined_networks_stay);
-    tcase_add_test(tc, check_prints_differences_and_silent_nodes);
-    suite_add_tcase(s, tc);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

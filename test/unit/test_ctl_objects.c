@@ -2,15 +2,15 @@
  * item would not finish. */
 #include "ctl/client/objects.h"
 
-#include <check.h>
 #include <stdlib.h>
 
 #include "ctl/ops/task.h"
 #include "ctl/cli/cli.h"
+#include "test/lib/unit.h"
 
 enum { COUNT = 200000 };
 
-START_TEST(each_task_finds_its_service_and_spec)
+TEST(each_task_finds_its_service_and_spec)
 {
     struct ctl c = { 0 };
     struct objects list = { .count = COUNT };
@@ -45,20 +45,4 @@ START_TEST(each_task_finds_its_service_and_spec)
     list.count = 1; /* a filtered list must not answer from its old index */
     ck_assert_ptr_null(objects_service(&list, "1"));
     arena_deinit(&c.arena);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_objects");
-    TCase *t = tcase_create("objects");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, each_task_finds_its_service_and_spec);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

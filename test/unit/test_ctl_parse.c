@@ -1,9 +1,10 @@
 /* ctl/parse*.c: option values in docker's notation, good and bad. */
 #include "ctl/parse/parse.h"
 
-#include <check.h>
 #include <inttypes.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 static struct arena arena;
 
@@ -62,7 +63,9 @@ static const struct {
     { "empty", "", "invalid field ''", 0, "", "", false },
 };
 
-START_TEST(mount)
+FIXTURE(NULL, teardown);
+
+TEST_LOOP(mount, 0, ARRAY_LEN(mounts))
 {
     Skep__Mount *m = NULL;
     struct err e = { 0 };
@@ -80,9 +83,8 @@ START_TEST(mount)
     ck_assert_str_eq(m->target, mounts[_i].target);
     ck_assert_msg(m->read_only == mounts[_i].read_only, "%s", mounts[_i].why);
 }
-END_TEST
 
-START_TEST(mount_options)
+TEST(mount_options)
 {
     Skep__Mount *m = NULL;
 
@@ -104,7 +106,6 @@ START_TEST(mount_options)
         parse_mount(&arena, "type=bind,src=/a,dst=/b,bind-propagation=rslave", "/", &m, NULL), 0);
     ck_assert_int_eq(m->propagation, SKEP__MOUNT__PROPAGATION__RSLAVE);
 }
-END_TEST
 
 /* ---- ports ---- */
 
@@ -161,7 +162,7 @@ static const struct {
     { "long, port too big", "target=70000", "invalid target port", 0, 0, 0, 0, 0, "" },
 };
 
-START_TEST(port)
+TEST_LOOP(port, 0, ARRAY_LEN(ports))
 {
     struct ports p = { 0 };
     struct err e = { 0 };
@@ -182,7 +183,6 @@ START_TEST(port)
     ck_assert_msg((int)last->publish_mode == ports[_i].mode, "%s", ports[_i].why);
     ck_assert_str_eq(last->host_ip, ports[_i].host_ip);
 }
-END_TEST
 
 /* ---- environment and labels ---- */
 
@@ -215,7 +215,7 @@ static const struct {
     { "not UTF-8", "A=\xff\n", "!line 1: not a line of UTF-8" },
 };
 
-START_TEST(env_file)
+TEST_LOOP(env_file, 0, ARRAY_LEN(env_files))
 {
     struct strings env = { 0 };
     struct err e = { 0 };
@@ -234,9 +234,8 @@ START_TEST(env_file)
                        env.items[i]);
     ck_assert_str_eq(got, env_files[_i].want);
 }
-END_TEST
 
-START_TEST(env_removes_by_name)
+TEST(env_removes_by_name)
 {
     struct strings env = { 0 };
 
@@ -246,9 +245,8 @@ START_TEST(env_removes_by_name)
     ck_assert_uint_eq(env.count, 1);
     ck_assert_str_eq(env.items[0], "AB=2");
 }
-END_TEST
 
-START_TEST(labels_are_a_sorted_map)
+TEST(labels_are_a_sorted_map)
 {
     size_t count = 0;
     Skep__KeyValue **list = NULL;
@@ -270,7 +268,6 @@ START_TEST(labels_are_a_sorted_map)
     ck_assert_int_eq(parse_label(&arena, "", &count, &list, &e), -ERR_INVALID);
     ck_assert_int_eq(parse_label(&arena, "a b=x", &count, &list, &e), -ERR_INVALID);
 }
-END_TEST
 
 /* ---- words, images ---- */
 
@@ -289,7 +286,7 @@ static const struct {
     { "open quote", "a \"b", "!" },
 };
 
-START_TEST(shell_words)
+TEST_LOOP(shell_words, 0, ARRAY_LEN(words))
 {
     struct strings got = { 0 };
     char text[128] = "";
@@ -304,7 +301,6 @@ START_TEST(shell_words)
                        got.items[i]);
     ck_assert_msg(rc == 0 && strcmp(text, words[_i].want) == 0, "%s: %s", words[_i].why, text);
 }
-END_TEST
 
 #define DIGEST "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
@@ -335,7 +331,7 @@ static const struct {
     { "newline", "nginx\n", NULL },
 };
 
-START_TEST(image)
+TEST_LOOP(image, 0, ARRAY_LEN(images))
 {
     const char *got = NULL;
     struct err e = { 0 };
@@ -349,9 +345,8 @@ START_TEST(image)
     ck_assert_msg(rc == 0, "%s: %s", images[_i].why, e.message);
     ck_assert_str_eq(got, images[_i].want);
 }
-END_TEST
 
-START_TEST(image_of_4_kb_is_refused)
+TEST(image_of_4_kb_is_refused)
 {
     char *big = arena_alloc(&arena, 4097);
     const char *got;
@@ -359,9 +354,8 @@ START_TEST(image_of_4_kb_is_refused)
     memset(big, 'a', 4096);
     ck_assert_int_eq(parse_image(&arena, big, &got, NULL), -ERR_INVALID);
 }
-END_TEST
 
-START_TEST(image_for_people)
+TEST(image_for_people)
 {
     ck_assert_str_eq(image_familiar(&arena, "docker.io/library/nginx:1@" DIGEST), "nginx:1");
     ck_assert_str_eq(image_familiar(&arena, "localhost:5000/a@" DIGEST),
@@ -369,7 +363,6 @@ START_TEST(image_for_people)
     ck_assert_str_eq(image_registry(&arena, "localhost:5000/a"), "localhost:5000");
     ck_assert_str_eq(image_registry(&arena, "a/b"), "docker.io");
 }
-END_TEST
 
 /* ---- placement and the rest ---- */
 
@@ -390,7 +383,7 @@ static const struct {
     { "value with quotes", "node.id=='x'", "node.id=='x'" },
 };
 
-START_TEST(constraint)
+TEST_LOOP(constraint, 0, ARRAY_LEN(constraints))
 {
     Skep__Constraint *k = NULL;
     int rc = parse_constraint(&arena, constraints[_i].text, &k, NULL);
@@ -399,9 +392,8 @@ START_TEST(constraint)
     if (rc == 0)
         ck_assert_str_eq(constraint_text(&arena, k), constraints[_i].want);
 }
-END_TEST
 
-START_TEST(preference)
+TEST(preference)
 {
     Skep__SpreadPreference *p = NULL;
 
@@ -411,9 +403,8 @@ START_TEST(preference)
     ck_assert_int_eq(parse_preference(&arena, "pack=node.labels.zone", &p, NULL), -ERR_INVALID);
     ck_assert_int_eq(parse_preference(&arena, "spread=node.id", &p, NULL), 0);
 }
-END_TEST
 
-START_TEST(file_reference)
+TEST(file_reference)
 {
     struct file_ref r;
 
@@ -432,10 +423,9 @@ START_TEST(file_reference)
     ck_assert_int_eq(parse_file_ref(&arena, "source=a,foo=9", &r, NULL), -ERR_INVALID);
     ck_assert_int_eq(parse_file_ref(&arena, "a,b", &r, NULL), -ERR_INVALID);
 }
-END_TEST
 
 /* As docker 28 with an engine 20.10. */
-START_TEST(file_mode)
+TEST(file_mode)
 {
     static const struct {
         const char *text;
@@ -451,9 +441,8 @@ START_TEST(file_mode)
         ck_assert_uint_eq(r.file->mode, modes[i].mode);
     }
 }
-END_TEST
 
-START_TEST(network)
+TEST(network)
 {
     Skep__NetworkAttachmentConfig *n = NULL;
 
@@ -467,7 +456,6 @@ START_TEST(network)
     ck_assert_int_eq(parse_network(&arena, "name=a,foo=b", &n, NULL), -ERR_INVALID);
     ck_assert_int_eq(parse_network(&arena, "", &n, NULL), -ERR_INVALID);
 }
-END_TEST
 
 static const struct {
     const char *why;
@@ -497,7 +485,7 @@ static const struct {
     { "bad capability", parse_capability, "net-admin", NULL },
 };
 
-START_TEST(text_value)
+TEST_LOOP(text_value, 0, ARRAY_LEN(texts))
 {
     const char *got = NULL;
     int rc = texts[_i].parse(&arena, texts[_i].text, &got, NULL);
@@ -506,7 +494,6 @@ START_TEST(text_value)
     if (rc == 0)
         ck_assert_str_eq(got, texts[_i].want);
 }
-END_TEST
 
 static const struct {
     const char *name;
@@ -526,40 +513,8 @@ static const struct {
     { "a234567890123456789012345678901234567890123456789012345678901234", false },
 };
 
-START_TEST(service_names)
+TEST_LOOP(service_names, 0, ARRAY_LEN(names))
 {
     ck_assert_msg((parse_service_name(names[_i].name, NULL) == 0) == names[_i].good, "\"%s\"",
                   names[_i].name);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_parse");
-    TCase *t = tcase_create("parse");
-
-    suite_add_tcase(s, t);
-    tcase_add_checked_fixture(t, NULL, teardown);
-    tcase_add_loop_test(t, mount, 0, ARRAY_LEN(mounts));
-    tcase_add_test(t, mount_options);
-    tcase_add_loop_test(t, port, 0, ARRAY_LEN(ports));
-    tcase_add_loop_test(t, env_file, 0, ARRAY_LEN(env_files));
-    tcase_add_test(t, env_removes_by_name);
-    tcase_add_test(t, labels_are_a_sorted_map);
-    tcase_add_loop_test(t, shell_words, 0, ARRAY_LEN(words));
-    tcase_add_loop_test(t, image, 0, ARRAY_LEN(images));
-    tcase_add_test(t, image_of_4_kb_is_refused);
-    tcase_add_test(t, image_for_people);
-    tcase_add_loop_test(t, constraint, 0, ARRAY_LEN(constraints));
-    tcase_add_test(t, preference);
-    tcase_add_test(t, file_reference);
-    tcase_add_test(t, file_mode);
-    tcase_add_test(t, network);
-    tcase_add_loop_test(t, text_value, 0, ARRAY_LEN(texts));
-    tcase_add_loop_test(t, service_names, 0, ARRAY_LEN(names));
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* ctl/show/progress.c: what is shown of a service and when it has converged. */
 #include "ctl/show/progress.h"
 
-#include <check.h>
 #include <string.h>
 
 #include "ctl/show/screen.h"
+#include "test/lib/unit.h"
 
 #define NEW SKEP__TASK_STATE__TASK_NEW
 #define PENDING SKEP__TASK_STATE__TASK_PENDING
@@ -97,7 +97,7 @@ static Skep__ServiceSpec spec_of(Skep__ReplicatedMode *mode, uint64_t replicas)
     return s;
 }
 
-START_TEST(replicated_services)
+TEST_LOOP(replicated_services, 0, ARRAY_LEN(replicated))
 {
     const struct progress_case *k = &replicated[_i];
     Skep__ReplicatedMode mode;
@@ -112,10 +112,9 @@ START_TEST(replicated_services)
         ck_assert_msg(strcmp(p.lines[1].text, k->first) == 0, "%s: '%s'", k->why, p.lines[1].text);
     progress_deinit(&p);
 }
-END_TEST
 
 /* Old tasks, and tasks on nodes that are down, are not what is waited for. */
-START_TEST(only_new_tasks_on_living_nodes_count)
+TEST(only_new_tasks_on_living_nodes_count)
 {
     struct progress_task tasks[] = { TASK("a", 1, "n1", RUNNING, RUNNING),
                                      TASK("b", 2, "n2", RUNNING, RUNNING) };
@@ -134,10 +133,9 @@ START_TEST(only_new_tasks_on_living_nodes_count)
     ck_assert_uint_eq(p.running, 1);
     progress_deinit(&p);
 }
-END_TEST
 
 /* Why a task waits replaces its bar, cut to 75 characters. */
-START_TEST(errors_are_shown)
+TEST(errors_are_shown)
 {
     struct progress_task tasks[] = { TASK("a", 1, "", PENDING, RUNNING) };
     Skep__ReplicatedMode mode;
@@ -158,10 +156,9 @@ START_TEST(errors_are_shown)
     ck_assert_int_eq(p.lines[1].text[3], ' ');
     progress_deinit(&p);
 }
-END_TEST
 
 /* Slots keep their place on the screen in the order in which they came. */
-START_TEST(places_are_stable)
+TEST(places_are_stable)
 {
     struct progress_task tasks[] = { TASK("a", 7, "n1", RUNNING, RUNNING),
                                      TASK("b", 2, "n1", PENDING, RUNNING) };
@@ -177,10 +174,9 @@ START_TEST(places_are_stable)
     ck_assert_str_eq(p.lines[2].text, "pending  ");
     progress_deinit(&p);
 }
-END_TEST
 
 /* A line that wraps could not be drawn again in its place. */
-START_TEST(lines_fit_the_terminal)
+TEST(lines_fit_the_terminal)
 {
     char *text = NULL;
     size_t size = 0;
@@ -195,11 +191,10 @@ START_TEST(lines_fit_the_terminal)
                            "verify: Waiting 4 seconds to verify that tasks are stable...\n");
     free(text);
 }
-END_TEST
 
 /* Nor could one that has left it at the top: there are no more than that, and "verify" has its
  * place. */
-START_TEST(lines_stay_on_the_terminal)
+TEST(lines_stay_on_the_terminal)
 {
     char *text = NULL;
     size_t size = 0;
@@ -214,9 +209,8 @@ START_TEST(lines_stay_on_the_terminal)
     ck_assert_str_eq(text, "overall progress: 0 out of 2\n1/2: new\nverify: Waiting 5 seconds\n");
     free(text);
 }
-END_TEST
 
-START_TEST(many_tasks_have_only_a_sum)
+TEST(many_tasks_have_only_a_sum)
 {
     Skep__ReplicatedMode mode;
     Skep__ServiceSpec s = spec_of(&mode, PROGRESS_BARS_MAX + 1);
@@ -226,9 +220,8 @@ START_TEST(many_tasks_have_only_a_sum)
     ck_assert_uint_eq(p.line_count, 1);
     progress_deinit(&p);
 }
-END_TEST
 
-START_TEST(rollback_is_named)
+TEST(rollback_is_named)
 {
     struct progress_task tasks[] = { TASK("a", 1, "n1", NEW, RUNNING) };
     Skep__ReplicatedMode mode;
@@ -240,9 +233,8 @@ START_TEST(rollback_is_named)
     ck_assert_uint_eq(p.lines[1].step, PROGRESS_STEPS); /* the bar runs backwards */
     progress_deinit(&p);
 }
-END_TEST
 
-START_TEST(global_services)
+TEST(global_services)
 {
     struct progress_task tasks[] = { TASK("a", 0, "n1", RUNNING, RUNNING),
                                      TASK("b", 0, "n2", PREPARING, RUNNING),
@@ -272,10 +264,9 @@ START_TEST(global_services)
     ck_assert_str_eq(p.lines[0].text, "1 out of 2 tasks");
     progress_deinit(&p);
 }
-END_TEST
 
 /* With many nodes only the sum is shown, and it is still right. */
-START_TEST(global_services_on_many_nodes)
+TEST(global_services_on_many_nodes)
 {
     struct progress_task tasks[50];
     char ids[25][8];
@@ -298,9 +289,8 @@ START_TEST(global_services_on_many_nodes)
     ck_assert(p.converged);
     progress_deinit(&p);
 }
-END_TEST
 
-START_TEST(jobs)
+TEST(jobs)
 {
     struct progress_task tasks[] = { TASK("a", 0, "n1", COMPLETE, COMPLETE),
                                      TASK("b", 1, "n2", RUNNING, COMPLETE),
@@ -336,10 +326,9 @@ START_TEST(jobs)
     ck_assert(p.converged);
     progress_deinit(&p);
 }
-END_TEST
 
 /* The orchestrator replaces a task in the transaction that tells it to stop, or never. */
-START_TEST(idle_when_nothing_is_restarted)
+TEST(idle_when_nothing_is_restarted)
 {
     struct progress_task tasks[] = { TASK("a", 1, "n1", FAILED, SHUTDOWN),
                                      TASK("b", 2, "n2", RUNNING, RUNNING),
@@ -369,9 +358,8 @@ START_TEST(idle_when_nothing_is_restarted)
     ck_assert(!p.idle);
     progress_deinit(&p);
 }
-END_TEST
 
-START_TEST(completed_tasks_count_if_the_service_may_exit)
+TEST_LOOP(completed_tasks_count_if_the_service_may_exit, 0, 2)
 {
     Skep__ReplicatedMode mode = SKEP__REPLICATED_MODE__INIT;
     Skep__ServiceSpec spec = SKEP__SERVICE_SPEC__INIT;
@@ -392,9 +380,8 @@ START_TEST(completed_tasks_count_if_the_service_may_exit)
     ck_assert_str_eq(p.lines[1].text, "complete ");
     progress_deinit(&p);
 }
-END_TEST
 
-START_TEST(bars)
+TEST(bars)
 {
     char bar[32];
 
@@ -404,32 +391,4 @@ START_TEST(bars)
     ck_assert_str_eq(bar, "[====>     ]");
     progress_bar(bar, sizeof(bar), 12, 9, 9);
     ck_assert_str_eq(bar, "[=========>]");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_progress");
-    TCase *t = tcase_create("progress");
-
-    suite_add_tcase(s, t);
-    tcase_add_loop_test(t, replicated_services, 0, ARRAY_LEN(replicated));
-    tcase_add_test(t, only_new_tasks_on_living_nodes_count);
-    tcase_add_test(t, errors_are_shown);
-    tcase_add_test(t, places_are_stable);
-    tcase_add_test(t, lines_fit_the_terminal);
-    tcase_add_test(t, lines_stay_on_the_terminal);
-    tcase_add_test(t, many_tasks_have_only_a_sum);
-    tcase_add_test(t, rollback_is_named);
-    tcase_add_test(t, global_services);
-    tcase_add_test(t, global_services_on_many_nodes);
-    tcase_add_test(t, jobs);
-    tcase_add_test(t, idle_when_nothing_is_restarted);
-    tcase_add_test(t, bars);
-    tcase_add_loop_test(t, completed_tasks_count_if_the_service_may_exit, 0, 2);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

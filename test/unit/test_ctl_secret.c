@@ -1,11 +1,11 @@
 /* ctl secret and ctl config: what is sent, what is printed, and with which status they end. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
 
@@ -31,7 +31,9 @@ static void expect(struct result r, int status, const char *out, const char *err
     result_free(&r);
 }
 
-START_TEST(create_sends_the_files_content)
+FIXTURE(setup, teardown);
+
+TEST(create_sends_the_files_content)
 {
     char path[] = "/tmp/skep-secret-XXXXXX";
     int fd = mkstemp(path);
@@ -52,10 +54,9 @@ START_TEST(create_sends_the_files_content)
     expect(RUN(&k, "secret", "create", "key", path), 1, "", path);
     expect(RUN(&k, "secret", "create", "key"), 1, "", "requires 2 arguments");
 }
-END_TEST
 
 /* Managers know the drivers: any name is sent. */
-START_TEST(template_drivers_are_sent_and_shown)
+TEST(template_drivers_are_sent_and_shown)
 {
     expect(RUN(&k, "secret", "create", "--template-driver", "x", "key", __FILE__), 0, NULL, "");
     ck_assert_str_eq(
@@ -74,9 +75,8 @@ START_TEST(template_drivers_are_sent_and_shown)
     ck_assert_msg(strstr(r.out, "\nTemplate driver: golang\n") != NULL, "%s", r.out);
     result_free(&r);
 }
-END_TEST
 
-START_TEST(ls_has_dockers_columns)
+TEST(ls_has_dockers_columns)
 {
     expect(RUN(&k, "secret", "ls"), 0,
            "ID                           NAME      DRIVER    CREATED         UPDATED\n" FAKE_SECRET
@@ -89,9 +89,8 @@ START_TEST(ls_has_dockers_columns)
     expect(RUN(&k, "config", "ls", "-q", "--filter", "names=conf"), 0, FAKE_CONFIG "\n", "");
     expect(RUN(&k, "secret", "ls", "--filter", "driver=x"), 1, "", "invalid filter 'driver'");
 }
-END_TEST
 
-START_TEST(inspect_shows_data_of_configs_only)
+TEST(inspect_shows_data_of_configs_only)
 {
     expect(RUN(&k, "secret", "inspect", "--format", "{{json .Spec}}", "key"), 0,
            "{\"Name\":\"key\",\"Labels\":{}}\n", "");
@@ -108,33 +107,12 @@ START_TEST(inspect_shows_data_of_configs_only)
            "");
     expect(RUN(&k, "secret", "inspect", "conf"), 1, "[]\n", "no such secret: conf");
 }
-END_TEST
 
-START_TEST(rm_prints_what_is_gone)
+TEST(rm_prints_what_is_gone)
 {
     expect(RUN(&k, "secret", "rm", "key"), 0, "key\n", "");
     ck_assert_int_eq(k.sent_file, SKEP__METHOD__METHOD_SECRET_REMOVE);
     expect(RUN(&k, "config", "rm", "conf"), 0, "conf\n", "");
     ck_assert_int_eq(k.sent_file, SKEP__METHOD__METHOD_CONFIG_REMOVE);
     ck_assert_str_eq(((const Skep__ConfigRemoveRequest *)k.sent_file_request)->ref, "conf");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_secret");
-    TCase *t = tcase_create("commands");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, create_sends_the_files_content);
-    tcase_add_test(t, template_drivers_are_sent_and_shown);
-    tcase_add_test(t, ls_has_dockers_columns);
-    tcase_add_test(t, inspect_shows_data_of_configs_only);
-    tcase_add_test(t, rm_prints_what_is_gone);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Checks the list of changed fields between two specs. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +6,7 @@
 #include "ctl/model/specs.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/spec_diff.h"
+#include "test/lib/unit.h"
 
 static struct arena arena;
 
@@ -67,16 +67,17 @@ static const struct {
       "+ stop-grace-period: 1m30s\n+ shm-size: 1MiB\n" },
 };
 
-START_TEST(container_changes)
+FIXTURE(NULL, teardown);
+
+TEST_LOOP(container_changes, 0, ARRAY_LEN(containers))
 {
     struct spec_diff diff = spec_diff(&arena, spec_of(containers[_i].before, "", ""),
                                       spec_of(containers[_i].after, "", ""), NULL);
 
     ck_assert_str_eq(lines_of(&diff), containers[_i].lines);
 }
-END_TEST
 
-START_TEST(names_and_summary)
+TEST(names_and_summary)
 {
     json_t *names = json_pack("{ss}", "id1", "front");
     struct spec_diff diff =
@@ -90,9 +91,8 @@ START_TEST(names_and_summary)
     ck_assert_str_eq(spec_diff_summary(&arena, &diff), "image a:2, network front, replicas 0");
     json_decref(names);
 }
-END_TEST
 
-START_TEST(a_new_build_of_an_image)
+TEST(a_new_build_of_an_image)
 {
     char *old = arena_printf(&arena, "'Image':'skep.internal/%s:latest@sha256:%064d'",
                              "a-project-with-a-long-name-app", 0);
@@ -107,9 +107,8 @@ START_TEST(a_new_build_of_an_image)
     ck_assert_str_eq(spec_diff_summary(&arena, &diff),
                      "image a-project-with-a-long-name-app:latest@sha256:f00000000000");
 }
-END_TEST
 
-START_TEST(versions_of_secrets)
+TEST(versions_of_secrets)
 {
     json_t *names = json_pack("{sisi}", "a", 1, "b", 2);
     const Skep__ServiceSpec *before =
@@ -130,9 +129,8 @@ START_TEST(versions_of_secrets)
     ck_assert_ptr_nonnull(strstr(diff.changes[0].after, ",version=2"));
     json_decref(names);
 }
-END_TEST
 
-START_TEST(a_scheduled_service_has_mode_cron)
+TEST(a_scheduled_service_has_mode_cron)
 {
     Skep__ServiceSpec *after = spec_of("", "", ",'Mode':{'ReplicatedJob':{}}");
     Skep__Schedule schedule = SKEP__SCHEDULE__INIT;
@@ -144,9 +142,8 @@ START_TEST(a_scheduled_service_has_mode_cron)
 
     ck_assert_ptr_nonnull(strstr(lines_of(&diff), "~ mode: global -> cron\n"));
 }
-END_TEST
 
-START_TEST(registry_credentials_never_appear)
+TEST(registry_credentials_never_appear)
 {
     Skep__ServiceSpec *after = spec_of("", "", "");
 
@@ -155,10 +152,9 @@ START_TEST(registry_credentials_never_appear)
 
     ck_assert_str_eq(spec_diff_summary(&arena, &diff), "no change");
 }
-END_TEST
 
 /* Sets each string and number of the container in turn, so that future fields are checked too. */
-START_TEST(every_plain_field_is_listed)
+TEST(every_plain_field_is_listed)
 {
     const ProtobufCMessageDescriptor *type = &skep__container_spec__descriptor;
 
@@ -178,38 +174,12 @@ START_TEST(every_plain_field_is_listed)
                       d->name);
     }
 }
-END_TEST
 
-START_TEST(passwords_in_values)
+TEST(passwords_in_values)
 {
     ck_assert_str_eq(redact_value(&arena, "DB", "pg://u:p@ss@db/x"), "pg://(hidden)@db/x");
     ck_assert_str_eq(redact_value(&arena, "DB", "u:p@tcp(db)/x"), "(hidden)@tcp(db)/x");
     ck_assert_str_eq(redact_value(&arena, "C", "{\"apiKey\": 1}"), "{\"apiKey\":(hidden)");
     ck_assert_str_eq(redact_value(&arena, "PASSWORD_FILE", "/run/secrets/a"), "/run/secrets/a");
     ck_assert_str_eq(redact_value(&arena, "MAIL", "a@example.com"), "a@example.com");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_spec_diff");
-    TCase *t = tcase_create("diff");
-
-    tcase_add_checked_fixture(t, NULL, teardown);
-    tcase_add_loop_test(t, container_changes, 0, ARRAY_LEN(containers));
-    tcase_add_test(t, names_and_summary);
-    tcase_add_test(t, a_new_build_of_an_image);
-    tcase_add_test(t, versions_of_secrets);
-    tcase_add_test(t, a_scheduled_service_has_mode_cron);
-    tcase_add_test(t, registry_credentials_never_appear);
-    tcase_add_test(t, every_plain_field_is_listed);
-    tcase_add_test(t, passwords_in_values);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* What others say, on the operator's terminal and in a pipe. */
 #include "ctl/show/terminal.h"
 
-#include <check.h>
 #include <string.h>
 
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
 
@@ -35,7 +35,7 @@ static const struct text_case {
       "a<e280ae>b", NULL },
 };
 
-START_TEST(terminals_are_shown_text)
+TEST_LOOP(terminals_are_shown_text, 0, ARRAY_LEN(text_cases))
 {
     const struct text_case *c = &text_cases[_i];
     size_t size;
@@ -57,10 +57,9 @@ START_TEST(terminals_are_shown_text)
     ck_assert_msg(strcmp(text, want) == 0, "%s: %s", c->why, text);
     free(text);
 }
-END_TEST
 
 /* A container's lines as docker prints them, unless somebody looks at them. */
-START_TEST(logs_are_cleaned_for_people_only)
+TEST_LOOP(logs_are_cleaned_for_people_only, 0, 2)
 {
     struct fake k = { .terminal = _i == 1 };
     Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
@@ -85,11 +84,10 @@ START_TEST(logs_are_cleaned_for_people_only)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* What a worker says of a task, and what somebody has put into a label, makes no line of its own.
  */
-START_TEST(layouts_keep_their_lines)
+TEST(layouts_keep_their_lines)
 {
     static char value[] = "x\nfake: line", error[] = "a\n\x1b[2Jtask2 is fine";
     Skep__KeyValue label = SKEP__KEY_VALUE__INIT, *labels = &label;
@@ -115,10 +113,9 @@ START_TEST(layouts_keep_their_lines)
     result_free(&r);
     fake_deinit(&k);
 }
-END_TEST
 
 /* A table cuts errors; people are told the rest, scripts get docker's table. */
-START_TEST(cut_errors_are_said_in_full)
+TEST_LOOP(cut_errors_are_said_in_full, 0, 2)
 {
     struct fake k = { .terminal = _i == 1 };
 
@@ -132,22 +129,4 @@ START_TEST(cut_errors_are_said_in_full)
     ck_assert_ptr_null(strstr(r.out, "\n\n"));
     result_free(&r);
     fake_deinit(&k);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_terminal");
-    TCase *t = tcase_create("terminal");
-
-    suite_add_tcase(s, t);
-    tcase_add_loop_test(t, cut_errors_are_said_in_full, 0, 2);
-    tcase_add_loop_test(t, terminals_are_shown_text, 0, (int)ARRAY_LEN(text_cases));
-    tcase_add_loop_test(t, logs_are_cleaned_for_people_only, 0, 2);
-    tcase_add_test(t, layouts_keep_their_lines);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Tests the actions of `ctl ui`, its network check, health and events against a fake manager. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "ctl/api/ui/health.h"
 #include "ctl/api/ui/network_check.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 static struct fake k;
 static struct arena arena;
@@ -76,12 +76,13 @@ static const struct {
     { { UI_ROLLBACK_STACK, "", 0, "", "" }, "\xc3\xa9", "ctl stack rollback $'\\303\\251'" },
 };
 
-START_TEST(commands_are_quoted_for_a_shell)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(commands_are_quoted_for_a_shell, 0, ARRAY_LEN(commands))
 {
     ck_assert_str_eq(ui_action_command(&arena, &commands[_i].action, commands[_i].name),
                      commands[_i].command);
 }
-END_TEST
 
 static const struct {
     const char *body, *named;
@@ -97,15 +98,14 @@ static const struct {
     { "{\"action\":\"rollback\",\"target\":\"web\",\"revision\":\"1 2\"}", "\"revision\"" },
 };
 
-START_TEST(a_bad_request_names_its_fault)
+TEST_LOOP(a_bad_request_names_its_fault, 0, ARRAY_LEN(bad))
 {
     ck_assert_int_eq(call(ui_change_apply, bad[_i].body), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.message, bad[_i].named));
     ck_assert_int_eq(k.mutations, 0);
 }
-END_TEST
 
-START_TEST(scaling_survives_a_lost_race_with_the_leader)
+TEST(scaling_survives_a_lost_race_with_the_leader)
 {
     const char *body = planned("\"action\":\"scale\",\"replicas\":7");
 
@@ -118,16 +118,14 @@ START_TEST(scaling_survives_a_lost_race_with_the_leader)
     ck_assert_uint_eq(k.sent->task->force_update, 0);
     ck_assert_uint_eq(k.sent_version, fake_service(&k, FAKE_WEB)->meta->spec_version);
 }
-END_TEST
 
-START_TEST(a_restart_forces_an_update)
+TEST(a_restart_forces_an_update)
 {
     ck_assert_int_eq(call(ui_change_apply, planned("\"action\":\"restart\"")), 0);
     ck_assert_uint_eq(k.sent->task->force_update, 1);
 }
-END_TEST
 
-START_TEST(an_outdated_plan_is_not_applied)
+TEST_LOOP(an_outdated_plan_is_not_applied, 0, 2)
 {
     const char *body = planned("\"action\":\"rollback\"");
     Skep__Service *web = fake_service(&k, FAKE_WEB);
@@ -142,9 +140,8 @@ START_TEST(an_outdated_plan_is_not_applied)
     ck_assert_int_eq(call(ui_change_apply, planned("\"action\":\"rollback\"")), 0);
     ck_assert(k.sent_rollback);
 }
-END_TEST
 
-START_TEST(the_network_check_tells_what_it_has_left_out)
+TEST(the_network_check_tells_what_it_has_left_out)
 {
     Skep__NetworkCheckNode one = SKEP__NETWORK_CHECK_NODE__INIT, two = one;
     Skep__NetworkDifference path = SKEP__NETWORK_DIFFERENCE__INIT;
@@ -169,7 +166,6 @@ START_TEST(the_network_check_tells_what_it_has_left_out)
                      "\"problems\":[{\"node\":\"one\",\"network\":\"\",\"what\":\"path\","
                      "\"object\":\"to \\\\xff\",\"problem\":\"\"}],\"omitted\":2}");
 }
-END_TEST
 
 static const char *health_at(uint64_t now_ms)
 {
@@ -183,7 +179,7 @@ static const char *health_at(uint64_t now_ms)
     return arena_strdup(&arena, text);
 }
 
-START_TEST(pages_share_one_answer_about_health)
+TEST(pages_share_one_answer_about_health)
 {
     enum { HOUR_MS = 3600 * 1000 };
     static const char expected[] =
@@ -215,9 +211,8 @@ START_TEST(pages_share_one_answer_about_health)
     ck_assert_str_eq(health_at(HOUR_MS + 1), "failed");
     ck_assert_str_eq(health_at(2 * (uint64_t)HOUR_MS), expected);
 }
-END_TEST
 
-START_TEST(the_stream_has_the_newest_events_once)
+TEST(the_stream_has_the_newest_events_once)
 {
     static const char head[] = "event: events\ndata: ";
     Skep__EventsResponse recent = SKEP__EVENTS_RESPONSE__INIT;
@@ -247,27 +242,4 @@ START_TEST(the_stream_has_the_newest_events_once)
     json_decref(message);
     k.events = NULL; /* the manager fails */
     ck_assert_int_eq(a.stream->read(a.stream, piece, sizeof(piece)), API_STREAM_END);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_ui_changes");
-    TCase *t = tcase_create("changes");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, commands_are_quoted_for_a_shell, 0, (int)ARRAY_LEN(commands));
-    tcase_add_loop_test(t, a_bad_request_names_its_fault, 0, (int)ARRAY_LEN(bad));
-    tcase_add_test(t, scaling_survives_a_lost_race_with_the_leader);
-    tcase_add_test(t, a_restart_forces_an_update);
-    tcase_add_loop_test(t, an_outdated_plan_is_not_applied, 0, 2);
-    tcase_add_test(t, the_network_check_tells_what_it_has_left_out);
-    tcase_add_test(t, pages_share_one_answer_about_health);
-    tcase_add_test(t, the_stream_has_the_newest_events_once);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failures = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failures == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,7 +1,6 @@
 /* ctl ui: which requests its HTTP server answers, over a real socket, and where it listens. */
 #include "ctl/api/ui/web.h"
 
-#include <check.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include "ctl/api/http/idle_tracker.h"
 #include "ctl/api/ui/listen.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 #define TOKEN "0123456789abcdef0123456789abcdef0123456789abcdef"
 #define HOST "Host: localhost:9000\r\n"
@@ -164,7 +164,9 @@ static const struct {
     { "POST /api/things/a/change", HOST AUTH, true, "200", "name" },
 };
 
-START_TEST(requests_are_guarded)
+FIXTURE(NULL, teardown);
+
+TEST_LOOP(requests_are_guarded, 0, ARRAY_LEN(requests))
 {
     start(requests[_i].write);
     const char *answer = ask(requests[_i].line, requests[_i].headers, "");
@@ -177,9 +179,8 @@ START_TEST(requests_are_guarded)
     if (strcmp(requests[_i].status, "400") > 0)
         ck_assert_int_eq(handled, 0);
 }
-END_TEST
 
-START_TEST(a_large_body_is_refused)
+TEST(a_large_body_is_refused)
 {
     char *body = arena_alloc(&arena, UI_BODY_BYTES_MAX + 2);
 
@@ -188,9 +189,8 @@ START_TEST(a_large_body_is_refused)
     ck_assert_ptr_nonnull(strstr(ask("POST /api/things/a/change", HOST AUTH, body), " 413 "));
     ck_assert_int_eq(handled, 0);
 }
-END_TEST
 
-START_TEST(a_page_that_does_not_read_is_dropped)
+TEST(a_page_that_does_not_read_is_dropped)
 {
     char first;
 
@@ -204,9 +204,8 @@ START_TEST(a_page_that_does_not_read_is_dropped)
         (void)usleep(10000);
     }
 }
-END_TEST
 
-START_TEST(with_tls_only_addresses_and_given_names_are_accepted)
+TEST(with_tls_only_addresses_and_given_names_are_accepted)
 {
     struct ui_guard g = { .tls = true };
     struct ui_headers h = { .host = "UI.example:8377", .origin = "" };
@@ -220,9 +219,8 @@ START_TEST(with_tls_only_addresses_and_given_names_are_accepted)
     h = (struct ui_headers){ .host = "192.0.2.1", .origin = "https://192.0.2.1" };
     ck_assert_int_eq(ui_guard_origin(&g, &h, &e), 0);
 }
-END_TEST
 
-START_TEST(other_addresses_need_tls)
+TEST(other_addresses_need_tls)
 {
     static const char *const refused[] = { "0.0.0.0:0", ":0",   "[::]:0",
                                            "[::1",      "::1:", "127.0.0.1:65536" };
@@ -231,34 +229,11 @@ START_TEST(other_addresses_need_tls)
     for (size_t i = 0; i < ARRAY_LEN(refused); i++)
         ck_assert_int_eq(ui_listen(&arena, refused[i], false, &at, &e), -ERR_INVALID);
 }
-END_TEST
 
-START_TEST(only_post_routes_write)
+TEST(only_post_routes_write)
 {
     for (const struct ui_route *r = ui_routes; r->method != NULL; r++) {
         ck_assert_msg(strncmp(r->path, "/api/", 5) == 0, "%s", r->path);
         ck_assert_msg(!r->writes || strcmp(r->method, "POST") == 0, "%s", r->path);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_ui_server");
-    TCase *t = tcase_create("server");
-
-    tcase_set_timeout(t, 120);
-    tcase_add_checked_fixture(t, NULL, teardown);
-    tcase_add_loop_test(t, requests_are_guarded, 0, ARRAY_LEN(requests));
-    tcase_add_test(t, a_large_body_is_refused);
-    tcase_add_test(t, a_page_that_does_not_read_is_dropped);
-    tcase_add_test(t, with_tls_only_addresses_and_given_names_are_accepted);
-    tcase_add_test(t, other_addresses_need_tls);
-    tcase_add_test(t, only_post_routes_write);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

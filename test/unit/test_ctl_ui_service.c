@@ -1,11 +1,11 @@
 /* Tests the pure parts behind a service's page: log lines as text, and the samples of usage. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
 #include "ctl/api/ui/log_batch.h"
 #include "ctl/api/ui/usage_store.h"
+#include "test/lib/unit.h"
 
 #define BYTES(s) s, sizeof(s) - 1
 
@@ -24,16 +24,15 @@ static const struct {
     { BYTES("\xe2\x80\xaez\xe2\x80\xac"), "\\xe2\\x80\\xaez\\xe2\\x80\\xac" },
 };
 
-START_TEST(lines_are_harmless_text)
+TEST_LOOP(lines_are_harmless_text, 0, ARRAY_LEN(lines))
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
     ck_assert_str_eq(log_line_text(&a, (const uint8_t *)lines[_i].given, lines[_i].size),
                      lines[_i].want);
 }
-END_TEST
 
-START_TEST(long_lines_are_cut_between_characters)
+TEST(long_lines_are_cut_between_characters)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     uint8_t data[LOG_LINE_BYTES_MAX + 11];
@@ -44,9 +43,8 @@ START_TEST(long_lines_are_cut_between_characters)
     ck_assert_str_eq(log_line_text(&a, data, sizeof(data)) + LOG_LINE_BYTES_MAX - 2,
                      "x\xc3\xa9 ... (10 more bytes)");
 }
-END_TEST
 
-START_TEST(a_batch_keeps_the_last_lines_and_counts_the_rest)
+TEST(a_batch_keeps_the_last_lines_and_counts_the_rest)
 {
     Skep__LogsReadResponse answer = SKEP__LOGS_READ_RESPONSE__INIT;
     Skep__LogMessage early = SKEP__LOG_MESSAGE__INIT, last = SKEP__LOG_MESSAGE__INIT;
@@ -66,7 +64,6 @@ START_TEST(a_batch_keeps_the_last_lines_and_counts_the_rest)
     ck_assert_int_eq(json_integer_value(json_object_get(batch, "skipped")), 10);
     json_decref(batch);
 }
-END_TEST
 
 static struct usage_store store;
 static struct usage_place place;
@@ -75,6 +72,8 @@ static void clear_store(void)
 {
     usage_store_deinit(&store);
 }
+
+FIXTURE(NULL, clear_store);
 
 /* Records a sample of a host with two cores. */
 static void record(uint64_t now_ms, double used_ms)
@@ -99,7 +98,7 @@ static void expect_usage(uint64_t now_ms, const char *want)
     json_decref(usage);
 }
 
-START_TEST(cpu_is_the_average_between_samples)
+TEST(cpu_is_the_average_between_samples)
 {
     ck_assert(usage_claim(&store, "t", 1000, &place));
     record(1000, 100);
@@ -111,9 +110,8 @@ START_TEST(cpu_is_the_average_between_samples)
     expect_usage(4000 + USAGE_KEEP_MS,
                  "{\"error\":\"node \\\\xff is down\",\"samples\":[[299000,null,400.0]]}");
 }
-END_TEST
 
-START_TEST(pages_share_the_samples)
+TEST(pages_share_the_samples)
 {
     ck_assert(usage_claim(&store, "t", 1000, &place));
     ck_assert(!usage_claim(&store, "t", 1001, &place));
@@ -126,9 +124,8 @@ START_TEST(pages_share_the_samples)
     ck_assert(usage_claim(&store, "t", 2000 + USAGE_INTERVAL_MS, &place));
     ck_assert_str_eq(place.container, "");
 }
-END_TEST
 
-START_TEST(tasks_and_samples_are_bounded)
+TEST(tasks_and_samples_are_bounded)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
@@ -149,27 +146,4 @@ START_TEST(tasks_and_samples_are_bounded)
     ck_assert(usage_claim(&store, "another", USAGE_KEEP_MS, &place));
     ck_assert_ptr_null(usage_json(&store, "t", USAGE_KEEP_MS));
     ck_assert_uint_eq(usage_interval_ms(&store, USAGE_KEEP_MS), USAGE_INTERVAL_MS);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ui_service");
-    TCase *tc = tcase_create("ui_service");
-
-    tcase_add_checked_fixture(tc, NULL, clear_store);
-    tcase_add_loop_test(tc, lines_are_harmless_text, 0, (int)ARRAY_LEN(lines));
-    tcase_add_test(tc, long_lines_are_cut_between_characters);
-    tcase_add_test(tc, a_batch_keeps_the_last_lines_and_counts_the_rest);
-    tcase_add_test(tc, cpu_is_the_average_between_samples);
-    tcase_add_test(tc, pages_share_the_samples);
-    tcase_add_test(tc, tasks_and_samples_are_bounded);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,10 @@
 /* ctl ui: the rows and events that a page gets when objects change. */
 #include "ctl/api/ui/mirror.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 static struct arena arena;
 static struct ui_mirror *mirror;
@@ -140,7 +141,9 @@ static void teardown(void)
     arena_deinit(&arena);
 }
 
-START_TEST(unready_and_lost_tasks_do_not_count_as_running)
+FIXTURE(setup, teardown);
+
+TEST(unready_and_lost_tasks_do_not_count_as_running)
 {
     task->task->status->unready = true;
     task->task->status->ready_failure = text("no answer");
@@ -156,9 +159,8 @@ START_TEST(unready_and_lost_tasks_do_not_count_as_running)
     has(event, "\"state\":\"down\"");
     has(event, "\"running\":0");
 }
-END_TEST
 
-START_TEST(a_task_is_outdated_by_a_new_task_spec_but_not_by_scaling)
+TEST(a_task_is_outdated_by_a_new_task_spec_but_not_by_scaling)
 {
     Skep__Service *s = service->service;
 
@@ -174,9 +176,8 @@ START_TEST(a_task_is_outdated_by_a_new_task_spec_but_not_by_scaling)
     task->task->status->state = SKEP__TASK_STATE__TASK_FAILED;
     has(change(task), "\"reservedMemory\":0");
 }
-END_TEST
 
-START_TEST(a_global_task_that_waits_beside_another_is_not_wanted_twice)
+TEST(a_global_task_that_waits_beside_another_is_not_wanted_twice)
 {
     Skep__Object *successor = make_task("u");
 
@@ -189,9 +190,8 @@ START_TEST(a_global_task_that_waits_beside_another_is_not_wanted_twice)
     ui_mirror_put(mirror, successor);
     has(change(service), "\"wanted\":1,\"running\":1");
 }
-END_TEST
 
-START_TEST(listing_again_sends_only_the_difference)
+TEST(listing_again_sends_only_the_difference)
 {
     ui_mirror_clear(mirror);
     ui_mirror_put(mirror, node);
@@ -201,9 +201,8 @@ START_TEST(listing_again_sends_only_the_difference)
     has(event, "\"put\":{\"tasks\":[{\"id\":\"u\"");
     has(event, "\"removed\":{\"tasks\":[\"t\"]}");
 }
-END_TEST
 
-START_TEST(tokens_keys_and_the_environment_stay_behind)
+TEST(tokens_keys_and_the_environment_stay_behind)
 {
     Skep__Object *cluster = object(SKEP__OBJECT__OBJECT_CLUSTER);
     Skep__ContainerSpec *c = service->service->spec->task->container;
@@ -225,16 +224,14 @@ START_TEST(tokens_keys_and_the_environment_stay_behind)
     has(event, "shown");
     lacks(event, "hidden");
 }
-END_TEST
 
-START_TEST(text_cannot_break_an_event)
+TEST(text_cannot_break_an_event)
 {
     task->task->status->error = text("a\n\nevent: b \xff \xc3\xa4");
     has(change(task), "\"error\":\"a\\n\\nevent: b ? \xc3\xa4\"");
 }
-END_TEST
 
-START_TEST(a_volume_shows_its_standby_and_its_move)
+TEST(a_volume_shows_its_standby_and_its_move)
 {
     Skep__Object *o = object(SKEP__OBJECT__OBJECT_VOLUME);
     Skep__Volume *v = o->volume = NEW(volume);
@@ -258,9 +255,8 @@ START_TEST(a_volume_shows_its_standby_and_its_move)
     v->operation->type = SKEP__VOLUME_OPERATION__TYPE__REFRESH;
     has(change(o), "\"move\":\"\"");
 }
-END_TEST
 
-START_TEST(a_page_that_falls_behind_gets_a_snapshot)
+TEST_LOOP(a_page_that_falls_behind_gets_a_snapshot, 0, 2)
 {
     for (int i = 0; i < UI_FEED_CHANGES_MAX + _i; i++) {
         task->task->restarts++;
@@ -271,17 +267,15 @@ START_TEST(a_page_that_falls_behind_gets_a_snapshot)
     has(event, _i == 0 ? "event: change\n" : "event: snapshot\n");
     has(event, _i == 0 ? "\"restarts\":1}" : "\"restarts\":65}");
 }
-END_TEST
 
-START_TEST(a_large_change_comes_as_a_snapshot)
+TEST(a_large_change_comes_as_a_snapshot)
 {
     for (int i = 0; i < UI_FEED_CHANGE_BYTES_MAX / 90; i++)
         ui_mirror_put(mirror, make_task(arena_printf(&arena, "task-%d", i)));
     has(change(task), "event: snapshot\n");
 }
-END_TEST
 
-START_TEST(without_a_leader_a_new_page_gets_the_reason_and_the_last_rows)
+TEST(without_a_leader_a_new_page_gets_the_reason_and_the_last_rows)
 {
     struct ui_status lost = { .connected = true, .message = "no leader" };
     struct api_stream *late = ui_feed_open(feed);
@@ -292,30 +286,4 @@ START_TEST(without_a_leader_a_new_page_gets_the_reason_and_the_last_rows)
     has(next(late), "\"leader\":false,\"message\":\"still no leader\",\"since\":7}");
     has(next(late), "\"tasks\":[{\"id\":\"t\"");
     late->free(late);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_ui_state");
-    TCase *t = tcase_create("state");
-
-    tcase_set_timeout(t, 120);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, unready_and_lost_tasks_do_not_count_as_running);
-    tcase_add_test(t, a_task_is_outdated_by_a_new_task_spec_but_not_by_scaling);
-    tcase_add_test(t, a_global_task_that_waits_beside_another_is_not_wanted_twice);
-    tcase_add_test(t, listing_again_sends_only_the_difference);
-    tcase_add_test(t, tokens_keys_and_the_environment_stay_behind);
-    tcase_add_test(t, text_cannot_break_an_event);
-    tcase_add_test(t, a_volume_shows_its_standby_and_its_move);
-    tcase_add_loop_test(t, a_page_that_falls_behind_gets_a_snapshot, 0, 2);
-    tcase_add_test(t, a_large_change_comes_as_a_snapshot);
-    tcase_add_test(t, without_a_leader_a_new_page_gets_the_reason_and_the_last_rows);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

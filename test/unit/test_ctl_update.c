@@ -1,6 +1,5 @@
 /* ctl/spec*.c through whole commands: what create and update send for the options that change
  * lists, and that nothing else changes. */
-#include <check.h>
 #include <jansson.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "common/mem.h"
 #include "ctl/json/json.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 enum { ARGS_MAX = 12 };
 
@@ -160,7 +160,7 @@ static const struct update_case {
     { "max per node", { "--replicas-max-per-node", "2" }, "\"MaxReplicas\":2" },
 };
 
-START_TEST(update_sends)
+TEST_LOOP(update_sends, 0, ARRAY_LEN(updates))
 {
     const struct update_case *k = &updates[_i];
     bool absent = k->want[0] == '!';
@@ -187,7 +187,6 @@ START_TEST(update_sends)
     result_free(&r);
     fake_deinit(&fake);
 }
-END_TEST
 
 static const struct {
     const char *flag, *warning;
@@ -196,7 +195,7 @@ static const struct {
     { "--soft-constraint-rm=node.id==a", "has no soft constraint node.id==a to remove" },
 };
 
-START_TEST(removing_a_rule_that_is_not_there_warns)
+TEST_LOOP(removing_a_rule_that_is_not_there_warns, 0, ARRAY_LEN(removals))
 {
     const char *args[] = { "service", "update", "-d", removals[_i].flag, "api9", NULL };
     struct fake fake = { 0 };
@@ -209,7 +208,6 @@ START_TEST(removing_a_rule_that_is_not_there_warns)
     result_free(&r);
     fake_deinit(&fake);
 }
-END_TEST
 
 static const struct {
     const char *why;
@@ -252,7 +250,7 @@ static const struct {
 };
 
 /* A value that does not parse ends with docker's 125, one that does not fit with 1. */
-START_TEST(update_refuses)
+TEST_LOOP(update_refuses, 0, ARRAY_LEN(refused))
 {
     struct fake fake = { 0 };
     const char *args[] = { "service",           "update", "-d", refused[_i].args[0],
@@ -268,9 +266,8 @@ START_TEST(update_refuses)
     result_free(&r);
     fake_deinit(&fake);
 }
-END_TEST
 
-START_TEST(rollback_sends_no_spec)
+TEST(rollback_sends_no_spec)
 {
     struct fake fake = { 0 };
     const char *args[] = { "service", "rollback", "-d", "api9", NULL };
@@ -285,10 +282,9 @@ START_TEST(rollback_sends_no_spec)
     result_free(&r);
     fake_deinit(&fake);
 }
-END_TEST
 
 /* Only a delay that equals the default has to be marked as given. */
-START_TEST(a_given_restart_delay_is_fixed)
+TEST_LOOP(a_given_restart_delay_is_fixed, 0, 3)
 {
     static const char *const options[] = { "--restart-delay=5s", "--restart-delay=6s",
                                            "--restart-max-attempts=3" };
@@ -302,23 +298,4 @@ START_TEST(a_given_restart_delay_is_fixed)
     ck_assert_int_eq(fake.sent->fixed_restart_delay, _i == 0);
     result_free(&r);
     fake_deinit(&fake);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_update");
-    TCase *t = tcase_create("update");
-
-    suite_add_tcase(s, t);
-    tcase_add_loop_test(t, removing_a_rule_that_is_not_there_warns, 0, ARRAY_LEN(removals));
-    tcase_add_loop_test(t, update_sends, 0, ARRAY_LEN(updates));
-    tcase_add_loop_test(t, update_refuses, 0, ARRAY_LEN(refused));
-    tcase_add_test(t, rollback_sends_no_spec);
-    tcase_add_loop_test(t, a_given_restart_delay_is_fixed, 0, 3);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

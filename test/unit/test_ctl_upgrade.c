@@ -1,9 +1,9 @@
 /* cluster upgrade --plan: the order of hosts, and what stands in the way. ctl/cmd/upgrade.c */
-#include <check.h>
 #include <string.h>
 
 #include "ctl/cli/cli.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/unit.h"
 
 #define RUN(k, ...) fake_run((k), (const char *const[]){ __VA_ARGS__, NULL })
 
@@ -66,7 +66,9 @@ static void teardown(void)
     fake_deinit(&k);
 }
 
-START_TEST(managers_first_the_leader_last_then_batches)
+FIXTURE(setup, teardown);
+
+TEST(managers_first_the_leader_last_then_batches)
 {
     struct result r =
         RUN(&k, "cluster", "upgrade", "--plan", "--format", "{{.Step}} {{.Hostname}} {{.Version}}");
@@ -78,7 +80,6 @@ START_TEST(managers_first_the_leader_last_then_batches)
                             "7 w08 0.1.0\n8 w09 0.1.0\n8 w10 0.1.0\n9 w11 0.1.0\n");
     result_free(&r);
 }
-END_TEST
 
 static void expect_obstacle(const char *text)
 {
@@ -89,7 +90,7 @@ static void expect_obstacle(const char *text)
     result_free(&r);
 }
 
-START_TEST(says_what_stands_in_the_way)
+TEST(says_what_stands_in_the_way)
 {
     expect_obstacle("");
     objects[1].node->manager->reachability = SKEP__REACHABILITY__REACHABILITY_UNREACHABLE;
@@ -101,31 +102,12 @@ START_TEST(says_what_stands_in_the_way)
     info.quorum = false;
     expect_obstacle("no majority");
 }
-END_TEST
 
-START_TEST(installs_nothing)
+TEST(installs_nothing)
 {
     struct result r = RUN(&k, "cluster", "upgrade");
 
     ck_assert_int_eq(r.status, CMD_EXIT_FAILED);
     ck_assert_ptr_nonnull(strstr(r.err, "--plan"));
     result_free(&r);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_upgrade");
-    TCase *t = tcase_create("plan");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, managers_first_the_leader_last_then_batches);
-    tcase_add_test(t, says_what_stands_in_the_way);
-    tcase_add_test(t, installs_nothing);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Checks the verdict of `service why` for each cause. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/text.h"
 #include "ctl/ops/why_internal.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 #define S(name) SKEP__TASK_STATE__TASK_##name
 
@@ -111,14 +111,15 @@ static const struct {
     { S(COMPLETE), "", "failed", "not running: the program exited with status 0" },
 };
 
-START_TEST(each_state_has_a_verdict)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(each_state_has_a_verdict, 0, ARRAY_LEN(states))
 {
     (void)add_task(1, states[_i].state, states[_i].error);
     expect(states[_i].status, states[_i].text);
 }
-END_TEST
 
-START_TEST(health_readiness_and_a_lost_node)
+TEST(health_readiness_and_a_lost_node)
 {
     task = add_task(1, S(STARTING), "");
     task->status->container = ARENA_NEW(&fx.arena, Skep__ContainerStatus);
@@ -131,9 +132,8 @@ START_TEST(health_readiness_and_a_lost_node)
     w1->status->state = SKEP__NODE_STATE__NODE_DOWN;
     expect("failed", "web.1 on w1: the node has no contact");
 }
-END_TEST
 
-START_TEST(a_restart_shows_the_failure_before_it)
+TEST(a_restart_shows_the_failure_before_it)
 {
     Skep__Task *old = add_task(1, S(FAILED), "task: non-zero exit (3)");
 
@@ -150,9 +150,8 @@ START_TEST(a_restart_shows_the_failure_before_it)
     facts.task = old;
     expect("failed", "web.1 on w1 does not work: it is not running: task: non-zero exit (3)");
 }
-END_TEST
 
-START_TEST(the_service_as_a_whole)
+TEST(the_service_as_a_whole)
 {
     Skep__UpdateStatus update = SKEP__UPDATE_STATUS__INIT;
 
@@ -170,9 +169,8 @@ START_TEST(the_service_as_a_whole)
     web->run_state = SKEP__RUN_STATE__RUN_STOPPED;
     expect("stopped", "ctl service start web");
 }
-END_TEST
 
-START_TEST(jobs_and_schedules)
+TEST(jobs_and_schedules)
 {
     Skep__ReplicatedJobMode job = SKEP__REPLICATED_JOB_MODE__INIT;
     Skep__Schedule schedule = SKEP__SCHEDULE__INIT;
@@ -192,7 +190,6 @@ START_TEST(jobs_and_schedules)
     run.state = SKEP__SCHEDULE_RUN__STATE__FAILED;
     expect("failed", "the last run failed");
 }
-END_TEST
 
 static void publish(void)
 {
@@ -225,7 +222,7 @@ static void agent_says(const char *text)
     facts.report_count = 1;
 }
 
-START_TEST(ports)
+TEST(ports)
 {
     Skep__Node *w2 = add_node("w2");
 
@@ -250,7 +247,6 @@ START_TEST(ports)
     w2->status->state = SKEP__NODE_STATE__NODE_DOWN;
     expect("ok", "not on w2: down");
 }
-END_TEST
 
 static void join_network(void)
 {
@@ -289,7 +285,7 @@ static const struct {
     { "port", "\"Port\":[],\"From\":1", 1, 1, "failed", "a connection to port 0 failed" },
 };
 
-START_TEST(queries_and_connections)
+TEST_LOOP(queries_and_connections, 0, ARRAY_LEN(results))
 {
     publish();
     join_network();
@@ -305,9 +301,8 @@ START_TEST(queries_and_connections)
         0, NULL);
     expect(results[_i].status, results[_i].text);
 }
-END_TEST
 
-START_TEST(the_port_to_try_is_one_that_all_tasks_have)
+TEST(the_port_to_try_is_one_that_all_tasks_have)
 {
     agent_says(
         "{\"Tasks\":[{\"Open\":[\"70/tcp\",\"90/tcp\"]},{\"Open\":[\"71/tcp\",\"90/tcp\"]}]}");
@@ -318,9 +313,8 @@ START_TEST(the_port_to_try_is_one_that_all_tasks_have)
     web->endpoint->ports[0]->target_port = 80;
     ck_assert_uint_eq(why_port_to_try(&facts), 80);
 }
-END_TEST
 
-START_TEST(a_silent_node_without_the_service_changes_no_verdict)
+TEST(a_silent_node_without_the_service_changes_no_verdict)
 {
     join_network();
     (void)add_task(1, S(RUNNING), "");
@@ -328,9 +322,8 @@ START_TEST(a_silent_node_without_the_service_changes_no_verdict)
     report.timed_out = report.bystander = true;
     expect("ok", "w1: the agent did not answer");
 }
-END_TEST
 
-START_TEST(a_large_cluster_gets_a_short_answer)
+TEST(a_large_cluster_gets_a_short_answer)
 {
     publish();
     for (int i = 1; i < OBJECTS_MAX; i++)
@@ -342,32 +335,4 @@ START_TEST(a_large_cluster_gets_a_short_answer)
     size_t size = expect("failed", "n1, n2, n3 and 4996 more: port 8080/tcp");
 
     ck_assert_uint_lt(size, 2500);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_why");
-    TCase *t = tcase_create("why");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, each_state_has_a_verdict, 0, ARRAY_LEN(states));
-    tcase_add_test(t, health_readiness_and_a_lost_node);
-    tcase_add_test(t, a_restart_shows_the_failure_before_it);
-    tcase_add_test(t, the_service_as_a_whole);
-    tcase_add_test(t, jobs_and_schedules);
-    tcase_add_test(t, ports);
-    tcase_add_loop_test(t, queries_and_connections, 0, ARRAY_LEN(results));
-    tcase_add_test(t, the_port_to_try_is_one_that_all_tasks_have);
-    tcase_add_test(t, a_silent_node_without_the_service_changes_no_verdict);
-    tcase_add_test(t, a_large_cluster_gets_a_short_answer);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

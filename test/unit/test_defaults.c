@@ -1,16 +1,16 @@
 #include "managerd/control/defaults.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/text.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define SECONDS(n) ((n)*TEXT_NS_PER_S)
 
 /* A spec that says nothing. */
-START_TEST(everything_unsaid_has_its_default)
+TEST(everything_unsaid_has_its_default)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__ServiceSpec *s = spec_service(&a, "web", "");
@@ -38,10 +38,9 @@ START_TEST(everything_unsaid_has_its_default)
         ck_assert_int_eq(u->order, SKEP__UPDATE_ORDER__ORDER_STOP_FIRST);
     }
 }
-END_TEST
 
 /* What was said stays, also where it is zero. */
-START_TEST(what_was_said_stays)
+TEST(what_was_said_stays)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__ServiceSpec *s = spec_service(
@@ -59,7 +58,6 @@ START_TEST(what_was_said_stays)
     ck_assert_uint_eq(s->task->container->secrets[0]->file->mode, 0400);
     ck_assert_str_eq(s->task->container->secrets[0]->file->uid, "7");
 }
-END_TEST
 
 static const struct job_case {
     const char *why;
@@ -72,7 +70,7 @@ static const struct job_case {
     { "both", "replicated_job.total_completions=5 replicated_job.max_concurrent=2", 5, 2 },
 };
 
-START_TEST(jobs_complete_their_counts)
+TEST_LOOP(jobs_complete_their_counts, 0, ARRAY_LEN(job_cases))
 {
     const struct job_case *c = &job_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -83,9 +81,8 @@ START_TEST(jobs_complete_their_counts)
     ck_assert_msg(s->replicated_job->max_concurrent == c->concurrent, "%s", c->why);
     ck_assert_ptr_null(s->update); /* not allowed for jobs */
 }
-END_TEST
 
-START_TEST(maps_and_sets_are_sorted)
+TEST(maps_and_sets_are_sorted)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__ServiceSpec *s = spec_service(
@@ -114,22 +111,4 @@ START_TEST(maps_and_sets_are_sorted)
     ck_assert_str_eq(s->task->networks[0]->target, "n1");
     ck_assert_str_eq(s->task->placement->platforms[0]->architecture, "amd64");
     ck_assert_uint_eq(s->endpoint->ports[0]->published_port, 80);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("defaults");
-    TCase *tc = tcase_create("defaults");
-
-    tcase_add_test(tc, everything_unsaid_has_its_default);
-    tcase_add_test(tc, what_was_said_stays);
-    tcase_add_loop_test(tc, jobs_complete_their_counts, 0, (int)ARRAY_LEN(job_cases));
-    tcase_add_test(tc, maps_and_sets_are_sorted);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

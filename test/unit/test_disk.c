@@ -1,4 +1,3 @@
-#include <check.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -7,6 +6,7 @@
 #include "common/assert.h"
 #include "managerd/io/disk.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* A state directory that others could have touched is refused. */
 enum trap { TRAP_NONE, TRAP_SYMLINK, TRAP_FILE, TRAP_MODE, TRAP_OWNER, TRAP_MISSING };
@@ -48,14 +48,16 @@ static void lay_trap(const struct dir_case *c, const char *path, const char *oth
     case TRAP_OWNER:
         ASSERT(mkdir(path, 0700) == 0);
         ASSERT(chmod(path, c->mode) == 0);
-        if (c->trap == TRAP_OWNER && geteuid() == 0)
+        if (c->trap == TRAP_OWNER)
             ASSERT(chown(path, 12345, 12345) == 0);
     }
 }
 
-START_TEST(state_directory_checks)
+TEST_LOOP(state_directory_checks, 0, ARRAY_LEN(dir_cases))
 {
     const struct dir_case *c = &dir_cases[_i];
+
+    SKIP_UNLESS(c->trap != TRAP_OWNER || geteuid() == 0, "it needs root");
     char *base = tmpdir_new();
     CLEANUP_FREE char *path = xasprintf("%s/state", base);
     CLEANUP_FREE char *other = xasprintf("%s/other", base);
@@ -65,16 +67,14 @@ START_TEST(state_directory_checks)
 
     lay_trap(c, path, other);
     int rc = disk_open(&o, &d, &e);
-    if (c->trap != TRAP_OWNER || geteuid() == 0)
-        ck_assert_msg(rc == c->want, "%s: %d %s", c->why, rc, e.message);
+    ck_assert_msg(rc == c->want, "%s: %d %s", c->why, rc, e.message);
     ck_assert_msg(rc == 0 || strstr(e.message, "state") != NULL, "%s", e.message);
     disk_close(d);
     tmpdir_remove(base);
 }
-END_TEST
 
 /* The same for files in it; and two processes do not share it. */
-START_TEST(file_checks_and_lock)
+TEST(file_checks_and_lock)
 {
     char *base = tmpdir_new();
     struct disk_options o = { .path = base };
@@ -96,10 +96,9 @@ START_TEST(file_checks_and_lock)
     disk_close(d);
     tmpdir_remove(base);
 }
-END_TEST
 
 /* Any size is read back past the page cache, whether it fills the last block or not. */
-START_TEST(reads_whole_files)
+TEST(reads_whole_files)
 {
     static const size_t sizes[] = { 0, 1, 511, 4095, 4096, 4097, 300000 };
     char *base = tmpdir_new();
@@ -125,10 +124,9 @@ START_TEST(reads_whole_files)
     disk_close(d);
     tmpdir_remove(base);
 }
-END_TEST
 
 /* An allocated file is all zeros; names come sorted, without the lock. */
-START_TEST(allocates_and_lists)
+TEST(allocates_and_lists)
 {
     char *base = tmpdir_new();
     struct disk_options o = { .path = base };
@@ -154,23 +152,4 @@ START_TEST(allocates_and_lists)
     ck_assert_int_eq(disk_remove(d, "a", NULL), 0);
     disk_close(d);
     tmpdir_remove(base);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("disk");
-    TCase *tc = tcase_create("disk");
-    SRunner *r;
-
-    tcase_add_loop_test(tc, state_directory_checks, 0, ARRAY_LEN(dir_cases));
-    tcase_add_test(tc, file_checks_and_lock);
-    tcase_add_test(tc, reads_whole_files);
-    tcase_add_test(tc, allocates_and_lists);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

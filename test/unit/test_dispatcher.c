@@ -1,9 +1,9 @@
 /* The dispatcher against a real store: registration, heartbeats, assignments, reports. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/dispatcher/dispatcher.h"
+#include "test/lib/unit.h"
 
 static const char node_a[] = "aaaaaaaaaaaaaaaaaaaaaaaaa", node_b[] = "bbbbbbbbbbbbbbbbbbbbbbbbb";
 static const char service_id[] = "sssssssssssssssssssssssss";
@@ -213,7 +213,7 @@ static void run_for(struct fixture *f, uint64_t ms)
 
 /* A registered node is READY; without a sign of life it is DISCONNECTED after two periods, and DOWN
  * after three. */
-START_TEST(node_follows_heartbeats)
+TEST(node_follows_heartbeats)
 {
     struct fixture *f = setup();
 
@@ -233,7 +233,6 @@ START_TEST(node_follows_heartbeats)
     ck_assert_int_eq(state_of(f, node_b), SKEP__NODE_STATE__NODE_UNKNOWN);
     teardown(f);
 }
-END_TEST
 
 static const struct name_case {
     const char *why, *stored, *said, *want;
@@ -248,7 +247,7 @@ static const struct name_case {
 
 /* Nodes are named by their hosts; what goes into commands is no more than a word. A service may be
  * bound to a name that was taken when everything was: it stays. */
-START_TEST(names_of_hosts_are_words)
+TEST_LOOP(names_of_hosts_are_words, 0, ARRAY_LEN(name_cases))
 {
     const struct name_case *c = &name_cases[_i];
     struct fixture *f = setup();
@@ -266,10 +265,9 @@ START_TEST(names_of_hosts_are_words)
     ck_assert_str_eq(store_node(f->store, node_a)->description->hostname, c->want);
     teardown(f);
 }
-END_TEST
 
 /* Thousands of agents come to a new leader at once, and nothing has changed. */
-START_TEST(a_change_of_leaders_writes_no_nodes)
+TEST(a_change_of_leaders_writes_no_nodes)
 {
     struct fixture *f = setup();
     struct core_env env = env_of(f);
@@ -285,10 +283,9 @@ START_TEST(a_change_of_leaders_writes_no_nodes)
     ck_assert_int_eq(state_of(f, node_a), SKEP__NODE_STATE__NODE_READY);
     teardown(f);
 }
-END_TEST
 
 /* The agent is well, but nothing runs there. */
-START_TEST(node_without_an_engine_is_down)
+TEST(node_without_an_engine_is_down)
 {
     struct fixture *f = setup();
 
@@ -304,11 +301,10 @@ START_TEST(node_without_an_engine_is_down)
     ck_assert_int_eq(state_of(f, node_a), SKEP__NODE_STATE__NODE_READY);
     teardown(f);
 }
-END_TEST
 
 /* An agent that has just begun has not heard of its engine yet. Were the engine's labels and
  * resources gone meanwhile, running tasks would be stopped for want of them. */
-START_TEST(what_an_engine_has_stays_known)
+TEST(what_an_engine_has_stays_known)
 {
     struct fixture *f = setup();
     Skep__EngineDescription engine = SKEP__ENGINE_DESCRIPTION__INIT;
@@ -332,9 +328,8 @@ START_TEST(what_an_engine_has_stays_known)
     ck_assert_int_eq(store_node(f->store, node_a)->description->resources->nano_cpus, 8);
     teardown(f);
 }
-END_TEST
 
-START_TEST(registration_refusals)
+TEST(registration_refusals)
 {
     struct fixture *f = setup();
 
@@ -346,11 +341,10 @@ START_TEST(registration_refusals)
     ck_assert_int_eq(open_session(f, node_a, "boot"), 0);
     teardown(f);
 }
-END_TEST
 
 /* A host that was started again gets in as soon as its former self has not answered; a clone
  * is told so while the other one is there, however often it tries. */
-START_TEST(a_host_that_started_again_is_no_clone)
+TEST(a_host_that_started_again_is_no_clone)
 {
     struct fixture *f = setup();
     Skep__AssignmentsResponse answer;
@@ -378,11 +372,10 @@ START_TEST(a_host_that_started_again_is_no_clone)
     ck_assert_int_eq(open_session(f, node_a, "boot-2"), 0);
     teardown(f);
 }
-END_TEST
 
 /* Who has served a newer generation is told that this manager was left behind; who comes from
  * an older one is taken over. */
-START_TEST(generations)
+TEST(generations)
 {
     struct fixture *f = setup();
     Skep__Cluster cluster = SKEP__CLUSTER__INIT;
@@ -407,10 +400,9 @@ START_TEST(generations)
     ck_assert_uint_eq(generation, 3);
     teardown(f);
 }
-END_TEST
 
 /* First everything, then only what changed; a lost answer is made up for by everything. */
-START_TEST(assignments_are_differences)
+TEST(assignments_are_differences)
 {
     struct fixture *f = setup();
     Skep__AssignmentsResponse answer;
@@ -450,10 +442,9 @@ START_TEST(assignments_are_differences)
     ck_assert_str_eq(answer.removed_tasks[0], "t1");
     teardown(f);
 }
-END_TEST
 
 /* It will not be heard any more, and nobody else could stop its containers. */
-START_TEST(a_removed_node_is_told_to_stop)
+TEST(a_removed_node_is_told_to_stop)
 {
     struct fixture *f = setup();
     struct core_env env = env_of(f);
@@ -494,11 +485,10 @@ START_TEST(a_removed_node_is_told_to_stop)
     ck_assert_uint_eq(answer.n_tasks, 0);
     teardown(f);
 }
-END_TEST
 
 /* The answer to a heartbeat says that a new certificate is due: after a promotion the agent is told
  * to beat now, once, and not only when its period is over. */
-START_TEST(a_changed_role_asks_for_a_heartbeat)
+TEST(a_changed_role_asks_for_a_heartbeat)
 {
     struct fixture *f = setup();
     Skep__AssignmentsResponse answer;
@@ -524,7 +514,6 @@ START_TEST(a_changed_role_asks_for_a_heartbeat)
     ck_assert(!ready);
     teardown(f);
 }
-END_TEST
 
 static int report_status(struct fixture *f, const char *task_id, Skep__TaskStatus *status,
                          void *call)
@@ -570,7 +559,7 @@ static const struct report_case {
     { "no such task", "t9", SKEP__TASK_STATE__TASK_RUNNING, SKEP__TASK_STATE__TASK_ASSIGNED, 1 },
 };
 
-START_TEST(reports_are_answered_after_commit)
+TEST_LOOP(reports_are_answered_after_commit, 0, ARRAY_LEN(report_cases))
 {
     const struct report_case *c = &report_cases[_i];
     struct fixture *f = setup();
@@ -595,11 +584,10 @@ START_TEST(reports_are_answered_after_commit)
     ck_assert_msg(store_task(f->store, "t1")->status->state == c->want, "%s", c->why);
     teardown(f);
 }
-END_TEST
 
 /* What every manager keeps of a report is small, and still text; honest reports stay as they are.
  */
-START_TEST(long_texts_of_a_report_are_cut)
+TEST(long_texts_of_a_report_are_cut)
 {
     enum { LONG = 1 << 20, MAX_BYTES = DISPATCHER_STATUS_TEXT_BYTES_MAX };
     struct fixture *f = setup();
@@ -641,10 +629,9 @@ START_TEST(long_texts_of_a_report_are_cut)
     free(text);
     teardown(f);
 }
-END_TEST
 
 /* Its task was removed a moment ago, and nobody else changes anything. */
-START_TEST(report_of_nothing_new_is_answered)
+TEST(report_of_nothing_new_is_answered)
 {
     struct fixture *f = setup();
     struct dispatcher_due due;
@@ -660,9 +647,8 @@ START_TEST(report_of_nothing_new_is_answered)
     ck_assert_uint_eq(due.report.n_unknown_tasks, 1);
     teardown(f);
 }
-END_TEST
 
-START_TEST(refused_transaction_is_tried_again)
+TEST(refused_transaction_is_tried_again)
 {
     struct fixture *f = setup();
     struct dispatcher_due due;
@@ -682,10 +668,9 @@ START_TEST(refused_transaction_is_tried_again)
     ck_assert_int_eq(state_of(f, node_a), SKEP__NODE_STATE__NODE_READY);
     teardown(f);
 }
-END_TEST
 
 /* Of more reports than a transaction takes the first ones went with the refused one. */
-START_TEST(refused_half_of_a_batch_is_tried_again)
+TEST(refused_half_of_a_batch_is_tried_again)
 {
     enum { UPDATES = 3000 };
     static char text[240];
@@ -730,9 +715,8 @@ START_TEST(refused_half_of_a_batch_is_tried_again)
     ck_assert_int_eq(store_task(f->store, "t1")->status->state, SKEP__TASK_STATE__TASK_RUNNING);
     teardown(f);
 }
-END_TEST
 
-START_TEST(stale_session_must_register_again)
+TEST(stale_session_must_register_again)
 {
     struct fixture *f = setup();
     Skep__AssignmentsResponse answer;
@@ -744,10 +728,9 @@ START_TEST(stale_session_must_register_again)
     ck_assert_int_eq(report(f, "t1", SKEP__TASK_STATE__TASK_RUNNING, f), -ERR_STALE);
     teardown(f);
 }
-END_TEST
 
 /* Thousands of tasks come in several transactions: an agent hears of all its own at once. */
-START_TEST(one_answer_tells_of_a_wave)
+TEST(one_answer_tells_of_a_wave)
 {
     struct fixture *f = setup();
     struct core_env env = env_of(f);
@@ -765,36 +748,4 @@ START_TEST(one_answer_tells_of_a_wave)
     dispatcher_gather(f->d, false);
     ck_assert(dispatcher_next_call(f->d, &env, &f->arena, &due) && due.assignments.n_tasks == 2);
     teardown(f);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dispatcher");
-    TCase *tc = tcase_create("dispatcher");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(tc, node_follows_heartbeats);
-    tcase_add_loop_test(tc, names_of_hosts_are_words, 0, (int)ARRAY_LEN(name_cases));
-    tcase_add_test(tc, a_change_of_leaders_writes_no_nodes);
-    tcase_add_test(tc, node_without_an_engine_is_down);
-    tcase_add_test(tc, what_an_engine_has_stays_known);
-    tcase_add_test(tc, registration_refusals);
-    tcase_add_test(tc, a_host_that_started_again_is_no_clone);
-    tcase_add_test(tc, generations);
-    tcase_add_test(tc, assignments_are_differences);
-    tcase_add_test(tc, one_answer_tells_of_a_wave);
-    tcase_add_test(tc, a_removed_node_is_told_to_stop);
-    tcase_add_test(tc, a_changed_role_asks_for_a_heartbeat);
-    tcase_add_loop_test(tc, reports_are_answered_after_commit, 0, ARRAY_LEN(report_cases));
-    tcase_add_test(tc, long_texts_of_a_report_are_cut);
-    tcase_add_test(tc, refused_transaction_is_tried_again);
-    tcase_add_test(tc, report_of_nothing_new_is_answered);
-    tcase_add_test(tc, refused_half_of_a_batch_is_tried_again);
-    tcase_add_test(tc, stale_session_must_register_again);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Containers that people run in attachable networks, as managers see them: who may, what the store
  * has of them, and that others find them by name. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/store/levels.h"
 #include "test/lib/dispatcher_rig.h"
+#include "test/lib/unit.h"
 
 #define BACK "net00000000000000000000ba"
 #define CLOSED "net00000000000000000000cl"
@@ -112,7 +112,9 @@ static void give_address(void)
     core_rig_update(&r.core, t);
 }
 
-START_TEST(others_find_it_until_it_is_gone)
+FIXTURE(setup, teardown);
+
+TEST(others_find_it_until_it_is_gone)
 {
     Skep__AttachResponse answer;
 
@@ -138,10 +140,9 @@ START_TEST(others_find_it_until_it_is_gone)
     ck_assert_int_eq(dispatcher_rig_endpoint(n2, LOOK), -1);
     ck_assert_int_eq(dispatcher_rig_endpoint(n1, "web1"), -1); /* n1 has no part in it any more */
 }
-END_TEST
 
 /* A node that was given up comes back with its containers. */
-START_TEST(it_begins_anew_after_its_end)
+TEST(it_begins_anew_after_its_end)
 {
     Skep__AttachResponse answer;
 
@@ -152,10 +153,9 @@ START_TEST(it_begins_anew_after_its_end)
     ck_assert_int_eq(tell(n2, NULL, &answer), 0); /* another node's words */
     ck_assert_ptr_nonnull(store_task(r.core.f.s, LOOK));
 }
-END_TEST
 
 /* Nobody on a host that has left the swarm says any more that its containers are gone. */
-START_TEST(it_goes_with_its_host)
+TEST(it_goes_with_its_host)
 {
     Skep__AttachResponse answer;
 
@@ -166,10 +166,9 @@ START_TEST(it_goes_with_its_host)
     dispatcher_rig_settle(&r);
     ck_assert_ptr_null(store_task(r.core.f.s, LOOK));
 }
-END_TEST
 
 /* A container that runs joins another network, and keeps its address in the first. */
-START_TEST(it_joins_another_network)
+TEST(it_joins_another_network)
 {
     Skep__AttachResponse answer;
 
@@ -185,7 +184,6 @@ START_TEST(it_joins_another_network)
     ck_assert_str_eq(t->networks[0]->addresses[0], "10.1.0.9");
     ck_assert_uint_eq(t->networks[1]->n_addresses, 0);
 }
-END_TEST
 
 static int ask(const char *name)
 {
@@ -202,7 +200,7 @@ static int ask(const char *name)
     return rc;
 }
 
-START_TEST(only_attachable_networks)
+TEST(only_attachable_networks)
 {
     Skep__AttachResponse answer;
 
@@ -215,24 +213,4 @@ START_TEST(only_attachable_networks)
     ck_assert_int_eq(tell(n1, CLOSED, &answer), 0);
     ck_assert_ptr_null(store_task(r.core.f.s, LOOK));
     ck_assert_ptr_nonnull(strstr(answer.containers[0]->error, "not manually attachable"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dispatcher_attached");
-    TCase *tc = tcase_create("attached");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, others_find_it_until_it_is_gone);
-    tcase_add_test(tc, it_begins_anew_after_its_end);
-    tcase_add_test(tc, it_goes_with_its_host);
-    tcase_add_test(tc, it_joins_another_network);
-    tcase_add_test(tc, only_attachable_networks);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* Two-phase stop: nobody sends requests to a task any more before its node is told
  * to stop it. And `ctl net check`, which travels with the same answers. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/dispatcher/internal.h"
 #include "test/lib/dispatcher_rig.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
 enum {
@@ -58,7 +58,7 @@ static void teardown(struct world *w)
     free(w);
 }
 
-START_TEST(told_after_all_have_acknowledged)
+TEST(told_after_all_have_acknowledged)
 {
     struct world *w = setup();
 
@@ -79,7 +79,6 @@ START_TEST(told_after_all_have_acknowledged)
     ck_assert_int_eq(dispatcher_rig_endpoint(w->n2, "web1"), -1);
     teardown(w);
 }
-END_TEST
 
 static void report_unhealthy(struct dispatcher_rig *r, const char *id)
 {
@@ -91,7 +90,7 @@ static void report_unhealthy(struct dispatcher_rig *r, const char *id)
 }
 
 /* The cases are the ways in which a project's service loses its only healthy task. */
-START_TEST(an_unhealthy_task_is_the_last_resort)
+TEST_LOOP(an_unhealthy_task_is_the_last_resort, 0, 3)
 {
     struct world *w = setup();
     struct dispatcher_rig *r = &w->r;
@@ -119,10 +118,9 @@ START_TEST(an_unhealthy_task_is_the_last_resort)
     ck_assert_int_eq(dispatcher_rig_endpoint(w->n1, "sick"), UP);
     teardown(w);
 }
-END_TEST
 
 /* An answer that the agent did not take in (it asks with an older token) is no acknowledgement. */
-START_TEST(a_lost_answer_is_no_acknowledgement)
+TEST(a_lost_answer_is_no_acknowledgement)
 {
     struct world *w = setup();
 
@@ -139,10 +137,9 @@ START_TEST(a_lost_answer_is_no_acknowledgement)
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* What it asks on with was answered before the task was to stop. */
-START_TEST(an_older_answer_is_no_acknowledgement)
+TEST(an_older_answer_is_no_acknowledgement)
 {
     struct world *w = setup();
 
@@ -160,10 +157,9 @@ START_TEST(an_older_answer_is_no_acknowledgement)
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* Nor is a piece of a complete set that the lost answer was followed by. */
-START_TEST(a_piece_is_no_acknowledgement)
+TEST(a_piece_is_no_acknowledgement)
 {
     struct world *w = setup();
     char id[ID_CHARS + 1];
@@ -186,9 +182,8 @@ START_TEST(a_piece_is_no_acknowledgement)
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
-START_TEST(told_after_the_time_limit)
+TEST(told_after_the_time_limit)
 {
     struct world *w = setup();
 
@@ -204,10 +199,9 @@ START_TEST(told_after_the_time_limit)
     dispatcher_rig_settle(&w->r); /* a late word is no harm */
     teardown(w);
 }
-END_TEST
 
 /* More stop at once than sessions can be listed for. */
-START_TEST(too_many_wait_their_time)
+TEST(too_many_wait_their_time)
 {
     struct world *w = setup();
 
@@ -226,9 +220,8 @@ START_TEST(too_many_wait_their_time)
     dispatcher_rig_new_leader(&w->r); /* in the middle of one */
     teardown(w);
 }
-END_TEST
 
-START_TEST(others_are_not_delayed)
+TEST(others_are_not_delayed)
 {
     struct world *w = setup();
 
@@ -246,11 +239,10 @@ START_TEST(others_are_not_delayed)
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* An agent may start a held-back restart (_i == 0), but not while the task before it may still run
  * (1), and not a task that is held back for another reason (2). */
-START_TEST(only_a_lone_restart_waits_for_its_delay)
+TEST_LOOP(only_a_lone_restart_waits_for_its_delay, 0, 3)
 {
     struct world *w = setup();
     Skep__Task *t = fixture_task(&w->r.core.f, "lone2", "lone", 1);
@@ -267,10 +259,9 @@ START_TEST(only_a_lone_restart_waits_for_its_delay)
     ck_assert_int_eq(w->n3->tasks[0].waits_for_delay, _i == 0);
     teardown(w);
 }
-END_TEST
 
 /* web3 has never been UP; nobody sends it anything. */
-START_TEST(never_up_is_told_at_once)
+TEST(never_up_is_told_at_once)
 {
     struct world *w = setup();
 
@@ -281,10 +272,9 @@ START_TEST(never_up_is_told_at_once)
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web3"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* A task that ends by itself, or whose node goes down, is not held back any more. */
-START_TEST(ended_meanwhile)
+TEST(ended_meanwhile)
 {
     struct world *w = setup();
 
@@ -301,7 +291,6 @@ START_TEST(ended_meanwhile)
     ck_assert_int_eq(dispatcher_rig_told(w->n2, "web2"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* As for a manager that works all the while. */
 static void run_for(struct world *w, uint64_t ms)
@@ -313,7 +302,7 @@ static void run_for(struct world *w, uint64_t ms)
 }
 
 /* Whoever is missed does not count: web1's node hears of it when n2 is DISCONNECTED. */
-START_TEST(dead_sessions_do_not_count)
+TEST(dead_sessions_do_not_count)
 {
     struct world *w = setup();
 
@@ -329,10 +318,9 @@ START_TEST(dead_sessions_do_not_count)
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* A session that was opened again must acknowledge what it is told then. */
-START_TEST(reopened_sessions_count)
+TEST(reopened_sessions_count)
 {
     struct world *w = setup();
 
@@ -350,10 +338,9 @@ START_TEST(reopened_sessions_count)
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* The own node's session is opened again: a complete set tells at once. */
-START_TEST(complete_assignments_tell_at_once)
+TEST(complete_assignments_tell_at_once)
 {
     struct world *w = setup();
 
@@ -365,10 +352,9 @@ START_TEST(complete_assignments_tell_at_once)
     dispatcher_rig_settle(&w->r);
     teardown(w);
 }
-END_TEST
 
 /* Removed from the store while it runs: its record drains, its node hears of the removal later. */
-START_TEST(removal_is_held_back_too)
+TEST(removal_is_held_back_too)
 {
     struct world *w = setup();
 
@@ -386,10 +372,9 @@ START_TEST(removal_is_held_back_too)
     ck_assert_msg(net_mirror_check(&w->n2->mirror, w->r.core.f.s, "n2", &e) == 0, "%s", e.message);
     teardown(w);
 }
-END_TEST
 
 /* First desired SHUTDOWN, then removed, both while it is held. */
-START_TEST(shutdown_then_removal)
+TEST(shutdown_then_removal)
 {
     struct world *w = setup();
 
@@ -404,10 +389,9 @@ START_TEST(shutdown_then_removal)
     ck_assert_int_eq(dispatcher_rig_endpoint(w->n2, "web1"), -1);
     teardown(w);
 }
-END_TEST
 
 /* Another leader knows of no hold: complete sets tell everything. The next drain works as ever. */
-START_TEST(leader_change)
+TEST(leader_change)
 {
     struct world *w = setup();
 
@@ -424,10 +408,9 @@ START_TEST(leader_change)
     ck_assert_int_eq(dispatcher_rig_told(w->n2, "web2"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* With ingress every live session has the endpoint. */
-START_TEST(ingress_waits_for_every_node)
+TEST(ingress_waits_for_every_node)
 {
     struct world *w = setup();
 
@@ -446,7 +429,6 @@ START_TEST(ingress_waits_for_every_node)
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web3"), SHUTDOWN);
     teardown(w);
 }
-END_TEST
 
 /* ---- a random life ---- */
 
@@ -567,7 +549,7 @@ static void life_check(struct life *l, int seed)
     }
 }
 
-START_TEST(nobody_is_told_too_early)
+TEST_LOOP(nobody_is_told_too_early, 0, 30)
 {
     struct life l = { .held = 0 };
     struct dispatcher_rig *r = &l.r;
@@ -606,7 +588,6 @@ START_TEST(nobody_is_told_too_early)
     }
     dispatcher_rig_deinit(r);
 }
-END_TEST
 
 /* ---- check ---- */
 
@@ -660,7 +641,7 @@ static const Skep__NetworkCheckNode *answered_node(const struct world *w, const 
     return NULL;
 }
 
-START_TEST(check_gathers_reports)
+TEST(check_gathers_reports)
 {
     struct world *w = setup();
     int call;
@@ -692,9 +673,8 @@ START_TEST(check_gathers_reports)
     ck_assert_uint_gt(w->n1->check, number);
     teardown(w);
 }
-END_TEST
 
-START_TEST(check_does_not_wait_for_ever)
+TEST(check_does_not_wait_for_ever)
 {
     struct world *w = setup();
     int call;
@@ -722,10 +702,9 @@ START_TEST(check_does_not_wait_for_ever)
     ck_assert_ptr_nonnull(strstr(answered_node(w, "n2")->error, "down"));
     teardown(w);
 }
-END_TEST
 
 /* Of one network: only nodes that have it, only its differences. */
-START_TEST(check_of_one_network)
+TEST(check_of_one_network)
 {
     struct world *w = setup();
     int call;
@@ -742,9 +721,8 @@ START_TEST(check_of_one_network)
     ck_assert_uint_eq(w->r.check.n_differences, 5); /* not the host's tables */
     teardown(w);
 }
-END_TEST
 
-START_TEST(check_refusals)
+TEST(check_refusals)
 {
     struct world *w = setup();
     int call, parked = 0;
@@ -759,42 +737,4 @@ START_TEST(check_refusals)
     w->n1->session[0] = '\0';
     ck_assert_int_eq(report(w, w->n1, 1, ""), -ERR_STALE);
     teardown(w);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dispatcher_drain");
-    TCase *drain = tcase_create("drain"), *checks = tcase_create("check");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(drain, told_after_all_have_acknowledged);
-    tcase_add_loop_test(drain, an_unhealthy_task_is_the_last_resort, 0, 3);
-    tcase_add_test(drain, a_lost_answer_is_no_acknowledgement);
-    tcase_add_test(drain, an_older_answer_is_no_acknowledgement);
-    tcase_add_test(drain, a_piece_is_no_acknowledgement);
-    tcase_add_test(drain, told_after_the_time_limit);
-    tcase_add_test(drain, too_many_wait_their_time);
-    tcase_add_test(drain, others_are_not_delayed);
-    tcase_add_loop_test(drain, only_a_lone_restart_waits_for_its_delay, 0, 3);
-    tcase_add_test(drain, never_up_is_told_at_once);
-    tcase_add_test(drain, ended_meanwhile);
-    tcase_add_test(drain, dead_sessions_do_not_count);
-    tcase_add_test(drain, reopened_sessions_count);
-    tcase_add_test(drain, complete_assignments_tell_at_once);
-    tcase_add_test(drain, removal_is_held_back_too);
-    tcase_add_test(drain, shutdown_then_removal);
-    tcase_add_test(drain, leader_change);
-    tcase_add_test(drain, ingress_waits_for_every_node);
-    tcase_add_loop_test(drain, nobody_is_told_too_early, 0, 30);
-    tcase_add_test(checks, check_gathers_reports);
-    tcase_add_test(checks, check_does_not_wait_for_ever);
-    tcase_add_test(checks, check_of_one_network);
-    tcase_add_test(checks, check_refusals);
-    suite_add_tcase(s, drain);
-    suite_add_tcase(s, checks);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* Secrets and configs on their way to agents: managerd/dispatcher/files.c. The agent's side is the
  * real table. What a node has is used by a task of it that is not over. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/worker/task_table.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 #define NODE "node000000000000000000000"
 #define OTHER "other00000000000000000000"
@@ -164,7 +164,9 @@ static void end_task(const char *id)
 
 #define TASK(n) "task" n "00000000000000000000"
 
-START_TEST(comes_with_the_first_task_and_goes_with_the_last)
+FIXTURE(setup, teardown);
+
+TEST(comes_with_the_first_task_and_goes_with_the_last)
 {
     Skep__AssignmentsResponse answer;
     struct dispatcher_due due;
@@ -193,10 +195,9 @@ START_TEST(comes_with_the_first_task_and_goes_with_the_last)
     ck_assert_uint_eq(due.assignments.n_removed_secrets, 1);
     ck_assert_str_eq(due.assignments.removed_secrets[0], "key");
 }
-END_TEST
 
 /* Tasks of a service have the same in common, which is said once; not to agents of before. */
-START_TEST(a_service_is_described_once)
+TEST_LOOP(a_service_is_described_once, 0, 2)
 {
     Skep__AssignmentsResponse answer;
     size_t described = 0;
@@ -219,10 +220,9 @@ START_TEST(a_service_is_described_once)
     }
     old_agent = false;
 }
-END_TEST
 
 /* An agent that was restarted knows nothing and gets all of it; what is over needs none. */
-START_TEST(new_session_begins_anew)
+TEST(new_session_begins_anew)
 {
     Skep__AssignmentsResponse answer;
 
@@ -240,10 +240,9 @@ START_TEST(new_session_begins_anew)
     ck_assert_ptr_nonnull(task_table_secret(&table, "key"));
     ck_assert_ptr_null(task_table_secret(&table, "old"));
 }
-END_TEST
 
 /* One task may use more than a message holds: it is told of when all is there. */
-START_TEST(large_ones_come_in_several_answers)
+TEST(large_ones_come_in_several_answers)
 {
     static const char *const ids[] = { "a", "b", "c", "d", "e", "f", "g" };
     Skep__AssignmentsResponse answer;
@@ -261,23 +260,4 @@ START_TEST(large_ones_come_in_several_answers)
         ck_assert_uint_eq(table.count, 1);
         open_session();
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dispatcher_files");
-    TCase *t = tcase_create("files");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, comes_with_the_first_task_and_goes_with_the_last);
-    tcase_add_loop_test(t, a_service_is_described_once, 0, 2);
-    tcase_add_test(t, new_session_begins_anew);
-    tcase_add_test(t, large_ones_come_in_several_answers);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

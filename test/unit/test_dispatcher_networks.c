@@ -1,10 +1,10 @@
 /* What agents are told of overlay networks: content, what a node may see, differences, complete
  * sets in pieces; and a random life against a model (test/lib/net_mirror). */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/dispatcher_rig.h"
+#include "test/lib/unit.h"
 
 #define KIND(name) SKEP__NETWORK_RECORD_KIND__RECORD_##name
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
@@ -39,7 +39,7 @@ static void small_world(struct dispatcher_rig *r)
 
 /* NETDESIGN flow 4: heads of networks present on the node, peers, services, endpoints, each with
  * what concerns the node's networks only. */
-START_TEST(records_of_present_networks)
+TEST(records_of_present_networks)
 {
     struct dispatcher_rig r;
 
@@ -75,10 +75,9 @@ START_TEST(records_of_present_networks)
     ck_assert_uint_eq(head->data_path_port, 4789);
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* STARTING, UP, DRAINING, gone. Without sessions to wait for, so that nothing is held. */
-START_TEST(endpoint_states)
+TEST(endpoint_states)
 {
     struct dispatcher_rig r;
 
@@ -102,7 +101,6 @@ START_TEST(endpoint_states)
     ck_assert_ptr_null(net_mirror_find(&n1->mirror, KIND(PEER), "n2"));
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* The service "web" is published as 80, and its tasks listen on target. */
 static void publish(struct dispatcher_rig *r, uint32_t target)
@@ -118,7 +116,7 @@ static void publish(struct dispatcher_rig *r, uint32_t target)
 }
 
 /* Until a rolling update comes to a task, its ports are those of the spec that it runs. */
-START_TEST(ports_of_a_task_are_its_own)
+TEST(ports_of_a_task_are_its_own)
 {
     struct dispatcher_rig r;
 
@@ -136,7 +134,6 @@ START_TEST(ports_of_a_task_are_its_own)
     check_all(&r, "updated");
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 static void report_container(struct dispatcher_rig *r, const char *task, const char *id)
 {
@@ -156,7 +153,7 @@ static void report_container(struct dispatcher_rig *r, const char *task, const c
 
 /* The user's name for a host, filled in for each task as its node does it. What no agent would take
  * is no name; the container's id is one in any case. */
-START_TEST(hosts_with_a_name)
+TEST(hosts_with_a_name)
 {
     static const struct {
         const char *spec, *hostname;
@@ -189,12 +186,11 @@ START_TEST(hosts_with_a_name)
         dispatcher_rig_deinit(&r);
     }
 }
-END_TEST
 
 /* Programs that tell others their own name say what the engine called their host: the beginning of
  * the container's id, unless the user has named it. Nothing else that a node says becomes a name.
  */
-START_TEST(hosts_without_a_name)
+TEST(hosts_without_a_name)
 {
     static const struct {
         const char *container, *hostname;
@@ -212,9 +208,8 @@ START_TEST(hosts_without_a_name)
         dispatcher_rig_deinit(&r);
     }
 }
-END_TEST
 
-START_TEST(nodes_go_down_and_come_back)
+TEST(nodes_go_down_and_come_back)
 {
     struct dispatcher_rig r;
 
@@ -232,10 +227,9 @@ START_TEST(nodes_go_down_and_come_back)
     ck_assert_int_eq(dispatcher_rig_endpoint(n1, "db1"), SKEP__NETWORK_ENDPOINT__STATE__STARTING);
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* What a heartbeat says of the host's network is stored, and others hear of its new address. */
-START_TEST(descriptions_change)
+TEST(descriptions_change)
 {
     struct dispatcher_rig r;
 
@@ -273,10 +267,9 @@ START_TEST(descriptions_change)
     check_all(&r, "new instance");
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* Keys go to the nodes with a task in the network, as they change, and to nobody else. */
-START_TEST(keys_where_the_tasks_are)
+TEST(keys_where_the_tasks_are)
 {
     struct dispatcher_rig r;
     uint8_t bytes[32] = { 7 };
@@ -314,10 +307,9 @@ START_TEST(keys_where_the_tasks_are)
     check_all(&r, "ended");
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* Differences only; a network that leaves the node takes its records along. */
-START_TEST(networks_come_and_go)
+TEST(networks_come_and_go)
 {
     struct dispatcher_rig r;
 
@@ -345,10 +337,9 @@ START_TEST(networks_come_and_go)
     ck_assert_uint_eq(net_mirror_count(&n3->mirror), 0);
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* 'stack rm' removes a network while its tasks still end: they need it until they have. */
-START_TEST(a_removed_network_stays_for_its_tasks)
+TEST(a_removed_network_stays_for_its_tasks)
 {
     struct dispatcher_rig r;
 
@@ -369,10 +360,9 @@ START_TEST(a_removed_network_stays_for_its_tasks)
     check_all(&r, "ended");
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* Ingress is on every node once a service is in it, and its addresses are the nodes' own. */
-START_TEST(ingress_is_everywhere)
+TEST(ingress_is_everywhere)
 {
     struct dispatcher_rig r;
 
@@ -408,10 +398,9 @@ START_TEST(ingress_is_everywhere)
     ck_assert_uint_eq(net_mirror_count(&n3->mirror), 0);
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* An answer that was lost: everything again. A second call gives the first back. */
-START_TEST(lost_answers_and_second_calls)
+TEST(lost_answers_and_second_calls)
 {
     struct dispatcher_rig r;
 
@@ -432,7 +421,6 @@ START_TEST(lost_answers_and_second_calls)
     ck_assert_uint_eq(n1->mirror.pieces, pieces);
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 static void many_tasks(struct dispatcher_rig *r, int first, int count)
 {
@@ -445,7 +433,7 @@ static void many_tasks(struct dispatcher_rig *r, int first, int count)
 }
 
 /* 10 000 endpoints do not fit one answer; what changes between the pieces is not lost. */
-START_TEST(complete_sets_in_pieces)
+TEST(complete_sets_in_pieces)
 {
     struct dispatcher_rig r;
     int asked = 0;
@@ -467,10 +455,9 @@ START_TEST(complete_sets_in_pieces)
     ck_assert_uint_gt(net_mirror_count(&n1->mirror), 10000);
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* A large network goes in pieces as well, and may be back before all of it is gone. */
-START_TEST(back_before_all_is_gone)
+TEST(back_before_all_is_gone)
 {
     struct dispatcher_rig r;
 
@@ -492,10 +479,9 @@ START_TEST(back_before_all_is_gone)
     ck_assert_uint_eq(net_mirror_count(&n1->mirror), 0);
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* A session that sleeps through more removals than the log keeps starts anew. */
-START_TEST(far_behind_means_complete)
+TEST(far_behind_means_complete)
 {
     struct dispatcher_rig r;
 
@@ -515,7 +501,6 @@ START_TEST(far_behind_means_complete)
     check_all(&r, "after 3000 removals");
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* ---- networks that the engine makes ---- */
 
@@ -547,7 +532,7 @@ static const Skep__TaskAssignment *first_assignment(struct dispatcher_rig *r,
 
 /* Those of the task that are no overlays, with the settings of the network that they are
  * --config-from. */
-START_TEST(assignments_bring_local_networks)
+TEST(assignments_bring_local_networks)
 {
     struct dispatcher_rig r;
     Skep__KeyValue option = SKEP__KEY_VALUE__INIT, *options[] = { &option };
@@ -583,7 +568,6 @@ START_TEST(assignments_bring_local_networks)
     ck_assert_uint_eq(as->networks[1]->spec->n_ipam, 0);
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 /* ---- a random life ---- */
 
@@ -725,7 +709,7 @@ static void life_quiesce(struct life *l)
     dispatcher_rig_settle(&l->r);
 }
 
-START_TEST(random_life)
+TEST_LOOP(random_life, 0, 30)
 {
     struct life l = { .task_number = 1 };
     struct dispatcher_rig *r = &l.r;
@@ -756,36 +740,4 @@ START_TEST(random_life)
         check_all(r, why);
     }
     dispatcher_rig_deinit(r);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dispatcher_networks");
-    TCase *tc = tcase_create("networks");
-    SRunner *r = srunner_create(s);
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, keys_where_the_tasks_are);
-    tcase_add_test(tc, records_of_present_networks);
-    tcase_add_test(tc, endpoint_states);
-    tcase_add_test(tc, ports_of_a_task_are_its_own);
-    tcase_add_test(tc, hosts_without_a_name);
-    tcase_add_test(tc, hosts_with_a_name);
-    tcase_add_test(tc, nodes_go_down_and_come_back);
-    tcase_add_test(tc, descriptions_change);
-    tcase_add_test(tc, networks_come_and_go);
-    tcase_add_test(tc, a_removed_network_stays_for_its_tasks);
-    tcase_add_test(tc, ingress_is_everywhere);
-    tcase_add_test(tc, lost_answers_and_second_calls);
-    tcase_add_test(tc, complete_sets_in_pieces);
-    tcase_add_test(tc, back_before_all_is_gone);
-    tcase_add_test(tc, far_behind_means_complete);
-    tcase_add_test(tc, assignments_bring_local_networks);
-    tcase_add_loop_test(tc, random_life, 0, 30);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

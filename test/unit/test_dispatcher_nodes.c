@@ -1,9 +1,9 @@
 /* How a leader finds out that nodes are there, missed, or gone. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/dispatcher_rig.h"
+#include "test/lib/unit.h"
 
 #define READY SKEP__NODE_STATE__NODE_READY
 #define DISCONNECTED SKEP__NODE_STATE__NODE_DISCONNECTED
@@ -58,8 +58,10 @@ static uint32_t beat(const struct net_agent *a)
     return ms;
 }
 
+FIXTURE(setup, teardown);
+
 /* Between READY and DOWN: since it was last heard, and back with the next sign of life. */
-START_TEST(silent_nodes_are_missed_first)
+TEST(silent_nodes_are_missed_first)
 {
     struct net_agent *a = dispatcher_rig_agent(&r, "n1");
     int64_t heard_ns = r.core.f.wall_ns;
@@ -80,7 +82,6 @@ START_TEST(silent_nodes_are_missed_first)
     ck_assert_int_eq(state_of("n1"), DOWN);
     ck_assert(!dispatcher_session_valid(r.d, "n1", a->session));
 }
-END_TEST
 
 static uint64_t cut_ms; /* when all hosts at 10.1.1.1 lost their power */
 
@@ -90,7 +91,7 @@ static uint64_t silent_since_cut(void *ctx, const char *address, uint64_t now_ms
     return strcmp(address, "10.1.1.1") == 0 ? now_ms - cut_ms : 0;
 }
 
-START_TEST(without_fast_failover_a_silent_host_has_three_periods)
+TEST(without_fast_failover_a_silent_host_has_three_periods)
 {
     struct net_agent *a = dispatcher_rig_agent(&r, "n1");
     Skep__Cluster cluster = SKEP__CLUSTER__INIT;
@@ -114,11 +115,10 @@ START_TEST(without_fast_failover_a_silent_host_has_three_periods)
     run_for(6500);
     ck_assert_int_eq(state_of("n1"), DOWN);
 }
-END_TEST
 
 /* A host whose kernel answers no more is given up sooner than one that is busy, unless most are
  * silent. */
-START_TEST(hosts_without_power_are_down_soon)
+TEST(hosts_without_power_are_down_soon)
 {
     struct net_agent *a = dispatcher_rig_agent(&r, "n1"), *b = dispatcher_rig_agent(&r, "n2");
 
@@ -151,10 +151,9 @@ START_TEST(hosts_without_power_are_down_soon)
     ck_assert_int_eq(state_of("n1"), DOWN);
     ck_assert_int_eq(state_of("n3"), READY);
 }
-END_TEST
 
 /* The former leader's: its node never comes, and its kernel does not answer the new one. */
-START_TEST(the_former_leaders_host_is_down_soon)
+TEST(the_former_leaders_host_is_down_soon)
 {
     (void)dispatcher_rig_agent(&r, "n1");
     cut_ms = r.core.now_ms;
@@ -169,7 +168,6 @@ START_TEST(the_former_leaders_host_is_down_soon)
     ck_assert_int_eq(state_of("n2"), READY);
     ck_assert_int_eq(state_of("n3"), READY); /* may be on its way */
 }
-END_TEST
 
 /* All hosts lose power, and a manager comes back. */
 static void boot_cluster(void)
@@ -185,7 +183,7 @@ static void boot_cluster(void)
     r.booted = true;
 }
 
-START_TEST(after_a_cluster_boot_hosts_are_awaited_for_a_limited_time)
+TEST(after_a_cluster_boot_hosts_are_awaited_for_a_limited_time)
 {
     boot_cluster();
     run_for(20000);
@@ -202,9 +200,8 @@ START_TEST(after_a_cluster_boot_hosts_are_awaited_for_a_limited_time)
     run_for(1500);
     ck_assert_int_eq(state_of("n3"), DOWN);
 }
-END_TEST
 
-START_TEST(one_host_that_kept_running_ends_the_wait)
+TEST(one_host_that_kept_running_ends_the_wait)
 {
     boot_cluster();
     dispatcher_rig_agent(&r, "n1")->silent = false;
@@ -213,9 +210,8 @@ START_TEST(one_host_that_kept_running_ends_the_wait)
     run_for(5500);
     ck_assert_int_eq(state_of("n3"), DOWN);
 }
-END_TEST
 
-START_TEST(a_host_that_fails_after_the_boot_is_not_awaited)
+TEST(a_host_that_fails_after_the_boot_is_not_awaited)
 {
     boot_cluster();
     dispatcher_rig_agent(&r, "n1")->silent = false;
@@ -224,10 +220,9 @@ START_TEST(a_host_that_fails_after_the_boot_is_not_awaited)
     run_for(6000);
     ck_assert_int_eq(state_of("n3"), DOWN);
 }
-END_TEST
 
 /* Whatever a node asks or says is a sign of life. */
-START_TEST(questions_count_as_heartbeats)
+TEST(questions_count_as_heartbeats)
 {
     struct net_agent *a = dispatcher_rig_agent(&r, "n1");
 
@@ -239,10 +234,9 @@ START_TEST(questions_count_as_heartbeats)
     }
     ck_assert_int_eq(state_of("n1"), READY);
 }
-END_TEST
 
 /* Nobody is sent to a node that is missed, while its tasks stay and what is established goes on. */
-START_TEST(missed_nodes_leave_the_balancers)
+TEST(missed_nodes_leave_the_balancers)
 {
     dispatcher_rig_network(&r, "net", 5001);
     dispatcher_rig_service(&r, "web", "net", false);
@@ -262,7 +256,6 @@ START_TEST(missed_nodes_leave_the_balancers)
     dispatcher_rig_settle(&r);
     ck_assert_int_eq(dispatcher_rig_endpoint(b, "web1"), SKEP__NETWORK_ENDPOINT__STATE__UP);
 }
-END_TEST
 
 /* Adds so many READY nodes and opens their sessions. */
 static void connect_many(unsigned count)
@@ -293,7 +286,7 @@ static void connect_many(unsigned count)
 
 /* The beats of a few agents are also how these notice soon that the leader is gone. Of many there
  * are as few as the period asks for. */
-START_TEST(few_agents_beat_more_often)
+TEST(few_agents_beat_more_often)
 {
     struct net_agent *a = dispatcher_rig_agent(&r, "n1");
     uint32_t ms = beat(a);
@@ -303,10 +296,9 @@ START_TEST(few_agents_beat_more_often)
     ms = beat(a);
     ck_assert(ms >= 5400 && ms <= 6500);
 }
-END_TEST
 
 /* A manager wakes up ten times a second for beats, however many agents there are. */
-START_TEST(beats_come_together)
+TEST(beats_come_together)
 {
     struct net_agent *a = dispatcher_rig_agent(&r, "n1");
 
@@ -315,11 +307,10 @@ START_TEST(beats_come_together)
         ck_assert_uint_eq((r.core.now_ms + beat(a)) % DISPATCHER_BEAT_SLOT_MS, 0);
     }
 }
-END_TEST
 
 /* Nodes that were READY have time to find a new leader, and more of it while others are still on
  * their way: thousands need minutes. */
-START_TEST(nobody_is_given_up_while_nodes_return)
+TEST(nobody_is_given_up_while_nodes_return)
 {
     for (unsigned i = 4; i <= 13; i++) {
         char id[8];
@@ -349,10 +340,9 @@ START_TEST(nobody_is_given_up_while_nodes_return)
     run_for(5000);
     ck_assert_int_eq(state_of("n3"), DOWN);
 }
-END_TEST
 
 /* An agent that a busy leader has turned away may need more than a period for its next attempt. */
-START_TEST(the_last_of_thousands_has_the_whole_time)
+TEST(the_last_of_thousands_has_the_whole_time)
 {
     dispatcher_rig_new_leader(&r);
     run_for(9000);
@@ -364,11 +354,10 @@ START_TEST(the_last_of_thousands_has_the_whole_time)
     run_for(3500);
     ck_assert_int_eq(state_of("n1"), DOWN);
 }
-END_TEST
 
 /* Agents whose network records are right are sent nothing by the next leader, only what changes
  * afterwards. Whoever missed something gets everything. */
-START_TEST(another_leader_goes_on)
+TEST(another_leader_goes_on)
 {
     dispatcher_rig_network(&r, "net", 5001);
     dispatcher_rig_service(&r, "web", "net", false);
@@ -389,10 +378,9 @@ START_TEST(another_leader_goes_on)
     ck_assert_uint_eq(b->mirror.taken, 2 * of_b);
     ck_assert_int_eq(dispatcher_rig_endpoint(b, "web1"), SKEP__NETWORK_ENDPOINT__STATE__UP);
 }
-END_TEST
 
 /* Agents hear of new managers in the answer to a heartbeat, for which they are asked at once. */
-START_TEST(agents_are_told_of_managers)
+TEST(agents_are_told_of_managers)
 {
     struct net_agent *a = dispatcher_rig_agent(&r, "n1"), *b = dispatcher_rig_agent(&r, "n2");
     uint64_t token;
@@ -417,7 +405,6 @@ START_TEST(agents_are_told_of_managers)
     run_for(1500); /* whoever is missed does not count */
     ck_assert(dispatcher_managers_told(r.d));
 }
-END_TEST
 
 static int open_of(const char *id, const char *hostname)
 {
@@ -443,7 +430,7 @@ static int open_of(const char *id, const char *hostname)
 
 /* Who leaves on purpose is not waited for, does not come back by itself, and makes room for the
  * same host when that joins again. */
-START_TEST(nodes_leave_for_good)
+TEST(nodes_leave_for_good)
 {
     struct net_agent *a = dispatcher_rig_agent(&r, "n1");
 
@@ -469,35 +456,4 @@ START_TEST(nodes_leave_for_good)
     ck_assert_int_eq(open_of("x2", "n1"), 0);
     run_for(500);
     ck_assert_ptr_null(store_node(r.core.f.s, "n1"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dispatcher nodes");
-    TCase *tc = tcase_create("nodes");
-    SRunner *sr = srunner_create(s);
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, silent_nodes_are_missed_first);
-    tcase_add_test(tc, after_a_cluster_boot_hosts_are_awaited_for_a_limited_time);
-    tcase_add_test(tc, one_host_that_kept_running_ends_the_wait);
-    tcase_add_test(tc, a_host_that_fails_after_the_boot_is_not_awaited);
-    tcase_add_test(tc, without_fast_failover_a_silent_host_has_three_periods);
-    tcase_add_test(tc, hosts_without_power_are_down_soon);
-    tcase_add_test(tc, the_former_leaders_host_is_down_soon);
-    tcase_add_test(tc, questions_count_as_heartbeats);
-    tcase_add_test(tc, missed_nodes_leave_the_balancers);
-    tcase_add_test(tc, few_agents_beat_more_often);
-    tcase_add_test(tc, beats_come_together);
-    tcase_add_test(tc, nobody_is_given_up_while_nodes_return);
-    tcase_add_test(tc, the_last_of_thousands_has_the_whole_time);
-    tcase_add_test(tc, another_leader_goes_on);
-    tcase_add_test(tc, agents_are_told_of_managers);
-    tcase_add_test(tc, nodes_leave_for_good);
-    suite_add_tcase(s, tc);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

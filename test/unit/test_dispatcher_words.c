@@ -1,9 +1,9 @@
 /* What a worker says of itself and of its tasks: cleaned, limited, and not believed everything. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/dispatcher_rig.h"
+#include "test/lib/unit.h"
 
 static struct dispatcher_rig r;
 static struct net_agent *agent;
@@ -73,9 +73,11 @@ static const Skep__Node *node(const char *id)
     return store_node(r.core.f.s, id);
 }
 
+FIXTURE(setup, teardown);
+
 /* Every manager writes a description into its log. Of one that changes all the time they write the
  * newest, now and then. */
-START_TEST(descriptions_have_a_rate)
+TEST(descriptions_have_a_rate)
 {
     static char text[100001];
     struct dispatcher_limits limits;
@@ -96,7 +98,6 @@ START_TEST(descriptions_have_a_rate)
     ck_assert_str_eq(node("n1")->description->degraded, text);
     ck_assert_int_eq(node("n1")->status->state, SKEP__NODE_STATE__NODE_READY);
 }
-END_TEST
 
 static int report(const char *text, Skep__TaskState state)
 {
@@ -121,7 +122,7 @@ static int report(const char *text, Skep__TaskState state)
 }
 
 /* What a task comes to is always taken; what is said of it meanwhile has a rate. */
-START_TEST(texts_have_a_rate)
+TEST(texts_have_a_rate)
 {
     struct dispatcher_limits limits;
     static char text[10001];
@@ -140,16 +141,14 @@ START_TEST(texts_have_a_rate)
     ck_assert_int_eq(report("new", SKEP__TASK_STATE__TASK_RUNNING), 0);
     ck_assert_str_eq(store_task(r.core.f.s, "web1")->status->message, "new");
 }
-END_TEST
 
 /* An operator reads them in a terminal. */
-START_TEST(texts_are_only_text)
+TEST(texts_are_only_text)
 {
     ck_assert_int_eq(
         report("a\x1b]0;b\a\x1b[2J\nc\x7f\xc2\x9b\xc3\xa4", SKEP__TASK_STATE__TASK_STARTING), 0);
     ck_assert_str_eq(store_task(r.core.f.s, "web1")->status->message, "a ]0;b  [2J c   \xc3\xa4");
 }
-END_TEST
 
 /* n1's data path address is 10.77.0.1 from the beginning; managers see it as 10.1.1.1. */
 static const struct address_case {
@@ -164,7 +163,7 @@ static const struct address_case {
     { "another node's", "10.77.0.2", "10.77.0.0/24", "10.77.0.1" },
 };
 
-START_TEST(nobody_chooses_where_others_send)
+TEST_LOOP(nobody_chooses_where_others_send, 0, ARRAY_LEN(addresses))
 {
     const struct address_case *c = &addresses[_i];
     char *routes = (char *)(uintptr_t)c->others_route;
@@ -179,10 +178,9 @@ START_TEST(nobody_chooses_where_others_send)
     ck_assert_msg((node("n1")->status->message[0] != '\0') == (strcmp(c->says, c->want) != 0),
                   "%s: %s", c->why, node("n1")->status->message);
 }
-END_TEST
 
 /* It was right, only too early: its network is there now. */
-START_TEST(refused_addresses_are_tried_again)
+TEST(refused_addresses_are_tried_again)
 {
     char net[] = "192.168.7.0/24", *routes = net;
 
@@ -195,24 +193,4 @@ START_TEST(refused_addresses_are_tried_again)
     run_for(6000);
     ck_assert_str_eq(node("n1")->description->network->data_path_address, "192.168.7.1");
     ck_assert_str_eq(node("n1")->status->message, "");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dispatcher words");
-    TCase *tc = tcase_create("words");
-    SRunner *sr = srunner_create(s);
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, descriptions_have_a_rate);
-    tcase_add_test(tc, texts_have_a_rate);
-    tcase_add_test(tc, texts_are_only_text);
-    tcase_add_loop_test(tc, nobody_chooses_where_others_send, 0, (int)ARRAY_LEN(addresses));
-    tcase_add_test(tc, refused_addresses_are_tried_again);
-    suite_add_tcase(s, tc);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,13 +1,13 @@
 /* agentd/dns/answer: who is told what. */
 #include "agentd/dns/answer.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/dns_text.h"
 #include "test/lib/networks_text.h"
+#include "test/lib/unit.h"
 
 enum { A = DNS_TYPE_A, AAAA = DNS_TYPE_AAAA, PTR = DNS_TYPE_PTR, MX = 15, ANY = DNS_TYPE_ANY };
 
@@ -172,7 +172,9 @@ static const struct answer_case {
       PTR, "forward" },
 };
 
-START_TEST(answers)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(answers, 0, ARRAY_LEN(cases))
 {
     const struct answer_case *c = &cases[_i];
     struct dns_text_query q = { .name = c->name, .type = c->type };
@@ -182,9 +184,8 @@ START_TEST(answers)
     ck_assert_msg(strcmp(got, c->answer) == 0, "%s from %s: %s, not %s", c->name, c->source, got,
                   c->answer);
 }
-END_TEST
 
-START_TEST(names_follow_their_tasks)
+TEST(names_follow_their_tasks)
 {
     apply(basic);
     apply("endpoint t1 web.1.t1 s1 m1 DRAINING n1=10.0.1.5/24,www,one n2=10.0.2.5/24\n"
@@ -197,9 +198,8 @@ START_TEST(names_follow_their_tasks)
     ck_assert_str_eq(ask("web", A), "forward");
     ck_assert_str_eq(ask("5.1.0.10.in-addr.arpa", PTR), "NXDOMAIN aa");
 }
-END_TEST
 
-START_TEST(nothing_is_denied_before_all_is_known)
+TEST(nothing_is_denied_before_all_is_known)
 {
     apply("complete\nmore\nnetwork n1 front 10.0.1.0/24\nservice s1 web vip n1=10.0.1.2/24\n");
     ck_assert_str_eq(ask("web", A), "NOERROR aa A 5 10.0.1.2");
@@ -210,9 +210,8 @@ START_TEST(nothing_is_denied_before_all_is_known)
     apply("");
     ck_assert_str_eq(ask("later", A), "forward");
 }
-END_TEST
 
-START_TEST(an_alias_of_two_services_names_both)
+TEST(an_alias_of_two_services_names_both)
 {
     apply("complete\nnetwork n1 front 10.0.1.0/24\nservice s1 blue vip n1=10.0.1.2/24,app\n"
           "service s2 green vip n1=10.0.1.3/24,app");
@@ -222,9 +221,8 @@ START_TEST(an_alias_of_two_services_names_both)
                   "%s", got);
     ck_assert_str_eq(ask("green", A), "NOERROR aa A 5 10.0.1.3");
 }
-END_TEST
 
-START_TEST(other_classes_and_non_recursive_questions)
+TEST(other_classes_and_non_recursive_questions)
 {
     uint8_t message[DNS_TEXT_QUERY_MAX];
     struct dns_text_query q = { .name = "web" };
@@ -246,7 +244,6 @@ START_TEST(other_classes_and_non_recursive_questions)
     q.name = "example.com";
     ck_assert_str_eq(ask_as("n1", "10.0.1.5", q, false), "REFUSED");
 }
-END_TEST
 
 /* ---- many addresses ---- */
 
@@ -278,7 +275,7 @@ static int count_of(const char *text, const char *what)
     return count;
 }
 
-START_TEST(long_answers_are_truncated_over_udp)
+TEST(long_answers_are_truncated_over_udp)
 {
     struct dns_text_query q = { .name = "rr" };
 
@@ -294,9 +291,8 @@ START_TEST(long_answers_are_truncated_over_udp)
     q.edns = 4096;
     ck_assert_int_eq(count_of(ask_as("n1", "10.0.0.1", q, false), " A 1 10.0."), 20);
 }
-END_TEST
 
-START_TEST(more_than_a_message_holds)
+TEST(more_than_a_message_holds)
 {
     uint8_t message[DNS_TEXT_QUERY_MAX];
     struct dns_text_query q = { .name = "rr" };
@@ -316,7 +312,6 @@ START_TEST(more_than_a_message_holds)
     ck_assert_uint_le(size, DNS_MESSAGE_BYTES_MAX);
     ck_assert_uint_eq(mem[2] & 2, 0);
 }
-END_TEST
 
 /* Every task is first about as often as the others: clients mostly take the first. Bounds are
  * several standard deviations wide; the seed is fixed. */
@@ -336,15 +331,14 @@ static void check_fairness(int tasks, int up_each, int rounds)
                       tasks, first[i], want);
 }
 
-START_TEST(addresses_take_turns)
+TEST(addresses_take_turns)
 {
     check_fairness(3, 1, 3000);
     check_fairness(12, 3, 4000);
     check_fairness(50, 1, 20000);
 }
-END_TEST
 
-START_TEST(every_order_is_possible)
+TEST(every_order_is_possible)
 {
     char seen[64][128];
     size_t count = 0;
@@ -360,29 +354,4 @@ START_TEST(every_order_is_possible)
             (void)snprintf(seen[count++], sizeof(seen[0]), "%s", answer);
     }
     ck_assert_uint_eq(count, 24);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dns_answer");
-    TCase *tc = tcase_create("answer");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, answers, 0, ARRAY_LEN(cases));
-    tcase_add_test(tc, names_follow_their_tasks);
-    tcase_add_test(tc, nothing_is_denied_before_all_is_known);
-    tcase_add_test(tc, an_alias_of_two_services_names_both);
-    tcase_add_test(tc, other_classes_and_non_recursive_questions);
-    tcase_add_test(tc, long_answers_are_truncated_over_udp);
-    tcase_add_test(tc, more_than_a_message_holds);
-    tcase_add_test(tc, addresses_take_turns);
-    tcase_add_test(tc, every_order_is_possible);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

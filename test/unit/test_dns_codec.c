@@ -1,13 +1,13 @@
 /* agentd/dns/codec: what is understood, what is refused, truncation at each byte, what is built. */
 #include "agentd/dns/codec.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
 #include "test/lib/dns_text.h"
+#include "test/lib/unit.h"
 
 #define HEAD(flags, qd, an, ns, ar) "\x12\x34" flags "\0" qd "\0" an "\0" ns "\0" ar
 #define PLAIN HEAD("\x01\0", "\1", "\0", "\0", "\0")
@@ -73,7 +73,7 @@ static const struct query_case {
     { "too many of them", M(HEAD("\x01\0", "\1", "\0", "\0", "\x11") WEB), DNS_FORMERR },
 };
 
-START_TEST(queries)
+TEST_LOOP(queries, 0, ARRAY_LEN(query_cases))
 {
     const struct query_case *c = &query_cases[_i];
     struct dns_query q;
@@ -81,7 +81,6 @@ START_TEST(queries)
     ck_assert_msg(dns_decode_query((const uint8_t *)c->message, c->size, &q) == c->rcode, "%s",
                   c->why);
 }
-END_TEST
 
 /* From memory of exactly that size, so that a sanitizer sees the first byte too many. */
 static int decode_copy(const void *message, size_t size, struct dns_query *q)
@@ -93,7 +92,7 @@ static int decode_copy(const void *message, size_t size, struct dns_query *q)
     return rc;
 }
 
-START_TEST(every_truncation_is_refused)
+TEST(every_truncation_is_refused)
 {
     static const char whole[] = WITH_OPT "\3web\5front\0\0\1\0\1"
                                          "\0\0\x29\x10\0\0\0\x80\0\0\5\0\x0a\0\1x";
@@ -104,9 +103,8 @@ START_TEST(every_truncation_is_refused)
         ck_assert_msg(decode_copy(whole, size, &q) == (size < 12 ? DNS_DROP : DNS_FORMERR),
                       "cut at %zu", size);
 }
-END_TEST
 
-START_TEST(what_a_query_says)
+TEST(what_a_query_says)
 {
     struct dns_query q;
 
@@ -128,9 +126,8 @@ START_TEST(what_a_query_says)
     ck_assert_str_eq(q.name, "w???");
     ck_assert_uint_eq(q.udp_bytes_max, DNS_UDP_BYTES_MIN);
 }
-END_TEST
 
-START_TEST(names_follow_pointers_back_only)
+TEST(names_follow_pointers_back_only)
 {
     uint8_t m[600] = { 0 };
     char name[DNS_NAME_CHARS_MAX + 1];
@@ -162,7 +159,6 @@ START_TEST(names_follow_pointers_back_only)
     ck_assert_int_eq(dns_decode_name(m, sizeof(m), &at, name, &plain), -ERR_PROTO);
     ck_assert_uint_eq(at, sizeof(m) - 2);
 }
-END_TEST
 
 /* ---- answers ---- */
 
@@ -184,7 +180,7 @@ static struct ip ip_of(const char *text)
     return ip;
 }
 
-START_TEST(answers_are_built)
+TEST(answers_are_built)
 {
     uint8_t m[DNS_UDP_BYTES_MAX];
     struct dns_query q = asked("web.front", DNS_TYPE_A, 1000);
@@ -212,9 +208,8 @@ START_TEST(answers_are_built)
     size = dns_encode_refusal(m, sizeof(m), &q, DNS_REFUSED);
     ck_assert_str_eq(dns_text_answer(m, size, 0), "REFUSED");
 }
-END_TEST
 
-START_TEST(answers_keep_to_their_size)
+TEST(answers_keep_to_their_size)
 {
     uint8_t m[DNS_UDP_BYTES_MIN];
     struct dns_query q = asked("web", DNS_TYPE_A, 512);
@@ -230,9 +225,8 @@ START_TEST(answers_keep_to_their_size)
     ck_assert_uint_le(size, 512);
     ck_assert_int_eq(strncmp(dns_text_answer(m, size, 0), "NOERROR aa tc A 5", 17), 0);
 }
-END_TEST
 
-START_TEST(bad_version_is_told_in_two_parts)
+TEST(bad_version_is_told_in_two_parts)
 {
     uint8_t m[DNS_UDP_BYTES_MIN];
     struct dns_query q = asked("web", DNS_TYPE_A, 512);
@@ -241,9 +235,8 @@ START_TEST(bad_version_is_told_in_two_parts)
     ck_assert_uint_eq(m[3] & 15, 0);
     ck_assert_uint_eq(m[size - DNS_OPT_BYTES + 5], 1);
 }
-END_TEST
 
-START_TEST(questions_to_upstream)
+TEST(questions_to_upstream)
 {
     uint8_t m[DNS_TEXT_QUERY_MAX];
     struct dns_query q = asked("Example.com", DNS_TYPE_AAAA, 4096), again;
@@ -259,7 +252,6 @@ START_TEST(questions_to_upstream)
     ck_assert_int_eq(dns_decode_query(m, size, &again), DNS_NOERROR);
     ck_assert(!again.edns);
 }
-END_TEST
 
 #define A_RECORD "\xc0\x0c\0\1\0\1\0\0\0\5\0\4\x0a\0\0\1"
 #define ANSWER HEAD("\x81\x80", "\1", "\1", "\0", "\0") WEB
@@ -293,7 +285,7 @@ static const struct answer_case {
     { "data too long", M(ANSWER "\xc0\x0c\0\1\0\1\0\0\0\5\0\5\x0a\0\0\1"), -1 },
 };
 
-START_TEST(answers_of_upstream)
+TEST_LOOP(answers_of_upstream, 0, ARRAY_LEN(answer_cases))
 {
     const struct answer_case *c = &answer_cases[_i];
     struct dns_query q = asked("web", DNS_TYPE_A, 0);
@@ -311,10 +303,9 @@ START_TEST(answers_of_upstream)
     }
     free(copy);
 }
-END_TEST
 
 /* An answer that does not say that it is cut is none. */
-START_TEST(answers_that_are_cut)
+TEST(answers_that_are_cut)
 {
     const struct answer_case *c = &answer_cases[0];
     struct dns_query q = asked("web", DNS_TYPE_A, 0);
@@ -327,28 +318,4 @@ START_TEST(answers_that_are_cut)
         ck_assert_msg(dns_check_answer(copy, &left, &q, 0x1234, &info) < 0, "cut at %zu", size);
         free(copy);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dns_codec");
-    TCase *tc = tcase_create("codec");
-
-    tcase_add_loop_test(tc, queries, 0, ARRAY_LEN(query_cases));
-    tcase_add_test(tc, every_truncation_is_refused);
-    tcase_add_test(tc, what_a_query_says);
-    tcase_add_test(tc, names_follow_pointers_back_only);
-    tcase_add_test(tc, answers_are_built);
-    tcase_add_test(tc, answers_keep_to_their_size);
-    tcase_add_test(tc, bad_version_is_told_in_two_parts);
-    tcase_add_test(tc, questions_to_upstream);
-    tcase_add_loop_test(tc, answers_of_upstream, 0, ARRAY_LEN(answer_cases));
-    tcase_add_test(tc, answers_that_are_cut);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* agentd/dns/resolvers: resolv.conf. What is done with the servers is in test_dns_server.c. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "agentd/dns/internal.h"
+#include "test/lib/unit.h"
 
-START_TEST(resolv_conf_is_read_as_libc_does)
+TEST(resolv_conf_is_read_as_libc_does)
 {
     static const struct {
         const char *text;
@@ -29,14 +29,13 @@ START_TEST(resolv_conf_is_read_as_libc_does)
 
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
         ck_assert_uint_eq(resolvers_parse(files[i].text, list), files[i].count);
-        struct ip ip = files[i].count > 0 ? address_ip(&list[0]) : (struct ip){ 0 };
+        struct ip ip = files[i].count > 0 ? ip_of_address(&list[0]) : (struct ip){ 0 };
         ck_assert_str_eq(ip_format(&ip, text), files[i].first);
     }
     ck_assert_uint_eq(list[0].v6.sin6_scope_id, 1); /* lo is the first interface */
 }
-END_TEST
 
-START_TEST(options_are_kept)
+TEST(options_are_kept)
 {
     static const char text[] = "nameserver 192.0.2.1\noptions ndots:2  timeout:1\t# slow line\n"
                                "option rotate\n#options debug\noptions attempts:1\r\noptions";
@@ -50,9 +49,8 @@ START_TEST(options_are_kept)
     resolvers_parse_options("options a b c d e f g h i j k l m n o p q r s", &o);
     ck_assert_uint_eq(o.count, DNS_OPTIONS_MAX);
 }
-END_TEST
 
-START_TEST(the_engines_settings_take_precedence)
+TEST(the_engines_settings_take_precedence)
 {
     static const struct {
         const char *json;
@@ -72,7 +70,7 @@ START_TEST(the_engines_settings_take_precedence)
         r.count = resolvers_parse("nameserver 192.0.2.1", r.list);
         resolvers_parse_options("options rotate", &r.options);
         ck_assert(resolvers_parse_engine(cases[i].json, &r) == cases[i].valid);
-        struct ip first = address_ip(&r.list[0]);
+        struct ip first = ip_of_address(&r.list[0]);
 
         ck_assert_uint_eq(r.count, 1);
         ck_assert_str_eq(ip_format(&first, text), cases[i].server);
@@ -80,9 +78,8 @@ START_TEST(the_engines_settings_take_precedence)
         ck_assert_str_eq(r.options.list[0], cases[i].option);
     }
 }
-END_TEST
 
-START_TEST(resolvers_outlast_a_restart)
+TEST(resolvers_outlast_a_restart)
 {
     static const char *const cases[][2] = {
         { "options rotate", "rotate" },
@@ -99,22 +96,4 @@ START_TEST(resolvers_outlast_a_restart)
         resolvers_raise_attempts(&o);
         ck_assert_str_eq(o.list[o.count - 1], cases[i][1]);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dns_resolvers");
-    TCase *tc = tcase_create("resolvers");
-
-    tcase_add_test(tc, resolv_conf_is_read_as_libc_does);
-    tcase_add_test(tc, options_are_kept);
-    tcase_add_test(tc, the_engines_settings_take_precedence);
-    tcase_add_test(tc, resolvers_outlast_a_restart);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

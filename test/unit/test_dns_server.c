@@ -4,7 +4,6 @@
 #include "agentd/dns/dns.h"
 
 #include <arpa/inet.h>
-#include <check.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -23,6 +22,7 @@
 #include "test/lib/netns_lab.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static struct arena arena;
 static struct tables *t;
@@ -144,13 +144,16 @@ static int client_open(int netns, const char *source, int type)
     return fd;
 }
 
+enum { TURN_MS = 10 };
+static unsigned turns; /* measures waiting; unlike a clock, it does not grow on a busy machine */
+
 /* Runs the loop until fd has something, its end included; false when nothing comes. */
 static bool wait_for(int fd)
 {
     char byte;
 
-    for (int i = 0; i < 1000; i++) {
-        ck_assert_int_eq(loop_run_once(l, 10, &e), 0);
+    for (int i = 0; i < 1000; i++, turns++) {
+        ck_assert_int_eq(loop_run_once(l, TURN_MS, &e), 0);
         if (recv(fd, &byte, 1, MSG_PEEK) >= 0 || errno != EAGAIN)
             return true;
     }
@@ -230,7 +233,9 @@ static int count_of(const char *text, const char *what)
 
 /* ---- tests ---- */
 
-START_TEST(each_network_has_its_own_names)
+FIXTURE(setup, teardown);
+
+TEST(each_network_has_its_own_names)
 {
     struct dns_text_query q = { .name = "web" };
 
@@ -242,9 +247,8 @@ START_TEST(each_network_has_its_own_names)
     ck_assert(dns_listening(d, networks_id(&arena, "n1")));
     ck_assert(!dns_listening(d, networks_id(&arena, "n7")));
 }
-END_TEST
 
-START_TEST(a_name_is_gone_with_its_task)
+TEST(a_name_is_gone_with_its_task)
 {
     ck_assert_str_eq(ask("lone"), "NOERROR aa A 1 10.0.1.6");
     apply("endpoint t3 lone - m1 DRAINING n1=10.0.1.6/24");
@@ -255,9 +259,8 @@ START_TEST(a_name_is_gone_with_its_task)
     ck_assert_str_eq(ask("tasks.web"), "NOERROR aa");
     ck_assert_str_eq(ask("lone"), "NOERROR A 60 192.0.2.80"); /* now the host's matter */
 }
-END_TEST
 
-START_TEST(nonsense_is_refused_or_dropped)
+TEST(nonsense_is_refused_or_dropped)
 {
     int fd = client_open(r1, "10.0.1.5", SOCK_DGRAM);
     uint8_t m[DNS_TEXT_QUERY_MAX];
@@ -282,7 +285,6 @@ START_TEST(nonsense_is_refused_or_dropped)
     ck_assert_uint_eq(s.malformed, 4);
     ck_assert_uint_eq(s.answered, 1);
 }
-END_TEST
 
 static void apply_many(int count)
 {
@@ -296,7 +298,7 @@ static void apply_many(int count)
     }
 }
 
-START_TEST(tcp_gives_what_udp_does_not_hold)
+TEST(tcp_gives_what_udp_does_not_hold)
 {
     const char *answer;
     int fd = client_open(r1, "10.0.1.5", SOCK_STREAM);
@@ -335,9 +337,8 @@ START_TEST(tcp_gives_what_udp_does_not_hold)
     ck_assert_str_eq(stream_receive(fd, 0), "closed");
     close(fd);
 }
-END_TEST
 
-START_TEST(tcp_is_bounded)
+TEST(tcp_is_bounded)
 {
     int fds[CLIENTS_SOURCE_MAX + 1];
     struct dns_text_query q = { .name = "web" };
@@ -360,9 +361,8 @@ START_TEST(tcp_is_bounded)
     for (size_t i = 0; i < ARRAY_LEN(fds); i++)
         close(fds[i]);
 }
-END_TEST
 
-START_TEST(a_connection_that_breaks_takes_its_question_along)
+TEST(a_connection_that_breaks_takes_its_question_along)
 {
     int fd = client_open(r1, "10.0.1.5", SOCK_STREAM);
     struct linger reset = { 1, 0 };
@@ -381,9 +381,8 @@ START_TEST(a_connection_that_breaks_takes_its_question_along)
     ck_assert_str_eq(stream_receive(fd, 0), "closed");
     close(fd);
 }
-END_TEST
 
-START_TEST(other_names_are_the_hosts_matter)
+TEST(other_names_are_the_hosts_matter)
 {
     struct dns_text_query q = { .name = "example.com", .edns = 600 };
 
@@ -404,11 +403,10 @@ START_TEST(other_names_are_the_hosts_matter)
     ck_assert_str_eq(ask("tasks.nobody"), "NXDOMAIN aa");
     ck_assert_int_eq(good.asked, before);
 }
-END_TEST
 
 /* What libc takes from these servers, tasks get too; what it does not is the next one's, at once.
  */
-START_TEST(odd_answers_of_real_servers)
+TEST(odd_answers_of_real_servers)
 {
     struct dns_text_query old = { .name = "old.example", .edns = 1232 };
 
@@ -420,15 +418,14 @@ START_TEST(odd_answers_of_real_servers)
     ck_assert_int_eq(good.asked, 3);
     ck_assert_str_eq(ask_full(r1, "10.0.1.5", old), "NOERROR A 60 192.0.2.80");
     ck_assert_int_eq(good.asked, 5); /* with EDNS and without */
-    uint64_t start = loop_now_ms(l);
+    turns = 0;
     ck_assert_str_eq(ask("bare.example"), "SERVFAIL");
     ck_assert_str_eq(ask("lame.example"), "SERVFAIL");
     ck_assert_int_eq(bad.asked, 2);
-    ck_assert_uint_lt(loop_now_ms(l) - start, FORWARD_ATTEMPT_MS);
+    ck_assert_uint_lt(turns, FORWARD_ATTEMPT_MS / TURN_MS / 2);
 }
-END_TEST
 
-START_TEST(a_server_that_fails_is_passed_over)
+TEST(a_server_that_fails_is_passed_over)
 {
     /* Nobody there, one that cannot, the good one. */
     write_resolv_conf("nameserver 127.0.0.98\nsearch x\nnameserver\t127.0.0.54 # x\n"
@@ -439,10 +436,9 @@ START_TEST(a_server_that_fails_is_passed_over)
     ck_assert_str_eq(ask("example.org"), "NOERROR A 60 192.0.2.80");
     ck_assert_int_eq(bad.asked, 1); /* the one that answered is asked first for a while */
 }
-END_TEST
 
 /* What is a gateway inside a network is somebody else for the host. */
-START_TEST(the_hosts_resolver_may_have_a_gateways_address)
+TEST(the_hosts_resolver_may_have_a_gateways_address)
 {
     struct dns_upstream there;
 
@@ -453,9 +449,8 @@ START_TEST(the_hosts_resolver_may_have_a_gateways_address)
     ck_assert_int_eq(there.asked, 1);
     dns_upstream_close(&there);
 }
-END_TEST
 
-START_TEST(nobody_listens_there)
+TEST(nobody_listens_there)
 {
     write_resolv_conf("nameserver 127.0.0.55\nnameserver 127.0.0.53\n");
     ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
@@ -464,9 +459,8 @@ START_TEST(nobody_listens_there)
     ck_assert_str_eq(stream_receive(fd, 0), "NOERROR A 60 192.0.2.80");
     close(fd);
 }
-END_TEST
 
-START_TEST(no_resolvers_at_all)
+TEST(no_resolvers_at_all)
 {
     struct dns_text_query q = { .name = "example.com" };
 
@@ -485,9 +479,8 @@ START_TEST(no_resolvers_at_all)
         ck_assert_int_eq(loop_run_once(l, 10, &e), 0);
     ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
 }
-END_TEST
 
-START_TEST(a_silent_server_costs_one_attempt)
+TEST(a_silent_server_costs_one_attempt)
 {
     enum { CLIENTS_WAIT_MS = 5000 }; /* resolv.conf(5): timeout */
 
@@ -504,10 +497,9 @@ START_TEST(a_silent_server_costs_one_attempt)
     ck_assert_str_eq(ask("example.org"), "NOERROR A 60 192.0.2.80"); /* from the other at once */
     ck_assert_int_eq(good.asked, 2);
 }
-END_TEST
 
 /* Clients ask again when they hear that a server fails, and then for the next name. */
-START_TEST(a_server_that_is_silent_delays_once)
+TEST(a_server_that_is_silent_delays_once)
 {
     write_resolv_conf("nameserver 127.0.0.56\n");
     struct sockaddr_in a = { .sin_family = AF_INET, .sin_port = htons(53) };
@@ -525,9 +517,8 @@ START_TEST(a_server_that_is_silent_delays_once)
         ;
     ck_assert_int_eq(heard, FORWARD_ATTEMPTS + 1);
 }
-END_TEST
 
-START_TEST(questions_under_way_are_bounded)
+TEST(questions_under_way_are_bounded)
 {
     enum { COUNT = FORWARDS_SOURCE_MAX + 30 };
     int fd = client_open(r1, "10.0.1.5", SOCK_DGRAM), refused = 0;
@@ -549,11 +540,10 @@ START_TEST(questions_under_way_are_bounded)
     ck_assert_str_eq(ask_full(r1, "10.0.1.6", q), "NOERROR A 60 192.0.2.80");
     close(fd);
 }
-END_TEST
 
 /* --dns: only that task's questions, only what no network answers, and the host's are not asked
  * instead. */
-START_TEST(a_task_may_have_servers_of_its_own)
+TEST(a_task_may_have_servers_of_its_own)
 {
     struct dns_text_query q = { .name = "example.com" };
 
@@ -572,18 +562,16 @@ START_TEST(a_task_may_have_servers_of_its_own)
     ck_assert_str_eq(ask_full(r1, "10.0.1.5", q), "SERVFAIL");
     ck_assert_int_eq(good.asked, 2);
 }
-END_TEST
 
-START_TEST(a_task_may_have_nobody_to_ask)
+TEST(a_task_may_have_nobody_to_ask)
 {
     five.isolated = true;
     ck_assert_str_eq(ask("example.com"), "SERVFAIL");
     ck_assert_str_eq(ask("web"), "NOERROR aa A 5 10.0.1.2");
     ck_assert_int_eq(good.asked, 0);
 }
-END_TEST
 
-START_TEST(nothing_is_denied_before_all_is_known)
+TEST(nothing_is_denied_before_all_is_known)
 {
     struct dns_options o = { .resolv_conf = resolv_conf };
 
@@ -599,11 +587,10 @@ START_TEST(nothing_is_denied_before_all_is_known)
     ck_assert_str_eq(ask("web"), "NOERROR aa A 5 10.0.1.2");
     ck_assert_str_eq(ask("nobody.example"), "NXDOMAIN");
 }
-END_TEST
 
 /* After a restart the task's own servers are not known at once. A denial by the host's would be
  * final for the client, whereas it repeats a query that gets no answer. */
-START_TEST(nothing_is_denied_right_after_a_restart)
+TEST(nothing_is_denied_right_after_a_restart)
 {
     five.unknown = true;
     ck_assert_int_eq(dns_await(d, networks_id(&arena, "n1"), r1, &e), 0);
@@ -613,9 +600,8 @@ START_TEST(nothing_is_denied_right_after_a_restart)
     five.unknown = false;
     ck_assert_str_eq(ask("nobody.example"), "NXDOMAIN");
 }
-END_TEST
 
-START_TEST(both_families_are_served)
+TEST(both_families_are_served)
 {
     struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_port = htons(53) };
     struct ip gateways[3];
@@ -640,9 +626,8 @@ START_TEST(both_families_are_served)
         close(fd);
     }
 }
-END_TEST
 
-START_TEST(listeners_follow_what_is_wanted)
+TEST(listeners_follow_what_is_wanted)
 {
     const char *id = networks_id(&arena, "n1");
     struct ip both[2];
@@ -681,7 +666,6 @@ START_TEST(listeners_follow_what_is_wanted)
     ck_assert(dns_listening(d, id));
     close(fresh);
 }
-END_TEST
 
 /* ---- real resolvers ---- */
 
@@ -729,7 +713,7 @@ static const char *run(const char *options, const char *const *command)
 
 /* glibc in getent, a resolver of its own in busybox. Machines without one of them, or where we may
  * not mount, skip its part. */
-START_TEST(real_resolvers_understand_us)
+TEST(real_resolvers_understand_us)
 {
     static const char *const getent[] = { "getent", "ahostsv4", "web", NULL };
     static const char *const getent_many[] = { "getent", "ahostsv4", "many", NULL };
@@ -752,42 +736,4 @@ START_TEST(real_resolvers_understand_us)
     out = run("", busybox);
     if (out[0] != '\0')
         ck_assert_msg(strstr(out, "10.0.1.2") != NULL, "%s", out);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("dns_server");
-    TCase *tc = tcase_create("server");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, each_network_has_its_own_names);
-    tcase_add_test(tc, a_name_is_gone_with_its_task);
-    tcase_add_test(tc, nonsense_is_refused_or_dropped);
-    tcase_add_test(tc, tcp_gives_what_udp_does_not_hold);
-    tcase_add_test(tc, tcp_is_bounded);
-    tcase_add_test(tc, a_connection_that_breaks_takes_its_question_along);
-    tcase_add_test(tc, other_names_are_the_hosts_matter);
-    tcase_add_test(tc, odd_answers_of_real_servers);
-    tcase_add_test(tc, a_server_that_fails_is_passed_over);
-    tcase_add_test(tc, the_hosts_resolver_may_have_a_gateways_address);
-    tcase_add_test(tc, nobody_listens_there);
-    tcase_add_test(tc, no_resolvers_at_all);
-    tcase_add_test(tc, a_silent_server_costs_one_attempt);
-    tcase_add_test(tc, a_server_that_is_silent_delays_once);
-    tcase_add_test(tc, questions_under_way_are_bounded);
-    tcase_add_test(tc, a_task_may_have_servers_of_its_own);
-    tcase_add_test(tc, nothing_is_denied_right_after_a_restart);
-    tcase_add_test(tc, a_task_may_have_nobody_to_ask);
-    tcase_add_test(tc, nothing_is_denied_before_all_is_known);
-    tcase_add_test(tc, both_families_are_served);
-    tcase_add_test(tc, listeners_follow_what_is_wanted);
-    tcase_add_test(tc, real_resolvers_understand_us);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

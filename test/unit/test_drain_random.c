@@ -1,11 +1,11 @@
 /* Drains, deadlines, disconnected nodes and changes of leader at random, under the rules of
  * test/sim/cluster_drains.c. The services here are never updated, so that the rules apply to every
  * step. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_internal.h"
 
 enum { SEEDS = 30, STEPS = 40 };
@@ -62,7 +62,7 @@ static void step(struct world *w, struct prng *dice)
     world_run_ms(w, prng_below(dice, 3000));
 }
 
-START_TEST(a_drain_takes_no_more_than_it_may_and_ends)
+TEST_LOOP(a_drain_takes_no_more_than_it_may_and_ends, 0, SEEDS)
 {
     static const char *const services[][2] = {
         { "web", "replicated.replicas=6 update.parallelism=1" },
@@ -97,22 +97,4 @@ START_TEST(a_drain_takes_no_more_than_it_may_and_ends)
     ck_assert_msg(rc == 0, "%s", e.message);
     world_deinit(w);
     free(w);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("drain_random");
-    TCase *tc = tcase_create("drains");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, a_drain_takes_no_more_than_it_may_and_ends, 0, SEEDS);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* What the stories about plans (test/data/orchestrator/plan*.txt) do not show: ids, secrets and
  * limits. */
-#include <check.h>
 #include <string.h>
 
 #include "common/level.h"
 #include "managerd/plan/outcome.h"
 #include "managerd/store/revisions.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_plan.h"
 
 #define NEW_ID "0123456789abcdefghijklmno"
@@ -58,7 +58,9 @@ static bool out_of_steps(void *ctx, bool playing)
     return steps_left-- <= 0;
 }
 
-START_TEST(a_new_secret_is_named_by_the_given_id_and_never_shown)
+FIXTURE(setup, teardown);
+
+TEST(a_new_secret_is_named_by_the_given_id_and_never_shown)
 {
     Skep__SecretCreateRequest request = SKEP__SECRET_CREATE_REQUEST__INIT;
 
@@ -75,9 +77,8 @@ START_TEST(a_new_secret_is_named_by_the_given_id_and_never_shown)
     ck_assert(answer_has("password"));
     ck_assert(!answer_has("hunter2"));
 }
-END_TEST
 
-START_TEST(specs_are_normalised_and_have_no_credentials)
+TEST(specs_are_normalised_and_have_no_credentials)
 {
     create("web", "task.container.registry_auth=b2xkLWxvZ2lu");
     world.plan = &plan;
@@ -94,9 +95,8 @@ START_TEST(specs_are_normalised_and_have_no_credentials)
     ck_assert_uint_eq(s->after->spec->replicated->replicas, 1);
     ck_assert(!answer_has("b2xkLWxvZ2lu") && !answer_has("bmV3LWxvZ2lu"));
 }
-END_TEST
 
-START_TEST(a_long_list_is_cut_but_shows_tasks_that_wait)
+TEST(a_long_list_is_cut_but_shows_tasks_that_wait)
 {
     world.plan = &plan;
     create("web", "replicated.replicas=1203 task.placement.max_replicas=1200");
@@ -107,9 +107,8 @@ START_TEST(a_long_list_is_cut_but_shows_tasks_that_wait)
     ck_assert_uint_le(s->n_tasks, OUTCOME_SERVICE_TASKS_MAX);
     ck_assert_ptr_nonnull(strstr(s->tasks[s->n_tasks - 1]->waits, "max replicas"));
 }
-END_TEST
 
-START_TEST(a_plan_that_is_stopped_says_so)
+TEST(a_plan_that_is_stopped_says_so)
 {
     world.plan = &plan;
     create("batch", "replicated_job.total_completions=1000 replicated_job.max_concurrent=1");
@@ -120,9 +119,8 @@ START_TEST(a_plan_that_is_stopped_says_so)
     steps_left = 0;
     ck_assert_int_eq(world_plan_run(&world, &plan, 1, &e), -ERR_TIMEOUT);
 }
-END_TEST
 
-START_TEST(an_answer_that_no_call_could_carry_is_refused)
+TEST(an_answer_that_no_call_could_carry_is_refused)
 {
     enum { ARGUMENT_BYTES = 60000 };
     char *value = arena_alloc(&plan.arena, ARGUMENT_BYTES + 1);
@@ -140,19 +138,17 @@ START_TEST(an_answer_that_no_call_could_carry_is_refused)
     ck_assert_int_eq(world_plan_run(&world, &plan, 1, &e), -ERR_TOO_BIG);
     ck_assert_ptr_nonnull(strstr(e.message, "plan fewer services"));
 }
-END_TEST
 
-START_TEST(only_changes_can_be_planned)
+TEST(only_changes_can_be_planned)
 {
     ck_assert_ptr_nonnull(dry_run_method(SKEP__METHOD__METHOD_NODE_UPDATE));
     ck_assert_ptr_null(dry_run_method(SKEP__METHOD__METHOD_UNLOCK_KEY));
     ck_assert_ptr_null(dry_run_method(SKEP__METHOD__METHOD_CLUSTER_UPDATE));
     ck_assert_ptr_null(dry_run_method(SKEP__METHOD__METHOD_PLAN));
 }
-END_TEST
 
 /* Otherwise the time for the plan of a stack would grow with the square of its size. */
-START_TEST(a_sandbox_does_not_rewrite_the_history_of_a_stack)
+TEST(a_sandbox_does_not_rewrite_the_history_of_a_stack)
 {
     create("web", "annotations.labels[0].key=com.docker.stack.namespace "
                   "annotations.labels[0].value=shop");
@@ -175,29 +171,4 @@ START_TEST(a_sandbox_does_not_rewrite_the_history_of_a_stack)
     store_tx_free(tx);
     sandbox_free(b);
     store_snapshot_free(snapshot);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("dry_run");
-    TCase *tc = tcase_create("dry_run");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, a_new_secret_is_named_by_the_given_id_and_never_shown);
-    tcase_add_test(tc, specs_are_normalised_and_have_no_credentials);
-    tcase_add_test(tc, a_long_list_is_cut_but_shows_tasks_that_wait);
-    tcase_add_test(tc, a_plan_that_is_stopped_says_so);
-    tcase_add_test(tc, an_answer_that_no_call_could_carry_is_refused);
-    tcase_add_test(tc, only_changes_can_be_planned);
-    tcase_add_test(tc, a_sandbox_does_not_rewrite_the_history_of_a_stack);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,13 +1,13 @@
 /* Encrypted networks where the kernel cannot encrypt (test/vm/test_encrypt.c has one that can):
  * they are refused with the reason, and nothing that looks like them goes in or out. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agentd/network/encrypt.h"
+#include "agentd/network/encrypt_internal.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/streams.h"
+#include "test/lib/unit.h"
 
 static struct nethosts h;
 static struct err e;
@@ -19,18 +19,26 @@ static const char one[] =
     "endpoint t1 a - m1 UP n1=10.10.1.5/24\n"
     "endpoint t2 b - m2 UP n2=10.10.2.6/24\ncomplete";
 
-static bool can_encrypt(void)
-{
-    Skep__NodeNetwork d;
+int refuse_wireguard(struct genl *wg, int ns, struct err *why) __asm__("__wrap_wg_open");
+int refuse_esp(struct nl *nl, struct err *why) __asm__("__wrap_xfrm_probe");
 
-    net_describe(h.hosts[0].net, &d);
-    return d.encryption[0] != '\0';
+int refuse_wireguard(struct genl *wg, int ns, struct err *why)
+{
+    (void)wg, (void)ns;
+    return err_set(why, ERR_UNAVAILABLE, "no wireguard");
+}
+
+int refuse_esp(struct nl *nl, struct err *why)
+{
+    (void)nl;
+    return err_set(why, ERR_UNAVAILABLE, "no ESP");
 }
 
 static void setup(void)
 {
     memset(&e, 0, sizeof(e));
-    ck_assert_msg(nethosts_begin(&h, 2), "this test needs root");
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    ck_assert(nethosts_begin(&h, 2));
     nethost_start(&h, 1);
     nethost_start(&h, 2);
     nethosts_apply(&h, one);
@@ -41,13 +49,13 @@ static void teardown(void)
     nethosts_end(&h);
 }
 
-START_TEST(refused_with_the_reason)
+FIXTURE(setup, teardown);
+
+TEST(refused_with_the_reason)
 {
     Skep__NodeNetwork d;
     const Skep__NetworkDifference *all[4];
 
-    if (can_encrypt())
-        return;
     struct nettask *t = nettask_start(&h);
     ck_assert_int_eq(nettask_attach(&h, 1, t, "t1", "n1=10.10.1.5/24", &e), -ERR_UNAVAILABLE);
     ck_assert_msg(strstr(e.message, "this host cannot encrypt networks") != NULL &&
@@ -60,7 +68,17 @@ START_TEST(refused_with_the_reason)
     ck_assert_int_eq(nettask_attach(&h, 2, t, "t2", "n2=10.10.2.6/24", &e), 0);
     ck_assert_uint_ge(net_check(h.hosts[0].net, all, ARRAY_LEN(all)), 1);
 }
-END_TEST
+
+TEST(encrypted_networks_fail_closed)
+{
+    nethosts_apply(&h, "network n1 front 10.10.1.0/24 vni=4097 encrypted\n"
+                       "peer m1 one 192.168.77.1\n"
+                       "endpoint t1 a - m1 UP n1=10.10.1.5/24\ncomplete");
+    struct nettask *a = nettask_start(&h);
+
+    ck_assert_int_eq(nettask_attach(&h, 1, a, "t1", "n1=10.10.1.5/24", &e), -ERR_UNAVAILABLE);
+    ck_assert_str_eq(netns_read(&h, h.hosts[0].ns, "ls %s/netns", h.hosts[0].run_dir), "");
+}
 
 static bool rules_are_back(void *ctx)
 {
@@ -69,13 +87,19 @@ static bool rules_are_back(void *ctx)
                                    "grep -q 'sport 51822 .*dport 51822 drop'") == 0;
 }
 
+/* Waits for the stream's processes to count, without letting the agents repair their rules. */
+static void wait_for_count(const volatile uint32_t *count, uint32_t least)
+{
+    for (int i = 0; i < 6000 && *count < least; i++)
+        (void)usleep(10000);
+    ck_assert_uint_ge(*count, least);
+}
+
 /* Neither out nor in; and the rules come back, and go with the network or the cluster. */
-START_TEST(nothing_passes_in_clear)
+TEST(nothing_passes_in_clear)
 {
     struct stream s;
 
-    if (can_encrypt())
-        return;
     ck_assert(rules_are_back(NULL));
     ck_assert_int_eq(netns_sh(h.hosts[1].ns, "nft flush table ip skep-encrypt"), 0);
     for (int i = 0; i < 2; i++) { /* what somebody's VXLAN would send */
@@ -91,28 +115,23 @@ START_TEST(nothing_passes_in_clear)
                      &(struct stream_path){ h.hosts[from].ns, h.hosts[1 - from].ns,
                                             from == 0 ? "10.9.9.2" : "10.9.9.1", 7000 },
                      10);
-        (void)usleep(500000);
-        struct stream_counts n = stream_stop(&s);
-        ck_assert_uint_gt(n.sent, 5);
-        ck_assert_uint_eq(n.taken, 0);
+        wait_for_count(&s.counts->sent, 40);
+        ck_assert_uint_eq(stream_stop(&s).taken, 0);
     }
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "nft flush ruleset"), 0);
     stream_start(&s, &(struct stream_path){ h.hosts[0].ns, h.hosts[1].ns, "10.9.9.2", 7000 }, 10);
-    (void)usleep(1500000);
+    wait_for_count(&s.counts->taken, 1);
     ck_assert_uint_gt(stream_stop(&s).taken, 0); /* what the rules were good for */
     ck_assert(nethosts_until(&h, rules_are_back, NULL));
     for (int i = 0; i < 2; i++)
         ck_assert_int_eq(netns_sh(h.hosts[i].ns, "ip link del vx"), 0);
 }
-END_TEST
 
 /* A VXLAN device takes what comes from any port, so an intruder takes another one. */
-START_TEST(nothing_comes_in_from_another_port)
+TEST(nothing_comes_in_from_another_port)
 {
     struct stream s;
 
-    if (can_encrypt())
-        return;
     for (int i = 0; i < 2; i++)
         ck_assert_int_eq(
             netns_sh(h.hosts[i].ns,
@@ -123,14 +142,11 @@ START_TEST(nothing_comes_in_from_another_port)
                      i + 1, i + 1, 2 - i, i + 1, 2 - i, 2 - i),
             0);
     stream_start(&s, &(struct stream_path){ h.hosts[1].ns, h.hosts[0].ns, "10.9.9.1", 7000 }, 10);
-    (void)usleep(500000);
-    struct stream_counts n = stream_stop(&s);
-    ck_assert_uint_gt(n.sent, 5);
-    ck_assert_uint_eq(n.taken, 0);
+    wait_for_count(&s.counts->sent, 40);
+    ck_assert_uint_eq(stream_stop(&s).taken, 0);
 }
-END_TEST
 
-START_TEST(the_rules_go_with_the_network)
+TEST(the_rules_go_with_the_network)
 {
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "nft list table ip skep-encrypt >/dev/null"), 0);
     /* A later agent cleans up what ended while none was there. */
@@ -147,34 +163,12 @@ START_TEST(the_rules_go_with_the_network)
     net_clear(h.hosts[0].net);
     ck_assert_int_ne(netns_sh(h.hosts[0].ns, "nft list table ip skep-encrypt >/dev/null 2>&1"), 0);
 }
-END_TEST
 
 /* Everything that is not there yet has a reason. */
-START_TEST(without_an_encryption_nothing_is_attached)
+TEST(without_an_encryption_nothing_is_attached)
 {
     ck_assert_str_eq(encrypt_kind(NULL), "");
     ck_assert_str_ne(encrypt_problem(NULL, "n1"), "");
     encrypt_apply(NULL, NULL, 0, true, "m1");
     encrypt_free(NULL, false);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("encrypt");
-    TCase *t = tcase_create("encrypt");
-
-    tcase_set_timeout(t, 300);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, refused_with_the_reason);
-    tcase_add_test(t, nothing_passes_in_clear);
-    tcase_add_test(t, nothing_comes_in_from_another_port);
-    tcase_add_test(t, the_rules_go_with_the_network);
-    tcase_add_test(t, without_an_encryption_nothing_is_attached);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Keys of encrypted networks: X25519 as others compute it, and that nothing shares a key. */
 #include "agentd/network/encrypt_keys.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/tls/crypto.h"
+#include "test/lib/unit.h"
 static void from_hex(const char *hex, uint8_t *ret, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
@@ -24,7 +24,7 @@ static const char *const pairs[][2] = {
       "e67a0cf742152f698c93f9c1af7526bfd15b02dd9a924db84242996a7a22a763" },
 };
 
-START_TEST(x25519_is_what_others_compute)
+TEST_LOOP(x25519_is_what_others_compute, 0, ARRAY_LEN(pairs))
 {
     uint8_t d[32], want[32], got[32];
 
@@ -33,7 +33,6 @@ START_TEST(x25519_is_what_others_compute)
     x25519_public_key(d, got);
     ck_assert_mem_eq(got, want, 32);
 }
-END_TEST
 
 static struct encrypt_secret secret_of(const char *network, uint32_t epoch, uint8_t fill)
 {
@@ -44,7 +43,7 @@ static struct encrypt_secret secret_of(const char *network, uint32_t epoch, uint
 }
 
 /* Every node computes the same; another node, network, epoch or secret gives another key. */
-START_TEST(wireguard_keys_differ_where_anything_differs)
+TEST(wireguard_keys_differ_where_anything_differs)
 {
     const struct encrypt_secret secrets[] = { secret_of("net1", 1, 7), secret_of("net2", 1, 7),
                                               secret_of("net1", 2, 7), secret_of("net1", 1, 8) };
@@ -61,10 +60,9 @@ START_TEST(wireguard_keys_differ_where_anything_differs)
         ck_assert_mem_ne(first.public_key, other.public_key, 32);
     }
 }
-END_TEST
 
 /* Also: another one when either side's state began anew. */
-START_TEST(esp_has_a_key_per_direction)
+TEST(esp_has_a_key_per_direction)
 {
     struct encrypt_secret s = secret_of("net1", 1, 7);
     struct encrypt_end a = { .instance = "x1" }, b = { .instance = "y1" };
@@ -86,22 +84,4 @@ START_TEST(esp_has_a_key_per_direction)
     ck_assert_mem_ne(there.key, again.key, sizeof(there.key));
     encrypt_esp_key(&s, &b, &a2, &again);
     ck_assert_mem_ne(back.key, again.key, sizeof(there.key));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("encrypt_keys");
-    TCase *tc = tcase_create("keys");
-    SRunner *sr = srunner_create(s);
-
-    tcase_add_loop_test(tc, x25519_is_what_others_compute, 0, (int)ARRAY_LEN(pairs));
-    tcase_add_test(tc, wireguard_keys_differ_where_anything_differs);
-    tcase_add_test(tc, esp_has_a_key_per_direction);
-    suite_add_tcase(s, tc);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Checks what a host's policy lets the engine see of a body, however it is spelled. */
 #include "agentd/worker/engine_bodies.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 #define HOST(members) "{'HostConfig':{" members "}}"
 
@@ -33,7 +33,7 @@ static const struct {
       HOST("'Binds':['data:/data'],'Mounts':[{'Type':'tmpfs','Target':'/t'}]") },
 };
 
-START_TEST(allowed_members_are_sent_in_dockers_spelling)
+TEST_LOOP(allowed_members_are_sent_in_dockers_spelling, 0, ARRAY_LEN(allowed))
 {
     CLEANUP_BUF struct buf body = BUF_INIT(4096);
     struct err e = { 0 };
@@ -41,7 +41,6 @@ START_TEST(allowed_members_are_sent_in_dockers_spelling)
     ck_assert_msg(rebuild(allowed[_i].given, &body, &e) == 0, "%s", e.message);
     ck_assert_str_eq(buf_str(&body), allowed[_i].sent);
 }
-END_TEST
 
 static const struct {
     const char *given, *message;
@@ -71,27 +70,11 @@ static const struct {
     { "", "invalid JSON" },
 };
 
-START_TEST(anything_else_is_refused_by_name)
+TEST_LOOP(anything_else_is_refused_by_name, 0, ARRAY_LEN(refused))
 {
     CLEANUP_BUF struct buf body = BUF_INIT(4096);
     struct err e = { 0 };
 
     ck_assert_int_lt(rebuild(refused[_i].given, &body, &e), 0);
     ck_assert_msg(strstr(e.message, refused[_i].message) != NULL, "%s", e.message);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("engine_bodies");
-    TCase *t = tcase_create("engine_bodies");
-
-    tcase_add_loop_test(t, allowed_members_are_sent_in_dockers_spelling, 0, ARRAY_LEN(allowed));
-    tcase_add_loop_test(t, anything_else_is_refused_by_name, 0, ARRAY_LEN(refused));
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,9 @@
 /* Checks which level of a host's policy each call to its engine needs, however it is spelled. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "agentd/worker/engine_calls.h"
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 static const struct {
     const char *method, *path;
@@ -47,7 +47,7 @@ static const struct {
     { "GET", "/swarm/unlockkey", ENGINE_CALLS_ALL },
 };
 
-START_TEST(a_call_needs_its_level)
+TEST_LOOP(a_call_needs_its_level, 0, ARRAY_LEN(calls))
 {
     struct err e = { 0 };
 
@@ -55,7 +55,6 @@ START_TEST(a_call_needs_its_level)
     ck_assert_int_eq(engine_calls_check(calls[_i].needs - 1, calls[_i].method, calls[_i].path, &e),
                      -ERR_PERMISSION);
 }
-END_TEST
 
 static const char *const disguised[] = {
     "/containers/a/%61rchive",
@@ -71,26 +70,9 @@ static const char *const disguised[] = {
     "swarm",
 };
 
-START_TEST(a_path_in_disguise_is_refused)
+TEST_LOOP(a_path_in_disguise_is_refused, 0, ARRAY_LEN(disguised))
 {
     struct err e = { 0 };
 
     ck_assert_int_eq(engine_calls_check(ENGINE_CALLS_ALL, "GET", disguised[_i], &e), -ERR_INVALID);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("engine_calls");
-    TCase *tc = tcase_create("engine_calls");
-
-    tcase_add_loop_test(tc, a_call_needs_its_level, 0, ARRAY_LEN(calls));
-    tcase_add_loop_test(tc, a_path_in_disguise_is_refused, 0, ARRAY_LEN(disguised));
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

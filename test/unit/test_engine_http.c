@@ -1,7 +1,6 @@
 /* The HTTP layer below everything the agent asks of an engine, against one that misbehaves. */
 #include "agentd/docker/engine.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +11,7 @@
 #include "common/buf.h"
 #include "test/lib/fake_engine.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static struct loop *loop;
 static struct engine *engine;
@@ -168,7 +168,9 @@ static const struct answer_case {
       "" },
 };
 
-START_TEST(bad_answers_end_the_call)
+FIXTURE(setup_pinged, teardown);
+
+TEST_LOOP(bad_answers_end_the_call, 0, ARRAY_LEN(answers))
 {
     const struct answer_case *c = &answers[_i];
     struct fake_rule rule = c->rule;
@@ -182,10 +184,9 @@ START_TEST(bad_answers_end_the_call)
     ck_assert_msg(strstr(res.message, c->want_message) != NULL, "%s: '%s'", c->why, res.message);
     ck_assert_uint_eq(engine_call_count(engine), 0);
 }
-END_TEST
 
 /* A megabyte of headers is refused. */
-START_TEST(headers_are_limited)
+TEST(headers_are_limited)
 {
     CLEANUP_BUF struct buf head = BUF_INIT(4 << 20);
     struct fake_rule rule = { .match = "GET /x", .how = FAKE_RAW };
@@ -200,10 +201,9 @@ START_TEST(headers_are_limited)
     res = get(&(struct engine_request){ 0 });
     ck_assert_int_eq(res.rc, -ERR_TOO_BIG);
 }
-END_TEST
 
 /* A stream's silence is watched apart from its length. */
-START_TEST(silence_ends_a_stream)
+TEST(silence_ends_a_stream)
 {
     struct fake_rule rule = { .match = "GET /x", .how = FAKE_OPEN, .body = "a" };
     struct result res;
@@ -214,9 +214,8 @@ START_TEST(silence_ends_a_stream)
     ck_assert_uint_eq(res.streamed, 1);
     ck_assert_ptr_nonnull(strstr(res.message, "silent"));
 }
-END_TEST
 
-START_TEST(dripping_is_not_silence)
+TEST(dripping_is_not_silence)
 {
     struct fake_rule rule = { .match = "GET /x", .how = FAKE_DRIP };
     struct result res;
@@ -227,10 +226,9 @@ START_TEST(dripping_is_not_silence)
     ck_assert_ptr_nonnull(strstr(res.message, "in time"));
     ck_assert_uint_ge(res.streamed, 5);
 }
-END_TEST
 
 /* An error answer to a streaming request is an error, not data. */
-START_TEST(error_answers_are_not_streamed)
+TEST(error_answers_are_not_streamed)
 {
     struct fake_rule rule = { .match = "GET /x", .status = 404, .body = "{\"message\":\"no\"}" };
     struct result res;
@@ -241,14 +239,13 @@ START_TEST(error_answers_are_not_streamed)
     ck_assert_uint_eq(res.streamed, 0);
     ck_assert_str_eq(res.message, "no");
 }
-END_TEST
 
 /* What on_data refuses ends the call with its code. */
-START_TEST(data_can_be_refused)
+TEST(data_can_be_refused)
 {
     struct fake_rule rule = { .match = "GET /x", .body = "abc" };
     struct engine_request q = {
-        .method = "GET", .path = "/x", .deadline_ms = 1000, .on_data = on_data, .done = on_done
+        .method = "GET", .path = "/x", .on_data = on_data, .done = on_done
     };
     struct result res = { .data_rc = -ERR_RATE };
     struct err e;
@@ -259,10 +256,9 @@ START_TEST(data_can_be_refused)
     run_until(&res.calls, 1);
     ck_assert_int_eq(res.rc, -ERR_RATE);
 }
-END_TEST
 
 /* A paused stream delivers nothing and is not silent; resumed, it loses nothing. */
-START_TEST(pause_holds_the_flow)
+TEST(pause_holds_the_flow)
 {
     struct fake_rule rule = { .match = "GET /x", .how = FAKE_OPEN, .body = "one" };
     struct engine_request q = {
@@ -291,14 +287,13 @@ START_TEST(pause_holds_the_flow)
     run_until(&res.calls, 1);
     ck_assert_int_eq(res.rc, -ERR_TIMEOUT);
 }
-END_TEST
 
 /* Cancelled calls never call back, at whatever point of their life. */
-START_TEST(cancel_is_silent)
+TEST_LOOP(cancel_is_silent, 0, 12)
 {
     struct fake_rule rule = { .match = "GET /x", .how = FAKE_OPEN, .body = "a" };
     struct engine_request q = {
-        .method = "GET", .path = "/x", .deadline_ms = 100, .on_data = on_data, .done = on_done
+        .method = "GET", .path = "/x", .on_data = on_data, .done = on_done
     };
     struct result res = { .data_rc = 0 };
     struct engine_call *c;
@@ -306,20 +301,20 @@ START_TEST(cancel_is_silent)
 
     fake_engine_rule(fake, &rule);
     q.ctx = &res;
+    /* Only the call that is cancelled at once is sure to be cancelled before a short deadline. */
+    q.deadline_ms = _i == 0 ? 1 : 600 * 1000;
     c = engine_call_start(engine, &q, &e);
     turn((unsigned)_i);
-    if (res.calls > 0)
-        return; /* this machine was too slow to be in time */
+    ck_assert_uint_eq(res.calls, 0);
     engine_call_cancel(c);
     for (unsigned i = 0; i < 30; i++)
         ck_assert_int_eq(loop_run_once(loop, 5, &e), 0);
     ck_assert_uint_eq(res.calls, 0);
     ck_assert_uint_eq(engine_call_count(engine), 0);
 }
-END_TEST
 
 /* One hung call does not hold up another. */
-START_TEST(calls_are_independent)
+TEST(calls_are_independent)
 {
     struct fake_rule hang = { .match = "GET /hang", .how = FAKE_HANG };
     struct fake_rule quick = { .match = "GET /x", .body = "ok" };
@@ -339,9 +334,8 @@ START_TEST(calls_are_independent)
     for (size_t i = 0; i < ARRAY_LEN(hung); i++)
         ck_assert_uint_eq(hung[i].calls, 0);
 }
-END_TEST
 
-START_TEST(calls_are_limited)
+TEST(calls_are_limited)
 {
     struct fake_rule hang = { .match = "GET /x", .how = FAKE_HANG };
     struct engine_request q = {
@@ -357,7 +351,6 @@ START_TEST(calls_are_limited)
     ck_assert_ptr_null(engine_call_start(engine, &q, &e));
     ck_assert_int_eq(e.code, ERR_BUSY);
 }
-END_TEST
 
 /* The lower of both versions; none too old. */
 static const struct version_case {
@@ -374,7 +367,9 @@ static const struct version_case {
     { "a huge number", "Api-Version: 1.4100000000000", 0, -ERR_UNSUPPORTED },
 };
 
-START_TEST(version_is_negotiated)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(version_is_negotiated, 0, ARRAY_LEN(versions))
 {
     const struct version_case *c = &versions[_i];
     CLEANUP_FREE char *raw =
@@ -392,10 +387,11 @@ START_TEST(version_is_negotiated)
     ck_assert_msg(res.rc == c->want_rc, "%s: %s", c->why, res.message);
     ck_assert_msg(engine_version(engine) == c->want, "%s", c->why);
 }
-END_TEST
+
+FIXTURE(setup_pinged, teardown);
 
 /* A start is sent on a connection of its own, exactly once, even when the engine hangs up. */
-START_TEST(start_is_never_repeated)
+TEST(start_is_never_repeated)
 {
     static const char id[] = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
     struct fake_rule rule = { .match = "POST /containers/", .how = FAKE_REFUSE };
@@ -409,7 +405,6 @@ START_TEST(start_is_never_repeated)
     ck_assert_int_eq(res.rc, -ERR_UNAVAILABLE);
     ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/"), 1);
 }
-END_TEST
 
 /* ---- pulls ---- */
 
@@ -452,7 +447,7 @@ static const struct pull_case {
     { "cut", { .how = FAKE_CUT, .body = "{\"status\":\"Pulling\"}\n" }, -ERR_UNAVAILABLE, "" },
 };
 
-START_TEST(pull_reads_the_stream)
+TEST_LOOP(pull_reads_the_stream, 0, ARRAY_LEN(pulls))
 {
     const struct pull_case *c = &pulls[_i];
     struct fake_rule rule = c->rule;
@@ -470,10 +465,9 @@ START_TEST(pull_reads_the_stream)
     ck_assert_ptr_nonnull(
         strstr(fake_engine_head(fake, "POST /images"), "X-Registry-Auth: c2VjcmV0\r\n"));
 }
-END_TEST
 
 /* What a manager says of credentials becomes one header, or nothing is sent. */
-START_TEST(credentials_are_one_header)
+TEST(credentials_are_one_header)
 {
     struct pulled p = { 0 };
     struct image_ref ref;
@@ -485,7 +479,6 @@ START_TEST(credentials_are_one_header)
     ck_assert_int_eq(e.code, ERR_INVALID);
     ck_assert_int_eq(engine_call_count(engine), 0);
 }
-END_TEST
 
 /* ---- events ---- */
 
@@ -518,7 +511,7 @@ static void on_hint(void *ctx, const char *id, const char *task_id)
 #define TASK "abcdefghijklmnopqrstuvwxy"
 
 /* Up with the answer's head, hints across any cut of the bytes, back after a hang-up. */
-START_TEST(events_come_back)
+TEST(events_come_back)
 {
     struct fake_rule rule = { .match = "GET /events", .how = FAKE_OPEN };
     struct heard h = { 0 };
@@ -550,7 +543,6 @@ START_TEST(events_come_back)
     run_until(&h.up, 2);
     events_free(ev);
 }
-END_TEST
 
 /* ---- logs ---- */
 
@@ -578,7 +570,7 @@ static void on_log_end(void *ctx, int rc, const struct err *why)
     x->rc = rc;
 }
 
-START_TEST(logs_ask_for_what_is_wanted)
+TEST(logs_ask_for_what_is_wanted)
 {
     struct fake_rule rule = { .match = "GET /containers/" CONTAINER
                                        "/logs?timestamps=1&stdout=1&stderr=0&follow=0&tail=5"
@@ -597,40 +589,4 @@ START_TEST(logs_ask_for_what_is_wanted)
     ck_assert_str_eq(buf_str(&x.text), "1500000000:a\r|1500000000:b|");
     log_stream_free(s);
     buf_deinit(&x.text);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("engine http");
-    TCase *tc = tcase_create("pinged");
-    TCase *fresh = tcase_create("fresh");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_checked_fixture(tc, setup_pinged, teardown);
-    tcase_add_loop_test(tc, bad_answers_end_the_call, 0, (int)ARRAY_LEN(answers));
-    tcase_add_test(tc, headers_are_limited);
-    tcase_add_test(tc, silence_ends_a_stream);
-    tcase_add_test(tc, dripping_is_not_silence);
-    tcase_add_test(tc, error_answers_are_not_streamed);
-    tcase_add_test(tc, data_can_be_refused);
-    tcase_add_test(tc, pause_holds_the_flow);
-    tcase_add_loop_test(tc, cancel_is_silent, 0, 12);
-    tcase_add_test(tc, calls_are_independent);
-    tcase_add_test(tc, calls_are_limited);
-    tcase_add_test(tc, start_is_never_repeated);
-    tcase_add_loop_test(tc, pull_reads_the_stream, 0, (int)ARRAY_LEN(pulls));
-    tcase_add_test(tc, credentials_are_one_header);
-    tcase_add_test(tc, events_come_back);
-    tcase_add_test(tc, logs_ask_for_what_is_wanted);
-    tcase_add_checked_fixture(fresh, setup, teardown);
-    tcase_add_loop_test(fresh, version_is_negotiated, 0, (int)ARRAY_LEN(versions));
-    suite_add_tcase(s, tc);
-    suite_add_tcase(s, fresh);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

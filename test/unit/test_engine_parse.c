@@ -1,7 +1,6 @@
 /* What an engine says, well-formed and not: JSON, inspect, list, events, info, log frames. */
 #include "agentd/docker/json.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include "common/buf.h"
 #include "common/mem.h"
 #include "common/prng.h"
+#include "test/lib/unit.h"
 
 #define ID "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define TASK "abcdefghijklmnopqrstuvwxy"
@@ -44,7 +44,7 @@ static const struct json_case {
     { "unterminated", "{\"a\":", false },
 };
 
-START_TEST(json_is_read_defensively)
+TEST_LOOP(json_is_read_defensively, 0, ARRAY_LEN(jsons))
 {
     const struct json_case *c = &jsons[_i];
     struct err e = { 0 };
@@ -54,10 +54,9 @@ START_TEST(json_is_read_defensively)
     ck_assert(o != NULL || e.code == ERR_PROTO);
     json_decref(o);
 }
-END_TEST
 
 /* What went wrong is at the end of the engine's sentence. */
-START_TEST(long_errors_keep_their_reason)
+TEST(long_errors_keep_their_reason)
 {
     static const char body[] =
         "{\"message\":\"driver failed programming external connectivity on endpoint "
@@ -71,9 +70,8 @@ START_TEST(long_errors_keep_their_reason)
     ck_assert_ptr_nonnull(strstr(e.message, "0.0.0.0:2377: bind: address already in use"));
     ck_assert_uint_le(strlen(e.message), 210); /* there is room to say what failed */
 }
-END_TEST
 
-START_TEST(json_nesting_is_limited)
+TEST_LOOP(json_nesting_is_limited, 0, 2)
 {
     char text[2 * (DOCKER_JSON_DEPTH_MAX + 1) + 1];
     unsigned depth = DOCKER_JSON_DEPTH_MAX + (unsigned)_i;
@@ -86,9 +84,8 @@ START_TEST(json_nesting_is_limited)
     ck_assert_int_eq(o != NULL, _i == 0);
     json_decref(o);
 }
-END_TEST
 
-START_TEST(json_members_of_other_types_read_as_nothing)
+TEST(json_members_of_other_types_read_as_nothing)
 {
     static const char text[] = "{\"s\":1,\"i\":\"x\",\"b\":1}";
     json_t *o = docker_json_parse(text, strlen(text), NULL);
@@ -101,7 +98,6 @@ START_TEST(json_members_of_other_types_read_as_nothing)
     ck_assert_str_eq(docker_json_str(docker_json_get(o, "i"), "s"), "");
     json_decref(o);
 }
-END_TEST
 
 /* ---- inspect ---- */
 
@@ -156,7 +152,7 @@ static const struct inspect_case {
     { "not JSON", 200, ID, "<html>", -ERR_PROTO, 0, 0, 0, false },
 };
 
-START_TEST(inspect_becomes_facts)
+TEST_LOOP(inspect_becomes_facts, 0, ARRAY_LEN(inspects))
 {
     const struct inspect_case *c = &inspects[_i];
     struct engine_response r = answer(c->status, c->body);
@@ -173,9 +169,8 @@ START_TEST(inspect_becomes_facts)
     ck_assert_msg(f.exit_code == c->exit_code && f.oom_killed == c->oom, "%s", c->why);
     free(f.ports);
 }
-END_TEST
 
-START_TEST(unhealthy_says_why)
+TEST(unhealthy_says_why)
 {
     static const char *const outputs[][2] = {
         { "localhost:5432 - no response\\n", "localhost:5432 - no response" },
@@ -200,9 +195,8 @@ START_TEST(unhealthy_says_why)
         ck_assert_str_eq(f.error, outputs[i][1]);
     }
 }
-END_TEST
 
-START_TEST(inspect_reads_labels_and_ports)
+TEST(inspect_reads_labels_and_ports)
 {
     struct engine_response r = answer(
         200, "{\"Id\":\"" ID "\",\"State\":{\"Status\":\"running\",\"Error\":\"a\\u0001b\"},"
@@ -227,9 +221,8 @@ START_TEST(inspect_reads_labels_and_ports)
     ck_assert_int_eq(f.ports[1].protocol, SKEP__PROTOCOL__PROTOCOL_UDP);
     free(f.ports);
 }
-END_TEST
 
-START_TEST(list_keeps_what_is_usable)
+TEST(list_keeps_what_is_usable)
 {
     struct engine_response r =
         answer(200, "[{\"Id\":\"" ID "\",\"State\":\"exited\",\"Labels\":{"
@@ -254,11 +247,10 @@ START_TEST(list_keeps_what_is_usable)
     container_entries_free(list, count);
     ck_assert_int_eq(container_parse_list(&bad, &list, &count, &e), -ERR_PROTO);
 }
-END_TEST
 
 /* ---- info ---- */
 
-START_TEST(info_becomes_a_description)
+TEST(info_becomes_a_description)
 {
     static const char text[] =
         "{\"Name\":\"h\",\"NCPU\":4,\"MemTotal\":1024,\"OSType\":\"linux\","
@@ -300,7 +292,6 @@ START_TEST(info_becomes_a_description)
     ck_assert_int_eq(info_parse("{\"NCPU\":0}", 10, &a, &d, &e), -ERR_PROTO);
     arena_deinit(&a);
 }
-END_TEST
 
 static const struct files_case {
     const char *body;
@@ -327,7 +318,7 @@ static const struct files_case {
     { "[", -ERR_PROTO, { 0 } },
 };
 
-START_TEST(what_files_of_containers_need)
+TEST_LOOP(what_files_of_containers_need, 0, ARRAY_LEN(files_cases))
 {
     const struct files_case *c = &files_cases[_i];
     struct info_files f = { 0 };
@@ -338,11 +329,10 @@ START_TEST(what_files_of_containers_need)
     ck_assert_uint_eq(f.gid, c->want.gid);
     ck_assert_int_eq(f.labels, c->want.labels);
 }
-END_TEST
 
 /* ---- events ---- */
 
-START_TEST(volumes_are_local_or_remote)
+TEST(volumes_are_local_or_remote)
 {
     static const char body[] =
         "{\"Volumes\":[{\"Name\":\"nfs\",\"Driver\":\"local\",\"Options\":{\"type\":\"nfs\"}},"
@@ -359,9 +349,8 @@ START_TEST(volumes_are_local_or_remote)
     ck_assert_str_eq(list.items[1].folder, "/v");
     volume_list_deinit(&list);
 }
-END_TEST
 
-START_TEST(events_name_a_container)
+TEST(events_name_a_container)
 {
     static const struct {
         const char *line;
@@ -380,7 +369,6 @@ START_TEST(events_name_a_container)
         ck_assert_msg(events_parse(lines[i].line, strlen(lines[i].line), id, task) == lines[i].want,
                       "%s", lines[i].line);
 }
-END_TEST
 
 /* ---- logs ---- */
 
@@ -407,7 +395,7 @@ static size_t frame(char *at, unsigned stream, const char *text)
 }
 
 /* Two streams, partial lines, frames: the result is the same however the bytes are cut. */
-START_TEST(frames_may_be_cut_anywhere)
+TEST_LOOP(frames_may_be_cut_anywhere, 0, 60)
 {
     CLEANUP_BUF struct buf out = BUF_INIT(4096);
     struct log_demux d;
@@ -434,9 +422,8 @@ START_TEST(frames_may_be_cut_anywhere)
                                     "1@5000000000:a long line comes in pieces, each with its time|"
                                     "2@4000000000:unended|");
 }
-END_TEST
 
-START_TEST(bad_frames_are_refused)
+TEST_LOOP(bad_frames_are_refused, 0, 3)
 {
     static const char heads[][8] = {
         { 4, 0, 0, 0, 0, 0, 0, 1 },  /* no such stream */
@@ -450,10 +437,9 @@ START_TEST(bad_frames_are_refused)
     ck_assert_int_eq(log_demux_feed(&d, heads[_i], 8), -ERR_PROTO);
     log_demux_deinit(&d);
 }
-END_TEST
 
 /* A line without end is handed out in pieces; memory stays bounded. */
-START_TEST(long_lines_come_in_pieces)
+TEST(long_lines_come_in_pieces)
 {
     static char text[3 * LOGS_LINE_BYTES_MAX];
     static const char time[] = "1970-01-01T00:00:01.000000000Z ";
@@ -471,10 +457,9 @@ START_TEST(long_lines_come_in_pieces)
         ck_assert(strncmp(at++, "@1000000000:", 12) == 0); /* all of one time */
     ck_assert_uint_eq(pieces, 3);
 }
-END_TEST
 
 /* A terminal's stream has no frames: the engine's pieces are known by their size. */
-START_TEST(long_lines_of_terminals_are_joined)
+TEST_LOOP(long_lines_of_terminals_are_joined, 0, 4)
 {
     enum { PIECE = 16 << 10 };
     const char *time =
@@ -495,11 +480,10 @@ START_TEST(long_lines_of_terminals_are_joined)
     ck_assert_str_eq(buf_str(&out) + out.size - 25, "xend\r|1@1000000000:next\r|");
     ck_assert_str_eq(last_details, _i < 2 ? "" : "a=b,c=d");
 }
-END_TEST
 
 /* ---- pull progress ---- */
 
-START_TEST(pull_streams_are_limited)
+TEST(pull_streams_are_limited)
 {
     static char line[IMAGE_LINE_BYTES_MAX + 1];
     struct pull_stream s;
@@ -509,7 +493,6 @@ START_TEST(pull_streams_are_limited)
     ck_assert_int_eq(pull_stream_feed(&s, line, sizeof(line)), -ERR_TOO_BIG);
     pull_stream_deinit(&s);
 }
-END_TEST
 
 /* ---- networks ---- */
 
@@ -527,7 +510,7 @@ static const struct image_case {
     { "{}", 0, 0, NULL },
 };
 
-START_TEST(images_say_what_they_run)
+TEST_LOOP(images_say_what_they_run, 0, ARRAY_LEN(images))
 {
     const struct image_case *c = &images[_i];
     struct engine_response r = answer(200, c->body);
@@ -543,10 +526,9 @@ START_TEST(images_say_what_they_run)
     r = answer(200, "rubbish");
     ck_assert_int_eq(image_parse_config(&r, &config, &e), -ERR_PROTO);
 }
-END_TEST
 
 /* Only what carries our labels counts as ours. */
-START_TEST(networks_are_known_by_their_labels)
+TEST(networks_are_known_by_their_labels)
 {
     static const char list[] =
         "[{\"Id\":\"" ID "\",\"Labels\":{\"io.skep.network\":\"" TASK
@@ -570,44 +552,4 @@ START_TEST(networks_are_known_by_their_labels)
     ck_assert_int_eq(network_parse_inspect(&r, &one, &e), -ERR_PROTO);
     r = answer(200, "{}");
     ck_assert_int_eq(network_parse_list(&r, &entries, &count, &e), -ERR_PROTO);
-}
-END_TEST
-
-static Suite *suite(void)
-{
-    Suite *s = suite_create("engine parse");
-    TCase *tc = tcase_create("parse");
-
-    tcase_add_loop_test(tc, json_is_read_defensively, 0, (int)ARRAY_LEN(jsons));
-    tcase_add_test(tc, long_errors_keep_their_reason);
-    tcase_add_loop_test(tc, json_nesting_is_limited, 0, 2);
-    tcase_add_test(tc, json_members_of_other_types_read_as_nothing);
-    tcase_add_loop_test(tc, inspect_becomes_facts, 0, (int)ARRAY_LEN(inspects));
-    tcase_add_test(tc, unhealthy_says_why);
-    tcase_add_test(tc, inspect_reads_labels_and_ports);
-    tcase_add_test(tc, list_keeps_what_is_usable);
-    tcase_add_test(tc, info_becomes_a_description);
-    tcase_add_test(tc, events_name_a_container);
-    tcase_add_test(tc, volumes_are_local_or_remote);
-    tcase_add_loop_test(tc, frames_may_be_cut_anywhere, 0, 60);
-    tcase_add_loop_test(tc, bad_frames_are_refused, 0, 3);
-    tcase_add_loop_test(tc, what_files_of_containers_need, 0, (int)ARRAY_LEN(files_cases));
-    tcase_add_test(tc, long_lines_come_in_pieces);
-    tcase_add_loop_test(tc, long_lines_of_terminals_are_joined, 0, 4);
-    tcase_add_test(tc, pull_streams_are_limited);
-    tcase_add_loop_test(tc, images_say_what_they_run, 0, (int)ARRAY_LEN(images));
-    tcase_add_test(tc, networks_are_known_by_their_labels);
-    suite_add_tcase(s, tc);
-    return s;
-}
-
-int main(void)
-{
-    SRunner *sr = srunner_create(suite());
-    int failed;
-
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 #include "common/identity/enrol.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "common/identity/renew.h"
 #include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* A manager's two doors, as far as joiners see them; the hooks below make it answer wrongly. */
 enum wrong { RIGHT, WRONG_KEY, WRONG_NODE, WRONG_CLUSTER, WRONG_CLOCK, WRONG_BYTES };
@@ -253,7 +253,10 @@ static void check_nothing_stored(void)
     ck_assert_int_eq(identity_load(dir, &id, NULL), -ERR_NOT_FOUND);
 }
 
-START_TEST(stores_the_identity)
+FILE_FIXTURE(make_clusters, drop_clusters);
+FIXTURE(setup, teardown);
+
+TEST(stores_the_identity)
 {
     struct result r = enrol_once(token);
     struct identity *id = NULL;
@@ -269,10 +272,9 @@ START_TEST(stores_the_identity)
     ck_assert_str_eq(id->former[0], remote);
     identity_free(id);
 }
-END_TEST
 
 /* As while a leader is elected, or with a whole fleet behind one address. */
-START_TEST(asks_again_when_put_off)
+TEST(asks_again_when_put_off)
 {
     puts_off = 2;
     root_busy = 1;
@@ -281,10 +283,9 @@ START_TEST(asks_again_when_put_off)
     ck_assert_msg(r.rc == 0, "%s", r.e.message);
     ck_assert_uint_eq(enrol_count, 3);
 }
-END_TEST
 
 /* Nothing is sent to a manager whose CA is not the token's. */
-START_TEST(token_of_another_cluster_stays_secret)
+TEST(token_of_another_cluster_stays_secret)
 {
     uint8_t random[TOKEN_SECRET_BYTES] = { 1 };
     char digest[TOKEN_DIGEST_CHARS + 1], text[TOKEN_CHARS + 1];
@@ -299,10 +300,9 @@ START_TEST(token_of_another_cluster_stays_secret)
     ck_assert_uint_eq(enrol_count, 0);
     check_nothing_stored();
 }
-END_TEST
 
 /* The manager's refusal is final and is passed on; other remotes would say the same. */
-START_TEST(refused_token_asks_nobody_else)
+TEST(refused_token_asks_nobody_else)
 {
     char text[TOKEN_CHARS + 1], *remotes[] = { remote, remote };
 
@@ -314,18 +314,16 @@ START_TEST(refused_token_asks_nobody_else)
     ck_assert_uint_eq(enrol_count, 1);
     check_nothing_stored();
 }
-END_TEST
 
-START_TEST(tries_the_next_remote)
+TEST(tries_the_next_remote)
 {
     char dead[] = "127.0.0.1:9", *remotes[] = { dead, remote };
     struct result r = enrol_at(remotes, 2, token);
 
     ck_assert_msg(r.rc == 0, "%s", r.e.message);
 }
-END_TEST
 
-START_TEST(unreachable_names_the_address)
+TEST(unreachable_names_the_address)
 {
     char dead[] = "127.0.0.1:9", *remotes[] = { dead };
     struct result r = enrol_at(remotes, 1, token);
@@ -335,7 +333,6 @@ START_TEST(unreachable_names_the_address)
                      "127.0.0.1:10: connection refused; is 127.0.0.1:9 a manager, and is "
                      "its enrolment port open?");
 }
-END_TEST
 
 static const struct wrong_case {
     const char *why;
@@ -348,7 +345,7 @@ static const struct wrong_case {
     { "no certificate", WRONG_BYTES, "certificate" },
 };
 
-START_TEST(useless_answers_are_not_stored)
+TEST_LOOP(useless_answers_are_not_stored, 0, ARRAY_LEN(wrong_cases))
 {
     const struct wrong_case *c = &wrong_cases[_i];
 
@@ -358,7 +355,6 @@ START_TEST(useless_answers_are_not_stored)
     ck_assert_msg(strstr(r.e.message, c->want) != NULL, "%s: %s", c->why, r.e.message);
     check_nothing_stored();
 }
-END_TEST
 
 static const struct bad_case {
     const char *why;
@@ -373,7 +369,7 @@ static const struct bad_case {
     { "not a port", "h:23x", NULL, "HOST" },
 };
 
-START_TEST(malformed_input_fails_at_once)
+TEST_LOOP(malformed_input_fails_at_once, 0, ARRAY_LEN(bad_cases))
 {
     const struct bad_case *c = &bad_cases[_i];
     char *text = xstrdup(c->remote), *remotes[] = { text };
@@ -386,10 +382,9 @@ START_TEST(malformed_input_fails_at_once)
     ck_assert_msg(strstr(e.message, c->want) != NULL, "%s: %s", c->why, e.message);
     free(text);
 }
-END_TEST
 
 /* Cancelling at any point is silent and leaves nothing. */
-START_TEST(cancel_is_silent)
+TEST_LOOP(cancel_is_silent, 0, 12)
 {
     char *remotes[] = { remote };
     struct enrol_options o = {
@@ -406,7 +401,6 @@ START_TEST(cancel_is_silent)
         ck_assert_int_eq(loop_run_once(l, 5, &e), 0);
     ck_assert_int_eq(r.count, before);
 }
-END_TEST
 
 static struct result renew_once(struct identity *id)
 {
@@ -428,7 +422,7 @@ static struct result renew_once(struct identity *id)
 }
 
 /* Promotion is a new certificate with another role for the same node, and a new key. */
-START_TEST(renewal_replaces_certificate_and_key)
+TEST(renewal_replaces_certificate_and_key)
 {
     struct identity *before = NULL, *after = NULL;
 
@@ -446,11 +440,10 @@ START_TEST(renewal_replaces_certificate_and_key)
     identity_free(before);
     identity_free(after);
 }
-END_TEST
 
 /* managerd and agentd share the identity: an answer that comes late may be of a root, or for a
  * role, that is over. */
-START_TEST(a_newer_certificate_is_not_replaced)
+TEST(a_newer_certificate_is_not_replaced)
 {
     struct identity *before = NULL, *after = NULL;
 
@@ -463,10 +456,9 @@ START_TEST(a_newer_certificate_is_not_replaced)
     identity_free(before);
     identity_free(after);
 }
-END_TEST
 
 /* A host that has left its swarm must not be in it again. */
-START_TEST(a_removed_identity_does_not_come_back)
+TEST(a_removed_identity_does_not_come_back)
 {
     struct identity *before = NULL;
 
@@ -477,7 +469,6 @@ START_TEST(a_removed_identity_does_not_come_back)
     ck_assert_uint_eq(identity_stamp(dir), 0);
     identity_free(before);
 }
-END_TEST
 
 static const struct wrong_case renew_cases[] = {
     { "a certificate of another node", WRONG_NODE, "not for us" },
@@ -486,7 +477,7 @@ static const struct wrong_case renew_cases[] = {
     { "no certificate", WRONG_BYTES, "certificate" },
 };
 
-START_TEST(useless_renewals_change_nothing)
+TEST_LOOP(useless_renewals_change_nothing, 0, ARRAY_LEN(renew_cases))
 {
     const struct wrong_case *c = &renew_cases[_i];
     struct identity *before = NULL;
@@ -500,34 +491,4 @@ START_TEST(useless_renewals_change_nothing)
     ck_assert_msg(strstr(r.e.message, c->want) != NULL, "%s: %s", c->why, r.e.message);
     ck_assert_uint_eq(identity_stamp(dir), stamp);
     identity_free(before);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("enrol");
-    TCase *tc = tcase_create("all");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_unchecked_fixture(tc, make_clusters, drop_clusters);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, stores_the_identity);
-    tcase_add_test(tc, asks_again_when_put_off);
-    tcase_add_test(tc, token_of_another_cluster_stays_secret);
-    tcase_add_test(tc, refused_token_asks_nobody_else);
-    tcase_add_test(tc, tries_the_next_remote);
-    tcase_add_test(tc, unreachable_names_the_address);
-    tcase_add_loop_test(tc, useless_answers_are_not_stored, 0, ARRAY_LEN(wrong_cases));
-    tcase_add_loop_test(tc, malformed_input_fails_at_once, 0, ARRAY_LEN(bad_cases));
-    tcase_add_loop_test(tc, cancel_is_silent, 0, 12);
-    tcase_add_test(tc, renewal_replaces_certificate_and_key);
-    tcase_add_test(tc, a_newer_certificate_is_not_replaced);
-    tcase_add_test(tc, a_removed_identity_does_not_come_back);
-    tcase_add_loop_test(tc, useless_renewals_change_nothing, 0, ARRAY_LEN(renew_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,12 @@
 #include "common/err.h"
 
-#include <check.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-START_TEST(sets_code_and_sentence)
+#include "test/lib/unit.h"
+
+TEST(sets_code_and_sentence)
 {
     struct err e = { 0 };
 
@@ -20,10 +21,9 @@ START_TEST(sets_code_and_sentence)
     ck_assert_int_eq(err_wrap(NULL, -ERR_IO, "nobody reads this"), -ERR_IO);
     ck_assert_int_eq(err_errno(NULL, EACCES, "nobody reads this"), -ERR_PERMISSION);
 }
-END_TEST
 
 /* Long texts are cut, never overrun. */
-START_TEST(cuts_long_messages)
+TEST(cuts_long_messages)
 {
     struct err e = { 0 };
     char text[2 * ERR_MESSAGE_BYTES_MAX];
@@ -39,9 +39,8 @@ START_TEST(cuts_long_messages)
     (void)err_errno(&e, EIO, "%s", text);
     ck_assert_uint_eq(strlen(e.message), ERR_MESSAGE_BYTES_MAX - 1);
 }
-END_TEST
 
-START_TEST(wrapping_nothing_names_the_code)
+TEST(wrapping_nothing_names_the_code)
 {
     struct err e = { 0 };
 
@@ -49,9 +48,8 @@ START_TEST(wrapping_nothing_names_the_code)
     ck_assert_str_eq(e.message, "join: timed out");
     ck_assert_int_eq(e.code, ERR_TIMEOUT);
 }
-END_TEST
 
-START_TEST(every_code_has_a_text)
+TEST(every_code_has_a_text)
 {
     struct err e = { 0 };
 
@@ -63,7 +61,6 @@ START_TEST(every_code_has_a_text)
     ck_assert_str_eq(err_message(&e, -ERR_STALE), err_str(ERR_STALE));
     ck_assert_str_eq(err_message(NULL, -ERR_STALE), err_str(ERR_STALE));
 }
-END_TEST
 
 static const struct errno_case {
     int errno_value, want;
@@ -81,26 +78,7 @@ static const struct errno_case {
     { 9999, -ERR_IO },
 };
 
-START_TEST(errno_becomes_a_code)
+TEST_LOOP(errno_becomes_a_code, 0, ARRAY_LEN(errno_cases))
 {
     ck_assert_int_eq(err_from_errno(errno_cases[_i].errno_value), errno_cases[_i].want);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("err");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_test(tc, sets_code_and_sentence);
-    tcase_add_test(tc, cuts_long_messages);
-    tcase_add_test(tc, wrapping_nothing_names_the_code);
-    tcase_add_test(tc, every_code_has_a_text);
-    tcase_add_loop_test(tc, errno_becomes_a_code, 0, ARRAY_LEN(errno_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

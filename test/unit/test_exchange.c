@@ -1,11 +1,11 @@
 /* The exchanges of a manager: who gets which bytes, how many may wait, and what ends them. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/exchange/exchanges.h"
 #include "managerd/store/levels.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static const char node_a[] = "aaaaaaaaaaaaaaaaaaaaaaaaa", node_b[] = "bbbbbbbbbbbbbbbbbbbbbbbbb";
 static const char service[] = "sssssssssssssssssssssssss", client[] = "ccccccccccccccccccccccccc";
@@ -204,7 +204,7 @@ static const Skep__ExchangeReadResponse *got(struct world *w, uintptr_t number)
 }
 
 /* web.1 is the newest task there that has a container; ids and their beginnings do as well. */
-START_TEST(containers_are_found)
+TEST(containers_are_found)
 {
     static const struct {
         const char *node, *container, *id, *error;
@@ -240,11 +240,10 @@ START_TEST(containers_are_found)
     }
     world_free(w);
 }
-END_TEST
 
 /* The agent is told once that it is waited for, gets the request with the container's id, and what
  * each end writes comes to the other. */
-START_TEST(bytes_go_both_ways)
+TEST(bytes_go_both_ways)
 {
     struct world *w = world_new();
     struct id id = open_one(w, true), node;
@@ -270,10 +269,9 @@ START_TEST(bytes_go_both_ways)
     ck_assert(got(w, 15)->end);
     world_free(w);
 }
-END_TEST
 
 /* A reader that stops holds up its writer, and memory stays within the window. */
-START_TEST(a_slow_reader_stops_its_writer)
+TEST(a_slow_reader_stops_its_writer)
 {
     struct world *w = world_new();
     struct id id = open_one(w, true);
@@ -296,10 +294,9 @@ START_TEST(a_slow_reader_stops_its_writer)
     ck_assert_ptr_nonnull(due(w, 20 + writes));
     world_free(w);
 }
-END_TEST
 
 /* Another node, and a worker at the operators' end, get nothing. */
-START_TEST(strangers_get_nothing)
+TEST(strangers_get_nothing)
 {
     struct world *w = world_new();
     struct id id = open_one(w, true);
@@ -312,7 +309,6 @@ START_TEST(strangers_get_nothing)
     ck_assert_int_lt(exchanges_read(w->x, &c, &req, &w->e), 0);
     world_free(w);
 }
-END_TEST
 
 static void check_end(struct world *w, struct id id, const char *text)
 {
@@ -326,7 +322,7 @@ static void check_end(struct world *w, struct id id, const char *text)
 
 /* Whoever waits for a node that is gone learns its name: when it never comes, when it falls silent,
  * and at once when its connection is cut. */
-START_TEST(a_lost_node_is_named)
+TEST(a_lost_node_is_named)
 {
     struct world *w = world_new();
     struct id never = open_one(w, true);
@@ -353,11 +349,10 @@ START_TEST(a_lost_node_is_named)
     check_end(w, cut, "node a is gone");
     world_free(w);
 }
-END_TEST
 
 /* Nothing stays of an exchange whose client knows that it failed, whether that still attends or
  * not. */
-START_TEST(a_failure_is_told_once)
+TEST(a_failure_is_told_once)
 {
     struct world *w = world_new();
     struct id id = open_one(w, true);
@@ -373,10 +368,9 @@ START_TEST(a_failure_is_told_once)
     ck_assert_int_eq(write_some(w, id, "", 3, 1), -ERR_CANCELED);
     world_free(w);
 }
-END_TEST
 
 /* An operator's process that ends leaves nothing behind, and the agent hears of it. */
-START_TEST(a_lost_client_leaves_nothing)
+TEST(a_lost_client_leaves_nothing)
 {
     struct world *w = world_new();
     struct id id = open_one(w, true);
@@ -390,25 +384,4 @@ START_TEST(a_lost_client_leaves_nothing)
     exchanges_stats(w->x, &s);
     ck_assert_uint_eq(s.count, 0);
     world_free(w);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("exchange");
-    TCase *tc = tcase_create("exchange");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(tc, containers_are_found);
-    tcase_add_test(tc, bytes_go_both_ways);
-    tcase_add_test(tc, a_slow_reader_stops_its_writer);
-    tcase_add_test(tc, strangers_get_nothing);
-    tcase_add_test(tc, a_lost_node_is_named);
-    tcase_add_test(tc, a_failure_is_told_once);
-    tcase_add_test(tc, a_lost_client_leaves_nothing);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,13 +2,13 @@
  * manager. The engine answers every call with an error. */
 #include "agentd/exchange/internal.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/log.h"
 #include "test/lib/fake_engine.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* ---- the manager, in place of common/rpc/rpc_client.c ---- */
 
@@ -78,7 +78,7 @@ static void run_call(struct exchange *x, struct rpc_client *manager, bool restor
     manager->read_done(manager->read_ctx, err_set(&e, ERR_CANCELED, "closed"), NULL, &e);
 }
 
-START_TEST(the_hosts_setting_limits_backup_and_restore)
+TEST_LOOP(the_hosts_setting_limits_backup_and_restore, 0, ARRAY_LEN(calls))
 {
     char *dir = tmpdir_new();
     CLEANUP_FREE char *socket = xasprintf("%s/engine", dir);
@@ -104,20 +104,4 @@ START_TEST(the_hosts_setting_limits_backup_and_restore)
     pauses_free(o.pauses);
     loop_free(loop);
     tmpdir_remove(dir);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("exchange_backup");
-    TCase *t = tcase_create("engine-calls");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, the_hosts_setting_limits_backup_and_restore, 0, ARRAY_LEN(calls));
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

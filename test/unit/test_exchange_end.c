@@ -1,11 +1,11 @@
 /* One end of an exchange against a manager that this file plays: common/rpc/exchange_end.c. */
 #include "common/rpc/exchange_end.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/message.h"
+#include "test/lib/unit.h"
 
 /* ---- the manager, in place of common/rpc/rpc_client.c ---- */
 
@@ -178,7 +178,9 @@ static void teardown(void)
     loop_free(loop);
 }
 
-START_TEST(bytes_come_in_order_each_once)
+FIXTURE(setup, teardown);
+
+TEST(bytes_come_in_order_each_once)
 {
     ck_assert_uint_eq(read_in_flight()->offset, 0);
     read_gives("hel", false);
@@ -188,9 +190,8 @@ START_TEST(bytes_come_in_order_each_once)
     ck_assert(got_end);
     ck_assert_ptr_null(read_in_flight());
 }
-END_TEST
 
-START_TEST(who_pauses_is_sent_nothing_more)
+TEST(who_pauses_is_sent_nothing_more)
 {
     exchange_end_pause(x, true);
     read_gives("a", false);
@@ -198,9 +199,8 @@ START_TEST(who_pauses_is_sent_nothing_more)
     exchange_end_pause(x, false);
     ck_assert_uint_eq(read_in_flight()->offset, 1);
 }
-END_TEST
 
-START_TEST(one_write_at_a_time_and_the_end_with_the_last)
+TEST(one_write_at_a_time_and_the_end_with_the_last)
 {
     exchange_end_write(x, "one", 3);
     exchange_end_write(x, "two", 3);
@@ -216,9 +216,8 @@ START_TEST(one_write_at_a_time_and_the_end_with_the_last)
     ck_assert(exchange_end_settled(x));
     ck_assert_uint_eq(sent, 2);
 }
-END_TEST
 
-START_TEST(what_a_busy_manager_did_not_take_comes_again)
+TEST(what_a_busy_manager_did_not_take_comes_again)
 {
     exchange_end_write(x, "one", 3);
     exchange_end_finish(x);
@@ -231,9 +230,8 @@ START_TEST(what_a_busy_manager_did_not_take_comes_again)
     ck_assert(write_in_flight()->end);
     ck_assert_uint_eq(failed, 0);
 }
-END_TEST
 
-START_TEST(a_failure_is_told_once)
+TEST(a_failure_is_told_once)
 {
     exchange_end_write(x, "one", 3);
     written(-ERR_UNAVAILABLE);
@@ -242,9 +240,8 @@ START_TEST(a_failure_is_told_once)
     exchange_end_write(x, "two", 3);
     ck_assert_ptr_null(write_in_flight());
 }
-END_TEST
 
-START_TEST(a_call_that_cannot_be_made_is_told_later)
+TEST(a_call_that_cannot_be_made_is_told_later)
 {
     refuse = 1;
     exchange_end_write(x, "one", 3);
@@ -253,35 +250,12 @@ START_TEST(a_call_that_cannot_be_made_is_told_later)
     refuse = 0;
     ck_assert_uint_eq(failed, 1);
 }
-END_TEST
 
-START_TEST(the_owner_may_close_while_it_reads)
+TEST(the_owner_may_close_while_it_reads)
 {
     close_on_read = true;
     read_gives("a", false);
     ck_assert_ptr_null(x);
     ck_assert_uint_eq(closes, 1);
     ck_assert_ptr_null(read_in_flight());
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("exchange_end");
-    TCase *t = tcase_create("exchange_end");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, bytes_come_in_order_each_once);
-    tcase_add_test(t, who_pauses_is_sent_nothing_more);
-    tcase_add_test(t, one_write_at_a_time_and_the_end_with_the_last);
-    tcase_add_test(t, what_a_busy_manager_did_not_take_comes_again);
-    tcase_add_test(t, a_failure_is_told_once);
-    tcase_add_test(t, a_call_that_cannot_be_made_is_told_later);
-    tcase_add_test(t, the_owner_may_close_while_it_reads);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failures = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failures == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,11 +2,11 @@
  * takes up there. This file plays the managers and the calls. */
 #include "agentd/exchange/internal.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/message.h"
+#include "test/lib/unit.h"
 
 /* ---- managers, in place of common/rpc/rpc_client.c ---- */
 
@@ -171,8 +171,10 @@ static size_t link_count(void)
     return count;
 }
 
+FIXTURE(setup, teardown);
+
 /* The leader names a manager until the agent has come. */
-START_TEST(each_manager_has_one_link)
+TEST(each_manager_has_one_link)
 {
     char address[32];
 
@@ -186,9 +188,8 @@ START_TEST(each_manager_has_one_link)
     }
     ck_assert_uint_eq(link_count(), EXCHANGE_LINKS_MAX);
 }
-END_TEST
 
-START_TEST(what_is_offered_again_is_taken_once)
+TEST(what_is_offered_again_is_taken_once)
 {
     static const char *const ids[] = { ID1, ID1, "no id" };
 
@@ -202,9 +203,8 @@ START_TEST(what_is_offered_again_is_taken_once)
     offer(clients, ids, 1); /* over: it is another one */
     ck_assert_uint_eq(started, 2);
 }
-END_TEST
 
-START_TEST(too_many_are_told_so)
+TEST(too_many_are_told_so)
 {
     static const char *const ids[] = { ID1, ID2 };
 
@@ -215,10 +215,9 @@ START_TEST(too_many_are_told_so)
     ck_assert_uint_eq(refused, 1);
     exchange->call_count -= EXCHANGE_CALLS_MAX - 1;
 }
-END_TEST
 
 /* Its exchanges are lost with it: the manager tells the operators. */
-START_TEST(calls_end_with_their_manager)
+TEST(calls_end_with_their_manager)
 {
     static const char *const ids[] = { ID1, ID2 };
 
@@ -235,23 +234,4 @@ START_TEST(calls_end_with_their_manager)
     offer(clients, NULL, 0);
     ck_assert_uint_eq(link_count(), 0);
     ck_assert_uint_eq(ended, 2);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("exchange_links");
-    TCase *t = tcase_create("exchange_links");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, each_manager_has_one_link);
-    tcase_add_test(t, what_is_offered_again_is_taken_once);
-    tcase_add_test(t, too_many_are_told_so);
-    tcase_add_test(t, calls_end_with_their_manager);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failures = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failures == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,9 @@
 #include "managerd/calls/exposition.h"
 
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 /* Prometheus' text format 0.0.4, character by character: a parser that meets one line that it does
  * not take drops the whole scrape. */
@@ -23,7 +23,7 @@ static void expect(struct exposition *x, const char *want)
     free(text);
 }
 
-START_TEST(families_and_samples)
+TEST(families_and_samples)
 {
     struct exposition x = begin();
 
@@ -43,10 +43,9 @@ START_TEST(families_and_samples)
                "# TYPE skep_written_bytes_total counter\n"
                "skep_written_bytes_total 123456789012345\n");
 }
-END_TEST
 
 /* Quotes are escaped in labels only. */
-START_TEST(what_would_end_a_line_or_a_label_is_escaped)
+TEST(what_would_end_a_line_or_a_label_is_escaped)
 {
     struct exposition x = begin();
 
@@ -56,10 +55,9 @@ START_TEST(what_would_end_a_line_or_a_label_is_escaped)
                "# TYPE skep_x gauge\n"
                "skep_x{name=\"a\\\"} 1\\nskep_y 2 \\\\\",empty=\"\"} 0.25\n");
 }
-END_TEST
 
 /* Every bucket counts what the ones before it do. */
-START_TEST(histograms_add_up)
+TEST(histograms_add_up)
 {
     static const double bounds[] = { 0.0005, 0.001 };
     static const uint64_t counts[] = { 5, 2, 1 };
@@ -74,21 +72,4 @@ START_TEST(histograms_add_up)
                "skep_sync_seconds_bucket{le=\"+Inf\"} 8\n"
                "skep_sync_seconds_sum 0.5\n"
                "skep_sync_seconds_count 8\n");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("exposition");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_test(tc, families_and_samples);
-    tcase_add_test(tc, what_would_end_a_line_or_a_label_is_escaped);
-    tcase_add_test(tc, histograms_add_up);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* External CAs: CFSSL's protocol, the checks of what a CA returns, and the list in the spec. */
-#include <check.h>
 #include <jansson.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -12,6 +11,7 @@
 #include "managerd/calls/next_root.h"
 #include "test/lib/openssl_pki.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 static struct pki pki, other;
 static struct buf key, csr, out;
@@ -121,7 +121,9 @@ static const char *sign(const struct deviation *d)
     return pem;
 }
 
-START_TEST(only_the_requested_certificate_is_accepted)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(only_the_requested_certificate_is_accepted, 0, ARRAY_LEN(deviations))
 {
     struct tls_identity id;
     int rc = x509_accept_issued(sign(&deviations[_i]), pki.root_pem, &issue, &out, &e);
@@ -135,9 +137,8 @@ START_TEST(only_the_requested_certificate_is_accepted)
     /* Roles and revocations depend on this time, however far the CA dates notBefore back. */
     ck_assert_int_eq(id.issued_ns, issue.now_ns - issue.now_ns % 1000000000);
 }
-END_TEST
 
-START_TEST(a_request_leaves_no_name_to_the_csr)
+TEST(a_request_leaves_no_name_to_the_csr)
 {
     static const struct x509_guest user = { .name = "ann", .unit = X509_GUEST_READER };
     const Skep__ExternalCa ca = SKEP__EXTERNAL_CA__INIT;
@@ -155,14 +156,13 @@ START_TEST(a_request_leaves_no_name_to_the_csr)
     json_decref(o);
     free(text);
 }
-END_TEST
 
 static int read_answer(long status, const char *body)
 {
     return cfssl_read_answer(status, body, strlen(body), &out, &e);
 }
 
-START_TEST(answers_are_read)
+TEST(answers_are_read)
 {
     static const char good[] = "{\"success\":true,\"result\":{\"certificate\":\"PEM\"}}";
 
@@ -174,7 +174,6 @@ START_TEST(answers_are_read)
     assert_refused(read_answer(200, "{\"success\":true,\"result\":[1]}"), "no certificate");
     assert_refused(read_answer(400, "{\"errors\":[{\"message\":\"no\\u001b\\n\"}]}"), "sign: no''");
 }
-END_TEST
 
 static ProtobufCBinaryData bytes_of(char *text)
 {
@@ -200,7 +199,7 @@ static int settle(const char *url, const char *ca_cert, const Skep__RootCa *repl
     return rc;
 }
 
-START_TEST(stored_cas_belong_to_the_newest_root)
+TEST(stored_cas_belong_to_the_newest_root)
 {
     Skep__RootCa old = SKEP__ROOT_CA__INIT;
 
@@ -214,7 +213,6 @@ START_TEST(stored_cas_belong_to_the_newest_root)
     assert_refused(settle("https://ann:secret@ca/sign", "", NULL), "login");
     assert_refused(settle("https://ca/a\nb", "", NULL), "ASCII");
 }
-END_TEST
 
 static int rotate(char *certificates)
 {
@@ -228,7 +226,7 @@ static int rotate(char *certificates)
     return next_root_make(&n, &arena, &next, &e);
 }
 
-START_TEST(without_the_old_key_the_operator_cross_signs)
+TEST(without_the_old_key_the_operator_cross_signs)
 {
     assert_refused(rotate(other.root_pem), "cross-signed by the present one");
     assert_refused(rotate(arena_printf(&arena, "%s%s", other.root_pem, other.root_pem)),
@@ -237,25 +235,4 @@ START_TEST(without_the_old_key_the_operator_cross_signs)
     assert_refused(rotate(arena_printf(&arena, "%s%s", pki.root_pem, pki.root_pem)), "the same");
     ck_assert_int_eq(x509_ca_cross_sign(pki.ca, other.root_pem, issue.now_ns, &out, &e), 0);
     ck_assert_int_eq(rotate(arena_printf(&arena, "%s%s", other.root_pem, buf_str(&out))), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("external_ca");
-    TCase *t = tcase_create("external_ca");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, only_the_requested_certificate_is_accepted, 0, ARRAY_LEN(deviations));
-    tcase_add_test(t, a_request_leaves_no_name_to_the_csr);
-    tcase_add_test(t, answers_are_read);
-    tcase_add_test(t, stored_cas_belong_to_the_newest_root);
-    tcase_add_test(t, without_the_old_key_the_operator_cross_signs);
-    suite_add_tcase(s, t);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

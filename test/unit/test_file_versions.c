@@ -1,6 +1,5 @@
 /* Tests what the stories in test/data/orchestrator/versions_*.txt cannot show: lists, sizes,
  * feature levels, and transactions that overtake each other. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "managerd/store/file_versions.h"
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_files.h"
 
 #define SECRET SKEP__KIND__KIND_SECRET
@@ -91,7 +91,9 @@ static const char *listed(const char *filter)
     return names;
 }
 
-START_TEST(lists_show_an_older_version_only_by_its_number)
+FIXTURE(setup, teardown);
+
+TEST(lists_show_an_older_version_only_by_its_number)
 {
     ck_assert_int_eq(world_service_create(&w, user("web", "key@1")), 0);
     ck_assert_int_eq(world_secret_put(&w, "key", "two", ""), 0);
@@ -102,9 +104,8 @@ START_TEST(lists_show_an_older_version_only_by_its_number)
     ck_assert_str_eq(world_service(&w, "web")->spec->task->container->secrets[0]->file->name,
                      "key");
 }
-END_TEST
 
-START_TEST(bad_input_changes_nothing)
+TEST(bad_input_changes_nothing)
 {
     static const struct {
         Skep__Kind kind;
@@ -127,18 +128,16 @@ START_TEST(bad_input_changes_nothing)
         ck_assert_uint_eq(store_tx_action_count(late), 0);
     }
 }
-END_TEST
 
-START_TEST(the_later_of_two_new_versions_is_refused)
+TEST(the_later_of_two_new_versions_is_refused)
 {
     ck_assert_int_eq(compute_put(SECRET, "key", "two"), 0);
     ck_assert_int_eq(world_secret_put(&w, "key", "three", ""), 0);
     ck_assert_int_eq(world_apply(&w, late), -ERR_CONFLICT);
     ck_assert_uint_eq(store_count(w.store, SECRET), 1);
 }
-END_TEST
 
-START_TEST(a_refused_service_update_undoes_the_new_version)
+TEST(a_refused_service_update_undoes_the_new_version)
 {
     ck_assert_int_eq(world_service_create(&w, user("web", "key")), 0);
     ck_assert_int_eq(compute_put(SECRET, "key", "two"), 0);
@@ -147,9 +146,8 @@ START_TEST(a_refused_service_update_undoes_the_new_version)
     ck_assert_uint_eq(store_count(w.store, SECRET), 1);
     ck_assert_uint_eq(file_version(file_current(w.store, SECRET, "key"))->number, 1);
 }
-END_TEST
 
-START_TEST(a_service_cannot_pin_a_version_that_went_meanwhile)
+TEST(a_service_cannot_pin_a_version_that_went_meanwhile)
 {
     Skep__ServiceCreateRequest r = SKEP__SERVICE_CREATE_REQUEST__INIT;
 
@@ -159,9 +157,8 @@ START_TEST(a_service_cannot_pin_a_version_that_went_meanwhile)
     ck_assert_int_eq(world_apply(&w, late), -ERR_CONFLICT);
     ck_assert_ptr_null(world_service(&w, "web"));
 }
-END_TEST
 
-START_TEST(a_new_version_takes_its_turn_alone)
+TEST(a_new_version_takes_its_turn_alone)
 {
     struct control_turns t = { 0 };
     struct control_turn first, second, create;
@@ -173,9 +170,8 @@ START_TEST(a_new_version_takes_its_turn_alone)
     ck_assert_ptr_eq(control_turns_next(&t), &second);
     ck_assert_ptr_null(control_turns_next(&t));
 }
-END_TEST
 
-START_TEST(many_updates_keep_only_the_versions_of_the_history)
+TEST(many_updates_keep_only_the_versions_of_the_history)
 {
     ck_assert_int_eq(world_service_create(&w, user("web", "key")), 0);
     for (int i = 0; i < 40; i++) {
@@ -189,9 +185,8 @@ START_TEST(many_updates_keep_only_the_versions_of_the_history)
     ck_assert_uint_le(store_count(w.store, SECRET), 15);
     ck_assert_uint_eq(file_version(file_current(w.store, SECRET, "key"))->number, 41);
 }
-END_TEST
 
-START_TEST(a_config_keeps_its_labels_and_driver)
+TEST(a_config_keeps_its_labels_and_driver)
 {
     Skep__ConfigCreateRequest r = SKEP__CONFIG_CREATE_REQUEST__INIT;
     uint8_t data[] = "one";
@@ -212,9 +207,8 @@ START_TEST(a_config_keeps_its_labels_and_driver)
     ck_assert_str_eq(c->spec->template_driver, "golang");
     ck_assert_str_eq(c->spec->annotations->labels[0]->key, "team");
 }
-END_TEST
 
-START_TEST(an_update_that_exceeds_a_raft_entry_is_refused)
+TEST(an_update_that_exceeds_a_raft_entry_is_refused)
 {
     enum { VALUE_BYTES = 100 << 10 };
     char *variable = arena_printf(&a, "A=%0*d", VALUE_BYTES, 0);
@@ -229,40 +223,12 @@ START_TEST(an_update_that_exceeds_a_raft_entry_is_refused)
     ck_assert_int_eq(world_secret_put(&w, "key", "two", ""), -ERR_TOO_BIG);
     ck_assert_uint_eq(store_count(w.store, SECRET), 1);
 }
-END_TEST
 
-START_TEST(versions_wait_for_the_feature_level)
+FIXTURE(setup_old, teardown);
+
+TEST(versions_wait_for_the_feature_level)
 {
     ck_assert_int_eq(world_service_create(&w, user("web", "key@1")), -ERR_PRECONDITION);
     ck_assert_int_eq(compute_put(SECRET, "key", "two"), 0);
     ck_assert_int_eq(store_tx_fit(late, LEVEL_3, &w.e), -ERR_PRECONDITION);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("file_versions");
-    TCase *tc = tcase_create("versions"), *old = tcase_create("old");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, lists_show_an_older_version_only_by_its_number);
-    tcase_add_test(tc, bad_input_changes_nothing);
-    tcase_add_test(tc, the_later_of_two_new_versions_is_refused);
-    tcase_add_test(tc, a_refused_service_update_undoes_the_new_version);
-    tcase_add_test(tc, a_service_cannot_pin_a_version_that_went_meanwhile);
-    tcase_add_test(tc, a_new_version_takes_its_turn_alone);
-    tcase_add_test(tc, many_updates_keep_only_the_versions_of_the_history);
-    tcase_add_test(tc, a_config_keeps_its_labels_and_driver);
-    tcase_add_test(tc, an_update_that_exceeds_a_raft_entry_is_refused);
-    tcase_add_checked_fixture(old, setup_old, teardown);
-    tcase_add_test(old, versions_wait_for_the_feature_level);
-    suite_add_tcase(s, tc);
-    suite_add_tcase(s, old);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,8 @@
  * the kernel's own words. */
 #include "agentd/network/firewall.h"
 
-#include <check.h>
+#include <net/if.h>
+#include <linux/netfilter_ipv4/ip_tables.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include "common/mem.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/netns_lab.h"
+#include "test/lib/unit.h"
 
 /* What firewalld 1.3 loads; eth0 is in zone public, as is whatever has no zone. */
 #define FIREWALLD(zones, public)                                                                   \
@@ -70,7 +72,7 @@ static const struct firewall {
       "" },
 };
 
-START_TEST(firewalls_that_drop_are_told)
+TEST_LOOP(firewalls_that_drop_are_told, 0, ARRAY_LEN(firewalls))
 {
     const struct firewall *f = &firewalls[_i];
     char text[FIREWALL_TEXT_BYTES] = "?";
@@ -90,10 +92,9 @@ START_TEST(firewalls_that_drop_are_told)
     nft_close(nft);
     (void)close(ns);
 }
-END_TEST
 
 /* The kernel's rules, cut and damaged: nothing is read that is not there. */
-START_TEST(damaged_rules_drop_nothing)
+TEST(damaged_rules_drop_nothing)
 {
     enum { BYTES = 1024 };
     uint8_t *mem = xcalloc(1, BYTES);
@@ -105,24 +106,23 @@ START_TEST(damaged_rules_drop_nothing)
         for (size_t i = 0; i < BYTES; i += 4, x = x * 1664525u + 1013904223u)
             *(uint32_t *)(void *)(mem + i) = x >> (x % 31); /* small numbers are often sizes */
         const struct firewall_entries t = { mem, seed % BYTES, 0, 0 };
-        (void)firewall_legacy_drops(&t, &p);
+        ck_assert_msg(!firewall_legacy_drops(&t, &p), "seed %u", seed);
     }
     free(mem);
 }
-END_TEST
 
-int main(void)
+TEST(a_rule_drops_only_if_it_is_whole)
 {
-    Suite *s = suite_create("firewall");
-    TCase *t = tcase_create("firewall");
+    struct {
+        struct ipt_entry entry;
+        struct xt_standard_target target;
+    } rule = { .entry = { .target_offset = sizeof(rule.entry), .next_offset = sizeof(rule) },
+               .target.verdict = -NF_DROP - 1 };
+    const struct firewall_packet p = { "sk0", "eth0", false };
 
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, firewalls_that_drop_are_told, 0, (int)ARRAY_LEN(firewalls));
-    tcase_add_test(t, damaged_rules_drop_nothing);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    for (size_t size = 0; size <= sizeof(rule); size++) {
+        const struct firewall_entries t = { &rule, size, 0, 0 };
+
+        ck_assert_int_eq(firewall_legacy_drops(&t, &p), size == sizeof(rule));
+    }
 }

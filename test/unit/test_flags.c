@@ -1,9 +1,10 @@
 /* common/flags: one table behind parsing, configuration files, help and man pages. */
 #include "common/flags.h"
 
-#include <check.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "test/lib/unit.h"
 
 static const struct flag parent_table[] = {
     { "host", 'H', FLAG_STRING, NULL, "unix:///run/x", "Where to connect", NULL, false },
@@ -66,7 +67,7 @@ static const struct bad_case {
       "invalid argument \"10\" for \"--delay\" flag: missing unit in duration \"10\"; use ns, us, "
       "ms, s, m or h" },
 };
-START_TEST(bad_options_are_named)
+TEST_LOOP(bad_options_are_named, 0, ARRAY_LEN(bad_cases))
 {
     const struct bad_case *c = &bad_cases[_i];
     struct flags *f = flags_new(table, NULL);
@@ -76,9 +77,8 @@ START_TEST(bad_options_are_named)
     ck_assert_msg(strcmp(e.message, c->want) == 0, "%s: %s", c->why, e.message);
     flags_free(f);
 }
-END_TEST
 
-START_TEST(every_kind_is_read)
+TEST(every_kind_is_read)
 {
     const char *args[] = { "--name=web", "-ea=1",      "--env", "b=2 c",
                            "-dq",        "--delay=1m", "web:1", NULL };
@@ -106,7 +106,6 @@ START_TEST(every_kind_is_read)
     ck_assert_str_eq(flags_arg(f, 0), "web:1");
     flags_free(f);
 }
-END_TEST
 
 static const struct order_case {
     const char *why;
@@ -123,7 +122,7 @@ static const struct order_case {
     { "off again", { "-d", "--detach=false" }, FLAGS_MIXED, 0, false },
     { "an empty argument is one", { "" }, FLAGS_MIXED, 1, false },
 };
-START_TEST(order_of_arguments)
+TEST_LOOP(order_of_arguments, 0, ARRAY_LEN(order_cases))
 {
     const struct order_case *c = &order_cases[_i];
     struct flags *f = flags_new(table, NULL);
@@ -133,10 +132,9 @@ START_TEST(order_of_arguments)
     ck_assert_msg(flags_bool(f, "detach") == c->want_detach, "%s", c->why);
     flags_free(f);
 }
-END_TEST
 
 /* As the command line would, but the error is about the value alone. */
-START_TEST(one_flag_is_set_by_its_name)
+TEST(one_flag_is_set_by_its_name)
 {
     struct flags *f = flags_new(table, NULL);
     struct err e = { 0 };
@@ -147,9 +145,8 @@ START_TEST(one_flag_is_set_by_its_name)
     ck_assert_ptr_null(strstr(e.message, "detach"));
     flags_free(f);
 }
-END_TEST
 
-START_TEST(parent_flags_are_reachable)
+TEST(parent_flags_are_reachable)
 {
     const char *args[] = { "-H", "h:1", "--debug", "x", NULL };
     struct flags *parent = flags_new(parent_table, NULL);
@@ -164,7 +161,6 @@ START_TEST(parent_flags_are_reachable)
     flags_free(f);
     flags_free(parent);
 }
-END_TEST
 
 static const struct file_case {
     const char *why;
@@ -188,7 +184,7 @@ static const struct file_case {
     { "dashes are not part of the name", "--name web\n", "f.conf:1: unknown option \"--name\"" },
     { "missing name", "= web\n", "f.conf:1: unknown option \"\"" },
 };
-START_TEST(configuration_file)
+TEST_LOOP(configuration_file, 0, ARRAY_LEN(file_cases))
 {
     const struct file_case *c = &file_cases[_i];
     struct flags *f = flags_new(table, NULL);
@@ -204,9 +200,8 @@ START_TEST(configuration_file)
     }
     flags_free(f);
 }
-END_TEST
 
-START_TEST(a_value_keeps_a_number_sign)
+TEST(a_value_keeps_a_number_sign)
 {
     static const char *const cases[][2] = {
         { "name a#b # c", "a#b" },
@@ -222,9 +217,8 @@ START_TEST(a_value_keeps_a_number_sign)
         flags_free(f);
     }
 }
-END_TEST
 
-START_TEST(the_name_of_an_existing_file_keeps_its_number_sign)
+TEST(the_name_of_an_existing_file_keeps_its_number_sign)
 {
     char path[] = "/tmp/skep disk #2.XXXXXX";
     CLEANUP_CLOSE int fd = mkstemp(path);
@@ -237,9 +231,8 @@ START_TEST(the_name_of_an_existing_file_keeps_its_number_sign)
     ck_assert_str_eq(flags_list_at(f, "env", 0), path);
     flags_free(f);
 }
-END_TEST
 
-START_TEST(a_later_error_names_file_and_line)
+TEST(a_later_error_names_file_and_line)
 {
     struct flags *f = flags_new(table, NULL);
     struct err e = { 0 };
@@ -252,7 +245,6 @@ START_TEST(a_later_error_names_file_and_line)
     ck_assert_str_eq(e.message, "bad");
     flags_free(f);
 }
-END_TEST
 
 static char *fake_env(const char *name)
 {
@@ -265,7 +257,7 @@ static char *fake_env(const char *name)
 }
 
 /* Command line over environment over file over default; a list is replaced as a whole. */
-START_TEST(sources_have_a_rank)
+TEST(sources_have_a_rank)
 {
     const char *args[] = { "--replicas=3", "--env=c=3", NULL };
     struct flags *f = flags_new(table, NULL);
@@ -285,9 +277,8 @@ START_TEST(sources_have_a_rank)
     ck_assert_str_eq(flags_list_at(f, "env", 0), "c=3");
     flags_free(f);
 }
-END_TEST
 
-START_TEST(missing_file_is_not_found)
+TEST(missing_file_is_not_found)
 {
     struct flags *f = flags_new(table, NULL);
     struct err e = { 0 };
@@ -295,10 +286,9 @@ START_TEST(missing_file_is_not_found)
     ck_assert_int_eq(flags_read_file(f, "/nonexistent/skep.conf", &e), -ERR_NOT_FOUND);
     flags_free(f);
 }
-END_TEST
 
 /* /proc/PID/cmdline is everybody's. */
-START_TEST(values_are_hidden)
+TEST(values_are_hidden)
 {
     char args[8][16] = { "ctl",         "--token",      "abc",      "x",
                          "--token=abc", "--tokens=abc", "--token=", "--token" };
@@ -313,9 +303,8 @@ START_TEST(values_are_hidden)
     ck_assert_str_eq(args[4], "--token=***");
     ck_assert_str_eq(args[5], "--tokens=abc");
 }
-END_TEST
 
-START_TEST(list_is_bounded)
+TEST(list_is_bounded)
 {
     const char *args[] = { "--env", "x", NULL };
     struct flags *f = flags_new(table, NULL);
@@ -325,7 +314,6 @@ START_TEST(list_is_bounded)
     ck_assert_int_lt(parse(f, args, FLAGS_MIXED, NULL), 0);
     flags_free(f);
 }
-END_TEST
 
 static char *capture(size_t width)
 {
@@ -338,7 +326,7 @@ static char *capture(size_t width)
     return text;
 }
 
-START_TEST(help_has_dockers_layout)
+TEST(help_has_dockers_layout)
 {
     char *text = capture(0);
 
@@ -352,9 +340,8 @@ START_TEST(help_has_dockers_layout)
     ck_assert_ptr_null(strstr(text, "secret-door"));
     free(text);
 }
-END_TEST
 
-START_TEST(man_page_is_escaped)
+TEST(man_page_is_escaped)
 {
     struct flags_man m = {
         .name = "ctl-x",
@@ -376,33 +363,4 @@ START_TEST(man_page_is_escaped)
         strstr(text, "\\fB\\-\\-limit\\-memory\\fR \\fIbytes\\fR\nLimit Memory.\n"));
     ck_assert_ptr_nonnull(strstr(text, "Number of tasks (default 1).\n"));
     free(text);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("flags");
-    TCase *t = tcase_create("flags");
-
-    suite_add_tcase(s, t);
-    tcase_add_loop_test(t, bad_options_are_named, 0, ARRAY_LEN(bad_cases));
-    tcase_add_test(t, every_kind_is_read);
-    tcase_add_loop_test(t, order_of_arguments, 0, ARRAY_LEN(order_cases));
-    tcase_add_test(t, one_flag_is_set_by_its_name);
-    tcase_add_test(t, parent_flags_are_reachable);
-    tcase_add_loop_test(t, configuration_file, 0, ARRAY_LEN(file_cases));
-    tcase_add_test(t, a_value_keeps_a_number_sign);
-    tcase_add_test(t, the_name_of_an_existing_file_keeps_its_number_sign);
-    tcase_add_test(t, a_later_error_names_file_and_line);
-    tcase_add_test(t, sources_have_a_rank);
-    tcase_add_test(t, missing_file_is_not_found);
-    tcase_add_test(t, list_is_bounded);
-    tcase_add_test(t, values_are_hidden);
-    tcase_add_test(t, help_has_dockers_layout);
-    tcase_add_test(t, man_page_is_escaped);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,13 +2,13 @@
  * what when, and what iptables, Docker and we wrote stays readable for each other. */
 #include "agentd/network/egress.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "test/lib/nethosts.h"
 #include "test/lib/netns_lab.h"
+#include "test/lib/unit.h"
 
 /* What dockerd 20.10 does to iptables when it starts: its rules go to the top, again each time. */
 #define ENGINE                                                                                     \
@@ -115,7 +115,9 @@ static const char *look(bool repair, bool *ret_changed)
     return d.count > 0 ? d.items[0]->problem : "";
 }
 
-START_TEST(the_operators_rules_come_first)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(the_operators_rules_come_first, 0, ARRAY_LEN(orders))
 {
     const struct order *o = &orders[_i];
     bool changed;
@@ -135,31 +137,12 @@ START_TEST(the_operators_rules_come_first)
     ck_assert_ptr_null(strstr(rules("FORWARD"), "sk+"));
     ck_assert_str_eq(rules("DOCKER-USER"), o->operators);
 }
-END_TEST
 
 /* A host without iptables drops nothing by it, and gets no tables that look like its. */
-START_TEST(nothing_is_made_where_nothing_is)
+TEST(nothing_is_made_where_nothing_is)
 {
     bool changed;
 
     ck_assert_str_eq(look(true, &changed), "");
     ck_assert_str_eq(netns_read(&h, ns, "nft list ruleset"), "");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("forward");
-    TCase *t = tcase_create("forward");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, the_operators_rules_come_first, 0, (int)ARRAY_LEN(orders));
-    tcase_add_test(t, nothing_is_made_where_nothing_is);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,6 @@
  * key. */
 #include "managerd/local/founder.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +9,7 @@
 #include "managerd/io/raft_disk.h"
 #include "test/lib/fixture.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 #define NODE "nnnnnnnnnnnnnnnnnnnnnnnnn"
 #define CLUSTER "ccccccccccccccccccccccccc"
@@ -44,7 +44,7 @@ static void write_log(const char *directory, const struct buf *root, const struc
     fixture_deinit(&f);
 }
 
-START_TEST(expired_certificate_is_renewed_from_the_disk)
+TEST(expired_certificate_is_renewed_from_the_disk)
 {
     char *dir = tmpdir_new();
     CLEANUP_FREE char *raft = xasprintf("%s/raft", dir);
@@ -84,21 +84,4 @@ START_TEST(expired_certificate_is_renewed_from_the_disk)
     identity_free(new);
     tmpdir_empty(raft);
     tmpdir_remove(dir);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("own");
-    TCase *tc = tcase_create("own");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_test(tc, expired_certificate_is_renewed_from_the_disk);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,6 @@
  * cannot. The test plays the agent at the other side of the pipes. */
 #include "agentd/worker/gate.h"
 
-#include <check.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -20,6 +19,7 @@
 
 #include "common/mem.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 enum { WAIT_MS = 20 * 1000 };
 
@@ -192,9 +192,11 @@ static const char *output(void)
 #define PATH_ENV "PATH=/usr/local/bin:/usr/bin:/bin"
 #define ARGS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
+FIXTURE(setup, teardown);
+
 /* Nothing runs before the word; then the program has its arguments, its environment and no more
  * than it would have had without the gate. */
-START_TEST(waits_then_becomes_the_program)
+TEST(waits_then_becomes_the_program)
 {
     start(ARGS("sh", "-c",
                "echo \"$0|$1|$KEPT\"; ls /proc/self/fd | wc -l; cat "
@@ -213,15 +215,13 @@ START_TEST(waits_then_becomes_the_program)
     ck_assert_ptr_nonnull(strstr(output(), "SigBlk:\t0000000000000000"));
     ck_assert_ptr_nonnull(strstr(output(), "SigCgt:\t0000000000000000"));
 }
-END_TEST
 
-START_TEST(the_programs_status_is_its_own)
+TEST(the_programs_status_is_its_own)
 {
     start(ARGS("/bin/sh", "-c", "exit 7"), PATH_ENV);
     go(GATE_GO);
     ck_assert_int_eq(WEXITSTATUS(wait_status()), 7);
 }
-END_TEST
 
 /* The words are those of the engine (Go's LookPath). */
 static const struct refusal {
@@ -244,7 +244,7 @@ static const struct refusal {
     { "empty", "", GATE_EXIT_NOT_FOUND, "exec: \"\": executable file not found in $PATH" },
 };
 
-START_TEST(says_why_it_cannot)
+TEST_LOOP(says_why_it_cannot, 0, (sizeof(refusals) / sizeof(refusals[0])))
 {
     const struct refusal *r = &refusals[_i];
 
@@ -254,10 +254,9 @@ START_TEST(says_why_it_cannot)
     ck_assert_int_eq(WEXITSTATUS(wait_status()), r->status);
     ck_assert_msg(strstr(output(), r->text) != NULL, "%s: %s", r->why, output());
 }
-END_TEST
 
 /* A file that is no program, and a script whose interpreter is missing: the kernel's word. */
-START_TEST(says_what_the_kernel_said)
+TEST_LOOP(says_what_the_kernel_said, 0, 2)
 {
     static const struct {
         const char *content, *text;
@@ -276,10 +275,9 @@ START_TEST(says_what_the_kernel_said)
     ck_assert_msg(strstr(result(), cases[_i].text) != NULL, "%s", output());
     ck_assert_int_eq(WEXITSTATUS(wait_status()), cases[_i].status);
 }
-END_TEST
 
 /* PATH is searched in order; what is not executable there is passed over, as is "". */
-START_TEST(searches_the_path_in_order)
+TEST(searches_the_path_in_order)
 {
     CLEANUP_FREE char *first = xasprintf("%s/a", dir);
     CLEANUP_FREE char *second = xasprintf("%s/b", dir);
@@ -298,13 +296,12 @@ START_TEST(searches_the_path_in_order)
     ck_assert_int_eq(wait_status(), 0);
     ck_assert_str_eq(output(), "found\n");
 }
-END_TEST
 
 /* A stop while it waits ends it, whatever the image's stop signal is; also as the first process of
  * a PID namespace, which the kernel protects from signals without a handler. */
 static const int stop_signals[] = { SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGPWR };
 
-START_TEST(signals_end_the_wait)
+TEST_LOOP(signals_end_the_wait, 0, (sizeof(stop_signals) / sizeof(stop_signals[0])))
 {
     start(ARGS("echo", "ran"), PATH_ENV);
     (void)close(open_gate());
@@ -312,24 +309,21 @@ START_TEST(signals_end_the_wait)
     ck_assert_int_eq(WEXITSTATUS(wait_status()), 128 + stop_signals[_i]);
     ck_assert_str_eq(output(), "");
 }
-END_TEST
 
-START_TEST(signals_end_it_as_process_one)
+TEST(signals_end_it_as_process_one)
 {
     pid_t inner;
 
-    if (geteuid() != 0)
-        return;
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
     inner = start_as_process_one(ARGS("echo", "ran"));
     (void)close(open_gate());
     ck_assert_int_eq(kill(inner, SIGTERM), 0);
     ck_assert_int_eq(WEXITSTATUS(wait_status()), 128 + SIGTERM);
     ck_assert_str_eq(output(), "");
 }
-END_TEST
 
 /* A change of the terminal's size is no stop. */
-START_TEST(stays_for_harmless_signals)
+TEST(stays_for_harmless_signals)
 {
     start(ARGS("true"), PATH_ENV);
     (void)close(open_gate());
@@ -338,9 +332,8 @@ START_TEST(stays_for_harmless_signals)
     go(GATE_GO);
     ck_assert_int_eq(wait_status(), 0);
 }
-END_TEST
 
-START_TEST(a_revoked_task_never_runs)
+TEST(a_revoked_task_never_runs)
 {
     start(ARGS("echo", "ran"), PATH_ENV);
     go('x');
@@ -348,41 +341,11 @@ START_TEST(a_revoked_task_never_runs)
     ck_assert_ptr_null(strstr(output(), "ran"));
     ck_assert_str_eq(result(), "gate: the task was revoked");
 }
-END_TEST
 
-START_TEST(without_its_pipes_it_ends)
+TEST(without_its_pipes_it_ends)
 {
     tmpdir_empty(dir);
     start(ARGS("echo", "ran"), PATH_ENV);
     ck_assert_int_eq(WEXITSTATUS(wait_status()), GATE_EXIT_REVOKED);
     ck_assert_ptr_nonnull(strstr(output(), "no such file or directory"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("gate");
-    TCase *tc = tcase_create("gate");
-    SRunner *sr;
-    int failed;
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, waits_then_becomes_the_program);
-    tcase_add_test(tc, the_programs_status_is_its_own);
-    tcase_add_loop_test(tc, says_why_it_cannot, 0, (int)(sizeof(refusals) / sizeof(refusals[0])));
-    tcase_add_loop_test(tc, says_what_the_kernel_said, 0, 2);
-    tcase_add_test(tc, searches_the_path_in_order);
-    tcase_add_loop_test(tc, signals_end_the_wait, 0,
-                        (int)(sizeof(stop_signals) / sizeof(stop_signals[0])));
-    tcase_add_test(tc, stays_for_harmless_signals);
-    tcase_add_test(tc, a_revoked_task_never_runs);
-    tcase_add_test(tc, without_its_pipes_it_ends);
-    tcase_add_test(tc, signals_end_it_as_process_one);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

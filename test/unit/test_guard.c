@@ -2,7 +2,6 @@
  * knows for it. In a mount namespace of its own. */
 #include "agentd/executor/guard.h"
 
-#include <check.h>
 #include <errno.h>
 #include <sched.h>
 #include <signal.h>
@@ -16,6 +15,7 @@
 #include <unistd.h>
 
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* Below the test's directory: lib/skep and run/skep are guarded, run is a file system of its own.
  */
@@ -53,7 +53,8 @@ static void setup(void)
 {
     CLEANUP_FREE char *lib = NULL, *run = NULL, *link = NULL;
 
-    ck_assert_msg(unshare(CLONE_NEWNS) == 0, "this test needs root");
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    ck_assert(unshare(CLONE_NEWNS) == 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
     folder = tmpdir_new();
     top = realpath(folder, NULL);
@@ -103,7 +104,9 @@ static const struct name {
     { "/proc", false },
 };
 
-START_TEST(names_do_not_matter)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(names_do_not_matter, 0, ARRAY_LEN(names))
 {
     CLEANUP_FREE char *path = NULL;
     const char *format = names[_i].path, *at = strstr(format, "%s");
@@ -112,10 +115,9 @@ START_TEST(names_do_not_matter)
                       : xasprintf("%.*s%s%s", (int)(at - format), format, top, at + 2);
     ck_assert_msg(guard_covers(guard, path) == names[_i].covered, "%s", path);
 }
-END_TEST
 
 /* A link that leads elsewhere by now. */
-START_TEST(links_lead_where_they_lead_now)
+TEST(links_lead_where_they_lead_now)
 {
     CLEANUP_FREE char *link = below("link");
 
@@ -124,7 +126,6 @@ START_TEST(links_lead_where_they_lead_now)
     ck_assert_int_eq(symlink("lib/skep", link), 0);
     ck_assert(guard_covers(guard, link));
 }
-END_TEST
 
 /* ---- what a process has ---- */
 
@@ -182,7 +183,7 @@ static void live(const struct own_world *w)
     _exit(0);
 }
 
-START_TEST(a_process_is_seen_through)
+TEST_LOOP(a_process_is_seen_through, 0, ARRAY_LEN(worlds))
 {
     CLEANUP_FREE char *own = below("run/skep/own"), *found = NULL;
     int status;
@@ -207,22 +208,4 @@ START_TEST(a_process_is_seen_through)
     else
         ck_assert_ptr_null(found);
     ck_assert_ptr_null(guard_find(guard, pid, (const char *const[]){ own, NULL })); /* it is gone */
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("guard");
-    TCase *t = tcase_create("guard");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, names_do_not_matter, 0, (int)ARRAY_LEN(names));
-    tcase_add_test(t, links_lead_where_they_lead_now);
-    tcase_add_loop_test(t, a_process_is_seen_through, 0, (int)ARRAY_LEN(worlds));
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

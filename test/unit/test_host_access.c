@@ -1,5 +1,4 @@
 /* A host's permissions and devices, and the tasks that fit them. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -8,6 +7,7 @@
 #include "agentd/host_policy.h"
 #include "common/host_access.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 #define INFO "{\"Runtimes\":{\"runc\":{},\"nvidia\":{}}}"
 
@@ -87,14 +87,15 @@ static const struct {
     { "example.com/disk=a", NULL, NULL, ADD("device=example.com/disk=a") },
 };
 
-START_TEST(a_device_must_be_allowed_and_present)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(a_device_must_be_allowed_and_present, 0, ARRAY_LEN(devices))
 {
     use_device(devices[_i].device);
     ck_assert_str_eq(verdict(devices[_i].allow, devices[_i].deny), devices[_i].verdict);
 }
-END_TEST
 
-START_TEST(a_host_with_many_devices_stays_small)
+TEST(a_host_with_many_devices_stays_small)
 {
     const struct host_policy p = { .allow = { "device=/dev/loop*" }, .allow_count = 1 };
 
@@ -107,9 +108,8 @@ START_TEST(a_host_with_many_devices_stays_small)
     use_device("/dev/kfd");
     ck_assert_str_eq(verdict("privileged", NULL), "missing /dev/kfd");
 }
-END_TEST
 
-START_TEST(all_missing_lines_are_named_at_once)
+TEST(all_missing_lines_are_named_at_once)
 {
     spec.pid_mode = spec.ipc_mode = spec.userns_mode = arena_strdup(&arena, "host");
     spec.runtime = arena_strdup(&arena, "kata");
@@ -122,9 +122,8 @@ START_TEST(all_missing_lines_are_named_at_once)
     ck_assert_str_eq(verdict(NULL, NULL), ADD("privileged"));
     ck_assert_str_eq(verdict("privileged", NULL), "");
 }
-END_TEST
 
-START_TEST(gpus_are_counted)
+TEST(gpus_are_counted)
 {
     Skep__DeviceRequest request = SKEP__DEVICE_REQUEST__INIT, *requests[] = { &request };
 
@@ -141,9 +140,8 @@ START_TEST(gpus_are_counted)
     spec.n_device_requests = 0;
     spec.device_requests = NULL;
 }
-END_TEST
 
-START_TEST(mistyped_permissions_are_refused)
+TEST(mistyped_permissions_are_refused)
 {
     static const char *const bad[] = {
         "priviliged", "device=", "device=/etc", "device=/dev/../etc", "runtime=", "/dev/sda", ""
@@ -155,7 +153,6 @@ START_TEST(mistyped_permissions_are_refused)
     ck_assert_int_eq(host_access_check_permission("device=/dev/tty*", &e), 0);
     ck_assert_int_eq(host_access_check_permission("host-pid", &e), 0);
 }
-END_TEST
 
 static int check_lines(const char *allow, const char *deny)
 {
@@ -165,32 +162,10 @@ static int check_lines(const char *allow, const char *deny)
         NULL);
 }
 
-START_TEST(a_denial_without_effect_is_refused)
+TEST(a_denial_without_effect_is_refused)
 {
     ck_assert_int_eq(check_lines("device=/dev", "device=/dev/sda"), -ERR_INVALID);
     ck_assert_int_eq(check_lines("privileged", "gpus"), -ERR_INVALID);
     ck_assert_int_eq(check_lines("privileged", "runtime=nvidia"), 0);
     ck_assert_int_eq(check_lines("device=/dev/dri/card0", "device=/dev/dri"), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("host access");
-    TCase *t = tcase_create("policy");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, a_device_must_be_allowed_and_present, 0, ARRAY_LEN(devices));
-    tcase_add_test(t, a_host_with_many_devices_stays_small);
-    tcase_add_test(t, all_missing_lines_are_named_at_once);
-    tcase_add_test(t, gpus_are_counted);
-    tcase_add_test(t, a_denial_without_effect_is_refused);
-    tcase_add_test(t, mistyped_permissions_are_refused);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Tests how an agent measures its host, and what the leader keeps of that. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "agentd/host_usage.h"
 #include "test/lib/dispatcher_rig.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 #define SOME_ID "abcdefghijklmnopqrstuvwxy"
 
@@ -32,7 +32,7 @@ static const struct {
     { "", -1 },
 };
 
-START_TEST(usage_is_the_difference_of_two_samples)
+TEST_LOOP(usage_is_the_difference_of_two_samples, 0, ARRAY_LEN(second_samples))
 {
     char *proc = tmpdir_new_in_memory();
     struct host_usage u = { 0 };
@@ -48,7 +48,6 @@ START_TEST(usage_is_the_difference_of_two_samples)
     ck_assert(usage == NULL || usage->memory_bytes == UINT64_C(400) * 1024);
     tmpdir_remove(proc);
 }
-END_TEST
 
 static void send_health(struct dispatcher_rig *r, struct net_agent *a, Skep__NodeHealth *health)
 {
@@ -65,7 +64,7 @@ static void send_health(struct dispatcher_rig *r, struct net_agent *a, Skep__Nod
     ck_assert_int_eq(dispatcher_beat(r->d, &c, &req, &beat_ms, &e), 0);
 }
 
-START_TEST(the_leader_keeps_a_bounded_report_and_stores_nothing)
+TEST(the_leader_keeps_a_bounded_report_and_stores_nothing)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
     Skep__ClusterHealthResponse all = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
@@ -105,22 +104,4 @@ START_TEST(the_leader_keeps_a_bounded_report_and_stores_nothing)
     ck_assert_uint_eq(all.nodes[0]->n_silent_paths, 0);
     send_health(&r, agent, &sent);
     dispatcher_rig_deinit(&r);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("host_health");
-    TCase *t = tcase_create("health");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, usage_is_the_difference_of_two_samples, 0,
-                        (int)ARRAY_LEN(second_samples));
-    tcase_add_test(t, the_leader_keeps_a_bounded_report_and_stores_nothing);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failures = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failures == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -31,7 +31,9 @@ static size_t running(const char *service, const char *node)
     return count;
 }
 
-START_TEST(replicas_move_together_and_then_data_and_global_tasks_stop)
+FIXTURE(setup, teardown);
+
+TEST(replicas_move_together_and_then_data_and_global_tasks_stop)
 {
     create("web", "replicated.replicas=4 update.parallelism=1 update.delay=60s "
                   "task.container.image=stubborn-3:1");
@@ -53,9 +55,8 @@ START_TEST(replicas_move_together_and_then_data_and_global_tasks_stop)
     ck_assert_uint_eq(running("db", "n0") + running("logs", "n0"), 2);
     ck_assert_uint_eq(disks_stats(d).moves, 0);
 }
-END_TEST
 
-START_TEST(a_database_in_a_folder_of_its_project_outlasts_its_clients)
+TEST(a_database_in_a_folder_of_its_project_outlasts_its_clients)
 {
     create("app", "task.container.image=stubborn-5:1");
     create("db", SPEC_OF_PROJECT
@@ -67,9 +68,8 @@ START_TEST(a_database_in_a_folder_of_its_project_outlasts_its_clients)
     run_ms(5000);
     ck_assert_uint_eq(running("db", "n0"), 0);
 }
-END_TEST
 
-START_TEST(only_a_replacement_that_makes_progress_delays_the_shutdown)
+TEST(only_a_replacement_that_makes_progress_delays_the_shutdown)
 {
     create("slow", "replicated.replicas=2 task.container.image=slow-50:1");
     create("pinned", "replicated.replicas=2 task.placement.constraints[0].key=node.hostname "
@@ -83,9 +83,8 @@ START_TEST(only_a_replacement_that_makes_progress_delays_the_shutdown)
     run_ms(HOST_HANDOVER_MS);
     ck_assert_uint_eq(running("slow", "n0"), 0);
 }
-END_TEST
 
-START_TEST(data_with_the_default_policy_fresh_waits_out_a_reboot_but_a_cache_does_not)
+TEST(data_with_the_default_policy_fresh_waits_out_a_reboot_but_a_cache_does_not)
 {
     create("files", "replicated.replicas=2" DATA "data");
     create("cache", "volume_policy=VOLUME_POLICY_FRESH" DATA "cache");
@@ -98,9 +97,8 @@ START_TEST(data_with_the_default_policy_fresh_waits_out_a_reboot_but_a_cache_doe
     world_run_ms(w, 10000);
     ck_assert_uint_eq(running("files", ""), 2);
 }
-END_TEST
 
-START_TEST(reboots_during_drains_and_refreshes_lose_no_write)
+TEST_LOOP(reboots_during_drains_and_refreshes_lose_no_write, 0, 10)
 {
     struct prng dice;
 
@@ -127,7 +125,6 @@ START_TEST(reboots_during_drains_and_refreshes_lose_no_write)
     }
     ck_assert_uint_eq(disks_stats(d).failovers, 0);
 }
-END_TEST
 
 /* ---- the agent ---- */
 
@@ -142,7 +139,7 @@ static enum shutdown_step await(struct shutdown *s, const struct task_table *tab
     return step;
 }
 
-START_TEST(the_agent_waits_for_the_grace_period_and_no_longer)
+TEST_LOOP(the_agent_waits_for_the_grace_period_and_no_longer, 0, 2)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
@@ -165,28 +162,4 @@ START_TEST(the_agent_waits_for_the_grace_period_and_no_longer)
     ck_assert_int_eq(shutdown_next(&s, &table, &f), f.has_leader ? SHUTDOWN_WAIT : SHUTDOWN_DONE);
     entry.acked_seq++;
     ck_assert_int_eq(shutdown_next(&s, &table, &f), SHUTDOWN_DONE);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("host_shutdown");
-    TCase *tc = tcase_create("shutdown");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, replicas_move_together_and_then_data_and_global_tasks_stop);
-    tcase_add_test(tc, a_database_in_a_folder_of_its_project_outlasts_its_clients);
-    tcase_add_test(tc, only_a_replacement_that_makes_progress_delays_the_shutdown);
-    tcase_add_test(tc, data_with_the_default_policy_fresh_waits_out_a_reboot_but_a_cache_does_not);
-    tcase_add_loop_test(tc, reboots_during_drains_and_refreshes_lose_no_write, 0, 10);
-    tcase_add_loop_test(tc, the_agent_waits_for_the_grace_period_and_no_longer, 0, 2);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

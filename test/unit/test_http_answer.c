@@ -2,9 +2,10 @@
  * in two parts cut at every place, and byte by byte. */
 #include "agentd/docker/http_answer.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 struct seen {
     unsigned heads, status;
@@ -103,7 +104,7 @@ static void try(int i, size_t first, size_t step)
     http_answer_deinit(&a);
 }
 
-START_TEST(answers)
+TEST_LOOP(answers, 0, sizeof(cases) / sizeof(cases[0]))
 {
     size_t size = strlen(cases[_i].text);
 
@@ -111,9 +112,8 @@ START_TEST(answers)
         try(_i, first, size);
     try(_i, 1, 1);
 }
-END_TEST
 
-START_TEST(a_head_has_a_limit)
+TEST(a_head_has_a_limit)
 {
     static char line[1000];
     struct http_answer a;
@@ -129,20 +129,4 @@ START_TEST(a_head_has_a_limit)
     ck_assert_int_eq(rc, -ERR_PROTO);
     ck_assert_uint_le(a.line.size, HTTP_ANSWER_HEAD_BYTES_MAX);
     http_answer_deinit(&a);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("http_answer");
-    TCase *t = tcase_create("http_answer");
-
-    tcase_add_loop_test(t, answers, 0, sizeof(cases) / sizeof(cases[0]));
-    tcase_add_test(t, a_head_has_a_limit);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 #include "common/id.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
-START_TEST(drawn_ids_are_valid_and_differ)
+TEST(drawn_ids_are_valid_and_differ)
 {
     struct prng p, same;
     struct id last = { "" };
@@ -23,7 +23,6 @@ START_TEST(drawn_ids_are_valid_and_differ)
         last = id;
     }
 }
-END_TEST
 
 static const struct valid_case {
     const char *text;
@@ -35,7 +34,7 @@ static const struct valid_case {
     { "0123456789abcdefghijklmn\n", false }, { "", false },
 };
 
-START_TEST(only_25_base36_characters_are_valid)
+TEST_LOOP(only_25_base36_characters_are_valid, 0, ARRAY_LEN(valid_cases))
 {
     ck_assert_msg(id_valid(valid_cases[_i].text) == valid_cases[_i].want, "%s",
                   valid_cases[_i].text);
@@ -44,20 +43,4 @@ START_TEST(only_25_base36_characters_are_valid)
 
         ck_assert_str_eq(id.s, valid_cases[_i].text);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("id");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_test(tc, drawn_ids_are_valid_and_differ);
-    tcase_add_loop_test(tc, only_25_base36_characters_are_valid, 0, ARRAY_LEN(valid_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

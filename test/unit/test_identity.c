@@ -1,6 +1,5 @@
 #include "common/identity/identity.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "common/clock.h"
 #include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static struct pki cluster;
 static char *dir, *node_pem;
@@ -48,7 +48,10 @@ static void save(void)
     ck_assert_msg(identity_save(dir, node_pem, cluster.root_pem, &e) == 0, "%s", e.message);
 }
 
-START_TEST(loads_what_was_saved)
+FILE_FIXTURE(make_cluster, drop_cluster);
+FIXTURE(setup, teardown);
+
+TEST(loads_what_was_saved)
 {
     char first[] = "10.0.0.1:2377", second[] = "[fd00::2]:2377";
     char *managers[] = { first, second };
@@ -71,10 +74,9 @@ START_TEST(loads_what_was_saved)
     ck_assert_uint_eq(id->generation, 0);
     identity_free(id);
 }
-END_TEST
 
 /* The highest generation outlives a restart, and goes with the identity. */
-START_TEST(generation_is_remembered)
+TEST(generation_is_remembered)
 {
     struct identity *id = NULL;
 
@@ -90,9 +92,8 @@ START_TEST(generation_is_remembered)
     ck_assert_uint_eq(id->generation, 0);
     identity_free(id);
 }
-END_TEST
 
-START_TEST(files_are_private)
+TEST(files_are_private)
 {
     static const char *const names[] = { "", "/node.pem", "/ca.pem" };
     struct stat st;
@@ -106,9 +107,8 @@ START_TEST(files_are_private)
         free(p);
     }
 }
-END_TEST
 
-START_TEST(stamp_changes_with_every_replacement)
+TEST(stamp_changes_with_every_replacement)
 {
     save();
     uint64_t first = identity_stamp(dir);
@@ -119,7 +119,6 @@ START_TEST(stamp_changes_with_every_replacement)
     ck_assert_int_eq(identity_remove(dir, &e), 0);
     ck_assert_uint_eq(identity_stamp(dir), 0);
 }
-END_TEST
 
 enum damage {
     OPEN_PARENT,
@@ -205,7 +204,7 @@ static void inflict(enum damage damage)
     free(key_aside);
 }
 
-START_TEST(refuses_damage_and_open_doors)
+TEST_LOOP(refuses_damage_and_open_doors, 0, ARRAY_LEN(damage_cases))
 {
     const struct damage_case *c = &damage_cases[_i];
     struct identity *id = NULL;
@@ -224,10 +223,9 @@ START_TEST(refuses_damage_and_open_doors)
         free(p);
     }
 }
-END_TEST
 
 /* Leaving takes everything, also what a crash in the middle of a write left. */
-START_TEST(removal_leaves_nothing)
+TEST(removal_leaves_nothing)
 {
     char *half = path("/node.pem.4711.new"), *directory = path("");
 
@@ -239,9 +237,8 @@ START_TEST(removal_leaves_nothing)
     free(half);
     free(directory);
 }
-END_TEST
 
-START_TEST(managers_are_bounded)
+TEST(managers_are_bounded)
 {
     char two_lines[] = "a\nb:1", *bad[] = { two_lines };
     char *many[IDENTITY_MANAGERS_MAX + 5], address[] = "10.0.0.1:2377";
@@ -256,7 +253,6 @@ START_TEST(managers_are_bounded)
     identity_free(id);
     ck_assert_int_eq(identity_save_managers(dir, bad, 1, &e), -ERR_INVALID);
 }
-END_TEST
 
 static struct identity *saved_managers(const char *text)
 {
@@ -274,7 +270,7 @@ static struct identity *saved_managers(const char *text)
 }
 
 /* Managers come and go; whoever was one may be the only one that still answers. */
-START_TEST(former_managers_stay_known)
+TEST(former_managers_stay_known)
 {
     char many[IDENTITY_MANAGERS_MAX * 8 + 1] = "";
 
@@ -301,10 +297,9 @@ START_TEST(former_managers_stay_known)
     ck_assert_str_eq(id->former[0], "m0:1");
     identity_free(id);
 }
-END_TEST
 
 /* A certificate must serve before it replaces one that does. */
-START_TEST(checks_before_replacing)
+TEST(checks_before_replacing)
 {
     struct pki other = pki_new(9);
     int64_t now_ns = clock_wall_ns(), day_ns = INT64_C(86400000000000);
@@ -324,29 +319,4 @@ START_TEST(checks_before_replacing)
     free(expired);
     free(future);
     pki_free(&other);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("identity");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_unchecked_fixture(tc, make_cluster, drop_cluster);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, loads_what_was_saved);
-    tcase_add_test(tc, generation_is_remembered);
-    tcase_add_test(tc, files_are_private);
-    tcase_add_test(tc, stamp_changes_with_every_replacement);
-    tcase_add_loop_test(tc, refuses_damage_and_open_doors, 0, ARRAY_LEN(damage_cases));
-    tcase_add_test(tc, removal_leaves_nothing);
-    tcase_add_test(tc, managers_are_bounded);
-    tcase_add_test(tc, former_managers_stay_known);
-    tcase_add_test(tc, checks_before_replacing);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

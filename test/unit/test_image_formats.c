@@ -1,7 +1,6 @@
 /* The names, digests and archives of images that travel between nodes. */
 #include "agentd/sharing/internal.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -10,6 +9,7 @@
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
 #include "managerd/control/image_ref.h"
+#include "test/lib/unit.h"
 
 #define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
@@ -23,7 +23,7 @@ static const struct {
     { "[::1]:5000/a:1", "skep.internal/1-5000/a:1", "skep.internal/1-5000/a" },
 };
 
-START_TEST(a_name_becomes_a_valid_reference)
+TEST_LOOP(a_name_becomes_a_valid_reference, 0, ARRAY_LEN(names))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const char *reference = image_name_reference(&a, names[_i].name, HEX);
@@ -37,7 +37,6 @@ START_TEST(a_name_becomes_a_valid_reference)
     ck_assert_str_eq(image_name_local_hex(tag), HEX);
     ck_assert(!image_name_is_cluster(tag));
 }
-END_TEST
 
 #define FILE_FORM(layer, settings)                                                                 \
     "{\"architecture\":\"amd64\",\"os\":\"linux\",\"created\":\"2024\",\"rootfs\":{\"diff_ids\":"  \
@@ -56,7 +55,7 @@ static const struct {
     { FILE_FORM("a", "\"Cmd\":[\"sh\"],\"Healthcheck\":{\"Retries\":2}"), false },
 };
 
-START_TEST(the_digest_covers_the_content_and_never_changes)
+TEST_LOOP(the_digest_covers_the_content_and_never_changes, 0, ARRAY_LEN(images))
 {
     json_t *image = json_loads(images[_i].json, 0, NULL);
     char hex[IMAGE_HEX_CHARS + 1];
@@ -69,7 +68,6 @@ START_TEST(the_digest_covers_the_content_and_never_changes)
         images[_i].want_same);
     json_decref(image);
 }
-END_TEST
 
 static const struct {
     const char *answer, *want_id;
@@ -84,14 +82,13 @@ static const struct {
     { "", "", -ERR_PROTO },
 };
 
-START_TEST(a_load_reports_failures_inside_its_answer)
+TEST_LOOP(a_load_reports_failures_inside_its_answer, 0, ARRAY_LEN(loads))
 {
     char id[IMAGE_LOADED_BYTES_MAX];
 
     ck_assert_int_eq(image_loaded(loads[_i].answer, id, NULL), loads[_i].want_rc);
     ck_assert_str_eq(id, loads[_i].want_id);
 }
-END_TEST
 
 static void add_file(int fd, const char *name, const char *text)
 {
@@ -102,7 +99,7 @@ static void add_file(int fd, const char *name, const char *text)
     ck_assert_int_eq(write(fd, block, sizeof(block)), sizeof(block));
 }
 
-START_TEST(an_export_is_complete_or_refused)
+TEST_LOOP(an_export_is_complete_or_refused, 0, 3)
 {
     int fd = memfd_create("export", MFD_CLOEXEC);
     char text[8] = "";
@@ -127,9 +124,8 @@ START_TEST(an_export_is_complete_or_refused)
     ck_assert_str_eq(text, "upper");
     export_deinit(&x);
 }
-END_TEST
 
-START_TEST(a_layer_may_be_larger_than_8_gb)
+TEST(a_layer_may_be_larger_than_8_gb)
 {
     char block[TAR_BLOCK];
     struct tar_header h;
@@ -139,24 +135,4 @@ START_TEST(a_layer_may_be_larger_than_8_gb)
     ck_assert_uint_eq(h.size, UINT64_C(20) << 30);
     block[0]++;
     ck_assert(!tar_parse(block, &h));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("image_formats");
-    TCase *tc = tcase_create("image_formats");
-    SRunner *runner = srunner_create(s);
-
-    tcase_add_loop_test(tc, a_name_becomes_a_valid_reference, 0, ARRAY_LEN(names));
-    tcase_add_loop_test(tc, the_digest_covers_the_content_and_never_changes, 0, ARRAY_LEN(images));
-    tcase_add_loop_test(tc, a_load_reports_failures_inside_its_answer, 0, ARRAY_LEN(loads));
-    tcase_add_loop_test(tc, an_export_is_complete_or_refused, 0, 3);
-    tcase_add_test(tc, a_layer_may_be_larger_than_8_gb);
-    suite_add_tcase(s, tc);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* A host's image policy, the engine calls that it judges, and DOCKER_CONTENT_TRUST in ctl. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "agentd/worker/engine_images.h"
 #include "common/image_name.h"
 #include "ctl/spec/content_trust.h"
+#include "test/lib/unit.h"
 
 #define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define DIGEST "@sha256:" HEX
@@ -44,7 +44,7 @@ static const struct {
     { "r.example/team", "r.example/team/../app", false },
 };
 
-START_TEST(an_entry_covers_its_repositories)
+TEST_LOOP(an_entry_covers_its_repositories, 0, ARRAY_LEN(sources))
 {
     const char *const entries[] = { "other.example", sources[_i].entry };
     const struct image_policy p = { .registries = entries, .registry_count = 2 };
@@ -53,9 +53,8 @@ START_TEST(an_entry_covers_its_repositories)
     ck_assert_int_eq(image_policy_check(&p, sources[_i].image, NULL),
                      sources[_i].accepted ? 0 : -ERR_PERMISSION);
 }
-END_TEST
 
-START_TEST(mistyped_entries_are_refused)
+TEST(mistyped_entries_are_refused)
 {
     static const char *const bad[] = { "",
                                        "team",
@@ -72,9 +71,8 @@ START_TEST(mistyped_entries_are_refused)
     for (size_t i = 0; i < ARRAY_LEN(bad); i++)
         ck_assert_msg(image_policy_check_registry(bad[i], NULL) == -ERR_INVALID, "%s", bad[i]);
 }
-END_TEST
 
-START_TEST(the_description_carries_the_policy)
+TEST(the_description_carries_the_policy)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const struct host_policy host = { .registries = { "r.example" },
@@ -90,10 +88,9 @@ START_TEST(the_description_carries_the_policy)
     ck_assert_int_lt(image_policy_check(&p, "app" DIGEST, &e), 0);
     ck_assert_ptr_nonnull(strstr(e.message, "covers docker.io/library/app"));
 }
-END_TEST
 
 /* The image may have been pulled before the host had its policy. */
-START_TEST(no_container_is_planned_for_a_forbidden_image)
+TEST(no_container_is_planned_for_a_forbidden_image)
 {
     Skep__HostAccess host = SKEP__HOST_ACCESS__INIT;
     Skep__ContainerSpec container = SKEP__CONTAINER_SPEC__INIT;
@@ -123,7 +120,6 @@ START_TEST(no_container_is_planned_for_a_forbidden_image)
     ck_assert_ptr_nonnull(strstr(e.message, "require-digest"));
     container_plan_deinit(&plan);
 }
-END_TEST
 
 static const char *const team[] = { "r.example/team" };
 static const struct image_policy strict = { true, team, 1 }, none = { 0 };
@@ -161,15 +157,14 @@ static const struct {
     { "", false },
 };
 
-START_TEST(pulls_are_judged)
+TEST_LOOP(pulls_are_judged, 0, ARRAY_LEN(calls))
 {
     ck_assert_int_eq(engine_images_check_call(&strict, "POST", calls[_i].text, NULL) == 0,
                      calls[_i].accepted);
     ck_assert_int_eq(engine_images_check_call(&none, "POST", calls[_i].text, NULL), 0);
 }
-END_TEST
 
-START_TEST(new_containers_are_judged)
+TEST_LOOP(new_containers_are_judged, 0, ARRAY_LEN(bodies))
 {
     const char *body = bodies[_i].text;
 
@@ -177,7 +172,6 @@ START_TEST(new_containers_are_judged)
                      bodies[_i].accepted);
     ck_assert_int_eq(engine_images_check_create(&none, body, strlen(body), NULL), 0);
 }
-END_TEST
 
 static const struct {
     const char *value;
@@ -185,7 +179,7 @@ static const struct {
 } variables[] = { { "1", true }, { "true", true }, { "no", true },    { "fAlse", true },
                   { "", false }, { "0", false },   { "False", false } };
 
-START_TEST(content_trust_is_read_as_docker_reads_it)
+TEST_LOOP(content_trust_is_read_as_docker_reads_it, 0, ARRAY_LEN(variables))
 {
     struct err e = { 0 };
 
@@ -195,26 +189,4 @@ START_TEST(content_trust_is_read_as_docker_reads_it)
     ck_assert(!variables[_i].enabled || strstr(e.message, "through Skep's Docker API") != NULL);
     ck_assert_int_eq(unsetenv("DOCKER_CONTENT_TRUST"), 0);
     ck_assert_int_eq(content_trust_check("app:1", &e), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("image policy");
-    TCase *t = tcase_create("policy");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, an_entry_covers_its_repositories, 0, ARRAY_LEN(sources));
-    tcase_add_test(t, mistyped_entries_are_refused);
-    tcase_add_test(t, the_description_carries_the_policy);
-    tcase_add_test(t, no_container_is_planned_for_a_forbidden_image);
-    tcase_add_loop_test(t, pulls_are_judged, 0, ARRAY_LEN(calls));
-    tcase_add_loop_test(t, new_containers_are_judged, 0, ARRAY_LEN(bodies));
-    tcase_add_loop_test(t, content_trust_is_read_as_docker_reads_it, 0, ARRAY_LEN(variables));
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,8 +1,9 @@
 #include "managerd/control/image_ref.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 #define SHA "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
@@ -48,7 +49,7 @@ static const struct ref_case {
     { "image id", "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef", "image id" },
 };
 
-START_TEST(references_follow_the_grammar)
+TEST_LOOP(references_follow_the_grammar, 0, (sizeof(ref_cases) / sizeof(ref_cases[0])))
 {
     const struct ref_case *c = &ref_cases[_i];
     struct err e = { 0 };
@@ -61,10 +62,9 @@ START_TEST(references_follow_the_grammar)
         ck_assert_msg(strstr(e.message, c->want) != NULL, "%s: %s", c->why, e.message);
     }
 }
-END_TEST
 
 /* 4 KB of reference is refused before it is looked at. */
-START_TEST(long_references_are_refused)
+TEST(long_references_are_refused)
 {
     static char text[4097];
     struct err e = { 0 };
@@ -74,21 +74,4 @@ START_TEST(long_references_are_refused)
     text[300] = '\0';
     ck_assert_int_eq(image_ref_check(text, &e), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.message, "longer than 255"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("image_ref");
-    TCase *tc = tcase_create("image_ref");
-
-    tcase_add_loop_test(tc, references_follow_the_grammar, 0,
-                        (int)(sizeof(ref_cases) / sizeof(ref_cases[0])));
-    tcase_add_test(tc, long_references_are_refused);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

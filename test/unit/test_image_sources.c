@@ -2,7 +2,6 @@
  * may get an image from which. */
 #include "managerd/dispatcher/image_sources.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +12,7 @@
 #include "managerd/store/image_use.h"
 #include "managerd/store/levels.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 #define HEX(c) c c c c c c c c c c c c c c c c
 #define V1 "skep.internal/app:1@sha256:" HEX("1111")
@@ -142,7 +142,9 @@ static bool is_needed(int node, const char *reference)
     return answer.needed[0];
 }
 
-START_TEST(the_last_version_is_current)
+FIXTURE(setup, teardown);
+
+TEST(the_last_version_is_current)
 {
     ck_assert_int_eq(put(V1, 0), 0);
     ck_assert_int_eq(put(V2, 0), 0);
@@ -159,10 +161,9 @@ START_TEST(the_last_version_is_current)
     ck_assert_int_eq(put(NGINX, 0), -ERR_INVALID);
     ck_assert_int_eq(put("skep.internal/other:1@sha256:" HEX("1111"), 0), -ERR_INVALID);
 }
-END_TEST
 
 /* In the second case its former node was removed. */
-START_TEST(a_host_that_joins_again_still_offers_and_keeps_its_images)
+TEST_LOOP(a_host_that_joins_again_still_offers_and_keeps_its_images, 0, 2)
 {
     Skep__Node *former = fixture_edit(&f, SKEP__KIND__KIND_NODE, node_id(0));
     Skep__Node *again = fixture_edit(&f, SKEP__KIND__KIND_NODE, node_id(0));
@@ -180,9 +181,8 @@ START_TEST(a_host_that_joins_again_still_offers_and_keeps_its_images)
     deploy(V1, NODES - 1);
     ck_assert_str_eq(ask(NODES - 1, WANTED), "n0");
 }
-END_TEST
 
-START_TEST(a_kept_revision_keeps_its_image)
+TEST(a_kept_revision_keeps_its_image)
 {
     ck_assert_int_eq(put(V1, 0), 0);
     deploy(V1, NODES - 1);
@@ -199,9 +199,8 @@ START_TEST(a_kept_revision_keeps_its_image)
     ck_assert_uint_eq(prune(true), 1);
     ck_assert_uint_eq(task_features_find(s->spec->task).agent_level, LEVEL_4);
 }
-END_TEST
 
-START_TEST(a_node_gets_only_the_images_of_its_tasks)
+TEST(a_node_gets_only_the_images_of_its_tasks)
 {
     ck_assert_int_eq(put(V1, 0), 0);
     deploy(V1, 2);
@@ -213,9 +212,8 @@ START_TEST(a_node_gets_only_the_images_of_its_tasks)
     request.image = fixture_str(&f, "skep.internal/app:1");
     ck_assert_str_eq(ask(2, WANTED), "invalid argument");
 }
-END_TEST
 
-START_TEST(a_busy_or_failed_source_gives_way)
+TEST(a_busy_or_failed_source_gives_way)
 {
     char *failed = node_id(0);
 
@@ -230,9 +228,8 @@ START_TEST(a_busy_or_failed_source_gives_way)
     ck_assert_str_eq(ask(1, PRESENT), "none");
     ck_assert_str_eq(ask(7, WANTED), "n1");
 }
-END_TEST
 
-START_TEST(one_node_pulls_for_all)
+TEST(one_node_pulls_for_all)
 {
     deploy(NGINX, 0);
     ck_assert_str_eq(ask(0, WANTED), "none");
@@ -244,9 +241,8 @@ START_TEST(one_node_pulls_for_all)
     ck_assert_str_eq(ask(0, PRESENT), "none");
     ck_assert_str_eq(ask(1, WANTED), "n0");
 }
-END_TEST
 
-START_TEST(nobody_waits_after_a_failed_or_stalled_pull)
+TEST_LOOP(nobody_waits_after_a_failed_or_stalled_pull, 0, 2)
 {
     deploy(NGINX, 0);
     ck_assert_str_eq(ask(0, WANTED), "none");
@@ -257,9 +253,8 @@ START_TEST(nobody_waits_after_a_failed_or_stalled_pull)
     ck_assert_str_eq(ask(1, WANTED), "none");
     ck_assert_str_eq(ask(2, WANTED), "none");
 }
-END_TEST
 
-START_TEST(a_node_whose_task_ran_is_a_source_if_it_can_be)
+TEST_LOOP(a_node_whose_task_ran_is_a_source_if_it_can_be, 0, 4)
 {
     Skep__Node *n = fixture_edit(&f, SKEP__KIND__KIND_NODE, node_id(0));
     Skep__Platform other = SKEP__PLATFORM__INIT;
@@ -275,28 +270,4 @@ START_TEST(a_node_whose_task_ran_is_a_source_if_it_can_be)
         n->status->state = SKEP__NODE_STATE__NODE_DOWN;
     ck_assert_int_eq(fixture_update(&f, n), 0);
     ck_assert_str_eq(ask(1, WANTED), _i == 0 ? "n0" : "none");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("image_sources");
-    TCase *tc = tcase_create("image_sources");
-    SRunner *runner = srunner_create(s);
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, the_last_version_is_current);
-    tcase_add_loop_test(tc, a_host_that_joins_again_still_offers_and_keeps_its_images, 0, 2);
-    tcase_add_test(tc, a_kept_revision_keeps_its_image);
-    tcase_add_test(tc, a_node_gets_only_the_images_of_its_tasks);
-    tcase_add_test(tc, a_busy_or_failed_source_gives_way);
-    tcase_add_test(tc, one_node_pulls_for_all);
-    tcase_add_loop_test(tc, nobody_waits_after_a_failed_or_stalled_pull, 0, 2);
-    tcase_add_loop_test(tc, a_node_whose_task_ran_is_a_source_if_it_can_be, 0, 4);
-    suite_add_tcase(s, tc);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 #include "agentd/images/policy.h"
 
-#include <check.h>
 #include <stdlib.h>
 
 #include "agentd/docker/image.h"
 #include "managerd/dispatcher/images.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
@@ -29,11 +29,10 @@ static const struct {
     { { 4096, 4096, 1, 0 }, false, DISK_NO_INODES },
 };
 
-START_TEST(a_disk_is_judged)
+TEST_LOOP(a_disk_is_judged, 0, ARRAY_LEN(disks))
 {
     ck_assert_int_eq(disk_judge(&disks[_i].space, disks[_i].was_full), disks[_i].want);
 }
-END_TEST
 
 /* The agent has pulled "a:1" as image "old" before each of these. */
 static const struct {
@@ -60,7 +59,7 @@ static struct owned owning_one(void)
     return o;
 }
 
-START_TEST(only_what_the_agent_brought_is_its_own)
+TEST_LOOP(only_what_the_agent_brought_is_its_own, 0, ARRAY_LEN(pulls))
 {
     struct owned o = owning_one();
 
@@ -69,7 +68,6 @@ START_TEST(only_what_the_agent_brought_is_its_own)
                   pulls[_i].why);
     owned_deinit(&o);
 }
-END_TEST
 
 static const struct {
     const char *action, *subject;
@@ -82,7 +80,7 @@ static const struct {
     { "untag", "old", LATER_MS, true },      { "load", "other", LATER_MS, true },
 };
 
-START_TEST(what_others_touch_is_theirs)
+TEST_LOOP(what_others_touch_is_theirs, 0, ARRAY_LEN(events))
 {
     struct owned o = owning_one();
 
@@ -91,9 +89,8 @@ START_TEST(what_others_touch_is_theirs)
     ck_assert_int_eq(o.count, events[_i].want_own);
     owned_deinit(&o);
 }
-END_TEST
 
-START_TEST(the_oldest_unneeded_image_goes_first)
+TEST(the_oldest_unneeded_image_goes_first)
 {
     char ids[][4] = { "new", "old", "any" }, names[] = "a:1 a@d", more[] = "a:1 mine:1",
          none[] = "";
@@ -114,9 +111,8 @@ START_TEST(the_oldest_unneeded_image_goes_first)
     ck_assert_ptr_null(owned_choose(&o, images, 3, LATER_MS));
     owned_deinit(&o);
 }
-END_TEST
 
-START_TEST(a_pull_tells_whether_its_image_is_new)
+TEST(a_pull_tells_whether_its_image_is_new)
 {
     static const char layer[] = "{\"status\":\"Already exists\"}\n";
     static const char same[] = "{\"status\":\"Status: Image is up to date for a:1\"}\n";
@@ -129,7 +125,6 @@ START_TEST(a_pull_tells_whether_its_image_is_new)
     ck_assert(!s.downloaded);
     pull_stream_deinit(&s);
 }
-END_TEST
 
 static const struct {
     const char *in_spec, *on_host;
@@ -143,7 +138,7 @@ static const struct {
     { "0123456789ab", "sha256:0123456789abcdef", true },
 };
 
-START_TEST(the_leader_keeps_what_a_rollback_needs)
+TEST_LOOP(the_leader_keeps_what_a_rollback_needs, 0, ARRAY_LEN(references))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__ImagesNeededRequest req = SKEP__IMAGES_NEEDED_REQUEST__INIT;
@@ -163,25 +158,4 @@ START_TEST(the_leader_keeps_what_a_rollback_needs)
     ck_assert_int_eq(dispatcher_images_needed(f.s, "n1", &req, &a, &answer), 0);
     ck_assert_int_eq(answer.needed[0], references[_i].want_needed);
     fixture_deinit(&f);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("images");
-    TCase *tc = tcase_create("images");
-    SRunner *runner = srunner_create(s);
-
-    tcase_add_loop_test(tc, a_disk_is_judged, 0, ARRAY_LEN(disks));
-    tcase_add_loop_test(tc, only_what_the_agent_brought_is_its_own, 0, ARRAY_LEN(pulls));
-    tcase_add_loop_test(tc, what_others_touch_is_theirs, 0, ARRAY_LEN(events));
-    tcase_add_test(tc, the_oldest_unneeded_image_goes_first);
-    tcase_add_test(tc, a_pull_tells_whether_its_image_is_new);
-    tcase_add_loop_test(tc, the_leader_keeps_what_a_rollback_needs, 0, ARRAY_LEN(references));
-    suite_add_tcase(s, tc);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,8 +1,9 @@
 #include "common/inbox.h"
 
-#include <check.h>
 #include <pthread.h>
 #include <stdlib.h>
+
+#include "test/lib/unit.h"
 
 static struct loop *l;
 static struct inbox *in;
@@ -34,9 +35,11 @@ static void on_next(void *ctx, void *arg)
     ++*next;
 }
 
+FIXTURE(setup, teardown);
+
 /* Posting order is kept through growth of the ring; a batch is bounded so that fds get their turn.
  */
-START_TEST(keeps_order_in_bounded_batches)
+TEST(keeps_order_in_bounded_batches)
 {
     size_t next = 0, posted = 0;
 
@@ -54,9 +57,8 @@ START_TEST(keeps_order_in_bounded_batches)
     run(); /* the descriptor is quiet again */
     ck_assert_uint_eq(next, posted);
 }
-END_TEST
 
-START_TEST(cancel_drops_one_context_only)
+TEST(cancel_drops_one_context_only)
 {
     size_t a = 0, b = 0;
 
@@ -68,7 +70,6 @@ START_TEST(cancel_drops_one_context_only)
     ck_assert_uint_eq(a, 0);
     ck_assert_uint_eq(b, 1);
 }
-END_TEST
 
 static void on_free(void *ctx, void *arg)
 {
@@ -77,7 +78,7 @@ static void on_free(void *ctx, void *arg)
     in = NULL;
 }
 
-START_TEST(record_may_free_the_inbox)
+TEST(record_may_free_the_inbox)
 {
     size_t next = 0;
 
@@ -87,7 +88,6 @@ START_TEST(record_may_free_the_inbox)
     run();
     ck_assert_uint_eq(next, 0);
 }
-END_TEST
 
 enum { THREADS = 4, POSTS = 1000 };
 
@@ -99,7 +99,7 @@ static void *post_many(void *arg)
 }
 
 /* Each thread's records arrive in its order and none is lost. */
-START_TEST(threads_post_concurrently)
+TEST(threads_post_concurrently)
 {
     pthread_t threads[THREADS];
     size_t next[THREADS] = { 0 };
@@ -115,23 +115,4 @@ START_TEST(threads_post_concurrently)
     }
     for (int i = 0; i < THREADS; i++)
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("inbox");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, keeps_order_in_bounded_batches);
-    tcase_add_test(tc, cancel_drops_one_context_only);
-    tcase_add_test(tc, record_may_free_the_inbox);
-    tcase_add_test(tc, threads_post_concurrently);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,6 @@
  * The cases that hold for every balancer are in test/lib/ingress_cases.c; the VM runs them with
  * IPVS.
  */
-#include <check.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -13,16 +12,23 @@
 #include "agentd/linux/netns.h"
 #include "agentd/network/nft_model.h"
 #include "test/lib/ingress_cases.h"
+#include "test/lib/unit.h"
 
-START_TEST(case_of_all)
+static void setup(void)
+{
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+}
+
+FIXTURE(setup, NULL);
+
+TEST_LOOP(case_of_all, 0, ingress_case_count)
 {
     ingress_cases[_i].run(&balancer_nft);
 }
-END_TEST
 
 /* Ports that differ by the host's address only come by different ports over the link; the numbers
  * are the same whoever asks. */
-START_TEST(link_ports)
+TEST(link_ports)
 {
     struct plan_port ports[] = {
         { .published = 80, .host_ip = { IP_V4, { 10, 0, 0, 1 } } },
@@ -40,7 +46,6 @@ START_TEST(link_ports)
     for (size_t i = 0; i < ARRAY_LEN(ports); i++)
         ck_assert_msg(got[i] == want[i], "%zu: %u, not %u", i, got[i], want[i]);
 }
-END_TEST
 
 static int task_count;
 
@@ -65,7 +70,7 @@ static int may_publish(struct netrig *r, uint16_t port)
 
 /* A port that a program of the host has is left to it, told, and taken over when it is free; what
  * we hold nobody else gets. */
-START_TEST(port_in_use)
+TEST(port_in_use)
 {
     struct netrig *r = netrig_new(1, &balancer_nft);
     CLEANUP_CLOSE int host = netrig_ns(r, NETRIG_HOST - 1);
@@ -106,7 +111,6 @@ START_TEST(port_in_use)
     close(fd);
     netrig_free(r);
 }
-END_TEST
 
 static int bind_in(void *ctx, struct err *e)
 {
@@ -120,7 +124,7 @@ static int bind_in(void *ctx, struct err *e)
 }
 
 /* A program that has the port on one address keeps that address, and can restart. */
-START_TEST(port_in_use_on_one_address)
+TEST(port_in_use_on_one_address)
 {
     struct netrig *r = netrig_new(1, &balancer_nft);
     CLEANUP_CLOSE int host = netrig_ns(r, NETRIG_HOST - 1);
@@ -162,7 +166,6 @@ START_TEST(port_in_use_on_one_address)
     close(stub);
     netrig_free(r);
 }
-END_TEST
 
 /* As servers do it: the port may have been in use a moment ago. */
 static int serve_in(void *ctx, struct err *e)
@@ -178,7 +181,7 @@ static int serve_in(void *ctx, struct err *e)
 
 /* A program of the host gives way to a service: its last connections, closed a minute ago at most,
  * do not keep the port from the service. */
-START_TEST(port_of_a_program_that_ended)
+TEST(port_of_a_program_that_ended)
 {
     struct netrig *r = netrig_new(1, &balancer_nft);
     CLEANUP_CLOSE int host = netrig_ns(r, NETRIG_HOST - 1);
@@ -205,10 +208,9 @@ START_TEST(port_of_a_program_that_ended)
     close(fd);
     netrig_free(r);
 }
-END_TEST
 
 /* Flushing the host's rules by hand is healed. */
-START_TEST(repair)
+TEST(repair)
 {
     struct netrig *r = netrig_new(1, &balancer_nft);
     CLEANUP_ARENA struct arena a = { 0 };
@@ -234,7 +236,6 @@ START_TEST(repair)
     ck_assert_str_eq(netrig_ask(r, call), "t11 10.77.0.241");
     netrig_free(r);
 }
-END_TEST
 
 /* ---- health ---- */
 
@@ -293,33 +294,9 @@ static int in_scratch(void *ctx, struct err *e)
     return 0;
 }
 
-START_TEST(health)
+TEST(health)
 {
     struct err e = { 0 };
 
     ck_assert_msg(netns_scratch(in_scratch, NULL, &e) == 0, "%s", e.message);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ingress");
-    TCase *c = tcase_create("all");
-    SRunner *sr;
-    int failed;
-
-    tcase_set_timeout(c, 120);
-    tcase_add_test(c, link_ports);
-    tcase_add_loop_test(c, case_of_all, 0, (int)ingress_case_count);
-    tcase_add_test(c, port_in_use);
-    tcase_add_test(c, port_in_use_on_one_address);
-    tcase_add_test(c, port_of_a_program_that_ended);
-    tcase_add_test(c, repair);
-    tcase_add_test(c, health);
-    suite_add_tcase(s, c);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,8 +1,8 @@
 /* common/ip: notation, arithmetic, subnets. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/ip.h"
+#include "test/lib/unit.h"
 
 static struct ip ip_of(const char *text)
 {
@@ -29,7 +29,7 @@ static void is_ip(struct ip ip, const char *want)
     ck_assert_str_eq(ip_format(&ip, text), want);
 }
 
-START_TEST(notation)
+TEST(notation)
 {
     static const char *const bad[] = { "",         "10.0.0",    "10.0.0.256", "::g",    "10.0.0.1 ",
                                        "x",        "01.0.0.1",  "1.2.3.4.5",  "1..2.3", "1.2.3.",
@@ -57,9 +57,8 @@ START_TEST(notation)
     ck_assert_int_eq(ip_net_parse_host("10.1.2.3", &net, &e), 0);
     ck_assert_uint_eq(net.prefix, 32);
 }
-END_TEST
 
-START_TEST(arithmetic)
+TEST(arithmetic)
 {
     struct ip a = ip_of("10.0.0.255"), b = ip_of("10.0.2.1"), last = ip_of("255.255.255.255");
     struct ip v6 = ip_of("fd00::ffff:ffff:ffff:ffff"), far = ip_of("fe00::");
@@ -74,9 +73,8 @@ START_TEST(arithmetic)
     ck_assert_int_lt(ip_compare(&b, &v6), 0);
     ck_assert_uint_eq(ip_number(&(struct ip){ IP_V4, { 192, 0, 2, 1 } }), 0xc0000201);
 }
-END_TEST
 
-START_TEST(subnets)
+TEST(subnets)
 {
     struct ip_net a = net_of("10.0.16.0/20"), b = net_of("10.0.0.0/8"), c = net_of("10.0.32.0/20");
     struct ip_net all = net_of("0.0.0.0/0"), host = net_of("10.0.16.7/32"), v6 = net_of("fd::/8");
@@ -90,9 +88,8 @@ START_TEST(subnets)
     ck_assert(ip_net_overlap(&a, &b) && !ip_net_overlap(&a, &c) && ip_net_overlap(&c, &all));
     ck_assert(!ip_net_overlap(&all, &v6));
 }
-END_TEST
 
-START_TEST(kinds)
+TEST(kinds)
 {
     struct ip lo = ip_of("127.3.2.1"), lo6 = ip_of("::1"), any = ip_of("0.0.0.0");
     struct ip group = ip_of("239.1.1.1"), link = ip_of("fe80::1"), plain = ip_of("10.0.0.1");
@@ -101,23 +98,4 @@ START_TEST(kinds)
     ck_assert(ip_is_any(&any) && !ip_is_any(&plain) && !ip_is_any(&lo6));
     ck_assert(ip_is_multicast(&group) && !ip_is_multicast(&plain));
     ck_assert(ip_is_link_local(&link) && !ip_is_link_local(&plain));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ip");
-    TCase *tc = tcase_create("ip");
-    SRunner *sr = srunner_create(s);
-
-    tcase_add_test(tc, notation);
-    tcase_add_test(tc, arithmetic);
-    tcase_add_test(tc, subnets);
-    tcase_add_test(tc, kinds);
-    suite_add_tcase(s, tc);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* common/join_flags: a token may be put away once its host has joined. */
 #include "common/identity/join_flags.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "test/lib/unit.h"
 
 static const struct flag table[] = {
     { "state-dir", 0, FLAG_STRING, NULL, NULL, "", NULL, false },
@@ -31,7 +31,7 @@ static int take(struct join_flags *j, const char *state_dir, const char *token_f
     return rc;
 }
 
-START_TEST(token_file_is_needed_until_the_host_has_joined)
+TEST(token_file_is_needed_until_the_host_has_joined)
 {
     char dir[] = "/tmp/test_join_flags.XXXXXX";
     struct join_flags j;
@@ -56,19 +56,4 @@ START_TEST(token_file_is_needed_until_the_host_has_joined)
     ck_assert_uint_eq(j.count, 2); /* the agent looks for managers there */
     join_flags_deinit(&j);
     ck_assert_int_eq(unlink(certificate) | rmdir(identity) | rmdir(dir), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("join_flags");
-    TCase *tc = tcase_create("join_flags");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(tc, token_file_is_needed_until_the_host_has_joined);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

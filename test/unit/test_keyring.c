@@ -1,4 +1,3 @@
-#include <check.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "managerd/io/keyring.h"
 #include "test/lib/crashdisk.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static const uint8_t unlock_a[SEAL_KEY_BYTES] = { 1, 2, 3 };
 static const uint8_t unlock_b[SEAL_KEY_BYTES] = { 4, 5, 6 };
@@ -54,7 +54,7 @@ static int reload(struct fixture *f, const struct keyring_options *o, struct err
 }
 
 /* Rotation adds, retirement drops, both survive; the file is closed to others. */
-START_TEST(rotates_and_retires)
+TEST(rotates_and_retires)
 {
     struct fixture f;
     uint8_t first[SEAL_KEY_BYTES];
@@ -83,7 +83,6 @@ START_TEST(rotates_and_retires)
     ck_assert_uint_eq(keyring_current(f.keyring), 1 + KEYRING_KEYS_MAX);
     teardown(&f);
 }
-END_TEST
 
 static const struct unlock_case {
     const char *why;
@@ -97,7 +96,7 @@ static const struct unlock_case {
     { "another key", &with_a, &with_b, -ERR_PERMISSION },
 };
 
-START_TEST(unlocking)
+TEST_LOOP(unlocking, 0, ARRAY_LEN(unlock_cases))
 {
     const struct unlock_case *c = &unlock_cases[_i];
     struct fixture f;
@@ -107,11 +106,10 @@ START_TEST(unlocking)
     ck_assert_msg(reload(&f, c->given, NULL) == c->want, "%s", c->why);
     teardown(&f);
 }
-END_TEST
 
 /* The keys stay when the lock changes, and are not readable in the file while it is locked. A new
  * unlock key brings a new data key, once. */
-START_TEST(rewrapping)
+TEST(rewrapping)
 {
     struct fixture f;
     uint8_t key[SEAL_KEY_BYTES];
@@ -137,10 +135,9 @@ START_TEST(rewrapping)
     ck_assert_mem_eq(keyring_key(f.keyring, 1), key, sizeof(key));
     teardown(&f);
 }
-END_TEST
 
 /* Any flipped bit or cut is damage, never other keys. */
-START_TEST(damage_is_found)
+TEST_LOOP(damage_is_found, 0, 2)
 {
     struct fixture f;
     CLEANUP_BUF struct buf file = BUF_INIT(4096);
@@ -162,10 +159,9 @@ START_TEST(damage_is_found)
     }
     teardown(&f);
 }
-END_TEST
 
 /* Either of the two files makes up for the other. */
-START_TEST(one_damaged_file_is_mended)
+TEST(one_damaged_file_is_mended)
 {
     struct fixture f;
     uint8_t key[SEAL_KEY_BYTES];
@@ -192,10 +188,9 @@ START_TEST(one_damaged_file_is_mended)
     ck_assert_int_eq(reload(&f, &with_a, NULL), 0);
     teardown(&f);
 }
-END_TEST
 
 /* A failing step leaves the old keyring in memory and on disk (or the new one, if it got there). */
-START_TEST(failing_steps_keep_a_keyring)
+TEST(failing_steps_keep_a_keyring)
 {
     bool reached = true;
 
@@ -214,25 +209,4 @@ START_TEST(failing_steps_keep_a_keyring)
         ck_assert_ptr_nonnull(keyring_key(f.keyring, 1));
         teardown(&f);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("keyring");
-    TCase *tc = tcase_create("keyring");
-    SRunner *r;
-
-    tcase_add_test(tc, rotates_and_retires);
-    tcase_add_loop_test(tc, unlocking, 0, ARRAY_LEN(unlock_cases));
-    tcase_add_test(tc, rewrapping);
-    tcase_add_loop_test(tc, damage_is_found, 0, 2);
-    tcase_add_test(tc, one_damaged_file_is_mended);
-    tcase_add_test(tc, failing_steps_keep_a_keyring);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

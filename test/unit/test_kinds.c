@@ -1,9 +1,10 @@
 /* managerd/store/kinds.c: every kind of proto/ has a row, and the layout that the store assumes. */
 #include "managerd/store/kinds.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <strings.h>
+
+#include "test/lib/unit.h"
 
 static const ProtobufCFieldDescriptor *field(const ProtobufCMessageDescriptor *d, const char *name)
 {
@@ -13,7 +14,7 @@ static const ProtobufCFieldDescriptor *field(const ProtobufCMessageDescriptor *d
     return f;
 }
 
-START_TEST(every_kind_has_a_row)
+TEST_LOOP(every_kind_has_a_row, 1, skep__kind__descriptor.n_values)
 {
     const ProtobufCEnumValue *value = &skep__kind__descriptor.values[_i];
 
@@ -28,17 +29,15 @@ START_TEST(every_kind_has_a_row)
     ck_assert_uint_eq(member->id, k->object_case);
     ck_assert(k->redact != NULL);
 }
-END_TEST
 
-START_TEST(every_member_of_object_is_a_kind)
+TEST(every_member_of_object_is_a_kind)
 {
     for (unsigned i = 0; i < skep__object__descriptor.n_fields; i++)
         ck_assert_msg(kind_find(skep__object__descriptor.fields[i].name) != SKEP__KIND__KIND_NONE,
                       "Object.%s has no kind", skep__object__descriptor.fields[i].name);
 }
-END_TEST
 
-START_TEST(objects_and_specs_begin_alike)
+TEST_LOOP(objects_and_specs_begin_alike, 1, kind_count())
 {
     const struct kind_info *k = kind_info((Skep__Kind)_i);
 
@@ -52,21 +51,4 @@ START_TEST(objects_and_specs_begin_alike)
 
     ck_assert_uint_eq(spec->offset, k->spec_offset);
     ck_assert_uint_eq(field(spec->descriptor, "annotations")->offset, sizeof(ProtobufCMessage));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("kinds");
-    TCase *tc = tcase_create("kinds");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_loop_test(tc, every_kind_has_a_row, 1, (int)skep__kind__descriptor.n_values);
-    tcase_add_test(tc, every_member_of_object_is_a_kind);
-    tcase_add_loop_test(tc, objects_and_specs_begin_alike, 1, kind_count());
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 /* A manager's replica on a real Raft node of its own: how it begins to lead a large cluster, and
  * how it limits the work that it gives to agents. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/inbox.h"
@@ -9,6 +8,7 @@
 #include "managerd/scheduler/scheduler.h"
 #include "test/lib/fixture.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static struct fixture f; /* only builds objects */
 static struct loop *loop;
@@ -151,7 +151,9 @@ static void lead_again(void)
     replica_on_raft_state(replica, &status);
 }
 
-START_TEST(a_new_leader_reads_its_tasks_in_portions)
+FIXTURE(setup, teardown);
+
+TEST(a_new_leader_reads_its_tasks_in_portions)
 {
     struct err e = { 0 };
     int iterations = 0;
@@ -165,9 +167,8 @@ START_TEST(a_new_leader_reads_its_tasks_in_portions)
     ck_assert_int_eq(leaderships, 2);
     ck_assert_msg(allocator_audit(replica->allocator, replica->store, &e) == 0, "%s", e.message);
 }
-END_TEST
 
-START_TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)
+TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)
 {
     lead_again();
     iterate();
@@ -180,7 +181,6 @@ START_TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)
         iterate();
     ck_assert_int_eq(leaderships, 2);
 }
-END_TEST
 
 /* Reports for as many assigned tasks as fit into a transaction that they run. */
 static void report_running(void)
@@ -203,7 +203,7 @@ static void report_running(void)
         iterate();
 }
 
-START_TEST(new_tasks_wait_for_the_reports_of_earlier_ones)
+TEST(new_tasks_wait_for_the_reports_of_earlier_ones)
 {
     enum { REPLICAS = 2 * STORE_TX_ACTIONS_MAX };
     const struct core_slot *orchestrator = &replica->cores[0];
@@ -224,9 +224,8 @@ START_TEST(new_tasks_wait_for_the_reports_of_earlier_ones)
     while (tasks_in(SKEP__TASK_STATE__TASK_RUNNING) < REPLICAS)
         report_running();
 }
-END_TEST
 
-START_TEST(agents_that_never_report_only_slow_new_tasks_down)
+TEST(agents_that_never_report_only_slow_new_tasks_down)
 {
     replica->unreported_max = 10;
     create_service(100);
@@ -237,24 +236,4 @@ START_TEST(agents_that_never_report_only_slow_new_tasks_down)
     while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 105)
         iterate();
     ck_assert_uint_eq(store_service_task_count(replica->store, "db"), 5);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("leader");
-    TCase *tc = tcase_create("leader");
-    SRunner *r = srunner_create(s);
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, a_new_leader_reads_its_tasks_in_portions);
-    tcase_add_test(tc, a_leader_that_is_deposed_while_it_reads_does_not_lead);
-    tcase_add_test(tc, new_tasks_wait_for_the_reports_of_earlier_ones);
-    tcase_add_test(tc, agents_that_never_report_only_slow_new_tasks_down);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,7 +1,6 @@
 /* Counts the leader's work for inputs that could stall it: expensive constraints, and many services
  * that rebalance at once. The linker sends the counted calls through this file (module.mk).
  * SERVICES=1000 prints the work and the processor time for so many rebalancings instead. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +16,7 @@
 #include "managerd/store/rebalance.h"
 #include "managerd/store/volume_use.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_rebalance.h"
 
 #define HOST "aaaaaaaaaaaaaaaaaaaa-" /* a search for ^(a+)+$ in it reaches the limit of steps */
@@ -174,7 +174,9 @@ static const struct {
     { "replicated.replicas=1" MOUNT, 1, 1 },
 };
 
-START_TEST(tasks_follow_labels_in_bounded_runs)
+FIXTURE(begin_with_nodes, end);
+
+TEST_LOOP(tasks_follow_labels_in_bounded_runs, 0, ARRAY_LEN(modes))
 {
     create(slow_spec("slow", modes[_i].settings, "a"));
     world_run_ms(w, SETTLE_MS);
@@ -186,9 +188,8 @@ START_TEST(tasks_follow_labels_in_bounded_runs)
     ck_assert_uint_eq(running("slow", host(AGENTS - 1)), 0);
     ck_assert_uint_eq(running("slow", NULL), modes[_i].after_change);
 }
-END_TEST
 
-START_TEST(a_changed_node_is_matched_once)
+TEST(a_changed_node_is_matched_once)
 {
     create(slow_spec("slow", "global=", "a"));
     world_run_ms(w, SETTLE_MS);
@@ -199,9 +200,8 @@ START_TEST(a_changed_node_is_matched_once)
     ck_assert_uint_eq(running("slow", host(0)), 0);
     ck_assert_uint_eq(all_searches, PATTERNS);
 }
-END_TEST
 
-START_TEST(the_enforcer_checks_many_services_in_bounded_runs)
+TEST(the_enforcer_checks_many_services_in_bounded_runs)
 {
     enum { SERVICES = 100 };
 
@@ -219,9 +219,8 @@ START_TEST(the_enforcer_checks_many_services_in_bounded_runs)
     for (int i = 0; i < SERVICES; i++)
         ck_assert_uint_eq(running(arena_printf(&arena, "s%d", i), host(1)), 2);
 }
-END_TEST
 
-START_TEST(an_update_of_constraints_runs_in_bounded_runs)
+TEST(an_update_of_constraints_runs_in_bounded_runs)
 {
     create(spec_service(&arena, "web", "replicated.replicas=400"));
     world_run_ms(w, 1000);
@@ -232,9 +231,8 @@ START_TEST(an_update_of_constraints_runs_in_bounded_runs)
     world_run_ms(w, SETTLE_MS);
     ck_assert_uint_gt(store_service_task_count(w->store, world_service(w, "web")->id), NODES);
 }
-END_TEST
 
-START_TEST(waiting_tasks_are_explained_in_bounded_runs)
+TEST(waiting_tasks_are_explained_in_bounded_runs)
 {
     Skep__PlacementExplainRequest request = SKEP__PLACEMENT_EXPLAIN_REQUEST__INIT;
     Skep__PlacementExplainResponse answer;
@@ -254,10 +252,9 @@ START_TEST(waiting_tasks_are_explained_in_bounded_runs)
     ck_assert_int_eq(rc, 0);
     ck_assert_str_eq(answer.losses[0]->fix, "no node has label zone=nowhere");
 }
-END_TEST
 
 /* After a change of leader, the first to need the slow service's constraints is another service. */
-START_TEST(other_services_wait_in_bounded_runs)
+TEST_LOOP(other_services_wait_in_bounded_runs, 0, 3)
 {
     static const char *const pairs[][2] = {
         { "global=", "replicated.replicas=1 depends_on[0].service=slow" },
@@ -274,9 +271,8 @@ START_TEST(other_services_wait_in_bounded_runs)
     if (_i != 0)
         ck_assert_uint_eq(running("other", NULL), 1);
 }
-END_TEST
 
-START_TEST(slow_services_delay_no_other)
+TEST(slow_services_delay_no_other)
 {
     enum { SERVICES = 10 };
     Skep__ServiceSpec *quick = spec_service(&arena, "quick", "replicated.replicas=1");
@@ -291,9 +287,8 @@ START_TEST(slow_services_delay_no_other)
     for (int i = 0; i < SERVICES; i++)
         ck_assert_uint_eq(running(arena_printf(&arena, "s%d", i), NULL), 0);
 }
-END_TEST
 
-START_TEST(rebalancing_searches_in_bounded_runs)
+TEST(rebalancing_searches_in_bounded_runs)
 {
     world_node_availability(w, host(0), SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE);
     create(slow_spec("slow", "replicated.replicas=8", "a"));
@@ -304,9 +299,8 @@ START_TEST(rebalancing_searches_in_bounded_runs)
     world_run_ms(w, SETTLE_MS);
     ck_assert_uint_eq(running("slow", host(0)), 1);
 }
-END_TEST
 
-START_TEST(a_volume_finds_its_target_in_bounded_runs)
+TEST(a_volume_finds_its_target_in_bounded_runs)
 {
     create(slow_spec("slow", "replicated.replicas=1" MOUNT, "a"));
     world_run_ms(w, SETTLE_MS);
@@ -318,7 +312,6 @@ START_TEST(a_volume_finds_its_target_in_bounded_runs)
     ck_assert_ptr_nonnull(volume_first_named(w->store, "data")->operation);
     ck_assert_uint_eq(running("slow", NULL), 1);
 }
-END_TEST
 
 static void compare_with_direct_matching(const char *name)
 {
@@ -336,8 +329,10 @@ static void compare_with_direct_matching(const char *name)
     }
 }
 
+FIXTURE(NULL, NULL);
+
 /* Nodes come, change and go, and old versions of the service are dropped. */
-START_TEST(kept_results_equal_direct_ones)
+TEST(kept_results_equal_direct_ones)
 {
     enum { HOSTS = 20, STEPS = 1000 };
     static const char *const zones[] = { "a", "b", "c" };
@@ -370,7 +365,6 @@ START_TEST(kept_results_equal_direct_ones)
     }
     end();
 }
-END_TEST
 
 /* ---- rebalancing ---- */
 
@@ -413,52 +407,19 @@ static size_t rebalance_all(int count)
     return services_visited;
 }
 
-START_TEST(rebalancing_is_linear_in_services)
+TEST(rebalancing_is_linear_in_services)
 {
     size_t few = rebalance_all(40), many = rebalance_all(160);
 
     ck_assert_uint_lt(many, 5 * few);
 }
-END_TEST
 
-int main(void)
+static int measure(const char *services)
 {
-    const char *services = getenv("SERVICES");
+    size_t visits = rebalance_all((int)strtol(services, NULL, 10));
 
-    if (services != NULL) {
-        size_t visits = rebalance_all((int)strtol(services, NULL, 10));
-
-        printf("%zu looks at services, %.2f s in the cores\n", visits, (double)core_ns / 1e9);
-        return EXIT_SUCCESS;
-    }
-    Suite *s = suite_create("leader_work");
-    TCase *tc = tcase_create("constraints");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, begin_with_nodes, end);
-    tcase_add_loop_test(tc, tasks_follow_labels_in_bounded_runs, 0, ARRAY_LEN(modes));
-    tcase_add_test(tc, a_changed_node_is_matched_once);
-    tcase_add_test(tc, the_enforcer_checks_many_services_in_bounded_runs);
-    tcase_add_test(tc, an_update_of_constraints_runs_in_bounded_runs);
-    tcase_add_test(tc, waiting_tasks_are_explained_in_bounded_runs);
-    tcase_add_loop_test(tc, other_services_wait_in_bounded_runs, 0, 3);
-    tcase_add_test(tc, slow_services_delay_no_other);
-    tcase_add_test(tc, rebalancing_searches_in_bounded_runs);
-    tcase_add_test(tc, a_volume_finds_its_target_in_bounded_runs);
-    suite_add_tcase(s, tc);
-    tc = tcase_create("results");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, kept_results_equal_direct_ones);
-    suite_add_tcase(s, tc);
-    tc = tcase_create("rebalance");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, rebalancing_is_linear_in_services);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    printf("%zu looks at services, %.2f s in the cores\n", visits, (double)core_ns / 1e9);
+    return EXIT_SUCCESS;
 }
+
+INSTEAD_OF_TESTS("SERVICES", measure);

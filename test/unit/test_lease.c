@@ -1,5 +1,4 @@
 /* The agent's side of --stop-after-disconnect: leases together with a task's machine. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "common/level.h"
 #include "managerd/control/validate.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define TASK_ID "aaaaaaaaaaaaaaaaaaaaaaaaa"
 
@@ -105,7 +105,9 @@ static void expect_due(uint64_t at_ms, enum lease_stage stage)
     ck_assert_int_eq(due.pid, 77);
 }
 
-START_TEST(a_lease_counts_from_its_request)
+FIXTURE(setup, teardown);
+
+TEST(a_lease_counts_from_its_request)
 {
     start();
     renew(5000, 6900);
@@ -119,17 +121,15 @@ START_TEST(a_lease_counts_from_its_request)
     ck_assert_ptr_nonnull(strstr(entry.task.error, "--stop-after-disconnect"));
     ck_assert_uint_eq(leases_wake_ms(&leases), 0);
 }
-END_TEST
 
-START_TEST(a_late_answer_does_not_revive_a_lease)
+TEST(a_late_answer_does_not_revive_a_lease)
 {
     start();
     renew(30000, 31000);
     ck_assert_int_eq(tick(31000), TASK_OP_STOP);
 }
-END_TEST
 
-START_TEST(a_task_that_never_started_waits_for_a_new_lease)
+TEST(a_task_that_never_started_waits_for_a_new_lease)
 {
     renew(1000, 1000);
     ck_assert_int_eq(tick(31000), TASK_OP_NONE);
@@ -137,9 +137,8 @@ START_TEST(a_task_that_never_started_waits_for_a_new_lease)
     renew(50000, 50000);
     ck_assert_int_eq(tick(50000), TASK_OP_START);
 }
-END_TEST
 
-START_TEST(the_agent_does_not_restart_the_task_itself)
+TEST(the_agent_does_not_restart_the_task_itself)
 {
     start();
     entry.task.leaderless = true;
@@ -148,9 +147,8 @@ START_TEST(the_agent_does_not_restart_the_task_itself)
     ck_assert_int_eq(tick(20000), TASK_OP_NONE);
     ck_assert(task_is_terminal(entry.task.state));
 }
-END_TEST
 
-START_TEST(a_restarted_agent_keeps_the_deadlines)
+TEST(a_restarted_agent_keeps_the_deadlines)
 {
     Skep__TaskStatus running = SKEP__TASK_STATUS__INIT;
 
@@ -172,9 +170,8 @@ START_TEST(a_restarted_agent_keeps_the_deadlines)
                      SKEP__TASK_STATE__TASK_FAILED); /* although it exited with 0 */
     ck_assert(entry.task.evicted);
 }
-END_TEST
 
-START_TEST(old_agents_and_short_times_are_refused)
+TEST(old_agents_and_short_times_are_refused)
 {
     Skep__ServiceSpec *valid;
     struct err e = { 0 };
@@ -184,27 +181,4 @@ START_TEST(old_agents_and_short_times_are_refused)
     assignment.spec->task->stop_after_disconnect = 1000000000;
     ck_assert_int_eq(control_validate_service(assignment.spec, &arena, &valid, &e), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.message, "between 5s and 12h"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("lease");
-    TCase *tc = tcase_create("lease");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, a_lease_counts_from_its_request);
-    tcase_add_test(tc, a_late_answer_does_not_revive_a_lease);
-    tcase_add_test(tc, a_task_that_never_started_waits_for_a_new_lease);
-    tcase_add_test(tc, the_agent_does_not_restart_the_task_itself);
-    tcase_add_test(tc, a_restarted_agent_keeps_the_deadlines);
-    tcase_add_test(tc, old_agents_and_short_times_are_refused);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed != 0;
 }

@@ -3,7 +3,6 @@
  *
  * test/data/v<N>/fields lists every field and enum value of a release. To make the next release's:
  * LEVELS_WRITE=test/data/v3/fields build/asan/unit/test_levels */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +17,7 @@
 #include "proto/raft_control.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 /* clang-format off */
 /* What the store holds. */
@@ -173,7 +173,7 @@ static const struct level_rule *rule_of(const void *type, const char *name)
 static const char *const releases[] = { "test/data/v1/fields", "test/data/v2/fields",
                                         "test/data/v3/fields" };
 
-START_TEST(what_was_released_is_still_there)
+TEST_LOOP(what_was_released_is_still_there, 0, ARRAY_LEN(releases))
 {
     struct entries *now = list(stored, ARRAY_LEN(stored)), *calls = list(said, ARRAY_LEN(said));
     struct entries *then = released(releases[_i]);
@@ -187,9 +187,8 @@ START_TEST(what_was_released_is_still_there)
     free(calls);
     free(then);
 }
-END_TEST
 
-START_TEST(what_is_new_in_the_store_has_a_rule)
+TEST(what_is_new_in_the_store_has_a_rule)
 {
     struct entries *now = list(stored, ARRAY_LEN(stored));
     struct entries *first = released(releases[0]);
@@ -212,9 +211,8 @@ START_TEST(what_is_new_in_the_store_has_a_rule)
     free(first);
     free(latest);
 }
-END_TEST
 
-START_TEST(rules_name_what_exists)
+TEST(rules_name_what_exists)
 {
     struct entries *now = list(stored, ARRAY_LEN(stored));
     size_t count;
@@ -234,7 +232,6 @@ START_TEST(rules_name_what_exists)
     }
     free(now);
 }
-END_TEST
 
 /* ---- fitting ---- */
 
@@ -248,7 +245,7 @@ static void fill(Skep__Cluster *c, Skep__ClusterSpec *spec)
     spec->feature_level_max = 1;
 }
 
-START_TEST(a_field_is_left_out_or_kept_as_its_rule_says)
+TEST(a_field_is_left_out_or_kept_as_its_rule_says)
 {
     Skep__ClusterSpec spec;
     Skep__Cluster c;
@@ -264,9 +261,8 @@ START_TEST(a_field_is_left_out_or_kept_as_its_rule_says)
     ck_assert_str_eq(c.id, "c1");
     ck_assert_uint_eq(level_needed(&c.base), 1);
 }
-END_TEST
 
-START_TEST(what_cannot_be_left_out_is_refused)
+TEST(what_cannot_be_left_out_is_refused)
 {
     Skep__Transaction t = SKEP__TRANSACTION__INIT;
     struct err e = { 0 };
@@ -277,9 +273,8 @@ START_TEST(what_cannot_be_left_out_is_refused)
                      "raising the feature level needs feature level 2; the cluster has 1");
     ck_assert_uint_eq(t.feature_level, 2);
 }
-END_TEST
 
-START_TEST(the_actions_of_a_transaction_are_looked_into)
+TEST(the_actions_of_a_transaction_are_looked_into)
 {
     struct fixture f;
 
@@ -294,7 +289,6 @@ START_TEST(the_actions_of_a_transaction_are_looked_into)
     ck_assert_uint_eq(store_tx_message(f.tx)->actions[0]->create->cluster->feature_level, 0);
     fixture_deinit(&f);
 }
-END_TEST
 
 /* ---- raising ---- */
 
@@ -325,7 +319,9 @@ static int raise_to(uint32_t level)
     return fixture_apply(&g, NULL, NULL);
 }
 
-START_TEST(the_level_rises_and_never_falls)
+FIXTURE(with_cluster, without);
+
+TEST(the_level_rises_and_never_falls)
 {
     ck_assert_uint_eq(level_of_cluster(g.s), 1);
     ck_assert_int_eq(raise_to(2), 0);
@@ -337,9 +333,8 @@ START_TEST(the_level_rises_and_never_falls)
     ck_assert_int_eq(fixture_update(&g, c), 0);
     ck_assert_uint_eq(level_of_cluster(g.s), 2);
 }
-END_TEST
 
-START_TEST(an_operator_may_hold_it_back)
+TEST(an_operator_may_hold_it_back)
 {
     limit(1);
     ck_assert_int_eq(raise_to(2), -ERR_PRECONDITION);
@@ -347,9 +342,8 @@ START_TEST(an_operator_may_hold_it_back)
     limit(0);
     ck_assert_int_eq(raise_to(2), 0);
 }
-END_TEST
 
-START_TEST(a_new_cluster_begins_where_its_manager_is)
+TEST(a_new_cluster_begins_where_its_manager_is)
 {
     struct fixture f;
 
@@ -361,7 +355,6 @@ START_TEST(a_new_cluster_begins_where_its_manager_is)
     ck_assert_uint_eq(level_of_cluster(f.s), 2);
     fixture_deinit(&f);
 }
-END_TEST
 
 struct raise_case {
     const char *text;
@@ -390,7 +383,7 @@ static const struct raise_case raise_cases[] = {
       "held back; 'ctl swarm update --feature-level auto' ends it" },
 };
 
-START_TEST(it_rises_when_all_managers_are_ready)
+TEST_LOOP(it_rises_when_all_managers_are_ready, 0, ARRAY_LEN(raise_cases))
 {
     const struct raise_case *c = &raise_cases[_i];
     const struct level_member members[] = { { "a", "0.2.0", c->levels[0], c->levels[0] == 0 },
@@ -410,10 +403,9 @@ START_TEST(it_rises_when_all_managers_are_ready)
     level_explain(g.s, members, 3, why, sizeof(why));
     ck_assert_int_eq(why[0] == '\0', c->raised == LEVEL_NEWEST);
 }
-END_TEST
 
 /* A manager of an older version, as far as that can be had from this program. */
-START_TEST(who_is_too_old_stops_and_applies_nothing)
+TEST(who_is_too_old_stops_and_applies_nothing)
 {
     store_set_known_level(g.s, 1);
     store_tx_create(g.tx, &fixture_node(&g, "n1", "alpha")->base);
@@ -422,7 +414,6 @@ START_TEST(who_is_too_old_stops_and_applies_nothing)
     ck_assert_str_eq(g.e.message, "a transaction of feature level 2; this version knows up to 1");
     ck_assert_ptr_null(store_node(g.s, "n1"));
 }
-END_TEST
 
 static int load(struct store *s, uint8_t *mem, size_t size)
 {
@@ -435,7 +426,7 @@ static int load(struct store *s, uint8_t *mem, size_t size)
     return rc;
 }
 
-START_TEST(a_snapshot_begins_with_its_level)
+TEST(a_snapshot_begins_with_its_level)
 {
     struct store_snapshot *low = store_snapshot_take(g.s);
     uint8_t mem[4096];
@@ -462,7 +453,6 @@ START_TEST(a_snapshot_begins_with_its_level)
     ck_assert_int_eq(load(s, mem, size), -ERR_UNSUPPORTED);
     store_free(s);
 }
-END_TEST
 
 static int write_fields(const char *path)
 {
@@ -480,32 +470,4 @@ static int write_fields(const char *path)
     return f != NULL && fclose(f) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-int main(void)
-{
-    if (getenv("LEVELS_WRITE") != NULL)
-        return write_fields(getenv("LEVELS_WRITE"));
-    Suite *s = suite_create("levels");
-    TCase *tc = tcase_create("levels");
-
-    tcase_add_loop_test(tc, what_was_released_is_still_there, 0, ARRAY_LEN(releases));
-    tcase_add_test(tc, what_is_new_in_the_store_has_a_rule);
-    tcase_add_test(tc, rules_name_what_exists);
-    tcase_add_test(tc, a_field_is_left_out_or_kept_as_its_rule_says);
-    tcase_add_test(tc, what_cannot_be_left_out_is_refused);
-    tcase_add_test(tc, the_actions_of_a_transaction_are_looked_into);
-    suite_add_tcase(s, tc);
-    tc = tcase_create("raising");
-    tcase_add_checked_fixture(tc, with_cluster, without);
-    tcase_add_test(tc, the_level_rises_and_never_falls);
-    tcase_add_test(tc, an_operator_may_hold_it_back);
-    tcase_add_test(tc, a_new_cluster_begins_where_its_manager_is);
-    tcase_add_loop_test(tc, it_rises_when_all_managers_are_ready, 0, ARRAY_LEN(raise_cases));
-    tcase_add_test(tc, who_is_too_old_stops_and_applies_nothing);
-    tcase_add_test(tc, a_snapshot_begins_with_its_level);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
-}
+INSTEAD_OF_TESTS("LEVELS_WRITE", write_fields);

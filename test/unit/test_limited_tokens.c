@@ -1,5 +1,4 @@
 /* Limited join tokens: their list, and what a request to join with one does. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "managerd/store/levels.h"
 #include "managerd/store/limited_tokens.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 #define HOUR INT64_C(3600000000000)
 
@@ -132,7 +132,9 @@ static void assert_refused(int n, int host, const char *why)
                   e.message);
 }
 
-START_TEST(node_is_created_with_the_labels)
+FIXTURE(setup, teardown);
+
+TEST(node_is_created_with_the_labels)
 {
     ck_assert_int_eq(create(1, 0, 0), 0);
     join(1, 1, "n1");
@@ -143,9 +145,8 @@ START_TEST(node_is_created_with_the_labels)
     ck_assert_uint_eq(node->meta->version, store_cluster(f.s)->meta->version);
     ck_assert_uint_eq(token(1)->uses, 1);
 }
-END_TEST
 
-START_TEST(ended_tokens_are_refused)
+TEST(ended_tokens_are_refused)
 {
     ck_assert_int_eq(create(1, HOUR, 0), 0);
     ck_assert_int_eq(create(2, 0, 2), 0);
@@ -163,10 +164,9 @@ START_TEST(ended_tokens_are_refused)
     assert_refused(3, 4, "is revoked");
     assert_refused(4, 4, "invalid join token");
 }
-END_TEST
 
 /* Two leaders, or one that did not wait, compute a join from the same state. */
-START_TEST(last_use_goes_to_one_host)
+TEST(last_use_goes_to_one_host)
 {
     struct store_tx *second = store_tx_new();
     struct ca_limited_use use;
@@ -181,9 +181,8 @@ START_TEST(last_use_goes_to_one_host)
     ck_assert_ptr_null(store_node(f.s, "n2"));
     assert_refused(1, 2, "is used up");
 }
-END_TEST
 
-START_TEST(retry_finds_its_node)
+TEST_LOOP(retry_finds_its_node, 0, 2)
 {
     struct ca_limited_use use;
 
@@ -206,9 +205,8 @@ START_TEST(retry_finds_its_node)
     ck_assert_int_eq(fixture_update(&f, node), 0);
     assert_refused(1, 1, "is used up");
 }
-END_TEST
 
-START_TEST(list_is_bounded)
+TEST(list_is_bounded)
 {
     for (int i = 0; i < LIMITED_TOKENS_MAX; i++)
         ck_assert_int_eq(create(i, i == 9 ? HOUR : i == 5 ? 2 * HOUR : 0, 0), 0);
@@ -223,9 +221,8 @@ START_TEST(list_is_bounded)
     ck_assert_ptr_null(token(5));
     ck_assert_uint_eq(store_cluster(f.s)->n_limited_tokens, LIMITED_TOKENS_MAX - 1);
 }
-END_TEST
 
-START_TEST(bad_requests_are_refused)
+TEST(bad_requests_are_refused)
 {
     Skep__TokenCreateRequest r = request(1, 0, 0);
 
@@ -244,9 +241,8 @@ START_TEST(bad_requests_are_refused)
     ck_assert_int_eq(create(1, 0, 0), 0);
     ck_assert_int_eq(create(1, 0, 0), -ERR_EXISTS);
 }
-END_TEST
 
-START_TEST(reads_omit_the_hash)
+TEST(reads_omit_the_hash)
 {
     ck_assert_int_eq(create(1, 0, 0), 0);
     const Skep__Cluster *shown = control_redacted(&env, &store_cluster(f.s)->base)->cluster;
@@ -255,9 +251,8 @@ START_TEST(reads_omit_the_hash)
     ck_assert_uint_eq(shown->limited_tokens[0]->hash.len, 0);
     ck_assert_ptr_nonnull(token(1));
 }
-END_TEST
 
-START_TEST(revocation_gets_its_turn_among_joins)
+TEST(revocation_gets_its_turn_among_joins)
 {
     struct control_turns turns = { 0 };
     struct control_turn first, revocation, second;
@@ -268,30 +263,4 @@ START_TEST(revocation_gets_its_turn_among_joins)
     control_turns_leave(&turns, &first);
     ck_assert_ptr_eq(control_turns_next(&turns), &revocation);
     ck_assert_ptr_null(control_turns_next(&turns));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("limited_tokens");
-    TCase *tc = tcase_create("tokens");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, node_is_created_with_the_labels);
-    tcase_add_test(tc, ended_tokens_are_refused);
-    tcase_add_test(tc, last_use_goes_to_one_host);
-    tcase_add_loop_test(tc, retry_finds_its_node, 0, 2);
-    tcase_add_test(tc, list_is_bounded);
-    tcase_add_test(tc, bad_requests_are_refused);
-    tcase_add_test(tc, reads_omit_the_hash);
-    tcase_add_test(tc, revocation_gets_its_turn_among_joins);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -3,13 +3,13 @@
  * same with one answer falsified, compared with a check of all orders. */
 #include "test/lib/linear.h"
 
-#include <check.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/mem.h"
 #include "common/prng.h"
+#include "test/lib/unit.h"
 
 #define R(call, ret, v)                                                                            \
     {                                                                                              \
@@ -111,7 +111,7 @@ static const struct history {
     { "at the same instant is at the same time", LINEAR_LEGAL, 2, { W(1, 3, 1), R(3, 4, 0) } },
 };
 
-START_TEST(known_histories)
+TEST_LOOP(known_histories, 0, ARRAY_LEN(histories))
 {
     const struct history *h = &histories[_i];
     struct linear_result r;
@@ -119,10 +119,9 @@ START_TEST(known_histories)
     linear_check(h->ops, h->count, 0, 0, &r);
     ck_assert_msg(r.verdict == h->want, "%s: %d", h->why, (int)r.verdict);
 }
-END_TEST
 
 /* The operation that does not fit is named, with the value that the register had. */
-START_TEST(says_what_does_not_fit)
+TEST(says_what_does_not_fit)
 {
     static const struct linear_op ops[] = { W(1, 2, 7), R(3, 4, 7), R(5, 6, 0) };
     struct linear_result r;
@@ -133,10 +132,9 @@ START_TEST(says_what_does_not_fit)
     ck_assert_uint_eq(r.taken, 2);
     ck_assert_uint_eq(r.value, 7);
 }
-END_TEST
 
 /* A search that would take too long says so and claims nothing. */
-START_TEST(gives_up_at_the_bound)
+TEST(gives_up_at_the_bound)
 {
     struct linear_op ops[24];
     struct linear_result r;
@@ -147,7 +145,6 @@ START_TEST(gives_up_at_the_bound)
     linear_check(ops, ARRAY_LEN(ops), 0, 1000, &r);
     ck_assert_int_eq(r.verdict, LINEAR_TOO_LONG);
 }
-END_TEST
 
 /* ---- against all orders ---- */
 
@@ -191,7 +188,7 @@ static struct linear_op random_op(struct prng *p)
 }
 
 /* Small values and few instants make both verdicts common. */
-START_TEST(agrees_with_all_orders)
+TEST(agrees_with_all_orders)
 {
     struct linear_op ops[6];
     struct linear_result r;
@@ -213,7 +210,6 @@ START_TEST(agrees_with_all_orders)
     ck_assert_uint_gt(legal, 400);
     ck_assert_uint_lt(legal, 3600);
 }
-END_TEST
 
 /* ---- long ones ---- */
 
@@ -247,7 +243,7 @@ static void make_long(struct linear_op *ops, struct prng *p)
 }
 
 /* A minute's history of many clients takes no time, and one false answer in it is found. */
-START_TEST(long_histories)
+TEST(long_histories)
 {
     struct linear_op *ops = xcalloc(LONG_OPS, sizeof(*ops));
     struct linear_result r;
@@ -264,23 +260,4 @@ START_TEST(long_histories)
     linear_check(ops, LONG_OPS, 0, 10000000, &r);
     ck_assert_int_eq(r.verdict, LINEAR_ILLEGAL);
     free(ops);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("linear");
-    TCase *t = tcase_create("linear");
-
-    tcase_add_loop_test(t, known_histories, 0, ARRAY_LEN(histories));
-    tcase_add_test(t, says_what_does_not_fit);
-    tcase_add_test(t, gives_up_at_the_bound);
-    tcase_add_test(t, agrees_with_all_orders);
-    tcase_add_test(t, long_histories);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed > 0 ? 1 : 0;
 }

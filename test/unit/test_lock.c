@@ -1,13 +1,13 @@
 /* common/lock: of two daemons of a kind in one folder the second is turned away. */
 #include "common/lock.h"
 
-#include <check.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
-START_TEST(one_holder)
+TEST(one_holder)
 {
     char *dir = tmpdir_new();
     int first = -1, other = -1, again = -1;
@@ -26,21 +26,4 @@ START_TEST(one_holder)
     (void)close(again);
     (void)close(other);
     tmpdir_remove(dir);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("lock");
-    TCase *t = tcase_create("lock");
-    SRunner *r;
-    int failed;
-
-    tcase_add_test(t, one_holder);
-    suite_add_tcase(s, t);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

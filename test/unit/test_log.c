@@ -1,6 +1,6 @@
 #include "common/log.h"
 
-#include <check.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/err.h"
+#include "test/lib/unit.h"
 
 static int saved, ends[2];
 
@@ -41,7 +42,9 @@ static const char *written(void)
     return text;
 }
 
-START_TEST(writes_one_line_per_event)
+FIXTURE(setup, teardown);
+
+TEST(writes_one_line_per_event)
 {
     log_info("task.state", "task=%s to=%s", "t1", "running");
     log_debug("hidden", "x=1");
@@ -50,9 +53,8 @@ START_TEST(writes_one_line_per_event)
     log_warn("hidden", "x=1");
     ck_assert_str_eq(written(), "");
 }
-END_TEST
 
-START_TEST(only_the_journal_gets_priorities)
+TEST(only_the_journal_gets_priorities)
 {
     char stream[48];
     struct stat st;
@@ -68,18 +70,16 @@ START_TEST(only_the_journal_gets_priorities)
     log_warn("b", "x=1");
     ck_assert_str_eq(written(), "warn b x=1\n");
 }
-END_TEST
 
 /* Foreign text cannot forge a line. */
-START_TEST(control_characters_are_replaced)
+TEST(control_characters_are_replaced)
 {
     log_error("node.join", "name=%s", "a\nerror forged\r\x1b[31m\x7f");
     ck_assert_str_eq(written(), "error node.join name=\"a?error forged??[31m?\"\n");
 }
-END_TEST
 
 /* … nor a field; numbers and whole texts stay as they are. */
-START_TEST(values_do_not_imitate_fields)
+TEST(values_do_not_imitate_fields)
 {
     log_error("a", "name=%s error=\"%s\" x=%s", "n role=manager", "no\" role=\"manager\\", "y");
     ck_assert_str_eq(written(), "error a name=\"n role=manager\" "
@@ -89,9 +89,8 @@ START_TEST(values_do_not_imitate_fields)
     ck_assert_str_eq(written(), "error b a=-1 b=18446744073709551615 c=xy d=7 e=ff f=p g=2.5 h=c "
                                 "100% next=x\n");
 }
-END_TEST
 
-START_TEST(long_lines_are_cut)
+TEST(long_lines_are_cut)
 {
     char text[2 * LOG_LINE_BYTES_MAX];
 
@@ -102,10 +101,9 @@ START_TEST(long_lines_are_cut)
     ck_assert_uint_lt(strlen(line), LOG_LINE_BYTES_MAX);
     ck_assert(line[strlen(line) - 1] == '\n');
 }
-END_TEST
 
 /* A reader that stalls costs lines, never time. */
-START_TEST(full_pipe_drops_and_counts)
+TEST(full_pipe_drops_and_counts)
 {
     uint64_t before = log_dropped_count();
 
@@ -113,9 +111,8 @@ START_TEST(full_pipe_drops_and_counts)
         log_info("flood", "number=%d padding=0123456789", i);
     ck_assert_uint_gt(log_dropped_count(), before);
 }
-END_TEST
 
-START_TEST(ring_keeps_the_last_lines_of_all_levels)
+TEST(ring_keeps_the_last_lines_of_all_levels)
 {
     char first[32];
 
@@ -127,9 +124,8 @@ START_TEST(ring_keeps_the_last_lines_of_all_levels)
     (void)snprintf(first, sizeof(first), "debug step number=%d\n", 2 * LOG_RING_LINES);
     ck_assert_int_eq(strncmp(text, first, strlen(first)), 0);
 }
-END_TEST
 
-START_TEST(a_crash_says_where)
+TEST(a_crash_says_where)
 {
     int status;
     pid_t child = fork();
@@ -144,11 +140,10 @@ START_TEST(a_crash_says_where)
     ck_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
     const char *text = written();
     ck_assert_ptr_nonnull(strstr(text, "debug step number=7\n"));
-    ck_assert_ptr_nonnull(strstr(text, "test_log"));
+    ck_assert_ptr_nonnull(strstr(text, program_invocation_name));
 }
-END_TEST
 
-START_TEST(levels_have_names)
+TEST(levels_have_names)
 {
     enum log_level level = LOG_ERROR;
 
@@ -156,28 +151,4 @@ START_TEST(levels_have_names)
     ck_assert_int_eq(level, LOG_DEBUG);
     ck_assert_int_eq(log_level_parse("loud", &level), -ERR_INVALID);
     ck_assert_int_eq(level, LOG_DEBUG);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("log");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, writes_one_line_per_event);
-    tcase_add_test(tc, only_the_journal_gets_priorities);
-    tcase_add_test(tc, control_characters_are_replaced);
-    tcase_add_test(tc, values_do_not_imitate_fields);
-    tcase_add_test(tc, long_lines_are_cut);
-    tcase_add_test(tc, full_pipe_drops_and_counts);
-    tcase_add_test(tc, ring_keeps_the_last_lines_of_all_levels);
-    tcase_add_test(tc, a_crash_says_where);
-    tcase_add_test(tc, levels_have_names);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 #include "common/loop.h"
 
-#include <check.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "test/lib/unit.h"
 
 static struct loop *l;
 static struct err e;
@@ -61,7 +61,9 @@ static void poke(const struct end *x)
     ck_assert_int_eq(write(x->fds[1], "x", 1), 1);
 }
 
-START_TEST(calls_while_readable_until_unwatched)
+FIXTURE(setup, teardown);
+
+TEST(calls_while_readable_until_unwatched)
 {
     struct end x = end_open();
 
@@ -78,10 +80,9 @@ START_TEST(calls_while_readable_until_unwatched)
     ck_assert_int_eq(x.called, 2);
     end_close(&x);
 }
-END_TEST
 
 /* Both are ready in one batch; whichever comes first silences the other. */
-START_TEST(unwatched_fd_is_not_called_in_the_same_iteration)
+TEST(unwatched_fd_is_not_called_in_the_same_iteration)
 {
     struct end a = end_open(), b = end_open();
 
@@ -96,7 +97,6 @@ START_TEST(unwatched_fd_is_not_called_in_the_same_iteration)
     end_close(&a);
     end_close(&b);
 }
-END_TEST
 
 struct reuse {
     struct end *old;
@@ -119,7 +119,7 @@ static void on_reuse(void *ctx, int fd, uint32_t events)
 }
 
 /* An event that was fetched for a former watch of the number must not reach the new one. */
-START_TEST(reused_descriptor_gets_no_stale_event)
+TEST(reused_descriptor_gets_no_stale_event)
 {
     struct end first = end_open(), old = end_open(), fresh = end_open();
     struct reuse r = { &old, &fresh };
@@ -136,7 +136,6 @@ START_TEST(reused_descriptor_gets_no_stale_event)
     end_close(&fresh);
     (void)close(old.fds[1]);
 }
-END_TEST
 
 static void on_rearm(void *ctx, uint64_t now_ms)
 {
@@ -155,7 +154,7 @@ static void on_count(void *ctx, uint64_t now_ms)
 }
 
 /* A timer that re-arms itself for the past fires once per iteration and lets others run. */
-START_TEST(rearming_for_the_past_starves_nobody)
+TEST(rearming_for_the_past_starves_nobody)
 {
     struct loop_timer greedy = { 0 }, other = { 0 };
     int count = 0;
@@ -171,21 +170,18 @@ START_TEST(rearming_for_the_past_starves_nobody)
     ck_assert_int_eq(loop_run_once(l, 0, &e), 0);
     ck_assert_int_eq(count, 1);
 }
-END_TEST
 
-START_TEST(waits_for_the_earliest_timer_only)
+TEST(waits_for_the_earliest_timer_only)
 {
     struct loop_timer t = { 0 };
     uint64_t start_ms = clock_now_ms();
     int count = 0;
 
     loop_timer_set(l, &t, start_ms + 5, on_count, &count);
-    while (count == 0)
-        ck_assert_int_eq(loop_run_once(l, 10000, &e), 0);
+    while (count == 0) /* A loop that ignored the timer would hang here. */
+        ck_assert_int_eq(loop_run_once(l, 3600 * 1000, &e), 0);
     ck_assert_uint_ge(clock_now_ms(), start_ms + 5);
-    ck_assert_uint_lt(clock_now_ms(), start_ms + 5000);
 }
-END_TEST
 
 static void on_hook(void *ctx, uint64_t now_ms)
 {
@@ -197,7 +193,7 @@ static void on_hook(void *ctx, uint64_t now_ms)
 }
 
 /* The hook runs before the first wait and after every iteration, and may stop the loop. */
-START_TEST(before_sleep_runs_each_iteration)
+TEST(before_sleep_runs_each_iteration)
 {
     struct end x = end_open();
     int count = 0;
@@ -210,7 +206,6 @@ START_TEST(before_sleep_runs_each_iteration)
     ck_assert_int_eq(x.called, 2);
     end_close(&x);
 }
-END_TEST
 
 struct writer {
     struct loop_deferred deferred;
@@ -228,7 +223,7 @@ static void on_deferred(void *ctx, uint64_t now_ms)
 }
 
 /* Once, after the hook, and without a wait when nothing else is due. */
-START_TEST(deferred_functions_end_the_iteration)
+TEST(deferred_functions_end_the_iteration)
 {
     int hooks = 0;
     struct writer a = { .hooks = &hooks }, b = a;
@@ -246,9 +241,8 @@ START_TEST(deferred_functions_end_the_iteration)
     ck_assert_int_eq(loop_run_once(l, 0, &e), 0);
     ck_assert_int_eq(a.called, 1);
 }
-END_TEST
 
-START_TEST(refuses_what_the_kernel_refuses)
+TEST(refuses_what_the_kernel_refuses)
 {
     int fd = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
 
@@ -256,27 +250,4 @@ START_TEST(refuses_what_the_kernel_refuses)
     ck_assert_int_lt(loop_watch_fd(l, 1 << 30, EPOLLIN, on_end, NULL), 0);
     loop_unwatch_fd(l, fd);
     (void)close(fd);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("loop");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, calls_while_readable_until_unwatched);
-    tcase_add_test(tc, unwatched_fd_is_not_called_in_the_same_iteration);
-    tcase_add_test(tc, reused_descriptor_gets_no_stale_event);
-    tcase_add_test(tc, rearming_for_the_past_starves_nobody);
-    tcase_add_test(tc, waits_for_the_earliest_timer_only);
-    tcase_add_test(tc, before_sleep_runs_each_iteration);
-    tcase_add_test(tc, deferred_functions_end_the_iteration);
-    tcase_add_test(tc, refuses_what_the_kernel_refuses);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

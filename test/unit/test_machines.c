@@ -1,8 +1,8 @@
 /* Tests which machine is taken for a node that has clones. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "managerd/store/machines.h"
+#include "test/lib/unit.h"
 
 static struct arena arena;
 
@@ -51,7 +51,7 @@ static const struct admission {
     { "the running clone, moved", 1, "db", "second", 1, "db", "a", false },
 };
 
-START_TEST(only_the_original_is_admitted)
+TEST_LOOP(only_the_original_is_admitted, 0, ARRAY_LEN(admissions))
 {
     const struct admission *c = &admissions[_i];
     Skep__Node node = cloned_node(c->clone_fingerprint, c->clone_name);
@@ -59,9 +59,8 @@ START_TEST(only_the_original_is_admitted)
 
     ck_assert_msg(machines_admit(&node, m) == c->admitted, "%s", c->who);
 }
-END_TEST
 
-START_TEST(the_machine_that_is_not_kept_stays_refused)
+TEST(the_machine_that_is_not_kept_stays_refused)
 {
     Skep__Node node = cloned_node(2, "copy");
 
@@ -75,9 +74,8 @@ START_TEST(the_machine_that_is_not_kept_stays_refused)
     machines_add_clone(&node, machine("new", 1, "db", "a"), &arena);
     ck_assert(node.n_machines == 2 && !node.machines[1]->settled);
 }
-END_TEST
 
-START_TEST(the_list_is_bounded)
+TEST(the_list_is_bounded)
 {
     Skep__Node node = cloned_node(2, "copy");
 
@@ -89,21 +87,4 @@ START_TEST(the_list_is_bounded)
     ck_assert_uint_eq(node.n_machines, MACHINES_MAX);
     ck_assert_str_eq(node.machines[0]->boot_id, "first");
     ck_assert(!machines_admit(&node, machine("new", 2, "copy", "b")));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("machines");
-    TCase *tc = tcase_create("machines");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_loop_test(tc, only_the_original_is_admitted, 0, ARRAY_LEN(admissions));
-    tcase_add_test(tc, the_machine_that_is_not_kept_stays_refused);
-    tcase_add_test(tc, the_list_is_bounded);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,13 +1,13 @@
 /* common/map.c and common/hash.c: against a plain array, with hashes good and bad. */
 #include "common/map.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/hash.h"
 #include "common/mem.h"
 #include "common/prng.h"
+#include "test/lib/unit.h"
 
 enum { VALUES = 500, STEPS = 20000 };
 
@@ -31,7 +31,7 @@ static uint64_t same(size_t i)
 }
 static uint64_t (*const hashes[])(size_t) = { good, few, same };
 
-START_TEST(finds_what_was_added)
+TEST_LOOP(finds_what_was_added, 0, ARRAY_LEN(hashes))
 {
     static char values[VALUES];
     bool in[VALUES] = { false };
@@ -65,9 +65,8 @@ START_TEST(finds_what_was_added)
     map_deinit(&m);
     ck_assert_ptr_null(map_find(&m, 1, match, values));
 }
-END_TEST
 
-START_TEST(hashes_depend_on_every_byte_and_the_length)
+TEST(hashes_depend_on_every_byte_and_the_length)
 {
     char text[64];
 
@@ -85,18 +84,16 @@ START_TEST(hashes_depend_on_every_byte_and_the_length)
         ck_assert_uint_eq(h, hash_bytes(text, size, 1));
     }
 }
-END_TEST
 
-START_TEST(case_does_not_matter_where_it_should_not)
+TEST(case_does_not_matter_where_it_should_not)
 {
     ck_assert_uint_eq(hash_str_nocase("Web-1", 3), hash_str_nocase("wEB-1", 3));
     ck_assert_uint_ne(hash_str_nocase("web-1", 3), hash_str_nocase("web-2", 3));
     ck_assert_uint_ne(hash_str_nocase("[", 3), hash_str_nocase("{", 3));
     ck_assert_uint_ne(hash_str("Web", 0), hash_str("web", 0));
 }
-END_TEST
 
-START_TEST(ranks_sort_like_text)
+TEST(ranks_sort_like_text)
 {
     static const char *const texts[] = { "",         "0",        "00",        "1a",
                                          "abcdefgh", "abcdefgi", "abcdefgiz", "zzzzzzzzz" };
@@ -104,22 +101,4 @@ START_TEST(ranks_sort_like_text)
     for (size_t i = 0; i + 1 < ARRAY_LEN(texts); i++)
         ck_assert_uint_le(text_rank(texts[i]), text_rank(texts[i + 1]));
     ck_assert_uint_lt(text_rank("abcdefgh"), text_rank("abcdefgi"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("map");
-    TCase *tc = tcase_create("map");
-
-    tcase_add_loop_test(tc, finds_what_was_added, 0, ARRAY_LEN(hashes));
-    tcase_add_test(tc, hashes_depend_on_every_byte_and_the_length);
-    tcase_add_test(tc, case_does_not_matter_where_it_should_not);
-    tcase_add_test(tc, ranks_sort_like_text);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

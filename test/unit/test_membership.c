@@ -1,9 +1,9 @@
 /* What a host is in the cluster: its phases, whose word it takes, and when it renews. */
-#include <check.h>
 #include <string.h>
 
 #include "common/err.h"
 #include "managerd/membership/membership.h"
+#include "test/lib/unit.h"
 
 static struct membership s;
 static struct membership_effects fx;
@@ -69,7 +69,7 @@ static void active(void)
     ck_assert(!fx.renew && !fx.read && !fx.stop);
 }
 
-START_TEST(a_manager_without_data_joins)
+TEST(a_manager_without_data_joins)
 {
     fresh();
     read_certificate(MEMBERSHIP_MANAGER);
@@ -80,9 +80,8 @@ START_TEST(a_manager_without_data_joins)
     step((struct membership_event){ .type = MEMBERSHIP_EV_CONFIGURED });
     ck_assert_int_eq(s.phase, MEMBERSHIP_ACTIVE);
 }
-END_TEST
 
-START_TEST(a_demoted_one_renews_and_leaves_nothing)
+TEST(a_demoted_one_renews_and_leaves_nothing)
 {
     active();
     world.member = false;
@@ -103,10 +102,9 @@ START_TEST(a_demoted_one_renews_and_leaves_nothing)
     tick(1000);
     ck_assert(!fx.renew); /* agentd does */
 }
-END_TEST
 
 /* Taken out while it joined, and added again: the log has both, and the last word counts. */
-START_TEST(a_removal_that_is_over_is_none)
+TEST(a_removal_that_is_over_is_none)
 {
     active();
     step((struct membership_event){ .type = MEMBERSHIP_EV_REMOVED });
@@ -116,10 +114,9 @@ START_TEST(a_removal_that_is_over_is_none)
     tick(1000);
     ck_assert(!fx.stop);
 }
-END_TEST
 
 /* Whoever was taken out while it was off may know followers only, which do not say so. */
-START_TEST(a_member_that_nobody_leads_asks)
+TEST(a_member_that_nobody_leads_asks)
 {
     active();
     ck_assert(!fx.ask);
@@ -132,9 +129,8 @@ START_TEST(a_member_that_nobody_leads_asks)
     tick(1000);
     ck_assert(fx.stop && fx.wipe);
 }
-END_TEST
 
-START_TEST(a_fenced_one_asks_at_once)
+TEST(a_fenced_one_asks_at_once)
 {
     active();
     world.fenced = true;
@@ -144,20 +140,18 @@ START_TEST(a_fenced_one_asks_at_once)
     tick(1000);
     ck_assert(fx.ask);
 }
-END_TEST
 
-START_TEST(a_workers_certificate_ends_the_part)
+TEST(a_workers_certificate_ends_the_part)
 {
     active();
     read_certificate(MEMBERSHIP_WORKER);
     ck_assert(fx.stop && fx.wipe && fx.adopt);
     ck_assert_int_eq(s.phase, MEMBERSHIP_OUT);
 }
-END_TEST
 
 /* Two hosts that were demoted while they were off, and are promoted again, must not agree on what
  * they knew then; an old file that somebody has put back removes nothing. */
-START_TEST(data_of_a_former_manager)
+TEST(data_of_a_former_manager)
 {
     fresh();
     world.data = true;
@@ -174,9 +168,8 @@ START_TEST(data_of_a_former_manager)
     read_certificate(MEMBERSHIP_WORKER);
     ck_assert(!fx.stop && !fx.adopt && fx.old_identity);
 }
-END_TEST
 
-START_TEST(data_is_kept_without_an_identity)
+TEST(data_is_kept_without_an_identity)
 {
     active();
     step((struct membership_event){ .type = MEMBERSHIP_EV_READ, .rc = -ERR_NOT_FOUND });
@@ -186,9 +179,8 @@ START_TEST(data_is_kept_without_an_identity)
     read_certificate(MEMBERSHIP_MANAGER); /* somebody has put the identity back */
     ck_assert_int_eq(fx.start, MEMBERSHIP_EXISTING);
 }
-END_TEST
 
-START_TEST(a_damaged_or_foreign_identity_changes_nothing)
+TEST(a_damaged_or_foreign_identity_changes_nothing)
 {
     struct membership_certificate other = certificate(MEMBERSHIP_WORKER);
 
@@ -200,10 +192,9 @@ START_TEST(a_damaged_or_foreign_identity_changes_nothing)
     ck_assert(!fx.stop && !fx.adopt && fx.other_identity);
     ck_assert_int_eq(s.phase, MEMBERSHIP_ACTIVE);
 }
-END_TEST
 
 /* After a forced new cluster its managers call this one a worker. */
-START_TEST(a_led_manager_does_not_believe_it_was_demoted)
+TEST(a_led_manager_does_not_believe_it_was_demoted)
 {
     active();
     answered(-ERR_PERMISSION, "10.0.0.2:2377");
@@ -229,9 +220,8 @@ START_TEST(a_led_manager_does_not_believe_it_was_demoted)
     }
     ck_assert_str_eq(fx.renew_from, ""); /* others can tell, too */
 }
-END_TEST
 
-START_TEST(a_young_one_believes)
+TEST(a_young_one_believes)
 {
     fresh();
     world.data = true;
@@ -241,9 +231,8 @@ START_TEST(a_young_one_believes)
     tick(1000);
     ck_assert(fx.renew);
 }
-END_TEST
 
-START_TEST(only_a_lasting_silence_expels)
+TEST(only_a_lasting_silence_expels)
 {
     active();
     answered(-ERR_NOT_FOUND, "");
@@ -263,9 +252,8 @@ START_TEST(only_a_lasting_silence_expels)
     tick(1000);
     ck_assert(fx.renew); /* it may have been demoted */
 }
-END_TEST
 
-START_TEST(a_start_that_failed_is_tried_again)
+TEST(a_start_that_failed_is_tried_again)
 {
     fresh();
     read_certificate(MEMBERSHIP_MANAGER);
@@ -278,9 +266,8 @@ START_TEST(a_start_that_failed_is_tried_again)
     tick(MEMBERSHIP_RETRY_MS);
     ck_assert(!fx.read);
 }
-END_TEST
 
-START_TEST(an_expired_one_waits_for_the_clock)
+TEST(an_expired_one_waits_for_the_clock)
 {
     fresh();
     world.data = true;
@@ -294,9 +281,8 @@ START_TEST(an_expired_one_waits_for_the_clock)
     tick(1000);
     ck_assert(fx.read);
 }
-END_TEST
 
-START_TEST(a_locked_one_waits_for_its_key)
+TEST(a_locked_one_waits_for_its_key)
 {
     fresh();
     world.data = true;
@@ -309,7 +295,6 @@ START_TEST(a_locked_one_waits_for_its_key)
     started(true);
     ck_assert_int_eq(s.phase, MEMBERSHIP_ACTIVE);
 }
-END_TEST
 
 static const struct renewal_case {
     const char *why;
@@ -328,7 +313,7 @@ static const struct renewal_case {
     { "nobody", MEMBERSHIP_NOBODY, 51, false, false, false, false, true, false },
 };
 
-START_TEST(when_to_renew)
+TEST_LOOP(when_to_renew, 0, sizeof(renewals) / sizeof(renewals[0]))
 {
     const struct renewal_case *c = &renewals[_i];
     const struct membership_certificate given = certificate(c->role);
@@ -347,36 +332,4 @@ START_TEST(when_to_renew)
     ck_assert_msg(fx.renew == c->want, "%s", c->why);
     tick(100 * 1000);
     ck_assert_msg(!fx.renew, "%s: one at a time", c->why);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("membership");
-    TCase *t = tcase_create("membership");
-
-    tcase_add_test(t, a_manager_without_data_joins);
-    tcase_add_test(t, a_demoted_one_renews_and_leaves_nothing);
-    tcase_add_test(t, a_removal_that_is_over_is_none);
-    tcase_add_test(t, a_member_that_nobody_leads_asks);
-    tcase_add_test(t, a_fenced_one_asks_at_once);
-    tcase_add_test(t, a_workers_certificate_ends_the_part);
-    tcase_add_test(t, data_of_a_former_manager);
-    tcase_add_test(t, data_is_kept_without_an_identity);
-    tcase_add_test(t, a_damaged_or_foreign_identity_changes_nothing);
-    tcase_add_test(t, a_led_manager_does_not_believe_it_was_demoted);
-    tcase_add_test(t, a_young_one_believes);
-    tcase_add_test(t, only_a_lasting_silence_expels);
-    tcase_add_test(t, a_start_that_failed_is_tried_again);
-    tcase_add_test(t, an_expired_one_waits_for_the_clock);
-    tcase_add_test(t, a_locked_one_waits_for_its_key);
-    tcase_add_loop_test(t, when_to_renew, 0, sizeof(renewals) / sizeof(renewals[0]));
-    suite_add_tcase(suite, t);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed != 0;
 }

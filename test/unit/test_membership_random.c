@@ -1,13 +1,13 @@
 /* Hosts that become managers and workers while they crash, are cut off, and have their files put
  * back: membership_step() on each, in a world with one abstract cluster. No member that the cluster
  * counts on may forget its data, and in the end every host is what its operator wants. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/err.h"
 #include "common/prng.h"
 #include "managerd/membership/membership.h"
+#include "test/lib/unit.h"
 
 enum {
     HOSTS = 5,
@@ -353,7 +353,7 @@ static void judge(void)
     }
 }
 
-START_TEST(hosts_become_what_they_shall_be)
+TEST(hosts_become_what_they_shall_be)
 {
     uint32_t judged = 0;
 
@@ -368,22 +368,4 @@ START_TEST(hosts_become_what_they_shall_be)
         judge();
     }
     ck_assert_uint_gt(judged, SEEDS * 9 / 10);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("membership_random");
-    TCase *t = tcase_create("random");
-
-    tcase_set_timeout(t, 120);
-    tcase_add_test(t, hosts_become_what_they_shall_be);
-    suite_add_tcase(suite, t);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed != 0;
 }

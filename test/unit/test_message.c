@@ -2,13 +2,13 @@
  * tree has and with every kind of field that they use. */
 #include "common/message.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
 #include "proto/control.pb-c.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static struct fixture f;
 static Skep__Service *service;
@@ -59,7 +59,9 @@ static void check_copy(const ProtobufCMessage *m)
     free(copy); /* one block: the sanitizer finds what is left over */
 }
 
-START_TEST(a_copy_packs_to_the_same_bytes)
+FIXTURE(setup, teardown);
+
+TEST(a_copy_packs_to_the_same_bytes)
 {
     check_copy(&service->base);
     check_copy(&fixture_node(&f, "n1", "alpha")->base);
@@ -78,9 +80,8 @@ START_TEST(a_copy_packs_to_the_same_bytes)
     Skep__Node empty = SKEP__NODE__INIT;
     check_copy(&empty.base);
 }
-END_TEST
 
-START_TEST(a_copy_stands_alone)
+TEST(a_copy_stands_alone)
 {
     Skep__Service *copy = (Skep__Service *)message_clone(&service->base);
 
@@ -92,9 +93,8 @@ START_TEST(a_copy_stands_alone)
     ck_assert_str_eq(copy->spec->task->container->user, "");
     free(copy);
 }
-END_TEST
 
-START_TEST(unknown_fields_are_kept)
+TEST(unknown_fields_are_kept)
 {
     /* Field 1 = "ab", field 99 = 7, field 98 = "cd": the last two come from a newer version. */
     const uint8_t bytes[] = { 0x0a, 2, 'a', 'b', 0x98, 0x06, 7, 0x92, 0x06, 2, 'c', 'd' };
@@ -112,7 +112,6 @@ START_TEST(unknown_fields_are_kept)
     ck_assert(!message_equal(&kv->base, &other->base));
     arena_deinit(&arena);
 }
-END_TEST
 
 static void no_change(Skep__Service *s)
 {
@@ -177,7 +176,7 @@ static const struct equal_case {
     { "inside a oneof", inside_mode, false },
 };
 
-START_TEST(equality)
+TEST_LOOP(equality, 0, ARRAY_LEN(equal_cases))
 {
     const struct equal_case *c = &equal_cases[_i];
     Skep__Service *copy = (Skep__Service *)message_clone_arena(&f.arena, &service->base);
@@ -186,9 +185,8 @@ START_TEST(equality)
     ck_assert_msg(message_equal(&service->base, &copy->base) == c->want, "%s", c->why);
     ck_assert_msg(message_equal(&copy->base, &service->base) == c->want, "%s", c->why);
 }
-END_TEST
 
-START_TEST(equality_of_nothing)
+TEST(equality_of_nothing)
 {
     Skep__Node node = SKEP__NODE__INIT;
     Skep__Secret secret = SKEP__SECRET__INIT;
@@ -197,24 +195,4 @@ START_TEST(equality_of_nothing)
     ck_assert(!message_equal(&node.base, NULL));
     ck_assert(!message_equal(NULL, &node.base));
     ck_assert(!message_equal(&node.base, &secret.base));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("message");
-    TCase *tc = tcase_create("message");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, a_copy_packs_to_the_same_bytes);
-    tcase_add_test(tc, a_copy_stands_alone);
-    tcase_add_test(tc, unknown_fields_are_kept);
-    tcase_add_loop_test(tc, equality, 0, ARRAY_LEN(equal_cases));
-    tcase_add_test(tc, equality_of_nothing);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 #include "agentd/linux/nl.h"
 
-#include <check.h>
 #include <errno.h>
 #include <linux/rtnetlink.h>
 #include <sched.h>
@@ -13,6 +12,7 @@
 #include "agentd/linux/netns.h"
 #include "agentd/reconcile/reconcile.h"
 #include "test/lib/nethosts.h"
+#include "test/lib/unit.h"
 
 static int own_ns = -1, ns = -1; /* ns: where the socket is */
 static struct nl n = NL_CLOSED;
@@ -79,8 +79,10 @@ static void program(uint32_t from, uint32_t count)
     ck_assert_msg(reconcile_apply(&routes, &e) == 0, "%s", e.message);
 }
 
+FIXTURE(setup, teardown);
+
 /* Many batches in one go; the kernel has what was asked for, whether it was read before or not. */
-START_TEST(thousands_of_routes)
+TEST(thousands_of_routes)
 {
     program(0, 5000);
     ck_assert_uint_eq(differing(0, 5000), 0);
@@ -92,10 +94,9 @@ START_TEST(thousands_of_routes)
     program(10, 1);
     ck_assert_uint_eq(differing(10, 1), 0);
 }
-END_TEST
 
 /* Objects of another owner in the same namespace are not seen. */
-START_TEST(owners_share_a_namespace)
+TEST(owners_share_a_namespace)
 {
     struct reconcile other = { .nl = &n, .protocol = 78, .kinds = 1 << OBJECT_ROUTE };
 
@@ -107,7 +108,6 @@ START_TEST(owners_share_a_namespace)
     ck_assert_uint_eq(differing(0, 10), 0);
     reconcile_deinit(&other);
 }
-END_TEST
 
 /* Compares rules and routes of every form with the kernel; counts what differs. */
 static size_t compare_forms(struct differences *d)
@@ -131,7 +131,7 @@ static size_t compare_forms(struct differences *d)
 
 /* What was made is found again as it was made; what somebody changed is told in the words of
  * iproute2, and mended. */
-START_TEST(every_form_comes_back)
+TEST(every_form_comes_back)
 {
     static const struct {
         const char *by_hand, *object, *problem;
@@ -161,10 +161,9 @@ START_TEST(every_form_comes_back)
     }
     ck_assert_uint_eq(compare_forms(&d), 0);
 }
-END_TEST
 
 /* An error names its message, in the kernel's words, and stops none of the others. */
-START_TEST(an_error_in_the_middle)
+TEST(an_error_in_the_middle)
 {
     want(0, 300);
     objects_add_route(&routes.want,
@@ -174,11 +173,10 @@ START_TEST(an_error_in_the_middle)
     ck_assert_ptr_nonnull(strstr(e.message, "add route 10.0.1.44/32 dev device 999"));
     ck_assert_uint_eq(differing(0, 400), 1);
 }
-END_TEST
 
 /* When acknowledgements do not fit the socket's buffer, the outcome is unknown: it is said, and the
  * next look tells what became of it. */
-START_TEST(lost_acknowledgements)
+TEST(lost_acknowledgements)
 {
     const int least = 1;
 
@@ -190,10 +188,9 @@ START_TEST(lost_acknowledgements)
     ck_assert_ptr_nonnull(strstr(e.message, "No buffer space"));
     ck_assert(!routes.known);
 }
-END_TEST
 
 /* The namespace of the socket counts, not that of the caller. */
-START_TEST(sockets_stay_in_their_namespace)
+TEST(sockets_stay_in_their_namespace)
 {
     struct links here = { 0 };
     struct nl own = NL_CLOSED;
@@ -222,7 +219,6 @@ START_TEST(sockets_stay_in_their_namespace)
     nl_close(&own);
     (void)close(other);
 }
-END_TEST
 
 static void on_message(void *ctx, const struct nlmsghdr *nlh)
 {
@@ -231,7 +227,7 @@ static void on_message(void *ctx, const struct nlmsghdr *nlh)
 }
 
 /* A listener hears changes, and says when it lost some. */
-START_TEST(listening)
+TEST(listening)
 {
     const unsigned groups[] = { RTNLGRP_IPV4_ROUTE };
     struct nl monitor = NL_CLOSED;
@@ -248,27 +244,4 @@ START_TEST(listening)
     program(1000, 2000);
     ck_assert(!nl_monitor_read(&monitor, on_message, &heard));
     nl_close(&monitor);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("net_nl");
-    TCase *t = tcase_create("net_nl");
-
-    tcase_set_timeout(t, 60);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, thousands_of_routes);
-    tcase_add_test(t, owners_share_a_namespace);
-    tcase_add_test(t, every_form_comes_back);
-    tcase_add_test(t, an_error_in_the_middle);
-    tcase_add_test(t, lost_acknowledgements);
-    tcase_add_test(t, sockets_stay_in_their_namespace);
-    tcase_add_test(t, listening);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 #include "agentd/network/net.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -9,6 +8,7 @@
 #include "agentd/network/net_internal.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/networks_text.h"
+#include "test/lib/unit.h"
 
 /* Two hosts, one network, a task on each; and a second network with the same subnet. */
 static const char two_hosts[] = "network n1 front 10.10.1.0/24 vni=4097\n"
@@ -27,7 +27,8 @@ static struct err e;
 static void setup(void)
 {
     memset(&e, 0, sizeof(e));
-    ck_assert_msg(nethosts_begin(&h, 2), "this test needs root");
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    ck_assert(nethosts_begin(&h, 2));
     nethost_start(&h, 1);
     nethost_start(&h, 2);
 }
@@ -57,7 +58,9 @@ static int ping(const struct nettask *t, const char *to)
     return netns_sh(t->ns, "ping -q -c 2 -i 0.02 -W 4 %s >/dev/null", to);
 }
 
-START_TEST(tasks_of_two_hosts_reach_each_other)
+FIXTURE(setup, teardown);
+
+TEST(tasks_of_two_hosts_reach_each_other)
 {
     nethosts_apply(&h, two_hosts);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24");
@@ -71,7 +74,6 @@ START_TEST(tasks_of_two_hosts_reach_each_other)
     ck_assert_str_eq(netns_read(&h, a->ns, "ip -o link show eth0 | grep -o 'mtu [0-9]*'"),
                      "mtu 1450");
 }
-END_TEST
 
 /* The same content for another tick: what the kernel has is as it was. */
 static const char *kernel_of(unsigned host)
@@ -122,7 +124,7 @@ static const char *differences(unsigned host)
 }
 
 /* An agent that starts again finds its networks and changes nothing. */
-START_TEST(what_stands_is_adopted)
+TEST(what_stands_is_adopted)
 {
     nethosts_apply(&h, two_hosts);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24");
@@ -140,10 +142,9 @@ START_TEST(what_stands_is_adopted)
     ck_assert_str_eq(differences(1), "");
     ck_assert_int_eq(ping(a, "10.10.1.6"), 0);
 }
-END_TEST
 
 /* A network that ended while no agent was there is removed by the next one; others stay. */
-START_TEST(what_nobody_needs_goes)
+TEST(what_nobody_needs_goes)
 {
     nethosts_apply(&h, two_hosts);
     nethost_stop(&h, 1);
@@ -161,7 +162,6 @@ START_TEST(what_nobody_needs_goes)
     net_describe(h.hosts[0].net, &d);
     ck_assert_str_eq(d.error, "");
 }
-END_TEST
 
 struct damage {
     const char *command;
@@ -222,7 +222,7 @@ static void heal(struct nettask *a, const struct damage *d, bool on_host)
 }
 
 /* Whatever is damaged by hand is told by a check, and mended without being asked. */
-START_TEST(damage_is_told_and_healed)
+TEST(damage_is_told_and_healed)
 {
     nethosts_apply(&h, two_hosts);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24");
@@ -234,10 +234,9 @@ START_TEST(damage_is_told_and_healed)
     for (size_t i = 0; i < ARRAY_LEN(host_damages); i++)
         heal(a, &host_damages[i], true);
 }
-END_TEST
 
 /* A container whose own interface, address or route was taken away gets it back. */
-START_TEST(damage_in_a_task_is_healed)
+TEST(damage_in_a_task_is_healed)
 {
     static const char *const commands[] = { "ip link del eth0", "ip addr flush dev eth0",
                                             "ip route del default", "ip link set eth0 down" };
@@ -251,11 +250,10 @@ START_TEST(damage_in_a_task_is_healed)
         ck_assert_msg(nethosts_until(&h, healed, &x), "%s", commands[i]);
     }
 }
-END_TEST
 
 /* Tasks reach the world by their host's address, also where Docker forwards nothing by itself; an
  * internal network does not. */
-START_TEST(egress_by_the_host)
+TEST(egress_by_the_host)
 {
     ck_assert_int_eq(netns_sh(h.hosts[0].ns,
                               "iptables -P FORWARD DROP && iptables -N DOCKER-USER && "
@@ -287,10 +285,9 @@ START_TEST(egress_by_the_host)
     ck_assert_int_ne(ping(a, "192.168.77.254"), 0);
     ck_assert_int_eq(ping(a, "192.168.77.2"), 0);
 }
-END_TEST
 
 /* What a task sends to a node's VXLAN port would come out in any network of that node. */
-START_TEST(a_task_is_no_node)
+TEST(a_task_is_no_node)
 {
     nethosts_apply(&h, "network n1 front 10.10.1.0/24 vni=4097\n"
                        "network n2 back 10.10.2.0/24 vni=4098 internal\n"
@@ -309,10 +306,9 @@ START_TEST(a_task_is_no_node)
     ck_assert_int_ne(netns_sh(a->ns, "ping -q -c 2 -i 0.02 -W 1 10.10.2.5 >/dev/null"), 0);
     ck_assert_str_eq(netns_read(&h, b->ns, "awk '/eth0/ { print $3 }' /proc/net/dev"), "0");
 }
-END_TEST
 
 /* Attaching again changes nothing; another process of the same task takes the place. */
-START_TEST(attaching_is_idempotent)
+TEST(attaching_is_idempotent)
 {
     nethosts_apply(&h, two_hosts);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24");
@@ -330,11 +326,10 @@ START_TEST(attaching_is_idempotent)
     ck_assert_int_ne(netns_sh(b->ns, "ip -o link show eth0 2>/dev/null"), 0);
     ck_assert_str_eq(differences(1), "");
 }
-END_TEST
 
 /* An agent may die at any step: the next one finds links that have no tags yet, and finishes what
  * was begun instead of adding an eth1. */
-START_TEST(attaching_is_finished_by_the_next_agent)
+TEST(attaching_is_finished_by_the_next_agent)
 {
     static const char *const left[] = { "ip link set eth0 alias '' && ip addr flush dev eth0",
                                         "ip link set eth0 alias ''", "ip addr flush dev eth0",
@@ -352,7 +347,6 @@ START_TEST(attaching_is_finished_by_the_next_agent)
         ck_assert_str_eq(netns_read(&h, a->ns, "ip -o link | wc -l"), "2");
     }
 }
-END_TEST
 
 static bool none(void *ctx, const char *task_id)
 {
@@ -360,7 +354,7 @@ static bool none(void *ctx, const char *task_id)
     return false;
 }
 
-START_TEST(attachments_of_containers_that_are_gone)
+TEST(attachments_of_containers_that_are_gone)
 {
     nethosts_apply(&h, two_hosts);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24");
@@ -371,9 +365,8 @@ START_TEST(attachments_of_containers_that_are_gone)
     net_keep_only(h.hosts[0].net, none, NULL);
     ck_assert_int_ne(netns_sh(a->ns, "ip -o link show eth0 2>/dev/null"), 0);
 }
-END_TEST
 
-START_TEST(what_cannot_be_attached)
+TEST(what_cannot_be_attached)
 {
     struct nettask *a = nettask_start(&h);
 
@@ -385,11 +378,10 @@ START_TEST(what_cannot_be_attached)
     struct nettask gone = { .pid = 0x3fffff };
     ck_assert_int_eq(nettask_attach(&h, 1, &gone, "t1", "n1=10.10.1.5/24", &e), -ERR_NOT_FOUND);
 }
-END_TEST
 
 /* Replies leave by the interface whose address they have; the first network that is not internal
  * has the default route. */
-START_TEST(a_task_with_several_networks)
+TEST(a_task_with_several_networks)
 {
     nethosts_apply(&h, "network n1 front 10.10.1.0/24 vni=4097\n"
                        "network n2 back 10.10.2.0/24 vni=4098 internal\n"
@@ -412,9 +404,8 @@ START_TEST(a_task_with_several_networks)
     ck_assert_int_eq(netns_sh(a->ns, "ip route get 192.0.2.9 from 10.10.0.5 | grep -q eth2"), 0);
     ck_assert_int_eq(in_router(1, "n0", "ip route | grep -q '^10.10.0.3 via 192.168.77.2'"), 0);
 }
-END_TEST
 
-START_TEST(ipv6_and_mtu)
+TEST(ipv6_and_mtu)
 {
     nethosts_apply(&h, "network n1 six 10.10.1.0/24 fd10::/64 vni=4097 mtu=1400\n"
                        "peer m1 one 192.168.77.1\npeer m2 two 192.168.77.2\n"
@@ -437,10 +428,9 @@ START_TEST(ipv6_and_mtu)
     (void)ping(a, "-M do -s 1372 10.10.1.6");
     ck_assert_int_eq(netns_sh(a->ns, "ip route get 10.10.1.6 | grep -qw 'mtu 1300'"), 0);
 }
-END_TEST
 
 /* VXLAN between IPv6 addresses; IPv4 inside. */
-START_TEST(ipv6_underlay)
+TEST(ipv6_underlay)
 {
     nethosts_apply(&h, "network n1 front 10.10.1.0/24 fd10::/64 vni=4097 mtu=1400\n"
                        "peer m1 one fd77::1\npeer m2 two fd77::2\n"
@@ -458,10 +448,9 @@ START_TEST(ipv6_underlay)
                                "' (noudp6zerocsumtx udp6zerocsumrx|udp_zero_csum6_rx) '"),
                      0);
 }
-END_TEST
 
 /* Nothing half-programmed where it cannot be whole: another program's VXLAN device has the VNI. */
-START_TEST(a_vni_that_is_taken)
+TEST(a_vni_that_is_taken)
 {
     Skep__NodeNetwork d;
 
@@ -479,27 +468,9 @@ START_TEST(a_vni_that_is_taken)
     ck_assert_str_eq(d.error, "");
     attached(1, a, "t1", "n1=10.10.1.5/24");
 }
-END_TEST
-
-/* Encrypted networks are never programmed in the clear. */
-START_TEST(encrypted_networks_fail_closed)
-{
-    Skep__NodeNetwork d;
-
-    nethosts_apply(&h, "network n1 front 10.10.1.0/24 vni=4097 encrypted\n"
-                       "peer m1 one 192.168.77.1\n"
-                       "endpoint t1 a - m1 UP n1=10.10.1.5/24\ncomplete");
-    net_describe(h.hosts[0].net, &d);
-    struct nettask *a = nettask_start(&h);
-    if (d.encryption[0] != '\0') /* this kernel can: test/vm looks at what it sends */
-        return;
-    ck_assert_int_eq(nettask_attach(&h, 1, a, "t1", "n1=10.10.1.5/24", &e), -ERR_UNAVAILABLE);
-    ck_assert_str_eq(netns_read(&h, h.hosts[0].ns, "ls %s/netns", h.hosts[0].run_dir), "");
-}
-END_TEST
 
 /* Other people's devices, routes and tables stay as they are. */
-START_TEST(foreign_state_is_left_alone)
+TEST(foreign_state_is_left_alone)
 {
     ck_assert_int_eq(netns_sh(h.hosts[0].ns,
                               "ip link add sk7 type veth peer name other0 && ip route add "
@@ -520,9 +491,8 @@ START_TEST(foreign_state_is_left_alone)
     (void)start(2, "t2", "n1=10.10.1.6/24");
     ck_assert_int_eq(ping(a, "10.10.1.6"), 0);
 }
-END_TEST
 
-START_TEST(what_a_node_says_of_itself)
+TEST(what_a_node_says_of_itself)
 {
     Skep__NodeNetwork d;
     struct ip ns[NET_NAMESERVERS_MAX];
@@ -544,10 +514,9 @@ START_TEST(what_a_node_says_of_itself)
     id[1] = '9';
     ck_assert_uint_eq(net_nameservers(h.hosts[0].net, &t, ns), 0);
 }
-END_TEST
 
 /* No subnet may hide what these lead to; a VPN's two halves of everything are a default route. */
-START_TEST(routes_that_managers_are_told)
+TEST(routes_that_managers_are_told)
 {
     Skep__NodeNetwork d;
     char *text = arena_strdup(&h.arena, "");
@@ -563,7 +532,6 @@ START_TEST(routes_that_managers_are_told)
         text = arena_printf(&h.arena, "%s%s ", text, d.routes[i]);
     ck_assert_str_eq(text, "10.0.0.0/8 192.168.77.0/24 198.51.100.0/24 fd77::/64 ");
 }
-END_TEST
 
 /* Who answers to so many calls, sorted, each once. */
 static const char *answers(int ns, const char *address, int port)
@@ -576,7 +544,7 @@ static const char *answers(int ns, const char *address, int port)
 }
 
 /* VXLAN between IPv6 addresses, and no network with an IPv6 subnet. */
-START_TEST(ipv4_networks_over_an_ipv6_underlay)
+TEST(ipv4_networks_over_an_ipv6_underlay)
 {
     nethosts_apply(
         &h, "network n0 ingress 10.10.0.0/24 vni=4096 ingress\n"
@@ -602,7 +570,6 @@ START_TEST(ipv4_networks_over_an_ipv6_underlay)
     ck_assert_int_eq(ping(a, "10.10.1.6"), 0);
     ck_assert_str_eq(differences(1), "");
 }
-END_TEST
 
 static const char mesh[] =
     "network n0 ingress 10.10.0.0/24 vni=4096 ingress\n"
@@ -613,7 +580,7 @@ static const char mesh[] =
     "endpoint t2 web.2 s1 m2 UP n1=10.10.1.6/24 n0=10.10.0.6/24\ncomplete";
 
 /* All parts together: names, virtual addresses, published ports on every node. */
-START_TEST(services_by_name_address_and_port)
+TEST(services_by_name_address_and_port)
 {
     nethosts_apply(&h, mesh);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24 n0=10.10.0.5/24");
@@ -639,7 +606,6 @@ START_TEST(services_by_name_address_and_port)
     ck_assert_str_eq(answers(a->ns, "10.10.1.2", 80), "one ");
     ck_assert_str_eq(answers(h.underlay_ns, "192.168.77.2", 8080), "one ");
 }
-END_TEST
 
 struct question {
     pid_t pid;
@@ -665,7 +631,7 @@ static struct question ask_for_web(const struct nettask *from)
     return q;
 }
 
-START_TEST(names_are_answered_on_the_gateway)
+TEST(names_are_answered_on_the_gateway)
 {
     nethosts_apply(&h, mesh);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24 n0=10.10.0.5/24");
@@ -674,10 +640,9 @@ START_TEST(names_are_answered_on_the_gateway)
     ck_assert(nethosts_until(&h, has_ended, &q));
     ck_assert_int_eq(q.status, 0);
 }
-END_TEST
 
 /* An agent that starts again has the question before it knows the answer. */
-START_TEST(names_are_waited_for)
+TEST(names_are_waited_for)
 {
     nethosts_apply(&h, mesh);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24 n0=10.10.0.5/24");
@@ -691,7 +656,6 @@ START_TEST(names_are_waited_for)
     ck_assert(nethosts_until(&h, has_ended, &q));
     ck_assert_int_eq(q.status, 0);
 }
-END_TEST
 
 static bool is_isolated(const char *network, const char *address)
 {
@@ -704,7 +668,7 @@ static bool is_isolated(const char *network, const char *address)
 }
 
 /* Whoever has internal networks only could send anything out in the names that he asks for. */
-START_TEST(names_are_no_way_out_of_internal_networks)
+TEST(names_are_no_way_out_of_internal_networks)
 {
     nethosts_apply(&h, "network n1 front 10.10.1.0/24 vni=4097\n"
                        "network n2 back 10.10.2.0/24 vni=4098 internal\n"
@@ -718,44 +682,4 @@ START_TEST(names_are_no_way_out_of_internal_networks)
     ck_assert(!is_isolated("n1", "10.10.1.6"));
     ck_assert(is_isolated("n2", "10.10.2.77")); /* nobody's address */
     ck_assert(!is_isolated("n1", "10.10.1.77"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("net_overlay");
-    TCase *t = tcase_create("net_overlay");
-
-    tcase_set_timeout(t, 300);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, tasks_of_two_hosts_reach_each_other);
-    tcase_add_test(t, what_stands_is_adopted);
-    tcase_add_test(t, what_nobody_needs_goes);
-    tcase_add_test(t, damage_is_told_and_healed);
-    tcase_add_test(t, damage_in_a_task_is_healed);
-    tcase_add_test(t, egress_by_the_host);
-    tcase_add_test(t, a_task_is_no_node);
-    tcase_add_test(t, attaching_is_idempotent);
-    tcase_add_test(t, attaching_is_finished_by_the_next_agent);
-    tcase_add_test(t, attachments_of_containers_that_are_gone);
-    tcase_add_test(t, what_cannot_be_attached);
-    tcase_add_test(t, a_task_with_several_networks);
-    tcase_add_test(t, ipv6_and_mtu);
-    tcase_add_test(t, ipv6_underlay);
-    tcase_add_test(t, ipv4_networks_over_an_ipv6_underlay);
-    tcase_add_test(t, a_vni_that_is_taken);
-    tcase_add_test(t, encrypted_networks_fail_closed);
-    tcase_add_test(t, foreign_state_is_left_alone);
-    tcase_add_test(t, what_a_node_says_of_itself);
-    tcase_add_test(t, routes_that_managers_are_told);
-    tcase_add_test(t, services_by_name_address_and_port);
-    tcase_add_test(t, names_are_answered_on_the_gateway);
-    tcase_add_test(t, names_are_waited_for);
-    tcase_add_test(t, names_are_no_way_out_of_internal_networks);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

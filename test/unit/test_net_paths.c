@@ -1,6 +1,5 @@
 /* Tests the probes between hosts in the kernel: silent hosts leave balancers and names without any
  * word from a manager, and a test of the paths says what is lost. */
-#include <check.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "agentd/network/net_internal.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/networks_text.h"
+#include "test/lib/unit.h"
 
 static const char *const underlays[] = {
     "peer m1 one 192.168.77.1\npeer m2 two 192.168.77.2\npeer m3 three 192.168.77.3\n",
@@ -26,7 +26,8 @@ static struct nethosts h;
 
 static void setup(void)
 {
-    ck_assert_msg(nethosts_begin(&h, 3), "this test needs root");
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    ck_assert(nethosts_begin(&h, 3));
     for (unsigned i = 1; i <= 3; i++)
         nethost_start(&h, i);
 }
@@ -82,7 +83,9 @@ static const char *names(const struct nettask *t)
     return text;
 }
 
-START_TEST(a_silent_host_leaves_balancer_and_names_and_comes_back)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(a_silent_host_leaves_balancer_and_names_and_comes_back, 0, 2)
 {
     struct nettask *client = nettask_start(&h);
     struct err e = { 0 };
@@ -104,10 +107,9 @@ START_TEST(a_silent_host_leaves_balancer_and_names_and_comes_back)
     ck_assert(nethosts_until(&h, has_backends, (char *)"10.10.1.7"));
     ck_assert_str_eq(names(client), "is 10.10.1.7");
 }
-END_TEST
 
 /* The ports of a range lead to the same backends, which silence changes for all of them. */
-START_TEST(a_range_of_ports_follows_silence)
+TEST(a_range_of_ports_follows_silence)
 {
     enum { COUNT = 10001 };
     Skep__NetworksResponse *r = networks_parse(
@@ -132,10 +134,9 @@ START_TEST(a_range_of_ports_follows_silence)
     ck_assert(nethosts_until(&h, has_backends, (char *)"10.10.1.6 10.10.1.6"));
     ck_assert_uint_eq(net_check(h.hosts[0].net, &found, 1), 0);
 }
-END_TEST
 
 /* An agent with many networks or ports has more descriptors than select() can watch. */
-START_TEST(nftables_works_with_many_descriptors)
+TEST(nftables_works_with_many_descriptors)
 {
     struct rlimit files;
     int fds[FD_SETSIZE];
@@ -150,21 +151,19 @@ START_TEST(nftables_works_with_many_descriptors)
     for (size_t i = 0; i < ARRAY_LEN(fds); i++)
         ck_assert_int_eq(close(fds[i]), 0);
 }
-END_TEST
 
 static const char *check(void)
 {
     return nethost_check(&h, 1, 0);
 }
 
-START_TEST(a_stalled_agent_finds_no_broken_path)
+TEST(a_stalled_agent_finds_no_broken_path)
 {
     begin(0);
     ck_assert_str_eq(nethost_check(&h, 1, PATHS_TEST_TICKS * PATHS_TICK_MS / 2), "");
 }
-END_TEST
 
-START_TEST(a_check_names_the_host_and_what_is_lost)
+TEST(a_check_names_the_host_and_what_is_lost)
 {
     begin(0);
     ck_assert_str_eq(check(), "");
@@ -176,25 +175,4 @@ START_TEST(a_check_names_the_host_and_what_is_lost)
     drop(2, NULL);
     drop(3, "meta length > 1480");
     ck_assert_str_eq(check(), "");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("net_paths");
-    TCase *t = tcase_create("net_paths");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 180);
-    tcase_add_loop_test(t, a_silent_host_leaves_balancer_and_names_and_comes_back, 0, 2);
-    tcase_add_test(t, a_range_of_ports_follows_silence);
-    tcase_add_test(t, nftables_works_with_many_descriptors);
-    tcase_add_test(t, a_check_names_the_host_and_what_is_lost);
-    tcase_add_test(t, a_stalled_agent_finds_no_broken_path);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Tests the name server at 127.0.0.11 in a task's network namespace. Needs root. */
-#include <check.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -8,6 +7,7 @@
 
 #include "agentd/linux/netns.h"
 #include "test/lib/nethosts.h"
+#include "test/lib/unit.h"
 
 /* The task's first network is internal, and the service is in its second one. */
 static const char networks[] = "network n1 front 10.10.1.0/24 vni=4097\n"
@@ -23,7 +23,8 @@ static struct err e;
 
 static void setup(void)
 {
-    ck_assert_msg(nethosts_begin(&h, 1), "this test needs root");
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    ck_assert(nethosts_begin(&h, 1));
     nethost_start(&h, 1);
     nethosts_apply(&h, networks);
     task = nettask_start(&h);
@@ -82,7 +83,9 @@ static int bind_port_53(const struct nettask *t, int type)
     return fd;
 }
 
-START_TEST(names_are_answered_at_dockers_address)
+FIXTURE(setup, teardown);
+
+TEST(names_are_answered_at_dockers_address)
 {
     char byte;
     int udp = bind_port_53(task, SOCK_DGRAM), tcp = bind_port_53(task, SOCK_STREAM);
@@ -98,7 +101,6 @@ START_TEST(names_are_answered_at_dockers_address)
     ck_assert_int_eq(close(udp), 0);
     ck_assert_int_eq(close(tcp), 0);
 }
-END_TEST
 
 static uint64_t repairs(void)
 {
@@ -115,7 +117,7 @@ static bool is_repaired(void *ctx)
     return repairs() > *before;
 }
 
-START_TEST(dockers_address_is_repaired)
+TEST_LOOP(dockers_address_is_repaired, 0, 2)
 {
     static const char *const commands[] = {
         "ip route del 127.0.0.11 table local",
@@ -126,22 +128,4 @@ START_TEST(dockers_address_is_repaired)
     ck_assert_int_eq(netns_sh(task->ns, "%s", commands[_i]), 0);
     ck_assert(nethosts_until(&h, is_repaired, &before));
     ck_assert_int_eq(run_in(task, ASK_BY_UDP), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("net_resolver");
-    TCase *t = tcase_create("net_resolver");
-
-    tcase_set_timeout(t, 300);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, names_are_answered_at_dockers_address);
-    tcase_add_loop_test(t, dockers_address_is_repaired, 0, 2);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 #include "agentd/netplan/plan.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/networks_text.h"
+#include "test/lib/unit.h"
 
 static struct tables *t;
 static struct arena arena;
@@ -53,8 +53,10 @@ static const char cluster[] =
     "endpoint t5 db.1 s2 m2 UP n1=10.0.1.9/24\n"
     "complete";
 
+FIXTURE(setup, teardown);
+
 /* The head of a network; a gateway that nobody named is the subnet's first address. */
-START_TEST(head_and_subnets)
+TEST(head_and_subnets)
 {
     apply(cluster);
     const struct net_plan *p = plan("n1", "m1");
@@ -71,11 +73,10 @@ START_TEST(head_and_subnets)
     ck_assert_str_eq(ip_text(&p->self_vtep), "192.0.2.1");
     ck_assert_ptr_null(plan("n7", "m1"));
 }
-END_TEST
 
 /* Peers are the other nodes that have something in the network; a task whose node is not known, or
  * down, is in no plan: nothing leads there. */
-START_TEST(peers_and_endpoints)
+TEST(peers_and_endpoints)
 {
     apply(cluster);
     const struct net_plan *p = plan("n1", "m1");
@@ -101,11 +102,10 @@ START_TEST(peers_and_endpoints)
     ck_assert_int_eq(p->endpoints[0].peer, 0);
     ck_assert_int_eq(p->endpoints[1].peer, 1);
 }
-END_TEST
 
 /* Backends are UP or DRAINING, in order of address as a number; services without a virtual address
  * are not balanced. */
-START_TEST(services)
+TEST(services)
 {
     apply(cluster);
     const struct net_plan *p = plan("n1", "m1");
@@ -121,11 +121,10 @@ START_TEST(services)
     apply("removed endpoint t1\nremoved endpoint t2");
     ck_assert_uint_eq(plan("n1", "m1")->services[0].backend_count, 0);
 }
-END_TEST
 
 /* Mesh ports are the ingress network's; host-mode ports belong to the first network of their task,
  * on its node only. */
-START_TEST(ports)
+TEST(ports)
 {
     apply(cluster);
     const struct net_plan *mesh = plan("n0", "m3"), *front = plan("n1", "m1");
@@ -149,7 +148,6 @@ START_TEST(ports)
     ck_assert(plan("n1", "m2")->ports[0].backends[0].draining);
     ck_assert_uint_eq(plan("n1", "m3")->port_count, 0);
 }
-END_TEST
 
 /* "10.0.0.5:80 10.0.0.6:81" */
 static const char *backends(const struct plan_port *p)
@@ -163,7 +161,7 @@ static const char *backends(const struct plan_port *p)
 }
 
 /* A container that somebody runs in an attachable network is its ports' only backend. */
-START_TEST(ports_without_a_service)
+TEST(ports_without_a_service)
 {
     apply("network n1 front 10.0.1.0/24 vni=4097\n"
           "peer m1 one 192.0.2.1\n"
@@ -177,11 +175,10 @@ START_TEST(ports_without_a_service)
     ck_assert(p->ports[0].host_mode);
     ck_assert_str_eq(backends(&p->ports[0]), "8080 -> 10.0.1.5:80");
 }
-END_TEST
 
 /* A rolling update changes ports task by task: until its turn comes, each is reached where it
  * listens. */
-START_TEST(ports_during_an_update)
+TEST(ports_during_an_update)
 {
     apply("network n0 ingress 10.0.0.0/24 ingress\nnetwork n1 front 10.0.1.0/24\n"
           "peer m1 one 192.0.2.1\n"
@@ -204,10 +201,9 @@ START_TEST(ports_during_an_update)
           "endpoint t2 web.2 s1 m1 UP n1=10.0.1.6/24 n0=10.0.0.6/24");
     ck_assert_uint_eq(plan("n1", "m1")->port_count, 0);
 }
-END_TEST
 
 /* Two services that claim one port: the first by id has it, and the other once it is gone. */
-START_TEST(clashing_ports)
+TEST(clashing_ports)
 {
     apply("network n0 ingress 10.0.0.0/24 ingress\npeer m1 one 192.0.2.1\n"
           "service s2 b vip n0=10.0.0.8/24 publish=80:2/tcp/ingress publish=80:3/udp/ingress\n"
@@ -221,10 +217,9 @@ START_TEST(clashing_ports)
     apply("removed service s1");
     ck_assert_uint_eq(plan("n0", "m1")->ports[0].target, 2);
 }
-END_TEST
 
 /* The same tables give the same plan, in whatever order they came. */
-START_TEST(order_does_not_matter)
+TEST(order_does_not_matter)
 {
     struct tables *other = tables_new();
     Skep__NetworksResponse *resp = networks_parse(&arena, cluster);
@@ -247,10 +242,9 @@ START_TEST(order_does_not_matter)
     ck_assert_uint_eq(a->service_count, b->service_count);
     tables_free(other);
 }
-END_TEST
 
 /* A node whose address is not known yet, and one that nobody knows. */
-START_TEST(a_node_without_address)
+TEST(a_node_without_address)
 {
     apply("network n1 front 10.0.1.0/24\npeer m2 two -\n"
           "endpoint t1 a - m2 UP n1=10.0.1.5/24\nendpoint t2 b - m1 UP n1=10.0.1.6/24\ncomplete");
@@ -259,28 +253,4 @@ START_TEST(a_node_without_address)
     ck_assert_uint_eq(p->self_vtep.family, 0);
     ck_assert_uint_eq(p->peer_count, 0);
     ck_assert_uint_eq(p->endpoint_count, 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("netplan");
-    TCase *c = tcase_create("plan");
-
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_add_test(c, head_and_subnets);
-    tcase_add_test(c, peers_and_endpoints);
-    tcase_add_test(c, services);
-    tcase_add_test(c, ports);
-    tcase_add_test(c, ports_without_a_service);
-    tcase_add_test(c, ports_during_an_update);
-    tcase_add_test(c, clashing_ports);
-    tcase_add_test(c, order_does_not_matter);
-    tcase_add_test(c, a_node_without_address);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

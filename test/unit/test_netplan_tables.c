@@ -1,5 +1,4 @@
 /* agentd/netplan/tables: what answers leave behind, indexes, versions, refusals, cost. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "common/id.h"
 #include "common/map.h"
 #include "test/lib/networks_text.h"
+#include "test/lib/unit.h"
 
 static struct arena arena;
 static struct tables *t;
@@ -109,7 +109,9 @@ static bool has_vip(const char *network, const char *address)
     return tables_find_vip(t, id(network), &ip) != NULL;
 }
 
-START_TEST(everything_is_found)
+FIXTURE(setup, teardown);
+
+TEST(everything_is_found)
 {
     static const struct {
         const char *network, *name, *owner;
@@ -160,9 +162,8 @@ START_TEST(everything_is_found)
     ck_assert_uint_eq(ip.bytes[15], 7);
     ck_assert(!tables_address(ep->networks, ep->n_networks, id("n1"), IP_V4, &ip));
 }
-END_TEST
 
-START_TEST(a_complete_set_forgets_what_it_does_not_name)
+TEST(a_complete_set_forgets_what_it_does_not_name)
 {
     ck_assert(!tables_complete(t));
     ck_assert(apply("complete\nmore\nnetwork n1 front 10.0.1.0/24\n"
@@ -190,17 +191,15 @@ START_TEST(a_complete_set_forgets_what_it_does_not_name)
     ck_assert_uint_eq(tables_network_version(t, id("n1")), 0);
     ck_assert(!apply("complete"));
 }
-END_TEST
 
-START_TEST(an_empty_first_set_is_a_change)
+TEST(an_empty_first_set_is_a_change)
 {
     ck_assert(apply("complete"));
     ck_assert(tables_complete(t));
     ck_assert(!apply("complete"));
 }
-END_TEST
 
-START_TEST(records_replace_each_other)
+TEST(records_replace_each_other)
 {
     const Skep__NetworkEndpoint *ep;
 
@@ -234,9 +233,8 @@ START_TEST(records_replace_each_other)
     ck_assert(apply("removed endpoint t2\nendpoint t2 again s1 m2 UP n1=10.0.1.6/24"));
     ck_assert_str_eq(network_names("n1"), "again");
 }
-END_TEST
 
-START_TEST(shared_names_and_addresses)
+TEST(shared_names_and_addresses)
 {
     const Skep__NetworkService *const *services;
     const Skep__NetworkEndpoint *const *endpoints;
@@ -259,10 +257,9 @@ START_TEST(shared_names_and_addresses)
     ck_assert(apply("removed endpoint t1"));
     ck_assert_str_eq(name_of("n1", "box"), "");
 }
-END_TEST
 
 /* Its tasks have a grace period: what they are connected by stays with them. */
-START_TEST(a_removed_service_ends_with_its_tasks)
+TEST(a_removed_service_ends_with_its_tasks)
 {
     ck_assert(apply(basic));
     ck_assert(apply("removed service s1"));
@@ -276,7 +273,6 @@ START_TEST(a_removed_service_ends_with_its_tasks)
     ck_assert(!has_vip("n1", "10.0.1.2"));
     ck_assert_ptr_null(tables_service(t, id("s1")));
 }
-END_TEST
 
 static const char *const successors[] = {
     "service s5 next vip n1=10.0.1.2/24",
@@ -287,7 +283,7 @@ static const char *const successors[] = {
 };
 
 /* … but not when another has its address or its port by now. */
-START_TEST(a_removed_service_gives_way)
+TEST_LOOP(a_removed_service_gives_way, 0, ARRAY_LEN(successors))
 {
     ck_assert(apply(basic));
     ck_assert(apply("service s1 web vip n1=10.0.1.2/24 publish=8080:80/tcp/ingress"));
@@ -297,9 +293,8 @@ START_TEST(a_removed_service_gives_way)
     ck_assert(apply(successors[_i]));
     ck_assert_ptr_null(tables_service(t, id("s1")));
 }
-END_TEST
 
-START_TEST(a_service_that_comes_again_has_its_name)
+TEST(a_service_that_comes_again_has_its_name)
 {
     ck_assert(apply(basic));
     ck_assert(apply("removed service s1"));
@@ -308,7 +303,6 @@ START_TEST(a_service_that_comes_again_has_its_name)
     ck_assert(apply("removed endpoint t1\nremoved endpoint t2"));
     ck_assert_str_eq(name_of("n2", "web"), "web");
 }
-END_TEST
 
 /* Which networks' versions an answer raises: "n1 n2". */
 static const char *raised(const char *answer)
@@ -324,7 +318,7 @@ static const char *raised(const char *answer)
     return text;
 }
 
-START_TEST(versions_rise_where_something_changed)
+TEST(versions_rise_where_something_changed)
 {
     static const struct {
         const char *answer, *networks;
@@ -352,7 +346,6 @@ START_TEST(versions_rise_where_something_changed)
     ck_assert(!apply("peer m3 host-3 192.0.2.113\nremoved endpoint t99"));
     ck_assert_uint_eq(tables_version(t), before);
 }
-END_TEST
 
 #define X64 "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx"
 
@@ -391,7 +384,7 @@ static const char *const bad_records[] = {
     "endpoint t1 a s1 m1 UP n1=10.0.1.5/24 hostname=" X64 X64 X64 X64,
 };
 
-START_TEST(malformed_records_are_refused)
+TEST_LOOP(malformed_records_are_refused, 0, ARRAY_LEN(bad_records))
 {
     const char *why;
 
@@ -403,9 +396,8 @@ START_TEST(malformed_records_are_refused)
     ck_assert_uint_eq(tables_version(t), before);
     ck_assert_str_eq(network_names("n1"), "");
 }
-END_TEST
 
-START_TEST(malformed_fields_are_refused)
+TEST(malformed_fields_are_refused)
 {
     Skep__NetworksResponse *resp;
     Skep__NetworkHead *h;
@@ -442,16 +434,14 @@ START_TEST(malformed_fields_are_refused)
     ck_assert(!tables_apply(t, resp));
     ck_assert_uint_eq(refused(), 8);
 }
-END_TEST
 
-START_TEST(a_refused_change_leaves_the_record)
+TEST(a_refused_change_leaves_the_record)
 {
     ck_assert(apply(basic));
     ck_assert(!apply("endpoint t1 web.1.t1 s1 m1 DRAINING n1=10.0.1.5/99"));
     ck_assert_str_eq(owner_of("n1", "10.0.1.5"), "web.1.t1");
     ck_assert_int_eq(tables_endpoint(t, id("t1"))->state, SKEP__NETWORK_ENDPOINT__STATE__UP);
 }
-END_TEST
 
 /* ---- size ---- */
 
@@ -491,7 +481,7 @@ static void check_large(size_t count)
                      tables_find_endpoint(t, id("n1"), list[count - 1]->name)->task_id);
 }
 
-START_TEST(large_sets_stay_in_order)
+TEST(large_sets_stay_in_order)
 {
     enum { COUNT = 3000 };
     Skep__NetworksResponse *resp = large(COUNT), half = *resp;
@@ -520,11 +510,10 @@ START_TEST(large_sets_stay_in_order)
     ck_assert_str_eq(name_of("n1", "shared"), "");
     ck_assert_ptr_null(tables_endpoint(t, id("t000001")));
 }
-END_TEST
 
 /* Costs are compared with each other, not with a clock: a change of one endpoint must not cost a
  * noticeable part of the set. */
-START_TEST(one_change_costs_little)
+TEST(one_change_costs_little)
 {
     enum { COUNT = 10000, CHANGES = 200 };
     Skep__NetworksResponse *resp = large(COUNT);
@@ -549,9 +538,8 @@ START_TEST(one_change_costs_little)
                (double)changes / 1e3);
     ck_assert_uint_lt(changes * 100, all);
 }
-END_TEST
 
-START_TEST(limits_are_kept)
+TEST(limits_are_kept)
 {
     enum { COUNT = TABLES_NETWORKS_MAX + 3 };
     Skep__NetworksResponse resp = SKEP__NETWORKS_RESPONSE__INIT;
@@ -568,35 +556,4 @@ START_TEST(limits_are_kept)
     ck_assert_ptr_null(tables_network(t, id("n001024")));
     ck_assert(apply("removed network n000000\nnetwork n001024 net 10.0.0.0/8"));
     ck_assert_ptr_nonnull(tables_network(t, id("n001024")));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("netplan_tables");
-    TCase *tc = tcase_create("tables");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, everything_is_found);
-    tcase_add_test(tc, a_complete_set_forgets_what_it_does_not_name);
-    tcase_add_test(tc, an_empty_first_set_is_a_change);
-    tcase_add_test(tc, records_replace_each_other);
-    tcase_add_test(tc, shared_names_and_addresses);
-    tcase_add_test(tc, a_removed_service_ends_with_its_tasks);
-    tcase_add_loop_test(tc, a_removed_service_gives_way, 0, ARRAY_LEN(successors));
-    tcase_add_test(tc, a_service_that_comes_again_has_its_name);
-    tcase_add_test(tc, versions_rise_where_something_changed);
-    tcase_add_loop_test(tc, malformed_records_are_refused, 0, ARRAY_LEN(bad_records));
-    tcase_add_test(tc, malformed_fields_are_refused);
-    tcase_add_test(tc, a_refused_change_leaves_the_record);
-    tcase_add_test(tc, large_sets_stay_in_order);
-    tcase_add_test(tc, one_change_costs_little);
-    tcase_add_test(tc, limits_are_kept);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

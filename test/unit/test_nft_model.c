@@ -1,6 +1,5 @@
 /* agentd/network/nft_model: tables as values and the text of their changes. Without a kernel; that
  * it takes the text is tested by test_balancer_nft and test_ingress. */
-#include <check.h>
 #include <stdlib.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "agentd/network/flows.h"
 #include "agentd/network/nft_model.h"
 #include "agentd/reconcile/internal.h"
+#include "test/lib/unit.h"
 
 enum { TEXT_MAX = 1 << 20 };
 
@@ -81,8 +81,10 @@ static void want_part(const struct nft_model *was, const struct nft_model *now, 
     ck_assert_msg(strstr(buf_str(&text), want) != NULL, "no\n%s\nin\n%s", want, buf_str(&text));
 }
 
+FIXTURE(setup, teardown);
+
 /* The first transaction replaces what stands; what is equal needs none. */
-START_TEST(whole)
+TEST(whole)
 {
     const struct nft_model *m = make(NFT_ROUTER, NULL);
 
@@ -99,11 +101,10 @@ START_TEST(whole)
               "comment \"");
     want_change(m, make(NFT_ROUTER, m), "");
 }
-END_TEST
 
 /* One changed service: its rule and its elements, nothing of the others. Slots stay although
  * services come and go before it. */
-START_TEST(one_change)
+TEST(one_change)
 {
     const struct nft_model *m = make(NFT_ROUTER, NULL), *n;
 
@@ -136,10 +137,9 @@ START_TEST(one_change)
     want_part(m, n, "add rule ip skep s-10.0.0.99 dnat ip to numgen inc mod 1 offset 131072 map");
     want_part(m, n, "add element ip skep backend { 131072 : 10.0.2.1 }\n");
 }
-END_TEST
 
 /* Ports: the policy decides on backends and on the source; IPVS's router sends mesh ports on. */
-START_TEST(published)
+TEST(published)
 {
     const struct nft_model *m;
 
@@ -181,7 +181,6 @@ START_TEST(published)
               "add element ip skep vipmark { 10.0.0.99 : 65538, 10.0.0.100 : 65536, "
               "10.0.0.101 : 65537 }\nadd element ip skep portmark { sctp . 81 : 65539 }\n");
 }
-END_TEST
 
 /* A port that keeps its clients' addresses: then peers matter. */
 static void preserve_sources(size_t peer_count)
@@ -197,7 +196,7 @@ static void preserve_sources(size_t peer_count)
 
 /* Indexes of peers are in the marks of connections: they stay when a peer goes and another comes.
  */
-START_TEST(peers_keep_their_index)
+TEST(peers_keep_their_index)
 {
     const struct nft_model *m;
 
@@ -210,11 +209,10 @@ START_TEST(peers_keep_their_index)
                 "delete element ip skep entry { 02:43:c0:00:02:01 }\n"
                 "add element ip skep entry { 02:43:c0:00:02:03 : 3 }\n");
 }
-END_TEST
 
 /* Two nodes that claim one address, or a node that came back under a new id: the kernel refuses the
  * whole transaction when one key leads to two values. */
-START_TEST(peers_with_one_address)
+TEST(peers_with_one_address)
 {
     const struct nft_model *m;
     struct objects want = { NULL };
@@ -232,10 +230,9 @@ START_TEST(peers_with_one_address)
     ck_assert_uint_eq(rules, 2); /* each a way back */
     free(want.items);
 }
-END_TEST
 
 /* Connections that a table without zones remembers would end with them. */
-START_TEST(zones_wait_for_a_new_table)
+TEST(zones_wait_for_a_new_table)
 {
     static const struct {
         size_t entries, rules;
@@ -261,10 +258,9 @@ START_TEST(zones_wait_for_a_new_table)
                       "case %zu", i);
     }
 }
-END_TEST
 
 /* Connections to forget: to a virtual address or a link, whose server is no backend (any more). */
-START_TEST(stale_flows)
+TEST(stale_flows)
 {
     static const struct {
         uint32_t destination, server;
@@ -294,11 +290,10 @@ START_TEST(stale_flows)
         ck_assert_msg(flows_stale(&flows, &f) == cases[i].want, "%s", cases[i].why);
     }
 }
-END_TEST
 
 /* Datagrams do not wait for the end of a draining backend when there is another; without one they
  * have nowhere better to go. A new one that drains is reason to look at once. */
-START_TEST(datagrams_leave)
+TEST(datagrams_leave)
 {
     struct conntrack_flow vip = { .protocol = IPPROTO_UDP,
                                   .destination = 0x0a000064,
@@ -331,7 +326,6 @@ START_TEST(datagrams_leave)
     ck_assert(!flows_stale(&flows, &vip));
     ck_assert(!flows_stale(&flows, &port));
 }
-END_TEST
 
 static size_t count_of(const char *text, const char *part)
 {
@@ -343,7 +337,7 @@ static size_t count_of(const char *text, const char *part)
 }
 
 /* When the range is cut in two, the second part must not keep the slot of the first. */
-START_TEST(a_range_of_ports_shares_one_chain)
+TEST(a_range_of_ports_shares_one_chain)
 {
     enum { COUNT = 10001, CUT = 5000 };
     struct plan_port *range = arena_array(&memory, COUNT, sizeof(*range));
@@ -371,30 +365,4 @@ START_TEST(a_range_of_ports_shares_one_chain)
     ck_assert_uint_eq(cut->sets[NFT_TCP_BACKEND].count, 3);
     ck_assert_uint_eq(nft_set_find(&cut->sets[NFT_PORT], IPPROTO_TCP << 16 | 20000)->value,
                       IPPROTO_TCP << 16 | (10000 + CUT + 1));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("nft_model");
-    TCase *c = tcase_create("all");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_add_test(c, whole);
-    tcase_add_test(c, one_change);
-    tcase_add_test(c, published);
-    tcase_add_test(c, a_range_of_ports_shares_one_chain);
-    tcase_add_test(c, peers_keep_their_index);
-    tcase_add_test(c, peers_with_one_address);
-    tcase_add_test(c, zones_wait_for_a_new_table);
-    tcase_add_test(c, stale_flows);
-    tcase_add_test(c, datagrams_leave);
-    suite_add_tcase(s, c);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* Tests that a node is Ready only when it can run a task. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "managerd/control/control.h"
 #include "managerd/store/spec.h"
 #include "test/lib/dispatcher_rig.h"
+#include "test/lib/unit.h"
 
 #define STATE(name) SKEP__NODE_STATE__NODE_##name
 
@@ -30,7 +30,7 @@ static Skep__NodeState state_after_registering(Skep__EngineDescription *engine)
     return store_node(r.core.f.s, "n1")->status->state;
 }
 
-START_TEST(a_node_is_ready_when_its_engine_answers)
+TEST(a_node_is_ready_when_its_engine_answers)
 {
     Skep__EngineDescription engine = SKEP__ENGINE_DESCRIPTION__INIT;
     Skep__NodeStatus status = SKEP__NODE_STATUS__INIT;
@@ -51,7 +51,6 @@ START_TEST(a_node_is_ready_when_its_engine_answers)
     ck_assert_int_eq(state_after_registering(&engine), STATE(READY));
     dispatcher_rig_deinit(&r);
 }
-END_TEST
 
 static Skep__NodeState state_of_new_manager(const char *message, int64_t age_s)
 {
@@ -71,25 +70,9 @@ static Skep__NodeState state_of_new_manager(const char *message, int64_t age_s)
     return control_redacted(&env, &node.base)->node->status->state;
 }
 
-START_TEST(only_a_dedicated_manager_is_ready_without_an_agent)
+TEST(only_a_dedicated_manager_is_ready_without_an_agent)
 {
     ck_assert_int_eq(state_of_new_manager("", 0), STATE(READY));
     ck_assert_int_eq(state_of_new_manager(NODE_AWAITS_AGENT_TEXT, 0), STATE(UNKNOWN));
     ck_assert_int_eq(state_of_new_manager(NODE_AWAITS_AGENT_TEXT, 61), STATE(READY));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("node_ready");
-    TCase *tc = tcase_create("node_ready");
-    SRunner *runner = srunner_create(s);
-
-    tcase_add_test(tc, a_node_is_ready_when_its_engine_answers);
-    tcase_add_test(tc, only_a_dedicated_manager_is_ready_without_an_agent);
-    suite_add_tcase(s, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,13 +1,13 @@
 /* The metrics of single services and nodes. */
 #include "managerd/calls/object_metrics.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/rpc/rpc.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define DESIRED "skep_service_replicas_desired{service=\"web\",stack=\"\"} "
 #define RUNNING "skep_service_replicas_running{service=\"web\",stack=\"\"} "
@@ -92,7 +92,9 @@ static const struct service_case {
       NULL },
 };
 
-START_TEST(services_report_replicas_and_updates)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(services_report_replicas_and_updates, 0, ARRAY_LEN(service_cases))
 {
     const struct service_case *c = &service_cases[_i];
 
@@ -106,9 +108,8 @@ START_TEST(services_report_replicas_and_updates)
     if (c->absent != NULL)
         lacks(c->absent);
 }
-END_TEST
 
-START_TEST(nodes_report_their_state)
+TEST(nodes_report_their_state)
 {
     add(fixture_node(&f, "n1", "w"), "status.state=NODE_READY description.disk_full=yes "
                                      "certificate_issued_at=5s certificate_expires_at=9s");
@@ -131,9 +132,8 @@ START_TEST(nodes_report_their_state)
     has("expiry_timestamp_seconds{node=\"w\",node_id=\"n1\"} 9\n");
     lacks("timestamp_seconds{node=\"w\",node_id=\"n2\"}");
 }
-END_TEST
 
-START_TEST(limits_keep_what_has_a_problem)
+TEST(limits_keep_what_has_a_problem)
 {
     add(fixture_node(&f, "n1", "well"), "status.state=NODE_READY");
     add(fixture_node(&f, "n2", "lost"), "status.state=NODE_DOWN");
@@ -153,9 +153,8 @@ START_TEST(limits_keep_what_has_a_problem)
     lacks("skep_node_tasks_running{");
     has("omitted{kind=\"service\"} 1\nskep_metrics_omitted{kind=\"node\"} 0\n");
 }
-END_TEST
 
-START_TEST(the_longest_names_fit_into_a_message)
+TEST(the_longest_names_fit_into_a_message)
 {
     char id[32], name[256];
 
@@ -174,24 +173,4 @@ START_TEST(the_longest_names_fit_into_a_message)
     }
     scrape(OBJECT_METRICS_ROWS, OBJECT_METRICS_TASKS);
     ck_assert_uint_lt(strlen(text), RPC_MESSAGE_BYTES_MAX - (512 << 10));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("object metrics");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, services_report_replicas_and_updates, 0, ARRAY_LEN(service_cases));
-    tcase_add_test(tc, nodes_report_their_state);
-    tcase_add_test(tc, limits_keep_what_has_a_problem);
-    tcase_add_test(tc, the_longest_names_fit_into_a_message);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 /* The orchestrators' stories: test/data/orchestrator/, one file per story and per source file's
  * rules. REWRITE=1 writes what happened into the files, for review as a diff. */
-#include <check.h>
 #include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "managerd/orchestrator/orchestrator.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/orchestrator_script.h"
+#include "test/lib/unit.h"
 
 #define FOLDER "test/data/orchestrator"
 enum { FILES_MAX = 256, FILE_BYTES_MAX = 1 << 20 };
@@ -38,6 +38,8 @@ static void find_files(void)
     qsort(files, (size_t)file_count, sizeof(files[0]), compare);
 }
 
+FILE_FIXTURE(find_files, NULL);
+
 /* The first line that differs, for the message. */
 static int first_difference(const char *a, const char *b, char line[256])
 {
@@ -62,7 +64,7 @@ static void rewrite(const char *path, const struct buf *out)
     ck_assert_uint_eq(fwrite(out->data, 1, out->size, f), out->size);
 }
 
-START_TEST(stories_go_as_written)
+TEST_LOOP(stories_go_as_written, 0, file_count)
 {
     CLEANUP_BUF struct buf file = BUF_INIT(FILE_BYTES_MAX), out = BUF_INIT(FILE_BYTES_MAX);
     struct err e = { 0 };
@@ -77,10 +79,9 @@ START_TEST(stories_go_as_written)
         ck_abort_msg("%s:%d: happened: %s", files[_i], number, line);
     }
 }
-END_TEST
 
 /* Thousands of nodes may come back one by one: a big service is not looked at for each. */
-START_TEST(changed_nodes_are_gathered)
+TEST(changed_nodes_are_gathered)
 {
     enum { NODES = 200, CHANGES = 20 };
     struct orchestrator *o = orchestrator_new();
@@ -117,10 +118,9 @@ START_TEST(changed_nodes_are_gathered)
     orchestrator_free(o);
     core_rig_deinit(&r);
 }
-END_TEST
 
 /* Neither is it for each of its tasks that end one by one. */
-START_TEST(ended_tasks_are_gathered)
+TEST(ended_tasks_are_gathered)
 {
     enum { TASKS = 1000, ENDS = 20 };
     struct orchestrator *o = orchestrator_new();
@@ -148,10 +148,9 @@ START_TEST(ended_tasks_are_gathered)
     orchestrator_free(o);
     core_rig_deinit(&r);
 }
-END_TEST
 
 /* A plan's speed depends on this: its agents answer every change at once. */
-START_TEST(a_batch_of_changes_takes_one_pass)
+TEST(a_batch_of_changes_takes_one_pass)
 {
     struct orchestrator *o = orchestrator_new();
     struct core_rig r;
@@ -171,7 +170,6 @@ START_TEST(a_batch_of_changes_takes_one_pass)
     orchestrator_free(o);
     core_rig_deinit(&r);
 }
-END_TEST
 
 /* Runs until there is nothing to do now. */
 static uint64_t settle(struct core_rig *r)
@@ -195,7 +193,7 @@ static void end_task(struct core_rig *r, uint64_t slot)
 }
 
 /* Removing a service of very many tasks leaves the leader time for all else. */
-START_TEST(removed_tasks_are_swept_in_pieces)
+TEST(removed_tasks_are_swept_in_pieces)
 {
     enum { TASKS = ORCHESTRATOR_SWEEP_TASKS + 10 };
     struct orchestrator *o = orchestrator_new();
@@ -233,11 +231,10 @@ START_TEST(removed_tasks_are_swept_in_pieces)
     orchestrator_free(o);
     core_rig_deinit(&r);
 }
-END_TEST
 
 /* A big service that was scaled up is left alone while its tasks start, unless the store has
  * refused them (_i == 1). */
-START_TEST(a_wave_of_new_tasks_is_revisited_late)
+TEST_LOOP(a_wave_of_new_tasks_is_revisited_late, 0, 2)
 {
     enum { TASKS = 1000 };
     struct orchestrator *o = orchestrator_new();
@@ -260,34 +257,8 @@ START_TEST(a_wave_of_new_tasks_is_revisited_late)
     orchestrator_free(o);
     core_rig_deinit(&r);
 }
-END_TEST
 
-START_TEST(there_are_stories)
+TEST(there_are_stories)
 {
     ck_assert_int_gt(file_count, 0); /* run from the top of the tree */
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("orchestrator");
-    TCase *tc = tcase_create("orchestrator");
-
-    find_files();
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, there_are_stories);
-    tcase_add_test(tc, changed_nodes_are_gathered);
-    tcase_add_test(tc, ended_tasks_are_gathered);
-    tcase_add_test(tc, a_batch_of_changes_takes_one_pass);
-    tcase_add_loop_test(tc, a_wave_of_new_tasks_is_revisited_late, 0, 2);
-    tcase_add_test(tc, removed_tasks_are_swept_in_pieces);
-    tcase_add_loop_test(tc, stories_go_as_written, 0, file_count);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    for (int i = 0; i < file_count; i++)
-        free(files[i]);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

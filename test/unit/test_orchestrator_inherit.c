@@ -1,5 +1,4 @@
 /* Tests which container and which anonymous volumes a replica of a Compose project passes on. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +6,7 @@
 #include "common/message.h"
 #include "managerd/store/anonymous.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_world.h"
 
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
@@ -141,7 +141,9 @@ static const struct {
     { MOUNT(FIRST, "/other"), "", "", false },
 };
 
-START_TEST(an_update_keeps_what_compose_keeps)
+FIXTURE(NULL, teardown);
+
+TEST_LOOP(an_update_keeps_what_compose_keeps, 0, ARRAY_LEN(updates))
 {
     create(LEVEL_5, "");
     const Skep__Task *old = report(newest(), STATE(RUNNING), FIRST);
@@ -151,9 +153,8 @@ START_TEST(an_update_keeps_what_compose_keeps)
     ck_assert_str_eq(inherited_volume(), updates[_i].volume);
     ck_assert_str_eq(newest()->former_container_id, updates[_i].same_container ? old->id : "");
 }
-END_TEST
 
-START_TEST(a_successor_is_replaced_when_volumes_are_reported_late)
+TEST(a_successor_is_replaced_when_volumes_are_reported_late)
 {
     create(LEVEL_5, "");
     const Skep__Task *old = report(newest(), STATE(STARTING), NULL);
@@ -162,9 +163,8 @@ START_TEST(a_successor_is_replaced_when_volumes_are_reported_late)
     report(old, STATE(SHUTDOWN), FIRST);
     ck_assert_str_eq(inherited_volume(), FIRST);
 }
-END_TEST
 
-START_TEST(a_rollback_does_not_return_to_a_forgotten_volume)
+TEST(a_rollback_does_not_return_to_a_forgotten_volume)
 {
     create(LEVEL_5, "");
     const Skep__Task *old = report(newest(), STATE(RUNNING), FIRST);
@@ -176,10 +176,9 @@ START_TEST(a_rollback_does_not_return_to_a_forgotten_volume)
     update("", "rollback=true");
     ck_assert_str_eq(inherited_volume(), SECOND);
 }
-END_TEST
 
 /* The managers write such a status when a node no longer meets the constraints. */
-START_TEST(a_rejection_by_the_managers_keeps_the_volume)
+TEST(a_rejection_by_the_managers_keeps_the_volume)
 {
     create(LEVEL_5, "");
     const Skep__Task *old = report(newest(), STATE(RUNNING), FIRST);
@@ -190,9 +189,8 @@ START_TEST(a_rejection_by_the_managers_keeps_the_volume)
     ck_assert_uint_eq(newest()->attempt, 3);
     ck_assert_str_eq(inherited_volume(), FIRST);
 }
-END_TEST
 
-START_TEST(an_upgrade_keeps_the_data_of_the_task_that_survived_an_update)
+TEST_LOOP(an_upgrade_keeps_the_data_of_the_task_that_survived_an_update, 0, 2)
 {
     create(LEVEL_4, "update.order=ORDER_START_FIRST update.failure_action=FAILURE_ROLLBACK");
     const Skep__Task *old = report(newest(), STATE(RUNNING), FIRST);
@@ -211,10 +209,9 @@ START_TEST(an_upgrade_keeps_the_data_of_the_task_that_survived_an_update)
     }
     ck_assert_str_eq(inherited_volume(), FIRST);
 }
-END_TEST
 
 /* Without the project's label, scaling down keeps the replica that runs, as release 0.3.0 did. */
-START_TEST(a_stopped_replica_keeps_its_number)
+TEST(a_stopped_replica_keeps_its_number)
 {
     create(LEVEL_5, "replicated.replicas=2");
     const Skep__Task *second = report(newest(), STATE(RUNNING), FIRST);
@@ -227,9 +224,8 @@ START_TEST(a_stopped_replica_keeps_its_number)
     ck_assert_uint_eq(newest()->slot, 2);
     ck_assert_str_eq(inherited_volume(), FIRST);
 }
-END_TEST
 
-START_TEST(an_unhealthy_task_fails_an_update_unless_it_is_a_migration)
+TEST_LOOP(an_unhealthy_task_fails_an_update_unless_it_is_a_migration, 0, 2)
 {
     const char *dependency =
         _i == 0 ? "" : "depends_on[0].service=db depends_on[0].condition=COMPLETED";
@@ -242,17 +238,15 @@ START_TEST(an_unhealthy_task_fails_an_update_unless_it_is_a_migration)
     ck_assert_int_eq(db()->update_status->state, _i == 0 ? SKEP__UPDATE_STATUS__STATE__PAUSED
                                                          : SKEP__UPDATE_STATUS__STATE__UPDATING);
 }
-END_TEST
 
-START_TEST(a_named_volume_is_not_recorded)
+TEST_LOOP(a_named_volume_is_not_recorded, 0, 2)
 {
     create(LEVEL_5, "");
     report(newest(), STATE(RUNNING), _i == 0 ? "db.data" : "other.1-data-00000001");
     ck_assert_uint_eq(db()->n_volumes, 0);
 }
-END_TEST
 
-START_TEST(reports_cannot_fill_the_store)
+TEST(reports_cannot_fill_the_store)
 {
     create(LEVEL_5, "");
     const Skep__Task *t = newest();
@@ -262,31 +256,4 @@ START_TEST(reports_cannot_fill_the_store)
         report(t, STATE(RUNNING), arena_printf(&arena, "db.1-data-%08d", i));
     }
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_VOLUME), ANONYMOUS_NODE_VOLUMES_MAX);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("orchestrator_inherit");
-    TCase *tc = tcase_create("inherit");
-
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, an_update_keeps_what_compose_keeps, 0, ARRAY_LEN(updates));
-    tcase_add_test(tc, a_successor_is_replaced_when_volumes_are_reported_late);
-    tcase_add_test(tc, a_rollback_does_not_return_to_a_forgotten_volume);
-    tcase_add_test(tc, a_rejection_by_the_managers_keeps_the_volume);
-    tcase_add_loop_test(tc, an_upgrade_keeps_the_data_of_the_task_that_survived_an_update, 0, 2);
-    tcase_add_test(tc, a_stopped_replica_keeps_its_number);
-    tcase_add_loop_test(tc, an_unhealthy_task_fails_an_update_unless_it_is_a_migration, 0, 2);
-    tcase_add_loop_test(tc, a_named_volume_is_not_recorded, 0, 2);
-    tcase_add_test(tc, reports_cannot_fill_the_store);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* managerd/orchestrator/rules/restart.c: may a task be replaced? */
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/text.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/orchestrator/rules/rules.h"
+#include "test/lib/unit.h"
 
 enum { VERSION = 10 };
 
@@ -177,7 +177,7 @@ static const struct allow_case {
       true },
 };
 
-START_TEST(the_policy_decides)
+TEST_LOOP(the_policy_decides, 0, ARRAY_LEN(allow_cases))
 {
     const struct allow_case *c = &allow_cases[_i];
     Skep__RestartPolicy policy = SKEP__RESTART_POLICY__INIT;
@@ -219,19 +219,4 @@ START_TEST(the_policy_decides)
     t.restarts = c->restarts;
     tasks[slot.task_count++] = &t;
     ck_assert_msg(restart_allowed(&p, &slot, &t) == c->allowed, "%s", c->why);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("orchestrator_restart");
-    TCase *tc = tcase_create("orchestrator_restart");
-
-    tcase_add_loop_test(tc, the_policy_decides, 0, (int)ARRAY_LEN(allow_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

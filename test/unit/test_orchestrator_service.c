@@ -1,5 +1,4 @@
 /* managerd/orchestrator/base/service.c: which tasks are outdated, and what new ones look like. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +6,7 @@
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_world.h"
 
 /* A service was updated by `change`; its task is in `state` on node "n" (zone=x). */
@@ -64,7 +64,7 @@ static void pass_begin(struct one_pass *f, const char *service)
                              .wake_ms = CORE_NEVER };
 }
 
-START_TEST(outdated_means_a_difference_in_what_runs)
+TEST_LOOP(outdated_means_a_difference_in_what_runs, 0, ARRAY_LEN(stale_cases))
 {
     const struct stale_case *c = &stale_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -94,7 +94,6 @@ START_TEST(outdated_means_a_difference_in_what_runs)
     world_deinit(&f->world);
     free(f);
 }
-END_TEST
 
 /* What has to be allocated starts as NEW, the rest goes to the scheduler at once. */
 static const struct start_case {
@@ -110,7 +109,7 @@ static const struct start_case {
     { "network", "task.networks[0].target=n", SKEP__TASK_STATE__TASK_NEW, "created" },
 };
 
-START_TEST(new_tasks_start_where_they_have_to)
+TEST_LOOP(new_tasks_start_where_they_have_to, 0, ARRAY_LEN(start_cases))
 {
     const struct start_case *c = &start_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -142,21 +141,4 @@ START_TEST(new_tasks_start_where_they_have_to)
     ck_assert(slot.touched && f->pass.changed);
     world_deinit(&f->world);
     free(f);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("orchestrator_service");
-    TCase *tc = tcase_create("orchestrator_service");
-
-    tcase_add_loop_test(tc, outdated_means_a_difference_in_what_runs, 0,
-                        (int)ARRAY_LEN(stale_cases));
-    tcase_add_loop_test(tc, new_tasks_start_where_they_have_to, 0, (int)ARRAY_LEN(start_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 #include "common/pairs.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 static int compare(const void *a, const void *b)
 {
@@ -19,7 +19,7 @@ static const struct walk_case {
     { "", "ab", "-a -b " }, { "ab", "", "a- b- " },
 };
 
-START_TEST(walks)
+TEST_LOOP(walks, 0, ARRAY_LEN(walk_cases))
 {
     const struct walk_case *c = &walk_cases[_i];
     struct pairs p = PAIRS(c->have, strlen(c->have), c->want, strlen(c->want), compare);
@@ -36,31 +36,13 @@ START_TEST(walks)
     p = (struct pairs)PAIRS(c->have, strlen(c->have), c->want, strlen(c->want), compare);
     ck_assert_int_eq(pairs_have_all(p), strstr(walk, " -") == NULL && walk[0] != '-');
 }
-END_TEST
 
 /* An array that does not exist is an empty one. */
-START_TEST(nothing_is_an_empty_array)
+TEST(nothing_is_an_empty_array)
 {
     struct pairs p = PAIRS(NULL, 0, "a", 1, compare);
 
     ck_assert(pairs_next(&p));
     ck_assert_ptr_null(p.have);
     ck_assert(!pairs_next(&p));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("pairs");
-    TCase *tc = tcase_create("pairs");
-    SRunner *r;
-
-    tcase_add_loop_test(tc, walks, 0, ARRAY_LEN(walk_cases));
-    tcase_add_test(tc, nothing_is_an_empty_array);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,10 +1,11 @@
 /* Tests the decisions about probes (agentd/netplan/paths.h) against simulated nodes. */
 #include "agentd/netplan/paths.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 enum { NODES_MAX = 5000, BUDGET = 256, FIVE_SECONDS = 5000 / PATHS_TICK_MS };
 
@@ -63,7 +64,9 @@ static void run(unsigned ticks)
     }
 }
 
-START_TEST(a_dead_node_is_silent_within_five_seconds_and_comes_back)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(a_dead_node_is_silent_within_five_seconds_and_comes_back, 0, 4)
 {
     run(20 + (unsigned)_i); /* it dies at each point of the period */
     nodes[1].dead = true;
@@ -78,9 +81,8 @@ START_TEST(a_dead_node_is_silent_within_five_seconds_and_comes_back)
     ck_assert(!p.items[1].silent);
     ck_assert_uint_eq(changes, 2);
 }
-END_TEST
 
-START_TEST(a_steady_path_costs_one_probe_a_second)
+TEST(a_steady_path_costs_one_probe_a_second)
 {
     nodes[1].dead = true;
     run(40);
@@ -89,18 +91,16 @@ START_TEST(a_steady_path_costs_one_probe_a_second)
     ck_assert_uint_eq(nodes[0].probes, 10);
     ck_assert_uint_eq(nodes[1].probes, 10);
 }
-END_TEST
 
-START_TEST(losses_and_local_errors_are_no_silence)
+TEST(losses_and_local_errors_are_no_silence)
 {
     nodes[0].one_in = PATHS_MISSES;
     nodes[1].unsendable = true;
     run(1000);
     ck_assert_uint_eq(changes, 0);
 }
-END_TEST
 
-START_TEST(single_answers_do_not_end_the_silence)
+TEST(single_answers_do_not_end_the_silence)
 {
     nodes[0].dead = true;
     run(FIVE_SECONDS);
@@ -109,9 +109,8 @@ START_TEST(single_answers_do_not_end_the_silence)
     ck_assert(p.items[0].silent);
     ck_assert_uint_eq(changes, 1);
 }
-END_TEST
 
-START_TEST(nodes_without_backends_are_not_probed)
+TEST(nodes_without_backends_are_not_probed)
 {
     nodes[0].dead = true;
     run(FIVE_SECONDS);
@@ -121,9 +120,8 @@ START_TEST(nodes_without_backends_are_not_probed)
     ck_assert(!p.items[0].silent);
     ck_assert_uint_eq(nodes[0].probes, 0);
 }
-END_TEST
 
-START_TEST(thousands_of_nodes_take_turns)
+TEST(thousands_of_nodes_take_turns)
 {
     set(NODES_MAX, true);
     for (size_t i = 0; i < NODES_MAX; i++)
@@ -133,9 +131,8 @@ START_TEST(thousands_of_nodes_take_turns)
         if (p.items[i].silent != nodes[i].dead || nodes[i].probes < 2)
             ck_abort_msg("node %zu: %u probes", i, nodes[i].probes);
 }
-END_TEST
 
-START_TEST(a_test_tells_what_is_lost)
+TEST_LOOP(a_test_tells_what_is_lost, 0, 2)
 {
     set(4, _i == 0);
     nodes[1].dead = true;
@@ -153,10 +150,9 @@ START_TEST(a_test_tells_what_is_lost)
     ck_assert_int_eq(p.items[3].test, PATH_OUT_OF_TIME);
     ck_assert(!p.items[2].silent);
 }
-END_TEST
 
 /* A busy host answers late. What is not late enough for silence is no broken path either. */
-START_TEST(a_test_waits_for_late_answers)
+TEST(a_test_waits_for_late_answers)
 {
     paths_test(&p);
     for (int size = 0; size < 2; size++) {
@@ -167,28 +163,4 @@ START_TEST(a_test_waits_for_late_answers)
     }
     ck_assert_int_eq(p.items[0].test, PATH_WORKS);
     ck_assert_uint_eq(changes, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("paths");
-    TCase *t = tcase_create("paths");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 180);
-    tcase_add_loop_test(t, a_dead_node_is_silent_within_five_seconds_and_comes_back, 0, 4);
-    tcase_add_test(t, a_steady_path_costs_one_probe_a_second);
-    tcase_add_test(t, losses_and_local_errors_are_no_silence);
-    tcase_add_test(t, single_answers_do_not_end_the_silence);
-    tcase_add_test(t, nodes_without_backends_are_not_probed);
-    tcase_add_test(t, thousands_of_nodes_take_turns);
-    tcase_add_loop_test(t, a_test_tells_what_is_lost, 0, 2);
-    tcase_add_test(t, a_test_waits_for_late_answers);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

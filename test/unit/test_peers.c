@@ -2,13 +2,13 @@
  * each host and a stranger beside them. */
 #include "agentd/network/peers.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/network/net_internal.h"
 #include "common/text.h"
 #include "test/lib/nethosts.h"
+#include "test/lib/unit.h"
 
 /* m1 and m2 are in front; m3 is a node that is only in back, as m1 is. */
 #define NODES                                                                                      \
@@ -24,7 +24,8 @@ static struct err e;
 
 static void setup(void)
 {
-    ck_assert_msg(nethosts_begin(&h, 3), "this test needs root");
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    ck_assert(nethosts_begin(&h, 3));
     nethost_start(&h, 1);
     nethost_start(&h, 2);
     nethosts_apply(&h, two_networks);
@@ -80,7 +81,9 @@ static size_t check(bool repair)
     return d.count;
 }
 
-START_TEST(only_nodes_of_the_network_are_heard)
+FIXTURE(setup, teardown);
+
+TEST(only_nodes_of_the_network_are_heard)
 {
     send_from_three(4097, 1);
     ck_assert_uint_eq(heard(), 0);
@@ -90,10 +93,9 @@ START_TEST(only_nodes_of_the_network_are_heard)
     send_from_three(4098, 2); /* it is a node of that one */
     ck_assert(hears(3));
 }
-END_TEST
 
 /* Another program's VXLAN on the same port. */
-START_TEST(other_networks_are_let_alone)
+TEST(other_networks_are_let_alone)
 {
     ck_assert_int_eq(netns_sh(h.hosts[0].ns,
                               "ip link add other type vxlan id 99 dstport 4789 nolearning "
@@ -107,10 +109,9 @@ START_TEST(other_networks_are_let_alone)
                  "ip link set other up && ping -q -c 2 -i 0.02 -W 4 10.9.9.1 >/dev/null"),
         0);
 }
-END_TEST
 
 /* Whoever comes is let in before it is told that it may send; whoever leaves is out. */
-START_TEST(nodes_come_and_go)
+TEST(nodes_come_and_go)
 {
     nethosts_apply(&h, "endpoint t4 d - m3 STARTING n1=10.10.1.8/24");
     send_from_three(4097, 1);
@@ -124,7 +125,6 @@ START_TEST(nodes_come_and_go)
                      "0x1002");
     ck_assert_uint_eq(check(false), 0);
 }
-END_TEST
 
 static const char *const damages[] = {
     "flush ruleset",
@@ -136,7 +136,7 @@ static const char *const damages[] = {
     "insert rule ip skep-peers arrive accept",
 };
 
-START_TEST(damage_is_told_and_mended)
+TEST_LOOP(damage_is_told_and_mended, 0, ARRAY_LEN(damages))
 {
     ck_assert_uint_eq(check(false), 0);
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "nft '%s'", damages[_i]), 0);
@@ -144,10 +144,9 @@ START_TEST(damage_is_told_and_mended)
     ck_assert_uint_ge(check(true), 1);
     ck_assert_uint_eq(check(false), 0);
 }
-END_TEST
 
 /* Somebody has flushed the rules, and a node comes before anybody has looked. */
-START_TEST(a_change_finds_the_table_gone)
+TEST(a_change_finds_the_table_gone)
 {
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "nft flush set ip skep-peers peer"), 0);
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "nft flush ruleset"), 0);
@@ -156,10 +155,9 @@ START_TEST(a_change_finds_the_table_gone)
     send_from_three(4097, 1);
     ck_assert(hears(3));
 }
-END_TEST
 
 /* Thousands of nodes: one more costs a message, not a table. */
-START_TEST(many_nodes)
+TEST(many_nodes)
 {
     enum { COUNT = 5000 };
     struct plan_peer *peers = xcalloc(COUNT, sizeof(*peers));
@@ -183,10 +181,9 @@ START_TEST(many_nodes)
     ck_assert_uint_eq(check(false), 0);
     free(peers);
 }
-END_TEST
 
 /* Nodes that reach each other by IPv6; and back. */
-START_TEST(the_underlay_may_change)
+TEST(the_underlay_may_change)
 {
     static const char six[] = "peer m1 one fd77::1\npeer m2 two fd77::2\npeer m3 three fd77::3";
     static const char four[] =
@@ -204,27 +201,4 @@ START_TEST(the_underlay_may_change)
                      "table ip skep-peers");
     send_from_three(4097, 1);
     ck_assert_uint_eq(heard(), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("peers");
-    TCase *t = tcase_create("peers");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 120);
-    tcase_add_test(t, only_nodes_of_the_network_are_heard);
-    tcase_add_test(t, other_networks_are_let_alone);
-    tcase_add_test(t, nodes_come_and_go);
-    tcase_add_loop_test(t, damage_is_told_and_mended, 0, (int)ARRAY_LEN(damages));
-    tcase_add_test(t, a_change_finds_the_table_gone);
-    tcase_add_test(t, many_nodes);
-    tcase_add_test(t, the_underlay_may_change);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 /* Strategies, affinities and soft rules: their syntax, the scheduler's choices, and random lives.
  */
-#include <check.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "managerd/scheduler/affinities.h"
 #include "test/lib/scheduler_rig.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_affinities.h"
 
 #define RULE(n, text) " task.placement.affinities[" #n "]=" text
@@ -43,7 +43,9 @@ static const struct {
     { "5 service==~db", "column 2: expected a colon" },
 };
 
-START_TEST(rules_are_read_or_refused_with_a_column)
+FIXTURE(scheduler_rig_setup, scheduler_rig_teardown);
+
+TEST_LOOP(rules_are_read_or_refused_with_a_column, 0, ARRAY_LEN(texts))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct affinity rule;
@@ -54,7 +56,6 @@ START_TEST(rules_are_read_or_refused_with_a_column)
     else
         ck_assert_msg(strstr(e.message, texts[_i].result) == e.message, "%s", e.message);
 }
-END_TEST
 
 static const struct {
     const char *rule, *image;
@@ -70,14 +71,13 @@ static const struct {
     { "image==host", "host:5000/a", false },
 };
 
-START_TEST(images_match_by_name_and_tag)
+TEST_LOOP(images_match_by_name_and_tag, 0, ARRAY_LEN(images))
 {
     struct affinity rule;
 
     ck_assert_int_eq(affinity_parse(images[_i].rule, &rule, NULL), 0);
     ck_assert_int_eq(affinity_names(&rule, "web", images[_i].image), images[_i].named);
 }
-END_TEST
 
 /* n1 and n2 are in one zone, n3 and n4 in another. */
 static void add_zones(void)
@@ -169,7 +169,7 @@ static const struct {
     { "", PREFER("n9", 5), "1 1 1 1" },
 };
 
-START_TEST(rules_choose_nodes)
+TEST_LOOP(rules_choose_nodes, 0, ARRAY_LEN(choices))
 {
     add_zones();
     start("db",
@@ -178,9 +178,8 @@ START_TEST(rules_choose_nodes)
     start("web", choices[_i].web, 4);
     ck_assert_str_eq(layout("web"), choices[_i].layout);
 }
-END_TEST
 
-START_TEST(binpack_goes_by_reservations_first)
+TEST(binpack_goes_by_reservations_first)
 {
     add_zones();
     start("many", ON("n2"), 5);
@@ -188,10 +187,9 @@ START_TEST(binpack_goes_by_reservations_first)
     start("web", STRATEGY("BINPACK"), 2);
     ck_assert_str_eq(layout("web"), "0 0 0 2");
 }
-END_TEST
 
 /* With so many nodes a single task takes the short way of few.c when it is spread. */
-START_TEST(the_clusters_strategy_is_the_default)
+TEST(the_clusters_strategy_is_the_default)
 {
     Skep__Cluster cluster = SKEP__CLUSTER__INIT;
 
@@ -206,10 +204,9 @@ START_TEST(the_clusters_strategy_is_the_default)
     start("api", STRATEGY("SPREAD"), 1);
     ck_assert_str_eq(node_of("api-1"), "n1");
 }
-END_TEST
 
 /* The seed is fixed. Each count has a standard deviation of 19. */
-START_TEST(random_is_uniform_but_not_even)
+TEST(random_is_uniform_but_not_even)
 {
     add_zones();
     start("web", STRATEGY("RANDOM"), 2000);
@@ -217,9 +214,8 @@ START_TEST(random_is_uniform_but_not_even)
         ck_assert_msg(abs(count_on("web", node) - 500) < 80, "%s", layout("web"));
     ck_assert_str_ne(layout("web"), "500 500 500 500");
 }
-END_TEST
 
-START_TEST(a_waiting_task_says_why_and_follows)
+TEST(a_waiting_task_says_why_and_follows)
 {
     add_zones();
     start("web", RULE(0, "service==db"), 1);
@@ -236,7 +232,6 @@ START_TEST(a_waiting_task_says_why_and_follows)
     settle();
     ck_assert_str_eq(node_of("batch-1"), "n2");
 }
-END_TEST
 
 #define IN_STACK " annotations.labels[0].key=com.docker.stack.namespace"
 
@@ -250,7 +245,7 @@ static const struct {
 };
 
 /* The clock is set back, because each transaction of the fixture takes a second. */
-START_TEST(a_stack_waits_briefly_for_the_services_that_it_names)
+TEST_LOOP(a_stack_waits_briefly_for_the_services_that_it_names, 0, ARRAY_LEN(stacks))
 {
     add_zones();
     define("web", stacks[_i].web);
@@ -273,9 +268,8 @@ START_TEST(a_stack_waits_briefly_for_the_services_that_it_names)
     (void)core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-1"), stacks[_i].node);
 }
-END_TEST
 
-START_TEST(a_cycle_begins_where_all_can_follow)
+TEST(a_cycle_begins_where_all_can_follow)
 {
     add_zones();
     define("a", RULE(0, "service==b"));
@@ -289,9 +283,8 @@ START_TEST(a_cycle_begins_where_all_can_follow)
     ck_assert_str_eq(node_of("b-1"), "n4");
     ck_assert_str_eq(node_of("c-1"), "n4");
 }
-END_TEST
 
-START_TEST(cycles_that_share_a_service_meet_on_one_node)
+TEST(cycles_that_share_a_service_meet_on_one_node)
 {
     add_zones();
     define("hub", RULE(0, "service==a") RULE(1, "service==b"));
@@ -301,9 +294,8 @@ START_TEST(cycles_that_share_a_service_meet_on_one_node)
     settle();
     ck_assert_str_eq(node_of("hub-1"), "n1");
 }
-END_TEST
 
-START_TEST(a_soft_rule_gives_way_to_failures)
+TEST(a_soft_rule_gives_way_to_failures)
 {
     char id[16];
 
@@ -320,7 +312,6 @@ START_TEST(a_soft_rule_gives_way_to_failures)
     settle();
     ck_assert_str_eq(node_of("web-9"), "n1");
 }
-END_TEST
 
 static void place_early(const char *id, uint64_t slot)
 {
@@ -331,7 +322,7 @@ static void place_early(const char *id, uint64_t slot)
     core_rig_apply(&rig);
 }
 
-START_TEST(tasks_that_are_placed_early_see_changed_nodes)
+TEST(tasks_that_are_placed_early_see_changed_nodes)
 {
     add_zones();
     define("web", STRATEGY("BINPACK"));
@@ -346,9 +337,8 @@ START_TEST(tasks_that_are_placed_early_see_changed_nodes)
     place_early("web-3", 3);
     ck_assert_str_eq(layout("web"), "2 1 0 0");
 }
-END_TEST
 
-START_TEST(rules_hold_in_random_lives)
+TEST(rules_hold_in_random_lives)
 {
     struct affinities_stats stats = { 0 };
     struct err e = { 0 };
@@ -357,36 +347,4 @@ START_TEST(rules_hold_in_random_lives)
         ck_assert_msg(cluster_affinities_run(seed, &stats, &e) == 0, "seed %" PRIu64 ": %s", seed,
                       e.message);
     ck_assert(stats.apart > 0 && stats.beside > 0 && stats.first > 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("placement");
-    TCase *tc = tcase_create("placement");
-
-    tcase_set_timeout(tc, 300);
-    tcase_add_checked_fixture(tc, scheduler_rig_setup, scheduler_rig_teardown);
-    tcase_add_loop_test(tc, rules_are_read_or_refused_with_a_column, 0, ARRAY_LEN(texts));
-    tcase_add_loop_test(tc, images_match_by_name_and_tag, 0, ARRAY_LEN(images));
-    tcase_add_loop_test(tc, rules_choose_nodes, 0, ARRAY_LEN(choices));
-    tcase_add_test(tc, binpack_goes_by_reservations_first);
-    tcase_add_test(tc, the_clusters_strategy_is_the_default);
-    tcase_add_test(tc, random_is_uniform_but_not_even);
-    tcase_add_test(tc, a_waiting_task_says_why_and_follows);
-    tcase_add_loop_test(tc, a_stack_waits_briefly_for_the_services_that_it_names, 0,
-                        ARRAY_LEN(stacks));
-    tcase_add_test(tc, a_cycle_begins_where_all_can_follow);
-    tcase_add_test(tc, cycles_that_share_a_service_meet_on_one_node);
-    tcase_add_test(tc, a_soft_rule_gives_way_to_failures);
-    tcase_add_test(tc, tasks_that_are_placed_early_see_changed_nodes);
-    tcase_add_test(tc, rules_hold_in_random_lives);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

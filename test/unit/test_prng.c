@@ -1,12 +1,12 @@
 #include "common/prng.h"
 
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/mem.h"
+#include "test/lib/unit.h"
 
 /* Recorded once: simulation seeds of today must mean the same tomorrow. */
-START_TEST(sequence_never_changes)
+TEST(sequence_never_changes)
 {
     static const uint64_t want[] = {
         0x15780b2e0c2ec716u,
@@ -20,9 +20,8 @@ START_TEST(sequence_never_changes)
     for (size_t i = 0; i < ARRAY_LEN(want); i++)
         ck_assert_uint_eq(prng_next(&p), want[i]);
 }
-END_TEST
 
-START_TEST(ranges_are_kept_and_filled)
+TEST(ranges_are_kept_and_filled)
 {
     struct prng p;
     unsigned counts[10] = { 0 };
@@ -42,20 +41,4 @@ START_TEST(ranges_are_kept_and_filled)
     ck_assert_uint_eq(prng_below(&p, 1), 0);
     ck_assert(!prng_chance_ppm(&p, 0));
     ck_assert(prng_chance_ppm(&p, 1000000));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("prng");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_test(tc, sequence_never_changes);
-    tcase_add_test(tc, ranges_are_kept_and_filled);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,4 +1,3 @@
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "proto/raft_control.pb-c.h"
 #include "test/lib/pki.h"
 #include "test/lib/raftcluster.h"
+#include "test/lib/unit.h"
 
 /* Who becomes a member, and who is none. That is for the leader of now to say: whoever hears that
  * it is none erases its log. A manager that was frozen or cut off still leads by its own account,
@@ -112,7 +112,9 @@ static size_t ask_until(int rc, Skep__RaftJoinRequest *req)
     return leader;
 }
 
-START_TEST(only_a_confirmed_leader_says_who_is_none)
+FIXTURE(setup, teardown);
+
+TEST(only_a_confirmed_leader_says_who_is_none)
 {
     Skep__RaftJoinRequest req = SKEP__RAFT_JOIN_REQUEST__INIT;
 
@@ -122,10 +124,9 @@ START_TEST(only_a_confirmed_leader_says_who_is_none)
     ck_assert_int_lt(ask(leader, &req), 0);
     ck_assert_int_ne(answer, -ERR_NOT_FOUND);
 }
-END_TEST
 
 /* Else a worker's certificate that it asked for before may come when the others count on it. */
-START_TEST(a_host_joins_with_its_latest_certificate)
+TEST(a_host_joins_with_its_latest_certificate)
 {
     Skep__RaftJoinRequest req = SKEP__RAFT_JOIN_REQUEST__INIT;
 
@@ -139,9 +140,8 @@ START_TEST(a_host_joins_with_its_latest_certificate)
     req.certificate_issued_at = ISSUED_NS;
     (void)ask_until(0, &req);
 }
-END_TEST
 
-START_TEST(a_former_leader_refuses_no_newer_member)
+TEST(a_former_leader_refuses_no_newer_member)
 {
     struct replica m = { .raft = c.nodes[0].node, .store = store, .leading = true };
     struct raft_message message = { .type = RAFT_MSG_PRE_VOTE, .from = STRANGER };
@@ -155,11 +155,10 @@ START_TEST(a_former_leader_refuses_no_newer_member)
     message.log_term = status.term + 1; /* who leads that term made it a member, perhaps */
     ck_assert_int_eq(raft_check_sender(&m, "", &message, &e), 0);
 }
-END_TEST
 
 /* A manager that is behind knows the leader's node only under the Raft id that it had before it was
  * demoted and promoted again. Without an address for the new id it could never catch up. */
-START_TEST(a_member_that_came_back_is_answered)
+TEST(a_member_that_came_back_is_answered)
 {
     struct replica m = { .raft = c.nodes[0].node };
     const struct raft_member earlier = raft_node_config(m.raft)->members[1];
@@ -172,10 +171,9 @@ START_TEST(a_member_that_came_back_is_answered)
     replica_learn_address(&m, back.node_id.s, "moved:2377");
     ck_assert_str_eq(replica_member_address(&m, &back), "moved:2377");
 }
-END_TEST
 
 /* _i: whether the caller, who has a manager's certificate either way, is a member. */
-START_TEST(only_members_exchange_ticket_secrets)
+TEST_LOOP(only_members_exchange_ticket_secrets, 0, 2)
 {
     struct pki pki = pki_new(1);
     struct replica replica = { .raft = c.nodes[0].node };
@@ -200,25 +198,4 @@ START_TEST(only_members_exchange_ticket_secrets)
     tls_context_free(m.tls);
     tls_context_free(sender.tls);
     pki_free(&pki);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("raft_calls");
-    TCase *tc = tcase_create("raft_calls");
-    SRunner *r = srunner_create(s);
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, only_a_confirmed_leader_says_who_is_none);
-    tcase_add_test(tc, a_host_joins_with_its_latest_certificate);
-    tcase_add_test(tc, a_former_leader_refuses_no_newer_member);
-    tcase_add_test(tc, a_member_that_came_back_is_answered);
-    tcase_add_loop_test(tc, only_members_exchange_ticket_secrets, 0, 2);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/prng.h"
 #include "managerd/raft/codec.h"
 #include "proto/raft.pb-c.h"
+#include "test/lib/unit.h"
 
 #define NODE_A "a000000000000000000000001"
 #define NODE_B "b000000000000000000000002"
@@ -112,13 +112,14 @@ static void teardown(void)
         raft_data_unref(entries[i].data);
 }
 
-START_TEST(every_type_survives_the_wire)
-{
-    CLEANUP_BUF struct buf b = BUF_INIT(1 << 20);
-    struct raft_message m = well_formed((enum raft_message_type)_i), *got = NULL;
+FIXTURE(setup, teardown);
 
-    if (_i == RAFT_MSG_SNAPSHOT)
-        return;
+TEST_LOOP(every_type_survives_the_wire, 1, RAFT_MSG_TYPE_MAX)
+{
+    int type = _i < RAFT_MSG_SNAPSHOT ? _i : _i + 1; /* A snapshot travels in chunks. */
+    CLEANUP_BUF struct buf b = BUF_INIT(1 << 20);
+    struct raft_message m = well_formed((enum raft_message_type)type), *got = NULL;
+
     ck_assert_int_eq(raft_message_pack(&m, &b), 0);
     ck_assert_int_eq(raft_message_unpack(b.data, b.size, &got, NULL), 0);
     ck_assert_int_eq(got->type, m.type);
@@ -147,7 +148,6 @@ START_TEST(every_type_survives_the_wire)
     }
     raft_message_free(got);
 }
-END_TEST
 
 /* Each case breaks a well-formed message in one place. */
 struct bad_case {
@@ -223,7 +223,7 @@ static const struct bad_case bad_cases[] = {
     { "too many entries", RAFT_MSG_APPEND, entries_too_many },
 };
 
-START_TEST(damage_is_refused)
+TEST_LOOP(damage_is_refused, 0, ARRAY_LEN(bad_cases))
 {
     const struct bad_case *c = &bad_cases[_i];
     struct raft_message m = well_formed(c->type);
@@ -238,9 +238,8 @@ START_TEST(damage_is_refused)
     ck_assert_msg(raft_message_check(&m, &e) == -ERR_PROTO, "%s", c->why);
     ck_assert_msg(e.message[0] != '\0', "%s: no reason given", c->why);
 }
-END_TEST
 
-START_TEST(a_snapshot_does_not_travel_as_a_message)
+TEST(a_snapshot_does_not_travel_as_a_message)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(1 << 16);
     struct raft_message m = well_formed(RAFT_MSG_TIMEOUT_NOW), *got = NULL;
@@ -253,10 +252,9 @@ START_TEST(a_snapshot_does_not_travel_as_a_message)
     ck_assert_int_eq(raft_message_unpack(b.data, b.size, &got, NULL), -ERR_PROTO);
     ck_assert_ptr_null(got);
 }
-END_TEST
 
 /* Any bytes: refused or well formed, never a crash, never a leak (ASan). */
-START_TEST(random_damage_never_hurts)
+TEST_LOOP(random_damage_never_hurts, 0, 4)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(1 << 20);
     struct raft_message m = well_formed(RAFT_MSG_APPEND), *got;
@@ -282,7 +280,6 @@ START_TEST(random_damage_never_hurts)
             ck_assert_int_eq(raft_config_check(&config, NULL), 0);
     }
 }
-END_TEST
 
 /* ---- configurations, hard state, snapshots ---- */
 
@@ -324,7 +321,7 @@ static const struct config_case config_cases[] = {
     { "too many members", too_many },
 };
 
-START_TEST(bad_configurations_are_refused)
+TEST_LOOP(bad_configurations_are_refused, 0, ARRAY_LEN(config_cases))
 {
     struct raft_config c = two_members();
 
@@ -332,9 +329,8 @@ START_TEST(bad_configurations_are_refused)
     config_cases[_i].damage(&c);
     ck_assert_msg(raft_config_check(&c, NULL) == -ERR_INVALID, "%s", config_cases[_i].why);
 }
-END_TEST
 
-START_TEST(configurations_survive)
+TEST(configurations_survive)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(1 << 16);
     struct raft_config c = two_members(), got;
@@ -343,9 +339,8 @@ START_TEST(configurations_survive)
     ck_assert_int_eq(raft_config_unpack(b.data, b.size, &got, NULL), 0);
     ck_assert_mem_eq(&c, &got, sizeof(c));
 }
-END_TEST
 
-START_TEST(snapshots_survive)
+TEST(snapshots_survive)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(1 << 16);
     struct raft_snapshot_meta s = { .index = 4, .term = 2, .config = two_members() }, got_s;
@@ -356,37 +351,12 @@ START_TEST(snapshots_survive)
     ck_assert_int_eq(raft_snapshot_meta_unpack(b.data, b.size - 1, &got_s, NULL), -ERR_PROTO);
     ck_assert_int_eq(raft_snapshot_meta_unpack("", 0, &got_s, NULL), -ERR_PROTO);
 }
-END_TEST
 
-START_TEST(a_full_buffer_is_told)
+TEST(a_full_buffer_is_told)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(8);
     struct raft_message m = well_formed(RAFT_MSG_APPEND);
 
     ck_assert_int_eq(raft_message_pack(&m, &b), -ERR_TOO_BIG);
     ck_assert_uint_eq(b.size, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("raft_codec");
-    TCase *tc = tcase_create("codec");
-    SRunner *runner = srunner_create(suite);
-    int failed;
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, every_type_survives_the_wire, 1, RAFT_MSG_TYPE_MAX + 1);
-    tcase_add_loop_test(tc, damage_is_refused, 0, (int)ARRAY_LEN(bad_cases));
-    tcase_add_test(tc, a_snapshot_does_not_travel_as_a_message);
-    tcase_add_loop_test(tc, random_damage_never_hurts, 0, 4);
-    tcase_add_loop_test(tc, bad_configurations_are_refused, 0, (int)ARRAY_LEN(config_cases));
-    tcase_add_test(tc, configurations_survive);
-    tcase_add_test(tc, snapshots_survive);
-    tcase_add_test(tc, a_full_buffer_is_told);
-    suite_add_tcase(suite, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

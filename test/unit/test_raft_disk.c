@@ -1,4 +1,3 @@
-#include <check.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 #include "managerd/io/raft_disk.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* What one directory holds together: member file, log and snapshots. Acknowledged writes
  * outlive power cuts of any members at any call. */
@@ -92,7 +92,7 @@ static const struct fit_case {
     { "the own state may be durable before its term is", 9, { 12, 0 }, 3, 0, 0 },
 };
 
-START_TEST(log_and_snapshot_fit)
+TEST_LOOP(log_and_snapshot_fit, 0, ARRAY_LEN(fit_cases))
 {
     const struct fit_case *t = &fit_cases[_i];
     char *dir = make(t->last, t->snapshots, t->snapshot_term);
@@ -119,7 +119,6 @@ START_TEST(log_and_snapshot_fit)
     }
     tmpdir_remove(dir);
 }
-END_TEST
 
 /* Names and sizes of all files, and their times of change. */
 static uint64_t print_of(const char *dir)
@@ -145,7 +144,7 @@ static uint64_t print_of(const char *dir)
 }
 
 /* A start that is refused leaves all as it was: a supervisor tries again every second. */
-START_TEST(a_refused_start_changes_nothing)
+TEST(a_refused_start_changes_nothing)
 {
     static const uint64_t six[2] = { 6, 0 };
     char *dir = make(9, six, 1);
@@ -164,10 +163,9 @@ START_TEST(a_refused_start_changes_nothing)
     ck_assert(print_of(dir) == before);
     tmpdir_remove(dir);
 }
-END_TEST
 
 /* Looking at a stopped member's data changes none of it, whatever a start would repair. */
-START_TEST(read_only_changes_nothing)
+TEST_LOOP(read_only_changes_nothing, 0, ARRAY_LEN(fit_cases))
 {
     const struct fit_case *t = &fit_cases[_i];
     char *dir = make(t->last, t->snapshots, t->snapshot_term);
@@ -188,7 +186,6 @@ START_TEST(read_only_changes_nothing)
     ck_assert_msg(print_of(dir) == before, "%s", t->why);
     tmpdir_remove(dir);
 }
-END_TEST
 
 static size_t next_piece(void *ctx, uint8_t *mem, size_t max)
 {
@@ -202,7 +199,7 @@ static size_t next_piece(void *ctx, uint8_t *mem, size_t max)
 }
 
 /* A directory made from a state's bytes: one member, the log behind the snapshot. */
-START_TEST(a_seeded_snapshot_is_the_start)
+TEST(a_seeded_snapshot_is_the_start)
 {
     char *dir = tmpdir_new_in_memory();
     struct raft_disk_options o = options_of(dir);
@@ -235,7 +232,6 @@ START_TEST(a_seeded_snapshot_is_the_start)
     }
     tmpdir_remove(dir);
 }
-END_TEST
 
 static void damage(const char *dir, const char *name, off_t at)
 {
@@ -265,7 +261,7 @@ static const struct refuse_case {
     { "another node's directory", NULL, NULL, 0, "other", -ERR_CORRUPT },
 };
 
-START_TEST(damage_is_refused_with_a_remedy)
+TEST_LOOP(damage_is_refused_with_a_remedy, 0, ARRAY_LEN(refuse_cases))
 {
     const struct refuse_case *t = &refuse_cases[_i];
     static const uint64_t none[2];
@@ -288,7 +284,6 @@ START_TEST(damage_is_refused_with_a_remedy)
     raft_disk_close(d);
     tmpdir_remove(dir);
 }
-END_TEST
 
 static int unreadable(void *ctx, const struct disk_call *call, uint64_t *write_size)
 {
@@ -297,7 +292,7 @@ static int unreadable(void *ctx, const struct disk_call *call, uint64_t *write_s
 }
 
 /* What cannot be read is damage, too: an older snapshot serves, a log is refused with a remedy. */
-START_TEST(bad_sectors)
+TEST(bad_sectors)
 {
     static const uint64_t two[2] = { 6, 8 };
     char *dir = make(9, two, 1);
@@ -319,10 +314,9 @@ START_TEST(bad_sectors)
     raft_disk_close(d);
     tmpdir_remove(dir);
 }
-END_TEST
 
 /* A log that is gone has taken votes and acknowledged entries with it. */
-START_TEST(a_missing_log_is_refused)
+TEST(a_missing_log_is_refused)
 {
     static const uint64_t two[2] = { 6, 8 };
     char *dir = make(9, two, 1);
@@ -340,10 +334,9 @@ START_TEST(a_missing_log_is_refused)
     ck_assert_ptr_nonnull(strstr(e.message, "remedy"));
     tmpdir_remove(dir);
 }
-END_TEST
 
 /* A lost snapshot that the log counts on: its entries make up for it, if they are there. */
-START_TEST(a_missing_snapshot_is_noticed)
+TEST(a_missing_snapshot_is_noticed)
 {
     static const uint64_t six[2] = { 6, 0 };
     static const struct raft_snapshot_meta received = { .index = 12, .term = 1 };
@@ -369,10 +362,9 @@ START_TEST(a_missing_snapshot_is_noticed)
     ck_assert_ptr_nonnull(strstr(e.message, "snapshot 12 is missing"));
     tmpdir_remove(dir);
 }
-END_TEST
 
 /* A directory that was copied lies elsewhere than it was written, and says so until told. */
-START_TEST(a_copy_is_recognised)
+TEST(a_copy_is_recognised)
 {
     static const uint64_t none[2];
     char *dir = make(9, none, 1), *copy = tmpdir_new_in_memory();
@@ -392,10 +384,9 @@ START_TEST(a_copy_is_recognised)
     tmpdir_remove(dir);
     tmpdir_remove(copy);
 }
-END_TEST
 
 /* So is a copy that was put where the original had been: file systems use inode numbers again. */
-START_TEST(a_copy_in_the_same_place_is_recognised)
+TEST(a_copy_in_the_same_place_is_recognised)
 {
     static const uint64_t none[2];
     char *dir = make(9, none, 1), *copy = tmpdir_new_in_memory(), *base = tmpdir_new();
@@ -422,7 +413,6 @@ START_TEST(a_copy_in_the_same_place_is_recognised)
     tmpdir_remove(copy);
     tmpdir_remove(base);
 }
-END_TEST
 
 /* ---- formats ---- */
 
@@ -478,7 +468,7 @@ static int open_renumbered(const struct format_case *c, uint32_t format, struct 
     return rc;
 }
 
-START_TEST(damage_and_newer_formats_are_two_answers)
+TEST_LOOP(damage_and_newer_formats_are_two_answers, 0, ARRAY_LEN(format_cases))
 {
     const struct format_case *c = &format_cases[_i];
     struct err e = { 0 };
@@ -490,10 +480,9 @@ START_TEST(damage_and_newer_formats_are_two_answers)
                   e.message);
     ck_assert_msg(open_renumbered(c, FOREIGN, &e) == -ERR_CORRUPT, "%s: %s", c->file, e.message);
 }
-END_TEST
 
 /* So a manager that is too old for the cluster goes no further than the member file. */
-START_TEST(the_member_file_has_the_feature_level)
+TEST(the_member_file_has_the_feature_level)
 {
     static const uint64_t none[2];
     char *dir = make(9, none, 1);
@@ -513,7 +502,6 @@ START_TEST(the_member_file_has_the_feature_level)
     ck_assert_int_eq(raft_disk_open(&o, &d, &l, &e), -ERR_UNSUPPORTED);
     tmpdir_remove(dir);
 }
-END_TEST
 
 static bool is_there(const char *dir, const char *name)
 {
@@ -534,7 +522,7 @@ static const struct remnant_case {
 };
 
 /* A log is never taken for a remnant because one small file is gone. */
-START_TEST(a_lost_member_file_costs_no_log)
+TEST_LOOP(a_lost_member_file_costs_no_log, 0, ARRAY_LEN(remnant_cases))
 {
     const struct remnant_case *t = &remnant_cases[_i];
     char *dir = tmpdir_new_in_memory();
@@ -560,7 +548,6 @@ START_TEST(a_lost_member_file_costs_no_log)
     ck_assert(!is_there(dir, "wal-0000000000000001") && !is_there(dir, "member.wiped"));
     tmpdir_remove(dir);
 }
-END_TEST
 
 /* ---- power cuts of whole members ---- */
 
@@ -589,7 +576,7 @@ static bool holds(const struct cluster_node *n, uint64_t first, uint64_t last)
 }
 
 /* Members lose power at drawn calls, one after another or all at once, while writes go on. */
-START_TEST(acknowledged_writes_survive_power_cuts)
+TEST_LOOP(acknowledged_writes_survive_power_cuts, 0, unit_number_from("SKEP_CRASH_SEEDS", 2))
 {
     static struct cluster c;
     uint64_t written = 0;
@@ -622,37 +609,6 @@ START_TEST(acknowledged_writes_survive_power_cuts)
         ck_assert_ptr_null(cluster_compare(&c));
         ck_assert(holds(&c.nodes[0], 1, written));
     }
+    ck_assert_uint_gt(written, 0);
     cluster_deinit(&c);
-}
-END_TEST
-
-int main(void)
-{
-    const char *more = getenv("SKEP_CRASH_SEEDS");
-    Suite *s = suite_create("raft_disk");
-    TCase *tc = tcase_create("raft_disk");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 600);
-    tcase_add_loop_test(tc, log_and_snapshot_fit, 0, ARRAY_LEN(fit_cases));
-    tcase_add_loop_test(tc, read_only_changes_nothing, 0, ARRAY_LEN(fit_cases));
-    tcase_add_loop_test(tc, damage_and_newer_formats_are_two_answers, 0, ARRAY_LEN(format_cases));
-    tcase_add_test(tc, the_member_file_has_the_feature_level);
-    tcase_add_test(tc, a_seeded_snapshot_is_the_start);
-    tcase_add_loop_test(tc, damage_is_refused_with_a_remedy, 0, ARRAY_LEN(refuse_cases));
-    tcase_add_test(tc, bad_sectors);
-    tcase_add_test(tc, a_missing_snapshot_is_noticed);
-    tcase_add_test(tc, a_missing_log_is_refused);
-    tcase_add_test(tc, a_refused_start_changes_nothing);
-    tcase_add_test(tc, a_copy_is_recognised);
-    tcase_add_test(tc, a_copy_in_the_same_place_is_recognised);
-    tcase_add_loop_test(tc, a_lost_member_file_costs_no_log, 0, ARRAY_LEN(remnant_cases));
-    tcase_add_loop_test(tc, acknowledged_writes_survive_power_cuts, 0,
-                        more != NULL ? (int)strtol(more, NULL, 10) : 2);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

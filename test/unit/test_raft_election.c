@@ -1,8 +1,8 @@
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "managerd/raft/internal.h"
+#include "test/lib/unit.h"
 
 /* Three voters 1 to 3 and a learner 4; the node under test is 1. */
 static struct raft_snapshot_meta three_voters(uint64_t index, uint64_t term)
@@ -89,7 +89,7 @@ static const struct vote_case {
 };
 
 /* §5.2, §5.4.1. The vote leaves only once it is durable. */
-START_TEST(vote_compares_logs)
+TEST_LOOP(vote_compares_logs, 0, ARRAY_LEN(vote_cases))
 {
     const struct vote_case *c = &vote_cases[_i];
     struct raft *r = make(5, c->vote, c->fenced);
@@ -113,7 +113,6 @@ START_TEST(vote_compares_logs)
     ck_assert_msg(fx.messages[0].reject == !granted, "%s", c->why);
     raft_free(r);
 }
-END_TEST
 
 static const struct pre_vote_case {
     const char *why;
@@ -128,7 +127,7 @@ static const struct pre_vote_case {
 };
 
 /* Thesis §9.6: asking changes nothing. */
-START_TEST(pre_vote_changes_nothing)
+TEST_LOOP(pre_vote_changes_nothing, 0, ARRAY_LEN(pre_vote_cases))
 {
     const struct pre_vote_case *c = &pre_vote_cases[_i];
     struct raft *r = make(5, c->vote, false);
@@ -147,7 +146,6 @@ START_TEST(pre_vote_changes_nothing)
     ck_assert_uint_eq(fx.messages[0].context, c->term);
     raft_free(r);
 }
-END_TEST
 
 static const struct sticky_case {
     const char *why;
@@ -163,7 +161,7 @@ static const struct sticky_case {
 };
 
 /* Thesis §4.2.3: neither the vote nor the term is taken. */
-START_TEST(a_live_leader_is_defended)
+TEST_LOOP(a_live_leader_is_defended, 0, ARRAY_LEN(sticky_cases))
 {
     const struct sticky_case *c = &sticky_cases[_i];
     struct raft *r = make(5, 0, false);
@@ -179,7 +177,6 @@ START_TEST(a_live_leader_is_defended)
     ck_assert_msg(c->heard || (fx.term == 5 && fx.message_count == 0), "%s", c->why);
     raft_free(r);
 }
-END_TEST
 
 static struct raft_message reply(const struct raft *r, enum raft_message_type type, uint64_t from)
 {
@@ -192,7 +189,7 @@ static struct raft_message reply(const struct raft *r, enum raft_message_type ty
 }
 
 /* §5.2, thesis §9.6: pre-candidate, candidate, leader; each waits for what it has to. */
-START_TEST(a_campaign_step_by_step)
+TEST(a_campaign_step_by_step)
 {
     struct raft *r = make(5, 0, false);
     struct raft_effects fx;
@@ -222,10 +219,9 @@ START_TEST(a_campaign_step_by_step)
     ck_assert_uint_eq(fx.append[0].term, 6);
     raft_free(r);
 }
-END_TEST
 
 /* Before our own vote is durable nobody has been asked: such answers are invented. */
-START_TEST(answers_before_the_question_do_not_count)
+TEST(answers_before_the_question_do_not_count)
 {
     struct raft *r = make(5, 0, false);
     struct raft_effects fx;
@@ -241,9 +237,8 @@ START_TEST(answers_before_the_question_do_not_count)
     ck_assert_int_eq(fx.state, RAFT_LEADER);
     raft_free(r);
 }
-END_TEST
 
-START_TEST(a_vote_of_another_incarnation_does_not_count)
+TEST(a_vote_of_another_incarnation_does_not_count)
 {
     struct raft *r = make(5, 0, false);
     struct raft_message m;
@@ -265,9 +260,8 @@ START_TEST(a_vote_of_another_incarnation_does_not_count)
     ck_assert_int_eq(fx.state, RAFT_LEADER);
     raft_free(r);
 }
-END_TEST
 
-START_TEST(refusals_of_a_majority_end_the_campaign)
+TEST(refusals_of_a_majority_end_the_campaign)
 {
     struct raft *r = make(5, 0, false);
     struct raft_message m;
@@ -284,10 +278,9 @@ START_TEST(refusals_of_a_majority_end_the_campaign)
     ck_assert_uint_eq(fx.term, 5);
     raft_free(r);
 }
-END_TEST
 
 /* Found by the simulator: a voter with an older term grants the pre-vote, and is still heard. */
-START_TEST(a_pre_vote_from_an_older_term_counts)
+TEST(a_pre_vote_from_an_older_term_counts)
 {
     struct raft *r = make(5, 0, false);
     struct raft_message m;
@@ -300,10 +293,9 @@ START_TEST(a_pre_vote_from_an_older_term_counts)
     ck_assert_int_eq(fx.state, RAFT_CANDIDATE);
     raft_free(r);
 }
-END_TEST
 
 /* Of a cloned member both lives may ask in one term: the vote is the first one's. */
-START_TEST(a_vote_is_one_lifes)
+TEST(a_vote_is_one_lifes)
 {
     struct raft *r = make(5, 0, false);
     struct raft_message m = {
@@ -331,11 +323,10 @@ START_TEST(a_vote_is_one_lifes)
     ck_assert_int_eq(fx.note, RAFT_NOTE_VOTE_TAKEN);
     raft_free(r);
 }
-END_TEST
 
 /* The original of a clone that was readmitted in its place: not fenced, and a stranger. It keeps
  * out, and when nobody else can win it needs a majority without itself. */
-START_TEST(a_member_does_not_count_another_life_of_itself)
+TEST(a_member_does_not_count_another_life_of_itself)
 {
     struct raft *r = make(5, 0, false);
     struct raft_effects fx;
@@ -361,9 +352,8 @@ START_TEST(a_member_does_not_count_another_life_of_itself)
     ck_assert(!raft_counts(r, 0));
     raft_free(r);
 }
-END_TEST
 
-START_TEST(a_fenced_member_does_not_campaign)
+TEST(a_fenced_member_does_not_campaign)
 {
     struct raft *r = make(5, 0, true);
     struct raft_effects fx;
@@ -374,10 +364,9 @@ START_TEST(a_fenced_member_does_not_campaign)
     ck_assert_uint_gt(fx.timer_at_ms, 9000);
     raft_free(r);
 }
-END_TEST
 
 /* An order to fence that comes late was for an earlier life of the member. */
-START_TEST(an_order_to_fence_is_for_one_life)
+TEST(an_order_to_fence_is_for_one_life)
 {
     struct raft_message m = { .type = RAFT_MSG_HEARTBEAT, .from = 2, .term = 5, .flag = true };
     struct raft *r = make(5, 0, false);
@@ -394,10 +383,9 @@ START_TEST(an_order_to_fence_is_for_one_life)
     ck_assert_uint_eq(r->hard.incarnation, first);
     raft_free(r);
 }
-END_TEST
 
 /* §5.2: a candidate that hears of the term's leader gives way. */
-START_TEST(a_candidate_gives_way)
+TEST(a_candidate_gives_way)
 {
     struct raft *r = make(5, 0, false);
     struct raft_message m = { .type = RAFT_MSG_HEARTBEAT, .from = 3, .term = 6, .round = 1 };
@@ -410,11 +398,10 @@ START_TEST(a_candidate_gives_way)
     ck_assert_uint_eq(fx.leader, 3);
     raft_free(r);
 }
-END_TEST
 
 /* A disk with more to write than it may hold loses appends, but not the leader: it is heard and
  * answered, so that neither side wants an election. */
-START_TEST(an_overloaded_disk_keeps_its_leader)
+TEST(an_overloaded_disk_keeps_its_leader)
 {
     struct raft *r = make(3, 0, false);
     struct raft_message append = { .type = RAFT_MSG_APPEND, .from = 2, .term = 3 };
@@ -439,11 +426,10 @@ START_TEST(an_overloaded_disk_keeps_its_leader)
     ck_assert(raft_leader_alive(r));
     raft_free(r);
 }
-END_TEST
 
 /* A host so busy that a follower comes late to its own timeout keeps heartbeats from being read,
  * too. */
-START_TEST(a_pause_is_not_the_leaders_silence)
+TEST(a_pause_is_not_the_leaders_silence)
 {
     struct raft *r = make(5, 0, false);
     struct raft_message leader = { .type = RAFT_MSG_HEARTBEAT, .from = 3, .term = 5, .round = 1 };
@@ -458,10 +444,9 @@ START_TEST(a_pause_is_not_the_leaders_silence)
     ck_assert_int_eq(fx.state, RAFT_PRE_CANDIDATE);
     raft_free(r);
 }
-END_TEST
 
 /* Neither is the pause of a leader, who asked nobody meanwhile, that of its followers. */
-START_TEST(a_leader_goes_on_after_a_pause)
+TEST(a_leader_goes_on_after_a_pause)
 {
     struct raft *r = make(5, 0, false);
     struct raft_effects fx;
@@ -482,10 +467,9 @@ START_TEST(a_leader_goes_on_after_a_pause)
     ck_assert_int_eq(fx.state, RAFT_FOLLOWER);
     raft_free(r);
 }
-END_TEST
 
 /* §5.2: timeouts are spread over [1, 2) election timeouts. */
-START_TEST(timeouts_are_spread)
+TEST(timeouts_are_spread)
 {
     uint64_t lowest = UINT64_MAX, highest = 0;
     struct raft *r = make(5, 0, false);
@@ -500,36 +484,4 @@ START_TEST(timeouts_are_spread)
     ck_assert_uint_lt(highest, 2000);
     ck_assert_uint_gt(highest, 1980);
     raft_free(r);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("raft_election");
-    TCase *tc = tcase_create("election");
-    SRunner *runner = srunner_create(suite);
-    int failed;
-
-    tcase_add_loop_test(tc, vote_compares_logs, 0, (int)ARRAY_LEN(vote_cases));
-    tcase_add_loop_test(tc, pre_vote_changes_nothing, 0, (int)ARRAY_LEN(pre_vote_cases));
-    tcase_add_loop_test(tc, a_live_leader_is_defended, 0, (int)ARRAY_LEN(sticky_cases));
-    tcase_add_test(tc, a_campaign_step_by_step);
-    tcase_add_test(tc, answers_before_the_question_do_not_count);
-    tcase_add_test(tc, a_vote_of_another_incarnation_does_not_count);
-    tcase_add_test(tc, refusals_of_a_majority_end_the_campaign);
-    tcase_add_test(tc, a_pre_vote_from_an_older_term_counts);
-    tcase_add_test(tc, a_vote_is_one_lifes);
-    tcase_add_test(tc, a_member_does_not_count_another_life_of_itself);
-    tcase_add_test(tc, a_fenced_member_does_not_campaign);
-    tcase_add_test(tc, an_order_to_fence_is_for_one_life);
-    tcase_add_test(tc, a_candidate_gives_way);
-    tcase_add_test(tc, an_overloaded_disk_keeps_its_leader);
-    tcase_add_test(tc, a_pause_is_not_the_leaders_silence);
-    tcase_add_test(tc, a_leader_goes_on_after_a_pause);
-    tcase_add_test(tc, timeouts_are_spread);
-    suite_add_tcase(suite, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,9 @@
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "managerd/raft/codec.h"
 #include "managerd/raft/internal.h"
+#include "test/lib/unit.h"
 
 /* A member gone mad (or its key stolen) says anything that decodes: in plausible and in impossible
  * order, as leader, candidate and follower at once. The node may follow it and may lose its place;
@@ -250,7 +250,9 @@ static struct raft_event random_event(const struct raft *r, struct prng *p, stru
     return ev;
 }
 
-START_TEST(anything_may_be_said)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(anything_may_be_said, 0, 12)
 {
     enum { STEPS = 20000 };
     struct raft *r = make((uint64_t)_i);
@@ -284,22 +286,4 @@ START_TEST(anything_may_be_said)
     ck_assert(far_terms || leaderships > 0);
     raft_free(r);
     raft_data_unref(data);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("raft_hostile");
-    TCase *tc = tcase_create("hostile");
-    SRunner *runner = srunner_create(suite);
-    int failed;
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, anything_may_be_said, 0, 12);
-    suite_add_tcase(suite, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

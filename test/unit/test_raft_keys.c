@@ -1,4 +1,3 @@
-#include <check.h>
 #include <errno.h>
 #include <string.h>
 
@@ -6,6 +5,7 @@
 #include "test/lib/crashdisk.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* The keys of a running member: rotation under load, locking, unlocking. */
 
@@ -60,7 +60,7 @@ static void stop_and_look(uint32_t *ret_current, bool *ret_first_kept)
 }
 
 /* Entries sealed under several keys are all there; the first key goes once no file needs it. */
-START_TEST(rotation_under_load)
+TEST(rotation_under_load)
 {
     struct raft_node_keys rotate = { .unlock_key = unlock_key };
     uint32_t current;
@@ -86,10 +86,9 @@ START_TEST(rotation_under_load)
     ck_assert_uint_eq(c.nodes[0].value_count, 330);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Log that is kept for members that catch up holds no new key up: the operator was told of it. */
-START_TEST(as_many_keys_as_wanted)
+TEST(as_many_keys_as_wanted)
 {
     struct raft_node_keys rotate = { .unlock_key = unlock_key };
     uint32_t current;
@@ -113,11 +112,10 @@ START_TEST(as_many_keys_as_wanted)
     ck_assert_uint_eq(c.nodes[0].value_count, 4 * KEYRING_KEYS_MAX);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* On a full disk a new key is asked for again and again: that makes one, not as many as are asked
  * for, and it is used once there is space. */
-START_TEST(a_full_disk_costs_no_keys)
+TEST(a_full_disk_costs_no_keys)
 {
     struct raft_node_keys lock = { .unlock_key = unlock_key, .unlock_key_version = 1 };
     uint32_t current;
@@ -139,10 +137,9 @@ START_TEST(a_full_disk_costs_no_keys)
     ck_assert_uint_eq(current, 3);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Locked, it opens with its unlock key alone; unlocked again, without. */
-START_TEST(locking)
+TEST(locking)
 {
     struct raft_node_keys lock = { .unlock_key = unlock_key, .unlock_key_version = 3 };
     struct raft_node_keys unlock = { .unlock_key_version = 4 };
@@ -169,10 +166,9 @@ START_TEST(locking)
     ck_assert_int_eq(cluster_start(&c, 0, RAFT_NODE_EXISTING, NULL), 0);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Whoever stops meanwhile is told, once, and leaves nothing behind on the loop. */
-START_TEST(a_change_ends_with_its_member)
+TEST(a_change_ends_with_its_member)
 {
     struct raft_node_keys k = { .unlock_key_version = 1 };
     int result = CLUSTER_RESULT_OPEN;
@@ -184,25 +180,4 @@ START_TEST(a_change_ends_with_its_member)
     ck_assert_int_eq(cluster_start(&c, 0, RAFT_NODE_EXISTING, NULL), 0);
     ck_assert(cluster_run(&c, cluster_has_leader, NULL, 5000));
     cluster_deinit(&c);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("raft_keys");
-    TCase *tc = tcase_create("raft_keys");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, rotation_under_load);
-    tcase_add_test(tc, as_many_keys_as_wanted);
-    tcase_add_test(tc, a_full_disk_costs_no_keys);
-    tcase_add_test(tc, locking);
-    tcase_add_test(tc, a_change_ends_with_its_member);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,8 @@
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/raft/internal.h"
+#include "test/lib/unit.h"
 
 /* A log whose entry i has the i-th of the given terms ("" ends); base (0, 0). */
 static struct raft_log make_log(const char *terms)
@@ -34,7 +34,7 @@ static const struct up_to_date_case {
 };
 
 /* §5.4.1 */
-START_TEST(up_to_date)
+TEST_LOOP(up_to_date, 0, ARRAY_LEN(up_to_date_cases))
 {
     const struct up_to_date_case *c = &up_to_date_cases[_i];
     struct raft_log l = make_log(c->log);
@@ -42,7 +42,6 @@ START_TEST(up_to_date)
     ck_assert_msg(raft_log_up_to_date(&l, c->last_index, c->last_term) == c->want, "%s", c->why);
     raft_log_deinit(&l);
 }
-END_TEST
 
 static const struct find_case {
     const char *why;
@@ -59,7 +58,7 @@ static const struct find_case {
 };
 
 /* §5.3: the back-up over conflicting terms. */
-START_TEST(find)
+TEST_LOOP(find, 0, ARRAY_LEN(find_cases))
 {
     const struct find_case *c = &find_cases[_i];
     struct raft_log l = make_log(c->log);
@@ -67,7 +66,6 @@ START_TEST(find)
     ck_assert_msg(raft_log_find(&l, c->index, c->term) == c->want, "%s", c->why);
     raft_log_deinit(&l);
 }
-END_TEST
 
 static const struct fit_case {
     const char *why;
@@ -86,7 +84,7 @@ static const struct fit_case {
     { "behind the end there is none", 6, 10, 1000, 0 },
 };
 
-START_TEST(fit)
+TEST_LOOP(fit, 0, ARRAY_LEN(fit_cases))
 {
     const struct fit_case *c = &fit_cases[_i];
     struct raft_log l = make_log("11111");
@@ -97,10 +95,9 @@ START_TEST(fit)
     ck_assert_uint_eq(bytes, 32 * c->want);
     raft_log_deinit(&l);
 }
-END_TEST
 
 /* Appends, truncations, compactions and resets at random, against an array that forgets nothing. */
-START_TEST(against_a_model)
+TEST_LOOP(against_a_model, 0, 10)
 {
     enum { MODEL_MAX = 4000, STEPS = 20000 };
     static uint64_t terms[MODEL_MAX + 1]; /* by index */
@@ -148,10 +145,9 @@ START_TEST(against_a_model)
     ck_assert_uint_eq(data->references, 1);
     raft_data_unref(data);
 }
-END_TEST
 
 /* What a disk finished for entries that are gone says nothing about those that replaced them. */
-START_TEST(truncation_lowers_durability)
+TEST(truncation_lowers_durability)
 {
     struct raft_log l = make_log("11122");
 
@@ -160,9 +156,8 @@ START_TEST(truncation_lowers_durability)
     ck_assert_uint_eq(l.durable_index, 2);
     raft_log_deinit(&l);
 }
-END_TEST
 
-START_TEST(clones_share_data)
+TEST(clones_share_data)
 {
     struct raft_entry e = { .index = 1, .term = 1, .data = raft_data_new("abc", 3) };
     struct raft_entry *copy = raft_entries_clone(&e, 1);
@@ -173,25 +168,4 @@ START_TEST(clones_share_data)
     ck_assert_int_eq(memcmp(copy[0].data->bytes, "abc", 3), 0);
     raft_entries_free(copy, 1);
     ck_assert_ptr_null(raft_entries_clone(NULL, 0));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("raft_log");
-    TCase *tc = tcase_create("log");
-    SRunner *runner = srunner_create(suite);
-    int failed;
-
-    tcase_add_loop_test(tc, up_to_date, 0, (int)ARRAY_LEN(up_to_date_cases));
-    tcase_add_loop_test(tc, find, 0, (int)ARRAY_LEN(find_cases));
-    tcase_add_loop_test(tc, fit, 0, (int)ARRAY_LEN(fit_cases));
-    tcase_add_loop_test(tc, against_a_model, 0, 10);
-    tcase_add_test(tc, truncation_lowers_durability);
-    tcase_add_test(tc, clones_share_data);
-    suite_add_tcase(suite, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,4 +1,3 @@
-#include <check.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -14,13 +13,14 @@
 #include "managerd/io/raft_node_internal.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* The shell with real disks and threads: what it promises is kept across restarts, lost leaders,
  * full and failing disks. Times are real but short; nothing waits for a time, only for a state. */
 
 static struct cluster c;
 
-START_TEST(one_member_keeps_what_it_acknowledged)
+TEST(one_member_keeps_what_it_acknowledged)
 {
     cluster_begin(&c, 1);
     for (uint64_t round = 0; round < 4; round++) {
@@ -34,9 +34,8 @@ START_TEST(one_member_keeps_what_it_acknowledged)
     ck_assert_uint_eq(c.nodes[0].values[199], 349);
     cluster_deinit(&c);
 }
-END_TEST
 
-START_TEST(three_members_survive_a_lost_leader)
+TEST(three_members_survive_a_lost_leader)
 {
     cluster_begin(&c, 3);
     ck_assert(cluster_write(&c, 0, 100));
@@ -58,7 +57,6 @@ START_TEST(three_members_survive_a_lost_leader)
     ck_assert_uint_eq(c.nodes[old].value_count, 211);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool result_known(struct cluster *unused, void *result)
 {
@@ -68,7 +66,7 @@ static bool result_known(struct cluster *unused, void *result)
 
 /* A leader cut off from the others tells that the end of its proposals is unknown, and counts it.
  */
-START_TEST(a_cut_off_leader_answers_unknown)
+TEST(a_cut_off_leader_answers_unknown)
 {
     struct raft_node_stats before, after;
     int result, late;
@@ -97,7 +95,6 @@ START_TEST(a_cut_off_leader_answers_unknown)
     ck_assert_uint_gt(after.log.sync_count, before.log.sync_count);
     cluster_deinit(&c);
 }
-END_TEST
 
 static int hang(void *ctx, const struct disk_call *call, uint64_t *write_size)
 {
@@ -118,7 +115,7 @@ static bool has_another_leader(struct cluster *cl, void *old)
 }
 
 /* Nothing fails and nothing is silent, and yet a leader is not worth having without a disk. */
-START_TEST(a_leader_whose_disk_hangs_hands_over)
+TEST(a_leader_whose_disk_hangs_hands_over)
 {
     atomic_bool hangs[3] = { false, false, false };
     int result;
@@ -144,11 +141,10 @@ START_TEST(a_leader_whose_disk_hangs_hands_over)
     ck_assert_uint_eq(c.nodes[old].value_count, 16);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Proposals wait while leadership is being handed over, and go on when that comes to nothing, also
  * if nothing else happens then. */
-START_TEST(proposals_outlive_a_failed_transfer)
+TEST(proposals_outlive_a_failed_transfer)
 {
     int first, second;
 
@@ -166,7 +162,6 @@ START_TEST(proposals_outlive_a_failed_transfer)
     ck_assert_int_eq(second, 0);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool read_done(struct cluster *unused, void *result)
 {
@@ -180,7 +175,7 @@ static void on_read(void *ctx, int rc, uint64_t index)
 }
 
 /* What waits for the core is bounded in bytes, too. */
-START_TEST(large_proposals_find_an_end)
+TEST(large_proposals_find_an_end)
 {
     enum { BYTES = 200 << 10, COUNT = 400 };
     static int results[COUNT];
@@ -198,10 +193,9 @@ START_TEST(large_proposals_find_an_end)
     ck_assert_int_eq(results[0], 0);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Reads on every member see what was acknowledged before they began. */
-START_TEST(reads_see_acknowledged_writes)
+TEST(reads_see_acknowledged_writes)
 {
     int result;
 
@@ -219,11 +213,10 @@ START_TEST(reads_see_acknowledged_writes)
     }
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Proposals are refused when no segment can be made, removals a little longer; reads go on; and
  * it heals by itself. */
-START_TEST(full_disk_refuses_and_recovers)
+TEST(full_disk_refuses_and_recovers)
 {
     int result = CLUSTER_RESULT_OPEN;
 
@@ -263,7 +256,6 @@ START_TEST(full_disk_refuses_and_recovers)
     ck_assert_uint_eq(c.nodes[0].value_count, count);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Segments are so small here that one entry too many may come before that. */
 static bool knows_its_room(struct cluster *cl, void *i)
@@ -284,7 +276,7 @@ static bool was_elected(struct cluster *cl, void *i)
 
 /* A member whose log has no room for an entry still votes: the entry is not taken, else the vote
  * would wait behind it. */
-START_TEST(a_full_disk_votes_though_entries_are_large)
+TEST(a_full_disk_votes_though_entries_are_large)
 {
     struct raft_status s;
     int result;
@@ -312,10 +304,9 @@ START_TEST(a_full_disk_votes_though_entries_are_large)
     cluster_check_even(&c);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* A shortage that is not the log's is asked about now and then as well, not all the time. */
-START_TEST(a_joiner_out_of_files_waits)
+TEST(a_joiner_out_of_files_waits)
 {
     struct raft_ev_config_change add = { .change = RAFT_CHANGE_ADD_LEARNER,
                                          .address = "host1:2377" };
@@ -338,10 +329,9 @@ START_TEST(a_joiner_out_of_files_waits)
     cluster_check_even(&c);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* And where others have room, the cluster goes on writing. */
-START_TEST(a_leader_whose_disk_is_full_hands_over)
+TEST(a_leader_whose_disk_is_full_hands_over)
 {
     int result = 0;
 
@@ -361,10 +351,9 @@ START_TEST(a_leader_whose_disk_is_full_hands_over)
     ck_assert(cluster_write(&c, 1000, 5));
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Two full disks do not hand leadership back and forth. */
-START_TEST(leadership_comes_to_who_has_room)
+TEST(leadership_comes_to_who_has_room)
 {
     int result;
 
@@ -387,11 +376,10 @@ START_TEST(leadership_comes_to_who_has_room)
     ck_assert_uint_gt(cluster_leader(&c), 1);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* The leader's disk is well, but those of both others are full: what waits for them hangs, and who
  * asks later hears why. */
-START_TEST(most_disks_are_full)
+TEST(most_disks_are_full)
 {
     int waits = 0, result;
 
@@ -420,11 +408,10 @@ START_TEST(most_disks_are_full)
     ck_assert(cluster_write(&c, 2000, 1));
     cluster_deinit(&c);
 }
-END_TEST
 
 /* A failed sync ends it: nothing is acknowledged, nothing goes on, and a restart has what was
  * acknowledged before. */
-START_TEST(a_failed_sync_is_fatal)
+TEST(a_failed_sync_is_fatal)
 {
     int result = 0;
     uint64_t acknowledged = 0;
@@ -451,7 +438,6 @@ START_TEST(a_failed_sync_is_fatal)
     ck_assert_uint_ge(c.nodes[0].value_count, acknowledged);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool is_unfenced(struct cluster *cl, void *unused)
 {
@@ -480,7 +466,7 @@ static bool sees_incarnation(struct cluster *cl, void *incarnation)
 
 /* A directory that was put back from a copy is fenced, and takes part again once the leader
  * has readmitted it. */
-START_TEST(a_copied_directory_is_fenced)
+TEST(a_copied_directory_is_fenced)
 {
     struct raft_status s;
 
@@ -518,10 +504,9 @@ START_TEST(a_copied_directory_is_fenced)
     cluster_check_even(&c);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* The survivor goes on alone in a new generation; members of the old one are not heard. */
-START_TEST(force_new_cluster)
+TEST(force_new_cluster)
 {
     struct err e = { 0 };
 
@@ -548,7 +533,6 @@ START_TEST(force_new_cluster)
     ck_assert_uint_eq(raft_node_generation(c.nodes[2].node), generation);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool removed(struct cluster *cl, void *arg)
 {
@@ -556,7 +540,7 @@ static bool removed(struct cluster *cl, void *arg)
 }
 
 /* A leader that was removed hears of it, and its directory can be wiped and used again. */
-START_TEST(removal_and_wipe)
+TEST(removal_and_wipe)
 {
     struct raft_ev_config_change remove = { .change = RAFT_CHANGE_REMOVE };
     int result = CLUSTER_RESULT_OPEN;
@@ -581,7 +565,6 @@ START_TEST(removal_and_wipe)
     cluster_check_even(&c);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool leads(struct cluster *cl, void *arg)
 {
@@ -589,7 +572,7 @@ static bool leads(struct cluster *cl, void *arg)
 }
 
 /* A member that is added again hears of its next removal. It leads: a follower may miss it. */
-START_TEST(every_removal_is_told)
+TEST(every_removal_is_told)
 {
     struct raft_ev_config_change remove = { .change = RAFT_CHANGE_REMOVE };
 
@@ -610,7 +593,6 @@ START_TEST(every_removal_is_told)
     }
     cluster_deinit(&c);
 }
-END_TEST
 
 enum { LARGE_ENTRIES = 40 };
 
@@ -635,7 +617,7 @@ static void restart_with_large_log(void)
 }
 
 /* A long log is applied in turns, between which others are heard. */
-START_TEST(catching_up_leaves_the_loop_free)
+TEST(catching_up_leaves_the_loop_free)
 {
     size_t most = 0;
 
@@ -650,10 +632,9 @@ START_TEST(catching_up_leaves_the_loop_free)
     ck_assert_uint_le(most, 20);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Nor does the next snapshot wait until all is applied: there may always be more. */
-START_TEST(snapshots_are_taken_under_load)
+TEST(snapshots_are_taken_under_load)
 {
     restart_with_large_log();
     for (int i = 0; i < 5000 && c.nodes[0].snapshot_values == 0; i++)
@@ -662,7 +643,6 @@ START_TEST(snapshots_are_taken_under_load)
     ck_assert_uint_lt(c.nodes[0].snapshot_values, LARGE_ENTRIES);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool three_vote(struct cluster *cl, void *unused)
 {
@@ -673,7 +653,7 @@ static bool three_vote(struct cluster *cl, void *unused)
 }
 
 /* From five voters to three in one change; the two others are not missed any more. */
-START_TEST(several_voters_change_at_once)
+TEST(several_voters_change_at_once)
 {
     uint64_t voters[3];
     struct raft_ev_config_change change = { .change = RAFT_CHANGE_VOTERS,
@@ -697,10 +677,9 @@ START_TEST(several_voters_change_at_once)
     ck_assert(cluster_write(&c, 0, 5)); /* two of three */
     cluster_deinit(&c);
 }
-END_TEST
 
 /* A certificate may speak for its own raft id only. */
-START_TEST(foreign_senders_are_refused)
+TEST(foreign_senders_are_refused)
 {
     struct raft_message m = { .type = RAFT_MSG_HEARTBEAT, .term = 1, .round = 1, .generation = 1 };
     struct err e = { 0 };
@@ -715,10 +694,9 @@ START_TEST(foreign_senders_are_refused)
     ck_assert_int_eq(raft_node_receive(c.nodes[0].node, c.nodes[1].node_id.s, &m, &e), -ERR_STALE);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Creation that was interrupted at any call leaves a directory that can be created again. */
-START_TEST(interrupted_creation_starts_over)
+TEST(interrupted_creation_starts_over)
 {
     bool reached = true;
 
@@ -741,10 +719,9 @@ START_TEST(interrupted_creation_starts_over)
         cluster_deinit(&c);
     }
 }
-END_TEST
 
 /* Group commit: what is proposed together shares its syncs. */
-START_TEST(proposals_share_syncs)
+TEST(proposals_share_syncs)
 {
     cluster_init(&c, 1, tmpdir_new());
     c.nodes[0].crash = crash_disk_new();
@@ -753,44 +730,4 @@ START_TEST(proposals_share_syncs)
     ck_assert(cluster_write(&c, 0, 1000));
     ck_assert_uint_lt(crash_disk_calls(c.nodes[0].crash) - before, 100);
     cluster_deinit(&c);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("raft_node");
-    TCase *tc = tcase_create("raft_node");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, one_member_keeps_what_it_acknowledged);
-    tcase_add_test(tc, catching_up_leaves_the_loop_free);
-    tcase_add_test(tc, snapshots_are_taken_under_load);
-    tcase_add_test(tc, three_members_survive_a_lost_leader);
-    tcase_add_test(tc, a_cut_off_leader_answers_unknown);
-    tcase_add_test(tc, a_leader_whose_disk_hangs_hands_over);
-    tcase_add_test(tc, proposals_outlive_a_failed_transfer);
-    tcase_add_test(tc, large_proposals_find_an_end);
-    tcase_add_test(tc, reads_see_acknowledged_writes);
-    tcase_add_test(tc, full_disk_refuses_and_recovers);
-    tcase_add_test(tc, a_full_disk_votes_though_entries_are_large);
-    tcase_add_test(tc, a_joiner_out_of_files_waits);
-    tcase_add_test(tc, a_leader_whose_disk_is_full_hands_over);
-    tcase_add_test(tc, leadership_comes_to_who_has_room);
-    tcase_add_test(tc, most_disks_are_full);
-    tcase_add_test(tc, a_failed_sync_is_fatal);
-    tcase_add_test(tc, a_copied_directory_is_fenced);
-    tcase_add_test(tc, force_new_cluster);
-    tcase_add_test(tc, removal_and_wipe);
-    tcase_add_test(tc, every_removal_is_told);
-    tcase_add_test(tc, several_voters_change_at_once);
-    tcase_add_test(tc, foreign_senders_are_refused);
-    tcase_add_test(tc, interrupted_creation_starts_over);
-    tcase_add_test(tc, proposals_share_syncs);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,5 +1,4 @@
 /* Snapshots in the shell with real disks and threads: taken, loaded, sent, refused, damaged. */
-#include <check.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -13,6 +12,7 @@
 #include "managerd/io/raft_node_internal.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static struct cluster c;
 
@@ -40,7 +40,7 @@ static struct cluster_node *make_late(void)
 
 /* Snapshots are taken on the way, the log is compacted, a restart loads the newest, and a member
  * that comes late is sent one, although chunks get lost. */
-START_TEST(snapshots_carry_restarts_and_late_members)
+TEST(snapshots_carry_restarts_and_late_members)
 {
     cluster_begin(&c, 2);
     cluster_stop(&c, 0);
@@ -72,7 +72,6 @@ START_TEST(snapshots_carry_restarts_and_late_members)
     cluster_check_even(&c);
     cluster_deinit(&c);
 }
-END_TEST
 
 static size_t snapshot_files(void)
 {
@@ -94,7 +93,7 @@ static bool has_files(struct cluster *cl, void *wanted)
 }
 
 /* As many old snapshots stay as the operator wants, and the log is compacted all the same. */
-START_TEST(old_snapshots_are_kept)
+TEST(old_snapshots_are_kept)
 {
     static const struct {
         uint32_t old;
@@ -117,7 +116,6 @@ START_TEST(old_snapshots_are_kept)
     ck_assert_uint_gt(s.first_index, 100);
     cluster_deinit(&c);
 }
-END_TEST
 
 static uint64_t first_index(size_t i)
 {
@@ -158,7 +156,7 @@ static bool sends_snapshot(struct cluster *cl, void *leader)
 
 /* A member that leads while it still applies what it heard as a follower: being told of that late,
  * it must not take back what it has begun as a leader. */
-START_TEST(a_leader_with_a_backlog_sends_snapshots)
+TEST(a_leader_with_a_backlog_sends_snapshots)
 {
     leave_one_behind();
     size_t old = cluster_leader(&c), leader = 1 - old;
@@ -175,10 +173,9 @@ START_TEST(a_leader_with_a_backlog_sends_snapshots)
     ck_assert_uint_eq(c.nodes[2].snapshots_installed, 1);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* A member that refuses a snapshot, for its disk is full, is not sent it ten times a second. */
-START_TEST(a_refused_snapshot_takes_its_time)
+TEST(a_refused_snapshot_takes_its_time)
 {
     leave_one_behind();
     c.nodes[2].refuses_chunks = true;
@@ -189,10 +186,9 @@ START_TEST(a_refused_snapshot_takes_its_time)
     cluster_check_even(&c);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* It has all of it. Who then begins anew, led by an old answer, hears so at the first piece. */
-START_TEST(a_snapshot_that_arrived_is_not_sent_for_ever)
+TEST(a_snapshot_that_arrived_is_not_sent_for_ever)
 {
     leave_one_behind();
     c.options.chunk_bytes = 256;
@@ -208,11 +204,10 @@ START_TEST(a_snapshot_that_arrived_is_not_sent_for_ever)
     ck_assert_uint_le(c.nodes[2].chunks, chunks + 1); /* that was under way */
     cluster_deinit(&c);
 }
-END_TEST
 
 /* Members that come, take a snapshot's first piece and are removed again leave nothing behind that
  * would use up the leader's room for those to come. */
-START_TEST(snapshots_to_removed_members_end)
+TEST(snapshots_to_removed_members_end)
 {
     leave_one_behind();
     size_t leader = cluster_leader(&c);
@@ -238,7 +233,6 @@ START_TEST(snapshots_to_removed_members_end)
     }
     cluster_deinit(&c);
 }
-END_TEST
 
 /* The newest snapshot is at the log's end, and the core has let the log go. */
 static bool is_compacted(struct cluster *cl, void *unused)
@@ -270,7 +264,7 @@ static void damage_snapshots(int count)
 
 /* A damaged newest snapshot: the older one and the log make up for it; when none is left, entries
  * are missing, and the member says so instead of starting without them. */
-START_TEST(a_damaged_snapshot_falls_back)
+TEST(a_damaged_snapshot_falls_back)
 {
     struct err e = { 0 };
     int rc;
@@ -300,10 +294,9 @@ START_TEST(a_damaged_snapshot_falls_back)
     ck_assert_ptr_nonnull(strstr(e.message, "remedy"));
     cluster_deinit(&c);
 }
-END_TEST
 
 /* A leader whose newest snapshot cannot be read makes another one for who needs it. */
-START_TEST(a_damaged_snapshot_is_replaced)
+TEST(a_damaged_snapshot_is_replaced)
 {
     cluster_begin(&c, 1);
     cluster_stop(&c, 0);
@@ -322,7 +315,6 @@ START_TEST(a_damaged_snapshot_is_replaced)
     cluster_check_even(&c);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool is_all_in_snapshot(struct cluster *cl, void *unused)
 {
@@ -345,7 +337,7 @@ static bool node_0_leads(struct cluster *cl, void *unused)
 
 /* Nor does that wait for somebody to write something, whether anything followed the snapshot or
  * not. */
-START_TEST(a_damaged_snapshot_is_replaced_in_silence)
+TEST_LOOP(a_damaged_snapshot_is_replaced_in_silence, 0, 2)
 {
     cluster_begin(&c, 3);
     for (size_t i = 0; i < 3; i++)
@@ -367,29 +359,4 @@ START_TEST(a_damaged_snapshot_is_replaced_in_silence)
     ck_assert_int_eq(cluster_start(&c, 2, RAFT_NODE_EXISTING, NULL), 0);
     cluster_check_even(&c);
     cluster_deinit(&c);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("raft_node_snapshot");
-    TCase *tc = tcase_create("snapshots");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, snapshots_carry_restarts_and_late_members);
-    tcase_add_test(tc, old_snapshots_are_kept);
-    tcase_add_test(tc, a_leader_with_a_backlog_sends_snapshots);
-    tcase_add_test(tc, a_refused_snapshot_takes_its_time);
-    tcase_add_test(tc, a_snapshot_that_arrived_is_not_sent_for_ever);
-    tcase_add_test(tc, snapshots_to_removed_members_end);
-    tcase_add_test(tc, a_damaged_snapshot_falls_back);
-    tcase_add_test(tc, a_damaged_snapshot_is_replaced);
-    tcase_add_loop_test(tc, a_damaged_snapshot_is_replaced_in_silence, 0, 2);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,4 +1,3 @@
-#include <check.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +6,7 @@
 #include "common/assert.h"
 #include "common/buf.h"
 #include "managerd/raft/codec.h"
+#include "test/lib/unit.h"
 #include "test/sim/scenario_internal.h"
 
 /* Small worlds, looked at completely. From a given start, each of the next DEPTH messages, the
@@ -229,31 +229,11 @@ static bool next(enum fate *fates, int met)
     return true;
 }
 
-START_TEST(every_order)
+TEST_LOOP(every_order, 0, ARRAY_LEN(starts))
 {
     enum fate fates[DEPTH_MAX] = { DELIVERED };
 
+    depth = MIN(unit_number_from("ORDERS_DEPTH", DEPTH), (int)DEPTH_MAX);
     while (next(fates, run_one(&starts[_i], fates)))
         ;
-}
-END_TEST
-
-int main(void)
-{
-    const char *wanted = getenv("ORDERS_DEPTH");
-    Suite *suite = suite_create("raft_orders");
-    TCase *tc = tcase_create("orders");
-    SRunner *runner = srunner_create(suite);
-    int failed;
-
-    depth = wanted != NULL ? (int)strtol(wanted, NULL, 10) : DEPTH;
-    depth = MIN(depth, (int)DEPTH_MAX);
-    tcase_set_timeout(tc, 0);
-    tcase_add_loop_test(tc, every_order, 0, (int)ARRAY_LEN(starts));
-    suite_add_tcase(suite, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    buf_deinit(&out);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,7 +1,7 @@
-#include <check.h>
 #include <stdlib.h>
 
 #include "managerd/raft/internal.h"
+#include "test/lib/unit.h"
 
 enum { INFLIGHT = 3, BYTES_MAX = 100 };
 
@@ -47,7 +47,7 @@ static const struct reject_case {
       RAFT_SENDING_SNAPSHOT },
 };
 
-START_TEST(rejected)
+TEST_LOOP(rejected, 0, ARRAY_LEN(reject_cases))
 {
     const struct reject_case *c = &reject_cases[_i];
     struct raft_progress p = make(c->state, c->match, c->next);
@@ -57,7 +57,6 @@ START_TEST(rejected)
     ck_assert_msg(p.state == c->want_state, "%s", c->why);
     raft_progress_deinit(&p);
 }
-END_TEST
 
 static const struct ack_case {
     const char *why;
@@ -71,7 +70,7 @@ static const struct ack_case {
     { "again", 5, 10, 5, false, 5, 10 },
 };
 
-START_TEST(acked)
+TEST_LOOP(acked, 0, ARRAY_LEN(ack_cases))
 {
     const struct ack_case *c = &ack_cases[_i];
     struct raft_progress p = make(RAFT_REPLICATE, c->match, c->next);
@@ -81,10 +80,9 @@ START_TEST(acked)
     ck_assert_msg(p.next_index == c->want_next, "%s", c->why);
     raft_progress_deinit(&p);
 }
-END_TEST
 
 /* One probe at a time: the next one waits for an answer. */
-START_TEST(a_probe_pauses)
+TEST(a_probe_pauses)
 {
     struct raft_progress p = make(RAFT_PROBE, 0, 5);
 
@@ -96,9 +94,8 @@ START_TEST(a_probe_pauses)
     ck_assert(raft_progress_ready(&p, BYTES_MAX));
     raft_progress_deinit(&p);
 }
-END_TEST
 
-START_TEST(the_pipeline_is_limited_by_messages)
+TEST(the_pipeline_is_limited_by_messages)
 {
     struct raft_progress p = make(RAFT_REPLICATE, 0, 1);
 
@@ -115,9 +112,8 @@ START_TEST(the_pipeline_is_limited_by_messages)
     ck_assert(raft_progress_ready(&p, BYTES_MAX));
     raft_progress_deinit(&p);
 }
-END_TEST
 
-START_TEST(the_pipeline_is_limited_by_bytes)
+TEST(the_pipeline_is_limited_by_bytes)
 {
     struct raft_progress p = make(RAFT_REPLICATE, 0, 1);
 
@@ -128,10 +124,9 @@ START_TEST(the_pipeline_is_limited_by_bytes)
     ck_assert_uint_eq(p.inflight_bytes, 0);
     raft_progress_deinit(&p);
 }
-END_TEST
 
 /* The ring wraps without mixing up bytes. */
-START_TEST(the_ring_wraps)
+TEST(the_ring_wraps)
 {
     struct raft_progress p = make(RAFT_REPLICATE, 0, 1);
 
@@ -143,9 +138,8 @@ START_TEST(the_ring_wraps)
     }
     raft_progress_deinit(&p);
 }
-END_TEST
 
-START_TEST(a_new_incarnation_starts_over)
+TEST(a_new_incarnation_starts_over)
 {
     struct raft_progress p = make(RAFT_REPLICATE, 9, 12);
 
@@ -159,26 +153,4 @@ START_TEST(a_new_incarnation_starts_over)
     ck_assert(!p.fence_order);
     ck_assert_int_eq(p.state, RAFT_PROBE);
     raft_progress_deinit(&p);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("raft_progress");
-    TCase *tc = tcase_create("progress");
-    SRunner *runner = srunner_create(suite);
-    int failed;
-
-    tcase_add_loop_test(tc, rejected, 0, (int)ARRAY_LEN(reject_cases));
-    tcase_add_loop_test(tc, acked, 0, (int)ARRAY_LEN(ack_cases));
-    tcase_add_test(tc, a_probe_pauses);
-    tcase_add_test(tc, the_pipeline_is_limited_by_messages);
-    tcase_add_test(tc, the_pipeline_is_limited_by_bytes);
-    tcase_add_test(tc, the_ring_wraps);
-    tcase_add_test(tc, a_new_incarnation_starts_over);
-    suite_add_tcase(suite, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

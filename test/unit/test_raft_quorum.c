@@ -1,7 +1,7 @@
-#include <check.h>
 #include <stdlib.h>
 
 #include "managerd/raft/internal.h"
+#include "test/lib/unit.h"
 
 static const struct value_case {
     const char *why;
@@ -19,7 +19,7 @@ static const struct value_case {
     { "already ascending", 3, { 1, 2, 3 }, 2 },
 };
 
-START_TEST(value_of_a_majority)
+TEST_LOOP(value_of_a_majority, 0, ARRAY_LEN(value_cases))
 {
     const struct value_case *c = &value_cases[_i];
     uint64_t values[5];
@@ -28,11 +28,10 @@ START_TEST(value_of_a_majority)
         values[i] = c->values[i];
     ck_assert_msg(raft_quorum_value(values, c->n) == c->want, "%s", c->why);
 }
-END_TEST
 
 /* Every assignment of 0..3 to up to five voters, against the definition: the largest value that
  * more than half of them reach. */
-START_TEST(value_by_brute_force)
+TEST(value_by_brute_force)
 {
     for (uint32_t n = 1; n <= 5; n++) {
         for (uint32_t code = 0; code < 1u << (2 * n); code++) {
@@ -52,7 +51,6 @@ START_TEST(value_by_brute_force)
         }
     }
 }
-END_TEST
 
 static const struct vote_case {
     const char *why;
@@ -72,13 +70,12 @@ static const struct vote_case {
     { "nobody has answered", 0, 0, 5, RAFT_VOTE_PENDING },
 };
 
-START_TEST(votes)
+TEST_LOOP(votes, 0, ARRAY_LEN(vote_cases))
 {
     const struct vote_case *c = &vote_cases[_i];
 
     ck_assert_msg(raft_quorum_vote(c->granted, c->refused, c->n) == c->want, "%s", c->why);
 }
-END_TEST
 
 /* Thesis §4.3: a joint configuration needs both majorities, and loses with either. */
 static const struct joint_case {
@@ -96,7 +93,7 @@ static const struct joint_case {
     { "refused by the old ones", 0x07, 0x19, 0x19, 0x06, RAFT_VOTE_LOST },
 };
 
-START_TEST(joint_votes)
+TEST_LOOP(joint_votes, 0, ARRAY_LEN(joint_cases))
 {
     const struct joint_case *j = &joint_cases[_i];
     struct raft_config c = { .member_count = 5 };
@@ -108,31 +105,10 @@ START_TEST(joint_votes)
     ck_assert_msg(raft_config_vote(&c, j->granted, j->refused) == j->want, "%s", j->why);
     ck_assert(raft_config_quorum(&c, j->granted) == (j->want == RAFT_VOTE_WON));
 }
-END_TEST
 
 /* Thesis §4.1: quorums of two configurations that differ in one server always share a server. */
-START_TEST(neighbours_overlap)
+TEST(neighbours_overlap)
 {
     for (uint32_t n = 1; n < RAFT_MEMBERS_MAX; n++)
         ck_assert_uint_gt(raft_quorum(n) + raft_quorum(n + 1), n + 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("raft_quorum");
-    TCase *tc = tcase_create("quorum");
-    SRunner *runner = srunner_create(suite);
-    int failed;
-
-    tcase_add_loop_test(tc, value_of_a_majority, 0, (int)ARRAY_LEN(value_cases));
-    tcase_add_test(tc, value_by_brute_force);
-    tcase_add_loop_test(tc, votes, 0, (int)ARRAY_LEN(vote_cases));
-    tcase_add_loop_test(tc, joint_votes, 0, (int)ARRAY_LEN(joint_cases));
-    tcase_add_test(tc, neighbours_overlap);
-    suite_add_tcase(suite, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,4 +1,3 @@
-#include <check.h>
 #include <dirent.h>
 #include <string.h>
 
@@ -10,6 +9,7 @@
 #include "proto/raft.pb-c.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* Snapshots as they arrive: sizes, offsets, digests, terms and senders are
  * checked before anything is believed; what is whole is installed. The sender is made up here. */
@@ -152,7 +152,7 @@ static bool is_installed(struct cluster *cl, void *unused)
 }
 
 /* The whole way, with a chunk that comes twice, one too early, and a last one that is repeated. */
-START_TEST(a_snapshot_arrives)
+TEST(a_snapshot_arrives)
 {
     static const uint64_t offsets[] = { 0, 0, 1000, 1000, 2000, 2000 };
     static const uint64_t next[] = { 1000, 1000, 2000, 2000, BODY, BODY };
@@ -183,7 +183,6 @@ START_TEST(a_snapshot_arrives)
     ck_assert_uint_eq(raft_node_generation(c.nodes[0].node), 4);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool is_installed_at(struct cluster *cl, void *index)
 {
@@ -203,7 +202,7 @@ static size_t count_snapshots(void)
 }
 
 /* A member that is sent one after another, and has no time to take one, keeps the newest. */
-START_TEST(older_snapshots_go)
+TEST(older_snapshots_go)
 {
     setup();
     for (uint64_t index = 40; index < 50; index++) {
@@ -218,7 +217,6 @@ START_TEST(older_snapshots_go)
     ck_assert_uint_le(count_snapshots(), SNAP_KEEP);
     cluster_deinit(&c);
 }
-END_TEST
 
 static bool is_durable_at(struct cluster *cl, void *index)
 {
@@ -227,7 +225,7 @@ static bool is_durable_at(struct cluster *cl, void *index)
 
 /* Several may arrive before the first one's turn to be loaded comes, and older files are gone then.
  */
-START_TEST(the_newest_is_loaded)
+TEST(the_newest_is_loaded)
 {
     struct answer answers[4] = { { 0 } };
     uint64_t index = 40;
@@ -250,7 +248,6 @@ START_TEST(the_newest_is_loaded)
     ck_assert_uint_eq(c.nodes[0].snapshots_installed, 1);
     cluster_deinit(&c);
 }
-END_TEST
 
 static const struct bad_case {
     const char *why;
@@ -266,7 +263,7 @@ static const struct bad_case {
     { "the snapshot's term is above the sender's", offsetof(struct shape, term), 1 },
 };
 
-START_TEST(bad_chunks_are_refused)
+TEST_LOOP(bad_chunks_are_refused, 0, ARRAY_LEN(bad_cases))
 {
     const struct bad_case *t = &bad_cases[_i];
     struct shape s;
@@ -281,10 +278,9 @@ START_TEST(bad_chunks_are_refused)
     ck_assert_msg(a.rc == 0 && !a.refused && a.next_offset == PIECE, "%s", t->why);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* The transfer ends, and may begin again. */
-START_TEST(a_wrong_digest_ends_the_transfer)
+TEST(a_wrong_digest_ends_the_transfer)
 {
     setup();
     for (int wrong = 1; wrong >= 0; wrong--) {
@@ -308,10 +304,9 @@ START_TEST(a_wrong_digest_ends_the_transfer)
     ck_assert(give(&bare).refused);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* A chunk of an older term is refused and harms neither the member nor a newer transfer. */
-START_TEST(an_older_term_is_refused)
+TEST(an_older_term_is_refused)
 {
     setup();
     struct shape s = good(0);
@@ -333,10 +328,9 @@ START_TEST(an_older_term_is_refused)
     ck_assert_uint_eq(raft_node_generation(c.nodes[0].node), 4);
     cluster_deinit(&c);
 }
-END_TEST
 
 /* A chunk that speaks for another member is refused, and so are bytes that are none. */
-START_TEST(strangers_and_garbage_are_refused)
+TEST(strangers_and_garbage_are_refused)
 {
     struct answer a = { 0 };
     struct shape s;
@@ -354,27 +348,4 @@ START_TEST(strangers_and_garbage_are_refused)
     ck_assert(cluster_run(&c, is_answered, &a, 5000));
     ck_assert_int_eq(a.rc, -ERR_PROTO);
     cluster_deinit(&c);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("raft_receive");
-    TCase *tc = tcase_create("raft_receive");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, a_snapshot_arrives);
-    tcase_add_test(tc, older_snapshots_go);
-    tcase_add_test(tc, the_newest_is_loaded);
-    tcase_add_loop_test(tc, bad_chunks_are_refused, 0, ARRAY_LEN(bad_cases));
-    tcase_add_test(tc, a_wrong_digest_ends_the_transfer);
-    tcase_add_test(tc, an_older_term_is_refused);
-    tcase_add_test(tc, strangers_and_garbage_are_refused);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,17 +1,17 @@
-#include <check.h>
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/buf.h"
+#include "test/lib/unit.h"
 #include "test/sim/scenario.h"
 
 /* Runs every script of test/data/raft and compares what happens with what the script says.
  * REWRITE=1 in the environment writes what happens into the script: review the difference. */
 #define FOLDER "test/data/raft"
 
-enum { SCRIPTS_MAX = 100, SCRIPT_BYTES_MAX = 1 << 20 };
+enum { SCRIPT_BYTES_MAX = 1 << 20 };
 
 static struct dirent **names;
 static int name_count;
@@ -22,6 +22,13 @@ static int is_script(const struct dirent *d)
 
     return size > 4 && strcmp(d->d_name + size - 4, ".txt") == 0;
 }
+
+static void find_scripts(void)
+{
+    name_count = scandir(FOLDER, &names, is_script, alphasort);
+}
+
+FILE_FIXTURE(find_scripts, NULL);
 
 static void first_difference(const char *path, const char *want, const char *got)
 {
@@ -36,7 +43,7 @@ static void first_difference(const char *path, const char *want, const char *got
                  want, (int)strcspn(got, "\n"), got);
 }
 
-START_TEST(script)
+TEST_LOOP(script, 0, name_count)
 {
     CLEANUP_BUF struct buf want = BUF_INIT(SCRIPT_BYTES_MAX);
     CLEANUP_BUF struct buf got = BUF_INIT(SCRIPT_BYTES_MAX);
@@ -55,29 +62,4 @@ START_TEST(script)
         return;
     }
     first_difference(path, buf_str(&want), buf_str(&got));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("raft_scenario");
-    TCase *tc = tcase_create("scenario");
-    SRunner *runner;
-    int failed;
-
-    name_count = scandir(FOLDER, &names, is_script, alphasort);
-    if (name_count <= 0 || name_count > SCRIPTS_MAX) {
-        fprintf(stderr, FOLDER ": no scripts; run from the top of the tree\n");
-        return EXIT_FAILURE;
-    }
-    tcase_add_loop_test(tc, script, 0, name_count);
-    suite_add_tcase(suite, tc);
-    runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    for (int i = 0; i < name_count; i++)
-        free(names[i]);
-    free(names);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

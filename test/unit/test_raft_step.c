@@ -1,10 +1,10 @@
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/raft/codec.h"
 #include "managerd/raft/internal.h"
+#include "test/lib/unit.h"
 
 static struct raft_member member(uint64_t id)
 {
@@ -72,7 +72,7 @@ static const struct start_case {
     { "a term out of range", UINT64_MAX, 0, 0, 0, "", -ERR_CORRUPT, 0, 0, false },
 };
 
-START_TEST(start_takes_what_the_disk_holds)
+TEST_LOOP(start_takes_what_the_disk_holds, 0, ARRAY_LEN(start_cases))
 {
     const struct start_case *c = &start_cases[_i];
     struct raft_snapshot_meta s = { .index = c->snapshot_index, .term = c->snapshot_term };
@@ -102,7 +102,6 @@ START_TEST(start_takes_what_the_disk_holds)
     }
     raft_free(r);
 }
-END_TEST
 
 /* ---- a lone leader ---- */
 
@@ -146,7 +145,7 @@ static int propose(struct raft *r, uint64_t term, size_t count, size_t size,
 }
 
 /* A cluster of one goes the same way: nothing is committed before the fsync (etcd #14370). */
-START_TEST(alone_it_still_waits_for_its_disk)
+TEST(alone_it_still_waits_for_its_disk)
 {
     struct raft *r = lone_leader();
     struct raft_status st;
@@ -166,7 +165,6 @@ START_TEST(alone_it_still_waits_for_its_disk)
     ck_assert_uint_eq(fx.apply_count, 3);
     raft_free(r);
 }
-END_TEST
 
 static const struct propose_case {
     const char *why;
@@ -183,7 +181,7 @@ static const struct propose_case {
     { "one entry always fits an empty log", 2, 1, 5000, 0 },
 };
 
-START_TEST(proposals)
+TEST_LOOP(proposals, 0, ARRAY_LEN(propose_cases))
 {
     const struct propose_case *c = &propose_cases[_i];
     struct raft *r = lone_leader();
@@ -194,9 +192,8 @@ START_TEST(proposals)
     ck_assert_msg((fx.write_seq != 0) == (c->want == 0), "%s", c->why);
     raft_free(r);
 }
-END_TEST
 
-START_TEST(uncommitted_bytes_are_limited)
+TEST(uncommitted_bytes_are_limited)
 {
     struct raft *r = lone_leader();
     struct raft_effects fx;
@@ -209,10 +206,9 @@ START_TEST(uncommitted_bytes_are_limited)
     ck_assert_int_eq(propose(r, 2, 1, 400, &fx), 0);
     raft_free(r);
 }
-END_TEST
 
 /* Behind a snapshot the last entries stay for who is a little late, unless they are large. */
-START_TEST(the_log_is_limited_in_bytes)
+TEST(the_log_is_limited_in_bytes)
 {
     for (int large = 0; large < 2; large++) {
         struct raft *r = lone_leader();
@@ -232,10 +228,9 @@ START_TEST(the_log_is_limited_in_bytes)
         raft_free(r);
     }
 }
-END_TEST
 
 /* A disk that never answers: writes end at their limit, and the rest is refused. */
-START_TEST(pending_writes_are_limited)
+TEST(pending_writes_are_limited)
 {
     struct raft *r = lone_leader();
     struct raft_effects fx;
@@ -249,10 +244,9 @@ START_TEST(pending_writes_are_limited)
     ck_assert_int_eq(propose(r, 2, 1, 1, &fx), 0);
     raft_free(r);
 }
-END_TEST
 
 /* Apply comes in bounded portions, each with the next event. */
-START_TEST(apply_is_portioned)
+TEST(apply_is_portioned)
 {
     struct raft *r = lone_leader();
     struct raft_event timeout = { .type = RAFT_EV_TIMEOUT };
@@ -268,10 +262,9 @@ START_TEST(apply_is_portioned)
     ck_assert_uint_eq(fx.apply_count, 12);
     raft_free(r);
 }
-END_TEST
 
 /* Payloads are shared, never copied: the pointer that went in comes out everywhere. */
-START_TEST(payloads_are_not_copied)
+TEST(payloads_are_not_copied)
 {
     struct raft *r = lone_leader();
     struct raft_data *data = raft_data_new("payload", 7);
@@ -289,7 +282,6 @@ START_TEST(payloads_are_not_copied)
     ck_assert_uint_eq(data->references, 1);
     raft_data_unref(data);
 }
-END_TEST
 
 /* ---- RECEIVE ---- */
 
@@ -351,7 +343,7 @@ static const struct receive_case {
 };
 
 /* Remote input is refused by a code, and then nothing has changed. */
-START_TEST(messages_are_checked)
+TEST_LOOP(messages_are_checked, 0, ARRAY_LEN(receive_cases))
 {
     const struct receive_case *c = &receive_cases[_i];
     struct raft *r = follower();
@@ -374,10 +366,9 @@ START_TEST(messages_are_checked)
     }
     raft_free(r);
 }
-END_TEST
 
 /* An acknowledgement of what the leader never had, or of a round it never began. */
-START_TEST(impossible_answers_are_refused)
+TEST(impossible_answers_are_refused)
 {
     struct raft *r = lone_leader();
     struct raft_message m = { .type = RAFT_MSG_APPEND_REPLY, .from = 2, .to = 1, .term = 2 };
@@ -392,29 +383,4 @@ START_TEST(impossible_answers_are_refused)
     m.round = 0;
     ck_assert_int_eq(step(r, ev, &fx), 0); /* a stranger: ignored */
     raft_free(r);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("raft_step");
-    TCase *tc = tcase_create("step");
-    SRunner *runner = srunner_create(suite);
-    int failed;
-
-    tcase_add_loop_test(tc, start_takes_what_the_disk_holds, 0, (int)ARRAY_LEN(start_cases));
-    tcase_add_test(tc, alone_it_still_waits_for_its_disk);
-    tcase_add_loop_test(tc, proposals, 0, (int)ARRAY_LEN(propose_cases));
-    tcase_add_test(tc, uncommitted_bytes_are_limited);
-    tcase_add_test(tc, the_log_is_limited_in_bytes);
-    tcase_add_test(tc, pending_writes_are_limited);
-    tcase_add_test(tc, apply_is_portioned);
-    tcase_add_test(tc, payloads_are_not_copied);
-    tcase_add_loop_test(tc, messages_are_checked, 0, (int)ARRAY_LEN(receive_cases));
-    tcase_add_test(tc, impossible_answers_are_refused);
-    suite_add_tcase(suite, tc);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,6 @@
  * a network namespace of its own for the host, and one for a task. It needs root. */
 #include "agentd/reach/internal.h"
 
-#include <check.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <sched.h>
@@ -20,6 +19,7 @@
 #include "agentd/linux/dial.h"
 #include "agentd/linux/netns.h"
 #include "test/lib/networks_text.h"
+#include "test/lib/unit.h"
 
 /* The whole subnet is on the task's loopback device, so that the test can serve its addresses. */
 #define NETWORK "complete\nnetwork n1 back 10.5.0.0/24\n"
@@ -38,7 +38,8 @@ static void enter_new_namespace(void)
 {
     struct ifreq lo = { .ifr_name = "lo", .ifr_flags = IFF_UP };
 
-    ck_assert_msg(unshare(CLONE_NEWNET) == 0, "this test needs root");
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    ck_assert(unshare(CLONE_NEWNET) == 0);
     CLEANUP_CLOSE int fd = socket(AF_INET, SOCK_DGRAM, 0);
 
     ck_assert_int_eq(ioctl(fd, SIOCSIFFLAGS, &lo), 0);
@@ -142,7 +143,9 @@ static void expect_plan(const char *wanted)
     ck_assert_str_eq(text, wanted);
 }
 
-START_TEST(a_task_of_the_service_asks_or_else_a_client)
+FIXTURE(setup, teardown);
+
+TEST(a_task_of_the_service_asks_or_else_a_client)
 {
     given(NETWORK WEB TASK "endpoint t0 front.1 s2 m1 UP n1=10.5.0.6/24\n"
                            "endpoint t2 web.2 s1 w1 UP n1=10.5.0.7/24\n"
@@ -156,17 +159,15 @@ START_TEST(a_task_of_the_service_asks_or_else_a_client)
     options.port = 0;
     expect_plan("web>10.5.0.1:53*1 ");
 }
-END_TEST
 
-START_TEST(without_a_virtual_address_a_task_is_the_destination)
+TEST(without_a_virtual_address_a_task_is_the_destination)
 {
     given(NETWORK "service s1 web dnsrr n1=" TASK);
     (void)run_task("t1", "s1", "web");
     expect_plan("web>10.5.0.1:53*1 web>10.5.0.5:80*1 ");
 }
-END_TEST
 
-START_TEST(only_ports_that_should_answer_here_are_tested)
+TEST(only_ports_that_should_answer_here_are_tested)
 {
     Skep__NetworksResponse *r =
         networks_parse(&arena, NETWORK WEB " publish=81:80/tcp/ingress publish=82:80/udp/ingress "
@@ -178,9 +179,8 @@ START_TEST(only_ports_that_should_answer_here_are_tested)
     options.ports_closed = true;
     expect_plan("");
 }
-END_TEST
 
-START_TEST(the_numbers_of_networks_and_ports_are_limited)
+TEST(the_numbers_of_networks_and_ports_are_limited)
 {
     const char *networks = "complete\n", *service = "service s1 web vip";
     const char *task = "endpoint t1 web.1 s1 m1 UP";
@@ -204,7 +204,6 @@ START_TEST(the_numbers_of_networks_and_ports_are_limited)
     ck_assert_uint_eq(plan.count, 2 + REACH_PORTS_MAX);
     ck_assert(plan.incomplete);
 }
-END_TEST
 
 /* ---- what is reported ---- */
 
@@ -273,7 +272,7 @@ static void on_query(void *ctx, int fd, uint32_t events)
     ck_assert_int_gt(sendto(fd, message, size, 0, (struct sockaddr *)&from, from_size), 0);
 }
 
-START_TEST(the_name_is_looked_up_in_the_task)
+TEST_LOOP(the_name_is_looked_up_in_the_task, 0, ARRAY_LEN(name_cases))
 {
     CLEANUP_CLOSE int server = serve(task_ns, SOCK_DGRAM, "10.5.0.1", 53);
     struct name_case c = name_cases[_i];
@@ -285,7 +284,6 @@ START_TEST(the_name_is_looked_up_in_the_task)
     expect_answer(arena_printf(&arena, "\"Tried\":1,\"Failed\":%s", c.result));
     loop_unwatch_fd(options.loop, server);
 }
-END_TEST
 
 static void expect_one_empty_connection(int server)
 {
@@ -296,7 +294,7 @@ static void expect_one_empty_connection(int server)
     ck_assert_int_eq(accept(server, NULL, NULL), -1);
 }
 
-START_TEST(connections_are_made_and_carry_no_data)
+TEST(connections_are_made_and_carry_no_data)
 {
     CLEANUP_CLOSE int vip = serve(task_ns, SOCK_STREAM, "10.5.0.2", 80);
     CLEANUP_CLOSE int published = serve(-1, SOCK_STREAM, "127.0.0.1", 81);
@@ -309,32 +307,28 @@ START_TEST(connections_are_made_and_carry_no_data)
     expect_one_empty_connection(vip);
     expect_one_empty_connection(published);
 }
-END_TEST
 
 /* These namespaces have no device but lo, so nothing could leave them. */
-START_TEST(an_address_that_the_host_lacks_is_not_contacted)
+TEST(an_address_that_the_host_lacks_is_not_contacted)
 {
     given(NETWORK WEB " publish=81:80/tcp/ingress/192.0.2.1" TASK);
     expect_answer("\"Results\":[]");
 }
-END_TEST
 
-START_TEST(a_process_outside_the_task_is_not_used)
+TEST(a_process_outside_the_task_is_not_used)
 {
     given(NETWORK WEB TASK);
     run_task("t1", "s1", "web")->task.container.pid = getpid();
     expect_answer("\"Tried\":0,\"Failed\":0,\"Error\":\"the task's network namespace cannot");
 }
-END_TEST
 
-START_TEST(a_namespace_without_the_address_is_not_used)
+TEST(a_namespace_without_the_address_is_not_used)
 {
     given("complete\nnetwork n1 back 192.0.2.0/24\nservice s1 web vip n1=192.0.2.2/24\n"
           "endpoint t1 web.1 s1 m1 UP n1=192.0.2.5/24\n");
     (void)run_task("t1", "s1", "web");
     expect_answer("\"Tried\":0,\"Failed\":0,\"Error\":\"the task does not have its address");
 }
-END_TEST
 
 static int sum_of_free_descriptors(void)
 {
@@ -350,7 +344,7 @@ static int sum_of_free_descriptors(void)
     return sum;
 }
 
-START_TEST(a_test_that_is_ended_leaves_nothing)
+TEST(a_test_that_is_ended_leaves_nothing)
 {
     int free_sum = sum_of_free_descriptors();
 
@@ -360,32 +354,4 @@ START_TEST(a_test_that_is_ended_leaves_nothing)
     ck_assert_int_eq(loop_run_once(options.loop, 10, NULL), 0);
     ck_assert_ptr_null(answer);
     ck_assert_int_eq(sum_of_free_descriptors(), free_sum);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("reach");
-    TCase *t = tcase_create("reach");
-
-    tcase_set_timeout(t, 120);
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, a_task_of_the_service_asks_or_else_a_client);
-    tcase_add_test(t, without_a_virtual_address_a_task_is_the_destination);
-    tcase_add_test(t, only_ports_that_should_answer_here_are_tested);
-    tcase_add_test(t, the_numbers_of_networks_and_ports_are_limited);
-    tcase_add_loop_test(t, the_name_is_looked_up_in_the_task, 0, ARRAY_LEN(name_cases));
-    tcase_add_test(t, connections_are_made_and_carry_no_data);
-    tcase_add_test(t, an_address_that_the_host_lacks_is_not_contacted);
-    tcase_add_test(t, a_process_outside_the_task_is_not_used);
-    tcase_add_test(t, a_namespace_without_the_address_is_not_used);
-    tcase_add_test(t, a_test_that_is_ended_leaves_nothing);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 /* The cluster's registry logins: how they are stored and renewed, and which node has one when. The
  * agent's side is the real task table. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +10,7 @@
 #include "managerd/store/levels.h"
 #include "managerd/store/registry_logins.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 #define NODE "node000000000000000000000"
 #define OTHER "other00000000000000000000"
@@ -129,18 +129,19 @@ static const struct {
     { "", "" },
 };
 
-START_TEST(an_image_belongs_to_the_registry_that_the_engine_contacts)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(an_image_belongs_to_the_registry_that_the_engine_contacts, 0, ARRAY_LEN(images))
 {
     char registry[REGISTRY_NAME_BYTES_MAX];
 
     registry_name_of_image(images[_i].image, registry);
     ck_assert_str_eq(registry, images[_i].registry);
 }
-END_TEST
 
 /* ---- storing ---- */
 
-START_TEST(bad_logins_are_refused)
+TEST(bad_logins_are_refused)
 {
     static const char *const names[] = {
         "", "https://", "me:pw@host", "host:", "host:x", "a b", "["
@@ -157,9 +158,8 @@ START_TEST(bad_logins_are_refused)
     ck_assert_int_eq(log_out(REGISTRY), -ERR_NOT_FOUND);
     ck_assert_uint_eq(store_cluster(f.s)->n_registry_logins, 0);
 }
-END_TEST
 
-START_TEST(logins_are_limited_in_number_and_size)
+TEST(logins_are_limited_in_number_and_size)
 {
     const char *large = arena_printf(&f.arena, "%0*d", REGISTRY_AUTH_BYTES_MAX, 0);
     int count = 0;
@@ -173,9 +173,8 @@ START_TEST(logins_are_limited_in_number_and_size)
     ck_assert_int_eq(count, REGISTRY_LOGINS_MAX);
     ck_assert_int_eq(log_in("r0", "Yg==", ""), 0);
 }
-END_TEST
 
-START_TEST(reads_have_no_credentials)
+TEST(reads_have_no_credentials)
 {
     ck_assert_int_eq(log_in("https://R.example:5000/v2/", "c2VjcmV0", ""), 0);
     const Skep__Cluster *shown = control_redacted(&env, &store_cluster(f.s)->base)->cluster;
@@ -185,9 +184,8 @@ START_TEST(reads_have_no_credentials)
     ck_assert_str_eq(stored()->auth, "c2VjcmV0");
     ck_assert_uint_eq(level_needed(&store_cluster(f.s)->base), LEVEL_4);
 }
-END_TEST
 
-START_TEST(a_lookup_sends_a_login_only_to_its_registry_and_from_a_manager)
+TEST(a_lookup_sends_a_login_only_to_its_registry_and_from_a_manager)
 {
     Skep__Node *node = fixture_node(&f, NODE, "m1");
     Skep__ExchangeRequest *r = NULL;
@@ -204,7 +202,6 @@ START_TEST(a_lookup_sends_a_login_only_to_its_registry_and_from_a_manager)
     ck_assert_str_eq(r->path, "/distribution/" REGISTRY "/a:1/json");
     ck_assert_str_eq(r->headers[0]->value, "YQ==");
 }
-END_TEST
 
 /* ---- renewing ---- */
 
@@ -225,7 +222,7 @@ static int64_t seconds_to_renewal(void)
     return MAX(wait_ns, (int64_t)0) / S;
 }
 
-START_TEST(a_failed_renewal_keeps_the_old_login)
+TEST(a_failed_renewal_keeps_the_old_login)
 {
     int64_t wait_ns = 0;
 
@@ -249,9 +246,8 @@ START_TEST(a_failed_renewal_keeps_the_old_login)
     ck_assert_str_eq(stored()->auth, "Yg==");
     ck_assert_ptr_nonnull(strstr(stored()->error, "the limit is"));
 }
-END_TEST
 
-START_TEST(a_late_renewal_does_not_undo_a_login_or_logout)
+TEST(a_late_renewal_does_not_undo_a_login_or_logout)
 {
     ck_assert_int_eq(log_in(REGISTRY, "", "ecr"), 0);
     int64_t created_at = stored()->created_at;
@@ -263,7 +259,6 @@ START_TEST(a_late_renewal_does_not_undo_a_login_or_logout)
     renew(created_at, "Yg==", NULL);
     ck_assert_ptr_null(stored());
 }
-END_TEST
 
 /* ---- nodes ---- */
 
@@ -333,7 +328,7 @@ static void set_state(const char *id, Skep__TaskState state)
     apply();
 }
 
-START_TEST(a_node_has_a_login_only_while_a_task_may_pull)
+TEST(a_node_has_a_login_only_while_a_task_may_pull)
 {
     ck_assert_int_eq(log_in(REGISTRY, "YQ==", ""), 0);
     add_service("web", REGISTRY "/web:1", "");
@@ -353,9 +348,8 @@ START_TEST(a_node_has_a_login_only_while_a_task_may_pull)
     set_state(TASK("3"), STATE(REJECTED));
     ck_assert_str_eq(assignment(TASK("3"))->registry_auth, "");
 }
-END_TEST
 
-START_TEST(a_waiting_task_follows_login_and_logout)
+TEST(a_waiting_task_follows_login_and_logout)
 {
     add_service("web", REGISTRY "/web:1", "");
     add_task(TASK("0"), "web", STATE(READY));
@@ -367,9 +361,8 @@ START_TEST(a_waiting_task_follows_login_and_logout)
     ck_assert_int_eq(log_out(REGISTRY), 0);
     ck_assert_str_eq(assignment(TASK("0"))->registry_auth, "");
 }
-END_TEST
 
-START_TEST(the_credentials_of_a_service_come_first)
+TEST(the_credentials_of_a_service_come_first)
 {
     ck_assert_int_eq(log_in(REGISTRY, "YQ==", ""), 0);
     add_service("web", REGISTRY "/web:1", "b3du");
@@ -378,31 +371,4 @@ START_TEST(the_credentials_of_a_service_come_first)
     ck_assert_str_eq(assignment(TASK("0"))->fallback_registry_auth, "YQ==");
     set_state(TASK("0"), STATE(RUNNING));
     ck_assert_str_eq(assignment(TASK("0"))->fallback_registry_auth, "");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("registry_logins");
-    TCase *t = tcase_create("logins");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, an_image_belongs_to_the_registry_that_the_engine_contacts, 0,
-                        ARRAY_LEN(images));
-    tcase_add_test(t, bad_logins_are_refused);
-    tcase_add_test(t, logins_are_limited_in_number_and_size);
-    tcase_add_test(t, reads_have_no_credentials);
-    tcase_add_test(t, a_lookup_sends_a_login_only_to_its_registry_and_from_a_manager);
-    tcase_add_test(t, a_failed_renewal_keeps_the_old_login);
-    tcase_add_test(t, a_late_renewal_does_not_undo_a_login_or_logout);
-    tcase_add_test(t, a_node_has_a_login_only_while_a_task_may_pull);
-    tcase_add_test(t, a_waiting_task_follows_login_and_logout);
-    tcase_add_test(t, the_credentials_of_a_service_come_first);
-    tcase_set_timeout(t, 120);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

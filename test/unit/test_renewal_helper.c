@@ -1,5 +1,4 @@
 /* Runs real credential helpers through managerd/renewal/helper.c. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -8,6 +7,7 @@
 #include "common/buf.h"
 #include "ctl/parse/base64.h"
 #include "managerd/renewal/helper.h"
+#include "test/lib/unit.h"
 
 #define PRINTS(user, secret) "printf '{\"Username\":\"" user "\",\"Secret\":\"%s\"}' " secret
 
@@ -79,22 +79,22 @@ static const struct {
     { "exec yes >&2", "the helper printed more than 32768 bytes" },
 };
 
-START_TEST(a_helper_gives_credentials_or_an_error_without_its_output)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(a_helper_gives_credentials_or_an_error_without_its_output, 0, ARRAY_LEN(runs))
 {
     ck_assert_int_eq(setenv("TOKEN", "of managerd", 1), 0);
     install(runs[_i].script);
     ck_assert_str_eq(run("test", 0), runs[_i].result);
 }
-END_TEST
 
-START_TEST(a_helper_that_hangs_is_killed)
+TEST(a_helper_that_hangs_is_killed)
 {
     install("trap '' TERM; sleep 600");
     ck_assert_str_eq(run("test", HELPER_MS_MAX), "the helper did not finish within 30 s");
 }
-END_TEST
 
-START_TEST(only_protected_programs_in_the_directory_run)
+TEST(only_protected_programs_in_the_directory_run)
 {
     ck_assert_ptr_nonnull(strstr(run("test", 0), "install it on every manager"));
     install(PRINTS("me", "a"));
@@ -106,24 +106,4 @@ START_TEST(only_protected_programs_in_the_directory_run)
     ck_assert_int_eq(chmod(path, 0755), 0);
     ck_assert_int_eq(chmod(directory, 0707), 0);
     ck_assert_ptr_nonnull(strstr(run("test", 0), "nobody else may write"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("renewal_helper");
-    TCase *t = tcase_create("helper");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, a_helper_gives_credentials_or_an_error_without_its_output, 0,
-                        ARRAY_LEN(runs));
-    tcase_add_test(t, a_helper_that_hangs_is_killed);
-    tcase_add_test(t, only_protected_programs_in_the_directory_run);
-    tcase_set_timeout(t, 120);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

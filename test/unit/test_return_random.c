@@ -1,10 +1,10 @@
 /* Nodes go down and return at random, under the rules of test/sim/cluster_rules.c. The services
  * here are never updated, so that NR1 applies to every step. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_rules.h"
 
 enum { SEEDS = 30, STEPS = 40 };
@@ -33,7 +33,7 @@ static void step(struct world *w, struct prng *dice)
         ck_abort_msg("%s", e.message);
 }
 
-START_TEST(a_task_stays_until_its_replacement_runs)
+TEST_LOOP(a_task_stays_until_its_replacement_runs, 0, SEEDS)
 {
     static const char *const services[][2] = {
         { "web", "replicated.replicas=3" },
@@ -64,22 +64,4 @@ START_TEST(a_task_stays_until_its_replacement_runs)
         ck_abort_msg("%s", e.message);
     world_deinit(w);
     free(w);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("return_random");
-    TCase *tc = tcase_create("returns");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, a_task_stays_until_its_replacement_runs, 0, SEEDS);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 /* Tests the histories of services and stacks (managerd/store/revisions.c), and rollbacks to their
  * revisions (managerd/control/rollback.c). The stories history_*.txt show them with tasks. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "ctl/ops/history.h"
 #include "test/lib/history_script.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 #include "test/sim/cluster_history.h"
 
 static struct world w;
@@ -68,7 +68,9 @@ static size_t snapshot_bytes(struct store *into)
     return total;
 }
 
-START_TEST(a_batch_is_one_revision_of_the_stack)
+FIXTURE(setup, teardown);
+
+TEST(a_batch_is_one_revision_of_the_stack)
 {
     deploy(1, "web", "");
     deploy(1, "db", "");
@@ -88,18 +90,16 @@ START_TEST(a_batch_is_one_revision_of_the_stack)
                      "4 scaling update: cache nginx:1 applied, web nginx:2\n");
     ck_assert_str_eq(revisions_of_stack(w.store, "app")->entries[1]->author, "ann@m1");
 }
-END_TEST
 
-START_TEST(a_one_off_command_is_no_part_of_the_stack)
+TEST(a_one_off_command_is_no_part_of_the_stack)
 {
     deploy(1, "web", "");
     deploy(2, "web-run",
            "annotations.labels[1].key=com.docker.compose.oneoff annotations.labels[1].value=True");
     ck_assert_str_eq(text_of("stack/app"), "1 create: web nginx:1 applied\n");
 }
-END_TEST
 
-START_TEST(a_rollback_may_change_the_mode_or_replace_every_service)
+TEST(a_rollback_may_change_the_mode_or_replace_every_service)
 {
     deploy(1, "web", "");
     deploy(2, "db", "");
@@ -113,9 +113,8 @@ START_TEST(a_rollback_may_change_the_mode_or_replace_every_service)
     ck_assert_ptr_nonnull(strstr(text_of("stack/app"), "5 rollback to 1: web nginx:1 applied\n"
                                                        "6 rollback to 3: db nginx:1 applied\n"));
 }
-END_TEST
 
-START_TEST(a_forced_update_is_not_rolled_back_with_the_stack)
+TEST(a_forced_update_is_not_rolled_back_with_the_stack)
 {
     deploy(1, "db", "");
     deploy(2, "db", "task.force_update=1");
@@ -124,7 +123,6 @@ START_TEST(a_forced_update_is_not_rolled_back_with_the_stack)
     ck_assert_int_eq(world_stack_roll_back_to(&w, "app", 1), 0);
     ck_assert_uint_eq(world_service(&w, "db")->meta->version, version);
 }
-END_TEST
 
 /* Deploys a service with an image and the credentials for it. */
 static void deploy_image(uint64_t batch, const char *name, const char *image, const char *auth)
@@ -141,7 +139,7 @@ static void roll_web_back_to(uint64_t number, bool with_stack)
                      0);
 }
 
-START_TEST(a_rollback_keeps_the_newest_credentials)
+TEST_LOOP(a_rollback_keeps_the_newest_credentials, 0, 2)
 {
     deploy_image(1, "web", "a.example/web:1", "expired");
     deploy_image(2, "web", "a.example/web:2", "fresh");
@@ -149,9 +147,8 @@ START_TEST(a_rollback_keeps_the_newest_credentials)
     ck_assert_str_eq(container_of_service("web")->image, "a.example/web:1");
     ck_assert_str_eq(container_of_service("web")->registry_auth, "fresh");
 }
-END_TEST
 
-START_TEST(a_rollback_takes_no_credentials_of_another_registry)
+TEST_LOOP(a_rollback_takes_no_credentials_of_another_registry, 0, 2)
 {
     deploy_image(1, "web", "c.example/web:1", "only");
     deploy_image(2, "web", "a.example/web:2", "expired");
@@ -162,9 +159,8 @@ START_TEST(a_rollback_takes_no_credentials_of_another_registry)
     roll_web_back_to(1, _i);
     ck_assert_str_eq(container_of_service("web")->registry_auth, "only");
 }
-END_TEST
 
-START_TEST(a_service_that_is_created_again_gets_the_newest_credentials_of_its_stack)
+TEST(a_service_that_is_created_again_gets_the_newest_credentials_of_its_stack)
 {
     deploy_image(1, "web", "a.example/web:1", "expired");
     deploy_image(1, "cron", "a.example/cron:1", "expired");
@@ -182,7 +178,6 @@ START_TEST(a_service_that_is_created_again_gets_the_newest_credentials_of_its_st
     ck_assert_str_eq(container_of_service("agent")->registry_auth, "own");
     ck_assert_str_eq(container_of_service("public")->registry_auth, "");
 }
-END_TEST
 
 static void create_secret(const char *name)
 {
@@ -195,7 +190,7 @@ static void create_secret(const char *name)
     ck_assert_int_eq(world_change(&w, control_secret_create, &request.base), 0);
 }
 
-START_TEST(a_revision_whose_secret_is_gone_is_refused)
+TEST_LOOP(a_revision_whose_secret_is_gone_is_refused, 0, 2)
 {
     Skep__SecretRemoveRequest remove = SKEP__SECRET_REMOVE_REQUEST__INIT;
 
@@ -220,10 +215,9 @@ START_TEST(a_revision_whose_secret_is_gone_is_refused)
         "settings with the current secret");
     ck_assert_str_eq(container_of_service("api")->image, "nginx:2");
 }
-END_TEST
 
 /* The rival adds a service, so no expected version of a service notices it. */
-START_TEST(a_rollback_loses_against_a_change_in_flight)
+TEST(a_rollback_loses_against_a_change_in_flight)
 {
     Skep__StackRollbackRequest request = SKEP__STACK_ROLLBACK_REQUEST__INIT;
     struct core_env core = world_env(&w);
@@ -244,9 +238,8 @@ START_TEST(a_rollback_loses_against_a_change_in_flight)
     ck_assert_ptr_nonnull(strstr(w.e.message, "stack app was changed meanwhile"));
     ck_assert_str_eq(container_of_service("web")->image, "nginx:2");
 }
-END_TEST
 
-START_TEST(the_default_rollback_skips_what_failed)
+TEST(the_default_rollback_skips_what_failed)
 {
     world_node_add(&w, "a");
     deploy(1, "web", "");
@@ -258,9 +251,8 @@ START_TEST(the_default_rollback_skips_what_failed)
     deploy(4, "web", "task.container.image=nginx:4");
     ck_assert_uint_eq(history_last_good(revisions_assemble(w.store, "app", &arena))->number, 1);
 }
-END_TEST
 
-START_TEST(a_removed_service_is_forgotten_with_its_last_revision)
+TEST(a_removed_service_is_forgotten_with_its_last_revision)
 {
     deploy(1, "web", "");
     deploy(1, "old", "");
@@ -272,7 +264,6 @@ START_TEST(a_removed_service_is_forgotten_with_its_last_revision)
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), 3);
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION), REVISIONS_KEPT);
 }
-END_TEST
 
 static void update_all(int services, int from, int to)
 {
@@ -284,7 +275,7 @@ static void update_all(int services, int from, int to)
     }
 }
 
-START_TEST(updates_leave_the_store_flat)
+TEST(updates_leave_the_store_flat)
 {
     enum { SERVICES = 4, NUMBERS_GROW_BYTES = 600 };
 
@@ -302,32 +293,4 @@ START_TEST(updates_leave_the_store_flat)
         ck_assert_int_eq(world_service_remove(&w, arena_printf(&arena, "s%d", i)), 0);
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), 0);
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("revisions");
-    TCase *t = tcase_create("revisions");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 120);
-    tcase_add_test(t, a_batch_is_one_revision_of_the_stack);
-    tcase_add_test(t, a_one_off_command_is_no_part_of_the_stack);
-    tcase_add_test(t, a_rollback_may_change_the_mode_or_replace_every_service);
-    tcase_add_test(t, a_forced_update_is_not_rolled_back_with_the_stack);
-    tcase_add_loop_test(t, a_rollback_keeps_the_newest_credentials, 0, 2);
-    tcase_add_loop_test(t, a_rollback_takes_no_credentials_of_another_registry, 0, 2);
-    tcase_add_test(t, a_service_that_is_created_again_gets_the_newest_credentials_of_its_stack);
-    tcase_add_loop_test(t, a_revision_whose_secret_is_gone_is_refused, 0, 2);
-    tcase_add_test(t, a_rollback_loses_against_a_change_in_flight);
-    tcase_add_test(t, the_default_rollback_skips_what_failed);
-    tcase_add_test(t, a_removed_service_is_forgotten_with_its_last_revision);
-    tcase_add_test(t, updates_leave_the_store_flat);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

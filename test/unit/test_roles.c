@@ -1,9 +1,9 @@
 /* Promotion and demotion decisions. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/roles/roles.h"
+#include "test/lib/unit.h"
 
 static const char *const node_ids[] = { "1aaaaaaaaaaaaaaaaaaaaaaaa", "2aaaaaaaaaaaaaaaaaaaaaaaa",
                                         "3aaaaaaaaaaaaaaaaaaaaaaaa" };
@@ -206,7 +206,7 @@ static void world_free(struct world *w)
     free(w);
 }
 
-START_TEST(membership_follows_roles)
+TEST_LOOP(membership_follows_roles, 0, ARRAY_LEN(cases))
 {
     const struct roles_case *c = &cases[_i];
     struct world *w = world_new(c->nodes);
@@ -221,10 +221,9 @@ START_TEST(membership_follows_roles)
         ck_assert_uint_eq(change.ev.incarnation, 77);
     world_free(w);
 }
-END_TEST
 
 /* `node promote a b`: b may be a second behind. */
-START_TEST(promoted_together)
+TEST(promoted_together)
 {
     static const struct member_case nodes[NODES] = { { true, true, false, true, true, 1000 },
                                                      { true, true, true, true, true, 900 },
@@ -239,10 +238,9 @@ START_TEST(promoted_together)
     ck_assert_int_eq(change.ev.change, RAFT_CHANGE_PROMOTE);
     world_free(w);
 }
-END_TEST
 
 /* Until every agent knows where it is, a new manager is none to count on. */
-START_TEST(agents_know_a_manager_first)
+TEST(agents_know_a_manager_first)
 {
     static const struct member_case nodes[NODES] = { { true, true, false, true, true, 1000 },
                                                      { true, true, true, true, true, 900 },
@@ -257,10 +255,9 @@ START_TEST(agents_know_a_manager_first)
     ck_assert_uint_eq(whom(&change), 123);
     world_free(w);
 }
-END_TEST
 
 /* A demoted node keeps its role (and certificate) until Raft has let it go. */
-START_TEST(roles_follow_membership)
+TEST(roles_follow_membership)
 {
     static const struct member_case nodes[NODES] = { { true, true, false, true, true, 1000 },
                                                      { false, true, false, true, true, 1000 },
@@ -282,11 +279,10 @@ START_TEST(roles_follow_membership)
     store_tx_free(tx);
     world_free(w);
 }
-END_TEST
 
 /* --force-new-cluster died, or had no room, when only Raft knew the new generation: agents would go
  * back to the old members, and those could not come back as workers. */
-START_TEST(store_follows_a_forced_generation)
+TEST(store_follows_a_forced_generation)
 {
     static const struct member_case nodes[NODES] = { { true, true, false, true, true, 1000 },
                                                      { true, false, false, false, false, 0 },
@@ -314,7 +310,6 @@ START_TEST(store_follows_a_forced_generation)
     store_tx_free(tx);
     world_free(w);
 }
-END_TEST
 
 static bool still_manager(const Skep__Node *node, int64_t issued_ns, bool leading)
 {
@@ -325,7 +320,7 @@ static bool still_manager(const Skep__Node *node, int64_t issued_ns, bool leadin
 }
 
 /* A stolen key does not rule for as long as its certificate is valid. */
-START_TEST(a_demoted_managers_certificate)
+TEST(a_demoted_managers_certificate)
 {
     Skep__Node node = SKEP__NODE__INIT;
 
@@ -338,10 +333,9 @@ START_TEST(a_demoted_managers_certificate)
     node.role = SKEP__NODE_ROLE__ROLE_MANAGER;
     ck_assert(still_manager(&node, 900, true));
 }
-END_TEST
 
 /* A host that joins with an older one than it was issued may still get a worker's. */
-START_TEST(an_outdated_certificate)
+TEST(an_outdated_certificate)
 {
     Skep__Node node = SKEP__NODE__INIT;
     struct roles_claim claim = { &node, 5000000000 };
@@ -353,10 +347,9 @@ START_TEST(an_outdated_certificate)
     claim.issued_ns = 0; /* an older version does not say */
     ck_assert(!roles_certificate_outdated(&claim));
 }
-END_TEST
 
 /* The only manager makes another one, and that leaves at once. */
-START_TEST(who_leaves_alone)
+TEST(who_leaves_alone)
 {
     struct raft_config config = { .member_count = 2 };
     const char *first = "1111111111111111111111111", *second = "2222222222222222222222222";
@@ -372,11 +365,10 @@ START_TEST(who_leaves_alone)
     ck_assert(!roles_leaves_alone(&config, first));
     ck_assert(!roles_leaves_alone(&config, second));
 }
-END_TEST
 
 /* A snapshot of the time between a demotion and a promotion, and all managers start again: if they
  * went by it alone, nobody would ever lead. */
-START_TEST(a_member_is_a_manager)
+TEST(a_member_is_a_manager)
 {
     Skep__Node node = SKEP__NODE__INIT;
     const struct roles_claim claim = { &node, 900 };
@@ -390,9 +382,8 @@ START_TEST(a_member_is_a_manager)
     config.members[0].node_id = id_from_str("2222222222222222222222222");
     ck_assert(!roles_still_manager(&claim, &config, false));
 }
-END_TEST
 
-START_TEST(an_address_has_one_manager)
+TEST(an_address_has_one_manager)
 {
     static const struct member_case nodes[NODES] = { { true, true, false, true, true, 1000 },
                                                      { true, true, false, false, true, 0 },
@@ -406,28 +397,4 @@ START_TEST(an_address_has_one_manager)
                      -ERR_PRECONDITION);
     ck_assert_ptr_nonnull(strstr(e.message, "ctl node demote 2aaaaaaaaaaaaaaaaaaaaaaaa"));
     world_free(w);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("roles");
-    TCase *tc = tcase_create("roles");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_loop_test(tc, membership_follows_roles, 0, ARRAY_LEN(cases));
-    tcase_add_test(tc, promoted_together);
-    tcase_add_test(tc, agents_know_a_manager_first);
-    tcase_add_test(tc, roles_follow_membership);
-    tcase_add_test(tc, store_follows_a_forced_generation);
-    tcase_add_test(tc, a_demoted_managers_certificate);
-    tcase_add_test(tc, an_outdated_certificate);
-    tcase_add_test(tc, an_address_has_one_manager);
-    tcase_add_test(tc, who_leaves_alone);
-    tcase_add_test(tc, a_member_is_a_manager);
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

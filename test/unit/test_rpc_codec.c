@@ -1,11 +1,11 @@
 #include "common/rpc/rpc.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/message.h"
 #include "proto/ca.pb-c.h"
+#include "test/lib/unit.h"
 
 static int decode(const void *bytes, size_t size, const ProtobufCMessageDescriptor *type,
                   struct err *e)
@@ -69,7 +69,7 @@ static const struct decode_case {
     { "nested text", BYTES("\x22\x03\x0a\x01\x80"), "Caller.node_id: not UTF-8 text" },
 };
 
-START_TEST(decodes_strictly)
+TEST_LOOP(decodes_strictly, 0, ARRAY_LEN(decode_cases))
 {
     const struct decode_case *c = &decode_cases[_i];
     struct err e = { 0 };
@@ -82,10 +82,9 @@ START_TEST(decodes_strictly)
         ck_assert_msg(strstr(e.message, c->want) != NULL, "%s: %s", c->why, e.message);
     }
 }
-END_TEST
 
 /* A valid message cut anywhere decodes only where a field ends. */
-START_TEST(truncation_is_found_everywhere)
+TEST(truncation_is_found_everywhere)
 {
     Skep__Request req = SKEP__REQUEST__INIT;
     Skep__Caller caller = SKEP__CALLER__INIT;
@@ -106,11 +105,10 @@ START_TEST(truncation_is_found_everywhere)
     ck_assert_int_eq(whole, 5); /* before each of the five fields */
     ck_assert_int_eq(decode(bytes, size, &skep__request__descriptor, NULL), 0);
 }
-END_TEST
 
 /* protobuf-c notes fields down in pieces that double, and takes the memory for them from the same
  * block. */
-START_TEST(any_number_of_fields_fits_its_block)
+TEST(any_number_of_fields_fits_its_block)
 {
     Skep__EnrolResponse in = SKEP__ENROL_RESPONSE__INIT;
     Skep__ManagerAddress manager = SKEP__MANAGER_ADDRESS__INIT, *managers[2100];
@@ -133,10 +131,9 @@ START_TEST(any_number_of_fields_fits_its_block)
         free(data.data);
     }
 }
-END_TEST
 
 /* Two bytes each become a message of many; the budget ends it. */
-START_TEST(amplification_is_refused)
+TEST(amplification_is_refused)
 {
     size_t size = RPC_MESSAGE_BYTES_MAX;
     uint8_t *bytes = xmalloc(size + 1);
@@ -151,22 +148,4 @@ START_TEST(amplification_is_refused)
     ck_assert_int_eq(decode(bytes, 2000, &skep__enrol_response__descriptor, &e), 0);
     ck_assert_int_eq(decode(bytes, size + 1, &skep__enrol_response__descriptor, &e), -ERR_TOO_BIG);
     free(bytes);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("rpc_codec");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_loop_test(tc, decodes_strictly, 0, ARRAY_LEN(decode_cases));
-    tcase_add_test(tc, truncation_is_found_everywhere);
-    tcase_add_test(tc, any_number_of_fields_fits_its_block);
-    tcase_add_test(tc, amplification_is_refused);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,7 +1,6 @@
 #include "common/rpc/rpc_conn.h"
 
 #include <arpa/inet.h>
-#include <check.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdatomic.h>
@@ -15,6 +14,7 @@
 #include "common/clock.h"
 #include "common/rpc/rpc.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 /* What strangers may do to a listener. */
 enum { WAIT_MS = 10000 };
@@ -122,8 +122,11 @@ static void on_agent(void *ctx, void *arg)
     --*waiting;
 }
 
+FILE_FIXTURE(make_cluster, drop_cluster);
+FIXTURE(setup, teardown);
+
 /* Or a leader whom all agents tell something at once would miss that the others still follow it. */
-START_TEST(managers_do_not_wait_behind_agents)
+TEST(managers_do_not_wait_behind_agents)
 {
     struct tls_context *tls = pki_context(&cluster, pki_id(1), TLS_ROLE_MANAGER);
     char url[64];
@@ -148,7 +151,6 @@ START_TEST(managers_do_not_wait_behind_agents)
     rpc_client_free(c);
     tls_context_free(tls);
 }
-END_TEST
 
 static atomic_bool stalling;
 static atomic_uint stalled_count;
@@ -172,7 +174,7 @@ static void start_info(struct rpc_client *c, int *rc)
 }
 
 /* Or a leader would miss its followers' answers while thousands of agents connect. */
-START_TEST(calls_do_not_wait_behind_handshakes)
+TEST(calls_do_not_wait_behind_handshakes)
 {
     enum { NEWCOMERS = 32, CALLS = 200 }; /* nng has at most 16 threads */
     CLEANUP_FREE char *pem = pki_node(&cluster, pki_id(100), TLS_ROLE_MANAGER);
@@ -212,7 +214,6 @@ START_TEST(calls_do_not_wait_behind_handshakes)
     tls_context_free(tls[0]);
     tls_context_free(tls[1]);
 }
-END_TEST
 
 static int raw_connect(const char *source, int flags)
 {
@@ -244,7 +245,7 @@ static void wait_closed(int fd, const char *why)
 }
 
 /* Silence and foreign protocols before the handshake. */
-START_TEST(handshake_has_a_deadline)
+TEST(handshake_has_a_deadline)
 {
     struct rpc_listen_options o = { .url = "tls+tcp://127.0.0.1:0",
                                     .tls = server_tls,
@@ -262,10 +263,9 @@ START_TEST(handshake_has_a_deadline)
     ck_assert_int_eq(write(fd, http, sizeof(http) - 1), (ssize_t)sizeof(http) - 1);
     wait_closed(fd, "HTTP");
 }
-END_TEST
 
 /* One source opens more connections than there is room for; others still get through. */
-START_TEST(half_open_flood_keeps_nobody_out)
+TEST(half_open_flood_keeps_nobody_out)
 {
     enum { FLOOD = RPC_HANDSHAKES_MAX + 100 };
     struct tls_context *tls = pki_context(&cluster, pki_id(5), TLS_ROLE_WORKER);
@@ -293,7 +293,6 @@ START_TEST(half_open_flood_keeps_nobody_out)
         (void)close(fds[i]);
     tls_context_free(tls);
 }
-END_TEST
 
 #define PREFACE "SKEP\0\0\0\1"
 
@@ -327,7 +326,7 @@ static int connect_plain(void)
     return fd;
 }
 
-START_TEST(malformed_frames_close_the_connection)
+TEST_LOOP(malformed_frames_close_the_connection, 0, ARRAY_LEN(bytes_cases))
 {
     const struct bytes_case *c = &bytes_cases[_i];
     int fd = connect_plain();
@@ -336,9 +335,8 @@ START_TEST(malformed_frames_close_the_connection)
     wait_closed(fd, c->why);
     ck_assert_uint_eq(request_count, 0);
 }
-END_TEST
 
-START_TEST(ping_flood_closes_the_connection)
+TEST(ping_flood_closes_the_connection)
 {
     static const char ping[12] = { 0, 0, 0, 0, 0, 0, 0, 0, RPC_FRAME_PING };
     int fd = connect_plain();
@@ -348,10 +346,9 @@ START_TEST(ping_flood_closes_the_connection)
         ck_assert_int_eq(write(fd, ping, sizeof(ping)), (ssize_t)sizeof(ping));
     wait_closed(fd, "pings");
 }
-END_TEST
 
 /* Whoever passes a call on takes over its deadline, which must be one. */
-START_TEST(no_call_waits_for_ever)
+TEST(no_call_waits_for_ever)
 {
     static const char call[] = PREFACE "\0\0\0\10\0\0\0\1\1\0\0\0\x08\x04\x10\377\377\377\377\17";
     int fd = connect_plain();
@@ -362,10 +359,9 @@ START_TEST(no_call_waits_for_ever)
     ck_assert_uint_eq(last_deadline_ms, RPC_DEADLINE_MS_MAX);
     (void)close(fd);
 }
-END_TEST
 
 /* However many calls come at once: timers and others have their turn in between. */
-START_TEST(a_flood_of_calls_takes_turns)
+TEST(a_flood_of_calls_takes_turns)
 {
     static const char call[] = "\0\0\0\4\0\0\0\1\1\0\0\0\x08\x04\x10\x64"; /* INFO, 100 ms */
     enum { CALLS = 1000, CALL_BYTES = sizeof(call) - 1 };
@@ -381,10 +377,9 @@ START_TEST(a_flood_of_calls_takes_turns)
     }
     (void)close(fd);
 }
-END_TEST
 
 /* Without a certificate (the enrolment port), one address gets only so many connections. */
-START_TEST(strangers_are_limited)
+TEST(strangers_are_limited)
 {
     char *pem = pki_node(&cluster, pki_id(100), TLS_ROLE_MANAGER);
     struct tls_context_options so = { .check = TLS_CHECK_SERVER,
@@ -418,10 +413,9 @@ START_TEST(strangers_are_limited)
     tls_context_free(none);
     free(pem);
 }
-END_TEST
 
 /* With all places taken, whoever has most of them gives way, not whoever comes. */
-START_TEST(one_member_keeps_nobody_out)
+TEST(one_member_keeps_nobody_out)
 {
     enum { PLACES = 20 };
     struct rpc_listen_options o = { .url = "tls+tcp://127.0.0.1:0",
@@ -456,10 +450,9 @@ START_TEST(one_member_keeps_nobody_out)
     tls_context_free(greedy);
     tls_context_free(other);
 }
-END_TEST
 
 /* Calls that wait hold memory: big ones only a few at a time. */
-START_TEST(held_requests_are_limited)
+TEST(held_requests_are_limited)
 {
     enum { CALLS = 6, SIZE = RPC_MESSAGE_BYTES_MAX - 4096 };
     struct tls_context *tls = pki_context(&cluster, pki_id(5), TLS_ROLE_WORKER);
@@ -491,11 +484,10 @@ START_TEST(held_requests_are_limited)
     tls_context_free(tls);
     free(big);
 }
-END_TEST
 
 /* More connections give a worker no more memory: what is too much is refused before it is taken in,
  * and the connection goes on. A manager speaks for many. */
-START_TEST(connections_share_what_a_node_may_hold)
+TEST_LOOP(connections_share_what_a_node_may_hold, 0, 2)
 {
     enum { CONNECTIONS = RPC_MESSAGES_PER_NODE + 1, SIZE = RPC_MESSAGE_BYTES_MAX - 4096 };
     static const enum tls_role roles[] = { TLS_ROLE_WORKER, TLS_ROLE_MANAGER };
@@ -533,33 +525,4 @@ START_TEST(connections_share_what_a_node_may_hold)
         rpc_client_free(c[i]);
     tls_context_free(tls);
     free(big);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("rpc_conn");
-    TCase *tc = tcase_create("all");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_unchecked_fixture(tc, make_cluster, drop_cluster);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, managers_do_not_wait_behind_agents);
-    tcase_add_test(tc, calls_do_not_wait_behind_handshakes);
-    tcase_add_test(tc, handshake_has_a_deadline);
-    tcase_add_test(tc, half_open_flood_keeps_nobody_out);
-    tcase_add_loop_test(tc, malformed_frames_close_the_connection, 0, ARRAY_LEN(bytes_cases));
-    tcase_add_test(tc, ping_flood_closes_the_connection);
-    tcase_add_test(tc, no_call_waits_for_ever);
-    tcase_add_test(tc, a_flood_of_calls_takes_turns);
-    tcase_add_test(tc, strangers_are_limited);
-    tcase_add_test(tc, one_member_keeps_nobody_out);
-    tcase_add_test(tc, held_requests_are_limited);
-    tcase_add_loop_test(tc, connections_share_what_a_node_may_hold, 0, 2);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

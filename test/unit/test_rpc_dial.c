@@ -3,7 +3,6 @@
 #include "common/rpc/rpc_dial.h"
 
 #include <arpa/inet.h>
-#include <check.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 
 #include "common/clock.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 enum { WAIT_MS = 10000 };
 
@@ -139,7 +139,22 @@ static void teardown(void)
     loop_free(l);
 }
 
-START_TEST(every_address_of_a_name_is_tried)
+static void make_clusters(void)
+{
+    cluster = pki_new(1000);
+    other = pki_new(2000);
+}
+
+static void drop_clusters(void)
+{
+    pki_free(&cluster);
+    pki_free(&other);
+}
+
+FILE_FIXTURE(make_clusters, drop_clusters);
+FIXTURE(setup, teardown);
+
+TEST(every_address_of_a_name_is_tried)
 {
     struct tls_context *own = pki_context(&cluster, pki_id(100), TLS_ROLE_MANAGER);
     struct tls_context *foreign = pki_context(&other, pki_id(100), TLS_ROLE_MANAGER);
@@ -159,19 +174,17 @@ START_TEST(every_address_of_a_name_is_tried)
     tls_context_free(foreign);
     tls_context_free(own);
 }
-END_TEST
 
-START_TEST(unknown_names_are_said)
+TEST(unknown_names_are_said)
 {
     struct result r = ask("unknown.test", 2377);
 
     ck_assert_int_eq(r.rc, -ERR_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(r.message, "the name does not resolve"));
 }
-END_TEST
 
 /* Freed while the resolver is being asked, and while connecting. */
-START_TEST(may_be_given_up_at_any_time)
+TEST(may_be_given_up_at_any_time)
 {
     struct rpc_request q = { .method = SKEP__METHOD__METHOD_INFO, .deadline_ms = WAIT_MS };
 
@@ -185,27 +198,4 @@ START_TEST(may_be_given_up_at_any_time)
         rpc_client_free(c);
         ck_assert_int_eq(r.count, 1);
     }
-}
-END_TEST
-
-int main(void)
-{
-    cluster = pki_new(1000);
-    other = pki_new(2000);
-    Suite *s = suite_create("rpc_dial");
-    TCase *tc = tcase_create("all");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, every_address_of_a_name_is_tried);
-    tcase_add_test(tc, unknown_names_are_said);
-    tcase_add_test(tc, may_be_given_up_at_any_time);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    pki_free(&cluster);
-    pki_free(&other);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 #include "common/rpc/rpc.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 /* Connections follow whom their tls_context trusts: a root is replaced, a node removed, a
  * certificate renewed while calls are in flight. WATCH is answered when the test says so, INFO says
@@ -172,9 +172,11 @@ static struct rpc_server_stats stats(void)
     return s;
 }
 
+FIXTURE(setup, teardown);
+
 /* Whoever has a key of the old root stays connected until nobody trusts that root, and no longer;
  * what he knows of the session opens no other. Others notice nothing. */
-START_TEST(a_stolen_key_ends_with_its_root)
+TEST(a_stolen_key_ends_with_its_root)
 {
     struct tls_context *thief_tls = worker(&old, 1), *honest_tls = worker(&new, 2);
     struct rpc_client *thief = client_of(thief_tls), *honest = client_of(honest_tls);
@@ -205,11 +207,10 @@ START_TEST(a_stolen_key_ends_with_its_root)
     tls_context_free(thief_tls);
     tls_context_free(honest_tls);
 }
-END_TEST
 
 /* Of a resumed session only the leaf is known, not the root that vouched for it: signatures tell, a
  * few at a time. */
-START_TEST(resumed_sessions_are_judged_too)
+TEST_LOOP(resumed_sessions_are_judged_too, 0, 2)
 {
     struct tls_context *tls = worker(_i == 0 ? &old : &new, 1);
     struct rpc_client *clients[MANY];
@@ -228,11 +229,10 @@ START_TEST(resumed_sessions_are_judged_too)
         rpc_client_free(clients[i]);
     tls_context_free(tls);
 }
-END_TEST
 
 /* A worker resumes with a manager that it has never met, when the managers share the key of their
  * tickets, and a manager with a key of its own gets a full handshake. */
-START_TEST(sessions_resume_with_any_manager)
+TEST(sessions_resume_with_any_manager)
 {
     struct tls_context *tls = worker(&new, 1), *first = server_tls;
     struct tls_ticket_secrets secrets;
@@ -263,10 +263,9 @@ START_TEST(sessions_resume_with_any_manager)
     server_tls = first;
     tls_context_free(tls);
 }
-END_TEST
 
 /* The other end has the same right: who answers may be the thief. */
-START_TEST(a_client_leaves_a_server_of_the_old_root)
+TEST(a_client_leaves_a_server_of_the_old_root)
 {
     char *pem = pki_node(&new, pki_id(1), TLS_ROLE_WORKER);
     char *old_pem = pki_node(&old, pki_id(100), TLS_ROLE_MANAGER);
@@ -292,11 +291,10 @@ START_TEST(a_client_leaves_a_server_of_the_old_root)
     free(pem);
     free(old_pem);
 }
-END_TEST
 
 /* A renewed certificate, here of another role and another root, is shown within seconds; no call is
  * cut for it. */
-START_TEST(calls_in_flight_outlast_a_renewal)
+TEST(calls_in_flight_outlast_a_renewal)
 {
     struct tls_context *tls = worker(&old, 1);
     char *pem = pki_node(&new, pki_id(1), TLS_ROLE_MANAGER);
@@ -324,10 +322,9 @@ START_TEST(calls_in_flight_outlast_a_renewal)
     tls_context_free(tls);
     free(pem);
 }
-END_TEST
 
 /* … but one connection is left behind at a time. */
-START_TEST(a_second_renewal_cuts_what_is_left)
+TEST(a_second_renewal_cuts_what_is_left)
 {
     struct tls_context *tls = worker(&old, 1);
     char *second = pki_node(&new, pki_id(1), TLS_ROLE_WORKER);
@@ -350,10 +347,9 @@ START_TEST(a_second_renewal_cuts_what_is_left)
     free(second);
     free(third);
 }
-END_TEST
 
 /* What a removed node had asked before is not answered either. */
-START_TEST(a_removed_node_is_cut)
+TEST(a_removed_node_is_cut)
 {
     struct tls_context *tls = worker(&new, 1);
     struct rpc_client *c = client_of(tls);
@@ -370,11 +366,10 @@ START_TEST(a_removed_node_is_cut)
     rpc_client_free(c);
     tls_context_free(tls);
 }
-END_TEST
 
 /* A removed node learns of its removal from an answer, which is authenticated, whatever the size of
  * its call. No handler sees the call, and the connection does not last. */
-START_TEST(a_removed_node_is_told_why)
+TEST(a_removed_node_is_told_why)
 {
     static uint8_t bytes[1 << 20];
     struct tls_context *tls = worker(&new, 1);
@@ -403,28 +398,4 @@ START_TEST(a_removed_node_is_told_why)
         ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
     rpc_client_free(c);
     tls_context_free(tls);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("rpc_trust");
-    TCase *tc = tcase_create("all");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, a_stolen_key_ends_with_its_root);
-    tcase_add_loop_test(tc, resumed_sessions_are_judged_too, 0, 2);
-    tcase_add_test(tc, sessions_resume_with_any_manager);
-    tcase_add_test(tc, a_client_leaves_a_server_of_the_old_root);
-    tcase_add_test(tc, calls_in_flight_outlast_a_renewal);
-    tcase_add_test(tc, a_second_renewal_cuts_what_is_left);
-    tcase_add_test(tc, a_removed_node_is_cut);
-    tcase_add_test(tc, a_removed_node_is_told_why);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

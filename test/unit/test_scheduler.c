@@ -1,12 +1,12 @@
 /* managerd/scheduler: which node a task gets, and what it says when it gets none.
  * Every test drives the core as the manager does: run, apply, events, result. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "managerd/scheduler/internal.h"
 #include "test/lib/scheduler_rig.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define S(x) SKEP__TASK_STATE__TASK_##x
 #define U(x) SKEP__UPDATE_STATUS__STATE__##x
@@ -41,7 +41,9 @@ static void prefer(Skep__Service *service, const char *descriptor)
 
 /* ---- placing ---- */
 
-START_TEST(a_task_gets_a_node)
+FIXTURE(scheduler_rig_setup, scheduler_rig_teardown);
+
+TEST(a_task_gets_a_node)
 {
     add_nodes(1);
     core_rig_add(&rig, service("web"));
@@ -57,9 +59,8 @@ START_TEST(a_task_gets_a_node)
     core_rig_run(&rig);
     ck_assert_int_eq(rig.transactions, 0);
 }
-END_TEST
 
-START_TEST(tasks_spread_by_service_then_in_total)
+TEST(tasks_spread_by_service_then_in_total)
 {
     add_nodes(3);
     core_rig_add(&rig, service("db"));
@@ -79,9 +80,8 @@ START_TEST(tasks_spread_by_service_then_in_total)
         ck_assert_int_eq(on_node(id, "web"), 2);
     }
 }
-END_TEST
 
-START_TEST(a_stopping_task_does_not_count)
+TEST(a_stopping_task_does_not_count)
 {
     add_nodes(2);
     core_rig_add(&rig, service("web"));
@@ -93,9 +93,8 @@ START_TEST(a_stopping_task_does_not_count)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-3"), "n1");
 }
-END_TEST
 
-START_TEST(a_node_with_failures_comes_last)
+TEST(a_node_with_failures_comes_last)
 {
     add_nodes(2);
     core_rig_add(&rig, service("web"));
@@ -123,9 +122,8 @@ START_TEST(a_node_with_failures_comes_last)
     core_rig_run(&rig);
     ck_assert_int_eq(on_node("n1", "db"), 1);
 }
-END_TEST
 
-START_TEST(a_degraded_node_comes_last)
+TEST(a_degraded_node_comes_last)
 {
     Skep__Node *n = fixture_node(&rig.f, "n0", "n0");
 
@@ -143,9 +141,8 @@ START_TEST(a_degraded_node_comes_last)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-4"), "n0");
 }
-END_TEST
 
-START_TEST(preferences_level_the_branches)
+TEST(preferences_level_the_branches)
 {
     static const char *const zones[] = { "a", "a", "a", "b", "" };
     Skep__Service *web = service("web");
@@ -168,9 +165,8 @@ START_TEST(preferences_level_the_branches)
     ck_assert_int_eq(on_node("n3", NULL), 3);
     ck_assert_int_eq(on_node("n4", NULL), 3); /* a missing label is a branch of its own */
 }
-END_TEST
 
-START_TEST(a_full_branch_gives_its_share_to_the_others)
+TEST(a_full_branch_gives_its_share_to_the_others)
 {
     Skep__Service *web = service("web");
     Skep__Node *small = fixture_node(&rig.f, "n0", "n0");
@@ -188,11 +184,10 @@ START_TEST(a_full_branch_gives_its_share_to_the_others)
     ck_assert_int_eq(on_node("n1", NULL), 3);
     ck_assert_int_eq(on_node("n2", NULL), 3);
 }
-END_TEST
 
 /* ---- max replicas per node ---- */
 
-START_TEST(max_replicas)
+TEST(max_replicas)
 {
     Skep__Service *web = service("web");
 
@@ -205,9 +200,8 @@ START_TEST(max_replicas)
     ck_assert_int_eq(on_node("n2", "web"), 2);
     ck_assert_str_eq(error_of("web-5"), "no suitable node (max replicas per node limit exceed)");
 }
-END_TEST
 
-START_TEST(start_first_at_max_replicas_is_no_deadlock)
+TEST(start_first_at_max_replicas_is_no_deadlock)
 {
     Skep__Service *web = service("web");
 
@@ -233,7 +227,6 @@ START_TEST(start_first_at_max_replicas_is_no_deadlock)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("new-2b"), "");
 }
-END_TEST
 
 /* An update of web that starts first, where only one task of it has room: what the old task holds,
  * what the update's state is, and whether the old task gives way. */
@@ -274,7 +267,7 @@ static void ask_for(const struct room_case *c, Skep__ServiceSpec *spec)
     }
 }
 
-START_TEST(the_old_task_gives_way_where_only_its_place_would_do)
+TEST_LOOP(the_old_task_gives_way_where_only_its_place_would_do, 0, ARRAY_LEN(room_cases))
 {
     const struct room_case *c = &room_cases[_i];
     Skep__Service *web = service("web");
@@ -316,11 +309,10 @@ START_TEST(the_old_task_gives_way_where_only_its_place_would_do)
                       (c->constraint == NULL),
                   "%s", c->why);
 }
-END_TEST
 
 /* ---- global tasks ---- */
 
-START_TEST(preassigned_tasks_are_only_checked)
+TEST(preassigned_tasks_are_only_checked)
 {
     Skep__Service *web = service("web");
 
@@ -346,11 +338,10 @@ START_TEST(preassigned_tasks_are_only_checked)
     ck_assert_int_eq(store_task(rig.f.s, "g2")->status->state, S(ASSIGNED));
     ck_assert_str_eq(error_of("g2"), "");
 }
-END_TEST
 
 /* ---- waiting ---- */
 
-START_TEST(a_waiting_task_is_tried_again_when_it_may_help)
+TEST(a_waiting_task_is_tried_again_when_it_may_help)
 {
     Skep__Service *web = service("web");
 
@@ -375,9 +366,8 @@ START_TEST(a_waiting_task_is_tried_again_when_it_may_help)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-2"), "n2");
 }
-END_TEST
 
-START_TEST(explanations_are_renewed_slowly)
+TEST(explanations_are_renewed_slowly)
 {
     core_rig_add(&rig, service("web"));
     add_tasks("web", 1, 1);
@@ -397,10 +387,9 @@ START_TEST(explanations_are_renewed_slowly)
     ck_assert_uint_eq(core_rig_run(&rig), CORE_NEVER);
     ck_assert_str_eq(error_of("web-1"), "no suitable node (3 nodes not available for new tasks)");
 }
-END_TEST
 
 /* An explanation that is due while the next try has to wait must not make it run in circles. */
-START_TEST(it_never_asks_to_run_at_once_for_nothing)
+TEST(it_never_asks_to_run_at_once_for_nothing)
 {
     core_rig_add(&rig, service("web"));
     add_tasks("web", 1, 1);
@@ -419,9 +408,8 @@ START_TEST(it_never_asks_to_run_at_once_for_nothing)
     ck_assert_uint_eq(core_rig_run(&rig), CORE_NEVER);
     ck_assert_str_eq(error_of("web-1"), "no suitable node (2 nodes not available for new tasks)");
 }
-END_TEST
 
-START_TEST(a_task_that_is_stopped_while_it_waits_ends)
+TEST(a_task_that_is_stopped_while_it_waits_ends)
 {
     core_rig_add(&rig, service("web"));
     add_tasks("web", 1, 2);
@@ -433,7 +421,6 @@ START_TEST(a_task_that_is_stopped_while_it_waits_ends)
     core_rig_run(&rig);
     ck_assert_int_eq(rig.transactions, 0);
 }
-END_TEST
 
 /* ---- what happens meanwhile ---- */
 
@@ -444,7 +431,7 @@ static void decide(void)
     store_tx_clear(rig.f.tx);
 }
 
-START_TEST(a_refused_transaction_is_taken_back)
+TEST(a_refused_transaction_is_taken_back)
 {
     Skep__Service *web = service("web");
 
@@ -457,9 +444,8 @@ START_TEST(a_refused_transaction_is_taken_back)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-1"), "n1"); /* its memory was free again */
 }
-END_TEST
 
-START_TEST(the_node_vanishes_while_the_decision_is_in_flight)
+TEST(the_node_vanishes_while_the_decision_is_in_flight)
 {
     add_nodes(2);
     core_rig_add(&rig, service("web"));
@@ -474,10 +460,9 @@ START_TEST(the_node_vanishes_while_the_decision_is_in_flight)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-2"), "n1");
 }
-END_TEST
 
 /* The same, but the decision lands: the store leaves it out. */
-START_TEST(a_decision_for_a_node_that_is_gone_is_made_again)
+TEST(a_decision_for_a_node_that_is_gone_is_made_again)
 {
     struct store_tx *late = store_tx_new();
     struct core_env env = {
@@ -495,9 +480,8 @@ START_TEST(a_decision_for_a_node_that_is_gone_is_made_again)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-1"), "n2");
 }
-END_TEST
 
-START_TEST(the_task_vanishes_while_the_decision_is_in_flight)
+TEST(the_task_vanishes_while_the_decision_is_in_flight)
 {
     Skep__Service *web = service("web");
 
@@ -512,9 +496,8 @@ START_TEST(the_task_vanishes_while_the_decision_is_in_flight)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-2"), "n1");
 }
-END_TEST
 
-START_TEST(a_new_leader_knows_what_is_used)
+TEST(a_new_leader_knows_what_is_used)
 {
     Skep__Service *web = service("web");
 
@@ -534,9 +517,8 @@ START_TEST(a_new_leader_knows_what_is_used)
     core_rig_run(&rig);
     ck_assert_int_eq((node_of("web-3")[0] != '\0') + (node_of("web-4")[0] != '\0'), 1);
 }
-END_TEST
 
-START_TEST(a_node_that_comes_back_brings_its_tasks)
+TEST(a_node_that_comes_back_brings_its_tasks)
 {
     Skep__Service *web = service("web");
 
@@ -555,10 +537,9 @@ START_TEST(a_node_that_comes_back_brings_its_tasks)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-2"), "n1");
 }
-END_TEST
 
 /* Its tasks are still in the store when another node takes its place in the mirror. */
-START_TEST(a_new_node_inherits_nothing)
+TEST(a_new_node_inherits_nothing)
 {
     add_nodes(2);
     core_rig_add(&rig, service("web"));
@@ -570,9 +551,8 @@ START_TEST(a_new_node_inherits_nothing)
     core_rig_run(&rig);
     ck_assert_int_eq(on_node("n3", "web"), 2);
 }
-END_TEST
 
-START_TEST(more_tasks_than_one_transaction_holds)
+TEST(more_tasks_than_one_transaction_holds)
 {
     add_nodes(7);
     core_rig_add(&rig, service("web"));
@@ -594,10 +574,9 @@ START_TEST(more_tasks_than_one_transaction_holds)
         ck_assert_int_le(on_node(id, NULL), 9000 / 7 + 1);
     }
 }
-END_TEST
 
 /* A new leader tries all that waits; its loop must turn meanwhile. */
-START_TEST(what_fits_nowhere_does_not_stop_the_loop)
+TEST(what_fits_nowhere_does_not_stop_the_loop)
 {
     enum { NODES = 600, SERVICES = 500 };
     static_assert(2 * NODES * (SERVICES - 1) > SCHEDULER_RUN_NODES, "more than one run asks");
@@ -622,7 +601,6 @@ START_TEST(what_fits_nowhere_does_not_stop_the_loop)
     ck_assert_uint_gt(scheduler->asked_count, 0);
     ck_assert_uint_le(scheduler->asked_count, SCHEDULER_RUN_NODES + 2 * NODES);
 }
-END_TEST
 
 /* ---- a random life against a count from scratch ---- */
 
@@ -706,7 +684,7 @@ static void random_change(int step)
     }
 }
 
-START_TEST(random_life)
+TEST_LOOP(random_life, 0, 8)
 {
     Skep__Service *a = service("a"), *b = service("b");
 
@@ -737,46 +715,4 @@ START_TEST(random_life)
                     "seed %d step %d: %s waits for nothing", _i, step, t->id);
         }
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("scheduler");
-    TCase *tc = tcase_create("core");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, scheduler_rig_setup, scheduler_rig_teardown);
-    tcase_add_test(tc, a_task_gets_a_node);
-    tcase_add_test(tc, tasks_spread_by_service_then_in_total);
-    tcase_add_test(tc, a_stopping_task_does_not_count);
-    tcase_add_test(tc, a_node_with_failures_comes_last);
-    tcase_add_test(tc, a_degraded_node_comes_last);
-    tcase_add_test(tc, preferences_level_the_branches);
-    tcase_add_test(tc, a_full_branch_gives_its_share_to_the_others);
-    tcase_add_test(tc, max_replicas);
-    tcase_add_test(tc, start_first_at_max_replicas_is_no_deadlock);
-    tcase_add_loop_test(tc, the_old_task_gives_way_where_only_its_place_would_do, 0,
-                        (int)ARRAY_LEN(room_cases));
-    tcase_add_test(tc, preassigned_tasks_are_only_checked);
-    tcase_add_test(tc, a_waiting_task_is_tried_again_when_it_may_help);
-    tcase_add_test(tc, explanations_are_renewed_slowly);
-    tcase_add_test(tc, it_never_asks_to_run_at_once_for_nothing);
-    tcase_add_test(tc, a_task_that_is_stopped_while_it_waits_ends);
-    tcase_add_test(tc, a_refused_transaction_is_taken_back);
-    tcase_add_test(tc, the_node_vanishes_while_the_decision_is_in_flight);
-    tcase_add_test(tc, a_decision_for_a_node_that_is_gone_is_made_again);
-    tcase_add_test(tc, the_task_vanishes_while_the_decision_is_in_flight);
-    tcase_add_test(tc, a_new_leader_knows_what_is_used);
-    tcase_add_test(tc, a_node_that_comes_back_brings_its_tasks);
-    tcase_add_test(tc, a_new_node_inherits_nothing);
-    tcase_add_test(tc, more_tasks_than_one_transaction_holds);
-    tcase_add_test(tc, what_fits_nowhere_does_not_stop_the_loop);
-    tcase_add_loop_test(tc, random_life, 0, 8);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

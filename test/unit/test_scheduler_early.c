@@ -1,9 +1,9 @@
 /* managerd/scheduler/early.c: tasks get their nodes with the transaction that creates them. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "test/lib/scheduler_rig.h"
+#include "test/lib/unit.h"
 
 #define S(x) SKEP__TASK_STATE__TASK_##x
 enum { TASKS_MAX = 64 };
@@ -48,9 +48,11 @@ static void add_world(int seed)
     core_rig_run(&rig);
 }
 
+FIXTURE(scheduler_rig_setup, scheduler_rig_teardown);
+
 /* That it comes to the same as afterwards also shows that placing leaves no trace: it is done
  * twice. */
-START_TEST(they_go_where_they_would_go_afterwards)
+TEST_LOOP(they_go_where_they_would_go_afterwards, 0, 60)
 {
     char nodes[TASKS_MAX][ID_CHARS + 1] = { 0 };
     int web = 1 + _i % 30, db = _i % 4;
@@ -80,9 +82,8 @@ START_TEST(they_go_where_they_would_go_afterwards)
             ck_assert_str_eq(node_of(id), nodes[i]);
     }
 }
-END_TEST
 
-START_TEST(who_finds_no_room_waits_and_says_why)
+TEST(who_finds_no_room_waits_and_says_why)
 {
     Skep__Service *web = service("web");
 
@@ -108,9 +109,8 @@ START_TEST(who_finds_no_room_waits_and_says_why)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-3"), "n1");
 }
-END_TEST
 
-START_TEST(a_transaction_that_does_more_is_left_alone)
+TEST(a_transaction_that_does_more_is_left_alone)
 {
     add_nodes(1);
     core_rig_add(&rig, service("web"));
@@ -123,7 +123,6 @@ START_TEST(a_transaction_that_does_more_is_left_alone)
     store_tx_clear(rig.f.tx);
     ck_assert(!place()); /* nothing to do */
 }
-END_TEST
 
 /* Tasks on a node that are to stay. */
 static int active_on(const char *node)
@@ -139,7 +138,7 @@ static int active_on(const char *node)
 
 /* A node came back, and `service update --force` is to give it its share. The new tasks get their
  * nodes early for an odd _i, else afterwards. */
-START_TEST(an_update_that_starts_first_leaves_a_balance)
+TEST_LOOP(an_update_that_starts_first_leaves_a_balance, 0, 20)
 {
     Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
     int count = 3 + _i / 2;
@@ -174,9 +173,8 @@ START_TEST(an_update_that_starts_first_leaves_a_balance)
         ck_assert_int_le(active_on(nodes[i]), (count + 2) / 3);
     }
 }
-END_TEST
 
-START_TEST(who_waits_already_is_first)
+TEST(who_waits_already_is_first)
 {
     add_nodes(1);
     core_rig_add(&rig, service("web"));
@@ -187,24 +185,4 @@ START_TEST(who_waits_already_is_first)
     core_rig_run(&rig);
     create_tasks("web", 2, 1);
     ck_assert(place());
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("scheduler early");
-    TCase *tc = tcase_create("early");
-
-    tcase_add_checked_fixture(tc, scheduler_rig_setup, scheduler_rig_teardown);
-    tcase_add_loop_test(tc, they_go_where_they_would_go_afterwards, 0, 60);
-    tcase_add_test(tc, who_finds_no_room_waits_and_says_why);
-    tcase_add_test(tc, a_transaction_that_does_more_is_left_alone);
-    tcase_add_loop_test(tc, an_update_that_starts_first_leaves_a_balance, 0, 20);
-    tcase_add_test(tc, who_waits_already_is_first);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

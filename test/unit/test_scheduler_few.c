@@ -1,10 +1,10 @@
 /* managerd/scheduler/few.c: a few tasks take a short cut, which must lead to the node that a plain
  * search over all of them finds. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "test/lib/scheduler_rig.h"
+#include "test/lib/unit.h"
 
 #define S(x) SKEP__TASK_STATE__TASK_##x
 
@@ -55,7 +55,9 @@ static const char *best_node(const char *service_id)
     return best;
 }
 
-START_TEST(the_short_cut_finds_the_best_node)
+FIXTURE(scheduler_rig_setup, scheduler_rig_teardown);
+
+TEST_LOOP(the_short_cut_finds_the_best_node, 0, 5)
 {
     char service_id[16], task_id[32];
 
@@ -87,20 +89,4 @@ START_TEST(the_short_cut_finds_the_best_node)
             core_rig_delta(&rig, task_id, S(SHUTDOWN), -1);
         }
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("scheduler few");
-    TCase *tc = tcase_create("few");
-
-    tcase_add_checked_fixture(tc, scheduler_rig_setup, scheduler_rig_teardown);
-    tcase_add_loop_test(tc, the_short_cut_finds_the_best_node, 0, 5);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

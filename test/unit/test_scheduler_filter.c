@@ -1,10 +1,10 @@
 /* managerd/scheduler/filter.c and explain.c: what keeps a task off a node, and in which words. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "test/lib/scheduler_rig.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define S(x) SKEP__TASK_STATE__TASK_##x
 
@@ -206,7 +206,9 @@ static const struct refusal {
       "no suitable node (insufficient resources on 1 node): no node has 0.0000001 CPUs" },
 };
 
-START_TEST(a_refusal_has_words)
+FIXTURE(scheduler_rig_setup, scheduler_rig_teardown);
+
+TEST_LOOP(a_refusal_has_words, 0, ARRAY_LEN(refusals))
 {
     const struct refusal *c = &refusals[_i];
     Skep__Node *n = fixture_node(&rig.f, "n1", "n1");
@@ -222,9 +224,8 @@ START_TEST(a_refusal_has_words)
     core_rig_run(&rig);
     ck_assert_int_eq(rig.transactions, 0); /* said once */
 }
-END_TEST
 
-START_TEST(a_constraint_that_a_node_meets_is_not_named)
+TEST(a_constraint_that_a_node_meets_is_not_named)
 {
     Skep__Node *away = fixture_node(&rig.f, "n2", "n2");
     Skep__Service *web = service("web");
@@ -240,10 +241,9 @@ START_TEST(a_constraint_that_a_node_meets_is_not_named)
                      "no suitable node (1 node not available for new tasks; scheduling constraints "
                      "not satisfied on 1 node)");
 }
-END_TEST
 
 /* Memory that others have reserved may come back. */
-START_TEST(what_others_hold_is_not_free)
+TEST(what_others_hold_is_not_free)
 {
     Skep__Service *web = service("web");
 
@@ -255,9 +255,8 @@ START_TEST(what_others_hold_is_not_free)
     ck_assert_str_eq(error_of("web-2"), "no suitable node (insufficient resources on 1 node): no "
                                         "node has 10GiB of memory free");
 }
-END_TEST
 
-START_TEST(a_plugin_may_have_a_tag)
+TEST(a_plugin_may_have_a_tag)
 {
     Skep__Node *n = fixture_node(&rig.f, "n1", "n1");
     Skep__Service *web = service("web");
@@ -269,7 +268,6 @@ START_TEST(a_plugin_may_have_a_tag)
     core_rig_run(&rig);
     ck_assert_str_eq(store_task(rig.f.s, "web-1")->node_id, "n1");
 }
-END_TEST
 
 static void offer_network(Skep__Node *n, const char *error, const char *encryption)
 {
@@ -314,7 +312,7 @@ static const struct network_case {
     { "unencrypted ones need none", "front", false, "", "", "" },
 };
 
-START_TEST(networks_of_the_node)
+TEST_LOOP(networks_of_the_node, 0, ARRAY_LEN(network_cases))
 {
     const struct network_case *c = &network_cases[_i];
     Skep__Service *web = service("web");
@@ -345,18 +343,16 @@ START_TEST(networks_of_the_node)
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-1"), "n1");
 }
-END_TEST
 
-START_TEST(no_nodes_at_all)
+TEST(no_nodes_at_all)
 {
     core_rig_add(&rig, service("web"));
     add_tasks("web", 1, 1);
     core_rig_run(&rig);
     ck_assert_str_eq(error_of("web-1"), "no suitable node");
 }
-END_TEST
 
-START_TEST(all_nodes_are_counted_although_some_tasks_were_placed)
+TEST(all_nodes_are_counted_although_some_tasks_were_placed)
 {
     Skep__Service *web = service("web");
     Skep__Node *n = fixture_node(&rig.f, "n0", "n0");
@@ -374,7 +370,6 @@ START_TEST(all_nodes_are_counted_although_some_tasks_were_placed)
     ck_assert_str_eq(error_of("web-5"), want);
     ck_assert_str_eq(error_of("web-3"), "");
 }
-END_TEST
 
 static const struct port_case {
     const char *why, *first_ip, *second_ip;
@@ -390,7 +385,7 @@ static const struct port_case {
 };
 
 /* An agent would not take more, and nobody would hear of those that it left out. */
-START_TEST(a_node_has_so_many_tasks)
+TEST(a_node_has_so_many_tasks)
 {
     add_nodes(1);
     core_rig_add(&rig, service("web"));
@@ -407,9 +402,8 @@ START_TEST(a_node_has_so_many_tasks)
     }
     ck_assert_str_eq(node_of("web-10001"), "n1");
 }
-END_TEST
 
-START_TEST(host_ports)
+TEST_LOOP(host_ports, 0, ARRAY_LEN(port_cases))
 {
     const struct port_case *c = &port_cases[_i];
     Skep__Service *web = service("web"), *db = service("db");
@@ -432,28 +426,4 @@ START_TEST(host_ports)
         core_rig_run(&rig);
         ck_assert_str_eq(node_of("db-1"), "n1"); /* free again */
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("scheduler filters");
-    TCase *tc = tcase_create("filters");
-
-    tcase_add_checked_fixture(tc, scheduler_rig_setup, scheduler_rig_teardown);
-    tcase_add_loop_test(tc, a_refusal_has_words, 0, ARRAY_LEN(refusals));
-    tcase_add_test(tc, a_constraint_that_a_node_meets_is_not_named);
-    tcase_add_test(tc, what_others_hold_is_not_free);
-    tcase_add_test(tc, a_plugin_may_have_a_tag);
-    tcase_add_loop_test(tc, networks_of_the_node, 0, (int)ARRAY_LEN(network_cases));
-    tcase_add_test(tc, no_nodes_at_all);
-    tcase_add_test(tc, all_nodes_are_counted_although_some_tasks_were_placed);
-    tcase_add_loop_test(tc, host_ports, 0, ARRAY_LEN(port_cases));
-    tcase_add_test(tc, a_node_has_so_many_tasks);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

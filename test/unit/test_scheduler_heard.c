@@ -1,11 +1,13 @@
 /* A new leader's scheduler and nodes that come back one by one. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "test/lib/scheduler_rig.h"
+#include "test/lib/unit.h"
+
+FIXTURE(scheduler_rig_setup, scheduler_rig_teardown);
 
 /* A new leader gives nothing to a node that it has not heard itself, and waits a moment for all. */
-START_TEST(new_leaders_place_where_they_are_heard)
+TEST(new_leaders_place_where_they_are_heard)
 {
     scheduler_listen(scheduler);
     add_nodes(3);
@@ -26,20 +28,4 @@ START_TEST(new_leaders_place_where_they_are_heard)
     scheduler_hear(scheduler, "n1");
     (void)core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-3"), "n1");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("scheduler heard");
-    TCase *tc = tcase_create("heard");
-
-    tcase_add_checked_fixture(tc, scheduler_rig_setup, scheduler_rig_teardown);
-    tcase_add_test(tc, new_leaders_place_where_they_are_heard);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Checks what the scheduler tells `service why`: the nodes of each filter, and the nearest fix. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/text.h"
 #include "managerd/scheduler/why.h"
 #include "test/lib/scheduler_rig.h"
+#include "test/lib/unit.h"
 
 #define GIB ((int64_t)1 << 30)
 
@@ -107,7 +107,9 @@ static const char *ask(int tasks, const char *node_id)
     return explain(node_id);
 }
 
-START_TEST(the_least_shortage_is_named)
+FIXTURE(setup, scheduler_rig_teardown);
+
+TEST(the_least_shortage_is_named)
 {
     web->spec->task->resources->reservations->memory_bytes = 16 * GIB + GIB / 2;
     nodes[0]->description->resources->memory_bytes = GIB;
@@ -115,9 +117,8 @@ START_TEST(the_least_shortage_is_named)
 
     ck_assert_str_eq(text, "3: 2 nodes are 512MiB of memory short\n");
 }
-END_TEST
 
-START_TEST(reservations_count_and_excluded_nodes_do_not)
+TEST(reservations_count_and_excluded_nodes_do_not)
 {
     web->spec->task->resources->reservations->memory_bytes = 10 * GIB;
     constrain("node.labels.zone", "b");
@@ -127,9 +128,8 @@ START_TEST(reservations_count_and_excluded_nodes_do_not)
 
     ck_assert_str_eq(text, "1: n2 is 4GiB of memory short\n2: n1 lacks label zone=b\n");
 }
-END_TEST
 
-START_TEST(a_label_that_no_node_has)
+TEST(a_label_that_no_node_has)
 {
     constrain("node.hostname", "n2");
     constrain("node.labels.zone", "b");
@@ -137,9 +137,8 @@ START_TEST(a_label_that_no_node_has)
 
     ck_assert_str_eq(text, "3: no node has label zone=b\n");
 }
-END_TEST
 
-START_TEST(an_expression_that_no_node_meets)
+TEST(an_expression_that_no_node_meets)
 {
     constrain("", "");
     web->spec->task->placement->constraints[0]->expression =
@@ -148,9 +147,8 @@ START_TEST(an_expression_that_no_node_meets)
 
     ck_assert_str_eq(text, "3: no node meets node.labels.zone in (a,b)\n");
 }
-END_TEST
 
-START_TEST(a_drained_node_that_would_fit_comes_first)
+TEST(a_drained_node_that_would_fit_comes_first)
 {
     constrain("node.hostname", "n3");
     nodes[1]->status->state = SKEP__NODE_STATE__NODE_DOWN;
@@ -160,18 +158,16 @@ START_TEST(a_drained_node_that_would_fit_comes_first)
     ck_assert_str_eq(text,
                      "2: n3 would fit, but is drained\n1: n1 does not meet node.hostname==n3\n");
 }
-END_TEST
 
-START_TEST(a_task_with_a_given_node_asks_about_that_one)
+TEST(a_task_with_a_given_node_asks_about_that_one)
 {
     web->spec->task->placement->max_replicas = 1;
     const char *text = ask(4, "n2");
 
     ck_assert_str_eq(text, "1: n2 is at --replicas-max-per-node 1; raise it, or add a node\n");
 }
-END_TEST
 
-START_TEST(a_node_at_its_limit_of_tasks_is_named)
+TEST(a_node_at_its_limit_of_tasks_is_named)
 {
     nodes[1]->spec->max_tasks = 1;
     const char *text = ask(4, "n2");
@@ -179,9 +175,8 @@ START_TEST(a_node_at_its_limit_of_tasks_is_named)
     ck_assert_str_eq(text, "1: n2 has 1 task and a limit of 1; 'ctl node update --max-tasks 2 n2' "
                            "makes room for one more\n");
 }
-END_TEST
 
-START_TEST(the_node_that_exceeds_its_limit_least_is_named)
+TEST(the_node_that_exceeds_its_limit_least_is_named)
 {
     for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
         nodes[i]->spec->max_tasks = 4;
@@ -197,9 +192,8 @@ START_TEST(the_node_that_exceeds_its_limit_least_is_named)
     ck_assert_str_eq(text, "3: n2 has 4 tasks and a limit of 2; 'ctl node update --max-tasks 5 n2' "
                            "makes room for one more\n");
 }
-END_TEST
 
-START_TEST(a_plugin_is_missed_only_where_the_constraints_hold)
+TEST(a_plugin_is_missed_only_where_the_constraints_hold)
 {
     Skep__Driver driver = SKEP__DRIVER__INIT;
 
@@ -219,7 +213,6 @@ START_TEST(a_plugin_is_missed_only_where_the_constraints_hold)
     ck_assert_str_eq(text,
                      "1: n3 lacks the log plugin loki\n2: n1 does not meet node.hostname==n3\n");
 }
-END_TEST
 
 static const struct {
     const char *os, *text;
@@ -229,7 +222,7 @@ static const struct {
     { "", "3: n1 is linux/amd64, but the image is for s390x and others\n", 2 },
 };
 
-START_TEST(both_platforms_are_named)
+TEST_LOOP(both_platforms_are_named, 0, ARRAY_LEN(platforms))
 {
     Skep__Platform own = SKEP__PLATFORM__INIT, p = SKEP__PLATFORM__INIT, *list[] = { &p, &p };
 
@@ -244,9 +237,8 @@ START_TEST(both_platforms_are_named)
 
     ck_assert_str_eq(text, platforms[_i].text);
 }
-END_TEST
 
-START_TEST(the_host_port_that_is_in_the_way_is_named)
+TEST(the_host_port_that_is_in_the_way_is_named)
 {
     db = service("db");
     host_port(db, "192.0.2.1", 80);
@@ -257,18 +249,16 @@ START_TEST(the_host_port_that_is_in_the_way_is_named)
 
     ck_assert_str_eq(text, "3: another task has port 443 on n2\n");
 }
-END_TEST
 
-START_TEST(replicas_cannot_share_a_host_port)
+TEST(replicas_cannot_share_a_host_port)
 {
     host_port(web, "", 80);
     const char *text = ask(4, "");
 
     ck_assert_str_eq(text, "3: each task needs host port 80 for itself; add a node\n");
 }
-END_TEST
 
-START_TEST(resources_are_missed_only_where_the_affinities_hold)
+TEST(resources_are_missed_only_where_the_affinities_hold)
 {
     db = service("db");
     affinity("service==db");
@@ -279,9 +269,8 @@ START_TEST(resources_are_missed_only_where_the_affinities_hold)
     ck_assert_str_eq(text,
                      "1: n2 is 12GiB of memory short\n2: 2 nodes are excluded by service==db\n");
 }
-END_TEST
 
-START_TEST(affinities_that_leave_no_node_are_both_named)
+TEST(affinities_that_leave_no_node_are_both_named)
 {
     db = service("db");
     db->spec->task->container->image = fixture_str(&rig.f, "postgres:17");
@@ -292,9 +281,8 @@ START_TEST(affinities_that_leave_no_node_are_both_named)
     ck_assert_str_eq(
         text, "3: 2 nodes are excluded by service==db, and n2 is excluded by image!=postgres\n");
 }
-END_TEST
 
-START_TEST(a_service_that_does_not_exist_is_named)
+TEST_LOOP(a_service_that_does_not_exist_is_named, 0, 2)
 {
     db = service("db");
     db->spec->annotations->name = fixture_str(&rig.f, _i == 0 ? "shop_db" : "shop_cache");
@@ -304,9 +292,8 @@ START_TEST(a_service_that_does_not_exist_is_named)
     ck_assert_str_eq(text, _i == 0 ? "3: there is no service db; did you mean shop_db?\n"
                                    : "3: there is no service db\n");
 }
-END_TEST
 
-START_TEST(a_limit_is_nearer_than_an_affinity)
+TEST(a_limit_is_nearer_than_an_affinity)
 {
     db = service("db");
     affinity("service==db");
@@ -315,9 +302,8 @@ START_TEST(a_limit_is_nearer_than_an_affinity)
 
     ck_assert_msg(strncmp(text, "1: n2 has 1 task", 16) == 0, "%s", text);
 }
-END_TEST
 
-START_TEST(memory_does_not_help_replicas_that_avoid_each_other)
+TEST(memory_does_not_help_replicas_that_avoid_each_other)
 {
     affinity("service!=web");
     web->spec->task->resources->reservations->memory_bytes = 10 * GIB;
@@ -325,9 +311,8 @@ START_TEST(memory_does_not_help_replicas_that_avoid_each_other)
 
     ck_assert_str_eq(text, "3: each task needs a node of its own; add a node\n");
 }
-END_TEST
 
-START_TEST(a_long_error_ends_between_characters)
+TEST_LOOP(a_long_error_ends_between_characters, 0, 2)
 {
     const char *value = _i == 0 ? "" : "x";
 
@@ -338,9 +323,8 @@ START_TEST(a_long_error_ends_between_characters)
     ck_assert_uint_gt(strlen(error_of("web-1")), 1000);
     ck_assert(text_printable(error_of("web-1")));
 }
-END_TEST
 
-START_TEST(unknown_services_and_versions_are_refused)
+TEST(unknown_services_and_versions_are_refused)
 {
     Skep__PlacementExplainRequest req = SKEP__PLACEMENT_EXPLAIN_REQUEST__INIT;
     Skep__PlacementExplainResponse r;
@@ -351,40 +335,4 @@ START_TEST(unknown_services_and_versions_are_refused)
     req.service_id = fixture_str(&rig.f, "web");
     req.spec_version = 999999;
     ck_assert_int_eq(scheduler_why(scheduler, &req, &rig.f.arena, &r, &e), -ERR_NOT_FOUND);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("scheduler_why");
-    TCase *t = tcase_create("why");
-
-    tcase_add_checked_fixture(t, setup, scheduler_rig_teardown);
-    tcase_add_test(t, the_least_shortage_is_named);
-    tcase_add_test(t, reservations_count_and_excluded_nodes_do_not);
-    tcase_add_test(t, a_label_that_no_node_has);
-    tcase_add_test(t, an_expression_that_no_node_meets);
-    tcase_add_test(t, a_drained_node_that_would_fit_comes_first);
-    tcase_add_test(t, a_task_with_a_given_node_asks_about_that_one);
-    tcase_add_test(t, a_node_at_its_limit_of_tasks_is_named);
-    tcase_add_test(t, the_node_that_exceeds_its_limit_least_is_named);
-    tcase_add_test(t, a_plugin_is_missed_only_where_the_constraints_hold);
-    tcase_add_test(t, the_host_port_that_is_in_the_way_is_named);
-    tcase_add_test(t, replicas_cannot_share_a_host_port);
-    tcase_add_test(t, resources_are_missed_only_where_the_affinities_hold);
-    tcase_add_test(t, affinities_that_leave_no_node_are_both_named);
-    tcase_add_loop_test(t, a_service_that_does_not_exist_is_named, 0, 2);
-    tcase_add_test(t, a_limit_is_nearer_than_an_affinity);
-    tcase_add_test(t, memory_does_not_help_replicas_that_avoid_each_other);
-    tcase_add_loop_test(t, both_platforms_are_named, 0, ARRAY_LEN(platforms));
-    tcase_add_loop_test(t, a_long_error_ends_between_characters, 0, 2);
-    tcase_add_test(t, unknown_services_and_versions_are_refused);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

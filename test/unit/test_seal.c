@@ -1,6 +1,5 @@
 /* managerd/io/seal.c: the bytes on disk are ChaCha20-Poly1305 as OpenSSL computes it, which wrote
  * the files of version 0.2.0. */
-#include <check.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <string.h>
@@ -8,6 +7,7 @@
 #include "common/err.h"
 #include "managerd/io/bytes.h"
 #include "managerd/io/seal.h"
+#include "test/lib/unit.h"
 
 enum { SIZE_MAX_TESTED = 3000, NONCE = 77 };
 
@@ -47,7 +47,7 @@ static const size_t sizes[][2] = { /* of the data; of what is vouched for */
                                    { 64, 16 }, { 65, 17 }, { 3000, 40 }, { 2999, 0 }
 };
 
-START_TEST(files_stay_as_they_were)
+TEST_LOOP(files_stay_as_they_were, 0, ARRAY_LEN(sizes))
 {
     const struct seal_box b = { NONCE, vouched, sizes[_i][1], text, sizes[_i][0] };
     uint8_t now[SIZE_MAX_TESTED], before[SIZE_MAX_TESTED], tag[SEAL_TAG_BYTES],
@@ -64,9 +64,8 @@ START_TEST(files_stay_as_they_were)
     ck_assert_mem_eq(before, text, b.size);
     seal_free(s);
 }
-END_TEST
 
-START_TEST(what_differs_does_not_open)
+TEST(what_differs_does_not_open)
 {
     const struct seal_box b = { NONCE, vouched, sizeof(vouched), text, 100 };
     uint8_t sealed[100], out[100], nothing[100] = { 0 }, tag[SEAL_TAG_BYTES];
@@ -88,20 +87,4 @@ START_TEST(what_differs_does_not_open)
     ck_assert_int_eq(seal_open(s, &box, out, tag), 0);
     ck_assert_mem_eq(out, text, sizeof(out));
     seal_free(s);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("seal");
-    TCase *tc = tcase_create("seal");
-
-    tcase_add_loop_test(tc, files_stay_as_they_were, 0, ARRAY_LEN(sizes));
-    tcase_add_test(tc, what_differs_does_not_open);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

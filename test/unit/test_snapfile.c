@@ -1,4 +1,3 @@
-#include <check.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "managerd/io/snapfile.h"
 #include "test/lib/crashdisk.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 /* Snapshot files: what is written is read back at any offset; damage anywhere is found; an
  * interrupted writer leaves nothing that counts. */
@@ -119,7 +119,7 @@ static const size_t sizes[] = {
     3 * SNAP_CHUNK_BYTES + 17,
 };
 
-START_TEST(reads_back_at_any_offset)
+TEST_LOOP(reads_back_at_any_offset, 0, ARRAY_LEN(sizes))
 {
     struct fixture f;
     struct snap_reader *r;
@@ -145,7 +145,6 @@ START_TEST(reads_back_at_any_offset)
     snap_reader_close(r);
     teardown(&f);
 }
-END_TEST
 
 static void rewrite(const char *path, const uint8_t *bytes, size_t size)
 {
@@ -156,7 +155,7 @@ static void rewrite(const char *path, const uint8_t *bytes, size_t size)
 }
 
 /* Every flipped byte and every truncation is refused, with file and offset. */
-START_TEST(damage_is_found)
+TEST_LOOP(damage_is_found, 0, 2)
 {
     struct fixture f;
     CLEANUP_BUF struct buf file = BUF_INIT(4 << 20);
@@ -183,10 +182,9 @@ START_TEST(damage_is_found)
     ck_assert_int_eq(read_snapshot(&f, 5, size, NULL), 0);
     teardown(&f);
 }
-END_TEST
 
 /* Two chunks of one file exchanged; a chunk of another file of the same node. */
-START_TEST(moved_chunks_are_refused)
+TEST(moved_chunks_are_refused)
 {
     struct fixture f;
     CLEANUP_BUF struct buf a = BUF_INIT(4 << 20), b = BUF_INIT(4 << 20);
@@ -213,9 +211,8 @@ START_TEST(moved_chunks_are_refused)
     ck_assert_int_eq(read_snapshot(&f, 5, size, NULL), -ERR_CORRUPT);
     teardown(&f);
 }
-END_TEST
 
-START_TEST(foreign_snapshots_are_refused)
+TEST(foreign_snapshots_are_refused)
 {
     struct fixture f;
     struct err e = { 0 };
@@ -233,10 +230,9 @@ START_TEST(foreign_snapshots_are_refused)
     ck_assert_int_eq(read_snapshot(&f, 4, 100, &e), -ERR_NOT_FOUND);
     teardown(&f);
 }
-END_TEST
 
 /* A body that differs from the digest it was announced with is not finished. */
-START_TEST(announced_digest_must_fit)
+TEST(announced_digest_must_fit)
 {
     struct fixture f;
     struct snap_meta meta = meta_at(5);
@@ -254,10 +250,9 @@ START_TEST(announced_digest_must_fit)
     }
     teardown(&f);
 }
-END_TEST
 
 /* Newest first; the newest two stay; temporary files go at start only. */
-START_TEST(list_and_prune)
+TEST(list_and_prune)
 {
     struct fixture f;
     struct snap_name names[8];
@@ -285,10 +280,9 @@ START_TEST(list_and_prune)
     snap_writer_abort(w);
     teardown(&f);
 }
-END_TEST
 
 /* A new key is used by the next snapshot; the oldest in use follows. */
-START_TEST(key_rotation)
+TEST(key_rotation)
 {
     struct fixture f;
     uint32_t oldest = 0;
@@ -307,11 +301,10 @@ START_TEST(key_rotation)
     ck_assert_uint_eq(oldest, 2);
     teardown(&f);
 }
-END_TEST
 
 /* An error or a power cut at the n-th call. A snapshot whose commit succeeded is there; a
  * name that is there stands for a whole snapshot; the older one is never harmed. */
-START_TEST(failures_at_every_call)
+TEST_LOOP(failures_at_every_call, 0, 4)
 {
     static const int errors[] = { ENOSPC, EIO };
     bool reached = true;
@@ -345,28 +338,4 @@ START_TEST(failures_at_every_call)
         }
         teardown(&f);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("snapfile");
-    TCase *tc = tcase_create("snapfile");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, reads_back_at_any_offset, 0, ARRAY_LEN(sizes));
-    tcase_add_loop_test(tc, damage_is_found, 0, 2);
-    tcase_add_test(tc, moved_chunks_are_refused);
-    tcase_add_test(tc, foreign_snapshots_are_refused);
-    tcase_add_test(tc, announced_digest_must_fit);
-    tcase_add_test(tc, list_and_prune);
-    tcase_add_test(tc, key_rotation);
-    tcase_add_loop_test(tc, failures_at_every_call, 0, 4);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

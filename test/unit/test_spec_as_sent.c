@@ -1,5 +1,4 @@
 /* A service spec on its way from an Engine API client to the store, and back. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +9,7 @@
 #include "ctl/json/size.h"
 #include "managerd/control/control.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static struct fixture f;
 static struct core_env core;
@@ -149,15 +149,16 @@ static const char *const specs[] = {
          ONE),
 };
 
-START_TEST(a_spec_comes_back_as_it_was_sent)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(a_spec_comes_back_as_it_was_sent, 0, ARRAY_LEN(specs))
 {
     create(spec_of(parse(specs[_i])), false);
     expect("Spec", false, specs[_i]);
 }
-END_TEST
 
 /* Services from ctl and from earlier releases have no form. */
-START_TEST(sending_back_what_was_read_changes_nothing)
+TEST_LOOP(sending_back_what_was_read_changes_nothing, 0, ARRAY_LEN(specs))
 {
     Skep__ServiceSpec *first = spec_of(parse(specs[_i]));
 
@@ -175,9 +176,8 @@ START_TEST(sending_back_what_was_read_changes_nothing)
     ck_assert_ptr_null(stored()->update_status);
     ck_assert_ptr_null(stored()->previous_spec);
 }
-END_TEST
 
-START_TEST(defaults_show_on_request)
+TEST(defaults_show_on_request)
 {
     create(spec_of(parse(specs[5])), false);
     expect("Spec.UpdateConfig", true, UPDATE(",'Monitor':5000000000"));
@@ -185,10 +185,9 @@ START_TEST(defaults_show_on_request)
     expect("Spec.EndpointSpec.Ports", true, PORTS);
     expect("Endpoint.Ports", false, PORTS);
 }
-END_TEST
 
 /* ctl changes a spec and sends its form back untouched. */
-START_TEST(an_outdated_form_hides_no_change)
+TEST(an_outdated_form_hides_no_change)
 {
     create(spec_of(parse(specs[7])), false);
     Skep__ServiceSpec *s =
@@ -202,9 +201,8 @@ START_TEST(an_outdated_form_hides_no_change)
            "['CAP_KILL','CAP_NET_ADMIN','CAP_SYS_TIME']");
     expect("Spec.TaskTemplate.ContainerSpec.CapabilityDrop", false, "['all']");
 }
-END_TEST
 
-START_TEST(previous_spec_is_what_the_last_update_replaced)
+TEST(previous_spec_is_what_the_last_update_replaced)
 {
     static const char first[] = SPEC("", "", ONE), second[] = SPEC(",'User':'x'", "", ONE);
     Skep__ServiceSpec *with_login = spec_of(parse(first));
@@ -225,7 +223,6 @@ START_TEST(previous_spec_is_what_the_last_update_replaced)
     expect("Spec", false, first);
     expect("PreviousSpec", false, second);
 }
-END_TEST
 
 static const struct {
     const char *sent;
@@ -243,7 +240,7 @@ static const struct {
       "{'MaxConcurrent':1,'TotalCompletions':1}" },
 };
 
-START_TEST(a_job_keeps_its_counts)
+TEST_LOOP(a_job_keeps_its_counts, 0, ARRAY_LEN(jobs))
 {
     create(spec_of(parse(jobs[_i].sent)), jobs[_i].no_completions);
     expect("Spec.Mode.ReplicatedJob", false, jobs[_i].shown);
@@ -251,9 +248,8 @@ START_TEST(a_job_keeps_its_counts)
     expect("Spec.Mode.ReplicatedJob", false, jobs[_i].shown);
     expect("JobStatus.JobIteration", false, "{'Index':1}");
 }
-END_TEST
 
-START_TEST(a_new_task_of_a_job_has_an_iteration_and_no_container)
+TEST(a_new_task_of_a_job_has_an_iteration_and_no_container)
 {
     Skep__Task t = SKEP__TASK__INIT;
     Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
@@ -269,9 +265,8 @@ START_TEST(a_new_task_of_a_job_has_an_iteration_and_no_container)
     json_decref(task);
     json_decref(first);
 }
-END_TEST
 
-START_TEST(an_unknown_spread_descriptor_is_a_warning)
+TEST(an_unknown_spread_descriptor_is_a_warning)
 {
     create(spec_of(parse(SPEC("",
                               ",'Placement':{'Preferences':[{'Spread':{'SpreadDescriptor':'node."
@@ -281,7 +276,6 @@ START_TEST(an_unknown_spread_descriptor_is_a_warning)
     ck_assert_uint_eq(subject.warning_count, 1);
     ck_assert_ptr_nonnull(strstr(subject.warnings[0], "'node.id' has no effect"));
 }
-END_TEST
 
 static const struct {
     const char *member, *item; /* item NULL: the member is a map */
@@ -292,7 +286,7 @@ static const struct {
     { "Env", "\"\"", 60000 },  { "Ulimits", "{}", 60000 },  { "Configs", "{\"x\":[]}", 400000 },
 };
 
-START_TEST(too_many_entries_are_refused_by_name)
+TEST_LOOP(too_many_entries_are_refused_by_name, 0, ARRAY_LEN(floods))
 {
     CLEANUP_BUF struct buf text = BUF_INIT(8 << 20);
     const char *item = floods[_i].item;
@@ -320,9 +314,8 @@ START_TEST(too_many_entries_are_refused_by_name)
                                                  floods[_i].member)) != NULL,
                   "%s", e.message);
 }
-END_TEST
 
-START_TEST(commas_in_strings_are_not_counted)
+TEST(commas_in_strings_are_not_counted)
 {
     size_t size = 2 * (size_t)JSON_VALUES_MAX;
     char *text = arena_alloc(&f.arena, size);
@@ -331,30 +324,4 @@ START_TEST(commas_in_strings_are_not_counted)
     text[0] = text[2] = '"';
     text[1] = text[size - 1] = '\\';
     ck_assert_int_eq(json_check_size(text, size, &e), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("spec_as_sent");
-    TCase *t = tcase_create("specs");
-
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, a_spec_comes_back_as_it_was_sent, 0, ARRAY_LEN(specs));
-    tcase_add_loop_test(t, sending_back_what_was_read_changes_nothing, 0, ARRAY_LEN(specs));
-    tcase_add_test(t, defaults_show_on_request);
-    tcase_add_test(t, an_outdated_form_hides_no_change);
-    tcase_add_test(t, previous_spec_is_what_the_last_update_replaced);
-    tcase_add_loop_test(t, a_job_keeps_its_counts, 0, ARRAY_LEN(jobs));
-    tcase_add_test(t, a_new_task_of_a_job_has_an_iteration_and_no_container);
-    tcase_add_test(t, an_unknown_spread_descriptor_is_a_warning);
-    tcase_add_loop_test(t, too_many_entries_are_refused_by_name, 0, ARRAY_LEN(floods));
-    tcase_add_test(t, commas_in_strings_are_not_counted);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Tests constraints from the text that a user types to the nodes that meet them. */
-#include <check.h>
 #include <ctype.h>
 #include <string.h>
 
@@ -12,6 +11,7 @@
 #include "managerd/store/constraint.h"
 #include "managerd/store/levels.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 #define L "node.labels."
 
@@ -123,7 +123,9 @@ static const struct {
 };
 /* clang-format on */
 
-START_TEST(nodes_meet_constraints)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(nodes_meet_constraints, 0, ARRAY_LEN(matches))
 {
     ck_assert_msg(add(matches[_i].text, false) == 0, "%s", e.message);
     for (int again = 0; again < 2; again++) /* the second result is cached */
@@ -131,16 +133,14 @@ START_TEST(nodes_meet_constraints)
                       matches[_i].text);
     ck_assert_str_eq(constraint_text(&f.arena, placement.constraints[0]), matches[_i].text);
 }
-END_TEST
 
-START_TEST(errors_name_the_column)
+TEST_LOOP(errors_name_the_column, 0, ARRAY_LEN(errors))
 {
     ck_assert_int_eq(add(errors[_i].text, false), -ERR_INVALID);
     ck_assert_msg(strstr(e.message, errors[_i].error) != NULL, "%s", e.message);
 }
-END_TEST
 
-START_TEST(soft_constraints_add_up_and_exclude_no_node)
+TEST(soft_constraints_add_up_and_exclude_no_node)
 {
     ck_assert_int_eq(add("30:" L "zone==east", true), 0);
     ck_assert_int_eq(add(L "cores>2", true), 0);
@@ -151,9 +151,8 @@ START_TEST(soft_constraints_add_up_and_exclude_no_node)
     ck_assert_int_eq(add("10:node.id in", true), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.message, "column 14"));
 }
-END_TEST
 
-START_TEST(new_forms_wait_for_the_feature_level)
+TEST(new_forms_wait_for_the_feature_level)
 {
     Skep__NodeSpec spec = SKEP__NODE_SPEC__INIT;
 
@@ -168,9 +167,8 @@ START_TEST(new_forms_wait_for_the_feature_level)
     spec.max_tasks = 1;
     ck_assert_int_eq(level_fit(&spec.base, LEVEL_3, &e), -ERR_PRECONDITION);
 }
-END_TEST
 
-START_TEST(the_work_for_a_node_is_bounded)
+TEST(the_work_for_a_node_is_bounded)
 {
     char subject[PATTERN_SUBJECT_BYTES_MAX + 2] = "";
     size_t work = 0;
@@ -188,7 +186,6 @@ START_TEST(the_work_for_a_node_is_bounded)
         rc = add(arena_printf(&f.arena, L "a in (%s)", subject), false);
     ck_assert_ptr_nonnull(strstr(e.message, "at most 8192 bytes in all"));
 }
-END_TEST
 
 /* ---- the parser of releases 0.1.0 and 0.2.0 ---- */
 
@@ -217,7 +214,7 @@ static bool released_parse(struct arena *a, const char *text, Skep__Constraint *
            consists_of(c->value, ":-_. *()?+[]\\^$|/");
 }
 
-START_TEST(released_texts_keep_their_meaning)
+TEST(released_texts_keep_their_meaning)
 {
     /* clang-format off */
     static const char *const keys[] = { "node.labels.a", "node.id", " node.role ", "a", "_b", "or", "9:x" };
@@ -251,26 +248,4 @@ START_TEST(released_texts_keep_their_meaning)
     }
     ck_assert_uint_gt(old_count, 10000);
     ck_assert_uint_gt(new_count, 1000);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("constraints");
-    TCase *tc = tcase_create("constraints");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, nodes_meet_constraints, 0, ARRAY_LEN(matches));
-    tcase_add_loop_test(tc, errors_name_the_column, 0, ARRAY_LEN(errors));
-    tcase_add_test(tc, soft_constraints_add_up_and_exclude_no_node);
-    tcase_add_test(tc, new_forms_wait_for_the_feature_level);
-    tcase_add_test(tc, the_work_for_a_node_is_bounded);
-    tcase_add_test(tc, released_texts_keep_their_meaning);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,5 @@
 /* Members of specs from the Engine API's JSON to the engine's request: applied, or refused by name.
  */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +9,7 @@
 #include "ctl/json/json.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
+#include "test/lib/unit.h"
 
 static struct arena arena;
 static struct err e;
@@ -158,7 +158,9 @@ static const struct {
       141 },
 };
 
-START_TEST(members_reach_the_engine)
+FIXTURE(NULL, teardown);
+
+TEST_LOOP(members_reach_the_engine, 0, ARRAY_LEN(applied))
 {
     Skep__ServiceSpec *s = NULL;
     const char *body = "";
@@ -171,9 +173,8 @@ START_TEST(members_reach_the_engine)
     ck_assert_uint_eq(level_needed(&s->base), LEVEL_4);
     ck_assert_uint_eq(task_features_find(s->task).agent_level, LEVEL_4);
 }
-END_TEST
 
-START_TEST(the_agent_checks_its_own_policy)
+TEST(the_agent_checks_its_own_policy)
 {
     Skep__ServiceSpec *s = NULL;
     const char *body = "";
@@ -183,9 +184,8 @@ START_TEST(the_agent_checks_its_own_policy)
     ck_assert_int_eq(plan_on(s, 141, &body), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.message, "add the line \"allow host-pid\""));
 }
-END_TEST
 
-START_TEST(an_old_engine_does_not_get_the_task)
+TEST(an_old_engine_does_not_get_the_task)
 {
     Skep__ServiceSpec *s = NULL;
     const char *body = "";
@@ -197,7 +197,6 @@ START_TEST(an_old_engine_does_not_get_the_task)
         read_spec(BIND("'ReadOnly':true,'BindOptions':{'ReadOnlyForceRecursive':true}"), &s), 0);
     ck_assert_int_eq(plan_on(s, 143, &body), -ERR_INVALID);
 }
-END_TEST
 
 static const struct {
     const char *spec, *shown;
@@ -216,7 +215,7 @@ static const struct {
       "'Target':'n'" },
 };
 
-START_TEST(what_clients_send_needs_no_new_level)
+TEST_LOOP(what_clients_send_needs_no_new_level, 0, ARRAY_LEN(accepted))
 {
     Skep__ServiceSpec *s = NULL;
 
@@ -225,7 +224,6 @@ START_TEST(what_clients_send_needs_no_new_level)
     ck_assert_uint_eq(task_features_find(s->task).agent_level, 0);
     ck_assert_int_eq(level_fit(&s->base, LEVEL_3, &e), 0);
 }
-END_TEST
 
 static const struct {
     const char *spec, *why;
@@ -266,14 +264,13 @@ static const struct {
     { TMPFS("'TmpfsOptions':{'Options':[['uid','1']]}"), "invalid tmpfs option \"uid=1\"" },
 };
 
-START_TEST(other_members_are_refused_by_name)
+TEST_LOOP(other_members_are_refused_by_name, 0, ARRAY_LEN(refused))
 {
     Skep__ServiceSpec *s = NULL;
 
     ck_assert_int_eq(read_spec(refused[_i].spec, &s), -ERR_INVALID);
     ck_assert_msg(strstr(e.message, refused[_i].why) != NULL, "%s", e.message);
 }
-END_TEST
 
 static const struct {
     int (*check)(const json_t *o, struct err *e);
@@ -293,7 +290,7 @@ static const struct {
     { json_check_cluster_spec, "{'Raft':{'ElectionTick':3}}", "ElectionTick" },
 };
 
-START_TEST(every_kind_of_object_is_checked)
+TEST_LOOP(every_kind_of_object_is_checked, 0, ARRAY_LEN(objects))
 {
     json_t *o = load(objects[_i].spec);
     int rc = objects[_i].check(o, &e);
@@ -302,7 +299,6 @@ START_TEST(every_kind_of_object_is_checked)
     ck_assert_int_eq(rc, objects[_i].why != NULL ? -ERR_INVALID : 0);
     ck_assert_msg(rc == 0 || strstr(e.message, objects[_i].why) != NULL, "%s", e.message);
 }
-END_TEST
 
 #define NFS "'Driver':'local','DriverOpts':{'type':'nfs','device':':/new'}"
 #define OLD "'Driver':'local','Options':{'type':'nfs','device':':/old'}"
@@ -320,7 +316,7 @@ static const struct {
     { "'Labels':{'stack':'a'}", "'Driver':'local','Labels':{'stack':'a'}", NULL },
 };
 
-START_TEST(a_volume_with_other_options_is_not_used)
+TEST_LOOP(a_volume_with_other_options_is_not_used, 0, ARRAY_LEN(volumes))
 {
     json_t *asked = load(arena_printf(&arena, "{'Name':'data',%s}", volumes[_i].asked));
     json_t *found = load(arena_printf(&arena, "{%s}", volumes[_i].found));
@@ -332,26 +328,4 @@ START_TEST(a_volume_with_other_options_is_not_used)
     json_decref(found);
     ck_assert_int_eq(rc, volumes[_i].why != NULL ? -ERR_CONFLICT : 0);
     ck_assert_msg(rc == 0 || strstr(e.message, volumes[_i].why) != NULL, "%s", e.message);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("spec members");
-    TCase *t = tcase_create("members");
-
-    tcase_add_checked_fixture(t, NULL, teardown);
-    tcase_add_loop_test(t, members_reach_the_engine, 0, ARRAY_LEN(applied));
-    tcase_add_test(t, the_agent_checks_its_own_policy);
-    tcase_add_test(t, an_old_engine_does_not_get_the_task);
-    tcase_add_loop_test(t, what_clients_send_needs_no_new_level, 0, ARRAY_LEN(accepted));
-    tcase_add_loop_test(t, other_members_are_refused_by_name, 0, ARRAY_LEN(refused));
-    tcase_add_loop_test(t, every_kind_of_object_is_checked, 0, ARRAY_LEN(objects));
-    tcase_add_loop_test(t, a_volume_with_other_options_is_not_used, 0, ARRAY_LEN(volumes));
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

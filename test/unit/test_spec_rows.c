@@ -1,6 +1,5 @@
 /* Checks that every field of every spec has a row in ctl/model, and that the rows agree with the
  * Compose schema. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "ctl/model/specs.h"
 #include "ctl/stack/schema.h"
 #include "ctl/model/kinds.h"
+#include "test/lib/unit.h"
 
 static struct arena arena;
 static struct strings messages; /* those that were checked */
@@ -52,7 +52,7 @@ static void check_message(const struct field *rows, const ProtobufCMessageDescri
     check_rows(rows, type);
 }
 
-START_TEST(every_field_has_a_row)
+TEST(every_field_has_a_row)
 {
     CLEANUP_BUF struct buf proto = BUF_INIT(1 << 20);
 
@@ -70,7 +70,6 @@ START_TEST(every_field_has_a_row)
     }
     arena_deinit(&arena);
 }
-END_TEST
 
 static void check_keys(const struct field *rows)
 {
@@ -94,24 +93,8 @@ static void check_keys(const struct field *rows)
     }
 }
 
-START_TEST(compose_keys_are_in_the_schema)
+TEST(compose_keys_are_in_the_schema)
 {
     check_keys(service_spec_fields);
     arena_deinit(&arena);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("spec_rows");
-    TCase *t = tcase_create("spec_rows");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(t, every_field_has_a_row);
-    tcase_add_test(t, compose_keys_are_in_the_schema);
-    suite_add_tcase(s, t);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -3,11 +3,11 @@
  * STACK_REWRITE=1 writes it anew. */
 #include "ctl/stack/compose.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/buf.h"
+#include "test/lib/unit.h"
 
 #define DATA "test/data/stack/"
 
@@ -67,7 +67,7 @@ static const struct {
     { "lines of a text", "a: |\n  x\n  y\n", "a: |\n  x\n  y\n" },
 };
 
-START_TEST(yaml_becomes_a_tree)
+TEST_LOOP(yaml_becomes_a_tree, 0, ARRAY_LEN(trees))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const struct value *v = NULL;
@@ -80,10 +80,9 @@ START_TEST(yaml_becomes_a_tree)
     ck_assert_msg(strcmp(text, trees[_i].want) == 0, "%s:\n%s", trees[_i].why, text);
     free(text);
 }
-END_TEST
 
 /* What is text here is text for every reader of YAML. */
-START_TEST(texts_stay_texts)
+TEST(texts_stay_texts)
 {
     static const char *const quoted[] = {
         "",
@@ -136,10 +135,9 @@ START_TEST(texts_stay_texts)
         free(got);
     }
 }
-END_TEST
 
 /* Nine lists of nine aliases each would be 3 GB of text. */
-START_TEST(aliases_that_explode_are_refused)
+TEST(aliases_that_explode_are_refused)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     CLEANUP_BUF struct buf b = BUF_INIT(1 << 16);
@@ -156,9 +154,8 @@ START_TEST(aliases_that_explode_are_refused)
     ck_assert_int_eq(value_parse(&a, "f", buf_str(&b), b.size, &v, NULL, &e), -ERR_TOO_BIG);
     ck_assert_str_eq(e.message, "f:6: more than 100000 values, with what aliases repeat");
 }
-END_TEST
 
-START_TEST(depth_and_size_are_limited)
+TEST(depth_and_size_are_limited)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     static const char chained[] = "- &a [[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]\n"
@@ -180,7 +177,6 @@ START_TEST(depth_and_size_are_limited)
     ck_assert_str_eq(e.message, "f: larger than 1048576 bytes");
     free(big);
 }
-END_TEST
 
 /* ---- variables ---- */
 
@@ -209,7 +205,7 @@ static const struct {
     { "${A:-${A:-${A:-${A:-${A:-${A:-${A:-${A:-${A:-${A:-x}}}}}}}}}}", NULL },
 };
 
-START_TEST(variables_are_replaced)
+TEST_LOOP(variables_are_replaced, 0, ARRAY_LEN(texts))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct variables v = { .get = variable };
@@ -223,9 +219,8 @@ START_TEST(variables_are_replaced)
     else
         ck_assert_str_ne(e.message, "");
 }
-END_TEST
 
-START_TEST(variables_without_a_value_are_named_once)
+TEST(variables_without_a_value_are_named_once)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct variables v = { .get = variable };
@@ -235,7 +230,6 @@ START_TEST(variables_without_a_value_are_named_once)
     ck_assert_uint_eq(v.unset.count, 2);
     ck_assert_str_eq(v.unset.items[1], "Y");
 }
-END_TEST
 
 /* ---- normal form ---- */
 
@@ -282,7 +276,7 @@ static const struct {
       "tty: true\n    init: false\n    restart: \"no\"\n" },
 };
 
-START_TEST(short_forms_are_written_out)
+TEST_LOOP(short_forms_are_written_out, 0, ARRAY_LEN(forms))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct compose c = compose_new(&a);
@@ -296,7 +290,6 @@ START_TEST(short_forms_are_written_out)
     ck_assert_msg(strstr(got, forms[_i].want) != NULL, "%s:\n%s", forms[_i].why, got);
     free(got);
 }
-END_TEST
 
 /* Every error names file, line and key, and what would be right. */
 static const struct {
@@ -340,7 +333,7 @@ static const struct {
     { "just text", "f:1: must be a mapping" },
 };
 
-START_TEST(errors_name_the_line)
+TEST_LOOP(errors_name_the_line, 0, ARRAY_LEN(errors))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct compose c = compose_new(&a);
@@ -349,10 +342,9 @@ START_TEST(errors_name_the_line)
     ck_assert_int_lt(compose_add(&c, "f", errors[_i].text, strlen(errors[_i].text), &e), 0);
     ck_assert_str_eq(e.message, errors[_i].want);
 }
-END_TEST
 
 /* docker/cli LoadNetworks, loadFileObjectConfig: only volumes are refused. */
-START_TEST(what_is_external_may_say_more)
+TEST(what_is_external_may_say_more)
 {
     static const char text[] = "networks:\n  a: {external: yes, driver: overlay}\n"
                                "secrets:\n  b: {external: true, file: ./b}\n";
@@ -366,9 +358,8 @@ START_TEST(what_is_external_may_say_more)
     ck_assert_msg(strstr(got, "  a:\n    external: true\n") != NULL, "%s", got);
     free(got);
 }
-END_TEST
 
-START_TEST(what_has_no_effect_is_told)
+TEST(what_has_no_effect_is_told)
 {
     static const char text[] =
         "services:\n  a: {build: ., expose: [80]}\n  b: {build: .}\n---\nnonsense: [";
@@ -383,7 +374,6 @@ START_TEST(what_has_no_effect_is_told)
     ck_assert_str_eq(c.warnings.items[0],
                      "f:4: a second document begins here; only the first is read");
 }
-END_TEST
 
 /* ---- several files ---- */
 
@@ -396,7 +386,7 @@ static void add_data(struct compose *c, const char *path)
     ck_assert_msg(compose_add(c, path, buf_str(&b), b.size, &e) == 0, "%s", e.message);
 }
 
-START_TEST(the_later_file_wins)
+TEST(the_later_file_wins)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     CLEANUP_BUF struct buf want = BUF_INIT(1 << 20);
@@ -416,7 +406,6 @@ START_TEST(the_later_file_wins)
     ck_assert_str_eq(got, buf_str(&want));
     free(got);
 }
-END_TEST
 
 static int read_data(struct arena *a, const char *path, const char **ret, struct err *e)
 {
@@ -428,7 +417,7 @@ static int read_data(struct arena *a, const char *path, const char **ret, struct
 }
 
 /* `stack config` prints what can be deployed: read again, it is the same. */
-START_TEST(the_normal_form_stays)
+TEST(the_normal_form_stays)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct compose c = compose_new(&a);
@@ -447,7 +436,6 @@ START_TEST(the_normal_form_stays)
     free(first);
     free(second);
 }
-END_TEST
 
 static int add(struct compose *c, const char *text, struct err *e)
 {
@@ -465,7 +453,7 @@ static char *long_variable(const char *name)
     return memset(text, 'x', sizeof(text) - 1);
 }
 
-START_TEST(repeated_texts_are_refused)
+TEST_LOOP(repeated_texts_are_refused, 0, ARRAY_LEN(repeats))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct compose c = compose_new(&a);
@@ -481,9 +469,8 @@ START_TEST(repeated_texts_are_refused)
     ck_assert_int_eq(add(&c, strings_join(&a, &parts, ""), &e), -ERR_TOO_BIG);
     ck_assert_uint_lt(arena_size(&a), (size_t)2 * PARSE_MEMORY_BYTES_MAX);
 }
-END_TEST
 
-START_TEST(an_env_file_takes_linear_memory_and_any_line_end)
+TEST(an_env_file_takes_linear_memory_and_any_line_end)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     char *blank = memset(arena_alloc(&a, 20001), '\n', 20000);
@@ -494,9 +481,8 @@ START_TEST(an_env_file_takes_linear_memory_and_any_line_end)
     ck_assert_int_eq(parse_env_file(&a, "# note\rA=1\rB=2\r", variable, &env, NULL), 0);
     ck_assert_uint_eq(env.count, 2);
 }
-END_TEST
 
-START_TEST(tags_drop_what_earlier_files_say)
+TEST(tags_drop_what_earlier_files_say)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct compose c = compose_new(&a);
@@ -511,7 +497,6 @@ START_TEST(tags_drop_what_earlier_files_say)
     CLEANUP_FREE char *text = printed(c.root);
     ck_assert_msg(!strstr(text, "old") && strstr(text, "new") && strstr(text, "kept"), "%s", text);
 }
-END_TEST
 
 static const struct {
     const char *text, *want;
@@ -525,7 +510,7 @@ static const struct {
     { "services: {a: {secrets: [{source: s, mode: 440}]}}", "mode 440 is decimal" },
 };
 
-START_TEST(messages_name_every_cause)
+TEST_LOOP(messages_name_every_cause, 0, ARRAY_LEN(messages))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct compose c = compose_new(&a);
@@ -533,34 +518,4 @@ START_TEST(messages_name_every_cause)
         strings_join(&a, add(&c, messages[_i].text, NULL) < 0 ? &c.errors : &c.warnings, "\n");
 
     ck_assert_msg(strstr(said, messages[_i].want) != NULL, "%s", said);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("stack_compose");
-    TCase *t = tcase_create("stack_compose");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_loop_test(t, yaml_becomes_a_tree, 0, ARRAY_LEN(trees));
-    tcase_add_test(t, texts_stay_texts);
-    tcase_add_test(t, aliases_that_explode_are_refused);
-    tcase_add_test(t, depth_and_size_are_limited);
-    tcase_add_loop_test(t, variables_are_replaced, 0, ARRAY_LEN(texts));
-    tcase_add_test(t, variables_without_a_value_are_named_once);
-    tcase_add_loop_test(t, short_forms_are_written_out, 0, ARRAY_LEN(forms));
-    tcase_add_loop_test(t, errors_name_the_line, 0, ARRAY_LEN(errors));
-    tcase_add_test(t, what_is_external_may_say_more);
-    tcase_add_test(t, what_has_no_effect_is_told);
-    tcase_add_test(t, the_later_file_wins);
-    tcase_add_test(t, the_normal_form_stays);
-    tcase_add_loop_test(t, repeated_texts_are_refused, 0, ARRAY_LEN(repeats));
-    tcase_add_test(t, an_env_file_takes_linear_memory_and_any_line_end);
-    tcase_add_test(t, tags_drop_what_earlier_files_say);
-    tcase_add_loop_test(t, messages_name_every_cause, 0, ARRAY_LEN(messages));
-    suite_add_tcase(s, t);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

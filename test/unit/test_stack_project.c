@@ -3,7 +3,6 @@
  * that of Compose; STACK_REWRITE=1 writes it anew. */
 #include "ctl/stack/project/project.h"
 
-#include <check.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,12 +14,12 @@
 #include "ctl/stack/project/internal.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static char *dir;
 static char start[PATH_MAX];
 static struct result result;
 static struct arena arena;
-static bool rewrite;
 
 static void set_up(void)
 {
@@ -80,7 +79,9 @@ static const char *replaced(const char *text, const char *old, const char *new)
 
 static const char *const projects[] = { "keys", "merged", "reused", "variables" };
 
-START_TEST(the_model_is_that_of_compose)
+FIXTURE(set_up, tear_down);
+
+TEST_LOOP(the_model_is_that_of_compose, 0, ARRAY_LEN(projects))
 {
     const char *data = arena_printf(&arena, "%s/test/data/compose", start);
     CLEANUP_BUF struct buf expected = BUF_INIT(1 << 20);
@@ -90,7 +91,7 @@ START_TEST(the_model_is_that_of_compose)
     ck_assert_msg(run("compose config") == 0, "%s", result.err);
     const char *model = replaced(result.out, data, "/DATA");
 
-    if (rewrite)
+    if (getenv("STACK_REWRITE") != NULL)
         write_file("expected.yml", model);
     ck_assert_int_eq(buf_read_file(&expected, "expected.yml", NULL), 0);
     ck_assert_msg(strcmp(model, buf_str(&expected)) == 0, "%s differs:\n%.3000s", projects[_i],
@@ -106,7 +107,6 @@ START_TEST(the_model_is_that_of_compose)
         "%s", result.err);
     ck_assert_msg(strcmp(result.out, printed) == 0, "%.3000s", result.out);
 }
-END_TEST
 
 static const struct {
     const char *env, *line, *out;
@@ -131,7 +131,7 @@ static const struct {
     { "", "compose config -q", "" },
 };
 
-START_TEST(options_and_variables_select)
+TEST_LOOP(options_and_variables_select, 0, ARRAY_LEN(selections))
 {
     write_file("compose.yaml", "services:\n"
                                "  web: {build: ., depends_on: [db]}\n"
@@ -143,9 +143,8 @@ START_TEST(options_and_variables_select)
     ck_assert_msg(run(selections[_i].line) == 0, "%s", result.err);
     ck_assert_str_eq(result.out, selections[_i].out);
 }
-END_TEST
 
-START_TEST(files_are_found_in_parent_folders)
+TEST(files_are_found_in_parent_folders)
 {
     write_file("../docker-compose.yml", "services: {web: {image: 'web:$TAG'}}\n");
     write_file("../docker-compose.override.yml", "services: {db: {image: db}}\n");
@@ -161,7 +160,6 @@ START_TEST(files_are_found_in_parent_folders)
         json_object_get(json_object_get(json_object_get(model, "services"), "new"), "command")));
     json_decref(model);
 }
-END_TEST
 
 #define BYTES(text) text, sizeof(text) - 1
 static const struct {
@@ -178,14 +176,13 @@ static const struct {
     { BYTES("  A\xc2\xa0=\xc2\xa0x\xc2\xa0\n\n\t\nB='y' \n# caf\xe9\n") },
 };
 
-START_TEST(env_files_as_editors_save_them)
+TEST_LOOP(env_files_as_editors_save_them, 0, ARRAY_LEN(saved))
 {
     write_file("compose.yaml", "services: {web: {image: '$A.$B.', env_file: .env}}\n");
     write_bytes(".env", saved[_i].bytes, saved[_i].size);
     ck_assert_msg(run("compose config") == 0, "%s", result.err);
     assert_has(result.out, "      A: x\n      B: \"y\"\n    image: x.y.\n");
 }
-END_TEST
 
 /* ---- bad projects ---- */
 
@@ -234,7 +231,7 @@ static const struct {
     { WEB("extends: {file: other, service: a}"), "", "other is empty" },
 };
 
-START_TEST(a_bad_project_is_told_where_and_why)
+TEST_LOOP(a_bad_project_is_told_where_and_why, 0, ARRAY_LEN(bad))
 {
     write_file("compose.yaml", bad[_i].main);
     write_file("other", bad[_i].other);
@@ -245,9 +242,8 @@ START_TEST(a_bad_project_is_told_where_and_why)
     ck_assert_ptr_null(strstr(result.err, "secret"));
     ck_assert_str_eq(result.out, "");
 }
-END_TEST
 
-START_TEST(includes_that_multiply_end)
+TEST(includes_that_multiply_end)
 {
     for (int i = 0; i < 30; i++)
         write_file(arena_printf(&arena, "%d", i),
@@ -256,9 +252,8 @@ START_TEST(includes_that_multiply_end)
     ck_assert_int_eq(run("compose -f 0 config"), 1);
     assert_has(result.err, "the project reads more than 256 files");
 }
-END_TEST
 
-START_TEST(variables_that_multiply_end)
+TEST(variables_that_multiply_end)
 {
     const char *text = "V0=0123456789\n";
 
@@ -269,9 +264,8 @@ START_TEST(variables_that_multiply_end)
     ck_assert_int_eq(run("compose config"), 1);
     assert_has(result.err, ".env:18: longer than 1048576 bytes");
 }
-END_TEST
 
-START_TEST(services_that_multiply_end)
+TEST(services_that_multiply_end)
 {
     CLEANUP_BUF struct buf text = BUF_INIT(1 << 20);
 
@@ -283,11 +277,10 @@ START_TEST(services_that_multiply_end)
     ck_assert_int_eq(run("compose config"), 1);
     assert_has(result.err, "too many values");
 }
-END_TEST
 
 /* ---- the other reading ---- */
 
-START_TEST(stack_files_keep_their_meaning)
+TEST(stack_files_keep_their_meaning)
 {
     write_file("compose.yaml", "services: {web: {image: 'web:${TAG:-none}', privileged: true}}\n");
     write_file(".env", "TAG=1\n");
@@ -299,9 +292,8 @@ START_TEST(stack_files_keep_their_meaning)
     write_file("compose.yaml", WEB("runtime: runc"));
     ck_assert_int_eq(run("stack config -c compose.yaml"), 1);
 }
-END_TEST
 
-START_TEST(stack_refusals_name_compose)
+TEST(stack_refusals_name_compose)
 {
     const struct key *stack = schema_find(schema_root(), "services")->keys;
 
@@ -314,33 +306,4 @@ START_TEST(stack_refusals_name_compose)
         ck_assert_int_eq(run("stack config -c compose.yaml"), 1);
         assert_has(result.err, "`ctl compose up`");
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("stack_project");
-    TCase *t = tcase_create("stack_project");
-
-    rewrite = getenv("STACK_REWRITE") != NULL;
-    tcase_set_timeout(t, 300);
-    tcase_add_checked_fixture(t, set_up, tear_down);
-    tcase_add_loop_test(t, the_model_is_that_of_compose, 0, ARRAY_LEN(projects));
-    tcase_add_loop_test(t, options_and_variables_select, 0, ARRAY_LEN(selections));
-    tcase_add_test(t, files_are_found_in_parent_folders);
-    tcase_add_loop_test(t, env_files_as_editors_save_them, 0, ARRAY_LEN(saved));
-    tcase_add_loop_test(t, a_bad_project_is_told_where_and_why, 0, ARRAY_LEN(bad));
-    tcase_add_test(t, includes_that_multiply_end);
-    tcase_add_test(t, variables_that_multiply_end);
-    tcase_add_test(t, services_that_multiply_end);
-    tcase_add_test(t, stack_files_keep_their_meaning);
-    tcase_add_test(t, stack_refusals_name_compose);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -2,7 +2,6 @@
  */
 #include "ctl/stack/project/project.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,6 +12,7 @@
 #include "ctl/json/json.h"
 #include "ctl/stack/project/internal.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static struct ctl ctl;
 static struct project project;
@@ -177,16 +177,17 @@ static const struct {
     { WEB("x-skep: {rebalance: auto}"), "'Rebalance':'auto'" },
 };
 
-START_TEST(keys_become_settings)
+FIXTURE(set_up, tear_down);
+
+TEST_LOOP(keys_become_settings, 0, ARRAY_LEN(converted))
 {
     load(converted[_i].file, NULL);
     ck_assert_msg(make_plan() == 0, "%s", said);
     assert_has(json_of("shop_web"), converted[_i].spec);
 }
-END_TEST
 
 /* No key may fall through to the general refusal, which has no way out. */
-START_TEST(every_key_has_a_meaning)
+TEST(every_key_has_a_meaning)
 {
     load(WEB(""), NULL);
     for (const struct key *key = project_service_keys(); key->name != NULL; key++) {
@@ -204,9 +205,8 @@ START_TEST(every_key_has_a_meaning)
         ck_assert_msg(strstr(said, "do not have this setting") == NULL, "%s", said);
     }
 }
-END_TEST
 
-START_TEST(braces_are_not_templates)
+TEST(braces_are_not_templates)
 {
     CLEANUP_BUF struct buf out = BUF_INIT(1024);
 
@@ -218,9 +218,8 @@ START_TEST(braces_are_not_templates)
         template_expand(text, strlen(text), &(struct template_context){ 0 }, &out, NULL), 0);
     ck_assert_str_eq(buf_str(&out), "A={{.Name}} {{{ x }}");
 }
-END_TEST
 
-START_TEST(objects_are_those_that_selected_services_use)
+TEST(objects_are_those_that_selected_services_use)
 {
     load(
         WEB("networks: [back]\n    secrets: [s]\n    configs: [c]\n    depends_on: [db]") "  db: "
@@ -282,9 +281,8 @@ START_TEST(objects_are_those_that_selected_services_use)
     ck_assert_int_eq(make_plan(), 0);
     ck_assert_uint_eq(said_size, size); /* the warnings are printed once */
 }
-END_TEST
 
-START_TEST(commands_change_images_and_binds)
+TEST(commands_change_images_and_binds)
 {
     load("services: {web: {build: ., volumes: ['./a:/a:ro', '../b:/b']}}", NULL);
     struct project_service *web = project_find(&project, "web");
@@ -304,7 +302,6 @@ START_TEST(commands_change_images_and_binds)
     ck_assert_str_eq(task->container->mounts[0]->source, "/moved");
     ck_assert_uint_eq(task->placement->n_constraints, 1);
 }
-END_TEST
 
 static const struct {
     const char *file, *message;
@@ -346,15 +343,14 @@ static const struct {
       "restart has no effect", false },
 };
 
-START_TEST(nothing_is_dropped_silently)
+TEST_LOOP(nothing_is_dropped_silently, 0, ARRAY_LEN(told))
 {
     load(told[_i].file, NULL);
     ck_assert_msg((make_plan() < 0) == told[_i].refused, "%s", said);
     assert_has(said, told[_i].message);
 }
-END_TEST
 
-START_TEST(all_refusals_come_at_once)
+TEST(all_refusals_come_at_once)
 {
     load(
         WEB("post_start: [{command: a}]\n    use_api_socket: true\n    dns: nonsense") "  db: "
@@ -380,9 +376,8 @@ START_TEST(all_refusals_come_at_once)
     assert_has(said, "compose.yaml:9: networks.default.enable_ipv4: ");
     ck_assert_ptr_null(strstr(said, "cpu_count"));
 }
-END_TEST
 
-START_TEST(only_selected_services_need_their_env_files)
+TEST(only_selected_services_need_their_env_files)
 {
     write_file("shop/db.env", "FROM=file\n");
     load("services:\n"
@@ -393,11 +388,10 @@ START_TEST(only_selected_services_need_their_env_files)
     ck_assert_msg(make_plan() == 0, "%s", said);
     assert_has(json_of("shop_db"), "FROM=file");
 }
-END_TEST
 
 #define LONG_NAME "a-service-whose-name-leaves-no-room-for-that-of-its-project"
 
-START_TEST(long_names_are_shortened_to_stable_ones)
+TEST(long_names_are_shortened_to_stable_ones)
 {
     load("services:\n"
          "  " LONG_NAME "-1: {image: a}\n"
@@ -410,9 +404,8 @@ START_TEST(long_names_are_shortened_to_stable_ones)
     ck_assert_str_eq(plan.services.items[1]->depends_on[0]->service, first);
     assert_has(json_of(first), "'" LONG_NAME "-1'");
 }
-END_TEST
 
-START_TEST(pull_policies_have_periods)
+TEST(pull_policies_have_periods)
 {
     const int64_t hour_ns = 3600LL * 1000 * 1000 * 1000;
 
@@ -426,9 +419,8 @@ START_TEST(pull_policies_have_periods)
     ck_assert_int_eq(make_plan(), 0);
     assert_has(said, "compose.yaml:4: pull_policy: ");
 }
-END_TEST
 
-START_TEST(merging_neither_repeats_nor_loses_items)
+TEST(merging_neither_repeats_nor_loses_items)
 {
     write_file("shop/gpu.yaml", "services: {web: {image: a, deploy: {resources: {reservations: "
                                 "{devices: [{capabilities: [gpu]}]}}}}}");
@@ -445,33 +437,4 @@ START_TEST(merging_neither_repeats_nor_loses_items)
     ck_assert_uint_eq(spec_of("shop_web")->task->container->n_device_requests, 1);
     ck_assert_uint_eq(subnets->count, 1);
     ck_assert_str_eq(value_get_text(subnets->members[0].value, "gateway"), "10.1.0.9");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("stack_project_plan");
-    TCase *t = tcase_create("stack_project_plan");
-
-    tcase_set_timeout(t, 300);
-    tcase_add_checked_fixture(t, set_up, tear_down);
-    tcase_add_loop_test(t, keys_become_settings, 0, ARRAY_LEN(converted));
-    tcase_add_test(t, every_key_has_a_meaning);
-    tcase_add_test(t, braces_are_not_templates);
-    tcase_add_test(t, objects_are_those_that_selected_services_use);
-    tcase_add_test(t, commands_change_images_and_binds);
-    tcase_add_loop_test(t, nothing_is_dropped_silently, 0, ARRAY_LEN(told));
-    tcase_add_test(t, all_refusals_come_at_once);
-    tcase_add_test(t, only_selected_services_need_their_env_files);
-    tcase_add_test(t, long_names_are_shortened_to_stable_ones);
-    tcase_add_test(t, pull_policies_have_periods);
-    tcase_add_test(t, merging_neither_repeats_nor_loses_items);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -2,7 +2,6 @@
  * becomes of it (STACK_REWRITE=1 writes it anew). */
 #include "ctl/stack/stack.h"
 
-#include <check.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +14,7 @@
 #include "test/lib/tmpdir.h"
 #include "ctl/commands.h"
 #include "ctl/cli/cli.h"
+#include "test/lib/unit.h"
 
 #define DATA "test/data/stack/"
 
@@ -103,7 +103,7 @@ static json_t *all_specs(struct rig *r)
     return all;
 }
 
-START_TEST(every_key_arrives)
+TEST(every_key_arrives)
 {
     CLEANUP_BUF struct buf file = BUF_INIT(1 << 20);
     CLEANUP_BUF struct buf want = BUF_INIT(1 << 20);
@@ -132,7 +132,6 @@ START_TEST(every_key_arrives)
     json_decref(all);
     rig_deinit(&r);
 }
-END_TEST
 
 /* ---- parts ---- */
 
@@ -193,7 +192,7 @@ static const struct {
     "\nnetworks:\n  outside: {external: true, name: host}\nsecrets:\n  key: {file: f}\n"           \
     "volumes:\n  nfs: {driver_opts: {o: 'addr=1,\"rw\"'}}\n"
 
-START_TEST(service_becomes_spec)
+TEST_LOOP(service_becomes_spec, 0, ARRAY_LEN(specs))
 {
     Skep__ServiceSpec *spec = NULL;
     struct rig r;
@@ -213,7 +212,6 @@ START_TEST(service_becomes_spec)
     json_decref(json);
     rig_deinit(&r);
 }
-END_TEST
 
 /* Values are judged by the code behind the options of `service create`, but blamed on the file. */
 static const struct {
@@ -251,7 +249,7 @@ static const struct {
       "f:4: services.web.healthcheck: disable and test exclude each other" },
 };
 
-START_TEST(values_are_blamed_on_their_line)
+TEST_LOOP(values_are_blamed_on_their_line, 0, ARRAY_LEN(refused))
 {
     Skep__ServiceSpec *spec = NULL;
     struct rig r;
@@ -266,7 +264,6 @@ START_TEST(values_are_blamed_on_their_line)
                   r.e.message);
     rig_deinit(&r);
 }
-END_TEST
 
 /* ---- commands ---- */
 
@@ -329,7 +326,7 @@ static const struct {
       0 },
 };
 
-START_TEST(commands_say_what_they_do)
+TEST_LOOP(commands_say_what_they_do, 0, ARRAY_LEN(commands))
 {
     struct fake fake = { 0 };
     struct result r;
@@ -343,10 +340,9 @@ START_TEST(commands_say_what_they_do)
     result_free(&r);
     fake_deinit(&fake);
 }
-END_TEST
 
 /* `stack config` shows what `stack deploy` would do, so it refuses the same, in the same words. */
-START_TEST(config_is_a_dry_run)
+TEST(config_is_a_dry_run)
 {
     static const char *const bad[] = {
         "env_file: missing.env",
@@ -383,11 +379,10 @@ START_TEST(config_is_a_dry_run)
     fake_deinit(&fake);
     tmpdir_remove(folder);
 }
-END_TEST
 
 /* Data of secrets is not part of the file: it may be elsewhere. docker's long form of ports has no
  * address, and its versions before 3.5 no names. */
-START_TEST(config_is_for_docker_too)
+TEST(config_is_for_docker_too)
 {
     static const char *const args[] = { "stack", "config", "-c", DATA "config.yml", NULL };
     static const char want[] = "version: \"3.8\"\n"
@@ -414,10 +409,9 @@ START_TEST(config_is_for_docker_too)
     result_free(&r);
     fake_deinit(&fake);
 }
-END_TEST
 
 /* What cannot be as the file says is told before anything is made. */
-START_TEST(networks_that_do_not_fit_are_told)
+TEST(networks_that_do_not_fit_are_told)
 {
     static const char *const args[] = { "stack", "deploy",           "--resolve-image=never",
                                         "-c",    DATA "network.yml", "shop",
@@ -437,10 +431,9 @@ START_TEST(networks_that_do_not_fit_are_told)
     result_free(&r);
     fake_deinit(&fake);
 }
-END_TEST
 
 /* template_driver goes to the managers, who know the drivers. */
-START_TEST(files_may_be_templates)
+TEST(files_may_be_templates)
 {
     static const char *const args[] = {
         "stack", "deploy", "-c", DATA "template.yml", "shop", NULL
@@ -458,10 +451,9 @@ START_TEST(files_may_be_templates)
     result_free(&r);
     fake_deinit(&fake);
 }
-END_TEST
 
 /* What --force counted stays, and the content of an image that the file names as before. */
-START_TEST(a_service_that_is_there_is_updated)
+TEST(a_service_that_is_there_is_updated)
 {
     static const char *const args[] = { DEPLOY, "shop", NULL };
     static const char digest[] = "nginx:1@sha256:0";
@@ -486,27 +478,4 @@ START_TEST(a_service_that_is_there_is_updated)
     ck_assert_uint_eq(fake.sent_first->task->force_update, 4);
     result_free(&r);
     fake_deinit(&fake);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("stack_service");
-    TCase *t = tcase_create("stack_service");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(t, every_key_arrives);
-    tcase_add_loop_test(t, service_becomes_spec, 0, ARRAY_LEN(specs));
-    tcase_add_loop_test(t, values_are_blamed_on_their_line, 0, ARRAY_LEN(refused));
-    tcase_add_loop_test(t, commands_say_what_they_do, 0, ARRAY_LEN(commands));
-    tcase_add_test(t, config_is_a_dry_run);
-    tcase_add_test(t, config_is_for_docker_too);
-    tcase_add_test(t, networks_that_do_not_fit_are_told);
-    tcase_add_test(t, files_may_be_templates);
-    tcase_add_test(t, a_service_that_is_there_is_updated);
-    suite_add_tcase(s, t);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

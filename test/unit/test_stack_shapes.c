@@ -1,6 +1,5 @@
 /* Gives every key of the compose schema values of every shape, most of them wrong. `stack config`
  * either names the file and line, or prints a file that it reads again with the same result. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "ctl/stack/schema.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static const char *const values[] = {
     "null",      "\"\"",      "\"null\"", "0",       "-1",       "a",          "true",
@@ -80,7 +80,7 @@ static void try_keys(const struct key *keys, const char *before, const char *aft
     }
 }
 
-START_TEST(every_key_takes_or_refuses_every_shape)
+TEST(every_key_takes_or_refuses_every_shape)
 {
     char *folder = tmpdir_new_in_memory();
 
@@ -91,20 +91,4 @@ START_TEST(every_key_takes_or_refuses_every_shape)
     ck_assert_uint_eq(wrong, 0);
     ck_assert_uint_gt(accepted, 1000);
     ck_assert_uint_gt(refused, 1000);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("stack_shapes");
-    TCase *t = tcase_create("stack_shapes");
-    SRunner *r = srunner_create(s);
-
-    tcase_set_timeout(t, 120);
-    tcase_add_test(t, every_key_takes_or_refuses_every_shape);
-    suite_add_tcase(s, t);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* What tasks find in place of the engine's socket (agentd/worker/stand_in.h). */
-#include <check.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/worker/container.h"
 #include "common/compose_rules.h"
+#include "test/lib/unit.h"
 
 static const struct container_node node = {
     .cluster_id = "cluster1",
@@ -59,7 +59,7 @@ static void make(Skep__Mount *m, struct container_plan *ret)
 
 /* In place of the engine's socket there is Docker's API for the cluster, alone or in what is only
  * looked at; keys are covered. What can be written to is left to the guard. */
-START_TEST(tasks_find_the_api_for_the_socket)
+TEST_LOOP(tasks_find_the_api_for_the_socket, 0, ARRAY_LEN(cases))
 {
     Skep__Mount m = SKEP__MOUNT__INIT;
     struct container_plan plan;
@@ -88,7 +88,6 @@ START_TEST(tasks_find_the_api_for_the_socket)
     json_decref(body);
     container_plan_deinit(&plan);
 }
-END_TEST
 
 static const struct {
     bool global, host_served;
@@ -105,7 +104,7 @@ static const struct {
     { true, true, "node", NULL, "must be host or cluster" },
 };
 
-START_TEST(the_mode_or_a_label_chooses_the_socket)
+TEST_LOOP(the_mode_or_a_label_chooses_the_socket, 0, ARRAY_LEN(scopes))
 {
     Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
     Skep__Task task = SKEP__TASK__INIT;
@@ -141,20 +140,4 @@ START_TEST(the_mode_or_a_label_chooses_the_socket)
     ck_assert_int_eq(rc == 0, scopes[_i].want[0] == '/');
     ck_assert_ptr_nonnull(strstr(rc == 0 ? plan.body : e.message, scopes[_i].want));
     container_plan_deinit(&plan);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("stand_in");
-    TCase *tc = tcase_create("stand_in");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_loop_test(tc, tasks_find_the_api_for_the_socket, 0, ARRAY_LEN(cases));
-    tcase_add_loop_test(tc, the_mode_or_a_label_chooses_the_socket, 0, ARRAY_LEN(scopes));
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* managerd/store/apply.c: what a transaction may do, what refuses it, and that a refusal leaves no
  * trace. */
-#include <check.h>
 #include <string.h>
 
 #include "common/hash.h"
 #include "common/message.h"
 #include "managerd/store/internal.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static struct fixture f;
 
@@ -187,8 +187,10 @@ static uint64_t content_hash(void)
     return hash_bytes(mem, size, 0);
 }
 
+FIXTURE(setup, teardown);
+
 /* All or nothing: the good actions before the bad one are undone, and nobody hears of them. */
-START_TEST(a_refused_transaction_changes_nothing)
+TEST_LOOP(a_refused_transaction_changes_nothing, 0, ARRAY_LEN(refusals))
 {
     const struct refusal *c = &refusals[_i];
     uint64_t before = content_hash();
@@ -212,7 +214,6 @@ START_TEST(a_refused_transaction_changes_nothing)
     ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_REVISION), 1);
     ck_assert_msg(content_hash() == before, "%s", c->why);
 }
-END_TEST
 
 /* Packed transactions of a version to come, field by field. */
 static const struct newer {
@@ -230,7 +231,7 @@ static const struct newer {
 };
 
 /* Going on without it would make another state than the others', for ever. */
-START_TEST(what_a_newer_leader_wrote_is_not_passed_over)
+TEST_LOOP(what_a_newer_leader_wrote_is_not_passed_over, 0, ARRAY_LEN(newer))
 {
     const struct newer *c = &newer[_i];
     ProtobufCBinaryData data = { .len = c->size, .data = (uint8_t *)(uintptr_t)c->packed };
@@ -241,11 +242,10 @@ START_TEST(what_a_newer_leader_wrote_is_not_passed_over)
     ck_assert_msg(strstr(f.e.message, "does not know") != NULL, "%s: %s", c->why, f.e.message);
     ck_assert_uint_eq(store_version(f.s), version);
 }
-END_TEST
 
 /* ---- meta ---- */
 
-START_TEST(meta_follows_the_log)
+TEST(meta_follows_the_log)
 {
     const Skep__Service *s = store_service(f.s, "s1");
 
@@ -268,11 +268,10 @@ START_TEST(meta_follows_the_log)
     ck_assert_int_eq(fixture_update(&f, edit), 0);
     ck_assert_uint_eq(store_service(f.s, "s1")->meta->spec_version, f.index);
 }
-END_TEST
 
 /* An operator's update was computed before the allocator wrote the service's endpoint, and lands
  * after: the endpoint stays. The allocator's own updates, which expect a version, replace it. */
-START_TEST(an_operators_update_keeps_the_endpoint)
+TEST(an_operators_update_keeps_the_endpoint)
 {
     uint64_t spec_version = store_service(f.s, "s1")->meta->spec_version;
     Skep__Service *early = fixture_edit(&f, SKEP__KIND__KIND_SERVICE, "s1");
@@ -289,11 +288,10 @@ START_TEST(an_operators_update_keeps_the_endpoint)
     ck_assert_uint_eq(store_service(f.s, "s1")->spec->replicated->replicas, 9);
     ck_assert_str_eq(store_service(f.s, "s1")->endpoint->error, "no free address");
 }
-END_TEST
 
 /* Two operators send the same spec, both having seen the first version: the first begins anew what
  * the service does, the second has to look again. */
-START_TEST(every_operators_update_is_a_version)
+TEST(every_operators_update_is_a_version)
 {
     uint64_t spec_version = store_service(f.s, "s1")->meta->spec_version;
     Skep__Service *again = fixture_edit(&f, SKEP__KIND__KIND_SERVICE, "s1");
@@ -305,7 +303,6 @@ START_TEST(every_operators_update_is_a_version)
     store_tx_update(f.tx, &again->base, 0, spec_version);
     ck_assert_int_eq(fixture_apply(&f, NULL, NULL), -ERR_CONFLICT);
 }
-END_TEST
 
 /* ---- deltas ---- */
 
@@ -332,7 +329,7 @@ static const struct delta_case {
     { "an unknown state is left out", 0, "", 555, S(RUNNING), "n1", S(ASSIGNED), false },
 };
 
-START_TEST(deltas_are_merged)
+TEST_LOOP(deltas_are_merged, 0, ARRAY_LEN(delta_cases))
 {
     const struct delta_case *c = &delta_cases[_i];
 
@@ -345,17 +342,15 @@ START_TEST(deltas_are_merged)
     ck_assert_msg(strcmp(t->node_id, c->want_node) == 0, "%s", c->why);
     ck_assert_msg((t->meta->version == f.index) == c->event, "%s", c->why);
 }
-END_TEST
 
-START_TEST(a_delta_of_a_gone_task_is_skipped)
+TEST(a_delta_of_a_gone_task_is_skipped)
 {
     ck_assert_int_eq(fixture_task_delta(&f, "t9", S(SHUTDOWN), "", -1), 0);
     ck_assert_ptr_null(store_task(f.s, "t9"));
 }
-END_TEST
 
 /* Between the scheduler's choice and its commit the node was removed. */
-START_TEST(a_task_is_never_bound_to_a_node_that_is_gone)
+TEST(a_task_is_never_bound_to_a_node_that_is_gone)
 {
     ck_assert_int_eq(fixture_task_delta(&f, "t1", S(SHUTDOWN), "n9", S(ASSIGNED)), 0);
     const Skep__Task *t = store_task(f.s, "t1");
@@ -364,14 +359,12 @@ START_TEST(a_task_is_never_bound_to_a_node_that_is_gone)
     ck_assert_int_eq(t->status->state, S(PENDING));
     ck_assert_int_eq(t->desired_state, S(RUNNING)); /* nothing of such a delta is taken */
 }
-END_TEST
 
-START_TEST(a_status_is_stamped_when_recorded)
+TEST(a_status_is_stamped_when_recorded)
 {
     ck_assert_int_eq(fixture_task_delta(&f, "t1", 0, "n1", S(ASSIGNED)), 0);
     ck_assert_int_eq(store_task(f.s, "t1")->status->applied_at, f.wall_ns);
 }
-END_TEST
 
 /* ---- events ---- */
 
@@ -397,7 +390,7 @@ static void see(void *ctx, const struct store_event *ev)
     (void)snprintf(seen->id[seen->count++], 32, "%s", object_id(o));
 }
 
-START_TEST(one_event_per_changed_object)
+TEST(one_event_per_changed_object)
 {
     struct seen seen = { 0 };
     Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
@@ -426,9 +419,8 @@ START_TEST(one_event_per_changed_object)
     ck_assert_str_eq(seen.id[3], "x2");
     ck_assert_int_eq(store_task(f.s, "t2")->desired_state, S(SHUTDOWN));
 }
-END_TEST
 
-START_TEST(removed_and_created_again_is_an_update)
+TEST(removed_and_created_again_is_an_update)
 {
     struct seen seen = { 0 };
 
@@ -440,11 +432,10 @@ START_TEST(removed_and_created_again_is_an_update)
     ck_assert_ptr_null(store_find_name(f.s, SKEP__KIND__KIND_SECRET, "key"));
     ck_assert_ptr_nonnull(store_find_name(f.s, SKEP__KIND__KIND_SECRET, "OTHER"));
 }
-END_TEST
 
 /* ---- revisions ---- */
 
-START_TEST(revisions_live_as_long_as_they_are_named)
+TEST(revisions_live_as_long_as_they_are_named)
 {
     const Skep__Revision *r = store_revision(f.s, "s1", 3);
 
@@ -476,9 +467,8 @@ START_TEST(revisions_live_as_long_as_they_are_named)
     ck_assert_int_eq(fixture_remove(&f, SKEP__KIND__KIND_TASK, "t2"), 0);
     ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_REVISION), 0);
 }
-END_TEST
 
-START_TEST(two_spec_changes_in_one_transaction_make_one_revision)
+TEST(two_spec_changes_in_one_transaction_make_one_revision)
 {
     Skep__Service *s = fixture_edit(&f, SKEP__KIND__KIND_SERVICE, "s1");
 
@@ -490,7 +480,6 @@ START_TEST(two_spec_changes_in_one_transaction_make_one_revision)
     ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_REVISION), 2);
     ck_assert_uint_eq(store_revision(f.s, "s1", f.index)->spec->task->force_update, 2);
 }
-END_TEST
 
 /* ---- repeated calls ---- */
 
@@ -506,7 +495,7 @@ static int apply_with_id(const uint8_t *id, size_t size)
     return rc;
 }
 
-START_TEST(a_repeated_request_has_its_first_result)
+TEST(a_repeated_request_has_its_first_result)
 {
     const uint8_t good[16] = "good", bad[16] = "bad", other[16] = "other";
     struct store_result r;
@@ -532,9 +521,8 @@ START_TEST(a_repeated_request_has_its_first_result)
     ck_assert(!store_find_result(f.s, other, &r));
     ck_assert_int_eq(apply_with_id(good, 15), -ERR_INVALID);
 }
-END_TEST
 
-START_TEST(old_results_leave_the_window)
+TEST(old_results_leave_the_window)
 {
     uint8_t id[16] = { 0 };
     struct store_result r;
@@ -547,9 +535,8 @@ START_TEST(old_results_leave_the_window)
     memset(id, 0, sizeof(id));
     ck_assert(!store_find_result(f.s, id, &r));
 }
-END_TEST
 
-START_TEST(results_are_kept_for_ten_minutes)
+TEST(results_are_kept_for_ten_minutes)
 {
     uint8_t id[16] = { 0 };
     struct store_result r;
@@ -565,9 +552,8 @@ START_TEST(results_are_kept_for_ten_minutes)
     memcpy(id, &(uint32_t){ 2 }, sizeof(uint32_t));
     ck_assert(store_find_result(f.s, id, &r));
 }
-END_TEST
 
-START_TEST(bytes_that_are_no_transaction)
+TEST(bytes_that_are_no_transaction)
 {
     uint8_t bytes[2] = { 0xff, 0xff };
 
@@ -576,11 +562,10 @@ START_TEST(bytes_that_are_no_transaction)
                      -ERR_PROTO);
     ck_assert_uint_eq(store_version(f.s), f.index);
 }
-END_TEST
 
 /* A task that was computed before its service went must not outlive it without a spec: no agent
  * could run it, and nobody would stop it. */
-START_TEST(task_needs_its_spec)
+TEST(task_needs_its_spec)
 {
     struct fixture x;
 
@@ -593,10 +578,9 @@ START_TEST(task_needs_its_spec)
     ck_assert_int_eq(fixture_add(&x, t), 0);
     fixture_deinit(&x);
 }
-END_TEST
 
 /* On a full disk a service's removal has to reach its tasks, or its containers run on. */
-START_TEST(telling_a_task_to_go_removes)
+TEST(telling_a_task_to_go_removes)
 {
     char id[] = "ttttttttttttttttttttttttt";
     Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
@@ -614,10 +598,9 @@ START_TEST(telling_a_task_to_go_removes)
     ck_assert(store_tx_removes(tx));
     store_tx_free(tx);
 }
-END_TEST
 
 /* Managers of other versions compare digests with ours. */
-START_TEST(a_digest_counts_the_whole_object)
+TEST(a_digest_counts_the_whole_object)
 {
     const struct {
         Skep__Kind kind;
@@ -635,39 +618,4 @@ START_TEST(a_digest_counts_the_whole_object)
 
         ck_assert_uint_eq(object_digest(o), hash_str(objects[i].id, seed));
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store apply");
-    TCase *tc = tcase_create("rules");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, a_refused_transaction_changes_nothing, 0, ARRAY_LEN(refusals));
-    tcase_add_loop_test(tc, what_a_newer_leader_wrote_is_not_passed_over, 0, (int)ARRAY_LEN(newer));
-    tcase_add_test(tc, task_needs_its_spec);
-    tcase_add_test(tc, meta_follows_the_log);
-    tcase_add_test(tc, a_digest_counts_the_whole_object);
-    tcase_add_test(tc, an_operators_update_keeps_the_endpoint);
-    tcase_add_test(tc, every_operators_update_is_a_version);
-    tcase_add_loop_test(tc, deltas_are_merged, 0, ARRAY_LEN(delta_cases));
-    tcase_add_test(tc, a_delta_of_a_gone_task_is_skipped);
-    tcase_add_test(tc, a_task_is_never_bound_to_a_node_that_is_gone);
-    tcase_add_test(tc, a_status_is_stamped_when_recorded);
-    tcase_add_test(tc, one_event_per_changed_object);
-    tcase_add_test(tc, removed_and_created_again_is_an_update);
-    tcase_add_test(tc, revisions_live_as_long_as_they_are_named);
-    tcase_add_test(tc, two_spec_changes_in_one_transaction_make_one_revision);
-    tcase_add_test(tc, a_repeated_request_has_its_first_result);
-    tcase_add_test(tc, old_results_leave_the_window);
-    tcase_add_test(tc, telling_a_task_to_go_removes);
-    tcase_add_test(tc, results_are_kept_for_ten_minutes);
-    tcase_add_test(tc, bytes_that_are_no_transaction);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,8 @@
 /* managerd/store/constraint.c: constraints and platforms against a node. */
 #include "managerd/store/constraint.h"
 
-#include <check.h>
-
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static struct fixture f;
 static Skep__Node *node;
@@ -70,7 +69,9 @@ static const struct match_case {
     { "no length never matches", "node.ip", "10.0.0.0/", false, false },
 };
 
-START_TEST(constraints)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(constraints, 0, ARRAY_LEN(cases))
 {
     const struct match_case *c = &cases[_i];
     Skep__Constraint k = SKEP__CONSTRAINT__INIT, *list[1] = { &k };
@@ -84,7 +85,6 @@ START_TEST(constraints)
     k.not_equal = true;
     ck_assert_msg(node_constraints_match(&p, node) == c->not_equal, "%s !=", c->why);
 }
-END_TEST
 
 static const struct platform_case {
     const char *why, *arch, *os;
@@ -95,7 +95,7 @@ static const struct platform_case {
     { "other architecture", "arm64", "", false }, { "other system", "amd64", "windows", false },
 };
 
-START_TEST(platform)
+TEST_LOOP(platform, 0, ARRAY_LEN(platforms))
 {
     const struct platform_case *c = &platforms[_i];
     Skep__Platform no = SKEP__PLATFORM__INIT, maybe = SKEP__PLATFORM__INIT;
@@ -111,9 +111,8 @@ START_TEST(platform)
     p.platforms = list;
     ck_assert_msg(node_platform_match(&p, node) == c->want, "%s", c->why);
 }
-END_TEST
 
-START_TEST(a_bare_node_matches_without_a_crash)
+TEST(a_bare_node_matches_without_a_crash)
 {
     Skep__Node bare = SKEP__NODE__INIT;
     Skep__Constraint k = SKEP__CONSTRAINT__INIT;
@@ -124,22 +123,4 @@ START_TEST(a_bare_node_matches_without_a_crash)
         struct node_rule rule = node_rule_compile(&k);
         ck_assert(!node_rule_match(&rule, &bare));
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store constraint");
-    TCase *tc = tcase_create("match");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, constraints, 0, ARRAY_LEN(cases));
-    tcase_add_loop_test(tc, platform, 0, ARRAY_LEN(platforms));
-    tcase_add_test(tc, a_bare_node_matches_without_a_crash);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

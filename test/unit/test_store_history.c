@@ -1,9 +1,9 @@
 /* managerd/store/history.c: what a watch can resume from. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static struct fixture f;
 
@@ -28,7 +28,9 @@ static void add_secrets(const char *prefix, int count)
     ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
 }
 
-START_TEST(resumes_after_a_version)
+FIXTURE(setup, teardown);
+
+TEST(resumes_after_a_version)
 {
     struct store_event ev[16];
 
@@ -44,7 +46,6 @@ START_TEST(resumes_after_a_version)
     ck_assert_int_eq(store_history(f.s, 3, ev, 16), 0);
     ck_assert_int_eq(store_history(f.s, 99, ev, 16), 0);
 }
-END_TEST
 
 static const struct split_case {
     const char *why;
@@ -58,7 +59,7 @@ static const struct split_case {
     { "not even the first fits: list again", 1, -ERR_STALE },
 };
 
-START_TEST(versions_are_not_split)
+TEST_LOOP(versions_are_not_split, 0, ARRAY_LEN(split_cases))
 {
     struct store_event ev[6];
 
@@ -68,9 +69,8 @@ START_TEST(versions_are_not_split)
     ck_assert_msg(store_history(f.s, 0, ev, split_cases[_i].max) == split_cases[_i].want, "%s",
                   split_cases[_i].why);
 }
-END_TEST
 
-START_TEST(removed_objects_are_still_seen)
+TEST(removed_objects_are_still_seen)
 {
     struct store_event ev[4];
 
@@ -81,9 +81,8 @@ START_TEST(removed_objects_are_still_seen)
     ck_assert_str_eq(object_name(ev[0].before), "a0");
     ck_assert_ptr_null(ev[0].after);
 }
-END_TEST
 
-START_TEST(the_number_of_events_is_bounded)
+TEST(the_number_of_events_is_bounded)
 {
     struct store_event ev;
     int rounds = STORE_HISTORY_EVENTS / 1000 + 2;
@@ -112,10 +111,9 @@ START_TEST(the_number_of_events_is_bounded)
     ck_assert_int_eq(store_history(f.s, whole - 1, all, STORE_HISTORY_EVENTS), -ERR_STALE);
     free(all);
 }
-END_TEST
 
 /* Replaced objects are what history keeps alive: large ones push old events out. */
-START_TEST(the_memory_is_bounded)
+TEST(the_memory_is_bounded)
 {
     Skep__Secret *x = fixture_secret(&f, "big", "big");
     struct store_event ev[40];
@@ -130,25 +128,4 @@ START_TEST(the_memory_is_bounded)
     ck_assert_int_eq(store_history(f.s, 1, ev, 40), -ERR_STALE);
     int kept = STORE_HISTORY_BYTES / BYTES - 1;
     ck_assert_int_eq(store_history(f.s, f.index - (uint64_t)kept, ev, 40), kept);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store history");
-    TCase *tc = tcase_create("history");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, resumes_after_a_version);
-    tcase_add_loop_test(tc, versions_are_not_split, 0, ARRAY_LEN(split_cases));
-    tcase_add_test(tc, removed_objects_are_still_seen);
-    tcase_add_test(tc, the_number_of_events_is_bounded);
-    tcase_add_test(tc, the_memory_is_bounded);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

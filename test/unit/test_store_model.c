@@ -1,12 +1,12 @@
 /* The whole store against a naive model: random transactions, then every query is compared with a
  * scan of a plain array. Two stores that take the same log stay equal, and so does one that is
  * loaded from a snapshot on the way. The seed is printed by the failing check. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 enum { NODE_MISSING = 4, /* nodes 1 to 3 exist */ OBJECTS = 60, STEPS = 300, SEEDS = 4 };
 
@@ -285,7 +285,7 @@ static void add_nodes(void)
     free(data);
 }
 
-START_TEST(random_transactions)
+TEST_LOOP(random_transactions, 0, SEEDS)
 {
     struct model m = { 0 };
 
@@ -327,20 +327,4 @@ START_TEST(random_transactions)
     }
     store_free(twin);
     fixture_deinit(&f);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store model");
-    TCase *tc = tcase_create("random");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, random_transactions, 0, SEEDS);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

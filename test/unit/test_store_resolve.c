@@ -1,9 +1,9 @@
 /* managerd/store/resolve.c: what an operator's reference means (docker's order: id, name, prefix).
  */
-#include <check.h>
 #include <string.h>
 
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 static struct fixture f;
 
@@ -55,7 +55,9 @@ static const struct resolve_case {
     { "an unknown kind", (Skep__Kind)42, "x", -ERR_INVALID, "unknown kind of object" },
 };
 
-START_TEST(resolves)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(resolves, 0, ARRAY_LEN(cases))
 {
     const struct resolve_case *c = &cases[_i];
     const ProtobufCMessage *o = NULL;
@@ -65,9 +67,8 @@ START_TEST(resolves)
     ck_assert_msg(rc == c->want, "%s: %d %s", c->why, rc, e.message);
     ck_assert_str_eq(rc == 0 ? object_id(o) : e.message, c->text);
 }
-END_TEST
 
-START_TEST(names)
+TEST(names)
 {
     ck_assert_str_eq(object_id(store_find_name(f.s, NODE, "beta")), "n2");
     ck_assert_ptr_null(store_find_name(f.s, NODE, ""));
@@ -75,21 +76,4 @@ START_TEST(names)
     ck_assert_ptr_null(store_find_name(f.s, SERVICE, "we"));
     ck_assert_ptr_null(store_find_name(f.s, (Skep__Kind)42, "web"));
     ck_assert_ptr_null(store_find_name(f.s, SKEP__KIND__KIND_TASK, "web"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store resolve");
-    TCase *tc = tcase_create("resolve");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, resolves, 0, ARRAY_LEN(cases));
-    tcase_add_test(tc, names);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* managerd/store/snapshot.c: what was taken is what is loaded, in any cut; damage is refused. */
-#include <check.h>
 #include <string.h>
 
 #include "common/buf.h"
 #include "common/hash.h"
 #include "test/lib/fixture.h"
+#include "test/lib/unit.h"
 
 enum { TASKS = 300 };
 
@@ -62,7 +62,9 @@ static int load(const uint8_t *mem, size_t size, size_t cut, struct store *s, st
 
 static const size_t cuts[] = { 1, 2, 3, 5, 7, 64, 997, 4096 };
 
-START_TEST(loading_gives_the_same_store)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(loading_gives_the_same_store, 0, ARRAY_LEN(cuts))
 {
     CLEANUP_BUF struct buf b = BUF_INIT(1 << 20);
     struct store *s = store_new();
@@ -99,7 +101,6 @@ START_TEST(loading_gives_the_same_store)
     ck_assert_uint_eq(store_changed(s, SKEP__KIND__KIND_NODE), store_version(s)); /* nobody knows */
     store_free(s);
 }
-END_TEST
 
 static uint64_t hash_of(struct store_snapshot *snap)
 {
@@ -133,7 +134,7 @@ static void churn(int rounds)
 enum { CHURN_ROUNDS = STORE_HISTORY_EVENTS / TASKS + 2 };
 
 /* Snapshots that overlap in time keep what they have, whoever goes first, and nothing leaks. */
-START_TEST(snapshots_keep_their_objects)
+TEST_LOOP(snapshots_keep_their_objects, 0, 3)
 {
     struct store_snapshot *snaps[3], *twins[3];
     uint64_t hashes[3];
@@ -157,9 +158,8 @@ START_TEST(snapshots_keep_their_objects)
     store_snapshot_free(twins[1]);
     store_snapshot_free(twins[2]);
 }
-END_TEST
 
-START_TEST(a_snapshot_outlives_its_store)
+TEST(a_snapshot_outlives_its_store)
 {
     struct store_snapshot *first = store_snapshot_take(f.s), *second;
     uint64_t hash;
@@ -175,9 +175,8 @@ START_TEST(a_snapshot_outlives_its_store)
     store_snapshot_free(twin);
     store_snapshot_free(second);
 }
-END_TEST
 
-START_TEST(damage_is_refused_or_seen)
+TEST(damage_is_refused_or_seen)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(1 << 20);
     struct store_snapshot *snap = store_snapshot_take(f.s);
@@ -210,7 +209,6 @@ START_TEST(damage_is_refused_or_seen)
     }
     store_free(s);
 }
-END_TEST
 
 static void fill_to(struct fixture *x, uint64_t index)
 {
@@ -219,7 +217,7 @@ static void fill_to(struct fixture *x, uint64_t index)
 }
 
 /* Managers compare what they hold, whether they have it from the log or from a snapshot. */
-START_TEST(a_store_that_went_wrong_knows_it)
+TEST(a_store_that_went_wrong_knows_it)
 {
     struct fixture other = { .tx = store_tx_new(), .s = store_new() };
     CLEANUP_BUF struct buf b = BUF_INIT(1 << 20);
@@ -248,25 +246,4 @@ START_TEST(a_store_that_went_wrong_knows_it)
     ck_assert_int_eq(fixture_apply(&other, NULL, NULL), 0);
     ck_assert_uint_eq(store_differs(other.s), 2 * STORE_CHECK_VERSIONS);
     fixture_deinit(&other);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store snapshot");
-    TCase *tc = tcase_create("snapshot");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, loading_gives_the_same_store, 0, ARRAY_LEN(cuts));
-    tcase_add_loop_test(tc, snapshots_keep_their_objects, 0, 3);
-    tcase_add_test(tc, a_snapshot_outlives_its_store);
-    tcase_add_test(tc, a_store_that_went_wrong_knows_it);
-    tcase_add_test(tc, damage_is_refused_or_seen);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

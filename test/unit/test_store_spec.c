@@ -1,12 +1,12 @@
 /* What specs mean to every core. */
 #include "managerd/store/spec.h"
 
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/arena.h"
 #include "common/mem.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 static const struct option_case {
     const char *why, *set;
@@ -22,7 +22,7 @@ static const struct option_case {
 };
 
 /* Validation takes true and false in any case. */
-START_TEST(encryption_is_an_option)
+TEST_LOOP(encryption_is_an_option, 0, ARRAY_LEN(option_cases))
 {
     const struct option_case *c = &option_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -31,10 +31,9 @@ START_TEST(encryption_is_an_option)
     spec_set_all(&spec.base, &a, c->set);
     ck_assert_msg(network_encrypted(&spec) == c->encrypted, "%s", c->why);
 }
-END_TEST
 
 /* A configuration network has the driver of those that are made of it. */
-START_TEST(configurations_are_no_overlays)
+TEST(configurations_are_no_overlays)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__NetworkSpec spec = SKEP__NETWORK_SPEC__INIT;
@@ -44,20 +43,4 @@ START_TEST(configurations_are_no_overlays)
     ck_assert(network_is_overlay(&spec));
     spec.config_only = true;
     ck_assert(!network_is_overlay(&spec));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store spec");
-    TCase *tc = tcase_create("networks");
-
-    tcase_add_loop_test(tc, encryption_is_an_option, 0, ARRAY_LEN(option_cases));
-    tcase_add_test(tc, configurations_are_no_overlays);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

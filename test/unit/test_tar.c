@@ -1,7 +1,6 @@
 /* The backups of volumes: what survives them, and which archives are refused. */
 #include <archive.h>
 #include <archive_entry.h>
-#include <check.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <sched.h>
@@ -17,6 +16,7 @@
 #include "agentd/tar/tar.h"
 #include "common/mem.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 
 static char *top;
 static char old_archive[PATH_MAX];
@@ -84,7 +84,16 @@ static void expect_refusal(const char *directory, const char *text)
     ck_assert_msg(strstr(e.message, text) != NULL, "\"%s\" lacks \"%s\"", e.message, text);
 }
 
-START_TEST(everything_about_a_file_survives)
+/* The tests change the working folder. */
+static void find_old_archive(void)
+{
+    EXPECT(realpath("test/data/v3/odd-names.tar.gz", old_archive) != NULL, "no old archive");
+}
+
+FILE_FIXTURE(find_old_archive, NULL);
+FIXTURE(setup, teardown);
+
+TEST(everything_about_a_file_survives)
 {
     sh("cd from; mkdir -p dir/deep shut; echo one >dir/file; ln dir/file hard; : >empty; "
        "ln -s /nowhere/else absolute; ln -s dir/file relative; mkfifo fifo; mknod null c 1 3; "
@@ -105,7 +114,6 @@ START_TEST(everything_about_a_file_survives)
        "dd if=sparse bs=1M skip=500 count=1 status=none | cksum; }; "
        "(show from) >a; (show to) >b; diff -a a b >&2; [ $(du -sk to | cut -f1) -lt 2048 ]");
 }
-END_TEST
 
 /* test/data/v3/odd-names.tar.gz is what skep-tar 0.3.0 made of these files. The headers of many
  * files cross the borders between two reads. */
@@ -125,7 +133,7 @@ static void expect_same_files(void)
        "diff -a <(show from) <(show to) >&2");
 }
 
-START_TEST(odd_names_of_sparse_files_and_attributes_survive)
+TEST(odd_names_of_sparse_files_and_attributes_survive)
 {
     CLEANUP_FREE char *gnu_tar = xasprintf(
         "rm -r to; tar -xf /proc/$PPID/fd/%d --warning=none data; mv data to; diff -r from to >&2",
@@ -137,9 +145,8 @@ START_TEST(odd_names_of_sparse_files_and_attributes_survive)
     expect_same_files();
     sh(gnu_tar);
 }
-END_TEST
 
-START_TEST(odd_names_in_an_archive_of_0_3_0_are_restored)
+TEST(odd_names_in_an_archive_of_0_3_0_are_restored)
 {
     CLEANUP_FREE char *load = xasprintf("zcat '%s' >/proc/$PPID/fd/%d", old_archive, archive_fd);
 
@@ -148,9 +155,8 @@ START_TEST(odd_names_in_an_archive_of_0_3_0_are_restored)
     ck_assert_msg(unpack("to") == 0, "%s", e.message);
     expect_same_files();
 }
-END_TEST
 
-START_TEST(large_ids_in_acls_survive)
+TEST(large_ids_in_acls_survive)
 {
     sh("cd from; touch file; mkdir dir; setfacl -m d:u:4000000000:rx dir; "
        "setfacl -m u:0:x,u:3000000000:r,u:3000000001:rw,g:4294967294:r file dir");
@@ -158,9 +164,8 @@ START_TEST(large_ids_in_acls_survive)
     ck_assert_msg(unpack("to") == 0, "%s", e.message);
     expect_same_files();
 }
-END_TEST
 
-START_TEST(an_archive_is_refused_wherever_it_is_cut)
+TEST(an_archive_is_refused_wherever_it_is_cut)
 {
     sh("cd from; mkdir dir; seq 1000 >dir/a; echo b >b");
     for (off_t size = pack() - 256; size >= 512; size -= 256) {
@@ -170,9 +175,8 @@ START_TEST(an_archive_is_refused_wherever_it_is_cut)
     ck_assert_int_eq(ftruncate(archive_fd, 0), 0);
     expect_refusal("to", "empty");
 }
-END_TEST
 
-START_TEST(damage_is_found)
+TEST(damage_is_found)
 {
     sh("seq 200000 >from/a");
     off_t size = pack();
@@ -184,9 +188,8 @@ START_TEST(damage_is_found)
     ck_assert_int_eq(pwrite(archive_fd, "x", 1, size / 2), 1);
     expect_refusal("to", "checksum");
 }
-END_TEST
 
-START_TEST(a_full_disk_is_named)
+TEST(a_full_disk_is_named)
 {
     sh("seq 200000 >from/a");
     (void)pack();
@@ -195,9 +198,8 @@ START_TEST(a_full_disk_is_named)
     expect_refusal("to", "the disk is full");
     sh("umount to");
 }
-END_TEST
 
-START_TEST(a_restore_leaves_space_for_the_tasks_of_its_host)
+TEST(a_restore_leaves_space_for_the_tasks_of_its_host)
 {
     sh("head -c 4M /dev/urandom >from/a");
     (void)pack();
@@ -206,7 +208,6 @@ START_TEST(a_restore_leaves_space_for_the_tasks_of_its_host)
     expect_refusal("to", "apart from a reserve");
     sh("head -c 190k /dev/zero >to/other; umount to");
 }
-END_TEST
 
 struct made {
     const char *name, *symlink, *hardlink, *text;
@@ -234,7 +235,7 @@ static const struct {
     { { FIRST, { "data", .symlink = "../outside" } }, "twice" },
 };
 
-START_TEST(foreign_archives_and_ways_out_are_refused)
+TEST_LOOP(foreign_archives_and_ways_out_are_refused, 0, ARRAY_LEN(hostile))
 {
     struct archive *out = archive_write_new();
 
@@ -258,33 +259,4 @@ START_TEST(foreign_archives_and_ways_out_are_refused)
     }
     ck_assert_int_eq(archive_write_free(out), ARCHIVE_OK);
     expect_refusal("to", hostile[_i].error);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("tar");
-    TCase *tc = tcase_create("tar");
-
-    if (realpath("test/data/v3/odd-names.tar.gz", old_archive) == NULL)
-        perror("test/data/v3/odd-names.tar.gz");
-    tcase_set_timeout(tc, 300);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, everything_about_a_file_survives);
-    tcase_add_test(tc, an_archive_is_refused_wherever_it_is_cut);
-    tcase_add_test(tc, odd_names_of_sparse_files_and_attributes_survive);
-    tcase_add_test(tc, odd_names_in_an_archive_of_0_3_0_are_restored);
-    tcase_add_test(tc, large_ids_in_acls_survive);
-    tcase_add_test(tc, damage_is_found);
-    tcase_add_test(tc, a_full_disk_is_named);
-    tcase_add_test(tc, a_restore_leaves_space_for_the_tasks_of_its_host);
-    tcase_add_loop_test(tc, foreign_archives_and_ways_out_are_refused, 0, (int)ARRAY_LEN(hostile));
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed != 0;
 }

@@ -1,9 +1,10 @@
 #include "common/template/task_template.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 static Skep__KeyValue tier = { .key = (char *)"tier", .value = (char *)"gold" };
 static Skep__KeyValue dotted = { .key = (char *)"a.b", .value = (char *)"c" };
@@ -82,7 +83,7 @@ static const struct template_case {
     { "the line", "a\nb\n{{ .Nope }}", NULL, "line 3: cannot evaluate '.Nope': " },
 };
 
-START_TEST(template_expands)
+TEST_LOOP(template_expands, 0, ARRAY_LEN(cases))
 {
     const struct template_case *c = &cases[_i];
     CLEANUP_BUF struct buf out = BUF_INIT(TASK_TEMPLATE_BYTES_MAX);
@@ -97,7 +98,6 @@ START_TEST(template_expands)
         ck_assert_msg(strstr(e.message, c->want_error) != NULL, "%s: %s", c->why, e.message);
     }
 }
-END_TEST
 
 /* What a task has besides, in secrets and configs. */
 static const struct template_case lookups[] = {
@@ -114,7 +114,7 @@ static const struct template_case lookups[] = {
     { "no text", "{{secret .Service.Labels}}", NULL, "a name has to be a text" },
 };
 
-START_TEST(template_looks_up)
+TEST_LOOP(template_looks_up, 0, ARRAY_LEN(lookups))
 {
     const struct template_case *c = &lookups[_i];
     const struct template_context t = with_lookup();
@@ -128,10 +128,9 @@ START_TEST(template_looks_up)
     else
         ck_assert_msg(strstr(e.message, c->want_error) != NULL, "%s: %s", c->why, e.message);
 }
-END_TEST
 
 /* Without a task only what no task could fill in is refused. */
-START_TEST(template_check_asks_for_no_value)
+TEST(template_check_asks_for_no_value)
 {
     static const struct template_case checks[] = {
         { "unknown values",
@@ -150,10 +149,9 @@ START_TEST(template_check_asks_for_no_value)
         ck_assert_msg(c->want != NULL || strstr(e.message, c->want_error) != NULL, "%s", e.message);
     }
 }
-END_TEST
 
 /* Data is bytes: with NULs, and without one behind it. */
-START_TEST(template_takes_any_bytes)
+TEST(template_takes_any_bytes)
 {
     static const char text[] = "a\0{{.Task.Slot}}\xff\0}}";
     CLEANUP_FREE char *exact = xmemdup(text, sizeof(text) - 3);
@@ -172,10 +170,9 @@ START_TEST(template_takes_any_bytes)
                          size < 4 ? 0 : -ERR_INVALID);
     }
 }
-END_TEST
 
 /* A secret's text stands in no error. */
-START_TEST(template_secret_is_not_quoted)
+TEST(template_secret_is_not_quoted)
 {
     static const char text[] = "a\n{{index \"hunter2\" 1}}";
     struct template_context t = with_lookup();
@@ -186,10 +183,9 @@ START_TEST(template_secret_is_not_quoted)
     ck_assert_int_eq(template_expand(text, strlen(text), &t, &out, &e), -ERR_INVALID);
     ck_assert_str_eq(e.message, "template: line 2: index of a value that is no list or map");
 }
-END_TEST
 
 /* Output beyond the buffer's maximum is refused, wherever it comes from. */
-START_TEST(template_output_is_limited)
+TEST_LOOP(template_output_is_limited, 0, 3)
 {
     static const char *const texts[] = {
         "0123456789", "01234{{.Task.Name}}",
@@ -200,26 +196,4 @@ START_TEST(template_output_is_limited)
 
     ck_assert_int_eq(template_expand(texts[_i], strlen(texts[_i]), &context, &out, &e),
                      -ERR_TOO_BIG);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("agent template");
-    TCase *tc = tcase_create("template");
-    SRunner *sr;
-    int failed;
-
-    tcase_add_loop_test(tc, template_expands, 0, (int)ARRAY_LEN(cases));
-    tcase_add_loop_test(tc, template_looks_up, 0, (int)ARRAY_LEN(lookups));
-    tcase_add_test(tc, template_check_asks_for_no_value);
-    tcase_add_test(tc, template_takes_any_bytes);
-    tcase_add_test(tc, template_secret_is_not_quoted);
-    tcase_add_loop_test(tc, template_output_is_limited, 0, 3);
-    suite_add_tcase(s, tc);
-    sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

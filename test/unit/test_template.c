@@ -1,11 +1,11 @@
 /* common/template*.c with the functions of ctl. */
 #include "common/template/template.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "ctl/show/output.h"
+#include "test/lib/unit.h"
 
 static const char data[] = "{\"ID\":\"abc\",\"Name\":\"web\",\"N\":3,\"Z\":0,\"T\":true,\"E\":\"\","
                            "\"Spec\":{\"Labels\":{\"b\":\"2\",\"a\":\"1\"},\"List\":[\"x\",\"y\"]},"
@@ -164,7 +164,7 @@ static int run(const char *text, bool strict, size_t bytes_max, struct buf *ret,
     return rc;
 }
 
-START_TEST(runs)
+TEST_LOOP(runs, 0, ARRAY_LEN(cases))
 {
     CLEANUP_BUF struct buf out = BUF_INIT(1000);
     struct err e = { 0 };
@@ -180,10 +180,9 @@ START_TEST(runs)
                       buf_str(&out));
     }
 }
-END_TEST
 
 /* Neither memory nor the stack nor time is the template's to choose. */
-START_TEST(work_is_limited)
+TEST(work_is_limited)
 {
     static const struct {
         const char *open, *close;
@@ -222,10 +221,9 @@ START_TEST(work_is_limited)
     ck_assert_int_eq(run(deep, true, 1 << 20, &out, &e), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.message, "nested more than"));
 }
-END_TEST
 
 /* Errors say which action they are about. */
-START_TEST(place)
+TEST(place)
 {
     static const char text[] = "a\n{{.ID}}\nb {{- if .Nope }}\n{{end}}";
     CLEANUP_ARENA struct arena a = { 0 };
@@ -238,21 +236,4 @@ START_TEST(place)
     ck_assert_uint_eq(t.failed.size, strlen("if .Nope"));
     ck_assert_mem_eq(t.failed.action, "if .Nope", t.failed.size);
     json_decref(value);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("template");
-    TCase *t = tcase_create("template");
-
-    suite_add_tcase(s, t);
-    tcase_add_loop_test(t, runs, 0, ARRAY_LEN(cases));
-    tcase_add_test(t, work_is_limited);
-    tcase_add_test(t, place);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

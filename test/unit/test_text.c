@@ -1,9 +1,10 @@
 /* common/text: what people type (durations, sizes, CPUs, ratios, times) and read. */
 #include "common/text.h"
 
-#include <check.h>
 #include <inttypes.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 #define S TEXT_NS_PER_S
 #define BAD INT64_MIN
@@ -40,7 +41,7 @@ static const struct number_case duration_cases[] = {
     { "overflow in the sum", "2562047h2562047h", BAD },
     { "sign inside", "1s-1s", BAD },
 };
-START_TEST(duration_parses)
+TEST_LOOP(duration_parses, 0, ARRAY_LEN(duration_cases))
 {
     const struct number_case *c = &duration_cases[_i];
     int64_t got = BAD;
@@ -51,7 +52,6 @@ START_TEST(duration_parses)
     ck_assert_msg(got == c->want, "%s: %" PRId64, c->why, got);
     ck_assert_msg((rc == 0) == (e.message[0] == '\0'), "%s: %s", c->why, e.message);
 }
-END_TEST
 
 static const struct number_case byte_cases[] = {
     { "plain bytes", "1024", 1024 },
@@ -74,7 +74,7 @@ static const struct number_case byte_cases[] = {
     { "overflow", "9223372036854775807k", BAD },
     { "too many digits", "99999999999999999999", BAD },
 };
-START_TEST(bytes_parse)
+TEST_LOOP(bytes_parse, 0, ARRAY_LEN(byte_cases))
 {
     const struct number_case *c = &byte_cases[_i];
     int64_t got = BAD;
@@ -83,7 +83,6 @@ START_TEST(bytes_parse)
     ck_assert_msg((rc == 0) == (c->want != BAD), "%s: rc %d", c->why, rc);
     ck_assert_msg(got == c->want, "%s: %" PRId64, c->why, got);
 }
-END_TEST
 
 static const struct number_case cpu_cases[] = {
     { "half", "0.5", S / 2 },
@@ -100,7 +99,7 @@ static const struct number_case cpu_cases[] = {
     { "empty", "", BAD },
     { "too many", "10000000000", BAD },
 };
-START_TEST(cpus_parse)
+TEST_LOOP(cpus_parse, 0, ARRAY_LEN(cpu_cases))
 {
     const struct number_case *c = &cpu_cases[_i];
     int64_t got = BAD;
@@ -109,14 +108,13 @@ START_TEST(cpus_parse)
     ck_assert_msg((rc == 0) == (c->want != BAD), "%s: rc %d", c->why, rc);
     ck_assert_msg(got == c->want, "%s: %" PRId64, c->why, got);
 }
-END_TEST
 
 static const struct number_case ratio_cases[] = {
     { "none", "0", 0 },           { "all", "1", 1000000 },  { "quarter", "0.25", 250000 },
     { "above one", "1.01", BAD }, { "percent", "5%", BAD }, { "negative", "-0.1", BAD },
     { "empty", "", BAD },
 };
-START_TEST(ratio_parses)
+TEST_LOOP(ratio_parses, 0, ARRAY_LEN(ratio_cases))
 {
     const struct number_case *c = &ratio_cases[_i];
     uint32_t got = 7;
@@ -125,7 +123,6 @@ START_TEST(ratio_parses)
     ck_assert_msg((rc == 0) == (c->want != BAD), "%s: rc %d", c->why, rc);
     ck_assert_msg(rc < 0 || got == c->want, "%s: %u", c->why, got);
 }
-END_TEST
 
 static const struct number_case u64_cases[] = {
     { "zero", "0", 0 },
@@ -137,7 +134,7 @@ static const struct number_case u64_cases[] = {
     { "hexadecimal", "0x1", BAD },
     { "2^64", "18446744073709551616", BAD },
 };
-START_TEST(u64_parses)
+TEST_LOOP(u64_parses, 0, ARRAY_LEN(u64_cases))
 {
     const struct number_case *c = &u64_cases[_i];
     uint64_t got = 99;
@@ -146,9 +143,8 @@ START_TEST(u64_parses)
     ck_assert_msg((rc == 0) == (c->want != BAD), "%s: rc %d", c->why, rc);
     ck_assert_msg(rc < 0 || got == (uint64_t)c->want, "%s", c->why);
 }
-END_TEST
 
-START_TEST(i64_parses_signs_and_limits)
+TEST(i64_parses_signs_and_limits)
 {
     int64_t got = 0;
 
@@ -161,7 +157,6 @@ START_TEST(i64_parses_signs_and_limits)
     ck_assert_int_lt(text_parse_i64("9223372036854775808", &got, NULL), 0);
     ck_assert_int_eq(got, 5);
 }
-END_TEST
 
 static const struct number_case time_cases[] = {
     { "epoch", "1970-01-01T00:00:00Z", 0 },
@@ -180,7 +175,7 @@ static const struct number_case time_cases[] = {
     { "trailing", "2026-01-02T15:04:05Zx", BAD },
     { "after int64", "2300-01-01T00:00:00Z", BAD },
 };
-START_TEST(time_parses)
+TEST_LOOP(time_parses, 0, ARRAY_LEN(time_cases))
 {
     const struct number_case *c = &time_cases[_i];
     int64_t got = BAD;
@@ -189,7 +184,6 @@ START_TEST(time_parses)
     ck_assert_msg((rc == 0) == (c->want != BAD), "%s: rc %d", c->why, rc);
     ck_assert_msg(got == c->want, "%s: %" PRId64, c->why, got);
 }
-END_TEST
 
 static const struct {
     int64_t ns;
@@ -207,13 +201,12 @@ static const struct {
     { -5 * S, "-5s" },
     { INT64_MIN, "-2562047h47m16.854775808s" },
 };
-START_TEST(duration_formats)
+TEST_LOOP(duration_formats, 0, ARRAY_LEN(duration_texts))
 {
     char mem[TEXT_SHORT_MAX];
 
     ck_assert_str_eq(text_format_duration(mem, duration_texts[_i].ns), duration_texts[_i].want);
 }
-END_TEST
 
 static const struct {
     int64_t seconds;
@@ -228,15 +221,14 @@ static const struct {
     { 13 * 86400, "13 days" },    { 14 * 86400, "2 weeks" },
     { 60 * 86400, "2 months" },   { 800 * 86400, "2 years" },
 };
-START_TEST(age_formats)
+TEST_LOOP(age_formats, 0, ARRAY_LEN(age_texts))
 {
     char mem[TEXT_SHORT_MAX];
 
     ck_assert_str_eq(text_format_age(mem, age_texts[_i].seconds * S), age_texts[_i].want);
 }
-END_TEST
 
-START_TEST(sizes_and_fractions_format)
+TEST(sizes_and_fractions_format)
 {
     char mem[TEXT_SHORT_MAX];
 
@@ -248,9 +240,8 @@ START_TEST(sizes_and_fractions_format)
     ck_assert_str_eq(text_format_ratio(mem, 100000), "0.1");
     ck_assert_str_eq(text_format_ratio(mem, 0), "0");
 }
-END_TEST
 
-START_TEST(time_formats)
+TEST(time_formats)
 {
     char mem[TEXT_TIME_MAX];
 
@@ -261,7 +252,6 @@ START_TEST(time_formats)
     ck_assert_str_eq(text_format_time(mem, -1), "1969-12-31T23:59:59.999999999Z");
     ck_assert_str_eq(text_format_time_utc(mem, 1767366245 * S), "2026-01-02 15:04:05 +0000 utc");
 }
-END_TEST
 
 static const struct {
     const char *why, *a, *b;
@@ -276,7 +266,7 @@ static const struct {
     { "leading zeros differ only as text", "a01", "a1", -1 },
     { "digit before letter", "a1", "aa", -1 },
 };
-START_TEST(natural_order)
+TEST_LOOP(natural_order, 0, ARRAY_LEN(natural_cases))
 {
     int got = text_compare_natural(natural_cases[_i].a, natural_cases[_i].b);
     int back = text_compare_natural(natural_cases[_i].b, natural_cases[_i].a);
@@ -284,9 +274,8 @@ START_TEST(natural_order)
     ck_assert_msg(got == natural_cases[_i].want, "%s: %d", natural_cases[_i].why, got);
     ck_assert_msg(back == -natural_cases[_i].want, "%s reversed: %d", natural_cases[_i].why, back);
 }
-END_TEST
 
-START_TEST(width_counts_characters)
+TEST(width_counts_characters)
 {
     ck_assert_uint_eq(text_width("abc"), 3);
     ck_assert_uint_eq(text_width("d\xc3\xbcr"), 3);
@@ -296,31 +285,4 @@ START_TEST(width_counts_characters)
     ck_assert(text_printable("d\xc3\xbcr\t"));
     ck_assert(!text_printable("a\x1b[2J"));
     ck_assert(!text_printable("\xc0\xaf"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("text");
-    TCase *t = tcase_create("text");
-
-    suite_add_tcase(s, t);
-    tcase_add_loop_test(t, duration_parses, 0, ARRAY_LEN(duration_cases));
-    tcase_add_loop_test(t, bytes_parse, 0, ARRAY_LEN(byte_cases));
-    tcase_add_loop_test(t, cpus_parse, 0, ARRAY_LEN(cpu_cases));
-    tcase_add_loop_test(t, ratio_parses, 0, ARRAY_LEN(ratio_cases));
-    tcase_add_loop_test(t, u64_parses, 0, ARRAY_LEN(u64_cases));
-    tcase_add_test(t, i64_parses_signs_and_limits);
-    tcase_add_loop_test(t, time_parses, 0, ARRAY_LEN(time_cases));
-    tcase_add_loop_test(t, duration_formats, 0, ARRAY_LEN(duration_texts));
-    tcase_add_loop_test(t, age_formats, 0, ARRAY_LEN(age_texts));
-    tcase_add_test(t, sizes_and_fractions_format);
-    tcase_add_test(t, time_formats);
-    tcase_add_loop_test(t, natural_order, 0, ARRAY_LEN(natural_cases));
-    tcase_add_test(t, width_counts_characters);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

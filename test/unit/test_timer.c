@@ -1,15 +1,15 @@
 #include "common/timer.h"
 
-#include <check.h>
 #include <stdlib.h>
 
 #include "common/mem.h"
 #include "common/prng.h"
+#include "test/lib/unit.h"
 
 enum { TIMER_COUNT = 200 };
 
 /* Pops come in order of time, then of arming, whatever was armed, re-armed or cancelled before. */
-START_TEST(pops_in_order_after_random_edits)
+TEST_LOOP(pops_in_order_after_random_edits, 0, 20)
 {
     struct timer_heap h = { 0 };
     struct timer t[TIMER_COUNT] = { 0 };
@@ -40,9 +40,8 @@ START_TEST(pops_in_order_after_random_edits)
     ck_assert_uint_eq(popped, expected);
     timer_heap_deinit(&h);
 }
-END_TEST
 
-START_TEST(due_is_inclusive_and_nothing_earlier)
+TEST(due_is_inclusive_and_nothing_earlier)
 {
     struct timer_heap h = { 0 };
     struct timer t = { 0 };
@@ -57,20 +56,4 @@ START_TEST(due_is_inclusive_and_nothing_earlier)
     timer_set(&h, &t, 1);
     timer_heap_deinit(&h);
     ck_assert_uint_eq(t.heap_index, 0); /* the owner may arm it again elsewhere */
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("timer");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_loop_test(tc, pops_in_order_after_random_edits, 0, 20);
-    tcase_add_test(tc, due_is_inclusive_and_nothing_earlier);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

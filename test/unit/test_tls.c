@@ -1,7 +1,6 @@
 #include "common/tls/tls.h"
 
 #include <arpa/inet.h>
-#include <check.h>
 #include <endian.h>
 #include <openssl/kdf.h>
 #include <openssl/ssl.h>
@@ -17,6 +16,7 @@
 #include "common/tls/x509.h"
 #include "test/lib/openssl_pki.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 /* Hostile clients, made with OpenSSL, with certificates that common/tls/x509.h would never
  * make. */
@@ -295,6 +295,7 @@ static void setup(void)
                                     .handler = handler };
     server = rpc_listen(rpc, &o, &e);
     ck_assert_msg(server != NULL, "%s", e.message);
+    (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes to sockets that the server has closed */
 }
 
 static void teardown(void)
@@ -344,9 +345,11 @@ static const struct client_case {
     { .why = "a weak curve", .craft.key = "P-192" },
 };
 
+FIXTURE(setup, teardown);
+
 /* Refused in the handshake, before anything is parsed: in TLS 1.2 and in the newest version, by an
  * alert and by a verdict. A refused client gets no ticket that would let it in afterwards. */
-START_TEST(refuses_bad_certificates)
+TEST_LOOP(refuses_bad_certificates, 0, ARRAY_LEN(client_cases))
 {
     const struct client_case *c = &client_cases[_i];
 
@@ -363,7 +366,6 @@ START_TEST(refuses_bad_certificates)
     ck_assert_uint_eq(stats.resumed, c->passes ? 2 : 0); /* OpenSSL ignores the grant of TLS 1.3 */
     ck_assert_int_eq(stats.full > 0, c->passes);
 }
-END_TEST
 
 static const struct craft proper;
 
@@ -384,7 +386,7 @@ static const struct protocol_case {
     { "renegotiation", TLS1_2_VERSION, NULL, true, false },
 };
 
-START_TEST(speaks_one_kind_of_tls)
+TEST_LOOP(speaks_one_kind_of_tls, 0, ARRAY_LEN(protocol_cases))
 {
     const struct protocol_case *c = &protocol_cases[_i];
     struct client client = { .craft = &proper,
@@ -394,19 +396,17 @@ START_TEST(speaks_one_kind_of_tls)
 
     ck_assert_msg(is_served(&client) == c->passes, "%s", c->why);
 }
-END_TEST
 
-START_TEST(prefers_the_newest_version)
+TEST(prefers_the_newest_version)
 {
     struct client client = { .craft = &proper };
 
     ck_assert(is_served(&client));
     ck_assert_int_eq(client.negotiated, tls_has_version_1_3() ? TLS1_3_VERSION : TLS1_2_VERSION);
 }
-END_TEST
 
 /* RFC 5246 7.2: a warning ends nothing. However many there are, what follows them is read. */
-START_TEST(warnings_hold_nothing_up)
+TEST(warnings_hold_nothing_up)
 {
     struct client client = { .craft = &proper,
                              .version = TLS1_2_VERSION,
@@ -415,11 +415,10 @@ START_TEST(warnings_hold_nothing_up)
 
     ck_assert(is_served(&client));
 }
-END_TEST
 
 /* ---- contexts ---- */
 
-START_TEST(context_explains_what_is_wrong)
+TEST(context_explains_what_is_wrong)
 {
     struct pki other = pki_new(9);
     char *good = pki_node(&cluster, node, TLS_ROLE_WORKER);
@@ -469,9 +468,8 @@ START_TEST(context_explains_what_is_wrong)
     free(mixed);
     pki_free(&other);
 }
-END_TEST
 
-START_TEST(removed_and_expired_peers_are_known)
+TEST(removed_and_expired_peers_are_known)
 {
     struct id ids[] = { pki_id(30), pki_id(10), pki_id(20) };
     struct tls_identity peer = { .node = pki_id(10), .not_after_ns = INT64_MAX };
@@ -487,27 +485,4 @@ START_TEST(removed_and_expired_peers_are_known)
     peer.not_after_ns = 1;
     ck_assert_int_eq(tls_context_check(server_tls, &peer, &e), -ERR_UNAUTHENTICATED);
     tls_context_set_removed(server_tls, NULL, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("tls");
-    TCase *tc = tcase_create("all");
-
-    (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes to sockets that the server has closed */
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, refuses_bad_certificates, 0, ARRAY_LEN(client_cases));
-    tcase_add_loop_test(tc, speaks_one_kind_of_tls, 0, ARRAY_LEN(protocol_cases));
-    tcase_add_test(tc, prefers_the_newest_version);
-    tcase_add_test(tc, warnings_hold_nothing_up);
-    tcase_add_test(tc, context_explains_what_is_wrong);
-    tcase_add_test(tc, removed_and_expired_peers_are_known);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* Session resumption between in-memory connections, in the newest version of TLS that the library
  * has: who opens whose tickets, and for how long. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"
 #include "common/tls/tls_conn.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 enum { MANAGERS = 2 };
 
@@ -126,7 +126,9 @@ static void give(const struct tls_ticket_secrets *secrets, int manager)
     tls_tickets_import(tls_context_tickets(managers[manager]), now_ns(), secrets);
 }
 
-START_TEST(stored_keys_do_not_open_tickets)
+FIXTURE(setup, teardown);
+
+TEST(stored_keys_do_not_open_tickets)
 {
     ck_assert(!resumes_with(0));
     ck_assert(resumes_with(0));
@@ -134,9 +136,8 @@ START_TEST(stored_keys_do_not_open_tickets)
     struct tls_ticket_secrets first = secrets_of(0), second = secrets_of(1);
     ck_assert_mem_ne(first.items[0].key, second.items[0].key, TLS_TICKET_SECRET_BYTES);
 }
-END_TEST
 
-START_TEST(shared_secrets_open_tickets)
+TEST(shared_secrets_open_tickets)
 {
     ck_assert(!resumes_with(0));
     struct tls_ticket_secrets secrets = secrets_of(0);
@@ -145,9 +146,8 @@ START_TEST(shared_secrets_open_tickets)
     ck_assert_uint_eq(secrets_of(1).count, 1);
     ck_assert(resumes_with(1));
 }
-END_TEST
 
-START_TEST(a_secret_is_replaced_daily_and_then_wiped)
+TEST(a_secret_is_replaced_daily_and_then_wiped)
 {
     ck_assert(!resumes_with(0));
     struct tls_ticket_secrets first = secrets_of(0);
@@ -173,9 +173,8 @@ START_TEST(a_secret_is_replaced_daily_and_then_wiped)
     ck_assert_uint_eq(secrets_of(0).count, 1);
     ck_assert_int_eq(secrets_of(0).items[0].created_ns, both.items[0].created_ns);
 }
-END_TEST
 
-START_TEST(the_number_of_secrets_is_limited)
+TEST(the_number_of_secrets_is_limited)
 {
     struct tls_ticket_secrets secrets = secrets_of(0);
 
@@ -190,10 +189,9 @@ START_TEST(the_number_of_secrets_is_limited)
     ck_assert_uint_eq(secrets.count, TLS_TICKET_SECRETS_MAX);
     ck_assert_int_eq(secrets.items[0].created_ns, now_ns());
 }
-END_TEST
 
 /* A former manager knows the old secrets, and could forge tickets for any node with them. */
-START_TEST(secrets_end_with_their_roots)
+TEST(secrets_end_with_their_roots)
 {
     struct pki next = pki_new(1000);
     CLEANUP_FREE char *roots = xasprintf("%s%s", cluster.root_pem, next.root_pem);
@@ -207,9 +205,8 @@ START_TEST(secrets_end_with_their_roots)
     ck_assert(!resumes_with(0));
     pki_free(&next);
 }
-END_TEST
 
-START_TEST(a_ticket_ends_with_its_certificate)
+TEST(a_ticket_ends_with_its_certificate)
 {
     CLEANUP_FREE char *pem =
         pki_node_until(&cluster, pki_id(1), TLS_ROLE_WORKER, start_ns, start_ns + TLS_HOUR_NS);
@@ -223,10 +220,9 @@ START_TEST(a_ticket_ends_with_its_certificate)
     ck_assert_str_eq(client->peer.why.message, "it says that our certificate has expired");
     tls_conn_free(client);
 }
-END_TEST
 
 /* _i: whether the long-lived connection is itself a resumed one. */
-START_TEST(a_worker_renews_its_ticket_in_time)
+TEST_LOOP(a_worker_renews_its_ticket_in_time, 0, 2)
 {
     if (_i == 1)
         ck_assert(!resumes_with(0));
@@ -243,9 +239,8 @@ START_TEST(a_worker_renews_its_ticket_in_time)
     ck_assert(!tls_conn_outdated(client));
     tls_conn_free(client);
 }
-END_TEST
 
-START_TEST(a_changed_ticket_does_not_open)
+TEST(a_changed_ticket_does_not_open)
 {
     struct tls_tickets *t = tls_tickets_new();
     struct tls_ticket_scope scope = { "", 1, now_ns() };
@@ -265,28 +260,4 @@ START_TEST(a_changed_ticket_does_not_open)
     ck_assert(tls_tickets_open(t, &scope, ticket.data, ticket.size, &got));
     ck_assert_str_eq(buf_str(&got), "session");
     tls_tickets_free(t);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("tls_resume");
-    TCase *tc = tcase_create("all");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, stored_keys_do_not_open_tickets);
-    tcase_add_test(tc, shared_secrets_open_tickets);
-    tcase_add_test(tc, a_secret_is_replaced_daily_and_then_wiped);
-    tcase_add_test(tc, the_number_of_secrets_is_limited);
-    tcase_add_test(tc, secrets_end_with_their_roots);
-    tcase_add_test(tc, a_ticket_ends_with_its_certificate);
-    tcase_add_loop_test(tc, a_worker_renews_its_ticket_in_time, 0, 2);
-    tcase_add_test(tc, a_changed_ticket_does_not_open);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

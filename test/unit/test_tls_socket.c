@@ -1,7 +1,6 @@
 /* The TLS listener of Docker's API, with OpenSSL as the client. */
 #include "ctl/api/http/tls_socket.h"
 
-#include <check.h>
 #include <openssl/ssl.h>
 #include <pthread.h>
 #include <signal.h>
@@ -13,6 +12,7 @@
 #include "common/clock.h"
 #include "test/lib/openssl_pki.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 enum { FOREVER_MS = 60000, UPLOAD_PIECES = 200, PIECE_BYTES = 10000 };
 #define MINUTE_NS (60LL * 1000000000)
@@ -57,6 +57,7 @@ static void setup(void)
 
     server_tls = tls_context_new(&o, &e);
     ck_assert_msg(server_tls != NULL, "%s", e.message);
+    (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes to sockets that the server has closed */
 }
 
 static void teardown(void)
@@ -134,7 +135,9 @@ static const struct client_case {
     { "expired a minute ago", &cluster, X509_GUEST_USER, -1, false, false },
 };
 
-START_TEST(only_users_are_accepted)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(only_users_are_accepted, 0, 2 * ARRAY_LEN(cases))
 {
     const struct client_case *c = &cases[_i / 2];
     CLEANUP_FREE char *pem =
@@ -147,10 +150,9 @@ START_TEST(only_users_are_accepted)
         ck_assert_int_eq(server.user.read_only, c->read_only);
     }
 }
-END_TEST
 
 /* `docker exec -i` ends its input, and then waits for the command's output. */
-START_TEST(a_half_close_is_passed_on)
+TEST_LOOP(a_half_close_is_passed_on, 0, 2)
 {
     CLEANUP_FREE char *pem = guest_pem(&cluster, X509_GUEST_USER, 60 * MINUTE_NS);
     SSL *ssl = client_connect(pem, _i == 0 ? TLS1_2_VERSION : 0);
@@ -171,9 +173,8 @@ START_TEST(a_half_close_is_passed_on)
     ck_assert_int_eq(SSL_get_error(ssl, SSL_read(ssl, got, sizeof(got))), SSL_ERROR_ZERO_RETURN);
     client_close(ssl);
 }
-END_TEST
 
-START_TEST(a_silent_client_is_given_up)
+TEST(a_silent_client_is_given_up)
 {
     int pair[2];
 
@@ -182,24 +183,4 @@ START_TEST(a_silent_client_is_given_up)
     ck_assert_ptr_null(tls_socket_accept(server_tls, pair[0], 50));
     (void)close(pair[0]);
     (void)close(pair[1]);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("tls_socket");
-    TCase *tc = tcase_create("all");
-
-    (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes to sockets that the server has closed */
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, only_users_are_accepted, 0, 2 * ARRAY_LEN(cases));
-    tcase_add_loop_test(tc, a_half_close_is_passed_on, 0, 2);
-    tcase_add_test(tc, a_silent_client_is_given_up);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

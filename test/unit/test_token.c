@@ -1,8 +1,9 @@
 #include "common/token.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "test/lib/unit.h"
 
 #define DIGEST "0123456789abcdefghijklmnopqrstuvwxyz0123456789abcd"
 #define SECRET "zyxwvutsrqponmlkjihgfedcb"
@@ -28,7 +29,7 @@ static const struct parse_case {
     { "space in the secret", "SWMTKN-1-" DIGEST "-zyxwvutsrqponmlkjihgfedc ", "form" },
 };
 
-START_TEST(parses_only_the_exact_form)
+TEST_LOOP(parses_only_the_exact_form, 0, ARRAY_LEN(parse_cases))
 {
     const struct parse_case *c = &parse_cases[_i];
     struct token t;
@@ -46,9 +47,8 @@ START_TEST(parses_only_the_exact_form)
     ck_assert_msg(strstr(e.message, c->want) != NULL, "%s: %s", c->why, e.message);
     ck_assert_msg(strstr(e.message, SECRET) == NULL, "%s: repeats the secret", c->why);
 }
-END_TEST
 
-START_TEST(matches_only_itself)
+TEST(matches_only_itself)
 {
     char text[TOKEN_CHARS + 2] = TOKEN;
     char *huge = xmalloc((1 << 20) + 1);
@@ -68,7 +68,6 @@ START_TEST(matches_only_itself)
     ck_assert(!token_matches(huge, TOKEN));
     free(huge);
 }
-END_TEST
 
 static const struct base36_case {
     uint8_t bytes[3];
@@ -78,16 +77,15 @@ static const struct base36_case {
     { { 1, 0, 0 }, "01ekg" }, { { 255, 255, 255 }, "9zldr" },
 };
 
-START_TEST(base36_is_positional)
+TEST_LOOP(base36_is_positional, 0, ARRAY_LEN(base36_cases))
 {
     char text[6];
 
     base36_encode(base36_cases[_i].bytes, 3, text, 5);
     ck_assert_str_eq(text, base36_cases[_i].want);
 }
-END_TEST
 
-START_TEST(makes_what_parses)
+TEST(makes_what_parses)
 {
     uint8_t random[TOKEN_SECRET_BYTES];
     char text[TOKEN_CHARS + 1];
@@ -100,22 +98,4 @@ START_TEST(makes_what_parses)
     ck_assert_int_eq(token_parse(text, &again, NULL), 0);
     ck_assert_str_eq(again.secret, t.secret);
     ck_assert_str_eq(again.digest, DIGEST);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("token");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_loop_test(tc, parses_only_the_exact_form, 0, ARRAY_LEN(parse_cases));
-    tcase_add_test(tc, matches_only_itself);
-    tcase_add_loop_test(tc, base36_is_positional, 0, ARRAY_LEN(base36_cases));
-    tcase_add_test(tc, makes_what_parses);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

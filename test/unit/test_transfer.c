@@ -1,7 +1,6 @@
 /* Streams between two workers, over real TLS on the loopback interface. */
 #include "agentd/transfer/transfer.h"
 
-#include <check.h>
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 
 #include "common/hash.h"
 #include "test/lib/transfer_rig.h"
+#include "test/lib/unit.h"
 
 enum { SOURCE = 1, TARGET = 2, OTHER = 3, CHUNK = 64 << 10, PATIENT_MS = 60 * 1000 };
 
@@ -156,15 +156,16 @@ static size_t fill(struct transfer_stream *s, size_t limit)
     return total;
 }
 
-START_TEST(each_direction_carries_its_bytes_and_ends_on_its_own)
+FIXTURE(setup, teardown);
+
+TEST(each_direction_carries_its_bytes_and_ends_on_its_own)
 {
     connect_both();
     send_and_compare(opened, served, 300 * 1000);
     send_and_compare(served, opened, 3 * 1000 * 1000);
 }
-END_TEST
 
-START_TEST(a_slow_reader_stops_the_writer_and_a_close_loses_nothing)
+TEST(a_slow_reader_stops_the_writer_and_a_close_loses_nothing)
 {
     enum { LIMIT = 128 << 20 };
 
@@ -175,9 +176,8 @@ START_TEST(a_slow_reader_stops_the_writer_and_a_close_loses_nothing)
     ck_assert_uint_eq(read_to_end(opened), written);
     ck_assert_int_eq(transfer_error(opened, &e), 0);
 }
-END_TEST
 
-START_TEST(the_target_waits_for_a_late_offer)
+TEST(the_target_waits_for_a_late_offer)
 {
     start_target(&pki, TARGET, &grant);
     for (int i = 0; i < 20; i++)
@@ -187,9 +187,8 @@ START_TEST(the_target_waits_for_a_late_offer)
         turn();
     send_and_compare(served, opened, 10);
 }
-END_TEST
 
-START_TEST(only_the_granted_pair_of_nodes_connects)
+TEST_LOOP(only_the_granted_pair_of_nodes_connects, 0, 4)
 {
     static const struct {
         const char *id;
@@ -213,9 +212,8 @@ START_TEST(only_the_granted_pair_of_nodes_connects)
     ck_assert_ptr_null(served);
     pki_free(&other);
 }
-END_TEST
 
-START_TEST(withdrawing_breaks_the_streams_and_closes_the_port)
+TEST(withdrawing_breaks_the_streams_and_closes_the_port)
 {
     connect_both();
     transfer_withdraw(TAKE_PTR(offer));
@@ -223,9 +221,8 @@ START_TEST(withdrawing_breaks_the_streams_and_closes_the_port)
     expect_break(opened, "127.0.0.1");
     ck_assert_int_eq(listen(port_fd, 1), 0);
 }
-END_TEST
 
-START_TEST(an_aborted_stream_does_not_look_complete)
+TEST(an_aborted_stream_does_not_look_complete)
 {
     connect_both();
     send_and_compare(opened, served, 1);
@@ -233,9 +230,8 @@ START_TEST(an_aborted_stream_does_not_look_complete)
     transfer_close(TAKE_PTR(served));
     expect_break(opened, "was lost");
 }
-END_TEST
 
-START_TEST(a_port_in_use_fails_only_the_offer)
+TEST(a_port_in_use_fails_only_the_offer)
 {
     ck_assert_int_eq(listen(port_fd, 1), 0);
     source = transfer_rig_node(&pki, SOURCE, &options);
@@ -245,9 +241,8 @@ START_TEST(a_port_in_use_fails_only_the_offer)
     offer = transfer_offer(source, &grant.grant, on_accept, NULL, &e);
     ck_assert_ptr_nonnull(offer);
 }
-END_TEST
 
-START_TEST(a_peer_that_dies_or_stalls_breaks_the_stream)
+TEST_LOOP(a_peer_that_dies_or_stalls_breaks_the_stream, 0, 2)
 {
     options.silence_ms = 2000;
     pid_t pid = fork();
@@ -271,9 +266,8 @@ START_TEST(a_peer_that_dies_or_stalls_breaks_the_stream)
     (void)kill(pid, SIGKILL);
     (void)waitpid(pid, NULL, 0);
 }
-END_TEST
 
-START_TEST(a_quiet_peer_is_alive_until_the_idle_limit)
+TEST(a_quiet_peer_is_alive_until_the_idle_limit)
 {
     start_source();
     options.silence_ms = 4000;
@@ -281,9 +275,8 @@ START_TEST(a_quiet_peer_is_alive_until_the_idle_limit)
     start_target(&pki, TARGET, &grant);
     expect_break(opened, "no progress for 5s");
 }
-END_TEST
 
-START_TEST(grants_and_the_number_of_streams_are_checked)
+TEST(grants_and_the_number_of_streams_are_checked)
 {
     static const char *const bad[] = { "", "host", "127.0.0.1:0", "127.0.0.1:70000", "[", "[]:1" };
     struct transfer_stream *streams[TRANSFER_STREAMS_MAX];
@@ -310,30 +303,4 @@ START_TEST(grants_and_the_number_of_streams_are_checked)
         expect_break(streams[i], "left the cluster");
         transfer_close(streams[i]);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("transfer");
-    TCase *tc = tcase_create("all");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, each_direction_carries_its_bytes_and_ends_on_its_own);
-    tcase_add_test(tc, a_slow_reader_stops_the_writer_and_a_close_loses_nothing);
-    tcase_add_test(tc, the_target_waits_for_a_late_offer);
-    tcase_add_loop_test(tc, only_the_granted_pair_of_nodes_connects, 0, 4);
-    tcase_add_test(tc, withdrawing_breaks_the_streams_and_closes_the_port);
-    tcase_add_test(tc, an_aborted_stream_does_not_look_complete);
-    tcase_add_test(tc, a_port_in_use_fails_only_the_offer);
-    tcase_add_loop_test(tc, a_peer_that_dies_or_stalls_breaks_the_stream, 0, 2);
-    tcase_add_test(tc, a_quiet_peer_is_alive_until_the_idle_limit);
-    tcase_add_test(tc, grants_and_the_number_of_streams_are_checked);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,12 @@
 /* common/tree.c: order, neighbours and shape under random changes. */
 #include "common/tree.h"
 
-#include <check.h>
 #include <stdbool.h>
 #include <stdlib.h>
 
 #include "common/mem.h"
 #include "common/prng.h"
+#include "test/lib/unit.h"
 
 enum { NODES = 300, STEPS = 20000 };
 
@@ -60,7 +60,7 @@ static void check_shape(const struct tree *t)
     ck_assert_int_eq(next_of(last), -1);
 }
 
-START_TEST(random_changes)
+TEST(random_changes)
 {
     struct tree t = { 0 };
     struct prng p;
@@ -84,7 +84,6 @@ START_TEST(random_changes)
     }
     check_shape(&t);
 }
-END_TEST
 
 static size_t depth(const struct tree_node *n)
 {
@@ -92,7 +91,7 @@ static size_t depth(const struct tree_node *n)
 }
 
 /* Slots come in ascending order: the tree must not become a list. */
-START_TEST(sorted_input_stays_flat)
+TEST(sorted_input_stays_flat)
 {
     enum { COUNT = 10000 };
     struct number *many = xcalloc(COUNT, sizeof(*many));
@@ -104,20 +103,4 @@ START_TEST(sorted_input_stays_flat)
     }
     ck_assert_uint_lt(depth(t.root), 60);
     free(many);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("tree");
-    TCase *tc = tcase_create("tree");
-
-    tcase_add_test(tc, random_changes);
-    tcase_add_test(tc, sorted_input_stays_flat);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,13 @@
 #include "common/recovery/unlock_key.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "test/lib/unit.h"
+
 #define ZEROS "SWMKEY-1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 
-START_TEST(survives_a_person)
+TEST(survives_a_person)
 {
     uint8_t key[UNLOCK_KEY_BYTES], back[UNLOCK_KEY_BYTES];
     char text[UNLOCK_KEY_CHARS + 1];
@@ -24,7 +25,6 @@ START_TEST(survives_a_person)
     unlock_key_format(key, text);
     ck_assert_str_eq(text, ZEROS);
 }
-END_TEST
 
 static const struct {
     const char *why, *text, *want;
@@ -36,7 +36,7 @@ static const struct {
     { "not base64", "SWMKEY-1-AAAAAAAAAAAAAAAAAAAA*AAAAAAAAAAAAAAAAAAAAAA", "is not base64" },
 };
 
-START_TEST(refuses)
+TEST_LOOP(refuses, 0, ARRAY_LEN(refused))
 {
     uint8_t key[UNLOCK_KEY_BYTES];
     struct err e = { 0 };
@@ -44,20 +44,4 @@ START_TEST(refuses)
     ck_assert_int_eq(unlock_key_parse(refused[_i].text, key, &e), -ERR_INVALID);
     ck_assert_msg(strstr(e.message, refused[_i].want) != NULL, "%s: %s", refused[_i].why,
                   e.message);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("unlock_key");
-    TCase *tc = tcase_create("unlock_key");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_test(tc, survives_a_person);
-    tcase_add_loop_test(tc, refuses, 0, (int)ARRAY_LEN(refused));
-    suite_add_tcase(s, tc);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

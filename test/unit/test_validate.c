@@ -1,11 +1,11 @@
 #include "managerd/control/validate.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/message.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 /* One case: a valid service "web" plus one assignment, and what must come of it. */
 struct spec_case {
@@ -183,11 +183,10 @@ static const struct spec_case service_cases[] = {
       "alias \"a b\"" },
 };
 
-START_TEST(services_are_checked)
+TEST_LOOP(services_are_checked, 0, ARRAY_LEN(service_cases))
 {
     check_case(&service_cases[_i]);
 }
-END_TEST
 
 static const struct port_case {
     const char *why;
@@ -221,7 +220,7 @@ static void set_port(Skep__ServiceSpec *spec, struct arena *a, int index, const 
     spec_set(&spec->base, a, arena_printf(a, "endpoint.ports[%d].host_ip=%s", at, address));
 }
 
-START_TEST(a_port_is_published_once)
+TEST_LOOP(a_port_is_published_once, 0, ARRAY_LEN(port_cases))
 {
     const struct port_case *c = &port_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -235,10 +234,9 @@ START_TEST(a_port_is_published_once)
     if (!c->valid)
         ck_assert_ptr_nonnull(strstr(e.message, "duplicate published ports provided"));
 }
-END_TEST
 
 /* The stored form does not depend on the order of maps, and the request is not written to. */
-START_TEST(equal_wishes_are_equal_bytes)
+TEST(equal_wishes_are_equal_bytes)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__ServiceSpec *one = spec_service(&a, "web",
@@ -255,10 +253,9 @@ START_TEST(equal_wishes_are_equal_bytes)
     ck_assert_str_eq(one->annotations->labels[0]->key, "b");
     ck_assert_ptr_null(one->update);
 }
-END_TEST
 
 /* Size is looked at before anything is copied. */
-START_TEST(huge_specs_are_refused)
+TEST(huge_specs_are_refused)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__ServiceSpec *spec = spec_service(&a, "web", ""), *complete = NULL;
@@ -270,7 +267,6 @@ START_TEST(huge_specs_are_refused)
     ck_assert_int_eq(control_validate_service(spec, &a, &complete, &e), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.message, "at most 307200"));
 }
-END_TEST
 
 static const struct spec_case node_cases[] = {
     { "nothing", { NULL }, NULL },
@@ -283,7 +279,7 @@ static const struct spec_case node_cases[] = {
     { "name", { "annotations.name=a/b" }, "DNS name component" },
 };
 
-START_TEST(nodes_are_checked)
+TEST_LOOP(nodes_are_checked, 0, ARRAY_LEN(node_cases))
 {
     const struct spec_case *c = &node_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -299,7 +295,6 @@ START_TEST(nodes_are_checked)
     else
         ck_assert_ptr_nonnull(complete->annotations);
 }
-END_TEST
 
 /* What a worker says about itself is input as any other. */
 static const struct spec_case description_cases[] = {
@@ -332,7 +327,7 @@ static const struct spec_case description_cases[] = {
     { "route", { "network.routes[0]=10.0.0.0" }, "is no subnet" },
 };
 
-START_TEST(descriptions_are_checked)
+TEST_LOOP(descriptions_are_checked, 0, ARRAY_LEN(description_cases))
 {
     const struct spec_case *c = &description_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -345,24 +340,4 @@ START_TEST(descriptions_are_checked)
     ck_assert_msg(rc == (c->want == NULL ? 0 : -ERR_INVALID), "%s: %s", c->why, e.message);
     if (c->want != NULL)
         ck_assert_msg(strstr(e.message, c->want) != NULL, "%s: %s", c->why, e.message);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("validate");
-    TCase *tc = tcase_create("validate");
-
-    tcase_add_loop_test(tc, services_are_checked, 0, (int)ARRAY_LEN(service_cases));
-    tcase_add_loop_test(tc, a_port_is_published_once, 0, (int)ARRAY_LEN(port_cases));
-    tcase_add_test(tc, equal_wishes_are_equal_bytes);
-    tcase_add_test(tc, huge_specs_are_refused);
-    tcase_add_loop_test(tc, nodes_are_checked, 0, (int)ARRAY_LEN(node_cases));
-    tcase_add_loop_test(tc, descriptions_are_checked, 0, (int)ARRAY_LEN(description_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,9 @@
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/control/validate.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 /* A valid service plus assignments below task.container, and what must come of it. */
 static const struct container_case {
@@ -144,7 +144,7 @@ static const struct container_case {
     { "unknown limit", { "ulimits[0]=files=1" }, "must be name=soft[:hard]" },
 };
 
-START_TEST(containers_are_checked)
+TEST_LOOP(containers_are_checked, 0, ARRAY_LEN(container_cases))
 {
     const struct container_case *c = &container_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -157,19 +157,4 @@ START_TEST(containers_are_checked)
     ck_assert_msg(rc == (c->want == NULL ? 0 : -ERR_INVALID), "%s: %d %s", c->why, rc, e.message);
     if (c->want != NULL)
         ck_assert_msg(strstr(e.message, c->want) != NULL, "%s: %s", c->why, e.message);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("validate_container");
-    TCase *tc = tcase_create("validate_container");
-
-    tcase_add_loop_test(tc, containers_are_checked, 0, (int)ARRAY_LEN(container_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/text.h"
 #include "managerd/control/validate.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 struct object_case {
     const char *why;
@@ -47,7 +47,7 @@ static const struct object_case cluster_cases[] = {
     { "subnets too small", { "subnet_size=30" }, "at most 29" },
 };
 
-START_TEST(clusters_are_checked)
+TEST_LOOP(clusters_are_checked, 0, ARRAY_LEN(cluster_cases))
 {
     const struct object_case *c = &cluster_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -61,10 +61,9 @@ START_TEST(clusters_are_checked)
     if (c->want == NULL)
         ck_assert_uint_eq(complete->subnet_size, 20);
 }
-END_TEST
 
 /* A history limit of 0 is a wish, not a gap. */
-START_TEST(a_cluster_gets_its_defaults)
+TEST(a_cluster_gets_its_defaults)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__ClusterSpec spec = SKEP__CLUSTER_SPEC__INIT, *complete = NULL;
@@ -77,7 +76,6 @@ START_TEST(a_cluster_gets_its_defaults)
     ck_assert_int_eq(complete->task_history_limit, 0);
     ck_assert_str_eq(complete->address_pools[0], "10.0.0.0/8");
 }
-END_TEST
 
 static const struct file_case {
     const char *why;
@@ -97,7 +95,7 @@ static const struct file_case {
       "invalid name", "invalid name" },
 };
 
-START_TEST(secrets_and_configs_are_checked)
+TEST_LOOP(secrets_and_configs_are_checked, 0, ARRAY_LEN(file_cases))
 {
     const struct file_case *f = &file_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -114,7 +112,6 @@ START_TEST(secrets_and_configs_are_checked)
     c.want = f->want_config;
     check_result(&c, control_validate_config(&config, &a, &complete_config, &e), &e);
 }
-END_TEST
 
 /* A template is checked as far as no task is needed for it. */
 static const struct template_case {
@@ -127,7 +124,7 @@ static const struct template_case {
     { "Golang", "a", " key: unknown template driver \"Golang\"; the only one is golang" },
 };
 
-START_TEST(templates_are_checked)
+TEST_LOOP(templates_are_checked, 0, ARRAY_LEN(template_cases))
 {
     const struct template_case *t = &template_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -146,22 +143,4 @@ START_TEST(templates_are_checked)
     ck_assert(t->want == NULL || strncmp(e.message, "secret", 6) == 0);
     check_result(&c, control_validate_config(&config, &a, &complete_config, &e), &e);
     ck_assert(t->want == NULL || strncmp(e.message, "config", 6) == 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("validate_objects");
-    TCase *tc = tcase_create("validate_objects");
-
-    tcase_add_loop_test(tc, clusters_are_checked, 0, (int)ARRAY_LEN(cluster_cases));
-    tcase_add_test(tc, a_cluster_gets_its_defaults);
-    tcase_add_loop_test(tc, secrets_and_configs_are_checked, 0, (int)ARRAY_LEN(file_cases));
-    tcase_add_loop_test(tc, templates_are_checked, 0, (int)ARRAY_LEN(template_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

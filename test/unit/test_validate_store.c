@@ -1,9 +1,9 @@
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "managerd/control/validate.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define ID(c) #c "000000000000000000000000"
 
@@ -101,7 +101,7 @@ static const struct world_case {
     { "a port to be chosen", "endpoint.ports[0].target_port=1", "", NULL },
 };
 
-START_TEST(references_and_ports_are_checked)
+TEST_LOOP(references_and_ports_are_checked, 0, ARRAY_LEN(world_cases))
 {
     const struct world_case *c = &world_cases[_i];
     CLEANUP_ARENA struct arena a = { 0 };
@@ -123,7 +123,6 @@ START_TEST(references_and_ports_are_checked)
         ck_assert_str_eq(spec->task->container->configs[0]->config_name, "conf");
     store_free(s);
 }
-END_TEST
 
 static const struct {
     uint32_t ports, node_level;
@@ -136,7 +135,7 @@ static const struct {
     { 10001, 4, "192.168.100.100", "10001 ports make the service too large" },
 };
 
-START_TEST(long_ranges_need_new_nodes_and_room)
+TEST_LOOP(long_ranges_need_new_nodes_and_room, 0, ARRAY_LEN(range_cases))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct store *s = world_new(&a);
@@ -169,21 +168,4 @@ START_TEST(long_ranges_need_new_nodes_and_room)
                   "%s", e.message);
     store_tx_free(tx);
     store_free(s);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("validate_store");
-    TCase *tc = tcase_create("validate_store");
-
-    tcase_add_loop_test(tc, references_and_ports_are_checked, 0, (int)ARRAY_LEN(world_cases));
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, long_ranges_need_new_nodes_and_room, 0, (int)ARRAY_LEN(range_cases));
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -54,7 +54,9 @@ static void begin_with_old_version(void)
 
 /* ---- accidents ---- */
 
-START_TEST(the_rules_notice_a_lost_disk_without_identities)
+FIXTURE(setup, teardown);
+
+TEST_LOOP(the_rules_notice_a_lost_disk_without_identities, 0, 2)
 {
     begin_with_old_version();
     create_db("volume_standby=5s");
@@ -65,9 +67,8 @@ START_TEST(the_rules_notice_a_lost_disk_without_identities)
     world_node_connect(w, "n0", true);
     contains(disks_run_ms(d, 30000), _i == 0 ? "V1" : "V4");
 }
-END_TEST
 
-START_TEST(a_host_without_its_data_leads_to_the_copy)
+TEST_LOOP(a_host_without_its_data_leads_to_the_copy, 0, 3)
 {
     create_db("volume_standby=5s");
     accident_lose_disk(d, "n0");
@@ -80,9 +81,8 @@ START_TEST(a_host_without_its_data_leads_to_the_copy)
     follow_advice("standby copy on n1");
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(a_sharer_with_the_policy_fresh_does_not_give_up_the_data)
+TEST_LOOP(a_sharer_with_the_policy_fresh_does_not_give_up_the_data, 0, 2)
 {
     create_db("");
     create("reader", _i == 0 ? "global=" READ_ONLY DATA "data" : FRESH READ_ONLY DATA "data");
@@ -95,9 +95,8 @@ START_TEST(a_sharer_with_the_policy_fresh_does_not_give_up_the_data)
     switch_on("n0");
     assert_runs_on("n0");
 }
-END_TEST
 
-START_TEST(a_disk_that_is_unmounted_under_a_running_agent_is_noticed)
+TEST(a_disk_that_is_unmounted_under_a_running_agent_is_noticed)
 {
     create_db("volume_standby=5s");
     scale("db", 0);
@@ -110,9 +109,8 @@ START_TEST(a_disk_that_is_unmounted_under_a_running_agent_is_noticed)
     run_ms(30000);
     ck_assert(volume("data")->missing);
 }
-END_TEST
 
-START_TEST(a_snapshot_is_noticed_right_after_a_refresh)
+TEST(a_snapshot_is_noticed_right_after_a_refresh)
 {
     create_db("volume_standby=30s");
     accident_take_snapshot(d, "n0");
@@ -124,9 +122,8 @@ START_TEST(a_snapshot_is_noticed_right_after_a_refresh)
     switch_on("n0");
     contains(waiting_for("db"), "earlier state");
 }
-END_TEST
 
-START_TEST(a_standby_host_that_was_set_back_is_not_taken_for_recent)
+TEST(a_standby_host_that_was_set_back_is_not_taken_for_recent)
 {
     create_db("volume_standby=5s" FAILOVER);
     accident_take_snapshot(d, "n1");
@@ -138,9 +135,8 @@ START_TEST(a_standby_host_that_was_set_back_is_not_taken_for_recent)
     follow_advice("copy on n1");
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(an_old_copy_is_taken_only_by_an_operator)
+TEST(an_old_copy_is_taken_only_by_an_operator)
 {
     create_db("volume_standby=10s" FAILOVER);
     for (size_t i = 1; i < DISKS_HOSTS; i++)
@@ -152,9 +148,8 @@ START_TEST(an_old_copy_is_taken_only_by_an_operator)
     follow_advice("copy on n1");
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(volumes_whose_copies_are_apart_fail_over_one_at_a_time)
+TEST(volumes_whose_copies_are_apart_fail_over_one_at_a_time)
 {
     create_db("task.container.mounts[0].volume_standby=5s" SECOND "wal");
     move_to("n2");
@@ -170,9 +165,8 @@ START_TEST(volumes_whose_copies_are_apart_fail_over_one_at_a_time)
     follow_advice("move wal");
     assert_runs_on("n0");
 }
-END_TEST
 
-START_TEST(a_replaced_standby_copy_stays_if_it_has_become_the_last)
+TEST_LOOP(a_replaced_standby_copy_stays_if_it_has_become_the_last, 0, 2)
 {
     create_db("volume_standby=5s");
     lose("n1");
@@ -190,9 +184,8 @@ START_TEST(a_replaced_standby_copy_stays_if_it_has_become_the_last)
     follow_advice("copy on n1");
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(a_last_pass_that_the_leader_has_not_heard_of_is_kept)
+TEST(a_last_pass_that_the_leader_has_not_heard_of_is_kept)
 {
     create_db("");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
@@ -207,9 +200,8 @@ START_TEST(a_last_pass_that_the_leader_has_not_heard_of_is_kept)
     follow_advice("copy on n1");
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(other_data_on_a_former_holder_is_not_taken_for_its_copy)
+TEST(other_data_on_a_former_holder_is_not_taken_for_its_copy)
 {
     create_db("volume_standby=5s");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
@@ -219,9 +211,8 @@ START_TEST(other_data_on_a_former_holder_is_not_taken_for_its_copy)
     switch_on("n0");
     ck_assert(disks_has_volume(d, "n0", "data"));
 }
-END_TEST
 
-START_TEST(a_moved_disk_is_better_than_the_standby_copy)
+TEST_LOOP(a_moved_disk_is_better_than_the_standby_copy, 0, 2)
 {
     create_db("volume_standby=5s" FAILOVER);
     lose("n0");
@@ -234,9 +225,8 @@ START_TEST(a_moved_disk_is_better_than_the_standby_copy)
     run_ms(20000);
     assert_runs_on("n3");
 }
-END_TEST
 
-START_TEST(restored_managers_find_the_latest_data)
+TEST_LOOP(restored_managers_find_the_latest_data, 0, 2)
 {
     create_db("");
     accident_back_up_managers(d);
@@ -254,10 +244,9 @@ START_TEST(restored_managers_find_the_latest_data)
     switch_on("n2");
     assert_runs_on("n2");
 }
-END_TEST
 
 /* The move has failed after the backup, or in the second case succeeded. */
-START_TEST(restored_managers_do_not_resume_a_move)
+TEST_LOOP(restored_managers_do_not_resume_a_move, 0, 2)
 {
     create_db("");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
@@ -271,9 +260,8 @@ START_TEST(restored_managers_do_not_resume_a_move)
     run_ms(30000);
     assert_runs_on(nodes[_i]);
 }
-END_TEST
 
-START_TEST(restored_managers_find_the_data_in_place_of_a_former_replica)
+TEST(restored_managers_find_the_data_in_place_of_a_former_replica)
 {
     create_db(WAIT);
     scale("db", 2);
@@ -286,9 +274,8 @@ START_TEST(restored_managers_find_the_data_in_place_of_a_former_replica)
     settle(20000);
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(a_message_names_another_volume_before_a_backup)
+TEST(a_message_names_another_volume_before_a_backup)
 {
     create_db("");
     accident_lose_disk(d, "n0");
@@ -297,11 +284,10 @@ START_TEST(a_message_names_another_volume_before_a_backup)
     switch_on("n0");
     contains(waiting_for("db"), "volume of that name on n2");
 }
-END_TEST
 
 /* The node with the standby copy knows the identity. It reports a later copy, a later volume, or
  * a later empty volume. */
-START_TEST(a_worker_cannot_outbid_a_healthy_holder)
+TEST_LOOP(a_worker_cannot_outbid_a_healthy_holder, 0, 3)
 {
     create_db("volume_standby=1h");
     struct folder *f = disks_folder(d, "n1", "data", volume_standby(volume("data"))->id);
@@ -316,11 +302,10 @@ START_TEST(a_worker_cannot_outbid_a_healthy_holder)
     switch_on("n0");
     assert_runs_on("n0");
 }
-END_TEST
 
 /* ---- no accidents ---- */
 
-START_TEST(a_program_may_empty_its_volume)
+TEST(a_program_may_empty_its_volume)
 {
     create_db("volume_standby=1h");
     disks_truth(d, "data")->keeps_no_file = true;
@@ -331,9 +316,8 @@ START_TEST(a_program_may_empty_its_volume)
     switch_on("n0");
     assert_runs_on("n0");
 }
-END_TEST
 
-START_TEST(a_program_may_empty_its_volume_in_a_new_data_root)
+TEST(a_program_may_empty_its_volume_in_a_new_data_root)
 {
     create_db("");
     lose("n0");
@@ -345,9 +329,8 @@ START_TEST(a_program_may_empty_its_volume_in_a_new_data_root)
     switch_on("n0");
     assert_runs_on("n0");
 }
-END_TEST
 
-START_TEST(fresh_takes_a_volume_that_was_replaced_by_hand)
+TEST(fresh_takes_a_volume_that_was_replaced_by_hand)
 {
     create_db(FRESH);
     create("load", "replicated.replicas=3 task.placement.constraints[0].key=node.hostname "
@@ -358,10 +341,9 @@ START_TEST(fresh_takes_a_volume_that_was_replaced_by_hand)
     switch_on("n0");
     assert_runs_on("n0");
 }
-END_TEST
 
 /* The service is scaled to 0 or removed. It is back before or after the agent has reported. */
-START_TEST(an_operator_resets_the_data)
+TEST_LOOP(an_operator_resets_the_data, 0, 4)
 {
     create_db("");
     if (_i < 2)
@@ -379,9 +361,8 @@ START_TEST(an_operator_resets_the_data)
     run_ms(10000);
     assert_runs_on("n0");
 }
-END_TEST
 
-START_TEST(empty_volumes_are_no_reason_to_wait)
+TEST(empty_volumes_are_no_reason_to_wait)
 {
     for (size_t i = 0; i < DISKS_HOSTS; i++) {
         disks_add_foreign(d, nodes[i], "data");
@@ -391,9 +372,8 @@ START_TEST(empty_volumes_are_no_reason_to_wait)
     create_db("");
     assert_runs_on("n0");
 }
-END_TEST
 
-START_TEST(an_update_runs_on_a_paused_node_and_follows_a_constraint)
+TEST(an_update_runs_on_a_paused_node_and_follows_a_constraint)
 {
     create_db("");
     world_node_availability(w, "n0", PAUSE);
@@ -404,9 +384,8 @@ START_TEST(an_update_runs_on_a_paused_node_and_follows_a_constraint)
     settle(20000);
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(a_volume_can_be_removed_during_a_refresh)
+TEST(a_volume_can_be_removed_during_a_refresh)
 {
     Skep__VolumeRemoveRequest request = SKEP__VOLUME_REMOVE_REQUEST__INIT;
 
@@ -425,9 +404,8 @@ START_TEST(a_volume_can_be_removed_during_a_refresh)
     settle(5000);
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_VOLUME), 0);
 }
-END_TEST
 
-START_TEST(the_volume_of_a_container_that_never_started_is_anonymous)
+TEST(the_volume_of_a_container_that_never_started_is_anonymous)
 {
     create("db", SPEC_OF_PROJECT "task.container.image=fail:1");
     disks_add_foreign(d, "n0", "db.1-data-3f9a1c2e");
@@ -437,7 +415,6 @@ START_TEST(the_volume_of_a_container_that_never_started_is_anonymous)
     ck_assert(volume_first_named(w->store, "db.1-data-3f9a1c2e")->anonymous);
     ck_assert(!volume_first_named(w->store, "dump.1-data-20241231")->anonymous);
 }
-END_TEST
 
 /* ---- versions ---- */
 
@@ -450,7 +427,7 @@ static void upgrade(void)
     }
 }
 
-START_TEST(an_upgrade_gives_a_volume_and_its_copy_an_identity)
+TEST_LOOP(an_upgrade_gives_a_volume_and_its_copy_an_identity, 0, 2)
 {
     begin_with_old_version();
     create_db(_i == 0 ? "volume_standby=1s" : "volume_standby=24h");
@@ -461,20 +438,18 @@ START_TEST(an_upgrade_gives_a_volume_and_its_copy_an_identity)
                      _i == 0 ? volume("data")->mark->identity : "");
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
 }
-END_TEST
 
-START_TEST(a_volume_leaves_an_agent_that_was_downgraded)
+TEST(a_volume_leaves_an_agent_that_was_downgraded)
 {
     create_db("");
     disks_set_level(d, "n0", LEVEL_4);
     move_to("n1");
     assert_runs_on("n1");
 }
-END_TEST
 
 /* ---- drains and moves ---- */
 
-START_TEST(a_drain_finds_the_node_with_the_bind_source)
+TEST(a_drain_finds_the_node_with_the_bind_source)
 {
     create_db("task.container.mounts[0].type=VOLUME task.container.mounts[1].source=/n0/n3 "
               "task.container.mounts[1].target=/conf");
@@ -485,9 +460,8 @@ START_TEST(a_drain_finds_the_node_with_the_bind_source)
     run_ms(60000);
     assert_runs_on("n3");
 }
-END_TEST
 
-START_TEST(a_task_returns_to_its_full_disk_after_a_failed_move)
+TEST_LOOP(a_task_returns_to_its_full_disk_after_a_failed_move, 0, 2)
 {
     create_db(_i == 0 ? "" : FRESH);
     disks_describe(d, "n0", "disk_full=data");
@@ -497,9 +471,8 @@ START_TEST(a_task_returns_to_its_full_disk_after_a_failed_move)
     run_ms(10000);
     assert_runs_on("n0");
 }
-END_TEST
 
-START_TEST(the_copy_that_a_move_left_can_be_used)
+TEST_LOOP(the_copy_that_a_move_left_can_be_used, 0, 2)
 {
     create_db(_i == 0 ? "" : "volume_standby=1h");
     move_to("n1");
@@ -508,11 +481,10 @@ START_TEST(the_copy_that_a_move_left_can_be_used)
     follow_advice("copy on n0");
     assert_runs_on("n0");
 }
-END_TEST
 
 /* ---- scaling ---- */
 
-START_TEST(scaling_down_keeps_the_first_replica_and_its_failover)
+TEST(scaling_down_keeps_the_first_replica_and_its_failover)
 {
     create_db("volume_standby=1h");
     create("backup",
@@ -529,9 +501,8 @@ START_TEST(scaling_down_keeps_the_first_replica_and_its_failover)
     run_ms(10000);
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(a_new_replica_stays_off_the_target_of_a_move)
+TEST(a_new_replica_stays_off_the_target_of_a_move)
 {
     create_db(WAIT);
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
@@ -541,9 +512,8 @@ START_TEST(a_new_replica_stays_off_the_target_of_a_move)
     assert_runs_on("n1");
     ck_assert(disks_has_volume(d, "n2", "data"));
 }
-END_TEST
 
-START_TEST(a_replica_does_not_return_to_a_volume_that_another_has_taken)
+TEST(a_replica_does_not_return_to_a_volume_that_another_has_taken)
 {
     create_db(WAIT);
     scale("db", 2);
@@ -556,9 +526,8 @@ START_TEST(a_replica_does_not_return_to_a_volume_that_another_has_taken)
     run_ms(10000);
     assert_runs_on("n1");
 }
-END_TEST
 
-START_TEST(scaling_warns_if_it_ends_the_default_policy)
+TEST_LOOP(scaling_warns_if_it_ends_the_default_policy, 0, 3)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const char *policy = _i == 0 ? "" : _i == 1 ? WAIT : FRESH;
@@ -575,63 +544,9 @@ START_TEST(scaling_warns_if_it_ends_the_default_policy)
     ck_assert_int_eq(control_service_update(&env, &request.base, w->tx, &subject, &w->e), 0);
     ck_assert_uint_eq(subject.warning_count, _i == 0);
 }
-END_TEST
 
-START_TEST(a_negative_wait_for_a_failover_is_refused)
+TEST(a_negative_wait_for_a_failover_is_refused)
 {
     create_db("");
     refused(update_db("volume_failover_after=-1"), "volume_failover_after");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("volume_accidents");
-    TCase *stories = tcase_create("stories");
-
-    tcase_add_checked_fixture(stories, setup, teardown);
-    tcase_add_loop_test(stories, the_rules_notice_a_lost_disk_without_identities, 0, 2);
-    tcase_add_loop_test(stories, a_host_without_its_data_leads_to_the_copy, 0, 3);
-    tcase_add_loop_test(stories, a_sharer_with_the_policy_fresh_does_not_give_up_the_data, 0, 2);
-    tcase_add_test(stories, a_disk_that_is_unmounted_under_a_running_agent_is_noticed);
-    tcase_add_test(stories, a_snapshot_is_noticed_right_after_a_refresh);
-    tcase_add_test(stories, a_standby_host_that_was_set_back_is_not_taken_for_recent);
-    tcase_add_test(stories, an_old_copy_is_taken_only_by_an_operator);
-    tcase_add_loop_test(stories, a_replaced_standby_copy_stays_if_it_has_become_the_last, 0, 2);
-    tcase_add_test(stories, other_data_on_a_former_holder_is_not_taken_for_its_copy);
-    tcase_add_loop_test(stories, a_moved_disk_is_better_than_the_standby_copy, 0, 2);
-    tcase_add_loop_test(stories, restored_managers_find_the_latest_data, 0, 2);
-    tcase_add_test(stories, a_message_names_another_volume_before_a_backup);
-    tcase_add_loop_test(stories, a_worker_cannot_outbid_a_healthy_holder, 0, 3);
-    tcase_add_test(stories, a_program_may_empty_its_volume);
-    tcase_add_test(stories, a_program_may_empty_its_volume_in_a_new_data_root);
-    tcase_add_test(stories, fresh_takes_a_volume_that_was_replaced_by_hand);
-    tcase_add_loop_test(stories, an_operator_resets_the_data, 0, 4);
-    tcase_add_test(stories, empty_volumes_are_no_reason_to_wait);
-    tcase_add_test(stories, an_update_runs_on_a_paused_node_and_follows_a_constraint);
-    tcase_add_test(stories, a_volume_can_be_removed_during_a_refresh);
-    tcase_add_loop_test(stories, an_upgrade_gives_a_volume_and_its_copy_an_identity, 0, 2);
-    tcase_add_test(stories, a_volume_leaves_an_agent_that_was_downgraded);
-    tcase_add_test(stories, a_drain_finds_the_node_with_the_bind_source);
-    tcase_add_loop_test(stories, a_task_returns_to_its_full_disk_after_a_failed_move, 0, 2);
-    tcase_add_loop_test(stories, the_copy_that_a_move_left_can_be_used, 0, 2);
-    tcase_add_test(stories, scaling_down_keeps_the_first_replica_and_its_failover);
-    tcase_add_test(stories, a_new_replica_stays_off_the_target_of_a_move);
-    tcase_add_loop_test(stories, scaling_warns_if_it_ends_the_default_policy, 0, 3);
-    tcase_add_test(stories, a_negative_wait_for_a_failover_is_refused);
-    tcase_add_test(stories, the_volume_of_a_container_that_never_started_is_anonymous);
-    tcase_add_test(stories, a_replica_does_not_return_to_a_volume_that_another_has_taken);
-    tcase_add_test(stories, restored_managers_find_the_data_in_place_of_a_former_replica);
-    tcase_add_test(stories, volumes_whose_copies_are_apart_fail_over_one_at_a_time);
-    tcase_add_test(stories, a_last_pass_that_the_leader_has_not_heard_of_is_kept);
-    tcase_add_loop_test(stories, restored_managers_do_not_resume_a_move, 0, 2);
-    tcase_set_timeout(stories, 120);
-    suite_add_tcase(suite, stories);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

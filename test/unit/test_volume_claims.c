@@ -1,6 +1,5 @@
 /* Tests that the scheduler keeps tasks with their volumes, and how the records of volumes follow
  * the agents' inventories and the operators' commands. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +11,7 @@
 #include "managerd/store/spec.h"
 #include "test/lib/scheduler_rig.h"
 #include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
 
 #define S(x) SKEP__TASK_STATE__TASK_##x
 #define KIND(x) SKEP__KIND__KIND_##x
@@ -192,7 +192,9 @@ static int release(const char *ref)
     return command(control_volume_release, &req.base);
 }
 
-START_TEST(a_restart_goes_back_to_its_volume)
+FIXTURE(setup, scheduler_rig_teardown);
+
+TEST_LOOP(a_restart_goes_back_to_its_volume, 0, 2)
 {
     start("db", "data", _i == 0 ? "" : FRESH);
     ck_assert(volume_has_claim(volume("data", "n1"), "db", 1));
@@ -201,9 +203,8 @@ START_TEST(a_restart_goes_back_to_its_volume)
     ck_assert_str_eq(node_of("next"), "n1");
     ck_assert_ptr_null(store_task(rig.f.s, "next")->left_volume);
 }
-END_TEST
 
-START_TEST(other_mounts_bind_nothing)
+TEST_LOOP(other_mounts_bind_nothing, 0, 6)
 {
     static const char *const cases[][2] = {
         { "data", "task.container.mounts[0].volume_driver.name=rexray" },
@@ -218,9 +219,8 @@ START_TEST(other_mounts_bind_nothing)
     ck_assert_str_eq(node_of("db-1"), "n1");
     ck_assert_uint_eq(volume_count(), 0);
 }
-END_TEST
 
-START_TEST(wait_says_where_the_volume_is)
+TEST_LOOP(wait_says_where_the_volume_is, 0, 3)
 {
     static const char *const cases[][3] = {
         { "status.state=NODE_DOWN", "on n1, which is down", "status.state=NODE_READY" },
@@ -241,9 +241,8 @@ START_TEST(wait_says_where_the_volume_is)
     edit(KIND(NODE), "n1", cases[_i][2]);
     ck_assert_str_eq(node_of("next"), "n1");
 }
-END_TEST
 
-START_TEST(a_waiting_task_goes_on_when_told_to)
+TEST_LOOP(a_waiting_task_goes_on_when_told_to, 0, 3)
 {
     start("db", "data", "");
     edit(KIND(NODE), "n1", "status.state=NODE_DOWN");
@@ -259,9 +258,8 @@ START_TEST(a_waiting_task_goes_on_when_told_to)
     ck_assert(volume_has_claim(volume("data", "n2"), "db", 1));
     ck_assert_uint_eq(volume("data", "n1")->n_claims, 0);
 }
-END_TEST
 
-START_TEST(fresh_starts_elsewhere_and_says_so)
+TEST(fresh_starts_elsewhere_and_says_so)
 {
     Skep__EventsRequest req = SKEP__EVENTS_REQUEST__INIT;
     Skep__EventsResponse events;
@@ -287,9 +285,8 @@ START_TEST(fresh_starts_elsewhere_and_says_so)
     replace("next", "third");
     ck_assert_str_eq(node_of("third"), "n2");
 }
-END_TEST
 
-START_TEST(a_withdrawn_successor_gives_the_claim_back)
+TEST(a_withdrawn_successor_gives_the_claim_back)
 {
     start("db", "data", FRESH);
     edit(KIND(NODE), "n1", "status.state=NODE_DOWN");
@@ -301,9 +298,8 @@ START_TEST(a_withdrawn_successor_gives_the_claim_back)
     ck_assert(volume_has_claim(volume("data", "n1"), "db", 1));
     ck_assert_uint_eq(volume("data", "n2")->n_claims, 0);
 }
-END_TEST
 
-START_TEST(fresh_waits_for_the_port_of_its_predecessor)
+TEST(fresh_waits_for_the_port_of_its_predecessor)
 {
     start("db", "data",
           FRESH " endpoint.ports[0].published_port=80 endpoint.ports[0].publish_mode=PUBLISH_HOST");
@@ -316,9 +312,8 @@ START_TEST(fresh_waits_for_the_port_of_its_predecessor)
     (void)core_rig_run(&rig);
     ck_assert_str_eq(node_of("next"), "n1");
 }
-END_TEST
 
-START_TEST(defaults_depend_on_the_service)
+TEST_LOOP(defaults_depend_on_the_service, 0, 7)
 {
     static const struct {
         const char *volume, *edit;
@@ -345,9 +340,8 @@ START_TEST(defaults_depend_on_the_service)
     ck_assert_uint_eq(info.n_fresh_services, cases[_i].told);
     ck_assert_int_eq(volume_needs_stop_first(rig.f.s, s), cases[_i].stops_first);
 }
-END_TEST
 
-START_TEST(replicas_are_spread_and_each_goes_back)
+TEST_LOOP(replicas_are_spread_and_each_goes_back, 0, 2)
 {
     start("db", _i == 0 ? "data" : "data{{.Task.Slot}}", "replicated.replicas=3");
     ck_assert_uint_eq(volume_count(), 3);
@@ -356,9 +350,8 @@ START_TEST(replicas_are_spread_and_each_goes_back)
     replace("db-3", "next");
     ck_assert_str_eq(node_of("next"), "n3");
 }
-END_TEST
 
-START_TEST(a_job_returns_to_its_volume)
+TEST(a_job_returns_to_its_volume)
 {
     core_rig_add(&rig, with_volumes("job", "data", "replicated_job.max_concurrent=1"));
     add_tasks("job", 0, 1);
@@ -368,9 +361,8 @@ START_TEST(a_job_returns_to_its_volume)
     ck_assert_str_eq(node_of("job-3"), "n1");
     ck_assert_uint_eq(volume("data", "n1")->n_claims, 1);
 }
-END_TEST
 
-START_TEST(a_global_service_claims_on_every_node)
+TEST(a_global_service_claims_on_every_node)
 {
     core_rig_add(&rig, with_volumes("agent", "data", "global="));
     for (int i = 1; i <= 3; i++) {
@@ -386,9 +378,8 @@ START_TEST(a_global_service_claims_on_every_node)
     (void)core_rig_run(&rig);
     ck_assert_uint_eq(volume_count(), 2);
 }
-END_TEST
 
-START_TEST(a_task_that_is_given_another_node_waits)
+TEST(a_task_that_is_given_another_node_waits)
 {
     start("db", "data", "");
     Skep__Task *t = fixture_task(&rig.f, "next", "db", 1);
@@ -398,9 +389,8 @@ START_TEST(a_task_that_is_given_another_node_waits)
     (void)core_rig_run(&rig);
     ck_assert_has(error_of("next"), "volume data is on n1, but the task must run on another node");
 }
-END_TEST
 
-START_TEST(a_task_with_volumes_is_not_placed_early)
+TEST(a_task_with_volumes_is_not_placed_early)
 {
     struct core_env env = env_now();
 
@@ -409,9 +399,8 @@ START_TEST(a_task_with_volumes_is_not_placed_early)
     store_tx_create(rig.f.tx, &fixture_task(&rig.f, "t", "db", 1)->base);
     ck_assert(!scheduler_place(scheduler, &env, rig.f.tx));
 }
-END_TEST
 
-START_TEST(an_operation_holds_tasks)
+TEST(an_operation_holds_tasks)
 {
     start("db", "data", FRESH);
     const char *id = fixture_str(&rig.f, volume("data", "n1")->id);
@@ -429,9 +418,8 @@ START_TEST(an_operation_holds_tasks)
     (void)core_rig_run(&rig);
     ck_assert_str_eq(node_of("next"), "n3");
 }
-END_TEST
 
-START_TEST(a_decision_is_void_when_its_volume_changes)
+TEST(a_decision_is_void_when_its_volume_changes)
 {
     start("db", "data", "");
     core_rig_add(&rig, fixture_task(&rig.f, "next", "db", 1));
@@ -448,9 +436,8 @@ START_TEST(a_decision_is_void_when_its_volume_changes)
     (void)core_rig_run(&rig);
     ck_assert_str_eq(node_of("next"), "");
 }
-END_TEST
 
-START_TEST(sharers_created_at_once_run_together)
+TEST_LOOP(sharers_created_at_once_run_together, 0, 2)
 {
     create("web", "files", _i == 0 ? "" : "replicated.replicas=2");
     create("db", "data", "");
@@ -461,9 +448,8 @@ START_TEST(sharers_created_at_once_run_together)
     ck_assert_str_eq(node_of("backup-1"), "n3");
     ck_assert_uint_eq(volume_count(), 2);
 }
-END_TEST
 
-START_TEST(a_stack_is_given_time_to_appear)
+TEST(a_stack_is_given_time_to_appear)
 {
     create("db", "data", "annotations.labels[0].key=com.docker.stack.namespace");
     rig.f.wall_ns = store_service(rig.f.s, "db")->meta->created_at;
@@ -475,9 +461,8 @@ START_TEST(a_stack_is_given_time_to_appear)
     (void)core_rig_run(&rig);
     ck_assert_str_eq(node_of("db-1"), "n1");
 }
-END_TEST
 
-START_TEST(fresh_sharers_leave_together)
+TEST(fresh_sharers_leave_together)
 {
     start("a", "data", FRESH);
     start("b", "data", FRESH);
@@ -487,26 +472,23 @@ START_TEST(fresh_sharers_leave_together)
     replace("b-1", "b-next");
     ck_assert_str_eq(node_of("b-next"), node_of("a-next"));
 }
-END_TEST
 
-START_TEST(services_pinned_apart_have_a_volume_each)
+TEST_LOOP(services_pinned_apart_have_a_volume_each, 0, 2)
 {
     start("a", "data", _i == 0 ? ON("n1") : "");
     start("b", "data", ON("n2"));
     ck_assert_str_eq(node_of("b-1"), _i == 0 ? "n2" : "");
 }
-END_TEST
 
-START_TEST(volumes_on_two_nodes_are_named)
+TEST(volumes_on_two_nodes_are_named)
 {
     start("a", "one", "");
     start("b", "two", "");
     start("both", "one two", "");
     ck_assert_has(error_of("both-1"), "volume two is on n2, but volume one is on n1");
 }
-END_TEST
 
-START_TEST(a_claim_outlives_its_service)
+TEST(a_claim_outlives_its_service)
 {
     start("db", "data", "");
     report("n1", "data");
@@ -516,9 +498,8 @@ START_TEST(a_claim_outlives_its_service)
     start("db", "data", "");
     ck_assert_str_eq(node_of("db-1"), "n1");
 }
-END_TEST
 
-START_TEST(a_claim_follows_a_host_that_joins_again)
+TEST_LOOP(a_claim_follows_a_host_that_joins_again, 0, 5)
 {
     static const struct {
         const char *hostname, *host_id, *has;
@@ -542,9 +523,8 @@ START_TEST(a_claim_follows_a_host_that_joins_again)
     ck_assert_str_eq(node_of("next"), cases[_i].same ? "n9" : "");
     ck_assert_uint_eq(volume_count(), 1);
 }
-END_TEST
 
-START_TEST(an_old_agent_is_known_by_its_hostname)
+TEST(an_old_agent_is_known_by_its_hostname)
 {
     start("db", "data", "");
     core_rig_remove(&rig, KIND(NODE), "n1");
@@ -555,9 +535,10 @@ START_TEST(an_old_agent_is_known_by_its_hostname)
     (void)core_rig_run(&rig);
     ck_assert_str_eq(node_of("next"), "n9");
 }
-END_TEST
 
-START_TEST(running_tasks_claim_when_the_level_rises)
+FIXTURE(setup_old, scheduler_rig_teardown);
+
+TEST(running_tasks_claim_when_the_level_rises)
 {
     start("db", "data", "");
     ck_assert(report_since("n1", "data", 0));
@@ -570,17 +551,17 @@ START_TEST(running_tasks_claim_when_the_level_rises)
     (void)core_rig_run(&rig);
     ck_assert_uint_eq(volume("data", "n1")->n_claims, 0);
 }
-END_TEST
 
-START_TEST(a_volume_on_one_host_is_adopted)
+FIXTURE(setup, scheduler_rig_teardown);
+
+TEST(a_volume_on_one_host_is_adopted)
 {
     report("n3", "data");
     start("db", "data", "");
     ck_assert_str_eq(node_of("db-1"), "n3");
 }
-END_TEST
 
-START_TEST(an_external_volume_on_shared_storage_binds_nothing)
+TEST_LOOP(an_external_volume_on_shared_storage_binds_nothing, 0, 2)
 {
     if (_i == 0)
         report("n1", "data=nfs");
@@ -592,9 +573,8 @@ START_TEST(an_external_volume_on_shared_storage_binds_nothing)
     ck_assert_str_eq(node_of("next"), "n2");
     ck_assert_ptr_null(store_task(rig.f.s, "next")->left_volume);
 }
-END_TEST
 
-START_TEST(a_volume_on_two_hosts_needs_a_choice)
+TEST(a_volume_on_two_hosts_needs_a_choice)
 {
     report("n2", "data");
     report("n3", "data");
@@ -605,9 +585,8 @@ START_TEST(a_volume_on_two_hosts_needs_a_choice)
     ck_assert_int_eq(release("data@n2"), 0);
     ck_assert_str_eq(node_of("db-1"), "n3");
 }
-END_TEST
 
-START_TEST(a_volume_that_was_removed_is_not_replaced_silently)
+TEST(a_volume_that_was_removed_is_not_replaced_silently)
 {
     start("db", "data", "");
     uint64_t before = store_version(rig.f.s);
@@ -623,9 +602,8 @@ START_TEST(a_volume_that_was_removed_is_not_replaced_silently)
     remove_service("db", "next");
     ck_assert_uint_eq(volume_count(), 0);
 }
-END_TEST
 
-START_TEST(records_follow_the_inventory)
+TEST(records_follow_the_inventory)
 {
     report("n1", "a=1000 b ../c");
     ck_assert_uint_eq(volume_count(), 2);
@@ -644,9 +622,8 @@ START_TEST(records_follow_the_inventory)
     (void)core_rig_run(&rig);
     ck_assert_uint_eq(volume_count(), 0);
 }
-END_TEST
 
-START_TEST(the_store_stays_bounded)
+TEST(the_store_stays_bounded)
 {
     char *names = fixture_str(&rig.f, "v");
 
@@ -665,9 +642,8 @@ START_TEST(the_store_stays_bounded)
     ck_assert_str_eq(node_of("many-300"), "n1");
     ck_assert_uint_eq(volume("cache", "n1")->n_claims, CLAIMS_MAX);
 }
-END_TEST
 
-START_TEST(a_volume_in_use_cannot_be_removed)
+TEST(a_volume_in_use_cannot_be_removed)
 {
     Skep__VolumeRemoveRequest req = SKEP__VOLUME_REMOVE_REQUEST__INIT;
 
@@ -679,9 +655,8 @@ START_TEST(a_volume_in_use_cannot_be_removed)
     ck_assert_int_eq(command(control_volume_remove, &req.base), 0);
     ck_assert_uint_eq(volume_count(), 0);
 }
-END_TEST
 
-START_TEST(prune_spares_the_standby_and_rm_does_not)
+TEST(prune_spares_the_standby_and_rm_does_not)
 {
     Skep__VolumePruneRequest prune = SKEP__VOLUME_PRUNE_REQUEST__INIT;
     Skep__VolumeRemoveRequest rm = SKEP__VOLUME_REMOVE_REQUEST__INIT;
@@ -706,9 +681,8 @@ START_TEST(prune_spares_the_standby_and_rm_does_not)
     (void)core_rig_run(&rig);
     ck_assert_uint_eq(volume_count(), 0);
 }
-END_TEST
 
-START_TEST(fresh_lets_a_drain_move_the_volume)
+TEST(fresh_lets_a_drain_move_the_volume)
 {
     start("db", "data", FRESH);
     edit(KIND(NODE), "n1", "spec.availability=AVAILABILITY_DRAIN");
@@ -718,9 +692,8 @@ START_TEST(fresh_lets_a_drain_move_the_volume)
     edit(KIND(VOLUME), volume("data", "n1")->id, "drain_error=full");
     ck_assert_str_eq(node_of("next"), "n2");
 }
-END_TEST
 
-START_TEST(data_that_is_to_be_set_aside_is_no_volume)
+TEST(data_that_is_to_be_set_aside_is_no_volume)
 {
     report("n2", "data");
     edit(KIND(VOLUME), volume("data", "n2")->id,
@@ -730,9 +703,8 @@ START_TEST(data_that_is_to_be_set_aside_is_no_volume)
     start("db", "data", "");
     ck_assert_str_eq(node_of("db-1"), "n2");
 }
-END_TEST
 
-START_TEST(bad_settings_are_refused)
+TEST_LOOP(bad_settings_are_refused, 0, 3)
 {
     static const char *const cases[][3] = {
         { "data", "volume_policy=VOLUME_POLICY_FAILOVER", "needs a standby copy" },
@@ -744,57 +716,4 @@ START_TEST(bad_settings_are_refused)
     ck_assert_int_eq(control_validate_service(spec, &rig.f.arena, &complete, &rig.f.e),
                      -ERR_INVALID);
     ck_assert_has(rig.f.e.message, cases[_i][2]);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("volume_claims");
-    TCase *tc = tcase_create("claims"), *old = tcase_create("levels");
-    SRunner *r = srunner_create(s);
-
-    tcase_add_checked_fixture(tc, setup, scheduler_rig_teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, a_restart_goes_back_to_its_volume, 0, 2);
-    tcase_add_loop_test(tc, other_mounts_bind_nothing, 0, 6);
-    tcase_add_loop_test(tc, wait_says_where_the_volume_is, 0, 3);
-    tcase_add_loop_test(tc, a_waiting_task_goes_on_when_told_to, 0, 3);
-    tcase_add_test(tc, fresh_starts_elsewhere_and_says_so);
-    tcase_add_test(tc, a_withdrawn_successor_gives_the_claim_back);
-    tcase_add_test(tc, fresh_waits_for_the_port_of_its_predecessor);
-    tcase_add_loop_test(tc, defaults_depend_on_the_service, 0, 7);
-    tcase_add_loop_test(tc, replicas_are_spread_and_each_goes_back, 0, 2);
-    tcase_add_test(tc, a_job_returns_to_its_volume);
-    tcase_add_test(tc, a_global_service_claims_on_every_node);
-    tcase_add_test(tc, a_task_with_volumes_is_not_placed_early);
-    tcase_add_test(tc, an_operation_holds_tasks);
-    tcase_add_test(tc, a_decision_is_void_when_its_volume_changes);
-    tcase_add_loop_test(tc, sharers_created_at_once_run_together, 0, 2);
-    tcase_add_test(tc, a_stack_is_given_time_to_appear);
-    tcase_add_test(tc, fresh_sharers_leave_together);
-    tcase_add_loop_test(tc, services_pinned_apart_have_a_volume_each, 0, 2);
-    tcase_add_test(tc, volumes_on_two_nodes_are_named);
-    tcase_add_test(tc, a_claim_outlives_its_service);
-    tcase_add_loop_test(tc, a_claim_follows_a_host_that_joins_again, 0, 5);
-    tcase_add_test(tc, an_old_agent_is_known_by_its_hostname);
-    tcase_add_test(tc, a_volume_on_one_host_is_adopted);
-    tcase_add_test(tc, a_volume_on_two_hosts_needs_a_choice);
-    tcase_add_test(tc, a_volume_that_was_removed_is_not_replaced_silently);
-    tcase_add_test(tc, records_follow_the_inventory);
-    tcase_add_test(tc, the_store_stays_bounded);
-    tcase_add_test(tc, a_volume_in_use_cannot_be_removed);
-    tcase_add_test(tc, prune_spares_the_standby_and_rm_does_not);
-    tcase_add_test(tc, fresh_lets_a_drain_move_the_volume);
-    tcase_add_test(tc, data_that_is_to_be_set_aside_is_no_volume);
-    tcase_add_loop_test(tc, an_external_volume_on_shared_storage_binds_nothing, 0, 2);
-    tcase_add_test(tc, a_task_that_is_given_another_node_waits);
-    tcase_add_loop_test(tc, bad_settings_are_refused, 0, 3);
-    suite_add_tcase(s, tc);
-    tcase_add_checked_fixture(old, setup_old, scheduler_rig_teardown);
-    tcase_add_test(old, running_tasks_claim_when_the_level_rises);
-    suite_add_tcase(s, old);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -18,7 +18,9 @@ int syncfs(int fd)
     return (int)syscall(SYS_syncfs, fd);
 }
 
-START_TEST(a_move_keeps_all_metadata)
+FIXTURE(setup_on_disk, teardown);
+
+TEST(a_move_keeps_all_metadata)
 {
     sh("cd " DATA "; mkdir -p d/e empty; echo x >d/e/f; ln d/e/f hard; ln -s /etc/passwd out\n"
        "ln -s ../.. d/up; mkfifo pipe; mknod null c 1 3; echo y >'odd name\\'; echo z >gone\n"
@@ -49,9 +51,8 @@ START_TEST(a_move_keeps_all_metadata)
         succeeds(run(&a, ACTION(REMOVE_COPY), "again"));
     sh("[ ! -e a/skep-copies/again ]");
 }
-END_TEST
 
-START_TEST(changes_that_keep_size_and_time_are_copied)
+static void copy_changes_that_keep_size_and_time(bool aged)
 {
     sh("cd " DATA "; mkdir x y; echo 1 >x/f; echo 2 >y/f; echo 3 >one; ln one two; echo 4 >same\n"
        "echo 5 >mapped; touch -d @1000 file x/f y/f one");
@@ -60,7 +61,7 @@ START_TEST(changes_that_keep_size_and_time_are_copied)
 
     ck_assert_ptr_ne(mapped, MAP_FAILED);
     mapped[0] = '6';
-    if (_i == 1)
+    if (aged)
         let_files_age();
     succeeds(fetch(LIVE));
     mapped[0] = '7';
@@ -69,18 +70,21 @@ START_TEST(changes_that_keep_size_and_time_are_copied)
        "mv z y; rm two; echo 8 >two; touch -d @1000 file two");
     succeeds(fetch(STOPPED));
     expect_equal(DATA, WHOLE);
-    if (_i == 1) /* on a disk, an unchanged file is not touched */
+    if (aged) /* on a disk, an unchanged file is not touched */
         sh("[ $(stat -f -c %%T .) = tmpfs ] || stat -c %%z " WHOLE "/same | cmp - before");
 }
-END_TEST
 
-START_TEST(only_unchanged_folders_are_skipped_and_they_are_still_verified)
+TEST_LOOP(changes_that_keep_size_and_time_are_copied, 0, 2)
+{
+    copy_changes_that_keep_size_and_time(_i == 1);
+}
+
+TEST(only_unchanged_folders_are_skipped_and_they_are_still_verified)
 {
     struct statfs fs;
 
     ck_assert_int_eq(statfs(".", &fs), 0);
-    if (fs.f_type == TMPFS_MAGIC) /* where all files count as changed */
-        return;
+    SKIP_UNLESS(fs.f_type != TMPFS_MAGIC, "on tmpfs all files count as changed");
     sh("cd " DATA "; for d in same 'c*' content attribute mode link gone hard x y; do\n"
        "  mkdir -p \"$d/sub\"; (cd \"$d/sub\"; seq 100 | xargs touch; echo \"$d\" >f); done\n"
        "mkdir content/same; ln -s 1 link/sub/l; ln hard/sub/f linked; touch -d @1000 */sub/f");
@@ -100,9 +104,15 @@ START_TEST(only_unchanged_folders_are_skipped_and_they_are_still_verified)
     succeeds(fetch(STOPPED));
     expect_equal(DATA, WHOLE);
 }
-END_TEST
 
-START_TEST(only_a_move_of_many_files_syncs_the_whole_file_system)
+FIXTURE(setup_in_memory, teardown);
+
+TEST(changes_that_keep_size_and_time_are_copied_from_memory)
+{
+    copy_changes_that_keep_size_and_time(true);
+}
+
+TEST(only_a_move_of_many_files_syncs_the_whole_file_system)
 {
     full_syncs = 0;
     succeeds(fetch(LIVE));
@@ -113,9 +123,8 @@ START_TEST(only_a_move_of_many_files_syncs_the_whole_file_system)
     succeeds(fetch(LIVE));
     ck_assert_uint_eq(full_syncs, 2); /* on the source and on the target */
 }
-END_TEST
 
-START_TEST(a_long_live_pass_is_followed_by_another)
+TEST(a_long_live_pass_is_followed_by_another)
 {
     succeeds(fetch(LIVE));
     ck_assert_uint_eq(fake_engine_count(a.engine, "GET /volumes/db"), 1);
@@ -127,9 +136,8 @@ START_TEST(a_long_live_pass_is_followed_by_another)
     ck_assert_uint_ge(passes, 2);
     ck_assert_uint_le(passes, 3);
 }
-END_TEST
 
-START_TEST(a_link_in_the_copy_does_not_lead_out_of_it)
+TEST(a_link_in_the_copy_does_not_lead_out_of_it)
 {
     sh("mkdir outside; echo kept >outside/f; ln -s \"$PWD/outside\" " DATA "/d");
     succeeds(fetch(LIVE));
@@ -139,7 +147,6 @@ START_TEST(a_link_in_the_copy_does_not_lead_out_of_it)
     sh("grep -q kept outside/f");
     fails(run(&b, ACTION(REMOVE_COPY), "../volumes"), "not a valid id", false);
 }
-END_TEST
 
 static void on_failure(void *ctx, const struct volumes_result *r)
 {
@@ -147,7 +154,7 @@ static void on_failure(void *ctx, const struct volumes_result *r)
     (void)snprintf(error, sizeof(error), "%s", r->rc < 0 ? r->err.message : "no error");
 }
 
-START_TEST(the_sending_program_sees_only_the_volume_and_cannot_change_it)
+TEST(the_sending_program_sees_only_the_volume_and_cannot_change_it)
 {
     sh("mkdir extra; cat >extra/probe <<'END'\n#!/bin/sh\n"
        "echo sees $(ls / | grep -vxE 'bin|lib|lib64|usr|dev') $(ls /from /dev) \\\n"
@@ -163,9 +170,8 @@ START_TEST(the_sending_program_sees_only_the_volume_and_cannot_change_it)
     ck_assert_int_eq(umount2("/usr", MNT_DETACH), 0);
     ck_assert_str_eq(error, "rsync failed with status 1: sees from /dev: null /from: file 3");
 }
-END_TEST
 
-START_TEST(a_standby_stays_usable_when_a_refresh_fails)
+TEST(a_standby_stays_usable_when_a_refresh_fails)
 {
     static const char before[] = "[" USER(RUNNER, "running") "," USER(SLEEPER, "paused") "]";
 
@@ -185,7 +191,6 @@ START_TEST(a_standby_stays_usable_when_a_refresh_fails)
     succeeds(run(&b, ACTION(ACTIVATE), "c1"));
     sh("grep -qx 3 " ARRIVED "/file");
 }
-END_TEST
 
 static const struct {
     const char *before, *after;
@@ -200,7 +205,7 @@ static const struct {
     { "[" USER(RUNNER, "exited") "]", "[" USER(SLEEPER, "created") "]", true },
 };
 
-START_TEST(a_copy_is_not_complete_if_a_container_ran_during_the_pause)
+TEST_LOOP(a_copy_is_not_complete_if_a_container_ran_during_the_pause, 0, ARRAY_LEN(pauses))
 {
     answer(&a, LIST, 200, pauses[_i].after);
     answer_once(&a, LIST, pauses[_i].before);
@@ -210,10 +215,9 @@ START_TEST(a_copy_is_not_complete_if_a_container_ran_during_the_pause)
         fails(fetch(PAUSED), "did not confirm", true);
     ck_assert_int_eq(access(WHOLE, F_OK) == 0, pauses[_i].consistent);
 }
-END_TEST
 
 /* The second round has an rsync that claims to be old, and that fails where an old one is wrong. */
-START_TEST(a_file_whose_end_became_zeros_loses_its_old_data)
+TEST_LOOP(a_file_whose_end_became_zeros_loses_its_old_data, 0, 2)
 {
     sh("cd " DATA "; truncate -s 1M holes; head -c 300000 /dev/urandom | tee all >end");
     if (_i == 1) {
@@ -232,7 +236,6 @@ START_TEST(a_file_whose_end_became_zeros_loses_its_old_data)
     if (_i == 1)
         ck_assert_int_eq(umount2("/usr", MNT_DETACH), 0);
 }
-END_TEST
 
 /* Lets a pass hang at its end, while its container is paused. */
 static void hang_while_paused(void)
@@ -241,7 +244,7 @@ static void hang_while_paused(void)
     answer_once(&a, LIST, "[" USER(RUNNER, "running") "]");
 }
 
-START_TEST(a_container_is_resumed_when_the_source_gives_up)
+TEST(a_container_is_resumed_when_the_source_gives_up)
 {
     sh("head -c 1000000 /dev/urandom >" DATA "/big");
     hang_while_paused();
@@ -256,9 +259,8 @@ START_TEST(a_container_is_resumed_when_the_source_gives_up)
     wait_for_requests(&a, RESUME, 2);
     sh("[ ! -e " WHOLE " ]; grep -qx first " DATA "/file");
 }
-END_TEST
 
-START_TEST(a_pause_has_a_limit)
+TEST(a_pause_has_a_limit)
 {
     a.options.pause_ms = 4000;
     restart(&a);
@@ -266,9 +268,8 @@ START_TEST(a_pause_has_a_limit)
     fails(fetch(PAUSED), "within 4s", true);
     ck_assert_uint_eq(fake_engine_count(a.engine, RESUME), fake_engine_count(a.engine, PAUSE));
 }
-END_TEST
 
-START_TEST(a_long_pause_is_given_up_and_tried_again)
+TEST(a_long_pause_is_given_up_and_tried_again)
 {
     b.options.short_pause_ms = 3000;
     restart(&b);
@@ -278,9 +279,8 @@ START_TEST(a_long_pause_is_given_up_and_tried_again)
     ck_assert_uint_eq(fake_engine_count(a.engine, RESUME), 1);
     expect_equal(DATA, WHOLE);
 }
-END_TEST
 
-START_TEST(a_pause_lets_an_exec_start_and_holds_further_ones_back)
+TEST(a_pause_lets_an_exec_start_and_holds_further_ones_back)
 {
     const struct health_log checks = { 0 };
     struct pauses *p = a.options.pauses;
@@ -295,7 +295,6 @@ START_TEST(a_pause_lets_an_exec_start_and_holds_further_ones_back)
     while (!pauses_admit_exec(p, RUNNER)) /* the job has ended without a pause */
         turn();
 }
-END_TEST
 
 static void on_result(void *ctx, const struct volumes_result *r)
 {
@@ -315,7 +314,7 @@ static char *run_job(struct host *h, enum volumes_action action, const char *des
     return path;
 }
 
-START_TEST(the_next_agent_resumes_a_container_and_removes_temporary_copies)
+TEST(the_next_agent_resumes_a_container_and_removes_temporary_copies)
 {
     hang_while_paused();
     pid_t pid = fork();
@@ -339,9 +338,8 @@ START_TEST(the_next_agent_resumes_a_container_and_removes_temporary_copies)
         turn();
     sh("[ -d a/skep-copies/kept ]");
 }
-END_TEST
 
-START_TEST(a_snapshot_can_be_restored_through_a_new_copy)
+TEST(a_snapshot_can_be_restored_through_a_new_copy)
 {
     run_container();
     CLEANUP_FREE char *snapshot = run_job(&a, VOLUMES_SNAPSHOT, NULL);
@@ -354,9 +352,8 @@ START_TEST(a_snapshot_can_be_restored_through_a_new_copy)
     ck_assert_ptr_nonnull(
         strstr(fake_engine_body(b.engine, "POST /volumes/create"), "\"k\":\"v\""));
 }
-END_TEST
 
-START_TEST(a_name_with_other_data_is_refused_and_an_empty_one_is_not)
+TEST(a_name_with_other_data_is_refused_and_an_empty_one_is_not)
 {
     succeeds(fetch(STOPPED));
     create_volume(&b);
@@ -368,9 +365,8 @@ START_TEST(a_name_with_other_data_is_refused_and_an_empty_one_is_not)
     succeeds(run(&b, ACTION(ACTIVATE), "c1"));
     expect_equal(DATA, ARRIVED);
 }
-END_TEST
 
-START_TEST(a_full_disk_is_reported_and_freed)
+TEST_LOOP(a_full_disk_is_reported_and_freed, 0, 2)
 {
     /* The check before the copy counts bytes, so a lack of inodes strikes in the middle. */
     sh("mount -t tmpfs -o %s none b; mkdir b/volumes; cd " DATA "; seq 200 | xargs touch\n"
@@ -379,9 +375,8 @@ START_TEST(a_full_disk_is_reported_and_freed)
     fails(fetch(LIVE), _i == 0 ? "not enough space for volume db" : "disk became full", false);
     sh("[ ! -e " PARTIAL " ]; [ $(ls " DATA " | wc -l) = 202 ]");
 }
-END_TEST
 
-START_TEST(a_copy_leaves_space_for_the_tasks_of_its_host)
+TEST(a_copy_leaves_space_for_the_tasks_of_its_host)
 {
     sh("mount -t tmpfs -o size=4200k none b; mkdir b/volumes; head -c 4M /dev/urandom >" DATA "/f");
     fails(fetch(LIVE), "not enough space for volume db", false);
@@ -390,9 +385,8 @@ START_TEST(a_copy_leaves_space_for_the_tasks_of_its_host)
     sh("head -c 900k /dev/zero >b/other"); /* a copy that does not grow needs no space */
     succeeds(fetch(STOPPED));
 }
-END_TEST
 
-START_TEST(setting_aside_on_a_full_disk_may_be_tried_again)
+TEST(setting_aside_on_a_full_disk_may_be_tried_again)
 {
     sh("mv a/volumes volumes; mount -t tmpfs -o size=1m none a; mv volumes a\n"
        "! cat /dev/zero >a/filler 2>/dev/null");
@@ -401,9 +395,8 @@ START_TEST(setting_aside_on_a_full_disk_may_be_tried_again)
     succeeds(run(&a, ACTION(SET_ASIDE), "old"));
     sh("[ ! -e " DATA "/file ]; umount a");
 }
-END_TEST
 
-START_TEST(steps_take_only_the_data_that_the_leader_means)
+TEST(steps_take_only_the_data_that_the_leader_means)
 {
     Skep__VolumeMark mark = SKEP__VOLUME_MARK__INIT;
 
@@ -421,9 +414,8 @@ START_TEST(steps_take_only_the_data_that_the_leader_means)
     mark.generation = 7;
     succeeds(run(&a, ACTION(SET_ASIDE), "old"));
 }
-END_TEST
 
-START_TEST(the_source_says_why_it_cannot_serve)
+TEST(the_source_says_why_it_cannot_serve)
 {
     answer(&a, LIST, 200, "[" USER(RUNNER, "running") "]");
     fails(fetch(STOPPED), "in use by container aaaaaaaaaaaa", true);
@@ -443,55 +435,4 @@ START_TEST(the_source_says_why_it_cannot_serve)
     restart(&b);
     fails(fetch(LIVE), "install the package rsync", false);
     ck_assert_ptr_null(strstr(error, "on the source"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("volume_copies");
-    TCase *disk = tcase_create("disk"), *tc = tcase_create("memory");
-
-    if (geteuid() != 0) {
-        printf("volume_copies: skipped, because it needs root\n");
-        return EXIT_SUCCESS;
-    }
-    tcase_set_timeout(disk, 180);
-    tcase_add_checked_fixture(disk, setup_on_disk, teardown);
-    tcase_add_test(disk, a_move_keeps_all_metadata);
-    tcase_add_loop_test(disk, changes_that_keep_size_and_time_are_copied, 0, 2);
-    tcase_add_test(disk, only_unchanged_folders_are_skipped_and_they_are_still_verified);
-    suite_add_tcase(s, disk);
-    tcase_set_timeout(tc, 180);
-    tcase_add_checked_fixture(tc, setup_in_memory, teardown);
-    tcase_add_loop_test(tc, changes_that_keep_size_and_time_are_copied, 1, 2);
-    tcase_add_test(tc, a_link_in_the_copy_does_not_lead_out_of_it);
-    tcase_add_test(tc, the_sending_program_sees_only_the_volume_and_cannot_change_it);
-    tcase_add_test(tc, a_standby_stays_usable_when_a_refresh_fails);
-    tcase_add_test(tc, a_container_is_resumed_when_the_source_gives_up);
-    tcase_add_test(tc, a_pause_has_a_limit);
-    tcase_add_loop_test(tc, a_copy_is_not_complete_if_a_container_ran_during_the_pause, 0,
-                        ARRAY_LEN(pauses));
-    tcase_add_loop_test(tc, a_file_whose_end_became_zeros_loses_its_old_data, 0, 2);
-    tcase_add_test(tc, a_copy_leaves_space_for_the_tasks_of_its_host);
-    tcase_add_test(tc, the_next_agent_resumes_a_container_and_removes_temporary_copies);
-    tcase_add_test(tc, a_snapshot_can_be_restored_through_a_new_copy);
-    tcase_add_test(tc, a_name_with_other_data_is_refused_and_an_empty_one_is_not);
-    tcase_add_loop_test(tc, a_full_disk_is_reported_and_freed, 0, 2);
-    tcase_add_test(tc, the_source_says_why_it_cannot_serve);
-    suite_add_tcase(s, tc);
-    TCase *passes = tcase_create("passes");
-    tcase_set_timeout(passes, 180);
-    tcase_add_checked_fixture(passes, setup_in_memory, teardown);
-    tcase_add_test(passes, only_a_move_of_many_files_syncs_the_whole_file_system);
-    tcase_add_test(passes, setting_aside_on_a_full_disk_may_be_tried_again);
-    tcase_add_test(passes, steps_take_only_the_data_that_the_leader_means);
-    tcase_add_test(passes, a_long_pause_is_given_up_and_tried_again);
-    tcase_add_test(passes, a_long_live_pass_is_followed_by_another);
-    tcase_add_test(passes, a_pause_lets_an_exec_start_and_holds_further_ones_back);
-    suite_add_tcase(s, passes);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

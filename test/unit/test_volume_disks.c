@@ -105,7 +105,9 @@ static const char *refresh(void)
 
 /* ---- files ---- */
 
-START_TEST(sockets_and_devices_keep_their_modes)
+FIXTURE(setup_in_memory, teardown);
+
+TEST(sockets_and_devices_keep_their_modes)
 {
     (void)umask(077); /* as in agentd */
     ck_assert_int_eq(mknod(DATA "/socket", S_IFSOCK, 0), 0);
@@ -124,12 +126,11 @@ START_TEST(sockets_and_devices_keep_their_modes)
     succeeds(snapshot(&b, "c1"));
     expect_equal(DATA, "b/skep-copies/tmp-1/partial/_data");
 }
-END_TEST
 
 /* Sets $n to a name of 255 bytes. */
 #define LONG_NAME "n=$(printf '語%%.0s' $(seq 85)); "
 
-START_TEST(long_names_outside_ascii_are_kept)
+TEST(long_names_outside_ascii_are_kept)
 {
     ck_assert_int_eq(mknod(DATA "/socket", S_IFSOCK | 0755, 0), 0);
     sh(LONG_NAME "cd " DATA "; mkdir -p $n/$n/$n s l; truncate -s 1M $n/$n/$n/$n; mv socket s/$n\n"
@@ -139,7 +140,6 @@ START_TEST(long_names_outside_ascii_are_kept)
     succeeds(fetch(STOPPED));
     expect_equal(DATA, WHOLE);
 }
-END_TEST
 
 static const struct {
     const char *change, *named;
@@ -153,7 +153,7 @@ static const struct {
     { "echo >\"$(printf 'a\\033b')\"", "at /a b;" },
 };
 
-START_TEST(an_error_names_the_first_path_that_differs)
+TEST_LOOP(an_error_names_the_first_path_that_differs, 0, ARRAY_LEN(differences))
 {
     sh(LONG_NAME "cd " DATA "; mkdir -p d $n/$n; echo >d/f; touch -d @1000 d\n"
                  "seq %d | xargs touch",
@@ -166,11 +166,10 @@ START_TEST(an_error_names_the_first_path_that_differs)
     fails(wait_for_step(), differences[_i].named, true);
     sh("[ ! -e " WHOLE " ]");
 }
-END_TEST
 
 /* ---- file systems and data folders ---- */
 
-START_TEST(a_copy_is_refreshed_without_rename_exchange)
+TEST(a_copy_is_refreshed_without_rename_exchange)
 {
     lacks_exchange = true;
     for (unsigned generation = 1; generation <= 3; generation++) {
@@ -180,10 +179,9 @@ START_TEST(a_copy_is_refreshed_without_rename_exchange)
     }
     sh("grep -q ' 2' " PARTIAL "/file; [ $(ls b/skep-copies/c1 | wc -l) = 2 ]");
 }
-END_TEST
 
 /* Stops before each of the three renames, and then comes first with each kind of job. */
-START_TEST(a_copy_survives_a_crash_between_the_renames)
+TEST_LOOP(a_copy_survives_a_crash_between_the_renames, 0, 9)
 {
     int renames = _i % 3, first_job = _i / 3, generation = renames == 2 ? 2 : 1;
 
@@ -206,7 +204,6 @@ START_TEST(a_copy_survives_a_crash_between_the_renames)
     succeeds(run(&b, ACTION(ACTIVATE), COPY));
     sh("grep -qx '" OURS " %d' " ARRIVED "/file", generation);
 }
-END_TEST
 
 /* Moves the engine's data folder while its agent runs. */
 static void move_root(struct host *h, const char *root)
@@ -228,7 +225,7 @@ static void move_root(struct host *h, const char *root)
     }
 }
 
-START_TEST(copies_follow_a_change_of_the_data_root)
+TEST(copies_follow_a_change_of_the_data_root)
 {
     set_source(OURS, 1);
     succeeds(refresh());
@@ -240,9 +237,8 @@ START_TEST(copies_follow_a_change_of_the_data_root)
     succeeds(run(&b, ACTION(ACTIVATE), COPY));
     expect_equal("engine/20.10/volumes/db/_data", "larger/volumes/db/_data");
 }
-END_TEST
 
-START_TEST(engines_must_have_the_same_userns_remap)
+TEST(engines_must_have_the_same_userns_remap)
 {
     sh("chgrp 5000 a");
     move_root(&a, "x/4000.5000");
@@ -254,11 +250,10 @@ START_TEST(engines_must_have_the_same_userns_remap)
     move_root(&b, "y/4000.5000");
     succeeds(refresh());
 }
-END_TEST
 
 /* ---- marks ---- */
 
-START_TEST(only_the_expected_volume_is_read)
+TEST(only_the_expected_volume_is_read)
 {
     expect_mark(&a, OURS, 2);
     fails(fetch(LIVE), "replaced by another volume", false);
@@ -277,9 +272,8 @@ START_TEST(only_the_expected_volume_is_read)
     a.expected->filled = a.expected->has_copy = true;
     fails(fetch(STOPPED), "has lost its files", false);
 }
-END_TEST
 
-START_TEST(a_copy_is_not_replaced_by_other_or_earlier_data)
+TEST(a_copy_is_not_replaced_by_other_or_earlier_data)
 {
     succeeds(fetch(PAUSED)); /* has no mark, like a copy of version 0.3.0 */
     set_source(OURS, 2);
@@ -292,9 +286,8 @@ START_TEST(a_copy_is_not_replaced_by_other_or_earlier_data)
     fails(fetch(PAUSED), "has other data than its source", false);
     sh("grep -qx '" OURS " 2' " WHOLE "/file");
 }
-END_TEST
 
-START_TEST(only_the_expected_copy_is_backed_up_or_activated)
+TEST(only_the_expected_copy_is_backed_up_or_activated)
 {
     set_source(OURS, 2);
     succeeds(fetch(STOPPED));
@@ -312,34 +305,4 @@ START_TEST(only_the_expected_copy_is_backed_up_or_activated)
 
     ck_assert_str_eq(kept.identity.s, OURS);
     ck_assert_uint_eq(kept.generation, 2);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("volume_disks");
-    TCase *tc = tcase_create("memory");
-
-    if (geteuid() != 0) {
-        printf("volume_disks: skipped, because it needs root\n");
-        return EXIT_SUCCESS;
-    }
-    tcase_set_timeout(tc, 180);
-    tcase_add_checked_fixture(tc, setup_in_memory, teardown);
-    tcase_add_test(tc, sockets_and_devices_keep_their_modes);
-    tcase_add_test(tc, long_names_outside_ascii_are_kept);
-    tcase_add_loop_test(tc, an_error_names_the_first_path_that_differs, 0, ARRAY_LEN(differences));
-    tcase_add_test(tc, a_copy_is_refreshed_without_rename_exchange);
-    tcase_add_loop_test(tc, a_copy_survives_a_crash_between_the_renames, 0, 9);
-    tcase_add_test(tc, copies_follow_a_change_of_the_data_root);
-    tcase_add_test(tc, engines_must_have_the_same_userns_remap);
-    tcase_add_test(tc, only_the_expected_volume_is_read);
-    tcase_add_test(tc, a_copy_is_not_replaced_by_other_or_earlier_data);
-    tcase_add_test(tc, only_the_expected_copy_is_backed_up_or_activated);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -5,7 +5,9 @@
 
 /* ---- ways out ---- */
 
-START_TEST(a_node_cannot_take_over_the_volumes_of_its_neighbour)
+FIXTURE(setup, teardown);
+
+TEST(a_node_cannot_take_over_the_volumes_of_its_neighbour)
 {
     create("db", DATA "data");
     w->wall_ns += INT64_C(3600) * 1000000000;
@@ -15,9 +17,8 @@ START_TEST(a_node_cannot_take_over_the_volumes_of_its_neighbour)
     run_ms(1000);
     ck_assert_str_eq(volume("data")->holder->node_id, "n0");
 }
-END_TEST
 
-START_TEST(a_released_volume_does_not_block_a_failover)
+TEST(a_released_volume_does_not_block_a_failover)
 {
     Skep__VolumeReleaseRequest release = SKEP__VOLUME_RELEASE_REQUEST__INIT;
 
@@ -29,9 +30,8 @@ START_TEST(a_released_volume_does_not_block_a_failover)
     ck_assert_int_eq(world_change(w, control_volume_release, &release.base), 0);
     ck_assert_msg(disks_failover(d, "data") == 0, "%s", w->e.message);
 }
-END_TEST
 
-START_TEST(fresh_does_not_wait_for_a_drain_that_keeps_failing)
+TEST(fresh_does_not_wait_for_a_drain_that_keeps_failing)
 {
     create("db", "volume_policy=VOLUME_POLICY_FRESH" DATA "data");
     for (size_t i = 1; i < DISKS_HOSTS; i++)
@@ -43,10 +43,9 @@ START_TEST(fresh_does_not_wait_for_a_drain_that_keeps_failing)
     world_node_connect(w, "n0", true);
     contains(disks_run_ms(d, 120 * 1000), "without its last writes");
 }
-END_TEST
 
 /* In the second case the task has run, so there is data. */
-START_TEST(a_rejected_task_is_not_bound_to_a_volume_that_never_existed)
+TEST_LOOP(a_rejected_task_is_not_bound_to_a_volume_that_never_existed, 0, 2)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
@@ -60,14 +59,13 @@ START_TEST(a_rejected_task_is_not_bound_to_a_volume_that_never_existed)
     run_ms(10 * 1000);
     ck_assert_int_eq(volume_on_node(w->store, "data", "n1") != NULL, _i == 0);
 }
-END_TEST
 
 /* ---- dependencies ---- */
 
 #define ONE_SHOT "task.restart.condition=RESTART_NONE task.restart.may_exit=true"
 #define AFTER_MIGRATE "depends_on[0].service=migrate depends_on[0].condition=COMPLETED"
 
-START_TEST(a_move_does_not_repeat_a_migration)
+TEST_LOOP(a_move_does_not_repeat_a_migration, 0, 2)
 {
     create("migrate", ONE_SHOT " task.container.image=exit-1:1" DATA "data");
     create("db", AFTER_MIGRATE DATA "data");
@@ -80,11 +78,10 @@ START_TEST(a_move_does_not_repeat_a_migration)
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
     ck_assert_uint_eq(store_service_task_count(w->store, world_service(w, "migrate")->id), 1);
 }
-END_TEST
 
 /* The update waits for a migration that does not exist. In the second case it has another volume.
  */
-START_TEST(a_version_that_waits_for_its_update_moves_with_its_volume)
+TEST_LOOP(a_version_that_waits_for_its_update_moves_with_its_volume, 0, 2)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const char *next = _i == 0 ? AFTER_MIGRATE " task.container.image=db:2" DATA "data"
@@ -97,7 +94,6 @@ START_TEST(a_version_that_waits_for_its_update_moves_with_its_volume)
     settle(10 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
 }
-END_TEST
 
 /* ---- sidecars: services that join another's network ---- */
 
@@ -111,7 +107,7 @@ static void create_sidecar(const char *more)
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
 }
 
-START_TEST(an_owner_returns_to_the_volume_of_its_sidecar)
+TEST(an_owner_returns_to_the_volume_of_its_sidecar)
 {
     create_sidecar("");
     lose("n0");
@@ -120,9 +116,8 @@ START_TEST(an_owner_returns_to_the_volume_of_its_sidecar)
     settle(15 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
 }
-END_TEST
 
-START_TEST(an_owner_follows_the_volume_of_its_sidecar)
+TEST_LOOP(an_owner_follows_the_volume_of_its_sidecar, 0, 3)
 {
     create_sidecar(" volume_standby=1h");
     run_ms(20 * 1000);
@@ -144,9 +139,8 @@ START_TEST(an_owner_follows_the_volume_of_its_sidecar)
     ck_assert_str_ne(volume("data")->holder->node_id, "n0");
     ck_assert_str_eq(disks_writer(d, "data"), volume("data")->holder->node_id);
 }
-END_TEST
 
-START_TEST(the_volumes_of_an_owner_and_its_sidecar_move_together)
+TEST_LOOP(the_volumes_of_an_owner_and_its_sidecar_move_together, 0, 2)
 {
     create("vpn", DATA "keys");
     create("db", "task.network_of=vpn" DATA "data");
@@ -155,10 +149,9 @@ START_TEST(the_volumes_of_an_owner_and_its_sidecar_move_together)
     ck_assert_str_eq(disks_writer(d, "keys"), "n2");
     ck_assert_str_eq(disks_writer(d, "data"), "n2");
 }
-END_TEST
 
 /* The successor is created on the source, where it waits for the end of the move. */
-START_TEST(a_task_that_only_waits_does_not_hold_up_a_move)
+TEST(a_task_that_only_waits_does_not_hold_up_a_move)
 {
     create("vpn", "");
     create("db", "task.network_of=vpn replicated.replicas=2" DATA "data{{.Task.Slot}}");
@@ -166,9 +159,8 @@ START_TEST(a_task_that_only_waits_does_not_hold_up_a_move)
     run_ms(15 * 1000);
     ck_assert_ptr_null(volume("data2")->operation);
 }
-END_TEST
 
-START_TEST(a_sidecar_finds_an_owner_whose_first_slot_is_gone)
+TEST(a_sidecar_finds_an_owner_whose_first_slot_is_gone)
 {
     create("vpn", "volume_policy=VOLUME_POLICY_FRESH" DATA "keys{{.Task.Slot}}");
     scale("vpn", 2);
@@ -180,33 +172,4 @@ START_TEST(a_sidecar_finds_an_owner_whose_first_slot_is_gone)
     create("db", "task.network_of=vpn" DATA "data");
     run_ms(3000);
     ck_assert_str_eq(disks_writer(d, "data"), volume("keys2")->holder->node_id);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("volume_interplay");
-    TCase *stories = tcase_create("stories");
-
-    tcase_add_checked_fixture(stories, setup, teardown);
-    tcase_add_test(stories, a_node_cannot_take_over_the_volumes_of_its_neighbour);
-    tcase_add_test(stories, a_released_volume_does_not_block_a_failover);
-    tcase_add_test(stories, fresh_does_not_wait_for_a_drain_that_keeps_failing);
-    tcase_add_loop_test(stories, a_rejected_task_is_not_bound_to_a_volume_that_never_existed, 0, 2);
-    tcase_add_loop_test(stories, a_move_does_not_repeat_a_migration, 0, 2);
-    tcase_add_loop_test(stories, a_version_that_waits_for_its_update_moves_with_its_volume, 0, 2);
-    tcase_add_test(stories, an_owner_returns_to_the_volume_of_its_sidecar);
-    tcase_add_loop_test(stories, an_owner_follows_the_volume_of_its_sidecar, 0, 3);
-    tcase_add_loop_test(stories, the_volumes_of_an_owner_and_its_sidecar_move_together, 0, 2);
-    tcase_add_test(stories, a_task_that_only_waits_does_not_hold_up_a_move);
-    tcase_add_test(stories, a_sidecar_finds_an_owner_whose_first_slot_is_gone);
-    tcase_set_timeout(stories, 120);
-    suite_add_tcase(suite, stories);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -4,11 +4,8 @@
 #include "test/lib/disks_rig.h"
 
 enum { CHAOS_TICKS = 1500, ACCIDENTS = 3, REPAIR_ROUNDS = 12 };
-#ifdef __SANITIZE_ADDRESS__
-enum { SEEDS = 2 }; /* `make unit-plain` runs more in a fraction of the time. */
-#else
-enum { SEEDS = 10 };
-#endif
+#define FIRST_SEED unit_number_from("SEED", 1)
+#define SEEDS unit_number_from("SEEDS", FEW_OR_ALL(2, 10))
 
 enum accident {
     LOST_DISK,
@@ -132,7 +129,7 @@ static const char *idle_volume(void)
     return NULL;
 }
 
-START_TEST(the_rules_hold_under_faults)
+TEST_LOOP(the_rules_hold_under_faults, FIRST_SEED, FIRST_SEED + (SEEDS + 1) / 2)
 {
     struct prng dice;
 
@@ -144,7 +141,6 @@ START_TEST(the_rules_hold_under_faults)
     ck_assert_msg(disks_stats(d).moves + disks_stats(d).failures > 0, "too little happened");
     teardown();
 }
-END_TEST
 
 static void cause(enum accident what, const char *host, const char *other)
 {
@@ -193,7 +189,7 @@ static void repair(enum accident what)
         disks_truth(d, names[i])->takes_any = false;
 }
 
-START_TEST(the_rules_hold_under_accidents)
+TEST_LOOP(the_rules_hold_under_accidents, FIRST_SEED, FIRST_SEED + SEEDS)
 {
     struct prng dice;
 
@@ -215,33 +211,4 @@ START_TEST(the_rules_hold_under_accidents)
         repair(what);
     }
     teardown();
-}
-END_TEST
-
-static int number_from(const char *variable, int otherwise)
-{
-    const char *text = getenv(variable);
-
-    return text != NULL ? (int)strtol(text, NULL, 10) : otherwise;
-}
-
-int main(void)
-{
-    Suite *suite = suite_create("volume_lives");
-    TCase *faults = tcase_create("faults"), *accidents = tcase_create("accidents");
-    int first = number_from("SEED", 1), count = number_from("SEEDS", SEEDS);
-
-    tcase_add_loop_test(faults, the_rules_hold_under_faults, first, first + (count + 1) / 2);
-    tcase_add_loop_test(accidents, the_rules_hold_under_accidents, first, first + count);
-    tcase_set_timeout(faults, 120);
-    tcase_set_timeout(accidents, 120);
-    suite_add_tcase(suite, faults);
-    suite_add_tcase(suite, accidents);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

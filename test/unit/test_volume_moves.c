@@ -1,7 +1,6 @@
 /* Moves, drains, standby copies and failovers, with the leader's cores on simulated hosts whose
  * rules (test/sim/cluster_data.h) hold throughout.
  */
-#include <check.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "managerd/control/control.h"
 #include "managerd/volumes/mover.h"
 #include "test/lib/disks_rig.h"
+#include "test/lib/unit.h"
 
 /* Returns the last event with this action as "key=value …", in a. */
 static const char *last_event(struct arena *a, const char *action)
@@ -36,7 +36,9 @@ static const char *last_event(struct arena *a, const char *action)
 
 /* ---- moves ---- */
 
-START_TEST(a_move_takes_the_task_along_and_keeps_the_source)
+FIXTURE(setup, teardown);
+
+TEST(a_move_takes_the_task_along_and_keeps_the_source)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
@@ -56,9 +58,8 @@ START_TEST(a_move_takes_the_task_along_and_keeps_the_source)
     settle(2000);
     ck_assert_uint_eq(volume("data")->n_copies, 0);
 }
-END_TEST
 
-START_TEST(volumes_and_services_that_belong_together_move_together)
+TEST(volumes_and_services_that_belong_together_move_together)
 {
     create("db", DATA "data" SECOND "wal");
     create("archiver", DATA "wal" SECOND "archive");
@@ -70,9 +71,8 @@ START_TEST(volumes_and_services_that_belong_together_move_together)
     ck_assert_str_eq(disks_writer(d, "archive"), "n1");
     ck_assert_str_eq(disks_writer(d, "unrelated"), "n0");
 }
-END_TEST
 
-START_TEST(impossible_moves_are_refused)
+TEST(impossible_moves_are_refused)
 {
     create("db", DATA "data" NOT_ON "n1");
     refused(disks_move(d, "nothing", "n2"), "volume nothing not found");
@@ -88,18 +88,16 @@ START_TEST(impossible_moves_are_refused)
     refused(disks_move(d, "data", "n3"), "which is down");
     refused(disks_failover(d, "data"), "has no standby copy");
 }
-END_TEST
 
-START_TEST(a_target_must_have_room_for_the_task)
+TEST(a_target_must_have_room_for_the_task)
 {
     world_node_memory(w, "n0", 1 << 30);
     disks_set_level(d, "n0", LEVEL_NEWEST);
     create("db", "task.resources.reservations.memory_bytes=512MiB" DATA "data");
     refused(disks_move(d, "data", "n1"), "insufficient resources");
 }
-END_TEST
 
-START_TEST(a_full_target_fails_the_move_without_a_restart)
+TEST(a_full_target_fails_the_move_without_a_restart)
 {
     create("db", DATA "data");
     disks_set_full(d, "n1", true);
@@ -109,9 +107,8 @@ START_TEST(a_full_target_fails_the_move_without_a_restart)
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
     ck_assert_uint_eq(volume("data")->n_copies, 0);
 }
-END_TEST
 
-START_TEST(other_data_of_the_same_name_is_left_alone)
+TEST(other_data_of_the_same_name_is_left_alone)
 {
     create("db", DATA "data");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
@@ -122,9 +119,8 @@ START_TEST(other_data_of_the_same_name_is_left_alone)
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
     ck_assert(disks_has_volume(d, "n1", "data"));
 }
-END_TEST
 
-START_TEST(a_cancelled_move_restarts_the_task_on_the_source)
+TEST(a_cancelled_move_restarts_the_task_on_the_source)
 {
     create("db", DATA "data");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
@@ -134,10 +130,9 @@ START_TEST(a_cancelled_move_restarts_the_task_on_the_source)
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
     ck_assert_uint_eq(volume("data")->n_copies, 0);
 }
-END_TEST
 
 /* In every phase the source, the target or the leader dies. */
-START_TEST(a_move_ends_with_one_owner_whoever_dies)
+TEST_LOOP(a_move_ends_with_one_owner_whoever_dies, 0, 12)
 {
     Skep__VolumeOperation__Phase phase = (Skep__VolumeOperation__Phase)(_i / 3);
     int victim = _i % 3;
@@ -158,11 +153,10 @@ START_TEST(a_move_ends_with_one_owner_whoever_dies)
     settle(15 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), moved ? "n1" : "n0");
 }
-END_TEST
 
 /* ---- drains ---- */
 
-START_TEST(a_drain_keeps_the_task_until_its_data_is_copied)
+TEST(a_drain_keeps_the_task_until_its_data_is_copied)
 {
     create("db", DATA "data" NOT_ON "n1");
     disks_set_full(d, "n2", true);
@@ -176,9 +170,8 @@ START_TEST(a_drain_keeps_the_task_until_its_data_is_copied)
     settle(120 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), "n3");
 }
-END_TEST
 
-START_TEST(a_drain_tries_every_node)
+TEST_LOOP(a_drain_tries_every_node, 1, DISKS_HOSTS)
 {
     create("db", DATA "data");
     for (int i = 1; i < DISKS_HOSTS; i++)
@@ -187,9 +180,8 @@ START_TEST(a_drain_tries_every_node)
     run_ms(60 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), nodes[_i]);
 }
-END_TEST
 
-START_TEST(a_drain_waits_for_targets_that_are_only_disconnected)
+TEST_LOOP(a_drain_waits_for_targets_that_are_only_disconnected, 0, 2)
 {
     create("db", DATA "data");
     for (size_t i = 1; i < DISKS_HOSTS; i++) {
@@ -204,9 +196,8 @@ START_TEST(a_drain_waits_for_targets_that_are_only_disconnected)
     run_ms(5000);
     ck_assert_str_eq(disks_writer(d, "data"), _i == 0 ? "n2" : "");
 }
-END_TEST
 
-START_TEST(a_drain_stops_a_task_whose_data_cannot_leave)
+TEST(a_drain_stops_a_task_whose_data_cannot_leave)
 {
     create("db", DATA "data");
     for (size_t i = DISKS_HOSTS; i-- > 0;)
@@ -219,9 +210,8 @@ START_TEST(a_drain_stops_a_task_whose_data_cannot_leave)
     ck_assert_str_eq(disks_writer(d, "data"), "n2");
     ck_assert_str_eq(volume("data")->drain_error, "");
 }
-END_TEST
 
-START_TEST(a_deadline_stops_the_task_and_its_data_still_moves)
+TEST(a_deadline_stops_the_task_and_its_data_still_moves)
 {
     create("db", DATA "data" NOT_ON "n1");
     for (size_t i = 1; i < DISKS_HOSTS; i++)
@@ -236,9 +226,8 @@ START_TEST(a_deadline_stops_the_task_and_its_data_still_moves)
     run_ms(90 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), "n3");
 }
-END_TEST
 
-START_TEST(ending_a_drain_cancels_its_move)
+TEST(ending_a_drain_cancels_its_move)
 {
     create("db", DATA "data");
     world_node_availability(w, "n0", DRAIN);
@@ -248,11 +237,10 @@ START_TEST(ending_a_drain_cancels_its_move)
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
 }
-END_TEST
 
 /* ---- standby copies ---- */
 
-START_TEST(a_standby_copy_is_refreshed_and_replaced)
+TEST(a_standby_copy_is_refreshed_and_replaced)
 {
     create("db", "volume_standby=10s" DATA "data");
     settle(40 * 1000);
@@ -268,10 +256,9 @@ START_TEST(a_standby_copy_is_refreshed_and_replaced)
     ck_assert_uint_eq(volume("data")->n_copies, 1);
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
 }
-END_TEST
 
 /* Only one node has room. In the second half of the cases, a copy exists before that. */
-START_TEST(a_standby_copy_tries_every_node)
+TEST_LOOP(a_standby_copy_tries_every_node, 0, 2 * (DISKS_HOSTS - 1))
 {
     int with_room = 1 + _i % (DISKS_HOSTS - 1);
 
@@ -284,9 +271,8 @@ START_TEST(a_standby_copy_tries_every_node)
     ck_assert_str_eq(standby_node(), nodes[with_room]);
     ck_assert_str_eq(volume("data")->standby_error, "");
 }
-END_TEST
 
-START_TEST(an_operator_fails_over_and_the_former_holder_steps_aside)
+TEST(an_operator_fails_over_and_the_former_holder_steps_aside)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
@@ -309,9 +295,8 @@ START_TEST(an_operator_fails_over_and_the_former_holder_steps_aside)
     settle(10 * 1000);
     ck_assert_uint_eq(count_copies("data", VOLUME_ROLE(SUPERSEDED)), 1);
 }
-END_TEST
 
-START_TEST(the_policy_fails_over_but_not_after_a_short_outage)
+TEST(the_policy_fails_over_but_not_after_a_short_outage)
 {
     create("db", "volume_standby=5s" FAILOVER DATA "data");
     run_ms(20 * 1000);
@@ -326,9 +311,8 @@ START_TEST(the_policy_fails_over_but_not_after_a_short_outage)
     run_ms(130 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), second);
 }
-END_TEST
 
-START_TEST(the_task_starts_right_after_a_failover)
+TEST(the_task_starts_right_after_a_failover)
 {
     create("db", "volume_standby=1h" DATA "data");
     run_ms(60 * 1000);
@@ -339,9 +323,8 @@ START_TEST(the_task_starts_right_after_a_failover)
     run_ms(3000);
     ck_assert_str_eq(disks_writer(d, "data"), second);
 }
-END_TEST
 
-START_TEST(a_failover_waits_until_a_cut_off_task_has_stopped)
+TEST_LOOP(a_failover_waits_until_a_cut_off_task_has_stopped, 0, 2)
 {
     create("db", "volume_standby=5s task.stop_after_disconnect=60s" DATA "data");
     run_ms(20 * 1000);
@@ -355,7 +338,6 @@ START_TEST(a_failover_waits_until_a_cut_off_task_has_stopped)
     ck_assert_uint_eq(disks_stats(d).failovers, _i == 0);
     ck_assert_str_ne(disks_writer(d, "data"), "");
 }
-END_TEST
 
 /* ---- images ---- */
 
@@ -380,7 +362,7 @@ static bool awaits_images(void)
     return progress.awaits_images;
 }
 
-START_TEST(the_target_pulls_with_the_login_of_the_cluster)
+TEST(the_target_pulls_with_the_login_of_the_cluster)
 {
     Skep__RegistryLoginRequest login = SKEP__REGISTRY_LOGIN_REQUEST__INIT;
 
@@ -392,9 +374,8 @@ START_TEST(the_target_pulls_with_the_login_of_the_cluster)
     run_until(VOLUME_PHASE(STOPPING));
     ck_assert(disks_has_image(d, "n1", "db:1", "aHVi"));
 }
-END_TEST
 
-START_TEST(tasks_run_until_the_target_has_their_images)
+TEST(tasks_run_until_the_target_has_their_images)
 {
     create("db", IMAGE "db:1 task.container.registry_auth=c2VjcmV0" DATA "data" SECOND "wal");
     create("archiver", IMAGE "archiver:1" DATA "wal");
@@ -420,9 +401,8 @@ START_TEST(tasks_run_until_the_target_has_their_images)
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
     ck_assert(!mover_wants_image(w->mover, "n1", "db:1"));
 }
-END_TEST
 
-START_TEST(a_missing_image_fails_the_move_without_a_restart)
+TEST(a_missing_image_fails_the_move_without_a_restart)
 {
     create("db", DATA "data");
     disks_set_pulls(d, "n1", DISKS_PULLS_FAIL);
@@ -433,9 +413,8 @@ START_TEST(a_missing_image_fails_the_move_without_a_restart)
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
     ck_assert_uint_eq(volume("data")->n_copies, 0);
 }
-END_TEST
 
-START_TEST(a_service_without_tasks_needs_no_image)
+TEST(a_service_without_tasks_needs_no_image)
 {
     create("db", IMAGE "db:1" DATA "data");
     update("db", (char *)"db:1", 0);
@@ -445,9 +424,8 @@ START_TEST(a_service_without_tasks_needs_no_image)
     settle(5000);
     ck_assert_str_eq(volume("data")->holder->node_id, "n1");
 }
-END_TEST
 
-START_TEST(a_drain_finds_a_node_that_can_get_the_image)
+TEST(a_drain_finds_a_node_that_can_get_the_image)
 {
     create("db", DATA "data" NOT_ON "n1");
     disks_set_pulls(d, "n2", DISKS_PULLS_FAIL);
@@ -460,9 +438,8 @@ START_TEST(a_drain_finds_a_node_that_can_get_the_image)
     settle(120 * 1000);
     ck_assert_str_eq(disks_writer(d, "data"), "n3");
 }
-END_TEST
 
-START_TEST(a_standby_node_keeps_the_current_image)
+TEST(a_standby_node_keeps_the_current_image)
 {
     create("db", "volume_standby=24h" IMAGE "db:1" DATA "data");
     run_ms(20 * 1000);
@@ -475,9 +452,8 @@ START_TEST(a_standby_node_keeps_the_current_image)
     run_ms(5000);
     ck_assert(disks_has_image(d, standby_node(), "db:2", ""));
 }
-END_TEST
 
-START_TEST(a_standby_copy_does_not_depend_on_the_image)
+TEST_LOOP(a_standby_copy_does_not_depend_on_the_image, 0, 2)
 {
     for (size_t i = 0; i < DISKS_HOSTS; i++)
         disks_set_pulls(d, nodes[i], _i == 0 ? DISKS_PULLS_FAIL : DISKS_PULLS_HANG);
@@ -488,49 +464,4 @@ START_TEST(a_standby_copy_does_not_depend_on_the_image)
     disks_set_pulls(d, standby_node(), DISKS_PULLS_WORK);
     run_ms(60 * 1000);
     ck_assert(disks_has_image(d, standby_node(), "db:1", ""));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("volume_moves");
-    TCase *stories = tcase_create("stories");
-
-    tcase_add_checked_fixture(stories, setup, teardown);
-    tcase_add_test(stories, a_move_takes_the_task_along_and_keeps_the_source);
-    tcase_add_test(stories, volumes_and_services_that_belong_together_move_together);
-    tcase_add_test(stories, impossible_moves_are_refused);
-    tcase_add_test(stories, a_target_must_have_room_for_the_task);
-    tcase_add_test(stories, a_full_target_fails_the_move_without_a_restart);
-    tcase_add_test(stories, other_data_of_the_same_name_is_left_alone);
-    tcase_add_test(stories, a_cancelled_move_restarts_the_task_on_the_source);
-    tcase_add_loop_test(stories, a_move_ends_with_one_owner_whoever_dies, 0, 12);
-    tcase_add_test(stories, a_drain_keeps_the_task_until_its_data_is_copied);
-    tcase_add_loop_test(stories, a_drain_tries_every_node, 1, DISKS_HOSTS);
-    tcase_add_loop_test(stories, a_drain_waits_for_targets_that_are_only_disconnected, 0, 2);
-    tcase_add_test(stories, a_drain_stops_a_task_whose_data_cannot_leave);
-    tcase_add_test(stories, a_deadline_stops_the_task_and_its_data_still_moves);
-    tcase_add_test(stories, ending_a_drain_cancels_its_move);
-    tcase_add_test(stories, a_standby_copy_is_refreshed_and_replaced);
-    tcase_add_loop_test(stories, a_standby_copy_tries_every_node, 0, 2 * (DISKS_HOSTS - 1));
-    tcase_add_test(stories, an_operator_fails_over_and_the_former_holder_steps_aside);
-    tcase_add_test(stories, the_policy_fails_over_but_not_after_a_short_outage);
-    tcase_add_test(stories, the_task_starts_right_after_a_failover);
-    tcase_add_loop_test(stories, a_failover_waits_until_a_cut_off_task_has_stopped, 0, 2);
-    tcase_add_test(stories, tasks_run_until_the_target_has_their_images);
-    tcase_add_test(stories, the_target_pulls_with_the_login_of_the_cluster);
-    tcase_add_test(stories, a_missing_image_fails_the_move_without_a_restart);
-    tcase_add_test(stories, a_service_without_tasks_needs_no_image);
-    tcase_add_test(stories, a_drain_finds_a_node_that_can_get_the_image);
-    tcase_add_test(stories, a_standby_node_keeps_the_current_image);
-    tcase_add_loop_test(stories, a_standby_copy_does_not_depend_on_the_image, 0, 2);
-    tcase_set_timeout(stories, 120);
-    suite_add_tcase(suite, stories);
-    SRunner *runner = srunner_create(suite);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
-#include <check.h>
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 #include "test/lib/walmodel.h"
 
 enum { SEGMENT = 4096 };
@@ -22,7 +22,7 @@ static void reopen(struct wal_model *m)
 }
 
 /* What was synced is replayed: entries, cuts, hard states, over many segments and openings. */
-START_TEST(keeps_what_was_synced)
+TEST(keeps_what_was_synced)
 {
     static struct wal_model m;
     uint64_t index = 1;
@@ -45,10 +45,9 @@ START_TEST(keeps_what_was_synced)
     ck_assert_uint_eq(wal_first_index(m.wal), 1);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* Several random histories, each closed and opened at random, all entries verified. */
-START_TEST(random_histories)
+TEST_LOOP(random_histories, 1, 30)
 {
     static struct wal_model m;
     struct prng p;
@@ -66,10 +65,9 @@ START_TEST(random_histories)
     reopen(&m);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* Every sync is counted once, by how long it took. */
-START_TEST(syncs_are_timed)
+TEST(syncs_are_timed)
 {
     static struct wal_model m;
     struct wal_stats before, after;
@@ -90,11 +88,10 @@ START_TEST(syncs_are_timed)
     ck_assert_uint_eq(count, after.sync_count);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* One that has nothing to do leaves no mark, and a hard state that is there is not written again:
  * on a full disk both are tried every second. */
-START_TEST(idle_syncs_write_nothing)
+TEST(idle_syncs_write_nothing)
 {
     static struct wal_model m;
     struct wal_stats before, after;
@@ -114,10 +111,9 @@ START_TEST(idle_syncs_write_nothing)
     reopen(&m);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* Compaction removes the oldest segments as far as a snapshot covers them, and no further. */
-START_TEST(compaction_keeps_what_the_snapshot_lacks)
+TEST(compaction_keeps_what_the_snapshot_lacks)
 {
     static struct wal_model m;
     struct wal_stats before, after;
@@ -138,10 +134,9 @@ START_TEST(compaction_keeps_what_the_snapshot_lacks)
     ck_assert_uint_eq(m.now.sum.last_index, 99);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* A received snapshot replaces the log: what came before is gone, the log goes on behind it. */
-START_TEST(reset_continues_behind_the_snapshot)
+TEST(reset_continues_behind_the_snapshot)
 {
     static struct wal_model m;
 
@@ -156,11 +151,10 @@ START_TEST(reset_continues_behind_the_snapshot)
     ck_assert_uint_eq(m.now.sum.last_index, 504);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* On a full disk entries are refused in time, hard states go on, and when space returns the log
  * goes on by itself. */
-START_TEST(full_disk_keeps_hard_states)
+TEST(full_disk_keeps_hard_states)
 {
     static struct wal_model m;
     uint64_t index = 1, term = 1;
@@ -197,10 +191,9 @@ START_TEST(full_disk_keeps_hard_states)
     reopen(&m);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* Space is low, not full, while the reserve is missing and the present segment has room. */
-START_TEST(missing_reserve_is_low_space)
+TEST(missing_reserve_is_low_space)
 {
     static struct wal_model m;
 
@@ -214,10 +207,9 @@ START_TEST(missing_reserve_is_low_space)
     ck_assert_int_eq(wal_space(m.wal), WAL_SPACE_OK);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* It is made in steps between the writes; who needs it before has it at once. */
-START_TEST(the_reserve_is_made_in_steps)
+TEST(the_reserve_is_made_in_steps)
 {
     static struct wal_model m;
 
@@ -237,10 +229,9 @@ START_TEST(the_reserve_is_made_in_steps)
     reopen(&m);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* An entry that no segment can hold is refused before anything is written. */
-START_TEST(refuses_an_entry_beyond_the_limit)
+TEST(refuses_an_entry_beyond_the_limit)
 {
     static struct wal_model m;
     static uint8_t bytes[SEGMENT];
@@ -259,11 +250,10 @@ START_TEST(refuses_an_entry_beyond_the_limit)
     ck_assert_int_eq(wal_sync(m.wal, NULL), 0);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* A write failed although all its bytes reached the disk, and what is written next ends exactly
  * where one of its records begins: that leftover must not be taken for the log's continuation. */
-START_TEST(leftovers_of_a_failed_write_are_not_read)
+TEST(leftovers_of_a_failed_write_are_not_read)
 {
     static struct wal_model m;
     static uint8_t bytes[72]; /* a record of 128 bytes: as long as a hard state and a mark */
@@ -284,10 +274,9 @@ START_TEST(leftovers_of_a_failed_write_are_not_read)
     ck_assert_uint_eq(m.now.sum.hard_state.term, 2);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* Where files are copied on write, a preallocated segment may find no room either. */
-START_TEST(a_refused_write_is_over_when_space_returns)
+TEST(a_refused_write_is_over_when_space_returns)
 {
     static struct wal_model m;
 
@@ -305,11 +294,10 @@ START_TEST(a_refused_write_is_over_when_space_returns)
     reopen(&m);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* A member that is started every second and never gets to write leaves no segment behind each time.
  */
-START_TEST(starts_alone_take_no_room)
+TEST(starts_alone_take_no_room)
 {
     static struct wal_model m;
     struct wal_stats stats;
@@ -329,10 +317,9 @@ START_TEST(starts_alone_take_no_room)
     ck_assert_uint_eq(stats.segment_count, 3);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* A rotated key is used by the next segment; the old one can go when no segment names it. */
-START_TEST(key_rotation)
+TEST(key_rotation)
 {
     static struct wal_model m;
 
@@ -354,34 +341,4 @@ START_TEST(key_rotation)
     ck_assert_ptr_null(keyring_key(m.keyring, 1));
     reopen(&m);
     wal_model_deinit(&m);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("wal");
-    TCase *tc = tcase_create("wal");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, keeps_what_was_synced);
-    tcase_add_loop_test(tc, random_histories, 1, 30);
-    tcase_add_test(tc, syncs_are_timed);
-    tcase_add_test(tc, idle_syncs_write_nothing);
-    tcase_add_test(tc, compaction_keeps_what_the_snapshot_lacks);
-    tcase_add_test(tc, reset_continues_behind_the_snapshot);
-    tcase_add_test(tc, full_disk_keeps_hard_states);
-    tcase_add_test(tc, missing_reserve_is_low_space);
-    tcase_add_test(tc, the_reserve_is_made_in_steps);
-    tcase_add_test(tc, refuses_an_entry_beyond_the_limit);
-    tcase_add_test(tc, leftovers_of_a_failed_write_are_not_read);
-    tcase_add_test(tc, a_refused_write_is_over_when_space_returns);
-    tcase_add_test(tc, starts_alone_take_no_room);
-    tcase_add_test(tc, key_rotation);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,8 @@
-#include <check.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "test/lib/unit.h"
 #include "test/lib/walmodel.h"
 
 /* Failing and crashing at every step: what was acknowledged is there, and damage is
@@ -22,7 +22,7 @@ static void expect_recovery(struct wal_model *m, const char *when, unsigned n)
 
 /* ENOSPC at the n-th operation, for every n, once. Whatever was refused is tried again and goes
  * through; nothing synced is lost. */
-START_TEST(no_space_at_every_call)
+TEST(no_space_at_every_call)
 {
     static struct wal_model m;
     bool reached = true;
@@ -56,10 +56,9 @@ START_TEST(no_space_at_every_call)
         wal_model_deinit(&m);
     }
 }
-END_TEST
 
 /* A failed sync is an error for good, and what it was for counts as lost until verified. */
-START_TEST(failed_sync_is_final)
+TEST(failed_sync_is_final)
 {
     static struct wal_model m;
     bool reached = true;
@@ -87,11 +86,10 @@ START_TEST(failed_sync_is_final)
         wal_model_deinit(&m);
     }
 }
-END_TEST
 
 /* The power goes at the n-th operation, for every n, then again during recovery; what
  * was promised is there each time. */
-START_TEST(power_cut_at_every_call)
+TEST_LOOP(power_cut_at_every_call, 0, unit_number_from("SKEP_CRASH_SEEDS", 4))
 {
     static struct wal_model m;
     bool reached = true;
@@ -115,17 +113,16 @@ START_TEST(power_cut_at_every_call)
         crash_disk_fail(m.crash, (unsigned)prng_range(&cut, 1, 8), EIO, true, 128);
         rc = wal_model_open(&m, NULL); /* dies while it starts */
         if (rc == 0)
-            (void)wal_model_check(&m); /* it came through: go on from there */
+            ck_assert_pstr_eq(wal_model_check(&m), NULL); /* it came through: go on from there */
         wal_model_close(&m);
         crash_disk_power_cut(m.crash, m.dir, &cut, _i % 2 == 0);
         expect_recovery(&m, "after call", n);
         wal_model_deinit(&m);
     }
 }
-END_TEST
 
 /* The process alone dies: its writes are there, synced or not. */
-START_TEST(kill_at_every_call)
+TEST(kill_at_every_call)
 {
     static struct wal_model m;
     bool reached = true;
@@ -147,12 +144,11 @@ START_TEST(kill_at_every_call)
         wal_model_deinit(&m);
     }
 }
-END_TEST
 
 /* Starts that die of a failed sync of the directory, one after another, before the power goes: the
  * names of their segments may be lost and kept in any combination, but never so that a gap hides
  * what was promised before it. */
-START_TEST(failed_starts_leave_no_gap)
+TEST(failed_starts_leave_no_gap)
 {
     static struct wal_model m;
 
@@ -177,27 +173,4 @@ START_TEST(failed_starts_leave_no_gap)
         expect_recovery(&m, "after failed starts", (unsigned)seed);
         wal_model_deinit(&m);
     }
-}
-END_TEST
-
-int main(void)
-{
-    const char *more = getenv("SKEP_CRASH_SEEDS");
-    Suite *s = suite_create("wal_open");
-    TCase *tc = tcase_create("wal_open");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 600);
-    tcase_add_test(tc, no_space_at_every_call);
-    tcase_add_test(tc, failed_sync_is_final);
-    tcase_add_loop_test(tc, power_cut_at_every_call, 0,
-                        more != NULL ? (int)strtol(more, NULL, 10) : 4);
-    tcase_add_test(tc, kill_at_every_call);
-    tcase_add_test(tc, failed_starts_leave_no_gap);
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

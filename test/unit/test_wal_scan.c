@@ -1,4 +1,3 @@
-#include <check.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "common/crc32c.h"
 #include "managerd/io/bytes.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
 #include "test/lib/walmodel.h"
 
 /* What opening makes of damage: a torn tail is repaired at every offset; any other damage is
@@ -132,7 +132,7 @@ static size_t first_difference(const struct log_file *l, const uint8_t *bytes)
 }
 
 /* The file turns into zeros or garbage at any byte behind the first record. */
-START_TEST(torn_tail_at_every_offset)
+TEST_LOOP(torn_tail_at_every_offset, 0, 2)
 {
     struct log_file *l = make(true);
     size_t end = l->records[l->record_count];
@@ -153,10 +153,9 @@ START_TEST(torn_tail_at_every_offset)
     }
     destroy(l);
 }
-END_TEST
 
 /* Files do not end early by themselves: what was acknowledged behind the cut would be gone. */
-START_TEST(a_cut_file_is_refused)
+TEST(a_cut_file_is_refused)
 {
     struct log_file *l = make(true);
 
@@ -164,11 +163,10 @@ START_TEST(a_cut_file_is_refused)
         expect_refusal(l, l->bytes, size, "cut", size);
     destroy(l);
 }
-END_TEST
 
 /* On a full disk the newest segment is trimmed before it has a successor; it opens again and again.
  */
-START_TEST(a_trimmed_file_is_whole)
+TEST(a_trimmed_file_is_whole)
 {
     struct wal_model m;
     struct stat st;
@@ -198,11 +196,10 @@ START_TEST(a_trimmed_file_is_whole)
     ck_assert_int_eq(wal_model_open(&m, &e), -ERR_CORRUPT);
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* Any one sector of a batch that was never synced is missing; what is behind it does not count.
  */
-START_TEST(missing_sector_of_an_unsynced_batch)
+TEST(missing_sector_of_an_unsynced_batch)
 {
     struct log_file *l = make(true);
     size_t end = l->records[l->record_count], synced = 0;
@@ -229,10 +226,9 @@ START_TEST(missing_sector_of_an_unsynced_batch)
     }
     destroy(l);
 }
-END_TEST
 
 /* One flipped bit anywhere in what had been synced is found, and is no torn tail. */
-START_TEST(every_flipped_bit_is_found)
+TEST_LOOP(every_flipped_bit_is_found, 0, 2)
 {
     struct log_file *l = make(false);
     size_t end = l->records[l->record_count - 1]; /* the last record is the last mark */
@@ -244,10 +240,9 @@ START_TEST(every_flipped_bit_is_found)
     }
     destroy(l);
 }
-END_TEST
 
 /* One bad sector at the end of an idle log costs no acknowledged entry unnoticed. */
-START_TEST(a_bad_last_sector_is_found)
+TEST(a_bad_last_sector_is_found)
 {
     for (uint64_t count = 1; count <= 9; count++) { /* the last entry ends anywhere in a sector */
         static struct log_file l;
@@ -271,10 +266,9 @@ START_TEST(a_bad_last_sector_is_found)
         destroy(&l);
     }
 }
-END_TEST
 
 /* The same in a finished segment, where the tail counts as well. */
-START_TEST(every_flipped_bit_of_a_finished_segment_is_found)
+TEST(every_flipped_bit_of_a_finished_segment_is_found)
 {
     struct log_file *l = make(true);
     struct err e;
@@ -292,10 +286,9 @@ START_TEST(every_flipped_bit_of_a_finished_segment_is_found)
         expect_refusal(l, l->bytes, size, "cut", size);
     destroy(l);
 }
-END_TEST
 
 /* Exchanges two records of equal size, wherever they are. */
-START_TEST(swapped_records_are_refused)
+TEST(swapped_records_are_refused)
 {
     struct log_file *l = make(true);
     int swaps = 0;
@@ -316,10 +309,9 @@ START_TEST(swapped_records_are_refused)
     ck_assert_int_gt(swaps, 5);
     destroy(l);
 }
-END_TEST
 
 /* A record's clear fields are changed and its CRC made right again. */
-START_TEST(forged_records_are_refused)
+TEST(forged_records_are_refused)
 {
     struct log_file *l = make(true);
 
@@ -338,10 +330,9 @@ START_TEST(forged_records_are_refused)
     }
     destroy(l);
 }
-END_TEST
 
 /* A record is left out and the rest moved up. */
-START_TEST(a_left_out_record_is_refused)
+TEST(a_left_out_record_is_refused)
 {
     struct log_file *l = make(false);
 
@@ -355,10 +346,9 @@ START_TEST(a_left_out_record_is_refused)
     }
     destroy(l);
 }
-END_TEST
 
 /* The log of another node is named as such; with the names forged it does not open. */
-START_TEST(foreign_segments_are_refused)
+TEST(foreign_segments_are_refused)
 {
     struct log_file *l = make(false);
     struct wal_header h;
@@ -379,10 +369,9 @@ START_TEST(foreign_segments_are_refused)
     expect_refusal(l, l->bytes, l->size, "another cluster", 0);
     destroy(l);
 }
-END_TEST
 
 /* A segment of a newer version is not called damage. */
-START_TEST(newer_versions_are_named)
+TEST(newer_versions_are_named)
 {
     struct log_file *l = make(false);
     struct err e;
@@ -394,7 +383,6 @@ START_TEST(newer_versions_are_named)
     ck_assert_ptr_nonnull(strstr(e.message, "newer version"));
     destroy(l);
 }
-END_TEST
 
 static const struct lost_case {
     const char *why;
@@ -410,7 +398,7 @@ static const struct lost_case {
 };
 
 /* A missing segment matters if entries behind the snapshot were in it, or may have been. */
-START_TEST(missing_segments)
+TEST_LOOP(missing_segments, 0, ARRAY_LEN(lost_cases))
 {
     const struct lost_case *c = &lost_cases[_i];
     static struct wal_model m;
@@ -438,11 +426,10 @@ START_TEST(missing_segments)
         ck_assert_ptr_null(wal_model_check(&m));
     wal_model_deinit(&m);
 }
-END_TEST
 
 /* Megabytes were on their way when the power failed, and their beginning is lost: sealed data looks
  * like anything, also like many records, and that is no damage. */
-START_TEST(a_large_torn_write_is_no_damage)
+TEST(a_large_torn_write_is_no_damage)
 {
     enum { BIG = 256 << 10, BATCH = 16 };
     static struct wal_model m;
@@ -467,34 +454,4 @@ START_TEST(a_large_torn_write_is_no_damage)
     ck_assert_msg(rc == 0, "%s", e.message);
     ck_assert_uint_eq(wal_state(m.wal)->last_index, 2);
     wal_model_deinit(&m);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("wal_scan");
-    TCase *tc = tcase_create("wal_scan");
-    SRunner *r;
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, a_large_torn_write_is_no_damage);
-    tcase_add_loop_test(tc, torn_tail_at_every_offset, 0, 2);
-    tcase_add_test(tc, a_cut_file_is_refused);
-    tcase_add_test(tc, a_trimmed_file_is_whole);
-    tcase_add_test(tc, missing_sector_of_an_unsynced_batch);
-    tcase_add_loop_test(tc, every_flipped_bit_is_found, 0, 2);
-    tcase_add_test(tc, every_flipped_bit_of_a_finished_segment_is_found);
-    tcase_add_test(tc, a_bad_last_sector_is_found);
-    tcase_add_test(tc, swapped_records_are_refused);
-    tcase_add_test(tc, forged_records_are_refused);
-    tcase_add_test(tc, a_left_out_record_is_refused);
-    tcase_add_test(tc, foreign_segments_are_refused);
-    tcase_add_test(tc, newer_versions_are_named);
-    tcase_add_loop_test(tc, missing_segments, 0, ARRAY_LEN(lost_cases));
-    suite_add_tcase(s, tc);
-    r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

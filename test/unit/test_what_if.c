@@ -68,7 +68,9 @@ static const char *what_if(const char *roles, const char *first, const char *sec
     return arena_strdup(&arena, text);
 }
 
-START_TEST(the_majority_is_counted)
+FIXTURE(setup, teardown_all);
+
+TEST(the_majority_is_counted)
 {
     ck_assert_str_eq(
         what_if("LRRW", "n3", NULL),
@@ -82,9 +84,8 @@ START_TEST(the_majority_is_counted)
     lose("n3");
     contains(what_if("LRRW", "n3", NULL), "Node n3 is down already.");
 }
-END_TEST
 
-START_TEST(a_standby_copy_has_an_age)
+TEST(a_standby_copy_has_an_age)
 {
     create("db", DATA "data" STANDBY);
     run_ms(150 * 1000);
@@ -96,10 +97,9 @@ START_TEST(a_standby_copy_has_an_age)
     contains(what_if("LWWW", "n0", copy), "would be out of reach too");
     contains(what_if("LWWW", copy, NULL), "No volume or image");
 }
-END_TEST
 
 /* The second run has a lease, which delays the failover beyond the plan's usual patience. */
-START_TEST(a_failover_is_foreseen)
+TEST_LOOP(a_failover_is_foreseen, 0, 2)
 {
     create("db", _i == 0 ? DATA "data" STANDBY FAILOVER
                          : DATA "data" STANDBY FAILOVER " task.stop_after_disconnect=300s");
@@ -109,16 +109,14 @@ START_TEST(a_failover_is_foreseen)
     contains(text, arena_printf(&arena, "1 task would move:\n  db.1 from n0 to %s\n", copy));
     contains(text, arena_printf(&arena, "it would fail over to its standby copy on %s", copy));
 }
-END_TEST
 
-START_TEST(a_task_with_a_lease_moves_in_the_end)
+TEST(a_task_with_a_lease_moves_in_the_end)
 {
     create("writer", "task.stop_after_disconnect=300s");
     contains(what_if("LWWW", "n0", NULL), "1 task would move:\n  writer.1 from n0 to n");
 }
-END_TEST
 
-START_TEST(an_image_without_another_copy_is_named)
+TEST(an_image_without_another_copy_is_named)
 {
     Skep__Image image = SKEP__IMAGE__INIT;
     char *keepers[] = { (char *)"n1" };
@@ -140,25 +138,4 @@ START_TEST(an_image_without_another_copy_is_named)
 
     contains(text, "1 task would wait:\n  app.1 on n0: no remaining node has the image app:latest");
     contains(text, "app:latest, used by app");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("what-if");
-    TCase *tc = tcase_create("report");
-
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown_all);
-    tcase_add_test(tc, the_majority_is_counted);
-    tcase_add_test(tc, a_standby_copy_has_an_age);
-    tcase_add_loop_test(tc, a_failover_is_foreseen, 0, 2);
-    tcase_add_test(tc, a_task_with_a_lease_moves_in_the_end);
-    tcase_add_test(tc, an_image_without_another_copy_is_named);
-    suite_add_tcase(suite, tc);
-    SRunner *sr = srunner_create(suite);
-    srunner_run_all(sr, CK_ENV);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,8 +1,9 @@
 #include "common/worker.h"
 
-#include <check.h>
 #include <pthread.h>
 #include <stdlib.h>
+
+#include "test/lib/unit.h"
 
 static struct loop *l;
 static struct inbox *in;
@@ -67,7 +68,9 @@ static void submit(struct job *j)
     ck_assert_int_eq(worker_submit(w, job_run, job_done, &order, j), 0);
 }
 
-START_TEST(runs_in_order_and_delivers_on_the_loop)
+FIXTURE(setup, teardown);
+
+TEST(runs_in_order_and_delivers_on_the_loop)
 {
     struct job jobs[JOBS_MAX] = { 0 };
 
@@ -84,9 +87,8 @@ START_TEST(runs_in_order_and_delivers_on_the_loop)
         ck_assert_int_eq(jobs[i].runs, 1);
     }
 }
-END_TEST
 
-START_TEST(refuses_beyond_the_maximum)
+TEST(refuses_beyond_the_maximum)
 {
     struct job jobs[JOBS_MAX + 1] = { 0 };
 
@@ -99,10 +101,9 @@ START_TEST(refuses_beyond_the_maximum)
     worker_drain(w);
     ck_assert_int_eq(jobs[JOBS_MAX].runs, 1);
 }
-END_TEST
 
 /* Every job is either delivered or dropped, never both, never forgotten. */
-START_TEST(free_drops_what_was_not_delivered)
+TEST(free_drops_what_was_not_delivered)
 {
     struct job finished = { 0 }, waiting[3] = { 0 };
 
@@ -122,9 +123,8 @@ START_TEST(free_drops_what_was_not_delivered)
     for (int i = 0; i < 3; i++)
         ck_assert_int_eq(waiting[i].drops, 1);
 }
-END_TEST
 
-START_TEST(done_may_free_the_worker)
+TEST(done_may_free_the_worker)
 {
     struct job last = { .free_worker = true }, after = { 0 };
 
@@ -136,23 +136,4 @@ START_TEST(done_may_free_the_worker)
     ck_assert_int_eq(last.dones, 1);
     ck_assert_int_eq(after.dones, 0);
     ck_assert_int_eq(after.drops, 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("worker");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, runs_in_order_and_delivers_on_the_loop);
-    tcase_add_test(tc, refuses_beyond_the_maximum);
-    tcase_add_test(tc, free_drops_what_was_not_delivered);
-    tcase_add_test(tc, done_may_free_the_worker);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

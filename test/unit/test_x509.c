@@ -1,10 +1,10 @@
 #include "common/tls/x509.h"
 
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 static const int64_t second_ns = 1000000000;
 static const int64_t now_ns = 1700000000LL * 1000000000; /* 2023-11-14 */
@@ -45,7 +45,9 @@ static int64_t fixed_now(void)
     return now_ns;
 }
 
-START_TEST(root_lives_twenty_years)
+FILE_FIXTURE(make_authority, release);
+
+TEST(root_lives_twenty_years)
 {
     int64_t from_ns, to_ns;
 
@@ -53,9 +55,8 @@ START_TEST(root_lives_twenty_years)
     ck_assert_int_eq(from_ns, now_ns - 3600 * second_ns);
     ck_assert_int_eq(to_ns, now_ns + 20LL * 365 * 86400 * second_ns);
 }
-END_TEST
 
-START_TEST(issues_what_was_decided)
+TEST_LOOP(issues_what_was_decided, 0, 2)
 {
     CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX);
     struct x509_ca *ca = x509_ca_new(buf_str(&root), buf_str(&key), &e);
@@ -75,10 +76,9 @@ START_TEST(issues_what_was_decided)
     ck_assert_int_eq(id.not_after_ns, to_ns);
     x509_ca_free(ca);
 }
-END_TEST
 
 /* Managers and agents ask x509_identity() who somebody is. */
-START_TEST(a_guest_is_no_node)
+TEST(a_guest_is_no_node)
 {
     static char *const names[] = { (char *)"m1.example", (char *)"10.0.0.1", (char *)"fd00::1" };
     CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX);
@@ -96,9 +96,8 @@ START_TEST(a_guest_is_no_node)
     ck_assert_msg(strstr(e.message, "OU") != NULL, "%s", e.message);
     x509_ca_free(ca);
 }
-END_TEST
 
-START_TEST(nothing_outlives_its_authority)
+TEST(nothing_outlives_its_authority)
 {
     CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX);
     struct x509_ca *ca = x509_ca_new(buf_str(&root), buf_str(&key), &e);
@@ -110,9 +109,8 @@ START_TEST(nothing_outlives_its_authority)
     ck_assert_int_eq(id.not_after_ns, now_ns + X509_ROOT_LIFE_NS);
     x509_ca_free(ca);
 }
-END_TEST
 
-START_TEST(authority_needs_its_own_key)
+TEST(authority_needs_its_own_key)
 {
     CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX);
     struct x509_ca *ca = x509_ca_new(buf_str(&root), buf_str(&key), &e);
@@ -126,11 +124,10 @@ START_TEST(authority_needs_its_own_key)
     ck_assert_ptr_null(x509_ca_new("", buf_str(&key), &e));
     x509_ca_free(ca);
 }
-END_TEST
 
 /* Root rotation: what the new root issues, with the cross-signed certificate, is trusted by nodes
  * that know only the old root, and by those that know only the new one. */
-START_TEST(cross_signing_serves_both_roots)
+TEST(cross_signing_serves_both_roots)
 {
     CLEANUP_BUF struct buf new_key = BUF_INIT(X509_PEM_BYTES_MAX),
                            new_root = BUF_INIT(X509_PEM_BYTES_MAX),
@@ -161,10 +158,9 @@ START_TEST(cross_signing_serves_both_roots)
     x509_ca_free(ca);
     x509_ca_free(old);
 }
-END_TEST
 
 /* All roots have the same name: which one signed a certificate shows in its signature only. */
-START_TEST(a_certificate_names_its_roots)
+TEST(a_certificate_names_its_roots)
 {
     CLEANUP_BUF struct buf new_key = BUF_INIT(X509_PEM_BYTES_MAX),
                            new_root = BUF_INIT(X509_PEM_BYTES_MAX),
@@ -193,7 +189,6 @@ START_TEST(a_certificate_names_its_roots)
     free(digests);
     x509_ca_free(ca);
 }
-END_TEST
 
 static const char rsa_csr[] = /* RSA 2048, SHA-256 */
     "-----BEGIN CERTIFICATE REQUEST-----\n"
@@ -212,7 +207,7 @@ static const char rsa_csr[] = /* RSA 2048, SHA-256 */
     "HA0LEuuCxnoSBl5TiaJYIHb3aYRXLIaI\n"
     "-----END CERTIFICATE REQUEST-----\n";
 
-START_TEST(csr_contributes_a_good_key_or_nothing)
+TEST(csr_contributes_a_good_key_or_nothing)
 {
     static char huge[1 << 20];
     char *damaged = xstrndup(buf_str(&csr), csr.size);
@@ -241,10 +236,9 @@ START_TEST(csr_contributes_a_good_key_or_nothing)
     }
     free(damaged);
 }
-END_TEST
 
 /* A token pins every certificate of the bundle and nothing but certificates. */
-START_TEST(digest_covers_all_certificates)
+TEST(digest_covers_all_certificates)
 {
     CLEANUP_BUF struct buf other = BUF_INIT(X509_PEM_BYTES_MAX);
     char one[TOKEN_DIGEST_CHARS + 1], two[TOKEN_DIGEST_CHARS + 1], more[TOKEN_DIGEST_CHARS + 1];
@@ -263,37 +257,11 @@ START_TEST(digest_covers_all_certificates)
     ck_assert_int_lt(x509_root_digest("", one, &e), 0);
     ck_assert_int_lt(x509_root_digest("-----BEGIN CERTIFICATE-----\nAAAA\n", one, &e), 0);
 }
-END_TEST
 
-START_TEST(root_has_no_identity)
+TEST(root_has_no_identity)
 {
     struct tls_identity id;
 
     ck_assert_int_eq(x509_identity(buf_str(&root), &id, &e), -ERR_INVALID);
     ck_assert_int_eq(x509_identity(buf_str(&csr), &id, &e), -ERR_INVALID);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("x509");
-    TCase *tc = tcase_create("all");
-
-    tcase_add_unchecked_fixture(tc, make_authority, release);
-    tcase_add_test(tc, root_lives_twenty_years);
-    tcase_add_loop_test(tc, issues_what_was_decided, 0, 2);
-    tcase_add_test(tc, a_guest_is_no_node);
-    tcase_add_test(tc, nothing_outlives_its_authority);
-    tcase_add_test(tc, authority_needs_its_own_key);
-    tcase_add_test(tc, cross_signing_serves_both_roots);
-    tcase_add_test(tc, a_certificate_names_its_roots);
-    tcase_add_test(tc, csr_contributes_a_good_key_or_nothing);
-    tcase_add_test(tc, digest_covers_all_certificates);
-    tcase_add_test(tc, root_has_no_identity);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

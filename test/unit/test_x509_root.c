@@ -1,6 +1,5 @@
 #include "common/tls/x509.h"
 
-#include <check.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +7,7 @@
 #include "common/identity/identity.h"
 #include "test/lib/openssl_pki.h"
 #include "test/lib/pki.h"
+#include "test/lib/unit.h"
 
 /* A root CA that an operator brings: valid for another year. */
 
@@ -88,7 +88,7 @@ static void write_files(const struct root_case *c, struct buf *ret_pem, struct b
         ck_assert_int_eq(x509_generate_key(ret_key, &e), 0);
 }
 
-START_TEST(a_root_of_ones_own)
+TEST_LOOP(a_root_of_ones_own, 0, ARRAY_LEN(cases))
 {
     const struct root_case *c = &cases[_i];
     CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX), key = BUF_INIT(X509_PEM_BYTES_MAX);
@@ -104,11 +104,10 @@ START_TEST(a_root_of_ones_own)
         ck_assert_msg(strstr(e.message, c->want) != NULL, "%s: %s", c->why, e.message);
     }
 }
-END_TEST
 
 /* Nodes of either root trust what it issues, whatever its name looks like; and so does the next
  * rotation, away from it. */
-START_TEST(it_signs_and_is_signed)
+TEST(it_signs_and_is_signed)
 {
     CLEANUP_BUF struct buf root = BUF_INIT(X509_PEM_BYTES_MAX), key = BUF_INIT(X509_PEM_BYTES_MAX),
                            cross = BUF_INIT(X509_PEM_BYTES_MAX);
@@ -143,10 +142,9 @@ START_TEST(it_signs_and_is_signed)
     pki_free(&own);
     pki_free(&made);
 }
-END_TEST
 
 /* _i: whether the root is Skep's own, whose validity ends after 2049, or an operator's. */
-START_TEST(openssl_accepts_what_is_issued)
+TEST_LOOP(openssl_accepts_what_is_issued, 0, 2)
 {
     CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX), key = BUF_INIT(X509_PEM_BYTES_MAX);
     const int64_t in_2035_ns = 2051222400LL * 1000000000, hour_ns = 3600LL * 1000000000;
@@ -182,22 +180,4 @@ START_TEST(openssl_accepts_what_is_issued)
     X509_free(root);
     X509_free(leaf);
     pki_free(&own);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("x509_root");
-    TCase *tc = tcase_create("all");
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, a_root_of_ones_own, 0, ARRAY_LEN(cases));
-    tcase_add_test(tc, it_signs_and_is_signed);
-    tcase_add_loop_test(tc, openssl_accepts_what_is_issued, 0, 2);
-    suite_add_tcase(s, tc);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

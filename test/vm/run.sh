@@ -138,4 +138,5 @@ timeout "$wait_s" qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 1 -m 
 rc=${PIPESTATUS[0]}
 [ "$rc" -ne 124 ] || fail "not done after $wait_s s"
 grep -q '^RC=' "$out/log" || fail "ended without a result"
+grep -E '^[0-9]+ passed, [0-9]+ failed$' "$out/log" | tail -n 1
 grep -q '^RC=0$' "$out/log"

@@ -113,5 +113,6 @@ int main(void)
     answer(a->ns, "10.10.1.2", 80, "one ");
     answer(h.underlay_ns, "192.168.77.2", 8080, "one ");
     nethosts_end(&h);
+    (void)printf("1 passed, 0 failed\n");
     return 0;
 }
