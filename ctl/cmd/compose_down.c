@@ -60,8 +60,7 @@ static bool has_ended(const Skep__Service *s, const struct objects *tasks)
         if (strcmp(t->service_id, s->id) != 0)
             continue;
         if (t->status == NULL || t->status->state <= SKEP__TASK_STATE__TASK_RUNNING ||
-            (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING &&
-             compose_is_newest(s->spec, t, tasks)))
+            (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING && compose_is_newest(s, t, tasks)))
             return false;
         ran = true;
     }

@@ -160,7 +160,7 @@ static bool is_shown(struct ctl *c, const struct row *r, const struct objects *t
     if (t->status->state <= SKEP__TASK_STATE__TASK_RUNNING)
         return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN;
     return (states->count > 0 || flags_bool(c->flags, "all")) &&
-           compose_is_newest(r->service->spec, t, tasks);
+           compose_is_newest(r->service, t, tasks);
 }
 
 static int compare_rows(const void *a, const void *b)

@@ -57,7 +57,7 @@ int containers_list(struct ctl *c, const struct objects *services, enum compose_
                        t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
         /* A replaced task of a lost node still has the state Running. */
         bool replaced = (!running || t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN) &&
-                        !compose_is_newest(s->spec, t, &tasks);
+                        !compose_is_newest(s, t, &tasks);
 
         if (replaced || (!running && which == COMPOSE_RUNNING))
             continue;

@@ -225,14 +225,23 @@ static bool same_replica(const Skep__ServiceSpec *spec, const Skep__Task *a, con
     return global ? strcmp(a->node_id, b->node_id) == 0 : a->slot == b->slot;
 }
 
-bool compose_is_newest(const Skep__ServiceSpec *spec, const Skep__Task *t,
-                       const struct objects *tasks)
+/* A rollback keeps the task that still serves, although the update's failed task is younger. */
+static bool supersedes(const Skep__Service *s, const Skep__Task *other, const Skep__Task *t)
+{
+    bool abandoned = t->spec_version != s->meta->spec_version &&
+                     t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN;
+
+    return other->attempt > t->attempt ||
+           (abandoned && other->desired_state == SKEP__TASK_STATE__TASK_RUNNING);
+}
+
+bool compose_is_newest(const Skep__Service *s, const Skep__Task *t, const struct objects *tasks)
 {
     for (size_t i = 0; i < tasks->count; i++) {
         const Skep__Task *other = tasks->items[i]->task;
 
-        if (other->attempt > t->attempt && strcmp(other->service_id, t->service_id) == 0 &&
-            same_replica(spec, t, other))
+        if (supersedes(s, other, t) && strcmp(other->service_id, t->service_id) == 0 &&
+            same_replica(s->spec, t, other))
             return false;
     }
     return true;
@@ -247,7 +256,7 @@ bool compose_has_given_up(const Skep__Service *s, const struct objects *tasks)
             t->desired_state == SKEP__TASK_STATE__TASK_SHUTDOWN &&
             (t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
              t->status->state == SKEP__TASK_STATE__TASK_REJECTED) &&
-            compose_is_newest(s->spec, t, tasks))
+            compose_is_newest(s, t, tasks))
             return true;
     }
     return false;
@@ -260,7 +269,7 @@ bool compose_has_completed(const Skep__Service *s, const struct objects *tasks)
     for (size_t i = 0; i < tasks->count; i++) {
         const Skep__Task *t = tasks->items[i]->task;
 
-        if (strcmp(t->service_id, s->id) != 0 || !compose_is_newest(s->spec, t, tasks))
+        if (strcmp(t->service_id, s->id) != 0 || !compose_is_newest(s, t, tasks))
             continue;
         if (t->status == NULL || t->status->state != SKEP__TASK_STATE__TASK_COMPLETE)
             return false;

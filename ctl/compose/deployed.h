@@ -44,9 +44,8 @@ struct objects compose_next_wave(struct arena *a, struct objects *rest);
 /* Lists the tasks of these services; none if there are no services. */
 int compose_tasks(struct context *c, const struct objects *services, struct objects *ret,
                   struct err *e) MUST_CHECK;
-/* Tells whether t is the last task that was made for its replica. */
-bool compose_is_newest(const Skep__ServiceSpec *spec, const Skep__Task *t,
-                       const struct objects *tasks);
+/* Tells whether t is the last task that was made for its replica, and was not rolled back. */
+bool compose_is_newest(const Skep__Service *s, const Skep__Task *t, const struct objects *tasks);
 /* Tells whether a replica of the service has failed and gets no further attempt. */
 bool compose_has_given_up(const Skep__Service *s, const struct objects *tasks);
 /* Tells whether the last task of each of the service's replicas has exited with 0. */
