@@ -28,6 +28,7 @@ on_workstation() {
 run() {
     local command=${2//10.0.0.1/10.78.0.} folder=$MACHINES/$1.folder
     case $1:$command in
+    workstation:make*) env -C "$root" bash -c "$command" ;; # it may install packages, so it needs this machine's network
     workstation:*) on_workstation "$command" ;;
     *:"cd "*) on "$1" "$command && pwd" >"$folder" ;;
     *:reboot) on "$1" reboot || [ $? -eq 255 ] ;; # the host may close the connection first
@@ -95,8 +96,11 @@ step_newer_build() {
     touch "$root/build/release/ctl"
 }
 
+# shellcheck disable=SC2016 # the host expands it
 step_is_upgraded() {
     check "the package is another one" test "$(installed_version)" != "$version_before" &&
+        check "its daemons run" on m3 'for d in managerd agentd; do
+            [ "/proc/$(systemctl show -P MainPID skep-$d)/exe" -ef /usr/bin/$d ] || exit; done' &&
         same "the shop has kept its tasks" "$tasks_before" "$(running_tasks)"
 }
 
