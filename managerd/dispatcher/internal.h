@@ -49,6 +49,7 @@ struct session {
     struct id id;
     char boot_id[64];
     uint64_t fingerprint;
+    bool booted;        /* the host has booted, and its node has been DOWN ever since */
     bool awaits_engine; /* the agent has not reached its engine since it started */
     uint64_t heard_ms;  /* when the agent was last heard */
     uint64_t period_ms; /* heartbeat period at heard_ms */
@@ -335,10 +336,10 @@ void node_scan(struct dispatcher *d, const struct core_env *env);
 void news_spread(struct dispatcher *d);
 /* Updates the set of nodes that have left the swarm. */
 void node_note_left(struct dispatcher *d, const Skep__Node *before, const Skep__Node *after);
-/* Records that the node is connected. */
 /* Takes note of a node's first request for a session with this leader. */
 void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
                         bool booted);
+/* Records that the node is connected. */
 void node_connected(struct dispatcher *d, const char *node_id);
 /* Tells whether the node has left (dispatcher_left()), even if that is not committed yet. */
 bool node_has_left(const struct dispatcher *d, const Skep__Node *node);

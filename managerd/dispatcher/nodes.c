@@ -67,6 +67,44 @@ static void await_engine(const struct session *s, const Skep__NodeStatus *old,
     status->message = (char *)"the Docker engine has not answered yet";
 }
 
+static bool has_started_successor(const struct store *s, const Skep__Task *t)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *next = store_slot_tasks(s, t->service_id, t->slot, &it);
+         next != NULL && next->slot == t->slot; next = store_iter_next(&it)) {
+        if (next->attempt > t->attempt && next->desired_state == SKEP__TASK_STATE__TASK_RUNNING &&
+            next->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED &&
+            next->status->state <= SKEP__TASK_STATE__TASK_RUNNING)
+            return true;
+    }
+    return false;
+}
+
+/* Gives up the tasks of a booted host whose replacements are starting. They ended with the host,
+ * but its agent reports that only after the node is READY, when they would have won their slots
+ * back. */
+static void give_up_replaced(struct session *s, const Skep__Node *node, const struct core_env *env,
+                             struct store_tx *tx)
+{
+    struct store_iter it;
+
+    if (s == NULL || node->status == NULL)
+        return;
+    s->booted &= node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+    for (const Skep__Task *t = s->booted ? store_node_tasks(env->store, node->id, &it) : NULL;
+         t != NULL && !store_tx_full(tx); t = store_iter_next(&it)) {
+        Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
+
+        if (t->slot == 0 || t->desired_state != SKEP__TASK_STATE__TASK_RUNNING ||
+            !has_started_successor(env->store, t))
+            continue;
+        delta.task_id = t->id;
+        delta.desired_state = SKEP__TASK_STATE__TASK_SHUTDOWN;
+        store_tx_task(tx, &delta);
+    }
+}
+
 static void update_node(struct dispatcher *d, const Skep__Node *old, struct node_change *c,
                         const struct core_env *env, struct store_tx *tx)
 {
@@ -108,13 +146,14 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
         node.description->shutting_down = true;
     }
     node.status = &status;
+    /* Expecting the version keeps a spec that changed meanwhile from being put back; a refused
+     * transaction is filled again from the new object. A change of leaders changes no node. */
+    if (!message_equal(&node.base, &old->base))
+        store_tx_update(tx, &node.base, old->meta->version, 0);
+    /* These come last, because they may fill the transaction. */
     if (c->left)
         remove_attached(env, node.id, tx);
-    if (message_equal(&node.base, &old->base))
-        return; /* as after every change of leaders */
-    /* Expecting the version keeps a spec that changed meanwhile from being put back; a refused
-     * transaction is filled again from the new object. */
-    store_tx_update(tx, &node.base, old->meta->version, 0);
+    give_up_replaced(session_find(d, node.id), old, env, tx);
 }
 
 static bool says_left(const Skep__Node *node)

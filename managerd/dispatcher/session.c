@@ -277,7 +277,8 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
         return machines_explain(node, c->address, ERR_CONFLICT, e);
     if (s->id.s[0] == '\0')
         node_first_contact(d, c->env, node, req->booted);
-    int rc = take_over(d, s, c->env, req->boot_id, e);
+    /* A holder that an operator has decided against is not asked. */
+    int rc = machines_refuse_boot(node, s->boot_id) ? 0 : take_over(d, s, c->env, req->boot_id, e);
     if (rc == 0)
         rc = register_allowed(s, c->env, e); /* of which a clone takes none */
     if (rc < 0)
@@ -289,6 +290,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     s->id = id_from_prng(c->env->prng);
     (void)snprintf(s->boot_id, sizeof(s->boot_id), "%s", req->boot_id);
     s->fingerprint = req->fingerprint;
+    s->booted = req->booted;
     s->closed = s->missed = false;
     note_heard(d, s, c->env);
     s->rival_ms = 0;
