@@ -13,12 +13,20 @@ SKEP_BUILD=${SKEP_BUILD:-$root/build/release}
 MACHINES=$(mktemp -d -p /run) # out of sight of other tests: their tasks mount /
 LAB=$MACHINES orders=$MACHINES/orders
 declare -A address=([m1]=10.78.0.1 [m2]=10.78.0.2 [m3]=10.78.0.3 [w1]=10.78.0.4 [w2]=10.78.0.5)
-trap 'customers_stop; machines_down' EXIT
+manager=m2 # takes the commands
+trap 'customers_stop; [ "$failed" -eq 0 ] || save_logs; machines_down' EXIT
+
+save_logs() {
+    local host
+    for host in "${!address[@]}"; do
+        on "$host" "journalctl -o short-precise -u 'skep-*'" >"${SKEP_LAB_LOGS:-$MACHINES}/$host.log" 2>&1
+    done
+}
 
 # Sends the commands of shop.sh and ask.sh to the machines instead of a lab.
 lab() {
     case "$1 $2" in
-    ctl\ *) on m2 "${*@Q}" ;;
+    ctl\ *) on "$manager" "${*@Q}" ;;
     "exec client") ip netns exec "$NETS-switch" "${@:3}" ;;
     *) on "$2" "$(printf '%q ' env "${SHOP_IMAGES[@]}" "${@:3}")" ;;
     esac
@@ -35,7 +43,9 @@ play_logged() { play "$@" >"$MACHINES/play.log" 2>&1 || ! cat "$MACHINES/play.lo
 reinstall() { machine_discard "$1" && machine_boot "$1" "${address[$1]}" && machine_ready "$1"; }
 node_id() { on "$1" "ctl info --format '{{.Swarm.NodeID}}'"; }
 load_images() { on "$1" docker load -q <"$("$here/images/build.sh")" && on "$1" docker load -q <"$MACHINES/busybox.tar"; }
-has_managers() { [ "$(nodes | grep -cE 'Leader|Reachable')" -eq "$1" ] && lacks Unreachable nodes; }
+has_managers() { [ "$(nodes | grep -cE 'Leader|Reachable')" -eq "$1" ] && ! nodes | grep Unreachable; }
+are_down() { [ "$(nodes | grep -c ' Down')" -eq "$1" ]; }
+shop_tasks() { ctl stack ps -q --filter desired-state=running shop | sort; }
 agents() {
     local host
     for host; do on "$host" 'systemctl show -P InvocationID skep-agentd; cat /etc/skep/agentd.conf 2>/dev/null'; done
@@ -135,25 +145,28 @@ upgrade() {
     refuses "an agent with tasks is not stopped" 'availability drain' play --limit m3 -e skep_agent=false
 }
 
-clone_and_lost_manager() {
-    inventory w2 '[workers]' w1
-    refuses "an empty host that is a worker's only manager creates no second cluster" 'managerd restore' play --limit w2
-    prints_nothing "it belongs to none" node_id w2
-    on w1 tar -C /var/lib -c skep | on w2 'systemctl stop skep-agentd skep-managerd && tar -C /var/lib -x'
-    inventory m1 m2 m3 '[workers]' w1 w2
-    refuses "with the worker's state, it is found to be a clone" 'w1 and w2 are the same node.*On the clone, run' play
-    check "the clone leaves, as the error says" on w2 ctl swarm leave --force
-    check "the original stays Ready" node_is w1 Ready
-    machine_discard w2
+# Requests to the tasks of a host without power fail until the cluster notices. They are filed under a period of their own.
+# cut_power HOST begins that period, and shop_recovers ends it.
+cut_power() {
+    customers_begin "without-$1"
+    machine_cut "$1"
+    eventually 30 "$1 loses power, and is Down" node_is "$1" Down
+}
+
+shop_recovers() {
+    eventually 60 "the shop is complete" shop_is_complete
+    customers_begin "recovery-$accident"
+    eventually 30 "orders are taken" orders_flow
+    customers_begin "$accident"
 }
 
 reinstalled_manager() {
     local former
     former=$(node_id m1)
-    # Requests to the tasks of a host that loses power fail, whatever the playbook does.
     check "images on w1" load_images w1
-    check "drain m1" ctl node update --availability drain m1
-    eventually 60 "its tasks have moved" no_output on m1 docker ps -q
+    says "m1 runs a part of the shop" shop_ on m1 docker ps
+    cut_power m1
+    shop_recovers
     reinstall m1
     inventory m1 m2 m3 '[workers]' w1
     refuses "a reinstalled manager waits for the removal of its former node" "ctl node (demote|rm).*$former" play
@@ -173,6 +186,61 @@ changed_roles() {
     refuses "a manager that is listed as a worker is reported" "ctl node demote $(node_id w1)" play --limit w1
 }
 
+absent_manager() {
+    local before
+    manager=m1
+    check "drain m1" ctl node update --availability drain m1
+    check "demote the others" ctl node demote w1 m3 m2
+    eventually 60 "m1 is the only manager" has_managers 1
+    inventory m1 '[workers]' m2 m3 w1
+    before=$(shop_tasks)
+    check "it is disconnected from the workers" on m1 nft -f - <<<'table ip cut {
+        chain in { type filter hook input priority 0; ip saddr 10.78.0.2-10.78.0.4 drop; }
+    }'
+    eventually 30 "all workers are Down" are_down 3
+    check "it is connected again" on m1 nft delete table ip cut
+    check "the playbook finds a sound cluster" play
+    same "every task is kept" "${before:?}" "$(shop_tasks)"
+}
+
+lost_only_manager() {
+    local before former
+    before=$(shop_tasks) former=$(node_id m1)
+    check "back the cluster up" ctl cluster backup /run/backup
+    on m1 cat /run/backup >"$MACHINES/backup"
+    reinstall m1
+    refuses "the only manager is reinstalled, and the playbook creates no second cluster" 'managerd restore' play
+    on m1 'cat >/run/backup' <"$MACHINES/backup"
+    check "restore the backup, as the error says" \
+        on m1 "systemctl stop skep-agentd skep-managerd && managerd restore /run/backup --advertise ${address[m1]}:2377"
+    says "the next run succeeds, and reports the former node" "not in the inventory.*node rm --force $former" play
+    same "every task is kept" "${before:?}" "$(shop_tasks)"
+    check "remove that node" ctl node rm --force "$former"
+    check "drain the new one" ctl node update --availability drain m1
+}
+
+cloned_worker() {
+    machine_clone m3 w2 "${address[w2]}"
+    check "a clone of the database's host boots" machine_ready w2 || finish
+    check "it has a copy of the database" on w2 test -s /var/lib/docker/volumes/shop_data/_data/PG_VERSION
+    inventory m1 '[workers]' m2 m3 w1 w2
+    refuses "the playbook finds it" 'm3 and w2 are the same node.*On the clone, run' play
+    eventually 30 "so does node ls" on m1 "ctl node ls --format '{{.Clones}}' | grep -x ${address[w2]}"
+    cut_power m3
+    on w2 systemctl restart skep-agentd
+    # shellcheck disable=SC2016
+    eventually 30 "the clone is refused again" \
+        on w2 'journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID skep-agentd) | grep keep-machine'
+    same "it runs nothing" 0 "$(on w2 "docker info --format '{{.ContainersRunning}}'")"
+    machine_start m3 "${address[m3]}"
+    eventually 60 "the original is the node again" node_is m3 Ready
+    eventually 60 "its database answers" shop_sql 'SELECT 1'
+    shop_recovers
+    check "the clone leaves, as the error says" on w2 ctl swarm leave --force
+    check "the next run adds it as a new node" play
+    check "all five are Ready" all_ready 5
+}
+
 purge() {
     local out
     out=$(on m3 'mkdir -p /var/lib/docker/skep-copies/one && dpkg --purge skep' 2>&1)
@@ -182,14 +250,14 @@ purge() {
 }
 
 check "a package" make -s -C "$root" deb || finish
-machines_up m1 m2 m3 w1 w2
-report $? "five machines boot"
+machines_up m1 m2 m3 w1
+report $? "four machines boot"
 [ "$failed" -eq 0 ] || finish
 install_cluster
 open_shop
 reboots
 customers_start opening "${address[m2]}"
-for accident in wrong_options upgrade clone_and_lost_manager reinstalled_manager changed_roles; do
+for accident in wrong_options upgrade reinstalled_manager changed_roles absent_manager lost_only_manager cloned_worker; do
     customers_begin "$accident"
     "$accident"
     period_holds "$accident"

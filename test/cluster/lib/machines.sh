@@ -38,11 +38,27 @@ machines_up() {
     for host; do machine_ready "$host" || return 1; done
 }
 
+# machine_mount HOST SYSTEM: mounts the host's disk, and gives it a name and a machine ID of its own.
+machine_mount() {
+    local dir=$MACHINES/$1
+    mkdir -p "$dir/work" "$dir/root" &&
+        mount -t overlay overlay -o "lowerdir=$2,upperdir=$dir/up,workdir=$dir/work" "$dir/root" &&
+        echo "$1" >"$dir/root/etc/hostname" && systemd-id128 new >"$dir/root/etc/machine-id"
+}
+
+# machine_clone ORIGINAL HOST ADDRESS: boots a copy of a running host's whole disk.
+machine_clone() {
+    mkdir "$MACHINES/$2" || return 1
+    cp -a "$MACHINES/$1"/{up,engine} "$MACHINES/$2" # temporary files may vanish meanwhile
+    printf 'Host %s\n  HostName %s\n' "$2" "$3" >>"$MACHINES/ssh_config"
+    machine_mount "$2" "${MACHINE_DISKS[$1]:-/}" && machine_start "$2" "$3"
+}
+
 machine_boot() { # HOST ADDRESS
     local dir=$MACHINES/$1 root=$MACHINES/$1/root
-    mkdir -p "$dir/up" "$dir/work" "$dir/engine" "$root"
+    mkdir -p "$dir/up" "$dir/engine"
     mknod "$dir/up/root" c 0 0 # an overlayfs whiteout: removing a large home folder file by file takes minutes
-    mount -t overlay overlay -o "lowerdir=${MACHINE_DISKS[$1]:-/},upperdir=$dir/up,workdir=$dir/work" "$root" || return 1
+    machine_mount "$1" "${MACHINE_DISKS[$1]:-/}" || return 1
     # A fresh host: nothing of this one's services, data and identity.
     rm -rf "$root"/etc/systemd/system/*.wants "$root"/etc/skep "$root"/var/lib/skep "$root"/var/lib/docker \
         "$root"/root "$root"/usr/sbin/policy-rc.d "$root"/var/lib/man-db/auto-update # an index of all pages takes a minute
@@ -54,8 +70,6 @@ machine_boot() { # HOST ADDRESS
     # The table of emulators belongs to the kernel, so this service would change it for this machine too.
     ln -sf /dev/null "$root/etc/systemd/system/systemd-binfmt.service"
     echo 'UsePAM no' >"$root/etc/ssh/sshd_config.d/test.conf" # no user manager for each command
-    echo "$1" >"$root/etc/hostname"
-    systemd-id128 new >"$root/etc/machine-id"
     # The engine writes to its control groups.
     mkdir -p "$root/etc/systemd/system/docker.service.d"
     cat >"$root/etc/systemd/system/docker.service.d/cgroups.conf" <<'UNIT'
@@ -107,12 +121,13 @@ machine_is_off() { ! kill -0 "$(cat "$MACHINES/$1/pid")" 2>/dev/null; }
 machine_cut() {
     local group
     ssh -F "$MACHINES/ssh_config" -O exit "$1"
+    # The link goes first. Otherwise the kernel would close the host's connections, as if only its programs had ended.
+    ip -n "$NETS-switch" link del "$1"
     kill -9 "$(cat "$MACHINES/$1/pid")"
     wait "$(cat "$MACHINES/$1/pid")"
     : >"$MACHINES/$1/pid"
     ip netns pids "$NETS-$1" | xargs -r kill -9
     while [ -n "$(ip netns pids "$NETS-$1")" ]; do sleep 0.1; done
-    ip -n "$NETS-switch" link del "$1"
     ip netns del "$NETS-$1"
     for group in $(machine_cgroups "$1"); do
         for _ in {1..50}; do # the host's containers end a moment later
