@@ -64,7 +64,7 @@ static void dispatcher_start(void *core, const struct core_env *env)
     d->leading = true;
     d->started_ms = env->now_ms;
     d->absent_judged = d->managers_told = d->gathering = d->survivor_seen = false;
-    d->gather_ms = 0;
+    d->gather_ms = d->reunion_ms = 0;
     d->next_scan_ms = d->awake_ms = env->now_ms;
     d->next_orphan_ms = env->now_ms + ORPHAN_INTERVAL_MS;
     /* Greater than any that agents have heard of from leaders before. */

@@ -61,6 +61,13 @@ struct session {
     char rival[64];
     uint64_t rival_ms; /* not heard by then: it is gone; 0 = there is no rival */
     bool heard;        /* since it was asked */
+    enum {
+        REUNION_NONE,
+        REUNION_AWAITED,
+        REUNION_MISSED, /* it was awaited in vain, and is not awaited again */
+        REUNION_WAITS,
+        REUNION_ENDS, /* until READY is committed */
+    } reunion;
 
     uint64_t token;                  /* of the last answer */
     bool knows_as_before;            /* the agent accepts a service's data once per answer */
@@ -155,6 +162,7 @@ struct dispatcher {
     uint64_t started_ms;
     bool survivor_seen;   /* an agent has shown that the cluster did not boot as a whole */
     uint64_t returned_ms; /* the last time that a node made its first contact with this leader */
+    uint64_t reunion_ms;  /* until when nodes that are back wait for others; 0: none waits */
     uint64_t managers_version;
     bool managers_told;    /* all connected agents know managers_version */
     bool absent_judged;    /* no node without a session awaits a decision */
@@ -326,6 +334,12 @@ void report_queue_push(struct report_queue *q, struct report_batch *b);
 struct report_batch *report_queue_pop(struct report_queue *q);
 void report_batch_free(struct dispatcher *d, struct report_batch *b);
 void report_fill(struct dispatcher *d, const struct core_env *env, struct store_tx *tx);
+
+/* reunion.c */
+/* Decides whether a node that opens a session waits for others; s still has its former state. */
+void reunion_join(struct dispatcher *d, struct session *s, uint64_t now_ms);
+/* Ends the wait when all are back or the time is over. */
+void reunion_scan(struct dispatcher *d, uint64_t now_ms);
 
 /* nodes.c */
 void node_change_add(struct dispatcher *d, struct node_change *c);

@@ -156,6 +156,8 @@ static bool pending(struct dispatcher *d, const struct session *s)
     uint64_t stamp = ++d->index.stamp;
     size_t present = stamp_present(d, s, stamp);
 
+    if (s->reunion == REUNION_WAITS || s->reunion == REUNION_ENDS)
+        return false;
     if (s->net_incomplete || present != s->told_count || check_due(d, s))
         return true;
     for (size_t i = 0; i < s->told_count; i++) {

@@ -54,17 +54,18 @@ static void remove_attached(const struct core_env *env, const char *node_id, str
     }
 }
 
-/* Keeps a node from becoming READY before its engine has answered. One that is READY stays so while
- * its agent restarts. */
-static void await_engine(const struct session *s, const Skep__NodeStatus *old,
-                         Skep__NodeStatus *status)
+/* Keeps a node from becoming READY before its engine has answered, or during a reunion. One that is
+ * READY stays so while its agent restarts. */
+static void delay_ready(const struct session *s, const Skep__NodeStatus *old,
+                        Skep__NodeStatus *status)
 {
-    if (s == NULL || !s->awaits_engine || old == NULL ||
+    if (s == NULL || (!s->awaits_engine && s->reunion != REUNION_WAITS) || old == NULL ||
         status->state != SKEP__NODE_STATE__NODE_READY || old->state == status->state)
         return;
     status->state = old->state;
     status->since = old->since;
-    status->message = (char *)"the Docker engine has not answered yet";
+    status->message = s->awaits_engine ? (char *)"the Docker engine has not answered yet"
+                                       : (char *)"waiting for the nodes that fell silent with it";
 }
 
 static bool has_started_successor(const struct store *s, const Skep__Task *t)
@@ -138,7 +139,7 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
                                           : (char *)protobuf_c_empty_string;
     if (c->address[0] != '\0')
         status.address = (char *)c->address;
-    await_engine(session_find(d, node.id), old->status, &status);
+    delay_ready(session_find(d, node.id), old->status, &status);
     /* Tasks with data go on waiting for a rebooted host until it can run them. */
     if ((engine_down || status.state != state) && old->description != NULL &&
         old->description->shutting_down) {
@@ -409,6 +410,10 @@ void node_scan(struct dispatcher *d, const struct core_env *env)
             session_queue(d, s);
         if (s->net_parked != NULL && env->now_ms >= s->net_until_ms)
             networks_wake_session(d, s);
+        if (s->reunion == REUNION_ENDS && !change_waits(d, s->node_id)) {
+            s->reunion = REUNION_NONE;
+            networks_wake_session(d, s);
+        }
         if (!s->closed)
             judge_silent(d, env, s);
         open_count += !s->closed;
@@ -417,6 +422,7 @@ void node_scan(struct dispatcher *d, const struct core_env *env)
     }
     d->open_count = open_count;
     d->late_count = late_count;
+    reunion_scan(d, env->now_ms);
     news_spread(d);
     scan_absent(d, env);
 }

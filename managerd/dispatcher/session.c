@@ -284,13 +284,14 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     if (rc < 0)
         return rc;
 
+    s->booted = req->booted;
+    reunion_join(d, s, c->env->now_ms);
     session_return_calls(d, s);
     assign_forget(s);
     health_take(&s->health, NULL);
     s->id = id_from_prng(c->env->prng);
     (void)snprintf(s->boot_id, sizeof(s->boot_id), "%s", req->boot_id);
     s->fingerprint = req->fingerprint;
-    s->booted = req->booted;
     s->closed = s->missed = false;
     note_heard(d, s, c->env);
     s->rival_ms = 0;
