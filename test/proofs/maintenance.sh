@@ -231,7 +231,7 @@ cloned_worker() {
     # shellcheck disable=SC2016
     eventually 30 "the clone is refused again" \
         on w2 'journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID skep-agentd) | grep keep-machine'
-    same "it runs nothing" 0 "$(on w2 "docker info --format '{{.ContainersRunning}}'")"
+    check "it runs nothing" on w2 'docker ps -q >/run/running && ! grep . /run/running'
     machine_start m3 "${address[m3]}"
     eventually 60 "the original is the node again" node_is m3 Ready
     eventually 60 "its database answers" shop_sql 'SELECT 1'
