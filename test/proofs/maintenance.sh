@@ -43,7 +43,7 @@ play_logged() { play "$@" >"$MACHINES/play.log" 2>&1 || ! cat "$MACHINES/play.lo
 reinstall() { machine_discard "$1" && machine_boot "$1" "${address[$1]}" && machine_ready "$1"; }
 node_id() { on "$1" "ctl info --format '{{.Swarm.NodeID}}'"; }
 load_images() { on "$1" docker load -q <"$("$here/images/build.sh")" && on "$1" docker load -q <"$MACHINES/busybox.tar"; }
-has_managers() { [ "$(nodes | grep -cE 'Leader|Reachable')" -eq "$1" ] && ! nodes | grep Unreachable; }
+has_managers() { [ "$(nodes | grep -cE 'Leader|Reachable')" -eq "$1" ] && lacks Unreachable nodes; }
 are_down() { [ "$(nodes | grep -c ' Down')" -eq "$1" ]; }
 shop_tasks() { ctl stack ps -q --filter desired-state=running shop | sort; }
 agents() {
@@ -200,7 +200,7 @@ absent_manager() {
     eventually 30 "all workers are Down" are_down 3
     check "it is connected again" on m1 nft delete table ip cut
     check "the playbook finds a sound cluster" play
-    same "every task is kept" "${before:?}" "$(shop_tasks)"
+    same "every task is kept" "$before" "$(shop_tasks)"
 }
 
 lost_only_manager() {
@@ -214,7 +214,7 @@ lost_only_manager() {
     check "restore the backup, as the error says" \
         on m1 "systemctl stop skep-agentd skep-managerd && managerd restore /run/backup --advertise ${address[m1]}:2377"
     says "the next run succeeds, and reports the former node" "not in the inventory.*node rm --force $former" play
-    same "every task is kept" "${before:?}" "$(shop_tasks)"
+    same "every task is kept" "$before" "$(shop_tasks)"
     check "remove that node" ctl node rm --force "$former"
     check "drain the new one" ctl node update --availability drain m1
 }
@@ -231,7 +231,7 @@ cloned_worker() {
     # shellcheck disable=SC2016
     eventually 30 "the clone is refused again" \
         on w2 'journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID skep-agentd) | grep keep-machine'
-    check "it runs nothing" on w2 'docker ps -q >/run/running && ! grep . /run/running'
+    prints_nothing "it runs nothing" on w2 docker ps -q
     machine_start m3 "${address[m3]}"
     eventually 60 "the original is the node again" node_is m3 Ready
     eventually 60 "its database answers" shop_sql 'SELECT 1'

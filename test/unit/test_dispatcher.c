@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/dispatcher/dispatcher.h"
+#include "managerd/store/machines.h"
 #include "test/lib/unit.h"
 
 static const char node_a[] = "aaaaaaaaaaaaaaaaaaaaaaaaa", node_b[] = "bbbbbbbbbbbbbbbbbbbbbbbbb";
@@ -370,6 +371,33 @@ TEST(a_host_that_started_again_is_no_clone)
         ck_assert_int_eq(open_session(f, node_a, "clone"), -ERR_CONFLICT);
     }
     ck_assert_int_eq(open_session(f, node_a, "boot-2"), 0);
+    teardown(f);
+}
+
+TEST(the_machine_that_an_operator_keeps_is_admitted_at_once)
+{
+    struct fixture *f = setup();
+    Skep__Machine original = SKEP__MACHINE__INIT, clone = SKEP__MACHINE__INIT;
+    Skep__AssignmentsResponse answer;
+    bool ready;
+    int call;
+
+    ck_assert_int_eq(open_session(f, node_a, "original"), 0);
+    ck_assert_int_eq(open_session(f, node_a, "clone"), -ERR_BUSY);
+    ck_assert_int_eq(ask(f, 0, &call, &ready, &answer), 0);
+    ck_assert_int_eq(open_session(f, node_a, "clone"), -ERR_CONFLICT);
+    Skep__Node node = *store_node(f->store, node_a);
+
+    original.boot_id = (char *)"original";
+    clone.boot_id = (char *)"clone";
+    machines_set_owner(&node, &original, &f->arena);
+    machines_add_clone(&node, &clone, &f->arena);
+    ck_assert_int_eq(machines_keep(&node, "clone", &f->arena, NULL), 0);
+    store_tx_update(f->tx, &node.base, 0, 0);
+    commit(f, f->tx);
+    ck_assert_int_eq(ask(f, 0, &call, &ready, &answer), -ERR_STALE);
+    ck_assert_int_eq(open_session(f, node_a, "clone"), 0);
+    ck_assert_int_eq(open_session(f, node_a, "original"), -ERR_CONFLICT);
     teardown(f);
 }
 

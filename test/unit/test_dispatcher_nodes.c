@@ -169,6 +169,75 @@ TEST(the_former_leaders_host_is_down_soon)
     ck_assert_int_eq(state_of("n3"), READY); /* may be on its way */
 }
 
+#define TASK(name) SKEP__TASK_STATE__TASK_##name
+
+/* Adds a running task on n1, and a replacement with these states. */
+static void add_replaced(const char *id, uint64_t slot, Skep__TaskState desired,
+                         Skep__TaskState state)
+{
+    Skep__Task *old = fixture_task(&r.core.f, id, "web", slot);
+    Skep__Task *next =
+        fixture_task(&r.core.f, arena_printf(&r.core.f.arena, "%s2", id), "web", slot);
+
+    old->node_id = (char *)"n1";
+    old->status->state = TASK(RUNNING);
+    core_rig_add(&r.core, old);
+    next->node_id = fixture_str(&r.core.f, state >= TASK(ASSIGNED) ? "n2" : "");
+    next->attempt = old->attempt + 1;
+    next->desired_state = desired;
+    next->status->state = state;
+    core_rig_add(&r.core, next);
+}
+
+static bool is_wanted(const char *id)
+{
+    return store_task(r.core.f.s, id)->desired_state == TASK(RUNNING);
+}
+
+TEST_LOOP(a_booted_host_returns_without_the_tasks_whose_replacements_start, 0, 2)
+{
+    dispatcher_rig_service(&r, "web", "", false);
+    dispatcher_rig_node_state(&r, "n1", DOWN);
+    add_replaced("starting", 1, TASK(RUNNING), TASK(STARTING));
+    add_replaced("held", 2, TASK(READY), TASK(READY));
+    add_replaced("unplaced", 3, TASK(RUNNING), TASK(PENDING));
+    add_replaced("failed", 4, TASK(RUNNING), TASK(FAILED));
+    add_replaced("global", 0, TASK(RUNNING), TASK(STARTING));
+    r.booted = _i == 1;
+    (void)dispatcher_rig_agent(&r, "n1");
+    ck_assert_int_eq(state_of("n1"), READY);
+    ck_assert_int_eq(is_wanted("starting"), !r.booted);
+    ck_assert(is_wanted("held") && is_wanted("unplaced") && is_wanted("failed") &&
+              is_wanted("global"));
+
+    add_replaced("moving", 5, TASK(RUNNING), TASK(STARTING)); /* it has started since the boot */
+    (void)dispatcher_rig_agent(&r, "n1");
+    ck_assert(is_wanted("moving"));
+}
+
+TEST_LOOP(nodes_that_fell_silent_together_return_together, 0, 2)
+{
+    struct net_agent *a = dispatcher_rig_agent(&r, "n1"), *b = dispatcher_rig_agent(&r, "n2");
+    bool both_return = _i == 1;
+
+    a->silent = b->silent = true;
+    run_for(20000);
+    dispatcher_rig_agent(&r, "n1")->silent = false;
+    ck_assert(!dispatcher_rig_ask(&r, a));
+    run_for(4000);
+    ck_assert_int_eq(state_of("n1"), DOWN);
+    ck_assert(a->parked);
+    if (both_return)
+        dispatcher_rig_agent(&r, "n2")->silent = false;
+    ck_assert_int_eq(state_of("n2"), DOWN);
+    run_for(both_return ? 1000 : 7000);
+    ck_assert_int_eq(state_of("n1"), READY);
+    ck_assert_int_eq(state_of("n2"), both_return ? READY : DOWN);
+    ck_assert(!a->parked);
+    (void)dispatcher_rig_agent(&r, "n2"); /* a latecomer waits for nobody */
+    ck_assert_int_eq(state_of("n2"), READY);
+}
+
 /* All hosts lose power, and a manager comes back. */
 static void boot_cluster(void)
 {

@@ -126,6 +126,66 @@ TEST_LOOP(reboots_during_drains_and_refreshes_lose_no_write, 0, 10)
     ck_assert_uint_eq(disks_stats(d).failovers, 0);
 }
 
+#define SLOW_ROLLOUT                                                                               \
+    "replicated.replicas=4 update.parallelism=1 update.delay=60s update.order=ORDER_START_FIRST "  \
+    "rollback.parallelism=1 rollback.delay=60s rollback.order=ORDER_START_FIRST "                  \
+    "task.container.image="
+
+static void update_web(const char *assignments)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    ck_assert_int_eq(world_service_update(w, "web", spec_service(&a, "web", assignments)), 0);
+}
+
+static Skep__UpdateStatus__State update_state(void)
+{
+    return world_service(w, "web")->update_status->state;
+}
+
+static void web_leaves_n0_without_a_gap(void)
+{
+    ck_assert_uint_ge(running("web", "n0"), 3);
+    announce("n0");
+    for (int tick = 0; tick < 100; tick++) {
+        run_ms(WORLD_TICK_MS);
+        ck_assert_uint_ge(running("web", ""), 4);
+    }
+    ck_assert_uint_eq(running("web", "n0"), 0);
+    lose("n0");
+    run_ms(300000);
+    ck_assert_uint_eq(running("web", ""), 4);
+}
+
+TEST(replicas_of_a_paused_update_move_with_the_version_that_works)
+{
+    create("web", SLOW_ROLLOUT "web:1");
+    update_web(SLOW_ROLLOUT "fail:2");
+    run_ms(10000);
+    ck_assert_int_eq(update_state(), SKEP__UPDATE_STATUS__STATE__PAUSED);
+    web_leaves_n0_without_a_gap();
+    ck_assert_int_eq(update_state(), SKEP__UPDATE_STATUS__STATE__PAUSED);
+}
+
+TEST(a_rollback_neither_holds_a_shutdown_up_nor_fails_by_it)
+{
+    create("web", SLOW_ROLLOUT "web:1");
+    update_web(SLOW_ROLLOUT "web:2 task.placement.constraints[0].key=node.hostname "
+                            "task.placement.constraints[0].value=n0");
+    run_ms(300000);
+    ck_assert_int_eq(world_service_update(w, "web", NULL), 0);
+    run_ms(5000);
+    ck_assert_int_eq(update_state(), SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED);
+    ck_assert_uint_ge(running("web", "n0"), 3);
+    announce("n0");
+    run_ms(HOST_HANDOVER_MS + 2000);
+    ck_assert_uint_eq(running("web", "n0"), 0);
+    lose("n0");
+    run_ms(300000);
+    ck_assert_uint_eq(running("web", ""), 4);
+    ck_assert_int_eq(update_state(), SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED);
+}
+
 /* ---- the agent ---- */
 
 /* Advances the time to the next step that is not a wait. */
