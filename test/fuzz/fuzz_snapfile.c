@@ -115,6 +115,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         put_u32(mem + SNAP_HEADER_BYTES - 4, crc32c(0, mem, SNAP_HEADER_BYTES - 4));
     put_file(mem, size - 1);
     read_file(NULL, 0);
-    (void)snap_meta_unpack(mem, size - 1, &meta); /* sealed in files: reached here only */
+    int rc = snap_meta_unpack(mem, size - 1, &meta); /* sealed in files: reached here only */
+    ASSERT(rc == 0 ? meta.generation == get_u64(mem) : rc == -ERR_CORRUPT);
     return 0;
 }

@@ -15,7 +15,7 @@ $(B)/fuzz/%: $(B)/obj/test/fuzz/%.o $(FUZZ_LIBS)
 # The corpus alone needs no clang: replay.h makes unit tests of it.
 $(B)/obj/replay/%.o: test/fuzz/fuzz_%.c | $(GEN_H)
 	@mkdir -p $(dir $@)
-	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -O0 -include test/fuzz/replay.h -DFUZZ_CORPUS='"test/fuzz/corpus/$*"' -c -o $@ $<
+	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -O0 -include test/fuzz/replay.h -c -o $@ $<
 $(B)/fuzz-corpus: $(FUZZERS:$(B)/fuzz/fuzz_%=$(B)/obj/replay/%.o) $(B)/obj/test/unit/main.o $(LIBS)
 	$(LINK) $(UNIT_LIBS)
 

@@ -1,5 +1,5 @@
 /* Turns a fuzz target into a file of unit tests, one for each input in its corpus. The compiler
- * includes this before the target and defines FUZZ_CORPUS (module.mk). A target without inputs
+ * includes this before the target (module.mk). A target without inputs
  * fails, as every empty loop does. */
 #ifndef SKEP_TEST_FUZZ_REPLAY_H
 #define SKEP_TEST_FUZZ_REPLAY_H
@@ -17,7 +17,11 @@ static glob_t replay_inputs;
 
 static size_t replay_find_inputs(void)
 {
-    return glob(FUZZ_CORPUS "/*", 0, NULL, &replay_inputs) == 0 ? replay_inputs.gl_pathc : 0;
+    const char *name = &__BASE_FILE__[strlen("test/fuzz/fuzz_")];
+    CLEANUP_FREE char *pattern =
+        xasprintf("test/fuzz/corpus/%.*s/*", (int)strcspn(name, "."), name);
+
+    return glob(pattern, 0, NULL, &replay_inputs) == 0 ? replay_inputs.gl_pathc : 0;
 }
 
 TEST_LOOP(corpus, 0, replay_find_inputs())

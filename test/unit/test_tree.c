@@ -87,7 +87,11 @@ TEST(random_changes)
 
 static size_t depth(const struct tree_node *n)
 {
-    return n != NULL ? 1 + MAX(depth(n->left), depth(n->right)) : 0;
+    if (n == NULL)
+        return 0;
+    size_t left = depth(n->left), right = depth(n->right); /* MAX evaluates one of them twice. */
+
+    return 1 + MAX(left, right);
 }
 
 /* Slots come in ascending order: the tree must not become a list. */
