@@ -1,6 +1,6 @@
 #!/bin/bash
 # `make quick`: builds, and runs tidy on the changed files, the unit tests closest to them, and some seeds of the
-# simulator. It is for the time between two edits; `make check` is the full test.
+# simulator. It is for the time between two edits; `make check` is for a finished change.
 #   BASE=COMMIT   what to compare with (default: where this branch left main; the previous commit if nothing differs)
 set -u
 cd "$(dirname "$0")/.." || exit 1
@@ -43,7 +43,7 @@ if [ ${#tests[@]} -gt $UNIT_TESTS_MAX ]; then
     tests=("${tests[@]:0:UNIT_TESTS_MAX}")
 fi
 
-part build make -s -j"$jobs" programs sim || { summary; exit; }
+part build make -s -j"$jobs" programs sim || summary
 [ ${#changed[@]} -eq 0 ] || part tidy test/tidy.sh "${changed[@]}"
 if [ ${#tests[@]} -gt 0 ]; then
     part "unit build" make -s -j"$jobs" SAN=address,undefined "${tests[@]}" && part unit test/run_unit.sh "${tests[@]}"

@@ -69,7 +69,7 @@ says "the gateway is the default route" "default via 10\." in_task shell w1 ip r
 check "dnsrr" web plain 2 --network back --endpoint-mode dnsrr
 check "its name has the addresses of its tasks" name_count shell w1 plain 2
 check "no task, no name: scale to 0" ctl service scale --wait-timeout 120s plain=0
-name_gone() { in_task shell w1 nslookup plain 2>&1 | grep "can't find plain" && [ -z "$(names shell w1 plain)" ]; }
+name_gone() { [ -z "$(names shell w1 plain)" ] && names shell w1 web | grep .; }
 eventually 10 "the name has gone" name_gone
 
 # ---- published ports --------------------------------------------------------------------------------

@@ -82,17 +82,19 @@ for h in $gone; do [ "$h" = "$back" ] || check "the other one too" lab start "$h
 eventually 30 "all nodes are ready" all_ready 4
 
 # With election timeouts of a minute and more. A process that dies has its connections closed by its host, and the
-# others do not wait for more than that and a moment of silence.
-wait_for_leaders() { # HOST TIME
-    lab exec "$1" sh -c "echo raft-election $2 >/etc/skep/managerd.conf" && lab stop "$1" managerd && lab start "$1" managerd
+# others do not wait for more than that and a moment of silence. They take turns that are four heartbeats apart, which
+# must outlast the delays of a busy machine: a split vote would cost the whole timeout.
+wait_for_leaders() { # HOST ELECTION HEARTBEAT
+    lab exec "$1" sh -c "printf 'raft-election $2\nraft-heartbeat $3\n' >/etc/skep/managerd.conf" &&
+        lab stop "$1" managerd && lab start "$1" managerd
 }
-for h in m1 m2 m3; do check "$h gets a long election timeout" wait_for_leaders "$h" 60s; done
+for h in m1 m2 m3; do check "$h gets a long election timeout" wait_for_leaders "$h" 60s 500ms; done
 eventually 60 "they have a leader" has_leader
 old=$(leader)
 check "kill it" lab kill "$old" managerd
 eventually 8 "another one leads long before the timeout" new_leader "$old"
 check "the old one comes back" lab start "$old" managerd
-for h in m1 m2 m3; do check "$h gets the usual one again" wait_for_leaders "$h" 1s; done
+for h in m1 m2 m3; do check "$h gets the usual one again" wait_for_leaders "$h" 1s 100ms; done
 eventually 60 "they have a leader" has_leader
 
 check "remove the service" ctl service rm steady
