@@ -34,7 +34,7 @@ says() { # TEXT CMD…
 }
 
 knows() { ctl "$1" service ls 2>/dev/null | grep -q steady; }
-forgot() { ctl 1 service ls 2>&1 | grep -q 'not a swarm manager'; }
+forgot() { ctl 1 service ls 2>&1 | grep -q 'its identity is gone'; }
 ends() { ! manager_runs 1; }
 offline() { "$BIN/managerd" "$1" --state-dir "$W/m${member:-1}/state" "${@:2}"; }
 listing() { (cd "$raft" && stat -c '%n %s %i %Y' -- *); }

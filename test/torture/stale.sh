@@ -23,8 +23,8 @@ try() { # NAME
     asking=$!
     sleep 0.2
     manager_signal "$old" CONT
-    # The old leader may pass the request on, or say that it has lost the lead.
-    if ! wait $asking && ! grep -qiE 'leader|quorum' "$out"; then
+    # The old leader may pass the request on, or refuse it. A ctl that did not reach it shows nothing.
+    if ! wait $asking && { grep -qi 'not found' "$out" || ! grep -qE '^Error response|leader|No answer' "$out"; }; then
         echo "m$old: $(cat "$out")"
         failed=$((failed + 1))
     else
