@@ -1,8 +1,8 @@
 /* Which task stands for a replica after a failed update. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "ctl/compose/deployed.h"
+#include "test/lib/unit.h"
 
 #define S(name) SKEP__TASK_STATE__TASK_##name
 
@@ -20,7 +20,7 @@ static const struct {
     { "only another replica runs", ROLLBACK, 2, S(RUNNING), true },
 };
 
-START_TEST(a_failed_task_beside_an_older_one)
+TEST_LOOP(a_failed_task_beside_an_older_one, 0, ARRAY_LEN(cases))
 {
     Skep__Meta meta = { .spec_version = cases[_i].spec_version };
     Skep__ServiceSpec spec = { .mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED };
@@ -43,21 +43,4 @@ START_TEST(a_failed_task_beside_an_older_one)
 
     ck_assert_msg(compose_has_given_up(&service, &tasks) == cases[_i].given_up, "%s",
                   cases[_i].why);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("ctl_compose_deployed");
-    TCase *tc = tcase_create("deployed");
-
-    tcase_add_loop_test(tc, a_failed_task_beside_an_older_one, 0, ARRAY_LEN(cases));
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
