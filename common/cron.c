@@ -26,6 +26,11 @@ static const struct field {
     { "day of the week", 0, 7, "sunmontuewedthufrisat", "0 to 7 or sun to sat" },
 };
 
+static bool is_interval(const struct cron *c)
+{
+    return c->values[CRON_HOUR] == (UINT64_C(1) << 24) - 1;
+}
+
 /* ---- parsing ---- */
 
 static bool take_number(const char **at, int *ret)
@@ -145,6 +150,7 @@ int cron_parse(const char *text, struct cron *ret, struct err *e)
     }
     c.values[CRON_WEEKDAY] |= c.values[CRON_WEEKDAY] >> 7; /* 7 is Sunday too */
     c.either_day = word[CRON_DAY][0] != '*' && word[CRON_WEEKDAY][0] != '*';
+    c.repeats = is_interval(&c);
     *ret = c;
     return 0;
 }
@@ -181,9 +187,30 @@ static int64_t next_in_day(const struct cron *c, int64_t s)
     return s;
 }
 
+/* Returns the moment of a change of the clocks that is less than a day away from near_s. */
+static struct cron_time change_near(const struct zone *z, int64_t near_s)
+{
+    int64_t before = near_s - CALENDAR_DAY_S, after = near_s + CALENDAR_DAY_S;
+    int32_t offset_s = zone_offset_s(z, before);
+
+    while (after - before > 1) {
+        int64_t middle = before + (after - before) / 2;
+
+        if (zone_offset_s(z, middle) == offset_s)
+            before = middle;
+        else
+            after = middle;
+    }
+    return (struct cron_time){ .local_s = after + zone_offset_s(z, after), .utc_s = after };
+}
+
 bool cron_from_local(const struct cron *c, const struct zone *z, int64_t local_s,
                      struct cron_time *ret)
 {
+    int64_t utc_s = 0;
+
+    if (zone_to_utc(z, local_s, &utc_s)) /* the second after a gap stands for all of the gap */
+        local_s = MIN(local_s, utc_s + zone_offset_s(z, utc_s - 1));
     int64_t first = calendar_day_of(local_s);
 
     for (int64_t day = first; day < first + SEARCH_DAYS; day++) {
@@ -197,9 +224,28 @@ bool cron_from_local(const struct cron *c, const struct zone *z, int64_t local_s
                 ret->local_s = midnight + s;
                 return true;
             }
+            if (!is_interval(c)) {
+                *ret = change_near(z, midnight + s);
+                return true;
+            }
         }
     }
     return false;
+}
+
+/* Replaces *next by an earlier time after utc_s that the clocks show for the second time. */
+static void prefer_repeated(const struct cron *c, const struct zone *z, int64_t utc_s,
+                            struct cron_time *next)
+{
+    int32_t offset_s = zone_offset_s(z, utc_s + CALENDAR_DAY_S);
+    struct cron_time t = { 0 };
+
+    if (zone_offset_s(z, utc_s - CALENDAR_DAY_S) <= offset_s ||
+        !cron_from_local(c, z, MAX(utc_s + 1, change_near(z, utc_s).utc_s) + offset_s, &t))
+        return;
+    t.utc_s = t.local_s - offset_s;
+    if (t.utc_s < next->utc_s && zone_offset_s(z, t.utc_s) == offset_s)
+        *next = t;
 }
 
 bool cron_after(const struct cron *c, const struct zone *z, int64_t utc_s, struct cron_time *ret)
@@ -211,6 +257,8 @@ bool cron_after(const struct cron *c, const struct zone *z, int64_t utc_s, struc
         if (!cron_from_local(c, z, t.local_s + 1, &t))
             return false;
     } while (t.utc_s <= utc_s);
+    if (c->repeats)
+        prefer_repeated(c, z, utc_s, &t);
     *ret = t;
     return true;
 }

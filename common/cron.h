@@ -1,8 +1,11 @@
 /* Parses cron expressions and computes their times in a time zone. Pure.
  *
  * An expression has the five fields of crontab(5), six with seconds in front, or is a name such as
- * "@daily". A local time that the clocks skip is left out, and one that they show twice counts only
- * the first time. */
+ * "@daily".
+ *
+ * A schedule that matches every hour is an interval: it has a time whenever the clocks show one.
+ * The others have fixed times. Those that the clocks skip become one time right after the change,
+ * and those that they show twice count only the first time. */
 #ifndef SKEP_COMMON_CRON_H
 #define SKEP_COMMON_CRON_H
 
@@ -14,6 +17,7 @@ enum { CRON_FIELDS = CRON_WEEKDAY + 1, CRON_CHARS_MAX = 255 };
 struct cron {
     uint64_t values[CRON_FIELDS]; /* a bit for each value that matches */
     bool either_day;              /* the day of the month or the weekday has to match, not both */
+    bool repeats; /* cron_after() finds a local time again when the clocks show it again */
 };
 
 struct cron_time {

@@ -37,7 +37,7 @@ int zone_file_load(const char *name, struct zone *ret, struct err *e)
         return err_set(e, ERR_INVALID,
                        "unknown time zone \"%.64s\": use a name such as Europe/Berlin "
                        "('timedatectl list-timezones' lists them), and install tzdata on every "
-                       "manager",
+                       "manager; old names such as US/Eastern may need tzdata-legacy",
                        name);
     return 0;
 }

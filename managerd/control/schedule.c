@@ -52,13 +52,7 @@ int control_check_schedule(const struct control_env *env, const Skep__ServiceSpe
                        "schedule \"%.60s\" never runs: none of its months has that day; change the "
                        "day of the month or the month",
                        s->expression);
-    rc = schedule_load_zone(env->core, s, zone, e);
-    if (rc == 0 && !cron_after(&cron, zone, now_s, &next))
-        return err_set(e, ERR_INVALID,
-                       "schedule \"%.60s\" never runs: the clocks in %.64s skip that time; choose "
-                       "another hour",
-                       s->expression, s->time_zone);
-    return rc;
+    return schedule_load_zone(env->core, s, zone, e);
 }
 
 int control_service_trigger(const struct control_env *env, const ProtobufCMessage *request,

@@ -5,7 +5,7 @@ Skep does: it walks through UTC, and asks Python's zoneinfo what the clocks show
 
 Each line is "ZONE|EXPRESSION|FROM UNTIL TIME...", in seconds since 1970.
 """
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from zoneinfo import ZoneInfo
 
 DAY = 86400
@@ -25,6 +25,7 @@ ZONES = [
 YEARS = [2011, 2018, 2027, 2040, 2100]  # the last two lie beyond most zones' tables
 SCHEDULES = {
     "*/15 * * * *": lambda t: True,
+    "30 * * * sun": lambda t: t.minute == 30 and t.weekday() == 6,
     "30 2 * * *": lambda t: (t.hour, t.minute) == (2, 30),
     "@daily": lambda t: (t.hour, t.minute) == (0, 0),
     "15,45 23,0-3 * * sat-sun": lambda t: t.minute in (15, 45) and t.hour in (23, 0, 1, 2, 3) and t.weekday() >= 5,
@@ -41,14 +42,23 @@ def days_of_interest(zone, year):
             yield day
 
 
+def is_time(expression, before, now):
+    """Tells whether the schedule runs when the clocks go from one reading to the next."""
+    matches = SCHEDULES[expression]
+    if expression.split()[1:2] == ["*"]:
+        return matches(now)
+    step = timedelta(seconds=STEP)
+    return now.fold == 0 and any(matches(now - i * step) for i in range((now - before) // step))
+
+
 def main():
     for name in ZONES:
         zone = ZoneInfo(name)
         for day in (day for year in YEARS for day in days_of_interest(zone, year)):
             start, end = day - DAY, day + 2 * DAY
-            clocks = [(s, datetime.fromtimestamp(s, zone)) for s in range(start + STEP, end + 1, STEP)]
-            for expression, matches in SCHEDULES.items():
-                times = [s for s, t in clocks if t.fold == 0 and matches(t)]
+            clocks = [(s, datetime.fromtimestamp(s, zone)) for s in range(start, end + 1, STEP)]
+            for expression in SCHEDULES:
+                times = [s for (_, before), (s, t) in zip(clocks, clocks[1:]) if is_time(expression, before, t)]
                 print(f"{name}|{expression}|{start} {end}", *times)
 
 

@@ -2,12 +2,14 @@
  * are in the same object, so one write records a run and moves on to the next time.
  *
  * The next time is stored as a local time, and only moves forward. A new leader therefore repeats
- * nothing, even if its clock is behind or its tzdata has other rules. */
+ * nothing, even if its clock is behind or its tzdata has other rules. An interval goes on from the
+ * last handled moment instead, because its local times repeat when the clocks are set back. */
 #include <string.h>
 
 #include "common/calendar.h"
 #include "common/text.h"
 #include "managerd/orchestrator/modes/modes.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/schedule.h"
 
 enum {
@@ -62,6 +64,13 @@ static struct cron_time handle(struct timetable *t, struct cron_time due)
     return due;
 }
 
+static bool continue_from(const struct timetable *t, int64_t local_s, struct cron_time *ret)
+{
+    return t->cron.repeats
+               ? cron_after(&t->cron, t->zone, t->status->handled_at / TEXT_NS_PER_S, ret)
+               : cron_from_local(&t->cron, t->zone, local_s, ret);
+}
+
 /* Finds the next time that was not handled yet. A schedule that is new, changed or started again
  * counts from that change on. */
 static bool find_next(struct timetable *t, struct cron_time *ret)
@@ -74,7 +83,7 @@ static bool find_next(struct timetable *t, struct cron_time *ret)
     bool clock_was_wrong = status->handled_at / TEXT_NS_PER_S > t->now_s + CALENDAR_DAY_S;
 
     if (strcmp(status->planned, planned) == 0 && !clock_was_wrong)
-        return cron_from_local(&t->cron, t->zone, status->next_local, ret);
+        return continue_from(t, status->next_local, ret);
     int64_t changed_at = MIN(p->service->meta->updated_at, p->env->wall_ns);
 
     status->planned = planned;
@@ -91,12 +100,14 @@ static int advance(struct timetable *t, struct err *e)
         rc = schedule_load_zone(t->pass->env, t->schedule, t->zone, e);
     if (rc < 0)
         return rc;
+    /* An older leader would take a repeated local time for the first, and run that again. */
+    t->cron.repeats &= level_of_cluster(t->pass->env->store) >= LEVEL_5;
     bool found = find_next(t, &next);
 
     if (found && next.utc_s <= t->now_s) {
         next = handle(t, next);
         t->status->handled_at = next.utc_s * TEXT_NS_PER_S;
-        found = cron_from_local(&t->cron, t->zone, next.local_s + 1, &next);
+        found = continue_from(t, next.local_s + 1, &next);
     }
     if (!found) {
         t->status->planned = (char *)"";
