@@ -1,7 +1,10 @@
 #include "agentd/linux/dial.h"
 
 #include <errno.h>
+#include <net/if.h>
 #include <netinet/in.h>
+#include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "agentd/linux/netns.h"
@@ -26,6 +29,27 @@ int dial_socket(int ns, int type, int *ret_fd, struct err *e)
     if (rc == 0)
         *ret_fd = o.fd;
     return rc;
+}
+
+bool dial_own_address(int fd, struct ip *ret)
+{
+    struct ifreq found[16] = { 0 };
+    struct ifconf list = { .ifc_len = sizeof(found), .ifc_req = found };
+
+    if (ioctl(fd, SIOCGIFCONF, &list) != 0)
+        return false;
+    for (size_t i = 0; i < (size_t)list.ifc_len / sizeof(found[0]); i++) {
+        struct sockaddr_in address;
+
+        memcpy(&address, &found[i].ifr_addr, sizeof(address));
+        struct ip ip = ip_from_v4(&address.sin_addr);
+
+        if (!ip_is_loopback(&ip)) {
+            *ret = ip;
+            return true;
+        }
+    }
+    return false;
 }
 
 static struct sockaddr_in address_of(const struct ip *address, uint16_t port)

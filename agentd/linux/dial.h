@@ -7,6 +7,8 @@
 
 /* Creates a non-blocking socket of a type such as SOCK_STREAM. ns -1 is the thread's own. */
 int dial_socket(int ns, int type, int *ret_fd, struct err *e) MUST_CHECK;
+/* Finds the first address of the socket's namespace that is no loopback address. */
+bool dial_own_address(int fd, struct ip *ret);
 
 /* These three return 0 or an errno value. */
 /* Sets the source address. It fails if the socket's namespace does not have that address. */

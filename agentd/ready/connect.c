@@ -1,6 +1,10 @@
-/* Makes HTTP and TCP checks. The socket is created in the container's network namespace and
- * connects to 127.0.0.1 there. Redirects are not followed. Where the namespace is the host's or
- * another task's, the listening socket must belong to the container. */
+/* Makes HTTP and TCP checks. The socket is created in the container's network namespace. Redirects
+ * are not followed.
+ *
+ * A task that can have clients is checked at its own address. If that refuses, 127.0.0.1 counts
+ * only for a health port beside a port that clients can reach. Other tasks are checked at
+ * 127.0.0.1. Where the namespace is the host's or another task's, the listening socket must belong
+ * to the container. */
 #include "agentd/ready/internal.h"
 
 #include <errno.h>
@@ -21,8 +25,13 @@ struct search {
     struct checker *checker; /* NULL: nobody waits for the result any more */
     int proc_fd;
     uint16_t port;
-    bool found;
+    bool shared, published;
+    bool found; /* the check may go on at 127.0.0.1 */
 };
+
+static const struct ip loopback = { .family = IP_V4, .bytes = { 127, 0, 0, 1 } };
+
+static void begin(struct checker *c, bool refused);
 
 void connect_cancel(struct checker *c)
 {
@@ -51,6 +60,12 @@ static void conclude_errno(struct checker *c, int error)
 {
     struct err e = { 0 };
 
+    if (error == ECONNREFUSED && c->as_client) {
+        connect_cancel(c);
+        loop_timer_cancel(c->ready->o.loop, &c->timer);
+        begin(c, true);
+        return;
+    }
     if (error == ECONNREFUSED || error == ECONNRESET) {
         conclude(c, error == ECONNRESET ? "connection reset" : "connection refused");
         return;
@@ -117,12 +132,14 @@ static void connected(void *ctx, int fd, uint32_t events)
         checker_pass(c);
 }
 
-static void dial(struct checker *c)
+static void dial(struct checker *c, const struct ip *address)
 {
     struct loop *l = c->ready->o.loop;
-    const struct ip loopback = { .family = IP_V4, .bytes = { 127, 0, 0, 1 } };
-    int error = dial_start(c->fd, &loopback, c->check.port);
+    int error =
+        dial_from(c->fd, &loopback); /* a server may allow its health page only from there */
 
+    if (error == 0)
+        error = dial_start(c->fd, address, c->check.port);
     loop_timer_set(l, &c->timer, loop_now_ms(l) + c->check.timeout_ms, timed_out, c);
     if (error != 0)
         conclude_errno(c, error);
@@ -130,13 +147,26 @@ static void dial(struct checker *c)
         checker_skip(c);
 }
 
-/* ---- shared namespaces ---- */
+/* ---- listening sockets ---- */
+
+static bool is_published(const struct checker *c)
+{
+    const Skep__EndpointSpec *endpoint = c->entry->assignment->spec->endpoint;
+
+    for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++) {
+        if (endpoint->ports[i]->target_port == c->check.port &&
+            endpoint->ports[i]->protocol == SKEP__PROTOCOL__PROTOCOL_TCP)
+            return true;
+    }
+    return false;
+}
 
 static void search_run(void *job)
 {
     struct search *s = job;
 
-    s->found = processes_listen(s->proc_fd, s->port);
+    s->found = s->shared ? processes_listen(s->proc_fd, s->port)
+                         : !processes_hide(s->proc_fd, s->port, s->published);
 }
 
 static void search_free(void *job)
@@ -152,7 +182,7 @@ static void search_done(void *ctx, void *job)
 {
     const struct search *s = job;
     struct checker *c = s->checker;
-    bool found = s->found;
+    bool found = s->found, shared = s->shared;
 
     (void)ctx;
     search_free(job);
@@ -160,9 +190,14 @@ static void search_done(void *ctx, void *job)
         return;
     c->search = NULL;
     if (found)
-        dial(c);
-    else
+        dial(c, &loopback);
+    else if (shared)
         checker_fail(c, "the container does not listen on port %u", c->check.port);
+    else
+        checker_fail(c,
+                     "port %u is open only on 127.0.0.1, which no client can reach; listen on "
+                     "0.0.0.0, or use --ready-cmd",
+                     c->check.port);
 }
 
 static bool have_worker(struct ready *r)
@@ -177,13 +212,15 @@ static bool have_worker(struct ready *r)
     return r->worker != NULL;
 }
 
-static void search_start(struct checker *c)
+static void search_start(struct checker *c, bool shared)
 {
     struct search *s = xcalloc(1, sizeof(*s));
 
     *s = (struct search){ .checker = c,
                           .proc_fd = fcntl(c->proc_fd, F_DUPFD_CLOEXEC, 0),
-                          .port = c->check.port };
+                          .port = c->check.port,
+                          .shared = shared,
+                          .published = is_published(c) };
     if (s->proc_fd >= 0 && have_worker(c->ready) &&
         worker_submit(c->ready->worker, search_run, search_done, NULL, s) == 0) {
         c->search = s;
@@ -193,13 +230,28 @@ static void search_start(struct checker *c)
     checker_skip(c);
 }
 
-void connect_start(struct checker *c)
+/* ---- choosing the address ---- */
+
+static void dial_task(struct checker *c)
+{
+    const Skep__EndpointSpec *endpoint = c->entry->assignment->spec->endpoint;
+    struct ip address = loopback;
+
+    if (c->entry->task.networks || (endpoint != NULL && endpoint->n_ports > 0))
+        c->as_client = dial_own_address(c->fd, &address);
+    dial(c, &address);
+}
+
+/* refused: the task's own address has refused this check. The sockets of a task that has been ready
+ * are not searched again, also not if an older agent found it ready. */
+static void begin(struct checker *c, bool refused)
 {
     CLEANUP_CLOSE int own = -1;
     CLEANUP_CLOSE int ns = openat(c->proc_fd, "ns/net", O_RDONLY | O_CLOEXEC);
     struct err e = { 0 };
 
     c->status = 0;
+    c->as_client = false;
     if (ns < 0 && errno != EMFILE && errno != ENFILE)
         checker_fail(c, "the container's process cannot be found");
     else if (ns < 0 || netns_open_own(&own, &e) < 0)
@@ -207,7 +259,16 @@ void connect_start(struct checker *c)
     else if (dial_socket(ns, SOCK_STREAM, &c->fd, &e) < 0)
         checker_fail(c, "%s", e.message);
     else if (netns_same(ns, own) || c->entry->assignment->spec->task->network_of[0] != '\0')
-        search_start(c);
+        search_start(c, true);
+    else if (!refused)
+        dial_task(c);
+    else if (c->entry->task.readiness.was_ready)
+        dial(c, &loopback);
     else
-        dial(c);
+        search_start(c, false);
+}
+
+void connect_start(struct checker *c)
+{
+    begin(c, false);
 }

@@ -40,6 +40,7 @@ struct checker {
     /* HTTP and TCP */
     int fd;
     int status;
+    bool as_client; /* fd connects to the task's own address */
     struct search *search;
 
     /* commands */
@@ -73,5 +74,9 @@ bool processes_include(int proc_fd, int pid);
 /* Tells whether a process of that container has the socket that takes connections to
  * 127.0.0.1:port. It reads much of /proc, so it runs on the worker thread. */
 bool processes_listen(int proc_fd, uint16_t port);
+/* Tells whether the port is open on 127.0.0.1 while clients can reach nothing. Unless the port is
+ * published, any other TCP or UDP port may be the one for them. It also runs on the worker thread.
+ */
+bool processes_hide(int proc_fd, uint16_t port, bool published);
 
 #endif

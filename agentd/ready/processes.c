@@ -18,6 +18,7 @@ struct listeners { /* those that the kernel prefers for a connection to 127.0.0.
     int rank;
     size_t count;
     unsigned long inodes[LISTENERS_MAX];
+    bool port_open, any_open; /* on another address than a loopback address */
 };
 
 bool processes_include(int proc_fd, int pid)
@@ -46,8 +47,26 @@ static int rank_of(const char *address)
     return strlen(address) == strlen(loopback) ? 2 : 1;
 }
 
-/* Returns false after the last listening socket; the kernel lists these first. */
-static bool take_line(char *line, uint16_t port, struct listeners *l)
+static bool is_loopback(const char *address)
+{
+    enum { WORD_CHARS = 8 };
+    struct in6_addr ip = { 0 };
+    size_t count = MIN(strlen(address) / WORD_CHARS, ARRAY_LEN(ip.s6_addr32));
+
+    for (size_t i = 0; i < count; i++) {
+        char word[WORD_CHARS + 1] = "";
+
+        memcpy(word, address + i * WORD_CHARS, WORD_CHARS);
+        ip.s6_addr32[i] = (uint32_t)strtoul(word, NULL, 16);
+    }
+    if (count == 1)
+        return ip.s6_addr[0] == IN_LOOPBACKNET;
+    return IN6_IS_ADDR_LOOPBACK(&ip) ||
+           (IN6_IS_ADDR_V4MAPPED(&ip) && ip.s6_addr[12] == IN_LOOPBACKNET);
+}
+
+/* Returns false after the last listening TCP socket; the kernel lists these first. */
+static bool take_line(char *line, bool udp, uint16_t port, struct listeners *l)
 {
     enum { ADDRESS = 1, PORT = 2, STATE = 5, INODE = 13 };
     char *words[INODE + 1], *rest = NULL;
@@ -57,12 +76,21 @@ static bool take_line(char *line, uint16_t port, struct listeners *l)
         if (words[i] == NULL || strcmp(words[0], "sl") == 0)
             return true; /* the heading */
     }
-    if (strtoul(words[STATE], NULL, 16) != TCP_LISTEN)
-        return false;
-    int rank = strtoul(words[PORT], NULL, 16) == port ? rank_of(words[ADDRESS]) : 0;
+    if (strtoul(words[STATE], NULL, 16) != (udp ? TCP_CLOSE : TCP_LISTEN))
+        return udp;
+    unsigned long own_port = strtoul(words[PORT], NULL, 16);
+    bool open = !is_loopback(words[ADDRESS]);
 
-    if (rank > l->rank)
-        *l = (struct listeners){ .rank = rank };
+    l->any_open |= open;
+    if (udp || own_port != port)
+        return true;
+    int rank = rank_of(words[ADDRESS]);
+
+    l->port_open |= open;
+    if (rank > l->rank) {
+        l->rank = rank;
+        l->count = 0;
+    }
     if (rank > 0 && rank == l->rank && l->count < LISTENERS_MAX)
         l->inodes[l->count++] = strtoul(words[INODE], NULL, 10);
     return true;
@@ -79,7 +107,8 @@ static void read_listeners(int proc_fd, const char *name, uint16_t port, struct 
             (void)close(fd);
         return;
     }
-    while (fgets(line, sizeof(line), f) != NULL && take_line(line, port, l))
+    while (fgets(line, sizeof(line), f) != NULL &&
+           take_line(line, strstr(name, "udp") != NULL, port, l))
         continue;
     (void)fclose(f);
 }
@@ -127,4 +156,14 @@ bool processes_listen(int proc_fd, uint16_t port)
     }
     (void)closedir(dir);
     return found;
+}
+
+bool processes_hide(int proc_fd, uint16_t port, bool published)
+{
+    static const char *const tables[] = { "net/tcp", "net/tcp6", "net/udp", "net/udp6" };
+    struct listeners l = { 0 };
+
+    for (size_t i = 0; i < ARRAY_LEN(tables); i++)
+        read_listeners(proc_fd, tables[i], port, &l);
+    return l.count > 0 && !(published ? l.port_open : l.any_open);
 }

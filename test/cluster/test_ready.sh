@@ -37,6 +37,10 @@ make_service alone -d --network none --ready-tcp 81 busybox sleep 600 >/dev/null
 make_service onhost -d --network host -e PORT=8472 --ready-http 8472/up busybox sh -c "$server" >/dev/null
 make_service other -d --network host --ready-tcp 8472 busybox sleep 600 >/dev/null
 make_service side -d --network-of alone --ready-tcp 82 busybox httpd -f -p 82 >/dev/null
+make_service hidden -d --network ready --ready-tcp 83 busybox httpd -f -p 127.0.0.1:83 >/dev/null
+two_ports='httpd -p 80; exec httpd -f -p 127.0.0.1:83'
+make_service closed -d -p mode=host,target=83 --ready-tcp 83 busybox sh -c "$two_ports" >/dev/null
+make_service admin -d --network ready --ready-tcp 83 busybox sh -c "$two_ports" >/dev/null
 check "create waits until the tasks are ready" make_service web --network ready -p 8471:80 --replicas 2 \
     -e 'SLOT={{.Task.Slot}}' --update-order start-first --ready-http /up busybox sh -c "$server"
 eventually 60 "both get requests" port_answers "1 2"
@@ -46,10 +50,14 @@ ctl exec "$(task_of cmd)" touch /up
 eventually 60 "the task runs when it succeeds" shows cmd Running
 eventually 60 "a check without a network fails" shows alone "not ready: connection refused on port 81"
 eventually 60 "a service in its network does not wait for it" shows side Running
-ctl exec "$(task_of alone)" httpd -p 81
+ctl exec "$(task_of alone)" httpd -p 127.0.0.1:81
 eventually 60 "and passes" shows alone Running
 eventually 60 "a check on the host's network passes" shows onhost Running
 eventually 60 "another container's port does not count" shows other "Starting .*does not listen on port 8472"
+eventually 60 "a program that no client can reach is not ready" shows hidden "Starting .*open only on 127.0.0.1"
+eventually 60 "nor is one whose published port is closed" shows closed "Starting .*open only on 127.0.0.1"
+eventually 60 "a health port on localhost counts beside an open port" shows admin Running
+ctl service rm hidden closed admin >/dev/null
 
 one=$(task_of web.1) two=$(task_of web.2)
 ctl exec "$one" rm /w/up
