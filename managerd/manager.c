@@ -75,6 +75,7 @@ static void on_leader_event(void *ctx, const struct store_event *ev)
     const struct manager *m = ctx;
 
     calls_on_leader_event(m->calls, ev);
+    renewal_on_leader_event(m->renewal, ev);
 }
 
 static void on_step_down(void *ctx)

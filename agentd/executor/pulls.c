@@ -115,6 +115,17 @@ static bool is_outage(const struct pull *p)
     return false;
 }
 
+static bool is_login_refused(const struct pull *p)
+{
+    static const char *const signs[] = { "unauthorized", "denied", "forbidden", "authentication" };
+
+    for (size_t i = 0; p->rc < 0 && p->auth[0] != '\0' && i < ARRAY_LEN(signs); i++) {
+        if (strcasestr(p->why.message, signs[i]) != NULL)
+            return true;
+    }
+    return false;
+}
+
 static bool needs_no_registry(const struct job *j, const struct pull *p)
 {
     bool is_down = has_ended(p) ? is_outage(p) : p->silent_ms >= EXECUTOR_PULL_COPY_MS;
@@ -156,6 +167,7 @@ static void job_end_pulled(struct job *j, struct pull *p)
 {
     char text[TASK_ERROR_BYTES_MAX], quotable[PLAIN_QUOTABLE_MAX];
 
+    j->entry->login_refused = is_login_refused(p);
     if (p->rc < 0 && needs_no_registry(j, p)) {
         j->entry->image_is_copy = p->copy_used = !is_present(j);
         log_info("image.kept", "task=%s image=%s reason=\"%s\"", j->entry->id, p->full,

@@ -38,6 +38,7 @@ struct task_entry {
     bool mounted_is_news;          /* the managers do not know them yet */
     bool held;                     /* agentd/network manages the interfaces; set by the shell */
     bool image_is_copy;            /* it runs another node's copy, because the registry is down */
+    bool login_refused;            /* by the registry, at its last pull */
     struct task_entry *next_place; /* next entry in the same list of table.places */
 };
 

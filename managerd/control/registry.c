@@ -6,6 +6,7 @@
 #include "common/registry_name.h"
 #include "common/text.h"
 #include "managerd/control/image_ref.h"
+#include "managerd/store/image_use.h"
 #include "managerd/store/registry_logins.h"
 
 #define SECOND_NS INT64_C(1000000000)
@@ -138,11 +139,42 @@ int control_registry_logout(const struct control_env *env, const ProtobufCMessag
 
 /* ---- renewal ---- */
 
-static int64_t wait_ns(const Skep__RegistryLogin *login, int64_t wall_ns)
+static bool was_refused(const struct registry_refusals *r, const Skep__RegistryLogin *login)
+{
+    for (size_t i = 0; i < MIN(r->count, (size_t)REGISTRY_LOGINS_MAX); i++) {
+        if (r->attempted_at[i] == login->attempted_at)
+            return true;
+    }
+    return false;
+}
+
+static bool reports_refusal(const ProtobufCMessage *task)
+{
+    const Skep__Task *t = (const Skep__Task *)task;
+
+    return t != NULL && t->status != NULL && t->status->login_refused;
+}
+
+void registry_note_refusal(struct registry_refusals *r, const struct store *s,
+                           const struct store_event *ev)
+{
+    if (ev->kind != SKEP__KIND__KIND_TASK || !reports_refusal(ev->after) ||
+        reports_refusal(ev->before))
+        return;
+    const Skep__Revision *revision = store_task_revision(s, (const Skep__Task *)ev->after);
+    const Skep__RegistryLogin *login = registry_login_of_image(
+        store_cluster(s), image_of_spec(revision != NULL ? revision->spec : NULL));
+
+    if (login != NULL && !was_refused(r, login))
+        r->attempted_at[r->count++ % REGISTRY_LOGINS_MAX] = login->attempted_at;
+}
+
+static int64_t wait_ns(const Skep__RegistryLogin *login, const struct registry_refusals *refusals,
+                       int64_t wall_ns)
 {
     int64_t period = login->renew_every;
 
-    if (login->error[0] != '\0')
+    if (login->error[0] != '\0' || was_refused(refusals, login))
         period = MIN(period, REGISTRY_RETRY_SECONDS * SECOND_NS);
     /* A time in the future comes from a leader whose clock was ahead. */
     if (login->attempted_at == 0 || login->attempted_at > wall_ns)
@@ -150,7 +182,9 @@ static int64_t wait_ns(const Skep__RegistryLogin *login, int64_t wall_ns)
     return period - (wall_ns - login->attempted_at);
 }
 
-const Skep__RegistryLogin *registry_next_renewal(const struct core_env *env, int64_t *ret_wait_ns)
+const Skep__RegistryLogin *registry_next_renewal(const struct core_env *env,
+                                                 const struct registry_refusals *refusals,
+                                                 int64_t *ret_wait_ns)
 {
     const Skep__Cluster *cluster = store_cluster(env->store);
     const Skep__RegistryLogin *next = NULL;
@@ -158,12 +192,12 @@ const Skep__RegistryLogin *registry_next_renewal(const struct core_env *env, int
     for (size_t i = 0; cluster != NULL && i < cluster->n_registry_logins; i++) {
         const Skep__RegistryLogin *login = cluster->registry_logins[i];
 
-        if (login->helper[0] != '\0' &&
-            (next == NULL || wait_ns(login, env->wall_ns) < wait_ns(next, env->wall_ns)))
+        if (login->helper[0] != '\0' && (next == NULL || wait_ns(login, refusals, env->wall_ns) <
+                                                             wait_ns(next, refusals, env->wall_ns)))
             next = login;
     }
     if (next != NULL)
-        *ret_wait_ns = wait_ns(next, env->wall_ns);
+        *ret_wait_ns = wait_ns(next, refusals, env->wall_ns);
     return next;
 }
 

@@ -13,12 +13,25 @@ enum {
     REGISTRY_TEXT_BYTES_MAX = 255,        /* of a user name, a helper's name and an error */
     REGISTRY_RENEW_SECONDS_MIN = 5,
     REGISTRY_RENEW_SECONDS_MAX = 365 * 24 * 3600,
-    REGISTRY_RETRY_SECONDS = 60, /* after a helper has failed */
+    REGISTRY_RETRY_SECONDS =
+        60, /* after a helper has failed, or a registry has refused its result */
 };
+
+/* The credentials that registries have refused. Each is named by its login's attempted_at, so the
+ * helper's next run ends its effect. */
+struct registry_refusals {
+    int64_t attempted_at[REGISTRY_LOGINS_MAX];
+    size_t count; /* ever; the oldest is overwritten */
+};
+/* Takes a task's report that its login was refused, and ignores other events. */
+void registry_note_refusal(struct registry_refusals *r, const struct store *s,
+                           const struct store_event *ev);
 
 /* Returns the login whose helper has to run next, or NULL if none has a helper. *ret_wait_ns is 0
  * or less when it is due. */
-const Skep__RegistryLogin *registry_next_renewal(const struct core_env *env, int64_t *ret_wait_ns);
+const Skep__RegistryLogin *registry_next_renewal(const struct core_env *env,
+                                                 const struct registry_refusals *refusals,
+                                                 int64_t *ret_wait_ns);
 
 /* The result of one run of a credential helper. */
 struct registry_renewal {

@@ -266,10 +266,13 @@ int helper_result(const struct helper *h, struct arena *a, struct helper_credent
     if (WEXITSTATUS(h->status) == 0)
         return helper_parse(buf_str(&h->output), h->registry, a, ret, e);
     const char *reason = last_line(a, buf_str(&h->errors));
+    const char *output = buf_str(&h->output);
 
-    /* The protocol has helpers print this text on their standard output. */
-    if (reason[0] == '\0' && strstr(buf_str(&h->output), "credentials not found") != NULL)
-        reason = "credentials not found";
+    /* Helpers that use Docker's library print their errors on standard output. JSON or a single
+     * word may be credentials, and is not shown. */
+    if (reason[0] == '\0' && strstr(output, "\"Secret\"") == NULL && output[0] != '{' &&
+        strchr(last_line(a, output), ' ') != NULL)
+        reason = last_line(a, output);
     return err_set(e, ERR_UNAVAILABLE, "the helper exited with status %d%s%s",
                    WEXITSTATUS(h->status), reason[0] != '\0' ? ": " : "", reason);
 }

@@ -22,6 +22,7 @@ struct renewal {
     struct loop_timer timer;
     uint64_t not_before_ms;
     bool proposing;
+    struct registry_refusals refusals;
 
     struct helper *helper; /* NULL: none runs */
     char registry[REGISTRY_NAME_BYTES_MAX];
@@ -45,6 +46,11 @@ void renewal_free(struct renewal *r)
     loop_timer_cancel(r->loop, &r->timer);
     helper_free(r->helper);
     free(r);
+}
+
+void renewal_on_leader_event(struct renewal *r, const struct store_event *ev)
+{
+    registry_note_refusal(&r->refusals, replica_store(r->replica), ev);
 }
 
 static void on_timer(void *ctx, uint64_t now_ms)
@@ -111,7 +117,7 @@ static void start_next(struct renewal *r)
 {
     const struct core_env env = replica_env(r->replica);
     int64_t wait_ns = 0;
-    const Skep__RegistryLogin *login = registry_next_renewal(&env, &wait_ns);
+    const Skep__RegistryLogin *login = registry_next_renewal(&env, &r->refusals, &wait_ns);
     struct err e = { 0 };
 
     if (login == NULL)

@@ -55,3 +55,21 @@ TEST(refuses_an_image_that_the_policy_forbids)
     ck_assert_uint_eq(fake_engine_count(fake, "POST /images/create"), 1);
     ck_assert_uint_eq(fake_engine_count(fake, "POST /containers/create"), 1);
 }
+
+TEST_LOOP(reports_a_refused_login, 0, 2)
+{
+    struct fake_rule rule = { .match = "POST /images/create",
+                              .status = 500,
+                              .body = _i == 1
+                                          ? "{\"message\":\"unauthorized: the token has expired\"}"
+                                          : "{\"message\":\"manifest unknown\"}" };
+    struct fake_task_options o = { .service = "web", .number = 1, .image = "box:1" };
+    Skep__TaskAssignment *a = fake_manager_make_task(manager, &o);
+
+    a->registry_auth = (char *)"e30=";
+    fake_engine_rule(fake, &rule);
+    fake_manager_assign(manager, a);
+    free(a);
+    UNTIL(state(1) == RUNNING); /* from the image that the node had */
+    ck_assert_int_eq(fake_manager_status(manager, 1)->login_refused, _i);
+}

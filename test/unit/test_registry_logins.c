@@ -25,6 +25,7 @@ static struct control_env env;
 static struct dispatcher *d;
 static struct task_table table;
 static char session[ID_CHARS + 1];
+static struct registry_refusals refusals;
 static uint64_t token;
 static struct err e;
 
@@ -32,6 +33,7 @@ static void on_event(void *ctx, const struct store_event *ev)
 {
     (void)ctx;
     dispatcher_ops.on_event(d, ev);
+    registry_note_refusal(&refusals, f.s, ev);
 }
 
 static void apply(void)
@@ -60,6 +62,7 @@ static void setup(void)
     fixture_init(&f, 7);
     core = (struct core_env){ .store = f.s, .now_ms = 1000, .wall_ns = 1000 * S, .prng = &f.prng };
     env = (struct control_env){ .core = &core, .arena = &f.arena };
+    refusals.count = 0;
     d = dispatcher_new();
     core_load(&dispatcher_ops, d, &core);
     add(fixture_cluster(&f, "clusterclusterclusterclus"));
@@ -218,7 +221,7 @@ static int64_t seconds_to_renewal(void)
 {
     int64_t wait_ns = 0;
 
-    ck_assert_ptr_nonnull(registry_next_renewal(&core, &wait_ns));
+    ck_assert_ptr_nonnull(registry_next_renewal(&core, &refusals, &wait_ns));
     return MAX(wait_ns, (int64_t)0) / S;
 }
 
@@ -227,7 +230,7 @@ TEST(a_failed_renewal_keeps_the_old_login)
     int64_t wait_ns = 0;
 
     ck_assert_int_eq(log_in(REGISTRY, "YQ==", ""), 0);
-    ck_assert_ptr_null(registry_next_renewal(&core, &wait_ns));
+    ck_assert_ptr_null(registry_next_renewal(&core, &refusals, &wait_ns));
     ck_assert_int_eq(log_in(REGISTRY, "", "ecr"), 0);
     ck_assert_int_eq(seconds_to_renewal(), 0);
     renew(stored()->created_at, NULL, "no network");
@@ -371,4 +374,30 @@ TEST(the_credentials_of_a_service_come_first)
     ck_assert_str_eq(assignment(TASK("0"))->fallback_registry_auth, "YQ==");
     set_state(TASK("0"), STATE(RUNNING));
     ck_assert_str_eq(assignment(TASK("0"))->fallback_registry_auth, "");
+}
+
+static void add_refused_task(const char *id, const char *service)
+{
+    Skep__Task *t = fixture_task(&f, id, service, 1);
+
+    t->status->login_refused = true;
+    add(t);
+}
+
+TEST(a_refused_login_is_renewed_once_a_minute_at_most)
+{
+    store_tx_raise(f.tx, LEVEL_5);
+    apply();
+    ck_assert_int_eq(log_in(REGISTRY, "", "gcr"), 0);
+    renew(stored()->created_at, "YQ==", NULL);
+    add_service("web", REGISTRY "/web:1", "");
+    add_service("db", "r.example/db:1", "");
+    add_refused_task(TASK("0"), "db");
+    ck_assert_int_eq(seconds_to_renewal(), 3600);
+    add_refused_task(TASK("1"), "web");
+    ck_assert_int_eq(seconds_to_renewal(), REGISTRY_RETRY_SECONDS);
+    core.wall_ns += REGISTRY_RETRY_SECONDS * S;
+    ck_assert_int_eq(seconds_to_renewal(), 0);
+    renew(stored()->created_at, "Yg==", NULL);
+    ck_assert_int_eq(seconds_to_renewal(), 3600);
 }
