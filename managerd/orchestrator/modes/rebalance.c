@@ -35,6 +35,7 @@ struct work {
     struct move_query query;
     /* The tasks that may not move: */
     size_t with_volumes, not_serving;
+    size_t unsettled;    /* slots that may yet get a task that can move */
     size_t moving_count; /* other services with moves under way */
 };
 
@@ -151,6 +152,13 @@ static bool has_moved(const struct work *w, const struct slot *s)
     return false;
 }
 
+static bool is_settled(struct pass *p, const struct slot *s)
+{
+    const Skep__Task *t = s->wanted_count == 1 ? handover_serving(p, s) : NULL;
+
+    return !s->touched && (s->finished || (t != NULL && task_serves(t)));
+}
+
 static void list_candidates(struct work *w)
 {
     struct pass *p = w->p;
@@ -162,6 +170,7 @@ static void list_candidates(struct work *w)
 
         if (has_moved(w, w->slots[i]))
             continue;
+        w->unsettled += t == NULL && !is_settled(p, w->slots[i]);
         if (t == NULL || service_task_stale(p, t))
             w->not_serving++;
         else if (volumes && volume_uses_of_task(w->arena, p->env->store, t).count > 0)
@@ -271,8 +280,7 @@ static void conclude(struct work *w)
     if (w->status.since_version < p->o->start_version &&
         p->env->now_ms < p->o->start_ms + NEW_LEADER_MS) {
         wait_for(w, POLL_MS, "waiting for the nodes to connect to a new leader");
-    } else if (w->not_serving > 0 &&
-               !pass_elapsed(p, w->status.started_at, STARTING_S * NS_PER_S)) {
+    } else if (w->unsettled > 0 && !pass_elapsed(p, w->status.started_at, STARTING_S * NS_PER_S)) {
         wait_for(w, POLL_MS, "waiting for its tasks to become ready");
     } else if (w->status.by_load && !w->status.replicas_done) {
         w->status.replicas_done = true;
