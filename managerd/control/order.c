@@ -132,6 +132,15 @@ int order_validate(const Skep__ServiceSpec *spec, const struct store *s, struct 
     return rc == 0 ? check_cycle(spec, s, e) : rc;
 }
 
+static bool never_completes(const struct store *s, const Skep__Dependency *on)
+{
+    const Skep__Service *service = find_service(s, on->service);
+
+    return on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service != NULL &&
+           !service_spec_is_job(service->spec) &&
+           service->spec->task->restart->condition == SKEP__RESTART_CONDITION__RESTART_ANY;
+}
+
 void order_warn(const struct control_env *env, const Skep__ServiceSpec *spec,
                 struct control_subject *subject)
 {
@@ -145,6 +154,13 @@ void order_warn(const struct control_env *env, const Skep__ServiceSpec *spec,
             subject->warnings[subject->warning_count++] = arena_printf(
                 env->arena, "service %s does not exist; a new version of %s waits for it", name,
                 spec->annotations->name);
+        if (i < spec->n_depends_on && never_completes(env->core->store, spec->depends_on[i]) &&
+            subject->warning_count < CONTROL_WARNINGS_MAX)
+            subject->warnings[subject->warning_count++] = arena_printf(
+                env->arena,
+                "service %s always restarts, so %s may wait for ever for it to complete; give it "
+                "--restart no, or wait until it is started or healthy",
+                name, spec->annotations->name);
     }
 }
 
