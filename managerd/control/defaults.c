@@ -247,3 +247,11 @@ void defaults_fill_service(Skep__ServiceSpec *spec, struct arena *a)
     sort(spec->endpoint->ports, spec->endpoint->n_ports, compare_ports);
     sort(spec->depends_on, spec->n_depends_on, compare_dependencies);
 }
+
+/* Other jobs are repeated until they succeed. A scheduled one would then never end, and would keep
+ * its next runs from starting. */
+void defaults_choose_restart(Skep__ServiceSpec *spec)
+{
+    if (spec->schedule != NULL && spec->task->restart->max_attempts == 0)
+        spec->task->restart->condition = SKEP__RESTART_CONDITION__RESTART_NONE;
+}

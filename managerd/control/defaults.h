@@ -19,6 +19,8 @@ enum {
  * endpoint, mode; update and rollback except for jobs; a container's stop_grace_period and file
  * targets when there is a container. */
 void defaults_fill_service(Skep__ServiceSpec *spec, struct arena *a);
+/* Sets the restart condition of a filled spec whose user gave none. */
+void defaults_choose_restart(Skep__ServiceSpec *spec);
 
 /* By key. */
 void defaults_sort_map(Skep__KeyValue **map, size_t count);

@@ -5,8 +5,60 @@
 
 #include "common/message.h"
 #include "common/registry_name.h"
+#include "managerd/store/file_versions.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
+
+/* ---- what stays as it is ---- */
+
+/* Gives a reference the version that the service has now, or else the one that its name means. */
+static void keep_secret(const struct store *s, const Skep__Service *now, Skep__SecretReference *r)
+{
+    const Skep__ContainerSpec *c = now != NULL ? now->spec->task->container : NULL;
+    const ProtobufCMessage *named = file_find(s, SKEP__KIND__KIND_SECRET, r->secret_name);
+
+    if (named != NULL)
+        r->secret_id = (char *)object_id(named);
+    for (size_t i = 0; c != NULL && i < c->n_secrets; i++) {
+        if (file_names_match(c->secrets[i]->secret_name, r->secret_name) &&
+            strcmp(c->secrets[i]->file->name, r->file->name) == 0) {
+            r->secret_id = c->secrets[i]->secret_id;
+            r->secret_name = c->secrets[i]->secret_name;
+        }
+    }
+}
+
+Skep__ServiceSpec *rollback_spec(const struct control_env *env, const struct rollback_keep *keep,
+                                 const Skep__ServiceSpec *then)
+{
+    Skep__ServiceSpec *spec = (Skep__ServiceSpec *)message_clone_arena(env->arena, &then->base);
+    const Skep__ContainerSpec *c = spec->task->container;
+
+    if (keep->replicas && keep->of != NULL && keep->of->spec->mode_case == spec->mode_case &&
+        spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        spec->replicated->replicas = keep->of->spec->replicated->replicas;
+    for (size_t i = 0; keep->secrets && i < c->n_secrets; i++)
+        keep_secret(env->core->store, keep->of, c->secrets[i]);
+    return spec;
+}
+
+void rollback_warn(const struct control_env *env, const Skep__ServiceSpec *now,
+                   const Skep__ServiceSpec *then, struct control_subject *subject)
+{
+    const Skep__ContainerSpec *c = then->task->container;
+
+    for (size_t i = 0; i < c->n_secrets && subject->warning_count < CONTROL_WARNINGS_MAX; i++) {
+        const char *id = c->secrets[i]->secret_id;
+        const ProtobufCMessage *secret = store_get(env->core->store, SKEP__KIND__KIND_SECRET, id);
+
+        if (secret != NULL && !file_is_current(secret) && !file_is_used(now, id))
+            subject->warnings[subject->warning_count++] = arena_printf(
+                env->arena,
+                "service %s returns to %s, an old version of that secret; a rollback with "
+                "--keep-secrets avoids this",
+                then->annotations->name, object_name(secret));
+    }
+}
 
 /* ---- finding ---- */
 
@@ -96,14 +148,16 @@ static int refuse_gone(const Skep__HistoryMember *m, const char *word, const cha
                    m->name, word, name, word);
 }
 
-static int spec_of(const struct store *s, const Skep__HistoryMember *m,
-                   const Skep__ServiceSpec **ret, struct err *e)
+static int spec_of(const struct control_env *env, const struct rollback_keep *keep,
+                   const Skep__HistoryMember *m, const Skep__ServiceSpec **ret, struct err *e)
 {
+    const struct store *s = env->core->store;
     const Skep__Revision *revision = store_revision(s, m->service_id, m->spec_version);
 
     if (revision == NULL)
         return err_set(e, ERR_NOT_FOUND, "the spec of service %s is gone", m->name);
-    const Skep__TaskSpec *t = revision->spec->task;
+    const Skep__ServiceSpec *spec = rollback_spec(env, keep, revision->spec);
+    const Skep__TaskSpec *t = spec->task;
 
     for (size_t i = 0; i < t->container->n_secrets; i++) {
         if (store_get(s, SKEP__KIND__KIND_SECRET, t->container->secrets[i]->secret_id) == NULL)
@@ -120,7 +174,7 @@ static int spec_of(const struct store *s, const Skep__HistoryMember *m,
                            "revision, or deploy the old settings with a new network",
                            m->name, t->networks[i]->target);
     }
-    *ret = revision->spec;
+    *ret = spec;
     return 0;
 }
 
@@ -129,11 +183,11 @@ static int refuse_revision(struct err *e, int rc, uint64_t number)
     return err_wrap(e, rc, "cannot roll back to revision %" PRIu64, number);
 }
 
-int rollback_find_spec(const struct store *s, const Skep__Service *service, uint64_t number,
-                       const Skep__ServiceSpec **ret, struct err *e)
+int rollback_find_spec(const struct control_env *env, const struct rollback_keep *keep,
+                       uint64_t number, const Skep__ServiceSpec **ret, struct err *e)
 {
     const Skep__History *h = NULL;
-    int rc = find_of_service(s, &service->base, &h, e);
+    int rc = find_of_service(env->core->store, &keep->of->base, &h, e);
 
     if (h == NULL)
         return rc;
@@ -141,7 +195,7 @@ int rollback_find_spec(const struct store *s, const Skep__Service *service, uint
 
     if (entry == NULL)
         return -ERR_NOT_FOUND;
-    rc = spec_of(s, entry->members[0], ret, e);
+    rc = spec_of(env, keep, entry->members[0], ret, e);
     return rc < 0 ? refuse_revision(e, rc, number) : 0;
 }
 
@@ -201,6 +255,7 @@ struct stack_rollback {
     const char *stack;
     struct store_tx *tx;
     struct control_subject *subject;
+    const Skep__StackRollbackRequest *request;
 };
 
 /* A forced update alone is no reason to replace the tasks once more. */
@@ -239,10 +294,12 @@ static int restore_member(const struct stack_rollback *b, const Skep__HistoryEnt
     struct control_env env = *b->env;
     struct control_subject own = { 0 };
     const Skep__Service *holder = NULL;
-    int rc = spec_of(env.core->store, m, &part.spec, e);
+    int rc = find_holder(b, m, &holder, e);
+    const struct rollback_keep keep = { holder, b->request->keep_replicas,
+                                        b->request->keep_secrets };
 
     if (rc == 0)
-        rc = find_holder(b, m, &holder, e);
+        rc = spec_of(&env, &keep, m, &part.spec, e);
     if (rc < 0 || part.spec == NULL || (holder != NULL && needs_no_change(holder->spec, part.spec)))
         return rc;
     env.rollback = &part;
@@ -258,6 +315,7 @@ static int restore_member(const struct stack_rollback *b, const Skep__HistoryEnt
             renew_from_stack(env.core->store, now, create.spec->task->container);
         create.no_completions = true;
         rc = control_service_create(&env, &create.base, b->tx, &own, e);
+        rollback_warn(&env, holder != NULL ? holder->spec : NULL, part.spec, &own);
     }
     for (size_t i = 0; i < own.warning_count && b->subject->warning_count < CONTROL_WARNINGS_MAX;
          i++)
@@ -300,7 +358,7 @@ int control_stack_rollback(const struct control_env *env, const ProtobufCMessage
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
     const Skep__StackRollbackRequest *req = (const Skep__StackRollbackRequest *)request;
-    const struct stack_rollback b = { env, req->stack, tx, subject };
+    const struct stack_rollback b = { env, req->stack, tx, subject, req };
     Skep__Origin expected = SKEP__ORIGIN__INIT;
     const Skep__History *h = NULL;
     int rc = find_of_stack(env->core->store, req->stack, env->arena, &h, e);

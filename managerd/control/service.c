@@ -5,6 +5,7 @@
 #include "common/message.h"
 #include "managerd/control/canary.h"
 #include "managerd/control/control.h"
+#include "managerd/control/defaults.h"
 #include "managerd/control/filter.h"
 #include "managerd/control/order.h"
 #include "managerd/control/rollback.h"
@@ -158,6 +159,8 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         return rc;
     Skep__Endpoint endpoint = first_endpoint(service.spec->endpoint);
 
+    if (req->default_restart)
+        defaults_choose_restart(service.spec);
     if (req->no_completions)
         keep_no_completions(req->spec, service.spec);
     warn_of_preferences(env, service.spec, subject);
@@ -184,8 +187,12 @@ static int refuse_forbidden_changes(const Skep__ServiceSpec *old, const Skep__Se
     if (strcmp(old->annotations->name, new->annotations->name) != 0)
         return err_set(e, ERR_UNSUPPORTED, "renaming services is not supported");
     if (strcmp(control_service_mode(old), control_service_mode(new)) != 0)
-        return err_set(e, ERR_UNSUPPORTED, "service mode change is not allowed (%s to %s)",
-                       control_service_mode(old), control_service_mode(new));
+        return err_set(e, ERR_UNSUPPORTED, "service mode change is not allowed (%s to %s)%s",
+                       control_service_mode(old), control_service_mode(new),
+                       old->schedule != NULL && new->schedule != NULL
+                           ? "; Docker's client ignores the schedule under x-skep, so deploy with "
+                             "'ctl stack deploy', or set deploy.mode to replicated-job"
+                           : "");
     return 0;
 }
 
@@ -219,18 +226,19 @@ static bool is_on_trial(const struct control_env *env, const Skep__Service *serv
 
 /* Restores the previous spec after validating it again: the objects and ports that it names may be
  * gone, or taken by other services, by now. */
-static int rollback(const struct control_env *env, const Skep__Service *old, Skep__Service *service,
-                    struct err *e)
+static int rollback(const struct control_env *env, const struct rollback_keep *keep,
+                    Skep__Service *service, struct err *e)
 {
+    const Skep__Service *old = keep->of;
+
     if (old->previous_spec == NULL)
         return err_set(e, ERR_PRECONDITION, "service %s does not have a previous spec", old->id);
-    Skep__ServiceSpec *copy =
-        (Skep__ServiceSpec *)message_clone_arena(env->arena, &old->previous_spec->base);
+    Skep__ServiceSpec *copy = rollback_spec(env, keep, old->previous_spec);
     int rc = control_validate_service_in(copy, env->core->store, old->id, e);
 
     if (rc < 0)
         return err_wrap(e, rc, "the previous spec");
-    service->spec = old->previous_spec;
+    service->spec = rollback_spec(env, keep, old->previous_spec);
     service->previous_spec = old->spec; /* a second rollback returns to this spec */
     service->previous_spec_version = old->meta->spec_version;
     service->replaced_spec = NULL;
@@ -238,12 +246,13 @@ static int rollback(const struct control_env *env, const Skep__Service *old, Ske
 }
 
 /* Restores a numbered revision of the service, or its part of a stack's revision. */
-static int restore(const struct control_env *env, uint64_t number, const Skep__Service *old,
+static int restore(const struct control_env *env, uint64_t number, const struct rollback_keep *keep,
                    Skep__Service *service, struct err *e)
 {
+    const Skep__Service *old = keep->of;
     const struct store *s = env->core->store;
     const Skep__ServiceSpec *spec = env->rollback != NULL ? env->rollback->spec : NULL;
-    int rc = spec == NULL ? rollback_find_spec(s, old, number, &spec, e) : 0;
+    int rc = spec == NULL ? rollback_find_spec(env, keep, number, &spec, e) : 0;
 
     if (rc < 0 || revisions_same_spec(old->spec, spec))
         return rc;
@@ -363,6 +372,8 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
     if (level_of_cluster(env->core->store) < LEVEL_4)
         service->spec->fixed_restart_delay = false; /* it is not stored, so it is no change */
     count_requests(env, req, old, service->spec->task);
+    if (req->default_restart)
+        defaults_choose_restart(service->spec);
     if (req->keep_registry_auth)
         keep_registry_auth(old->spec, service->spec);
     if (req->no_completions || has_no_completions(old->spec))
@@ -470,6 +481,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     if (rc < 0)
         return rc;
     const Skep__Service *old = (const Skep__Service *)found;
+    const struct rollback_keep keep = { old, req->keep_replicas, req->keep_secrets };
     Skep__Service service = *old;
 
     if (req->spec_version != 0 && req->spec_version != old->meta->spec_version)
@@ -482,9 +494,9 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     if (!req->rollback)
         rc = update(env, req, old, &service, e);
     else if (req->to_revision != 0 || env->rollback != NULL)
-        rc = restore(env, req->to_revision, old, &service, e);
+        rc = restore(env, req->to_revision, &keep, &service, e);
     else
-        rc = rollback(env, old, &service, e);
+        rc = rollback(env, &keep, &service, e);
     if (rc < 0)
         return rc;
     if (req->rollback)
@@ -502,6 +514,8 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     warn_of_preferences(env, service.spec, subject);
     warn_of_start_first(env, &service, subject);
     warn_of_scaling(env, old, &service, subject);
+    if (req->rollback)
+        rollback_warn(env, old->spec, service.spec, subject);
     order_warn(env, service.spec, subject);
     if (service_spec_is_job(service.spec)) {
         service.job_iteration += service.spec->schedule == NULL; /* runs have their own numbers */
@@ -523,7 +537,8 @@ size_t control_service_follow(const struct control_env *env, const Skep__Service
     status.message = (char *)"update in progress";
     status.started_at = env->core->wall_ns;
     service.spec = spec;
-    service.update_status = service_spec_is_job(spec) ? NULL : &status;
+    service.update_status =
+        service_spec_is_job(spec) || file_run_stands(env->core->store, old) ? NULL : &status;
     service.job_iteration += file_job_runs_again(env->core->store, old);
     keep_release(env->core->store, old, &service);
     keep_previous(env, old, &service);

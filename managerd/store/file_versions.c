@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/message.h"
+#include "managerd/store/release.h"
 #include "managerd/store/spec.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
@@ -80,10 +81,8 @@ bool file_is_rolling_out(const Skep__Service *service, const char *id)
            !file_is_followed(service->previous_spec, id);
 }
 
-bool file_job_runs_again(const struct store *s, const Skep__Service *service)
+static bool has_dependents(const struct store *s, const Skep__Service *service)
 {
-    if (!service_spec_is_job(service->spec) || service->spec->schedule != NULL)
-        return false;
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
          o = store_next(s, o)) {
         const Skep__ServiceSpec *other = ((const Skep__Service *)o)->spec;
@@ -94,6 +93,53 @@ bool file_job_runs_again(const struct store *s, const Skep__Service *service)
         }
     }
     return false;
+}
+
+bool file_job_runs_again(const struct store *s, const Skep__Service *service)
+{
+    return service_spec_is_job(service->spec) && service->spec->schedule == NULL &&
+           has_dependents(s, service);
+}
+
+bool file_run_stands(const struct store *s, const Skep__Service *service)
+{
+    const Skep__Task *last = NULL;
+    struct store_iter it;
+
+    if (!service_spec_may_exit(service->spec) || release_is_pending(service))
+        return false;
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN)
+            return false;
+        if (last == NULL || t->attempt > last->attempt)
+            last = t;
+    }
+    return last != NULL && last->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
+           !has_dependents(s, service);
+}
+
+bool file_run_counts(const struct store *s, const Skep__Service *service, const Skep__Task *run)
+{
+    const Skep__Revision *r = store_task_revision(s, run);
+    CLEANUP_ARENA struct arena a = { 0 };
+    size_t count = file_use_count(service->spec);
+    struct store_iter it;
+
+    if (service->update_status != NULL || service_spec_is_job(service->spec) || r == NULL ||
+        count == 0 || file_use_count(r->spec) != count)
+        return false;
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->slot == run->slot && t->attempt > run->attempt &&
+            (t->slot != 0 || strcmp(t->node_id, run->node_id) == 0))
+            return false;
+    }
+    Skep__ServiceSpec *spec = (Skep__ServiceSpec *)message_clone_arena(&a, &r->spec->base);
+
+    for (size_t i = 0; i < count; i++)
+        *file_use_at(spec, i).id = *file_use_at(service->spec, i).id;
+    return release_same_tasks(spec, service->spec);
 }
 
 Skep__ServiceSpec *file_spec_moved(struct arena *a, const Skep__ServiceSpec *spec,

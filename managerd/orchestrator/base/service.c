@@ -4,6 +4,7 @@
 #include "common/message.h"
 #include "managerd/orchestrator/base/base.h"
 #include "managerd/store/constraint.h"
+#include "managerd/store/file_versions.h"
 #include "managerd/store/placement.h"
 #include "managerd/store/spec.h"
 
@@ -125,7 +126,7 @@ bool service_task_stale(struct pass *p, const Skep__Task *t)
     /* A one-shot task does not run again for new credentials or another node. */
     if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
         service_spec_may_exit(p->service->spec))
-        return !d->body_equal;
+        return !d->body_equal && !file_run_counts(p->env->store, p->service, t);
     if (!d->body_equal || (!d->auth_equal && !pulled))
         return true;
     if (d->placement_equal)

@@ -202,7 +202,9 @@ static void move_back(const struct watch *w, const Skep__Service *old)
         service.previous_spec = NULL;
         service.previous_spec_version = 0;
     }
-    service.update_status = service_spec_is_job(old->spec) ? NULL : &status;
+    bool stands = old->update_status == NULL && file_run_stands(w->env->store, old);
+
+    service.update_status = service_spec_is_job(old->spec) || stands ? NULL : &status;
     store_tx_update(w->tx, &service.base, old->meta->version, 0);
 }
 
