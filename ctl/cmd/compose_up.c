@@ -96,6 +96,7 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
         if (up_spec(u, name) == NULL)
             rc = err_set(e, ERR_NOT_FOUND, "--attach: no such service: %.60s", name);
     }
+    u->deployment.scales = c->cmd->run == compose_scale;
     if (rc == 0)
         force_services(u, &o.services);
     for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "scale"); i++)
@@ -146,6 +147,7 @@ static int await(struct ctl *c, const struct up *u, int *ret_status, struct err 
                               .services = &u->services,
                               .since = u->deployment.there.version,
                               .verify = verifies(c),
+                              .scales = u->deployment.scales,
                               .timeout_s = flags_u64(c->flags, "wait-timeout"),
                               .until_any_ends = flags_bool(c->flags, "abort-on-container-exit"),
                               .until_any_fails = flags_bool(c->flags, "abort-on-container-failure"),

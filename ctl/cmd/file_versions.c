@@ -6,6 +6,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/secret.h"
 #include "ctl/ops/file_object.h"
+#include "ctl/ops/promote.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/output.h"
 #include "ctl/show/progress.h"
@@ -35,6 +36,33 @@ static const Skep__FileVersionInfo *current_of(const Skep__FileVersionListRespon
     return NULL;
 }
 
+static bool failed_before(const struct rotation *r, const Skep__FileVersionUser *user)
+{
+    const Skep__FileRollout *rollout = r->target->version->rollout;
+
+    for (size_t i = 0; rollout != NULL && i < rollout->n_failing_ids; i++) {
+        if (strcmp(rollout->failing_ids[i], user->service_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Names the services that await a promotion. Their own notices may have scrolled away. */
+static void tell_canaries(const struct rotation *r)
+{
+    for (size_t i = 0; i < r->target->n_users && !flags_bool(r->c->flags, "quiet"); i++) {
+        Skep__Service *s = NULL;
+        struct err ignored = { 0 };
+
+        if (service_get(ctl_context(r->c), r->target->users[i]->service_id, &s, &ignored) == 0 &&
+            service_awaits_promotion(s))
+            (void)fprintf(r->c->out,
+                          "Only the canaries of %s have version %" PRIu64
+                          " until you run 'ctl service promote %s'.\n",
+                          service_name(s), r->target->version->number, service_name(s));
+    }
+}
+
 /* Waits for the services that follow the target version, until one fails. Returns the exit
  * status. */
 static int wait_for_services(const struct rotation *r, bool back)
@@ -52,7 +80,7 @@ static int wait_for_services(const struct rotation *r, bool back)
                                       .changed_ms = changed_ms,
                                       .timeout_ns = flags_duration(c->flags, "wait-timeout") };
 
-        if (user->pinned || user->job)
+        if (user->pinned || user->job || failed_before(r, user))
             continue;
         if (!o.quiet)
             (void)fprintf(c->out, "%s\n", o.ref);
@@ -97,9 +125,12 @@ static int wait_for_rollout(const struct rotation *r)
     struct err e = { 0 };
     int status = wait_for_services(r, false);
 
-    if (c->report.outcome == OUTCOME_INTERRUPTED ||
-        (status == 0 && c->report.outcome == OUTCOME_AWAITS_PROMOTION))
+    if (c->report.outcome == OUTCOME_INTERRUPTED)
         return status;
+    if (status == 0 && c->report.outcome == OUTCOME_AWAITS_PROMOTION) {
+        tell_canaries(r);
+        return 0;
+    }
     if (status != 0)
         end_ms = MIN(end_ms, client_now_ms(c->client) + VERDICT_MS);
     int rc = wait_for_verdict(r, end_ms, &current, &e);
@@ -138,6 +169,15 @@ static void tell_outcome(const struct rotation *r, const Skep__FileVersionListRe
             (void)fprintf(out, "Service %s stays at version %" PRIu64 "%s\n",
                           v->users[k]->service_name, v->version->number,
                           v->users[k]->pinned ? ", to which it is pinned" : "");
+    }
+    for (size_t i = 0; i < r->target->n_users; i++) {
+        const char *name = r->target->users[i]->service_name;
+
+        if (failed_before(r, r->target->users[i]))
+            (void)fprintf(r->c->err,
+                          "Service %s was failing before, so its failure does not undo this "
+                          "version; see 'ctl service why %s'\n",
+                          name, name);
     }
 }
 
@@ -188,18 +228,37 @@ static const struct listing listing = {
            "users: {{.Users}}\n",
 };
 
-static const char *state_text(struct arena *a, const Skep__FileVersionInfo *info)
+/* The current version records the last failure, which begins with the number of the failed one. */
+static const char *failure_of(struct arena *a, const Skep__FileVersionListResponse *list,
+                              const Skep__FileVersionInfo *info)
+{
+    const Skep__FileVersionInfo *current = current_of(list);
+    const char *start = arena_printf(a, "version %" PRIu64 " ", info->version->number);
+
+    return current != NULL && strncmp(current->version->failure, start, strlen(start)) == 0
+               ? current->version->failure + strlen(start)
+               : NULL;
+}
+
+static const char *state_text(struct arena *a, const Skep__FileVersionListResponse *list,
+                              const Skep__FileVersionInfo *info)
 {
     const Skep__FileVersion *v = info->version;
+    const char *failure = failure_of(a, list, info);
 
     if (!info->current)
-        return "kept";
+        return failure != NULL ? arena_printf(a, "kept (%s)", failure) : "kept";
     if (v->rollout != NULL)
         return v->rollout->failure[0] != '\0' ? "rolling back" : "rolling out";
+    for (size_t i = 0; failure == NULL && i < list->n_versions; i++) {
+        if (failure_of(a, list, list->versions[i]) != NULL)
+            return "current";
+    }
     return v->failure[0] != '\0' ? arena_printf(a, "current (%s)", v->failure) : "current";
 }
 
-static json_t *version_row(struct ctl *c, const Skep__FileVersionInfo *info)
+static json_t *version_row(struct ctl *c, const Skep__FileVersionListResponse *list,
+                           const Skep__FileVersionInfo *info)
 {
     struct arena *a = &c->arena;
     struct strings users = { 0 };
@@ -210,7 +269,7 @@ static json_t *version_row(struct ctl *c, const Skep__FileVersionInfo *info)
                     arena_printf(a, "%s%s", info->users[i]->service_name,
                                  info->users[i]->pinned ? " (pinned)" : ""));
     return json_pack("{ssssssssss}", "Version", arena_printf(a, "%" PRIu64, info->version->number),
-                     "ID", info->id, "State", state_text(a, info), "CreatedAt",
+                     "ID", info->id, "State", state_text(a, list, info), "CreatedAt",
                      text_format_ago(age, c->now_ns - info->created_at), "Users",
                      strings_join(a, &users, ", "));
 }
@@ -230,6 +289,6 @@ int file_versions(struct ctl *c)
     json_t *rows = json_array();
 
     for (size_t i = 0; i < list->n_versions; i++)
-        (void)json_array_append_new(rows, version_row(c, list->versions[i]));
+        (void)json_array_append_new(rows, version_row(c, list, list->versions[i]));
     return output_rows(c, &listing, rows);
 }

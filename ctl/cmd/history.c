@@ -176,6 +176,8 @@ int stack_rollback(struct ctl *c)
     const char *stack = flags_arg(c->flags, 0);
     const Skep__History *before = NULL, *after = NULL;
     const Skep__HistoryEntry *to = NULL, *made = NULL;
+    struct keep keep = { flags_bool(c->flags, "keep-replicas"),
+                         flags_bool(c->flags, "keep-secrets") };
     struct err e = { 0 };
 
     if (ctl_client(c) == NULL)
@@ -187,8 +189,10 @@ int stack_rollback(struct ctl *c)
         rc = flags_given(c->flags, "to")
                  ? history_find(before, flags_string(c->flags, "to"), &to, &e)
                  : history_stack_target(before, &to, &e);
+    if (rc == 0 && !flags_given(c->flags, "to") && !flags_given(c->flags, "keep-replicas"))
+        keep.replicas = history_skips_scaling(before, to);
     if (rc == 0)
-        rc = history_send_rollback(context, before, to, &e);
+        rc = history_send_rollback(context, before, to, keep, &e);
     if (rc == 0 && history_get(context, HISTORY_OF_STACK, stack, &after, &e) < 0)
         rc = err_wrap(&e, -e.code, "the rollback was accepted, but cannot be followed");
     if (rc < 0)

@@ -12,6 +12,7 @@
 #include "ctl/spec/spec.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/history.h"
+#include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
 
 enum { CONFLICT_RETRIES = 10 };
@@ -52,8 +53,8 @@ int service_create(struct ctl *c)
 
 /* ---- update ---- */
 
-/* Changes a spec that was just read. */
-typedef int spec_change_fn(struct ctl *c, Skep__ServiceSpec *spec, const void *arg, struct err *e);
+/* Changes the spec of a service that was just read. Returns 1 if nothing is to be sent. */
+typedef int spec_change_fn(struct ctl *c, const Skep__Service *s, const void *arg, struct err *e);
 
 /* Reads, changes and writes a service; when somebody else wrote in between, the change is made
  * again on what is there now. *ret is the service as read last. */
@@ -66,7 +67,7 @@ static int change_service(struct ctl *c, const char *ref, spec_change_fn *change
         int rc = service_get(ctl_context(c), ref, ret, &e);
 
         if (rc == 0)
-            rc = change(c, (*ret)->spec, arg, &e);
+            rc = change(c, *ret, arg, &e);
         if (rc == 0)
             rc = service_send_spec(ctl_context(c), *ret, &e);
         if (rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES)
@@ -75,17 +76,17 @@ static int change_service(struct ctl *c, const char *ref, spec_change_fn *change
     }
 }
 
-static int roll_back(struct ctl *c, const char *ref, Skep__Service **ret)
+static int roll_back(struct ctl *c, const char *ref, struct keep keep, Skep__Service **ret)
 {
     struct err e = { 0 };
     int rc = service_get(ctl_context(c), ref, ret, &e);
 
     if (rc == 0)
-        rc = service_send_rollback(ctl_context(c), *ret, &e);
+        rc = service_send_rollback(ctl_context(c), *ret, keep, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
 
-static int roll_back_to(struct ctl *c, const char *ref, Skep__Service **ret)
+static int roll_back_to(struct ctl *c, const char *ref, struct keep keep, Skep__Service **ret)
 {
     const Skep__History *h = NULL;
     const Skep__HistoryEntry *to = NULL;
@@ -97,17 +98,38 @@ static int roll_back_to(struct ctl *c, const char *ref, Skep__Service **ret)
     if (rc == 0)
         rc = history_find(h, flags_string(c->flags, "to"), &to, &e);
     if (rc == 0)
-        rc = history_send_rollback(ctl_context(c), h, to, &e);
+        rc = history_send_rollback(ctl_context(c), h, to, keep, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
 
-/* arg: the image with its digest, NULL = as typed. */
-static int change_by_flags(struct ctl *c, Skep__ServiceSpec *spec, const void *arg, struct err *e)
+/* Tells whether another change than this one was asked for; flags of the display are none. */
+static bool other_flags(struct ctl *c, const char *change)
 {
-    int rc = spec_update(c, spec, e);
+    static const char *const harmless[] = { "detach",      "detailed-exit-code", "dry-run",
+                                            "format",      "progress",           "quiet",
+                                            "wait-timeout" };
+    bool other = false;
+
+    for (const struct flag *f = c->cmd->flags; f->name != NULL; f++) {
+        bool ok = !flags_given(c->flags, f->name) || strcmp(f->name, change) == 0;
+
+        for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
+            ok |= strcmp(harmless[i], f->name) == 0;
+        other |= !ok;
+    }
+    return other;
+}
+
+/* arg: the image with its digest, NULL = as typed. */
+static int change_by_flags(struct ctl *c, const Skep__Service *s, const void *arg, struct err *e)
+{
+    if (flags_given(c->flags, "replicas") && !other_flags(c, "replicas") &&
+        service_scale_would_resume(s, flags_u64(c->flags, "replicas")))
+        return 1;
+    int rc = spec_update(c, s->spec, e);
 
     if (rc == 0 && arg != NULL)
-        image_put(arg, &c->arena, spec->task);
+        image_put(arg, &c->arena, s->spec->task);
     return rc;
 }
 
@@ -129,24 +151,6 @@ static const struct image *new_image(struct ctl *c)
     return image_resolve(&images, c, &k);
 }
 
-/* docker refuses other changes beside --rollback; flags of the display are none. */
-static bool other_flags(struct ctl *c)
-{
-    static const char *const harmless[] = { "rollback", "detach",      "detailed-exit-code",
-                                            "dry-run",  "format",      "progress",
-                                            "quiet",    "wait-timeout" };
-    bool other = false;
-
-    for (const struct flag *f = c->cmd->flags; f->name != NULL; f++) {
-        bool ok = !flags_given(c->flags, f->name);
-
-        for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
-            ok |= strcmp(harmless[i], f->name) == 0;
-        other |= !ok;
-    }
-    return other;
-}
-
 int service_update(struct ctl *c)
 {
     const char *ref = flags_arg(c->flags, 0);
@@ -159,14 +163,14 @@ int service_update(struct ctl *c)
     struct err e = { 0 };
     int status;
 
-    if (rollback && other_flags(c))
+    if (rollback && other_flags(c, "rollback"))
         return ctl_fail(c, "other flags may not be combined with --rollback");
     if (flags_given(c->flags, "image") &&
         content_trust_check(flags_string(c->flags, "image"), &e) < 0)
         return ctl_fail(c, "%s", e.message);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    status = rollback ? roll_back(c, ref, &service)
+    status = rollback ? roll_back(c, ref, (struct keep){ 0 }, &service)
                       : change_service(c, ref, change_by_flags, new_image(c), &service);
     if (status != 0)
         return status;
@@ -174,6 +178,7 @@ int service_update(struct ctl *c)
     if (flags_bool(c->flags, "detach"))
         return 0;
     o.service_id = service->id;
+    o.before = flags_given(c->flags, "replicas") ? service : NULL;
     return progress_wait(c, &o);
 }
 
@@ -184,13 +189,15 @@ int service_rollback(struct ctl *c)
                                   .quiet = flags_bool(c->flags, "quiet"),
                                   .rollback_asked = true,
                                   .timeout_ns = flags_duration(c->flags, "wait-timeout") };
+    const struct keep keep = { flags_bool(c->flags, "keep-replicas"),
+                               flags_bool(c->flags, "keep-secrets") };
     Skep__Service *service = NULL;
     int status;
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    status =
-        flags_given(c->flags, "to") ? roll_back_to(c, ref, &service) : roll_back(c, ref, &service);
+    status = flags_given(c->flags, "to") ? roll_back_to(c, ref, keep, &service)
+                                         : roll_back(c, ref, keep, &service);
     if (status != 0)
         return status;
     (void)fprintf(c->out, "%s\n", ref);
@@ -202,16 +209,18 @@ int service_rollback(struct ctl *c)
 
 /* ---- scale ---- */
 
-static int change_replicas(struct ctl *c, Skep__ServiceSpec *spec, const void *arg, struct err *e)
+static int change_replicas(struct ctl *c, const Skep__Service *s, const void *arg, struct err *e)
 {
-    spec_fill(&c->arena, spec);
-    return service_spec_scale(spec, *(const uint64_t *)arg, e);
+    if (service_scale_would_resume(s, *(const uint64_t *)arg))
+        return 1;
+    spec_fill(&c->arena, s->spec);
+    return service_spec_scale(s->spec, *(const uint64_t *)arg, e);
 }
 
 struct scale {
     const char *ref;
     uint64_t replicas;
-    const char *service_id;
+    const Skep__Service *service; /* NULL: it was not scaled */
 };
 
 static int parse_scale(struct ctl *c, const char *text, struct scale *ret)
@@ -250,19 +259,20 @@ int service_scale(struct ctl *c)
             status = CMD_EXIT_FAILED;
             continue;
         }
-        list[i].service_id = service->id;
+        list[i].service = service;
         (void)fprintf(c->out, "%s scaled to %" PRIu64 "\n", list[i].ref, list[i].replicas);
     }
     uint64_t changed_ms = client_now_ms(c->client);
 
     for (size_t i = 0; i < count && !flags_bool(c->flags, "detach"); i++) {
-        struct progress_options o = { .service_id = list[i].service_id,
+        struct progress_options o = { .before = list[i].service,
                                       .ref = list[i].ref,
                                       .changed_ms = changed_ms,
                                       .timeout_ns = flags_duration(c->flags, "wait-timeout") };
 
-        if (o.service_id == NULL)
+        if (o.before == NULL)
             continue;
+        o.service_id = o.before->id;
         if (count > 1)
             (void)fprintf(c->out, "%s\n", o.ref);
         status |= progress_wait(c, &o);

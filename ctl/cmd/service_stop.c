@@ -61,6 +61,7 @@ int service_start(struct ctl *c)
                                             .ref = service_name(s),
                                             .quiet = flags_bool(c->flags, "quiet"),
                                             .changed_ms = changed_ms,
+                                            .before = s,
                                             .version_before = s->meta->spec_version,
                                             .timeout_ns =
                                                 flags_duration(c->flags, "wait-timeout") };

@@ -76,7 +76,14 @@ struct replica {
     bool moving;
     bool outdated; /* a task of another spec is still wanted */
     bool wanted;
+    bool excused;
 };
+
+static bool serves(const struct judged_task *j)
+{
+    return j != NULL && state_of(j->task) == SKEP__TASK_STATE__TASK_RUNNING && is_wanted(j->task) &&
+           is_alive(j);
+}
 
 static struct replica survey(const struct judged_service *s, const struct judged_task *tasks,
                              size_t count)
@@ -90,8 +97,10 @@ static struct replica survey(const struct judged_service *s, const struct judged
         if (j->task->desired_state >= SKEP__TASK_STATE__TASK_REMOVE)
             continue;
         r.wanted |= is_wanted(j->task) && is_alive(j);
-        r.outdated |= is_wanted(j->task) && is_alive(j) && !j->current;
-        if (!j->current)
+        r.outdated |= is_wanted(j->task) && is_alive(j) && !j->current && !s->held;
+        r.excused = s->excuses && j->current &&
+                    (r.excused || (j->task->status != NULL && j->task->status->error[0] != '\0'));
+        if (s->held ? serves(r.newest) : !j->current)
             continue;
         r.newest = j;
         if (has_failed(j->task) || (exited && !may_complete(s->service->spec)))
@@ -124,10 +133,11 @@ static struct verdict judge_replica(const struct judged_service *s, const struct
 
     if (t == NULL)
         return v;
-    bool runs =
-        state_of(t) == SKEP__TASK_STATE__TASK_RUNNING && is_wanted(t) && is_alive(r->newest);
+    bool runs = serves(r->newest);
     bool placed = state_of(t) >= SKEP__TASK_STATE__TASK_ASSIGNED;
 
+    if (r->excused && !runs)
+        return (struct verdict){ .state = VERDICT_COMPLETED };
     if (state_of(t) == SKEP__TASK_STATE__TASK_COMPLETE && may_complete(s->service->spec))
         v.state = VERDICT_COMPLETED;
     else if (placed && t->status->unhealthy && is_wanted(t) && is_alive(r->newest) &&
@@ -254,12 +264,12 @@ struct verdict judge(const struct judged_service *s)
         qsort(s->tasks, s->task_count, sizeof(*s->tasks),
               is_global(s->service->spec) ? compare_nodes : compare_slots);
     judge_replicas(s, &v);
-    if (update_failed(s) && !s->only_starts &&
+    if (update_failed(s) && !s->only_starts && !s->held &&
         (last_failure(s) != NULL || s->service->meta->version > s->since)) {
         v.state = VERDICT_FAILED;
         v.task = last_failure(s);
     } else if ((v.state == VERDICT_UNHEALTHY || (v.state == VERDICT_RUNNING && s->verify)) &&
-               u != NULL && u->state == SKEP__UPDATE_STATUS__STATE__UPDATING) {
+               !s->held && u != NULL && u->state == SKEP__UPDATE_STATUS__STATE__UPDATING) {
         v.state = VERDICT_STARTING;
     } else if (v.state == VERDICT_UNHEALTHY && (s->verify || s->must_be_healthy)) {
         v.state = VERDICT_FAILED;

@@ -22,6 +22,8 @@ struct judged_service {
     bool must_complete;    /* running is not enough: it is a job, or others wait for its end */
     bool must_be_healthy;  /* others wait for that */
     bool only_starts; /* the command has sent no spec, so an earlier update is not its concern */
+    bool held;        /* its update does not go on, so tasks of any revision count */
+    bool excuses;     /* replicas that this update has left failing are not waited for */
     bool verify;      /* an update must have completed */
     uint64_t since;   /* store version; failures up to it are older than this command */
     /* Store version since which no service of the project is starting, or UINT64_MAX. Before that,

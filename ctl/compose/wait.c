@@ -32,6 +32,7 @@ struct watched {
     const Skep__Service *deployed;
     bool must_complete, must_be_healthy;
     bool told_of_volume;
+    bool held;              /* as in judged_service */
     struct verdict verdict; /* valid during one look */
     const Skep__Service *now;
     uint64_t running_ms; /* since when it runs; 0: it does not */
@@ -102,7 +103,8 @@ static bool is_current(struct waiter *w, struct revisions *known, const Skep__Se
 {
     if (t->job_iteration != s->job_iteration)
         return false;
-    if (t->spec_version == s->meta->spec_version)
+    if (t->spec_version == s->meta->spec_version ||
+        (t->status != NULL && service_run_stands(s, t->status->state)))
         return true;
     const Skep__ServiceSpec *spec = revisions_find(&w->context, known, t, s);
     bool updating =
@@ -129,6 +131,9 @@ static void judge_service(struct waiter *w, struct watched *x, const struct obje
         .calm_since = w->calm_since,
     };
 
+    x->held = j.held = (w->o->scales || j.only_starts) && service_update_is_held(x->deployed) &&
+                       service_update_is_held(x->now);
+    j.excuses = j.held && w->o->scales && service_update_has_failed(x->now);
     for (size_t i = 0; i < tasks->count; i++) {
         const Skep__Task *t = tasks->items[i]->task;
 
@@ -245,7 +250,9 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
         x->told_of_volume = true;
         ties_tell_anonymous(w->c, x->now->spec, t->status->volumes[0]->key);
     }
-    if (service_awaits_promotion(x->now))
+    if (x->held && t == NULL)
+        return;
+    if (!x->held && service_awaits_promotion(x->now))
         text = "waits for promotion";
     else if (awaited_canaries(x) != NULL)
         text = "waits for the promotion of a dependency";
@@ -330,7 +337,7 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
     const Skep__HealthConfig *h = x->now->spec->task->container->healthcheck;
     const Skep__Task *t = x->verdict.task;
 
-    if (service_awaits_promotion(x->now) || awaited_canaries(x) != NULL)
+    if (!x->held && (service_awaits_promotion(x->now) || awaited_canaries(x) != NULL))
         return true;
     if (x->verdict.state != VERDICT_RUNNING) {
         x->running_ms = 0;
@@ -361,6 +368,9 @@ static void report_started(struct waiter *w)
 
         if (canary)
             (void)fprintf(w->c->out, PROMOTION_ADVICE, service_name(x->now), service_name(x->now));
+        else if (x->held && awaited == NULL)
+            (void)fprintf(w->c->out, HELD_NOTICE, service_name(x->now),
+                          terminal_line(w->context.arena, x->now->update_status->message));
         if (awaited != NULL)
             (void)fprintf(w->c->out, DEPENDENT_ADVICE, service_name(x->now),
                           terminal_line(w->context.arena, awaited));

@@ -11,6 +11,7 @@ struct wait_options {
     struct strings must_complete;   /* names of services, besides those that others wait for */
     struct strings must_be_healthy;
     bool only_starts;   /* the command is `start` or `restart` */
+    bool scales;        /* the command is `scale` */
     bool verify;        /* updates must complete */
     uint64_t timeout_s; /* 0: none */
 

@@ -350,8 +350,11 @@ static void show_spec(json_t *spec, const Skep__ServiceSpec *s, json_t *endpoint
     CLEANUP_ARENA struct arena a = { 0 };
     json_t *form = json_loads(s->form, 0, NULL);
 
-    for (size_t i = 0; i < ARRAY_LEN(defaults); i++)
-        show_default(spec, form, &defaults[i], insert_defaults);
+    for (size_t i = 0; i < ARRAY_LEN(defaults); i++) {
+        /* A scheduled service has another default, which it would get if this is sent back. */
+        if (s->schedule == NULL || strcmp(defaults[i].path, TASK "RestartPolicy") != 0)
+            show_default(spec, form, &defaults[i], insert_defaults);
+    }
     for (size_t i = 0; form != NULL && i < ARRAY_LEN(lists); i++) {
         json_t *items = value_at(spec, lists[i].path);
         json_t *record = json_object_get(form, lists[i].path);

@@ -93,4 +93,7 @@ field_apply_fn apply_schedule;
 /* edit_order.c */
 field_apply_fn apply_dependencies, apply_restart_mode;
 
+/* Compares two constraints. Blanks, quotes and the weight make no difference. */
+bool same_constraint(const Skep__Constraint *a, const Skep__Constraint *b);
+
 #endif

@@ -82,8 +82,7 @@ static bool same_terms(const struct term *a, const struct term *b)
     return true;
 }
 
-/* Blanks, quotes and the weight make no difference. */
-static bool same_constraint(const Skep__Constraint *a, const Skep__Constraint *b)
+bool same_constraint(const Skep__Constraint *a, const Skep__Constraint *b)
 {
     struct expression x, y;
 

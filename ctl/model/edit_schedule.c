@@ -3,8 +3,7 @@
 
 #include "ctl/model/edit.h"
 
-/* Other jobs are repeated until they succeed. A scheduled one would then never end, and would keep
- * its next runs from starting. */
+/* Spells out the manager's default (defaults_choose_restart()), which a leader of 0.3.0 lacks. */
 static void default_to_no_restarts(struct edit *c, Skep__TaskSpec *t)
 {
     if (flags_given(c->flags, "restart") || flags_given(c->flags, "restart-condition") ||

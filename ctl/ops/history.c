@@ -83,7 +83,7 @@ int history_find(const Skep__History *h, const char *text, const Skep__HistoryEn
                    "revision %" PRIu64 " of %s %s %s; 'ctl %s history %s' lists revisions %" PRIu64
                    " to %" PRIu64,
                    number, word_of(h), name_of(h),
-                   number < first ? "is no longer kept" : "does not exist", word_of(h), name_of(h),
+                   number < last ? "is no longer kept" : "does not exist", word_of(h), name_of(h),
                    first, last);
 }
 
@@ -129,10 +129,36 @@ static bool holds_failure(const Skep__History *h, const Skep__HistoryEntry *entr
     return false;
 }
 
+static size_t last_release(const Skep__History *h)
+{
+    size_t i = h->n_entries - 1;
+
+    while (i > 0 && h->entries[i]->scaling)
+        i--;
+    return i;
+}
+
+static bool is_candidate(const Skep__History *h, size_t index)
+{
+    size_t release = last_release(h);
+
+    return (release == 0 || (index < release && !h->entries[index]->scaling)) &&
+           !holds_failure(h, h->entries[index]);
+}
+
+bool history_skips_scaling(const Skep__History *h, const Skep__HistoryEntry *to)
+{
+    uint64_t releases = 0; /* the scalings themselves may no longer be kept */
+
+    for (size_t i = 0; i < h->n_entries; i++)
+        releases += h->entries[i]->number > to->number && !h->entries[i]->scaling;
+    return !to->scaling && releases > 0 && releases < history_latest(h)->number - to->number;
+}
+
 const Skep__HistoryEntry *history_last_good(const Skep__History *h)
 {
     for (size_t i = h->n_entries - 1; i-- > 0;) {
-        if (!holds_failure(h, h->entries[i]))
+        if (is_candidate(h, i))
             return h->entries[i];
     }
     return NULL;
@@ -253,9 +279,11 @@ int history_compare(struct context *c, const Skep__HistoryEntry *from, const Ske
 }
 
 /* A stack's rollback does not undo a restart, so force_update is left out. */
-static int is_alike(struct context *c, const Skep__HistoryEntry *a, const Skep__HistoryEntry *b,
+static int is_alike(struct context *c, const Skep__History *h, const Skep__HistoryEntry *a,
                     bool *ret, struct err *e)
 {
+    const Skep__HistoryEntry *b = history_latest(h);
+
     *ret = a->n_members == b->n_members;
     for (size_t i = 0; *ret && i < a->n_members; i++) {
         const Skep__HistoryMember *pair[2] = { a->members[i], b->members[i] };
@@ -278,6 +306,9 @@ static int is_alike(struct context *c, const Skep__HistoryEntry *a, const Skep__
             specs[k].task = &tasks[k];
         }
         specs[1].form = specs[0].form;
+        if (history_skips_scaling(h, a) && specs[0].mode_case == specs[1].mode_case &&
+            specs[0].mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+            specs[1].replicated = specs[0].replicated;
         *ret = message_equal(&specs[0].base, &specs[1].base);
     }
     return 0;
@@ -289,10 +320,10 @@ int history_stack_alternative(struct context *c, const Skep__History *h,
     int rc = history_stack_target(h, ret, e);
 
     for (size_t i = h->n_entries - 1; rc == 0 && i-- > 0;) {
-        bool passed_over = holds_failure(h, h->entries[i]);
+        bool passed_over = !is_candidate(h, i);
 
         if (!passed_over)
-            rc = is_alike(c, h->entries[i], history_latest(h), &passed_over, e);
+            rc = is_alike(c, h, h->entries[i], &passed_over, e);
         *ret = h->entries[i];
         if (rc == 0 && !passed_over)
             return 0;
@@ -444,7 +475,7 @@ int history_rows(struct context *c, enum history_of of, const char *ref, json_t 
 /* ---- rolling back ---- */
 
 static int send_for_service(struct context *c, const Skep__History *h, uint64_t number,
-                            struct err *e)
+                            struct keep keep, struct err *e)
 {
     Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
 
@@ -453,10 +484,13 @@ static int send_for_service(struct context *c, const Skep__History *h, uint64_t 
     body.rollback = true;
     body.to_revision = number;
     body.only_changes = true;
+    body.keep_replicas = keep.replicas;
+    body.keep_secrets = keep.secrets;
     return service_send_update(c, &body, NULL, e);
 }
 
-static int send_for_stack(struct context *c, const Skep__History *h, uint64_t number, struct err *e)
+static int send_for_stack(struct context *c, const Skep__History *h, uint64_t number,
+                          struct keep keep, struct err *e)
 {
     Skep__StackRollbackRequest body = SKEP__STACK_ROLLBACK_REQUEST__INIT;
     const struct client_request r = { .method = SKEP__METHOD__METHOD_STACK_ROLLBACK,
@@ -468,7 +502,12 @@ static int send_for_stack(struct context *c, const Skep__History *h, uint64_t nu
     body.stack = h->stack;
     body.number = number;
     body.expect_changed = h->changed;
-    int rc = context_call(c, &r, &m, e);
+    body.keep_replicas = keep.replicas;
+    body.keep_secrets = keep.secrets;
+    int rc = keep_check(c, keep, e);
+
+    if (rc == 0)
+        rc = context_call(c, &r, &m, e);
     const Skep__StackRollbackResponse *answer = (const Skep__StackRollbackResponse *)m;
 
     for (size_t i = 0; rc == 0 && i < answer->n_warnings; i++)
@@ -477,10 +516,10 @@ static int send_for_stack(struct context *c, const Skep__History *h, uint64_t nu
 }
 
 int history_send_rollback(struct context *c, const Skep__History *h, const Skep__HistoryEntry *to,
-                          struct err *e)
+                          struct keep keep, struct err *e)
 {
-    int rc = h->stack[0] != '\0' ? send_for_stack(c, h, to->number, e)
-                                 : send_for_service(c, h, to->number, e);
+    int rc = h->stack[0] != '\0' ? send_for_stack(c, h, to->number, keep, e)
+                                 : send_for_service(c, h, to->number, keep, e);
 
     if (rc != -ERR_CONFLICT)
         return rc;

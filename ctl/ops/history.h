@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "ctl/client/objects.h"
+#include "ctl/ops/service.h"
 #include "ctl/ops/spec_diff.h"
 
 enum history_of { HISTORY_OF_SERVICE, HISTORY_OF_STACK };
@@ -17,8 +18,11 @@ const Skep__HistoryEntry *history_latest(const Skep__History *h);
 /* Finds the revision whose number is `text`. The error says which revisions there are. */
 int history_find(const Skep__History *h, const char *text, const Skep__HistoryEntry **ret,
                  struct err *e) MUST_CHECK;
-/* Returns the newest earlier revision without a spec whose update failed, or NULL. */
+/* Returns the newest earlier release without a spec whose update failed, or NULL. A scaling counts
+ * only in a history with a single release. */
 const Skep__HistoryEntry *history_last_good(const Skep__History *h);
+/* Tells whether a return to this release would undo scalings along with later releases. */
+bool history_skips_scaling(const Skep__History *h, const Skep__HistoryEntry *to);
 /* Finds the revision that a stack rolls back to when the user names none. */
 int history_stack_target(const Skep__History *h, const Skep__HistoryEntry **ret,
                          struct err *e) MUST_CHECK;
@@ -53,6 +57,6 @@ const char *history_rival(struct context *c, const char *service_id);
 
 /* Rolls back to a revision, unless the service or stack has changed since h was read. */
 int history_send_rollback(struct context *c, const Skep__History *h, const Skep__HistoryEntry *to,
-                          struct err *e) MUST_CHECK;
+                          struct keep keep, struct err *e) MUST_CHECK;
 
 #endif

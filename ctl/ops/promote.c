@@ -1,8 +1,37 @@
 #include "ctl/ops/promote.h"
 
+#include "common/awaited.h"
+
 bool service_awaits_promotion(const Skep__Service *s)
 {
     return s->update_status != NULL && s->update_status->awaits_promotion;
+}
+
+bool service_update_has_failed(const Skep__Service *s)
+{
+    const Skep__UpdateStatus *u = s->update_status;
+
+    return u != NULL && !u->awaits_promotion &&
+           (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
+            u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED);
+}
+
+bool service_update_is_held(const Skep__Service *s)
+{
+    return service_awaits_promotion(s) || service_update_has_failed(s) ||
+           (s->update_status != NULL && awaited_is(s->update_status->message));
+}
+
+bool service_update_is_same(const Skep__Service *before, const Skep__Service *now)
+{
+    return before != NULL && before->update_status != NULL && now->update_status != NULL &&
+           before->update_status->started_at == now->update_status->started_at;
+}
+
+bool service_scale_would_resume(const Skep__Service *s, uint64_t replicas)
+{
+    return service_update_is_held(s) && s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+           s->spec->replicated->replicas == replicas;
 }
 
 int service_send_promote(struct context *c, const char *ref, bool force, struct err *e)

@@ -34,6 +34,13 @@ int cluster_need_level(struct context *c, uint32_t level, const char *what, stru
         level);
 }
 
+int keep_check(struct context *c, struct keep keep, struct err *e)
+{
+    if (!keep.replicas && !keep.secrets)
+        return 0;
+    return cluster_need_level(c, LEVEL_5, keep.replicas ? "--keep-replicas" : "--keep-secrets", e);
+}
+
 /* Tells whether spec is a job that must not run yet. Refuses it while a manager may be too old to
  * know that, because such a manager would run the job. */
 static int check_no_completions(struct context *c, const Skep__ServiceSpec *spec,
@@ -133,6 +140,8 @@ int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *bod
     if (rc == 0)
         rc = check_update_limits(c, body->spec, e);
     if (rc == 0)
+        rc = keep_check(c, (struct keep){ body->keep_replicas, body->keep_secrets }, e);
+    if (rc == 0)
         rc = context_call(c, &r, &m, e);
     if (rc < 0)
         return rc;
@@ -154,13 +163,16 @@ int service_send_spec(struct context *c, const Skep__Service *s, struct err *e)
     return service_send_update(c, &body, NULL, e);
 }
 
-int service_send_rollback(struct context *c, const Skep__Service *s, struct err *e)
+int service_send_rollback(struct context *c, const Skep__Service *s, struct keep keep,
+                          struct err *e)
 {
     Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
 
     body.id = s->id;
     body.spec_version = s->meta != NULL ? s->meta->spec_version : 0;
     body.rollback = true;
+    body.keep_replicas = keep.replicas;
+    body.keep_secrets = keep.secrets;
     return service_send_update(c, &body, NULL, e);
 }
 
@@ -265,4 +277,13 @@ bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
     y.placement = NULL;
     return same_message(&x.base, &y.base) && same_message((const ProtobufCMessage *)a->endpoint,
                                                           (const ProtobufCMessage *)b->endpoint);
+}
+
+bool service_run_stands(const Skep__Service *s, Skep__TaskState state)
+{
+    const Skep__RestartPolicy *r = s->spec->task != NULL ? s->spec->task->restart : NULL;
+
+    return state == SKEP__TASK_STATE__TASK_COMPLETE && s->update_status == NULL && r != NULL &&
+           r->may_exit && r->condition != SKEP__RESTART_CONDITION__RESTART_ANY &&
+           !json_spec_is_job(s->spec);
 }

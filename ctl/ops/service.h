@@ -6,6 +6,13 @@
 
 #include "ctl/client/objects.h"
 
+/* What a rollback leaves as it is now. */
+struct keep {
+    bool replicas, secrets;
+};
+/* Fails if the leader may be too old to keep them. */
+int keep_check(struct context *c, struct keep keep, struct err *e) MUST_CHECK;
+
 /* Changes: one call each, warnings printed. */
 int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Service **ret,
                         struct err *e) MUST_CHECK;
@@ -15,7 +22,8 @@ int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *bod
 /* These two take a service as it was read, and return -ERR_CONFLICT if its spec has changed since.
  * The first stores the changes that the caller has made to s->spec. */
 int service_send_spec(struct context *c, const Skep__Service *s, struct err *e) MUST_CHECK;
-int service_send_rollback(struct context *c, const Skep__Service *s, struct err *e) MUST_CHECK;
+int service_send_rollback(struct context *c, const Skep__Service *s, struct keep keep,
+                          struct err *e) MUST_CHECK;
 /* Sets the number of replicas, or of a job's completions. Pure. */
 int service_spec_scale(Skep__ServiceSpec *spec, uint64_t replicas, struct err *e) MUST_CHECK;
 int service_send_remove(struct context *c, const char *ref, struct err *e) MUST_CHECK;
@@ -35,5 +43,8 @@ int services_filter(struct context *c, Skep__ObjectFilter *f, struct err *e) MUS
 /* Tells whether a task of spec `a` may stay under spec `b`: no difference requires its replacement.
  */
 bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
+/* Tells whether a task in this state is a completed run that no update will repeat, even if its
+ * secrets or configs have new versions. */
+bool service_run_stands(const Skep__Service *s, Skep__TaskState state);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/awaited.h"
+#include "common/compose_rules.h"
 #include "common/text.h"
 #include "ctl/model/words.h"
 #include "ctl/ops/redact.h"
@@ -197,6 +198,7 @@ static void add_update(struct why_answer *w)
 {
     const Skep__UpdateStatus *u = w->f->service->update_status;
     const char *name = service_name(w->f->service);
+    const char *stack = compose_label(w->f->service->spec, STACK_LABEL);
 
     if (u == NULL || u->state == SKEP__UPDATE_STATUS__STATE__NONE ||
         u->state == SKEP__UPDATE_STATUS__STATE__COMPLETED)
@@ -211,8 +213,12 @@ static void add_update(struct why_answer *w)
                                    name, name));
     else if (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
              u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED)
-        why_append(w, why_add(w, "Update", WHY_FAILED, text),
-                   "correct the service with 'ctl service update', or roll it back");
+        why_append(w, why_add(w, "Update", WHY_FAILED, text), "%s",
+                   stack == NULL
+                       ? "correct the service with 'ctl service update', or roll it back"
+                       : arena_printf(w->a,
+                                      "deploy a corrected stack, or run 'ctl stack rollback %s'",
+                                      stack));
     else if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED)
         (void)why_add(w, "Update", WHY_NOTE, text);
     else

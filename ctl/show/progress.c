@@ -58,6 +58,7 @@ static void count_task(struct progress *p, const struct progress_task *t)
 {
     p->running += is_running(t) || t->done;
     p->done += t->done;
+    p->excused += t->excused && !is_running(t) && !t->done;
 }
 
 void progress_deinit(struct progress *p)
@@ -143,13 +144,17 @@ static void add_seen(struct progress *p, uint64_t slot, const char *node_id)
 
 /* Picks the task that is still to come, of two in a slot or on a node: the lower desired state,
  * then the lower state. */
-static const struct progress_task *best_of(const struct progress_task *a,
+static const struct progress_task *best_of(const struct progress *p, const struct progress_task *a,
                                            const struct progress_task *b)
 {
     if (a == NULL)
         return b;
     uint32_t desired_a = state_number(a->desired), desired_b = state_number(b->desired);
 
+    if (p->held && is_running(a) != is_running(b))
+        return is_running(a) ? a : b;
+    if (a->excused != b->excused)
+        return a->excused ? a : b;
     if (a->done != b->done)
         return a->done ? a : b;
     if (desired_a != desired_b)
@@ -176,7 +181,8 @@ static int compare_slots(const void *a, const void *b)
 
 /* The best task of every slot, sorted by slot; malloc'd. A task on a node that is down leaves its
  * slot to its replacement. */
-static const struct progress_task **by_slot(const struct progress_task *tasks, size_t count,
+static const struct progress_task **by_slot(const struct progress *p,
+                                            const struct progress_task *tasks, size_t count,
                                             size_t *ret_count)
 {
     const struct progress_task **list = xmalloc((count + 1) * sizeof(*list));
@@ -190,7 +196,7 @@ static const struct progress_task **by_slot(const struct progress_task *tasks, s
     qsort(list, used, sizeof(*list), compare_slots);
     for (size_t i = 0; i < used; i++) {
         if (kept > 0 && list[kept - 1]->slot == list[i]->slot)
-            list[kept - 1] = best_of(list[kept - 1], list[i]);
+            list[kept - 1] = best_of(p, list[kept - 1], list[i]);
         else
             list[kept++] = list[i];
     }
@@ -202,7 +208,7 @@ static void update_replicated(struct progress *p, uint64_t replicas,
                               const struct progress_task *tasks, size_t count)
 {
     size_t slots = 0;
-    const struct progress_task **list = by_slot(tasks, count, &slots);
+    const struct progress_task **list = by_slot(p, tasks, count, &slots);
 
     p->running = 0;
     p->wanted = replicas;
@@ -211,7 +217,7 @@ static void update_replicated(struct progress *p, uint64_t replicas,
         if (replicas <= PROGRESS_BARS_MAX)
             add_seen(p, list[i]->slot, "");
     }
-    p->converged = p->running == replicas;
+    p->converged = p->running + p->excused == replicas;
     add_overall(p);
     for (uint64_t i = 1; replicas <= PROGRESS_BARS_MAX && i <= replicas; i++) {
         char id[PROGRESS_ID_MAX];
@@ -244,14 +250,15 @@ struct place {
     bool wanted; /* old tasks count too: an update has converged when all are replaced */
 };
 
-static struct place place_of(const struct progress_task *const *tasks, size_t count)
+static struct place place_of(const struct progress *p, const struct progress_task *const *tasks,
+                             size_t count)
 {
     struct place place = { 0 };
 
     for (size_t i = 0; i < count; i++) {
         place.wanted |= !is_terminal(tasks[i]->desired) || tasks[i]->done;
         if (counts(tasks[i]))
-            place.best = best_of(place.best, tasks[i]);
+            place.best = best_of(p, place.best, tasks[i]);
     }
     return place;
 }
@@ -275,7 +282,7 @@ static void add_global_lines(struct progress *p, const struct progress_task *con
             char id[PROGRESS_ID_MAX];
 
             end = run_end(list, count, at);
-            place = place_of(list + at, end - at);
+            place = place_of(p, list + at, end - at);
             if (strcmp(list[at]->node_id, p->seen[s].node_id) != 0 || !place.wanted ||
                 place.best == NULL)
                 continue;
@@ -301,7 +308,7 @@ static void update_global(struct progress *p, const struct progress_task *tasks,
         struct place place;
 
         end = run_end(list, used, at);
-        place = place_of(list + at, end - at);
+        place = place_of(p, list + at, end - at);
         p->wanted += place.wanted ? 1 : 0;
         if (place.wanted && place.best != NULL)
             count_task(p, place.best);
@@ -310,7 +317,7 @@ static void update_global(struct progress *p, const struct progress_task *tasks,
     }
     /* Also when no node may take a task: those would come before the monitor period is over.
      * DEVIATION: docker waits for the first suitable node. */
-    p->converged = (p->wanted > 0 || count == 0) && p->running == p->wanted;
+    p->converged = (p->wanted > 0 || count == 0) && p->running + p->excused == p->wanted;
     add_overall(p);
     if (p->wanted == 0)
         (void)snprintf(p->lines[0].text, sizeof(p->lines[0].text), "waiting for new tasks");
@@ -350,7 +357,7 @@ static void update_replicated_job(struct progress *p, const Skep__ReplicatedJobM
         completed += tasks[i].state == SKEP__TASK_STATE__TASK_COMPLETE ? 1 : 0;
         active += is_terminal(tasks[i].state) ? 0 : 1;
         if (total <= PROGRESS_BARS_MAX && tasks[i].slot < total)
-            best[tasks[i].slot] = best_of(best[tasks[i].slot], &tasks[i]);
+            best[tasks[i].slot] = best_of(p, best[tasks[i].slot], &tasks[i]);
     }
     p->running = completed;
     p->wanted = total;
@@ -425,7 +432,7 @@ void progress_update(struct progress *p, const Skep__ServiceSpec *spec, uint64_t
 {
     p->line_count = 0;
     p->converged = false;
-    p->done = 0;
+    p->done = p->excused = 0;
     switch (spec->mode_case) {
     case SKEP__SERVICE_SPEC__MODE_REPLICATED:
         update_replicated(p, spec->replicated->replicas, tasks, count);

@@ -33,7 +33,8 @@ struct progress_task {
     bool current;
     bool node_down;
     uint64_t job_iteration;
-    bool done; /* it has completed, its service may exit, and it is the last task of its slot */
+    bool done;    /* it has completed, its service may exit, and it is the last task of its slot */
+    bool excused; /* a paused update has left it failing, so its slot is not waited for */
 };
 
 struct progress_line {
@@ -50,6 +51,7 @@ struct progress_slot {
 
 struct progress {
     bool rollback;
+    bool held; /* the update does not go on, so a running task stands for its slot */
     /* slots and nodes in the order in which they were first seen: their places on the screen */
     struct progress_slot *seen;
     size_t seen_count;
@@ -57,7 +59,7 @@ struct progress {
     struct progress_line lines[PROGRESS_BARS_MAX + 2];
     size_t line_count;
     uint64_t running; /* includes the tasks that are done */
-    uint64_t done;
+    uint64_t done, excused;
     uint64_t wanted;
     bool converged;
     bool
@@ -79,6 +81,9 @@ void progress_bar(char *mem, size_t size, uint32_t step, uint32_t steps, size_t 
 /* Takes the name of a service and what it waits for. */
 #define DEPENDENT_ADVICE "Service %s: %s. It goes on after 'ctl service promote'.\n"
 
+/* Takes the service's name and the message of its update. */
+#define HELD_NOTICE "The update of %s is still paused: %s\n"
+
 /* The options of a wait for a service to converge. */
 struct progress_options {
     const char *service_id;
@@ -87,7 +92,10 @@ struct progress_options {
     bool rollback_asked; /* a rollback is what was asked for, so it is no failure */
     int64_t timeout_ns;  /* 0 = as long as it takes */
     uint64_t changed_ms; /* when it was, with others that were waited for before; 0 = just now */
-    uint64_t version_before;  /* of the spec; a rollback to it is not this command's. May be 0. */
+    uint64_t version_before; /* of the spec; a rollback to it is not this command's. May be 0. */
+    /* The service before a scaling or a start, or NULL. While the update that it had is held, the
+     * wait is for replicas of any revision. */
+    const Skep__Service *before;
     struct strings *reported; /* tasks whose last lines an earlier wait has printed; may be NULL */
 };
 /* Shows the progress until the service has converged and stayed so, or has completed if it runs

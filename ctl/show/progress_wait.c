@@ -1,24 +1,21 @@
-/* Follows a service until it has converged: one list, then the manager's WATCH query (no polling),
- * and the lines of progress.h on a terminal (redrawn) or in a log (each change a line). */
+/* Follows a service until it has converged, and shows the lines of progress.h on a terminal
+ * (redrawn) or in a log (each change a line). */
 #include <inttypes.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/awaited.h"
 #include "common/clock.h"
 #include "common/id.h"
-#include "common/message.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/schedule.h"
 #include "ctl/show/last_lines.h"
-#include "ctl/show/progress.h"
+#include "ctl/show/progress_read.h"
 #include "ctl/show/screen.h"
 #include "ctl/show/terminal.h"
 #include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
-#include "ctl/ops/task.h"
 #include "ctl/cli/cli.h"
 
 enum {
@@ -27,302 +24,8 @@ enum {
     OUTAGE_MS = 30 * 1000, /* no manager answers: give up watching after this */
     RETRY_MS = 500,
     IDLE_MS = 2 * 1000, /* this long nothing may be on its way, as when an update has just begun */
-    GRACE_MS = 100,
 };
 #define MONITOR_DEFAULT_NS (5 * TEXT_NS_PER_S)
-
-/* ---- what is known ---- */
-
-struct tracked_task {
-    struct id id;
-    struct id node_id;
-    uint64_t slot;
-    uint64_t attempt;
-    uint64_t spec_version;
-    uint64_t job_iteration;
-    Skep__TaskState state;
-    Skep__TaskState furthest; /* the first watch may repeat states from before the list */
-    Skep__TaskState desired;
-    int64_t since; /* it is in that state; the manager's clock */
-    char error[ERR_MESSAGE_BYTES_MAX];
-};
-
-struct verdict { /* whether tasks of a spec version are what the newest spec asks for */
-    uint64_t spec_version;
-    bool current;
-};
-
-struct wait {
-    struct ctl *c;
-    const struct progress_options *o;
-    struct screen screen;
-    struct progress progress;
-    struct arena service_arena; /* of service */
-    Skep__Service *service;
-    struct tracked_task *tasks;
-    size_t task_count;
-    struct id *down; /* nodes that are down */
-    size_t down_count;
-    struct verdict *verdicts;
-    size_t verdict_count;
-    uint64_t version;
-    uint32_t looks;
-    uint64_t started_ms;
-    uint64_t converged_ms; /* 0 = not converged */
-    uint64_t idle_ms;      /* 0 = something is on its way */
-    bool one_shot;         /* another service waits for this one to complete */
-    bool told_awaited;     /* the screen has a line that says what the update waits for */
-    struct id culprit;     /* the failed task of a dependency */
-    enum outcome outcome;  /* where the exit status does not tell */
-    uint64_t reported[3];  /* the last counts and version of the service in JSON */
-};
-
-static struct id id_of(const char *text)
-{
-    return id_valid(text) ? id_from_str(text) : (struct id){ 0 };
-}
-
-static void set_service(struct wait *w, const Skep__Service *s)
-{
-    bool changed = w->service == NULL || w->service->meta == NULL || s->meta == NULL ||
-                   w->service->meta->spec_version != s->meta->spec_version;
-    struct arena fresh = { 0 };
-    Skep__Service *copy = (Skep__Service *)message_clone_arena(&fresh, &s->base);
-
-    arena_deinit(&w->service_arena);
-    w->service_arena = fresh;
-    w->service = copy;
-    if (changed)
-        w->verdict_count = 0;
-}
-
-static void set_task(struct wait *w, const Skep__Task *t, bool gone)
-{
-    struct tracked_task *k;
-    size_t at = 0;
-
-    if (strcmp(t->service_id, w->o->service_id) != 0)
-        return;
-    while (at < w->task_count && strcmp(w->tasks[at].id.s, t->id) != 0)
-        at++;
-    if (gone) {
-        if (at < w->task_count)
-            w->tasks[at] = w->tasks[--w->task_count];
-        return;
-    }
-    Skep__TaskState state = t->status != NULL ? t->status->state : SKEP__TASK_STATE__TASK_NEW;
-    Skep__TaskState furthest = at < w->task_count ? MAX(w->tasks[at].furthest, state) : state;
-
-    if (at < w->task_count ? state > w->tasks[at].furthest
-                           : w->looks > 0 || t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN)
-        report_task(w->c, w->service, t);
-    if (at == w->task_count) {
-        if ((w->task_count & (w->task_count - 1)) == 0)
-            w->tasks = xrealloc_array(w->tasks, MAX(w->task_count * 2, 1), sizeof(*w->tasks));
-        w->task_count++;
-    }
-    k = &w->tasks[at];
-    *k = (struct tracked_task){
-        .id = id_of(t->id),
-        .node_id = id_of(t->node_id),
-        .slot = t->slot,
-        .attempt = t->attempt,
-        .spec_version = t->spec_version,
-        .job_iteration = t->job_iteration,
-        .state = state,
-        .furthest = furthest,
-        .desired = t->desired_state,
-    };
-    if (t->status == NULL)
-        return;
-    if (t->status->unready) /* it is waited for like a task that has not been ready yet */
-        k->state = MIN(k->state, SKEP__TASK_STATE__TASK_STARTING);
-    k->since = t->status->applied_at;
-    (void)snprintf(k->error, sizeof(k->error), "%s", t->status->error);
-}
-
-static bool is_down(const struct wait *w, const char *node_id)
-{
-    for (size_t i = 0; i < w->down_count; i++) {
-        if (strcmp(w->down[i].s, node_id) == 0)
-            return true;
-    }
-    return false;
-}
-
-static void set_node(struct wait *w, const Skep__Node *n, bool gone)
-{
-    bool down = gone || (n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_DOWN);
-    size_t at = 0;
-
-    while (at < w->down_count && strcmp(w->down[at].s, n->id) != 0)
-        at++;
-    if (!down && at < w->down_count)
-        w->down[at] = w->down[--w->down_count];
-    if (down && at == w->down_count) {
-        w->down = xrealloc_array(w->down, w->down_count + 1, sizeof(*w->down));
-        w->down[w->down_count++] = id_of(n->id);
-    }
-}
-
-/* ---- which tasks are of the newest spec ---- */
-
-static bool is_current(struct wait *w, const struct tracked_task *t)
-{
-    struct arena kept = w->c->arena;
-    const Skep__ServiceSpec *spec;
-    Skep__Task named = SKEP__TASK__INIT;
-    bool current;
-
-    if (w->service->meta == NULL || w->service->meta->spec_version == t->spec_version)
-        return true;
-    for (size_t i = 0; i < w->verdict_count; i++) {
-        if (w->verdicts[i].spec_version == t->spec_version)
-            return w->verdicts[i].current;
-    }
-    named.service_id = (char *)(uintptr_t)w->o->service_id;
-    named.spec_version = t->spec_version;
-    w->c->arena = (struct arena){ 0 };
-    spec = task_spec(ctl_context(w->c), &named, NULL);
-    current = spec != NULL && specs_agree(spec, w->service->spec);
-    arena_deinit(&w->c->arena);
-    w->c->arena = kept;
-    w->verdicts = xrealloc_array(w->verdicts, w->verdict_count + 1, sizeof(*w->verdicts));
-    w->verdicts[w->verdict_count++] = (struct verdict){ t->spec_version, current };
-    return current;
-}
-
-/* ---- reading ---- */
-
-static bool may_exit(const struct wait *w)
-{
-    const Skep__TaskSpec *t = w->service != NULL ? w->service->spec->task : NULL;
-
-    return t != NULL && t->restart != NULL && t->restart->may_exit;
-}
-
-/* Finds out whether the service is meant to complete. Its own spec does not tell: a server without
- * a restart policy has the same. */
-static int read_one_shot(struct wait *w, struct err *e)
-{
-    struct objects services = { 0 };
-    int rc = object_list(ctl_context(w->c), SKEP__KIND__KIND_SERVICE, NULL, &services, e);
-
-    for (size_t i = 0; rc == 0 && i < services.count; i++) {
-        const Skep__ServiceSpec *spec = services.items[i]->service->spec;
-
-        for (size_t k = 0; spec != NULL && k < spec->n_depends_on; k++)
-            w->one_shot |=
-                spec->depends_on[k]->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED &&
-                strcasecmp(spec->depends_on[k]->service, service_name(w->service)) == 0;
-    }
-    return rc;
-}
-
-static void set_object(struct wait *w, const Skep__Object *o, bool gone)
-{
-    if (o->object_case == SKEP__OBJECT__OBJECT_TASK)
-        set_task(w, o->task, gone);
-    else if (o->object_case == SKEP__OBJECT__OBJECT_NODE)
-        set_node(w, o->node, gone);
-    else if (o->object_case == SKEP__OBJECT__OBJECT_SERVICE && !gone && o->service->spec != NULL)
-        set_service(w, o->service);
-}
-
-static int watch(struct wait *w, uint64_t since, uint32_t wait_ms, struct arena *a,
-                 Skep__WatchResponse **ret, struct err *e)
-{
-    Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_TASK, SKEP__KIND__KIND_NODE };
-    Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_WATCH,
-        .body = &body.base,
-        .answer = &skep__watch_response__descriptor,
-        .wait_ms = since > 0 ? MAX(wait_ms, 1) : 0,
-        .grace_ms = since > 0 ? GRACE_MS : 0, /* an answer that is lost comes again with the next */
-    };
-    ProtobufCMessage *m = NULL;
-    int rc;
-
-    body.since = since;
-    body.kinds = kinds;
-    body.n_kinds = ARRAY_LEN(kinds);
-    body.service_id = (char *)(uintptr_t)w->o->service_id;
-    body.wait_ms = wait_ms;
-    rc = client_call(w->c->client, &r, a, &m, e);
-    if (rc == 0)
-        *ret = (Skep__WatchResponse *)m;
-    return rc;
-}
-
-/* Everything anew, from a version on which the next watch can build. */
-static int read_all(struct wait *w, struct err *e)
-{
-    struct arena kept = w->c->arena;
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-    char *ids[1] = { (char *)(uintptr_t)w->o->service_id };
-    Skep__WatchResponse *now = NULL;
-    Skep__Service *service = NULL;
-    struct objects tasks = { 0 };
-    struct objects nodes = { 0 };
-    int rc;
-
-    f.service_ids = ids;
-    f.n_service_ids = 1;
-    w->c->arena = (struct arena){ 0 };
-    rc = watch(w, 0, 0, &w->c->arena, &now, e);
-    if (rc == 0)
-        rc = service_get(ctl_context(w->c), w->o->service_id, &service, e);
-    if (rc == 0)
-        rc = object_list(ctl_context(w->c), SKEP__KIND__KIND_TASK, &f, &tasks, e);
-    if (rc == 0)
-        rc = object_list(ctl_context(w->c), SKEP__KIND__KIND_NODE, NULL, &nodes, e);
-    if (rc == 0) {
-        w->version = now->version;
-        w->task_count = 0;
-        w->down_count = 0;
-        set_service(w, service);
-        for (size_t i = 0; i < tasks.count; i++)
-            set_object(w, tasks.items[i], false);
-        for (size_t i = 0; i < nodes.count; i++)
-            set_object(w, nodes.items[i], false);
-    }
-    if (rc == 0 && may_exit(w))
-        rc = read_one_shot(w, e);
-    arena_deinit(&w->c->arena);
-    w->c->arena = kept;
-    return rc;
-}
-
-/* Waits at most wait_ms for changes and takes them over. */
-static int read_changes(struct wait *w, uint32_t wait_ms, struct err *e)
-{
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    Skep__WatchResponse *answer = NULL;
-    int rc = watch(w, w->version, wait_ms, &scratch, &answer, e);
-
-    if (rc < 0)
-        return rc;
-    if (answer->resync)
-        return read_all(w, e);
-    for (size_t i = 0; i < answer->n_events; i++) {
-        const Skep__WatchEvent *ev = answer->events[i];
-        bool gone = ev->action == SKEP__WATCH_EVENT__ACTION__REMOVE;
-        size_t down_count = w->down_count;
-
-        if (ev->object == NULL)
-            continue;
-        if (gone && ev->object->object_case == SKEP__OBJECT__OBJECT_SERVICE)
-            return err_set(e, ERR_NOT_FOUND, "service %.80s was removed", w->o->ref);
-        set_object(w, ev->object, gone);
-        if (w->down_count < down_count) /* tasks that lived on there show as wanted again */
-            return read_all(w, e);
-    }
-    w->version = answer->version;
-    return 0;
-}
-
-/* ---- deciding ---- */
 
 static bool is_global(const struct wait *w)
 {
@@ -355,8 +58,15 @@ static const struct tracked_task *last_in_place(const struct wait *w, const stru
 
 static bool is_done(struct wait *w, const struct tracked_task *t)
 {
-    return may_exit(w) && t->state == SKEP__TASK_STATE__TASK_COMPLETE && is_current(w, t) &&
+    return wait_may_exit(w) && t->state == SKEP__TASK_STATE__TASK_COMPLETE &&
+           (w->progress.held || wait_is_current(w, t)) &&
            t->desired < SKEP__TASK_STATE__TASK_REMOVE && t == last_in_place(w, t, false);
+}
+
+static bool is_excused(struct wait *w, const struct tracked_task *t)
+{
+    return w->progress.held && service_update_has_failed(w->service) && wait_is_current(w, t) &&
+           t == last_in_place(w, t, false) && last_in_place(w, t, true) != NULL;
 }
 
 static void update_model(struct wait *w)
@@ -373,8 +83,9 @@ static void update_model(struct wait *w)
             .state = t->state,
             .desired = t->desired,
             .error = t->error,
-            .current = is_current(w, t),
-            .node_down = t->node_id.s[0] != '\0' && is_down(w, t->node_id.s),
+            .current = w->progress.held || wait_is_current(w, t),
+            .excused = is_excused(w, t),
+            .node_down = t->node_id.s[0] != '\0' && wait_is_down(w, t->node_id.s),
             .job_iteration = t->job_iteration,
             .done = is_done(w, t),
         };
@@ -474,7 +185,9 @@ static int converged_status(struct wait *w)
 
     screen_say(&w->screen, "verify", "Service %s %s", w->o->service_id,
                is_all_done(w) ? "completed" : "converged");
-    if (!rolled_back || w->service->meta->spec_version == w->o->version_before)
+    if (!rolled_back || w->service->meta->spec_version == w->o->version_before ||
+        (service_update_is_same(w->o->before, w->service) &&
+         w->o->before->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED))
         return 0;
     if (w->o->rollback_asked) {
         if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED)
@@ -483,6 +196,22 @@ static int converged_status(struct wait *w)
     }
     w->outcome = OUTCOME_ROLLED_BACK;
     return ctl_fail(w->c, "service rolled back: %s", u->message);
+}
+
+/* Ends the wait for replicas beside a held update. It fails only if that update has left none. */
+static int held_status(struct wait *w)
+{
+    const char *message = w->service->update_status->message;
+    int status = 0;
+
+    if (awaited_promotion(message))
+        w->outcome = OUTCOME_AWAITS_PROMOTION;
+    if (service_awaits_promotion(w->service) ||
+        (w->progress.running == 0 && w->progress.excused > 0))
+        (void)check_update_status(w, &status);
+    else if (!w->screen.quiet)
+        (void)fprintf(w->c->out, HELD_NOTICE, w->o->ref, terminal_line(&w->c->arena, message));
+    return status;
 }
 
 /* The last task of every place that is not as it should be, and the last error there. */
@@ -495,13 +224,13 @@ static void list_missing(struct wait *w)
 
         if (t->desired == SKEP__TASK_STATE__TASK_REMOVE || t != last_in_place(w, t, false) ||
             t->state == SKEP__TASK_STATE__TASK_COMPLETE ||
-            (t->state == SKEP__TASK_STATE__TASK_RUNNING && is_current(w, t)))
+            (t->state == SKEP__TASK_STATE__TASK_RUNNING && wait_is_current(w, t)))
             continue;
         failed = last_in_place(w, t, true);
         (void)snprintf(slot, sizeof(slot), "%" PRIu64, t->slot);
         (void)fprintf(w->c->err, "  %s.%s %.12s: %s%s", service_name(w->service),
                       is_global(w) ? t->node_id.s : slot, t->id.s, text_task_state(t->state),
-                      is_current(w, t) ? "" : " (of an older spec)");
+                      wait_is_current(w, t) ? "" : " (of an older spec)");
         if (failed != NULL)
             (void)fprintf(w->c->err, "%s%s", failed == t ? ": " : "; before: ",
                           terminal_line(&w->c->arena, failed->error));
@@ -533,7 +262,7 @@ static const char *show_awaited(struct wait *w)
 {
     const Skep__UpdateStatus *u = w->service->update_status;
 
-    if (u != NULL && awaited_is(u->message)) {
+    if (u != NULL && !w->progress.held && awaited_is(u->message)) {
         const char *failure = awaited_failure(u->message);
 
         screen_say(&w->screen, "update", "%.*s",
@@ -565,7 +294,7 @@ static int blocked_status(struct wait *w, const char *awaited)
     }
     if (task != NULL)
         w->culprit =
-            id_of(arena_printf(&w->c->arena, "%.*s", ID_CHARS, task + strlen(AWAITED_TASK)));
+            wait_id_of(arena_printf(&w->c->arena, "%.*s", ID_CHARS, task + strlen(AWAITED_TASK)));
     return ctl_fail(w->c, "service %s is %s; it goes on once that service works", w->o->ref,
                     terminal_line(&w->c->arena, awaited));
 }
@@ -605,7 +334,9 @@ static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
         screen_say(&w->screen, "schedule", "%s", schedule_summary(w->c, w->service));
         return true;
     }
-    if (check_update_status(w, ret_status))
+    w->progress.held =
+        service_update_is_held(w->service) && service_update_is_same(w->o->before, w->service);
+    if (!w->progress.held && check_update_status(w, ret_status))
         return true;
     update_model(w);
     for (size_t i = 0; i < w->progress.line_count; i++)
@@ -635,9 +366,9 @@ static bool look(struct wait *w, uint32_t *ret_wait_ms, int *ret_status)
         w->converged_ms = converged_since(w, now);
     passed = now - w->converged_ms;
     if (passed >= monitor_ms(w) || is_all_done(w)) {
-        if (report_awaits_update(w->c, w->service))
+        if (!w->progress.held && report_awaits_update(w->c, w->service))
             return false;
-        *ret_status = converged_status(w);
+        *ret_status = w->progress.held ? held_status(w) : converged_status(w);
         return true;
     }
     screen_say(&w->screen, "verify",
@@ -690,7 +421,7 @@ static int next(struct wait *w, uint32_t wait_ms, uint64_t end_ms, struct err *e
     uint64_t until = MIN(client_now_ms(w->c->client) + OUTAGE_MS, end_ms);
 
     for (;;) {
-        int rc = w->version == 0 ? read_all(w, e) : read_changes(w, wait_ms, e);
+        int rc = w->version == 0 ? wait_read_all(w, e) : wait_read_changes(w, wait_ms, e);
 
         if (rc != -ERR_UNAVAILABLE && rc != -ERR_NOT_LEADER && rc != -ERR_TIMEOUT &&
             rc != -ERR_STALE)
@@ -741,7 +472,7 @@ static const char *find_culprit(struct wait *w)
 {
     const struct tracked_task *last = NULL;
 
-    if (w->culprit.s[0] != '\0' || !may_exit(w))
+    if (w->culprit.s[0] != '\0' || !wait_may_exit(w))
         return w->culprit.s;
     const Skep__UpdateStatus *u = w->service->update_status;
 

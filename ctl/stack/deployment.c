@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "ctl/ops/network.h"
+#include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
 #include "ctl/parse/parse.h"
 #include "ctl/stack/compose.h"
@@ -228,6 +229,16 @@ static int update_service(struct deployment *d, Skep__Service *there, Skep__Serv
     uint64_t before = 0;
     int rc = -ERR_CONFLICT;
 
+    if (d->scales && service_update_is_held(there)) {
+        *ret = there;
+        if (spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+            there->spec->mode_case != spec->mode_case ||
+            service_scale_would_resume(there, spec->replicated->replicas))
+            return 0;
+        body.spec = arena_dup(&c->arena, there->spec, sizeof(*spec));
+        body.spec->replicated = spec->replicated;
+        spec = body.spec;
+    }
     body.id = there->id;
     body.spec = spec;
     body.keep_registry_auth = spec->task->container->registry_auth[0] == '\0';

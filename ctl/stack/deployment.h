@@ -19,6 +19,7 @@ struct deployment {
     struct strings forced; /* an update of these services replaces every task */
     bool restarts;         /* the same, but a project's replicas keep their containers */
     bool renews_volumes;   /* the same, and they get new anonymous volumes */
+    bool scales;           /* a service whose update is held takes only the number of replicas */
     size_t adopted_count;
     struct adopted_volume **adopted;
     Skep__RunState first_state; /* of new services */

@@ -42,6 +42,18 @@ same "a run by hand exits with the container's code" 7 "$(status_of ctl service 
 check "a deadline" ctl service update --args 'sleep 600' --schedule-deadline 2s tick
 refuses "ends a run" 'timed out' ctl service run tick
 
+# nightly DEPLOY: prints a stack file.
+nightly() { echo "{version: '3.8', services: {r: {image: busybox, deploy: {$1}, x-skep: {schedule: '@yearly', constraints: [node.role==worker]}}}}"; }
+deploy() { nightly "$2" | "$1" stack deploy --resolve-image never -c - both 2>&1; }
+check "ctl deploys a schedule" deploy ctl ""
+refuses "docker is told why it cannot" "x-skep.*ctl stack deploy" deploy docker_api ""
+says "as a job it can, and hears what is lost" "loses the constraint node.role==worker" deploy docker_api "mode: replicated-job"
+check "failed runs are still not repeated" inspect both_r '.Spec.TaskTemplate.RestartPolicy.Condition == "none"'
+ctl service update -d --restart-condition any both_r >/dev/null
+check "an update by docker" docker_api service update -d --label-add by=docker both_r
+check "keeps a condition that was chosen" inspect both_r '.Spec.TaskTemplate.RestartPolicy.Condition == "any"'
+ctl stack rm both >/dev/null
+
 # ---- the backup in the documentation --------------------------------------------------------------------
 check "a service with files on w2" create shop -d --constraint node.hostname==w2 \
     --mount type=volume,source=shop_uploads,target=/data busybox sh -c 'echo picture >/data/a.png; exec sleep 600'

@@ -90,6 +90,11 @@ refuses "so its revision is refused" "revision 5: .*secret past_key1 .*destroyed
 check "a service is changed" ctl service update -d --label-add a=b past_old
 check "and goes back to a number" here timeout 120 ctl service rollback -q --to 1 past_old
 says "which is a revision too" "^3 rollback to 1: .*label a" changes service past_old
+ctl service update -d --label-add bad=release past_web >/dev/null
+ctl service scale -d past_web=0 >/dev/null
+check "a rollback after a scaling" ctl stack rollback -d past
+same "undoes the release and keeps the replicas" "null 0" \
+    "$(ctl service inspect past_web | jq -r '.[0].Spec | "\(.Labels.bad) \(.Mode.Replicated.Replicas)"')"
 
 put compose.yml <<'YAML'
 name: pastproject

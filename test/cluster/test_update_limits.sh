@@ -64,18 +64,25 @@ check "and its result" printed '.Type == "result" and .Service == "web" and .Out
 ends "an update pauses after its canary" 5 awaits-promotion ctl service update --env-add V=2 web
 says "scaling says how to go on" "ctl service promote web" ctl service scale web=3
 same "only the canary has the new version" "V=1 V=1 V=2 " "$(versions web)"
+ctl service stop web >/dev/null
+ends "a start beside a canary" 5 awaits-promotion ctl service start web
+check "waits for all replicas" printed '.Type == "progress" and .Running == 3'
 start_api m1
 lab exec m1 docker -H unix:///run/skep/docker.sock service update -d --label-add by=docker web >/dev/null
-ends "Docker's client neither promotes nor drops the canary" 5 awaits-promotion ctl service scale web=2
+ends "Docker's client neither promotes nor drops the canary" 5 awaits-promotion ctl service scale web=3
 ends "a promotion finishes the update" 0 converged ctl service promote web
 check "the managers have completed it by then" printed '.Type == "result" and .UpdateState == "completed"'
-same "all tasks have the new version" "V=2 V=2 " "$(versions web)"
+same "all tasks have the new version" "V=2 V=2 V=2 " "$(versions web)"
 ends "a second promotion fails" 1 failed ctl service promote web
 check "the last object says why" printed '.Type == "end" and (.Error | test("no update that waits"))'
 
 ends "the command's own time runs out" 4 timed-out ctl service update "${stuck[@]}" --wait-timeout 1s web
 ends "a task that never gets healthy pauses the update" 3 paused ctl service update --update-progress-deadline 1s web
 check "the reason is the deadline" printed '.Type == "result" and (.UpdateMessage | test("progress deadline of 1s"))'
+ends "scaling succeeds beside a paused update" 0 converged ctl service scale web=4
+check "once its replicas run" printed '.Type == "progress" and .Running == 4'
+says "the same number does not resume it" "still paused" ctl service scale web=4
+says "nor does --replicas" "still paused" ctl service update --replicas 2 web
 ends "a rollback that was asked for is a success" 0 converged ctl service rollback web
 ends "the deadline rolls back" 2 rolled-back \
     ctl service update "${stuck[@]}" --update-progress-deadline 1s --update-failure-action rollback web
@@ -102,6 +109,8 @@ check "it says what the dependent waits for" grep 'limits_front: waiting for .*a
 ends "so does stack deploy" 5 awaits-promotion deploy
 ends "and the wait for the dependent alone" 5 awaits-promotion ctl service scale limits_front=1
 check "it names the service to promote" printed '.Type == "result" and (.UpdateMessage | test("limits_app has not been"))'
+says "compose scale leaves the canary" "ctl service promote limits_app" ctl compose -p limits -f "$work/compose.yml" scale app=3
+says "and has waited for its replicas" "^3/3" ctl service ls --filter name=limits_app --format '{{.Replicas}}'
 project 3 false "update_progress_deadline: 1s" rollback
 ends "compose up tells of a rollback" 2 rolled-back up
 ends "so does stack deploy" 2 rolled-back deploy

@@ -49,10 +49,19 @@ check "these stacks go" ctl stack rm p1 p2
 
 refuses "a failed update" "version 3 failed in service web; version 2 is the current one again" rotate bad
 eventually 60 "puts the old version back" has web two
+says "the failure is on its version's line" '\[2 current web\]\[3 kept \(failed in service web\)' versions secret key
+says "a rollback warns of an old version" "returns to key@1" lab exec m1 sh -c 'ctl service rollback --dry-run --to 1 web 2>&1'
 check "--secret-rm takes the plain name" ctl service update -d --secret-rm key old
 check "a leaked version is destroyed" ctl secret rm key@1
 refuses "a rollback to it is refused" "key@1 was destroyed" ctl service rollback old
-check "the services go" ctl service rm web old
+check "unless it keeps the secrets" ctl service rollback -d --to 1 --keep-secrets web
+create broken key --constraint node.hostname==none >/dev/null
+eventually 60 "a service finds no node" lab exec m1 sh -c 'ctl service ps broken | grep "no suitable"'
+check "another gets canaries" skep service update -q --replicas 2 --update-canary 1 web
+told=$(rotate four 2>&1)
+says "an update names what failed before" "broken was failing before" echo "$told"
+says "and ends with the canaries" "canaries of web have version 4" tail -n 1 <<<"$told"
+check "the services go" ctl service rm web old broken
 check "and all versions with the name" ctl secret rm key
 refuses "none is left" "no such secret" ctl secret inspect key@2
 

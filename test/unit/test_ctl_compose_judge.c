@@ -27,7 +27,7 @@ static const struct {
     struct task tasks[TASKS_MAX];
     Skep__RestartCondition restart;
     Skep__UpdateStatus__State update;
-    bool must_complete, must_be_healthy, others_start, verify, replaced;
+    bool must_complete, must_be_healthy, others_start, verify, replaced, scales;
 } cases[] = {
     { "no task yet", VERDICT_WAITING, .replicas = 1 },
     { "no replicas", VERDICT_COMPLETED, .replicas = 0 },
@@ -68,6 +68,10 @@ static const struct {
     { "one is unhealthy, and one is missing", VERDICT_WAITING, 2, .tasks = { UNHEALTHY } },
     { "the update is monitored", VERDICT_STARTING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = NEW } },
       .update = SKEP__UPDATE_STATUS__STATE__UPDATING, .verify = true },
+    { "it is scaled beside a failed update", VERDICT_RUNNING, 2, .update = SKEP__UPDATE_STATUS__STATE__PAUSED, .scales = true,
+      .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW }, { 2, S(RUNNING), S(RUNNING), .version = NEW, .outdated = true } } },
+    { "its new replica has yet to start", VERDICT_STARTING, 2, .update = SKEP__UPDATE_STATUS__STATE__PAUSED, .scales = true,
+      .tasks = { { 1, S(FAILED), S(SHUTDOWN), .version = NEW }, { 2, S(PREPARING), S(RUNNING), .version = NEW, .outdated = true } } },
     { "the update is rolled back", VERDICT_FAILED, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD } },
       .update = SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED, .replaced = true },
     { "an earlier update was rolled back", VERDICT_RUNNING, 1, .tasks = { { 1, S(RUNNING), S(RUNNING), .version = OLD } },
@@ -100,6 +104,8 @@ static struct judged_task task_of(struct arena *a, const struct task *from, uint
     skep__task_status__init(t->status);
     t->status->state = from->state;
     t->status->unhealthy = t->status->unready = from->unhealthy;
+    if (from->state == S(FAILED))
+        t->status->error = (char *)"non-zero exit";
     return (struct judged_task){ t, !from->outdated, from->node_down };
 }
 
@@ -119,6 +125,8 @@ TEST_LOOP(verdicts, 0, ARRAY_LEN(cases))
                                 .must_complete = cases[_i].must_complete,
                                 .must_be_healthy = cases[_i].must_be_healthy,
                                 .verify = cases[_i].verify,
+                                .held = cases[_i].scales,
+                                .excuses = cases[_i].scales,
                                 .since = SINCE,
                                 .calm_since = cases[_i].others_start ? UINT64_MAX : SINCE };
 

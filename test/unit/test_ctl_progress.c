@@ -392,3 +392,23 @@ TEST(bars)
     progress_bar(bar, sizeof(bar), 12, 9, 9);
     ck_assert_str_eq(bar, "[=========>]");
 }
+
+TEST(a_paused_update_leaves_only_new_replicas_to_wait_for)
+{
+    struct progress_task tasks[] = { TASK("a", 1, "n1", RUNNING, RUNNING),
+                                     TASK("b", 1, "n1", PREPARING, RUNNING),
+                                     TASK("c", 2, "n1", READY, READY),
+                                     TASK("d", 3, "n1", PREPARING, RUNNING) };
+    Skep__ReplicatedMode mode;
+    Skep__ServiceSpec s = spec_of(&mode, 3);
+    struct progress p = { .held = true };
+
+    tasks[2].excused = true;
+    progress_update(&p, &s, 0, tasks, ARRAY_LEN(tasks));
+    ck_assert(!p.converged);
+    tasks[3].state = RUNNING;
+    progress_update(&p, &s, 0, tasks, ARRAY_LEN(tasks));
+    ck_assert(p.converged);
+    ck_assert_uint_eq(p.running, 2);
+    progress_deinit(&p);
+}

@@ -4,6 +4,7 @@
 
 #include "common/text.h"
 #include "ctl/ops/why_internal.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 
@@ -161,6 +162,10 @@ TEST(the_service_as_a_whole)
     update.state = SKEP__UPDATE_STATUS__STATE__PAUSED;
     update.message = fixture_str(&fx, "update paused due to failure");
     expect("failed", "web has a problem: update paused due to failure");
+    spec_set_all(&web->spec->base, &fx.arena,
+                 "annotations.labels[0].key=com.docker.stack.namespace "
+                 "annotations.labels[0].value=shop");
+    expect("failed", "ctl stack rollback shop");
     update.awaits_promotion = true;
     expect("waiting", "ctl service promote web");
     web->update_status = NULL;

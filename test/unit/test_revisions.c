@@ -9,6 +9,7 @@
 #include "test/lib/history_script.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
+#include "test/sim/cluster_files.h"
 #include "test/sim/cluster_history.h"
 
 static struct world w;
@@ -293,4 +294,66 @@ TEST(updates_leave_the_store_flat)
         ck_assert_int_eq(world_service_remove(&w, arena_printf(&arena, "s%d", i)), 0);
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_HISTORY), 0);
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION), 0);
+}
+
+TEST(the_default_rollback_skips_scalings)
+{
+    deploy(1, "web", "");
+    deploy(2, "web", "replicated.replicas=2");
+    const Skep__History *h = revisions_assemble(w.store, "app", &arena);
+
+    ck_assert(!history_skips_scaling(h, history_last_good(h))); /* there is nothing else to undo */
+    deploy(3, "web", "replicated.replicas=3");
+    deploy(3, "db", "");
+    deploy(4, "db", "replicated.replicas=2");
+    h = revisions_assemble(w.store, "app", &arena);
+    ck_assert_uint_eq(history_last_good(h)->number, 1);
+    ck_assert(history_skips_scaling(h, history_last_good(h)));
+}
+
+/* Makes a change, and returns its only warning or "". */
+static const char *warning_of(control_change_fn *fn, const ProtobufCMessage *request)
+{
+    struct core_env core = world_env(&w);
+    const struct control_env env = { .core = &core, .arena = &arena };
+    struct control_subject subject = { 0 };
+    struct store_tx *tx = store_tx_new();
+
+    ck_assert_msg(fn(&env, request, tx, &subject, &w.e) == 0, "%s", w.e.message);
+    ck_assert_int_eq(world_apply(&w, tx), 0);
+    store_tx_free(tx);
+    ck_assert_uint_le(subject.warning_count, 1);
+    return subject.warning_count > 0 ? subject.warnings[0] : "";
+}
+
+/* Tries both options with a stack, with a service's revision and with its previous spec. */
+TEST_LOOP(a_rollback_keeps_replicas_or_secrets, 0, 6)
+{
+    Skep__StackRollbackRequest stack = SKEP__STACK_ROLLBACK_REQUEST__INIT;
+    Skep__ServiceUpdateRequest service = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+    bool secrets = _i % 2 == 0;
+
+    ck_assert_int_eq(world_secret_put(&w, "key", "old", "app"), 0);
+    deploy(1, "web", "task.container.secrets[0].secret_name=key");
+    ck_assert_int_eq(world_secret_put(&w, "key", "new", "app"), 0);
+    deploy(2, "web",
+           "task.container.secrets[0].secret_name=key task.container.image=nginx:2 "
+           "replicated.replicas=3");
+    stack.stack = (char *)"app";
+    stack.number = 1;
+    service.id = (char *)"web";
+    service.rollback = true;
+    service.to_revision = _i < 4;
+    stack.keep_secrets = service.keep_secrets = secrets;
+    stack.keep_replicas = service.keep_replicas = !secrets;
+    const char *warning = _i < 2 ? warning_of(control_stack_rollback, &stack.base)
+                                 : warning_of(control_service_update, &service.base);
+    const Skep__ContainerSpec *c = container_of_service("web");
+
+    ck_assert_str_eq(c->image, "nginx:1");
+    ck_assert_uint_eq(world_service(&w, "web")->spec->replicated->replicas, secrets ? 1 : 3);
+    ck_assert_str_eq(
+        object_name(store_get(w.store, SKEP__KIND__KIND_SECRET, c->secrets[0]->secret_id)),
+        secrets ? "key" : "key@1");
+    ck_assert_int_eq(strstr(warning, "web returns to key@1") == NULL, secrets);
 }

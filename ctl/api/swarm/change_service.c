@@ -1,13 +1,16 @@
 /* Handles POST /services/create, POST /services/{id}/update and DELETE /services/{id}. */
 #include <string.h>
 
+#include "common/compose_rules.h"
 #include "ctl/api/swarm/change.h"
 #include "ctl/json/form.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
+#include "ctl/model/edit.h"
 #include "ctl/model/specs.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
+#include "ctl/parse/parse.h"
 
 /* Replaces the names of networks by ids, so that the form can record their order. The manager
  * reports a network that does not exist. */
@@ -23,8 +26,16 @@ static void resolve_networks(struct api_request *r, const Skep__TaskSpec *t)
     }
 }
 
+static bool lacks_restart_condition(const json_t *body)
+{
+    const json_t *policy = json_member(json_member(body, "TaskTemplate"), "RestartPolicy");
+
+    return json_string_length(json_member(policy, "Condition")) == 0;
+}
+
 /* Parses the body as a service spec, and adds the registry credentials from the header. */
-static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
+static int read_spec(struct api_request *r, Skep__ServiceSpec *s,
+                     protobuf_c_boolean *ret_default_restart, struct err *e)
 {
     json_t *body = NULL;
     int rc = api_body(r, &body, e);
@@ -35,6 +46,7 @@ static int read_spec(struct api_request *r, Skep__ServiceSpec *s, struct err *e)
     skep__service_spec__init(s);
     rc = json_read_service_spec(r->c->arena, body, s, e);
     if (rc == 0) {
+        *ret_default_restart = lacks_restart_condition(body);
         resolve_networks(r, s->task);
         s->form = form_record(r->c->arena, body, s);
         s->task->container->registry_auth = arena_strdup(r->c->arena, r->registry_auth);
@@ -83,16 +95,18 @@ static int keep_order_settings(struct api_request *r, const Skep__ServiceSpec *o
 
 int api_service_create(struct api_request *r, struct api_answer *a, struct err *e)
 {
+    Skep__ServiceCreateRequest body = SKEP__SERVICE_CREATE_REQUEST__INIT;
     Skep__ServiceSpec spec;
     Skep__Service *s = NULL;
     struct warnings w;
     json_t *warnings;
-    int rc = read_spec(r, &spec, e);
+    int rc = read_spec(r, &spec, &body.default_restart, e);
 
     if (rc < 0)
         return rc;
     warnings_catch(&w, r->c);
-    rc = service_send_create(r->c, &spec, &s, e);
+    body.spec = &spec;
+    rc = service_send_request(r->c, &body, &s, e);
     warnings = warnings_end(&w, r->c);
     if (rc == 0)
         return api_answer_json(a, 201, json_pack("{ssso}", "ID", s->id, "Warnings", warnings));
@@ -172,6 +186,27 @@ static int keep_own_settings(struct api_request *r, const Skep__ServiceSpec *old
     return 0;
 }
 
+/* A constraint from x-skep looks like any other, so it cannot be kept as the settings above are. */
+static void warn_of_constraints(struct context *c, const Skep__ServiceSpec *old,
+                                const Skep__ServiceSpec *s)
+{
+    const Skep__Placement *was = old->task->placement, *is = s->task->placement;
+
+    if (was == NULL || compose_label(old, STACK_LABEL) == NULL)
+        return;
+    for (size_t i = 0; i < was->n_constraints; i++) {
+        bool stays = false;
+
+        for (size_t k = 0; is != NULL && k < is->n_constraints; k++)
+            stays |= same_constraint(was->constraints[i], is->constraints[k]);
+        if (!stays)
+            (void)fprintf(c->warnings,
+                          "service %s loses the constraint %s; if that stands under x-skep, which "
+                          "Docker's client ignores, deploy with 'ctl stack deploy'\n",
+                          old->annotations->name, constraint_text(c->arena, was->constraints[i]));
+    }
+}
+
 int api_service_update(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__ServiceUpdateRequest body = SKEP__SERVICE_UPDATE_REQUEST__INIT;
@@ -191,7 +226,7 @@ int api_service_update(struct api_request *r, struct api_answer *a, struct err *
     if (rc == 0 && rollback[0] != '\0' && strcmp(rollback, "previous") != 0)
         rc = err_set(e, ERR_INTERNAL, "unrecognized rollback option %.40s", rollback);
     if (rc == 0)
-        rc = read_spec(r, &spec, e);
+        rc = read_spec(r, &spec, &body.default_restart, e);
     if (rc == 0)
         rc = service_get(r->c, r->names.items[0], &s, e);
     if (rc == -ERR_NOT_FOUND)
@@ -210,6 +245,8 @@ int api_service_update(struct api_request *r, struct api_answer *a, struct err *
     body.keep_registry_auth = r->registry_auth[0] == '\0';
     warnings_catch(&w, r->c);
     rc = service_send_update(r->c, &body, NULL, e);
+    if (!body.rollback)
+        warn_of_constraints(r->c, s->spec, &spec);
     warnings = warnings_end(&w, r->c);
     if (rc == 0)
         return api_answer_json(a, 200, json_pack("{so}", "Warnings", warnings));

@@ -114,7 +114,8 @@ const char *ui_action_command(struct arena *a, const struct ui_action *action, c
     const char *word =
         action->type == UI_SCALE ? arena_printf(a, "%s=%" PRIu64, name, action->replicas) : name;
 
-    return arena_printf(a, "ctl %s%s%s %s%s", types[action->type].command,
+    return arena_printf(a, "ctl %s%s%s%s %s%s", types[action->type].command,
                         action->revision[0] != '\0' ? " --to " : "", action->revision,
+                        action->keeps_replicas ? " --keep-replicas" : "",
                         name[0] == '-' ? "-- " : "", shell_word(a, word));
 }

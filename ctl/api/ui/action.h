@@ -3,6 +3,7 @@
 #define SKEP_CTL_API_UI_ACTION_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/arena.h"
@@ -23,6 +24,7 @@ struct ui_action {
     const char *target;   /* the ID of a service or node, or the name of a stack */
     uint64_t replicas;    /* of UI_SCALE */
     const char *revision; /* of a rollback, in digits; "": the usual one */
+    bool keeps_replicas;  /* of a rollback; the server decides it */
     const char *version;  /* of the target, as its plan has told it; "" in a request for a plan */
 };
 

@@ -105,7 +105,8 @@ static int roll_back_to(struct context *c, struct ui_action *action, const Skep_
     if (rc < 0)
         return rc;
     action->revision = arena_printf(c->arena, "%" PRIu64, to->number);
-    return history_send_rollback(c, h, to, e);
+    action->keeps_replicas = action->type == UI_ROLLBACK_STACK && history_skips_scaling(h, to);
+    return history_send_rollback(c, h, to, (struct keep){ .replicas = action->keeps_replicas }, e);
 }
 
 /* A plan and the real change both run this function, so they cannot differ. */
@@ -124,7 +125,9 @@ static int send_change(struct context *c, struct ui_action *action, struct targe
     if (action->type == UI_PROMOTE)
         return service_send_promote(c, t->service->id, false, e);
     if (action->type == UI_ROLLBACK)
-        return service_send_rollback(c, t->service, e);
+        return service_send_rollback(c, t->service, (struct keep){ 0 }, e);
+    if (action->type == UI_SCALE && service_scale_would_resume(t->service, action->replicas))
+        return 0;
     int rc =
         action->type == UI_SCALE ? service_spec_scale(t->service->spec, action->replicas, e) : 0;
 
