@@ -89,7 +89,7 @@ TEST(failed_sync_is_final)
 
 /* The power goes at the n-th operation, for every n, then again during recovery; what
  * was promised is there each time. */
-TEST_LOOP(power_cut_at_every_call, 0, unit_number_from("SKEP_CRASH_SEEDS", 4))
+TEST_LOOP(power_cut_at_every_call, 0, unit_number_from("SKEP_CRASH_SEEDS", FEW_OR_ALL(2, 4)))
 {
     static struct wal_model m;
     bool reached = true;
