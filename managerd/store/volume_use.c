@@ -95,6 +95,13 @@ static bool find_name(struct arena *a, const Skep__Service *service, uint64_t sl
         return false;
     if (strstr(text, "{{") == NULL)
         return volume_name_valid(text);
+    /* The mover asks after every change, and the usual template needs no interpreter. */
+    const char *action = strstr(text, "{{");
+    if (slot != 0 && strcmp(action, "{{.Task.Slot}}") == 0) {
+        use->name = arena_printf(a, "%.*s%" PRIu64, (int)(action - text), text, slot);
+        use->per_slot = true;
+        return volume_name_valid(use->name);
+    }
     use->name = expand(a, service, text, slot, "a");
     use->per_slot = !same_text(use->name, expand(a, service, text, slot + 1, "a"));
     return same_text(use->name, expand(a, service, text, slot, "b"));
