@@ -28,7 +28,7 @@ B := build/$(VARIANT)
 PROGRAMS := $(patsubst %/main.c,%,$(wildcard managerd/main.c agentd/main.c ctl/main.c))
 FOLDERS := $(filter-out agentd/gate,$(patsubst %/,%,$(sort $(dir $(wildcard common/*.c common/*/*.c \
              managerd/*.c managerd/*/*.c managerd/*/*/*.c agentd/*.c agentd/*/*.c \
-             ctl/*.c ctl/*/*.c ctl/*/*/*.c test/lib/*.c test/sim/*.c)))))
+             ctl/*.c ctl/*/*.c ctl/*/*/*.c test/lib/*.c test/sim/*.c test/sim/mix/*.c)))))
 GATE := $(B)/skep-gate
 API := $(B)/skep-api
 TAR := $(B)/skep-tar

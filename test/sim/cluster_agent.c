@@ -20,6 +20,12 @@ bool world_node_takes(const Skep__Node *node, const Skep__Revision *r)
            node_constraints_match(r->spec->task->placement, node);
 }
 
+bool world_runs_once(const Skep__ServiceSpec *spec)
+{
+    return spec->task->restart->may_exit &&
+           spec->task->restart->condition == SKEP__RESTART_CONDITION__RESTART_NONE;
+}
+
 struct world_agent *world_agent(struct world *w, const char *node_id)
 {
     for (size_t i = w->agent_count; i-- > 0;) {
@@ -108,8 +114,6 @@ static void advance(struct world *w, struct world_container *c, const char *imag
 {
     Skep__TaskState state = c->state;
 
-    if (c->state > SKEP__TASK_STATE__TASK_RUNNING)
-        return;
     if (c->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN && !c->stopping) {
         c->stopping = true;
         c->stop_since_ms = w->now_ms;
@@ -138,6 +142,7 @@ bool world_task_end(struct world *w, const char *task_id, Skep__TaskState state)
         if (c == NULL || c->state > SKEP__TASK_STATE__TASK_RUNNING)
             continue;
         c->state = state;
+        c->since_ms = w->now_ms;
         return true;
     }
     return false;
@@ -238,9 +243,38 @@ void world_agents_tick(struct world *w)
 
         if (a->connected)
             pull(w, a);
-        for (size_t k = 0; k < a->container_count; k++)
-            advance(w, &a->containers[k], image_of(w, a->containers[k].task_id));
+        for (size_t k = 0; k < a->container_count; k++) {
+            if (a->containers[k].state <= SKEP__TASK_STATE__TASK_RUNNING)
+                advance(w, &a->containers[k], image_of(w, a->containers[k].task_id));
+        }
         if (a->connected)
             push(w, a);
     }
+}
+
+static uint64_t due_ms_of(const struct world *w, const struct world_container *c)
+{
+    if (c->state > SKEP__TASK_STATE__TASK_RUNNING)
+        return c->since_ms + WORLD_TICK_MS >= w->now_ms ? 0 : CORE_NEVER; /* it has to report */
+    const char *image = image_of(w, c->task_id);
+    int64_t seconds = -1;
+
+    if (c->stopping || next_state(w, c, image) != c->state)
+        return 0;
+    if (c->state == SKEP__TASK_STATE__TASK_PREPARING)
+        seconds = seconds_of(image, "slow-");
+    if (c->state == SKEP__TASK_STATE__TASK_RUNNING)
+        seconds = MAX(seconds_of(image, "crash-"), seconds_of(image, "exit-"));
+    return seconds >= 0 ? c->since_ms + (uint64_t)seconds * 1000 : CORE_NEVER;
+}
+
+uint64_t world_agents_due_ms(const struct world *w)
+{
+    uint64_t due_ms = CORE_NEVER;
+
+    for (const struct world_agent *a = w->agents; a < w->agents + w->agent_count; a++) {
+        for (size_t k = 0; k < a->container_count; k++)
+            due_ms = MIN(due_ms, due_ms_of(w, &a->containers[k]));
+    }
+    return due_ms;
 }

@@ -121,13 +121,24 @@ const char *disks_tick(struct disks *d)
     return d->data.broken;
 }
 
+uint64_t disks_due_ms(const struct disks *d)
+{
+    uint64_t due_ms = CORE_NEVER;
+
+    for (const struct disk_host *h = d->hosts; h < d->hosts + DISKS_HOSTS; h++) {
+        for (size_t i = 0; i < h->job_count; i++) {
+            if (h->jobs[i].status.state == SKEP__VOLUME_STEP_STATUS__STATE__RUNNING)
+                return 0;
+        }
+        if (h->agent->connected)
+            due_ms = MIN(due_ms, h->inventory.on_its_way != NULL ? 0 : h->inventory.due_ms);
+    }
+    return due_ms;
+}
+
 const char *disks_run_ms(struct disks *d, uint64_t ms)
 {
-    for (uint64_t end = d->world->now_ms + ms;
-         d->world->now_ms < end && d->data.broken[0] == '\0';) {
-        world_tick(d->world);
-        (void)disks_tick(d);
-    }
+    world_run_ms(d->world, ms);
     return d->data.broken;
 }
 
@@ -171,6 +182,8 @@ const char *disks_settled(struct disks *d)
 {
     const struct store *s = d->world->store;
 
+    if (d->data.broken[0] != '\0')
+        return d->data.broken;
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
          o = store_next(s, o))
         check_volume(d, (const Skep__Volume *)o);
@@ -182,7 +195,10 @@ const char *disks_settled(struct disks *d)
                 data_broken(&d->data, "n%zu has %s %s without a record", i, f->volume, f->copy.s);
         }
     }
-    return d->data.broken;
+    /* The caller may wait and ask again. */
+    (void)snprintf(d->unsettled, sizeof(d->unsettled), "%s", d->data.broken);
+    d->data.broken[0] = '\0';
+    return d->unsettled;
 }
 
 /* ---- faults and requests ---- */
@@ -370,6 +386,12 @@ void disks_detach(struct disks *d)
     free(d);
 }
 
+static uint64_t tick_always(void *disks)
+{
+    (void)disks_tick(disks); /* disks_run_ms() returns the broken rule */
+    return 0;
+}
+
 struct disks *disks_new(uint64_t seed, uint32_t level)
 {
     struct world *w = xcalloc(1, sizeof(*w));
@@ -380,6 +402,7 @@ struct disks *disks_new(uint64_t seed, uint32_t level)
     world_use_mover(w);
     w->watch_ctx = disks_attach(w, seed);
     w->watch = disks_on_event;
+    w->after_tick = tick_always;
     return w->watch_ctx;
 }
 

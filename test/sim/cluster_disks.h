@@ -13,11 +13,13 @@ struct disks_stats {
 };
 
 /* Adds the hosts to a world that has the product's scheduler and mover. The caller passes on every
- * change of the store, and calls disks_tick() after world_tick(). */
+ * change of the store, and calls disks_tick() from the world's after_tick. */
 struct disks *disks_attach(struct world *w, uint64_t seed);
 void disks_detach(struct disks *d);
 void disks_on_event(void *disks, const struct store_event *ev);
 const char *disks_tick(struct disks *d);
+/* Returns when an agent next has a step to run or an inventory to send. */
+uint64_t disks_due_ms(const struct disks *d);
 
 /* Creates such a world, with managers and agents of this feature level. */
 struct disks *disks_new(uint64_t seed, uint32_t level);

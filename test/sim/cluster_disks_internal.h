@@ -45,6 +45,7 @@ struct disks {
     struct prng dice;
     uint32_t ticks_max, failure_ppm;
     bool wants_best; /* a failover must take the best data that is left */
+    char unsettled[sizeof(((struct data *)NULL)->broken)];
     struct disk snapshot;
     struct truth truths_at_snapshot[DATA_NAMES_MAX];
     struct store_snapshot *backup;

@@ -7,9 +7,12 @@
 void world_copy_id(char to[ID_CHARS + 1], const char *id);
 /* READY, ACTIVE, and every constraint holds; r NULL: nothing may run. */
 bool world_node_takes(const Skep__Node *node, const Skep__Revision *r);
+bool world_runs_once(const Skep__ServiceSpec *spec);
 struct world_agent *world_agent(struct world *w, const char *node_id);
 /* Agents take assignments, advance their containers and report. */
 void world_agents_tick(struct world *w);
+/* Returns when a container next changes by itself. */
+uint64_t world_agents_due_ms(const struct world *w);
 /* Without a dispatcher these do nothing. */
 void world_networks_tick(struct world *w);
 void world_networks_restart(struct world *w); /* another leader */

@@ -8,6 +8,7 @@
 #include "common/zone_file.h"
 #include "managerd/store/spec.h"
 #include "test/lib/spec_text.h"
+#include "test/sim/cluster_internal.h"
 
 enum {
     SETTLED_MS = 15 * 1000, /* without a change */
@@ -263,7 +264,7 @@ static int compare_service(const struct world *w, const struct world_plan *p,
     const char *name = object_name(&service->base);
     const Skep__PlanService *said = NULL;
 
-    if (service_spec_is_job(service->spec))
+    if (service_spec_is_job(service->spec) || world_runs_once(service->spec))
         return 0; /* its tasks do not stay to be counted */
     for (size_t i = 0; i < p->answer.n_services; i++) {
         const Skep__PlanService *s = p->answer.services[i];
@@ -287,8 +288,8 @@ static int compare_service(const struct world *w, const struct world_plan *p,
     return 0;
 }
 
-static int compare(const struct world *w, const struct world_plan *p, const struct store *before,
-                   struct err *e)
+int cluster_plan_compare(const struct world *w, const struct world_plan *p,
+                         const struct store *before, struct err *e)
 {
     const struct store *stores[] = { before, w->store };
     int rc = 0;
@@ -345,7 +346,7 @@ int cluster_plan_predicts(struct world *w, struct prng *dice, struct err *e)
     if (rc == 0)
         rc = make_changes(w, &p, e);
     if (rc == 0)
-        rc = compare(w, &p, before, e);
+        rc = cluster_plan_compare(w, &p, before, e);
     store_free(before);
     world_plan_deinit(&p);
     return rc;

@@ -27,6 +27,9 @@ void world_plan_drain(struct world *w, const char *node_id, bool drain);
 int world_plan_run(struct world *w, struct world_plan *p, uint64_t seed, struct err *e) MUST_CHECK;
 void world_plan_print(const struct world_plan *p, struct buf *out);
 
+/* Compares the plan with what its changes have made of the store `before`. */
+int cluster_plan_compare(const struct world *w, const struct world_plan *p,
+                         const struct store *before, struct err *e) MUST_CHECK;
 /* At any moment: plans random changes, without making them. */
 int cluster_plan_ends(struct world *w, uint64_t seed, struct err *e) MUST_CHECK;
 /* At rest, with images that run: plans random changes, makes them, and compares. */

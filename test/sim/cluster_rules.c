@@ -5,6 +5,8 @@
 
 #include "managerd/store/constraint.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/volume_use.h"
+#include "managerd/volumes/plan.h"
 #include "test/sim/cluster_internal.h"
 
 static bool wanted(const Skep__Task *t)
@@ -112,6 +114,20 @@ static int check_return(const struct world *w, const Skep__Task *t, struct err *
     return 0;
 }
 
+static bool has_moving_volume(const struct world *w, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct volume_uses uses = volume_uses_of_task(&a, w->store, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *v = volume_on_node(w->store, uses.items[i].name, t->node_id);
+
+        if (w->mover != NULL && (v == NULL || v->missing || volume_moving(v) != NULL))
+            return true;
+    }
+    return false;
+}
+
 /* O11: a running task is not stopped for a successor that cannot take over yet: one without a node,
  * or in an update without its image. Checked only where decisions are applied at once. */
 static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
@@ -122,6 +138,8 @@ static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
 
     if (t->network_owner != NULL)
         return 0; /* it is stopped with the task whose network it shares */
+    if (has_moving_volume(w, t))
+        return 0; /* its successor gets a node only after the last copy */
     if (w->orch == NULL || w->flight_ticks_max > 0 || level_of_cluster(w->store) < LEVEL_4 ||
         node == NULL || node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
         return 0;
@@ -326,7 +344,8 @@ static int check_service(const struct world *w, const Skep__Service *s, struct e
             r->window == 0 && t->restarts > r->max_attempts)
             rc = broken(w, e, "more restarts than max_attempts", t->id);
     }
-    if (rc == 0 && s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)
+    if (rc == 0 && s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB &&
+        s->spec->schedule == NULL)
         rc = check_job(w, s, e);
     if (rc == 0 && s->spec->update != NULL && !w->ages_lie &&
         s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
@@ -422,6 +441,8 @@ static int service_converged(const struct world *w, const Skep__Service *s, stru
         (s->update_status->state == SKEP__UPDATE_STATUS__STATE__UPDATING ||
          s->update_status->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED))
         return broken(w, e, "O7: an update never ends", s->id);
+    if (s->spec->schedule != NULL || world_runs_once(s->spec))
+        return 0; /* rule U4 judges them */
     if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
         return replicated_converged(w, s, e);
     if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL)

@@ -2,33 +2,78 @@
 
 #include <inttypes.h>
 
-static void trace_task(FILE *out, const Skep__Task *t)
+#include "managerd/store/file_versions.h"
+#include "managerd/store/volume_use.h"
+
+#define NAME(type, value)                                                                          \
+    (protobuf_c_enum_descriptor_get_value(&skep__##type##__descriptor, (int)(value))->name)
+
+static void trace_spec(FILE *out, const Skep__ServiceSpec *spec, uint64_t version)
 {
-    fprintf(out,
-            "task %.6s of %.6s version %" PRIu64 " slot %" PRIu64 "#%" PRIu64
-            " node %s wanted %d state %d cause %d iteration %" PRIu64,
-            t->id, t->service_id, t->spec_version, t->slot, t->attempt, t->node_id,
-            (int)t->desired_state, (int)t->status->state, (int)t->cause, t->job_iteration);
+    const Skep__ContainerSpec *c = spec->task->container;
+
+    fprintf(out, " v%" PRIu64 " %s", version, c->image);
+    for (size_t i = 0; i < c->n_secrets; i++)
+        fprintf(out, "+%.4s", c->secrets[i]->secret_id);
 }
 
-static void trace_update(FILE *out, const char *name, const Skep__UpdateConfig *u)
+static void trace_task(FILE *out, const struct world *w, const Skep__Task *t)
+{
+    const Skep__Service *s = store_service(w->store, t->service_id);
+    const Skep__Revision *r = store_task_revision(w->store, t);
+
+    fprintf(out, "task %s.%" PRIu64 "#%" PRIu64 " %.6s",
+            s != NULL ? object_name(&s->base) : t->service_id, t->slot, t->attempt, t->id);
+    if (r != NULL)
+        trace_spec(out, r->spec, t->spec_version);
+    fprintf(out, " on '%s' %s, wanted %s, %s%s%s %s", t->node_id,
+            NAME(task_state, t->status->state) + sizeof("TASK"),
+            NAME(task_state, t->desired_state) + sizeof("TASK"),
+            NAME(task_cause, t->cause) + sizeof("CAUSE"), t->move != NULL ? " move" : "",
+            t->status->unready ? " unready" : "", t->status->error);
+}
+
+static void trace_update(FILE *out, const Skep__UpdateConfig *u)
 {
     if (u != NULL)
-        fprintf(out, " %s %" PRIu64 " at once order %d action %d", name, u->parallelism,
-                (int)u->order, (int)u->failure_action);
+        fprintf(out, " [%" PRIu64 " %s %s]", u->parallelism,
+                NAME(update_order, u->order) + sizeof("ORDER"),
+                NAME(update_failure_action, u->failure_action) + sizeof("FAILURE"));
 }
 
 static void trace_service(FILE *out, const Skep__Service *s)
 {
-    fprintf(out, "service %.6s version %" PRIu64 " mode %d image %s iteration %" PRIu64, s->id,
-            s->meta->spec_version, (int)s->spec->mode_case, s->spec->task->container->image,
-            s->job_iteration);
+    const Skep__UpdateStatus *u = s->update_status;
+
+    fprintf(out, "service %s %.6s", object_name(&s->base), s->id);
+    trace_spec(out, s->spec, s->meta->spec_version);
     if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
-        fprintf(out, " replicas %" PRIu64, s->spec->replicated->replicas);
-    trace_update(out, "update", s->spec->update);
-    trace_update(out, "rollback", s->spec->rollback);
-    if (s->update_status != NULL)
-        fprintf(out, " status %d %s", (int)s->update_status->state, s->update_status->message);
+        fprintf(out, " x%" PRIu64, s->spec->replicated->replicas);
+    fprintf(out, " after v%" PRIu64, s->previous_spec_version);
+    trace_update(out, s->spec->update);
+    trace_update(out, s->spec->rollback);
+    if (u != NULL)
+        fprintf(out, " %s%s: %s", NAME(update_status__state, u->state),
+                u->canary_pending ? " canary" : "", u->message);
+}
+
+static void trace_other(FILE *out, const ProtobufCMessage *m)
+{
+    const Skep__Node *node = (const Skep__Node *)m;
+    const Skep__Volume *v = (const Skep__Volume *)m;
+    Skep__Kind kind = object_kind(m);
+
+    fprintf(out, "%s %.8s", object_kind_str(kind), object_id(m));
+    if (kind == SKEP__KIND__KIND_NODE)
+        fprintf(out, " %s %s", NAME(node_state, node->status->state),
+                NAME(node_availability, node->spec->availability));
+    if (kind == SKEP__KIND__KIND_SECRET)
+        fprintf(out, " %s %s", object_name(m), file_version(m)->failure);
+    if (kind == SKEP__KIND__KIND_VOLUME)
+        fprintf(out, " %s on %s, %zu claims", volume_name(v), v->holder->node_id, v->n_claims);
+    if (kind == SKEP__KIND__KIND_VOLUME && v->operation != NULL)
+        fprintf(out, ", %s %s", NAME(volume_operation__type, v->operation->type),
+                NAME(volume_operation__phase, v->operation->phase));
 }
 
 void cluster_trace_event(FILE *out, const struct world *w, const struct store_event *ev)
@@ -36,17 +81,13 @@ void cluster_trace_event(FILE *out, const struct world *w, const struct store_ev
     static const char *const actions[] = { "create", "update", "remove" };
     const ProtobufCMessage *m = ev->after != NULL ? ev->after : ev->before;
 
-    fprintf(out, "%" PRIu64 ".%03" PRIu64 " %" PRIu64 " %s ", w->now_ms / 1000, w->now_ms % 1000,
-            ev->version, actions[ev->action]);
+    fprintf(out, "%.1f %" PRIu64 " %s ", (double)w->now_ms / 1000, ev->version,
+            actions[ev->action]);
     if (ev->kind == SKEP__KIND__KIND_TASK)
-        trace_task(out, (const Skep__Task *)m);
+        trace_task(out, w, (const Skep__Task *)m);
     else if (ev->kind == SKEP__KIND__KIND_SERVICE)
         trace_service(out, (const Skep__Service *)m);
-    else if (ev->kind == SKEP__KIND__KIND_NODE)
-        fprintf(out, "node %s state %d availability %d", object_id(m),
-                (int)((const Skep__Node *)m)->status->state,
-                (int)((const Skep__Node *)m)->spec->availability);
     else
-        fprintf(out, "kind %d %s", (int)ev->kind, object_id(m));
+        trace_other(out, m);
     fprintf(out, "\n");
 }

@@ -312,7 +312,8 @@ static void schedule(struct world *w)
 void world_tick(struct world *w)
 {
     run_cores(w);
-    schedule(w);
+    if (w->allocator == NULL || w->scheduler == NULL)
+        schedule(w);
     world_agents_tick(w);
     run_cores(w);
     world_networks_tick(w);
@@ -320,10 +321,31 @@ void world_tick(struct world *w)
     w->wall_ns += WORLD_TICK_MS * INT64_C(1000000);
 }
 
+static void skip_idle_ticks(struct world *w, uint64_t until_ms)
+{
+    for (const struct world_core *c = w->cores; c < w->cores + w->core_count; c++)
+        until_ms = MIN(until_ms, c->flight != NULL ? c->flight_lands_ms : c->run_at_ms);
+    if (until_ms > w->now_ms)
+        until_ms = MIN(until_ms, world_agents_due_ms(w));
+    if (until_ms <= w->now_ms)
+        return;
+    uint64_t idle_ms = (until_ms - w->now_ms) / WORLD_TICK_MS * WORLD_TICK_MS;
+
+    w->now_ms += idle_ms;
+    w->wall_ns += (int64_t)idle_ms * 1000000;
+}
+
 void world_run_ms(struct world *w, uint64_t ms)
 {
-    for (uint64_t end = w->now_ms + ms; w->now_ms < end;)
+    for (uint64_t end = w->now_ms + ms; w->now_ms < end;) {
+        uint64_t index = w->index;
+
         world_tick(w);
+        uint64_t due_ms = w->after_tick != NULL ? w->after_tick(w->watch_ctx) : 0;
+
+        if (w->index == index)
+            skip_idle_ticks(w, MIN(due_ms, end));
+    }
 }
 
 /* ---- nodes ---- */
@@ -558,6 +580,26 @@ int world_service_run(struct world *w, const char *name, bool stop)
     request.ref = (char *)name;
     request.stop = stop;
     return world_change(w, control_service_run, &request.base);
+}
+
+int world_service_trigger(struct world *w, const char *name)
+{
+    Skep__ServiceTriggerRequest request = SKEP__SERVICE_TRIGGER_REQUEST__INIT;
+    struct id id = id_from_prng(&w->prng);
+
+    request.ref = (char *)name;
+    request.trigger_id = id.s;
+    return world_change(w, control_service_trigger, &request.base);
+}
+
+int world_service_rebalance(struct world *w, const char *name, const char *how)
+{
+    Skep__ServiceRebalanceRequest request = SKEP__SERVICE_REBALANCE_REQUEST__INIT;
+
+    request.ref = (char *)name;
+    request.by_load = strcmp(how, "load") == 0;
+    request.cancel = strcmp(how, "cancel") == 0;
+    return world_change(w, control_service_rebalance, &request.base);
 }
 
 int world_network_create(struct world *w, const char *name, const char *subnet)

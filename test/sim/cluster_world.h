@@ -78,6 +78,9 @@ struct world {
     size_t agent_count;
     store_event_fn *watch;    /* sees every change */
     void (*check)(void *ctx); /* called after every transaction */
+    /* Called after every tick of world_run_ms(), and returns when it has work again. With it,
+     * ticks in which nobody has work are skipped. */
+    uint64_t (*after_tick)(void *ctx);
     void *watch_ctx;
     struct world_plan *plan;   /* set: operators' changes are collected there, and not made */
     uint32_t flight_ticks_max; /* how long a core's transaction is on its way; 0: not at all */
@@ -144,6 +147,10 @@ int world_service_deploy(struct world *w, Skep__ServiceSpec *spec);
 int world_service_remove(struct world *w, const char *name);
 int world_service_run(struct world *w, const char *name, bool stop);
 int world_service_promote(struct world *w, const char *name, bool force);
+/* Does what `ctl service run` does. */
+int world_service_trigger(struct world *w, const char *name);
+/* how: "", "load" or "cancel". */
+int world_service_rebalance(struct world *w, const char *name, const char *how);
 /* A running container ends with this state. */
 bool world_task_end(struct world *w, const char *task_id, Skep__TaskState state);
 /* A container is ended from outside, as by a restart of its engine. */

@@ -1,0 +1,172 @@
+/* Checks U4: once the faults end and a good release is sent, everything converges without further
+ * commands. That includes the rules O7, A3, B1, F6 and V5. */
+#include "managerd/store/rebalance.h"
+#include "test/sim/cluster_rules.h"
+#include "test/sim/mix/life.h"
+
+enum { STEP_MS = 3000, ADVICE_MS = 15000, CALM_MS = 300000, QUIET_MS = 15000 };
+
+static void send_good_release(struct life *l)
+{
+    l->release++;
+    l->repaired = true;
+    l->intent = ROTATES;
+    if (l->rotations > 0 && world_secret_put(&l->world, SECRET_NAME, "good again", STACK_NAME) < 0)
+        life_break(l, "U4: the last secret is refused: %s", l->world.e.message);
+    for (struct member *m = l->members; m < l->members + ROLES; m++) {
+        if (life_service(l, m) == NULL)
+            continue;
+        Skep__ServiceSpec *spec = mix_next_spec(l, m, true);
+
+        /* A good spec needs no promotion, has room, and leaves time for volumes to arrive. */
+        if (spec->update != NULL) {
+            spec->update->canary = 0;
+            spec->update->progress_deadline = 0;
+        }
+        spec->task->placement->n_affinities -= m->avoids != NULL;
+        m->avoids = NULL;
+        if (is_replicated(spec))
+            spec->replicated->replicas = MAX(spec->replicated->replicas, UINT64_C(1));
+        if (mix_send(l, spec) < 0)
+            life_break(l, "U4: the last release is refused: %s", l->world.e.message);
+    }
+}
+
+/* A secret cannot change while a service outside the stack has a held update. */
+static void detach_lone(struct life *l)
+{
+    struct member *m = &l->members[LONE];
+
+    if (!m->has_secret)
+        return;
+    m->has_secret = false;
+    l->release++;
+    (void)mix_send(l, mix_next_spec(l, m, true)); /* a refusal shows in the last release */
+}
+
+static bool has_completed(const struct life *l, const struct member *m)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it)) {
+        if (t->status->state == TASK(COMPLETE) && release_of(life_spec_of(l, t)) == l->release)
+            return true;
+    }
+    return false;
+}
+
+static int check_member(const struct life *l, const struct member *m, struct err *e)
+{
+    const Skep__Service *s = life_service(l, m);
+
+    if (s == NULL)
+        return 0;
+    if (release_of(s->spec) != l->release)
+        return err_set(e, ERR_INTERNAL, "U4 undone: the good release of %s is rolled back",
+                       m->name);
+    if (state_of(s) != UPDATE(NONE) && state_of(s) != UPDATE(COMPLETED))
+        return err_set(e, ERR_INTERNAL, "U4 update: %s says: %s", m->name,
+                       s->update_status->message);
+    if ((m->role == MIGRATE || m->role == REPORT) && !has_completed(l, m))
+        return err_set(e, ERR_INTERNAL, "U4 run: %s never completes again", m->name);
+    if (m->role == REPORT && !l->restored &&
+        l->runs.recorded_ns <= l->world.wall_ns - TEXT_NS_PER_S * 2 * PERIOD_S)
+        return err_set(e, ERR_INTERNAL, "C1: the schedule of %s stands still", m->name);
+    if (rebalance_is_running(s))
+        return err_set(e, ERR_INTERNAL, "B1: the rebalancing of %s never ends", m->name);
+    return 0;
+}
+
+static int check_volumes(struct life *l, struct err *e)
+{
+    static const struct {
+        enum role role;
+        const char *name;
+    } volumes[] = {
+        { DB, "data" },      { ARCHIVER, "wal" }, { SHARD, "shard1" },
+        { SHARD, "shard2" }, { SOLO, "solo" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(volumes); i++) {
+        const char *name = volumes[i].name;
+        const Skep__Volume *v = disks_claimed(l->disks, name);
+
+        if (life_service(l, &l->members[volumes[i].role]) != NULL &&
+            (v == NULL || v->missing ||
+             strcmp(disks_writer(l->disks, name), v->holder->hostname) != 0))
+            return err_set(e, ERR_INTERNAL, "V5: no task runs with volume %s", name);
+    }
+    /* An accident may leave folders that only the operator can judge. */
+    const char *wrong = l->has_accident ? "" : disks_settled(l->disks);
+
+    return wrong[0] != '\0' ? err_set(e, ERR_INTERNAL, "V7: %s", wrong) : 0;
+}
+
+static bool has_converged(struct life *l, struct err *e)
+{
+    for (const struct member *m = l->members; m < l->members + ROLES; m++) {
+        if (check_member(l, m, e) < 0)
+            return false;
+    }
+    return cluster_rules_converged(&l->world, e) == 0 && check_volumes(l, e) == 0 &&
+           cluster_files_settled(l->world.store, e) == 0;
+}
+
+static void start_services(struct life *l)
+{
+    l->intent = OTHER_COMMAND;
+    for (const struct member *m = l->members; m < l->members + ROLES; m++) {
+        const Skep__Service *s = life_service(l, m);
+
+        if (s != NULL && s->run_state == SKEP__RUN_STATE__RUN_STOPPED)
+            (void)world_service_run(&l->world, m->name, false); /* convergence checks the result */
+    }
+    l->intent = BY_LEADER;
+}
+
+void mix_converge(struct life *l)
+{
+    struct err e;
+
+    mix_end_faults(l);
+    start_services(l);
+    world_run_ms(&l->world, 1000 + life_roll(l, STEP_MS));
+    detach_lone(l);
+    send_good_release(l);
+    for (uint64_t ms = STEP_MS; !life_is_broken(l); ms += STEP_MS) {
+        world_run_ms(&l->world, STEP_MS);
+        if (has_converged(l, &e))
+            break;
+        if (ms >= CALM_MS)
+            life_break(l, "%s", e.message);
+        /* An accident is not over until the operator has done what the messages say. */
+        if (l->has_accident && ms % ADVICE_MS == 0)
+            mix_follow_advice(l);
+    }
+    if (cluster_rules_audit(&l->world, &e) < 0)
+        life_break(l, "O4: %s", e.message);
+}
+
+static uint64_t last_change(const struct life *l)
+{
+    uint64_t version = 0;
+    struct store_iter it;
+
+    for (const struct member *m = l->members; m < l->members + ROLES; m++) {
+        for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it))
+            version = MAX(version, t->meta->version);
+    }
+    return version;
+}
+
+void mix_settle(struct life *l)
+{
+    uint64_t end_ms = l->world.now_ms + CALM_MS, version;
+
+    do {
+        version = last_change(l);
+        world_run_ms(&l->world, QUIET_MS);
+        if (l->world.now_ms > end_ms)
+            life_break(l, "U4 rest: the tasks never come to rest");
+    } while (version != last_change(l) && !life_is_broken(l));
+}

@@ -1,0 +1,201 @@
+/* Declares the state of one seed, and what the files of this folder share. */
+#ifndef SKEP_TEST_SIM_MIX_LIFE_H
+#define SKEP_TEST_SIM_MIX_LIFE_H
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/text.h"
+#include "managerd/store/spec.h"
+#include "test/sim/cluster_disks.h"
+#include "test/sim/cluster_files.h"
+#include "test/sim/cluster_history.h"
+#include "test/sim/cluster_internal.h"
+#include "test/sim/mix/mix.h"
+
+#define TASK(name) SKEP__TASK_STATE__TASK_##name
+#define UPDATE(name) SKEP__UPDATE_STATUS__STATE__##name
+#define AVAILABILITY(name) SKEP__NODE_AVAILABILITY__AVAILABILITY_##name
+#define FLAG(number) (UINT64_C(1) << (number))
+#define STACK_NAME "app"
+#define SECRET_NAME "key"
+
+/* A service depends only on those before it. LONE is outside the stack. */
+enum role { DB, ARCHIVER, SHARD, SOLO, MIGRATE, WEB, API, LOGS, REPORT, LONE, ROLES };
+enum { RELEASES_MAX = 64, VERSIONS_MAX = 128, SLOTS_MAX = 16, PERIOD_S = 10, RUNS_KEPT = 3 };
+
+/* Says what the operator means by the change that is being applied. */
+enum intent { BY_LEADER, SENDS, SCALES, ROTATES, ROLLS_BACK, PROMOTES, OTHER_COMMAND };
+
+/* A version is a release's image with one version of the secret. */
+struct version {
+    unsigned release;
+    struct id secret;
+    bool proven, failed;
+    uint64_t canaries; /* not 0: it awaits promotion, and may have so many slots */
+    bool all_canaries; /* it was sent with no more replicas than canaries */
+};
+
+/* Holds what was drawn for a service, and the models' knowledge of it. */
+struct member {
+    const char *name;
+    enum role role;
+    struct id id;                            /* "": this seed lacks the service */
+    struct member *needs, *follows, *avoids; /* its dependency and its hard affinities */
+    bool starts_first, has_secret, has_volume, has_soft_rules, has_soft_affinity;
+    uint64_t commanded_ms;
+    uint64_t until_ms[MIX_FEATURES]; /* for the features that leave no state in the store */
+    /* versions.c */
+    struct version versions[VERSIONS_MAX];
+    size_t version_count;
+    uint64_t accepts[RELEASES_MAX]; /* the releases of `needs` that each release may start on */
+    uint64_t worked;                /* the releases that have run, or completed if they must */
+    bool failed_before_rotation, was_rolled_back;
+    /* placement.c: a bit for each host, as of the previous transaction */
+    uint32_t hosts;
+    uint64_t moved_in[SLOTS_MAX]; /* the rebalancing that last moved a slot */
+};
+
+struct life {
+    struct world world;
+    struct disks *disks;
+    struct prng dice;
+    struct arena arena;
+    struct member members[ROLES];
+    unsigned release, rotations;
+    enum intent intent;
+    uint32_t omitted;      /* a bit for each act that this seed leaves out */
+    uint64_t disturbed_ms; /* the last command or fault */
+    bool has_accident, has_skew, checks_history;
+    bool restored;   /* the store has gone back, so that only the rules for data apply */
+    bool repaired;   /* the last release has been sent */
+    bool only_moves; /* nothing but rebalancing happens */
+    bool check_due, addresses_due, meetings_due;
+    uint64_t moves;
+    struct history_model history;
+    struct file_model files;
+    struct {
+        int64_t recorded_ns;        /* the last scheduled time that has an entry */
+        uint64_t started, created;  /* the last run that was started, and that got a task */
+        uint64_t away[DISKS_HOSTS]; /* the last run before the host's return */
+    } runs;
+    FILE *trace;
+    struct mix_result result;
+};
+
+/* ---- life.c ---- */
+
+unsigned life_roll(struct life *l, unsigned bound);
+bool life_one_in(struct life *l, unsigned count);
+/* Returns one of the texts that "|" separates. */
+char *life_pick(struct life *l, const char *choices);
+void life_tell(struct life *l, const char *format, ...) PRINTF(2, 3);
+void life_break(struct life *l, const char *format, ...) PRINTF(2, 3);
+bool life_is_broken(const struct life *l);
+/* Tells whether what is applied now may have been decided before that time. */
+bool life_may_predate(const struct life *l, uint64_t at_ms);
+const Skep__Service *life_service(const struct life *l, const struct member *m);
+struct member *life_member(struct life *l, const char *service_id);
+struct member *life_any_member(struct life *l);
+/* Returns the service's first task, or NULL; store_iter_next() returns the others. */
+const Skep__Task *life_tasks(const struct life *l, const struct member *m, struct store_iter *it);
+const Skep__ServiceSpec *life_spec_of(const struct life *l, const Skep__Task *t);
+const char *life_host(unsigned number);
+const Skep__Node *life_node(const struct life *l, unsigned host);
+
+static inline bool is_wanted(const Skep__Task *t)
+{
+    return t->desired_state < TASK(SHUTDOWN);
+}
+
+static inline bool is_up(const Skep__Task *t)
+{
+    return is_wanted(t) && t->status->state == TASK(RUNNING) && !t->status->unready;
+}
+
+static inline unsigned host_of(const Skep__Task *t)
+{
+    return (unsigned)(t->node_id[1] - '0');
+}
+
+static inline bool is_ready(const Skep__Node *node)
+{
+    return node != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY;
+}
+
+static inline bool is_replicated(const Skep__ServiceSpec *spec)
+{
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED;
+}
+
+static inline Skep__UpdateStatus__State state_of(const Skep__Service *s)
+{
+    return s->update_status != NULL ? s->update_status->state : UPDATE(NONE);
+}
+
+/* An image's tag is the number of the release that brought it. */
+static inline unsigned release_of(const Skep__ServiceSpec *spec)
+{
+    return (unsigned)strtoul(strchr(spec->task->container->image, ':') + 1, NULL, 10);
+}
+
+/* ---- what happens: stack.c, commands.c, faults.c, accident.c, calm.c ---- */
+
+void mix_create_stack(struct life *l);
+Skep__ServiceSpec *mix_copy_spec(struct life *l, const struct member *m);
+/* Returns the service's spec for the current release. */
+Skep__ServiceSpec *mix_next_spec(struct life *l, const struct member *m, bool good);
+bool mix_are_related(const struct member *a, const struct member *b);
+
+void mix_command(struct life *l);
+int mix_send(struct life *l, Skep__ServiceSpec *spec);
+void mix_scale(struct life *l, struct member *m, uint64_t replicas);
+void mix_command_volume(struct life *l);
+
+/* Lets so many commands and faults happen, with pauses between them. */
+void mix_disturb(struct life *l, unsigned steps);
+void mix_change_leader(struct life *l);
+void mix_end_faults(struct life *l);
+void mix_fail_on_bad_secrets(struct life *l);
+
+void mix_have_accident(struct life *l);
+void mix_follow_advice(struct life *l);
+
+void mix_converge(struct life *l);
+/* Lets time pass until no task or update has changed for a while. */
+void mix_settle(struct life *l);
+
+/* ---- rules; `from` is NULL for a new object ---- */
+
+void mix_versions_service(struct life *l, struct member *m, const Skep__Service *from,
+                          const Skep__Service *to);
+void mix_versions_task(struct life *l, struct member *m, const Skep__Task *from,
+                       const Skep__Task *to);
+void mix_versions_secret(struct life *l, const struct store_event *ev);
+void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t);
+
+/* Returns a bit for each host on which the service has a task, apart from t's slot. */
+uint32_t mix_hosts_of(const struct life *l, const struct member *m, const Skep__Task *t);
+/* Returns a bit for each host that takes new tasks. */
+uint32_t mix_open_hosts(const struct life *l);
+void mix_placement_task(struct life *l, struct member *m, const Skep__Task *from,
+                        const Skep__Task *to);
+void mix_placement_note(struct life *l);
+void mix_try_strategies(struct life *l);
+
+void mix_rebalance_task(struct life *l, struct member *m, const Skep__Task *created);
+void mix_rebalance_check(struct life *l);
+void mix_rebalance_until_rest(struct life *l);
+
+void mix_runs_service(struct life *l, const Skep__Service *from, const Skep__Service *to);
+void mix_runs_task(struct life *l, const Skep__Task *created);
+void mix_runs_check(struct life *l);
+
+void mix_plan_only(struct life *l, struct member *m);
+void mix_plan_and_compare(struct life *l);
+
+/* Lets a feature count for the time in which the leader reacts to it. */
+void mix_note_moment(const struct life *l, struct member *m, enum mix_feature feature);
+void mix_note_meetings(struct life *l);
+
+#endif

@@ -1,0 +1,164 @@
+/* Runs the phases of one seed, and shows every change to the rules. */
+#include "common/level.h"
+#include "test/sim/cluster_rules.h"
+#include "test/sim/cluster_trace.h"
+#include "test/sim/mix/life.h"
+
+static void on_task(struct life *l, const Skep__Task *from, const Skep__Task *to)
+{
+    struct member *m = life_member(l, to->service_id);
+
+    l->check_due |= from == NULL || from->desired_state != to->desired_state ||
+                    from->status->state < TASK(ASSIGNED) || to->status->state >= TASK(RUNNING);
+    l->addresses_due |= to->n_networks > (from != NULL ? from->n_networks : 0);
+    if (m == NULL)
+        return;
+    mix_versions_task(l, m, from, to);
+    mix_placement_task(l, m, from, to);
+    if (from == NULL)
+        mix_rebalance_task(l, m, to);
+    if (from == NULL && m->role == REPORT)
+        mix_runs_task(l, to);
+    if (from != NULL && is_up(from) && to->desired_state == TASK(SHUTDOWN))
+        mix_check_stop(l, m, to);
+}
+
+static void on_service(struct life *l, const Skep__Service *from, const Skep__Service *to)
+{
+    for (struct member *m = l->members; m < l->members + ROLES; m++) {
+        if (strcmp(m->name, object_name(&to->base)) != 0)
+            continue;
+        m->id = id_from_str(to->id);
+        mix_versions_service(l, m, from, to);
+        if (m->role == REPORT && from != NULL)
+            mix_runs_service(l, from, to);
+    }
+}
+
+static void on_event(void *ctx, const struct store_event *ev)
+{
+    struct life *l = ctx;
+    const struct world *w = &l->world;
+    const void *from = ev->before, *to = ev->after;
+    struct err e;
+
+    if (life_is_broken(l))
+        return;
+    if (l->trace != NULL)
+        cluster_trace_event(l->trace, w, ev);
+    disks_on_event(l->disks, ev);
+    if (l->restored)
+        return;
+    if (l->checks_history)
+        cluster_history_event(&l->history, ev);
+    l->check_due |= ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_NODE;
+    l->files.operating = l->intent != BY_LEADER;
+    if (ev->kind == SKEP__KIND__KIND_TASK && to != NULL)
+        on_task(l, from, to);
+    if (ev->kind == SKEP__KIND__KIND_SERVICE && to != NULL)
+        on_service(l, from, to);
+    if (ev->kind == SKEP__KIND__KIND_SECRET && to != NULL)
+        mix_versions_secret(l, ev);
+    if (cluster_rules_change(w, ev, &e) < 0 || cluster_rules_order(w, ev, &e) < 0 ||
+        cluster_rules_canary(w, ev, &e) < 0 || cluster_rules_backoff(w, ev, &e) < 0 ||
+        cluster_rules_stop(ev, &e) < 0 || cluster_rules_drain(w, ev, &e) < 0 ||
+        cluster_files_change(&l->files, w->store, ev, &e) < 0)
+        life_break(l, "%s", e.message);
+}
+
+static void after_transaction(void *ctx)
+{
+    struct life *l = ctx;
+    struct err e;
+
+    if (!l->check_due || l->restored || life_is_broken(l))
+        return;
+    if (cluster_rules_always(&l->world, &e) < 0 ||
+        (l->addresses_due && cluster_rules_addresses(&l->world, &e) < 0) ||
+        cluster_history_check(&l->history, l->world.store, &e) < 0)
+        life_break(l, "%s", e.message);
+    mix_placement_note(l);
+    mix_rebalance_check(l);
+    mix_runs_check(l);
+    l->check_due = l->addresses_due = false;
+    l->meetings_due = true;
+}
+
+static uint64_t after_tick(void *ctx)
+{
+    struct life *l = ctx;
+    const char *broken = disks_tick(l->disks);
+
+    if (broken[0] != '\0')
+        life_break(l, "%s", broken);
+    mix_fail_on_bad_secrets(l);
+    if (l->meetings_due && !l->repaired)
+        mix_note_meetings(l);
+    l->meetings_due = false;
+    return disks_due_ms(l->disks);
+}
+
+static void begin(struct life *l, uint64_t seed)
+{
+    struct world *w = &l->world;
+
+    prng_init(&l->dice, seed ^ 0x313c);
+    world_init(w, seed);
+    world_raise_level(w, LEVEL_NEWEST);
+    world_use_allocator(w);
+    world_use_scheduler(w);
+    world_use_mover(w);
+    l->disks = disks_attach(w, seed);
+    for (unsigned i = 0; i < DISKS_HOSTS; i++)
+        world_node_label(w, life_host(i), "zone", life_pick(l, "x|y|z"));
+    w->watch = on_event;
+    w->check = after_transaction;
+    w->after_tick = after_tick;
+    w->watch_ctx = l;
+    w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
+    l->files.enabled = true;
+    l->has_accident = life_one_in(l, 12);
+    l->checks_history = seed % 20 == 0; /* it packs every revision again and again */
+    l->has_skew = life_one_in(l, 4);
+    l->omitted = (uint32_t)prng_next(&l->dice);
+    l->omitted &= (uint32_t)prng_next(&l->dice);
+    life_tell(l, "a transaction takes up to %u ticks", w->flight_ticks_max);
+}
+
+/* These experiments need a cluster at rest, and are too slow for every seed. */
+static void experiment(struct life *l)
+{
+    unsigned what = life_roll(l, 24);
+
+    if (what >= 8 || l->has_accident || life_is_broken(l))
+        return;
+    (void)world_service_run(&l->world, l->members[REPORT].name, true); /* it may not exist */
+    mix_settle(l);
+    if (what < 4)
+        mix_plan_and_compare(l);
+    else if (what < 7)
+        mix_rebalance_until_rest(l);
+    else
+        mix_try_strategies(l);
+}
+
+struct mix_result mix_run(uint64_t seed, FILE *trace)
+{
+    CLEANUP_FREE struct life *l = xcalloc(1, sizeof(*l));
+
+    l->trace = trace;
+    begin(l, seed);
+    mix_create_stack(l);
+    if (l->has_accident)
+        mix_have_accident(l);
+    else
+        mix_disturb(l, 8 + life_roll(l, 24));
+    if (!life_is_broken(l))
+        mix_converge(l);
+    experiment(l);
+    l->result.store_hash = store_hash(l->world.store);
+    disks_detach(l->disks);
+    world_deinit(&l->world);
+    arena_deinit(&l->arena);
+    return l->result;
+}

@@ -1,0 +1,42 @@
+/* Simulates one stack that uses all features of the leader together, with an operator and with
+ * faults. test/sim/README.md lists the rules. */
+#ifndef SKEP_TEST_SIM_MIX_MIX_H
+#define SKEP_TEST_SIM_MIX_MIX_H
+
+#include <stdint.h>
+#include <stdio.h>
+
+/* A feature counts while it acts on a service, not because a spec mentions it. */
+enum mix_feature {
+    MIX_UPDATE,
+    MIX_FAILED_UPDATE,
+    MIX_CANARY,
+    MIX_ROLLBACK,
+    MIX_DEPENDENCY,
+    MIX_ROTATION,
+    MIX_SCHEDULE,
+    MIX_SCALING,
+    MIX_STOP,
+    MIX_DRAIN,
+    MIX_AFFINITY,
+    MIX_REBALANCING,
+    MIX_VOLUME_MOVE,
+    MIX_UNREADY,
+    MIX_RESTART,
+    MIX_LOST_HOST,
+    MIX_NEW_LEADER,
+    MIX_PLAN,
+    MIX_FEATURES
+};
+extern const char *const mix_feature_names[MIX_FEATURES];
+
+struct mix_result {
+    char broken[400];           /* the first broken rule as "RULE: what", or "" */
+    uint32_t met[MIX_FEATURES]; /* for each feature, a bit for each that it has met */
+    uint64_t store_hash;
+};
+
+/* Runs one seed. trace may be NULL. */
+struct mix_result mix_run(uint64_t seed, FILE *trace);
+
+#endif

@@ -1,0 +1,93 @@
+/* Checks U3: no planned action takes a start-first service below its replicas, or stops a task
+ * earlier than the one that it follows. */
+#include "test/sim/mix/life.h"
+
+enum { DRAIN_FAILURES = 3, SHORTEST_DEADLINE_S = 21 };
+
+/* Describes the other tasks of a stopped task's slot. */
+struct successors {
+    bool serves, has_run, updates, overdue;
+    unsigned failures;
+    const Skep__Task *newest;
+};
+
+static struct successors successors_of(const struct life *l, const struct member *m,
+                                       const Skep__Task *t)
+{
+    struct successors s = { 0 };
+    struct store_iter it;
+
+    for (const Skep__Task *o = life_tasks(l, m, &it); o != NULL; o = store_iter_next(&it)) {
+        if (o->slot != t->slot)
+            continue;
+        s.serves |= is_up(o);
+        if (o->attempt <= t->attempt || life_spec_of(l, o) == NULL)
+            continue;
+        s.has_run |= o->running_at != 0;
+        s.updates |= o->move == NULL;
+        if (o->move == NULL || release_of(life_spec_of(l, o)) != release_of(life_spec_of(l, t)))
+            continue; /* the trouble of another version is no reason to give this one up */
+        s.failures += o->status->state == TASK(FAILED);
+        s.overdue |= l->world.wall_ns - o->meta->created_at >= SHORTEST_DEADLINE_S * TEXT_NS_PER_S;
+        s.newest = o;
+    }
+    return s;
+}
+
+static uint32_t hosts_that_fit(const struct life *l, const struct member *m, const Skep__Task *t)
+{
+    uint32_t hosts = mix_open_hosts(l);
+
+    if (m->follows != NULL)
+        hosts &= mix_hosts_of(l, m->follows, t);
+    for (const struct member *other = l->members; other < l->members + ROLES; other++) {
+        if (m->avoids == other || other->avoids == m)
+            hosts &= ~mix_hosts_of(l, other, t);
+    }
+    return hosts;
+}
+
+static bool leaves_too_early(const struct life *l, const struct member *m, const Skep__Task *t)
+{
+    struct store_iter it;
+
+    /* One member of a cycle has to go first. */
+    if (m->follows == NULL || m->follows->follows == m)
+        return false;
+    for (const Skep__Task *o = life_tasks(l, m->follows, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        if (is_up(o) && strcmp(o->node_id, t->node_id) == 0)
+            return (mix_open_hosts(l) & mix_hosts_of(l, m->follows, t)) == 0;
+    }
+    return false;
+}
+
+void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
+{
+    const Skep__Service *service = life_service(l, m);
+    const Skep__Node *node = store_node(l->world.store, t->node_id);
+
+    /* A lost host is not planned, and `service stop` asks for exactly this. */
+    if (!is_replicated(service->spec) || !is_ready(node) ||
+        service->run_state != SKEP__RUN_STATE__RUN_ACTIVE || life_may_predate(l, l->disturbed_ms))
+        return;
+    const struct successors s = successors_of(l, m, t);
+    bool drained = node->spec->availability == AVAILABILITY(DRAIN);
+
+    uint64_t unchanged_ms = (uint64_t)(l->world.wall_ns - t->status->applied_at) / 1000000;
+
+    /* While the decision was on its way, t may have begun to serve, or its successor ended. */
+    if (s.serves || life_may_predate(l, l->world.now_ms - MIN(unchanged_ms, l->world.now_ms)) ||
+        (s.has_run && l->world.flight_ticks_max > 0))
+        return;
+    /* The manual lets a drain give up at a deadline, after three failures, and without a node. */
+    if (drained && ((node->drain_deadline != 0 && l->world.wall_ns >= node->drain_deadline) ||
+                    s.failures >= DRAIN_FAILURES))
+        return;
+    if (drained && (m->starts_first || !s.updates) && leaves_too_early(l, m, t))
+        life_break(l, "U3 follows: task %.6s of %s stops before %s", t->id, m->name,
+                   m->follows->name);
+    if (m->starts_first && !(drained && (s.overdue || hosts_that_fit(l, m, t) == 0)))
+        life_break(l, "U3 %s: task %.6s of %s stops before a successor serves",
+                   drained ? "drain" : "update", t->id, m->name);
+}

@@ -1,0 +1,5 @@
+# The simulation of all features together (test/sim/README.md).
+.PHONY: mix
+mix: $(B)/mix
+$(B)/mix: $(B)/obj/test/sim/mix/main.o $(filter-out $(B)/lib/agentd%.a $(B)/lib/ctl%.a,$(LIBS))
+	$(LINK)
