@@ -7,6 +7,7 @@
 #include "managerd/store/levels.h"
 #include "managerd/store/rebalance.h"
 #include "managerd/store/spec.h"
+#include "managerd/volumes/plan.h"
 
 enum {
     STEP_MS = 100, /* that an agent takes to act */
@@ -143,7 +144,17 @@ static bool run_core(struct sandbox *b, struct core_slot *slot)
     return true;
 }
 
-/* Returns true when the agents have done something. */
+static bool any_volume_moves(const struct store *s)
+{
+    const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME);
+
+    while (o != NULL && volume_moving((const Skep__Volume *)o) == NULL)
+        o = store_next(s, o);
+    return o != NULL;
+}
+
+/* Returns true when the agents have done something. Standby copies are refreshed without end, so
+ * that work does not prolong a plan. */
 static bool run_agents(struct sandbox *b)
 {
     struct core_env env = sandbox_env(b);
@@ -151,6 +162,10 @@ static bool run_agents(struct sandbox *b)
 
     if (acted)
         b->cores[MOVER].wake_ms = 0;
+    if (acted && b->now_ms + STEP_MS > b->quiet_ms && !any_volume_moves(b->store)) {
+        b->cores[MOVER].wake_ms = b->now_ms + STEP_MS;
+        acted = false;
+    }
     ideal_agents_report(b->agents, &env, b->tx);
     return (store_tx_action_count(b->tx) > 0 && commit(b) == 0) || acted;
 }
