@@ -239,6 +239,7 @@ help:
 	@echo "make quick     build, tidy, the unit tests of what changed, and some seeds of the simulator"
 	@echo "make unit      unit tests under ASan and UBSan; make unit-plain runs them without, and with all seeds"
 	@echo "make sim       build the simulator: $(B)/sim --seed S | --seeds A..B -j2"
+	@echo "make mix       build the simulation of all features together: $(B)/mix --seed S | --seeds A..B -j2"
 	@echo "make mutants   plant bugs, one at a time, which the simulator must find"
 	@echo "make cluster   tests with real daemons and real Docker engines (root)"
 	@echo "make proofs    long tests that make check leaves out, such as the playbook, ten moves of a database and more fuzzing (root)"

@@ -187,7 +187,7 @@ echo "end $0 $*" >>calls
 [ "$*" != "${BROKEN:-none}" ]
 END
 chmod +x bin/make
-for file in build/release/sim deploy/{test_install,debian_root}.sh test/{tidy,test_runners,torture/short,platforms/bundle}.sh \
+for file in build/release/{sim,mix} deploy/{test_install,debian_root}.sh test/{tidy,test_runners,torture/short,platforms/bundle}.sh \
     test/{cluster,fuzz,vm}/run.sh test/cluster/images/build.sh; do cp bin/make "$file"; done
 mkdir -p build/debian13 build/debian12/bundle
 

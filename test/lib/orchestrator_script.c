@@ -16,8 +16,6 @@
 #include "test/lib/secret_script.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_plan.h"
-#include "test/sim/cluster_rebalance.h"
-#include "test/sim/cluster_schedules.h"
 #include "test/sim/cluster_world.h"
 
 struct script {
@@ -287,9 +285,9 @@ static int service_command(struct script *s, const char *verb, char *rest)
     if (strcmp(verb, "promote") == 0)
         return world_service_promote(&s->world, name, rest != NULL);
     if (strcmp(verb, "trigger") == 0)
-        return cluster_schedules_trigger(&s->world, name);
+        return world_service_trigger(&s->world, name);
     if (strcmp(verb, "rebalance") == 0)
-        return cluster_rebalance_request(&s->world, name, rest != NULL ? rest : "");
+        return world_service_rebalance(&s->world, name, rest != NULL ? rest : "");
     if (strcmp(verb, "rm") == 0)
         return world_service_remove(&s->world, name);
     if (strcmp(verb, "rollback") == 0 || service == NULL)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/message.h"
 #include "managerd/store/constraint.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/volume_use.h"
@@ -228,6 +229,16 @@ static bool left_alone(const struct world *w, const Skep__Service *s, const Skep
            node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE;
 }
 
+/* A rollback that returns to what a lost task runs replaces it like any other lost task. */
+static bool rolls_back_to(const struct world *w, const Skep__Task *t, const Skep__Task *lost)
+{
+    const Skep__Revision *a = store_task_revision(w->store, t);
+    const Skep__Revision *b = store_task_revision(w->store, lost);
+
+    return t->slot != 0 && t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && a != NULL && b != NULL &&
+           message_equal(&a->spec->task->base, &b->spec->task->base);
+}
+
 /* O2, O3: what else is wanted where t is? */
 static int check_place(const struct world *w, const Skep__Service *s, const Skep__Task *t,
                        struct err *e)
@@ -249,7 +260,7 @@ static int check_place(const struct world *w, const Skep__Service *s, const Skep
             continue;
         /* The older one's node is down, or has returned since the newer one was created. */
         const Skep__Node *node = store_node(w->store, (newer == o ? t : o)->node_id);
-        if (replaces_lost_task(newer) &&
+        if ((replaces_lost_task(newer) || rolls_back_to(w, newer, newer == o ? t : o)) &&
             (node == NULL || node->status->state == SKEP__NODE_STATE__NODE_DOWN || w->ages_lie ||
              node->meta->updated_at >= newer->meta->created_at))
             continue;

@@ -7,7 +7,6 @@
 #include "test/lib/unit.h"
 #include "test/sim/cluster_max_tasks.h"
 #include "test/sim/cluster_random.h"
-#include "test/sim/cluster_rebalance.h"
 
 enum { SEED_FIRST = 1, SEED_COUNT = 100, SEEDS_PER_TEST = 10 };
 #ifdef __SANITIZE_ADDRESS__
@@ -35,19 +34,6 @@ TEST(limits_of_tasks_hold)
 
         ck_assert_msg(cluster_max_tasks_run(seed, &e) == 0, "seed %" PRIu64 " %s", seed, e.message);
     }
-}
-
-TEST(rebalancing_keeps_its_rules)
-{
-    uint64_t moves = 0;
-
-    for (uint64_t seed = SEED_FIRST; seed < SEED_FIRST + SEED_COUNT; seed++) {
-        struct err e = { 0 };
-
-        ck_assert_msg(cluster_rebalance_run(seed, &moves, &e) == 0, "seed %" PRIu64 ": %s", seed,
-                      e.message);
-    }
-    ck_assert_uint_gt(moves, SEED_COUNT);
 }
 
 /* Nothing but the seed decides. */

@@ -1,4 +1,4 @@
-/* Tests cron expressions and time zones, and runs the simulation of scheduled services. */
+/* Tests cron expressions and time zones. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,9 +9,8 @@
 #include "common/cron.h"
 #include "common/zone_file.h"
 #include "test/lib/unit.h"
-#include "test/sim/cluster_schedules.h"
 
-enum { SEED_COUNT = 40, LINE_BYTES = 8192, STEP_S = 450 };
+enum { LINE_BYTES = 8192, STEP_S = 450 };
 
 static struct zone zone;
 
@@ -119,15 +118,4 @@ TEST(only_zones_are_loaded)
     ck_assert_int_eq(buf_read_file(&file, "/usr/share/zoneinfo/Europe/Berlin", NULL), 0);
     for (size_t size = 0; size < file.size; size++)
         ck_assert_int_eq(zone_parse(file.data, size, &zone, NULL), -ERR_INVALID);
-}
-
-TEST(each_time_runs_once_under_faults)
-{
-    struct schedules_stats stats = { 0 };
-    struct err e = { 0 };
-
-    for (uint64_t seed = 1; seed <= SEED_COUNT; seed++)
-        ck_assert_msg(cluster_schedules_run(seed, &stats, &e) == 0, "seed %" PRIu64 " %s", seed,
-                      e.message);
-    ck_assert(stats.runs > SEED_COUNT && stats.skipped > 0 && stats.missed > 0);
 }

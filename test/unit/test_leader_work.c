@@ -17,7 +17,7 @@
 #include "managerd/store/volume_use.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
-#include "test/sim/cluster_rebalance.h"
+#include "test/sim/cluster_world.h"
 
 #define HOST "aaaaaaaaaaaaaaaaaaaa-" /* a search for ^(a+)+$ in it reaches the limit of steps */
 #define MOUNT                                                                                      \
@@ -295,7 +295,7 @@ TEST(rebalancing_searches_in_bounded_runs)
     world_run_ms(w, SETTLE_MS);
     world_change_leader(w);
     world_node_availability(w, host(0), SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE);
-    ck_assert_int_eq(cluster_rebalance_request(w, "slow", ""), 0);
+    ck_assert_int_eq(world_service_rebalance(w, "slow", ""), 0);
     world_run_ms(w, SETTLE_MS);
     ck_assert_uint_eq(running("slow", host(0)), 1);
 }

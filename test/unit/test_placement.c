@@ -1,5 +1,4 @@
-/* Strategies, affinities and soft rules: their syntax, the scheduler's choices, and random lives.
- */
+/* Strategies, affinities and soft rules: their syntax and the scheduler's choices. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +8,6 @@
 #include "test/lib/scheduler_rig.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
-#include "test/sim/cluster_affinities.h"
 
 #define RULE(n, text) " task.placement.affinities[" #n "]=" text
 #define STRATEGY(name) " task.placement.strategy=STRATEGY_" name
@@ -22,7 +20,7 @@
     " task.placement.soft_constraints[0].weight=" #weight
 #define LIMIT(count) " task.placement.max_replicas=" #count
 
-enum { NODES = 4, SEED_COUNT = 45 };
+enum { NODES = 4 };
 
 static const struct {
     const char *text, *result;
@@ -336,15 +334,4 @@ TEST(tasks_that_are_placed_early_see_changed_nodes)
     core_rig_update(&rig, n);
     place_early("web-3", 3);
     ck_assert_str_eq(layout("web"), "2 1 0 0");
-}
-
-TEST(rules_hold_in_random_lives)
-{
-    struct affinities_stats stats = { 0 };
-    struct err e = { 0 };
-
-    for (uint64_t seed = 1; seed <= SEED_COUNT; seed++)
-        ck_assert_msg(cluster_affinities_run(seed, &stats, &e) == 0, "seed %" PRIu64 ": %s", seed,
-                      e.message);
-    ck_assert(stats.apart > 0 && stats.beside > 0 && stats.first > 0);
 }

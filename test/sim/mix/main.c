@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -13,6 +14,7 @@
 #include "test/sim/mix/mix.h"
 
 enum {
+    SEED_CPU_S = 10,
     JOBS_MAX = 64,
     SEEDS_MAX = 1000000,
     PAIR_SEEDS = 2000, /* fewer seeds may miss a rare pair by chance */
@@ -33,7 +35,8 @@ static void start_job(struct search *s)
     if (pid > 0)
         return;
     for (uint64_t i; (i = __atomic_fetch_add(&s->taken, 1, __ATOMIC_RELAXED)) < s->count;) {
-        s->results[i] = (struct mix_result){ .broken = "crash: the process has died" };
+        s->results[i] = (struct mix_result){ .broken = "crash: the process has died or hangs" };
+        (void)setitimer(ITIMER_VIRTUAL, &(struct itimerval){ .it_value.tv_sec = SEED_CPU_S }, NULL);
         const struct mix_result result = mix_run(s->first + i, NULL);
 
         s->results[i] = result;

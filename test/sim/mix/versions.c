@@ -129,6 +129,10 @@ static void check_gain(struct life *l, struct member *m, const Skep__Task *t,
         life_break(l, "U1 failed: a failed version of %s gains task %.6s", m->name, t->id);
     if (v->canaries > 0 && (uint64_t)__builtin_popcountll(wanted) > v->canaries)
         life_break(l, "U1 canary: an unpromoted version of %s gains task %.6s", m->name, t->id);
+    const Skep__Service *s = life_service(l, m);
+
+    if (state_of(s) == UPDATE(ROLLBACK_STARTED) && v == version_of(m, s->spec))
+        return; /* a rollback moves a slot as soon as that needs a task */
     if (t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED || t->move != NULL)
         life_break(l, "U1 slot: task %.6s of %s changes its slot's version", t->id, m->name);
 }
