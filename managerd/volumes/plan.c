@@ -570,7 +570,8 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
         if (strcmp(target.node_id, draft->holder->node_id) == 0)
             op.aside_id = arena_strdup(p->arena, id_from_prng(p->env->prng).s);
         draft->operation = &op;
-        draft->drain_error = (char *)"";
+        if (op.type != VOLUME_TYPE(REFRESH))
+            draft->drain_error = (char *)"";
         draft_commit(tx, draft);
     }
 }

@@ -211,6 +211,24 @@ TEST(a_drain_stops_a_task_whose_data_cannot_leave)
     ck_assert_str_eq(volume("data")->drain_error, "");
 }
 
+/* A message that changed with every refresh would keep a plan from coming to rest. */
+TEST(a_refresh_keeps_the_reason_why_data_cannot_leave)
+{
+    create("db", "volume_standby=2s" DATA "data");
+    run_ms(15000);
+    for (size_t i = DISKS_HOSTS; i-- > 0;)
+        world_node_availability(w, nodes[i], DRAIN);
+    run_ms(3000);
+    uint64_t refreshes = disks_stats(d).refreshes;
+
+    w->flight_ticks_max = 3;
+    for (int i = 0; i < 100; i++) {
+        run_ms(WORLD_TICK_MS);
+        contains(volume("data")->drain_error, "no other node can take the volume");
+    }
+    ck_assert_uint_gt(disks_stats(d).refreshes, refreshes);
+}
+
 TEST(a_deadline_stops_the_task_and_its_data_still_moves)
 {
     create("db", DATA "data" NOT_ON "n1");
