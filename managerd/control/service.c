@@ -289,8 +289,7 @@ static bool differs_in_scale_only(const Skep__ServiceSpec *old, const Skep__Serv
  * not return to a release that was rolled back. */
 static bool can_undo_release(const Skep__Service *service)
 {
-    return !release_is_pending(service) &&
-           update_state(service) != SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED &&
+    return update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED &&
            !differs_in_scale_only(service->previous_spec, service->spec);
 }
 
