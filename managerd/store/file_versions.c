@@ -161,8 +161,7 @@ bool file_update_has_more(struct arena *a, const Skep__Service *service,
 {
     const Skep__UpdateStatus *u = service->update_status;
 
-    if (u == NULL || service->previous_spec == NULL ||
-        service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
+    if (u == NULL || service->previous_spec == NULL)
         return false;
     return (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
             u->state == SKEP__UPDATE_STATUS__STATE__UPDATING) &&

@@ -73,7 +73,8 @@ static void on_failover(struct disks *d, const Skep__Volume *v)
         data_truth(&d->data, name)->takes_any = true;
         return;
     }
-    if (!d->wants_best && now->content.read_at < op->taken_at)
+    /* After a clock has gone back, later data has an earlier time. */
+    if (!d->wants_best && !d->world->ages_lie && now->content.read_at < op->taken_at)
         data_broken(&d->data, "V3: %s has failed over to older data than it says", name);
     if (d->wants_best && data_has_better(&d->data, name, now))
         data_broken(&d->data, "V6: %s has failed over to a copy that is not the best", name);

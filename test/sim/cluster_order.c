@@ -74,7 +74,8 @@ static int check_start(const struct world *w, const Skep__Service *s, const Skep
     bool back = s->update_status != NULL &&
                 s->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
 
-    if (back || !has_image(w, t, s->spec) || !is_first_of_image(w, t))
+    if (back || !message_equal(&spec_of(w, t)->task->base, &s->spec->task->base) ||
+        !is_first_of_image(w, t))
         return 0;
     for (size_t i = 0; i < s->spec->n_depends_on; i++) {
         if (!is_met(w, s->spec->depends_on[i]))

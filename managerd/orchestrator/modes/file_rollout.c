@@ -190,6 +190,9 @@ static void move_back(const struct watch *w, const Skep__Service *old)
         service.deployed_version = release_deployed_version(old);
         /* An update of more than the file stays on trial, and keeps its way back. */
         if (file_update_has_more(w->arena, old, w->file)) {
+            status = *old->update_status;
+            status.started_at = MIN(status.started_at, w->env->wall_ns); /* by another clock */
+            service.update_status = &status;
             store_tx_update(w->tx, &service.base, old->meta->version, 0);
             return;
         }

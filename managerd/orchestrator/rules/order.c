@@ -22,7 +22,7 @@ static bool let_through(const Skep__Task *t)
     return !t->awaits_dependencies || t->running_at != 0 ||
            (task_wanted(t) && t->desired_state >= SKEP__TASK_STATE__TASK_RUNNING) ||
            (state >= SKEP__TASK_STATE__TASK_STARTING && state <= SKEP__TASK_STATE__TASK_COMPLETE) ||
-           state == SKEP__TASK_STATE__TASK_FAILED;
+           (state == SKEP__TASK_STATE__TASK_FAILED && !t->status->evicted);
 }
 
 /* A service that is started after a stop waits as it did at its first start. */
