@@ -182,14 +182,21 @@ static bool has_successor(const struct store *s, const Skep__Task *t)
 
 static bool is_waiting(const struct store *s, const Skep__Service *service)
 {
+    bool has_run = false;
     struct store_iter it;
 
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
          t = store_iter_next(&it)) {
         if (t->awaits_dependencies && t->desired_state <= SKEP__TASK_STATE__TASK_READY)
             return true;
+        const Skep__Revision *r = store_task_revision(s, t);
+
+        if (!has_run && r != NULL &&
+            (t->running_at != 0 || t->status->state == SKEP__TASK_STATE__TASK_COMPLETE))
+            has_run = release_same_tasks(r->spec, service->spec);
     }
-    return service_is_updating(service);
+    /* A scheduled release has no task that waits until its first time comes. */
+    return service_is_updating(service) || (service->spec->schedule != NULL && !has_run);
 }
 
 bool order_is_stranded(const struct store *s, const Skep__Service *service)
