@@ -67,6 +67,26 @@ void predecessors_stay(struct scheduler *s)
     }
 }
 
+/* Tells whether a task of g takes t's place on its node: assigned there, or about to be. */
+static bool is_taken_over(const struct scheduler *s, const struct group *g, const Skep__Task *t)
+{
+    struct store_iter it;
+
+    if (t->slot == 0 || !is_predecessor(g, t))
+        return false; /* a global service has one slot on a node */
+    for (const Skep__Task *u = store_slot_tasks(s->store, t->service_id, t->slot, &it);
+         u != NULL && u->slot == t->slot; u = store_iter_next(&it)) {
+        const struct item *item = item_find(s, u->id);
+        const char *node_id = item != NULL && item->node != NULL ? item->node->object->id
+                              : task_is_active(u)                ? u->node_id
+                                                                 : "";
+
+        if (u->spec_version == g->spec_version && strcmp(node_id, t->node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 struct snode *predecessor_beside(const struct scheduler *s, const struct item *item)
 {
     const struct group *g = item->group;
@@ -86,28 +106,16 @@ struct snode *predecessor_beside(const struct scheduler *s, const struct item *i
             allowance += task_is_active(u) && strcmp(u->node_id, t->node_id) == 0;
         if (filter_all(s, g, n, allowance) == SCHEDULER_PASS)
             return n;
+        if (!group_is_updating(s, g) || stops_first(s, g))
+            continue;
+        /* Other slots that have two tasks there for the moment must not get t stopped. */
+        for (const Skep__Task *u = store_node_tasks(s->store, t->node_id, &other); u != NULL;
+             u = store_iter_next(&other))
+            allowance += u->slot != item->slot && is_taken_over(s, g, u);
+        if (filter_all(s, g, n, allowance) == SCHEDULER_PASS)
+            return n;
     }
     return NULL;
-}
-
-/* Tells whether a task of g takes t's place on its node: assigned there, or about to be. */
-static bool is_taken_over(const struct scheduler *s, const struct group *g, const Skep__Task *t)
-{
-    struct store_iter it;
-
-    if (t->slot == 0 || !is_predecessor(g, t))
-        return false; /* a global service has one slot on a node */
-    for (const Skep__Task *u = store_slot_tasks(s->store, t->service_id, t->slot, &it);
-         u != NULL && u->slot == t->slot; u = store_iter_next(&it)) {
-        const struct item *item = item_find(s, u->id);
-        const char *node_id = item != NULL && item->node != NULL ? item->node->object->id
-                              : task_is_active(u)                ? u->node_id
-                                                                 : "";
-
-        if (u->spec_version == g->spec_version && strcmp(node_id, t->node_id) == 0)
-            return true;
-    }
-    return false;
 }
 
 /* Tells whether a running update, of whichever service, has yet to replace t. */

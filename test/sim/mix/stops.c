@@ -38,6 +38,10 @@ static uint32_t hosts_that_fit(const struct life *l, const struct member *m, con
 {
     uint32_t hosts = mix_open_hosts(l);
 
+    for (unsigned i = 0; i < DISKS_HOSTS; i++) {
+        if ((hosts & FLAG(i)) != 0 && life_node(l, i)->description->disk_full[0] != '\0')
+            hosts &= ~FLAG(i);
+    }
     if (m->follows != NULL)
         hosts &= mix_hosts_of(l, m->follows, t);
     for (const struct member *other = l->members; other < l->members + ROLES; other++) {
