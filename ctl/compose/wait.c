@@ -324,6 +324,9 @@ static int fail(struct waiter *w, const struct watched *x, enum outcome cause, s
         outcome = "; its update is paused";
     else if (result == OUTCOME_ROLLED_BACK)
         outcome = "; it is rolled back";
+    if (result == OUTCOME_PAUSED)
+        (void)fprintf(w->c->err, "Deploy a correction, or run 'ctl stack rollback %s'.\n",
+                      w->o->stack);
     report_outcome(w->c, x->now, result);
     return err_set(e, ERR_PRECONDITION, "service %s %s: %s%s", compose_name(x->now->spec), how,
                    reason_of(w, x), outcome);
