@@ -104,11 +104,11 @@ record() {
     [ "$2" -eq 0 ] || echo "failed: $name; run it alone with: test/cluster/run.sh ${test#"$here"/}" >>"$queue.failed"
     {
         flock 9 && touch "$times"
-        printf 'test\tprocessor_s\twall_s\n'
+        printf 'test\tprocessor_s\twall_s\n' >"$times.new"
         { printf '%s\t%s\t%s\n' "$name" $processor $((SECONDS - start)) && awk -v name="$name" 'NR > 1 && $1 != name' "$times"; } |
-            sort -k 2,2nr
-        mv "$times.$cgroup" "$times"
-    } 9>"$times.lock" >"$times.$cgroup"
+            sort -k 2,2nr >>"$times.new"
+        mv "$times.new" "$times"
+    } 9>"$times.lock"
 }
 
 # run_test ROUND FILE: its output and its verdict go to stdout; "PASSED FAILED" to the totals.

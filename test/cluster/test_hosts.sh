@@ -7,6 +7,7 @@
 
 on_leader_log() { lab logs "$(leader)" managerd | grep -q "$1"; }
 # A cut-off host's tasks run elsewhere; the others' containers are the same.
+# shellcheck disable=SC2086
 power_cut() {
     local host=$1 others before
     others=$(engines_but "$host")
