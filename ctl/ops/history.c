@@ -279,10 +279,10 @@ int history_compare(struct context *c, const Skep__HistoryEntry *from, const Ske
 }
 
 /* A stack's rollback does not undo a restart, so force_update is left out. */
-static int is_alike(struct context *c, const Skep__History *h, const Skep__HistoryEntry *a,
+static int is_alike(struct context *c, const Skep__HistoryEntry *const entries[2], bool unscaled,
                     bool *ret, struct err *e)
 {
-    const Skep__HistoryEntry *b = history_latest(h);
+    const Skep__HistoryEntry *a = entries[0], *b = entries[1];
 
     *ret = a->n_members == b->n_members;
     for (size_t i = 0; *ret && i < a->n_members; i++) {
@@ -306,7 +306,7 @@ static int is_alike(struct context *c, const Skep__History *h, const Skep__Histo
             specs[k].task = &tasks[k];
         }
         specs[1].form = specs[0].form;
-        if (history_skips_scaling(h, a) && specs[0].mode_case == specs[1].mode_case &&
+        if (unscaled && specs[0].mode_case == specs[1].mode_case &&
             specs[0].mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
             specs[1].replicated = specs[0].replicated;
         *ret = message_equal(&specs[0].base, &specs[1].base);
@@ -323,7 +323,8 @@ int history_stack_alternative(struct context *c, const Skep__History *h,
         bool passed_over = !is_candidate(h, i);
 
         if (!passed_over)
-            rc = is_alike(c, h, h->entries[i], &passed_over, e);
+            rc = is_alike(c, (const Skep__HistoryEntry *[]){ h->entries[i], history_latest(h) },
+                          false, &passed_over, e);
         *ret = h->entries[i];
         if (rc == 0 && !passed_over)
             return 0;
@@ -333,6 +334,18 @@ int history_stack_alternative(struct context *c, const Skep__History *h,
                             "stack %s has no earlier revision that worked and differs from the "
                             "current one",
                             h->stack);
+}
+
+bool history_alternative_keeps_replicas(struct context *c, const Skep__History *h,
+                                        const Skep__HistoryEntry *to)
+{
+    const Skep__HistoryEntry *pair[2] = { NULL, history_latest(h) };
+    struct err ignored = { 0 }; /* without an alternative, `to` is the user's own choice */
+    bool alike = false;
+
+    return history_skips_scaling(h, to) &&
+           history_stack_alternative(c, h, &pair[0], &ignored) == 0 && pair[0] == to &&
+           is_alike(c, pair, true, &alike, &ignored) == 0 && !alike;
 }
 
 /* ---- rows ---- */

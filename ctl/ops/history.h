@@ -31,6 +31,9 @@ int history_stack_target(const Skep__History *h, const Skep__HistoryEntry **ret,
  * such as the one before a restart. */
 int history_stack_alternative(struct context *c, const Skep__History *h,
                               const Skep__HistoryEntry **ret, struct err *e) MUST_CHECK;
+/* Tells whether `to` is that alternative, and has more to undo than the scalings that it skips. */
+bool history_alternative_keeps_replicas(struct context *c, const Skep__History *h,
+                                        const Skep__HistoryEntry *to);
 
 /* How one service differs between two revisions. */
 struct history_change {

@@ -105,7 +105,8 @@ static int roll_back_to(struct context *c, struct ui_action *action, const Skep_
     if (rc < 0)
         return rc;
     action->revision = arena_printf(c->arena, "%" PRIu64, to->number);
-    action->keeps_replicas = action->type == UI_ROLLBACK_STACK && history_skips_scaling(h, to);
+    action->keeps_replicas =
+        action->type == UI_ROLLBACK_STACK && history_alternative_keeps_replicas(c, h, to);
     return history_send_rollback(c, h, to, (struct keep){ .replicas = action->keeps_replicas }, e);
 }
 
