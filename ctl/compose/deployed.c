@@ -226,13 +226,21 @@ static bool same_replica(const Skep__ServiceSpec *spec, const Skep__Task *a, con
 }
 
 /* A rollback keeps the task that still serves, although the update's failed task is younger. */
+static bool outlasts(const Skep__Service *s, const Skep__Task *older, const Skep__Task *younger)
+{
+    if (younger->spec_version == s->meta->spec_version ||
+        younger->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN)
+        return false;
+    return older->desired_state == SKEP__TASK_STATE__TASK_RUNNING ||
+           (older->running_at != 0 && younger->running_at == 0 && older->status != NULL &&
+            younger->status != NULL && older->status->applied_at > younger->status->applied_at);
+}
+
 static bool supersedes(const Skep__Service *s, const Skep__Task *other, const Skep__Task *t)
 {
-    bool abandoned = t->spec_version != s->meta->spec_version &&
-                     t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN;
-
-    return other->attempt > t->attempt ||
-           (abandoned && other->desired_state == SKEP__TASK_STATE__TASK_RUNNING);
+    if (other->attempt > t->attempt)
+        return !outlasts(s, t, other);
+    return other->attempt < t->attempt && outlasts(s, other, t);
 }
 
 bool compose_is_newest(const Skep__Service *s, const Skep__Task *t, const struct objects *tasks)

@@ -43,4 +43,7 @@ TEST_LOOP(a_failed_task_beside_an_older_one, 0, ARRAY_LEN(cases))
 
     ck_assert_msg(compose_has_given_up(&service, &tasks) == cases[_i].given_up, "%s",
                   cases[_i].why);
+    if (old.slot == failed.slot)
+        ck_assert(compose_is_newest(&service, &old, &tasks) !=
+                  compose_is_newest(&service, &failed, &tasks));
 }
