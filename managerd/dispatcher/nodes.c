@@ -360,6 +360,8 @@ void node_forgive_pause(struct dispatcher *d, uint64_t now_ms)
     if (late_ms < PAUSE_MS_MIN)
         return;
     d->started_ms += late_ms;
+    if (d->reunion_ms != 0)
+        d->reunion_ms += late_ms;
     DL_FOREACH_SAFE(d->sessions, s, next)
     {
         s->heard_ms += late_ms;

@@ -284,7 +284,8 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     if (rc < 0)
         return rc;
 
-    s->booted = req->booted;
+    /* An agent tells of the boot only in its first session. */
+    s->booted = req->booted || (s->booted && strcmp(s->boot_id, req->boot_id) == 0);
     reunion_join(d, s, c->env->now_ms);
     session_return_calls(d, s);
     assign_forget(s);
