@@ -37,7 +37,7 @@ static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
     };
     bool alone = s->unreachable == NULL && (s->stale_count == 0 || !settings_hold_back(p));
 
-    if ((!own || restart_policy(p)->delay == 0) && alone && !restart_stopping(p, s) &&
+    if ((!own || restart_policy(p, version)->delay == 0) && alone && !restart_stopping(p, s) &&
         (task_dead(failed) || lost_host(p, failed)))
         plan.desired = service_goal(p->service);
     new_task(p, s, &plan);

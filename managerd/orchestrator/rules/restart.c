@@ -11,23 +11,15 @@
 
 #define STOP_WAIT_NS ((int64_t)ORCHESTRATOR_STOP_WAIT_MS * 1000000)
 
-const Skep__RestartPolicy *restart_policy(const struct pass *p)
+const Skep__RestartPolicy *restart_policy(const struct pass *p, uint64_t version)
 {
     static const Skep__RestartPolicy fallback = SKEP__RESTART_POLICY__INIT;
-    const Skep__TaskSpec *t = p->service->spec->task;
-
-    return t != NULL && t->restart != NULL ? t->restart : &fallback;
-}
-
-static const Skep__RestartPolicy *policy_of(const struct pass *p, uint64_t version)
-{
     const Skep__Revision *r = version != p->service->meta->spec_version
                                   ? store_revision(p->env->store, p->service->id, version)
                                   : NULL;
+    const Skep__TaskSpec *t = (r != NULL ? r->spec : p->service->spec)->task;
 
-    return r != NULL && r->spec->task != NULL && r->spec->task->restart != NULL
-               ? r->spec->task->restart
-               : restart_policy(p);
+    return t != NULL && t->restart != NULL ? t->restart : &fallback;
 }
 
 uint64_t restart_total(const Skep__Task *t, uint64_t version)
@@ -46,7 +38,7 @@ static uint64_t restarts_within(const struct pass *p, const struct slot *s, cons
         const Skep__Task *r = s->tasks[i];
 
         count += r->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED && r->spec_version == version &&
-                 r->meta->created_at > failed_at - policy_of(p, version)->window;
+                 r->meta->created_at > failed_at - restart_policy(p, version)->window;
     }
     return count;
 }
@@ -67,7 +59,7 @@ static bool interrupted(const Skep__Task *t)
 bool restart_allowed_under(const struct pass *p, const struct slot *s, const Skep__Task *t,
                            uint64_t version)
 {
-    const Skep__RestartPolicy *r = policy_of(p, version);
+    const Skep__RestartPolicy *r = restart_policy(p, version);
     bool completed = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
 
     /* The task never ran, and the network that it was to join has changed. */
@@ -124,7 +116,7 @@ bool restart_stopping(struct pass *p, const struct slot *s)
 int64_t restart_delay_of(const struct pass *p, const Skep__Task *t)
 {
     return t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED
-               ? backoff_delay(p, t, restart_policy(p)->delay)
+               ? backoff_delay(p, t, restart_policy(p, t->spec_version)->delay)
                : 0;
 }
 
