@@ -139,6 +139,7 @@ done < <(if [ $# -gt 0 ]; then printf '%s\n' "$@"; else
 fi)
 # An array is not exported: every process is given the flags anew.
 printf '%s\n' "${files[@]}" | xargs -r -P "$jobs" -I '{}' bash -c "$(declare -p flags); analyze '{}'" | tee $clean/found
+[ "${PIPESTATUS[1]}" -le 123 ] || echo "FAILED a linter was killed, or could not run" | tee -a $clean/found
 if [ $# -eq 0 ] || [[ $* == *.js* ]]; then
     files+=(ctl/api/ui/page)
     { test/ui/lint.sh 2>&1 || echo "FAILED ctl/api/ui/page"; } | tee -a $clean/found

@@ -9,8 +9,12 @@ for program in perl clang-format shellcheck; do
     command -v $program >/dev/null || { echo "$program is missing (make deps)" && exit 1; }
 done
 
-# side_by_side COMMAND...: on the files of standard input, many at a time, on every core.
-side_by_side() { xargs -P "$(nproc)" -n 40 "$@" 2>&1; }
+# side_by_side COMMAND...: on the files of standard input, many at a time, on every core. A linter exits with 1 for
+# findings, so any other failure becomes a finding itself.
+side_by_side() {
+    # shellcheck disable=SC2016
+    xargs -P "$(nproc)" -n 40 sh -c '"$@" || [ $? -eq 1 ] || echo "$1:0:0: error: it did not finish"' sh "$@" 2>&1
+}
 
 tracked() {
     if [ -d .git ] || [ -f .git ]; then

@@ -59,7 +59,7 @@ check "a router" on sh -ec "ip addr add $public/24 dev eth0; ip addr add 10.78.0
     }'"
 check "m1 moves behind it" lab exec m1 sh -ec "ip addr flush dev eth0; ip addr add $private/24 dev eth0
     ip route add default via 10.78.0.1"
-check "init takes public addresses" lab exec m1 ctl swarm init --listen-addr 0.0.0.0:2377 --advertise-addr $public \
+check "init takes public addresses" lab exec m1 ctl swarm init --fast-failover=false --listen-addr 0.0.0.0:2377 --advertise-addr $public \
     --data-path-addr $public
 check "a worker joins" lab exec w1 ctl swarm join --token "$(ctl swarm join-token -q worker)" $public:2377
 check "a network" ctl network create nat

@@ -22,7 +22,7 @@ eventually 30 "and on w1" answers 10.77.0.101:9500
 
 refuses "the usual port is taken" "port 2377 is in use on this host \(by a Docker Swarm" \
     lab exec m1 ctl swarm init --advertise-addr 10.77.0.11
-check "Skep takes others" lab exec m1 ctl swarm init --advertise-addr 10.77.0.11 --listen-addr 0.0.0.0:2387 --data-path-port 4790
+check "Skep takes others" lab exec m1 ctl swarm init --fast-failover=false --advertise-addr 10.77.0.11 --listen-addr 0.0.0.0:2387 --data-path-port 4790
 check "w1 joins it too" lab exec w1 ctl swarm join --token "$(ctl swarm join-token -q worker)" \
     --listen-addr 0.0.0.0:2387 10.77.0.11:2387
 eventually 30 "both nodes are ready" all_ready 2

@@ -80,7 +80,7 @@ refuses "and no key" "^0$" m1 grep -ac "PRIVATE KEY" /run/backup
 for h in w1 m2 m1; do check "$h leaves" lab exec $h ctl swarm leave --force; done
 refuses "a new swarm needs the root" "cacert=FILE" m1 ctl swarm init --external-ca "$(at 8003)"
 refuses "the right one" "signs with another root" m1 ctl swarm init --external-ca "$(at 8002),cacert=$files/first.pem"
-check "a new swarm" m1 ctl swarm init --advertise-addr 10.77.0.11 --external-ca "$(at 8004),cacert=$files/first.pem"
+check "a new swarm" m1 ctl swarm init --fast-failover=false --advertise-addr 10.77.0.11 --external-ca "$(at 8004),cacert=$files/first.pem"
 same "its root is the CA's" "$(cat "$files/first.pem")" "$(m1 ctl swarm ca)"
 check "w1 joins" join_w1 "$(m1 ctl swarm join-token -q worker)"
 eventually 60 "both are ready" all_ready 2

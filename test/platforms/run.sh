@@ -34,7 +34,8 @@ stage_unit() { part_in "$on13" "13 unit" make -s unit-plain; }
 stage_clusters() {
     local containerd="$on13 env LAB_IMAGE_STORE=containerd"
     # `make check` runs the other steps of the demo, which do not depend on the engine and its image store.
-    part_in "$containerd" "13 demo" env DEMO_STEPS="cluster images deploy order move scale worker_loss books" make -s demo
+    part_in "$containerd" "13 demo" env DEMO_STEPS="cluster images deploy order move scale worker_loss books" \
+        PATIENCE=3 make -s demo
     part_in "$containerd" "13 containerd" test/cluster/run.sh test_registry.sh test_engine_data.sh &
     part_in "$on13 env DEBIAN12_BUILD=build/debian12-bundle" "13 overlay2" \
         env SKEP_LAB_DIR="$SKEP_LAB_DIR-mixed" test/cluster/run.sh test/platforms/test_mixed.sh
@@ -42,7 +43,8 @@ stage_clusters() {
 }
 
 case ${1:-} in
-build | unit | clusters) "stage_$1"; summary ;;
+build) stage_build || touch "$logs/no-debian13"; summary ;;
+unit | clusters) [ -e "$logs/no-debian13" ] || "stage_$1"; summary ;; # a build that failed is not tried again
 '' | --all) ;;
 *) echo "usage: $0 [--all | build | unit | clusters]" >&2 && exit 2 ;;
 esac
