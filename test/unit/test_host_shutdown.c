@@ -167,7 +167,7 @@ TEST(replicas_of_a_paused_update_move_with_the_version_that_works)
     ck_assert_int_eq(update_state(), SKEP__UPDATE_STATUS__STATE__PAUSED);
 }
 
-TEST(a_rollback_neither_holds_a_shutdown_up_nor_fails_by_it)
+TEST(replicas_do_not_wait_for_their_turn_in_a_rollback)
 {
     create("web", SLOW_ROLLOUT "web:1");
     update_web(SLOW_ROLLOUT "web:2 task.placement.constraints[0].key=node.hostname "
@@ -176,14 +176,17 @@ TEST(a_rollback_neither_holds_a_shutdown_up_nor_fails_by_it)
     ck_assert_int_eq(world_service_update(w, "web", NULL), 0);
     run_ms(5000);
     ck_assert_int_eq(update_state(), SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED);
-    ck_assert_uint_ge(running("web", "n0"), 3);
-    announce("n0");
-    run_ms(HOST_HANDOVER_MS + 2000);
-    ck_assert_uint_eq(running("web", "n0"), 0);
-    lose("n0");
-    run_ms(300000);
-    ck_assert_uint_eq(running("web", ""), 4);
+    web_leaves_n0_without_a_gap();
     ck_assert_int_eq(update_state(), SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED);
+}
+
+TEST(replicas_do_not_wait_for_their_turn_in_an_update)
+{
+    create("web", SLOW_ROLLOUT "web:1");
+    update_web(SLOW_ROLLOUT "web:2");
+    run_ms(5000);
+    web_leaves_n0_without_a_gap();
+    ck_assert_int_eq(update_state(), SKEP__UPDATE_STATUS__STATE__COMPLETED);
 }
 
 /* ---- the agent ---- */

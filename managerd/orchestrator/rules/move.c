@@ -97,8 +97,10 @@ const Skep__Task *move_candidate(struct pass *p, const struct slot *s)
     if (t == NULL || !task_serves(t) || t->network_owner != NULL ||
         !restart_allowed_under(p, s, t, revision_after(p, t)))
         return NULL;
-    /* An update, which may have begun in this pass, replaces outdated tasks itself. */
-    if (service_task_stale(p, t) && (service_is_updating(p->service) || p->changed))
+    /* An update, which may have begun in this pass, replaces outdated tasks itself. A host that
+     * shuts down cannot wait for that. */
+    if (service_task_stale(p, t) && (service_is_updating(p->service) || p->changed) &&
+        !node_is_shutting_down(store_node(p->env->store, t->node_id)))
         return NULL;
     return t;
 }
@@ -190,8 +192,9 @@ void move_tend(struct pass *p, struct slot *s)
     }
     s->successor = t;
     s->clean = service_task_stale(p, old) ? NULL : old;
-    bool overtaken =
-        service_is_updating(p->service) && !canary_limits(p) && service_task_stale(p, t);
+    bool overtaken = service_is_updating(p->service) && !canary_limits(p) &&
+                     service_task_stale(p, t) &&
+                     !node_is_shutting_down(store_node(p->env->store, old->node_id));
     if (overtaken || t->move->drain != drain_keeps(p, old))
         move_cancel(p, s);
     else if (has_taken_over(p, t))
