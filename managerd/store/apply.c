@@ -381,6 +381,26 @@ static int apply_create(struct apply *a, const Skep__StoreAction *action)
     return 0;
 }
 
+/* Takes account of what was applied after this change of a service had been computed. */
+static void merge_service(const struct apply *a, const Skep__Service *stored, bool operators,
+                          Skep__Service *service)
+{
+    /* A release that was sent meanwhile came before this rollback. */
+    if (service->rolled_back_version > stored->rolled_back_version)
+        service->rolled_back_version = a->index - 1;
+    if (!operators)
+        return;
+    service->endpoint = stored->endpoint; /* the allocator writes it */
+    /* Another operator may have stopped or started it, too. */
+    service->run_state = stored->run_state;
+    service->start_count = stored->start_count;
+    /* An older status would make the orchestrator repeat a scheduled run. */
+    service->schedule_status = stored->schedule_status;
+    service->rebalance = stored->rebalance;
+    service->n_volumes = stored->n_volumes;
+    service->volumes = stored->volumes;
+}
+
 static int apply_update(struct apply *a, const Skep__StoreAction *action)
 {
     const ProtobufCMessage *object;
@@ -418,17 +438,9 @@ static int apply_update(struct apply *a, const Skep__StoreAction *action)
         cluster.feature_level = ((const Skep__Cluster *)e->object)->feature_level;
         object = &cluster.base;
     }
-    if (operators) { /* the allocator may have written the endpoint since this was computed */
+    if (kind == SKEP__KIND__KIND_SERVICE) {
         service = *(const Skep__Service *)object;
-        service.endpoint = ((const Skep__Service *)e->object)->endpoint;
-        /* Another operator may have stopped or started it, too. */
-        service.run_state = ((const Skep__Service *)e->object)->run_state;
-        service.start_count = ((const Skep__Service *)e->object)->start_count;
-        /* An older status would make the orchestrator repeat a scheduled run. */
-        service.schedule_status = ((const Skep__Service *)e->object)->schedule_status;
-        service.rebalance = ((const Skep__Service *)e->object)->rebalance;
-        service.n_volumes = ((const Skep__Service *)e->object)->n_volumes;
-        service.volumes = ((const Skep__Service *)e->object)->volumes;
+        merge_service(a, (const Skep__Service *)e->object, operators, &service);
         object = &service.base;
     }
     put(a, e, object, &meta, NULL);

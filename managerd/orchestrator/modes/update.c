@@ -139,7 +139,8 @@ static void keep_one_stale(struct pass *p, struct slot *s)
         const Skep__Task *t = s->tasks[i];
 
         if (task_wanted(t) && !task_dead(t) && !task_lost(p, t) &&
-            (best == NULL || t->status->state > best->status->state))
+            (best == NULL || t->status->state > best->status->state ||
+             (task_serves(t) && !task_serves(best))))
             best = t;
     }
     for (size_t i = 0; i < s->task_count; i++) {

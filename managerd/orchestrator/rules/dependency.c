@@ -218,6 +218,19 @@ static const char *judge(struct pass *p, const Skep__Dependency *on)
                                  complete ? "exited" : "failed", y.blocker->id));
 }
 
+bool dependency_is_unsettled(struct pass *p)
+{
+    for (size_t i = 0; i < p->service->spec->n_depends_on; i++) {
+        const Skep__Dependency *on = p->service->spec->depends_on[i];
+        const Skep__Service *s = pass_watch(p, on->service);
+
+        if (s != NULL && (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ||
+                          release_is_pending(s) || release_lost_dependency(p->service, s)))
+            return true;
+    }
+    return false;
+}
+
 const char *dependency_awaited(struct pass *p)
 {
     const Skep__ServiceSpec *spec = p->service->spec;

@@ -109,22 +109,28 @@ static bool tell_update(struct pass *p, const char *awaited)
     return true;
 }
 
-static bool was_scaled_away(const struct pass *p)
+/* Tells whether an update has to wait although the service has no replica. It would count as proven
+ * otherwise, and the next replica would get it. */
+static bool waits_while_empty(struct pass *p)
 {
     for (size_t i = 0; i < p->slot_count; i++) {
         if (slot_newest(&p->slots[i])->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
             return false;
     }
-    return p->service->deployed_version != 0 && service_is_updating(p->service);
+    bool scaled = p->service->deployed_version != 0;
+    bool none = p->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+                p->service->spec->replicated->replicas == 0;
+
+    return service_is_updating(p->service) && (scaled || (none && dependency_is_unsettled(p)));
 }
 
 /* Returns the revision that serves while an update waits, or NULL at a first start. That of base,
  * which may be NULL, is the second choice: it may be a canary's, or may have failed. */
-static const Skep__Revision *serving_revision(const struct pass *p, const Skep__Task *base)
+static const Skep__Revision *serving_revision(struct pass *p, const Skep__Task *base)
 {
     const Skep__Revision *r = release_proven(p->env->store, p->service);
 
-    if (r != NULL && (base != NULL || was_scaled_away(p)) &&
+    if (r != NULL && (base != NULL || waits_while_empty(p)) &&
         release_can_run(p->env->store, r->spec) && !release_same_tasks(r->spec, p->service->spec))
         return r;
     return base != NULL ? store_task_revision(p->env->store, base) : NULL;

@@ -146,6 +146,8 @@ bool reaper_orphans(struct pass *p, uint64_t *slot);
 
 /* Tells whether another service waits for this one to complete. */
 bool dependency_must_complete(const struct pass *p);
+/* Tells whether a dependency is a migration, is being updated or was rolled back. */
+bool dependency_is_unsettled(struct pass *p);
 /* Returns the text that says what p's service waits for, or NULL if its dependencies are ready. */
 const char *dependency_awaited(struct pass *p);
 
