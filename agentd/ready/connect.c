@@ -26,7 +26,7 @@ struct search {
     int proc_fd;
     uint16_t port;
     bool shared, published;
-    bool found; /* the check may go on at 127.0.0.1 */
+    enum port_reach reach;
 };
 
 static const struct ip loopback = { .family = IP_V4, .bytes = { 127, 0, 0, 1 } };
@@ -165,8 +165,10 @@ static void search_run(void *job)
 {
     struct search *s = job;
 
-    s->found = s->shared ? processes_listen(s->proc_fd, s->port)
-                         : !processes_hide(s->proc_fd, s->port, s->published);
+    if (s->shared)
+        s->reach = processes_listen(s->proc_fd, s->port) ? PORT_USABLE : PORT_CLOSED;
+    else
+        s->reach = processes_reach(s->proc_fd, s->port, s->published);
 }
 
 static void search_free(void *job)
@@ -182,17 +184,20 @@ static void search_done(void *ctx, void *job)
 {
     const struct search *s = job;
     struct checker *c = s->checker;
-    bool found = s->found, shared = s->shared;
+    enum port_reach reach = s->reach;
+    bool shared = s->shared;
 
     (void)ctx;
     search_free(job);
     if (c == NULL)
         return;
     c->search = NULL;
-    if (found)
+    if (reach == PORT_USABLE)
         dial(c, &loopback);
     else if (shared)
         checker_fail(c, "the container does not listen on port %u", c->check.port);
+    else if (reach == PORT_CLOSED) /* another attempt could find a socket that nobody has judged */
+        conclude(c, "connection refused");
     else
         checker_fail(c,
                      "port %u is open only on 127.0.0.1, which no client can reach; listen on "

@@ -74,9 +74,11 @@ bool processes_include(int proc_fd, int pid);
 /* Tells whether a process of that container has the socket that takes connections to
  * 127.0.0.1:port. It reads much of /proc, so it runs on the worker thread. */
 bool processes_listen(int proc_fd, uint16_t port);
-/* Tells whether the port is open on 127.0.0.1 while clients can reach nothing. Unless the port is
+
+enum port_reach { PORT_CLOSED, PORT_HIDDEN, PORT_USABLE };
+/* A port is hidden if it is open on 127.0.0.1 while clients can reach nothing. Unless the port is
  * published, any other TCP or UDP port may be the one for them. It also runs on the worker thread.
  */
-bool processes_hide(int proc_fd, uint16_t port, bool published);
+enum port_reach processes_reach(int proc_fd, uint16_t port, bool published);
 
 #endif

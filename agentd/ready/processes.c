@@ -158,12 +158,14 @@ bool processes_listen(int proc_fd, uint16_t port)
     return found;
 }
 
-bool processes_hide(int proc_fd, uint16_t port, bool published)
+enum port_reach processes_reach(int proc_fd, uint16_t port, bool published)
 {
     static const char *const tables[] = { "net/tcp", "net/tcp6", "net/udp", "net/udp6" };
     struct listeners l = { 0 };
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++)
         read_listeners(proc_fd, tables[i], port, &l);
-    return l.count > 0 && !(published ? l.port_open : l.any_open);
+    if (l.count == 0)
+        return PORT_CLOSED;
+    return (published ? l.port_open : l.any_open) ? PORT_USABLE : PORT_HIDDEN;
 }
