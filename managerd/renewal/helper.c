@@ -251,6 +251,22 @@ int helper_parse(const char *output, const char *registry, struct arena *a,
     return rc;
 }
 
+/* Tells a message from credentials, which have few words or a long one. */
+static bool is_sentence(const char *line)
+{
+    enum { WORDS_MIN = 3, WORD_CHARS_MAX = 24 };
+    size_t count = 0;
+
+    for (; *line != '\0'; count++) {
+        size_t size = strcspn(line, " ");
+
+        if (size > WORD_CHARS_MAX)
+            return false;
+        line += size + strspn(line + size, " ");
+    }
+    return count >= WORDS_MIN;
+}
+
 int helper_result(const struct helper *h, struct arena *a, struct helper_credentials *ret,
                   struct err *e)
 {
@@ -268,10 +284,8 @@ int helper_result(const struct helper *h, struct arena *a, struct helper_credent
     const char *reason = last_line(a, buf_str(&h->errors));
     const char *output = buf_str(&h->output);
 
-    /* Helpers that use Docker's library print their errors on standard output. JSON or a single
-     * word may be credentials, and is not shown. */
-    if (reason[0] == '\0' && strstr(output, "\"Secret\"") == NULL && output[0] != '{' &&
-        strchr(last_line(a, output), ' ') != NULL)
+    /* Helpers that use Docker's library print their errors on standard output. */
+    if (reason[0] == '\0' && strchr(output, '{') == NULL && is_sentence(last_line(a, output)))
         reason = last_line(a, output);
     return err_set(e, ERR_UNAVAILABLE, "the helper exited with status %d%s%s",
                    WEXITSTATUS(h->status), reason[0] != '\0' ? ": " : "", reason);
