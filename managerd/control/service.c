@@ -504,7 +504,11 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         begin_release(env, req, old, &service);
     bool retries = order_has_failed(env->core->store, old);
 
-    if (!req->rollback && !retries && !begins_update(old, service.spec))
+    /* An update would repeat a completed run that a new version of a secret has left alone. */
+    bool run_stands = old->update_status == NULL && file_use_count(old->spec) > 0 &&
+                      file_run_stands(env->core->store, old) &&
+                      release_same_tasks(old->spec, service.spec);
+    if (!req->rollback && !retries && (run_stands || !begins_update(old, service.spec)))
         service.update_status = NULL;
     subject->id = id_from_str(old->id);
     if (req->only_changes && !retries && is_in_place(old, service.spec) &&
