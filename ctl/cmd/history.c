@@ -208,6 +208,9 @@ int stack_rollback(struct ctl *c)
     (void)fprintf(c->out,
                   "Rolling back stack %s to revision %" PRIu64 ", as revision %" PRIu64 "\n", stack,
                   to->number, made->number);
+    if (keep.replicas && !flags_given(c->flags, "keep-replicas"))
+        (void)fprintf(c->err, "The stack was scaled after its last release, and keeps its "
+                              "replicas; --to restores them.\n");
     tell_changes(c, history_latest(before), made);
     return flags_bool(c->flags, "detach") ? 0 : wait_for_changed(c, made);
 }

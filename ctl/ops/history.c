@@ -142,17 +142,12 @@ static bool is_candidate(const Skep__History *h, size_t index)
 {
     size_t release = last_release(h);
 
-    return (release == 0 || (index < release && !h->entries[index]->scaling)) &&
-           !holds_failure(h, h->entries[index]);
+    return (release == 0 || index < release) && !holds_failure(h, h->entries[index]);
 }
 
 bool history_skips_scaling(const Skep__History *h, const Skep__HistoryEntry *to)
 {
-    uint64_t releases = 0; /* the scalings themselves may no longer be kept */
-
-    for (size_t i = 0; i < h->n_entries; i++)
-        releases += h->entries[i]->number > to->number && !h->entries[i]->scaling;
-    return !to->scaling && releases > 0 && releases < history_latest(h)->number - to->number;
+    return history_latest(h)->scaling && to->number < h->entries[last_release(h)]->number;
 }
 
 const Skep__HistoryEntry *history_last_good(const Skep__History *h)

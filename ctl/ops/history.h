@@ -21,7 +21,7 @@ int history_find(const Skep__History *h, const char *text, const Skep__HistoryEn
 /* Returns the newest earlier release without a spec whose update failed, or NULL. A scaling counts
  * only in a history with a single release. */
 const Skep__HistoryEntry *history_last_good(const Skep__History *h);
-/* Tells whether a return to this release would undo scalings along with later releases. */
+/* Tells whether a return to `to` undoes a release after which the stack was scaled. */
 bool history_skips_scaling(const Skep__History *h, const Skep__HistoryEntry *to);
 /* Finds the revision that a stack rolls back to when the user names none. */
 int history_stack_target(const Skep__History *h, const Skep__HistoryEntry **ret,

@@ -307,7 +307,7 @@ TEST(the_default_rollback_skips_scalings)
     deploy(3, "db", "");
     deploy(4, "db", "replicated.replicas=2");
     h = revisions_assemble(w.store, "app", &arena);
-    ck_assert_uint_eq(history_last_good(h)->number, 1);
+    ck_assert_uint_eq(history_last_good(h)->number, 2);
     ck_assert(history_skips_scaling(h, history_last_good(h)));
 }
 
