@@ -18,8 +18,8 @@ const Skep__HistoryEntry *history_latest(const Skep__History *h);
 /* Finds the revision whose number is `text`. The error says which revisions there are. */
 int history_find(const Skep__History *h, const char *text, const Skep__HistoryEntry **ret,
                  struct err *e) MUST_CHECK;
-/* Returns the newest earlier release without a spec whose update failed, or NULL. A scaling counts
- * only in a history with a single release. */
+/* Returns the newest revision before the last release without a spec whose update failed, or NULL.
+ * In a history with a single release, that is the one before the last scaling. */
 const Skep__HistoryEntry *history_last_good(const Skep__History *h);
 /* Tells whether a return to `to` undoes a release after which the stack was scaled. */
 bool history_skips_scaling(const Skep__History *h, const Skep__HistoryEntry *to);
