@@ -9,8 +9,8 @@ trap 'lab down 2>/dev/null' EXIT
 says_worker() { lab exec m1 ctl node ls --format '{{.Hostname}} {{.Status}}/{{.ManagerStatus}}' | grep -q "^$1 Ready/$"; }
 
 check "a cluster" lab up -m 3 -w 1
-check "a service of 3" create steady 3
-eventually 30 "3 tasks run" engines_run steady 3
+check "a task on each node" create steady 4
+eventually 30 "4 tasks run" engines_run steady 4
 before=$(containers w1)
 refuses "only a manager can do this" "needs a manager's data" lab exec w1 ctl swarm init --force-new-cluster
 check "cut the power of m2 and m3" lab kill m2 m3
@@ -21,9 +21,9 @@ says "it saves what it has when asked to" "objects at version" lab exec m1 ctl c
 check "make m1 the cluster" lab exec m1 ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11
 says "it leads" "m1 .*Leader" lab exec m1 ctl node ls
 says "it knows the service" "steady" lab exec m1 ctl service ls
-check "it takes changes" lab exec m1 ctl service scale --detach steady=4
+check "it takes changes" lab exec m1 ctl service scale --detach steady=5
 prints_nothing "containers of the worker were not touched" lost "$before" w1
-eventually 40 "4 tasks run" engines_run steady 4
+eventually 40 "5 tasks run" engines_run steady 5
 check "m2 comes back" lab start m2
 eventually 30 "as a worker" says_worker m2
 check "it may become a manager again" lab exec m1 ctl node promote m2
