@@ -139,7 +139,7 @@ control_answer_fn control_service_created, control_service_updated;
 /* Updates a service to a valid spec that differs only in a version of a secret or config. A job is
  * not run again. Returns the size of the service that it adds to tx. */
 size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
-                              Skep__ServiceSpec *spec, struct store_tx *tx);
+                              Skep__ServiceSpec *spec, bool stays_paused, struct store_tx *tx);
 /* rebalance.c */
 control_change_fn control_service_rebalance;
 /* rollback.c */

@@ -167,7 +167,8 @@ static const ProtobufCMessage *find_running(const struct store *s, const char *s
 static bool is_failing(const struct core_env *env, const Skep__Service *v)
 {
     int64_t monitor = v->spec->update != NULL ? v->spec->update->monitor : 0;
-    bool fails = false, works = false;
+    bool fails = v->run_state != SKEP__RUN_STATE__RUN_ACTIVE && release_is_paused(v);
+    bool works = false;
     struct store_iter it;
 
     for (const Skep__Task *t = store_service_tasks(env->store, v->id, &it); t != NULL;
@@ -242,12 +243,14 @@ static int move_services(const struct control_env *env, const char *stack,
         if (file_lagging_id(v->spec, file) == NULL || file_stack_has(stack, v->spec->annotations))
             continue;
         /* The new version would bring that update to the remaining tasks. */
-        if (v->run_state == SKEP__RUN_STATE__RUN_ACTIVE && release_is_held(v) &&
-            file_update_has_more(env->arena, v, file))
+        bool held = release_is_held(v) && file_update_has_more(env->arena, v, file);
+
+        if (held && v->run_state == SKEP__RUN_STATE__RUN_ACTIVE)
             return refuse_held(v, file, e);
         bytes += ACTION_BYTES +
-                 control_service_follow(
-                     env, v, file_spec_moved(env->arena, v->spec, file, object_id(file)), tx);
+                 control_service_follow(env, v,
+                                        file_spec_moved(env->arena, v->spec, file, object_id(file)),
+                                        held && release_is_paused(v), tx);
         if (bytes > PUT_BYTES_MAX || store_tx_action_count(tx) > STORE_TX_ACTIONS_MAX)
             return err_set(e, ERR_TOO_BIG,
                            "%s %s: one update can move only %zu of its services; pin the others to "

@@ -531,7 +531,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
 }
 
 size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
-                              Skep__ServiceSpec *spec, struct store_tx *tx)
+                              Skep__ServiceSpec *spec, bool stays_paused, struct store_tx *tx)
 {
     Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
     Skep__Service service = *old;
@@ -547,6 +547,8 @@ size_t control_service_follow(const struct control_env *env, const Skep__Service
     keep_previous(env, old, &service);
     keep_replaced(old, &service);
     status.canary_pending = canary_begins(old, &service);
+    if (stays_paused)
+        service.update_status = old->update_status;
     store_tx_update(tx, &service.base, 0, old->meta->spec_version);
     return message_measure(&service.base).packed;
 }

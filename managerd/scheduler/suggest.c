@@ -333,6 +333,9 @@ static struct snode *find_target(struct search *x, const struct site *from)
     bool blocked_by_use = x->g->blocked_by_use;
 
     affinities_forget(s);
+    /* The only task of a service that follows itself binds its own successor to its node. */
+    if (x->g->needs.has_affinities && affinities_were_waived(x->g))
+        return NULL;
     if (!permit_better(x, from)) {
         from->branches[x->g->needs.preference_count]->exhausted = true;
         return NULL;

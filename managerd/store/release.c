@@ -75,6 +75,36 @@ bool release_has_completed(const struct store *s, const Skep__Service *service,
     return last_completed(s, service, spec) != NULL || last_completed(s, service, NULL) == NULL;
 }
 
+bool release_was_only_tried(const struct store *s, const Skep__Service *service,
+                            const Skep__ServiceSpec *spec)
+{
+    const Skep__History *h = revisions_of_service(s, service->id);
+
+    for (size_t i = 0; h != NULL && i < h->n_entries; i++) {
+        const Skep__HistoryEntry *entry = h->entries[i];
+
+        if (entry->n_members == 0 || entry->scaling ||
+            entry->cause != SKEP__HISTORY_ENTRY__CAUSE__UPDATE)
+            continue;
+        const Skep__Revision *r = store_revision(s, service->id, entry->members[0]->spec_version);
+        if (r != NULL && release_same_tasks(r->spec, spec))
+            return last_completed(s, service, spec) == NULL;
+    }
+    return false;
+}
+
+bool release_was_updated(const struct store *s, const Skep__Service *service)
+{
+    const Skep__History *h = revisions_of_service(s, service->id);
+
+    for (size_t i = 0; h != NULL && i < h->n_entries; i++) {
+        if (h->entries[i]->n_members > 0 &&
+            h->entries[i]->members[0]->outcome == SKEP__OUTCOME__OUTCOME_COMPLETED)
+            return true;
+    }
+    return false;
+}
+
 const Skep__Revision *release_proven(const struct store *s, const Skep__Service *service)
 {
     if (!release_is_pending(service) || !service_update_brought_spec(s, service))

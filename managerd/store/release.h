@@ -14,6 +14,11 @@ bool release_is_paused(const Skep__Service *service);
 bool release_is_pending(const Skep__Service *service);
 /* Tells whether the current spec must not spread: it is paused, or limited to its canaries. */
 bool release_is_held(const Skep__Service *service);
+/* Tells whether the history has an update to the tasks of spec, and none that completed. */
+bool release_was_only_tried(const struct store *s, const Skep__Service *service,
+                            const Skep__ServiceSpec *spec);
+/* Tells whether the history has any update that completed. */
+bool release_was_updated(const struct store *s, const Skep__Service *service);
 
 /* Tells whether the service's history shows that it has been brought to these tasks before. A
  * history that lacks any completed revision, as after many failures, gives the benefit of the

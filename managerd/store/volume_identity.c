@@ -180,12 +180,23 @@ static bool is_of_volume(const Skep__Volume *v, const Skep__VolumeCopy *c)
     return c->role != ROLE(SUPERSEDED) || strcmp(c->identity, volume_mark_of(v).identity) == 0;
 }
 
+/* Tells whether c was taken after the volume had left `old`. Its generation need not show that,
+ * because a holder with a full disk cannot raise it. */
+static bool continues_after(const Skep__Volume *v, const Skep__VolumeCopy *c,
+                            const Skep__VolumeCopy *old)
+{
+    return c->role == ROLE(STANDBY) && old->role == ROLE(SUPERSEDED) &&
+           c->taken_at > old->taken_at && old->generation < volume_mark_of(v).wanted_generation;
+}
+
 /* The time of a SUPERSEDED copy may only tell when it was found, so the generation comes first. */
 static bool is_better(const Skep__Volume *v, const Skep__VolumeCopy *c,
                       const Skep__VolumeCopy *than)
 {
     if (is_of_volume(v, c) != is_of_volume(v, than))
         return is_of_volume(v, c);
+    if (continues_after(v, c, than) || continues_after(v, than, c))
+        return c->role == ROLE(STANDBY);
     if (c->generation != than->generation && c->generation != 0 && than->generation != 0)
         return c->generation > than->generation;
     if ((c->role == ROLE(SUPERSEDED)) != (than->role == ROLE(SUPERSEDED)))

@@ -560,6 +560,9 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
             volume_cancel_refresh(p->arena, draft);
         const Skep__VolumeCopy *copy = take_copy(p, draft, &op);
         absorb_dormant(p, p->volumes[i], draft, tx);
+        /* The first standby copy must carry the mark, or a failover would change the identity. */
+        if (op.type == VOLUME_TYPE(REFRESH) && volume_generation_max(draft) == 0)
+            volume_outrank(p->env, p->arena, draft);
         raise_generation(draft);
 
         op.copy_id = copy->id;

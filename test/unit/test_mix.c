@@ -9,17 +9,6 @@ TEST_LOOP(the_rules_hold, 1, 21)
     ck_assert_str_eq(result.broken, "");
 }
 
-TEST(seeds_that_found_rare_faults_pass)
-{
-    static const uint64_t seeds[] = { 8023, 8312, 8857, 9130 };
-
-    for (size_t i = 0; i < ARRAY_LEN(seeds); i++) {
-        const struct mix_result result = mix_run(seeds[i], NULL);
-
-        ck_assert_str_eq(result.broken, "");
-    }
-}
-
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

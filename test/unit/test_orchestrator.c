@@ -4,12 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "managerd/orchestrator/orchestrator.h"
+#include "common/level.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/orchestrator_script.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
+#include "test/sim/cluster_internal.h"
 
 #define FOLDER "test/data/orchestrator"
 enum { FILES_MAX = 256, FILE_BYTES_MAX = 1 << 20 };
@@ -261,4 +263,36 @@ TEST_LOOP(a_wave_of_new_tasks_is_revisited_late, 0, 2)
 TEST(there_are_stories)
 {
     ck_assert_int_gt(file_count, 0); /* run from the top of the tree */
+}
+
+/* A story cannot tell this: the update has to arrive between an agent's report and the next pass.
+ */
+TEST(of_two_outdated_tasks_the_one_that_serves_stays)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__ServiceSpec *spec = spec_service(&a, "web", "update.order=ORDER_START_FIRST");
+    struct store_iter it;
+    struct id second = { 0 };
+    struct world w;
+
+    world_init(&w, 1);
+    world_raise_level(&w, LEVEL_NEWEST);
+    world_node_add(&w, "a");
+    ck_assert_int_eq(world_service_create(&w, spec), 0);
+    world_run_ms(&w, 2000);
+    spec_set(&spec->base, &a, "task.container.image=unready:2");
+    ck_assert_int_eq(world_service_update(&w, "web", spec), 0);
+    world_run_ms(&w, 2000);
+    for (const Skep__Task *t = store_node_tasks(w.store, "a", &it); t != NULL;
+         t = store_iter_next(&it)) {
+        world_task_ready(&w, t->id, t->attempt == 2);
+        if (t->attempt == 2)
+            second = id_from_str(t->id);
+    }
+    world_agents_tick(&w);
+    spec_set(&spec->base, &a, "task.container.image=unready:3");
+    ck_assert_int_eq(world_service_update(&w, "web", spec), 0);
+    world_run_ms(&w, 2000);
+    ck_assert_int_eq(store_task(w.store, second.s)->desired_state, SKEP__TASK_STATE__TASK_RUNNING);
+    world_deinit(&w);
 }

@@ -5,6 +5,7 @@
 #include "common/hash.h"
 #include "common/message.h"
 #include "managerd/store/internal.h"
+#include "managerd/store/release.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 
@@ -287,6 +288,16 @@ TEST(an_operators_update_keeps_the_endpoint)
     ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
     ck_assert_uint_eq(store_service(f.s, "s1")->spec->replicated->replicas, 9);
     ck_assert_str_eq(store_service(f.s, "s1")->endpoint->error, "no free address");
+}
+
+TEST(a_rollback_is_later_than_a_release_that_overtook_it)
+{
+    Skep__Service *back = fixture_edit(&f, SKEP__KIND__KIND_SERVICE, "s1");
+
+    back->rolled_back_version = store_version(f.s);
+    ck_assert_int_eq(fixture_add(&f, fixture_service(&f, "s2", "dependent", 1)), 0);
+    ck_assert_int_eq(fixture_update(&f, back), 0);
+    ck_assert(release_lost_dependency(store_service(f.s, "s2"), store_service(f.s, "s1")));
 }
 
 /* Two operators send the same spec, both having seen the first version: the first begins anew what

@@ -1,6 +1,7 @@
 /* Tests claims, moves and failovers together with dependencies and shared networks. */
 #include "common/message.h"
 #include "managerd/control/control.h"
+#include "managerd/store/volume_identity.h"
 #include "test/lib/disks_rig.h"
 
 /* ---- ways out ---- */
@@ -172,4 +173,56 @@ TEST(a_sidecar_finds_an_owner_whose_first_slot_is_gone)
     create("db", "task.network_of=vpn" DATA "data");
     run_ms(3000);
     ck_assert_str_eq(disks_writer(d, "data"), volume("keys2")->holder->node_id);
+}
+
+TEST(a_follower_stays_when_a_failed_move_brings_its_neighbour_back)
+{
+    struct store_iter it;
+
+    create("db", DATA "data");
+    create("web", "update.order=ORDER_START_FIRST task.placement.affinities[0]=service==db");
+    run_ms(3000);
+    const struct id web =
+        id_from_str(store_service_tasks(w->store, world_service(w, "web")->id, &it)->id);
+
+    world_node_availability(w, "n0", DRAIN);
+    run_until(SKEP__VOLUME_OPERATION__PHASE__STOPPING);
+    for (size_t i = 1; i < DISKS_HOSTS; i++)
+        lose(nodes[i]);
+    run_ms(8000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    ck_assert_int_eq(store_task(w->store, web.s)->desired_state, SKEP__TASK_STATE__TASK_RUNNING);
+    world_node_connect(w, "n3", true);
+    run_ms(30000);
+    ck_assert_int_eq(store_task(w->store, web.s)->desired_state, SKEP__TASK_STATE__TASK_SHUTDOWN);
+}
+
+/* A failover to a copy without it would make another volume of the data. */
+TEST_LOOP(the_first_standby_copy_has_the_identity_of_its_volume, 0, 5)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    w->flight_ticks_max = (uint32_t)_i; /* the copy may begin before or after an inventory */
+    ck_assert_int_eq(
+        world_service_create(
+            w, spec_service(&a, "db",
+                            "task.container.image=slow-2:1 volume_standby=600s" DATA "data")),
+        0);
+    run_ms(10000);
+    ck_assert_uint_eq(count_copies("data", SKEP__VOLUME_COPY__ROLE__STANDBY), 1);
+    ck_assert_str_eq(volume("data")->copies[0]->identity, volume("data")->mark->identity);
+}
+
+/* A full disk cannot be marked, so its copies keep a generation below that of the former holder. */
+TEST(a_standby_copy_beats_what_was_superseded_before_it)
+{
+    create("db", "volume_standby=3s" DATA "data");
+    run_ms(10000);
+    disks_set_full(d, standby_node(), true);
+    run_ms(5000);
+    lose("n0");
+    ck_assert_int_eq(disks_failover(d, "data"), 0);
+    run_ms(10000);
+    ck_assert_int_eq(volume_best_copy(w->store, volume("data"))->role,
+                     SKEP__VOLUME_COPY__ROLE__STANDBY);
 }

@@ -139,3 +139,30 @@ TEST(an_image_without_another_copy_is_named)
     contains(text, "1 task would wait:\n  app.1 on n0: no remaining node has the image app:latest");
     contains(text, "app:latest, used by app");
 }
+
+static bool takes_too_many_steps(void *ctx, bool playing)
+{
+    static unsigned steps;
+
+    (void)ctx;
+    return playing && ++steps > 20000;
+}
+
+TEST(a_stalled_move_does_not_keep_a_plan_going)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct world_plan p = { .must_stop = takes_too_many_steps };
+    Skep__ServiceSpec *next = spec_service(&a, "db", "task.container.image=db:2" DATA "data");
+
+    create("db", DATA "data");
+    world_node_availability(w, "n0", DRAIN);
+    run_until(SKEP__VOLUME_OPERATION__PHASE__COPYING);
+    world_node_silence(w, "n0");
+    world_node_disconnect(w, "n0");
+    w->plan = &p;
+    ck_assert_int_eq(world_service_update(w, "db", next), 0);
+    w->plan = NULL;
+    ck_assert_int_eq(world_plan_run(w, &p, 1, &w->e), 0);
+    ck_assert_str_eq(p.answer.incomplete, "");
+    world_plan_deinit(&p);
+}

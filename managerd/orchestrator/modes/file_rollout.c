@@ -161,7 +161,8 @@ static Skep__ServiceSpec *spec_before_deploy(const struct watch *w, const Skep__
 {
     if (!file_stack_has(w->rollout.stack, s->spec->annotations) || service_spec_is_job(s->spec) ||
         file_is_followed(s->previous_spec, object_id(w->file)) ||
-        !release_can_run(w->env->store, s->previous_spec))
+        !release_can_run(w->env->store, s->previous_spec) ||
+        release_was_only_tried(w->env->store, s, s->previous_spec))
         return NULL;
     Skep__ServiceSpec *spec = arena_dup(w->arena, s->previous_spec, sizeof(*spec));
     if (has_lost_port(w, s))

@@ -48,7 +48,8 @@ static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *
     if (!task_unassigned(t) || !task_wanted(t))
         return false;
     if (volume_moves_for(p->env->store, t)) {
-        p->wake_ms = MIN(p->wake_ms, p->env->now_ms + ORCHESTRATOR_UNPLACED_MS);
+        if (!p->env->no_scheduled_runs) /* a plan would poll a stalled move without end */
+            p->wake_ms = MIN(p->wake_ms, p->env->now_ms + ORCHESTRATOR_UNPLACED_MS);
         return false;
     }
     if (r->config->progress_deadline != 0)

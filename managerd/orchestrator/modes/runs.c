@@ -33,6 +33,14 @@ static bool has_slot(const struct pass *p, const Skep__ScheduleRun *run)
 static const Skep__Revision *kept_revision(const struct pass *p, const struct slot *s)
 {
     const Skep__Task *t = slot_newest(s);
+
+    /* A task whose host has returned goes before its successor. */
+    for (size_t i = s->task_count; i-- > 0;) {
+        const Skep__Task *o = s->tasks[i];
+
+        if (task_wanted(o) && !task_dead(o) && !task_lost(p, o))
+            t = o;
+    }
     const Skep__Revision *r = store_task_revision(p->env->store, t);
     bool runs = t->status->state >= SKEP__TASK_STATE__TASK_STARTING && !task_dead(t);
 
@@ -99,13 +107,15 @@ static bool awaits_correction(struct pass *p, const Skep__Task *t)
            service_task_stale(p, t);
 }
 
-/* The new task is held back, because the outdated one may be starting just now. */
+/* The new task is held back, because the outdated one may be starting just now. A task on a lost
+ * host is given up too, or it would run beside the new one when the host returns. */
 static void correct_run(struct pass *p, struct slot *s)
 {
     const struct task_plan plan = { .cause = SKEP__TASK_CAUSE__CAUSE_UPDATED,
                                     .desired = SKEP__TASK_STATE__TASK_READY };
 
-    pass_desire(p, slot_newest(s), SKEP__TASK_STATE__TASK_SHUTDOWN);
+    for (size_t i = 0; i < s->task_count; i++)
+        pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_SHUTDOWN);
     new_task(p, s, &plan);
 }
 

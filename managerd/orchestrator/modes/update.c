@@ -286,12 +286,13 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_CONTINUE:
         return REACT_NONE;
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK:
-        if (!back && release_can_run(p->env->store, p->service->previous_spec)) {
+        if (!back && release_can_run(p->env->store, p->service->previous_spec) &&
+            !release_was_only_tried(p->env->store, p->service, p->service->previous_spec)) {
             set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED,
                        message(p, "update rolled back", failure), CHANGE_TO_PREVIOUS);
             return REACT_ROLL_BACK;
         }
-        break; /* a rollback is never rolled back */
+        break; /* a rollback is never rolled back, and none returns to what never completed */
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_PAUSE:
     case _SKEP__UPDATE_FAILURE_ACTION_IS_INT_SIZE:
         break;

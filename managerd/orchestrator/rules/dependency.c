@@ -160,7 +160,7 @@ static bool has_ever_run(struct pass *p)
 {
     struct store_iter it;
 
-    for (const Skep__Task *t = store_service_tasks(p->env->store, p->service_id, &it); t != NULL;
+    for (const Skep__Task *t = store_service_tasks(p->env->store, p->service->id, &it); t != NULL;
          t = store_iter_next(&it)) {
         if ((t->running_at != 0 || t->status->state == SKEP__TASK_STATE__TASK_COMPLETE) &&
             service_task_same_body(p, t))
@@ -223,9 +223,30 @@ bool dependency_is_unsettled(struct pass *p)
     for (size_t i = 0; i < p->service->spec->n_depends_on; i++) {
         const Skep__Dependency *on = p->service->spec->depends_on[i];
         const Skep__Service *s = pass_watch(p, on->service);
+        struct pass d = { .o = p->o, .env = p->env, .service = s };
 
         if (s != NULL && (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ||
+                          (s->previous_spec != NULL && !has_ever_run(&d)) ||
                           release_is_pending(s) || release_lost_dependency(p->service, s)))
+            return true;
+    }
+    return false;
+}
+
+bool dependency_never_worked(struct pass *p)
+{
+    struct store_iter it;
+
+    for (size_t i = 0; i < p->service->spec->n_depends_on; i++) {
+        const Skep__Dependency *on = p->service->spec->depends_on[i];
+        const Skep__Service *s = pass_watch(p, on->service);
+        const Skep__Task *t = s != NULL ? store_service_tasks(p->env->store, s->id, &it) : NULL;
+        bool migration = on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED;
+
+        while (t != NULL && t->status->state != SKEP__TASK_STATE__TASK_COMPLETE &&
+               (migration || t->running_at == 0))
+            t = store_iter_next(&it);
+        if (t == NULL && !on->optional)
             return true;
     }
     return false;

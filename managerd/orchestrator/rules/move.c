@@ -150,6 +150,13 @@ void move_cancel(struct pass *p, struct slot *s)
     s->touched = true;
 }
 
+/* A task that `old` follows may be back on the node, because its volume's move has failed. */
+static bool awaits_neighbour(const struct pass *p, const Skep__Task *old)
+{
+    return !node_is_shutting_down(store_node(p->env->store, old->node_id)) &&
+           neighbour_is_awaited(p, old);
+}
+
 /* The node has to become empty, so a drain that cannot replace the old task stops it. A deadline
  * already guarantees that, and lets the drain try for as long as it has. */
 static void tend_drain(struct pass *p, struct slot *s, const Skep__Task *old)
@@ -195,7 +202,8 @@ void move_tend(struct pass *p, struct slot *s)
     bool overtaken = service_is_updating(p->service) && !canary_limits(p) &&
                      service_task_stale(p, t) &&
                      !node_is_shutting_down(store_node(p->env->store, old->node_id));
-    if (overtaken || t->move->drain != drain_keeps(p, old))
+    if (overtaken || t->move->drain != drain_keeps(p, old) ||
+        (t->move->drain && is_refused(t) && awaits_neighbour(p, old)))
         move_cancel(p, s);
     else if (has_taken_over(p, t))
         stop(p, s, old);

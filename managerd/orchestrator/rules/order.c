@@ -109,6 +109,12 @@ static bool tell_update(struct pass *p, const char *awaited)
     return true;
 }
 
+static bool wants_no_replica(const struct pass *p)
+{
+    return p->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+           p->service->spec->replicated->replicas == 0;
+}
+
 /* Tells whether an update has to wait although the service has no replica. It would count as proven
  * otherwise, and the next replica would get it. */
 static bool waits_while_empty(struct pass *p)
@@ -118,9 +124,11 @@ static bool waits_while_empty(struct pass *p)
             return false;
     }
     bool scaled = p->service->deployed_version != 0;
-    bool none = p->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
-                p->service->spec->replicated->replicas == 0;
+    bool none = wants_no_replica(p);
 
+    /* The first version counts as proven although it may never have been let through. */
+    if (!none && !release_was_updated(p->env->store, p->service) && dependency_never_worked(p))
+        return false;
     return service_is_updating(p->service) && (scaled || (none && dependency_is_unsettled(p)));
 }
 
@@ -131,7 +139,8 @@ static const Skep__Revision *serving_revision(struct pass *p, const Skep__Task *
     const Skep__Revision *r = release_proven(p->env->store, p->service);
 
     if (r != NULL && (base != NULL || waits_while_empty(p)) &&
-        release_can_run(p->env->store, r->spec) && !release_same_tasks(r->spec, p->service->spec))
+        (wants_no_replica(p) || release_can_run(p->env->store, r->spec)) &&
+        !release_same_tasks(r->spec, p->service->spec))
         return r;
     return base != NULL ? store_task_revision(p->env->store, base) : NULL;
 }
@@ -151,7 +160,8 @@ static bool returns_to_proven(const struct pass *p)
     const Skep__UpdateStatus *u = p->service->update_status;
 
     return u != NULL && u->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED &&
-           release_has_completed(p->env->store, p->service, p->service->spec);
+           release_has_completed(p->env->store, p->service, p->service->spec) &&
+           !release_was_only_tried(p->env->store, p->service, p->service->spec);
 }
 
 /* A service whose dependencies were just removed may still have tasks that waited for them. */

@@ -146,8 +146,11 @@ bool reaper_orphans(struct pass *p, uint64_t *slot);
 
 /* Tells whether another service waits for this one to complete. */
 bool dependency_must_complete(const struct pass *p);
-/* Tells whether a dependency is a migration, is being updated or was rolled back. */
+/* Tells whether a dependency is a migration, is being updated, was rolled back, or was updated to a
+ * version that has never run. */
 bool dependency_is_unsettled(struct pass *p);
+/* Tells whether a dependency has no task, of any version, that shows that it was ever ready. */
+bool dependency_never_worked(struct pass *p);
 /* Returns the text that says what p's service waits for, or NULL if its dependencies are ready. */
 const char *dependency_awaited(struct pass *p);
 
