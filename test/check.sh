@@ -11,7 +11,7 @@ part tidy test/tidy.sh &
 part images test/cluster/images/build.sh & # mostly waits for downloads
 part build make -s -j"$jobs" all sim mix || summary
 part sim build/release/sim --seeds 1..1000 -j"$jobs" &
-part mix build/release/mix --seeds 1..3000 -j"$jobs" &
+part mix build/release/mix --seeds 1..5000 -j"$jobs" &
 part "unit build" make -s -j"$jobs" unit-programs || summary
 wait
 part "fuzz corpus" make -s fuzz-corpus &

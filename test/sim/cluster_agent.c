@@ -59,12 +59,12 @@ static struct world_container *add(struct world *w, struct world_agent *a, const
     return c;
 }
 
-/* Seconds in "crash-5:1" for the prefix "crash-"; -1 when the image is another. */
-static int64_t seconds_of(const char *image, const char *prefix)
+/* Seconds in "crash-5:1" for the word "crash-"; -1 when the image is another. */
+static int64_t seconds_of(const char *image, const char *word)
 {
-    size_t size = strlen(prefix);
+    const char *at = strstr(image, word);
 
-    return strncmp(image, prefix, size) == 0 ? strtol(image + size, NULL, 10) : -1;
+    return at != NULL ? strtol(at + strlen(word), NULL, 10) : -1;
 }
 
 static bool after(const struct world *w, uint64_t since_ms, int64_t seconds)
@@ -95,7 +95,7 @@ static Skep__TaskState next_state(const struct world *w, const struct world_cont
     if (c->state == SKEP__TASK_STATE__TASK_ACCEPTED)
         return SKEP__TASK_STATE__TASK_PREPARING;
     if (c->state == SKEP__TASK_STATE__TASK_PREPARING) {
-        if (strncmp(image, "reject", 6) == 0)
+        if (strstr(image, "reject") != NULL)
             return SKEP__TASK_STATE__TASK_REJECTED;
         return slow >= 0 && !after(w, c->since_ms, slow) ? c->state : SKEP__TASK_STATE__TASK_READY;
     }
@@ -105,8 +105,8 @@ static Skep__TaskState next_state(const struct world *w, const struct world_cont
     if (c->state == SKEP__TASK_STATE__TASK_STARTING && c->unready)
         return c->state;
     if (c->state == SKEP__TASK_STATE__TASK_STARTING)
-        return strncmp(image, "fail", 4) == 0 ? SKEP__TASK_STATE__TASK_FAILED
-                                              : SKEP__TASK_STATE__TASK_RUNNING;
+        return strstr(image, "fail") != NULL ? SKEP__TASK_STATE__TASK_FAILED
+                                             : SKEP__TASK_STATE__TASK_RUNNING;
     return c->state == SKEP__TASK_STATE__TASK_RUNNING ? run_container(w, c, image) : c->state;
 }
 
@@ -128,7 +128,7 @@ static void advance(struct world *w, struct world_container *c, const char *imag
         state = next_state(w, c, image);
     }
     if (state != c->state && state == SKEP__TASK_STATE__TASK_STARTING)
-        c->unready = strncmp(image, "unready", 7) == 0;
+        c->unready = strstr(image, "unready") != NULL;
     if (state != c->state)
         c->since_ms = w->now_ms;
     c->state = state;

@@ -151,6 +151,10 @@ bool data_has_better(const struct data *m, const char *name, const struct folder
         for (size_t k = 0; k < DATA_FOLDERS_MAX && m->reachable[i]; k++) {
             size_t write = m->disks[i].folders[k].content.last_write;
 
+            /* Nothing tells whether a clone is later than a copy of the same generation. */
+            if (f != NULL && m->disks[i].folders[k].cloned &&
+                m->disks[i].folders[k].content.generation == f->content.generation)
+                continue;
             if (write != 0 && !m->disks[i].folders[k].left &&
                 includes(m, data_truth(m, name)->last_write, write) &&
                 (f == NULL || !includes(m, f->content.last_write, write)))

@@ -33,6 +33,7 @@ struct folder {
     struct id copy;               /* "": it is the engine's volume */
     struct id from_copy;          /* makes ACTIVATE idempotent */
     bool incomplete;
+    bool cloned;      /* it came with a copy of another host's disk */
     bool left;        /* containers may write to it although the volume is elsewhere */
     bool other_inode; /* than its mark names */
     int64_t marked_at;

@@ -3,6 +3,7 @@
 
 #include "common/message.h"
 #include "common/text.h"
+#include "managerd/store/release.h"
 #include "test/sim/cluster_internal.h"
 
 /* A new leader waits for reports, and decisions take a while to be applied. */
@@ -36,6 +37,8 @@ int cluster_rules_canary(const struct world *w, const struct store_event *ev, st
     if (s == NULL || s->update_status == NULL || !s->update_status->canary_pending ||
         t->spec_version != s->meta->spec_version)
         return 0;
+    if (t->cause == SKEP__TASK_CAUSE__CAUSE_CREATED && !release_can_run(w->store, s->previous_spec))
+        return 0; /* the operator has destroyed what the proven version needs */
     for (const Skep__Task *o = store_service_tasks(w->store, s->id, &it); o != NULL;
          o = store_iter_next(&it)) {
         if (o == t)

@@ -1,4 +1,4 @@
-/* Puts one accident of cluster_accidents.h among the commands and faults. */
+/* Puts accidents of cluster_accidents.h among the commands and faults. */
 #include "test/sim/cluster_accidents.h"
 #include "test/sim/mix/life.h"
 
@@ -52,7 +52,7 @@ static void cause(struct life *l, enum accident what, const char *host)
     world_node_connect(&l->world, disks_node(d, host), true);
 }
 
-void mix_have_accident(struct life *l)
+static void have_accident(struct life *l)
 {
     static const char *const names[KINDS] = {
         "a lost disk", "an unmounted disk", "a new host",       "a second join", "an old snapshot",
@@ -74,6 +74,15 @@ void mix_have_accident(struct life *l)
     if (what == UNMOUNTED)
         accident_mount(l->disks, host);
     mix_scale(l, &l->members[SOLO], 1);
+}
+
+void mix_have_accidents(struct life *l)
+{
+    have_accident(l);
+    for (unsigned more = l->is_gentle ? life_roll(l, 3) : 0; more > 0; more--) {
+        mix_recover(l);
+        have_accident(l);
+    }
 }
 
 void mix_follow_advice(struct life *l)

@@ -1,5 +1,6 @@
 /* Checks U4: once the faults end and a good release is sent, everything converges without further
- * commands. That includes the rules O7, A3, B1, F6 and V5. */
+ * commands. That includes the rules O7, A3, B1, F6 and V5. A gentle seed has to converge without
+ * that release, too. */
 #include "managerd/store/rebalance.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/mix/life.h"
@@ -49,18 +50,18 @@ static bool has_completed(const struct life *l, const struct member *m)
     struct store_iter it;
 
     for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it)) {
-        if (t->status->state == TASK(COMPLETE) && release_of(life_spec_of(l, t)) == l->release)
+        const Skep__ServiceSpec *spec = life_spec_of(l, t);
+
+        if (t->status->state == TASK(COMPLETE) && spec != NULL && release_of(spec) == l->release)
             return true;
     }
     return false;
 }
 
-static int check_member(const struct life *l, const struct member *m, struct err *e)
+static int check_release(const struct life *l, const struct member *m, struct err *e)
 {
     const Skep__Service *s = life_service(l, m);
 
-    if (s == NULL)
-        return 0;
     if (release_of(s->spec) != l->release)
         return err_set(e, ERR_INTERNAL, "U4 undone: the good release of %s is rolled back",
                        m->name);
@@ -69,24 +70,34 @@ static int check_member(const struct life *l, const struct member *m, struct err
                        s->update_status->message);
     if ((m->role == MIGRATE || m->role == REPORT) && !has_completed(l, m))
         return err_set(e, ERR_INTERNAL, "U4 run: %s never completes again", m->name);
+    return 0;
+}
+
+static int check_member(const struct life *l, const struct member *m, struct err *e)
+{
+    const Skep__Service *s = life_service(l, m);
+
+    if (s == NULL)
+        return 0;
+    if (m->role == REPORT && !l->restored && !l->repaired && l->runs.started == l->runs.before_calm)
+        return err_set(e, ERR_INTERNAL, "C1: %s never runs again", m->name);
     if (m->role == REPORT && !l->restored &&
         l->runs.recorded_ns <= l->world.wall_ns - TEXT_NS_PER_S * 2 * PERIOD_S)
         return err_set(e, ERR_INTERNAL, "C1: the schedule of %s stands still", m->name);
     if (rebalance_is_running(s))
         return err_set(e, ERR_INTERNAL, "B1: the rebalancing of %s never ends", m->name);
-    return 0;
+    return l->repaired ? check_release(l, m, e) : 0;
 }
+
+static const struct {
+    enum role role;
+    const char *name;
+} volumes[] = {
+    { DB, "data" }, { ARCHIVER, "wal" }, { SHARD, "shard1" }, { SHARD, "shard2" }, { SOLO, "solo" },
+};
 
 static int check_volumes(struct life *l, struct err *e)
 {
-    static const struct {
-        enum role role;
-        const char *name;
-    } volumes[] = {
-        { DB, "data" },      { ARCHIVER, "wal" }, { SHARD, "shard1" },
-        { SHARD, "shard2" }, { SOLO, "solo" },
-    };
-
     for (size_t i = 0; i < ARRAY_LEN(volumes); i++) {
         const char *name = volumes[i].name;
         const Skep__Volume *v = disks_claimed(l->disks, name);
@@ -124,15 +135,10 @@ static void start_services(struct life *l)
     l->intent = BY_LEADER;
 }
 
-void mix_converge(struct life *l)
+static void await_convergence(struct life *l)
 {
     struct err e;
 
-    mix_end_faults(l);
-    start_services(l);
-    world_run_ms(&l->world, 1000 + life_roll(l, STEP_MS));
-    detach_lone(l);
-    send_good_release(l);
     for (uint64_t ms = STEP_MS; !life_is_broken(l); ms += STEP_MS) {
         world_run_ms(&l->world, STEP_MS);
         if (has_converged(l, &e))
@@ -145,6 +151,31 @@ void mix_converge(struct life *l)
     }
     if (cluster_rules_audit(&l->world, &e) < 0)
         life_break(l, "O4: %s", e.message);
+}
+
+void mix_recover(struct life *l)
+{
+    mix_end_faults(l);
+    start_services(l);
+    l->runs.before_calm = l->runs.started;
+    if (l->has_accident)
+        world_run_ms(&l->world, ADVICE_MS); /* the managers learn of it from the next inventory */
+    await_convergence(l);
+    /* What one accident has excused does not hold for the next. */
+    for (size_t i = 0; i < ARRAY_LEN(volumes); i++) {
+        if (life_service(l, &l->members[volumes[i].role]) != NULL)
+            disks_truth(l->disks, volumes[i].name)->takes_any = false;
+    }
+}
+
+void mix_converge(struct life *l)
+{
+    mix_end_faults(l);
+    start_services(l);
+    world_run_ms(&l->world, 1000 + life_roll(l, STEP_MS));
+    detach_lone(l);
+    send_good_release(l);
+    await_convergence(l);
 }
 
 static uint64_t last_change(const struct life *l)

@@ -26,8 +26,8 @@ int mix_send(struct life *l, Skep__ServiceSpec *spec)
 
 static void put_secret(struct life *l, const char *stack)
 {
-    const char *data =
-        arena_printf(&l->arena, "%s%u", life_pick(l, "good|good|bad"), ++l->rotations);
+    const char *data = arena_printf(
+        &l->arena, "%s%u", life_pick(l, l->is_gentle ? "good" : "good|good|bad"), ++l->rotations);
 
     announce(l, ROTATES, stack[0] != '\0' ? "deploy the secret" : "rotate the secret to", data);
     finish(l, world_secret_put(&l->world, SECRET_NAME, data, stack));
@@ -93,14 +93,18 @@ void mix_scale(struct life *l, struct member *m, uint64_t replicas)
     if (spec->replicated->replicas == replicas)
         return;
     spec->replicated->replicas = replicas;
-    mix_note_moment(l, m, MIX_SCALING);
     announce(l, SCALES, "scale", m->name);
-    finish(l, world_service_update(&l->world, m->name, spec));
+    int rc = world_service_update(&l->world, m->name, spec);
+
+    if (rc == 0)
+        mix_note_moment(l, m, MIX_SCALING);
+    finish(l, rc);
 }
 
 static void scale(struct life *l, struct member *m)
 {
-    mix_scale(l, m->role == API || m->role == LONE ? m : &l->members[WEB], life_roll(l, 5));
+    mix_scale(l, m->role == API || m->role == LONE ? m : &l->members[WEB],
+              l->is_gentle ? 1 + life_roll(l, 4) : life_roll(l, 5));
 }
 
 static void promote(struct life *l, struct member *m)
@@ -113,6 +117,8 @@ static void roll_back(struct life *l, struct member *m)
 {
     if (m->needs != NULL && life_one_in(l, 3))
         m = m->needs;
+    if (l->is_gentle)
+        return; /* its dependents would wait for another release */
     announce(l, ROLLS_BACK, "roll back", m->name);
     finish(l, world_service_update(&l->world, m->name, NULL));
 }
@@ -124,7 +130,7 @@ static void roll_back_stack(struct life *l, struct member *m)
     const Skep__HistoryEntry *entry = h->entries[life_roll(l, (unsigned)h->n_entries)];
 
     (void)m;
-    if (entry->n_members != h->entries[h->n_entries - 1]->n_members)
+    if (l->is_gentle || entry->n_members != h->entries[h->n_entries - 1]->n_members)
         return;
     announce(l, ROLLS_BACK, "roll back", "the stack");
     finish(l, world_stack_roll_back_to(&l->world, STACK_NAME, entry->number));

@@ -44,6 +44,7 @@ struct member {
     struct member *needs, *follows, *avoids; /* its dependency and its hard affinities */
     bool starts_first, has_secret, has_volume, has_soft_rules, has_soft_affinity;
     uint64_t commanded_ms;
+    uint64_t refused_ms;             /* when the scheduler last found no node for a move */
     uint64_t until_ms[MIX_FEATURES]; /* for the features that leave no state in the store */
     /* versions.c */
     struct version versions[VERSIONS_MAX];
@@ -67,6 +68,8 @@ struct life {
     uint32_t omitted;      /* a bit for each act that this seed leaves out */
     uint64_t disturbed_ms; /* the last command or fault */
     bool has_accident, has_skew, checks_history;
+    bool has_ring;   /* three services follow each other */
+    bool is_gentle;  /* nothing happens that takes another spec or a promotion to repair */
     bool restored;   /* the store has gone back, so that only the rules for data apply */
     bool repaired;   /* the last release has been sent */
     bool only_moves; /* nothing but rebalancing happens */
@@ -78,6 +81,8 @@ struct life {
         int64_t recorded_ns;        /* the last scheduled time that has an entry */
         uint64_t started, created;  /* the last run that was started, and that got a task */
         uint64_t away[DISKS_HOSTS]; /* the last run before the host's return */
+        uint64_t before_calm;       /* the last run that was started before the faults ended */
+        bool counting;              /* the schedule has begun since the creation or the last stop */
     } runs;
     FILE *trace;
     struct mix_result result;
@@ -118,6 +123,12 @@ static inline unsigned host_of(const Skep__Task *t)
     return (unsigned)(t->node_id[1] - '0');
 }
 
+/* Returns a bit for the task's slot, or for its host if the service is global. */
+static inline uint64_t place_of(const Skep__Task *t)
+{
+    return FLAG(t->slot != 0 ? t->slot : host_of(t));
+}
+
 static inline bool is_ready(const Skep__Node *node)
 {
     return node != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY;
@@ -133,7 +144,7 @@ static inline Skep__UpdateStatus__State state_of(const Skep__Service *s)
     return s->update_status != NULL ? s->update_status->state : UPDATE(NONE);
 }
 
-/* An image's tag is the number of the release that brought it. */
+/* An image's tag begins with the number of the release that brought it. */
 static inline unsigned release_of(const Skep__ServiceSpec *spec)
 {
     return (unsigned)strtoul(strchr(spec->task->container->image, ':') + 1, NULL, 10);
@@ -146,6 +157,8 @@ Skep__ServiceSpec *mix_copy_spec(struct life *l, const struct member *m);
 /* Returns the service's spec for the current release. */
 Skep__ServiceSpec *mix_next_spec(struct life *l, const struct member *m, bool good);
 bool mix_are_related(const struct member *a, const struct member *b);
+/* Tells whether m's hard affinities lead back to it. */
+bool mix_is_in_cycle(const struct member *m);
 
 void mix_command(struct life *l);
 int mix_send(struct life *l, Skep__ServiceSpec *spec);
@@ -158,9 +171,11 @@ void mix_change_leader(struct life *l);
 void mix_end_faults(struct life *l);
 void mix_fail_on_bad_secrets(struct life *l);
 
-void mix_have_accident(struct life *l);
+void mix_have_accidents(struct life *l);
 void mix_follow_advice(struct life *l);
 
+/* Ends the faults of a gentle seed, and waits for convergence without sending a spec. */
+void mix_recover(struct life *l);
 void mix_converge(struct life *l);
 /* Lets time pass until no task or update has changed for a while. */
 void mix_settle(struct life *l);

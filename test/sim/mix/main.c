@@ -35,7 +35,6 @@ static void start_job(struct search *s)
     if (pid > 0)
         return;
     for (uint64_t i; (i = __atomic_fetch_add(&s->taken, 1, __ATOMIC_RELAXED)) < s->count;) {
-        s->results[i] = (struct mix_result){ .broken = "crash: the process has died or hangs" };
         (void)setitimer(ITIMER_VIRTUAL, &(struct itimerval){ .it_value.tv_sec = SEED_CPU_S }, NULL);
         const struct mix_result result = mix_run(s->first + i, NULL);
 
@@ -46,6 +45,8 @@ static void start_job(struct search *s)
 
 static void run_jobs(struct search *s, uint64_t jobs)
 {
+    for (uint64_t i = 0; i < s->count; i++)
+        s->results[i] = (struct mix_result){ .broken = "crash: the process has died or hangs" };
     for (; jobs > 0; jobs--)
         start_job(s);
     for (int status; wait(&status) > 0;) {

@@ -19,6 +19,8 @@ static void on_task(struct life *l, const Skep__Task *from, const Skep__Task *to
         mix_rebalance_task(l, m, to);
     if (from == NULL && m->role == REPORT)
         mix_runs_task(l, to);
+    if (to->move != NULL && to->node_id[0] == '\0' && to->status->error[0] != '\0')
+        m->refused_ms = l->world.now_ms;
     if (from != NULL && is_up(from) && to->desired_state == TASK(SHUTDOWN))
         mix_check_stop(l, m, to);
 }
@@ -92,7 +94,7 @@ static uint64_t after_tick(void *ctx)
     if (broken[0] != '\0')
         life_break(l, "%s", broken);
     mix_fail_on_bad_secrets(l);
-    if (l->meetings_due && !l->repaired)
+    if (l->meetings_due)
         mix_note_meetings(l);
     l->meetings_due = false;
     return disks_due_ms(l->disks);
@@ -109,8 +111,13 @@ static void begin(struct life *l, uint64_t seed)
     world_use_scheduler(w);
     world_use_mover(w);
     l->disks = disks_attach(w, seed);
-    for (unsigned i = 0; i < DISKS_HOSTS; i++)
+    for (unsigned i = 0; i < DISKS_HOSTS; i++) {
         world_node_label(w, life_host(i), "zone", life_pick(l, "x|y|z"));
+        disks_describe(l->disks, life_host(i),
+                       arena_printf(&l->arena,
+                                    "engine.labels[0].key=rack engine.labels[0].value=%u",
+                                    life_roll(l, 2)));
+    }
     w->watch = on_event;
     w->check = after_transaction;
     w->after_tick = after_tick;
@@ -118,6 +125,8 @@ static void begin(struct life *l, uint64_t seed)
     w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
     l->files.enabled = true;
     l->has_accident = life_one_in(l, 12);
+    l->is_gentle = life_one_in(l, l->has_accident ? 2 : 6);
+    l->has_ring = life_one_in(l, 16);
     l->checks_history = seed % 20 == 0; /* it packs every revision again and again */
     l->has_skew = life_one_in(l, 4);
     l->omitted = (uint32_t)prng_next(&l->dice);
@@ -150,9 +159,11 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
     begin(l, seed);
     mix_create_stack(l);
     if (l->has_accident)
-        mix_have_accident(l);
+        mix_have_accidents(l);
     else
         mix_disturb(l, 8 + life_roll(l, 24));
+    if (l->is_gentle)
+        mix_recover(l);
     if (!life_is_broken(l))
         mix_converge(l);
     experiment(l);

@@ -85,6 +85,8 @@ void mix_note_meetings(struct life *l)
 {
     uint32_t features[ROLES];
 
+    if (l->restored || l->repaired)
+        return;
     for (struct member *m = l->members; m < l->members + ROLES; m++) {
         const Skep__Service *s = life_service(l, m);
 

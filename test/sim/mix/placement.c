@@ -58,7 +58,7 @@ void mix_placement_task(struct life *l, struct member *m, const Skep__Task *from
     /* The followed task may end while a placement is on its way. */
     if (followed == NULL || l->world.flight_ticks_max > 0)
         return;
-    bool begins_cycle = followed->follows == m && (followed->hosts & mix_open_hosts(l)) == 0;
+    bool begins_cycle = mix_is_in_cycle(m) && (followed->hosts & mix_open_hosts(l)) == 0;
 
     if (((followed->hosts | mix_hosts_of(l, followed, to)) & here) == 0 && !begins_cycle)
         life_break(l, "A2: task %.6s of %s is placed without %s", to->id, m->name, followed->name);

@@ -42,8 +42,9 @@ static void check_names(struct life *l, const struct world_plan *p, const struct
     for (size_t i = 0; i < p->answer.n_services; i++) {
         const struct member *named = life_member(l, p->answer.services[i]->id);
 
-        if ((reach_of(l, m) & FLAG(named->role)) == 0)
-            life_break(l, "U5 unrelated: the plan for %s names %s", m->name, named->name);
+        if (named == NULL || (reach_of(l, m) & FLAG(named->role)) == 0)
+            life_break(l, "U5 unrelated: the plan for %s names %s", m->name,
+                       p->answer.services[i]->name);
     }
 }
 
@@ -78,6 +79,18 @@ static void collect_release(struct life *l, const struct member *centre)
     }
 }
 
+/* DR3 */
+static void check_drained(struct life *l, const char *node)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_node_tasks(l->world.store, node, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->status->state >= TASK(ASSIGNED) && t->status->state <= TASK(RUNNING))
+            life_break(l, "DR3: task %.6s stays on the drained node %s", t->id, node);
+    }
+}
+
 void mix_plan_and_compare(struct life *l)
 {
     struct world *w = &l->world;
@@ -85,6 +98,7 @@ void mix_plan_and_compare(struct life *l)
     struct store_snapshot *snapshot = store_snapshot_take(w->store);
     struct store *before = store_from_snapshot(snapshot);
     const struct member *centre = life_one_in(l, 2) ? life_any_member(l) : NULL;
+    const char *drained = life_host(life_roll(l, DISKS_HOSTS));
     struct err e;
 
     store_snapshot_free(snapshot);
@@ -92,7 +106,7 @@ void mix_plan_and_compare(struct life *l)
     if (centre != NULL)
         collect_release(l, centre);
     else
-        world_plan_drain(w, life_host(life_roll(l, DISKS_HOSTS)), true);
+        world_plan_drain(w, drained, true);
     run_plan(l, &p);
     if (centre != NULL)
         check_names(l, &p, centre);
@@ -104,6 +118,8 @@ void mix_plan_and_compare(struct life *l)
     }
     l->intent = BY_LEADER;
     mix_settle(l);
+    if (centre == NULL)
+        check_drained(l, drained);
     if (cluster_plan_compare(w, &p, before, &e) < 0)
         life_break(l, "U5 tasks: %s", e.message);
     store_free(before);

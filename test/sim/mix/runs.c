@@ -46,10 +46,12 @@ void mix_runs_service(struct life *l, const Skep__Service *from, const Skep__Ser
     const Skep__ScheduleStatus *was = from->schedule_status, *now = to->schedule_status;
     size_t ended = 0;
 
+    l->runs.counting &= from->run_state == SKEP__RUN_STATE__RUN_ACTIVE;
     if (now == NULL)
         return;
     /* The times before the creation and during a stop do not count. */
-    if ((was == NULL || was->next_at == 0) && now->next_at != 0) {
+    if (!l->runs.counting && (was == NULL || was->next_at == 0) && now->next_at != 0) {
+        l->runs.counting = true;
         l->runs.recorded_ns = now->next_at - PERIOD_NS;
         require(l, l->runs.recorded_ns <= l->world.wall_ns || l->world.ages_lie,
                 "C1: the first time is lost");

@@ -45,14 +45,16 @@ static void draw(struct life *l, Skep__ServiceSpec *spec, const char *prefix, co
 
 static void draw_version(struct life *l, const struct member *m, Skep__ServiceSpec *spec, bool good)
 {
-    const char *image = life_one_in(l, 4) ? life_pick(l, "slow-2|stubborn-1") : m->name;
+    const char *image = life_one_in(l, 4) ? life_pick(l, "slow-2|stubborn-1") : "good";
 
     if (m->role == MIGRATE || m->role == REPORT)
-        image = m->role == REPORT && !l->repaired ? life_pick(l, "exit-1|exit-14") : "exit-1";
-    if (!good)
+        image = m->role == REPORT && !l->repaired
+                    ? life_pick(l, "exit-1|exit-14|slow-3-exit-7|stubborn-6-exit-14")
+                    : "exit-1";
+    if (!good && !l->is_gentle)
         image = life_pick(l, m->role == REPORT ? "crash-1|fail|reject|misplaced"
                                                : "crash-1|fail|reject|misplaced|unready");
-    spec->task->container->image = arena_printf(&l->arena, "%s:%u", image, l->release);
+    spec->task->container->image = arena_printf(&l->arena, "%s:%u-%s", m->name, l->release, image);
     spec->task->placement->n_constraints = 0;
     if (strcmp(image, "misplaced") == 0)
         spec_set_all(&spec->base, &l->arena,
@@ -82,7 +84,9 @@ Skep__ServiceSpec *mix_next_spec(struct life *l, const struct member *m, bool go
 static void draw_updates(struct life *l, struct member *m, Skep__ServiceSpec *spec)
 {
     spec_set_all(&spec->base, &l->arena, "update.monitor=2s rollback.monitor=2s");
-    draw(l, spec, "update.failure_action=FAILURE_", "PAUSE|PAUSE|PAUSE|ROLLBACK|ROLLBACK|CONTINUE");
+    draw(l, spec, "update.failure_action=FAILURE_",
+         l->is_gentle ? "CONTINUE" : "PAUSE|PAUSE|PAUSE|ROLLBACK|ROLLBACK|CONTINUE");
+    draw(l, spec, "rollback.failure_action=FAILURE_", l->is_gentle ? "CONTINUE" : "");
     draw(l, spec, "update.parallelism=", "0|1|1|2");
     draw(l, spec, "rollback.parallelism=", "0|1");
     draw(l, spec, "update.progress_deadline=", "|21s");
@@ -91,7 +95,7 @@ static void draw_updates(struct life *l, struct member *m, Skep__ServiceSpec *sp
     m->starts_first = !life_one_in(l, 3);
     if (m->starts_first)
         draw(l, spec, "", "update.order=ORDER_START_FIRST rollback.order=ORDER_START_FIRST");
-    draw(l, spec, "update.canary=", "|||1|1|2");
+    draw(l, spec, "update.canary=", l->is_gentle ? "" : "|||1|1|2");
     if (m->role != LOGS)
         draw(l, spec, "replicated.replicas=", "1|2|2|3|3|4");
 }
@@ -130,10 +134,17 @@ static void add_affinity(struct life *l, Skep__ServiceSpec *spec, const char *ru
 /* A service follows at most one other, so that the hard affinities can always be met. */
 static void draw_placement(struct life *l, struct member *m, Skep__ServiceSpec *spec, uint64_t cast)
 {
-    m->follows = draw_other(l, cast, m->role == WEB ? "|||db|db|api" : "||||db|web|web|api");
-    if (m->follows == NULL && m->role != REPORT)
+    static const char *const ring[ROLES] = {
+        [WEB] = "api", [API] = "lone", [REPORT] = "|web", [LONE] = "web"
+    };
+
+    m->follows = draw_other(l, cast,
+                            l->has_ring      ? ring[m->role]
+                            : m->role == WEB ? "|||db|db|api"
+                                             : "||||db|web|web|api");
+    if (m->follows == NULL && m->role != REPORT && !l->is_gentle)
         m->avoids = draw_other(l, cast, "|||||db|web|api");
-    add_affinity(l, spec, "service==", m->follows);
+    add_affinity(l, spec, life_pick(l, "service==|service==|image=="), m->follows);
     m->has_soft_affinity = life_one_in(l, 5);
     if (m->has_soft_affinity) {
         const char *rule = life_pick(l, "service==~|service!=~|image==~|image!=~");
@@ -141,12 +152,15 @@ static void draw_placement(struct life *l, struct member *m, Skep__ServiceSpec *
 
         add_affinity(l, spec, rule, other != m->follows && other != m->avoids ? other : NULL);
     }
-    add_affinity(l, spec, "service!=", m->avoids); /* the last, because the repair removes it */
+    /* This one comes last, because the repair removes it. */
+    add_affinity(l, spec, life_pick(l, "service!=|service!=|image!="), m->avoids);
     m->has_soft_rules = life_one_in(l, 2);
     if (!m->has_soft_rules)
         return;
     draw(l, spec, "task.placement.strategy=STRATEGY_", "|SPREAD|BINPACK|RANDOM");
     draw(l, spec, "task.placement.", "|max_replicas=8|preferences[0].descriptor=node.labels.zone");
+    if (spec->task->placement->n_preferences > 0)
+        draw(l, spec, "task.placement.preferences[1].descriptor=", "|engine.labels.rack");
     draw(l, spec,
          "task.placement.soft_constraints[0].weight=2 "
          "task.placement.soft_constraints[0].expression=node.labels.zone==",
@@ -182,7 +196,7 @@ static void create(struct life *l, struct member *m, uint64_t cast)
         draw_schedule(l, spec);
     else if (!service_spec_is_job(spec))
         draw_updates(l, m, spec);
-    if (m->role == WEB || m->role == API || m->role == REPORT)
+    if (m->role == WEB || m->role == API || m->role == REPORT || (m->role == LONE && l->has_ring))
         draw_placement(l, m, spec, cast);
     if (m->role >= MIGRATE && m->role != LONE)
         draw_dependency(l, m, spec, cast);
@@ -205,6 +219,10 @@ void mix_create_stack(struct life *l)
         if (life_roll(l, 100) < (l->has_accident && r < MIGRATE ? 50 : roles[r].percent))
             cast |= FLAG(r);
     }
+    if (l->has_ring)
+        cast |= FLAG(API) | FLAG(LONE);
+    if (l->is_gentle)
+        cast &= ~FLAG(MIGRATE); /* a migration that a fault has ended must be sent again */
     l->release = 1;
     l->intent = SENDS;
     if (world_secret_put(&l->world, SECRET_NAME, "good", STACK_NAME) < 0)
@@ -221,6 +239,15 @@ static bool refers_to(const struct member *a, const struct member *b)
 {
     return a->needs == b || a->follows == b || a->avoids == b ||
            (a->role == ARCHIVER && b->role == DB);
+}
+
+bool mix_is_in_cycle(const struct member *m)
+{
+    const struct member *other = m->follows;
+
+    for (int steps = 0; steps < ROLES && other != NULL && other != m; steps++)
+        other = other->follows;
+    return other == m;
 }
 
 bool mix_are_related(const struct member *a, const struct member *b)

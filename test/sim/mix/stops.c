@@ -1,15 +1,29 @@
 /* Checks U3: no planned action takes a start-first service below its replicas, or stops a task
  * earlier than the one that it follows. */
+#include "managerd/store/release.h"
 #include "test/sim/mix/life.h"
 
-enum { DRAIN_FAILURES = 3, SHORTEST_DEADLINE_S = 21 };
+enum { DRAIN_FAILURES = 3, DEFAULT_DEADLINE_S = 600 };
 
 /* Describes the other tasks of a stopped task's slot. */
 struct successors {
-    bool serves, has_run, updates, overdue;
+    bool serves, has_just_served, updates, overdue;
     unsigned failures;
-    const Skep__Task *newest;
 };
+
+static bool has_just_changed(const struct life *l, const Skep__Task *t)
+{
+    uint64_t unchanged_ms = (uint64_t)(l->world.wall_ns - t->status->applied_at) / 1000000;
+
+    return life_may_predate(l, l->world.now_ms - MIN(unchanged_ms, l->world.now_ms));
+}
+
+static int64_t deadline_ns(const Skep__Service *s)
+{
+    int64_t ns = s->spec->update->progress_deadline;
+
+    return ns != 0 ? ns : DEFAULT_DEADLINE_S * TEXT_NS_PER_S;
+}
 
 static struct successors successors_of(const struct life *l, const struct member *m,
                                        const Skep__Task *t)
@@ -18,18 +32,17 @@ static struct successors successors_of(const struct life *l, const struct member
     struct store_iter it;
 
     for (const Skep__Task *o = life_tasks(l, m, &it); o != NULL; o = store_iter_next(&it)) {
-        if (o->slot != t->slot)
+        if (place_of(o) != place_of(t))
             continue;
         s.serves |= is_up(o);
         if (o->attempt <= t->attempt || life_spec_of(l, o) == NULL)
             continue;
-        s.has_run |= o->running_at != 0;
+        s.has_just_served |= o->running_at != 0 && has_just_changed(l, o);
         s.updates |= o->move == NULL;
         if (o->move == NULL || release_of(life_spec_of(l, o)) != release_of(life_spec_of(l, t)))
             continue; /* the trouble of another version is no reason to give this one up */
         s.failures += o->status->state == TASK(FAILED);
-        s.overdue |= l->world.wall_ns - o->meta->created_at >= SHORTEST_DEADLINE_S * TEXT_NS_PER_S;
-        s.newest = o;
+        s.overdue |= l->world.wall_ns - o->meta->created_at >= deadline_ns(life_service(l, m));
     }
     return s;
 }
@@ -56,7 +69,7 @@ static bool leaves_too_early(const struct life *l, const struct member *m, const
     struct store_iter it;
 
     /* One member of a cycle has to go first. */
-    if (m->follows == NULL || m->follows->follows == m)
+    if (m->follows == NULL || mix_is_in_cycle(m))
         return false;
     for (const Skep__Task *o = life_tasks(l, m->follows, &it); o != NULL;
          o = store_iter_next(&it)) {
@@ -66,24 +79,35 @@ static bool leaves_too_early(const struct life *l, const struct member *m, const
     return false;
 }
 
+/* While an update waits, the proven version's constraints apply. */
+static bool is_misplaced(const struct life *l, const Skep__Service *s)
+{
+    const Skep__Revision *proven = release_proven(l->world.store, s);
+
+    return s->spec->task->placement->n_constraints > 0 ||
+           (proven != NULL && proven->spec->task->placement->n_constraints > 0);
+}
+
 void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
 {
     const Skep__Service *service = life_service(l, m);
     const Skep__Node *node = store_node(l->world.store, t->node_id);
 
     /* A lost host is not planned, and `service stop` asks for exactly this. */
-    if (!is_replicated(service->spec) || !is_ready(node) ||
+    if (service_spec_is_job(service->spec) || !is_ready(node) ||
         service->run_state != SKEP__RUN_STATE__RUN_ACTIVE || life_may_predate(l, l->disturbed_ms))
         return;
     const struct successors s = successors_of(l, m, t);
     bool drained = node->spec->availability == AVAILABILITY(DRAIN);
 
-    uint64_t unchanged_ms = (uint64_t)(l->world.wall_ns - t->status->applied_at) / 1000000;
-
-    /* While the decision was on its way, t may have begun to serve, or its successor ended. */
-    if (s.serves || life_may_predate(l, l->world.now_ms - MIN(unchanged_ms, l->world.now_ms)) ||
-        (s.has_run && l->world.flight_ticks_max > 0))
+    /* A global task has no successor on a node that is drained, or that a constraint excludes. */
+    if (!is_replicated(service->spec) && (drained || is_misplaced(l, service)))
         return;
+    /* While the decision was on its way, t may have begun to serve, or its successor ended. */
+    if (s.serves || has_just_changed(l, t) || s.has_just_served)
+        return;
+    if (drained && !release_can_run(l->world.store, life_spec_of(l, t)))
+        return; /* the operator has destroyed what a successor would need */
     /* The manual lets a drain give up at a deadline, after three failures, and without a node. */
     if (drained && ((node->drain_deadline != 0 && l->world.wall_ns >= node->drain_deadline) ||
                     s.failures >= DRAIN_FAILURES))
@@ -91,7 +115,13 @@ void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
     if (drained && (m->starts_first || !s.updates) && leaves_too_early(l, m, t))
         life_break(l, "U3 follows: task %.6s of %s stops before %s", t->id, m->name,
                    m->follows->name);
-    if (m->starts_first && !(drained && (s.overdue || hosts_that_fit(l, m, t) == 0)))
+    /* A node may have become free while the refusal and the stop were on their way. */
+    bool refused =
+        life_may_predate(l, m->refused_ms + (uint64_t)l->world.flight_ticks_max * WORLD_TICK_MS);
+
+    /* The transaction that stops t may itself free a node. */
+    refused |= m->avoids == m && l->world.now_ms <= m->refused_ms + WORLD_TICK_MS;
+    if (m->starts_first && !(drained && (s.overdue || refused || hosts_that_fit(l, m, t) == 0)))
         life_break(l, "U3 %s: task %.6s of %s stops before a successor serves",
                    drained ? "drain" : "update", t->id, m->name);
 }

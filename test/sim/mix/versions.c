@@ -24,6 +24,15 @@ static struct version *version_of(struct member *m, const Skep__ServiceSpec *spe
     return v;
 }
 
+static bool has_proven(const struct member *m, unsigned release)
+{
+    for (const struct version *v = m->versions; v < m->versions + m->version_count; v++) {
+        if (v->release == release && v->proven)
+            return true;
+    }
+    return false;
+}
+
 /* ---- what the operator has asked for, and was told ---- */
 
 /* A release may start on the dependency that it was sent with, or on one that was sent later. */
@@ -65,7 +74,11 @@ static void note_outcome(struct member *m, const Skep__Service *from, const Skep
 
     if (v != was) {
         was->failed = !was->proven;
-        v->failed = false; /* the rollback is its update */
+        /* A rollback is its update, but undoing a rotation is none of its image. */
+        v->failed &= v->release == was->release && !has_proven(m, v->release);
+        /* All replicas return to the secret that is current again, without a promotion. */
+        if (v->release == was->release && has_proven(m, v->release))
+            v->canaries = 0;
     }
     if (state_of(from) == state_of(to))
         return;
@@ -83,12 +96,16 @@ void mix_versions_service(struct life *l, struct member *m, const Skep__Service 
 {
     size_t known = m->version_count;
     struct version *v = version_of(m, to->spec);
+    bool had_failed = from != NULL && version_of(m, from->spec)->failed;
 
     v->proven |= from == NULL; /* there is nothing better than the first version */
     if (l->intent != BY_LEADER)
         note_command(l, m, to, m->version_count > known);
     else if (from != NULL)
         note_outcome(m, from, to);
+    /* Another secret does not make a failed image worth another attempt. */
+    if (from != NULL && l->intent == ROTATES)
+        v->failed = had_failed && !has_proven(m, v->release);
     /* As in Compose, nobody waits for a service without replicas. */
     if (is_replicated(to->spec) && to->spec->replicated->replicas == 0)
         m->worked |= FLAG(v->release);
@@ -105,9 +122,27 @@ void mix_versions_service(struct life *l, struct member *m, const Skep__Service 
 
 /* ---- tasks ---- */
 
-static uint64_t place_of(const Skep__Task *t)
+/* Tells whether the new task t directly follows o: o is given up in the same transaction, or is
+ * the last that ran in a slot that has been empty since. */
+static bool succeeds(const struct life *l, const struct member *m, const Skep__Task *t,
+                     const Skep__Task *o)
 {
-    return FLAG(t->slot != 0 ? t->slot : host_of(t));
+    struct store_iter it;
+
+    if (t->cause != SKEP__TASK_CAUSE__CAUSE_CREATED)
+        return o->meta->version == t->meta->version;
+    for (const Skep__Task *x = life_tasks(l, m, &it); x != NULL; x = store_iter_next(&it)) {
+        if (place_of(x) == place_of(o) && x->attempt > o->attempt && x->running_at != 0 &&
+            x->desired_state < TASK(REMOVE))
+            return false;
+    }
+    return o->running_at != 0;
+}
+
+static bool lacks_secret(const struct life *l, const struct version *v)
+{
+    return v != NULL && v->secret.s[0] != '\0' &&
+           store_get(l->world.store, SKEP__KIND__KIND_SECRET, v->secret.s) == NULL;
 }
 
 /* U1 */
@@ -120,17 +155,20 @@ static void check_gain(struct life *l, struct member *m, const Skep__Task *t,
     for (const Skep__Task *o = life_tasks(l, m, &it); o != NULL; o = store_iter_next(&it)) {
         if (o == t || o->desired_state >= TASK(REMOVE) || version_of(m, life_spec_of(l, o)) != v)
             continue;
-        reached |= place_of(o);
+        reached |= is_wanted(o) || succeeds(l, m, t, o) ? place_of(o) : 0;
         wanted |= is_wanted(o) ? place_of(o) : 0;
     }
     if ((reached & place_of(t)) != 0)
         return; /* a version is restarted in the slots that its update has reached */
+    const Skep__Service *s = life_service(l, m);
+
+    if (t->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
+        lacks_secret(l, version_of(m, s->previous_spec)))
+        return; /* the operator has destroyed what the proven version needs */
     if (v->failed)
         life_break(l, "U1 failed: a failed version of %s gains task %.6s", m->name, t->id);
     if (v->canaries > 0 && (uint64_t)__builtin_popcountll(wanted) > v->canaries)
         life_break(l, "U1 canary: an unpromoted version of %s gains task %.6s", m->name, t->id);
-    const Skep__Service *s = life_service(l, m);
-
     if (state_of(s) == UPDATE(ROLLBACK_STARTED) && v == version_of(m, s->spec))
         return; /* a rollback moves a slot as soon as that needs a task */
     if (t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED || t->move != NULL)
@@ -167,8 +205,7 @@ void mix_versions_task(struct life *l, struct member *m, const Skep__Task *from,
         return;
     if (!service_spec_is_job(life_spec_of(l, to))) /* a job has no update */
         check_gain(l, m, to, v);
-    if (v->secret.s[0] != '\0' &&
-        store_get(l->world.store, SKEP__KIND__KIND_SECRET, v->secret.s) == NULL)
+    if (lacks_secret(l, v))
         life_break(l, "F7: task %.6s of %s needs a secret that was removed", to->id, m->name);
 }
 
