@@ -198,11 +198,13 @@ TEST(a_follower_stays_when_a_failed_move_brings_its_neighbour_back)
 }
 
 /* A failover to a copy without it would make another volume of the data. */
-TEST_LOOP(the_first_standby_copy_has_the_identity_of_its_volume, 0, 5)
+TEST_LOOP(the_first_standby_copy_has_the_identity_of_its_volume, 16, 21)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
-    w->flight_ticks_max = (uint32_t)_i; /* the copy may begin before or after an inventory */
+    teardown();
+    begin((uint64_t)_i, LEVEL_NEWEST);
+    w->flight_ticks_max = 3; /* the copy may begin before or after an inventory */
     ck_assert_int_eq(
         world_service_create(
             w, spec_service(&a, "db",
