@@ -190,12 +190,14 @@ struct dispatcher {
     size_t returned_count;
 };
 
-/* session.c */
-struct session *session_find(const struct dispatcher *d, const char *node_id);
+/* known.c */
 void known_add(struct known_id **set, const char *id);
 bool known_has(struct known_id *set, const char *id);
 bool known_remove(struct known_id **set, const char *id);
 void known_clear(struct known_id **set);
+
+/* session.c */
+struct session *session_find(const struct dispatcher *d, const char *node_id);
 void session_queue(struct dispatcher *d, struct session *s);
 void session_drop(struct dispatcher *d, struct session *s);
 /* The node was removed: its agent is told that it has no tasks any more, while it still listens. */
@@ -338,8 +340,9 @@ void report_fill(struct dispatcher *d, const struct core_env *env, struct store_
 /* reunion.c */
 /* Decides whether a node that opens a session waits for others; s still has its former state. */
 void reunion_join(struct dispatcher *d, struct session *s, uint64_t now_ms);
-/* Ends the wait when all are back or the time is over. */
-void reunion_scan(struct dispatcher *d, uint64_t now_ms);
+/* Ends the wait when all are back or the time is over. The caller then admits the nodes that
+ * waited. */
+bool reunion_ends(struct dispatcher *d, uint64_t now_ms);
 
 /* nodes.c */
 void node_change_add(struct dispatcher *d, struct node_change *c);

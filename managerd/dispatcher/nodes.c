@@ -369,6 +369,17 @@ void node_forgive_pause(struct dispatcher *d, uint64_t now_ms)
     }
 }
 
+static void admit_reunited(struct dispatcher *d)
+{
+    for (struct session *s = d->sessions; s != NULL; s = s->next) {
+        if (s->reunion != REUNION_WAITS)
+            continue;
+        s->reunion = REUNION_ENDS;
+        if (!s->closed && !s->missed)
+            node_connected(d, s->node_id);
+    }
+}
+
 /* Returns how long both the agent and its host's kernel have been silent. The kernel had to
  * acknowledge at least the request for a heartbeat. */
 static uint64_t lost_ms(const struct dispatcher *d, const struct core_env *env,
@@ -424,7 +435,8 @@ void node_scan(struct dispatcher *d, const struct core_env *env)
     }
     d->open_count = open_count;
     d->late_count = late_count;
-    reunion_scan(d, env->now_ms);
+    if (reunion_ends(d, env->now_ms))
+        admit_reunited(d);
     news_spread(d);
     scan_absent(d, env);
 }

@@ -42,18 +42,14 @@ static bool awaits_any(const struct dispatcher *d)
     return false;
 }
 
-void reunion_scan(struct dispatcher *d, uint64_t now_ms)
+bool reunion_ends(struct dispatcher *d, uint64_t now_ms)
 {
     if (d->reunion_ms == 0 || (now_ms < d->reunion_ms && awaits_any(d)))
-        return;
+        return false;
     d->reunion_ms = 0;
     for (struct session *s = d->sessions; s != NULL; s = s->next) {
-        if (s->reunion == REUNION_AWAITED) {
+        if (s->reunion == REUNION_AWAITED)
             s->reunion = s->closed ? REUNION_MISSED : REUNION_NONE;
-        } else if (s->reunion == REUNION_WAITS) {
-            s->reunion = REUNION_ENDS;
-            if (!s->closed && !s->missed)
-                node_connected(d, s->node_id);
-        }
     }
+    return true;
 }
