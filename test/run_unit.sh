@@ -2,7 +2,7 @@
 # Runs each test file of the given programs (test/unit/main.c) once, in a process of its own, several at a time.
 # Prints the output of those that fail, the tests that failed or were skipped, and the totals.
 #   test/run_unit.sh PROGRAM...
-#   UNIT_JOBS=N      files at a time (default: three per core, because many of them mostly wait)
+#   UNIT_JOBS=N      files at a time (default: four per core, because many of them mostly wait)
 #   UNIT_SECONDS=N   ends a file that hangs (default 900)
 #   UNIT_SKIP=FILE   has lines "test_x reason" for files that cannot run here
 #   UNIT_TIMES=FILE  gets each file's processor time and elapsed time (default build/times/unit.tsv)
@@ -67,7 +67,10 @@ for program; do
         fi
     done
 done >>"$work/all.lines"
-xargs -r -P "${UNIT_JOBS:-$((3 * $(nproc)))}" -n 2 "$0" --one "$work" <"$work/queue"
+# By the record of times these wait for a minute or more, and would leave the processors idle if they came last.
+longest=' test_(net_overlay|raft_node|agent_place|volume_copies)$'
+{ grep -E "$longest" "$work/queue"; grep -vE "$longest" "$work/queue"; } |
+    xargs -r -P "${UNIT_JOBS:-$((4 * $(nproc)))}" -n 2 "$0" --one "$work"
 while read -r program file; do
     [ -s "$work/$file.row" ] || echo "failed: $file; run it alone with: $program $file"
 done <"$work/queue" >>"$work/all.lines"
