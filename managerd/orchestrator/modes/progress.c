@@ -185,6 +185,15 @@ static void look_on(struct pass *p, const struct rollout *r, const struct slot *
                !pass_elapsed(p, t->running_at, r->config->delay));
 }
 
+/* Tells whether a drain has taken the update's task away untried, and is done with the slot. */
+static bool was_withdrawn(const struct pass *p, const struct slot *s, const Skep__Task *updated)
+{
+    const Skep__Task *old = handover_serving(p, s);
+
+    return s->wanted_count == 1 && old != NULL && !drain_keeps(p, old) &&
+           updated->running_at == 0 && !task_ended_itself(updated);
+}
+
 struct progress slot_progress(struct pass *p, const struct rollout *r, const struct slot *s)
 {
     const Skep__Task *updated = updated_task(p, s), *made = updated;
@@ -205,7 +214,7 @@ struct progress slot_progress(struct pass *p, const struct rollout *r, const str
         wait_out(p, r, made, &g);
         return g;
     }
-    if (!s->away && (r->active || updated == NULL))
+    if (!s->away && (r->active || updated == NULL || was_withdrawn(p, s, updated)))
         g.stale = slot_stale(p, s, updated) || (r->whole && s->finished && !s->touched);
     if (!g.stale)
         look_on(p, r, s, made != NULL, &g);
