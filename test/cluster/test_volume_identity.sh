@@ -71,11 +71,14 @@ check "a changed constraint is rolled out" ctl service update -q --constraint-ad
 eventually 10 "it has moved the volume" is_on w1 three
 says "the data that it left is the standby copy" "standby w2" field '{{range .Copies}}{{.Role}} {{.Node}} {{end}}'
 write_row four
+former=$(ctl node inspect --format '{{.ID}}' m1)
 lab stop m1 agentd && lab kill m1 managerd
 check "the managers are restored from before the move" lab exec m1 sh -c \
     'rm -rf /var/lib/skep/*; managerd restore /run/cluster.backup --state-dir /var/lib/skep --advertise 10.77.0.11:2377'
 lab start m1 >/dev/null
 eventually 60 "the claim finds its data on the other node" is_on w1 four
+# Until it is Down it could be chosen for a standby copy, whose record would wait for it.
+check "the manager's former node is removed" ctl node rm --force "$former"
 
 put compose.yaml <<'YAML'
 services:
