@@ -52,7 +52,7 @@ eventually 60 "puts the old version back" has web two
 says "the failure is on its version's line" '\[2 current web\]\[3 kept \(failed in service web\)' versions secret key
 says "a rollback warns of an old version" "returns to key@1" lab exec m1 sh -c 'ctl service rollback --dry-run --to 1 web 2>&1'
 check "--secret-rm takes the plain name" ctl service update -d --secret-rm key old
-check "a leaked version is destroyed" ctl secret rm key@1
+eventually 30 "a leaked version is destroyed once its slot has moved on" ctl secret rm key@1
 refuses "a rollback to it is refused" "key@1 was destroyed" ctl service rollback old
 check "unless it keeps the secrets" ctl service rollback -d --to 1 --keep-secrets web
 create broken key --constraint node.hostname==none >/dev/null
