@@ -1,6 +1,6 @@
 #!/bin/bash
 # `make check-all`: the tests that test/check.sh leaves out, in three stages. Everything that compiles or analyzes is in
-# the first, so that the tests with deadlines never run beside it.
+# the first, so that the tests of failover never run beside it.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 . test/parts.sh
@@ -25,11 +25,13 @@ part release bash -c 'here=$PWD/test/cluster && . "$here/lib/releases.sh" && bui
 # The same inputs every time, so that a change is judged by itself. `make fuzz` looks for new ones.
 part fuzz "${idle[@]}" env FUZZ_RUNS=50000 FUZZ_SLOW_RUNS=5000 test/fuzz/run.sh &
 part cluster test/cluster/run.sh "${patient[@]}"
-wait
+mapfile -t compiling < <(jobs -p)
+# The virtual machine uses one core for longer than the next stage lasts.
+part vm env SKEP_VM_WAIT_S=1800 test/vm/run.sh &
+[ ${#compiling[@]} -eq 0 ] || wait "${compiling[@]}"
 
 # These would starve beside labs: the kernel may share the processors out by session, and each daemon of a lab has its own.
 part torture test/torture/short.sh 1 & # the same rounds every time, too
-part vm env SKEP_VM_WAIT_S=1800 test/vm/run.sh &
 part "more seeds" "${idle[@]}" build/release/sim --seeds 1001..5000 -j"$jobs" &
 parts_of test/platforms/run.sh unit
 wait

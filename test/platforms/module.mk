@@ -21,4 +21,4 @@ unit-emulated: unit-plain-programs
 .PHONY: deps-platform
 deps-platform:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO) check libsubunit-dev libssl-dev openssl iputils-ping docker-registry apache2-utils \
-	    acl attr dpkg-dev
+	    acl attr dpkg-dev python3 tzdata
