@@ -44,6 +44,9 @@ static const Skep__Revision *kept_revision(const struct pass *p, const struct sl
     const Skep__Revision *r = store_task_revision(p->env->store, t);
     bool runs = t->status->state >= SKEP__TASK_STATE__TASK_STARTING && !task_dead(t);
 
+    /* The successor of an evicted task could not start without a secret that was destroyed. */
+    if (r != NULL && task_lost(p, t) && !release_can_run(p->env->store, r->spec))
+        return NULL;
     /* Under the same settings, the run goes on counting its attempts. */
     return r != NULL && (runs || message_equal(&r->spec->task->base, &p->service->spec->task->base))
                ? r

@@ -63,8 +63,12 @@ bool canary_needs_promotion(const struct pass *p, size_t slot_count)
     if (previous == NULL || release_same_tasks(previous->spec, p->service->spec))
         return false;
     /* An update that was scaled down to its canaries has not reached all replicas. */
-    if (p->service->deployed_version != 0 &&
-        previous->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
-        slot_count = MAX(slot_count, (size_t)previous->spec->replicated->replicas);
+    const Skep__Revision *sent =
+        store_revision(p->env->store, p->service->id, release_deployed_version(p->service));
+
+    if (sent == NULL)
+        sent = previous;
+    if (sent->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        slot_count = MAX(slot_count, (size_t)sent->spec->replicated->replicas);
     return slot_count > p->service->spec->update->canary;
 }
