@@ -23,6 +23,22 @@ static bool is_claimed_there(const struct run *r, const Skep__Volume *v, const S
     return there != NULL && (there == v || there->n_claims > 0);
 }
 
+/* A move may have failed because its source has lost the data, and then its copy is the last. The
+ * source gets a moment to report that. */
+static bool awaits_source(struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    enum { REPORT_MS = 3000 };
+    const Skep__VolumeOperation *move = v->last_move;
+
+    if (c->role != VOLUME_ROLE(INCOMING) || c->in_engine || v->n_claims == 0 || move == NULL ||
+        strcmp(move->copy_id, c->id) != 0)
+        return false;
+    int64_t age_ms = (r->env->wall_ns - move->ended_at) / NS_PER_MS;
+
+    return age_ms >= 0 && age_ms < REPORT_MS &&
+           !run_reached(r, r->env->now_ms + (uint64_t)(REPORT_MS - age_ms));
+}
+
 void copies_want_steps(struct run *r, const Skep__Volume *v)
 {
     for (size_t i = 0; i < v->n_copies; i++) {
@@ -31,7 +47,7 @@ void copies_want_steps(struct run *r, const Skep__Volume *v)
         Skep__VolumeMark former = SKEP__VOLUME_MARK__INIT;
 
         if ((!c->in_engine && !c->removing) || volume_spares_copy(r->env->store, v, c) ||
-            node_is_lost(store_node(r->env->store, c->host->node_id)))
+            node_is_lost(store_node(r->env->store, c->host->node_id)) || awaits_source(r, v, c))
             continue;
         if (c->in_engine && (is_claimed_there(r, v, c) || run_in_use(r, v, c->host->node_id)))
             continue;

@@ -201,6 +201,18 @@ TEST(a_last_pass_that_the_leader_has_not_heard_of_is_kept)
     assert_runs_on("n1");
 }
 
+TEST(a_failed_move_keeps_its_copy_until_the_source_could_have_reported)
+{
+    create_db("");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_until(VOLUME_PHASE(STOPPING));
+    ck_assert_int_eq(disks_move(d, "data", NULL), 0);
+    run_ms(2000);
+    ck_assert_uint_eq(count_copies("data", VOLUME_ROLE(INCOMING)), 1);
+    settle(3000);
+    ck_assert_uint_eq(count_copies("data", VOLUME_ROLE(INCOMING)), 0);
+}
+
 TEST(other_data_on_a_former_holder_is_not_taken_for_its_copy)
 {
     create_db("volume_standby=5s");

@@ -128,6 +128,7 @@ TEST(a_cancelled_move_restarts_the_task_on_the_source)
     ck_assert_int_eq(disks_move(d, "data", NULL), 0);
     settle(3000);
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    settle(3000); /* the copy stays until the source could have reported a loss */
     ck_assert_uint_eq(volume("data")->n_copies, 0);
 }
 
