@@ -216,8 +216,11 @@ static bool is_on_trial(const struct control_env *env, const Skep__Service *serv
 
     if (!release_is_pending(service) || !service_update_brought_spec(s, service))
         return false;
+    /* Sending a rollback's spec again makes it an update, whose previous spec is the rejected one.
+     */
     if (update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED)
-        return true;
+        return !release_was_only_tried(s, service, service->previous_spec) ||
+               !release_has_completed(s, service, service->spec);
     /* A rollback, too, can lead from a spec that worked to one that does not. */
     return release_proven(s, service) != NULL &&
            release_has_completed(s, service, service->previous_spec) &&
