@@ -220,6 +220,7 @@ static bool is_on_trial(const struct control_env *env, const Skep__Service *serv
      */
     if (update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED)
         return !release_was_only_tried(s, service, service->previous_spec) ||
+               release_was_only_tried(s, service, service->spec) ||
                !release_has_completed(s, service, service->spec);
     /* A rollback, too, can lead from a spec that worked to one that does not. */
     return release_proven(s, service) != NULL &&
