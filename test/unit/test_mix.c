@@ -9,6 +9,15 @@ TEST_LOOP(the_rules_hold, 1, 21)
     ck_assert_str_eq(result.broken, "");
 }
 
+/* A history without a completed release, and a database that two drains move one after the other.
+ */
+TEST_LOOP(seeds_that_found_rare_faults_pass, 0, 2)
+{
+    const struct mix_result result = mix_run(_i == 0 ? 18281 : 30050, NULL);
+
+    ck_assert_str_eq(result.broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

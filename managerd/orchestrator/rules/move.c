@@ -49,7 +49,8 @@ static bool finds_no_node(struct pass *p, const Skep__Task *t)
 {
     /* The task that t follows may be getting its own node just now. */
     if (is_refused(t) && neighbour_is_needed(p, t) &&
-        !pass_waited(p, t->meta->created_at, NEIGHBOUR_NS))
+        (!pass_waited(p, t->meta->created_at, NEIGHBOUR_NS) ||
+         (t->node_id[0] == '\0' && neighbour_is_in_transit(p, t))))
         return false;
     return (is_refused(t) && !nodes_may_return(p)) ||
            (task_unassigned(t) && pass_waited(p, t->meta->created_at, UNPLACED_NS));

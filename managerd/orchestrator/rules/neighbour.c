@@ -4,6 +4,7 @@
 
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/placement.h"
+#include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
 
 enum { CHAIN_MAX = 64 }; /* services that are searched for a cycle */
@@ -90,6 +91,39 @@ bool neighbour_is_awaited(const struct pass *p, const Skep__Task *t)
             continue;
         if (follows(service_spec_of(p, t), of->spec) && is_leaving(p, o, t))
             return true;
+    }
+    return false;
+}
+
+/* Tells whether a task of the service waits for its volume's move, or starts after one. */
+static bool is_in_transit(const struct store *s, const Skep__Service *service)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (!task_wanted(t) || task_dead(t))
+            continue;
+        if (task_awaits_volume_move(s, t) ||
+            (t->running_at == 0 && (!task_unassigned(t) || volume_moves_for(s, t))))
+            return true;
+    }
+    return false;
+}
+
+bool neighbour_is_in_transit(struct pass *p, const Skep__Task *t)
+{
+    const struct store *s = p->env->store;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Service *other = (const Skep__Service *)o;
+
+        if (volume_service_may_bind(other) && strcmp(other->id, p->service_id) != 0 &&
+            follows(service_spec_of(p, t), other->spec) && is_in_transit(s, other)) {
+            (void)pass_watch(p, object_name(o));
+            return true;
+        }
     }
     return false;
 }
