@@ -232,8 +232,8 @@ static bool outlasts(const Skep__Service *s, const Skep__Task *older, const Skep
         younger->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN)
         return false;
     return older->desired_state == SKEP__TASK_STATE__TASK_RUNNING ||
-           (older->running_at != 0 && younger->running_at == 0 && older->status != NULL &&
-            younger->status != NULL && older->status->applied_at > younger->status->applied_at);
+           (older->running_at != 0 && older->status != NULL && younger->status != NULL &&
+            older->status->applied_at > younger->status->applied_at);
 }
 
 static bool supersedes(const Skep__Service *s, const Skep__Task *other, const Skep__Task *t)
