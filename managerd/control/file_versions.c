@@ -167,9 +167,11 @@ static const ProtobufCMessage *find_running(const struct store *s, const char *s
 static bool is_failing(const struct core_env *env, const Skep__Service *v)
 {
     int64_t monitor = v->spec->update != NULL ? v->spec->update->monitor : 0;
-    bool fails = v->run_state != SKEP__RUN_STATE__RUN_ACTIVE && release_is_paused(v);
-    bool works = false;
+    bool fails = false, works = false;
     struct store_iter it;
+
+    if (v->run_state != SKEP__RUN_STATE__RUN_ACTIVE && release_is_paused(v))
+        return true; /* its update stays paused, without trying the new version */
 
     for (const Skep__Task *t = store_service_tasks(env->store, v->id, &it); t != NULL;
          t = store_iter_next(&it)) {

@@ -551,8 +551,10 @@ size_t control_service_follow(const struct control_env *env, const Skep__Service
     keep_previous(env, old, &service);
     keep_replaced(old, &service);
     status.canary_pending = canary_begins(old, &service);
-    if (stays_paused)
-        service.update_status = old->update_status;
+    if (stays_paused) {
+        status = *old->update_status;
+        status.started_at = MIN(status.started_at, env->core->wall_ns); /* by another clock */
+    }
     store_tx_update(tx, &service.base, 0, old->meta->spec_version);
     return message_measure(&service.base).packed;
 }
