@@ -26,8 +26,8 @@ endif
 B := build/$(VARIANT)
 
 PROGRAMS := $(patsubst %/main.c,%,$(wildcard managerd/main.c agentd/main.c ctl/main.c))
-FOLDERS := $(filter-out agentd/gate,$(patsubst %/,%,$(sort $(dir $(wildcard common/*.c common/*/*.c \
-             managerd/*.c managerd/*/*.c managerd/*/*/*.c agentd/*.c agentd/*/*.c \
+FOLDERS := $(filter-out agentd/tasks/gate,$(patsubst %/,%,$(sort $(dir $(wildcard common/*.c common/*/*.c \
+             managerd/*.c managerd/*/*.c managerd/*/*/*.c agentd/*.c agentd/*/*.c agentd/*/*/*.c \
              ctl/*.c ctl/*/*.c ctl/*/*/*.c test/lib/*.c test/sim/*.c test/sim/mix/*.c)))))
 GATE := $(B)/skep-gate
 API := $(B)/skep-api
@@ -101,11 +101,11 @@ endef
 $(foreach f,$(FOLDERS),$(eval $(call library,$(f))))
 
 # The files of `ctl ui` are compiled into skep-api.
-UI_FILES := $(sort $(wildcard ctl/api/ui/page/*.* ctl/api/ui/page/*/*.*))
-$(B)/gen/ui_files.c: ctl/api/ui/embed.sh $(UI_FILES) $(B)/ui-files
+UI_FILES := $(sort $(wildcard ctl/ui/page/*.* ctl/ui/page/*/*.*))
+$(B)/gen/ui_files.c: ctl/ui/embed.sh $(UI_FILES) $(B)/ui-files
 	@mkdir -p $(dir $@)
-	$(Q)ctl/api/ui/embed.sh ctl/api/ui/page $(UI_FILES) >$@
-$(call lib_of,ctl/api/ui): $(B)/obj/gen/ui_files.o
+	$(Q)ctl/ui/embed.sh ctl/ui/page $(UI_FILES) >$@
+$(call lib_of,ctl/ui): $(B)/obj/gen/ui_files.o
 
 # What no file's age tells: another version, or a source file that is gone. Rewritten only when they change.
 $(B)/version: now = $(VERSION)
@@ -121,7 +121,7 @@ LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $
        -Wl,--end-group -Wl,--as-needed $(LDLIBS)
 
 # Its own folders, common/ and proto/: nothing of another program.
-libs_of_program = $(filter $(B)/lib/$(1)%.a $(B)/lib/common%.a $(B)/lib/proto.a,$(filter-out $(B)/lib/ctl-api%,$(LIBS)))
+libs_of_program = $(filter $(B)/lib/$(1)%.a $(B)/lib/common%.a $(B)/lib/proto.a,$(filter-out $(B)/lib/ctl-api% $(B)/lib/ctl-ui.a,$(LIBS)))
 define program
 $(B)/$(1): $(B)/obj/$(1)/main.o $(call libs_of_program,$(1))
 	@$(if $(V),,echo "  LINK $$@")
@@ -130,19 +130,20 @@ endef
 $(foreach p,$(PROGRAMS),$(eval $(call program,$(p))))
 
 # The server that `ctl api` executes. It is linked without the command line's folders.
-API_LIBS := $(addprefix $(B)/lib/,ctl-api%.a ctl-ops.a ctl-client.a ctl-json.a ctl-model.a ctl-parse.a common%.a proto.a)
+API_LIBS := $(addprefix $(B)/lib/,ctl-api%.a ctl-ui.a ctl-ops.a ctl-client.a ctl-json.a ctl-model.a ctl-parse.a common%.a proto.a)
 $(API): $(B)/obj/ctl/api/main.o $(filter $(API_LIBS),$(LIBS))
 	@$(if $(V),,echo "  LINK $@")
 	$(LINK)
 
 # Packs and unpacks the backups of volumes. As a program of its own, it keeps libarchive out of agentd.
-$(TAR): $(B)/obj/agentd/tar/main.o $(B)/lib/agentd-tar.a $(B)/lib/common.a $(B)/lib/proto.a
+$(TAR): $(B)/obj/agentd/volumes/tar/main.o $(B)/lib/agentd-volumes-tar.a $(B)/lib/agentd-volumes.a \
+        $(B)/lib/common.a $(B)/lib/common-model.a $(B)/lib/proto.a
 	@$(if $(V),,echo "  LINK $@")
 	$(LINK)
 
 # Runs in every kind of image, so it brings all of itself; never sanitized: those need the C library's
 # shared objects.
-$(GATE): agentd/gate/gate.c agentd/worker/gate.h
+$(GATE): agentd/tasks/gate/gate.c agentd/tasks/core/gate.h
 	@mkdir -p $(dir $@)
 	@$(if $(V),,echo "  LINK $@")
 	$(Q)$(CC) -I. -D_GNU_SOURCE -std=gnu11 -Os $(WARNINGS) -fstack-protector-strong -fno-pie -no-pie -static -s \

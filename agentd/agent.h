@@ -9,9 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "agentd/host_policy.h"
-#include "agentd/network/net.h"
-#include "agentd/worker/engine_calls.h"
+#include "agentd/engine/host_policy.h"
+#include "agentd/networks/overlay/net.h"
+#include "agentd/exchange/core/engine_calls.h"
 #include "common/err.h"
 #include "common/ip.h"
 #include "common/loop.h"

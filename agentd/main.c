@@ -17,7 +17,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/flags.h"
-#include "common/host_access.h"
+#include "common/model/host_access.h"
 #include "common/identity/join_flags.h"
 #include "common/log.h"
 

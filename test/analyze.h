@@ -7,7 +7,7 @@
 #include <utlist.h>
 
 #include "common/err.h"
-#include "common/pairs.h"
+#include "agentd/networks/linux/pairs.h"
 
 /* These return negative numbers, always. */
 #define err_set(...) (err_set(__VA_ARGS__), -1)

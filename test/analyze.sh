@@ -71,7 +71,7 @@ analyze_c() {
     [ -n "$lines" ] || return 0
     ! old=$(git show "$base:$1" 2>/dev/null) || [ "$(code <"$1")" != "$(code <<<"$old")" ] || return 0
     case $1 in
-    common/err.[ch] | common/pairs.[ch] | test/analyze.h) ;; # these define what analyze.h replaces
+    common/err.[ch] | agentd/networks/linux/pairs.[ch] | test/analyze.h) ;; # these define what analyze.h replaces
     *) flags+=(-include test/analyze.h) ;;
     esac
     if [ "${CI:-}" != true ]; then
@@ -141,8 +141,8 @@ fi)
 printf '%s\n' "${files[@]}" | xargs -r -P "$jobs" -I '{}' bash -c "$(declare -p flags); analyze '{}'" | tee $clean/found
 [ "${PIPESTATUS[1]}" -le 123 ] || echo "FAILED a linter was killed, or could not run" | tee -a $clean/found
 if [ $# -eq 0 ] || [[ $* == *.js* ]]; then
-    files+=(ctl/api/ui/page)
-    { test/ui/lint.sh 2>&1 || echo "FAILED ctl/api/ui/page"; } | tee -a $clean/found
+    files+=(ctl/ui/page)
+    { test/ui/lint.sh 2>&1 || echo "FAILED ctl/ui/page"; } | tee -a $clean/found
 fi
 bad=$(grep -ac '^FAILED ' $clean/found)
 echo "$((${#files[@]} - bad)) passed, $bad failed"

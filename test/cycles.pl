@@ -1,6 +1,6 @@
 #!/usr/bin/perl
 # Finds dependency cycles between the parts of the product. A part is a folder, or a .c and .h file of one name at the top
-# of a program or of common/. A part depends on another if it includes one of its headers, or if one of its headers
+# of a program, of common/ or of one of agentd's subjects. A part depends on another if it includes one of its headers, or if one of its headers
 # declares a function that the other part defines: a shared header would otherwise hide a cycle. It also finds rings of files that call
 # each other inside a folder.
 #   test/cycles.pl [FOLDER...]     default: all four; run from the root of the tree
@@ -15,12 +15,13 @@ my (%uses, %defined_in, %declared_in, %mentions, @files);
 my $RING_FILES_MAX = 6;
 my %ring_files_max = (
     (map { ("managerd/orchestrator/$_/" => 1) } qw(base rules modes)),
-    'agentd/executor/' => 9, 'managerd/allocator/' => 11, 'managerd/dispatcher/' => 10, 'managerd/host/' => 11,
+    'agentd/tasks/executor/' => 9, 'managerd/allocator/' => 11, 'managerd/dispatcher/' => 10, 'managerd/host/' => 11,
     'managerd/io/' => 8, 'managerd/store/' => 7,
 );
 
 sub part_of {
     my ($file) = @_;
+    return $file =~ s/\.[ch]$//r if $file =~ m{^agentd/(session|tasks|engine|networks|volumes)/[^/]+$};
     return $file =~ m{^(.+/.+)/} ? "$1/" : $file =~ s/\.[ch]$//r;
 }
 

@@ -21,17 +21,17 @@ my %only = (
 );
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
-my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|exchange|logs|allocator|volumes|plan|roles|membership)|agentd/worker|agentd/netplan|ctl/model)/|^agentd/dns/(codec|answer)\.|^agentd/images/policy\.};
-my %pure_common = map { ("common/$_.h" => 1) } qw(affinity arena assert awaited buf calendar compose_rules volume_mark crc32c cron err expression pattern file_tree flags hash host_access host_shutdown host_name id image_name image_policy ip level map mem message prng ps_args file_limits ports record_digest registry_name task_features ready_check task_lease task_name tmpfs
-    template/task_template text timer limited_token tls/crypto tls/x509 token tree zone recovery/unlock_key);
+my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|ca|control|cron|exchange|logs|allocator|volumes|plan|roles|membership)|agentd/\w+/core|common/model|ctl/model)/|^agentd/networks/dns/(codec|answer)\.};
+my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert buf crc32c err pattern flags hash id ip map mem message prng
+    template/task_template text timer tls/crypto tls/x509 recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdbool.h
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);
 
 # Folders of one program use those below them.
-my %floor = ('common' => 0, 'common/template' => 1, 'common/tls' => 1, 'common/image' => 2, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
+my %floor = ('common' => 0, 'common/model' => 0.5, 'common/template' => 1, 'common/tls' => 1, 'common/image' => 2, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
     'ctl/parse' => 1, 'ctl/model' => 2, 'ctl/json' => 3, 'ctl/client' => 3, 'ctl/ops' => 4, 'ctl/cli' => 5, 'ctl/spec' => 6, 'ctl/show' => 6,
     'ctl/stack' => 7, 'ctl/stack/project' => 7.5, 'ctl/compose' => 7.7, 'ctl/cmd' => 8, 'ctl' => 9,
-    'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/api/ui' => 7.5, 'ctl/api' => 8);
+    'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/ui' => 7.5, 'ctl/api' => 8);
 
 my ($clean, $dirty, $bad) = (0, 0, 0);
 
@@ -58,12 +58,13 @@ sub below {
     return $from eq $to || !defined $floor{$to} || $floor{$to} < $floor{$from};
 }
 
-# A folder of agentd with an internal.h is a part: others may include only the header that has the folder's name.
+# A folder of agentd with an internal.h is a part: others may include only the header that has the name of the folder or
+# of its subject.
 sub is_private {
     my ($file, $inc) = @_;
-    my ($folder, $name, $header) = $inc =~ m{^(agentd/(\w+))/(.*)} or return 0;
+    my ($folder, $header) = $inc =~ m{^(agentd/.+)/(.*)\.h$} or return 0;
     return 0 if $file =~ m{^$folder/};
-    return $header =~ /(^|_)internal\.h$/ || (-e "$folder/internal.h" && $header ne "$name.h");
+    return $header =~ /(^|_)internal$/ || (-e "$folder/internal.h" && $folder !~ m{/$header(/|$)});
 }
 
 sub check_layers {
@@ -93,29 +94,30 @@ sub check_layers {
         finding($file, $n, "its folder does not use that of $inc (\%floor in test/tidy.pl)");
     } elsif ($inc =~ m{^managerd/(calls|host|offline|peers|replica)/(?!\1\.h$)} && index($file, "managerd/$1/") != 0) {
         finding($file, $n, "$inc is private to its folder");
-    } elsif ($file =~ m{^ctl/api/} && $inc =~ m{^ctl/(cli|cmd|show|spec|stack)/}) {
+    } elsif ($file =~ m{^ctl/(api|ui)/} && $inc =~ m{^ctl/(cli|cmd|show|spec|stack)/}) {
         finding($file, $n, "the API server uses no code of the command line, not $inc");
-    } elsif ($inc =~ m{^ctl/api/} && $file !~ m{^ctl/api/}) {
+    } elsif ($inc =~ m{^ctl/(api|ui)/} && $file !~ m{^ctl/(api|ui)/}) {
         finding($file, $n, "the API server is a program of its own: ctl does not use $inc");
-    } elsif ($file =~ m{^agentd/linux/} && $inc !~ m{^(agentd/linux|common)/}) {
-        finding($file, $n, "agentd/linux knows the kernel and nothing of Skep, not $inc");
-    } elsif ($file =~ m{^agentd/reconcile/} && $inc !~ m{^(agentd/(reconcile|linux)|common)/}) {
-        finding($file, $n, "agentd/reconcile knows namespaces and nothing of networks, not $inc");
-    } elsif ($inc =~ m{^agentd/(network|reconcile)/(.*)} && $file !~ m{^agentd/$1/} && $2 ne ($1 eq 'network' ? 'net.h' : 'reconcile.h')) {
-        finding($file, $n, "agentd/$1 has one header for others, not $inc");
+    } elsif ($file =~ m{^agentd/networks/linux/} && $inc !~ m{^(agentd/networks/linux|common)/}) {
+        finding($file, $n, "agentd/networks/linux knows the kernel and nothing of Skep, not $inc");
+    } elsif ($file =~ m{^agentd/networks/reconcile/} && $inc !~ m{^(agentd/networks/(reconcile|linux)|common)/}) {
+        finding($file, $n, "agentd/networks/reconcile knows namespaces and nothing of networks, not $inc");
+    } elsif ($inc =~ m{^agentd/networks/(overlay|reconcile)/(.*)} && $file !~ m{^agentd/networks/$1/} && $2 ne ($1 eq 'overlay' ? 'net.h' : 'reconcile.h')) {
+        finding($file, $n, "agentd/networks/$1 has one header for others, not $inc");
     } elsif (is_private($file, $inc)) {
         finding($file, $n, "$inc is private to its folder");
     } elsif ($inc eq 'agentd/agent.h' && $file !~ m{^agentd/(agent|main)\.c$}) {
         finding($file, $n, "a part of agentd gets what it needs in its options, and does not use $inc");
-    } elsif ($file =~ m{^agentd/dns/} && $inc =~ m{^agentd/(network|reconcile)/}) {
-        finding($file, $n, "agentd/network uses agentd/dns, not the other way round");
+    } elsif ($file =~ m{^agentd/networks/dns/} && $inc =~ m{^agentd/networks/(overlay|reconcile)/}) {
+        finding($file, $n, "agentd/networks/overlay uses agentd/networks/dns, not the other way round");
     } elsif ($file =~ $core) {
         my ($own) = $file =~ m{^([^/]+/[^/]+)/}; # a core may have its layers in subfolders
         my ($folder) = $inc =~ m{^([^/]+/[^/]+|[^/]+)/};
-        finding($file, $n, "a pure core does not use $inc") if $to eq 'common' && !$pure_common{$inc};
-        # Cores meet in the store, or in the agent's tables: these folders hold the contracts between them.
-        finding($file, $n, "a pure core uses common/, its own folder, managerd/store and agentd/netplan, not $inc")
-            if $folder ne $own && $to ne 'common' && $folder !~ m{^(managerd/store|agentd/netplan)$}
+        finding($file, $n, "a pure core does not use $inc") if $to eq 'common' && $inc !~ $core && !$pure_common{$inc};
+        finding($file, $n, "a pure core uses only pure code, not $inc") if $to eq 'agentd' && $inc !~ $core;
+        # The manager's cores meet in the store, which holds the contracts between them.
+        finding($file, $n, "a pure core uses common/, its own folder, managerd/store and managerd/cron, not $inc")
+            if $folder ne $own && $to !~ /^(common|agentd)$/ && $folder !~ m{^managerd/(store|cron)$}
             && "$own <- $inc" ne 'managerd/control <- managerd/volumes/plan.h'
             && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
             && "$own <- $folder" ne 'ctl/model <- ctl/parse'
@@ -179,7 +181,7 @@ sub check_functions {
 my %functions;
 sub check_name {
     my ($file, $i, $name) = @_;
-    my ($folder) = $file =~ m{^(agentd/(?:linux|reconcile|network))/} or return;
+    my ($folder) = $file =~ m{^(agentd/networks/(?:linux|reconcile|overlay))/} or return;
     my ($first, $rest) = split /_/, $name, 2;
     my $twin = defined $rest && $functions{"$folder/${rest}_$first"};
     finding($file, $i, "$name() beside ${rest}_$first() of $twin") if $twin && $first ne $rest;

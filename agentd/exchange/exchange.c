@@ -6,8 +6,8 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "agentd/worker/plain.h"
-#include "agentd/worker/remotes.h"
+#include "agentd/session/core/plain.h"
+#include "agentd/session/core/remotes.h"
 #include "common/log.h"
 #include "common/message.h"
 

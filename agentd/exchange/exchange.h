@@ -7,14 +7,14 @@
 #ifndef SKEP_AGENTD_EXCHANGE_EXCHANGE_H
 #define SKEP_AGENTD_EXCHANGE_EXCHANGE_H
 
-#include "agentd/attached/attached.h"
-#include "agentd/docker/engine.h"
-#include "agentd/membership.h"
-#include "agentd/volumes/volumes.h"
-#include "agentd/sharing/sharing.h"
-#include "agentd/worker/engine_calls.h"
-#include "agentd/worker/task_table.h"
-#include "common/image_policy.h"
+#include "agentd/networks/attached/attached.h"
+#include "agentd/engine/docker/engine.h"
+#include "agentd/session/membership.h"
+#include "agentd/volumes/copy/volumes.h"
+#include "agentd/images/sharing/sharing.h"
+#include "agentd/exchange/core/engine_calls.h"
+#include "agentd/tasks/core/task_table.h"
+#include "common/model/image_policy.h"
 
 struct exchange_options { /* pointers are borrowed */
     struct loop *loop;

@@ -18,7 +18,7 @@
 #include <utlist.h>
 
 #include "agentd/programs.h"
-#include "agentd/worker/plain.h"
+#include "agentd/session/core/plain.h"
 #include "common/log.h"
 #include "common/random.h"
 

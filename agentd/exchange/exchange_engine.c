@@ -11,12 +11,12 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "agentd/docker/http_answer.h"
-#include "agentd/worker/engine_bodies.h"
-#include "agentd/worker/engine_calls.h"
-#include "agentd/worker/engine_images.h"
+#include "agentd/engine/docker/http_answer.h"
+#include "agentd/exchange/core/engine_bodies.h"
+#include "agentd/exchange/core/engine_calls.h"
+#include "agentd/exchange/core/engine_images.h"
 #include "common/assert.h"
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "common/rpc/exchange_local.h"
 
 struct exchange_call {

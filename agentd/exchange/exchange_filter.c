@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "agentd/exchange/internal.h"
-#include "agentd/worker/engine_calls.h"
-#include "agentd/worker/stats.h"
+#include "agentd/exchange/core/engine_calls.h"
+#include "agentd/exchange/core/stats.h"
 
 enum {
     LINE_BYTES_MAX = 512 << 10,

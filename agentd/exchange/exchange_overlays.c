@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "agentd/exchange/internal.h"
-#include "agentd/netplan/tables.h"
+#include "agentd/networks/core/tables.h"
 
 struct listing {
     struct arena arena;

@@ -2,9 +2,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "agentd/docker/json.h"
+#include "agentd/engine/docker/json.h"
 #include "agentd/exchange/internal.h"
-#include "agentd/worker/api_range.h"
+#include "agentd/exchange/core/api_range.h"
 #include "common/rpc/exchange_local.h"
 
 enum { VERSION_MS_MAX = 10 * 1000 };

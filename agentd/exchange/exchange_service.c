@@ -1,6 +1,6 @@
 /* Tells `ctl service why` what this host knows of a service: on which ports its tasks listen, and
- * what the name server and the balancer have for it. It also starts the tests of agentd/reach.
- * common/rpc/exchange_local.h describes the answers. */
+ * what the name server and the balancer have for it. It also starts the tests of
+ * agentd/networks/reach. common/rpc/exchange_local.h describes the answers. */
 #include <arpa/inet.h>
 #include <jansson.h>
 #include <netinet/tcp.h>
@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "agentd/exchange/internal.h"
-#include "agentd/netplan/tables.h"
+#include "agentd/networks/core/tables.h"
 
 enum {
     TASKS_MAX = 3,    /* the loop thread reads their sockets */

@@ -3,7 +3,7 @@
 #define SKEP_AGENTD_EXCHANGE_INTERNAL_H
 
 #include "agentd/exchange/exchange.h"
-#include "agentd/reach/reach.h"
+#include "agentd/networks/reach/reach.h"
 #include "common/rpc/exchange_end.h"
 
 enum {
@@ -56,7 +56,7 @@ void exchange_backup_free(struct exchange_backup *b);
 void exchange_backups_reap(struct exchange *x);
 
 /* Build the path and check the body for the API versions of this host's engine, as
- * agentd/worker/api_range.h describes (exchange_range.c). The caller frees *ret. */
+ * agentd/exchange/core/api_range.h describes (exchange_range.c). The caller frees *ret. */
 int exchange_range_path(const struct exchange *x, const Skep__ExchangeRequest *r, const char *path,
                         char **ret, struct err *e) MUST_CHECK;
 int exchange_range_body(const struct exchange *x, struct buf *body, struct err *e) MUST_CHECK;

@@ -5,7 +5,7 @@
 
 #include "common/buf.h"
 #include "common/identity/enrol.h"
-#include "common/token.h"
+#include "common/model/token.h"
 
 /* "a,b" and repeated flags alike. */
 static int take_managers(struct join_flags *j, const struct flags *f, struct err *e)

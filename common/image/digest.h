@@ -9,7 +9,7 @@
 
 #include <jansson.h>
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 
 /* Takes an engine's answer to an inspection, or an image's configuration file. */
 void image_digest(const json_t *image, char ret_hex[IMAGE_HEX_CHARS + 1]);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "common/random.h"
 #include "common/rpc/rpc.h"

@@ -15,7 +15,7 @@
 
 #include "common/buf.h"
 #include "common/mem.h"
-#include "common/token.h"
+#include "common/model/token.h"
 
 #define TLS_HOUR_NS (3600LL * 1000000000)
 #define TLS_SECRET_SEALS_NS (24 * TLS_HOUR_NS)

@@ -19,7 +19,7 @@
 #include "common/err.h"
 #include "common/mem.h"
 #include "common/tls/tls.h"
-#include "common/token.h"
+#include "common/model/token.h"
 
 enum {
     X509_PEM_BYTES_MAX = 16 << 10, /* a chain with its key */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/ps_args.h"
+#include "common/model/ps_args.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/host_engine.h"
 #include "ctl/api/cache/response_cache.h"

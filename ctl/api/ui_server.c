@@ -6,10 +6,10 @@
 
 #include "common/random.h"
 #include "ctl/api/clients.h"
-#include "ctl/api/ui/feed.h"
-#include "ctl/api/ui/listen.h"
-#include "ctl/api/ui/watcher.h"
-#include "ctl/api/ui/web.h"
+#include "ctl/ui/feed.h"
+#include "ctl/ui/listen.h"
+#include "ctl/ui/watcher.h"
+#include "ctl/ui/web.h"
 
 enum { PEM_BYTES_MAX = 1 << 20 };
 

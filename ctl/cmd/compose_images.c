@@ -1,7 +1,7 @@
 /* Implements `compose push`, `build` and `pull`. None changes a service; the next `up` does. */
 #include <string.h>
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/containers.h"
 #include "ctl/compose/images.h"

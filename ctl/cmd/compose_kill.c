@@ -2,7 +2,7 @@
 #include <signal.h>
 #include <string.h>
 
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/containers.h"

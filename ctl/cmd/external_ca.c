@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "common/buf.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/tls/x509.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/parse/parse.h"

@@ -1,7 +1,7 @@
 /* Implements `image ls`, `push` and `prune`. */
 #include <string.h>
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/image.h"

@@ -3,7 +3,7 @@
 #include <regex.h>
 #include <string.h>
 
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"

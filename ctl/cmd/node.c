@@ -2,7 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"

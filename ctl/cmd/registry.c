@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/registry_name.h"
+#include "common/model/registry_name.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/spec/content_trust.h"
 #include "ctl/spec/image.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "common/text.h"
 #include "ctl/client/client.h"
 #include "ctl/client/container_stats.h"

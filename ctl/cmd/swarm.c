@@ -1,7 +1,7 @@
 /* Implements swarm init, join, join-token, leave, renew and update. */
 #include <string.h>
 
-#include "common/limited_token.h"
+#include "common/model/limited_token.h"
 #include "common/buf.h"
 #include "common/text.h"
 #include "ctl/json/json.h"

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 #include "common/hash.h"
 #include "common/text.h"
 #include "ctl/json/json.h"

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "common/id.h"
-#include "common/limited_token.h"
+#include "common/model/limited_token.h"
 #include "common/random.h"
 #include "common/text.h"
 #include "common/tls/crypto.h"
-#include "common/token.h"
+#include "common/model/token.h"
 #include "ctl/client/client.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"

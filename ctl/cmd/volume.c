@@ -3,7 +3,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
 #include "ctl/cmd/cmd.h"

@@ -2,7 +2,7 @@
  */
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/arrival.h"

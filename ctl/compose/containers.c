@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "common/text.h"
 
 static int compare_names(const void *a, const void *b)

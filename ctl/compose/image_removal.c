@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/image_name.h"
-#include "common/level.h"
+#include "common/model/image_name.h"
+#include "common/model/level.h"
 #include "ctl/compose/containers.h"
 #include "ctl/ops/image.h"
 

@@ -4,7 +4,7 @@
 #ifndef SKEP_CTL_COMPOSE_LOCAL_IMAGE_H
 #define SKEP_CTL_COMPOSE_LOCAL_IMAGE_H
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/ops/image.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "common/hash.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/stack/options.h"

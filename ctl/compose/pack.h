@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "common/file_tree.h"
+#include "common/model/file_tree.h"
 
 enum { PACK_BYTES_MAX = 500 << 10 }; /* what managers take for a secret */
 

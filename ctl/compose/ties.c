@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "ctl/client/engine.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/volumes.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/mem.h"
 #include "common/text.h"
 #include "ctl/model/specs.h"

@@ -1,7 +1,7 @@
 /* Converts and edits the two lists of placement constraints: the hard and the soft ones. */
 #include <string.h>
 
-#include "common/expression.h"
+#include "common/model/expression.h"
 #include "ctl/model/convert.h"
 #include "ctl/model/edit.h"
 #include "ctl/model/members.h"

@@ -1,7 +1,7 @@
 /* Applies the options for a service's affinities. */
 #include <strings.h>
 
-#include "common/affinity.h"
+#include "common/model/affinity.h"
 #include "ctl/model/edit.h"
 
 /* A service has one rule about another service or an image: a new one replaces it. */

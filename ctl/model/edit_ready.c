@@ -1,5 +1,5 @@
 /* Applies the options of a readiness check. */
-#include "common/ready_check.h"
+#include "common/model/ready_check.h"
 #include "ctl/model/edit.h"
 
 int apply_ready(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/recovery/unlock_key.h"
 #include "common/text.h"
 #include "ctl/json/json.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/image_name.h"
-#include "common/level.h"
+#include "common/model/image_name.h"
+#include "common/model/level.h"
 
 enum { COPIES = 2, FAILURES_MAX = 3, LOOKED_AT_MAX = 8 };
 

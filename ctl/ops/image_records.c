@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 
 static int compare_records(const void *a, const void *b)
 {

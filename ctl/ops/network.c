@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/ip.h"
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/parse/parse.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/parse/parse.h"

@@ -1,6 +1,6 @@
 #include "ctl/ops/promote.h"
 
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 
 bool service_awaits_promotion(const Skep__Service *s)
 {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/registry_name.h"
+#include "common/model/registry_name.h"
 #include "ctl/client/engine.h"
 
 enum { LOOKUP_MS_MAX = 20 * 1000 };

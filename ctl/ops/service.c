@@ -5,7 +5,7 @@
 
 #include "common/clock.h"
 #include "common/id.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/json/json.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/model/specs.h"

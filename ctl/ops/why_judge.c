@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/awaited.h"
-#include "common/compose_rules.h"
+#include "common/model/awaited.h"
+#include "common/model/compose_rules.h"
 #include "common/text.h"
 #include "ctl/model/words.h"
 #include "ctl/ops/redact.h"

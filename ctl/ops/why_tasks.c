@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 #include "common/text.h"
 #include "ctl/ops/task.h"
 #include "ctl/ops/why_internal.h"

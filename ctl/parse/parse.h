@@ -12,7 +12,7 @@
 
 #include "common/arena.h"
 #include "common/err.h"
-#include "common/ports.h"
+#include "common/model/ports.h"
 #include "proto/specs.pb-c.h"
 #include "proto/types.pb-c.h"
 

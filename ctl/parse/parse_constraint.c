@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/expression.h"
+#include "common/model/expression.h"
 #include "ctl/parse/parse.h"
 
 static bool constraint_key_valid(const char *key)

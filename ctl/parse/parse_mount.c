@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/tmpfs.h"
+#include "common/model/tmpfs.h"
 #include "common/text.h"
 #include "ctl/parse/parse.h"
 

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 #include "common/clock.h"
 #include "common/id.h"
 #include "common/text.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/image_policy.h"
+#include "common/model/image_policy.h"
 #include "common/mem.h"
 
 /* As for docker, every value enables it unless it is empty or one of Go's spellings of false. */

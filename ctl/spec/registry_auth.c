@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/registry_name.h"
+#include "common/model/registry_name.h"
 #include "ctl/parse/base64.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cli/cli.h"

@@ -2,8 +2,8 @@
  * things that have no option are set in the spec afterwards. */
 #include <string.h>
 
-#include "common/tmpfs.h"
-#include "common/affinity.h"
+#include "common/model/tmpfs.h"
+#include "common/model/affinity.h"
 #include "common/text.h"
 #include "ctl/spec/spec.h"
 #include "ctl/stack/extension.h"

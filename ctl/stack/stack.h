@@ -6,7 +6,7 @@
 #ifndef SKEP_CTL_STACK_STACK_H
 #define SKEP_CTL_STACK_STACK_H
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "ctl/ops/file_object.h"
 #include "ctl/client/objects.h"
 #include "ctl/stack/value.h"

@@ -37,7 +37,7 @@ enum {
     ALLOCATOR_VXLAN_BYTES_V6 = 70,   /* the same with outer IPv6 */
     ALLOCATOR_ENCRYPTION_BYTES = 80, /* WireGuard's; ESP needs less */
     ALLOCATOR_ENCRYPTION_PORT_FIRST = 51820,
-    ALLOCATOR_ENCRYPTION_PORTS = 3, /* per network: agentd/netplan/plan.h */
+    ALLOCATOR_ENCRYPTION_PORTS = 3, /* per network: agentd/networks/core/plan.h */
     ALLOCATOR_FULL_PERCENT = 75,    /* networks that are fuller say so */
     ALLOCATOR_FORMER_MAX = 512, /* addresses and subnets of removed objects that are remembered */
     ALLOCATOR_RETRY_MS = 50,    /* many blocked tasks are tried again at most this often */

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "common/token.h"
+#include "common/model/token.h"
 #include "common/tls/x509.h"
 #include "managerd/ca/limited.h"
 #include "managerd/ca/rotation.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/limited_token.h"
+#include "common/model/limited_token.h"
 #include "managerd/ca/ca.h"
 #include "managerd/store/limited_tokens.h"
 

@@ -6,7 +6,7 @@
 #include <utlist.h>
 
 #include "common/clock.h"
-#include "common/host_name.h"
+#include "managerd/store/host_name.h"
 #include "common/log.h"
 #include "common/tls/tls.h"
 #include "common/tls/x509.h"

@@ -1,5 +1,5 @@
 /* Answers agents that look for a node which has an image, and passes the grant on to that node. */
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "managerd/calls/internal.h"
 #include "managerd/logs/broker.h"
 #include "managerd/volumes/mover.h"

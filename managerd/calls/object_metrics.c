@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/arena.h"
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "managerd/control/control.h"
 #include "managerd/store/spec.h"
 

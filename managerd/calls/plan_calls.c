@@ -9,7 +9,7 @@
 #include "common/message.h"
 #include "common/random.h"
 #include "common/worker.h"
-#include "common/zone_file.h"
+#include "managerd/local/zone_file.h"
 #include "managerd/calls/internal.h"
 #include "managerd/plan/dry_run.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "managerd/store/spec.h"
 
 static bool any_prefix(char *const *prefixes, size_t count, const char *text)

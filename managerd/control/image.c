@@ -2,7 +2,7 @@
  * that nothing needs. The images themselves are on the engines. */
 #include <string.h>
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "managerd/control/control.h"
 #include "managerd/control/image_ref.h"
 #include "managerd/store/image_use.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/message.h"
-#include "common/registry_name.h"
+#include "common/model/registry_name.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"

@@ -1,7 +1,7 @@
 /* Implements service create, update, rollback and rm. */
 #include <string.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "common/message.h"
 #include "managerd/control/canary.h"
 #include "managerd/control/control.h"

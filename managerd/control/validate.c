@@ -6,8 +6,8 @@
 
 #include "common/ip.h"
 #include "common/message.h"
-#include "common/ports.h"
-#include "common/task_lease.h"
+#include "common/model/ports.h"
+#include "common/model/task_lease.h"
 #include "common/text.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/validate_internal.h"

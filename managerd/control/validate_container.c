@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/tmpfs.h"
-#include "common/ready_check.h"
+#include "common/model/tmpfs.h"
+#include "common/model/ready_check.h"
 #include "common/text.h"
 #include "managerd/control/image_ref.h"
 #include "managerd/control/validate_internal.h"

@@ -1,7 +1,7 @@
 /* Validates the devices and namespaces that a container asks for, and those that a node offers. */
 #include <string.h>
 
-#include "common/host_access.h"
+#include "common/model/host_access.h"
 #include "managerd/control/validate_internal.h"
 
 #define AT "task.container."

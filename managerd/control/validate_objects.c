@@ -1,8 +1,8 @@
 /* Validates the specs of the cluster, secrets and configs. */
 #include <string.h>
 
-#include "common/file_tree.h"
-#include "common/file_limits.h"
+#include "common/model/file_tree.h"
+#include "common/model/file_limits.h"
 #include "common/ip.h"
 #include "common/message.h"
 #include "common/template/task_template.h"

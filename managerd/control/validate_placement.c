@@ -2,7 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/expression.h"
+#include "common/model/expression.h"
 #include "common/ip.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/constraint.h"

@@ -1,7 +1,7 @@
 /* What a service spec says about other objects: networks, secrets, configs, published ports. */
 #include <string.h>
 
-#include "common/ports.h"
+#include "common/model/ports.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/file_versions.h"
 #include "managerd/control/order.h"

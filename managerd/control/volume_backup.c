@@ -2,7 +2,7 @@
  * exchange with the node's agent, between a call that only checks and one that records. */
 #include <string.h>
 
-#include "common/volume_mark.h"
+#include "common/model/volume_mark.h"
 #include "managerd/control/control.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/volume_identity.h"

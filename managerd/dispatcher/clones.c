@@ -1,6 +1,6 @@
 #include "managerd/dispatcher/clones.h"
 
-#include "common/host_name.h"
+#include "managerd/store/host_name.h"
 #include "common/message.h"
 #include "managerd/dispatcher/internal.h"
 #include "managerd/store/levels.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "managerd/store/image_use.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"

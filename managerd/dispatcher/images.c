@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 #include "managerd/store/image_use.h"
 
 enum { ID_DIGITS = 12 }; /* as `docker images` shows an id; a spec may name an image by these */

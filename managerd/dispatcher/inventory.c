@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "common/message.h"
-#include "common/volume_mark.h"
+#include "common/model/volume_mark.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"

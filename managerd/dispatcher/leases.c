@@ -1,6 +1,6 @@
 #include "managerd/dispatcher/leases.h"
 
-#include "common/task_lease.h"
+#include "common/model/task_lease.h"
 
 static bool is_renewed(const struct store *s, const Skep__Task *t)
 {

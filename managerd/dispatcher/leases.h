@@ -1,4 +1,5 @@
-/* Decides which leases of --stop-after-disconnect an agent may renew (common/task_lease.h). */
+/* Decides which leases of --stop-after-disconnect an agent may renew (common/model/task_lease.h).
+ */
 #ifndef SKEP_MANAGERD_DISPATCHER_LEASES_H
 #define SKEP_MANAGERD_DISPATCHER_LEASES_H
 

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/compose_rules.h"
-#include "common/task_name.h"
+#include "common/model/compose_rules.h"
+#include "common/model/task_name.h"
 #include "common/template/task_template.h"
 #include "managerd/dispatcher/internal.h"
 #include "managerd/store/spec.h"
@@ -20,7 +20,7 @@ bool endpoint_name_valid(const char *name)
     return size > 0;
 }
 
-/* Expands the hostname template as the task's node does (agentd/worker/build.c); NULL on
+/* Expands the hostname template as the task's node does (agentd/tasks/core/build.c); NULL on
  * failure. */
 static char *expand(const struct store *s, const Skep__Task *t, const Skep__ServiceSpec *spec,
                     const char *name)

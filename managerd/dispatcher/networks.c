@@ -7,7 +7,7 @@
 
 #include "common/assert.h"
 #include "common/hash.h"
-#include "common/record_digest.h"
+#include "common/model/record_digest.h"
 #include "managerd/dispatcher/internal.h"
 
 enum {

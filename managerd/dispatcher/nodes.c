@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/host_name.h"
+#include "managerd/store/host_name.h"
 #include "common/message.h"
 #include "managerd/store/spec.h"
 

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/compose_rules.h"
-#include "common/ports.h"
+#include "common/model/compose_rules.h"
+#include "common/model/ports.h"
 #include "managerd/dispatcher/internal.h"
 #include "managerd/store/spec.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "common/message.h"
 
 void report_queue_push(struct report_queue *q, struct report_batch *b)

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "managerd/dispatcher/internal.h"
 
 enum { ALIASES_MAX = 1024 }; /* agents refuse a record with more */

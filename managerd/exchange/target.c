@@ -1,7 +1,7 @@
 /* Finds the node and the container that an exchange is for. */
 #include <string.h>
 
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "common/text.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/store/levels.h"

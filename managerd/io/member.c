@@ -4,7 +4,7 @@
 
 #include "common/assert.h"
 #include "common/crc32c.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/log.h"
 #include "common/random.h"
 #include "managerd/io/bytes.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/host_name.h"
+#include "managerd/store/host_name.h"
 #include "common/identity/identity.h"
 #include "common/tls/x509.h"
 #include "managerd/local/disk_store.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/task_lease.h"
+#include "common/model/task_lease.h"
 #include "managerd/plan/slots.h"
 #include "managerd/store/image_use.h"
 #include "managerd/store/spec.h"

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/registry_name.h"
+#include "common/model/registry_name.h"
 #include "common/tls/crypto.h"
 
 #define HELPER_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

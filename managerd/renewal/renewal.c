@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "common/log.h"
-#include "common/registry_name.h"
+#include "common/model/registry_name.h"
 #include "common/text.h"
 #include "managerd/control/registry.h"
 #include "managerd/renewal/helper.h"

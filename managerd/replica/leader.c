@@ -5,7 +5,7 @@
 #include "common/failpoint.h"
 #include "common/log.h"
 #include "common/random.h"
-#include "common/zone_file.h"
+#include "managerd/local/zone_file.h"
 #include "managerd/allocator/allocator.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/dispatcher/dispatcher.h"

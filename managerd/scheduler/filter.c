@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/host_access.h"
-#include "common/image_policy.h"
+#include "common/model/host_access.h"
+#include "common/model/image_policy.h"
 #include "managerd/scheduler/affinities.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"

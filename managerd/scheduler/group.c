@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "common/hash.h"
-#include "common/host_access.h"
+#include "common/model/host_access.h"
 #include "managerd/scheduler/affinities.h"
 #include "managerd/store/placement.h"
 #include "managerd/store/spec.h"

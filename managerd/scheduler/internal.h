@@ -9,7 +9,7 @@
 #define SKEP_MANAGERD_SCHEDULER_INTERNAL_H
 
 #include "common/map.h"
-#include "common/task_features.h"
+#include "common/model/task_features.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/constraint.h"
 #include "managerd/store/matcher.h"

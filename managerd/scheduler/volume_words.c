@@ -1,5 +1,5 @@
 /* Explains why a task waits for a volume. */
-#include "common/volume_mark.h"
+#include "common/model/volume_mark.h"
 #include "managerd/scheduler/volumes.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_identity.h"

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "common/host_shutdown.h"
+#include "common/model/host_shutdown.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_moves.h"

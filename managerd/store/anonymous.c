@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "managerd/store/volume_use.h"
 
 static bool same_replica(const Skep__ReplicaVolume *v, uint64_t slot, const char *node_id)

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/expression.h"
+#include "common/model/expression.h"
 #include "common/ip.h"
 #include "common/message.h"
 #include "common/pattern.h"

@@ -28,7 +28,8 @@ struct node_rule {
     bool not_equal;
     const char *label; /* LABEL and ENGINE_LABEL: the key after the prefix */
     const char *value;
-    const char *expression; /* common/expression.h; if not NULL, the members above are not set */
+    const char
+        *expression; /* common/model/expression.h; if not NULL, the members above are not set */
 };
 
 struct node_rule node_rule_compile(const Skep__Constraint *c);

@@ -12,8 +12,8 @@
 #include <stdint.h>
 
 #include "common/prng.h"
-#include "common/token.h"
-#include "common/zone.h"
+#include "common/model/token.h"
+#include "managerd/cron/zone.h"
 #include "managerd/store/store.h"
 
 #define CORE_NEVER UINT64_MAX

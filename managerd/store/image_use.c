@@ -5,7 +5,7 @@
 
 #include "managerd/store/volume_use.h"
 
-#include "common/image_name.h"
+#include "common/model/image_name.h"
 
 const Skep__Image *image_first(const struct store *s)
 {

@@ -8,7 +8,7 @@
 #include "common/arena.h"
 #include "common/map.h"
 #include "common/message.h"
-#include "common/tree.h"
+#include "managerd/store/tree.h"
 #include "managerd/store/store.h"
 
 /* ---- objects ---- */

@@ -50,7 +50,7 @@ static const struct level_rule rules[] = {
     /* Managers only show the names; agents choose among them. */
     { FIELD(named_count, "names"), .level = LEVEL_2, .below = LEVEL_KEEP },
     { FIELD(container_spec, "oom_score_adj"), .level = LEVEL_2, .below = LEVEL_REFUSE, .text = "--oom-score-adj" },
-    /* The scheduler keeps tasks with these fields off older agents (common/task_features.h). */
+    /* The scheduler keeps tasks with these fields off older agents (common/model/task_features.h). */
     { FIELD(container_spec, "no_new_privileges"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "NoNewPrivileges" },
     { FIELD(container_spec, "seccomp"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "a seccomp mode" },
     { FIELD(container_spec, "seccomp_profile"), .level = LEVEL_4, .below = LEVEL_REFUSE, .text = "a seccomp profile" },

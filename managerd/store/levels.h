@@ -16,7 +16,7 @@
 #ifndef SKEP_MANAGERD_STORE_LEVELS_H
 #define SKEP_MANAGERD_STORE_LEVELS_H
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "managerd/store/store.h"
 
 /* Returns the cluster's level, which all managers know; LEVEL_1 while there is no cluster. */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/arena.h"
-#include "common/limited_token.h"
+#include "common/model/limited_token.h"
 
 #define KEPT_NS (INT64_C(1000000000) * 86400 * LIMITED_TOKEN_KEPT_DAYS)
 

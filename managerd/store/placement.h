@@ -2,7 +2,7 @@
 #ifndef SKEP_MANAGERD_STORE_PLACEMENT_H
 #define SKEP_MANAGERD_STORE_PLACEMENT_H
 
-#include "common/affinity.h"
+#include "common/model/affinity.h"
 #include "managerd/store/store.h"
 
 /* Returns the placement's own strategy, else the cluster's, else spread. p may be NULL. */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/registry_name.h"
+#include "common/model/registry_name.h"
 
 const Skep__RegistryLogin *registry_login_find(const Skep__Cluster *cluster, const char *registry)
 {

@@ -4,7 +4,7 @@
 
 #include "managerd/store/store.h"
 
-/* Returns the login of a registry (common/registry_name.h), or NULL. cluster may be NULL. */
+/* Returns the login of a registry (common/model/registry_name.h), or NULL. cluster may be NULL. */
 const Skep__RegistryLogin *registry_login_find(const Skep__Cluster *cluster, const char *registry);
 /* Returns the login that a pull of the image needs, or NULL. cluster may be NULL. */
 const Skep__RegistryLogin *registry_login_of_image(const Skep__Cluster *cluster, const char *image);

@@ -6,7 +6,7 @@
 #define SKEP_MANAGERD_STORE_SCHEDULE_H
 
 #include "common/arena.h"
-#include "common/cron.h"
+#include "managerd/cron/cron.h"
 #include "managerd/store/core.h"
 
 enum {

@@ -1,4 +1,4 @@
-/* Keeps the identity of a volume's data and of its copies (common/volume_mark.h). Pure.
+/* Keeps the identity of a volume's data and of its copies (common/model/volume_mark.h). Pure.
  * Functions that change a volume take a shallow copy, and replace its parts instead of writing to
  * them. */
 #ifndef SKEP_MANAGERD_STORE_VOLUME_IDENTITY_H

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "common/crc32c.h"
 #include "common/template/task_template.h"
 #include "managerd/store/anonymous.h"

@@ -2,7 +2,7 @@
 #ifndef SKEP_MANAGERD_STORE_WRITER_H
 #define SKEP_MANAGERD_STORE_WRITER_H
 
-#include "common/task_lease.h"
+#include "common/model/task_lease.h"
 #include "managerd/store/volume_use.h"
 
 /* Tells whether two tasks of one slot of the service must never run at once. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/host_shutdown.h"
+#include "common/model/host_shutdown.h"
 #include "common/text.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/matcher.h"

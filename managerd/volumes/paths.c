@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/internal.h"
 

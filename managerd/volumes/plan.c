@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/volume_mark.h"
+#include "common/model/volume_mark.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/matcher.h"
 #include "managerd/store/spec.h"

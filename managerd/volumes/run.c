@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/task_lease.h"
+#include "common/model/task_lease.h"
 #include "managerd/volumes/internal.h"
 
 /* Keeps a transaction far below the store's limits, although plans add several volumes at once. */

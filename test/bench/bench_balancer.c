@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agentd/network/balancer.h"
-#include "agentd/linux/netns.h"
+#include "agentd/networks/overlay/balancer.h"
+#include "agentd/networks/linux/netns.h"
 #include "common/assert.h"
 #include "common/clock.h"
 

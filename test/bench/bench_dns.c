@@ -1,7 +1,8 @@
-/* Answers per second of agentd/dns over real UDP sockets in a network namespace, with the server in
- * a process of its own: 1 000 services with 10 tasks each, names drawn at random. Goals: 50 000
- * answers per second of one processor, 99 of 100 within 1 ms at a moderate load. A bare echo server
- * on the same sockets tells what the machine has to do with it. Needs root, or user namespaces. */
+/* Answers per second of agentd/networks/dns over real UDP sockets in a network namespace, with the
+ * server in a process of its own: 1 000 services with 10 tasks each, names drawn at random. Goals:
+ * 50 000 answers per second of one processor, 99 of 100 within 1 ms at a moderate load. A bare echo
+ * server on the same sockets tells what the machine has to do with it. Needs root, or user
+ * namespaces. */
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -15,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/dns/dns.h"
+#include "agentd/networks/dns/dns.h"
 #include "common/assert.h"
 #include "common/clock.h"
 #include "common/prng.h"

@@ -4,7 +4,7 @@
 
 #include "common/assert.h"
 #include "common/clock.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_plan.h"
 

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/docker/container.h"
+#include "agentd/engine/docker/container.h"
 #include "common/arena.h"
 #include "common/assert.h"
 #include "common/clock.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/expression.h"
+#include "common/model/expression.h"
 #include "managerd/store/constraint.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

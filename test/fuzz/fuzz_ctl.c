@@ -3,7 +3,7 @@
  * grows without end, and what is accepted is accepted again in its normal form. */
 #include <string.h>
 
-#include "common/affinity.h"
+#include "common/model/affinity.h"
 #include "common/assert.h"
 #include "common/flags.h"
 #include "ctl/client/client.h"

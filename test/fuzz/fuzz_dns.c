@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/dns/internal.h"
+#include "agentd/networks/dns/internal.h"
 #include "common/assert.h"
 #include "test/lib/dns_text.h"
 #include "test/lib/networks_text.h"

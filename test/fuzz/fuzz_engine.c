@@ -3,16 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/docker/container.h"
-#include "agentd/docker/events.h"
-#include "agentd/docker/image.h"
-#include "agentd/docker/info.h"
-#include "agentd/docker/logs.h"
-#include "agentd/docker/network.h"
-#include "agentd/docker/volume_list.h"
-#include "agentd/worker/container.h"
-#include "agentd/worker/engine_images.h"
-#include "agentd/worker/plain.h"
+#include "agentd/engine/docker/container.h"
+#include "agentd/engine/docker/events.h"
+#include "agentd/engine/docker/image.h"
+#include "agentd/engine/docker/info.h"
+#include "agentd/engine/docker/logs.h"
+#include "agentd/engine/docker/network.h"
+#include "agentd/engine/docker/volume_list.h"
+#include "agentd/tasks/core/container.h"
+#include "agentd/exchange/core/engine_images.h"
+#include "agentd/session/core/plain.h"
 #include "common/assert.h"
 #include "common/text.h"
 

@@ -3,7 +3,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "agentd/worker/container.h"
+#include "agentd/tasks/core/container.h"
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/rpc/rpc.h"

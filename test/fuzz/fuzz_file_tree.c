@@ -1,10 +1,10 @@
-/* Reading of packed folders (common/file_tree.h): nothing crashes, and an accepted tree has a root,
- * and a folder as the parent of every other entry. */
+/* Reading of packed folders (common/model/file_tree.h): nothing crashes, and an accepted tree has a
+ * root, and a folder as the parent of every other entry. */
 #include <stdbool.h>
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/file_tree.h"
+#include "common/model/file_tree.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "common/assert.h"
-#include "ctl/api/ui/guard.h"
-#include "ctl/api/ui/listen.h"
+#include "ctl/ui/guard.h"
+#include "ctl/ui/listen.h"
 #include "ctl/client/http.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,7 +3,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "agentd/sharing/internal.h"
+#include "agentd/images/sharing/internal.h"
 #include "common/assert.h"
 #include "common/image/digest.h"
 #include "common/image/loaded.h"

@@ -2,7 +2,7 @@
  * two bytes of length. After each, every index must agree with the records. */
 #include <string.h>
 
-#include "agentd/netplan/tables.h"
+#include "agentd/networks/core/tables.h"
 #include "common/assert.h"
 #include "common/message.h"
 

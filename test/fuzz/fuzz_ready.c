@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/readiness.h"
+#include "agentd/tasks/core/readiness.h"
 #include "common/assert.h"
-#include "common/ready_check.h"
+#include "common/model/ready_check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "agentd/tar/tar.h"
+#include "agentd/volumes/tar/tar.h"
 #include "common/assert.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

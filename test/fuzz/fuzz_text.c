@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/registry_name.h"
+#include "common/model/registry_name.h"
 #include "common/text.h"
 #include "managerd/renewal/helper.h"
 

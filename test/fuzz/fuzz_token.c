@@ -1,9 +1,9 @@
-/* Join tokens (common/token.h): nothing crashes, what parses is printed as it came and matches
- * itself, and base36 keeps the value of what it encodes. */
+/* Join tokens (common/model/token.h): nothing crashes, what parses is printed as it came and
+ * matches itself, and base36 keeps the value of what it encodes. */
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/token.h"
+#include "common/model/token.h"
 
 enum { TEXT_INPUT_MAX = 300 };
 

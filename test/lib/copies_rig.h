@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/volumes/volumes.h"
+#include "agentd/volumes/copy/volumes.h"
 #include "common/log.h"
 #include "test/lib/fake_engine.h"
 #include "test/lib/tmpdir.h"

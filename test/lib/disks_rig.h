@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "managerd/volumes/plan.h"
 #include "test/lib/unit.h"

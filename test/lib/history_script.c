@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "managerd/control/rollback.h"
 #include "test/sim/cluster_history.h"
 

@@ -7,8 +7,8 @@
 #include "common/arena.h"
 #include "common/assert.h"
 #include "common/message.h"
-#include "common/record_digest.h"
-#include "common/task_name.h"
+#include "common/model/record_digest.h"
+#include "common/model/task_name.h"
 
 struct mirror_record {
     char key[ID_CHARS + 3]; /* "<kind>:<id>" */

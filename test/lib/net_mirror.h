@@ -20,7 +20,7 @@ struct net_mirror {
 void net_mirror_deinit(struct net_mirror *m);
 void net_mirror_apply(struct net_mirror *m, const Skep__NetworksResponse *resp);
 size_t net_mirror_count(const struct net_mirror *m);
-/* common/record_digest.h */
+/* common/model/record_digest.h */
 uint64_t net_mirror_digest(const struct net_mirror *m);
 /* NULL when there is none. Borrowed. */
 const Skep__NetworkRecord *net_mirror_find(const struct net_mirror *m, Skep__NetworkRecordKind kind,

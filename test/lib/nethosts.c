@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/linux/netns.h"
+#include "agentd/networks/linux/netns.h"
 #include "common/assert.h"
 #include "common/buf.h"
 #include "common/clock.h"

@@ -1,11 +1,11 @@
-/* Hosts for tests of agentd/network, as network namespaces of this process: each with an address
- * 192.168.77.<number> on a common underlay, a run directory and a struct net; tasks are child
- * processes with namespaces of their own. Everything real but the engine. Needs root; the process
- * gets a mount namespace of its own, so that nothing of it is left when it ends. */
+/* Hosts for tests of agentd/networks/overlay, as network namespaces of this process: each with an
+ * address 192.168.77.<number> on a common underlay, a run directory and a struct net; tasks are
+ * child processes with namespaces of their own. Everything real but the engine. Needs root; the
+ * process gets a mount namespace of its own, so that nothing of it is left when it ends. */
 #ifndef SKEP_TEST_LIB_NETHOSTS_H
 #define SKEP_TEST_LIB_NETHOSTS_H
 
-#include "agentd/network/net.h"
+#include "agentd/networks/overlay/net.h"
 #include "common/arena.h"
 
 enum { NETHOSTS_MAX = 4, NETHOST_TASKS_MAX = 16 };

@@ -17,8 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/linux/netns.h"
-#include "agentd/linux/nft.h"
+#include "agentd/networks/linux/netns.h"
+#include "agentd/networks/linux/nft.h"
 #include "common/assert.h"
 
 extern char **environ;
@@ -287,7 +287,7 @@ static void settings(int ns, const struct netns_setting *s, size_t count)
     ASSERT(netns_settings(ns, s, count, true, NULL, NULL) == 0);
 }
 
-/* The world, as agentd/network/egress.c has it. */
+/* The world, as agentd/networks/overlay/egress.c has it. */
 static void egress(int ns, const char *table, const char *rule)
 {
     CLEANUP_FREE char *text =

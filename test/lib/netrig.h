@@ -1,7 +1,7 @@
 /* Hosts in network namespaces with the routed overlay of one network between them, made with
- * iproute2 as agentd/network makes it by netlink: for tests of what is built on it. Everything
- * happens in one process: sockets are made inside a namespace and used from outside. Needs root;
- * the namespaces are named in a mount namespace of this process and end with it.
+ * iproute2 as agentd/networks/overlay makes it by netlink: for tests of what is built on it.
+ * Everything happens in one process: sockets are made inside a namespace and used from outside.
+ * Needs root; the namespaces are named in a mount namespace of this process and end with it.
  *
  *   underlay 192.168.77.0/24: host i is .i (ns h<i>), an outside client is .100 (ns client)
  *   R of host i (ns r<i>): vxlan0, up0 169.254.64.2 -- host's "sk1" 169.254.64.1
@@ -13,8 +13,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "agentd/network/balancer.h"
-#include "agentd/network/ingress.h"
+#include "agentd/networks/overlay/balancer.h"
+#include "agentd/networks/overlay/ingress.h"
 
 enum {
     NETRIG_HOSTS_MAX = 3,

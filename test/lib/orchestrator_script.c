@@ -7,8 +7,8 @@
 #include <strings.h>
 
 #include "common/assert.h"
-#include "common/awaited.h"
-#include "common/level.h"
+#include "common/model/awaited.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "managerd/store/spec.h"

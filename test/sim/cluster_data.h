@@ -10,7 +10,7 @@
 
 #include "common/id.h"
 #include "common/mem.h"
-#include "common/volume_mark.h"
+#include "common/model/volume_mark.h"
 
 enum {
     DISKS_HOSTS = 4, /* they are named n0, n1 … */

@@ -1,10 +1,11 @@
 /* Does to a host's disk what its engine and agentd do: runs containers on volumes, carries out the
- * mover's steps, and sends the inventory. Marks are judged by the product's common/volume_mark.h.
+ * mover's steps, and sends the inventory. Marks are judged by the product's
+ * common/model/volume_mark.h.
  */
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "managerd/dispatcher/inventory.h"
 #include "managerd/store/volume_identity.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/volume_identity.h"

@@ -15,7 +15,7 @@ struct disk_job {
     uint32_t source_restarts; /* at the time of reading */
 };
 
-/* As agentd/inventory.c. */
+/* As agentd/volumes/inventory.c. */
 struct disk_inventory {
     uint64_t due_ms, arrives_ms;
     Skep__VolumeInventoryRequest *on_its_way; /* one block */

@@ -5,7 +5,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "common/zone_file.h"
+#include "managerd/local/zone_file.h"
 #include "managerd/store/spec.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_internal.h"

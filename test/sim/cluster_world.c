@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/level.h"
-#include "common/zone_file.h"
+#include "common/model/level.h"
+#include "managerd/local/zone_file.h"
 #include "managerd/control/control.h"
 #include "test/sim/cluster_internal.h"
 #include "test/sim/cluster_plan.h"

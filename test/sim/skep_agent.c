@@ -1,10 +1,10 @@
-/* An agent: the session, table and task machines of agentd/worker, wired as agentd does it
+/* An agent: the session, table and task machines of agentd/tasks/core, wired as agentd does it
  * (agent.c, link.c), with calls that are parcels and the engine of skep_engine.c. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "test/sim/skep.h"
 
 static void step(struct skep_agent *a, struct session_event *ev);

@@ -1,11 +1,12 @@
-/* Runs --stop-after-disconnect: the leases of agentd/worker/lease.h, wired as agentd/fence.c and
- * managerd/calls/lease_calls.c do it. Checks rule W1: such a task never runs twice. */
+/* Runs --stop-after-disconnect: the leases of agentd/tasks/core/lease.h, wired as
+ * agentd/tasks/fence.c and managerd/calls/lease_calls.c do it. Checks rule W1: such a task never
+ * runs twice. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "common/task_lease.h"
+#include "common/model/task_lease.h"
 #include "managerd/dispatcher/leases.h"
 #include "test/sim/skep.h"
 

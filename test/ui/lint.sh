@@ -16,6 +16,6 @@ fi
 cp test/ui/eslint.config.mjs $tools
 
 status=0
-$tools/node_modules/.bin/eslint --config $tools/eslint.config.mjs --max-warnings 0 ctl/api/ui/page || status=1
+$tools/node_modules/.bin/eslint --config $tools/eslint.config.mjs --max-warnings 0 ctl/ui/page || status=1
 $tools/node_modules/.bin/tsc --project test/ui --pretty false || status=1
 exit $status

@@ -1,4 +1,4 @@
-#include "agentd/worker/container.h"
+#include "agentd/tasks/core/container.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -442,7 +442,8 @@ TEST(overlay_options_are_merged)
     ck_assert_str_eq(member("HostConfig.DnsSearch"), "[\"corp\"]");
     ck_assert_str_eq(member("HostConfig.Dns"), "[\"10.0.1.1\",\"10.0.2.1\"]");
     ck_assert_str_eq(member("Hostname"), "\"db\"");
-    ck_assert_str_eq(member("HostConfig.PortBindings"), ""); /* agentd/network translates them */
+    ck_assert_str_eq(member("HostConfig.PortBindings"),
+                     ""); /* agentd/networks/overlay translates them */
     ck_assert_ptr_nonnull(strstr(member("HostConfig.Mounts"), "\"/t\""));
     ck_assert_ptr_nonnull(strstr(member("HostConfig.Mounts"), "/.skep/gate"));
 }

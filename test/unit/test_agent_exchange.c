@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/worker/attached.h"
-#include "agentd/worker/gate.h"
+#include "agentd/networks/core/attached.h"
+#include "agentd/tasks/core/gate.h"
 #include "common/rpc/exchange_local.h"
 #include "test/lib/agent_rig.h"
 

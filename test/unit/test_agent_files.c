@@ -1,5 +1,5 @@
 /* Secret and config files on disk, and the text that goes to managers. */
-#include "agentd/files/files.h"
+#include "agentd/tasks/files/files.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agentd/worker/plain.h"
+#include "agentd/session/core/plain.h"
 #include "common/buf.h"
-#include "common/file_tree.h"
+#include "common/model/file_tree.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 

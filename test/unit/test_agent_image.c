@@ -1,4 +1,4 @@
-#include "agentd/worker/image.h"
+#include "agentd/images/core/image.h"
 
 #include <stdlib.h>
 #include <string.h>

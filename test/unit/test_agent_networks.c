@@ -1,6 +1,6 @@
 /* Networks in the whole agent, between a fake manager (real TLS), a fake engine and a fake
- * agentd/network, which this file is: its functions are linked instead of the real ones. The test
- * plays the entrypoint gate inside the container. */
+ * agentd/networks/overlay, which this file is: its functions are linked instead of the real ones.
+ * The test plays the entrypoint gate inside the container. */
 #include "test/lib/agent_rig.h"
 
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agentd/worker/gate.h"
+#include "agentd/tasks/core/gate.h"
 #include "common/buf.h"
 #include "common/identity/identity.h"
 
@@ -26,7 +26,7 @@ enum {
 #define NET1 "net1aaaaaaaaaaaaaaaaaaaaa"
 #define NET2 "net2aaaaaaaaaaaaaaaaaaaaa"
 
-/* ---- a fake agentd/network ---- */
+/* ---- a fake agentd/networks/overlay ---- */
 
 struct net {
     struct net_options o;
@@ -531,7 +531,7 @@ TEST(adopted_behind_the_gate)
     gate_leaves();
     agent_start();
     UNTIL(state(1) == RUNNING);
-    ck_assert_uint_eq(kernel.attaches, 2); /* agentd/network begins anew and is told */
+    ck_assert_uint_eq(kernel.attaches, 2); /* agentd/networks/overlay begins anew and is told */
     ck_assert_str_eq(kernel.kept, fake_manager_task_id(1));
     ck_assert_uint_eq(container(1)->starts, 1);
 }

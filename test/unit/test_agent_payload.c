@@ -1,5 +1,6 @@
-/* What becomes of secrets and configs that are templates, for one task: agentd/worker/payload.c. */
-#include "agentd/worker/payload.h"
+/* What becomes of secrets and configs that are templates, for one task:
+ * agentd/tasks/core/payload.c. */
+#include "agentd/tasks/core/payload.h"
 
 #include <stdlib.h>
 #include <string.h>

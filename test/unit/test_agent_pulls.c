@@ -1,4 +1,4 @@
-/* agentd/executor/pulls.c: images from a registry. */
+/* agentd/tasks/executor/pulls.c: images from a registry. */
 #include <stdlib.h>
 #include <string.h>
 

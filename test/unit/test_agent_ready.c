@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/task_table.h"
-#include "common/level.h"
-#include "common/ready_check.h"
-#include "common/task_features.h"
+#include "agentd/tasks/core/task_table.h"
+#include "common/model/level.h"
+#include "common/model/ready_check.h"
+#include "common/model/task_features.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 

@@ -1,6 +1,6 @@
-/* Which of a node's named resources a task gets: agentd/worker/resources.c by itself, and a whole
- * agent between a fake manager and a fake engine. */
-#include "agentd/worker/resources.h"
+/* Which of a node's named resources a task gets: agentd/tasks/core/resources.c by itself, and a
+ * whole agent between a fake manager and a fake engine. */
+#include "agentd/tasks/core/resources.h"
 
 #include <stdlib.h>
 #include <string.h>

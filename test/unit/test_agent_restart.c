@@ -1,7 +1,7 @@
 /* The task machine when its container is ended from outside, and when there is no leader. */
 #include <stdlib.h>
 
-#include "agentd/worker/task_table.h"
+#include "agentd/tasks/core/task_table.h"
 #include "common/arena.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"

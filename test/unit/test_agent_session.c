@@ -1,4 +1,4 @@
-#include "agentd/worker/session.h"
+#include "agentd/session/core/session.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,6 @@
-/* agentd/worker/stats: what a container's interfaces have carried, in the engine's figures. */
-#include "agentd/worker/stats.h"
+/* agentd/exchange/core/stats: what a container's interfaces have carried, in the engine's figures.
+ */
+#include "agentd/exchange/core/stats.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/task.h"
+#include "agentd/tasks/core/task.h"
 #include "common/mem.h"
 #include "common/prng.h"
 #include "test/lib/unit.h"

@@ -1,4 +1,4 @@
-#include "agentd/worker/task_table.h"
+#include "agentd/tasks/core/task_table.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "test/lib/allocator_rig.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"

@@ -1,5 +1,5 @@
-/* Operators' requests within the API versions of an engine (agentd/worker/api_range.h). */
-#include "agentd/worker/api_range.h"
+/* Operators' requests within the API versions of an engine (agentd/exchange/core/api_range.h). */
+#include "agentd/exchange/core/api_range.h"
 
 #include <stdlib.h>
 #include <string.h>

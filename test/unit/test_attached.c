@@ -1,10 +1,11 @@
-/* agentd/worker/attached.h: what `docker run --network back` becomes, and the host's policy. */
-#include "agentd/worker/attached.h"
+/* agentd/networks/core/attached.h: what `docker run --network back` becomes, and the host's policy.
+ */
+#include "agentd/networks/core/attached.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/engine_calls.h"
+#include "agentd/exchange/core/engine_calls.h"
 #include "common/mem.h"
 #include "test/lib/unit.h"
 

@@ -1,12 +1,12 @@
-/* agentd/network/balancer_nft: virtual addresses between hosts in network namespaces, real kernel.
- * The cases that hold for every balancer are in test/lib/balancer_cases.c; the VM runs them with
- * IPVS.
+/* agentd/networks/overlay/balancer_nft: virtual addresses between hosts in network namespaces, real
+ * kernel. The cases that hold for every balancer are in test/lib/balancer_cases.c; the VM runs them
+ * with IPVS.
  */
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agentd/network/balancer.h"
+#include "agentd/networks/overlay/balancer.h"
 #include "test/lib/balancer_cases.h"
 #include "test/lib/unit.h"
 

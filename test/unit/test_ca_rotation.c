@@ -8,7 +8,7 @@
 #include "common/clock.h"
 #include "common/identity/identity.h"
 #include "common/tls/x509.h"
-#include "common/token.h"
+#include "common/model/token.h"
 #include "managerd/calls/next_root.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/unit.h"

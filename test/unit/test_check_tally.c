@@ -1,5 +1,5 @@
 /* Feeds the tally the logs that an engine writes for a container that is paused now and then. */
-#include "agentd/worker/check_tally.h"
+#include "agentd/volumes/core/check_tally.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,7 @@
-/* agentd/linux/conntrack against the kernel: only what led to a server that is gone is forgotten.
+/* agentd/networks/linux/conntrack against the kernel: only what led to a server that is gone is
+ * forgotten.
  */
-#include "agentd/linux/conntrack.h"
+#include "agentd/networks/linux/conntrack.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>
@@ -8,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agentd/linux/nft.h"
+#include "agentd/networks/linux/nft.h"
 #include "test/lib/netns_lab.h"
 #include "test/lib/unit.h"
 

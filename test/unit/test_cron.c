@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/calendar.h"
-#include "common/cron.h"
-#include "common/zone_file.h"
+#include "managerd/cron/calendar.h"
+#include "managerd/cron/cron.h"
+#include "managerd/local/zone_file.h"
 #include "test/lib/unit.h"
 
 enum { LINE_BYTES = 8192, STEP_S = 450 };

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "ctl/commands.h"
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"

@@ -2,11 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ctl/api/ui/action.h"
-#include "ctl/api/ui/changes.h"
-#include "ctl/api/ui/event_stream.h"
-#include "ctl/api/ui/health.h"
-#include "ctl/api/ui/network_check.h"
+#include "ctl/ui/action.h"
+#include "ctl/ui/changes.h"
+#include "ctl/ui/event_stream.h"
+#include "ctl/ui/health.h"
+#include "ctl/ui/network_check.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/unit.h"
 

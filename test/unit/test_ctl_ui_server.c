@@ -1,5 +1,5 @@
 /* ctl ui: which requests its HTTP server answers, over a real socket, and where it listens. */
-#include "ctl/api/ui/web.h"
+#include "ctl/ui/web.h"
 
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "ctl/api/http/idle_tracker.h"
-#include "ctl/api/ui/listen.h"
+#include "ctl/ui/listen.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/unit.h"
 

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "ctl/api/ui/log_batch.h"
-#include "ctl/api/ui/usage_store.h"
+#include "ctl/ui/log_batch.h"
+#include "ctl/ui/usage_store.h"
 #include "test/lib/unit.h"
 
 #define BYTES(s) s, sizeof(s) - 1

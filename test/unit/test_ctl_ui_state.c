@@ -1,5 +1,5 @@
 /* ctl ui: the rows and events that a page gets when objects change. */
-#include "ctl/api/ui/mirror.h"
+#include "ctl/ui/mirror.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/task_table.h"
+#include "agentd/tasks/core/task_table.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"

@@ -1,5 +1,5 @@
-/* agentd/dns/answer: who is told what. */
-#include "agentd/dns/answer.h"
+/* agentd/networks/dns/answer: who is told what. */
+#include "agentd/networks/dns/answer.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* agentd/dns/codec: what is understood, what is refused, truncation at each byte, what is built. */
-#include "agentd/dns/codec.h"
+/* agentd/networks/dns/codec: what is understood, what is refused, truncation at each byte, what is
+ * built. */
+#include "agentd/networks/dns/codec.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,8 @@
-/* agentd/dns/resolvers: resolv.conf. What is done with the servers is in test_dns_server.c. */
+/* agentd/networks/dns/resolvers: resolv.conf. What is done with the servers is in
+ * test_dns_server.c. */
 #include <stdlib.h>
 
-#include "agentd/dns/internal.h"
+#include "agentd/networks/dns/internal.h"
 #include "test/lib/unit.h"
 
 TEST(resolv_conf_is_read_as_libc_does)

@@ -1,7 +1,7 @@
-/* agentd/dns: real sockets in network namespaces of our own. "Host" is where the server stands and
- * where its resolvers are, r1 and r2 are the routers of two networks with the same subnet; the
- * containers' addresses are on their lo. */
-#include "agentd/dns/dns.h"
+/* agentd/networks/dns: real sockets in network namespaces of our own. "Host" is where the server
+ * stands and where its resolvers are, r1 and r2 are the routers of two networks with the same
+ * subnet; the containers' addresses are on their lo. */
+#include "agentd/networks/dns/dns.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -16,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/dns/internal.h"
+#include "agentd/networks/dns/internal.h"
 #include "test/lib/dns_text.h"
 #include "test/lib/dns_upstream.h"
 #include "test/lib/netns_lab.h"

@@ -2,7 +2,7 @@
  * limits. */
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "managerd/plan/outcome.h"
 #include "managerd/store/revisions.h"
 #include "test/lib/spec_text.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agentd/network/encrypt_internal.h"
+#include "agentd/networks/overlay/encrypt_internal.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/streams.h"
 #include "test/lib/unit.h"

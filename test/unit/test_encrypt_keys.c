@@ -1,5 +1,5 @@
 /* Keys of encrypted networks: X25519 as others compute it, and that nothing shares a key. */
-#include "agentd/network/encrypt_keys.h"
+#include "agentd/networks/overlay/encrypt_keys.h"
 
 #include <stdlib.h>
 #include <string.h>

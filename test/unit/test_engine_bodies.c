@@ -1,5 +1,5 @@
 /* Checks what a host's policy lets the engine see of a body, however it is spelled. */
-#include "agentd/worker/engine_bodies.h"
+#include "agentd/exchange/core/engine_bodies.h"
 
 #include <stdlib.h>
 #include <string.h>

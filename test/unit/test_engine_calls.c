@@ -1,7 +1,7 @@
 /* Checks which level of a host's policy each call to its engine needs, however it is spelled. */
 #include <stdlib.h>
 
-#include "agentd/worker/engine_calls.h"
+#include "agentd/exchange/core/engine_calls.h"
 #include "common/mem.h"
 #include "test/lib/unit.h"
 

@@ -1,13 +1,13 @@
 /* The HTTP layer below everything the agent asks of an engine, against one that misbehaves. */
-#include "agentd/docker/engine.h"
+#include "agentd/engine/docker/engine.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/docker/container.h"
-#include "agentd/docker/events.h"
-#include "agentd/docker/image.h"
-#include "agentd/docker/logs.h"
+#include "agentd/engine/docker/container.h"
+#include "agentd/engine/docker/events.h"
+#include "agentd/engine/docker/image.h"
+#include "agentd/engine/docker/logs.h"
 #include "common/buf.h"
 #include "test/lib/fake_engine.h"
 #include "test/lib/tmpdir.h"

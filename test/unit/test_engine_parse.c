@@ -1,17 +1,17 @@
 /* What an engine says, well-formed and not: JSON, inspect, list, events, info, log frames. */
-#include "agentd/docker/json.h"
+#include "agentd/engine/docker/json.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/docker/container.h"
-#include "agentd/docker/events.h"
-#include "agentd/docker/image.h"
-#include "agentd/docker/info.h"
-#include "agentd/docker/logs.h"
-#include "agentd/docker/network.h"
-#include "agentd/docker/volume_list.h"
+#include "agentd/engine/docker/container.h"
+#include "agentd/engine/docker/events.h"
+#include "agentd/engine/docker/image.h"
+#include "agentd/engine/docker/info.h"
+#include "agentd/engine/docker/logs.h"
+#include "agentd/engine/docker/network.h"
+#include "agentd/engine/docker/volume_list.h"
 #include "common/buf.h"
 #include "common/mem.h"
 #include "common/prng.h"

@@ -1,6 +1,6 @@
-/* agentd/network/firewall.c: which rules of others keep overlay networks from the world outside, in
- * the kernel's own words. */
-#include "agentd/network/firewall.h"
+/* agentd/networks/overlay/firewall.c: which rules of others keep overlay networks from the world
+ * outside, in the kernel's own words. */
+#include "agentd/networks/overlay/firewall.h"
 
 #include <net/if.h>
 #include <linux/netfilter_ipv4/ip_tables.h>

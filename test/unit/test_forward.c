@@ -1,6 +1,6 @@
-/* agentd/network/forward.c against iptables itself: the operator's rules come first, whoever loads
- * what when, and what iptables, Docker and we wrote stays readable for each other. */
-#include "agentd/network/egress.h"
+/* agentd/networks/overlay/forward.c against iptables itself: the operator's rules come first,
+ * whoever loads what when, and what iptables, Docker and we wrote stays readable for each other. */
+#include "agentd/networks/overlay/egress.h"
 
 #include <stdlib.h>
 #include <string.h>

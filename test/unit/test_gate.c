@@ -1,6 +1,6 @@
 /* The entrypoint gate as a process: what it waits for, what it becomes, what it says when it
  * cannot. The test plays the agent at the other side of the pipes. */
-#include "agentd/worker/gate.h"
+#include "agentd/tasks/core/gate.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
-/* agentd/executor/guard.c: what gives access to a guarded place, under every name that the kernel
- * knows for it. In a mount namespace of its own. */
-#include "agentd/executor/guard.h"
+/* agentd/tasks/executor/guard.c: what gives access to a guarded place, under every name that the
+ * kernel knows for it. In a mount namespace of its own. */
+#include "agentd/tasks/executor/guard.h"
 
 #include <errno.h>
 #include <sched.h>

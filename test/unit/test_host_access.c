@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agentd/host_policy.h"
-#include "common/host_access.h"
+#include "agentd/engine/host_policy.h"
+#include "common/model/host_access.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agentd/host_usage.h"
+#include "agentd/session/host_usage.h"
 #include "test/lib/dispatcher_rig.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"

@@ -1,8 +1,8 @@
 /* Tests what the leader and the agent do when a host shuts down in order. */
 #include "test/lib/disks_rig.h"
 
-#include "agentd/worker/shutdown.h"
-#include "common/host_shutdown.h"
+#include "agentd/tasks/core/shutdown.h"
+#include "common/model/host_shutdown.h"
 
 /* ---- the leader ---- */
 

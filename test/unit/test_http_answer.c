@@ -1,6 +1,6 @@
-/* An engine's answer from bytes as they come: agentd/docker/http_answer.c. Every text is fed whole,
- * in two parts cut at every place, and byte by byte. */
-#include "agentd/docker/http_answer.h"
+/* An engine's answer from bytes as they come: agentd/engine/docker/http_answer.c. Every text is fed
+ * whole, in two parts cut at every place, and byte by byte. */
+#include "agentd/engine/docker/http_answer.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The names, digests and archives of images that travel between nodes. */
-#include "agentd/sharing/internal.h"
+#include "agentd/images/sharing/internal.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,10 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/host_policy.h"
-#include "agentd/worker/container.h"
-#include "agentd/worker/engine_images.h"
-#include "common/image_name.h"
+#include "agentd/engine/host_policy.h"
+#include "agentd/tasks/core/container.h"
+#include "agentd/exchange/core/engine_images.h"
+#include "common/model/image_name.h"
 #include "ctl/spec/content_trust.h"
 #include "test/lib/unit.h"
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/image_name.h"
-#include "common/task_features.h"
+#include "common/model/image_name.h"
+#include "common/model/task_features.h"
 #include "managerd/control/control.h"
 #include "managerd/dispatcher/images.h"
 #include "managerd/store/image_use.h"

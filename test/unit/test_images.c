@@ -1,8 +1,8 @@
-#include "agentd/images/policy.h"
+#include "agentd/images/core/policy.h"
 
 #include <stdlib.h>
 
-#include "agentd/docker/image.h"
+#include "agentd/engine/docker/image.h"
 #include "managerd/dispatcher/images.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"

@@ -1,6 +1,6 @@
-/* agentd/network/ingress with the balancers of two hosts in network namespaces: the routing mesh.
- * The cases that hold for every balancer are in test/lib/ingress_cases.c; the VM runs them with
- * IPVS.
+/* agentd/networks/overlay/ingress with the balancers of two hosts in network namespaces: the
+ * routing mesh. The cases that hold for every balancer are in test/lib/ingress_cases.c; the VM runs
+ * them with IPVS.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -8,9 +8,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agentd/network/health.h"
-#include "agentd/linux/netns.h"
-#include "agentd/network/nft_model.h"
+#include "agentd/networks/overlay/health.h"
+#include "agentd/networks/linux/netns.h"
+#include "agentd/networks/overlay/nft_model.h"
 #include "test/lib/ingress_cases.h"
 #include "test/lib/unit.h"
 

@@ -7,7 +7,7 @@
 
 #include "common/assert.h"
 #include "common/clock.h"
-#include "common/expression.h"
+#include "common/model/expression.h"
 #include "common/message.h"
 #include "managerd/scheduler/why.h"
 #include "managerd/store/constraint.h"

@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/lease.h"
-#include "common/task_features.h"
-#include "common/level.h"
+#include "agentd/tasks/core/lease.h"
+#include "common/model/task_features.h"
+#include "common/model/level.h"
 #include "managerd/control/validate.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"

@@ -1,4 +1,4 @@
-#include "agentd/linux/nl.h"
+#include "agentd/networks/linux/nl.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>
@@ -8,9 +8,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agentd/linux/link.h"
-#include "agentd/linux/netns.h"
-#include "agentd/reconcile/reconcile.h"
+#include "agentd/networks/linux/link.h"
+#include "agentd/networks/linux/netns.h"
+#include "agentd/networks/reconcile/reconcile.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/unit.h"
 

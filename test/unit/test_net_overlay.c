@@ -1,11 +1,11 @@
-#include "agentd/network/net.h"
+#include "agentd/networks/overlay/net.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/network/net_internal.h"
+#include "agentd/networks/overlay/net_internal.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"

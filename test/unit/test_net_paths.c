@@ -7,7 +7,7 @@
 #include <sys/select.h>
 #include <unistd.h>
 
-#include "agentd/network/net_internal.h"
+#include "agentd/networks/overlay/net_internal.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"

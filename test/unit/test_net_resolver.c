@@ -5,7 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/linux/netns.h"
+#include "agentd/networks/linux/netns.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/unit.h"
 

@@ -1,4 +1,4 @@
-#include "agentd/netplan/plan.h"
+#include "agentd/networks/core/plan.h"
 
 #include <stdlib.h>
 #include <string.h>

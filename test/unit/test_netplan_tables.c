@@ -1,9 +1,9 @@
-/* agentd/netplan/tables: what answers leave behind, indexes, versions, refusals, cost. */
+/* agentd/networks/core/tables: what answers leave behind, indexes, versions, refusals, cost. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/netplan/tables.h"
+#include "agentd/networks/core/tables.h"
 #include "common/clock.h"
 #include "common/id.h"
 #include "common/map.h"

@@ -1,13 +1,13 @@
-/* agentd/network/nft_model: tables as values and the text of their changes. Without a kernel; that
- * it takes the text is tested by test_balancer_nft and test_ingress. */
+/* agentd/networks/overlay/nft_model: tables as values and the text of their changes. Without a
+ * kernel; that it takes the text is tested by test_balancer_nft and test_ingress. */
 #include <stdlib.h>
 #include <netinet/in.h>
 #include <string.h>
 
-#include "agentd/network/balancer_internal.h"
-#include "agentd/network/flows.h"
-#include "agentd/network/nft_model.h"
-#include "agentd/reconcile/internal.h"
+#include "agentd/networks/overlay/balancer_internal.h"
+#include "agentd/networks/overlay/flows.h"
+#include "agentd/networks/overlay/nft_model.h"
+#include "agentd/networks/reconcile/internal.h"
 #include "test/lib/unit.h"
 
 enum { TEXT_MAX = 1 << 20 };

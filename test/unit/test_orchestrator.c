@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "test/lib/core_rig.h"

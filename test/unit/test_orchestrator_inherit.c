@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "managerd/store/anonymous.h"
 #include "test/lib/spec_text.h"

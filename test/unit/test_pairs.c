@@ -1,4 +1,4 @@
-#include "common/pairs.h"
+#include "agentd/networks/linux/pairs.h"
 
 #include <stdio.h>
 #include <string.h>

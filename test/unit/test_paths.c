@@ -1,5 +1,5 @@
-/* Tests the decisions about probes (agentd/netplan/paths.h) against simulated nodes. */
-#include "agentd/netplan/paths.h"
+/* Tests the decisions about probes (agentd/networks/core/paths.h) against simulated nodes. */
+#include "agentd/networks/core/paths.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
-/* Only nodes of a network may send to it: agentd/network/peers.c in the kernel, with an agent on
- * each host and a stranger beside them. */
-#include "agentd/network/peers.h"
+/* Only nodes of a network may send to it: agentd/networks/overlay/peers.c in the kernel, with an
+ * agent on each host and a stranger beside them. */
+#include "agentd/networks/overlay/peers.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/network/net_internal.h"
+#include "agentd/networks/overlay/net_internal.h"
 #include "common/text.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/unit.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/affinity.h"
+#include "common/model/affinity.h"
 #include "managerd/scheduler/affinities.h"
 #include "test/lib/scheduler_rig.h"
 #include "test/lib/spec_text.h"

@@ -8,7 +8,7 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/crc32c.h"
-#include "common/level.h"
+#include "common/model/level.h"
 #include "managerd/io/bytes.h"
 #include "managerd/io/raft_disk.h"
 #include "test/lib/raftcluster.h"

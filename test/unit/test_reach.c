@@ -1,6 +1,6 @@
 /* Checks what an agent tests for `service why`, and what it reports of real sockets. Each case has
  * a network namespace of its own for the host, and one for a task. It needs root. */
-#include "agentd/reach/internal.h"
+#include "agentd/networks/reach/internal.h"
 
 #include <net/if.h>
 #include <netinet/in.h>
@@ -15,9 +15,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/dns/codec.h"
-#include "agentd/linux/dial.h"
-#include "agentd/linux/netns.h"
+#include "agentd/networks/dns/codec.h"
+#include "agentd/networks/linux/dial.h"
+#include "agentd/networks/linux/netns.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/task_table.h"
-#include "common/registry_name.h"
+#include "agentd/tasks/core/task_table.h"
+#include "common/model/registry_name.h"
 #include "managerd/control/registry.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/store/levels.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "ctl/ops/history.h"
 #include "test/lib/history_script.h"

@@ -2,7 +2,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "common/message.h"
 #include "common/pattern.h"
 #include "common/prng.h"

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/container.h"
-#include "agentd/worker/volume.h"
-#include "common/task_features.h"
+#include "agentd/tasks/core/container.h"
+#include "agentd/tasks/core/volume.h"
+#include "common/model/task_features.h"
 #include "ctl/json/json.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"

@@ -1,10 +1,10 @@
-/* What tasks find in place of the engine's socket (agentd/worker/stand_in.h). */
+/* What tasks find in place of the engine's socket (agentd/tasks/core/stand_in.h). */
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/worker/container.h"
-#include "common/compose_rules.h"
+#include "agentd/tasks/core/container.h"
+#include "common/model/compose_rules.h"
 #include "test/lib/unit.h"
 
 static const struct container_node node = {

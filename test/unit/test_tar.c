@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/tar/tar.h"
+#include "agentd/volumes/tar/tar.h"
 #include "common/mem.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"

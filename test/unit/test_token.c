@@ -1,4 +1,4 @@
-#include "common/token.h"
+#include "common/model/token.h"
 
 #include <stdlib.h>
 #include <string.h>

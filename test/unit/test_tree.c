@@ -1,5 +1,5 @@
-/* common/tree.c: order, neighbours and shape under random changes. */
-#include "common/tree.h"
+/* managerd/store/tree.c: order, neighbours and shape under random changes. */
+#include "managerd/store/tree.h"
 
 #include <stdbool.h>
 #include <stdlib.h>

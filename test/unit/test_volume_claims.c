@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/level.h"
+#include "common/model/level.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
 #include "managerd/dispatcher/inventory.h"

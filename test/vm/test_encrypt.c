@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/linux/netns.h"
+#include "agentd/networks/linux/netns.h"
 #include "common/clock.h"
 #include "test/lib/expect.h"
 #include "test/lib/nethosts.h"

@@ -1,4 +1,4 @@
-/* agentd/network/balancer_ipvs with a real ip_vs: what every balancer must do
+/* agentd/networks/overlay/balancer_ipvs with a real ip_vs: what every balancer must do
  * (test/lib/balancer_cases.c, ingress_cases.c), source ports that clash, and the repair of what was
  * changed by hand. Arguments: names of cases. */
 #include <errno.h>

@@ -1,9 +1,9 @@
-/* agentd/network as a whole with IPVS: two hosts in namespaces, a service by its virtual address,
- * by its published port on every node, from itself; a backend that leaves; what is taken away comes
- * back. */
+/* agentd/networks/overlay as a whole with IPVS: two hosts in namespaces, a service by its virtual
+ * address, by its published port on every node, from itself; a backend that leaves; what is taken
+ * away comes back. */
 #include <string.h>
 
-#include "agentd/network/net_internal.h"
+#include "agentd/networks/overlay/net_internal.h"
 #include "test/lib/expect.h"
 #include "test/lib/nethosts.h"
 

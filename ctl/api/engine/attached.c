@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/ip.h"
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "ctl/api/engine/host_overlays.h"
 #include "ctl/json/json.h"
 #include "ctl/ops/network.h"

@@ -1,5 +1,5 @@
 /* Adds the cluster's networks, which engines do not know, to container JSON as Docker would show
- * them. agentd/worker/attached.c writes the labels of standalone containers in attachable
+ * them. agentd/networks/core/attached.c writes the labels of standalone containers in attachable
  * networks. */
 #ifndef SKEP_CTL_API_ENGINE_ATTACHED_H
 #define SKEP_CTL_API_ENGINE_ATTACHED_H

@@ -1,5 +1,5 @@
 /* Shows the real command of a container in cluster networks. Its engine knows only the gate, which
- * waits for the networks (agentd/worker/gate.h). */
+ * waits for the networks (agentd/tasks/core/gate.h). */
 #include <string.h>
 
 #include "ctl/api/engine/attached.h"

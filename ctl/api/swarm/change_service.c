@@ -1,7 +1,7 @@
 /* Handles POST /services/create, POST /services/{id}/update and DELETE /services/{id}. */
 #include <string.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "ctl/api/swarm/change.h"
 #include "ctl/json/form.h"
 #include "ctl/json/json.h"

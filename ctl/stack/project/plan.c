@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/file_limits.h"
-#include "common/ports.h"
+#include "common/model/file_limits.h"
+#include "common/model/ports.h"
 
 struct planner {
     struct loader loader;

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "common/task_name.h"
+#include "common/model/task_name.h"
 #include "ctl/stack/extension.h"
 
 const char *conversion_where(const struct conversion *c, const char *key)

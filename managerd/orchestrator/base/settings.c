@@ -1,7 +1,7 @@
 /* Tells how a service's settings let one of its tasks take over from another. */
 #include <string.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "managerd/orchestrator/base/base.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"

@@ -8,7 +8,7 @@
 #include "common/assert.h"
 #include "common/map.h"
 #include "common/timer.h"
-#include "common/tree.h"
+#include "managerd/store/tree.h"
 #include "managerd/store/core.h"
 
 enum {

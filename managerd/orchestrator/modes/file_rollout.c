@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 #include "common/message.h"
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/file_versions.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "managerd/orchestrator/modes/modes.h"
 
 /* Scaling down: how much a slot is wanted less than others. */

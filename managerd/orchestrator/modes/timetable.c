@@ -6,7 +6,7 @@
  * last handled moment instead, because its local times repeat when the clocks are set back. */
 #include <string.h>
 
-#include "common/calendar.h"
+#include "managerd/cron/calendar.h"
 #include "common/text.h"
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/levels.h"

@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"
 

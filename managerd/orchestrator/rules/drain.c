@@ -4,8 +4,8 @@
  * Their tasks stop after the others, which may need them to the end.
  *
  * DEVIATION: SwarmKit stops all tasks of a drained node at once. */
-#include "common/compose_rules.h"
-#include "common/host_shutdown.h"
+#include "common/model/compose_rules.h"
+#include "common/model/host_shutdown.h"
 
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"

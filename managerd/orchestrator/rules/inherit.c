@@ -2,7 +2,7 @@
  * (managerd/store/anonymous.h), and the container itself unless the spec needs a new one. */
 #include <string.h>
 
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 #include "common/message.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/anonymous.h"

@@ -1,7 +1,7 @@
 /* Tells whether a task has lost its node, and from when on it cannot be running there. */
 #include <string.h>
 
-#include "common/task_lease.h"
+#include "common/model/task_lease.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"

@@ -9,7 +9,7 @@
  *   replaced by one of its own version. */
 #include <string.h>
 
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"
 

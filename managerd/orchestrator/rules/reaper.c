@@ -4,7 +4,7 @@
  * completed ones stay until the next iteration, because they are counted.
  * DEVIATION: the newest task of a slot without a wanted one stays whatever the limit says, because
  * it is what tells that the slot is done. */
-#include "common/compose_rules.h"
+#include "common/model/compose_rules.h"
 
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"

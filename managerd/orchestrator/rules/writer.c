@@ -2,8 +2,8 @@
  * other task of the slot can be running, however long that takes.
  *
  * A task is known to have ended when its agent says so. With --stop-after-disconnect it has also
- * ended when its lease has run out (common/task_lease.h). Without that option nothing is known
- * about a task on a lost host, and the volume's policy decides what happens.
+ * ended when its lease has run out (common/model/task_lease.h). Without that option nothing is
+ * known about a task on a lost host, and the volume's policy decides what happens.
  *
  * DEVIATION: SwarmKit has no such guarantee. */
 #include <string.h>

@@ -6,8 +6,8 @@
 
 #include <uthash.h>
 
-#include "agentd/worker/task_table.h"
-#include "agentd/worker/session.h"
+#include "agentd/tasks/core/task_table.h"
+#include "agentd/session/core/session.h"
 #include "common/identity/enrol.h"
 
 struct record_name { /* of a network record: "<kind>:<id>" */

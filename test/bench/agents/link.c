@@ -1,4 +1,4 @@
-/* The session machine's calls, as agentd/link/link.c makes them. */
+/* The session machine's calls, as agentd/session/link/link.c makes them. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/record_digest.h"
+#include "common/model/record_digest.h"
 #include "test/bench/agents/agents.h"
 
 static uint32_t number_of(struct fleet *f, Skep__NetworkRecordKind kind, const char *id)

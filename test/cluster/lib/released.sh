@@ -23,5 +23,5 @@ missing() {
 # Tells whether the cluster has the highest feature level of this source tree.
 newest_level() {
     m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}' |
-        grep -x "$(grep -oP 'LEVEL_\K[0-9]+' "$(dirname "${BASH_SOURCE[0]}")/../../../common/level.h" | sort -n | tail -n 1)"
+        grep -x "$(grep -oP 'LEVEL_\K[0-9]+' "$(dirname "${BASH_SOURCE[0]}")/../../../common/model/level.h" | sort -n | tail -n 1)"
 }

@@ -1,5 +1,5 @@
 /* Runs the phases of one seed, and shows every change to the rules. */
-#include "common/level.h"
+#include "common/model/level.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/cluster_trace.h"
 #include "test/sim/mix/life.h"

@@ -3,7 +3,7 @@
 #include "managerd/store/file_versions.h"
 #include "managerd/store/rebalance.h"
 #include "managerd/volumes/plan.h"
-#include "common/awaited.h"
+#include "common/model/awaited.h"
 #include "test/sim/mix/life.h"
 
 const char *const mix_feature_names[MIX_FEATURES] = {

@@ -1,0 +1,294 @@
+/* Serves images to the nodes that the leader names. Each grant allows one stream for one image.
+ * Targets that come at about the same time share one export. */
+#include "agentd/images/sharing/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "agentd/session/core/plain.h"
+#include "common/log.h"
+#include "common/message.h"
+
+enum {
+    CONNECT_MS = 20 * 1000, /* an unused grant is dropped after this time */
+    KEEP_MS = 20 * 1000,    /* an export is kept for further targets */
+    TICK_MS = 1000,
+};
+
+struct shared_export {
+    struct shared_export *prev, *next;
+    char *reference;
+    size_t users;
+    uint64_t used_ms;
+    bool suspect;         /* a target has rejected it, so the next one gets a new export */
+    pthread_mutex_t lock; /* held while the export is made */
+    bool ready;
+    struct export export;
+};
+
+/* One grant. */
+struct service {
+    struct service *prev, *next;
+    struct sharing *s;
+    char *reference, *target;
+    struct transfer_offer *offer;
+    uint64_t until_ms; /* unless its thread runs */
+    bool refused;
+    bool rejected;                  /* the target got all layers, and did not accept them */
+    struct transfer_stream *stream; /* set while the thread runs */
+    struct shared_export *shared;
+    struct host host;
+    pthread_t thread;
+    int rc;
+    struct err why;
+};
+
+/* ---- on the thread ---- */
+
+static int find_and_export(struct service *v, struct err *e)
+{
+    char tag[IMAGE_LOCAL_BYTES_MAX];
+    json_t *image = NULL;
+    int rc = -ERR_NOT_FOUND;
+
+    image_name_local(v->reference, tag);
+    if (!image_name_is_cluster(v->reference))
+        rc = host_inspect(&v->host, v->reference, &image, e);
+    if (rc == -ERR_NOT_FOUND)
+        rc = host_inspect(&v->host, tag, &image, e);
+    if (rc == -ERR_NOT_FOUND)
+        return err_set(e, ERR_NOT_FOUND, "it no longer has the image");
+    if (rc == 0)
+        rc = export_init(&v->shared->export, &v->host, docker_json_str(image, "Id"), e);
+    json_decref(image);
+    return rc;
+}
+
+static int prepare(struct service *v, struct err *e)
+{
+    int rc = 0;
+
+    if (v->refused)
+        return err_set(e, ERR_PERMISSION, "its agentd.conf has \"share-images cluster\"");
+    (void)pthread_mutex_lock(&v->shared->lock);
+    if (!v->shared->ready)
+        rc = find_and_export(v, e);
+    v->shared->ready = rc == 0;
+    (void)pthread_mutex_unlock(&v->shared->lock);
+    return rc;
+}
+
+static int send_layers(struct service *v, size_t first, struct err *e)
+{
+    const struct export *x = &v->shared->export;
+    CLEANUP_FREE char *block = xmalloc(SHARING_BLOCK_BYTES);
+    ProtobufCMessage *received = NULL;
+    int rc = 0;
+
+    for (size_t i = first; i < x->layer_count; i++) {
+        for (uint64_t done = 0; rc == 0 && done < x->layers[i].size; done += SHARING_BLOCK_BYTES) {
+            size_t size = (size_t)MIN(x->layers[i].size - done, (uint64_t)SHARING_BLOCK_BYTES);
+
+            rc = export_read(x, x->layers[i].offset + done, block, size, e);
+            if (rc == 0)
+                rc = stream_write(v->stream, block, size, e);
+        }
+    }
+    if (rc < 0)
+        return rc;
+    rc = stream_receive(v->stream, &skep__image_received__descriptor, &received, e);
+    message_free(received);
+    v->rejected = rc < 0;
+    return rc;
+}
+
+static int serve(struct service *v, struct err *e)
+{
+    Skep__ImageOffer offer = SKEP__IMAGE_OFFER__INIT;
+    const struct export *x = &v->shared->export;
+    uint64_t sizes[SHARING_LAYERS_MAX];
+    ProtobufCMessage *want = NULL;
+    int rc = stream_send(v->stream, &offer.base, e);
+
+    if (rc < 0)
+        return rc;
+    rc = prepare(v, e);
+    if (rc < 0) {
+        offer.error = e->message;
+        if (stream_send(v->stream, &offer.base, NULL) == 0 &&
+            stream_read(v->stream, sizes, 1, NULL) > 0) /* waits for the target to close */
+            transfer_abort(v->stream);
+        return rc;
+    }
+    for (size_t i = 0; i < x->layer_count; i++)
+        sizes[i] = x->layers[i].size;
+    offer.config = (ProtobufCBinaryData){ x->config.size, x->config.data };
+    offer.layer_sizes = sizes;
+    offer.n_layer_sizes = x->layer_count;
+    rc = stream_send(v->stream, &offer.base, e);
+    if (rc == 0)
+        rc = stream_receive(v->stream, &skep__image_want__descriptor, &want, e);
+    if (rc == 0)
+        rc = send_layers(v, ((Skep__ImageWant *)want)->first_layer, e);
+    message_free(want);
+    return rc;
+}
+
+static void on_served(void *ctx, void *arg);
+
+static void *run(void *arg)
+{
+    struct service *v = arg;
+
+    v->rc = serve(v, &v->why);
+    inbox_post(v->s->inbox, on_served, v, NULL);
+    return NULL;
+}
+
+/* ---- on the loop ---- */
+
+static void export_free(struct sharing *s, struct shared_export *x)
+{
+    DL_DELETE(s->exports, x);
+    if (x->ready)
+        export_deinit(&x->export);
+    (void)pthread_mutex_destroy(&x->lock);
+    free(x->reference);
+    free(x);
+}
+
+static struct shared_export *export_use(struct sharing *s, const char *reference)
+{
+    struct shared_export *x = s->exports;
+
+    while (x != NULL && (x->suspect || strcmp(x->reference, reference) != 0))
+        x = x->next;
+    if (x == NULL) {
+        x = xcalloc(1, sizeof(*x));
+        x->reference = xstrdup(reference);
+        (void)pthread_mutex_init(&x->lock, NULL);
+        DL_APPEND(s->exports, x);
+    }
+    x->users++;
+    return x;
+}
+
+static void service_free(struct service *v)
+{
+    DL_DELETE(v->s->services, v);
+    v->s->service_count--;
+    v->shared->users--;
+    v->shared->used_ms = loop_now_ms(v->s->o.loop);
+    transfer_close(v->stream);
+    transfer_withdraw(v->offer);
+    free(v->reference);
+    free(v->target);
+    free(v);
+}
+
+static void on_served(void *ctx, void *arg)
+{
+    struct service *v = ctx;
+    char quotable[PLAIN_QUOTABLE_MAX];
+
+    (void)arg;
+    (void)pthread_join(v->thread, NULL);
+    v->shared->suspect |= v->rejected;
+    if (v->rc < 0)
+        log_info("image.not_served", "image=%s node=%s error=\"%s\"", v->reference, v->target,
+                 plain_quotable(quotable, v->why.message));
+    service_free(v);
+}
+
+static void on_stream(void *ctx, struct transfer_stream *stream)
+{
+    struct service *v = ctx;
+
+    if (v->stream != NULL) {
+        transfer_close(stream);
+        return;
+    }
+    v->stream = stream;
+    host_init(&v->host, v->s);
+    if (pthread_create(&v->thread, NULL, run, v) != 0)
+        transfer_close(TAKE_PTR(v->stream));
+}
+
+static void on_tick(void *ctx, uint64_t now_ms)
+{
+    struct sharing *s = ctx;
+    struct shared_export *x, *next_x;
+    struct service *v, *next_v;
+
+    DL_FOREACH_SAFE(s->services, v, next_v)
+    {
+        if (v->stream == NULL && now_ms >= v->until_ms)
+            service_free(v);
+    }
+    DL_FOREACH_SAFE(s->exports, x, next_x)
+    {
+        if (x->users == 0 && (x->suspect || now_ms >= x->used_ms + KEEP_MS))
+            export_free(s, x);
+    }
+    if (s->exports != NULL)
+        loop_timer_set(s->o.loop, &s->serve_timer, now_ms + TICK_MS, on_tick, s);
+}
+
+static int add_service(struct sharing *s, const Skep__ImageGrant *g, struct err *e)
+{
+    uint64_t now_ms = loop_now_ms(s->o.loop);
+
+    if (s->service_count == 4 * (size_t)SHARING_THREADS_MAX)
+        return err_set(e, ERR_BUSY, "%zu transfers are under way", s->service_count);
+    struct service *v = xcalloc(1, sizeof(*v));
+
+    v->s = s;
+    v->reference = xstrdup(g->image);
+    v->target = xstrdup(g->grant->target_node_id);
+    v->refused = !sharing_covers(s, g->image);
+    v->until_ms = now_ms + CONNECT_MS;
+    v->shared = export_use(s, g->image);
+    DL_APPEND(s->services, v);
+    s->service_count++;
+    loop_timer_set(s->o.loop, &s->serve_timer, now_ms + TICK_MS, on_tick, s);
+    v->offer = transfer_offer(s->o.transfer, g->grant, on_stream, v, e);
+    if (v->offer != NULL)
+        return 0;
+    service_free(v);
+    return -ERR_UNAVAILABLE;
+}
+
+void sharing_apply(struct sharing *s, const Skep__LogSubscriptionsResponse *resp)
+{
+    for (size_t i = 0; i < resp->n_image_grants; i++) {
+        const Skep__ImageGrant *g = resp->image_grants[i];
+        char quotable[PLAIN_QUOTABLE_MAX];
+        struct err e = { 0 };
+
+        if (g->grant != NULL && image_name_hex(g->image) != NULL && add_service(s, g, &e) < 0)
+            log_info("image.not_served", "image=%s node=%s error=\"%s\"", g->image,
+                     g->grant->target_node_id, plain_quotable(quotable, e.message));
+    }
+}
+
+void services_free(struct sharing *s)
+{
+    struct service *v, *next;
+
+    DL_FOREACH(s->services, v)
+    {
+        v->host.stop = true;
+        if (v->stream != NULL)
+            transfer_abort(v->stream);
+    }
+    DL_FOREACH_SAFE(s->services, v, next)
+    {
+        if (v->stream != NULL)
+            (void)pthread_join(v->thread, NULL);
+        service_free(v);
+    }
+    while (s->exports != NULL)
+        export_free(s, s->exports);
+    loop_timer_cancel(s->o.loop, &s->serve_timer);
+}

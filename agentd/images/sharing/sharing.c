@@ -1,0 +1,119 @@
+/* Creates and ends the part, and handles what follows the pull of a registry's image. */
+#include "agentd/images/sharing/internal.h"
+
+#include <stdlib.h>
+#include <utlist.h>
+
+enum { REPORT_MS = 5000 };
+
+/* The removal of an unconfirmed copy's tag. */
+struct removal {
+    struct removal *prev, *next;
+    struct sharing *s;
+    struct engine_call *call;
+    char *reference;
+    bool confirmed;
+};
+
+struct sharing *sharing_new(const struct sharing_options *o, struct err *e)
+{
+    struct inbox *inbox = inbox_new(o->loop, 8 * SHARING_THREADS_MAX, e);
+
+    if (inbox == NULL)
+        return NULL;
+    struct sharing *s = xcalloc(1, sizeof(*s));
+
+    s->o = *o;
+    s->inbox = inbox;
+    return s;
+}
+
+static void removal_free(struct removal *r)
+{
+    DL_DELETE(r->s->removals, r);
+    engine_call_cancel(r->call);
+    free(r->reference);
+    free(r);
+}
+
+void sharing_free(struct sharing *s)
+{
+    struct removal *r, *next;
+
+    if (s == NULL)
+        return;
+    fetches_free(s);
+    services_free(s);
+    DL_FOREACH_SAFE(s->removals, r, next)
+    {
+        removal_free(r);
+    }
+    inbox_free(s->inbox);
+    free(s);
+}
+
+bool sharing_covers(const struct sharing *s, const char *reference)
+{
+    return s != NULL && image_name_hex(reference) != NULL &&
+           (!s->o.cluster_only || image_name_is_cluster(reference));
+}
+
+static void on_reported(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    /* A lost report only makes other nodes wait a moment longer, or pull for themselves. */
+    (void)ctx;
+    (void)rc;
+    (void)response;
+    (void)e;
+}
+
+void sharing_report(struct sharing *s, const char *reference, Skep__ImageSourceRequest__State state)
+{
+    CLEANUP_FREE char *image = xstrdup(reference);
+    Skep__ImageSourceRequest req = SKEP__IMAGE_SOURCE_REQUEST__INIT;
+    const struct rpc_request r = { .method = SKEP__METHOD__METHOD_IMAGE_SOURCE,
+                                   .body = &req.base,
+                                   .deadline_ms = REPORT_MS };
+
+    req.image = image;
+    req.state = state;
+    (void)s->o.call(s->o.ctx, &r, on_reported, NULL, NULL);
+}
+
+static void on_removed(void *ctx, const struct engine_response *answer)
+{
+    struct removal *r = ctx;
+
+    (void)answer; /* the engine keeps a copy that a container uses; `ctl image prune` finds it */
+    r->call = NULL;
+    if (r->confirmed)
+        images_note_pull(r->s->o.images, &(struct images_pull){ .reference = r->reference,
+                                                                .by_digest = true,
+                                                                .downloaded = true });
+    removal_free(r);
+}
+
+void sharing_drop_copy(struct sharing *s, const char *reference, bool confirmed)
+{
+    struct removal *r = xcalloc(1, sizeof(*r));
+    char tag[IMAGE_LOCAL_BYTES_MAX];
+
+    image_name_local(reference, tag);
+    CLEANUP_FREE char *path = xasprintf("/images/%s?noprune=1", tag);
+    const struct engine_request q = { .method = "DELETE",
+                                      .path = path,
+                                      .deadline_ms = SHARING_CALL_MS,
+                                      .done = on_removed,
+                                      .ctx = r };
+
+    *r = (struct removal){ .s = s, .reference = xstrdup(reference), .confirmed = confirmed };
+    DL_APPEND(s->removals, r);
+    r->call = engine_call_start(s->o.engine, &q, NULL);
+    if (r->call == NULL)
+        removal_free(r);
+}
+
+void sharing_note_outage(struct sharing *s)
+{
+    s->unreachable_until_ms = 0;
+}

@@ -1,0 +1,61 @@
+/* Gets images from other nodes, and serves this node's images to them. Loop thread.
+ *
+ * The leader names a source and gives both nodes a grant. The source exports the image from its
+ * engine, and the target takes only the layers that it lacks. It builds the archive for its engine
+ * itself, so a source cannot set a tag. The engine checks each layer against the configuration, and
+ * an image of the cluster is checked against its digest before it gets its tag
+ * (common/model/image_name.h).
+ *
+ * A registry's digest is that of a manifest, which engines do not keep. Such an image therefore
+ * arrives as an unconfirmed copy, and the caller pulls afterwards: the engine then finds the layers
+ * present and downloads only the manifest. */
+#ifndef SKEP_AGENTD_IMAGES_SHARING_SHARING_H
+#define SKEP_AGENTD_IMAGES_SHARING_SHARING_H
+
+#include "agentd/images/space/images.h"
+#include "agentd/transfer/transfer.h"
+#include "proto/dispatcher.pb-c.h"
+
+struct sharing_options { /* pointers are borrowed */
+    struct loop *loop;
+    struct engine *engine;
+    struct images *images;
+    struct transfer *transfer;
+    const char *state_dir, *engine_socket;
+    bool cluster_only; /* registries' images are neither taken nor given */
+    /* Calls the leader. The owner ends such calls before sharing_free(). */
+    int (*call)(void *ctx, const struct rpc_request *r, rpc_done_fn *done, void *done_ctx,
+                struct err *e);
+    void *ctx;
+};
+
+struct sharing;
+struct sharing *sharing_new(const struct sharing_options *o, struct err *e);
+/* Ends the transfers and waits for their threads. NULL is allowed. */
+void sharing_free(struct sharing *s);
+
+/* Serves the images that the leader has granted to other nodes. */
+void sharing_apply(struct sharing *s, const Skep__LogSubscriptionsResponse *resp);
+
+/* Returns whether sharing_fetch() takes this image. s may be NULL. */
+bool sharing_covers(const struct sharing *s, const char *reference);
+
+struct sharing_wait;
+/* With rc 0 the engine has the image under the tag of image_name_local(). -ERR_UNAVAILABLE means
+ * that the leader or the engine did not answer. */
+typedef void sharing_done_fn(void *ctx, int rc, const struct err *why);
+/* Fetches an image unless the engine has it. done runs later, and the handle is gone then. */
+struct sharing_wait *sharing_fetch(struct sharing *s, const char *reference, sharing_done_fn *done,
+                                   void *ctx);
+/* No callback follows. The transfer ends when nobody waits for it. NULL is allowed. */
+void sharing_cancel(struct sharing_wait *w);
+
+/* Tells the leader how the pull after sharing_fetch() goes, because other nodes may wait for it. */
+void sharing_report(struct sharing *s, const char *reference,
+                    Skep__ImageSourceRequest__State state);
+/* Removes the unconfirmed copy, after the registry has confirmed or refused the image. */
+void sharing_drop_copy(struct sharing *s, const char *reference, bool confirmed);
+/* Makes the next fetch try other nodes even if they were unreachable, as the registry is down. */
+void sharing_note_outage(struct sharing *s);
+
+#endif

@@ -1,0 +1,125 @@
+/* Finds the engine's data folders, measures them at intervals, and acts on the result. */
+#include "agentd/images/space/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agentd/session/core/plain.h"
+#include "common/log.h"
+
+enum { TICK_MS = 2000, RESULT_MS = 20 };
+
+static void forget_folders(struct images *im)
+{
+    while (im->folder_count > 0)
+        free(im->folders[--im->folder_count]);
+}
+
+static void add_folder(struct images *im, const char *parent, const char *below, const char *name)
+{
+    if (parent[0] == '/' && im->folder_count < IMAGES_FOLDERS_MAX)
+        im->folders[im->folder_count++] = xasprintf("%s%s%s", parent, below, name);
+}
+
+void images_set_engine(struct images *im, const char *info, size_t size, char *const *paths,
+                       size_t path_count)
+{
+    /* Each may be a mount of its own. Not `volumes`: tasks without volumes do not need room there.
+     */
+    static const char *const below[] = { "", "/containers", "/image", "/tmp" };
+    json_t *o = docker_json_parse(info, size, NULL);
+    const char *root = docker_json_str(o, "DockerRootDir"), *driver = docker_json_str(o, "Driver");
+    const json_t *first = json_array_get(docker_json_get(o, "DriverStatus"), 0);
+    const char *type = json_string_value(json_array_get(first, 1));
+    bool containerd = type != NULL && strcmp(type, "io.containerd.snapshotter.v1") == 0;
+
+    forget_folders(im);
+    im->containerd = containerd;
+    for (size_t i = 0; i < ARRAY_LEN(below); i++)
+        add_folder(im, root, below[i], "");
+    add_folder(im, root, "/", driver);
+    for (size_t i = 0; containerd && i < path_count; i++) {
+        add_folder(im, paths[i], "/io.containerd.content.v1.content", "");
+        add_folder(im, paths[i], "/io.containerd.snapshotter.v1.", driver);
+    }
+    json_decref(o);
+}
+
+const char *images_engine_folder(const struct images *im)
+{
+    return im->folder_count > 0 ? im->folders[0] : "";
+}
+
+bool images_in_containerd(const struct images *im)
+{
+    return im->containerd;
+}
+
+static void take_result(struct images *im, enum disk_state state, const char *folder)
+{
+    char why[sizeof(im->why)] = "";
+
+    if (state == DISK_LOW && im->state == DISK_OK)
+        log_warn("disk.low", "folder=%s next=%s", folder,
+                 im->o.keep ? "none" : "remove_unused_images");
+    im->state = state;
+    if (state > DISK_LOW)
+        plain_format(why, sizeof(why), "disk full: too %s left in %s",
+                     state == DISK_NO_BYTES ? "little space" : "few inodes", folder);
+    plain_clean(why);
+    if (im->measured && strcmp(why, im->why) == 0)
+        return;
+    im->measured = true;
+    memcpy(im->why, why, sizeof(why));
+    im->o.disk_changed(im->o.ctx, im->why);
+}
+
+static void on_tick(void *ctx, uint64_t now_ms)
+{
+    struct images *im = ctx;
+    enum disk_state state;
+    const char *folder;
+    uint64_t wait_ms = TICK_MS;
+
+    if (im->measurement == NULL && im->folder_count > 0) {
+        im->measurement = measurement_start(im->folders, im->folder_count, im->state > DISK_LOW);
+        wait_ms = im->measurement != NULL ? RESULT_MS : TICK_MS;
+    } else if (im->measurement != NULL && measurement_result(im->measurement, &state, &folder)) {
+        take_result(im, state, folder);
+        measurement_free(TAKE_PTR(im->measurement));
+        if (state != DISK_OK && !im->o.keep)
+            cleanup_start(im, now_ms);
+    }
+    tracking_tick(im, now_ms);
+    loop_timer_set(im->o.loop, &im->timer, now_ms + wait_ms, on_tick, im);
+}
+
+void images_note_task(struct images *im)
+{
+    im->task_came = true;
+    /* If the disk has just filled up, the leader should know before it replaces this task. */
+    if (im->measurement == NULL)
+        loop_timer_set(im->o.loop, &im->timer, loop_now_ms(im->o.loop), on_tick, im);
+}
+
+struct images *images_new(const struct images_options *o)
+{
+    struct images *im = xcalloc(1, sizeof(*im));
+
+    im->o = *o;
+    tracking_start(im);
+    loop_timer_set(o->loop, &im->timer, loop_now_ms(o->loop) + RESULT_MS, on_tick, im);
+    return im;
+}
+
+void images_free(struct images *im)
+{
+    if (im == NULL)
+        return;
+    loop_timer_cancel(im->o.loop, &im->timer);
+    cleanup_stop(im);
+    tracking_stop(im);
+    measurement_free(im->measurement);
+    forget_folders(im);
+    free(im);
+}

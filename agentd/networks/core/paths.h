@@ -1,0 +1,88 @@
+/* Decides which nodes of one network to probe, and which of them are silent. A path is the way from
+ * this node to another one in that network. agentd/networks/overlay/probe.h carries the probes.
+ * Pure.
+ *
+ * Time is counted in ticks, not read from a clock. The caller hands over all answers before each
+ * tick and waits PATHS_TICK_MS after it. So an agent that was kept from running has missed at most
+ * one answer, however long that took.
+ *
+ * A path that leads to backends is probed once a second. When a probe gets no answer, it is
+ * repeated at every tick, and after PATHS_MISSES of them the path is silent. A test probes every
+ * path, first with small packets and then with packets of the network's MTU. */
+#ifndef SKEP_AGENTD_NETWORKS_CORE_PATHS_H
+#define SKEP_AGENTD_NETWORKS_CORE_PATHS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/id.h"
+#include "common/ip.h"
+
+enum {
+    PATHS_TICK_MS = 250,
+    PATHS_PERIOD_TICKS = 4, /* between two probes of a path that answers, or that is silent */
+    PATHS_MISSES = 10,      /* unanswered probes in a row that make a path silent */
+    PATHS_ANSWERS = 3,      /* answers, less than a second apart, that end the silence */
+    PATHS_TEST_TRIES = 10,  /* of each size; as patient as PATHS_MISSES, for busy hosts */
+    PATHS_TEST_TICKS = 24,  /* a test ends after this, well before the operator's call does */
+};
+
+enum path_test {
+    PATH_UNTESTED,
+    PATH_TRYING_SMALL,
+    PATH_PAUSING, /* lets late answers to small probes arrive: answers do not tell the size */
+    PATH_TRYING_LARGE,
+    PATH_WORKS,
+    PATH_NO_ANSWER,
+    PATH_LOSES_LARGE,
+    PATH_OUT_OF_TIME,
+};
+
+struct path {
+    /* Set by the caller. */
+    uint64_t key; /* the sender of its answers; nodes with the same address share it */
+    struct id node;
+    struct ip address;
+    bool watched; /* the node has backends in this network */
+
+    /* Results. */
+    bool silent;
+    enum path_test test;
+
+    /* Private. */
+    uint64_t due_tick;
+    bool asked, answered;
+    uint8_t misses, answers, tries;
+};
+
+struct paths {          /* zero-initialise */
+    struct path *items; /* in order of key and node */
+    size_t count, cursor;
+    uint64_t tick, test_end_tick;
+};
+
+struct paths_probe {
+    const struct path *path;
+    bool large;
+};
+
+void paths_deinit(struct paths *p);
+/* Replaces the paths by a copy of wanted, in any order. Those that stay keep their state. */
+void paths_set(struct paths *p, const struct path *wanted, size_t count);
+/* Notes an answer. Ignores unknown keys. */
+void paths_answered(struct paths *p, uint64_t key);
+/* Notes that a probe of the last tick could not be sent, which says nothing about the other node.
+ */
+void paths_not_sent(struct paths *p, const struct paths_probe *probe);
+/* Judges the probes of the last tick and chooses at most max new ones; returns their number. When
+ * more are due, paths take turns, and those with a missed answer come first. Sets *ret_changed when
+ * a path became silent or stopped being so. */
+size_t paths_tick(struct paths *p, struct paths_probe *ret, size_t max, bool *ret_changed);
+
+/* Begins a test of all paths. */
+void paths_test(struct paths *p);
+/* Tells whether a path still waits for its result. */
+bool paths_testing(const struct paths *p);
+
+#endif

@@ -1,0 +1,21 @@
+/* Opens IPv4 connections from inside a network namespace, without blocking. A socket stays in the
+ * namespace in which it was created. Runs on the loop thread. */
+#ifndef SKEP_AGENTD_NETWORKS_LINUX_DIAL_H
+#define SKEP_AGENTD_NETWORKS_LINUX_DIAL_H
+
+#include "common/ip.h"
+
+/* Creates a non-blocking socket of a type such as SOCK_STREAM. ns -1 is the thread's own. */
+int dial_socket(int ns, int type, int *ret_fd, struct err *e) MUST_CHECK;
+/* Finds the first address of the socket's namespace that is no loopback address. */
+bool dial_own_address(int fd, struct ip *ret);
+
+/* These three return 0 or an errno value. */
+/* Sets the source address. It fails if the socket's namespace does not have that address. */
+int dial_from(int fd, const struct ip *address) MUST_CHECK;
+/* Begins to connect. The socket becomes writable when the result is known. */
+int dial_start(int fd, const struct ip *address, uint16_t port) MUST_CHECK;
+/* Returns the result, once the socket is writable. */
+int dial_result(int fd) MUST_CHECK;
+
+#endif

@@ -1,0 +1,401 @@
+#include "agentd/networks/overlay/attach.h"
+
+#include <linux/rtnetlink.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agentd/networks/linux/netns.h"
+#include "agentd/networks/overlay/names.h"
+#include "common/assert.h"
+
+enum { TABLE_BASE = 7700, PREFERENCE_BASE = 7700, INTERFACES_MAX = 256 };
+
+struct leg { /* one network of the task */
+    const struct attach_network *network;
+    struct ip_net v4, v6; /* family 0 = none */
+    const struct plan_subnet *subnet4, *subnet6;
+    int device;
+};
+
+struct work {
+    const struct attach *a;
+    struct nl nl; /* in the task's namespace */
+    struct links links;
+    struct leg legs[ATTACH_NETWORKS_MAX];
+    size_t count;
+    bool other_default;     /* the engine made a default route */
+    struct reconcile state; /* addresses, routes, rules */
+    bool changed;
+};
+
+/* ---- what it should have ---- */
+
+static const struct plan_subnet *subnet_of(const struct net_plan *p, const struct ip *ip)
+{
+    for (size_t i = 0; i < p->subnet_count; i++)
+        if (ip_net_has(&p->subnets[i].subnet, ip))
+            return &p->subnets[i];
+    return NULL;
+}
+
+static int leg_init(struct leg *leg, const struct attach_network *n, struct err *e)
+{
+    *leg = (struct leg){ .network = n };
+    for (size_t i = 0; i < n->attachment->n_addresses; i++) {
+        struct ip_net x;
+        int rc = ip_net_parse(n->attachment->addresses[i], &x, e);
+
+        if (rc < 0)
+            return rc;
+        if (x.address.family == IP_V4 && leg->v4.address.family == 0)
+            leg->v4 = x;
+        else if (x.address.family == IP_V6 && leg->v6.address.family == 0)
+            leg->v6 = x;
+    }
+    if (leg->v4.address.family != 0)
+        leg->subnet4 = subnet_of(n->plan, &leg->v4.address);
+    if (leg->v6.address.family != 0)
+        leg->subnet6 = subnet_of(n->plan, &leg->v6.address);
+    if (leg->subnet4 == NULL && leg->subnet6 == NULL)
+        return err_set(e, ERR_INVALID, "no address in a subnet of the network");
+    return 0;
+}
+
+/* Finds the network for the default route: the first that leads out of the cluster, ingress only
+ * when there is no other. */
+static const struct leg *default_leg(const struct work *w)
+{
+    const struct leg *ingress = NULL;
+
+    for (size_t i = 0; i < w->count; i++) {
+        const struct net_plan *p = w->legs[i].network->plan;
+
+        if (!p->internal && !p->ingress)
+            return &w->legs[i];
+        if (p->ingress && ingress == NULL)
+            ingress = &w->legs[i];
+    }
+    return ingress;
+}
+
+/* Adds a default route as its two halves, which take precedence over the engine's. */
+static void want_halves(struct work *w, struct route half)
+{
+    half.destination.prefix = 1;
+    objects_add_route(&w->state.want, &half);
+    half.destination.address.bytes[0] = 0x80;
+    objects_add_route(&w->state.want, &half);
+}
+
+static void want_routes(struct work *w, const struct leg *leg, const struct ip_net *own,
+                        const struct plan_subnet *subnet, uint32_t table)
+{
+    const struct ip router6 = { .family = IP_V6, .bytes = { 0xfe, 0x80, [15] = 1 } };
+    bool v4 = own->address.family == IP_V4;
+    const struct ip *via = v4 ? &subnet->gateway : &router6;
+    struct route gateway = { .destination = { *via, (uint8_t)ip_bits(via) },
+                             .device = leg->device,
+                             .source = own->address };
+    struct route all = { .destination = { .address = { .family = own->address.family } },
+                         .device = leg->device,
+                         .via = *via,
+                         .source = own->address };
+    struct route rest = all;
+
+    rest.destination = subnet->subnet;
+    objects_add_address(&w->state.want, leg->device, &own->address, subnet->subnet.prefix);
+    if (v4)
+        objects_add_route(&w->state.want, &gateway);
+    objects_add_route(&w->state.want, &rest);
+    if (leg == default_leg(w) && !w->other_default)
+        objects_add_route(&w->state.want, &all);
+    else if (leg == default_leg(w) && w->a->overrides_default)
+        want_halves(w, all);
+    if (w->count == 1 && !w->other_default)
+        return;
+    all.table = table;
+    objects_add_route(&w->state.want, &all);
+    objects_add_rule(&w->state.want,
+                     &(struct rule){ .preference = table - TABLE_BASE + PREFERENCE_BASE,
+                                     .source = own->address,
+                                     .table = table });
+}
+
+/* Finds the network that answers at 127.0.0.11: the first one, as in resolv.conf. */
+static const struct leg *resolver_leg(const struct work *w)
+{
+    for (size_t i = 0; i < w->count; i++)
+        if (w->legs[i].subnet4 != NULL)
+            return &w->legs[i];
+    return NULL;
+}
+
+/* Routes 127.0.0.11 to the gateway. The route is in the local table, where it is more specific than
+ * the kernel's 127.0.0.0/8. Unlike a socket in the task, it leaves port 53 to the application; and
+ * unlike address translation there, it needs no connection tracking. There is no such route when
+ * the engine's own name server has the address. */
+static void want_resolver(struct work *w)
+{
+    const struct leg *leg = resolver_leg(w);
+
+    if (leg == NULL || w->a->engine_resolver)
+        return;
+    objects_add_route(&w->state.want, &(struct route){ .destination = { NAMES_RESOLVER, 32 },
+                                                       .device = leg->device,
+                                                       .via = leg->subnet4->gateway,
+                                                       .source = leg->v4.address,
+                                                       .table = RT_TABLE_LOCAL });
+}
+
+static void want(struct work *w)
+{
+    for (size_t i = 0; i < w->count; i++) {
+        const struct leg *leg = &w->legs[i];
+        uint32_t table = (uint32_t)(TABLE_BASE + leg->device);
+
+        if (leg->subnet4 != NULL)
+            want_routes(w, leg, &leg->v4, leg->subnet4, table);
+        if (leg->subnet6 != NULL)
+            want_routes(w, leg, &leg->v6, leg->subnet6, table);
+    }
+    want_resolver(w);
+}
+
+/* ---- interfaces ---- */
+
+static int load(struct work *w, struct err *e)
+{
+    return links_load(&w->links, &w->nl, e);
+}
+
+static int free_name(const struct work *w, char ret[NAMES_BYTES], struct err *e)
+{
+    for (unsigned i = 0; i < INTERFACES_MAX; i++) {
+        (void)snprintf(ret, NAMES_BYTES, "eth%u", i);
+        if (links_by_name(&w->links, ret) == NULL)
+            return 0;
+    }
+    return err_set(e, ERR_TOO_BIG, "no name left for an interface");
+}
+
+static int make_interface(struct work *w, struct leg *leg, struct err *e)
+{
+    const struct attach_network *n = leg->network;
+    const struct link *l;
+    char name[NAMES_BYTES];
+    struct overlay_task t = { .task_id = w->a->task_id,
+                              .ns = w->a->ns,
+                              .name = name,
+                              .v4 = leg->v4.address,
+                              .v6 = leg->v6.address };
+    int rc;
+
+    w->changed = true;
+    /* Removes the link that an agent which died in here has left, before a name is chosen: without
+     * its tag the task's end looks foreign, and the new interface would be eth1. */
+    overlay_remove_task(n->overlay, w->a->task_id);
+    rc = load(w, e);
+    l = rc == 0 ? links_by_tag(&w->links, n->plan->id) : NULL;
+    if (l != NULL) { /* its other end is gone or belongs to another task */
+        link_put_delete(&w->nl, l->index, 0);
+        rc = nl_commit_all(&w->nl, e, "remove %s", l->name);
+        if (rc == 0)
+            rc = load(w, e);
+    }
+    if (rc == 0)
+        rc = free_name(w, name, e);
+    if (rc == 0)
+        rc = overlay_add_task(n->overlay, n->plan, &t, e);
+    if (rc == 0)
+        rc = load(w, e);
+    l = rc == 0 ? links_by_name(&w->links, name) : NULL;
+    if (rc == 0 && l == NULL)
+        rc = err_set(e, ERR_IO, "%s did not appear", name);
+    if (rc < 0)
+        return rc;
+    struct link_change c = { .index = l->index, .tag = n->plan->id };
+    link_put_change(&w->nl, &c, 0);
+    return nl_commit_all(&w->nl, e, "tag %s", name);
+}
+
+static int allow_v6(const struct work *w, const char *device, struct err *e)
+{
+    char off[64], ra[64], lo[] = "ipv6/conf/lo/disable_ipv6";
+    struct netns_setting s[] = {
+        { .path = lo, .value = "0" },
+        { .path = off, .value = "0" },
+        { .path = ra, .value = "0" },
+    };
+
+    (void)snprintf(off, sizeof(off), "ipv6/conf/%s/disable_ipv6", device);
+    (void)snprintf(ra, sizeof(ra), "ipv6/conf/%s/accept_ra", device);
+    return netns_settings(w->a->ns, s, ARRAY_LEN(s), true, NULL, e);
+}
+
+/* Lets answers from 127.0.0.11 in. Only R is on the link, and it forwards no packet from or to a
+ * loopback address, so what the task serves on 127.0.0.1 stays private. */
+static int allow_resolver(struct work *w, struct err *e)
+{
+    const struct leg *leg = resolver_leg(w);
+    const struct link *l = leg != NULL ? links_by_index(&w->links, leg->device) : NULL;
+    char path[64];
+    struct netns_setting s = { .path = path, .value = "1" };
+    size_t changed = 0;
+
+    if (l == NULL)
+        return 0;
+    (void)snprintf(path, sizeof(path), "ipv4/conf/%s/route_localnet", l->name);
+    int rc = netns_settings(w->a->ns, &s, 1, true, &changed, e);
+    w->changed = w->changed || changed > 0;
+    return rc;
+}
+
+static int leg_devices(struct work *w, struct leg *leg, struct err *e)
+{
+    const struct attach_network *n = leg->network;
+    const struct link *l = links_by_tag(&w->links, n->plan->id);
+    int rc = 0;
+
+    if (l == NULL || overlay_task_link(n->overlay, w->a->task_id) == 0)
+        rc = make_interface(w, leg, e);
+    if (rc == 0)
+        rc = load(w, e);
+    l = rc == 0 ? links_by_tag(&w->links, n->plan->id) : NULL;
+    if (rc == 0 && l == NULL)
+        rc = err_set(e, ERR_IO, "its interface vanished");
+    if (rc == 0 && leg->subnet6 != NULL)
+        rc = allow_v6(w, l->name, e);
+    if (rc < 0)
+        return rc;
+    leg->device = l->index;
+    if (!l->up || l->mtu != n->plan->mtu) {
+        struct link_change c = { .index = l->index, .up = true, .mtu = n->plan->mtu };
+
+        w->changed = true;
+        link_put_change(&w->nl, &c, 0);
+        rc = nl_commit_all(&w->nl, e, "set %s", l->name);
+    }
+    return rc;
+}
+
+static int lo_up(struct work *w, struct err *e)
+{
+    const struct link *lo = links_by_name(&w->links, "lo");
+    struct link_change c = { .up = true };
+
+    if (lo == NULL || lo->up)
+        return 0;
+    c.index = lo->index;
+    link_put_change(&w->nl, &c, 0);
+    return nl_commit_all(&w->nl, e, "set lo");
+}
+
+/* ---- addresses and routes ---- */
+
+static bool is_ours(void *ctx, const struct object *x)
+{
+    const struct work *w = ctx;
+    const struct link *l = links_by_index(&w->links, (int)x->device);
+
+    return x->kind != OBJECT_ADDRESS || (l != NULL && link_tag(l) != NULL);
+}
+
+static void on_default(void *ctx, const struct nlmsghdr *nlh)
+{
+    struct work *w = ctx;
+
+    if (nlh == NULL) {
+        w->other_default = false;
+        return;
+    }
+    const struct rtmsg *m = mnl_nlmsg_get_payload(nlh);
+    if (nlh->nlmsg_type == RTM_NEWROUTE && mnl_nlmsg_get_payload_len(nlh) >= sizeof(*m) &&
+        m->rtm_dst_len == 0 && m->rtm_type == RTN_UNICAST && m->rtm_table == RT_TABLE_MAIN &&
+        m->rtm_protocol != NAMES_PROTOCOL)
+        w->other_default = true;
+}
+
+static int find_default(struct work *w, struct err *e)
+{
+    struct nl_request r;
+    struct rtmsg m = { .rtm_family = AF_INET };
+
+    (void)nl_request(&r, RTM_GETROUTE, NLM_F_DUMP, &m, sizeof(m));
+    return nl_ask(&w->nl, &r, on_default, w, e);
+}
+
+static int program(struct work *w, struct err *e)
+{
+    struct differences d = { .repair = true };
+    int rc = find_default(w, e);
+
+    if (rc < 0)
+        return rc;
+    want(w);
+    rc = reconcile_check(&w->state, &d, e);
+    w->changed = w->changed || d.count > 0;
+    return rc;
+}
+
+static int attach_in(struct work *w, struct err *e)
+{
+    int rc = load(w, e);
+
+    for (size_t i = 0; rc == 0 && i < w->a->network_count; i++) {
+        const struct attach_network *n = &w->a->networks[i];
+
+        rc = leg_init(&w->legs[i], n, e);
+        if (rc == 0)
+            rc = overlay_links_load(n->overlay, e);
+        if (rc == 0)
+            rc = leg_devices(w, &w->legs[i], e);
+        if (rc < 0)
+            return err_wrap(e, rc, "network %s", n->plan->name);
+        w->count++;
+    }
+    if (rc == 0)
+        rc = lo_up(w, e);
+    if (rc == 0)
+        rc = allow_resolver(w, e);
+    if (rc == 0)
+        rc = program(w, e);
+    for (size_t i = 0; rc == 0 && i < w->count; i++) {
+        const struct attach_network *n = &w->a->networks[i];
+
+        rc = overlay_apply(n->overlay, n->plan, e);
+        if (rc < 0)
+            return err_wrap(e, rc, "network %s", n->plan->name);
+    }
+    return rc;
+}
+
+int attach_task(const struct attach *a, bool *ret_changed, struct err *e)
+{
+    struct work *w;
+
+    ASSERT(a->network_count <= ATTACH_NETWORKS_MAX);
+    if (netns_same(a->ns, a->host_ns))
+        return err_set(e, ERR_INVALID, "the task has the host's network namespace");
+    for (size_t i = 0; i < a->network_count; i++)
+        if (netns_same(a->ns, a->networks[i].overlay->ns))
+            return err_set(e, ERR_INVALID, "the task has a router's network namespace");
+    w = xcalloc(1, sizeof(*w));
+    w->a = a;
+    w->nl.fd = -1;
+    w->state =
+        (struct reconcile){ .nl = &w->nl,
+                            .protocol = NAMES_PROTOCOL,
+                            .kinds = 1 << OBJECT_ADDRESS | 1 << OBJECT_ROUTE | 1 << OBJECT_RULE,
+                            .owns = is_ours,
+                            .ctx = w };
+    int rc = nl_open(&w->nl, NETLINK_ROUTE, a->ns, e);
+    if (rc == 0)
+        rc = attach_in(w, e);
+    if (rc == 0)
+        *ret_changed = w->changed;
+    nl_close(&w->nl);
+    links_deinit(&w->links);
+    reconcile_deinit(&w->state);
+    free(w);
+    return rc;
+}

@@ -1,0 +1,243 @@
+#include "agentd/networks/overlay/overlay_internal.h"
+
+#include <linux/netlink.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agentd/networks/linux/netns.h"
+#include "agentd/networks/overlay/names.h"
+#include "common/assert.h"
+
+enum { PIN_PATH_BYTES = 512 };
+
+static void pin_path(const struct overlay_host *h, const char *id, char ret[PIN_PATH_BYTES])
+{
+    (void)snprintf(ret, PIN_PATH_BYTES, "%s/%s", h->pin_dir, id);
+}
+
+/* Selects the objects that the overlay manages: all in R, except those of the balancer's device. */
+static bool is_ours(void *ctx, const struct object *x)
+{
+    const struct overlay *o = ctx;
+    const struct link *l = links_by_index(&o->links, (int)x->device);
+
+    if (x->device == 0)
+        return true; /* a route */
+    if (x->kind == OBJECT_FDB)
+        return (int)x->device == o->vxlan;
+    return l != NULL && (l->name[0] == NAMES_TASK_LINK || l->index == o->vxlan ||
+                         l->index == o->up || l->index == o->lo);
+}
+
+int overlay_open(const struct overlay_host *host, const char *id, uint32_t index,
+                 struct overlay **ret, struct err *e)
+{
+    char path[PIN_PATH_BYTES];
+    struct overlay *o = xcalloc(1, sizeof(*o));
+
+    *o = (struct overlay){
+        .host = host, .id = xstrdup(id), .index = index, .ns = -1, .nl = NL_CLOSED
+    };
+    pin_path(host, id, path);
+    int rc = netns_open_pin(path, &o->ns, NULL);
+    if (rc < 0) {
+        netns_unpin(path); /* the file is no namespace any more */
+        rc = netns_create(path, &o->ns, e);
+    }
+    if (rc == 0)
+        rc = nl_open(&o->nl, NETLINK_ROUTE, o->ns, e);
+    if (rc == 0 && (o->nft = nft_open(o->ns, e)) == NULL)
+        rc = -ERR_IO;
+    if (rc == 0)
+        rc = overlay_links_load(o, e);
+    if (rc < 0) {
+        overlay_close(o, true);
+        return rc;
+    }
+    static_table_init(&o->router_table, o->nft, NAMES_ROUTER_TABLE);
+    o->state = (struct reconcile){ .nl = &o->nl,
+                                   .protocol = NAMES_PROTOCOL,
+                                   .kinds = 1 << OBJECT_ADDRESS | 1 << OBJECT_NEIGHBOUR |
+                                            1 << OBJECT_FDB | 1 << OBJECT_ROUTE,
+                                   .owns = is_ours,
+                                   .ctx = o };
+    *ret = o;
+    return 0;
+}
+
+/* Removes the devices of R explicitly. A namespace ends some time after its last user, but its VNI
+ * and the names of links on the host must be free when the network is removed. */
+static void remove_devices(struct nl *n, struct links *l)
+{
+    if (links_load(l, n, NULL) < 0)
+        return;
+    for (size_t i = 0; i < l->count; i++)
+        if (strcmp(l->items[i].kind, "vxlan") == 0 || strcmp(l->items[i].kind, "veth") == 0)
+            link_put_delete(n, l->items[i].index, 0);
+    (void)nl_commit(n); /* the rest is removed with the namespace */
+}
+
+void overlay_close(struct overlay *o, bool keep)
+{
+    char path[PIN_PATH_BYTES];
+
+    if (o == NULL)
+        return;
+    static_table_deinit(&o->router_table);
+    if (o->nft != NULL)
+        nft_close(o->nft);
+    if (!keep) {
+        if (o->nl.fd >= 0)
+            remove_devices(&o->nl, &o->links);
+        pin_path(o->host, o->id, path);
+        netns_unpin(path);
+    }
+    nl_close(&o->nl);
+    if (o->ns >= 0)
+        (void)close(o->ns);
+    links_deinit(&o->links);
+    reconcile_deinit(&o->state);
+    free(o->id);
+    free(o);
+}
+
+void overlay_remove_pin(const struct overlay_host *host, const char *id)
+{
+    char path[PIN_PATH_BYTES];
+    CLEANUP_CLOSE int ns = -1;
+    struct nl n = NL_CLOSED;
+    struct links l = { 0 };
+
+    pin_path(host, id, path);
+    if (netns_open_pin(path, &ns, NULL) == 0 && nl_open(&n, NETLINK_ROUTE, ns, NULL) == 0)
+        remove_devices(&n, &l);
+    links_deinit(&l);
+    nl_close(&n);
+    netns_unpin(path);
+}
+
+void overlay_doubt(struct overlay *o)
+{
+    o->state.known = false;
+    o->devices_known = false;
+}
+
+/* ---- programming ---- */
+
+enum { RESOLVER_RULE_BYTES = 64 + IP_CHARS };
+
+/* Writes the rule that hands packets for 127.0.0.11 to the DNS server on a gateway. They are
+ * translated before they are routed, so R goes on refusing all other loopback addresses. */
+static const char *resolver_rule(const struct net_plan *p, char ret[RESOLVER_RULE_BYTES])
+{
+    char gateway[IP_CHARS + 1];
+
+    for (size_t i = 0; i < p->subnet_count; i++) {
+        if (p->subnets[i].gateway.family != IP_V4)
+            continue;
+        (void)snprintf(ret, RESOLVER_RULE_BYTES, "ip daddr " NAMES_RESOLVER_ADDRESS " dnat to %s\n",
+                       ip_format(&p->subnets[i].gateway, gateway));
+        return ret;
+    }
+    return "";
+}
+
+enum { SILENCE_RULES_BYTES = 256 + 2 * IP_CHARS };
+
+/* Writes the rules that keep the kernel from refusing DNS queries while agentd restarts. A resolver
+ * gives up at once when it is refused, but repeats a query that gets no answer. */
+static const char *silence_rules(const struct net_plan *p, char ret[SILENCE_RULES_BYTES])
+{
+    char gateway[IP_CHARS + 1];
+
+    for (size_t i = 0; i < p->subnet_count; i++) {
+        if (p->subnets[i].gateway.family != IP_V4)
+            continue;
+        (void)ip_format(&p->subnets[i].gateway, gateway);
+        /* Only the reset that answers a SYN has sequence number 0. */
+        (void)snprintf(ret, SILENCE_RULES_BYTES,
+                       "icmp type destination-unreachable ct protocol udp ct reply ip saddr %s "
+                       "ct reply proto-src 53 drop\n"
+                       "ip saddr %s tcp sport 53 tcp flags & rst == rst tcp sequence 0 drop\n",
+                       gateway, gateway);
+        return ret;
+    }
+    return "";
+}
+
+/* Programs R's own nftables table. Packets that tasks send to the host get the link's address, so
+ * that networks may have the same subnets. An internal network sends only answers. Tasks cannot
+ * send VXLAN to a node, which would take it for another node's packet of any network. */
+static int program_table(struct overlay *o, const struct net_plan *p, struct err *e)
+{
+    char text[STATIC_TABLE_TEXT_MAX], vxlan[80], resolver[RESOLVER_RULE_BYTES];
+    char silence[SILENCE_RULES_BYTES];
+
+    (void)snprintf(vxlan, sizeof(vxlan),
+                   "oifname \"" NAMES_UP "\" udp dport %u ct state new drop\n", p->data_path_port);
+    (void)snprintf(text, sizeof(text),
+                   "chain pre { type nat hook prerouting priority dstnat; policy accept;\n"
+                   "%s}\n"
+                   "chain output { type filter hook output priority filter; policy accept;\n"
+                   "%s}\n"
+                   "chain forward { type filter hook forward priority filter; policy accept;\n"
+                   "%s}\n"
+                   "chain post { type nat hook postrouting priority srcnat; policy accept;\n"
+                   "oifname \"" NAMES_UP "\" masquerade\n}\n",
+                   resolver_rule(p, resolver), silence_rules(p, silence),
+                   p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan);
+    return static_table_apply(&o->router_table, text, e);
+}
+
+static int begin(struct overlay *o, const struct net_plan *p, struct err *e)
+{
+    o->v6 = false;
+    for (size_t i = 0; i < p->subnet_count; i++)
+        o->v6 = o->v6 || p->subnets[i].subnet.address.family == IP_V6;
+    if (p->self_vtep.family == 0)
+        return err_set(e, ERR_UNAVAILABLE, "the managers do not know this node's address yet");
+    if (p->vni == 0 || p->vni >= 1u << 24)
+        return err_set(e, ERR_INVALID, "VNI %u", p->vni);
+    return 0;
+}
+
+int overlay_apply(struct overlay *o, const struct net_plan *p, struct err *e)
+{
+    struct differences d = { .repair = true };
+    int rc = begin(o, p, e);
+
+    if (rc == 0 && (!o->devices_known || o->mtu != p->mtu || o->vni != p->vni ||
+                    o->port != p->vxlan_port || !ip_equal(&o->vtep, &p->self_vtep))) {
+        o->state.known = false;
+        rc = overlay_devices(o, p, &d, e);
+        o->devices_known = rc == 0;
+    }
+    if (rc == 0) {
+        overlay_want(o, p);
+        rc = reconcile_apply(&o->state, e);
+    }
+    if (rc == 0)
+        rc = program_table(o, p, e);
+    if (rc < 0)
+        overlay_doubt(o);
+    return rc;
+}
+
+int overlay_check(struct overlay *o, const struct net_plan *p, struct differences *d, struct err *e)
+{
+    size_t before = d->count;
+    int rc = begin(o, p, e);
+
+    if (rc == 0)
+        rc = overlay_devices(o, p, d, e);
+    if (rc == 0) {
+        overlay_want(o, p);
+        rc = reconcile_check(&o->state, d, e);
+    }
+    if (rc == 0)
+        rc = static_table_check(&o->router_table, d, e);
+    if (rc < 0 || (!d->repair && d->count > before))
+        overlay_doubt(o);
+    return rc;
+}

@@ -1,0 +1,577 @@
+/* Makes the calls that the session machine (worker/session.h) asks for and reports their results to
+ * it. The session has one connection, and so has each manager that is being tried. A call's context
+ * carries the connection's number, so that an answer which comes after a drop changes nothing. */
+#include "agentd/session/link/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agentd/session/core/plain.h"
+#include "common/assert.h"
+#include "common/clock.h"
+#include "common/hash.h"
+#include "common/identity/enrol.h"
+#include "common/identity/join_flags.h"
+#include "common/log.h"
+#include "common/message.h"
+#include "common/random.h"
+
+struct link_call {
+    struct link *l;
+    uint64_t epoch; /* number of the call's connection */
+    enum session_call kind;
+    size_t try;             /* OPEN: index into link.tries */
+    uint64_t described_seq; /* sequence number of the description sent; 0 = none */
+};
+
+static void link_step(struct link *l, const struct session_event *event);
+static void link_step_type(struct link *l, enum session_event_type type);
+
+static struct connection *connection_of(struct link *l, const struct link_call *call)
+{
+    return call->kind == SESSION_CALL_OPEN ? &l->tries[call->try] : &l->connection;
+}
+
+/* ---- answers ---- */
+
+static const ProtobufCMessageDescriptor *answer_type(enum session_call kind)
+{
+    static const ProtobufCMessageDescriptor *const types[] = {
+        [SESSION_CALL_OPEN] = &skep__session_response__descriptor,
+        [SESSION_CALL_BEAT] = &skep__heartbeat_response__descriptor,
+        [SESSION_CALL_ASSIGNMENTS] = &skep__assignments_response__descriptor,
+        [SESSION_CALL_REPORT] = &skep__task_status_response__descriptor,
+        [SESSION_CALL_LOGS] = &skep__log_subscriptions_response__descriptor,
+        [SESSION_CALL_NETWORKS] = &skep__networks_response__descriptor,
+    };
+
+    ASSERT((size_t)kind < ARRAY_LEN(types));
+    return types[kind];
+}
+
+/* Returns whether a manager has answered that this node was removed. Only a response counts, which
+ * came over mutual TLS from a manager of this cluster; a failed handshake proves nothing. Neither
+ * does "no such node", which a stale leader or a restored cluster says of nodes that joined
+ * later. */
+static bool says_removed(const struct link *l, int rc, const Skep__Response *response)
+{
+    char text[ERR_MESSAGE_BYTES_MAX];
+
+    if (response == NULL || (rc != -ERR_PERMISSION && rc != -ERR_UNAUTHENTICATED))
+        return false;
+    plain_format(text, sizeof(text), TLS_REMOVED_FORMAT, l->ids->node.s);
+    return strcmp(response->message, text) == 0;
+}
+
+static void tell_failure(struct link *l, const struct link_call *call,
+                         const struct session_event *ev, const struct err *e)
+{
+    static const char *const names[] = { "session", "heartbeat", "assignments",
+                                         "report",  "logs",      "networks" };
+    const struct session *s = &l->session;
+    enum session_call kind = call->kind;
+    int rc = ev->rc;
+
+    if (kind == SESSION_CALL_REPORT) {
+        task_table_report_done(l->o.table, false);
+        link_step_type(l, SESSION_EV_REPORTS);
+    }
+    bool expected = kind == SESSION_CALL_LOGS || rc == -ERR_CANCELED || ev->removed || s->removed ||
+                    (kind == SESSION_CALL_NETWORKS && rc == -ERR_UNSUPPORTED) ||
+                    (rc == -ERR_NOT_LEADER && s->backoff_ms == 0); /* a normal redirect */
+
+    if (expected)
+        log_debug("session.call", "call=%s error=\"%s\"", names[kind], err_message(e, rc));
+    else
+        log_warn(
+            "session.call", "call=%s manager=%s error=\"%s\" next=retry%s", names[kind],
+            kind == SESSION_CALL_OPEN ? s->tries[call->try].address : s->address,
+            err_message(e, rc),
+            rc == -ERR_UNAUTHENTICATED
+                ? " remedy=\"is the clock right? If this node was removed, or its disk is from "
+                  "before a rotation of the root CA, let it leave and join again\""
+                : "");
+}
+
+static void call_done(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    struct link_call call = *(struct link_call *)ctx;
+    struct link *l = call.l;
+    struct session_event ev = { .type = SESSION_EV_DONE,
+                                .now_ms = loop_now_ms(l->o.loop),
+                                .call = call.kind,
+                                .try = call.try,
+                                .session_id = "" };
+    struct connection *c = connection_of(l, &call);
+    ProtobufCMessage *m = NULL;
+    struct err why = { 0 };
+
+    free(ctx);
+    if (call.epoch != c->epoch)
+        return;
+    if (e != NULL)
+        why = *e;
+    /* Only the connection of our former certificate ended: the session goes on over the new one. */
+    if (rc == -ERR_UNAVAILABLE && response == NULL && rpc_client_connected(c->client))
+        rc = -ERR_CANCELED;
+    if (rc == 0)
+        rc = rpc_decode(&response->body, answer_type(call.kind), &m, &why);
+    ev.rc = rc;
+    ev.removed = says_removed(l, rc, response);
+    ev.leader_address = response == NULL ? "" : response->leader_address;
+    if (rc == 0)
+        answers_take(l, m, &ev);
+    else
+        tell_failure(l, &call, &ev, &why);
+    if (call.epoch == c->epoch) {
+        if (rc == 0 && call.described_seq != 0)
+            c->described_seq = call.described_seq;
+        link_step(l, &ev);
+    }
+    message_free(m);
+}
+
+/* ---- requests ---- */
+
+static int call_like(const struct link_call *like, Skep__Method method,
+                     const ProtobufCMessage *body, uint32_t deadline_ms)
+{
+    struct link_call *call = xmemdup(like, sizeof(*like));
+    const struct connection *c = connection_of(like->l, like);
+    struct rpc_request r = { .method = method, .body = body, .deadline_ms = deadline_ms };
+    int rc;
+
+    call->epoch = c->epoch;
+    rc =
+        c->client == NULL ? -ERR_UNAVAILABLE : rpc_call_start(c->client, &r, call_done, call, NULL);
+    if (rc < 0)
+        free(call);
+    return rc;
+}
+
+static int call_start(struct link *l, enum session_call kind, Skep__Method method,
+                      const ProtobufCMessage *body, uint32_t deadline_ms)
+{
+    const struct link_call like = { .l = l, .kind = kind };
+
+    return call_like(&like, method, body, deadline_ms);
+}
+
+static int send_open(struct link *l, size_t try)
+{
+    const struct link_call like = { .l = l,
+                                    .kind = SESSION_CALL_OPEN,
+                                    .try = try,
+                                    .described_seq = description_seq(l->o.description) };
+    Skep__SessionRequest m = SKEP__SESSION_REQUEST__INIT;
+
+    m.description = (Skep__NodeDescription *)description_get(l->o.description);
+    m.boot_id = l->boot_id;
+    m.fingerprint = l->fingerprint;
+    m.booted = l->booted && !l->had_session;
+    m.generation = l->session.generation;
+    return call_like(&like, SKEP__METHOD__METHOD_SESSION, &m.base, SESSION_CALL_MS);
+}
+
+static int send_beat(struct link *l)
+{
+    struct link_call like = { .l = l, .kind = SESSION_CALL_BEAT };
+    Skep__HeartbeatRequest m = SKEP__HEARTBEAT_REQUEST__INIT;
+    Skep__CertificateRoots roots = SKEP__CERTIFICATE_ROOTS__INIT;
+    Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct identity *id = membership_identity(l->o.membership);
+
+    m.session_id = l->session.id;
+    l->o.on_heartbeat(l->o.ctx, &a, &health);
+    m.health = &health;
+    if (id != NULL) {
+        m.certificate_role = (uint32_t)id->tls.role;
+        roots.signer = (char *)id->roots.signer;
+        roots.trusted = (char *)id->roots.trusted;
+        m.certificate_roots = &roots;
+    }
+    if (!link_is_described(l)) {
+        m.description = (Skep__NodeDescription *)description_get(l->o.description);
+        like.described_seq = description_seq(l->o.description);
+    }
+    return call_like(&like, SKEP__METHOD__METHOD_HEARTBEAT, &m.base, 2 * SESSION_CALL_MS);
+}
+
+static int send_assignments(struct link *l)
+{
+    Skep__AssignmentsRequest m = SKEP__ASSIGNMENTS_REQUEST__INIT;
+
+    m.session_id = l->session.id;
+    m.since = l->session.assignments_token;
+    m.wait_ms = SESSION_WAIT_MS;
+    m.knows_as_before = true;
+    if (m.since == 0)
+        task_table_expect_complete(l->o.table);
+    return call_start(l, SESSION_CALL_ASSIGNMENTS, SKEP__METHOD__METHOD_ASSIGNMENTS, &m.base,
+                      SESSION_WAIT_MS + SESSION_CALL_MS);
+}
+
+static int send_report(struct link *l)
+{
+    Skep__TaskStatusRequest m = SKEP__TASK_STATUS_REQUEST__INIT;
+    struct arena a = { 0 };
+    int rc = 0;
+
+    m.session_id = l->session.id;
+    if (task_table_report(l->o.table, &a, &m) > 0)
+        rc = call_start(l, SESSION_CALL_REPORT, SKEP__METHOD__METHOD_TASK_STATUS, &m.base,
+                        2 * SESSION_CALL_MS);
+    else
+        rc = -ERR_CANCELED; /* nothing to say: ends without a call */
+    arena_deinit(&a);
+    if (rc < 0)
+        task_table_report_done(l->o.table, false);
+    return rc;
+}
+
+static int send_logs(struct link *l)
+{
+    Skep__LogSubscriptionsRequest m = SKEP__LOG_SUBSCRIPTIONS_REQUEST__INIT;
+
+    m.session_id = l->session.id;
+    m.since = l->session.logs_token;
+    m.wait_ms = SESSION_WAIT_MS;
+    return call_start(l, SESSION_CALL_LOGS, SKEP__METHOD__METHOD_LOG_SUBSCRIPTIONS, &m.base,
+                      SESSION_WAIT_MS + SESSION_CALL_MS);
+}
+
+static int send_networks(struct link *l)
+{
+    Skep__NetworksRequest m = SKEP__NETWORKS_REQUEST__INIT;
+
+    m.session_id = l->session.id;
+    m.since = l->session.networks_token;
+    m.wait_ms = SESSION_WAIT_MS;
+    if (m.since == 0)
+        m.digest = l->o.on_networks_reset(l->o.ctx);
+    return call_start(l, SESSION_CALL_NETWORKS, SKEP__METHOD__METHOD_NETWORKS, &m.base,
+                      SESSION_WAIT_MS + SESSION_CALL_MS);
+}
+
+static int send_call(struct link *l, enum session_call kind)
+{
+    static int (*const senders[])(struct link *) = {
+        [SESSION_CALL_BEAT] = send_beat,         [SESSION_CALL_ASSIGNMENTS] = send_assignments,
+        [SESSION_CALL_REPORT] = send_report,     [SESSION_CALL_LOGS] = send_logs,
+        [SESSION_CALL_NETWORKS] = send_networks,
+    };
+
+    ASSERT((size_t)kind < ARRAY_LEN(senders) && senders[kind] != NULL);
+    return senders[kind](l);
+}
+
+/* ---- connections ---- */
+
+static void connection_close(struct connection *c)
+{
+    struct rpc_client *client = c->client;
+
+    *c = (struct connection){ .client = NULL }; /* first, so that the cancelled calls are ignored */
+    if (client != NULL)
+        rpc_client_free(client);
+}
+
+/* Ends the session: fails the report in flight, tells the owner and closes the connection. */
+static void disconnect(struct link *l)
+{
+    task_table_report_done(l->o.table, false);
+    l->o.on_disconnect(l->o.ctx);
+    connection_close(&l->connection);
+}
+
+static void connect_to(struct link *l, struct connection *c, const char *address)
+{
+    struct err e = { 0 };
+
+    connection_close(c);
+    c->epoch = ++l->epoch;
+    c->client = membership_connect(l->o.membership, address, &e);
+    if (c->client == NULL)
+        log_warn("session.connect", "manager=%s error=\"%s\" next=retry", address, e.message);
+}
+
+/* ---- driving the machine ---- */
+
+static void link_timer_fired(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    link_step_type(ctx, SESSION_EV_TIMER);
+}
+
+static void call_failed_at_once(struct link *l, enum session_call kind, size_t try, int rc)
+{
+    struct session_event ev = { .type = SESSION_EV_DONE,
+                                .now_ms = loop_now_ms(l->o.loop),
+                                .call = kind,
+                                .try = try,
+                                .rc = rc == -ERR_CANCELED ? 0 : rc,
+                                .session_id = "",
+                                .leader_address = "" };
+
+    link_step(l, &ev);
+}
+
+static void act_on_try(struct link *l, size_t i, enum session_act act)
+{
+    struct connection *c = &l->tries[i];
+
+    if (act == SESSION_CLOSE)
+        connection_close(c);
+    if (act == SESSION_CONNECT)
+        connect_to(l, c, l->session.tries[i].address);
+    if (act == SESSION_ADOPT) {
+        l->connection = *c;
+        *c = (struct connection){ .client = NULL };
+    }
+}
+
+/* Starts the calls that the machine asked for. A call that fails at once steps the machine again,
+ * which may close connections; calls that were due on those are skipped. */
+static void start_calls(struct link *l, const struct session_effects *fx)
+{
+    uint64_t epoch = l->connection.epoch, tries[SESSION_TRIES_MAX];
+
+    for (size_t i = 0; i < SESSION_TRIES_MAX; i++)
+        tries[i] = l->tries[i].epoch;
+    for (size_t i = 0; i < SESSION_TRIES_MAX; i++) {
+        bool ask = fx->tries[i] == SESSION_CONNECT || fx->tries[i] == SESSION_ASK;
+        int rc = ask && tries[i] == l->tries[i].epoch ? send_open(l, i) : 0;
+
+        if (rc < 0)
+            call_failed_at_once(l, SESSION_CALL_OPEN, i, rc);
+    }
+    for (size_t i = 0; i < SESSION_CALL_COUNT; i++) {
+        int rc =
+            fx->start[i] && epoch == l->connection.epoch ? send_call(l, (enum session_call)i) : 0;
+
+        if (rc < 0)
+            call_failed_at_once(l, (enum session_call)i, 0, rc);
+    }
+}
+
+static void link_step(struct link *l, const struct session_event *event)
+{
+    struct session_event ev = *event;
+    struct session_effects fx;
+
+    ev.prng = &l->prng;
+    session_step(&l->session, &ev, &fx);
+    if (fx.drop)
+        disconnect(l);
+    for (size_t i = 0; i < SESSION_TRIES_MAX; i++)
+        act_on_try(l, i, fx.tries[i]);
+    if (fx.timer_at_ms == 0)
+        loop_timer_cancel(l->o.loop, &l->timer);
+    else
+        loop_timer_set(l->o.loop, &l->timer, fx.timer_at_ms, link_timer_fired, l);
+    start_calls(l, &fx);
+    if (!fx.removed)
+        return;
+    log_warn("node.removed",
+             "node=%s error=\"this node was removed from the cluster\" next=stop_tasks "
+             "remedy=\"run 'ctl swarm leave --force' here, then join again\"",
+             l->ids->node.s);
+    l->o.on_removed(l->o.ctx);
+}
+
+static void link_step_type(struct link *l, enum session_event_type type)
+{
+    struct session_event ev = { .type = type, .now_ms = loop_now_ms(l->o.loop) };
+
+    link_step(l, &ev);
+}
+
+void link_set_managers(struct link *l)
+{
+    const struct identity *id = membership_identity(l->o.membership);
+    struct enrol_remote given[JOIN_MANAGERS_MAX];
+    const char *others[1 + JOIN_MANAGERS_MAX + IDENTITY_MANAGERS_MAX];
+    struct session_event ev = { .type = SESSION_EV_MANAGERS,
+                                .now_ms = loop_now_ms(l->o.loop),
+                                .addresses = (const char *const *)id->managers,
+                                .address_count = id->manager_count,
+                                .former = others,
+                                .generation = id->generation };
+
+    /* Managers that have moved are not where the cluster named them last, but may be found here. */
+    if (l->own_manager.advertised[0] != '\0')
+        others[ev.former_count++] = l->own_manager.advertised;
+    for (size_t i = 0; i < MIN(l->o.join_count, (size_t)JOIN_MANAGERS_MAX); i++) {
+        if (enrol_parse_remote(l->o.join[i], &given[i], NULL) == 0)
+            others[ev.former_count++] = given[i].address;
+    }
+    for (size_t i = 0; i < id->former_count; i++)
+        others[ev.former_count++] = id->former[i];
+    if (ev.address_count == 0) {
+        ev.addresses = others;
+        ev.address_count = ev.former_count;
+    }
+    link_step(l, &ev);
+}
+
+static void follow_own_manager(struct link *l)
+{
+    const struct local_manager own = local_manager_read(l->o.run_dir);
+
+    if (strcmp(own.advertised, l->own_manager.advertised) == 0)
+        return;
+    l->own_manager = own;
+    if (l->ids->member)
+        link_set_managers(l);
+}
+
+int link_call(struct link *l, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
+              struct err *e)
+{
+    if (l->connection.client == NULL || l->session.phase != SESSION_LIVE)
+        return err_set(e, ERR_UNAVAILABLE, "no session with a manager");
+    return rpc_call_start(l->connection.client, r, done, ctx, e);
+}
+
+void link_tick(struct link *l, uint64_t now_ms)
+{
+    follow_own_manager(l);
+    renewal_check(l, now_ms);
+}
+
+void link_report(struct link *l)
+{
+    link_step_type(l, SESSION_EV_REPORTS);
+}
+
+void link_describe(struct link *l)
+{
+    link_step_type(l, SESSION_EV_DESCRIBE);
+}
+
+void link_certificate_changed(struct link *l)
+{
+    renewal_plan(l);
+    link_describe(l); /* a rotation of the root waits to hear of it */
+}
+
+/* ---- state ---- */
+
+bool link_is_live(const struct link *l)
+{
+    return l->session.phase == SESSION_LIVE;
+}
+
+bool link_is_described(const struct link *l)
+{
+    return l->connection.described_seq == description_seq(l->o.description);
+}
+
+bool link_is_removed(const struct link *l)
+{
+    return l->session.removed;
+}
+
+bool link_host_booted(const struct link *l)
+{
+    return l->booted;
+}
+
+const char *link_address(const struct link *l)
+{
+    return l->session.address;
+}
+
+uint64_t link_epoch(const struct link *l)
+{
+    return l->connection.epoch;
+}
+
+char *link_session_id(struct link *l)
+{
+    return l->session.id;
+}
+
+/* ---- life ---- */
+
+/* Loads the random id of this boot of the host, which tells a restarted agent from a clone of its
+ * disk: it is kept below the run directory, which a reboot empties. */
+static void load_boot_id(struct link *l)
+{
+    CLEANUP_FREE char *path = xasprintf("%s/agent-boot-id", l->o.run_dir);
+    CLEANUP_CLOSE int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    ssize_t n = fd < 0 ? 0 : read(fd, l->boot_id, sizeof(l->boot_id) - 1);
+
+    l->boot_id[n > 0 ? n : 0] = '\0';
+    if (id_valid(l->boot_id))
+        return;
+    l->booted = true;
+    plain_format(l->boot_id, sizeof(l->boot_id), "%s", id_from_prng(&l->prng).s);
+    if (fd < 0 || ftruncate(fd, 0) < 0 || pwrite(fd, l->boot_id, ID_CHARS, 0) != ID_CHARS)
+        log_warn("boot_id", "path=%s error=\"%s\" next=a_new_one_per_start", path, strerror(errno));
+}
+
+/* Identifies this machine across reboots. A hypervisor gives a clone another UUID even if nobody
+ * renews its machine ID. */
+static uint64_t read_fingerprint(void)
+{
+    static const char *const paths[] = { "/etc/machine-id", "/sys/class/dmi/id/product_uuid" };
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        char id[64];
+        CLEANUP_CLOSE int fd = open(paths[i], O_RDONLY | O_CLOEXEC);
+        ssize_t n = fd < 0 ? 0 : read(fd, id, sizeof(id));
+
+        if (n > 0)
+            hash = hash_bytes(id, (size_t)n, hash);
+    }
+    return hash;
+}
+
+struct link *link_new(const struct link_options *o)
+{
+    struct link *l = xcalloc(1, sizeof(*l));
+
+    l->o = *o;
+    l->ids = membership_ids(o->membership);
+    prng_init(&l->prng, random_u64());
+    load_boot_id(l);
+    l->fingerprint = read_fingerprint();
+    return l;
+}
+
+void link_enable_networks(struct link *l)
+{
+    l->session.networks = true;
+}
+
+void link_start(struct link *l)
+{
+    renewal_plan(l);
+    link_set_managers(l);
+}
+
+void link_stop(struct link *l)
+{
+    link_step_type(l, SESSION_EV_STOP);
+}
+
+void link_close(struct link *l)
+{
+    if (l == NULL)
+        return;
+    loop_timer_cancel(l->o.loop, &l->timer);
+    disconnect(l);
+    for (size_t i = 0; i < SESSION_TRIES_MAX; i++)
+        connection_close(&l->tries[i]);
+}
+
+void link_free(struct link *l)
+{
+    free(l);
+}

@@ -1,0 +1,30 @@
+/* Decides what a failing health check means for a task. Swarm stops every unhealthy container, and
+ * Compose none. A project's container is stopped only where a restart can help and can do no harm:
+ * it has been healthy, writes to no volume, and has a restart policy that brings it back. Pure. */
+#ifndef SKEP_AGENTD_TASKS_CORE_HEALTH_H
+#define SKEP_AGENTD_TASKS_CORE_HEALTH_H
+
+#include <stdbool.h>
+
+#include "proto/dispatcher.pb-c.h"
+
+#define HEALTH_ERROR_PREFIX "unhealthy: "
+#define HEALTH_FROZEN_ERROR                                                                        \
+    HEALTH_ERROR_PREFIX "the container is still paused after the copy of a volume; see "           \
+                        "volume.resume in the log of its node's agentd"
+
+/* All zero: an unhealthy container is stopped. */
+struct task_health {
+    Skep__UnhealthyAction action;
+    bool compose;
+    bool writes_data;
+    bool failing;  /* the container is unhealthy, and is left running */
+    bool frozen;   /* a pause could not be ended */
+    bool unproven; /* its process runs, but it is not healthy */
+};
+
+/* Goes on from what the managers know, so that a restart of the agent changes nothing. */
+void task_health_init(struct task_health *h, const Skep__TaskAssignment *a);
+bool task_health_stops(const struct task_health *h, bool was_healthy, bool comes_back);
+
+#endif

@@ -1,0 +1,443 @@
+/* Checks the mounts that a user asked for: paths must exist, and none may give a task the engine or
+ * the agent's own files (guard.h). Checks before the create, when the engine may already copy into
+ * volumes; before the start, since a symlink or a volume may have changed; and afterwards, since
+ * only the actual mounts are conclusive. Checks run on their own threads: a dead network file
+ * system must not stop heartbeats. */
+#include "agentd/tasks/executor/internal.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "agentd/engine/docker/mounted.h"
+#include "agentd/tasks/files/files.h"
+#include "agentd/tasks/executor/guard.h"
+#include "agentd/volumes/mark.h"
+#include "agentd/session/core/plain.h"
+#include "agentd/tasks/core/volume.h"
+#include "common/clock.h"
+#include "common/model/compose_rules.h"
+#include "common/message.h"
+
+#define REFUSED "needs allow-engine-access in agentd.conf of this node: "
+
+enum { CHECK_NAP_MS = 5 };
+
+/* A task that lacks a volume ends after so many further checks. By then the leader knows why, so
+ * the task's successor waits instead of failing in the same way. */
+enum { VOLUME_RETRIES = 2 };
+
+struct volume_check {
+    Skep__ExpectedVolume *expected; /* a block */
+    char *folder;                   /* NULL: the engine has no such volume */
+};
+
+struct bind_check {
+    struct job *job;         /* NULL: it waits no longer */
+    struct bind_check *next; /* of those that hang */
+    atomic_size_t at;        /* the one that is being checked */
+    atomic_bool ended;
+    struct worker *worker;
+    struct container_bind *binds;
+    size_t bind_count;
+    struct volume_check *volumes;
+    size_t volume_count;
+    bool lacks_volume; /* `error` is about one of these */
+    const struct executor_options *o;
+    struct engine_paths engine_paths; /* a copy: the loop thread replaces the agent's */
+    char error[TASK_ERROR_BYTES_MAX];
+};
+
+size_t mounts_guarded(const struct executor_options *o, const struct engine_paths *engine,
+                      const char *ret[MOUNTS_GUARDED_MAX])
+{
+    const char *const own[] = { o->engine_socket, o->state_dir, o->run_dir };
+    size_t count = ARRAY_LEN(own);
+
+    static_assert(ARRAY_LEN(own) + ENGINE_PATHS_MAX <= MOUNTS_GUARDED_MAX, "room for all");
+    memcpy(ret, own, sizeof(own));
+    for (size_t i = 0; i < engine->count; i++)
+        ret[count++] = engine->paths[i];
+    return count;
+}
+
+static struct guard *guard_of(const struct executor_options *o, const struct engine_paths *engine)
+{
+    const char *paths[MOUNTS_GUARDED_MAX];
+    size_t count = mounts_guarded(o, engine, paths);
+
+    return o->allow_engine_access ? NULL : guard_new(paths, count);
+}
+
+static bool has_mounts(const struct job *j)
+{
+    const Skep__TaskAssignment *a = j->entry->assignment;
+
+    return a != NULL && a->spec != NULL && a->spec->task != NULL &&
+           a->spec->task->container != NULL && a->spec->task->container->n_mounts > 0;
+}
+
+bool job_guard_ready(struct job *j)
+{
+    if (j->ex->o.engine_state->files_known || j->ex->o.allow_engine_access || !has_mounts(j))
+        return true;
+    job_end(j, TASK_RESULT_RETRY, "the engine has not described itself yet");
+    return false;
+}
+
+/* ---- on the thread ---- */
+
+/* Makes a directory with the mode that Docker gives it, whatever this process's umask; leaves an
+ * existing one as it is. */
+static int make_folder(const char *path)
+{
+    return mkdir(path, 0755) == 0 ? chmod(path, 0755) : errno == EEXIST ? 0 : -1;
+}
+
+/* mkdir -p */
+static int make_path(const char *path)
+{
+    CLEANUP_FREE char *copy = xstrdup(path);
+
+    for (char *at = copy + 1; *at != '\0'; at++) {
+        if (*at != '/')
+            continue;
+        *at = '\0';
+        if (make_folder(copy) < 0)
+            return -1;
+        *at = '/';
+    }
+    return make_folder(copy);
+}
+
+static void check_bind(struct bind_check *c, const struct guard *g, const struct container_bind *b)
+{
+    struct stat st;
+
+    if (b->create && make_path(b->source) < 0)
+        plain_format(c->error, sizeof(c->error), "bind source %s cannot be created: %s", b->source,
+                     strerror(errno));
+    else if (!b->of_volume && stat(b->source, &st) < 0)
+        plain_format(c->error, sizeof(c->error),
+                     "invalid mount config for type \"bind\": bind source path does not exist: %s",
+                     b->source);
+    else if (g != NULL && !b->covered && guard_covers(g, b->source))
+        plain_format(c->error, sizeof(c->error),
+                     REFUSED "a mount of %s gives access to the engine or the agent", b->source);
+}
+
+static void check_volume(struct bind_check *c, const struct volume_check *v)
+{
+    const struct mark m = v->folder != NULL ? mark_read(v->folder) : (struct mark){ 0 };
+    struct err e = { 0 };
+
+    c->lacks_volume =
+        mark_check(v->expected->name, v->folder != NULL ? &m : NULL, v->expected->mark, &e) < 0;
+    if (c->lacks_volume)
+        plain_format(c->error, sizeof(c->error), "%s", e.message);
+}
+
+static void check_run(void *job)
+{
+    struct bind_check *c = job;
+    struct guard *g;
+
+    for (size_t i = 0; i < c->volume_count && !c->lacks_volume; i++)
+        check_volume(c, &c->volumes[i]);
+    engine_paths_add_readable(&c->engine_paths);
+    g = guard_of(c->o, &c->engine_paths);
+    for (size_t i = 0; i < c->bind_count && c->error[0] == '\0'; i++) {
+        c->at = i;
+        check_bind(c, g, &c->binds[i]);
+    }
+    guard_free(g);
+    c->ended = true;
+}
+
+/* ---- before the engine mounts ---- */
+
+static void add_expected(struct bind_check *c, const Skep__TaskAssignment *a,
+                         const struct container_volume *v)
+{
+    for (size_t i = 0; i < a->n_volumes; i++) {
+        if (strcmp(a->volumes[i]->name, v->name) != 0)
+            continue;
+        c->volumes[c->volume_count++] =
+            (struct volume_check){ (Skep__ExpectedVolume *)message_clone(&a->volumes[i]->base),
+                                   v->folder != NULL ? xstrdup(v->folder) : NULL };
+        return;
+    }
+}
+
+static struct bind_check *check_new(struct job *j)
+{
+    struct bind_check *c = xcalloc(1, sizeof(*c));
+
+    c->job = j;
+    c->o = &j->ex->o;
+    engine_paths_copy(&j->ex->o.engine_state->engine_paths, &c->engine_paths);
+    c->bind_count = j->plan.bind_count;
+    c->volumes = xcalloc(j->plan.volume_name_count + 1, sizeof(*c->volumes));
+    for (size_t i = 0; i < j->plan.volume_name_count; i++)
+        add_expected(c, j->entry->assignment, &j->plan.volume_names[i]);
+    c->binds = xcalloc(c->bind_count + 1, sizeof(*c->binds));
+    for (size_t i = 0; i < c->bind_count; i++) {
+        c->binds[i] = j->plan.binds[i];
+        c->binds[i].source = xstrdup(j->plan.binds[i].source);
+    }
+    return c;
+}
+
+static void check_free(void *job)
+{
+    struct bind_check *c = job;
+
+    for (size_t i = 0; i < c->bind_count; i++)
+        free(c->binds[i].source);
+    for (size_t i = 0; i < c->volume_count; i++) {
+        free(c->volumes[i].expected);
+        free(c->volumes[i].folder);
+    }
+    free(c->volumes);
+    free(c->binds);
+    engine_paths_deinit(&c->engine_paths);
+    free(c);
+}
+
+static void check_done(void *ctx, void *job)
+{
+    struct executor *ex = ctx;
+    struct bind_check *c = job;
+    struct job *j = c->job;
+
+    worker_free(c->worker);
+    ex->checks--;
+    if (j == NULL) {
+        struct bind_check **at = &ex->hung;
+
+        while (*at != c)
+            at = &(*at)->next;
+        *at = c->next;
+    } else {
+        loop_timer_cancel(ex->o.loop, &j->check_timer);
+        j->check = NULL;
+        j->lacks_volume = c->lacks_volume;
+        if (c->lacks_volume)
+            ex->o.on_lost_volume(ex->o.lost_volume_ctx);
+        if (c->lacks_volume && j->entry->task.retries < VOLUME_RETRIES)
+            job_end(j, TASK_RESULT_RETRY, c->error);
+        else if (c->error[0] != '\0')
+            job_end(j, TASK_RESULT_FATAL, c->error);
+        else
+            job_take_place(j, j->checked);
+    }
+    check_free(c);
+}
+
+static void check_overdue(void *ctx, uint64_t now_ms)
+{
+    struct job *j = ctx;
+
+    (void)now_ms;
+    j->check->job = NULL;
+    j->check->next = j->ex->hung;
+    j->ex->hung = j->check;
+    j->check = NULL;
+    job_end(j, TASK_RESULT_FATAL, "a mount's host path does not answer");
+}
+
+bool job_check_end(struct job *j, uint64_t until_ms)
+{
+    while (j->check != NULL && !j->check->ended) {
+        if (clock_now_ms() >= until_ms)
+            return false;
+        (void)poll(NULL, 0, CHECK_NAP_MS);
+    }
+    if (j->check != NULL)
+        worker_free(j->check->worker); /* which frees the check */
+    return true;
+}
+
+/* Starts a check on its own thread, so that a check that hangs holds up no other. */
+static int check_start(struct executor *ex, struct bind_check *c, struct err *e)
+{
+    if (ex->checks == EXECUTOR_CHECKS_MAX)
+        return err_set(e, ERR_BUSY, "too many host paths of mounts do not answer");
+    if (ex->inbox == NULL)
+        ex->inbox = inbox_new(ex->o.loop, EXECUTOR_CHECKS_MAX + 1, e);
+    c->worker = ex->inbox != NULL ? worker_new("agent-path", ex->inbox, 1, e) : NULL;
+    if (c->worker == NULL)
+        return -ERR_IO;
+    worker_set_drop(c->worker, check_free);
+    ex->checks++;
+    return worker_submit(c->worker, check_run, check_done, ex, c); /* the first always fits */
+}
+
+/* Returns whether an earlier check still hangs at one of this job's paths. */
+static bool hangs(const struct job *j)
+{
+    for (const struct bind_check *c = j->ex->hung; c != NULL; c = c->next)
+        for (size_t i = 0; i < j->plan.bind_count; i++)
+            if (c->bind_count > 0 && strcmp(c->binds[c->at].source, j->plan.binds[i].source) == 0)
+                return true;
+    return false;
+}
+
+/* Lets other jobs of the lane go on while this check is slow. */
+static void check_slow(void *ctx, uint64_t now_ms)
+{
+    struct job *j = ctx;
+
+    loop_timer_set(j->ex->o.loop, &j->check_timer,
+                   now_ms + EXECUTOR_CHECK_MS_MAX - EXECUTOR_CHECK_MS_SLOW, check_overdue, j);
+    job_leave_place(j);
+}
+
+static void check_paths(struct job *j)
+{
+    struct err e = { 0 };
+
+    if (j->plan.bind_count == 0 && j->entry->assignment->n_volumes == 0) {
+        j->checked(j);
+        return;
+    }
+    if (hangs(j)) {
+        job_end(j, TASK_RESULT_FATAL, "a mount's host path does not answer");
+        return;
+    }
+    struct bind_check *c = check_new(j);
+    int rc = check_start(j->ex, c, &e);
+
+    if (rc < 0) {
+        check_free(c);
+        job_end(j, TASK_RESULT_RETRY, err_message(&e, rc));
+        return;
+    }
+    j->check = c;
+    loop_timer_set(j->ex->o.loop, &j->check_timer,
+                   loop_now_ms(j->ex->o.loop) + EXECUTOR_CHECK_MS_SLOW, check_slow, j);
+}
+
+/* ---- volumes that exist already ---- */
+
+static void inspect_volume(struct job *j);
+
+static void add_path(void *ctx, const char *path)
+{
+    container_plan_bind(ctx, &(struct container_bind){ .source = (char *)path, .of_volume = true });
+}
+
+/* Adds the host paths that an existing volume mounts by its own options; the service's options do
+ * not apply to an existing volume. */
+static void volume_inspected(void *ctx, const struct engine_response *r)
+{
+    struct job *j = ctx;
+    struct volume_entry v;
+    struct err e = { 0 };
+
+    if (!job_answered(j, r))
+        return;
+    if (r->status != 404 && (r->status != 200 || volume_parse_inspect(r, &v, &e) < 0)) {
+        job_end(j, TASK_RESULT_RETRY, r->status != 200 ? r->err.message : e.message);
+        return;
+    }
+    if (r->status == 200) {
+        const struct volume_options o = { v.type, v.device, v.o };
+
+        j->plan.volume_names[j->volumes_inspected].folder = xstrdup(v.mountpoint);
+        volume_paths(&o, add_path, &j->plan);
+        if (v.mountpoint[0] == '/')
+            add_path(&j->plan, v.mountpoint);
+        json_decref(v.json);
+    }
+    j->volumes_inspected++;
+    inspect_volume(j);
+}
+
+static void inspect_volume(struct job *j)
+{
+    struct err e = { 0 };
+
+    if (j->volumes_inspected == j->plan.volume_name_count) {
+        check_paths(j);
+        return;
+    }
+    job_sent(j,
+             docker_volume_inspect(j->ex->o.engine, j->plan.volume_names[j->volumes_inspected].name,
+                                   job_reply(j, volume_inspected), &e),
+             &e);
+}
+
+/* ---- other writers ---- */
+
+static void check_users(struct job *j);
+
+/* A stack may share a volume with a standalone container, as in Swarm, but not with its own twin
+ * under `docker compose`. */
+static void users_listed(void *ctx, const struct engine_response *r)
+{
+    struct job *j = ctx;
+    const Skep__ServiceSpec *spec = j->entry->assignment->spec;
+    const struct mounted_rivals rivals = { .volume = j->plan.volume_names[j->users_checked++].name,
+                                           .cluster_id = j->ex->o.ids->cluster.s,
+                                           .project = compose_rules_apply(spec)
+                                                          ? NULL
+                                                          : compose_label(spec, STACK_LABEL) };
+    struct err e = { 0 };
+
+    if (!job_answered(j, r))
+        return;
+    if (mounted_check_users(r, &rivals, &e) < 0)
+        job_end(j, TASK_RESULT_RETRY, e.message);
+    else
+        check_users(j);
+}
+
+static void check_users(struct job *j)
+{
+    const struct container_plan *p = &j->plan;
+    struct err e = { 0 };
+
+    while (j->users_checked < p->volume_name_count && !p->volume_names[j->users_checked].writes)
+        j->users_checked++;
+    if (j->users_checked == p->volume_name_count ||
+        compose_label(j->entry->assignment->spec, STACK_LABEL) == NULL)
+        inspect_volume(j);
+    else
+        job_sent(j,
+                 mounted_list_users(j->ex->o.engine, p->volume_names[j->users_checked].name,
+                                    job_reply(j, users_listed), &e),
+                 &e);
+}
+
+void job_check_mounts(struct job *j, void (*then)(struct job *j))
+{
+    j->checked = then;
+    check_users(j);
+}
+
+/* ---- what the engine has mounted ---- */
+
+bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX])
+{
+    struct guard *g = NULL;
+
+    if (has_mounts(j) && j->facts.phase == CONTAINER_RUNNING)
+        g = guard_of(&j->ex->o, &j->ex->o.engine_state->engine_paths);
+    if (g == NULL)
+        return false;
+    CLEANUP_FREE char *own = files_task_dir(j->ex->o.files_dir, j->entry->id);
+    /* The gate is the agent's own mount, and looks exposed if it lies on an overlayfs. */
+    const char *const allowed[] = { own, j->ex->api_socket, j->ex->host_api_socket,
+                                    networks_gate_program(j->ex->o.networks), NULL };
+    CLEANUP_FREE char *found = guard_find(g, j->facts.pid, allowed);
+    guard_free(g);
+    if (found != NULL)
+        plain_format(ret_why, TASK_ERROR_BYTES_MAX,
+                     REFUSED "what is mounted at %s gives access to the engine or the agent",
+                     found);
+    return found != NULL;
+}

@@ -1,0 +1,84 @@
+/* Declares what the files of this folder share, above all the checker of one running container. */
+#ifndef SKEP_AGENTD_TASKS_READY_INTERNAL_H
+#define SKEP_AGENTD_TASKS_READY_INTERNAL_H
+
+#include "agentd/tasks/ready/ready.h"
+#include "common/model/ready_check.h"
+#include "common/worker.h"
+
+enum {
+    READY_COMMANDS_MAX = 128, /* at once, so that the engine has calls left for the tasks */
+    READY_SEARCHES_MAX = 256, /* for listening sockets, waiting or running */
+    READY_AGAIN_MS = 1000,    /* after a check that could not be made */
+    READY_PAUSED_MS = 100,    /* between two looks at a paused container */
+    READY_TEXT_BYTES = 2048,
+};
+
+struct ready {
+    struct ready_options o;
+    struct inbox *inbox;
+    struct worker *worker; /* made when a task first needs it */
+    uint32_t command_count;
+};
+
+struct search;
+struct checker {
+    struct ready *ready;
+    struct task_entry *entry;
+    Skep__ReadyCheck *spec; /* owned block; `check` points into it */
+    struct ready_check check;
+    int32_t pid;
+    int proc_fd;                 /* /proc/PID, which never names a later process with that number */
+    bool looked_up;              /* proc_fd is final */
+    struct loop_timer timer;     /* starts the next check, or ends the current one */
+    char text[READY_TEXT_BYTES]; /* the response's start, or the end of the command's output */
+    size_t text_size;
+    size_t received;
+    uint64_t began_ms;
+    bool excused; /* the last check failed, and had met a pause */
+
+    /* HTTP and TCP */
+    int fd;
+    int status;
+    bool as_client; /* fd connects to the task's own address */
+    struct search *search;
+
+    /* commands */
+    struct engine_call *call;
+    bool counted;                         /* in command_count */
+    char exec_id[CONTAINER_ID_CHARS + 1]; /* of a command that may still run */
+    bool overdue;                         /* that command has exceeded the timeout */
+    bool stale;                           /* it belongs to an earlier check */
+    uint64_t due_ms;
+    size_t frame_size;   /* bytes that were read of the header of the output's current frame */
+    uint32_t frame_left; /* bytes of that frame that are yet to come */
+};
+
+/* ready.c: each of these ends the current check, and may free c. */
+void checker_pass(struct checker *c);
+void checker_fail(struct checker *c, const char *format, ...) PRINTF(2, 3);
+/* Ends a check that says nothing about the task, because the agent or the engine is at fault. */
+void checker_skip(struct checker *c);
+
+/* connect.c */
+void connect_start(struct checker *c);
+void connect_cancel(struct checker *c);
+
+/* command.c */
+void command_start(struct checker *c);
+void command_cancel(struct checker *c);
+
+/* processes.c: proc_fd is the /proc directory of a container's first process. */
+/* Tells whether pid is a process of that container. */
+bool processes_include(int proc_fd, int pid);
+/* Tells whether a process of that container has the socket that takes connections to
+ * 127.0.0.1:port. It reads much of /proc, so it runs on the worker thread. */
+bool processes_listen(int proc_fd, uint16_t port);
+
+enum port_reach { PORT_CLOSED, PORT_HIDDEN, PORT_USABLE };
+/* A port is hidden if it is open on 127.0.0.1 while clients can reach nothing. Unless the port is
+ * published, any other TCP or UDP port may be the one for them. It also runs on the worker thread.
+ */
+enum port_reach processes_reach(int proc_fd, uint16_t port, bool published);
+
+#endif

@@ -1,0 +1,158 @@
+/* Keeps a checker for each task that needs one, and times its checks. */
+#include "agentd/tasks/ready/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/message.h"
+
+/* Returns false while the agent is out of descriptors. A process that is gone is not looked for
+ * again, because another may get its number. */
+static bool open_process(struct checker *c)
+{
+    char path[32];
+
+    if (c->looked_up)
+        return true;
+    (void)snprintf(path, sizeof(path), "/proc/%d", (int)c->pid);
+    c->proc_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    c->looked_up = c->proc_fd >= 0 || (errno != EMFILE && errno != ENFILE);
+    return c->looked_up;
+}
+
+static void plan_next(struct checker *c, uint32_t wait_ms);
+
+static bool has_met_pause(const struct checker *c)
+{
+    return pauses_since(c->ready->o.pauses, c->entry->task.container.id, c->began_ms);
+}
+
+static void check_due(void *ctx, uint64_t now_ms)
+{
+    struct checker *c = ctx;
+    struct err e = { 0 };
+
+    c->began_ms = now_ms;
+    c->text_size = c->received = 0;
+    if (!open_process(c))
+        checker_skip(c);
+    else if (has_met_pause(c))
+        plan_next(c, READY_PAUSED_MS);
+    else if (ready_check_read(c->spec, &c->check, &e) < 0)
+        checker_fail(c, "%s", e.message);
+    else if (c->check.command != NULL)
+        command_start(c);
+    else
+        connect_start(c);
+}
+
+static void plan_next(struct checker *c, uint32_t wait_ms)
+{
+    struct loop *l = c->ready->o.loop;
+
+    connect_cancel(c);
+    command_cancel(c);
+    loop_timer_set(l, &c->timer, loop_now_ms(l) + wait_ms, check_due, c);
+}
+
+static void deliver(struct checker *c, const char *reason)
+{
+    const struct ready_options *o = &c->ready->o;
+    const struct task_event ev = { .type = TASK_EV_CHECKED,
+                                   .now_ms = loop_now_ms(o->loop),
+                                   .error = reason };
+
+    /* A check is repeated only once: that of a task that hangs may last into every next pause. */
+    c->excused = reason != NULL && !c->excused && has_met_pause(c);
+    if (c->excused) {
+        plan_next(c, READY_PAUSED_MS);
+        return;
+    }
+    plan_next(c, readiness_interval_ms(&c->entry->task.readiness));
+    o->on_event(o->ctx, c->entry, &ev);
+}
+
+void checker_pass(struct checker *c)
+{
+    deliver(c, NULL);
+}
+
+void checker_fail(struct checker *c, const char *format, ...)
+{
+    char reason[2 * READINESS_REASON_BYTES]; /* the machine cuts it between characters */
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(reason, sizeof(reason), format, args);
+    va_end(args);
+    deliver(c, reason);
+}
+
+void checker_skip(struct checker *c)
+{
+    plan_next(c, READY_AGAIN_MS);
+}
+
+static void checker_new(struct ready *r, struct task_entry *en)
+{
+    struct checker *c = xcalloc(1, sizeof(*c));
+
+    c->ready = r;
+    c->entry = en;
+    c->spec = (Skep__ReadyCheck *)message_clone(
+        &en->assignment->spec->task->container->ready_check->base);
+    c->pid = en->task.container.pid;
+    c->fd = c->proc_fd = -1;
+    en->checker = c;
+    plan_next(c, 0);
+}
+
+static void checker_free(struct checker *c)
+{
+    if (c == NULL)
+        return;
+    connect_cancel(c);
+    command_cancel(c);
+    loop_timer_cancel(c->ready->o.loop, &c->timer);
+    if (c->proc_fd >= 0)
+        (void)close(c->proc_fd);
+    c->entry->checker = NULL;
+    free(c->spec);
+    free(c);
+}
+
+void ready_track(struct ready *r, struct task_entry *en)
+{
+    const struct task *t = &en->task;
+    bool wanted = task_needs_checks(t);
+
+    if (en->checker != NULL && (!wanted || en->checker->pid != t->container.pid))
+        checker_free(en->checker);
+    if (wanted && en->checker == NULL && t->container.phase == CONTAINER_RUNNING)
+        checker_new(r, en);
+}
+
+struct ready *ready_new(const struct ready_options *o)
+{
+    struct ready *r = xcalloc(1, sizeof(*r));
+
+    r->o = *o;
+    return r;
+}
+
+void ready_free(struct ready *r)
+{
+    if (r == NULL)
+        return;
+    for (size_t i = 0; i < r->o.table->count; i++)
+        checker_free(r->o.table->entries[i]->checker);
+    if (r->worker != NULL)
+        worker_free(r->worker);
+    if (r->inbox != NULL)
+        inbox_free(r->inbox);
+    free(r);
+}

@@ -1,0 +1,495 @@
+#include "agentd/tasks/relay.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agentd/engine/docker/logs.h"
+#include "agentd/session/core/plain.h"
+#include "common/log.h"
+#include "common/message.h"
+
+enum {
+    RELAY_SUBSCRIPTIONS_MAX = 64,
+    RELAY_STREAMS_MAX = 128,
+    RELAY_BUFFER_BYTES_MAX = 256 << 10, /* per subscription; then its streams pause */
+    RELAY_BATCH_BYTES_MAX = 128 << 10,
+    RELAY_BATCH_ENTRIES_MAX = 1000,
+    RELAY_GATHER_MS = 20,  /* lines gather this long before a call */
+    RELAY_RETRY_MS = 1000, /* after a call that failed, or a stream that broke */
+    RELAY_CALL_MS = 10000,
+    RELAY_LINE_OVERHEAD = 64, /* of a line in the buffer and in the message */
+};
+
+struct relay {
+    struct relay_options o;
+    struct subscription *subscriptions;
+    uint32_t subscription_count, stream_count;
+    bool told_full; /* logged that a limit was hit */
+};
+
+struct line {
+    struct line *next;
+    const char *task_id; /* of the stream; outlives its lines */
+    int64_t timestamp_ns;
+    size_t size, details_size;
+    bool is_stderr;
+    uint8_t data[]; /* the line, then its details and a NUL */
+};
+
+struct stream {
+    struct stream *next;
+    struct subscription *sub;
+    struct relay *rl;
+    char task_id[ID_CHARS + 1];
+    struct log_stream *log; /* NULL: not open */
+    int64_t last_ns;        /* of the newest line */
+    bool ended;             /* for good */
+    struct loop_timer reopen;
+};
+
+struct subscription {
+    struct subscription *next;
+    struct relay *rl;
+    Skep__LogSubscription *m; /* owned block */
+    struct stream *streams;
+    struct line *first, **last;
+    size_t bytes;
+    size_t sending; /* lines in the call in flight; SIZE_MAX = none in flight */
+    bool paused;
+    bool held;      /* the manager has no room: calls carry no lines until it has */
+    bool finished;  /* nothing is read for it any more */
+    bool last_call; /* the call in flight says done */
+    bool dropped;   /* not wanted any more; freed when its call has ended */
+    char error[TASK_ERROR_BYTES_MAX];
+    bool error_sending;
+    struct loop_timer flush;
+};
+
+static void subscription_plan(struct subscription *s, uint64_t in_ms);
+static void subscription_unlink(struct subscription *s);
+static void subscription_free(struct subscription *s);
+
+/* ---- lines ---- */
+
+static size_t line_bytes(const struct line *l)
+{
+    return l->size + l->details_size + RELAY_LINE_OVERHEAD;
+}
+
+static void subscription_pause(struct subscription *s, bool pause)
+{
+    if (s->paused == pause)
+        return;
+    s->paused = pause;
+    for (struct stream *st = s->streams; st != NULL; st = st->next) {
+        if (st->log != NULL && pause)
+            log_stream_pause(st->log);
+        else if (st->log != NULL)
+            log_stream_resume(st->log);
+    }
+}
+
+static void on_line(void *ctx, const struct log_line *l)
+{
+    struct stream *st = ctx;
+    struct subscription *s = st->sub;
+    size_t details_size = strlen(l->details);
+    struct line *copy = xmalloc(sizeof(*copy) + l->size + details_size + 1);
+
+    *copy = (struct line){ .task_id = st->task_id,
+                           .timestamp_ns = l->timestamp_ns,
+                           .size = l->size,
+                           .details_size = details_size,
+                           .is_stderr = l->is_stderr };
+    memcpy(copy->data, l->data, l->size);
+    memcpy(copy->data + l->size, l->details, details_size + 1);
+    *s->last = copy;
+    s->last = &copy->next;
+    s->bytes += line_bytes(copy);
+    if (l->timestamp_ns > st->last_ns)
+        st->last_ns = l->timestamp_ns;
+    if (s->bytes > RELAY_BUFFER_BYTES_MAX)
+        subscription_pause(s, true);
+    if (s->sending == SIZE_MAX && !loop_timer_armed(&s->flush))
+        subscription_plan(s, RELAY_GATHER_MS);
+}
+
+static void lines_drop(struct subscription *s, size_t count)
+{
+    while (count-- > 0 && s->first != NULL) {
+        struct line *l = s->first;
+
+        s->first = l->next;
+        s->bytes -= line_bytes(l);
+        free(l);
+    }
+    if (s->first == NULL)
+        s->last = &s->first;
+}
+
+/* ---- streams ---- */
+
+static void stream_open(struct stream *st);
+
+static void reopen_fired(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    stream_open(ctx);
+}
+
+static void stream_end(struct stream *st)
+{
+    st->ended = true;
+    if (st->sub->sending == SIZE_MAX && !loop_timer_armed(&st->sub->flush))
+        subscription_plan(st->sub, 0);
+}
+
+static void on_end(void *ctx, int rc, const struct err *why)
+{
+    struct stream *st = ctx;
+    const struct task_entry *en = task_table_find(st->rl->o.table, st->task_id);
+    bool again = st->sub->m->follow && en != NULL && !task_is_terminal(en->task.state) &&
+                 rc != -ERR_INTERNAL && rc != -ERR_NOT_FOUND;
+
+    log_stream_free(st->log);
+    st->log = NULL;
+    st->rl->stream_count--;
+    if (again) {
+        loop_timer_set(st->rl->o.loop, &st->reopen, loop_now_ms(st->rl->o.loop) + RELAY_RETRY_MS,
+                       reopen_fired, st);
+        return;
+    }
+    if (rc < 0 && rc != -ERR_NOT_FOUND && st->sub->error[0] == '\0') {
+        plain_format(st->sub->error, sizeof(st->sub->error), "task %s: %s", st->task_id,
+                     why->message);
+        plain_clean(st->sub->error);
+    }
+    stream_end(st);
+}
+
+/* Opens the stream if its task has a container; one that has none yet is tried again when the task
+ * changes (follow), or has nothing to tell. */
+static void stream_open(struct stream *st)
+{
+    const struct task_entry *en = task_table_find(st->rl->o.table, st->task_id);
+    const Skep__LogSubscription *m = st->sub->m;
+    struct log_options o = { .follow = m->follow,
+                             .no_stdout = m->no_stdout,
+                             .no_stderr = m->no_stderr,
+                             .details = m->details,
+                             .tail = m->tail,
+                             .since_ns = m->since };
+
+    if (st->log != NULL || st->ended)
+        return;
+    if (en == NULL || en->task.container.id[0] == '\0' ||
+        en->task.state < SKEP__TASK_STATE__TASK_STARTING) {
+        if (!m->follow)
+            stream_end(st);
+        return;
+    }
+    if (st->rl->stream_count >= RELAY_STREAMS_MAX) {
+        plain_format(st->sub->error, sizeof(st->sub->error),
+                     "node reads %d logs already, its limit", RELAY_STREAMS_MAX);
+        stream_end(st);
+        return;
+    }
+    o.container_id = en->task.container.id;
+    o.tty = en->assignment != NULL && en->assignment->spec != NULL &&
+            en->assignment->spec->task != NULL && en->assignment->spec->task->container != NULL &&
+            en->assignment->spec->task->container->tty;
+    task_table_log_span(st->rl->o.table, en, &o.since_ns, &o.until_ns);
+    o.since_ns = MAX(o.since_ns, m->since);
+    o.follow = o.follow && o.until_ns == 0;
+    if (st->last_ns != 0) { /* after a break: only what came since */
+        o.tail = -1;
+        o.since_ns = st->last_ns + 1;
+    }
+    st->log = log_stream_start(st->rl->o.engine, &o, on_line, on_end, st);
+    if (st->log == NULL) {
+        loop_timer_set(st->rl->o.loop, &st->reopen, loop_now_ms(st->rl->o.loop) + RELAY_RETRY_MS,
+                       reopen_fired, st);
+        return;
+    }
+    st->rl->stream_count++;
+    if (st->sub->paused)
+        log_stream_pause(st->log);
+}
+
+static void stream_free(struct stream *st)
+{
+    loop_timer_cancel(st->rl->o.loop, &st->reopen);
+    if (st->log != NULL) {
+        log_stream_free(st->log);
+        st->rl->stream_count--;
+    }
+    free(st);
+}
+
+/* ---- publishing ---- */
+
+static bool all_ended(const struct subscription *s)
+{
+    for (const struct stream *st = s->streams; st != NULL; st = st->next)
+        if (!st->ended)
+            return false;
+    return true;
+}
+
+/* Nothing more is read for it; it stays listed until the managers drop it. */
+static void subscription_finish(struct subscription *s)
+{
+    struct stream *st;
+
+    s->finished = true;
+    lines_drop(s, SIZE_MAX);
+    while ((st = s->streams) != NULL) {
+        s->streams = st->next;
+        stream_free(st);
+    }
+}
+
+static void published(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    struct subscription *s = ctx;
+    Skep__LogPublishResponse *m = NULL;
+    size_t sent = s->sending;
+    uint32_t wait_ms;
+
+    (void)e;
+    s->sending = SIZE_MAX;
+    if (s->dropped) {
+        subscription_unlink(s);
+        subscription_free(s);
+        return;
+    }
+    if (rc == 0)
+        rc = rpc_decode(&response->body, &skep__log_publish_response__descriptor,
+                        (ProtobufCMessage **)&m, NULL);
+    if (rc < 0) {
+        subscription_plan(s, RELAY_RETRY_MS);
+        return;
+    }
+    lines_drop(s, sent);
+    if (s->error_sending)
+        s->error[0] = '\0';
+    wait_ms = MIN(m->pause_ms, (uint32_t)60000);
+    s->held = wait_ms > 0;
+    if (m->stop || (s->first == NULL && !s->m->follow && all_ended(s) && s->last_call))
+        subscription_finish(s);
+    message_free(&m->base);
+    if (s->finished)
+        return;
+    if (s->bytes < RELAY_BUFFER_BYTES_MAX / 2 && wait_ms == 0)
+        subscription_pause(s, false);
+    subscription_plan(s, wait_ms);
+}
+
+/* The next batch; *ret_done: it is the last one. */
+static size_t batch_make(struct subscription *s, struct arena *a, Skep__LogPublishRequest *req)
+{
+    size_t bytes = 0;
+    const struct line *l = s->first;
+
+    req->entries = arena_array(a, RELAY_BATCH_ENTRIES_MAX, sizeof(req->entries[0]));
+    for (; l != NULL && !s->held && req->n_entries < RELAY_BATCH_ENTRIES_MAX; l = l->next) {
+        Skep__LogPublishEntry *en;
+
+        bytes += line_bytes(l);
+        if (bytes > RELAY_BATCH_BYTES_MAX && req->n_entries > 0)
+            break;
+        en = ARENA_NEW(a, Skep__LogPublishEntry);
+        skep__log_publish_entry__init(en);
+        en->task_id = (char *)l->task_id;
+        en->timestamp = l->timestamp_ns;
+        en->is_stderr = l->is_stderr;
+        en->data = (ProtobufCBinaryData){ l->size, (uint8_t *)l->data };
+        en->details = (char *)l->data + l->size;
+        req->entries[req->n_entries++] = en;
+    }
+    req->done = l == NULL && !s->m->follow && all_ended(s);
+    return req->n_entries;
+}
+
+static void flush_fired(void *ctx, uint64_t now_ms)
+{
+    struct subscription *s = ctx;
+    Skep__LogPublishRequest m = SKEP__LOG_PUBLISH_REQUEST__INIT;
+    struct rpc_request r = { .method = SKEP__METHOD__METHOD_LOG_PUBLISH,
+                             .body = &m.base,
+                             .deadline_ms = RELAY_CALL_MS };
+    struct arena a = { 0 };
+
+    (void)now_ms;
+    if (s->finished || s->sending != SIZE_MAX)
+        return;
+    m.session_id = link_session_id(s->rl->o.link);
+    m.subscription_id = s->m->id;
+    s->sending = batch_make(s, &a, &m);
+    s->error_sending = s->error[0] != '\0';
+    m.error = s->error;
+    s->last_call = m.done;
+    if (s->first == NULL && !m.done && !s->error_sending) {
+        s->sending = SIZE_MAX;
+        subscription_pause(s, false);
+    } else if (link_call(s->rl->o.link, &r, published, s, NULL) < 0) {
+        s->sending = SIZE_MAX;
+        subscription_plan(s, RELAY_RETRY_MS);
+    }
+    arena_deinit(&a);
+}
+
+static void subscription_plan(struct subscription *s, uint64_t in_ms)
+{
+    loop_timer_set(s->rl->o.loop, &s->flush, loop_now_ms(s->rl->o.loop) + in_ms, flush_fired, s);
+}
+
+/* ---- subscriptions ---- */
+
+static struct stream *stream_find(const struct subscription *s, const char *task_id)
+{
+    struct stream *st = s->streams;
+
+    while (st != NULL && strcmp(st->task_id, task_id) != 0)
+        st = st->next;
+    return st;
+}
+
+/* Streams for tasks that are new in it. Ids are checked: they go into a path. */
+static void subscription_extend(struct subscription *s)
+{
+    for (size_t i = 0; i < s->m->n_task_ids; i++) {
+        const char *id = s->m->task_ids[i];
+        struct stream *st;
+
+        if (!id_valid(id) || stream_find(s, id) != NULL)
+            continue;
+        st = xcalloc(1, sizeof(*st));
+        st->sub = s;
+        st->rl = s->rl;
+        memcpy(st->task_id, id, sizeof(st->task_id));
+        st->next = s->streams;
+        s->streams = st;
+        stream_open(st);
+    }
+    subscription_plan(s, 0); /* one without streams is done at once */
+}
+
+static void subscription_free(struct subscription *s)
+{
+    loop_timer_cancel(s->rl->o.loop, &s->flush);
+    subscription_finish(s);
+    s->rl->subscription_count--;
+    free(s->m);
+    free(s);
+}
+
+static void subscription_unlink(struct subscription *s)
+{
+    struct subscription **at = &s->rl->subscriptions;
+
+    while (*at != s)
+        at = &(*at)->next;
+    *at = s->next;
+}
+
+static struct subscription *subscription_find(struct relay *rl, const char *id)
+{
+    struct subscription *s = rl->subscriptions;
+
+    while (s != NULL && (s->dropped || strcmp(s->m->id, id) != 0))
+        s = s->next;
+    return s;
+}
+
+static bool is_listed(const Skep__LogSubscriptionsResponse *resp, const char *id)
+{
+    for (size_t i = 0; i < resp->n_subscriptions; i++)
+        if (strcmp(resp->subscriptions[i]->id, id) == 0)
+            return true;
+    return false;
+}
+
+static void subscription_add(struct relay *rl, const Skep__LogSubscription *m)
+{
+    struct subscription *s = subscription_find(rl, m->id);
+
+    if (s != NULL && s->finished)
+        return;
+    if (s == NULL) {
+        if (rl->subscription_count >= RELAY_SUBSCRIPTIONS_MAX) {
+            if (!rl->told_full)
+                log_warn("logs.limit", "subscriptions=%d next=ignore_more",
+                         RELAY_SUBSCRIPTIONS_MAX);
+            rl->told_full = true;
+            return;
+        }
+        s = xcalloc(1, sizeof(*s));
+        s->rl = rl;
+        s->last = &s->first;
+        s->sending = SIZE_MAX;
+        s->next = rl->subscriptions;
+        rl->subscriptions = s;
+        rl->subscription_count++;
+    }
+    free(s->m);
+    s->m = (Skep__LogSubscription *)message_clone(&m->base);
+    subscription_extend(s);
+}
+
+/* Drops what resp does not list (NULL: everything). One with a call in flight is the call's context
+ * and goes when that has ended. */
+static void relay_sweep(struct relay *rl, const Skep__LogSubscriptionsResponse *resp)
+{
+    struct subscription *s = rl->subscriptions, *next;
+
+    for (; s != NULL; s = next) {
+        next = s->next;
+        if (resp != NULL && is_listed(resp, s->m->id))
+            continue;
+        s->dropped = true;
+        subscription_finish(s);
+        if (s->sending != SIZE_MAX)
+            continue;
+        subscription_unlink(s);
+        subscription_free(s);
+    }
+}
+
+void relay_apply(struct relay *rl, const Skep__LogSubscriptionsResponse *resp)
+{
+    relay_sweep(rl, resp);
+    for (size_t i = 0; i < resp->n_subscriptions; i++)
+        subscription_add(rl, resp->subscriptions[i]);
+}
+
+void relay_task_changed(struct relay *rl, const struct task_entry *en)
+{
+    for (struct subscription *s = rl->subscriptions; s != NULL; s = s->next) {
+        struct stream *st = stream_find(s, en->id);
+
+        if (st != NULL && st->log == NULL && !loop_timer_armed(&st->reopen))
+            stream_open(st);
+    }
+}
+
+void relay_drop(struct relay *rl)
+{
+    relay_sweep(rl, NULL);
+}
+
+struct relay *relay_new(const struct relay_options *o)
+{
+    struct relay *rl = xcalloc(1, sizeof(*rl));
+
+    rl->o = *o;
+    return rl;
+}
+
+void relay_free(struct relay *rl)
+{
+    if (rl == NULL)
+        return;
+    relay_drop(rl);
+    free(rl);
+}

@@ -1,0 +1,396 @@
+#include "agentd/tasks/tasks.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agentd/tasks/files/files.h"
+#include "agentd/tasks/core/networks.h"
+#include "agentd/session/core/plain.h"
+#include "common/clock.h"
+#include "common/log.h"
+
+enum { EXCUSED_LOOK_MS = 1000 };
+
+struct tasks {
+    struct tasks_options o;
+    struct loop_timer retry_timer, excused_timer;
+    uint64_t retry_at_ms;
+    bool draining;
+};
+
+/* ---- tasks ---- */
+
+static const char *state_str(Skep__TaskState state)
+{
+    const ProtobufCEnumValue *v =
+        protobuf_c_enum_descriptor_get_value(&skep__task_state__descriptor, (int)state);
+
+    return v == NULL ? "?" : v->name + (strncmp(v->name, "TASK_", 5) == 0 ? 5 : 0);
+}
+
+static void retry_fired(void *ctx, uint64_t now_ms)
+{
+    struct tasks *t = ctx;
+
+    (void)now_ms;
+    t->retry_at_ms = 0;
+    tasks_feed_all(t, TASK_EV_TIMER);
+}
+
+/* Moves the timer that all task machines share to the earliest retry. When the timer fires, each
+ * machine checks its own retry time. */
+static void retry_plan(struct tasks *t, const struct task_entry *en)
+{
+    uint64_t at_ms = en->task.retry_at_ms;
+
+    if (at_ms == 0 || en->task.op != TASK_OP_NONE ||
+        (t->retry_at_ms != 0 && t->retry_at_ms <= at_ms))
+        return;
+    t->retry_at_ms = at_ms;
+    loop_timer_set(t->o.loop, &t->retry_timer, at_ms, retry_fired, t);
+}
+
+static void retry_soon(struct tasks *t)
+{
+    t->retry_at_ms = loop_now_ms(t->o.loop);
+    loop_timer_set(t->o.loop, &t->retry_timer, t->retry_at_ms, retry_fired, t);
+}
+
+static void check_drained(struct tasks *t)
+{
+    if (!t->draining || t->o.table->count > 0 || !t->o.engine_state->listed)
+        return;
+    t->draining = false;
+    t->o.on_drained(t->o.ctx);
+}
+
+static void entry_gone(struct tasks *t, struct task_entry *en)
+{
+    bool sweep = en->assignment != NULL && en->assignment->n_networks > 0;
+
+    log_info("task.gone", "task=%s container=%.12s", en->id, en->task.container.id);
+    task_table_remove(t->o.table, en);
+    if (sweep)
+        executor_sweep_networks(t->o.executor);
+    check_drained(t);
+}
+
+/* The engine sends no further event while a container stays unhealthy. */
+static void look_at_excused(void *ctx, uint64_t now_ms)
+{
+    struct tasks *t = ctx;
+    const struct task_table *table = t->o.table;
+    const struct task_event hint = { .type = TASK_EV_HINT, .now_ms = now_ms };
+
+    for (size_t i = table->count; i-- > 0;) { /* as tasks_feed_all() goes through them */
+        if (i < table->count && table->entries[i]->task.container.excused &&
+            table->entries[i]->task.op == TASK_OP_NONE)
+            tasks_feed(t, table->entries[i], &hint);
+    }
+}
+
+static bool is_stopping(const struct task *task)
+{
+    return task->op == TASK_OP_STOP || task->op == TASK_OP_KILL;
+}
+
+/* Runs a step of a task's machine, with regard to the pauses of its container. */
+static void step(struct tasks *t, struct task *task, struct task_event ev,
+                 struct task_effects *ret_fx)
+{
+    const struct container_facts *c = &task->container;
+    bool was_stopping = is_stopping(task), was_frozen = task->health.frozen;
+    struct container_facts facts;
+
+    if (ev.facts != NULL) {
+        facts = *ev.facts;
+        pauses_excuse(t->o.pauses, &facts);
+        ev.facts = &facts;
+    }
+    task_step(task, &ev, ret_fx);
+    if (is_stopping(task) != was_stopping)
+        pauses_set_stopping(t->o.pauses, c->id, !was_stopping);
+    task->health.frozen = pauses_is_stuck(t->o.pauses, c->id);
+    ret_fx->report |= task->health.frozen != was_frozen && !task->unassigned;
+    if (c->excused && c->phase == CONTAINER_RUNNING && !loop_timer_armed(&t->excused_timer))
+        loop_timer_set(t->o.loop, &t->excused_timer, ev.now_ms + EXCUSED_LOOK_MS, look_at_excused,
+                       t);
+}
+
+void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event *ev)
+{
+    struct task_effects fx;
+    Skep__TaskState before = en->task.state;
+    bool was_leaving = task_entry_is_leaving(en);
+    char quotable[PLAIN_QUOTABLE_MAX], error[TASK_ERROR_BYTES_MAX];
+
+    task_table_before_step(t->o.table, en, !link_is_live(t->o.link));
+    fence_track(t->o.fence, en);
+    step(t, &en->task, *ev, &fx);
+    fence_track(t->o.fence, en);
+    ready_track(t->o.ready, en);
+    if (was_leaving && !task_entry_is_leaving(en))
+        retry_soon(t); /* the task's successor may start now */
+    /* A container at its gate has written nothing, and a report with its pid would say that it
+     * runs. */
+    if (fx.report || (en->mounted_is_news && en->task.state >= SKEP__TASK_STATE__TASK_RUNNING)) {
+        en->mounted_is_news = false;
+        task_entry_touch(en, clock_wall_ns());
+        task_reported_error(&en->task, error);
+        log_info("task.state", "task=%s from=%s to=%s container=%.12s error=\"%s\"", en->id,
+                 state_str(before), state_str(en->task.state), en->task.container.id,
+                 plain_quotable(quotable, error));
+        t->o.on_status(t->o.ctx, en);
+    }
+    if (en->task.networks && task_is_terminal(en->task.state) && !task_is_terminal(before))
+        networks_detach(t->o.networks, en);
+    if (ev->type == TASK_EV_DONE && ev->facts != NULL)
+        networks_hold(t->o.networks, en);
+    if (fx.cancel)
+        executor_cancel(t->o.executor, en);
+    retry_plan(t, en);
+    if (fx.gone)
+        entry_gone(t, en);
+    else if (fx.op != TASK_OP_NONE)
+        executor_start(t->o.executor, en,
+                       fx.op); /* last: it may end at once, and the entry with it */
+}
+
+static void feed_type(struct tasks *t, struct task_entry *en, enum task_event_type type)
+{
+    struct task_event ev = { .type = type, .now_ms = loop_now_ms(t->o.loop) };
+
+    tasks_feed(t, en, &ev);
+}
+
+void tasks_feed_all(struct tasks *t, enum task_event_type type)
+{
+    /* Iterates backwards, since removing an entry moves only those already seen. One event can
+     * remove several entries, hence the second check of the count. */
+    for (size_t i = t->o.table->count; i-- > 0;) {
+        if (i >= t->o.table->count)
+            continue;
+        feed_type(t, t->o.table->entries[i], type);
+    }
+}
+
+/* ---- assignments ---- */
+
+static const struct container_entry *found_container(const struct tasks *t, const char *task_id)
+{
+    const struct engine_state *state = t->o.engine_state;
+
+    for (size_t i = 0; i < state->found_count; i++)
+        if (strcmp(state->found[i].task_id, task_id) == 0)
+            return &state->found[i];
+    return NULL;
+}
+
+static void task_added(struct tasks *t, struct task_entry *en)
+{
+    const struct container_entry *c = found_container(t, en->id);
+    const Skep__TaskStatus *known = en->assignment->task->status;
+    /* The list is filtered by name and misses a renamed container, but the engine still knows its
+     * id. */
+    bool reported =
+        known != NULL && known->container != NULL && known->container->container_id[0] != '\0';
+    enum container_phase phase =
+        c != NULL || reported || !t->o.engine_state->listed ? CONTAINER_UNKNOWN : CONTAINER_ABSENT;
+
+    task_init(&en->task, en->assignment->task->status, phase, c == NULL ? "" : c->id);
+    task_configure(&en->task, en->assignment);
+    en->task.networks = networks_has_overlay(en->assignment);
+    en->task.cut_short = link_host_booted(t->o.link) &&
+                         en->task.state >= SKEP__TASK_STATE__TASK_STARTING &&
+                         !task_is_terminal(en->task.state);
+    if (c != NULL)
+        log_info("task.adopted", "task=%s container=%.12s state=%s", en->id, c->id,
+                 state_str(en->task.state));
+}
+
+static void tell_desired(struct tasks *t, struct task_entry *en)
+{
+    struct task_event ev = { .type = TASK_EV_DESIRED,
+                             .now_ms = loop_now_ms(t->o.loop),
+                             .desired = en->assignment->task->desired_state };
+
+    tasks_feed(t, en, &ev);
+}
+
+void tasks_apply(struct tasks *t, const Skep__AssignmentsResponse *resp)
+{
+    struct arena a = { 0 };
+    struct task_table_change *changes;
+    size_t count;
+    bool was_complete = t->o.table->complete, was_completing = t->o.table->completing;
+
+    task_table_apply(t->o.table, resp, &a, &changes, &count);
+    log_debug("assignments", "complete=%d tasks=%zu removed=%zu changes=%zu", resp->complete,
+              resp->n_tasks, resp->n_removed_tasks, count);
+    for (size_t i = 0; i < count; i++)
+        if (changes[i].type == TASK_TABLE_ADDED)
+            task_added(t, changes[i].entry);
+    for (size_t i = 0; i < count; i++) {
+        /* Feeding one entry never removes another that was just assigned or is yet to be fed:
+         * only an unassigned entry can go, and each occurs once as GONE. */
+        if (changes[i].type == TASK_TABLE_GONE)
+            feed_type(t, changes[i].entry, TASK_EV_UNASSIGNED);
+        else
+            tell_desired(t, changes[i].entry);
+    }
+    arena_deinit(&a);
+    if (was_completing && !t->o.table->completing)
+        retry_soon(t); /* starts were held back until the set was complete */
+    if (!was_complete && t->o.table->complete)
+        tasks_reconcile(t);
+}
+
+void tasks_join(struct tasks *t)
+{
+    t->o.table->complete = false;
+}
+
+void tasks_revoke(struct tasks *t, const char *task_id)
+{
+    struct task_entry *en = task_table_find(t->o.table, task_id);
+
+    if (en == NULL || en->task.unassigned)
+        return;
+    log_info("task.unknown", "task=%s next=remove", en->id);
+    feed_type(t, en, TASK_EV_UNASSIGNED);
+}
+
+void tasks_revoke_all(struct tasks *t)
+{
+    Skep__AssignmentsResponse none = SKEP__ASSIGNMENTS_RESPONSE__INIT;
+
+    none.complete = true;
+    tasks_apply(t, &none);
+}
+
+void tasks_drain(struct tasks *t)
+{
+    t->draining = true;
+    tasks_feed_all(t, TASK_EV_UNASSIGNED);
+}
+
+/* ---- hints ---- */
+
+void tasks_hint(struct tasks *t, const char *container_id, const char *task_id)
+{
+    struct task_entry *en = task_table_find(t->o.table, task_id);
+
+    if (en == NULL)
+        return; /* not ours yet or any more: the next list tells */
+    const char *known = en->task.container.id;
+
+    if (known[0] == '\0' || strcmp(known, container_id) == 0)
+        feed_type(t, en, TASK_EV_HINT);
+}
+
+static int compare_task_id(const void *task_id, const void *entry)
+{
+    return strcmp(task_id, ((const struct container_entry *)entry)->task_id);
+}
+
+static const struct container_entry *search_list(const struct engine_state *state,
+                                                 const char *task_id)
+{
+    if (state->found_count == 0)
+        return NULL;
+    return bsearch(task_id, state->found, state->found_count, sizeof(*state->found),
+                   compare_task_id);
+}
+
+/* Returns whether a container's listed state differs from what its task machine knows, as after a
+ * missed event. */
+static bool differs(const struct container_facts *known, const struct container_entry *seen)
+{
+    if (seen == NULL)
+        return known->phase != CONTAINER_ABSENT;
+    return known->phase != seen->phase ||
+           (seen->health != HEALTH_NONE && known->health != seen->health);
+}
+
+void tasks_hint_differences(struct tasks *t)
+{
+    for (size_t i = t->o.table->count; i-- > 0;) {
+        struct task_entry *en = t->o.table->entries[i];
+
+        if (en->task.op == TASK_OP_NONE &&
+            differs(&en->task.container, search_list(t->o.engine_state, en->id)))
+            feed_type(t, en, TASK_EV_HINT);
+    }
+}
+
+void tasks_hint_unheld(struct tasks *t)
+{
+    const struct task_table *table = t->o.table;
+
+    for (size_t i = table->count; i-- > 0;) /* as tasks_feed_all() goes through them */
+        if (i < table->count && networks_wants_holding(table->entries[i]))
+            feed_type(t, table->entries[i], TASK_EV_HINT); /* its pid may be old */
+}
+
+/* ---- containers without a task ---- */
+
+/* Stops and removes a container of this node that belongs to no task. */
+static void adopt_orphan(struct tasks *t, const struct container_entry *found)
+{
+    struct task_entry *en = task_table_add_orphan(t->o.table, found->task_id, found->name);
+
+    if (en == NULL)
+        return; /* TASK_TABLE_TASKS_MAX: a later list finds it again */
+    log_info("task.orphan", "task=%s container=%.12s next=remove", found->task_id, found->id);
+    task_init(&en->task, NULL, CONTAINER_UNKNOWN, found->id);
+    feed_type(t, en, TASK_EV_UNASSIGNED);
+}
+
+static bool keep_files(void *ctx, const char *task_id)
+{
+    const struct tasks *t = ctx;
+
+    return task_table_find(t->o.table, task_id) != NULL || found_container(t, task_id) != NULL ||
+           attached_has(t->o.attached, task_id);
+}
+
+void tasks_reconcile(struct tasks *t)
+{
+    const struct engine_state *state = t->o.engine_state;
+
+    if (!state->listed || !(t->o.table->complete || t->draining))
+        return;
+    for (size_t i = 0; i < state->found_count; i++) {
+        const struct container_entry *c = &state->found[i];
+
+        if (c->attached[0] != '\0')
+            continue; /* not a task's: runs in an attachable network (attached/) */
+        if (c->task_id[0] == '\0')
+            log_warn("task.orphan", "container=%.12s error=\"no task id\" next=leave_alone", c->id);
+        else if (task_table_find(t->o.table, c->task_id) == NULL)
+            adopt_orphan(t, c);
+    }
+    files_sweep(t->o.files_dir, keep_files, t);
+    if (networks_adopt(t->o.networks, keep_files, t))
+        executor_sweep_networks(t->o.executor);
+    check_drained(t);
+}
+
+/* ---- life ---- */
+
+struct tasks *tasks_new(const struct tasks_options *o)
+{
+    struct tasks *t = xcalloc(1, sizeof(*t));
+
+    t->o = *o;
+    return t;
+}
+
+void tasks_destroy(struct tasks *t)
+{
+    if (t == NULL)
+        return;
+    loop_timer_cancel(t->o.loop, &t->retry_timer);
+    loop_timer_cancel(t->o.loop, &t->excused_timer);
+    free(t);
+}

@@ -1,0 +1,439 @@
+/* Keeps the copies, and turns them into the engine's volumes and back:
+ *
+ *   <engine's data>/skep-copies/<id>/whole/    a consistent state
+ *                                   /partial/  the state that a fetch is working on
+ *                                   /former/   the old whole state, while those two change places
+ *
+ * Each state has its files in _data, next to DESCRIPTION_FILE and STAMPS_FILE. Data changes its
+ * place by one rename, so after a crash it is in exactly one place, and the job can run again. */
+#include "agentd/volumes/copy/internal.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+
+/* Lies next to the _data of an activated volume, and names the copy that it was. */
+#define ORIGIN_FILE "skep-origin"
+
+enum { COPY_ID_CHARS_MAX = 64 };
+
+/* Whoever holds this and finds a former state knows that an exchange was interrupted. */
+static pthread_mutex_t exchanging = PTHREAD_MUTEX_INITIALIZER;
+
+/* ---- paths ---- */
+
+static bool same_mount(const char *a, const char *b)
+{
+    struct statx x, y;
+
+    if (statx(AT_FDCWD, a, 0, STATX_MNT_ID, &x) < 0 || statx(AT_FDCWD, b, 0, STATX_MNT_ID, &y) < 0)
+        return true;
+    return x.stx_mnt_id == y.stx_mnt_id && x.stx_dev_major == y.stx_dev_major &&
+           x.stx_dev_minor == y.stx_dev_minor;
+}
+
+char *copies_folder(struct volumes_job *job, bool as_before, struct err *e)
+{
+    struct volumes *v = job->v;
+
+    (void)pthread_mutex_lock(&v->root_lock);
+    char *dir = as_before && v->copies_dir != NULL ? xstrdup(v->copies_dir) : NULL;
+    (void)pthread_mutex_unlock(&v->root_lock);
+    if (dir != NULL)
+        return dir;
+    CLEANUP_FREE char *root = engine_root(job, e);
+    if (root == NULL)
+        return NULL;
+    CLEANUP_FREE char *volumes = xasprintf("%s/volumes", root);
+    /* The engine lists every folder in volumes/ as a volume, so that place is the second choice. */
+    const char *name = same_mount(root, volumes) ? "skep-copies" : "volumes/.skep-copies";
+
+    (void)pthread_mutex_lock(&v->root_lock);
+    free(v->copies_dir);
+    v->copies_dir = xasprintf("%s/%s", root, name);
+    dir = xstrdup(v->copies_dir);
+    (void)pthread_mutex_unlock(&v->root_lock);
+    return dir;
+}
+
+static char *parent_of(const char *path)
+{
+    CLEANUP_FREE char *scratch = xstrdup(path);
+
+    return xstrdup(dirname(scratch));
+}
+
+static int sync_parent(const char *path, struct err *e)
+{
+    CLEANUP_FREE char *parent = parent_of(path);
+
+    return sync_folder(parent, e);
+}
+
+static int rename_state(const char *dir, const char *from, const char *to, struct err *e)
+{
+    CLEANUP_FREE char *from_path = xasprintf("%s/%s", dir, from);
+    CLEANUP_FREE char *to_path = xasprintf("%s/%s", dir, to);
+
+    if (rename(from_path, to_path) < 0)
+        return err_errno(e, errno, "rename %s", from_path);
+    return sync_folder(dir, e);
+}
+
+/* Gives a former state the name that is free, which undoes or completes an exchange. */
+static int settle_exchange(const char *dir, struct err *e)
+{
+    CLEANUP_FREE char *former = xasprintf("%s/former", dir);
+    CLEANUP_FREE char *whole = xasprintf("%s/whole", dir);
+
+    if (!folder_exists(former))
+        return 0;
+    return rename_state(dir, "former", folder_exists(whole) ? "partial" : "whole", e);
+}
+
+static int locate(struct volumes_job *job, const char *id, struct copy *ret, struct err *e)
+{
+    bool valid = id[0] != '\0' && strlen(id) <= COPY_ID_CHARS_MAX;
+
+    for (const char *c = id; valid && *c != '\0'; c++)
+        valid = isalnum((unsigned char)*c) || *c == '-' || *c == '_';
+    if (!valid)
+        return err_set(e, ERR_INVALID, "\"%.64s\" is not a valid id of a copy", id);
+    CLEANUP_FREE char *copies = copies_folder(job, false, e);
+    if (copies == NULL)
+        return -e->code;
+    ret->dir = xasprintf("%s/%s", copies, id);
+    ret->whole = xasprintf("%s/whole", ret->dir);
+    ret->whole_data = xasprintf("%s/_data", ret->whole);
+    ret->partial = xasprintf("%s/partial", ret->dir);
+    ret->partial_data = xasprintf("%s/_data", ret->partial);
+    (void)pthread_mutex_lock(&exchanging);
+    int rc = settle_exchange(ret->dir, e);
+    (void)pthread_mutex_unlock(&exchanging);
+    if (rc < 0 || folder_exists(copies))
+        return rc;
+    rc = make_folder(copies, 0700, e);
+    return rc < 0 ? rc : sync_parent(copies, e);
+}
+
+int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
+{
+    return locate(job, job->copy_id, ret, e);
+}
+
+int copy_locate_other(struct volumes_job *job, struct copy *ret, struct err *e)
+{
+    return locate(job, job->other_id, ret, e);
+}
+
+void copy_deinit(struct copy *c)
+{
+    free(c->dir);
+    free(c->whole);
+    free(c->whole_data);
+    free(c->partial);
+    free(c->partial_data);
+}
+
+/* Exchanges the states on a file system without RENAME_EXCHANGE, such as OpenZFS before 2.2. */
+static int exchange_in_steps(const char *dir, struct err *e)
+{
+    (void)pthread_mutex_lock(&exchanging);
+    int rc = rename_state(dir, "whole", "former", e);
+
+    if (rc == 0)
+        rc = rename_state(dir, "partial", "whole", e);
+    if (rc == 0)
+        rc = settle_exchange(dir, e);
+    (void)pthread_mutex_unlock(&exchanging);
+    return rc;
+}
+
+int copy_commit(const struct copy *c, struct err *e)
+{
+    unsigned flags = folder_exists(c->whole) ? RENAME_EXCHANGE : 0;
+    int rc;
+
+    if (renameat2(AT_FDCWD, c->partial, AT_FDCWD, c->whole, flags) == 0)
+        rc = sync_folder(c->dir, e);
+    else if (flags != 0 && (errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP))
+        rc = exchange_in_steps(c->dir, e);
+    else
+        rc = err_errno(e, errno, "rename %s", c->partial);
+    return rc < 0 ? rc : sync_parent(c->dir, e);
+}
+
+int copy_read_mark(const char *dir, struct mark *ret, struct err *e)
+{
+    CLEANUP_FREE char *data = xasprintf("%s/whole/_data", dir);
+
+    (void)pthread_mutex_lock(&exchanging);
+    int rc = settle_exchange(dir, e);
+
+    if (rc == 0 && folder_exists(data)) {
+        *ret = mark_read(data);
+        rc = 1;
+    }
+    (void)pthread_mutex_unlock(&exchanging);
+    return rc;
+}
+
+/* ---- removing ---- */
+
+static int remove_copy(struct volumes_job *job, const struct copy *c, struct err *e)
+{
+    CLEANUP_FREE char *removed = xasprintf("%s/removed", c->dir);
+    CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c->partial);
+    int rc = remove_tree(job, removed, e);
+
+    /* An interrupted removal must not leave something that looks whole. */
+    if (rc == 0 && rename(c->whole, removed) == 0)
+        rc = sync_folder(c->dir, e);
+    (void)unlink(stamps); /* or rm reports why not */
+    return rc < 0 ? rc : remove_tree(job, c->dir, e);
+}
+
+int copy_remove(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    return rc < 0 ? rc : remove_copy(job, &c, e);
+}
+
+int copy_remove_rest(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    /* An earlier job in the queue may have put data under this id again. */
+    return rc < 0 || folder_exists(c.whole_data) ? rc : remove_copy(job, &c, e);
+}
+
+int copy_remove_temporary(struct volumes_job *job, struct err *e)
+{
+    enum { ENGINE_RETRY_MS = 1000 };
+    CLEANUP_FREE char *copies = NULL;
+    int rc = 0;
+
+    while (rc == 0 && (copies = copies_folder(job, false, e)) == NULL)
+        rc = job_wait(job, -1, 0, ENGINE_RETRY_MS, e);
+    DIR *dir = copies != NULL ? opendir(copies) : NULL;
+    if (dir == NULL)
+        return rc;
+    for (const struct dirent *d; rc == 0 && (d = readdir(dir)) != NULL;) {
+        CLEANUP_FREE char *path = xasprintf("%s/%s", copies, d->d_name);
+
+        if (strncmp(d->d_name, VOLUMES_TEMPORARY, strlen(VOLUMES_TEMPORARY)) == 0)
+            rc = remove_tree(job, path, e);
+    }
+    (void)closedir(dir);
+    return rc;
+}
+
+/* ---- from a copy to a volume ---- */
+
+static int check_no_data(const struct volumes_job *job, const struct engine_volume *volume,
+                         struct err *e)
+{
+    if (!volume->exists || (volume->plain && !folder_has_entries(volume->path)))
+        return 0;
+    return err_set(
+        e, ERR_EXISTS,
+        "the receiving host already has a volume %s with other data; %s or choose another node",
+        job->volume,
+        job->run == copy_new ? "add --replace to set that data aside," : "remove that volume");
+}
+
+int copy_check_name(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_VOLUME struct engine_volume volume = { 0 };
+    int rc = engine_volume_get(job, &volume, e);
+
+    return rc < 0 ? rc : check_no_data(job, &volume, e);
+}
+
+/* Creates the folder of the whole state, durably and without its _data. */
+static int make_whole(const struct copy *c, const char *description, struct err *e)
+{
+    CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c->whole);
+    int rc = make_folder(c->dir, 0700, e);
+
+    if (rc == 0)
+        rc = make_folder(c->whole, 0700, e);
+    if (rc == 0 && unlink(stamps) < 0 && errno != ENOENT)
+        rc = err_errno(e, errno, "remove %s", stamps);
+    if (rc == 0)
+        rc = buf_replace_file(c->whole, DESCRIPTION_FILE, description, e);
+    if (rc == 0)
+        rc = sync_folder(c->dir, e);
+    return rc < 0 ? rc : sync_parent(c->dir, e);
+}
+
+int copy_new(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    if (rc == 0 && job->other_id == NULL)
+        rc = copy_check_name(job, e);
+    if (rc == 0)
+        rc = remove_copy(job, &c, e);
+    if (rc == 0)
+        rc = make_whole(&c, "{}", e);
+    if (rc < 0)
+        return rc;
+    job->path = xstrdup(c.whole_data);
+    return make_folder(c.whole_data, 0755, e);
+}
+
+/* Identifies a copy's folder, also after it has been renamed. */
+static char *origin_of(const struct volumes_job *job, const char *data_path)
+{
+    struct stat st = { 0 };
+
+    (void)stat(data_path, &st); /* no folder has inode 0 */
+    return xasprintf("%s %llu\n", job->copy_id, (unsigned long long)st.st_ino);
+}
+
+static bool is_activated(const struct volumes_job *job, const struct engine_volume *volume)
+{
+    CLEANUP_BUF struct buf recorded = BUF_INIT(DESCRIPTION_BYTES_MAX);
+
+    if (!volume->plain)
+        return false;
+    CLEANUP_FREE char *path = xasprintf("%s/../" ORIGIN_FILE, volume->path);
+    CLEANUP_FREE char *origin = origin_of(job, volume->path);
+
+    return buf_read_file(&recorded, path, NULL) == 0 && strcmp(buf_str(&recorded), origin) == 0;
+}
+
+/* Leaves an empty volume with the copy's labels and options. */
+static int create_volume(struct volumes_job *job, const struct copy *c,
+                         struct engine_volume *volume, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("%s/" DESCRIPTION_FILE, c->whole);
+    CLEANUP_BUF struct buf stored = BUF_INIT(DESCRIPTION_BYTES_MAX);
+    int rc = check_no_data(job, volume, e);
+
+    if (rc == 0 && job->description == NULL)
+        rc = buf_read_file(&stored, path, e);
+    if (rc == 0 && volume->exists)
+        rc = engine_check_unused(job, e);
+    if (rc == 0 && volume->exists)
+        rc = engine_volume_remove(job, e); /* the engine cannot change a volume's labels */
+    if (rc == 0)
+        rc = engine_volume_create(
+            job, job->description != NULL ? job->description : buf_str(&stored), e);
+    return rc < 0 ? rc : engine_volume_need(job, volume, e);
+}
+
+static int set_aside(struct volumes_job *job, const struct copy *c, struct err *e);
+
+/* Sets the volume's data aside if the job asks for that. */
+static int make_way(struct volumes_job *job, struct engine_volume *volume, struct err *e)
+{
+    CLEANUP_COPY struct copy aside = { 0 };
+
+    if (job->other_id == NULL || !volume->plain || !folder_has_entries(volume->path))
+        return 0;
+    int rc = copy_locate_other(job, &aside, e);
+    if (rc == 0)
+        rc = set_aside(job, &aside, e);
+    return rc < 0 ? rc : engine_volume_get(job, volume, e);
+}
+
+int copy_activate(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    CLEANUP_VOLUME struct engine_volume volume = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    if (rc == 0)
+        rc = engine_volume_get(job, &volume, e);
+    if (rc < 0)
+        return rc;
+    if (!folder_exists(c.whole_data) && is_activated(job, &volume))
+        return sync_parent(volume.path, e);
+    if (!folder_exists(c.whole_data))
+        return err_set(e, ERR_NOT_FOUND, "the host has no complete copy %s of volume %s",
+                       job->copy_id, job->volume);
+    CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c.whole);
+    const struct mark mark = mark_read(c.whole_data);
+    rc = identity_check_copy(job, &mark, e);
+    if (rc == 0 && access(stamps, F_OK) < 0) /* a fetch syncs its files, and leaves stamps */
+        rc = tree_sync(c.whole_data, e);
+    if (rc == 0)
+        rc = make_way(job, &volume, e);
+    if (rc == 0)
+        rc = create_volume(job, &c, &volume, e);
+    if (rc < 0)
+        return rc;
+    CLEANUP_FREE char *volume_dir = parent_of(volume.path);
+    CLEANUP_FREE char *origin = origin_of(job, c.whole_data);
+
+    rc = buf_replace_file(volume_dir, ORIGIN_FILE, origin, e);
+    if (rc == 0)
+        rc = identity_write(job, volume.path, c.whole_data, mark, e);
+    /* The kernel replaces a folder only if it is empty. */
+    if (rc == 0 && rename(c.whole_data, volume.path) < 0)
+        rc = err_errno(e, errno, "cannot move the copy into volume %s", job->volume);
+    if (rc == 0)
+        rc = sync_folder(volume_dir, e);
+    return rc < 0 ? rc : sync_parent(volume_dir, e);
+}
+
+/* ---- from a volume to a copy ---- */
+
+static int move_aside(const struct volumes_job *job, const struct copy *c,
+                      const struct engine_volume *volume, struct err *e)
+{
+    if (folder_exists(c->whole_data) && folder_has_entries(volume->path))
+        return err_set(e, ERR_EXISTS, "cannot set volume %s aside: copy %s has other data",
+                       job->volume, job->copy_id);
+    if (folder_exists(c->whole_data) || !folder_exists(volume->path))
+        return 0;
+    int rc = identity_check_aside(job, volume->path, e);
+
+    if (rc == 0)
+        rc = make_whole(c, volume->description, e);
+    if (rc == 0)
+        rc = identity_write(job, c->whole_data, volume->path, mark_read(volume->path), e);
+    if (rc == 0 && rename(volume->path, c->whole_data) < 0)
+        return err_errno(e, errno, "cannot set volume %s aside", job->volume);
+    return rc < 0 ? rc : sync_folder(c->whole, e);
+}
+
+static int set_aside(struct volumes_job *job, const struct copy *c, struct err *e)
+{
+    CLEANUP_VOLUME struct engine_volume volume = { 0 };
+    int rc = engine_volume_need(job, &volume, e);
+
+    if (rc < 0)
+        return rc == -ERR_NOT_FOUND ? 0 : rc;
+    rc = engine_check_unused(job, e);
+    if (rc == 0)
+        rc = move_aside(job, c, &volume, e);
+    if (rc == 0)
+        mark_remove(volume.path);
+    /* If a stopped container that is no task refers to the volume, the engine keeps it, empty. */
+    if (rc == 0)
+        rc = make_folder(volume.path, 0755, e);
+    if (rc == 0)
+        rc = engine_remove_ended_tasks(job, e);
+    return rc < 0 ? rc : engine_volume_remove(job, e);
+}
+
+int copy_set_aside(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy c = { 0 };
+    int rc = copy_locate(job, &c, e);
+
+    return rc < 0 ? rc : set_aside(job, &c, e);
+}

@@ -1,0 +1,319 @@
+/* Calls the engine from a job's thread. docker/engine.h cannot serve here: it needs the loop, and a
+ * paused container must be resumed even when the loop has stopped. */
+#include "agentd/volumes/copy/internal.h"
+
+#include <ctype.h>
+#include <curl/curl.h>
+#include <string.h>
+
+#include "agentd/engine/docker/container.h"
+#include "agentd/engine/docker/json.h"
+#include "agentd/tasks/core/container.h"
+#include "common/model/compose_rules.h"
+
+enum {
+    CALL_MS_MAX = 60 * 1000,
+    PAUSE_CALL_MS_MAX = 10 * 1000,
+    ANSWER_BYTES_MAX = 8 << 20,
+    VOLUME_NAME_CHARS_MAX = 255,
+};
+
+struct call {
+    const char *method, *body;
+    bool must_finish; /* is not canceled with its job */
+    long status;
+    json_t *answer; /* of a success; the caller frees it */
+};
+
+static size_t on_data(char *data, size_t size, size_t count, void *ctx)
+{
+    return buf_append(ctx, data, size * count) == 0 ? size * count : 0;
+}
+
+static int on_progress(void *ctx, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+{
+    (void)a, (void)b, (void)c, (void)d;
+    return job_check(ctx, NULL) < 0;
+}
+
+static CURLcode perform(struct volumes_job *job, struct call *c, const char *url,
+                        struct buf *ret_body)
+{
+    CURL *curl = curl_easy_init();
+
+    if (curl == NULL)
+        return CURLE_FAILED_INIT;
+    struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+
+    /* An option that could not be set makes the call fail. */
+    (void)curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, job->v->o.engine_socket);
+    (void)curl_easy_setopt(curl, CURLOPT_URL, url);
+    (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    (void)curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, c->method);
+    (void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    if (c->body != NULL)
+        (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS, c->body);
+    (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS,
+                           (long)(c->must_finish ? PAUSE_CALL_MS_MAX : CALL_MS_MAX));
+    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
+    (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, ret_body);
+    (void)curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+    (void)curl_easy_setopt(curl, CURLOPT_XFERINFODATA, job);
+    (void)curl_easy_setopt(curl, CURLOPT_NOPROGRESS, c->must_finish ? 1L : 0L);
+    CURLcode code = curl_easy_perform(curl);
+    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &c->status);
+    curl_easy_cleanup(curl);
+    curl_slist_free_all(headers);
+    return code;
+}
+
+/* Every status from 300 on is an error; c->status tells which. */
+static int call_engine(struct volumes_job *job, struct call *c, const char *path, struct err *e)
+{
+    CLEANUP_FREE char *url = xasprintf("http://engine%s", path);
+    CLEANUP_BUF struct buf body = BUF_INIT(ANSWER_BYTES_MAX);
+    CURLcode code = perform(job, c, url, &body);
+
+    if (code == CURLE_ABORTED_BY_CALLBACK)
+        return job_check(job, e);
+    if (code != CURLE_OK)
+        return err_set(e, ERR_UNAVAILABLE, "the Docker Engine does not answer: %s",
+                       curl_easy_strerror(code));
+    if (c->status >= 300)
+        return docker_json_error(buf_str(&body), body.size, (unsigned)c->status,
+                                 c->status >= 500 ? ERR_UNAVAILABLE : ERR_PRECONDITION, e);
+    if (strcmp(c->method, "GET") != 0)
+        return 0;
+    c->answer = docker_json_parse(buf_str(&body), body.size, e);
+    return c->answer != NULL ? 0 : -ERR_PROTO;
+}
+
+char *engine_root(struct volumes_job *job, struct err *e)
+{
+    struct call c = { .method = "GET" };
+
+    if (call_engine(job, &c, "/info", e) < 0)
+        return NULL;
+    const char *named = docker_json_str(c.answer, "DockerRootDir");
+    char *root = named[0] == '/' ? xstrdup(named) : NULL;
+
+    if (root == NULL)
+        (void)err_set(e, ERR_PROTO, "the Docker Engine does not name its data folder");
+    json_decref(c.answer);
+    return root;
+}
+
+/* ---- volumes ---- */
+
+int check_volume_name(const char *name, struct err *e)
+{
+    bool valid = isalnum((unsigned char)name[0]) && strlen(name) <= VOLUME_NAME_CHARS_MAX;
+
+    for (const char *c = name; valid && *c != '\0'; c++)
+        valid = isalnum((unsigned char)*c) || strchr("_.-", *c) != NULL;
+    return valid ? 0 : err_set(e, ERR_INVALID, "\"%.64s\" is not a valid volume name", name);
+}
+
+static json_t *object_or_empty(const json_t *o, const char *key)
+{
+    const json_t *member = docker_json_get(o, key);
+
+    return json_is_object(member) ? json_deep_copy(member) : json_object();
+}
+
+static json_t *describe(const json_t *o, const char *options_key)
+{
+    return json_pack("{s:o,s:o}", "Labels", object_or_empty(o, "Labels"), "DriverOpts",
+                     object_or_empty(o, options_key));
+}
+
+static bool has_device(const json_t *options)
+{
+    return docker_json_str(options, "device")[0] != '\0' ||
+           docker_json_str(options, "type")[0] != '\0';
+}
+
+int engine_volume_get(struct volumes_job *job, struct engine_volume *ret, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("/volumes/%s", job->volume);
+    struct call c = { .method = "GET" };
+    int rc = check_volume_name(job->volume, e);
+
+    engine_volume_deinit(ret);
+    if (rc == 0)
+        rc = call_engine(job, &c, path, e);
+    if (rc < 0)
+        return c.status == 404 ? 0 : rc;
+    json_t *description = describe(c.answer, "Options");
+
+    ret->exists = true;
+    ret->path = xstrdup(docker_json_str(c.answer, "Mountpoint"));
+    ret->plain = strcmp(docker_json_str(c.answer, "Driver"), "local") == 0 && ret->path[0] == '/' &&
+                 !has_device(docker_json_get(c.answer, "Options"));
+    ret->description = json_dumps(description, JSON_COMPACT | JSON_SORT_KEYS);
+    json_decref(description);
+    json_decref(c.answer);
+    return 0;
+}
+
+int engine_volume_need(struct volumes_job *job, struct engine_volume *ret, struct err *e)
+{
+    int rc = engine_volume_get(job, ret, e);
+
+    if (rc == 0 && !ret->exists)
+        return err_set(e, ERR_NOT_FOUND, "the host's engine has no volume %s", job->volume);
+    if (rc == 0 && !ret->plain)
+        return err_set(e, ERR_UNSUPPORTED,
+                       "volume %s keeps its data outside the engine's folder (another driver, or "
+                       "the device option), so Skep cannot copy it",
+                       job->volume);
+    return rc;
+}
+
+void engine_volume_deinit(struct engine_volume *volume)
+{
+    free(volume->path);
+    free(volume->description);
+    *volume = (struct engine_volume){ 0 };
+}
+
+int engine_volume_create(struct volumes_job *job, const char *description, struct err *e)
+{
+    json_t *given = docker_json_parse(description, strlen(description), e);
+
+    if (given == NULL)
+        return err_wrap(e, -ERR_PROTO, "the labels and options of volume %s", job->volume);
+    /* The description comes from a peer or an archive, which must not choose a path of the host. */
+    bool refused = has_device(docker_json_get(given, "DriverOpts"));
+    json_t *request = describe(given, "DriverOpts");
+
+    (void)json_object_set_new(request, "Name", json_string(job->volume));
+    (void)json_object_set_new(request, "Driver", json_string("local"));
+    CLEANUP_FREE char *body = json_dumps(request, JSON_COMPACT);
+    struct call c = { .method = "POST", .body = body };
+
+    json_decref(request);
+    json_decref(given);
+    if (refused)
+        return err_set(e, ERR_UNSUPPORTED, "a copy cannot become a volume with the device option");
+    int rc = call_engine(job, &c, "/volumes/create", e);
+    return rc < 0 ? err_wrap(e, rc, "cannot create volume %s", job->volume) : 0;
+}
+
+static int remove_unless_used(struct volumes_job *job, const char *path, struct err *e)
+{
+    struct call c = { .method = "DELETE" };
+    int rc = call_engine(job, &c, path, e);
+
+    return c.status == 404 || c.status == 409 ? 0 : rc;
+}
+
+int engine_volume_remove(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("/volumes/%s", job->volume);
+
+    return remove_unless_used(job, path, e);
+}
+
+/* ---- containers ---- */
+
+json_t *engine_users(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf(
+        "/containers/json?all=1&filters=%%7B%%22volume%%22%%3A%%5B%%22%s%%22%%5D%%7D", job->volume);
+    struct call c = { .method = "GET" };
+
+    if (call_engine(job, &c, path, e) < 0)
+        return NULL;
+    bool valid = json_is_array(c.answer);
+    for (size_t i = 0; valid && i < json_array_size(c.answer); i++)
+        valid = container_id_valid(docker_json_str(json_array_get(c.answer, i), "Id"));
+    if (valid)
+        return c.answer;
+    json_decref(c.answer);
+    (void)err_set(e, ERR_PROTO, "the Docker Engine sent an invalid list of containers");
+    return NULL;
+}
+
+json_t *engine_inspect(struct volumes_job *job, const char *id, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("/containers/%s/json", id);
+    struct call c = { .method = "GET" };
+
+    return call_engine(job, &c, path, e) < 0 && c.status == 404 ? json_object() : c.answer;
+}
+
+int engine_check_unused(struct volumes_job *job, struct err *e)
+{
+    json_t *users = engine_users(job, e);
+    int rc = users != NULL ? 0 : -e->code;
+
+    for (size_t i = 0; rc == 0 && i < json_array_size(users); i++) {
+        const json_t *user = json_array_get(users, i);
+        const char *state = docker_json_str(user, "State");
+
+        if (strcmp(state, "running") == 0 || strcmp(state, "paused") == 0 ||
+            strcmp(state, "restarting") == 0)
+            rc = err_set(e, ERR_BUSY, "volume %s is in use by container %.12s, which is %s",
+                         job->volume, docker_json_str(user, "Id"), state);
+    }
+    json_decref(users);
+    return rc;
+}
+
+bool engine_volume_runs(struct volumes_job *job, const char *volume)
+{
+    CLEANUP_FREE char *path =
+        xasprintf("/containers/json?filters=%%7B%%22volume%%22%%3A%%5B%%22%s%%22%%5D%%7D", volume);
+    struct call c = { .method = "GET" };
+    struct err e = { 0 };
+
+    if (check_volume_name(volume, &e) < 0 || call_engine(job, &c, path, &e) < 0)
+        return false;
+    bool runs = json_array_size(c.answer) > 0;
+
+    json_decref(c.answer);
+    return runs;
+}
+
+int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
+{
+    /* Two volumes may share a container. The engine would refuse its second removal while the first
+     * is under way, and then keep that job's volume. */
+    static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
+
+    (void)pthread_mutex_lock(&turn);
+    json_t *users = engine_users(job, e);
+    int rc = users != NULL ? 0 : -e->code;
+
+    for (size_t i = 0; rc == 0 && i < json_array_size(users); i++) {
+        const json_t *user = json_array_get(users, i);
+        bool keeps_volumes =
+            docker_json_get(docker_json_get(user, "Labels"), PROJECT_LABEL) != NULL;
+        CLEANUP_FREE char *path =
+            xasprintf("/containers/%s?v=%d", docker_json_str(user, "Id"), !keeps_volumes);
+
+        const char *state = docker_json_str(user, "State");
+        if ((strcmp(state, "exited") == 0 || strcmp(state, "created") == 0) &&
+            docker_json_str(docker_json_get(user, "Labels"), LABEL_CLUSTER)[0] != '\0')
+            rc = remove_unless_used(job, path, e);
+    }
+    json_decref(users);
+    (void)pthread_mutex_unlock(&turn);
+    return rc;
+}
+
+int engine_set_paused(struct volumes_job *job, const char *id, bool paused, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("/containers/%s/%s", id, paused ? "pause" : "unpause");
+    struct call c = { .method = "POST", .body = "", .must_finish = true };
+    int rc = call_engine(job, &c, path, e);
+
+    if (rc == 0 || c.status == 404 || c.status == 409)
+        return 0;
+    /* Most engines answer these two with status 500. */
+    if (strstr(e->message, "is not paused") != NULL || strstr(e->message, "is not running") != NULL)
+        return 0;
+    return err_wrap(e, rc, "cannot %s container %.12s", paused ? "pause" : "resume", id);
+}

@@ -1,0 +1,143 @@
+/* Checks and writes the marks of volumes and copies (agentd/volumes/mark.h), and reads them all for
+ * the inventory. */
+#include <dirent.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agentd/volumes/copy/internal.h"
+#include "common/mem.h"
+#include "common/random.h"
+#include "common/model/volume_mark.h"
+
+/* A MARK step and a pass may raise the same generation at once. */
+static pthread_mutex_t marking = PTHREAD_MUTEX_INITIALIZER;
+
+int identity_write(const struct volumes_job *job, const char *data, const char *folder,
+                   struct mark m, struct err *e)
+{
+    (void)snprintf(m.volume, sizeof(m.volume), "%s", job->volume);
+    return mark_write(data, folder, &m, e);
+}
+
+static bool is_emptied_in_use(struct volumes_job *job, const char *volume, struct mark m)
+{
+
+    return m.empty && m.identity.s[0] != '\0' && engine_volume_runs(job, volume);
+}
+
+int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret, struct err *e)
+{
+    bool in_use = is_emptied_in_use(job, job->volume, mark_read(data));
+    struct prng prng;
+
+    (void)pthread_mutex_lock(&marking);
+    struct mark m = mark_read(data);
+    const Skep__FoundMark found = mark_found(&m);
+
+    m.in_use = in_use;
+    int rc = mark_check(job->volume, &m, job->expected, e);
+    if (rc == 0 && volume_mark_is_due(job->expected, &found)) {
+        prng_init(&prng, random_u64());
+        if (m.identity.s[0] == '\0')
+            m.identity = id_from_prng(&prng);
+        m.generation = job->expected->wanted_generation;
+        rc = identity_write(job, data, data, m, e);
+        if (rc == -ERR_NO_SPACE) { /* the data must still be able to leave a full disk */
+            m = mark_read(data);
+            rc = job->run == identity_mark ? -ERR_BUSY : 0;
+        }
+    }
+    (void)pthread_mutex_unlock(&marking);
+    *ret = m;
+    return rc;
+}
+
+int identity_mark(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_VOLUME struct engine_volume volume = { 0 };
+    struct mark m;
+    int rc = engine_volume_need(job, &volume, e);
+
+    return rc < 0 ? rc : identity_confirm(job, volume.path, &m, e);
+}
+
+int identity_check_replace(const struct volumes_job *job, const struct copy *c,
+                           const struct mark *source, struct err *e)
+{
+    const struct mark m = mark_read(c->whole_data);
+    const Skep__FoundMark of_copy = mark_found(&m), of_source = mark_found(source);
+
+    if (volume_mark_may_replace(&of_copy, &of_source))
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "the copy of volume %.100s has %s data than its source, and is not replaced",
+                   job->volume, id_equal(&m.identity, &source->identity) ? "later" : "other");
+}
+
+int identity_check_copy(const struct volumes_job *job, const struct mark *m, struct err *e)
+{
+    const Skep__FoundMark found = mark_found(m);
+
+    if (volume_mark_compare(job->expected, &found) == SKEP__VOLUME_LOSS__LOSS_NONE)
+        return 0;
+    return err_set(
+        e, ERR_PRECONDITION,
+        "the copy of volume %.100s has other or earlier data than the cluster has recorded",
+        job->volume);
+}
+
+int identity_check_aside(const struct volumes_job *job, const char *data, struct err *e)
+{
+    const struct mark m = mark_read(data);
+    const Skep__FoundMark found = mark_found(&m);
+
+    if (job->run != copy_set_aside || volume_mark_may_set_aside(job->expected, &found))
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "volume %.100s has other data than the cluster has recorded, and stays",
+                   job->volume);
+}
+
+/* ---- the inventory ---- */
+
+static void survey_copies(struct volumes_survey *s, const char *copies)
+{
+    DIR *dir = opendir(copies);
+
+    s->has_all_copies = dir != NULL || !folder_exists(copies);
+    for (const struct dirent *d; dir != NULL && (d = readdir(dir)) != NULL;) {
+        CLEANUP_FREE char *copy = xasprintf("%s/%s", copies, d->d_name);
+        struct mark m = { 0 };
+        int found = id_valid(d->d_name) ? copy_read_mark(copy, &m, NULL) : 0;
+
+        s->has_all_copies &= found >= 0;
+        if (found <= 0)
+            continue;
+        if (s->copy_count == VOLUME_LIST_MAX) {
+            s->has_all_copies = false;
+            break;
+        }
+        s->copies = xrealloc_array(s->copies, s->copy_count + 1, sizeof(*s->copies));
+        s->copies[s->copy_count++] = (struct surveyed_copy){ id_from_str(d->d_name), m };
+    }
+    if (dir != NULL)
+        (void)closedir(dir);
+}
+
+int identity_survey(struct volumes_job *job, struct err *e)
+{
+    struct volumes_survey *s = job->survey;
+    CLEANUP_FREE char *copies = copies_folder(job, s->same_engine, e);
+
+    s->marks = xcalloc(s->list.count + 1, sizeof(*s->marks));
+    for (size_t i = 0; i < s->list.count; i++) {
+        if (!s->list.items[i].remote)
+            s->marks[i] = mark_read(s->list.items[i].folder);
+        /* While the agent watches without a break, the leader needs no such evidence. */
+        s->marks[i].in_use =
+            !s->same_engine && is_emptied_in_use(job, s->list.items[i].name, s->marks[i]);
+    }
+    if (copies != NULL)
+        survey_copies(s, copies);
+    return 0;
+}

@@ -1,0 +1,301 @@
+/* What the files of this folder share. Every job has a thread, on which its work is plain blocking
+ * code. Functions that take a job run on that thread, unless their section says otherwise. */
+#ifndef SKEP_AGENTD_VOLUMES_COPY_INTERNAL_H
+#define SKEP_AGENTD_VOLUMES_COPY_INTERNAL_H
+
+#include <jansson.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/stat.h>
+
+#include "agentd/volumes/copy/volumes.h"
+#include "common/buf.h"
+#include "common/inbox.h"
+
+#define CONSISTENCY_LIVE SKEP__VOLUME_STEP__CONSISTENCY__LIVE
+#define CONSISTENCY_PAUSED SKEP__VOLUME_STEP__CONSISTENCY__PAUSED
+#define CONSISTENCY_STOPPED SKEP__VOLUME_STEP__CONSISTENCY__STOPPED
+
+struct pause;
+struct step;
+
+struct volumes {
+    struct volumes_options o;
+    char *own_dir;    /* in state_dir; exists once a job has run on this host */
+    char *paused_dir; /* has a file for each container that the engine may have paused for us */
+    struct inbox *inbox;
+    struct volumes_job *jobs; /* in the order of their start */
+    struct loop_timer start_timer;
+    struct step **steps;
+    size_t step_count;
+    struct loop_timer report_timer;
+
+    /* Shared with the jobs' threads. */
+    atomic_bool pausing;       /* one job at a time pauses and resumes containers */
+    atomic_bool left_paused;   /* a job could not resume a container */
+    pthread_mutex_t root_lock; /* of copies_dir, which is where the last job found the copies */
+    char *copies_dir;
+};
+
+typedef int job_fn(struct volumes_job *job, struct err *e);
+
+struct volumes_job {
+    struct volumes_job *prev, *next;
+    struct volumes *v;
+    job_fn *run;
+    char *volume, *copy_id;     /* "" if the job has none */
+    char *description;          /* may be NULL */
+    char *other_id;             /* as in struct volumes_request */
+    Skep__VolumeMark *expected; /* may be NULL */
+    Skep__VolumeStep *step;     /* of CHECK_PATHS */
+    struct volumes_survey *survey;
+    Skep__TransferGrant *grant;
+    Skep__VolumeStep__Consistency consistency;
+    struct transfer_stream *stream; /* of a job that serves */
+    void (*done)(void *ctx, const struct volumes_result *r);
+    void *ctx;
+
+    bool started, has_thread;
+    pthread_t thread;
+    int cancel_fd;         /* an eventfd */
+    uint64_t pause_end_ms; /* while containers are paused: when the job gives up */
+    uint32_t pause_ms;     /* the limit of the next pause */
+    struct pause *pause;
+    _Atomic uint64_t bytes_done, bytes_total;
+    char *path;
+    struct volumes_result result;
+};
+
+/* ---- volumes.c, on the loop thread ---- */
+
+/* Queues a job. The caller may set its further fields until the loop goes on. */
+struct volumes_job *job_new(struct volumes *v, job_fn *run, const char *volume,
+                            const char *copy_id);
+
+/* ---- steps.c, on the loop thread ---- */
+
+void steps_deinit(struct volumes *v);
+
+/* ---- job_io.c ---- */
+
+/* Waits until fd, which may be -1, has events, for at most ms. Returns 1 if it has, 0 if not, or an
+ * error when the job was canceled or its pause has lasted too long. */
+int job_wait(struct volumes_job *job, int fd, short events, int ms, struct err *e) MUST_CHECK;
+int job_check(struct volumes_job *job, struct err *e) MUST_CHECK;
+int job_pause_expired(uint32_t pause_ms, struct err *e);
+int job_send(struct volumes_job *job, int fd, const ProtobufCMessage *m, struct err *e) MUST_CHECK;
+/* Returns a message for protobuf_c_message_free_unpacked(), or NULL with e set. */
+ProtobufCMessage *job_receive(struct volumes_job *job, int fd,
+                              const ProtobufCMessageDescriptor *type, struct err *e);
+
+/* ---- engine_calls.c ---- */
+
+struct engine_volume {
+    bool exists;
+    bool plain;        /* its data is in the engine's folder: the local driver, and no device */
+    char *path;        /* of its files */
+    char *description; /* JSON: Labels and DriverOpts */
+};
+
+int check_volume_name(const char *name, struct err *e) MUST_CHECK;
+/* Inspects job->volume. A missing volume is no error. */
+int engine_volume_get(struct volumes_job *job, struct engine_volume *ret, struct err *e) MUST_CHECK;
+/* The same for a volume that must exist and be plain. */
+int engine_volume_need(struct volumes_job *job, struct engine_volume *ret,
+                       struct err *e) MUST_CHECK;
+void engine_volume_deinit(struct engine_volume *volume);
+#define CLEANUP_VOLUME __attribute__((cleanup(engine_volume_deinit)))
+int engine_volume_create(struct volumes_job *job, const char *description,
+                         struct err *e) MUST_CHECK;
+/* Removes job->volume, unless a container refers to it. */
+int engine_volume_remove(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Returns the engine's list of the containers that mount job->volume, in any state. */
+json_t *engine_users(struct volumes_job *job, struct err *e);
+/* Returns the engine's description of a container, which is empty if the container is gone. */
+json_t *engine_inspect(struct volumes_job *job, const char *id, struct err *e);
+/* Fails if a container that mounts job->volume runs or is paused. */
+int engine_check_unused(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Tells whether the engine confirms that a running container mounts the volume. */
+bool engine_volume_runs(struct volumes_job *job, const char *volume);
+/* Removes the containers of ended tasks, which keep the engine from removing job->volume. */
+int engine_remove_ended_tasks(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Succeeds also if the container is gone or is in that state already. Cannot be canceled. */
+int engine_set_paused(struct volumes_job *job, const char *id, bool paused,
+                      struct err *e) MUST_CHECK;
+/* Returns the engine's data folder, to be freed. */
+char *engine_root(struct volumes_job *job, struct err *e);
+
+/* ---- engine_pause.c ---- */
+
+int engine_pause(struct volumes_job *job, const char *id, struct err *e) MUST_CHECK;
+/* Returns whether no container is left paused. */
+bool engine_resume_all(struct volumes_job *job);
+
+/* ---- pause.c ---- */
+
+/* Pauses the running containers of job->volume. After success, call pause_end(). */
+int pause_begin(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Fails if a container of job->volume may have run since pause_begin(). The containers may run
+ * again from here on. */
+int pause_check(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Returns rc, the result of the pass, unless a container cannot be resumed. */
+int pause_end(struct volumes_job *job, int rc, struct err *e) MUST_CHECK;
+/* A job that resumes what was left paused. After a failure it sets left_paused again. */
+int pause_recover(struct volumes_job *job, struct err *e);
+
+/* ---- programs.c ---- */
+
+enum { RSYNC_SKIPS_MAX = 256 }; /* rsync compares every other path with each of them */
+
+struct rsync_run {
+    const char *from, *to; /* folders on this host; one of them may be NULL */
+    int peer_fd;           /* takes the place of that one */
+    bool sparse;
+    bool live;              /* files may change or vanish meanwhile */
+    bool remote;            /* the peer is another node */
+    uint64_t largest_bytes; /* of the files in `to` that may have changed */
+    char *skips[RSYNC_SKIPS_MAX];
+    size_t skip_count;
+    bool missed_files; /* the result of a live run */
+};
+/* Lets a receiving rsync leave a folder as it is, if possible. `path` is from tree_path(). */
+void rsync_skip(struct rsync_run *r, const char *path);
+void rsync_run_deinit(struct rsync_run *r);
+int rsync_check(const struct volumes *v, struct err *e) MUST_CHECK;
+int rsync_run(struct volumes_job *job, struct rsync_run *r, struct err *e) MUST_CHECK;
+/* Removes a folder with all that it contains. A missing one is no error. */
+int remove_tree(struct volumes_job *job, const char *path, struct err *e) MUST_CHECK;
+
+/* ---- tree.c ---- */
+
+/* So many files are synced one by one, which does not wait for what other programs have written to
+ * the same file system. */
+enum { SINGLE_SYNCS_MAX = 64 };
+
+struct tree_entry {
+    const struct tree_entry *parent; /* NULL at the top */
+    int dir_fd;
+    const char *name;
+    uint64_t path_hash;
+    const struct stat *st; /* has only the type with names_only */
+    /* For a folder, these cover all that it contains. */
+    uint64_t digest; /* its share of the total */
+    uint64_t stamp;
+    uint64_t descendants;
+};
+struct tree_walk {
+    bool names_only; /* is faster, and computes no totals */
+    /* Gets a folder after its contents, and does not get the top. May be NULL. */
+    int (*on_entry)(void *ctx, const struct tree_entry *f, struct err *e);
+    void *ctx;
+    /* Not 0: writes to disk what has changed since this second. */
+    time_t sync_since;
+    int64_t stamps_since_ns; /* for stamp_of() */
+    /* The totals. */
+    uint64_t digest, size_bytes;
+    bool sparse;
+};
+/* Walks a folder without following links. Entries that vanish meanwhile are skipped. */
+int tree_walk(struct volumes_job *job, const char *path, struct tree_walk *w,
+              struct err *e) MUST_CHECK;
+/* Returns the path from the top of the walk, with a leading slash. To be freed. */
+char *tree_path(const struct tree_entry *f);
+/* Writes a file of a walk to disk. Fails also if a container has replaced the file meanwhile. */
+bool tree_sync_file(const struct tree_entry *f);
+/* Writes everything on the file system of `path` to disk. */
+int tree_sync(const char *path, struct err *e) MUST_CHECK;
+int sync_folder(const char *path, struct err *e) MUST_CHECK;
+/* Returns "UID.GID" if the path is in the folder of an engine with userns-remap, and else "". To be
+ * freed. */
+char *id_range_of(const char *path);
+int make_folder(const char *path, mode_t mode, struct err *e) MUST_CHECK;
+bool folder_exists(const char *path);
+/* A missing folder has none; one that cannot be read counts as having some. */
+bool folder_has_entries(const char *path);
+
+/* ---- manifest.c ---- */
+
+struct manifest {
+    struct buf digests, modes;
+    bool incomplete; /* the tree has too many entries */
+};
+struct manifest manifest_empty(void);
+void manifest_deinit(struct manifest *m);
+void manifest_add(struct manifest *m, const struct tree_entry *f);
+/* The listing borrows from m. */
+void manifest_to_listing(const struct manifest *m, Skep__VolumeListing *l);
+void manifest_add_listing(struct manifest *m, const Skep__VolumeListing *l);
+/* Gives the sockets and devices in the folder `copy` their modes. */
+int manifest_set_modes(struct volumes_job *job, struct manifest *m, const char *copy,
+                       struct err *e) MUST_CHECK;
+/* Returns the first path at which a differing copy differs, shortened for a message, or NULL if it
+ * is unknown. A missing entry shows as its folder. To be freed. */
+char *manifest_find_difference(struct volumes_job *job, struct manifest *m, const char *copy);
+
+/* ---- copies.c ---- */
+
+#define STAMPS_FILE "stamps"
+#define EXACT_FILE "exact" /* the last pass on this state has copied everything */
+#define DESCRIPTION_FILE "volume.json"
+
+enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
+
+struct copy {
+    char *dir;
+    char *whole, *whole_data;     /* the consistent state, if whole_data exists */
+    char *partial, *partial_data; /* where a fetch works */
+};
+/* Sets the paths of job->copy_id. Creates only the folder of all copies. */
+int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e) MUST_CHECK;
+int copy_locate_other(struct volumes_job *job, struct copy *ret,
+                      struct err *e) MUST_CHECK; /* job->other_id */
+/* Returns the folder of all copies, to be freed, or NULL. Unless `as_before` is set it asks the
+ * engine, whose data-root may have changed. */
+char *copies_folder(struct volumes_job *job, bool as_before, struct err *e);
+void copy_deinit(struct copy *c);
+#define CLEANUP_COPY __attribute__((cleanup(copy_deinit)))
+/* Makes the partial state the whole one, and keeps the former as the basis of the next fetch. */
+int copy_commit(const struct copy *c, struct err *e) MUST_CHECK;
+/* Reads the mark of the whole state in a copy's folder, also beside a commit. Returns 1, or 0 if
+ * there is no such state. */
+int copy_read_mark(const char *dir, struct mark *ret, struct err *e) MUST_CHECK;
+/* Fails if a copy could not become job->volume, because that name has other data. */
+int copy_check_name(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Jobs. */
+int copy_new(struct volumes_job *job, struct err *e);
+int copy_activate(struct volumes_job *job, struct err *e);
+int copy_set_aside(struct volumes_job *job, struct err *e);
+int copy_remove(struct volumes_job *job, struct err *e);
+int copy_remove_rest(struct volumes_job *job, struct err *e); /* that an activation has left */
+int copy_remove_temporary(struct volumes_job *job, struct err *e);
+
+/* ---- identity.c ---- */
+
+/* Fails unless the volume at `data` is job->expected, and raises its generation as that asks. */
+int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret,
+                     struct err *e) MUST_CHECK;
+/* Fails if the copy's whole state has other or later data than its source. */
+int identity_check_replace(const struct volumes_job *job, const struct copy *c,
+                           const struct mark *source, struct err *e) MUST_CHECK;
+/* Fails unless a copy has the identity of job->expected, and at least its generation. */
+int identity_check_copy(const struct volumes_job *job, const struct mark *m,
+                        struct err *e) MUST_CHECK;
+/* Fails if a SET_ASIDE step finds another volume at `data` than it expects. */
+int identity_check_aside(const struct volumes_job *job, const char *data, struct err *e) MUST_CHECK;
+/* Calls mark_write() with the job's volume. */
+int identity_write(const struct volumes_job *job, const char *data, const char *folder,
+                   struct mark m, struct err *e) MUST_CHECK;
+/* Jobs. */
+int identity_mark(struct volumes_job *job, struct err *e);
+int identity_survey(struct volumes_job *job, struct err *e);
+
+/* ---- serve.c and fetch.c ---- */
+
+/* Serves one pass of job->volume on fd. *ret_told: the peer has been sent the error. */
+int serve_pass(struct volumes_job *job, int fd, bool *ret_told, struct err *e) MUST_CHECK;
+/* Jobs. */
+int serve_stream(struct volumes_job *job, struct err *e);
+int fetch_remote(struct volumes_job *job, struct err *e);
+int fetch_local(struct volumes_job *job, struct err *e);
+
+#endif

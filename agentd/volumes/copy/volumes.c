@@ -1,0 +1,279 @@
+/* Queues the jobs, gives each a thread when its turn has come, and delivers their results. */
+#include "agentd/volumes/copy/internal.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <utlist.h>
+
+#include "agentd/session/core/plain.h"
+#include "common/assert.h"
+#include "common/message.h"
+
+enum {
+    THREADS_MAX = 48,
+    FETCHES_MAX = 4,          /* more would only compete for the disk */
+    STOPPED_FETCHES_MAX = 12, /* a stopped task waits for each of these */
+    LONG_PASS_MS_DEFAULT = 10 * 1000,
+    SHORT_PAUSE_MS_DEFAULT = 5 * 1000,
+    PAUSE_MS_DEFAULT = 5 * 60 * 1000,
+};
+
+static void start_jobs(void *ctx, uint64_t now_ms);
+
+static void start_jobs_soon(struct volumes *v)
+{
+    loop_timer_set(v->o.loop, &v->start_timer, 0, start_jobs, v);
+}
+
+struct volumes_job *job_new(struct volumes *v, job_fn *run, const char *volume, const char *copy_id)
+{
+    struct volumes_job *job = xcalloc(1, sizeof(*job));
+
+    job->v = v;
+    job->run = run;
+    job->volume = xstrdup(volume != NULL ? volume : "");
+    job->copy_id = xstrdup(copy_id != NULL ? copy_id : "");
+    job->cancel_fd = -1;
+    DL_APPEND(v->jobs, job);
+    start_jobs_soon(v);
+    return job;
+}
+
+static void job_free(struct volumes_job *job)
+{
+    if (job->stream != NULL)
+        transfer_abort(job->stream);
+    transfer_close(job->stream);
+    mem_cleanup_close(&job->cancel_fd);
+    free(job->volume);
+    free(job->copy_id);
+    free(job->description);
+    free(job->grant);
+    free(job->other_id);
+    free(job->expected);
+    free(job->step);
+    if (job->survey != NULL) {
+        volume_list_deinit(&job->survey->list);
+        free(job->survey->marks);
+        free(job->survey->copies);
+        free(job->survey);
+    }
+    free(job->path);
+    free(job);
+}
+
+static bool changes_volume(const struct volumes_job *job)
+{
+    return job->run == copy_activate || job->run == copy_set_aside;
+}
+
+static bool is_recovering(const struct volumes *v)
+{
+    const struct volumes_job *job = v->jobs;
+
+    while (job != NULL && job->run != pause_recover)
+        job = job->next;
+    return job != NULL;
+}
+
+static void on_finished(void *ctx, void *arg)
+{
+    struct volumes *v = ctx;
+    struct volumes_job *job = arg;
+    struct volumes_result *r = &job->result;
+
+    if (job->has_thread)
+        (void)pthread_join(job->thread, NULL);
+    DL_DELETE(v->jobs, job);
+    start_jobs_soon(v);
+    if (job->run == pause_recover && v->o.on_stuck != NULL)
+        v->o.on_stuck(v->o.ctx);
+    if (!is_recovering(v) && atomic_exchange(&v->left_paused, false))
+        (void)job_new(v, pause_recover, NULL, NULL);
+    if (job->run == copy_activate && r->rc == 0)
+        (void)job_new(v, copy_remove_rest, NULL, job->copy_id);
+    if (r->rc == 0)
+        r->err = (struct err){ 0 };
+    plain_clean(r->err.message); /* it may quote a file's name or a peer */
+    r->path = job->path;
+    r->survey = job->survey;
+    r->description = job->description;
+    if (job->done != NULL)
+        job->done(job->ctx, r);
+    if ((changes_volume(job) || job->expected != NULL) && v->o.on_change != NULL)
+        v->o.on_change(v->o.ctx);
+    job_free(job);
+}
+
+static void *job_main(void *arg)
+{
+    struct volumes_job *job = arg;
+    struct volumes_result *r = &job->result;
+
+    if (job->run != identity_survey && job->run != identity_mark)
+        r->rc = make_folder(job->v->own_dir, 0700, &r->err);
+    if (r->rc == 0)
+        r->rc = job->run(job, &r->err);
+    inbox_post(job->v->inbox, on_finished, job->v, job);
+    return NULL;
+}
+
+static void job_start(struct volumes_job *job)
+{
+    sigset_t all, before;
+
+    job->started = true;
+    job->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    int failure = job->cancel_fd < 0 ? errno : 0;
+    (void)sigfillset(&all); /* signals belong to the main thread */
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    if (failure == 0)
+        failure = pthread_create(&job->thread, NULL, job_main, job);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    job->has_thread = failure == 0;
+    if (job->has_thread)
+        return;
+    job->result.rc =
+        err_set(&job->result.err, ERR_BUSY, "cannot start a thread: %s", strerror(failure));
+    inbox_post(job->v->inbox, on_finished, job->v, job);
+}
+
+static bool must_follow(const struct volumes_job *job, const struct volumes_job *earlier)
+{
+    if (earlier->run == copy_remove_temporary)
+        return strncmp(job->copy_id, VOLUMES_TEMPORARY, strlen(VOLUMES_TEMPORARY)) == 0;
+    if (job->copy_id[0] != '\0' && strcmp(job->copy_id, earlier->copy_id) == 0)
+        return true;
+    if ((job->other_id != NULL && strcmp(job->other_id, earlier->copy_id) == 0) ||
+        (earlier->other_id != NULL && strcmp(earlier->other_id, job->copy_id) == 0))
+        return true;
+    /* A survey must not see a volume whose mark and data are about to meet. */
+    if (job->run == identity_survey)
+        return changes_volume(earlier) && earlier->started;
+    /* A fetch checks the volume's name, which an earlier job may be about to free. */
+    return changes_volume(earlier) && strcmp(job->volume, earlier->volume) == 0;
+}
+
+static bool is_fetch(const struct volumes_job *job)
+{
+    return job->run == fetch_remote || job->run == fetch_local;
+}
+
+static bool may_start(const struct volumes_job *job, unsigned fetches)
+{
+    if (is_fetch(job) &&
+        fetches >= (job->consistency == CONSISTENCY_STOPPED ? STOPPED_FETCHES_MAX : FETCHES_MAX))
+        return false;
+    for (const struct volumes_job *j = job->v->jobs; j != job; j = j->next) {
+        if (must_follow(job, j))
+            return false;
+    }
+    return true;
+}
+
+static void start_jobs(void *ctx, uint64_t now_ms)
+{
+    struct volumes *v = ctx;
+    unsigned threads = 0, fetches = 0;
+
+    (void)now_ms;
+    for (const struct volumes_job *job = v->jobs; job != NULL; job = job->next) {
+        threads += job->started;
+        fetches += job->started && is_fetch(job);
+    }
+    for (struct volumes_job *job = v->jobs; job != NULL && threads < THREADS_MAX; job = job->next) {
+        if (job->started || !may_start(job, fetches))
+            continue;
+        job_start(job);
+        threads++;
+        fetches += is_fetch(job);
+    }
+}
+
+struct volumes_job *volumes_start(struct volumes *v, const struct volumes_request *q)
+{
+    static job_fn *const functions[] = {
+        [VOLUMES_SNAPSHOT] = fetch_local,   [VOLUMES_NEW_COPY] = copy_new,
+        [VOLUMES_ACTIVATE] = copy_activate, [VOLUMES_REMOVE_COPY] = copy_remove,
+        [VOLUMES_SURVEY] = identity_survey,
+    };
+    struct volumes_job *job = job_new(v, functions[q->action], q->volume, q->copy_id);
+
+    job->description = q->description != NULL ? xstrdup(q->description) : NULL;
+    job->other_id = q->other_id != NULL ? xstrdup(q->other_id) : NULL;
+    if (q->expected != NULL) {
+        job->expected = (Skep__VolumeMark *)message_clone(&q->expected->base);
+        job->expected->wanted_generation = 0; /* only the leader's steps change a mark */
+    }
+    if (q->list != NULL) {
+        job->survey = xcalloc(1, sizeof(*job->survey));
+        *job->survey = (struct volumes_survey){ .list = *q->list, .same_engine = q->same_engine };
+    }
+    job->done = q->done;
+    job->ctx = q->ctx;
+    return job;
+}
+
+void volumes_cancel(struct volumes_job *job)
+{
+    if (job == NULL)
+        return;
+    job->done = NULL;
+    if (job->started) {
+        (void)eventfd_write(job->cancel_fd, 1); /* fails only for a job that has no thread */
+        return;
+    }
+    DL_DELETE(job->v->jobs, job);
+    start_jobs_soon(job->v);
+    job_free(job);
+}
+
+struct volumes *volumes_new(const struct volumes_options *o, struct err *e)
+{
+    struct inbox *inbox = inbox_new(o->loop, THREADS_MAX, e);
+
+    if (inbox == NULL)
+        return NULL;
+    struct volumes *v = xcalloc(1, sizeof(*v));
+
+    v->o = *o;
+    v->o.rsync = o->rsync != NULL ? o->rsync : "/usr/bin/rsync";
+    v->o.pause_ms = o->pause_ms != 0 ? o->pause_ms : PAUSE_MS_DEFAULT;
+    v->o.short_pause_ms = o->short_pause_ms != 0 ? o->short_pause_ms : SHORT_PAUSE_MS_DEFAULT;
+    v->o.long_pass_ms = o->long_pass_ms != 0 ? o->long_pass_ms : LONG_PASS_MS_DEFAULT;
+    v->inbox = inbox;
+    v->own_dir = xasprintf("%s/volume-jobs", o->state_dir);
+    v->paused_dir = xasprintf("%s/paused", v->own_dir);
+    ASSERT(pthread_mutex_init(&v->root_lock, NULL) == 0);
+    if (!pauses_thaw_all(o->pauses) || folder_has_entries(v->paused_dir))
+        (void)job_new(v, pause_recover, NULL, NULL);
+    if (folder_exists(v->own_dir))
+        (void)job_new(v, copy_remove_temporary, NULL, NULL);
+    return v;
+}
+
+void volumes_free(struct volumes *v)
+{
+    if (v == NULL)
+        return;
+    steps_deinit(v);
+    for (const struct volumes_job *job = v->jobs; job != NULL; job = job->next) {
+        if (job->has_thread)
+            (void)eventfd_write(job->cancel_fd, 1);
+    }
+    for (struct volumes_job *job = v->jobs, *next; job != NULL; job = next) {
+        next = job->next;
+        if (job->has_thread)
+            (void)pthread_join(job->thread, NULL);
+        job_free(job);
+    }
+    loop_timer_cancel(v->o.loop, &v->start_timer);
+    inbox_free(v->inbox);
+    (void)pthread_mutex_destroy(&v->root_lock);
+    free(v->own_dir);
+    free(v->paused_dir);
+    free(v->copies_dir);
+    free(v);
+}

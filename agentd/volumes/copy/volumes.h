@@ -1,0 +1,122 @@
+/* Works on the local volumes of this host's engine: serves them to other nodes, fetches copies,
+ * and turns copies into volumes and back. A copy is a folder on the file system of the engine's
+ * volumes that the engine does not know.
+ *
+ * All functions and callbacks run on the loop thread, and no callback runs inside a function of
+ * this header. The work is done by threads and by rsync. Jobs on one copy run in the order in which
+ * they were started. */
+#ifndef SKEP_AGENTD_VOLUMES_COPY_VOLUMES_H
+#define SKEP_AGENTD_VOLUMES_COPY_VOLUMES_H
+
+#include "agentd/engine/docker/volume_list.h"
+#include "agentd/volumes/mark.h"
+#include "agentd/volumes/pause/pauses.h"
+#include "agentd/transfer/transfer.h"
+#include "proto/volume_steps.pb-c.h"
+
+/* Copies whose id begins with this are removed when the agent starts. */
+#define VOLUMES_TEMPORARY "tmp-"
+
+enum { VOLUMES_STEPS_MAX = 1024 }; /* further steps of a list are ignored */
+
+struct volumes;
+struct volumes_job;
+
+typedef void volumes_pulled_fn(void *ctx, int rc, const struct err *why);
+
+struct volumes_options { /* strings are borrowed for the life of the part */
+    struct loop *loop;
+    struct transfer *transfer;
+    struct pauses *pauses;
+    const char *engine_socket;
+    const char *state_dir;
+    const char *rsync; /* the program's path; NULL = /usr/bin/rsync */
+    uint32_t pause_ms; /* the longest pause of a container; 0 = 5 min */
+    /* The least time after which a pause is given up and tried again; 0 = 5 s. */
+    uint32_t short_pause_ms;
+    /* A live pass that takes this long is followed by another; 0 = 10 s. */
+    uint32_t long_pass_ms;
+    /* A step has ended, or has made progress (at most once a second). May be NULL. */
+    void (*on_status)(void *ctx, const Skep__VolumeStepStatus *status);
+    /* A job has changed a volume or its mark, or has found that it is not as expected. May be NULL.
+     */
+    void (*on_change)(void *ctx);
+    /* The result of pauses_is_stuck() may have changed. May be NULL. */
+    void (*on_stuck)(void *ctx);
+    /* Gets the image of a PULL step, and may call done before it returns. The step lives until
+     * pull_free() gets the result. Without these functions such steps fail. */
+    void *(*pull)(void *ctx, const Skep__VolumeStep *step, volumes_pulled_fn *done, void *done_ctx);
+    void (*pull_free)(void *pull);
+    void *ctx;
+};
+
+/* Also resumes the containers that an earlier agent left paused. */
+struct volumes *volumes_new(const struct volumes_options *o, struct err *e);
+/* Cancels all jobs and waits for them. No callback follows. NULL is allowed. */
+void volumes_free(struct volumes *v);
+
+/* ---- the leader's steps ---- */
+
+/* Replaces the list of steps, which is copied. Starts those with a new id, and cancels and forgets
+ * those that are no longer listed. A step that has ended keeps its status and does not run again.
+ */
+void volumes_set_steps(struct volumes *v, Skep__VolumeStep *const *steps, size_t count);
+/* Returns the status of the n-th listed step, or NULL after the last, for a report to a new leader.
+ * It is valid until the loop goes on or the list changes. */
+const Skep__VolumeStepStatus *volumes_status(const struct volumes *v, size_t n);
+
+/* ---- jobs without a step ---- */
+
+enum volumes_action {
+    VOLUMES_SNAPSHOT, /* copies the volume: a live pass, then the difference during a pause */
+    VOLUMES_NEW_COPY, /* makes an empty copy to fill; refuses if `volume` has data on this host */
+    VOLUMES_ACTIVATE, /* syncs the copy to disk and turns it into `volume` */
+    VOLUMES_REMOVE_COPY,
+    VOLUMES_SURVEY, /* reads the marks of the listed volumes and of all copies */
+};
+
+struct surveyed_copy {
+    struct id id;
+    struct mark mark;
+};
+struct volumes_survey {
+    struct volume_list list;
+    bool same_engine;
+    struct mark *marks; /* one for each item of the list */
+    struct surveyed_copy *copies;
+    size_t copy_count;
+    bool has_all_copies;
+};
+
+struct volumes_result { /* borrowed */
+    int rc;
+    struct err err;
+    const char *path;              /* SNAPSHOT and NEW_COPY: the folder with the copy's files */
+    const char *description;       /* SNAPSHOT: {"Labels": {...}, "DriverOpts": {...}} */
+    uint64_t size_bytes;           /* SNAPSHOT */
+    int64_t taken_at_ns;           /* SNAPSHOT */
+    struct mark mark;              /* SNAPSHOT */
+    struct volumes_survey *survey; /* SURVEY */
+};
+
+struct volumes_request { /* copied */
+    enum volumes_action action;
+    const char *volume; /* not for REMOVE_COPY */
+    const char *copy_id;
+    const char *description; /* ACTIVATE: replaces the copy's own; may be NULL */
+    /* SNAPSHOT reads the copy of this id in place of the volume. ACTIVATE sets the volume's data
+     * aside as this copy, and NEW_COPY therefore accepts such data. May be NULL. */
+    const char *other_id;
+    const Skep__VolumeMark *expected; /* SNAPSHOT; may be NULL */
+    const struct volume_list *list;   /* SURVEY: the job takes its items over */
+    bool same_engine;                 /* SURVEY: the engine has not restarted since the last one */
+    void (*done)(void *ctx, const struct volumes_result *r); /* may be NULL */
+    void *ctx;
+};
+
+/* Starts a job. Every failure is reported through done, after which the job is gone. */
+struct volumes_job *volumes_start(struct volumes *v, const struct volumes_request *q);
+/* No callback follows. The copy stays until a REMOVE_COPY, which may be started at once. */
+void volumes_cancel(struct volumes_job *job);
+
+#endif

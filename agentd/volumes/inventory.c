@@ -1,0 +1,367 @@
+#include "agentd/volumes/inventory.h"
+
+#include <stdlib.h>
+
+#include "agentd/engine/docker/volume_list.h"
+#include "agentd/volumes/sizes.h"
+#include "common/model/compose_rules.h"
+#include "common/message.h"
+
+enum {
+    SOON_MS = 20, /* lets a burst of events end */
+    AGAIN_MS_MAX = 30 * 1000,
+    PERIOD_MS = 5 * 60 * 1000,
+    MISSING_MS = 5000, /* between lists while a volume is missing */
+    CALL_MS = 30 * 1000,
+    LIST_BYTES_MAX = 8 << 20,
+    /* New volumes fill quickly, so the time between measurements starts low and doubles. */
+    MEASURE_MS_MIN = 2000,
+    MEASURE_POLL_MS = 500,
+    MEASURE_REST = 100, /* the time between measurements is at least so many times their length */
+};
+
+struct inventory {
+    struct inventory_options o;
+    bool started;
+    bool busy, changed; /* a list is on its way; and it may be outdated already */
+    bool missing;
+    /* The count of breaks in the session or the engine's events: now, when the engine was asked,
+     * and at the last list that the leader took whole. */
+    uint64_t breaks, breaks_listed, breaks_taken;
+    struct volumes_job *survey;
+    uint32_t again_ms;
+    bool repeated;                  /* the list follows another one at once */
+    uint64_t version, listed_after; /* of the leader's store */
+    struct engine_call *events, *list;
+    struct volume_sizes *measure;
+    struct loop_timer list_timer, measure_timer;
+    struct volume_list sizes;
+    bool measure_due; /* the next list is measured */
+    uint32_t measure_ms;
+    uint64_t rested_ms;
+};
+
+static void list_now(void *ctx, uint64_t now_ms);
+static void measure_now(void *ctx, uint64_t now_ms);
+
+static void list_in(struct inventory *in, uint64_t ms)
+{
+    loop_timer_set(in->o.loop, &in->list_timer, loop_now_ms(in->o.loop) + ms, list_now, in);
+}
+
+static void note_change(struct inventory *in)
+{
+    if (!in->changed && !in->busy) {
+        in->again_ms = SOON_MS;
+        list_in(in, SOON_MS);
+    }
+    in->changed = true;
+}
+
+/* ---- sizes ---- */
+
+static void measure_later(struct inventory *in)
+{
+    uint64_t at = MAX(loop_now_ms(in->o.loop) + in->measure_ms, in->rested_ms);
+
+    if (in->measure == NULL && !loop_timer_armed(&in->measure_timer))
+        loop_timer_set(in->o.loop, &in->measure_timer, at, measure_now, in);
+}
+
+static void poll_measure(void *ctx, uint64_t now_ms)
+{
+    struct inventory *in = ctx;
+    struct volume_list sizes;
+    uint64_t took_ms;
+
+    if (!volume_sizes_take(in->measure, &sizes, &took_ms)) {
+        loop_timer_set(in->o.loop, &in->measure_timer, now_ms + MEASURE_POLL_MS, poll_measure, in);
+        return;
+    }
+    volume_sizes_free(TAKE_PTR(in->measure));
+    in->rested_ms = now_ms + MEASURE_REST * took_ms;
+    in->measure_ms = MIN(2 * in->measure_ms, (uint32_t)PERIOD_MS);
+    measure_later(in);
+    if (!volume_list_equal(&sizes, &in->sizes))
+        note_change(in);
+    volume_list_deinit(&in->sizes);
+    in->sizes = sizes;
+}
+
+static void measure_now(void *ctx, uint64_t now_ms)
+{
+    struct inventory *in = ctx;
+
+    (void)now_ms;
+    in->measure_due = true;
+    note_change(in);
+}
+
+/* May take over the list. */
+static void measure_if_due(struct inventory *in, struct volume_list *list)
+{
+    if (in->measure != NULL || list->count == 0)
+        return;
+    if (in->measure_due)
+        in->measure = volume_sizes_start(list);
+    in->measure_due = false;
+    if (in->measure != NULL)
+        loop_timer_set(in->o.loop, &in->measure_timer, loop_now_ms(in->o.loop) + MEASURE_POLL_MS,
+                       poll_measure, in);
+    else
+        measure_later(in);
+}
+
+/* ---- the engine's events ---- */
+
+static void on_events_open(void *ctx)
+{
+    struct inventory *in = ctx;
+
+    in->breaks++;
+    note_change(in); /* events may have been missed */
+}
+
+static int on_events(void *ctx, const char *data, size_t size)
+{
+    struct inventory *in = ctx;
+
+    (void)data, (void)size; /* every event is a reason to list */
+    if (in->measure == NULL && in->measure_ms > MEASURE_MS_MIN)
+        loop_timer_cancel(in->o.loop, &in->measure_timer);
+    in->measure_ms = MEASURE_MS_MIN;
+    note_change(in);
+    return 0;
+}
+
+static void on_events_end(void *ctx, const struct engine_response *r)
+{
+    struct inventory *in = ctx;
+
+    (void)r; /* the next list connects again */
+    in->events = NULL;
+    in->breaks++;
+    if (!in->busy && !in->changed)
+        list_in(in, r->status == 200 || r->rc < 0 ? 1000 : AGAIN_MS_MAX);
+}
+
+static void follow_events(struct inventory *in)
+{
+    /* {"type":["volume"],"event":["create","destroy","unmount"]} */
+    const struct engine_request q = {
+        .method = "GET",
+        .path = "/events?filters=%7B%22type%22%3A%5B%22volume%22%5D%2C"
+                "%22event%22%3A%5B%22create%22%2C%22destroy%22%2C%22unmount%22%5D%7D",
+        .once = true,
+        .on_head = on_events_open,
+        .on_data = on_events,
+        .done = on_events_end,
+        .ctx = in
+    };
+
+    if (in->events == NULL)
+        in->events = engine_call_start(in->o.engine, &q, NULL);
+}
+
+/* ---- listing and sending ---- */
+
+static void finish(struct inventory *in, bool again)
+{
+    in->busy = false;
+    if (!in->started)
+        return;
+    in->again_ms = again ? MIN(2 * in->again_ms, (uint32_t)AGAIN_MS_MAX) : SOON_MS;
+    /* A list proves nothing about a volume that has changed since the leader's previous answer.
+     * With frequent refreshes, that holds for every list that comes after a long wait. */
+    in->repeated = again && !in->repeated;
+    if (again || in->changed)
+        list_in(in, in->repeated ? SOON_MS : in->again_ms);
+    else if (in->missing)
+        list_in(in, MISSING_MS);
+    else
+        list_in(in, in->events != NULL ? PERIOD_MS : AGAIN_MS_MAX);
+}
+
+static void on_sent(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    struct inventory *in = ctx;
+    ProtobufCMessage *m = NULL;
+
+    (void)e; /* the link reports trouble with the managers */
+    if (rc == 0)
+        rc = rpc_decode(&response->body, &skep__volume_inventory_response__descriptor, &m, NULL);
+    const Skep__VolumeInventoryResponse *answer = (const Skep__VolumeInventoryResponse *)m;
+
+    if (rc == 0) {
+        in->version = answer->version;
+        in->missing = answer->missing;
+    }
+    if (rc == 0 && !answer->again)
+        in->breaks_taken = in->breaks_listed;
+    if (rc == -ERR_UNSUPPORTED) /* the managers are older */
+        in->again_ms = AGAIN_MS_MAX;
+    finish(in, rc < 0 || answer->again);
+    message_free(m);
+}
+
+static bool is_continuous(const struct inventory *in)
+{
+    return in->events != NULL && in->breaks == in->breaks_taken;
+}
+
+static Skep__FoundMark *found_in(struct arena *a, const struct mark *m)
+{
+    const Skep__FoundMark found = mark_found(m);
+
+    return arena_dup(a, &found, sizeof(found));
+}
+
+static void add_copies(struct arena *a, const struct volumes_survey *s,
+                       Skep__VolumeInventoryRequest *req)
+{
+    req->has_all_copies = s->has_all_copies;
+    req->copies = arena_array(a, s->copy_count + 1, sizeof(Skep__InventoryCopy *));
+    for (size_t i = 0; i < s->copy_count; i++) {
+        Skep__InventoryCopy *c = ARENA_NEW(a, Skep__InventoryCopy);
+
+        skep__inventory_copy__init(c);
+        c->id = s->copies[i].id.s;
+        c->volume = s->copies[i].mark.volume;
+        c->mark = found_in(a, &s->copies[i].mark);
+        c->taken_at = s->copies[i].mark.written_at_ns;
+        req->copies[req->n_copies++] = c;
+    }
+}
+
+static int send_list(struct inventory *in, const struct volumes_survey *s)
+{
+    const struct volume_list *list = &s->list;
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__VolumeInventoryRequest req = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
+    const struct rpc_request r = { .method = SKEP__METHOD__METHOD_VOLUME_INVENTORY,
+                                   .body = &req.base,
+                                   .deadline_ms = CALL_MS };
+
+    req.since = in->listed_after;
+    req.continuous = is_continuous(in);
+    add_copies(&a, s, &req);
+    req.truncated = list->truncated;
+    req.has_all_anonymous = !list->random_truncated;
+    req.anonymous = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
+    req.volumes = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
+    for (size_t i = 0; i < list->count; i++) {
+        Skep__InventoryVolume *v = ARENA_NEW(&a, Skep__InventoryVolume);
+
+        skep__inventory_volume__init(v);
+        v->name = list->items[i].name;
+        v->remote = list->items[i].remote;
+        v->mark = found_in(&a, &s->marks[i]);
+        v->size_bytes = volume_list_size(&in->sizes, v->name);
+        if (volume_name_is_random(v->name))
+            req.anonymous[req.n_anonymous++] = v;
+        else
+            req.volumes[req.n_volumes++] = v;
+    }
+    return link_call(in->o.link, &r, on_sent, in, NULL);
+}
+
+static void on_surveyed(void *ctx, const struct volumes_result *r)
+{
+    struct inventory *in = ctx;
+
+    in->survey = NULL;
+    if (r->rc < 0 || send_list(in, r->survey) < 0)
+        finish(in, true);
+    measure_if_due(in, &r->survey->list);
+}
+
+static void on_listed(void *ctx, const struct engine_response *r)
+{
+    struct inventory *in = ctx;
+    struct volume_list list;
+
+    in->list = NULL;
+    if (r->status != 200 || volume_list_parse(r->body, r->size, &list, NULL) < 0) {
+        finish(in, true);
+        return;
+    }
+    const struct volumes_request q = { .action = VOLUMES_SURVEY,
+                                       .list = &list,
+                                       .same_engine = is_continuous(in),
+                                       .done = on_surveyed,
+                                       .ctx = in };
+    in->survey = volumes_start(in->o.volumes, &q);
+}
+
+static void list_now(void *ctx, uint64_t now_ms)
+{
+    struct inventory *in = ctx;
+    const struct engine_request q = { .method = "GET",
+                                      .path = "/volumes",
+                                      .deadline_ms = CALL_MS,
+                                      .body_bytes_max = LIST_BYTES_MAX,
+                                      .done = on_listed,
+                                      .ctx = in };
+
+    (void)now_ms;
+    if (in->busy)
+        return;
+    follow_events(in);
+    in->busy = true;
+    in->changed = false;
+    in->listed_after = in->version;
+    in->breaks_listed = in->breaks;
+    in->list = engine_call_start(in->o.engine, &q, NULL);
+    if (in->list == NULL)
+        finish(in, true);
+}
+
+/* ---- life ---- */
+
+struct inventory *inventory_new(const struct inventory_options *o)
+{
+    struct inventory *in = xcalloc(1, sizeof(*in));
+
+    in->o = *o;
+    return in;
+}
+
+void inventory_due(struct inventory *in)
+{
+    if (in->started)
+        note_change(in);
+}
+
+void inventory_start(struct inventory *in, bool new_session)
+{
+    if (in->started && !new_session)
+        return;
+    in->breaks++;
+    in->listed_after = 0;
+    in->started = true;
+    in->version = 0;
+    in->changed = false;
+    in->measure_ms = MEASURE_MS_MIN;
+    note_change(in);
+}
+
+void inventory_stop(struct inventory *in)
+{
+    in->started = false;
+    in->busy = in->busy && in->list == NULL && in->survey == NULL;
+    volumes_cancel(TAKE_PTR(in->survey));
+    engine_call_cancel(TAKE_PTR(in->events));
+    engine_call_cancel(TAKE_PTR(in->list));
+    volume_sizes_free(TAKE_PTR(in->measure));
+    loop_timer_cancel(in->o.loop, &in->list_timer);
+    loop_timer_cancel(in->o.loop, &in->measure_timer);
+    volume_list_deinit(&in->sizes);
+}
+
+void inventory_free(struct inventory *in)
+{
+    if (in == NULL)
+        return;
+    inventory_stop(in);
+    free(in);
+}

@@ -1,0 +1,167 @@
+#include "agentd/volumes/pause/freezer.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "common/mem.h"
+
+enum { FILE_BYTES_MAX = 64 << 10 };
+
+static const struct version {
+    const char *mount;
+    const char *key; /* precedes the path in /proc/PID/cgroup */
+    const char *control_file, *freeze, *thaw;
+    const char *request_file;
+    const char *state_file, *complete;
+} v1 = { .mount = "/sys/fs/cgroup/freezer",
+         .key = ":freezer:",
+         .control_file = "freezer.state",
+         .freeze = "FROZEN",
+         .thaw = "THAWED",
+         .request_file = "freezer.self_freezing",
+         .state_file = "freezer.state",
+         .complete = "FROZEN" },
+  v2 = { .mount = "/sys/fs/cgroup",
+         .key = "0::",
+         .control_file = "cgroup.freeze",
+         .freeze = "1",
+         .thaw = "0",
+         .request_file = "cgroup.freeze",
+         .state_file = "cgroup.events",
+         .complete = "frozen 1" };
+
+static const struct version *host_version(void)
+{
+    return access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? &v2 : &v1;
+}
+
+static char *control_path(const char *cgroup)
+{
+    return xasprintf("%s/%s", cgroup, host_version()->control_file);
+}
+
+char *freezer_find(const char *container_id, int pid)
+{
+    const struct version *v = host_version();
+    CLEANUP_FREE char *list_path = xasprintf("/proc/%d/cgroup", pid);
+    CLEANUP_BUF struct buf list = BUF_INIT(FILE_BYTES_MAX);
+
+    if (buf_read_file(&list, list_path, NULL) < 0)
+        return NULL;
+    const char *line = strstr(buf_str(&list), v->key);
+    if (line == NULL)
+        return NULL;
+    const char *path = line + strlen(v->key);
+    const char *id = memmem(path, strcspn(path, "\n"), container_id, strlen(container_id));
+    if (id == NULL)
+        return NULL;
+    /* The process may be in a group that the container has made below its own. */
+    const char *end = id + strcspn(id, "/\n");
+    CLEANUP_FREE char *cgroup = xasprintf("%s%.*s", v->mount, (int)(end - path), path);
+    CLEANUP_FREE char *control = control_path(cgroup);
+
+    return access(control, W_OK) == 0 ? TAKE_PTR(cgroup) : NULL;
+}
+
+char *freezer_search(const char *container_id)
+{
+    DIR *dir = opendir("/proc");
+    char *cgroup = NULL;
+
+    if (dir == NULL)
+        return NULL;
+    for (const struct dirent *d; cgroup == NULL && (d = readdir(dir)) != NULL;)
+        cgroup = freezer_find(container_id, (int)strtol(d->d_name, NULL, 10));
+    (void)closedir(dir);
+    return cgroup;
+}
+
+int freezer_set(const char *cgroup, bool frozen, struct err *e)
+{
+    const char *word = frozen ? host_version()->freeze : host_version()->thaw;
+    CLEANUP_FREE char *path = control_path(cgroup);
+    CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+    if (fd >= 0 && write(fd, word, strlen(word)) > 0)
+        return 0;
+    if (errno == ENOENT || errno == ENODEV)
+        return frozen ? err_set(e, ERR_BUSY, "it has just ended; try again") : 0;
+    return err_errno(e, errno, "cannot write %s to %s", word, path);
+}
+
+static bool file_has(const char *cgroup, const char *name, const char *text)
+{
+    CLEANUP_FREE char *path = xasprintf("%s/%s", cgroup, name);
+    CLEANUP_BUF struct buf content = BUF_INIT(FILE_BYTES_MAX);
+
+    return buf_read_file(&content, path, NULL) == 0 && strstr(buf_str(&content), text) != NULL;
+}
+
+bool freezer_is_set(const char *cgroup)
+{
+    return file_has(cgroup, host_version()->request_file, "1");
+}
+
+bool freezer_is_complete(const char *cgroup)
+{
+    const struct version *v = host_version();
+
+    return file_has(cgroup, v->state_file, v->complete);
+}
+
+/* Runs in the child of a process with threads, so only async-signal-safe calls are allowed. */
+static void watchdog_main(int agent_fd, const char *path, const char *thaw, uint32_t limit_ms)
+{
+    struct pollfd agent = { STDIN_FILENO, POLLIN, 0 };
+
+    /* Signals for the agent, by its name or its process group, must not reach the watchdog. */
+    (void)prctl(PR_SET_NAME, "skep-thaw");
+    (void)setpgid(0, 0);
+    (void)dup2(agent_fd, STDIN_FILENO);
+    closefrom(STDIN_FILENO + 1);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+    (void)poll(&agent, 1, (int)limit_ms);
+    _exit(fd < 0 || write(fd, thaw, strlen(thaw)) < 0);
+}
+
+int freezer_watchdog_start(struct freezer_watchdog *w, const char *cgroup, uint32_t limit_ms,
+                           struct err *e)
+{
+    CLEANUP_FREE char *path = control_path(cgroup);
+    const char *thaw = host_version()->thaw;
+    int fds[2];
+
+    if (pipe2(fds, O_CLOEXEC) < 0)
+        return err_errno(e, errno, "cannot create a pipe");
+    pid_t pid = fork();
+
+    if (pid == 0)
+        watchdog_main(fds[0], path, thaw, limit_ms);
+    int rc = pid < 0 ? err_errno(e, errno, "cannot start a process") : 0;
+
+    (void)close(fds[0]);
+    if (rc < 0)
+        (void)close(fds[1]);
+    else
+        *w = (struct freezer_watchdog){ pid, fds[1] };
+    return rc;
+}
+
+void freezer_watchdog_stop(struct freezer_watchdog *w)
+{
+    if (w->pid == 0)
+        return;
+    (void)kill(w->pid, SIGKILL);
+    (void)waitpid(w->pid, NULL, 0);
+    (void)close(w->fd);
+    w->pid = 0;
+}

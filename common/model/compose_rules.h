@@ -1,0 +1,37 @@
+/* Recognizes the services that `ctl compose` deployed, which follow Compose's rules where Swarm has
+ * others (docs/reference/compose.md). Their labels decide, so that projects of 0.3.0 need no
+ * migration. */
+#ifndef SKEP_COMMON_MODEL_COMPOSE_RULES_H
+#define SKEP_COMMON_MODEL_COMPOSE_RULES_H
+
+#include <stdbool.h>
+
+#include "proto/specs.pb-c.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
+#define PROJECT_LABEL "com.docker.compose.project"
+#define PROJECT_LABEL_SERVICE "com.docker.compose.service" /* the service's name in the file */
+/* Marks the temporary service of `compose run`. The value is Compose's, "True". */
+#define COMPOSE_LABEL_ONE_OFF "com.docker.compose.oneoff"
+/* Chooses whose containers a task sees through the engine's socket: "host" or "cluster". */
+#define LABEL_API_SCOPE "io.skep.api.scope"
+
+enum { ANONYMOUS_VOLUMES_MAX = 32 }; /* of one container */
+
+/* Returns a label of the service, or NULL. spec may be NULL in all these functions. */
+const char *compose_label(const Skep__ServiceSpec *spec, const char *key);
+bool compose_rules_apply(const Skep__ServiceSpec *spec);
+/* Tells whether a replica's container and anonymous volumes outlive its tasks. Jobs and one-off
+ * commands have no lasting replicas. */
+bool compose_keeps_replicas(const Skep__ServiceSpec *spec);
+/* Tells whether the replicas run on one node, so that they see the same files in this volume. */
+bool compose_shares_volume(const Skep__ServiceSpec *spec, const Skep__Mount *m);
+
+/* Tells whether the engine made up this name for an anonymous volume. */
+bool volume_name_is_random(const char *name);
+/* Tells whether the engine or an agent may have made up this name for a replica of the service. */
+bool volume_name_is_anonymous(const char *name, const char *service_name);
+/* Tells whether a mount gives its container Docker's API. */
+bool mount_is_engine_socket(const Skep__Mount *m);
+
+#endif

@@ -1,0 +1,121 @@
+#include "ctl/ui/action.h"
+
+#include <inttypes.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+
+#define DIGITS "0123456789"
+#define PLAIN_IN_SHELL "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS "_-.:/@="
+
+enum { TEXT_BYTES_MAX = 1024 };
+
+static const struct {
+    const char *name, *command;
+} types[] = {
+    [UI_SCALE] = { "scale", "service scale" },
+    [UI_RESTART] = { "restart", "service update --force" },
+    [UI_ROLLBACK] = { "rollback", "service rollback" },
+    [UI_PROMOTE] = { "promote", "service promote" },
+    [UI_ROLLBACK_STACK] = { "rollback-stack", "stack rollback" },
+    [UI_DRAIN] = { "drain", "node update --availability drain" },
+    [UI_ACTIVATE] = { "activate", "node update --availability active" },
+};
+
+/* A member that is absent is "". */
+static int read_text(struct arena *a, const json_t *body, const char *key, const char **ret,
+                     struct err *e)
+{
+    const json_t *value = json_object_get(body, key);
+    const char *text = value != NULL ? json_string_value(value) : "";
+
+    *ret = "";
+    if (text == NULL || strlen(text) != json_string_length(value) || strlen(text) > TEXT_BYTES_MAX)
+        return err_set(e, ERR_INVALID, "\"%s\" must be a string of at most %d bytes", key,
+                       TEXT_BYTES_MAX);
+    *ret = arena_strdup(a, text);
+    return 0;
+}
+
+static int read_type(const json_t *body, enum ui_action_type *ret, struct err *e)
+{
+    const char *name = json_string_value(json_object_get(body, "action"));
+
+    for (size_t i = 0; name != NULL && i < ARRAY_LEN(types); i++) {
+        if (strcmp(types[i].name, name) == 0) {
+            *ret = (enum ui_action_type)i;
+            return 0;
+        }
+    }
+    return err_set(e, ERR_INVALID,
+                   "\"action\" must be scale, restart, rollback, promote, rollback-stack, drain or "
+                   "activate");
+}
+
+int ui_action_parse(struct arena *a, const json_t *body, struct ui_action *ret, struct err *e)
+{
+    const json_t *replicas = json_object_get(body, "replicas");
+    struct ui_action action = { .target = "", .revision = "", .version = "" };
+    int rc = read_type(body, &action.type, e);
+
+    if (rc == 0)
+        rc = read_text(a, body, "target", &action.target, e);
+    if (rc == 0)
+        rc = read_text(a, body, "version", &action.version, e);
+    if (rc == 0 && (action.type == UI_ROLLBACK || action.type == UI_ROLLBACK_STACK))
+        rc = read_text(a, body, "revision", &action.revision, e);
+    if (rc < 0)
+        return rc;
+    if (action.target[0] == '\0')
+        return err_set(e, ERR_INVALID, "\"target\" must name a service, stack or node");
+    if (action.revision[strspn(action.revision, DIGITS)] != '\0')
+        return err_set(e, ERR_INVALID, "\"revision\" must consist of digits");
+    if (action.type == UI_SCALE && (!json_is_integer(replicas) || json_integer_value(replicas) < 0))
+        return err_set(e, ERR_INVALID, "\"replicas\" must be a whole number, 0 or more");
+    action.replicas = (uint64_t)json_integer_value(replicas);
+    *ret = action;
+    return 0;
+}
+
+static bool is_printable(char c)
+{
+    return c >= ' ' && c <= '~';
+}
+
+/* A terminal acts on pasted control characters even inside quotes, and some other characters are
+ * invisible. So a word that is not printable ASCII takes the form $'...', with octal escapes. */
+static const char *shell_word(struct arena *a, const char *word)
+{
+    size_t size = strlen(word);
+    bool escapes = false;
+
+    if (size > 0 && strspn(word, PLAIN_IN_SHELL) == size && word[0] != '=')
+        return word;
+    for (size_t i = 0; i < size; i++)
+        escapes |= !is_printable(word[i]);
+    char *inside = arena_alloc(a, 4 * size + 1), *end = inside;
+
+    for (size_t i = 0; i < size; i++) {
+        char c = word[i];
+
+        if (escapes && (!is_printable(c) || strchr("'\\!", c) != NULL))
+            end += snprintf(end, sizeof("\\000"), "\\%03o", (unsigned)(unsigned char)c);
+        else if (c == '\'')
+            end += snprintf(end, sizeof("'\\''"), "'\\''");
+        else
+            *end++ = c;
+    }
+    *end = '\0';
+    return arena_printf(a, "%s'%s'", escapes ? "$" : "", inside);
+}
+
+const char *ui_action_command(struct arena *a, const struct ui_action *action, const char *name)
+{
+    const char *word =
+        action->type == UI_SCALE ? arena_printf(a, "%s=%" PRIu64, name, action->replicas) : name;
+
+    return arena_printf(a, "ctl %s%s%s%s %s%s", types[action->type].command,
+                        action->revision[0] != '\0' ? " --to " : "", action->revision,
+                        action->keeps_replicas ? " --keep-replicas" : "",
+                        name[0] == '-' ? "-- " : "", shell_word(a, word));
+}

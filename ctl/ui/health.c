@@ -1,0 +1,91 @@
+#include "ctl/ui/health.h"
+
+#include <pthread.h>
+
+#include "common/clock.h"
+#include "common/text.h"
+#include "ctl/ui/text.h"
+
+/* The lock is held during the call, so that pages which ask meanwhile get its result. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct {
+    uint64_t until_ms;
+    json_t *answer; /* NULL after a failure */
+    int rc;
+    struct err e;
+} last;
+
+static json_t *milliseconds(int64_t ns)
+{
+    return json_integer(ns / TEXT_NS_PER_MS);
+}
+
+static void add_node(const Skep__NodeHealth *n, json_t *usage, json_t *paths)
+{
+    if (n->usage != NULL)
+        (void)json_object_set_new(usage, n->node_id,
+                                  json_pack("{sfsI}", "cpu", n->usage->cpu_ppm / 1e6, "memory",
+                                            (json_int_t)n->usage->memory_bytes));
+    for (size_t i = 0; i < n->n_silent_paths; i++)
+        (void)json_array_append_new(paths,
+                                    json_pack("{sososo}", "from", ui_text(n->node_id), "to",
+                                              ui_text(n->silent_paths[i]->node_id), "network",
+                                              ui_text(n->silent_paths[i]->network_id)));
+}
+
+static json_t *health_json(const Skep__ClusterHealthResponse *h)
+{
+    json_t *usage = json_object(), *paths = json_array(), *standbys = json_object();
+
+    for (size_t i = 0; i < h->n_nodes; i++)
+        add_node(h->nodes[i], usage, paths);
+    for (size_t i = 0; i < h->n_standbys; i++)
+        (void)json_object_set_new(standbys, h->standbys[i]->volume_id,
+                                  milliseconds(h->standbys[i]->interval));
+    return json_pack("{sososososo}", "usage", usage, "paths", paths, "standbyIntervals", standbys,
+                     "rootExpiresAt", milliseconds(h->root_ca_expires_at), "backedUpAt",
+                     h->backup != NULL ? milliseconds(h->backup->taken_at) : json_null());
+}
+
+static void ask(struct context *c)
+{
+    const Skep__ClusterHealthRequest body = SKEP__CLUSTER_HEALTH_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_CLUSTER_HEALTH,
+                                      .body = &body.base,
+                                      .answer = &skep__cluster_health_response__descriptor,
+                                      .is_new = true };
+    ProtobufCMessage *m = NULL;
+
+    json_decref(TAKE_PTR(last.answer));
+    last.e = (struct err){ 0 };
+    last.rc = context_call(c, &r, &m, &last.e);
+    if (last.rc == 0)
+        last.answer = health_json((const Skep__ClusterHealthResponse *)m);
+}
+
+int ui_health_get(struct context *c, uint64_t now_ms, json_t **ret, struct err *e)
+{
+    uint64_t entered_ms = clock_now_ms();
+
+    (void)pthread_mutex_lock(&lock);
+    if (now_ms >= last.until_ms) {
+        ask(c);
+        last.until_ms = now_ms + (clock_now_ms() - entered_ms) + UI_HEALTH_KEEP_MS;
+    }
+    int rc = last.rc;
+
+    if (rc < 0)
+        *e = last.e;
+    else
+        *ret = json_deep_copy(last.answer); /* printing a value is not safe from two threads */
+    (void)pthread_mutex_unlock(&lock);
+    return rc;
+}
+
+int ui_health(struct api_request *r, struct api_answer *a, struct err *e)
+{
+    json_t *answer = NULL;
+    int rc = ui_health_get(r->c, clock_now_ms(), &answer, e);
+
+    return rc < 0 ? rc : api_answer_json(a, 200, answer);
+}

@@ -1,0 +1,330 @@
+#include "ctl/ui/mirror.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/hash.h"
+#include "common/map.h"
+#include "common/message.h"
+#include "ctl/ui/rows.h"
+#include "ctl/ops/volume_view.h"
+
+enum { REVISIONS = UI_KINDS }; /* the specs of tasks; they have no rows */
+
+const Skep__Kind ui_mirror_kinds[UI_MIRROR_KINDS] = {
+    [UI_NODES] = SKEP__KIND__KIND_NODE,      [UI_SERVICES] = SKEP__KIND__KIND_SERVICE,
+    [UI_TASKS] = SKEP__KIND__KIND_TASK,      [UI_NETWORKS] = SKEP__KIND__KIND_NETWORK,
+    [UI_VOLUMES] = SKEP__KIND__KIND_VOLUME,  [UI_CLUSTER] = SKEP__KIND__KIND_CLUSTER,
+    [REVISIONS] = SKEP__KIND__KIND_REVISION,
+};
+
+struct entry {
+    Skep__Object *object;           /* NULL: removed since the last publication */
+    bool changed;                   /* since the last publication */
+    struct ui_totals totals, shown; /* as counted now, and as published */
+    bool outdated;                  /* of tasks and revisions */
+    char id[];
+};
+
+struct ui_mirror {
+    struct map entries[UI_MIRROR_KINDS];
+    bool changed;
+};
+
+/* ---- objects ---- */
+
+struct key {
+    size_t kind;
+    const char *id; /* NULL: the object is not kept */
+    bool shown;
+};
+
+static struct key key_of(const Skep__Object *o)
+{
+    if (o->object_case == SKEP__OBJECT__OBJECT_NODE)
+        return (struct key){ UI_NODES, o->node->id, o->node->spec != NULL };
+    if (o->object_case == SKEP__OBJECT__OBJECT_SERVICE)
+        return (struct key){ UI_SERVICES, o->service->id,
+                             o->service->meta != NULL && o->service->spec != NULL &&
+                                 o->service->spec->task != NULL };
+    if (o->object_case == SKEP__OBJECT__OBJECT_TASK)
+        return (struct key){ UI_TASKS, o->task->id,
+                             o->task->meta != NULL && o->task->status != NULL &&
+                                 o->task->container_name[0] == '\0' };
+    if (o->object_case == SKEP__OBJECT__OBJECT_NETWORK)
+        return (struct key){ UI_NETWORKS, o->network->id,
+                             o->network->meta != NULL && o->network->spec != NULL };
+    if (o->object_case == SKEP__OBJECT__OBJECT_VOLUME)
+        return (struct key){ UI_VOLUMES, o->volume->id, volume_is_whole(o) };
+    if (o->object_case == SKEP__OBJECT__OBJECT_CLUSTER)
+        return (struct key){ UI_CLUSTER, o->cluster->id,
+                             o->cluster->meta != NULL && o->cluster->spec != NULL };
+    if (o->object_case == SKEP__OBJECT__OBJECT_REVISION)
+        return (struct key){ REVISIONS, o->revision->id,
+                             o->revision->spec != NULL && o->revision->spec->task != NULL };
+    return (struct key){ 0 };
+}
+
+static bool has_id(const void *entry, const void *id)
+{
+    return strcmp(((const struct entry *)entry)->id, id) == 0;
+}
+
+/* Returns the entry of an object that exists, or NULL. */
+static struct entry *find(const struct ui_mirror *m, size_t kind, const char *id)
+{
+    struct entry *v = map_find(&m->entries[kind], hash_str(id, 0), has_id, id);
+
+    return v != NULL && v->object != NULL ? v : NULL;
+}
+
+static void replace(struct ui_mirror *m, struct entry *v, const Skep__Object *o)
+{
+    if (v->object != NULL && o != NULL && message_equal(&v->object->base, &o->base))
+        return;
+    message_free((ProtobufCMessage *)v->object);
+    v->object = o != NULL ? (Skep__Object *)message_clone(&o->base) : NULL;
+    v->changed = m->changed = true;
+}
+
+static void store(struct ui_mirror *m, const Skep__Object *o, bool exists)
+{
+    struct key k = key_of(o);
+
+    if (k.id == NULL)
+        return;
+    struct entry *v = map_find(&m->entries[k.kind], hash_str(k.id, 0), has_id, k.id);
+
+    if (v == NULL) {
+        v = xcalloc(1, sizeof(*v) + strlen(k.id) + 1);
+        memcpy(v->id, k.id, strlen(k.id) + 1);
+        map_add(&m->entries[k.kind], hash_str(k.id, 0), v);
+    }
+    replace(m, v, exists && k.shown ? o : NULL);
+}
+
+struct ui_mirror *ui_mirror_new(void)
+{
+    return xcalloc(1, sizeof(struct ui_mirror));
+}
+
+void ui_mirror_put(struct ui_mirror *m, const Skep__Object *o)
+{
+    store(m, o, true);
+}
+
+void ui_mirror_remove(struct ui_mirror *m, const Skep__Object *o)
+{
+    store(m, o, false);
+}
+
+void ui_mirror_clear(struct ui_mirror *m)
+{
+    struct entry *v;
+
+    for (size_t k = 0; k < UI_MIRROR_KINDS; k++) {
+        for (size_t at = 0; (v = map_each(&m->entries[k], &at)) != NULL;)
+            replace(m, v, NULL);
+    }
+}
+
+void ui_mirror_free(struct ui_mirror *m)
+{
+    struct entry *v;
+
+    ui_mirror_clear(m);
+    for (size_t k = 0; k < UI_MIRROR_KINDS; k++) {
+        for (size_t at = 0; (v = map_each(&m->entries[k], &at)) != NULL;)
+            free(v);
+        map_deinit(&m->entries[k]);
+    }
+    free(m);
+}
+
+static bool is_down(const struct entry *node)
+{
+    return node != NULL && node->object->node->status != NULL &&
+           node->object->node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+}
+
+bool ui_mirror_node_is_down(const struct ui_mirror *m, const char *id)
+{
+    return is_down(find(m, UI_NODES, id));
+}
+
+/* ---- what rows say of other objects ---- */
+
+/* Ignores the placement, because a task that still fits a new one is not replaced. */
+static bool same_task_spec(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
+{
+    Skep__TaskSpec x = *a->task, y = *b->task;
+
+    x.placement = y.placement = NULL;
+    return message_equal(&x.base, &y.base) && message_equal((const ProtobufCMessage *)a->endpoint,
+                                                            (const ProtobufCMessage *)b->endpoint);
+}
+
+static void compare_revisions(const struct ui_mirror *m)
+{
+    struct entry *v;
+
+    for (size_t at = 0; (v = map_each(&m->entries[REVISIONS], &at)) != NULL;) {
+        const Skep__Revision *r = v->object != NULL ? v->object->revision : NULL;
+        const struct entry *service = r != NULL ? find(m, UI_SERVICES, r->service_id) : NULL;
+
+        if (service != NULL && (v->changed || service->changed))
+            v->outdated = !same_task_spec(r->spec, service->object->service->spec);
+    }
+}
+
+/* Sets whether the task is outdated, and returns its own spec or else the service's. */
+static const Skep__TaskSpec *compare_task(const struct ui_mirror *m, struct entry *task,
+                                          const Skep__Service *s)
+{
+    const Skep__Task *t = task->object->task;
+    const struct entry *revision = NULL;
+    bool outdated = t->spec_version != s->meta->spec_version;
+    char id[96];
+
+    if (outdated) {
+        (void)snprintf(id, sizeof(id), "%.64s.%" PRIu64, s->id, t->spec_version);
+        revision = find(m, REVISIONS, id);
+        outdated = revision == NULL || revision->outdated;
+    }
+    task->changed |= task->outdated != outdated;
+    task->outdated = outdated;
+    return revision != NULL ? revision->object->revision->spec->task : s->spec->task;
+}
+
+static int64_t add_capped(int64_t sum, int64_t more)
+{
+    return sum + MIN(MAX(more, (int64_t)0), INT64_MAX - sum);
+}
+
+static void reserve(struct entry *node, const Skep__Task *t, const Skep__TaskSpec *spec)
+{
+    const Skep__Resources *r = spec->resources != NULL ? spec->resources->reservations : NULL;
+
+    if (node == NULL || r == NULL || t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+        return;
+    node->totals.nano_cpus = add_capped(node->totals.nano_cpus, r->nano_cpus);
+    node->totals.memory_bytes = add_capped(node->totals.memory_bytes, r->memory_bytes);
+}
+
+static uint64_t place_hash(const Skep__Task *t)
+{
+    return hash_str(t->node_id, hash_str(t->service_id, 0));
+}
+
+static bool is_predecessor(const void *value, const void *key)
+{
+    const Skep__Task *old = value, *t = key;
+
+    return old->attempt < t->attempt && strcmp(old->node_id, t->node_id) == 0 &&
+           strcmp(old->service_id, t->service_id) == 0;
+}
+
+/* Counts as the managers do for `ctl service ls`. globals has the wanted tasks without a slot. */
+static void count(struct entry *service, const Skep__Task *t, bool lost, const struct map *globals)
+{
+    const Skep__Service *s = service->object->service;
+    bool wanted = t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE && !lost;
+    bool job =
+        s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB || s->spec->schedule != NULL;
+    bool held_back = t->slot == 0 && t->desired_state == SKEP__TASK_STATE__TASK_READY &&
+                     map_find(globals, place_hash(t), is_predecessor, t) != NULL;
+
+    service->totals.wanted +=
+        wanted && !held_back && !(job && t->status->state >= SKEP__TASK_STATE__TASK_COMPLETE);
+    service->totals.running +=
+        wanted && t->status->state == SKEP__TASK_STATE__TASK_RUNNING && !t->status->unready;
+    service->totals.completed +=
+        t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && t->job_iteration == s->job_iteration;
+}
+
+/* One pass over all tasks takes milliseconds, and is simpler than keeping the sums up to date. */
+static void add_up_tasks(const struct ui_mirror *m)
+{
+    struct map globals = { 0 };
+    struct entry *v;
+
+    for (size_t at = 0; (v = map_each(&m->entries[UI_TASKS], &at)) != NULL;) {
+        Skep__Task *t = v->object != NULL ? v->object->task : NULL;
+
+        if (t != NULL && t->slot == 0 && t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE)
+            map_add(&globals, place_hash(t), t);
+    }
+    for (size_t at = 0; (v = map_each(&m->entries[UI_TASKS], &at)) != NULL;) {
+        const Skep__Task *t = v->object != NULL ? v->object->task : NULL;
+        struct entry *service = t != NULL ? find(m, UI_SERVICES, t->service_id) : NULL;
+
+        if (service == NULL)
+            continue;
+        struct entry *node = find(m, UI_NODES, t->node_id);
+
+        reserve(node, t, compare_task(m, v, service->object->service));
+        count(service, t, is_down(node), &globals);
+    }
+    map_deinit(&globals);
+}
+
+/* ---- rows ---- */
+
+static json_t *service_row(const Skep__Service *s, struct ui_totals t)
+{
+    if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        t.wanted = (int64_t)s->spec->replicated->replicas;
+    else if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB &&
+             s->spec->schedule == NULL)
+        t.wanted = (int64_t)s->spec->replicated_job->max_concurrent;
+    return ui_service_row(s, &t);
+}
+
+static json_t *row_of(size_t kind, const struct entry *v)
+{
+    const Skep__Object *o = v->object;
+
+    if (o == NULL)
+        return NULL;
+    return kind == UI_TASKS      ? ui_task_row(o->task, v->outdated)
+           : kind == UI_SERVICES ? service_row(o->service, v->totals)
+           : kind == UI_NODES    ? ui_node_row(o->node, &v->totals)
+           : kind == UI_NETWORKS ? ui_network_row(o->network)
+           : kind == UI_VOLUMES  ? ui_volume_row(o->volume)
+                                 : ui_cluster_row(o->cluster);
+}
+
+static void publish_kind(struct map *entries, size_t kind, struct ui_feed *f)
+{
+    CLEANUP_FREE struct entry **removed = xcalloc(entries->count + 1, sizeof(*removed));
+    size_t removed_count = 0;
+    struct entry *v;
+
+    for (size_t at = 0; (v = map_each(entries, &at)) != NULL;) {
+        if (kind != REVISIONS &&
+            (v->changed || memcmp(&v->totals, &v->shown, sizeof(v->totals)) != 0))
+            ui_feed_put(f, (enum ui_kind)kind, v->id, row_of(kind, v));
+        v->changed = false;
+        v->shown = v->totals;
+        v->totals = (struct ui_totals){ 0 };
+        if (v->object == NULL)
+            removed[removed_count++] = v;
+    }
+    for (size_t i = 0; i < removed_count; i++) {
+        map_remove(entries, hash_str(removed[i]->id, 0), removed[i]);
+        free(removed[i]);
+    }
+}
+
+void ui_mirror_publish(struct ui_mirror *m, struct ui_feed *f, uint64_t version)
+{
+    if (!m->changed)
+        return;
+    m->changed = false;
+    compare_revisions(m);
+    add_up_tasks(m);
+    ui_feed_begin(f);
+    for (size_t k = 0; k < UI_MIRROR_KINDS; k++)
+        publish_kind(&m->entries[k], k, f);
+    ui_feed_commit(f, version);
+}
